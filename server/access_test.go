@@ -305,7 +305,7 @@ func TestEventsOfARoleForPools(t *testing.T) {
 			_, op := inventory.Put(keys, &inventory.Event{ID: ulid.Make().String(), Type: "pool.scaled", Pool: "shop", Time: time.Now()})
 			txn.Ops = append(txn.Ops, op)
 		}
-		c.sync(c.commit(txn))
+		c.commit(txn)
 	}
 	clusters := pb.NewClusterServiceClient(r.tcp)
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
@@ -428,7 +428,7 @@ func TestExpiredTokensGo(t *testing.T) {
 			txn.Ops = append(txn.Ops, inventory.Overwrite(keys, &inventory.Token{Name: fmt.Sprint("job-", i), Hash: "ab", Role: inventory.RoleViewer,
 				Expires: expires}, 0))
 			if len(txn.Ops) == inventory.MaxOps || i == to-1 {
-				c.sync(c.commit(txn))
+				c.commit(txn)
 				txn = inventory.Txn{}
 			}
 		}

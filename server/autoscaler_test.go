@@ -131,7 +131,7 @@ func TestApplyLeavesTheAutoscalersSize(t *testing.T) {
 		r := c.pool("web")
 		r.Desired, r.DesiredBy = n, inventory.DesiredByAutoscaler
 		_, op := inventory.Put(keys, r)
-		c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{op}}))
+		c.commit(inventory.Txn{Ops: []inventory.Op{op}})
 		return api.PoolETag(c.nodes[0].mirror.State().Meta, c.pool("web"))
 	}
 	if changed(7) != changed(8) {
@@ -175,7 +175,7 @@ func TestSetSizeOverride(t *testing.T) {
 
 func (c *cluster) sample(node string, at time.Time, requests int64) {
 	s := &inventory.Samples{Node: node, Pools: map[string]inventory.PoolSample{"web": {Time: at, Epoch: "1", Requests: requests, Rate10: 540, InFlight: 7}}}
-	c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{inventory.Overwrite(keys, s, 0)}}))
+	c.commit(inventory.Txn{Ops: []inventory.Op{inventory.Overwrite(keys, s, 0)}})
 }
 
 func TestGetAutoscaler(t *testing.T) {
@@ -199,7 +199,7 @@ func TestGetAutoscaler(t *testing.T) {
 	carried := []inventory.CarriedLoad{{Day: now.Unix() / 86400, RequestsPerSecond: 130, Concurrency: 9}}
 	_, op := inventory.Put(keys, &inventory.Autoscaler{Pool: "web", Updated: now, Last: last, Changes: []inventory.ScalingDecision{last}, Boots: []float64{70, 80},
 		Learnt: inventory.LearntCapacity{Days: carried}})
-	c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{op}}))
+	c.commit(inventory.Txn{Ops: []inventory.Op{op}})
 	c.sample("lb1", now, 1000)
 	a := must(n.pools.GetAutoscaler(ctx, req))
 	if len(a.Samples) != 1 || a.Samples[0].Rate_10S != 540 || a.Samples[0].Node != "nodes/lb1" || a.MeasuredBoots != 2 || len(a.Changes) != 1 ||
@@ -215,7 +215,7 @@ func TestGetAutoscaler(t *testing.T) {
 	}
 	last.Loads[0].Value, last.Loads[0].Error = 0, "no samples"
 	_, op = inventory.Put(keys, &inventory.Autoscaler{Pool: "web", Last: last})
-	c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{op}}))
+	c.commit(inventory.Txn{Ops: []inventory.Op{op}})
 	if f := must(n.pools.ScalePool(ctx, scale)).Forecast.GetAutoscaler(); f.Desired != nil {
 		t.Errorf("the forecast for a load that is not known is %v", f)
 	}
@@ -237,7 +237,7 @@ func TestAutoscalerOfVariants(t *testing.T) {
 	_, report := inventory.Put(keys, &inventory.Report{Node: "lb1", Sizes: inventory.Sizes{
 		Prices: map[string]inventory.MicroDollars{"s-4vcpu-8gb": 70_000, "s-1vcpu-1gb": 9_000}, VCPUs: map[string]int{"s-4vcpu-8gb": 4, "s-1vcpu-1gb": 1},
 	}})
-	c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{op, record, report}}))
+	c.commit(inventory.Txn{Ops: []inventory.Op{op, record, report}})
 
 	d := must(n.pools.GetAutoscaler(ctx, &pb.GetAutoscalerRequest{Name: "pools/web/autoscaler"})).LastDecision
 	if d.GetUnit() != "vcpu" || d.GetCapacity() != 8 || d.GetNextDroplet().GetVariant() != "large" {

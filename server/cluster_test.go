@@ -48,6 +48,9 @@ type cluster struct {
 	store *inventorytest.Memory // without faults
 	nodes []*node
 
+	mu      sync.Mutex
+	mirrors []*mirror.Mirror // of all nodes that run
+
 	target  func(*inventory.State, netip.Addr, string) (string, error) // of nodes started from now on
 	options server.Options                                             // StoreName, StoreAdmin and Migrator of these
 	account account                                                    // of these
@@ -185,26 +188,33 @@ func (c *cluster) start(name string, more ...net.Listener) *node {
 		}
 	})
 	c.t.Cleanup(func() {
+		c.mu.Lock()
+		c.mirrors = slices.DeleteFunc(c.mirrors, func(m *mirror.Mirror) bool { return m == n.mirror })
+		c.mu.Unlock()
 		n.conn.Close()
 		n.store.Heal()
 		n.stop()
 		cancel()
 		parts.Wait()
 	})
-	c.report(&inventory.Node{Name: name, HAProxy: "running"})
 	if _, err := n.mirror.WaitRevision(ctx, 1); err != nil {
 		c.t.Fatalf("mirror: %v", err)
 	}
+	c.mu.Lock()
+	c.mirrors = append(c.mirrors, n.mirror)
+	c.mu.Unlock()
+	c.report(&inventory.Node{Name: name, HAProxy: "running"})
 	return n
 }
 
-// commit writes records as they are, whatever was there.
+// commit writes records as they are, whatever was there, and waits until every node knows.
 func (c *cluster) commit(txn inventory.Txn) inventory.Revision {
 	c.t.Helper()
 	rev, err := c.store.Commit(context.Background(), txn)
 	if err != nil {
 		c.t.Fatalf("commit: %v", err)
 	}
+	c.sync(rev)
 	return rev
 }
 
@@ -223,16 +233,24 @@ func (c *cluster) put(droplets ...*inventory.Droplet) {
 		_, op := inventory.Put(keys, d)
 		txn.Ops = append(txn.Ops, op)
 	}
-	c.sync(c.commit(txn))
+	c.commit(txn)
 }
 
+// sync waits until every node has come to a revision, or knows that it is out of touch with the store.
 func (c *cluster) sync(rev inventory.Revision) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
-	for _, n := range c.nodes {
-		if _, err := n.mirror.WaitRevision(ctx, rev); err != nil {
-			c.t.Fatalf("%s does not come to revision %d: %v", n.name, rev, err)
+	c.mu.Lock()
+	mirrors := slices.Clone(c.mirrors)
+	c.mu.Unlock()
+	deadline := time.Now().Add(time.Minute)
+	for _, m := range mirrors {
+		for st := m.State(); st.Revision < rev && st.Err == nil; st = m.State() {
+			if time.Now().After(deadline) {
+				c.t.Fatalf("a node stays at revision %d, and the store has %d", st.Revision, rev)
+			}
+			ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
+			_, _ = m.WaitRevision(ctx, rev) // its only error is ctx's
+			cancel()
 		}
 	}
 }

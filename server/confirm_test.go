@@ -21,7 +21,7 @@ func holds(pool string, kind inventory.EventType, names ...string) inventory.Con
 
 // tell writes the leader's report.
 func (c *cluster) tell(r *inventory.Report) {
-	c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{inventory.Overwrite(keys, r, 0)}}))
+	c.commit(inventory.Txn{Ops: []inventory.Op{inventory.Overwrite(keys, r, 0)}})
 }
 
 func (c *cluster) confirmed(pool string) []string {
@@ -46,7 +46,6 @@ func TestConfirm(t *testing.T) {
 
 	c.tell(&inventory.Report{Node: "lb1", Conditions: []inventory.Condition{holds("web", "guard.surplus", "web-1", "web-2"), {Key: "x", Pool: "web", Message: "no names"}}})
 	c.report(&inventory.Node{Name: "lb2", HAProxy: "running", Conditions: []inventory.Condition{holds("web", "guard.vanished", "web-2", "web-3"), holds("api", "guard.vanished", "api-1")}})
-	c.sync(must(c.store.List(ctx, keys.Prefix())).Revision)
 
 	dry := must(client.ConfirmScaleIn(ctx, &pb.ConfirmScaleInRequest{ValidateOnly: true}))
 	if len(dry.Conditions) != 3 || len(c.confirmed("web")) != 0 {
@@ -136,7 +135,7 @@ func TestVerify(t *testing.T) {
 	// What keeps the leader from looking is named.
 	report := inventory.Overwrite(keys, &inventory.Report{Node: "lb1", Conditions: []inventory.Condition{
 		{Key: "throttled", Type: inventory.EventThrottled, Message: "calls wait until noon"}}}, 0)
-	c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{report, {Key: keys.Leader(), Value: []byte("lb1")}}}))
+	c.commit(inventory.Txn{Ops: []inventory.Op{report, {Key: keys.Leader(), Value: []byte("lb1")}}})
 	v = must(c.nodes[0].cluster.Verify(ctx, &pb.VerifyRequest{}))
 	if len(v.Unanswered) == 0 || v.Unanswered[0].Reason != "lb1, which leads, has not answered within 2s: calls wait until noon" {
 		t.Errorf("while throttled: %v", v.Unanswered)

@@ -226,7 +226,7 @@ func TestForgetNode(t *testing.T) {
 	control := c.nodes[0].control
 	_, err := control.DeleteNode(ctx, &pb.DeleteNodeRequest{Name: "nodes/lb2"})
 	wantProblem(t, err, codes.FailedPrecondition, api.ReasonNodeAlive)
-	c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{{Key: keys.Node("lb2"), Delete: true}}}))
+	c.commit(inventory.Txn{Ops: []inventory.Op{{Key: keys.Node("lb2"), Delete: true}}})
 	nodes := must(c.nodes[0].control.ListNodes(ctx, &pb.ListNodesRequest{})).Nodes
 	if len(nodes) != 2 || nodes[0].SilentTime != nil || nodes[0].DropletId != 11 || nodes[1].SilentTime == nil {
 		t.Errorf("nodes: %v", nodes)

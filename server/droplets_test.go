@@ -201,7 +201,7 @@ func TestDelete(t *testing.T) {
 	p := c.pool("web")
 	p.Desired = 5
 	_, op := inventory.Put(keys, p)
-	c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{op}}))
+	c.commit(inventory.Txn{Ops: []inventory.Op{op}})
 	n := c.nodes[0]
 	etag := must(n.drops.ListDroplets(ctx, &pb.ListDropletsRequest{})).Etag
 

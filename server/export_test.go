@@ -22,7 +22,7 @@ func TestExportHasBackedUpKinds(t *testing.T) {
 			txn.Ops = append(txn.Ops, samples[kind.Layout])
 		}
 	}
-	c.sync(c.commit(txn))
+	c.commit(txn)
 
 	stream := must(pb.NewClusterServiceClient(c.nodes[0].conn).Export(t.Context(), &pb.ExportRequest{}))
 	objects := map[reflect.Type]int{}

@@ -87,7 +87,7 @@ func TestForecastIsOfTheWholeChange(t *testing.T) {
 	former := c.pool("api")
 	former.NextOrdinal = 7
 	_, op := inventory.Put(keys, former)
-	c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{op}}))
+	c.commit(inventory.Txn{Ops: []inventory.Op{op}})
 	must(n.pools.DeletePool(ctx, &pb.DeletePoolRequest{Name: p.Name}))
 	p.Desired = proto.Int32(1)
 	if f := dry(p); !slices.Equal(f.Creates, []string{"pools/api/droplets/api-7"}) {
@@ -103,7 +103,7 @@ func TestForecastIsOfTheWholeChange(t *testing.T) {
 	last := inventory.ScalingDecision{Time: time.Now().UTC(), Size: 9, Wanted: 9, Desired: 9,
 		Loads: []inventory.ScalingLoad{{Metric: "requests", Value: 300, Capacity: 100, Load: 3}}}
 	_, record := inventory.Put(keys, &inventory.Autoscaler{Pool: "web", Last: last})
-	c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{pool, record}}))
+	c.commit(inventory.Txn{Ops: []inventory.Op{pool, record}})
 	p.Max = 8
 	if f := dry(p); f.GetAutoscaler().GetDesired() != 8 {
 		t.Errorf("a lower max: %v", f)

@@ -98,7 +98,6 @@ func withOthers(t *testing.T) (*cluster, *remote, []string) {
 		inventory.Overwrite(keys, &inventory.Event{ID: "01L", Type: "pool.scaled", Pool: "payroll", Message: words}, 0),
 		inventory.Overwrite(keys, &inventory.Event{ID: "01M", Type: "pool.scaled", Pool: "web", Message: words}, 0),
 	}})
-	c.sync(must(c.store.List(t.Context(), keys.Prefix())).Revision)
 	return c, r, []string{"payroll", "wages", "accounting", "pay.example.com", `"pay"`}
 }
 

@@ -42,7 +42,7 @@ func TestPauseAndResume(t *testing.T) {
 	wantProblem(t, err, codes.InvalidArgument, api.ReasonInvalid)
 
 	// A pause that cannot be read holds, and ends.
-	c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{{Key: keys.Pause(), Value: []byte("{")}}}))
+	c.commit(inventory.Txn{Ops: []inventory.Op{{Key: keys.Pause(), Value: []byte("{")}}})
 	if must(a.Pause(ctx, &pb.PauseRequest{})).Pause == nil || !must(a.Resume(ctx, &pb.ResumeRequest{})).Resumed {
 		t.Error("a pause that cannot be read does not hold, or does not end")
 	}
@@ -71,7 +71,7 @@ func TestPauseOfAPool(t *testing.T) {
 	if st := must(a.GetStatus(ctx, &pb.GetStatusRequest{})); st.Pause != nil {
 		t.Error("all is paused")
 	}
-	c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{{Key: keys.Leader(), Value: []byte("lb1")}}}))
+	c.commit(inventory.Txn{Ops: []inventory.Op{{Key: keys.Leader(), Value: []byte("lb1")}}})
 	held := must(c.nodes[0].pools.GetPool(ctx, &pb.GetPoolRequest{Name: "pools/web"})).GetConditions()
 	if len(held) == 0 || !strings.HasSuffix(held[0].Message, "(first)") || held[0].Fix != "go on with `doproxy resume web`" {
 		t.Errorf("what holds the pool up is %v", held)
@@ -198,8 +198,8 @@ func TestUnreadableRecord(t *testing.T) {
 	ctx := context.Background()
 	c := newCluster(t, 1)
 	c.apply(webPool())
-	c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{{Key: keys.Pool("web"), Value: []byte(`{"name":`)}, {Key: keys.Pool("api"), Value: []byte(`[]`)},
-		{Key: keys.Settings(), Value: []byte(`7`)}}}))
+	c.commit(inventory.Txn{Ops: []inventory.Op{{Key: keys.Pool("web"), Value: []byte(`{"name":`)}, {Key: keys.Pool("api"), Value: []byte(`[]`)},
+		{Key: keys.Settings(), Value: []byte(`7`)}}})
 	n := c.nodes[0]
 	never := desired(3)
 	never.Name = "pools/api"

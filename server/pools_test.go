@@ -349,7 +349,7 @@ func TestDeletePoolKeepsOrdinals(t *testing.T) {
 		}
 	}
 	record := inventory.Overwrite(keys, &inventory.Autoscaler{Pool: "web"}, 0) // a new pool of the name begins without it
-	c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{record}}))
+	c.commit(inventory.Txn{Ops: []inventory.Op{record}})
 	must(c.nodes[1].pools.DeletePool(ctx, del))
 	if _, isThere := c.contents()[record.Key]; isThere {
 		t.Error("the record of the pool's autoscaler is left")
@@ -536,7 +536,7 @@ func TestPages(t *testing.T) {
 		// What is on pages past goes: no droplet is left out for it.
 		if len(names) == 2 {
 			txn := inventory.Txn{Ops: []inventory.Op{{Key: keys.Droplet("web", "web-0"), Delete: true}}}
-			c.sync(c.commit(txn))
+			c.commit(txn)
 		}
 	}
 	if got := strings.Join(names, " "); got != "web-0 web-1 web-2 web-3 web-4" {
@@ -573,7 +573,7 @@ func (c *cluster) putOrdinals(pools int) {
 	for i := range pools {
 		txn.Ops = append(txn.Ops, inventory.Op{Key: keys.Ordinal(fmt.Sprint("former-", i)), Value: []byte(`{"next":4}`)})
 		if len(txn.Ops) == inventory.MaxOps || i == pools-1 {
-			c.sync(c.commit(txn))
+			c.commit(txn)
 			txn = inventory.Txn{}
 		}
 	}

@@ -66,7 +66,7 @@ func TestImportTerms(t *testing.T) {
 		t.Errorf("to import %v, without tag %v, to protect %v", p.Import, p.ImportUntagged, p.ImportProtected)
 	}
 	guard, op := inventory.Put(keys, &inventory.Member{Name: "lb-9", Droplet: 503})
-	c.sync(c.commit(inventory.Txn{Guards: []inventory.Guard{guard}, Ops: []inventory.Op{op}}))
+	c.commit(inventory.Txn{Guards: []inventory.Guard{guard}, Ops: []inventory.Op{op}})
 	_, err := drops.ImportDroplets(ctx, &pb.ImportDropletsRequest{Ids: []int64{503}})
 	wantProblem(t, err, codes.InvalidArgument, api.ReasonInvalid)
 	if err == nil || !strings.Contains(err.Error(), "ids[0]: 503 is load balancer lb-9") {

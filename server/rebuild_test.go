@@ -64,7 +64,7 @@ func TestRebuild(t *testing.T) {
 				for i := range 200 { // more than one transaction takes
 					txn.Add(inventory.Put(keys, &inventory.Member{Name: fmt.Sprintf("m%d", i), Reason: "kept"}))
 					if len(txn.Ops) == inventory.MaxOps {
-						c.sync(c.commit(inventory.Txn{Ops: txn.Ops}))
+						c.commit(inventory.Txn{Ops: txn.Ops})
 						txn.Ops = nil
 					}
 				}

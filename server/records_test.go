@@ -17,7 +17,7 @@ func TestRecords(t *testing.T) {
 	c.apply(webPool())
 	c.serving(2)
 	bad := keys.Droplet("web", "web-0")
-	c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{{Key: bad, Value: []byte("{")}, {Key: keys.Prefix() + "theirs", Value: []byte("x")}}}))
+	c.commit(inventory.Txn{Ops: []inventory.Op{{Key: bad, Value: []byte("{")}, {Key: keys.Prefix() + "theirs", Value: []byte("x")}}})
 	store := pb.NewStoreServiceClient(c.nodes[0].conn)
 
 	var aside []string
@@ -67,7 +67,7 @@ func TestRecords(t *testing.T) {
 func TestUnreadableMeta(t *testing.T) {
 	c := newCluster(t, 1)
 	c.apply(webPool())
-	c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{{Key: keys.Meta(), Value: []byte("{")}}}))
+	c.commit(inventory.Txn{Ops: []inventory.Op{{Key: keys.Meta(), Value: []byte("{")}}})
 	must(c.nodes[0].pools.ScalePool(t.Context(), &pb.ScalePoolRequest{Name: "pools/web", Target: &pb.ScalePoolRequest_Delta{Delta: 1}}))
 	must(pb.NewStoreServiceClient(c.nodes[0].conn).DeleteRecord(t.Context(), &pb.DeleteRecordRequest{Key: "meta"}))
 }

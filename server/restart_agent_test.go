@@ -21,7 +21,6 @@ func TestRestartAgent(t *testing.T) {
 	first, second := time.Unix(100, 5e6).UTC(), time.Unix(200, 0).UTC()
 	node := func(started time.Time, supervisor string) {
 		c.report(&inventory.Node{Name: "lb2", HAProxy: "running", Started: started, Supervisor: supervisor, Version: "1.0.0"})
-		c.sync(c.commit(inventory.Txn{}))
 	}
 	restart := func(req *pb.RestartAgentRequest) (*pb.Node, error) {
 		req.Name = "nodes/lb2"
@@ -47,7 +46,7 @@ func TestRestartAgent(t *testing.T) {
 	if must(restart(req)); !asked().Equal(first) {
 		t.Errorf("on record is %v", asked())
 	}
-	c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{{Key: keys.Node("lb2"), Delete: true}}}))
+	c.commit(inventory.Txn{Ops: []inventory.Op{{Key: keys.Node("lb2"), Delete: true}}})
 	must(restart(req))
 	_, err = restart(&pb.RestartAgentRequest{StartTime: timestamppb.New(second)})
 	wantProblem(t, err, codes.FailedPrecondition, api.ReasonNodeSilent)
@@ -59,7 +58,6 @@ func TestOneRestartAtATime(t *testing.T) {
 	c.members()
 	report := func(name string, started time.Time) {
 		c.report(&inventory.Node{Name: name, HAProxy: "running", Started: started, Supervisor: "systemd"})
-		c.sync(c.commit(inventory.Txn{}))
 	}
 	first, second := time.Unix(100, 0).UTC(), time.Unix(200, 0).UTC()
 	for _, name := range []string{"lb1", "lb2", "lb3"} {
@@ -133,7 +131,6 @@ func TestRestartAgents(t *testing.T) {
 	report := func(name, supervisor string) {
 		c.report(&inventory.Node{Name: name, HAProxy: "running", Started: time.Unix(100, 0).UTC(), Supervisor: supervisor, Version: "1.0.0",
 			Features: inventory.KnownFeatures()})
-		c.sync(c.commit(inventory.Txn{}))
 	}
 	request := func(req *pb.RestartAgentsRequest) (names []string, err error) {
 		res, err := api1.RestartAgents(t.Context(), req)
@@ -159,7 +156,7 @@ func TestRestartAgents(t *testing.T) {
 	refused(codes.FailedPrecondition, api.ReasonNoSupervisor, "lb2, lb3; nothing was changed", &pb.RestartAgentsRequest{})
 	report("lb2", "systemd")
 	report("lb3", "systemd")
-	c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{{Key: keys.Leader(), Value: []byte("lb1")}}}))
+	c.commit(inventory.Txn{Ops: []inventory.Op{{Key: keys.Leader(), Value: []byte("lb1")}}})
 	want := []string{"nodes/lb2", "nodes/lb3", "nodes/lb1"}
 	if got := must(request(&pb.RestartAgentsRequest{ValidateOnly: true})); !slices.Equal(got, want) || c.nodes[0].mirror.State().Restart != nil {
 		t.Errorf("the order is %v, and on record is %+v", got, c.nodes[0].mirror.State().Restart)
@@ -182,7 +179,7 @@ func TestRestartAgents(t *testing.T) {
 	} {
 		next := c.nodes[0].mirror.State().Restart.Clone()
 		next.Current().Phase = inventory.RestartHeld
-		c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{inventory.Overwrite(keys, next, 0)}}))
+		c.commit(inventory.Txn{Ops: []inventory.Op{inventory.Overwrite(keys, next, 0)}})
 		if err := goOn(); err != nil || c.nodes[0].mirror.State().Restart.Current().Phase != inventory.RestartConfirmed {
 			t.Errorf("%v, and the phase is %q", err, c.nodes[0].mirror.State().Restart.Current().Phase)
 		}
@@ -201,8 +198,8 @@ func TestCancelOperation(t *testing.T) {
 	wantProblem(t, err, codes.NotFound, api.ReasonRequestNotFound)
 	_, err = cancel("nodes.lb1.drain")
 	wantProblem(t, err, codes.FailedPrecondition, api.ReasonOperationStopped)
-	c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{inventory.Overwrite(keys, &inventory.RollingRestart{
-		Requested: time.Unix(100, 0), Steps: []inventory.RestartStep{{Node: "lb1"}}}, 0)}}))
+	c.commit(inventory.Txn{Ops: []inventory.Op{inventory.Overwrite(keys, &inventory.RollingRestart{
+		Requested: time.Unix(100, 0), Steps: []inventory.RestartStep{{Node: "lb1"}}}, 0)}})
 	if m := must(cancel("restart")); m.GetTarget() != "nodes/lb1" || c.nodes[1].mirror.State().Restart.Cancelled.IsZero() {
 		t.Errorf("%v; on record is %+v", m, c.nodes[1].mirror.State().Restart)
 	}

@@ -57,7 +57,7 @@ func TestRolloutForecastNamesFullLimit(t *testing.T) {
 	dry[0].ValidateOnly = true
 	for limit, want := range map[int]string{3: "", 2: "limits.droplets is 2 and 2 are there in all pools"} {
 		_, op := inventory.Put(keys, &inventory.Settings{Limits: inventory.Limits{Droplets: &limit}})
-		c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{op}}))
+		c.commit(inventory.Txn{Ops: []inventory.Op{op}})
 		f := must(c.nodes[0].applyAll(t, dry...))[0].GetPool().GetForecast()
 		if got := fmt.Sprint(f.GetConditions()); f.GetRollout().GetReplaces() != 2 || !strings.Contains(got, want) || want == "" && got != "[]" {
 			t.Errorf("limits.droplets %d: %v", limit, f)
@@ -180,7 +180,7 @@ func (c *cluster) finish() {
 		c.put(d)
 	}
 	r.Phase, r.Stable, r.Paused = inventory.RolloutComplete, r.Generation, nil
-	c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{inventory.Overwrite(keys, r, 0)}}))
+	c.commit(inventory.Txn{Ops: []inventory.Op{inventory.Overwrite(keys, r, 0)}})
 }
 
 func TestRolloutRequests(t *testing.T) {
@@ -343,7 +343,7 @@ func TestWatchRollout(t *testing.T) {
 	c.change("debian-99-x64", nil)
 	p := c.pool("web")
 	p.Reason, p.RefusedField = "there is no such image", "template.image"
-	c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{inventory.Overwrite(keys, p, 0)}}))
+	c.commit(inventory.Txn{Ops: []inventory.Op{inventory.Overwrite(keys, p, 0)}})
 	stream := must(c.nodes[0].rollout.WatchRollout(t.Context(), &pb.WatchRolloutRequest{Name: webRollout}))
 	if m := must(stream.Recv()); m.Rollout.Phase != "progressing" || len(m.Conditions) == 0 {
 		t.Errorf("a rollout that is refused: %v", m)
@@ -448,7 +448,7 @@ func TestRebalancePool(t *testing.T) {
 	p := c.pool("web")
 	p.Template.Variants = []inventory.Variant{{Name: "large", Size: "s-4vcpu-8gb"}, {Name: "small"}}
 	p.RefusedVariants = []inventory.RefusedVariant{{Variant: "large", RetryAt: time.Now().Add(time.Hour)}}
-	c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{inventory.Overwrite(keys, p, 0)}}))
+	c.commit(inventory.Txn{Ops: []inventory.Op{inventory.Overwrite(keys, p, 0)}})
 	if got := must(pools.RebalancePool(ctx, &pb.RebalancePoolRequest{Name: "pools/web", ValidateOnly: true})); got.Forecast == nil || c.pool("web").Rebalance != nil {
 		t.Errorf("a dry run answered %v", got)
 	}

@@ -271,7 +271,7 @@ func TestRotateAfterMove(t *testing.T) {
 	alice := s.newClient(t, "alice")
 	former := s.mirror.State().Authority
 	_, remove := inventory.Delete(keys, former)
-	c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{remove}}))
+	c.commit(inventory.Txn{Ops: []inventory.Op{remove}})
 	res := must(s.access.RotateAuthority(t.Context(), &pb.RotateAuthorityRequest{}))
 	if until := res.Authority.RefreshTime.AsTime(); until.Before(time.Now().Add(21*24*time.Hour)) || until.After(time.Now().Add(30*24*time.Hour)) {
 		t.Errorf("clients have until %v", until)

@@ -27,7 +27,6 @@ func BenchmarkLargeClusters(b *testing.B) {
 		n := c.nodes[0]
 		report := func() { // of one node
 			c.report(&inventory.Node{Name: "lb-1", HAProxy: "running", Applied: 1 << 40, Started: time.Now()})
-			c.sync(must(c.store.List(b.Context(), keys.Meta())).Revision)
 		}
 		run := func(name string, call func() proto.Message) {
 			b.Run(fmt.Sprintf("%d-droplets-%d-nodes/%s", size.Droplets, size.Nodes, name), func(b *testing.B) {
@@ -58,7 +57,7 @@ func BenchmarkLargeClusters(b *testing.B) {
 // load puts a large cluster on record, and returns how many bytes that takes.
 func (c *cluster) load(size inventorytest.Size) (stored int) {
 	for _, txn := range inventorytest.Transactions(inventorytest.Large(keys, size)) {
-		c.sync(c.commit(txn))
+		c.commit(txn)
 		for _, op := range txn.Ops {
 			stored += len(op.Key) + len(op.Value)
 		}

@@ -175,7 +175,6 @@ func TestReload(t *testing.T) {
 	}
 	cancel()
 	<-agents
-	c.sync(must(c.store.List(t.Context(), keys.Prefix())).Revision)
 	// Nobody answers: the wait is bounded, and reported.
 	r = must(n.control.Reload(t.Context(), &pb.ReloadRequest{All: true})).Results
 	if len(r) != 2 || !strings.Contains(r[0].Error, "has not reported") {

@@ -20,7 +20,7 @@ func (c *cluster) write(add func(txn *inventory.Txn)) {
 	c.t.Helper()
 	var txn inventory.Txn
 	add(&txn)
-	c.sync(c.commit(inventory.Txn{Ops: txn.Ops}))
+	c.commit(inventory.Txn{Ops: txn.Ops})
 }
 
 func someSettings() *pb.Settings {
@@ -92,7 +92,7 @@ func TestSettings(t *testing.T) {
 // A newer version's members survive.
 func TestSettingsKeepWhatIsUnknown(t *testing.T) {
 	c := newCluster(t, 1)
-	c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{{Key: keys.Settings(), Value: []byte(`{"limits":{"droplets":3,"volumes":7}}`)}}}))
+	c.commit(inventory.Txn{Ops: []inventory.Op{{Key: keys.Settings(), Value: []byte(`{"limits":{"droplets":3,"volumes":7}}`)}}})
 	must(c.nodes[0].cluster.UpdateSettings(t.Context(), &pb.UpdateSettingsRequest{Settings: &pb.Settings{Limits: &pb.Limits{Droplets: new(int32(4))}}}))
 	if got := c.contents()[keys.Settings()]; !strings.Contains(got, `"volumes":7`) || !strings.Contains(got, `"droplets":4`) {
 		t.Errorf("the record is %s", got)

@@ -91,6 +91,6 @@ func (c *cluster) month(t *testing.T, access pb.AccessServiceClient, number int)
 	must(access.IssueCertificate(t.Context(), &pb.IssueCertificateRequest{
 		Certificate: &pb.Certificate{Subject: "alice", Role: pb.Role_ROLE_VIEWER}, Request: request}))
 	name := fmt.Sprint("lb-", number)
-	c.sync(c.commit(inventory.Txn{Ops: []inventory.Op{inventory.Overwrite(keys, &inventory.Member{Name: name}, 0)}}))
+	c.commit(inventory.Txn{Ops: []inventory.Op{inventory.Overwrite(keys, &inventory.Member{Name: name}, 0)}})
 	must(c.nodes[0].control.DeleteNode(t.Context(), &pb.DeleteNodeRequest{Name: "nodes/" + name}))
 }
