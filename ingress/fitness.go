@@ -34,6 +34,8 @@ type health struct {
 	// lacking is since when it lacks certificates that others have; zero: it does not. Such a node gets nothing. What it has it loses only
 	// after a while, since all nodes load a new certificate at about the same time.
 	lacking time.Time
+	// cutOff is when it becomes unfit for reaching no droplet; zero: it reaches one, or no node does. Until then it gets nothing.
+	cutOff time.Time
 }
 
 const lacksServers = "'s HAProxy has yet to get the servers of the inventory, and to check them"
@@ -111,6 +113,9 @@ func (f *Facts) updateHealth(h health, known bool, name string, s *inventory.Sta
 		h.lacking = now
 	case reason == "" && now.Sub(h.lacking) >= t.stale:
 		reason = name + lacksCertificates
+	}
+	if h.updateReach(s, node, t, now); reason == "" && !h.cutOff.IsZero() && !now.Before(h.cutOff) {
+		reason = name + reachesNoDroplet
 	}
 	wasFit := known && h.reason == ""
 	switch {
@@ -319,6 +324,9 @@ func (p *planner) assess(name string) nodeStatus {
 		at := h.lostAt(p.times)
 		p.planAgainAt(at)
 		st.lost = !p.now.Before(at)
+	case !h.cutOff.IsZero():
+		st.reason = name + reachesNoDroplet
+		p.planAgainAt(h.cutOff)
 	case !h.catchingUp.IsZero() && !servesWithout(p.State, st.node):
 		st.reason = name + lacksServers
 		p.planAgainAt(h.catchingUp.Add(p.times.stale))

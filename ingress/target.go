@@ -30,6 +30,9 @@ func Target(state *inventory.State, address netip.Addr, to string) (node string,
 				st.reason = name + " is drained"
 			}
 		}
+		if st.reason == "" && isCutOff(state, n) {
+			st.reason = name + reachesNoDroplet
+		}
 		st.fit = st.reason == ""
 		st.stable = st.fit
 		p.statuses[name] = st
