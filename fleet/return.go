@@ -38,6 +38,7 @@ func (pp *poolDraft) returnLast() {
 		all[0].setPhase(inventory.Serving, pp.now, "", "")
 		all[0].readmit()
 		all[0].message = "no other droplet of its pool serves"
+		pp.resumeRollout(all[0].d)
 	}
 }
 

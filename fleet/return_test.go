@@ -142,19 +142,26 @@ func TestSurplusStaysWhileItStarts(t *testing.T) {
 // TestReturnResumesRollout: a rollout was complete because the pool had no droplet left. One of the former template that serves again is
 // replaced after all.
 func TestReturnResumesRollout(t *testing.T) {
-	s := newScene(inventory.Draining)
-	s.d.ReasonType, s.d.TemplateHash = inventory.ReasonSurplus, "former"
-	s.sees(3, inventory.ServerState{Health: inventory.Up, Sessions: 1})
-	s.State.Rollouts.Set("web", &inventory.Rollout{Pool: "web", Generation: 2, Stable: 2, Phase: inventory.RolloutComplete})
-	var phase inventory.RolloutPhase
-	for _, g := range Plan(s.Input).Groups {
-		for _, w := range g.Writes {
-			if w.Rollout != nil {
-				phase = w.Rollout.Phase
+	for _, reason := range []inventory.DropletReason{inventory.ReasonSurplus, inventory.ReasonRemoved} {
+		s := newScene(inventory.Draining)
+		s.d.ReasonType, s.d.TemplateHash = reason, "former"
+		s.sees(3, inventory.ServerState{Health: inventory.Up, Sessions: 1})
+		if reason == inventory.ReasonRemoved { // it returns only as the last one
+			for n := range s.State.Nodes.Values() {
+				n.Servers["web-0"], n.Servers["web-2"] = inventory.ServerState{Health: inventory.Down}, inventory.ServerState{Health: inventory.Down}
 			}
 		}
-	}
-	if phase != inventory.RolloutProgressing {
-		t.Errorf("the rollout is %q", phase)
+		s.State.Rollouts.Set("web", &inventory.Rollout{Pool: "web", Generation: 2, Stable: 2, Phase: inventory.RolloutComplete})
+		var phase inventory.RolloutPhase
+		for _, g := range Plan(s.Input).Groups {
+			for _, w := range g.Writes {
+				if w.Rollout != nil {
+					phase = w.Rollout.Phase
+				}
+			}
+		}
+		if phase != inventory.RolloutProgressing {
+			t.Errorf("a droplet returns that was %s, and the rollout is %q", reason, phase)
+		}
 	}
 }

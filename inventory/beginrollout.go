@@ -171,7 +171,7 @@ func BeginRollout(st *State, next *Pool, trigger RolloutTrigger, cause *Cause, n
 		r.Phase, r.Stable, begun.Completed = RolloutComplete, number, now
 	case trigger == TriggerTemplate:
 		r.Paused = inheritedPause(before, policy.Start, now)
-		if policy.Canary != nil && stable != "" && stable != hash && hasHealthy(st, next.Name) {
+		if policy.Canary != nil && next.Desired > 0 && stable != "" && stable != hash && hasHealthy(st, next.Name) {
 			r.Phase = RolloutCanary
 		}
 	}
@@ -239,12 +239,11 @@ func endGeneration(st *State, p *Pool, r *Rollout, now time.Time) *Generation {
 	return &ended
 }
 
-// needsRollout says whether the pool has droplets that a rollout is to replace.
+// needsRollout says whether the pool has droplets that a rollout is to replace. Those of a pool that wants none count, too: it may want
+// them again before they have left.
 func needsRollout(st *State, p *Pool, r *Rollout) bool {
 	hashes := p.Template.Hashes()
-	return p.Desired > 0 && slices.ContainsFunc(st.PoolDroplets(p.Name), func(d *Droplet) bool {
-		return !d.Phase.Leaving() && r.IsOutdated(d, hashes)
-	})
+	return slices.ContainsFunc(st.PoolDroplets(p.Name), func(d *Droplet) bool { return !d.Phase.Leaving() && r.IsOutdated(d, hashes) })
 }
 
 // inheritedPause returns the pause with which the rollout of a changed template begins.

@@ -87,11 +87,16 @@ func TestBeginRollout(t *testing.T) {
 		"the same template":       {nil, func(w *rolloutWorld) *inventory.Rollout { w.add(); return w.begin("a", template) }, "none"},
 		"the first change":        {nil, func(w *rolloutWorld) *inventory.Rollout { w.add(); return w.begin("b", template) }, "2 progressing 1 0 -"},
 		"a pool without droplets": {canary, func(w *rolloutWorld) *inventory.Rollout { return w.begin("b", template) }, "2 complete 2 0 -"},
-		"a pool that wants none": {manual, func(w *rolloutWorld) *inventory.Rollout {
-			w.add()
+		"a pool that wants none, and whose droplets leave": {canary, func(w *rolloutWorld) *inventory.Rollout {
+			w.add().Phase = inventory.Draining
 			w.Pools.Get("web").Desired = 0
 			return w.begin("b", template)
 		}, "2 complete 2 0 -"},
+		"a pool that wants none, and has some that it may want again": {canary, func(w *rolloutWorld) *inventory.Rollout {
+			w.add()
+			w.Pools.Get("web").Desired = 0
+			return w.begin("b", template)
+		}, "2 progressing 1 0 -"},
 		"a pool that wants none now": {manual, func(w *rolloutWorld) *inventory.Rollout {
 			w.Pools.Get("web").NextOrdinal = 3
 			return w.begin("b", template)

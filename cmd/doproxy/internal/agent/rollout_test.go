@@ -52,3 +52,17 @@ func TestRollout(t *testing.T) {
 		awaitImages(c, nextImage, 2)
 	})
 }
+
+// TestRolloutOfPoolThatWantsNone: droplets that a pool wants again before they have left get its new template all the same.
+func TestRolloutOfPoolThatWantsNone(t *testing.T) {
+	agenttest.Run(t, agenttest.Options{Nodes: 1}, func(c *agenttest.Cluster) {
+		c.Doproxy("scale", "web=2")
+		c.Doproxy("pause", "web")
+		c.Doproxy("scale", "web=0", "--no-wait")
+		c.Doproxy("apply", "--no-wait", "-f", writeFile(t, "name: web\ntemplate: {region: nyc3, size: s-1vcpu-1gb, image: "+nextImage+"}\n"+
+			"backend: {port: 8080, health_path: /health}\n"))
+		c.Doproxy("scale", "web=2", "--no-wait")
+		c.Doproxy("resume", "web")
+		awaitImages(c, nextImage, 2)
+	})
+}
