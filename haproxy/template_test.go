@@ -115,6 +115,7 @@ func TestAddedServersAreAsInTheFile(t *testing.T) {
 			r.template(c.text)
 			a, b := c.app(t, "www-1"), c.app(t, "www-2")
 			web := &r.cfg.Backends[0]
+			web.CheckInter = time.Second // a check has as long for its TLS handshake
 			web.Servers = []haproxy.Server{a.server(100)}
 			r.start()
 			r.apply()
