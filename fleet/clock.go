@@ -36,6 +36,12 @@ func (in *Input) deadline(since time.Time, within time.Duration) time.Time {
 	return end
 }
 
+// drainDeadline is deadline for a wait that clients depend on. One from before the term begins anew, as etcd's leases do under a new
+// leader: how much of it has passed is known only if both leaders' clocks are right.
+func (in *Input) drainDeadline(since time.Time, within time.Duration) time.Time {
+	return later(in.recordedTime(since), in.Facts.Term).Add(within)
+}
+
 // isRecent says whether a time by the wall clock of any node is less than a while away.
 func (in *Input) isRecent(t time.Time, while time.Duration) bool {
 	return !t.IsZero() && in.Now.Add(in.Ahead).Sub(t).Abs() < while

@@ -70,8 +70,8 @@ func TestPlanTimesOfAnotherClock(t *testing.T) {
 	}{
 		{"boots since an hour ago, as this term begins", inventory.Booting,
 			func(s *scene) { s.Facts.Term, s.d.Since = noon.Add(-10*time.Second), noon.Add(-time.Hour) }, ""},
-		{"drains since an hour ago, as this term begins", inventory.Draining, func(s *scene) {
-			s.pool.Desired, s.Facts.Term, s.d.Since = 2, noon.Add(-10*time.Second), noon.Add(-time.Hour)
+		{"drains since an hour ago, and this term is shorter than a drain", inventory.Draining, func(s *scene) {
+			s.pool.Desired, s.Facts.Term, s.d.Since = 2, noon.Add(-4*time.Minute), noon.Add(-time.Hour)
 			s.sees(3, inventory.ServerState{Sessions: 1})
 		}, ""},
 		{"drains since in an hour", inventory.Draining, func(s *scene) {

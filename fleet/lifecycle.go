@@ -241,7 +241,7 @@ func (pp *poolDraft) advanceBooting(m *dropletDraft) {
 // advanceDraining waits until no session is left, up to the deadline.
 func (pp *poolDraft) advanceDraining(m *dropletDraft) {
 	within := time.Duration(pp.policy.DrainDeadline)
-	deadline := pp.deadline(m.d.Since, within)
+	deadline := pp.drainDeadline(m.d.Since, within)
 	// Clients with a cookie come back without having a connection open.
 	isAwaited := pp.old.Backend.StickyCookie != "" && !pp.nodes.hasQuorum(m.d, inventory.Down)
 	isDrained := !isAwaited && pp.nodes.isDrained(m.d)

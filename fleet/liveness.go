@@ -70,7 +70,7 @@ type silentNode struct {
 // silentNodes returns the nodes that went silent within a time, the first to be silent for that long first.
 func (v *view) silentNodes(within time.Duration) (silent []silentNode) {
 	consider := func(name string, since time.Time) {
-		if until := v.deadline(since, within); v.State.Nodes.Get(name) == nil && v.now.Before(until) {
+		if until := v.drainDeadline(since, within); v.State.Nodes.Get(name) == nil && v.now.Before(until) {
 			silent = append(silent, silentNode{name, until})
 		}
 	}

@@ -104,12 +104,13 @@ func TestSilenceByAnotherClock(t *testing.T) {
 	s := newScene(inventory.Draining)
 	s.pool.Desired = 2
 	s.sees(3, inventory.ServerState{})
-	s.Facts.Term = noon.Add(-takeover + time.Second)
+	within := time.Duration(inventory.Policy{}.WithDefaults().DrainDeadline)
+	s.Facts.Term = noon.Add(-within + time.Second)
 	s.State.Members.Set("lb-4", &inventory.Member{Name: "lb-4", Silent: noon.Add(-time.Hour), Mod: 1})
 	if got := story(Plan(s.Input)); got != "note drain web" {
-		t.Errorf("at the end of the takeover: %s", got)
+		t.Errorf("when the term has almost lasted for the drain deadline: %s", got)
 	}
-	s.Facts.Term = noon.Add(-takeover)
+	s.Facts.Term = noon.Add(-within)
 	if got := story(Plan(s.Input)); got != "web-1 deleting id 1001" {
 		t.Errorf("after it: %s", got)
 	}
