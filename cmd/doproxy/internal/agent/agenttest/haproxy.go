@@ -39,6 +39,7 @@ type HAProxy struct {
 
 	errorShares map[string]float64 // see SetErrorShare; nil: nobody called it
 	cut         map[string]bool    // the droplets that it does not reach
+	isCutOff    bool               // it reaches none
 }
 
 // server is what HAProxy knows of one server. It is guarded by HAProxy.mu.
@@ -84,10 +85,17 @@ func (h *HAProxy) Cut(droplet string, isCut bool) {
 	h.cut[droplet] = isCut
 }
 
+// CutAll is Cut for all droplets, also those that come later.
+func (h *HAProxy) CutAll(isCut bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.isCutOff = isCut
+}
+
 // call sends a request to a server.
 func (h *HAProxy) call(ctx context.Context, s *server, url string) (string, error) {
 	h.mu.Lock()
-	isCut := h.cut[s.hostname]
+	isCut := h.isCutOff || h.cut[s.hostname]
 	h.mu.Unlock()
 	if isCut {
 		return "", syscall.ECONNREFUSED

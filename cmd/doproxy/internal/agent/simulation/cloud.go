@@ -18,7 +18,7 @@ var cloudFaults = []kind{
 		}
 		return fmt.Sprintf("the app of droplet %d ends", id), func() {
 			w.ended = append(w.ended, id)
-			w.excuse(0)                          // until HAProxy has found out, others may leave
+			w.excuse()                           // until HAProxy has found out, others may leave
 			_ = w.Cloud.KillApp(w.Context(), id) // it may be gone
 		}
 	}},
@@ -41,7 +41,7 @@ var cloudFaults = []kind{
 			return "", nil
 		}
 		return fmt.Sprintf("somebody deletes droplet %d at DigitalOcean", id), func() {
-			w.excuse(0)
+			w.excuse()
 			_ = w.DeleteDroplet(id) // which may get a fault itself
 		}
 	}},

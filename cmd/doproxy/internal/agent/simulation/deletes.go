@@ -34,10 +34,19 @@ func (w *world) checkDelete(c *agenttest.Cluster, n *agenttest.Node, id int) {
 		isThere, getsRequests := balancer.HAProxy.State(pool, record.Name)
 		isLive := state.Nodes.Get(balancer.Name) != nil && now.After(w.awayUntil[balancer].Add(steady))
 		switch {
-		case getsRequests && (!isLeaving || now.Sub(leaves) < drainDeadline):
+		case getsRequests && (!isLeaving || now.Sub(leaves) < w.shortestDrain()):
 			w.t.Errorf("%9s  %s deletes %s, to which the HAProxy of %s sends requests", c.Elapsed(), n.Name, record.Name, balancer.Name)
 		case isThere && isLive && now.Sub(record.Since) < removeDeadline:
 			w.t.Errorf("%9s  %s deletes %s, which the HAProxy of %s has not taken out", c.Elapsed(), n.Name, record.Name, balancer.Name)
 		}
 	}
+}
+
+// shortestDrain is how long doproxy waits at least before it deletes a droplet that may get requests. A leader follows a clock that was set
+// by a tenth of the time that passes. w.mu is held.
+func (w *world) shortestDrain() time.Duration {
+	if len(w.clocks) > 0 {
+		return drainDeadline * 9 / 10
+	}
+	return drainDeadline
 }

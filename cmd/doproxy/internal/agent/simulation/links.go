@@ -22,6 +22,17 @@ var linkFaults = []kind{
 			w.endAfter(d, n.Name+" reaches "+link.droplet, func() { n.HAProxy.Cut(link.droplet, false) })
 		}
 	}},
+	{3, func(w *world) (string, func()) {
+		n, d := w.anyNode(), time.Minute+w.span()
+		if w.isAnyOff {
+			return "", nil
+		}
+		return fmt.Sprintf("%s reaches no droplet for %s", n.Name, d), func() {
+			end := w.beginOutage(n, false)
+			n.HAProxy.CutAll(true)
+			w.endAfter(d, n.Name+" reaches droplets", func() { n.HAProxy.CutAll(false); end() })
+		}
+	}},
 }
 
 // link is the network between a load balancer and a droplet.

@@ -36,11 +36,10 @@ var balancerFaults = []kind{
 			return "", nil
 		}
 		return fmt.Sprintf("the machine of %s is off for %s", n.Name, d), func() {
-			w.isAnyOff = true
+			end := w.beginOutage(n, true)
 			w.isAway(n, d)
-			w.excuse(d)
 			n.PowerOff()
-			w.endAfter(d, "the machine of "+n.Name+" starts", func() { n.PowerOn(); w.isAnyOff = false })
+			w.endAfter(d, "the machine of "+n.Name+" starts", func() { n.PowerOn(); end() })
 		}
 	}},
 	{3, func(w *world) (string, func()) {
@@ -49,11 +48,10 @@ var balancerFaults = []kind{
 			return "", nil
 		}
 		return fmt.Sprintf("HAProxy of %s ends for %s", n.Name, d), func() {
-			w.isAnyOff = true
+			end := w.beginOutage(n, false)
 			w.isAway(n, d)
-			w.excuse(d)
 			n.HAProxy.SetRunning(false)
-			w.endAfter(d, "HAProxy of "+n.Name+" starts", func() { n.HAProxy.SetRunning(true); w.isAnyOff = false })
+			w.endAfter(d, "HAProxy of "+n.Name+" starts", func() { n.HAProxy.SetRunning(true); end() })
 		}
 	}},
 	{3, func(w *world) (string, func()) {
@@ -67,13 +65,16 @@ var balancerFaults = []kind{
 			w.endAfter(d, "HAProxy of "+n.Name+" takes changes", func() {
 				w.isAnyOff = false
 				w.refuse(n, nil)
-				w.excuse(0) // until it has checked the droplets that it did not know
+				w.excuse() // until it has checked the droplets that it did not know
 			})
 		}
 	}},
 	{4, func(w *world) (string, func()) {
 		n, d, delay := w.anyNode(), w.span(), time.Duration(1+w.random.IntN(8))*time.Second
 		return fmt.Sprintf("HAProxy of %s takes %s for a change for %s", n.Name, delay, d), func() {
+			w.mu.Lock()
+			w.slowest[n] = max(w.slowest[n], delay)
+			w.mu.Unlock()
 			n.HAProxy.SetDelay(delay)
 			w.endAfter(d, "HAProxy of "+n.Name+" is fast", func() { n.HAProxy.SetDelay(0) })
 		}
@@ -107,6 +108,8 @@ var clockFaults = []kind{
 		n, d := w.anyNode(), time.Duration(w.random.IntN(7200)-3600)*time.Second
 		return fmt.Sprintf("the clock of %s is set to be %s ahead", n.Name, d), func() {
 			n.SetClock(d)
+			w.mu.Lock()
+			defer w.mu.Unlock()
 			w.clocks[n] = true
 		}
 	}},
@@ -122,17 +125,11 @@ func (w *world) refuse(n *agenttest.Node, err error) {
 	}
 }
 
-// excuse lets clients fail while the machine that they reach is off, until a reserved IP leaves it, and for as long as the cluster may need
-// to find out.
-func (w *world) excuse(d time.Duration) {
+// excuse lets clients fail for as long as HAProxy may need to find out what has just happened.
+func (w *world) excuse() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.ReservedIP.IsValid() {
-		d = 0
-	}
-	if until := time.Now().Add(d + failover); until.After(w.excusedUntil) {
-		w.excusedUntil = until
-	}
+	w.excusedUntil = time.Now().Add(checkTime)
 }
 
 // isAway notes that the cluster does not hear of a node for some time.
@@ -156,7 +153,7 @@ func (w *world) withAwaited(c *agenttest.Cluster) *agenttest.Cluster {
 	awaited := *c
 	awaited.Nodes = slices.DeleteFunc(slices.Clone(c.Nodes), func(n *agenttest.Node) bool {
 		now := time.Now()
-		return now.Before(w.awayUntil[n]) && now.Sub(w.awaySince[n]) >= drainDeadline
+		return now.Before(w.awayUntil[n]) && now.Sub(w.awaySince[n]) >= w.shortestDrain()
 	})
 	return &awaited
 }

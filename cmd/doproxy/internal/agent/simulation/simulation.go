@@ -56,7 +56,8 @@ func Run(t *testing.T, o Options) {
 		limit: dropletLimit{droplets: firstLimit, allowed: firstLimit}, mayWant: []int{0},
 		serving: map[int]time.Time{}, answered: map[int]time.Time{}, dismissed: map[int]bool{},
 		names: map[string]int{}, leaving: map[string]time.Time{}, deleted: map[string]time.Time{}, cutUntil: map[link]time.Time{},
-		existed: map[int]time.Time{}, repeats: map[int]repeats{},
+		existed: map[int]time.Time{}, repeats: map[int]repeats{}, addressed: map[string]time.Time{},
+		slowest:   map[*agenttest.Node]time.Duration{},
 		awaySince: map[*agenttest.Node]time.Time{}, awayUntil: map[*agenttest.Node]time.Time{}, refusing: map[*agenttest.Node]time.Time{},
 	}
 	if o.IsHard {
@@ -98,10 +99,9 @@ type world struct {
 	// createTime is how long a call that creates droplets is on its way.
 	createTime time.Duration
 
-	ends     []ending                 // of faults that stand, in no order
-	ended    []int                    // droplets whose app has ended
-	isAnyOff bool                     // a machine or HAProxy of a load balancer, or one that takes no changes
-	clocks   map[*agenttest.Node]bool // were set
+	ends     []ending // of faults that stand, in no order
+	ended    []int    // droplets whose app has ended
+	isAnyOff bool     // a load balancer serves nobody, or takes no changes
 
 	mu sync.Mutex // guards the rest, which clients read at any time
 	// limit is how many droplets may exist, and leader who may change that.
@@ -111,6 +111,8 @@ type world struct {
 	mayWant []int
 	// serving is since when each droplet's app answers, by id.
 	serving map[int]time.Time
+	// addressed is since when DigitalOcean has told each one's address, by name.
+	addressed map[string]time.Time
 	// answered is when each last did, and wanted how many there were to be.
 	answered map[int]time.Time
 	wanted   int
@@ -127,14 +129,19 @@ type world struct {
 	// existed is when each was last there, and repeats are the calls for it since.
 	existed map[int]time.Time
 	repeats map[int]repeats
-	// excusedUntil is how long clients may fail: the machine that they reached has died.
+	// excusedUntil is how long clients may fail: something has just died.
 	excusedUntil time.Time
+	outage       outage
 	// awaySince and awayUntil are when the cluster does not hear of a node.
 	awaySince, awayUntil map[*agenttest.Node]time.Time
 	// cutUntil is how long load balancers do not reach droplets.
 	cutUntil map[link]time.Time
+	// clocks are the nodes whose clocks were set.
+	clocks map[*agenttest.Node]bool
 	// refusing is since when HAProxies refuse changes.
 	refusing map[*agenttest.Node]time.Time
+	// slowest is the longest that each has taken for one.
+	slowest map[*agenttest.Node]time.Duration
 }
 
 func (w *world) must(err error) {

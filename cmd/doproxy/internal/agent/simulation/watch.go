@@ -16,8 +16,8 @@ const (
 	lookEvery    = 4
 	// steady is for how long a droplet must have answered before clients can count on it: it is checked, and on a majority of the nodes.
 	steady = 30 * time.Second
-	// failover is how long clients may be without an answer after what they reach has died.
-	failover = 10 * time.Second
+	// checkTime is how long HAProxy may need to find out that a droplet has died, or answers again.
+	checkTime = 10 * time.Second
 )
 
 // watch sends requests as clients do, and checks all the time what must hold at any time, until stop is called.
@@ -27,25 +27,28 @@ func (w *world) watch() (stop func()) {
 		var waiting sync.WaitGroup
 		defer close(ended)
 		defer waiting.Wait()
-		failing := false
+		isReported := false // that clients get no answer, since one last did
 		for tick, n := time.Tick(requestEvery), 0; ; n++ {
 			select {
 			case <-end:
 				return
 			case <-tick:
 			}
+			entry := w.Entry(n)
 			if n%lookEvery == 0 {
 				w.lookAtCloud()
+				w.checkFailover(entry)
 			}
-			entry := w.Entry(n)
 			if n%longEvery == 0 && entry != nil {
 				waiting.Go(func() { w.requestLong(entry) })
 			}
 			err := w.Request(entry, pool)
-			if could := w.canServe(entry); err != nil && !failing && could != 0 {
+			if err == nil {
+				isReported = false
+			} else if could := w.canServe(entry); could != 0 && !isReported {
 				w.t.Errorf("%9s  a client got no answer, and droplet %d could have given one: %v", w.Elapsed(), could, err)
+				isReported = true
 			}
-			failing = err != nil
 		}
 	}()
 	return func() { close(end); <-ended }
@@ -75,26 +78,36 @@ func (w *world) lookAtCloud() {
 	}
 	w.serving = serving
 	state := w.LastState()
+	for _, d := range state.PoolDroplets(pool) {
+		if _, isKnown := w.addressed[d.Name]; !isKnown && d.PrivateIPv4.IsValid() {
+			w.addressed[d.Name] = now
+		}
+	}
 	w.noteLeader(state.Leader.Name)
 	w.checkLeaving(state)
 	w.checkLimit(count)
 }
 
 // canServe returns a droplet that clients of a load balancer can expect an answer from, as it has been well for some time; 0 if there is
-// none, or the machine has just died. Names lead to no load balancer that is out of touch.
+// none, or the load balancer itself has failed. Names lead to no load balancer that is out of touch.
 func (w *world) canServe(entry *agenttest.Node) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
-	if slices.Contains(w.mayWant, 0) || now.Before(w.excusedUntil) || !w.ReservedIP.IsValid() && now.Before(w.awayUntil[entry].Add(steady)) {
+	if slices.Contains(w.mayWant, 0) || now.Before(w.excusedUntil.Add(2*w.slowest[entry])) || entry == nil || entry == w.outage.node ||
+		!w.ReservedIP.IsValid() && now.Before(w.awayUntil[entry].Add(steady)) {
 		return 0
 	}
 	if since, isRefusing := w.refusing[entry]; isRefusing {
 		now = since // it knows none that came later
 	}
+	if since := w.awaySince[entry]; time.Now().Before(w.awayUntil[entry].Add(steady)) && since.Before(now) {
+		now = since
+	}
 	for name, id := range w.names {
 		since, answers := w.serving[id]
-		if answers && now.Sub(since) >= steady && !w.dismissed[id] && w.reaches(entry, name) {
+		addressed, isAddressed := w.addressed[name]
+		if answers && isAddressed && min(now.Sub(since), now.Sub(addressed)) >= steady && !w.dismissed[id] && w.reaches(entry, name) {
 			return id
 		}
 	}

@@ -1,0 +1,79 @@
+package simulation
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/cmd/doproxy/internal/agent/agenttest"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+const (
+	// failoverLimit is how long a reserved IP may stay at a load balancer that serves nobody, while nothing stands in its way.
+	failoverLimit = 45 * time.Second
+	// holdDown is the default of ingress.hold_down.
+	holdDown = 5 * time.Second
+)
+
+// outage is that of the one load balancer which serves nobody.
+type outage struct {
+	node *agenttest.Node // nil: all serve
+	// isOff says that its agent has ended, too.
+	isOff bool
+	// movable is since when nothing stands in the way of its reserved IP.
+	movable time.Time
+}
+
+// beginOutage notes that a load balancer serves nobody, and returns what ends that.
+func (w *world) beginOutage(n *agenttest.Node, isOff bool) (end func()) {
+	set := func(o outage) {
+		w.excuse()
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.isAnyOff, w.outage = o.node != nil, o
+	}
+	set(outage{n, isOff, time.Now()})
+	return func() { set(outage{}) }
+}
+
+// checkFailover: the reserved IP leaves a load balancer that serves nobody.
+func (w *world) checkFailover(holder *agenttest.Node) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	o, now := &w.outage, time.Now()
+	switch {
+	case !w.ReservedIP.IsValid() || o.node == nil:
+	case holder != o.node || !w.canFailOver():
+		o.movable = now
+	case now.Sub(o.movable) > failoverLimit:
+		w.t.Errorf("%9s  the reserved IP is at %s, which serves nobody, and could have moved for %s", w.Elapsed(), holder.Name, failoverLimit)
+		o.movable = now.Add(time.Hour) // once is enough
+	}
+}
+
+// canFailOver says whether nothing keeps the reserved IP at the load balancer that serves nobody. w.mu is held.
+func (w *world) canFailOver() bool {
+	state, now := w.LastState(), time.Now()
+	if a := state.Assignments.Get(w.ReservedIP); state.Pause != nil ||
+		a != nil && len(a.Moves) > 0 && time.Since(a.Since) < holdDown<<(len(a.Moves)-1) {
+		return false
+	}
+	hasSuccessor := false
+	for _, n := range w.Nodes {
+		_, isRefusing := w.refusing[n]
+		if isOff := n == w.outage.node && w.outage.isOff; isRefusing || !isOff && now.Before(w.awayUntil[n]) {
+			return false
+		}
+		if m := state.Members.Get(n.Name); n != w.outage.node && m != nil && m.Drained.IsZero() {
+			hasSuccessor = hasSuccessor || slices.ContainsFunc(state.PoolDroplets(pool), func(d *inventory.Droplet) bool {
+				_, getsRequests := n.HAProxy.State(pool, d.Name)
+				return getsRequests && d.Phase == inventory.Serving
+			})
+		}
+	}
+	faults, err := w.Cloud.Faults(w.Context())
+	return hasSuccessor && err == nil &&
+		!slices.ContainsFunc(faults, func(f dosim.Fault) bool { return !strings.HasPrefix(f.Path, "/v2/droplets") })
+}
