@@ -47,7 +47,7 @@ func (p *shared) awaitCreates(pool *inventory.Pool, delay createDelay) {
 	case createThrottled:
 		p.reportThrottled()
 	case createAfterRestore:
-		p.out.awaitCloud(pool.RestoredAt)
+		p.out.awaitCloud(p.restoredAt(pool))
 	case createAfterFailure:
 		p.out.wakeAt(pool.RetryAt)
 	}

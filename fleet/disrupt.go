@@ -49,7 +49,7 @@ func (p *planner) disrupt(pp *poolDraft) {
 			pp.edit().ScaleInAllowance--
 			c.droplet.withPool = true
 		}
-		p.evict(c.droplet, c.reason, c.text)
+		pp.evict(c.droplet, c.reason, c.text)
 		c.droplet.edit().Cause = pp.pool().Cause
 		if isReplacedFor(c.reason) || c.reason == inventory.ReasonSurplus && pp.hasRecovered() {
 			c.droplet.edit().Cause = nil

@@ -39,6 +39,7 @@ type Facts struct {
 	reporting    map[string]bool // that were alive when Observe was called last
 	members      map[string]bool // that were on record
 	ordinals     map[string]int64
+	restored     map[string]time.Time // the last Pool.RestoredAt, which a request clears, by pool
 	verify       verifyRequest
 	repair       time.Time // when a repair was last asked for
 	listing      bool
@@ -70,6 +71,7 @@ func NewFacts(now time.Time) *Facts {
 		nodes:    map[string]time.Time{},
 		members:  map[string]bool{},
 		ordinals: map[string]int64{},
+		restored: map[string]time.Time{},
 		creating: map[string]time.Time{},
 		creates:  map[string]int{},
 		outcomes: map[string]outcome{},
@@ -146,6 +148,9 @@ func (f *Facts) Observe(s *inventory.State, now time.Time) {
 	f.observeVanished(s)
 	for p := range s.Pools.Values() {
 		f.ordinals[p.HostnamePrefix] = max(f.ordinals[p.HostnamePrefix], p.NextOrdinal)
+		if !p.RestoredAt.IsZero() {
+			f.restored[p.Name] = p.RestoredAt
+		}
 	}
 	if v := s.Verify; v != nil && v.ID != f.verify.id {
 		f.verify = verifyRequest{id: v.ID, seen: now}

@@ -22,6 +22,18 @@ func (v *view) healthOf(d *inventory.Droplet) string {
 	return inventory.Unchecked
 }
 
+// isHealthyOnQuorum says whether a droplet is up on more than half of the nodes with HAProxy running. One that is cut off from all
+// droplets says nothing about this one.
+func (v *view) isHealthyOnQuorum(d *inventory.Droplet) bool {
+	up, voters := v.nodes.countHealth(d, inventory.Up), len(v.nodes.running)
+	for _, node := range v.nodes.running {
+		if up > 0 && 2*up <= voters && node.Health(d).Health == inventory.Down && v.State.IsCutOff(node) {
+			voters--
+		}
+	}
+	return 2*up > voters
+}
+
 // wasDown says whether a droplet was down when that was last known.
 func (v *view) wasDown(d *inventory.Droplet) bool {
 	switch v.healthOf(d) {

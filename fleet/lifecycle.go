@@ -186,7 +186,7 @@ func (pp *poolDraft) advanceBooting(m *dropletDraft) {
 	if d.Active.IsZero() || !reachable(d) {
 		pp.out.awaitDroplet(d.ID, d.Since)
 	}
-	if reachable(d) && pp.nodes.hasQuorum(d, inventory.Up) {
+	if reachable(d) && pp.isHealthyOnQuorum(d) {
 		m.setPhase(inventory.Serving, pp.now, "", "")
 		if d = m.d; d.Served.IsZero() {
 			d.Served = pp.now
@@ -231,7 +231,11 @@ func (pp *poolDraft) advanceBooting(m *dropletDraft) {
 			d.Name, reason, kept)).Fix = "repair it, or `doproxy delete " + d.Name + "`"
 		return
 	}
-	m.setPhase(inventory.Deleting, pp.now, inventory.ReasonUnhealthy, reason)
+	phase := inventory.Deleting
+	if pp.mayServeUnseen(m) {
+		phase = inventory.Draining
+	}
+	m.setPhase(phase, pp.now, inventory.ReasonUnhealthy, reason)
 	m.withPool = true
 	if !wasOut {
 		pp.addFailure(d.Name+" was "+reason, EventPoolUnhealthy, d)
@@ -244,18 +248,18 @@ func (pp *poolDraft) advanceDraining(m *dropletDraft) {
 	deadline := pp.drainDeadline(m.d.Since, within)
 	// Clients with a cookie come back without having a connection open.
 	isAwaited := pp.old.Backend.StickyCookie != "" && !pp.nodes.hasQuorum(m.d, inventory.Down)
-	isDrained := !isAwaited && pp.nodes.isDrained(m.d)
-	if isDrained {
+	isDrained := !reachable(m.d) || !isAwaited && pp.nodes.isDrained(m.d)
+	if isDrained && (reachable(m.d) || pp.mayServeUnseen(m)) {
 		if silent := pp.silentNodes(within); len(silent) > 0 {
 			isDrained = false
 			pp.out.wakeAt(silent[0].until)
-			if reachable(m.d) && pp.now.Before(deadline) {
+			if pp.now.Before(deadline) {
 				pp.addSilentDrain(m.d.Name, silent, deadline)
 			}
 		}
 	}
 	switch {
-	case isDrained, !reachable(m.d):
+	case isDrained:
 		m.setPhase(inventory.Deleting, pp.now, m.d.ReasonType, m.d.Reason)
 		m.message = "no session is left"
 	case !pp.now.Before(deadline):
@@ -314,18 +318,20 @@ func (pp *poolDraft) advanceDeleting(m *dropletDraft) {
 }
 
 // evict makes a droplet leave. One that boots is deleted without a drain only if HAProxy has
-// checked it and finds it down: see mayServe.
-func (p *shared) evict(m *dropletDraft, reason inventory.DropletReason, text string) {
+// checked it and finds it down: see mayServe and mayServeUnseen.
+func (pp *poolDraft) evict(m *dropletDraft, reason inventory.DropletReason, text string) {
 	d := m.d
 	switch {
 	case m.cloudState == notRequested:
 		m.forget = true
 		m.event, m.message = EventDropletDeleted, text+" before it was made"
+	case pp.mayServeUnseen(m):
+		m.setPhase(inventory.Draining, pp.now, reason, text)
 	case m.cloudState == requestInFlight, m.cloudState == goneFromCloud, !reachable(d),
-		d.Phase == inventory.Booting && !p.mayServe(m):
-		m.setPhase(inventory.Deleting, p.now, reason, text)
+		d.Phase == inventory.Booting && !pp.mayServe(m):
+		m.setPhase(inventory.Deleting, pp.now, reason, text)
 	default:
-		m.setPhase(inventory.Draining, p.now, reason, text)
+		m.setPhase(inventory.Draining, pp.now, reason, text)
 	}
 }
 

@@ -101,10 +101,9 @@ func (p *planner) investigateEmptyList() (confirmed []missingDroplet) {
 			p.out.addCondition("tag", EventTagLost, "", "", fmt.Sprintf("the cluster's tag was deleted at DigitalOcean: %d droplets on "+
 				"record get it again", len(p.missing)))
 			return p.missing
-		case g.sentAt.Before(p.f.List.Sent):
-		case g.state == stateExists:
+		case g.state == stateExists && !g.sentAt.Before(p.f.List.Sent):
 			known++
-		case g.state == stateGone:
+		case g.state == stateGone && !g.sentAt.Before(p.oldestCorrection()): // lists may come every few seconds
 			gone++
 		}
 	}

@@ -57,7 +57,20 @@ func (m *dropletDraft) isStale(pool *inventory.Pool) bool {
 // isRestoreRecent says whether a pool's record was restored from an older copy so lately
 // that the list may still lack droplets which that copy does not know.
 func (v *view) isRestoreRecent(pool *inventory.Pool) bool {
-	return !pool.RestoredAt.IsZero() && (v.f.List == nil || !v.f.List.Sent.After(pool.RestoredAt.Add(v.Settings.ListLag)))
+	at := v.restoredAt(pool)
+	return !at.IsZero() && (v.f.List == nil || !v.f.List.Sent.After(at.Add(v.Settings.ListLag)))
+}
+
+// restoredAt returns when a pool's record was last found to be restored, also if a request has said since how many droplets are wanted.
+func (v *view) restoredAt(pool *inventory.Pool) time.Time {
+	return v.recordedTime(later(pool.RestoredAt, v.f.restored[pool.Name]))
+}
+
+// mayServeUnseen says whether the HAProxy of a silent node may send requests to a droplet that does not serve on record: the store may
+// have been restored before this term, from a copy that has the droplet as it once was.
+func (s *snapshot) mayServeUnseen(m *dropletDraft) bool {
+	return m.cloudState == existsAtCloud && !s.recordedTime(m.d.Created).After(s.f.Term) &&
+		len(s.silentNodes(time.Duration(s.policy.DrainDeadline))) > 0
 }
 
 // clearScaleInAllowance ends what no surplus needs any more: the allowance of requests, and

@@ -30,7 +30,7 @@ func Target(state *inventory.State, address netip.Addr, to string) (node string,
 				st.reason = name + " is drained"
 			}
 		}
-		if st.reason == "" && isCutOff(state, n) {
+		if st.reason == "" && state.IsCutOff(n) {
 			st.reason = name + reachesNoDroplet
 		}
 		st.fit = st.reason == ""

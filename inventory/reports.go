@@ -109,3 +109,23 @@ func (s *State) Reports() *Reports { return s.nodeIndex().reports() }
 
 // CountDown returns how many of the nodes that report find a droplet down.
 func (s *State) CountDown(d *Droplet) int { return s.Reports().CountDown(d) }
+
+// IsCutOff says whether a node finds every serving droplet down, and another node finds one up. Its private network is down then, or a
+// firewall keeps it out: an application that fails does so for all nodes.
+func (s *State) IsCutOff(n *Node) bool { return s.MayBeCutOff(n) && !s.findsAny(n, Unchecked) }
+
+// MayBeCutOff is IsCutOff but for droplets that the node has not checked.
+func (s *State) MayBeCutOff(n *Node) bool {
+	return len(n.Servers) > 0 && !s.findsAny(n, Up) &&
+		slices.ContainsFunc(s.SortedNodes(), func(other *Node) bool { return other.HAProxy == "running" && s.findsAny(other, Up) })
+}
+
+// findsAny says whether a node reports this health of a droplet that serves.
+func (s *State) findsAny(n *Node, health string) bool {
+	for d := range s.Droplets.Values() {
+		if d.Phase == Serving && n.Health(d).Health == health {
+			return true
+		}
+	}
+	return false
+}

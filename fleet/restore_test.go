@@ -1,0 +1,76 @@
+package fleet
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// TestRestoredBootingWaitsForSilentNodes: a droplet that an older copy of the store has as booting may serve on a node that is silent.
+func TestRestoredBootingWaitsForSilentNodes(t *testing.T) {
+	down := inventory.ServerState{Health: inventory.Down}
+	removed := func(s *scene) { s.pool.Desired, s.pool.Remove = 2, []string{"web-1"} }
+	unaddressed := func(s *scene) { s.d.PrivateIPv4, s.Facts.List = netip.Addr{}, nil }
+	for _, test := range []struct {
+		name  string
+		phase inventory.Phase
+		set   func(*scene)
+		waits string
+	}{
+		{"is down on the others", inventory.Booting, func(s *scene) { removed(s); s.sees(3, down) }, "web-1 draining"},
+		{"has no address on record", inventory.Booting, func(s *scene) { removed(s); unaddressed(s) }, "web-1 draining"},
+		{"boots for too long", inventory.Booting, func(s *scene) { s.d.Since = s.d.Created; s.sees(3, down) }, "web-1 draining"},
+		{"drains without an address", inventory.Draining, func(s *scene) { removed(s); unaddressed(s) }, "note drain web"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			s := newScene(test.phase)
+			s.Facts.Term, s.d.Created = noon.Add(-time.Minute), noon.Add(-time.Hour)
+			test.set(s)
+			if got := story(Plan(s.Input)); !strings.Contains(got, "web-1 deleting") {
+				t.Errorf("while all nodes report: %s", got)
+			}
+			s.State.Members.Set("lb-4", &inventory.Member{Name: "lb-4", Silent: noon.Add(-time.Minute), Mod: 1})
+			if got := story(Plan(s.Input)); !strings.Contains(got, test.waits) || strings.Contains(got, "web-1 deleting") {
+				t.Errorf("while one is silent: %s, want %s", got, test.waits)
+			}
+		})
+	}
+}
+
+// TestScaleAfterRestoreWaitsForList: droplets that the copy does not know count for the limits once a list shows them, also if somebody has
+// scaled the pool before that.
+func TestScaleAfterRestoreWaitsForList(t *testing.T) {
+	s := newScene(inventory.Serving)
+	s.pool.RestoredAt = noon.Add(-5 * time.Second)
+	s.Facts.Observe(s.State, s.pool.RestoredAt)
+	s.pool.RestoredAt, s.pool.Desired = time.Time{}, 4
+	if got := story(Plan(s.Input)); got != "" {
+		t.Errorf("at once: %s", got)
+	}
+	s.Now = noon.Add(time.Minute)
+	s.list(s.Now, 1000, 1001, 1002)
+	if got := story(Plan(s.Input)); !strings.Contains(got, "create web-3") {
+		t.Errorf("after a later list: %s", got)
+	}
+}
+
+// TestDeniedDropletsAreNotAskedForWithEachList: all droplets of a restored copy are gone, and lists come often.
+func TestDeniedDropletsAreNotAskedForWithEachList(t *testing.T) {
+	s := newScene(inventory.Serving)
+	s.d.Since = noon.Add(-time.Hour)
+	for id := int64(1000); id < 1003; id++ {
+		s.Facts.known[id] = knownDroplet{state: stateGone, sentAt: noon.Add(-10 * time.Second)}
+	}
+	s.list(noon)
+	if got := story(Plan(s.Input)); got != "note vanished web" {
+		t.Errorf("after ten seconds: %s", got)
+	}
+	s.Now = noon.Add(time.Minute)
+	s.list(s.Now)
+	if got := story(Plan(s.Input)); !strings.Contains(got, "get 100") {
+		t.Errorf("after a minute: %s", got)
+	}
+}
