@@ -72,6 +72,7 @@ func (s *snapshot) evictionCost(m *dropletDraft, canaries []*dropletDraft) int {
 		requested
 		notWorking
 		booting
+		doubtful
 		unproved
 		replaceable
 		proved
@@ -88,8 +89,10 @@ func (s *snapshot) evictionCost(m *dropletDraft, canaries []*dropletDraft) int {
 		return requested
 	case m.d.Phase == inventory.Booting:
 		return booting // it will serve before long
-	case s.nodes.hasQuorum(m.d, inventory.Down), s.wasDown(m.d), m.d.IsEjected():
+	case s.wasDown(m.d), m.d.IsEjected():
 		return notWorking
+	case s.nodes.hasQuorum(m.d, inventory.Down):
+		return doubtful // to silent nodes it may be up
 	}
 	r := s.rollout
 	isUnderWay := r != nil && r.Phase != inventory.RolloutComplete

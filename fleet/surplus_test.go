@@ -21,3 +21,19 @@ func TestDownLeavesBeforeBooting(t *testing.T) {
 		t.Errorf("of web-1, which is down, and web-3, which boots, the plan is %q", got)
 	}
 }
+
+// TestBootingLeavesBeforeWhatFewFindDown: most nodes are silent, and their clients may need the droplet that the one which reports does not
+// reach.
+func TestBootingLeavesBeforeWhatFewFindDown(t *testing.T) {
+	s := newScene(inventory.Booting)
+	s.d.Created, s.pool.Desired, s.pool.ScaleInAllowance = noon.Add(-2*time.Minute), 2, 1
+	for _, name := range []string{"lb-2", "lb-3"} {
+		s.State.Nodes.Delete(name)
+		s.State.Members.Set(name, &inventory.Member{Name: name, Silent: noon.Add(-time.Minute), Mod: 1})
+	}
+	s.State.Members.Set("lb-1", &inventory.Member{Name: "lb-1", Mod: 1})
+	s.State.Nodes.Get("lb-1").Servers["web-0"] = inventory.ServerState{Health: inventory.Down}
+	if got := story(Plan(s.Input)); !strings.Contains(got, "web-1 draining") || strings.Contains(got, "web-0 draining") {
+		t.Error(got)
+	}
+}
