@@ -68,9 +68,6 @@ var cloudFaults = []kind{
 	{4, func(w *world) (string, func()) {
 		return w.loseCreate("lack their tags", dosim.Fault{Omit: []string{"droplets.*.tags"}})
 	}},
-}
-
-var longUntruths = []kind{
 	{4, func(w *world) (string, func()) {
 		if w.countListed() <= vanishGuard { // few droplets may all be gone
 			return "", nil

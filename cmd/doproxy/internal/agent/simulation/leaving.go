@@ -8,7 +8,7 @@ import (
 )
 
 // checkLeaving takes in which droplets are on their way out on record. One that serves, that nobody named and that most HAProxies reach
-// (checkDown) goes only if as many others do as are wanted, or did until HAProxy could have found out. w.mu is held.
+// goes only if as many others do as are wanted, or did until HAProxy could have found out. w.mu is held.
 func (w *world) checkLeaving(state *inventory.State) {
 	now, answering := time.Now(), len(w.answered)
 	for id, last := range w.answered {
@@ -32,7 +32,7 @@ func (w *world) checkLeaving(state *inventory.State) {
 			w.leaving[d.Name] = now
 			w.checkDown(d)
 			since, serves := w.serving[int(d.ID)]
-			if serves && !d.Served.IsZero() && now.Sub(since) >= steady && d.ReasonType != inventory.ReasonRemoved && d.ReasonType != inventory.ReasonDown {
+			if serves && !d.Served.IsZero() && now.Sub(since) >= steady && d.ReasonType != inventory.ReasonRemoved && w.isReachedByMost(d.Name) {
 				fresh = append(fresh, d)
 			}
 		}

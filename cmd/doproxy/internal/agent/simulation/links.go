@@ -62,6 +62,17 @@ func (w *world) reaches(n *agenttest.Node, droplet string) bool {
 	return true
 }
 
+// isReachedByMost says whether half of the load balancers or more have reached a droplet for some time. w.mu is held.
+func (w *world) isReachedByMost(droplet string) bool {
+	cut := 0
+	for _, n := range w.Nodes {
+		if n == w.outage.node || time.Now().Before(w.cutUntil[link{n, droplet}].Add(steady)) {
+			cut++
+		}
+	}
+	return 2*cut <= len(w.Nodes)
+}
+
 // nameOf returns the name of a droplet.
 func (w *world) nameOf(id int) string {
 	w.mu.Lock()

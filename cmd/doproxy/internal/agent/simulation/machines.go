@@ -101,9 +101,6 @@ var balancerFaults = []kind{
 			w.endAfter(d, "the store is near "+n.Name, func() { store.SetLatency(func() time.Duration { return 0 }) })
 		}
 	}},
-}
-
-var clockFaults = []kind{
 	{3, func(w *world) (string, func()) {
 		n, d := w.anyNode(), time.Duration(w.random.IntN(7200)-3600)*time.Second
 		return fmt.Sprintf("the clock of %s is set to be %s ahead", n.Name, d), func() {

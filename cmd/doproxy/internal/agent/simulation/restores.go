@@ -29,3 +29,9 @@ var restores = []kind{
 		}
 	}},
 }
+
+// isForgotten says whether a droplet is gone, and the store was restored since it came: a copy may have its name as one that is to be
+// created. w.mu is held.
+func (w *world) isForgotten(id int) bool {
+	return w.restored.After(w.created[id]) && time.Since(w.existed[id]) > 2*lookEvery*requestEvery
+}

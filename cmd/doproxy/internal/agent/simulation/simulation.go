@@ -29,17 +29,12 @@ type kind struct {
 	draw   func(w *world) (string, func())
 }
 
-var kinds = slices.Concat(requests, limits, loads, balancerFaults, linkFaults, cloudFaults, untruths, rollouts)
-
-// hard are kinds that doproxy does not always survive yet.
-var hard = slices.Concat(restores, clockFaults, longUntruths)
+var kinds = slices.Concat(requests, limits, loads, balancerFaults, linkFaults, cloudFaults, untruths, rollouts, restores)
 
 // Options are what a history has.
 type Options struct {
 	Seed   uint64
 	Events int
-	// IsHard adds the kinds of events that doproxy does not always survive yet.
-	IsHard bool
 	// LogCalls has each call of an agent to DigitalOcean in the log.
 	LogCalls bool
 }
@@ -52,16 +47,13 @@ func Run(t *testing.T, o Options) {
 	random := drawFor(0)
 	lag := func() time.Duration { return time.Duration(random.IntN(8)) * time.Second }
 	w := &world{
-		t: t, random: random, logCalls: o.LogCalls, kinds: kinds, clocks: map[*agenttest.Node]bool{},
+		t: t, random: random, logCalls: o.LogCalls, clocks: map[*agenttest.Node]bool{},
 		limit: dropletLimit{droplets: firstLimit, allowed: firstLimit}, mayWant: []int{0},
 		serving: map[int]time.Time{}, answered: map[int]time.Time{}, dismissed: map[int]bool{},
 		names: map[string]int{}, leaving: map[string]time.Time{}, deleted: map[string]time.Time{}, cutUntil: map[link]time.Time{},
-		existed: map[int]time.Time{}, repeats: map[int]repeats{}, addressed: map[string]time.Time{},
+		created: map[int]time.Time{}, existed: map[int]time.Time{}, repeats: map[int]repeats{}, addressed: map[string]time.Time{},
 		slowest:   map[*agenttest.Node]time.Duration{},
 		awaySince: map[*agenttest.Node]time.Time{}, awayUntil: map[*agenttest.Node]time.Time{}, refusing: map[*agenttest.Node]time.Time{},
-	}
-	if o.IsHard {
-		w.kinds = slices.Concat(kinds, hard)
 	}
 	options := agenttest.Options{
 		ReservedIP: random.IntN(2) == 0,
@@ -92,7 +84,6 @@ type world struct {
 	*agenttest.Cluster
 	t        *testing.T
 	random   *rand.Rand // of the event that is drawn
-	kinds    []kind
 	logCalls bool
 	// followsLoad says that the pool has the size for its load, and not one that was asked for.
 	followsLoad bool
@@ -111,7 +102,7 @@ type world struct {
 	mayWant []int
 	// serving is since when each droplet's app answers, by id.
 	serving map[int]time.Time
-	// addressed is since when DigitalOcean has told each one's address, by name.
+	// addressed is since when most nodes can check each, by name: DigitalOcean has told its address, and they reach it.
 	addressed map[string]time.Time
 	// answered is when each last did, and wanted how many there were to be.
 	answered map[int]time.Time
@@ -126,9 +117,9 @@ type world struct {
 	dismissed map[int]bool
 	// names are the ids of all droplets that ever existed.
 	names map[string]int
-	// existed is when each was last there, and repeats are the calls for it since.
-	existed map[int]time.Time
-	repeats map[int]repeats
+	// created and existed are when each was first and last there, and repeats are the calls for it since.
+	created, existed map[int]time.Time
+	repeats          map[int]repeats
 	// excusedUntil is how long clients may fail: something has just died.
 	excusedUntil time.Time
 	outage       outage
@@ -201,13 +192,13 @@ func (w *world) nextEnd() int {
 // happen has one thing happen that is possible now.
 func (w *world) happen() {
 	total := 0
-	for _, k := range w.kinds {
+	for _, k := range kinds {
 		total += k.weight
 	}
 	for {
 		n := w.random.IntN(total)
-		i := slices.IndexFunc(w.kinds, func(k kind) bool { n -= k.weight; return n < 0 })
-		if what, f := w.kinds[i].draw(w); f != nil {
+		i := slices.IndexFunc(kinds, func(k kind) bool { n -= k.weight; return n < 0 })
+		if what, f := kinds[i].draw(w); f != nil {
 			w.do(what, f)
 			return
 		}

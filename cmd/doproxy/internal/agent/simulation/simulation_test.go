@@ -12,7 +12,6 @@ var (
 	first  = flag.Uint64("seed", 1, "the first seed")
 	count  = flag.Uint64("seeds", 20, "how many seeds")
 	calls  = flag.Bool("calls", false, "log the calls to DigitalOcean")
-	hard   = flag.Bool("hard", false, "have events, too, that doproxy does not always survive yet")
 	events = flag.Int("events", 25, "how many events a history has")
 )
 
@@ -21,7 +20,7 @@ func TestHistories(t *testing.T) {
 	for seed := *first; seed < *first+*count; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			simulation.Run(t, simulation.Options{Seed: seed, Events: *events, IsHard: *hard, LogCalls: *calls})
+			simulation.Run(t, simulation.Options{Seed: seed, Events: *events, LogCalls: *calls})
 			if t.Failed() {
 				t.Logf("the same history again: make simulate SEED=%d SEEDS=1", seed)
 			}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cmd/doproxy/internal/agent/agenttest"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 const (
@@ -64,8 +65,12 @@ func (w *world) lookAtCloud() {
 			continue
 		}
 		count++
-		if id, isKnown := w.names[d.Name]; isKnown && id != d.ID {
+		if id, isKnown := w.names[d.Name]; isKnown && id != d.ID && !w.isForgotten(id) {
 			w.t.Errorf("%9s  %s was created twice, as %d and %d", w.Elapsed(), d.Name, id, d.ID)
+		}
+		if w.names[d.Name] != d.ID {
+			w.created[d.ID] = now
+			delete(w.addressed, d.Name)
 		}
 		w.names[d.Name], w.existed[d.ID] = d.ID, now
 		if d.App == "serving" && !d.Behaviour.Unhealthy {
@@ -79,13 +84,27 @@ func (w *world) lookAtCloud() {
 	w.serving = serving
 	state := w.LastState()
 	for _, d := range state.PoolDroplets(pool) {
-		if _, isKnown := w.addressed[d.Name]; !isKnown && d.PrivateIPv4.IsValid() {
+		if _, isKnown := w.addressed[d.Name]; d.PrivateIPv4.IsValid() && (!isKnown || d.Phase == inventory.Booting && w.lacksQuorum(d.Name)) {
 			w.addressed[d.Name] = now
 		}
 	}
 	w.noteLeader(state.Leader.Name)
 	w.checkLeaving(state)
 	w.checkLimit(count)
+}
+
+// lacksQuorum says whether half of the nodes that report may be unable to check a droplet. w.mu is held.
+func (w *world) lacksQuorum(droplet string) bool {
+	reporting, checking := 0, 0
+	for _, n := range w.Nodes {
+		if _, isRefusing := w.refusing[n]; time.Now().After(w.awayUntil[n]) {
+			reporting++
+			if !isRefusing && n != w.outage.node && time.Now().After(w.cutUntil[link{n, droplet}]) {
+				checking++
+			}
+		}
+	}
+	return 2*checking <= reporting
 }
 
 // canServe returns a droplet that clients of a load balancer can expect an answer from, as it has been well for some time; 0 if there is
