@@ -96,7 +96,7 @@ func (n *liveNodes) isDrained(d *inventory.Droplet) bool {
 	for _, node := range n.live {
 		s, ok := node.Servers[d.Name]
 		isHeld := slices.ContainsFunc(node.Conditions, func(c inventory.Condition) bool { return slices.Contains(c.Names, d.Name) })
-		if !ok || node.Seen < d.Mod || s.Sessions > 0 || s.Replaced > 0 || isHeld {
+		if !ok || node.Seen < d.Mod || s.Sessions > 0 || s.Replaced > 0 || s.IsUsed || isHeld {
 			return false
 		}
 	}

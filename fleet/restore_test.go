@@ -74,3 +74,17 @@ func TestDeniedDropletsAreNotAskedForWithEachList(t *testing.T) {
 		t.Errorf("after a minute: %s", got)
 	}
 }
+
+// TestRestoredDrainWaitsForHAProxy: the copy has a drain that was taken back since, so that every node is further than its record.
+func TestRestoredDrainWaitsForHAProxy(t *testing.T) {
+	s := newScene(inventory.Draining)
+	s.pool.Desired = 2
+	s.sees(3, inventory.ServerState{Health: inventory.Up})
+	if got := story(Plan(s.Input)); got != "web-1 deleting id 1001" {
+		t.Errorf("when no HAProxy uses it: %s", got)
+	}
+	s.sees(1, inventory.ServerState{Health: inventory.Up, IsUsed: true})
+	if got := story(Plan(s.Input)); got != "" {
+		t.Errorf("while one does: %s", got)
+	}
+}

@@ -228,6 +228,9 @@ type ServerState struct {
 	// Replaced counts the workers that a reload has replaced and whose clients may
 	// still send it a request.
 	Replaced int `json:"replaced,omitempty"`
+	// IsUsed says that the droplet drains, and HAProxy sends it new requests all the same. Revisions do not show that once a store was
+	// restored: a node may be further than a record that it has never applied.
+	IsUsed bool `json:"used,omitempty"`
 	// Check is HAProxy's own account of the last check, for people.
 	Check string `json:"check,omitempty"`
 }

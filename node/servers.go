@@ -46,6 +46,7 @@ func (s *serverStates) read(st *inventory.State, droplets []*inventory.Droplet, 
 		h, _ := sample.Server(d.Pool, haproxy.ServerName(d.ID))
 		state := inventory.ServerState{
 			Health: inventory.Unchecked, Sessions: h.Sessions + h.Queue, Replaced: h.Replaced + sample.Unseen, Check: h.Check,
+			IsUsed: d.Phase == inventory.Draining && h.Up && h.Weight > 0,
 		}
 		switch {
 		case !h.Checked:
