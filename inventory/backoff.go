@@ -23,7 +23,9 @@ func (b *Backoff) Wait(ctx context.Context) error { return b.WaitOr(ctx, nil) }
 // and the next wait is about Min again.
 func (b *Backoff) WaitOr(ctx context.Context, wake <-chan struct{}) error {
 	b.next = min(max(b.next*2, b.Min), b.Max)
-	timer := time.NewTimer(b.next/2 + rand.N(b.next/2+1))
+	// The clock's nanoseconds keep nodes apart, and are the same in each run of a test in simulated time.
+	jitter := rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), 0)).Int64N(int64(b.next/2 + 1))
+	timer := time.NewTimer(b.next/2 + time.Duration(jitter))
 	defer timer.Stop()
 	select {
 	case <-timer.C:
