@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"testing/synctest"
 	"time"
 
 	"github.com/digitalocean/godo"
@@ -87,6 +88,7 @@ func (c *Cluster) createLoadBalancers() {
 	}
 	for _, n := range c.Nodes {
 		c.Await(n.Name+" has booted", func() error {
+			synctest.Wait() // for one that boots at this very moment
 			i := slices.IndexFunc(c.sim.Droplets(), func(d dosim.DropletView) bool { return d.ID == n.droplet && d.Status == "active" })
 			if i < 0 {
 				return errBooting

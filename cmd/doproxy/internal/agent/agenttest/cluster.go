@@ -52,6 +52,9 @@ type Options struct {
 	// Cloud is how the simulated DigitalOcean behaves. Without any delay set, a droplet
 	// boots for 20 s and its app starts 5 s later.
 	Cloud dosim.Options
+	// StoreLatency is how far the first node is from the store; each other one is a little farther. With some, the same node wins a race
+	// in each run.
+	StoreLatency time.Duration
 	// Configure changes a node's doproxy.yml before it is read; nil changes nothing. It
 	// has one pool, "web", of no droplets.
 	Configure func(node string, file *config.File)

@@ -32,6 +32,7 @@ type Node struct {
 	cancel  context.CancelFunc // nil while the agent does not run
 	ended   chan struct{}      // closed when the last agent has ended
 
+	held           heldCommits
 	clockOffset    atomic.Int64 // see SetClock
 	isShuttingDown atomic.Bool
 }
@@ -116,13 +117,15 @@ func (n *Node) Start() {
 		c.t.Fatal(err)
 	}
 	n.Store = c.Store.Connect()
+	n.SetStoreDelay(0)
 	ctx, cancel := context.WithCancel(c.ctx)
 	n.cancel, n.ended = cancel, make(chan struct{})
 	go func(ended chan struct{}) {
 		defer close(ended)
 		err := agent.Run(ctx, agent.Options{
 			Config: n.config, Version: "test", Logger: c.logger.With("node", n.Name),
-			Store: n.Store, API: []net.Listener{auth.AsPeer(api, auth.SocketPeer{})}, HTTP: localListener{health}, Cloud: observed{n, c.client},
+			Store: connection{n.Store, &n.held}, Cloud: observed{n, c.client},
+			API: []net.Listener{auth.AsPeer(api, auth.SocketPeer{})}, HTTP: localListener{health},
 			Webhooks:       &http.Transport{DialContext: c.network.Dial, DisableKeepAlives: true},
 			Now:            func() time.Time { return time.Now().Add(time.Duration(n.clockOffset.Load())) },
 			IsShuttingDown: func(context.Context) bool { return n.isShuttingDown.Load() },

@@ -31,6 +31,7 @@ var cloudFaults = []kind{
 			return func() { _, _ = w.Cloud.SetDroplet(w.Context(), id, dosim.DropletChange{Unhealthy: &isUnhealthy}) } // it may be gone
 		}
 		return fmt.Sprintf("droplet %d is unhealthy for %s", id, d), func() {
+			w.excuse()
 			set(true)()
 			w.endAfter(d, fmt.Sprintf("droplet %d is healthy", id), set(false))
 		}

@@ -28,7 +28,7 @@ var balancerFaults = []kind{
 		if !n.IsRunning() {
 			return "", nil
 		}
-		return "the agent of " + n.Name + " restarts", func() { n.Stop(); n.Start() }
+		return "the agent of " + n.Name + " restarts", func() { w.restart(n) }
 	}},
 	{4, func(w *world) (string, func()) {
 		n, d := w.anyNode(), w.span()
@@ -94,11 +94,10 @@ var balancerFaults = []kind{
 	}},
 	{4, func(w *world) (string, func()) {
 		n, d, latency := w.anyNode(), w.span(), time.Duration(w.random.IntN(20_000))*time.Millisecond
-		store := n.Store
 		return fmt.Sprintf("the store is %s away from %s for %s", latency, n.Name, d), func() {
-			store.SetLatency(func() time.Duration { return latency })
+			n.SetStoreDelay(latency)
 			w.isAway(n, d+latency)
-			w.endAfter(d, "the store is near "+n.Name, func() { store.SetLatency(func() time.Duration { return 0 }) })
+			w.endAfter(d, "the store is near "+n.Name, func() { n.SetStoreDelay(0) })
 		}
 	}},
 	{3, func(w *world) (string, func()) {

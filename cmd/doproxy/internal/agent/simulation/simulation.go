@@ -29,7 +29,7 @@ type kind struct {
 	draw   func(w *world) (string, func())
 }
 
-var kinds = slices.Concat(requests, limits, loads, balancerFaults, linkFaults, cloudFaults, untruths, rollouts, restores)
+var kinds = slices.Concat(requests, limits, loads, balancerFaults, linkFaults, cloudFaults, untruths, rollouts, restores, lateWrites)
 
 // Options are what a history has.
 type Options struct {
@@ -56,7 +56,7 @@ func Run(t *testing.T, o Options) {
 		awaySince: map[*agenttest.Node]time.Time{}, awayUntil: map[*agenttest.Node]time.Time{}, refusing: map[*agenttest.Node]time.Time{},
 	}
 	options := agenttest.Options{
-		ReservedIP: random.IntN(2) == 0,
+		ReservedIP: random.IntN(2) == 0, StoreLatency: time.Duration(100+random.IntN(400)) * time.Microsecond,
 		Cloud: dosim.Options{BootDelay: 20 * time.Second, AppDelay: 5 * time.Second, DeleteDelay: 2 * time.Second,
 			ListLag: lag(), DeleteLag: lag(), TagLag: lag()},
 		Configure: w.configure,
@@ -90,9 +90,10 @@ type world struct {
 	// createTime is how long a call that creates droplets is on its way.
 	createTime time.Duration
 
-	ends     []ending // of faults that stand, in no order
-	ended    []int    // droplets whose app has ended
-	isAnyOff bool     // a load balancer serves nobody, or takes no changes
+	ends      []ending // of faults that stand, in no order
+	ended     []int    // droplets whose app has ended
+	isAnyOff  bool     // a load balancer serves nobody, or takes no changes
+	isAnyLate bool     // what one writes is held up
 
 	mu sync.Mutex // guards the rest, which clients read at any time
 	// limit is how many droplets may exist, and leader who may change that.
@@ -102,7 +103,7 @@ type world struct {
 	mayWant []int
 	// serving is since when each droplet's app answers, by id.
 	serving map[int]time.Time
-	// addressed is since when most nodes can check each, by name: DigitalOcean has told its address, and they reach it.
+	// addressed is since when most nodes can check each, by name: DigitalOcean has reported its address, and they reach it.
 	addressed map[string]time.Time
 	// answered is when each last did, and wanted how many there were to be.
 	answered map[int]time.Time
