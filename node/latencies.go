@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -28,15 +29,13 @@ func (r *regionLatencies) update(state *inventory.State, sample haproxy.Sample) 
 	}
 	r.complete = sample.Complete
 	var now map[string]map[string]inventory.Duration
-	for pool, regions := range checkTimes(state, sample) {
-		if len(regions) < 2 {
+	for pool := range state.Pools.Keys() {
+		droplets := state.PoolDroplets(pool)
+		if !servesInRegions(droplets) {
 			continue
 		}
 		latencies := map[string]inventory.Duration{}
-		for region, times := range regions {
-			if len(times) == 0 {
-				continue
-			}
+		for region, times := range checkTimes(droplets, sample) {
 			slices.Sort(times)
 			latencies[region] = steadyLatency(r.reported[pool][region], inventory.Duration(times[len(times)/2]))
 		}
@@ -51,26 +50,27 @@ func (r *regionLatencies) update(state *inventory.State, sample haproxy.Sample) 
 	return r.reported
 }
 
-// checkTimes returns how long the last checks took of the droplets that serve and are up, by pool and region. A region of which
-// none is up is there too.
-func checkTimes(state *inventory.State, sample haproxy.Sample) map[string]map[string][]time.Duration {
-	pools := map[string]map[string][]time.Duration{}
-	for d := range state.Droplets.Values() {
+// servesInRegions says whether droplets serve in more than one region.
+func servesInRegions(droplets []*inventory.Droplet) bool {
+	first := ""
+	return slices.ContainsFunc(droplets, func(d *inventory.Droplet) bool {
 		if d.Phase != inventory.Serving || d.Region == "" {
-			continue
+			return false
 		}
-		regions := pools[d.Pool]
-		if regions == nil {
-			regions = map[string][]time.Duration{}
-			pools[d.Pool] = regions
+		first = cmp.Or(first, d.Region)
+		return d.Region != first
+	})
+}
+
+// checkTimes returns how long the last checks took of the droplets that serve and are up, by region.
+func checkTimes(droplets []*inventory.Droplet, sample haproxy.Sample) map[string][]time.Duration {
+	regions := map[string][]time.Duration{}
+	for _, d := range droplets {
+		if h, _ := sample.Server(d.Pool, haproxy.ServerName(d.ID)); d.Phase == inventory.Serving && d.Region != "" && h.Up && h.Checked {
+			regions[d.Region] = append(regions[d.Region], h.CheckTime)
 		}
-		times := regions[d.Region]
-		if h, isKnown := sample.Server(d.Pool, haproxy.ServerName(d.ID)); isKnown && h.Up && h.Checked {
-			times = append(times, h.CheckTime)
-		}
-		regions[d.Region] = times
 	}
-	return pools
+	return regions
 }
 
 // steadyLatency returns the latency to report: the last one, unless it has changed by much. Zero is none yet. A check of less

@@ -16,6 +16,7 @@ func TestRegionLatencies(t *testing.T) {
 	state := &inventory.State{Inventory: 1}
 	sample := haproxy.Sample{Servers: map[string]haproxy.ServerHealth{}}
 	add := func(pool, region string, isUp bool, took time.Duration) {
+		state.Pools.Set(pool, &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: pool}})
 		id := int64(state.Droplets.Len() + 1)
 		name := fmt.Sprintf("%s-%d", pool, id)
 		state.Droplets.Set(name, &inventory.Droplet{Name: name, Pool: pool, ID: id, Region: region, Phase: inventory.Serving})

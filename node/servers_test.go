@@ -53,12 +53,12 @@ func TestWrongStatusNamesTheHost(t *testing.T) {
 
 // TestDrainingServerWithWeightIsUsed: the report says what HAProxy does, whatever revision it has.
 func TestDrainingServerWithWeightIsUsed(t *testing.T) {
-	state := inventory.NewState()
+	var state inventory.State
 	state.Droplets.Set("web-0", &inventory.Droplet{Name: "web-0", Pool: "web", ID: 1, Phase: inventory.Draining})
 	for _, weight := range []int{100, 0} {
 		health := haproxy.ServerHealth{Checked: true, Up: true, Weight: weight}
 		sample := haproxy.Sample{Complete: time.Unix(1, 0), Servers: map[string]haproxy.ServerHealth{"web/www-1": health}}
-		if got := new(serverStates).update(state, sample)["web-0"]; got.IsUsed != (weight > 0) {
+		if got := new(serverStates).update(&state, sample)["web-0"]; got.IsUsed != (weight > 0) {
 			t.Errorf("with weight %d: %+v", weight, got)
 		}
 	}
