@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/netip"
 	"sync"
 	"time"
 )
@@ -28,7 +29,8 @@ type Sim struct {
 	calls    *callCounts
 	timeline *timeline
 	assigns  []Assign
-	ghosts   []ghost // droplets that are gone and still shown, ascending by end
+	ghosts   []ghost                 // droplets that are gone and still shown, ascending by end
+	lastApps map[netip.AddrPort]*app // that appAt found
 	closed   bool
 
 	entry     *entry
@@ -74,6 +76,7 @@ func New(o Options) (*Sim, error) {
 		limiter:  newLimiter(o.RateLimitHour, o.RateLimitMinute),
 		calls:    newCallCounts(),
 		timeline: newTimeline(),
+		lastApps: map[netip.AddrPort]*app{},
 		entry:    newEntry(o.EntryPorts, o.CutOnMove),
 	}
 	if s.state == nil {

@@ -84,9 +84,16 @@ func (s *Sim) appAt(host string) (*app, context.Context) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	serves := func(a *app) bool {
+		return a != nil && a.isOpen() && a.port == int(at.Port()) && slices.Contains(a.addresses, at.Addr())
+	}
+	if a := s.lastApps[at]; serves(a) {
+		return a, a.opened
+	}
 	for _, d := range s.state.Droplets {
-		if a := d.app; a != nil && a.isOpen() && a.port == int(at.Port()) && slices.Contains(a.addresses, at.Addr()) {
-			return a, a.opened
+		if serves(d.app) {
+			s.lastApps[at] = d.app
+			return d.app, d.app.opened
 		}
 	}
 	return nil, nil

@@ -53,9 +53,15 @@ func measureCluster(t *testing.T, nodes, pools, droplets int) (writes map[string
 				(cpuTime() - used).Round(time.Millisecond))
 		}
 		c.Doproxy("apply", "--no-wait", "-f", poolsFile(t, pools, droplets))
-		for i := range pools {
-			c.AwaitServing(fmt.Sprintf("p%d", i), droplets)
-		}
+		c.Await("all droplets serve", func() error {
+			time.Sleep(5 * time.Second)
+			for i := range pools {
+				if n := len(c.Nodes[0].HAProxy.Servers(fmt.Sprintf("p%d", i))); n != droplets {
+					return fmt.Errorf("%d of pool p%d do", n, i)
+				}
+			}
+			return nil
+		})
 		time.Sleep(2 * time.Minute)
 		step("rest", func() { time.Sleep(5 * time.Minute) })
 		step("a droplet more", func() { c.Doproxy("scale", fmt.Sprintf("p0=%d", droplets+1)); time.Sleep(time.Minute) })
