@@ -288,7 +288,7 @@ type Node struct {
 	Reloaded string `json:"reloaded,omitempty"`
 
 	// Seen is the revision that HAProxy ran before Servers was sampled, so that
-	// zero sessions on a server drained by then are final.
+	// zero sessions on a server drained by then are final. It stands still while none drains.
 	Seen Revision `json:"seen"`
 	// Servers has every droplet that is Booting or Draining, and of those
 	// Serving only the ones that are not up: the report's size follows what is

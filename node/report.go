@@ -241,7 +241,7 @@ func (r *Reporter) reportOnLease(ctx context.Context, succeeded func()) error {
 // dropletReport is what a report says of the droplets. Each part remembers what it said last.
 type dropletReport struct {
 	servers   serverStates
-	seen      inventory.Revision // of the last sample with servers that the report names
+	seen      inventory.Revision // of the last sample while a droplet drained
 	outliers  outlierSearch
 	latencies regionLatencies
 	variants  variantMeter
@@ -273,7 +273,7 @@ func (r *Reporter) report(state *inventory.State, f *facts, droplets *dropletRep
 		RegionLatencies: droplets.latencies.update(state, f.sample),
 		VariantFigures:  droplets.variants.update(state, f.sample),
 	}
-	if len(n.Servers) > 0 {
+	if droplets.servers.isAnyDraining() { // nothing else waits for it, and each change is a write
 		droplets.seen = inventory.Revision(f.sample.Revision)
 	}
 	n.Seen = droplets.seen

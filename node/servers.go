@@ -37,6 +37,10 @@ func (s *serverStates) update(state *inventory.State, sample haproxy.Sample) map
 	return s.states
 }
 
+func (s *serverStates) isAnyDraining() bool {
+	return slices.ContainsFunc(s.droplets, func(d *inventory.Droplet) bool { return d.Phase == inventory.Draining })
+}
+
 func (s *serverStates) read(st *inventory.State, droplets []*inventory.Droplet, sample haproxy.Sample) {
 	s.droplets, s.states = nil, nil
 	for _, d := range droplets {
