@@ -22,6 +22,9 @@ const (
 	// EventHeld is a condition: settings or a record of the entry point cannot be read, so
 	// what it is about is left alone. Write the settings with doproxy apply.
 	EventHeld inventory.EventType = "ingress.held"
+	// EventCutOff is a condition: a node's HAProxy finds no droplet up, and another node does. Its reserved IPs and DNS records go to the
+	// others. See to its VPC and the droplets' firewall.
+	EventCutOff inventory.EventType = "node.cut_off"
 	// EventStays is a condition: a reserved IP should move or has no node, and cannot be
 	// given to one. Bring a node back, or add one.
 	EventStays inventory.EventType = "ingress.stays"

@@ -32,6 +32,7 @@ func Plan(in Input) Decision {
 	p.holdUnreadable()
 	p.observeNodes()
 	p.reportDuplicates()
+	p.reportCutOff()
 	p.planAddresses()
 	p.planNames()
 	p.listAddresses()

@@ -19,6 +19,16 @@ func (h *health) updateReach(s *inventory.State, node *inventory.Node, t times, 
 	}
 }
 
+// reportCutOff reports the nodes that are unfit for reaching no droplet.
+func (p *planner) reportCutOff() {
+	for _, name := range p.order {
+		if since := p.f.nodes[name].cutOff; !since.IsZero() && !p.now.Before(since) {
+			p.condition("cut off "+name, EventCutOff, name, name+" reaches no droplet, and other nodes do").Fix =
+				"see whether it is in the droplets' VPC, and whether their firewall admits it"
+		}
+	}
+}
+
 // checksApart returns how much later than another one a HAProxy may find out that a droplet is down, or up again: each checks by its own
 // clock.
 func checksApart(s *inventory.State) (longest time.Duration) {

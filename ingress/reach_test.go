@@ -24,7 +24,7 @@ func (s *scene) finds(node string, since time.Time, health ...string) {
 
 func TestNodeThatReachesNoDroplet(t *testing.T) {
 	const up, down, unchecked = inventory.Up, inventory.Down, inventory.Unchecked
-	const moved = "203.0.113.7 at lb-2 moves 1"
+	const moved = "203.0.113.7 at lb-2 moves 1; note cut off lb-1"
 	check(t, []test{
 		{"loses its address", func(s *scene) { s.finds("lb-1", ago(20*time.Second), down, down) }, moved},
 		{"not before all nodes have checked", func(s *scene) { s.finds("lb-1", ago(16*time.Second), down, down) }, ""},

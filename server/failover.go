@@ -155,6 +155,8 @@ func unfit(st *inventory.State, address netip.Addr, name string) string {
 		return fmt.Sprintf("node %s is silent", name)
 	case m != nil && !m.Drained.IsZero():
 		return fmt.Sprintf("node %s is drained: put it back first (doproxy node undrain %s)", name, name)
+	case st.IsCutOff(n):
+		return fmt.Sprintf("node %s reaches no droplet: see to its VPC and the droplets' firewall first", name)
 	case n.Droplet == 0:
 		return fmt.Sprintf("node %s does not know its own droplet id: set it in its doproxy.yml", name)
 	}
