@@ -112,8 +112,13 @@ func (v *view) exemptUnchecked(candidates []disruption) []disruption {
 // up: those that take its place may still boot, or fail to.
 func (s *snapshot) keepLastServing(candidates []disruption) []disruption {
 	mayServe := func(m *dropletDraft) bool {
-		isThere := m.cloudState == existsAtCloud && !m.forget && m.d.Phase == inventory.Serving
-		return isThere && !m.d.IsEjected() && s.healthOf(m.d) != inventory.Down
+		switch {
+		case m.cloudState != existsAtCloud || m.forget:
+			return false
+		case m.d.Phase == inventory.Booting: // a restored copy has it so, and the scale-in guard of a node holds its server
+			return s.nodes.isHeld(m.d)
+		}
+		return m.d.Phase == inventory.Serving && !m.d.IsEjected() && s.healthOf(m.d) != inventory.Down
 	}
 	last := len(candidates) - 1
 	for last >= 0 && !mayServe(candidates[last].droplet) {

@@ -90,17 +90,22 @@ func (n *liveNodes) isObserved(d *inventory.Droplet) (isObserved, isChecked bool
 }
 
 // isDrained says whether every live node has the drain and reports no session, and no client
-// that may still begin one. Without a live node it is not known, so not drained. A node whose scale-in guard holds
-// the droplet's server sends it requests.
+// that may still begin one. Without a live node it is not known, so not drained.
 func (n *liveNodes) isDrained(d *inventory.Droplet) bool {
 	for _, node := range n.live {
 		s, ok := node.Servers[d.Name]
-		isHeld := slices.ContainsFunc(node.Conditions, func(c inventory.Condition) bool { return slices.Contains(c.Names, d.Name) })
-		if !ok || node.Seen < d.Mod || s.Sessions > 0 || s.Replaced > 0 || s.IsUsed || isHeld {
+		if !ok || node.Seen < d.Mod || s.Sessions > 0 || s.Replaced > 0 || s.IsUsed {
 			return false
 		}
 	}
-	return len(n.live) > 0
+	return len(n.live) > 0 && !n.isHeld(d)
+}
+
+// isHeld says whether the scale-in guard of a node holds the droplet's server, so that it gets requests there.
+func (n *liveNodes) isHeld(d *inventory.Droplet) bool {
+	return slices.ContainsFunc(n.live, func(node *inventory.Node) bool {
+		return slices.ContainsFunc(node.Conditions, func(c inventory.Condition) bool { return slices.Contains(c.Names, d.Name) })
+	})
 }
 
 // isRemoved says whether every live node has applied the record.

@@ -88,3 +88,21 @@ func TestRestoredDrainWaitsForHAProxy(t *testing.T) {
 		t.Errorf("while one does: %s", got)
 	}
 }
+
+// TestLastHeldServerStays: the copy has the only droplet that works as booting, and one node alone reaches it.
+func TestLastHeldServerStays(t *testing.T) {
+	down := inventory.ServerState{Health: inventory.Down}
+	s := newScene(inventory.Booting)
+	s.pool.Desired, s.pool.Remove = 2, []string{"web-1"}
+	for n := range s.State.Nodes.Values() {
+		n.Servers = map[string]inventory.ServerState{"web-0": down, "web-1": down, "web-2": down}
+	}
+	s.sees(1, inventory.ServerState{Health: inventory.Up})
+	if got := story(Plan(s.Input)); !strings.Contains(got, "web-1 draining") {
+		t.Errorf("while it gets no requests: %s", got)
+	}
+	s.State.Nodes.Get("lb-1").Conditions = []inventory.Condition{{Pool: "web", Names: []string{"web-1"}}}
+	if got := story(Plan(s.Input)); !strings.Contains(got, "note last web") || strings.Contains(got, "web-1 draining") {
+		t.Errorf("while a node holds its server: %s", got)
+	}
+}
