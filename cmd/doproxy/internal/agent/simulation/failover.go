@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +17,31 @@ const (
 	// holdDown is the default of ingress.hold_down.
 	holdDown = 5 * time.Second
 )
+
+// comebacks are events after which a reserved IP needs a load balancer that has just come back with servers that are gone.
+var comebacks = []kind{
+	{1, func(w *world) (string, func()) {
+		n, d := w.anyNode(), drainDeadline+5*time.Minute // the first drain waits for it
+		if !w.ReservedIP.IsValid() || !n.IsRunning() {
+			return "", nil
+		}
+		return fmt.Sprintf("the agent of %s crashes for %s, while all droplets are replaced", n.Name, d), func() {
+			n.Crash()
+			w.isAway(n, d)
+			w.try("rollout", "restart", pool, "--no-wait")
+			w.endAfter(d, "the agent of "+n.Name+" starts with a slow HAProxy, and the others crash", func() {
+				w.slowDown(n, 8*time.Second, time.Minute)
+				n.Start()
+				for _, other := range w.Nodes {
+					if other != n && other.IsRunning() {
+						w.crash(other, 10*time.Second)
+					}
+				}
+			})
+			w.next = w.next.Add(d)
+		}
+	}},
+}
 
 // outage is that of the one load balancer which serves nobody.
 type outage struct {
@@ -36,6 +62,29 @@ func (w *world) beginOutage(n *agenttest.Node, isOff bool) (end func()) {
 	}
 	set(outage{n, isOff, time.Now()})
 	return func() { set(outage{}) }
+}
+
+// checkHolder: the reserved IP goes to no load balancer whose HAProxy has none of the droplets that serve.
+func (w *world) checkHolder(holder *agenttest.Node) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	_, isRefusing := w.refusing[holder]
+	hasMoved := w.ReservedIP.IsValid() && w.holder != nil && holder != nil && holder != w.holder
+	if w.holder = holder; !hasMoved || isRefusing || time.Now().Before(w.awayUntil[holder]) {
+		return // the call may have been on its way when that began
+	}
+	lacking := ""
+	for _, d := range w.LastState().PoolDroplets(pool) {
+		since, answers := w.serving[int(d.ID)]
+		if isThere, _ := holder.HAProxy.State(pool, d.Name); isThere && d.Phase == inventory.Serving {
+			return
+		} else if d.Phase == inventory.Serving && answers && time.Since(since) >= steady {
+			lacking = d.Name
+		}
+	}
+	if lacking != "" {
+		w.t.Errorf("%9s  the reserved IP goes to %s, whose HAProxy lacks %s and all others that serve", w.Elapsed(), holder.Name, lacking)
+	}
 }
 
 // checkFailover: the reserved IP leaves a load balancer that serves nobody.

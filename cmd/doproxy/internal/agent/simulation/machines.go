@@ -17,11 +17,7 @@ var balancerFaults = []kind{
 		if !n.IsRunning() {
 			return "", nil
 		}
-		return fmt.Sprintf("the agent of %s crashes for %s", n.Name, d), func() {
-			n.Crash()
-			w.isAway(n, d)
-			w.endAfter(d, "the agent of "+n.Name+" starts", n.Start)
-		}
+		return fmt.Sprintf("the agent of %s crashes for %s", n.Name, d), func() { w.crash(n, d) }
 	}},
 	{4, func(w *world) (string, func()) {
 		n := w.anyNode()
@@ -71,13 +67,7 @@ var balancerFaults = []kind{
 	}},
 	{4, func(w *world) (string, func()) {
 		n, d, delay := w.anyNode(), w.span(), time.Duration(1+w.random.IntN(8))*time.Second
-		return fmt.Sprintf("HAProxy of %s takes %s for a change for %s", n.Name, delay, d), func() {
-			w.mu.Lock()
-			w.slowest[n] = max(w.slowest[n], delay)
-			w.mu.Unlock()
-			n.HAProxy.SetDelay(delay)
-			w.endAfter(d, "HAProxy of "+n.Name+" is fast", func() { n.HAProxy.SetDelay(0) })
-		}
+		return fmt.Sprintf("HAProxy of %s takes %s for a change for %s", n.Name, delay, d), func() { w.slowDown(n, delay, d) }
 	}},
 	{6, func(w *world) (string, func()) {
 		n, d := w.anyNode(), w.span()
@@ -109,6 +99,22 @@ var balancerFaults = []kind{
 			w.clocks[n] = true
 		}
 	}},
+}
+
+// crash has an agent that runs be away for some time.
+func (w *world) crash(n *agenttest.Node, d time.Duration) {
+	n.Crash()
+	w.isAway(n, d)
+	w.endAfter(d, "the agent of "+n.Name+" starts", n.Start)
+}
+
+// slowDown has each change of a HAProxy take longer for some time.
+func (w *world) slowDown(n *agenttest.Node, delay, d time.Duration) {
+	w.mu.Lock()
+	w.slowest[n] = max(w.slowest[n], delay)
+	w.mu.Unlock()
+	n.HAProxy.SetDelay(delay)
+	w.endAfter(d, "HAProxy of "+n.Name+" is fast", func() { n.HAProxy.SetDelay(0) })
 }
 
 // refuse has a HAProxy refuse changes, or take them again.

@@ -101,7 +101,7 @@ func (w *world) request(size func(before int) int, args ...string) {
 		after = append(after, size(n))
 	}
 	w.mayWant = append(w.mayWant, after...)
-	w.wanted = min(w.wanted, slices.Min(after)) // the next request may come before the next look
+	w.wanted = min(w.wanted, slices.Min(after)) // the next request may come before the next check
 	if slices.Contains(w.mayWant, 0) {
 		for id := range w.serving {
 			w.dismissed[id] = true

@@ -29,7 +29,9 @@ type kind struct {
 	draw   func(w *world) (string, func())
 }
 
-var kinds = slices.Concat(requests, limits, loads, balancerFaults, linkFaults, cloudFaults, untruths, rollouts, restores, lateWrites)
+var kinds = slices.Concat(
+	requests, limits, loads, balancerFaults, linkFaults, cloudFaults, untruths, rollouts, restores, lateWrites, comebacks,
+)
 
 // Options are what a history has.
 type Options struct {
@@ -68,11 +70,11 @@ func Run(t *testing.T, o Options) {
 		w.Cluster = c
 		defer w.watch()()
 		w.do("scale web=3", func() { w.scale(3) })
-		next := time.Now()
+		w.next = time.Now()
 		for event := range o.Events {
 			w.random = drawFor(event + 1)
-			next = next.Add(time.Duration(float64(maxGap) * w.random.Float64() * w.random.Float64() * w.random.Float64()))
-			w.sleep(time.Until(next))
+			w.next = w.next.Add(time.Duration(float64(maxGap) * w.random.Float64() * w.random.Float64() * w.random.Float64()))
+			w.sleep(time.Until(w.next))
 			w.happen()
 		}
 		w.recover()
@@ -90,10 +92,11 @@ type world struct {
 	// createTime is how long a call that creates droplets is on its way.
 	createTime time.Duration
 
-	ends      []ending // of faults that stand, in no order
-	ended     []int    // droplets whose app has ended
-	isAnyOff  bool     // a load balancer serves nobody, or takes no changes
-	isAnyLate bool     // what one writes is held up
+	next      time.Time // when the last event was due, or the time that it has to itself is over
+	ends      []ending  // of faults that stand, in no order
+	ended     []int     // droplets whose app has ended
+	isAnyOff  bool      // a load balancer serves nobody, or takes no changes
+	isAnyLate bool      // what one writes is held up
 
 	mu sync.Mutex // guards the rest, which clients read at any time
 	// limit is how many droplets may exist, and leader who may change that.
@@ -124,6 +127,8 @@ type world struct {
 	// excusedUntil is how long clients may fail: something has just died.
 	excusedUntil time.Time
 	outage       outage
+	// holder is where the reserved IP last was.
+	holder *agenttest.Node
 	// awaySince and awayUntil are when the cluster does not hear of a node.
 	awaySince, awayUntil map[*agenttest.Node]time.Time
 	// cutUntil is how long load balancers do not reach droplets.

@@ -28,7 +28,7 @@ func (w *world) watch() (stop func()) {
 		var waiting sync.WaitGroup
 		defer close(ended)
 		defer waiting.Wait()
-		isReported := false // that clients get no answer, since one last did
+		isReported := map[*agenttest.Node]bool{} // that its clients get no answer, since one last did
 		for tick, n := time.Tick(requestEvery), 0; ; n++ {
 			select {
 			case <-end:
@@ -36,6 +36,7 @@ func (w *world) watch() (stop func()) {
 			case <-tick:
 			}
 			entry := w.Entry(n)
+			w.checkHolder(entry)
 			if n%lookEvery == 0 {
 				w.lookAtCloud()
 				w.checkFailover(entry)
@@ -45,10 +46,10 @@ func (w *world) watch() (stop func()) {
 			}
 			err := w.Request(entry, pool)
 			if err == nil {
-				isReported = false
-			} else if could := w.canServe(entry); could != 0 && !isReported {
+				isReported[entry] = false
+			} else if could := w.canServe(entry); could != 0 && !isReported[entry] {
 				w.t.Errorf("%9s  a client got no answer, and droplet %d could have given one: %v", w.Elapsed(), could, err)
-				isReported = true
+				isReported[entry] = true
 			}
 		}
 	}()
