@@ -254,6 +254,23 @@ func TestRemoveLeaderAtItself(t *testing.T) {
 	}
 }
 
+// TestFormerLeaderRefusesNoRemoval: a request that comes as the leadership moves, as that of doproxy leave may, is left to the next leader.
+func TestFormerLeaderRefusesNoRemoval(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	former := c.leader()
+	admin := c.replica(former).term.Load().admin
+	if err := c.nodes[former].StepDown(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.nodes[former].Commit(t.Context(), inventory.Txn{Ops: []inventory.Op{{Key: "/a", Value: []byte("1")}}}); err != nil {
+		t.Fatal(err)
+	}
+	if err := admin.Remove(t.Context(), c.opts[former].Name, false); !errors.Is(err, inventory.ErrUnavailable) {
+		t.Errorf("the former leader answers %v", err)
+	}
+}
+
 // TestHealthAfterElection: a new leader does not take members for unhealthy that have not heard of it yet.
 func TestHealthAfterElection(t *testing.T) {
 	t.Parallel()

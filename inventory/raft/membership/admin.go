@@ -199,6 +199,9 @@ func (a *Admin) Remove(ctx context.Context, node string, force bool) error {
 	a.changing.Lock() // two removals could each count on the member that the other removes
 	defer a.changing.Unlock()
 	members := a.List(ctx).Members
+	if err := a.opts.Confirm(ctx); err != nil { // to a former leader, members of the next term seem unhealthy
+		return err
+	}
 	i := slices.IndexFunc(members, func(m *storev1.MemberState) bool { return m.Node == node || m.Id == node })
 	if i < 0 {
 		var nodes []string

@@ -29,6 +29,9 @@ func (a *Admin) HandOver(onlyAble bool) error {
 	case len(able) == 0 && len(slow) > 0:
 		return fmt.Errorf("%w: no other voter that may lead keeps up: %s does not", inventory.ErrUnavailable, slow[0].Node)
 	case len(able) == 0:
+		if err := a.opts.Confirm(ctx); err != nil { // to a former leader, members of the next term seem unhealthy
+			return err
+		}
 		return inventory.Refuse("no other voter is there to lead")
 	}
 	var errs error
