@@ -90,6 +90,7 @@ func Run(ctx context.Context, term Committer, began inventory.Revision, o Option
 		scheduler := newScheduler(clock, c.MinInterval)
 		runner := NewRunner(o, c, term, began, scheduler)
 		runner.publish = func(r Report, standing []inventory.Condition) { reports.publish(i, r, standing) }
+		runner.isVoid = func(s *inventory.State) bool { return s.Restored != state.Restored }
 		running.Go(func() { runner.run(ctx, scheduler) })
 	}
 	running.Go(func() { reports.run(ctx, term) })

@@ -211,3 +211,34 @@ func TestTermEndsWhenTheStoreIsRestored(t *testing.T) {
 		}
 	})
 }
+
+// What a controller knows is void once the store was restored: it gets no such state, though its term ends only a moment later.
+func TestNoPlanOnRestoredStore(t *testing.T) {
+	for range 20 { // the pass and the end of the term are due at once
+		synctest.Test(t, func(t *testing.T) {
+			c := controltest.NewCluster(t)
+			defer c.Stop()
+			controller, err := (&maker{cluster: c, make: slowly}).controller()
+			if err != nil {
+				t.Fatal(err)
+			}
+			plan := controller.Plan
+			controller.Plan = func(v control.View) control.Plan {
+				if v.State.Restored > 0 {
+					t.Error("a plan is made on the restored store")
+				}
+				return plan(v)
+			}
+			addPool(c)
+			c.Go(func(ctx context.Context) { _ = control.Run(ctx, c.Store, 1, c.Options, controller) })
+			c.Until(time.Minute, "made", func() bool { return reason(c) == "made" })
+			c.Put(c.Keys.Node("lb-1"), inventory.Node{Name: "lb-1"})
+			copied := c.Store.Snapshot()
+			copied.BumpRevision(1000)
+			c.Put(c.Keys.Node("lb-1"), inventory.Node{Name: "lb-1", Reloads: 1}) // by which the mirror knows the copy
+			time.Sleep(time.Minute)
+			c.Store.Restore(copied)
+			time.Sleep(time.Minute)
+		})
+	}
+}

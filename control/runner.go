@@ -34,6 +34,8 @@ type Runner struct {
 	term       Committer
 	runtime    Runtime
 	publish    func(Report, []inventory.Condition)
+	// isVoid says that the term is about to end because of a state, so that nothing is planned on it.
+	isVoid func(*inventory.State) bool
 
 	began      time.Time
 	written    inventory.Revision // of the last own write: a state to plan from has it
@@ -53,7 +55,8 @@ func NewRunner(o Options, c Controller, term Committer, began inventory.Revision
 	now := runtime.Now()
 	return &Runner{
 		options: o, controller: c, term: term, runtime: runtime, publish: func(Report, []inventory.Condition) {},
-		began: now, written: began, outliving: context.Background(),
+		isVoid: func(*inventory.State) bool { return false },
+		began:  now, written: began, outliving: context.Background(),
 		conditions: newConditions(o.Mirror.State().Report, now, c.ConditionMemory),
 	}
 }
@@ -96,10 +99,10 @@ func (r *Runner) Pass(ctx context.Context) (next, earliest time.Time) {
 	return next, earliest
 }
 
-// plan asks the controller what to do. It is false if ctx has ended.
+// plan asks the controller what to do. It is false if the term has ended, or is about to.
 func (r *Runner) plan(ctx context.Context) (Plan, bool) {
 	state, err := r.options.Mirror.WaitRevision(ctx, r.written)
-	if err != nil {
+	if err != nil || r.isVoid(state) {
 		return Plan{}, false
 	}
 	defer r.observe("plan", time.Now(), nil)

@@ -310,7 +310,9 @@ func (pp *poolDraft) advanceDeleting(m *dropletDraft) {
 		return // no deadline: that configuration never takes it out
 	}
 	deadline := pp.deadline(d.Since, pp.Settings.RemoveDeadline)
-	if !pp.nodes.isRemoved(d) && pp.now.Before(deadline) {
+	// Nodes may be further than a record of a restored copy, and yet have had the server until now.
+	isCopied := pp.State.Restored > 0 && !pp.recordedTime(d.Since).After(pp.f.Term)
+	if (isCopied || !pp.nodes.isRemoved(d)) && pp.now.Before(deadline) {
 		pp.out.wakeAt(deadline)
 		return
 	}

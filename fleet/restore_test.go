@@ -106,3 +106,16 @@ func TestLastHeldServerStays(t *testing.T) {
 		t.Errorf("while a node holds its server: %s", got)
 	}
 }
+
+// TestRestoredDeleteWaits: the copy has a droplet as being deleted that was adopted again since, and served.
+func TestRestoredDeleteWaits(t *testing.T) {
+	s := newScene(inventory.Deleting)
+	s.pool.Desired, s.d.Since, s.Facts.Term, s.State.Restored = 2, noon.Add(-time.Hour), noon.Add(-5*time.Second), 1
+	if got := story(Plan(s.Input)); got != "" {
+		t.Errorf("as the term begins: %s", got)
+	}
+	s.Facts.Term = noon.Add(-time.Minute)
+	if got := story(Plan(s.Input)); got != "delete 1001" {
+		t.Errorf("a minute into it: %s", got)
+	}
+}
