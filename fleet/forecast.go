@@ -79,7 +79,7 @@ type forecast struct {
 
 func newForecast(now time.Time, after *inventory.State) *forecast {
 	s := *after
-	s.Listed, s.Err, s.Verify, s.Members = true, nil, nil, inventory.Map[string, *inventory.Member]{}
+	s.Listed, s.ListedAt, s.Err, s.Verify, s.Members = true, 0, nil, nil, inventory.Map[string, *inventory.Member]{}
 	s.StagedBackends = inventory.Map[string, *inventory.StagedBackend]{} // what becomes of them takes no droplet
 	if s.Settings == nil {
 		s.Settings = new(inventory.Settings)

@@ -244,6 +244,10 @@ func (pp *poolDraft) advanceBooting(m *dropletDraft) {
 
 // advanceDraining waits until no session is left, up to the deadline.
 func (pp *poolDraft) advanceDraining(m *dropletDraft) {
+	if pp.mayBeCopied(m.d) {
+		m.edit().Since = pp.now // so that only reports count that are later than this write
+		return
+	}
 	within := time.Duration(pp.policy.DrainDeadline)
 	deadline := pp.drainDeadline(m.d.Since, within)
 	// Clients with a cookie come back without having a connection open.
@@ -310,9 +314,7 @@ func (pp *poolDraft) advanceDeleting(m *dropletDraft) {
 		return // no deadline: that configuration never takes it out
 	}
 	deadline := pp.deadline(d.Since, pp.Settings.RemoveDeadline)
-	// Nodes may be further than a record of a restored copy, and yet have had the server until now.
-	isCopied := pp.State.Restored > 0 && !pp.recordedTime(d.Since).After(pp.f.Term)
-	if (isCopied || !pp.nodes.isRemoved(d)) && pp.now.Before(deadline) {
+	if (pp.mayBeCopied(d) || !pp.nodes.isRemoved(d)) && pp.now.Before(deadline) {
 		pp.out.wakeAt(deadline)
 		return
 	}

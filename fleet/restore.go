@@ -66,6 +66,12 @@ func (v *view) restoredAt(pool *inventory.Pool) time.Time {
 	return v.recordedTime(later(pool.RestoredAt, v.f.restored[pool.Name]))
 }
 
+// mayBeCopied says whether a droplet's record may be of a restored copy. That nodes are further than its revision then proves nothing:
+// they may have had its server until now.
+func (in *Input) mayBeCopied(d *inventory.Droplet) bool {
+	return d.Mod != 0 && d.Mod <= in.State.ListedAt
+}
+
 // mayServeUnseen says whether the HAProxy of a silent node may send requests to a droplet that does not serve on record: the store may
 // have been restored before this term, from a copy that has the droplet as it once was.
 func (s *snapshot) mayServeUnseen(m *dropletDraft) bool {

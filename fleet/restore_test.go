@@ -110,12 +110,26 @@ func TestLastHeldServerStays(t *testing.T) {
 // TestRestoredDeleteWaits: the copy has a droplet as being deleted that was adopted again since, and served.
 func TestRestoredDeleteWaits(t *testing.T) {
 	s := newScene(inventory.Deleting)
-	s.pool.Desired, s.d.Since, s.Facts.Term, s.State.Restored = 2, noon.Add(-time.Hour), noon.Add(-5*time.Second), 1
+	s.pool.Desired, s.d.Since, s.Facts.Term, s.State.ListedAt = 2, noon.Add(-time.Hour), noon.Add(-5*time.Second), s.d.Mod
 	if got := story(Plan(s.Input)); got != "" {
 		t.Errorf("as the term begins: %s", got)
 	}
 	s.Facts.Term = noon.Add(-time.Minute)
 	if got := story(Plan(s.Input)); got != "delete 1001" {
 		t.Errorf("a minute into it: %s", got)
+	}
+}
+
+// TestRestoredDrainBeginsAnew: the copy has a drain, and reports that it is over. The droplet may have served again since.
+func TestRestoredDrainBeginsAnew(t *testing.T) {
+	s := newScene(inventory.Draining)
+	s.pool.Desired = 2
+	s.sees(3, inventory.ServerState{Health: inventory.Up})
+	if got := story(Plan(s.Input)); !strings.Contains(got, "web-1 deleting") {
+		t.Errorf("with a record that the leader saw being written: %s", got)
+	}
+	s.State.ListedAt = s.d.Mod
+	if got := story(Plan(s.Input)); got != "web-1 draining id 1001" {
+		t.Errorf("with one from a listing: %s", got)
 	}
 }

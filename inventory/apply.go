@@ -92,7 +92,7 @@ func (s *State) AfterListing(keys Keys, l Listing) (Update, error) {
 	if old.Listed && (l.Revision < old.Revision || d.replaceCopiedReports(old)) {
 		d.Restored++
 	}
-	d.Listed, d.EventCount = true, events
+	d.Listed, d.ListedAt, d.EventCount = true, l.Revision, events
 	d.Inventory, d.Floor = l.Revision, old.Floor
 	d.Err, d.Since = old.Err, old.Since
 	return d.update(old, l.Revision), nil

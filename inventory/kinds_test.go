@@ -43,7 +43,7 @@ func shown(t *testing.T, s *inventory.State) string {
 	}
 	records := *s
 	records.Revision, records.Inventory, records.Floor, records.Unreadable = 0, 0, nil, nil
-	records.Listed, records.Err, records.Since, records.Restored = false, nil, time.Time{}, 0
+	records.Listed, records.ListedAt, records.Err, records.Since, records.Restored = false, 0, nil, time.Time{}, 0
 	text, err := json.Marshal(records)
 	if err != nil {
 		t.Fatal(err)

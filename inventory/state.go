@@ -88,6 +88,9 @@ type State struct {
 	// Listed: all this was read from the store, if not just now. Otherwise it is
 	// empty, or comes from disk.
 	Listed bool
+	// ListedAt is the revision of the last listing. The mirror has seen later records being written. Earlier ones may be of a restored
+	// copy, which a mirror that has just started cannot know.
+	ListedAt Revision
 	// Err says why the mirror is out of touch with the store; nil when it is in
 	// step. Since is when that began, or when it got in step.
 	Err   error
