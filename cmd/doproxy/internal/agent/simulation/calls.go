@@ -50,6 +50,6 @@ func (w *world) checkRepeats(c *agenttest.Cluster, n *agenttest.Node, id int) {
 	of.count++
 	w.repeats[id] = of
 	if of.count == maxRepeats+1 {
-		w.t.Errorf("%9s  %s calls for droplet %d more than %d times in a minute, and it is gone", c.Elapsed(), n.Name, id, maxRepeats)
+		w.fail("%s calls for droplet %d more than %d times in a minute, and it is gone", n.Name, id, maxRepeats)
 	}
 }

@@ -23,16 +23,6 @@ const (
 	maxGap = 90 * time.Second
 )
 
-// kind is a kind of event. draw returns one in words, and what it does; nil if it is not possible now.
-type kind struct {
-	weight int
-	draw   func(w *world) (string, func())
-}
-
-var kinds = slices.Concat(
-	requests, limits, loads, balancerFaults, linkFaults, cloudFaults, untruths, rollouts, restores, lateWrites, comebacks,
-)
-
 // Options are what a history has.
 type Options struct {
 	Seed   uint64
@@ -49,7 +39,8 @@ func Run(t *testing.T, o Options) {
 	random := drawFor(0)
 	lag := func() time.Duration { return time.Duration(random.IntN(8)) * time.Second }
 	w := &world{
-		t: t, random: random, logCalls: o.LogCalls, clocks: map[*agenttest.Node]bool{},
+		t: t, seed: o.Seed, kinds: drawKinds(drawFor(-1)), random: random,
+		logCalls: o.LogCalls, clocks: map[*agenttest.Node]bool{},
 		limit: dropletLimit{droplets: firstLimit, allowed: firstLimit}, mayWant: []int{0},
 		serving: map[int]time.Time{}, answered: map[int]time.Time{}, dismissed: map[int]bool{},
 		names: map[string]int{}, leaving: map[string]time.Time{}, deleted: map[string]time.Time{}, cutUntil: map[link]time.Time{},
@@ -67,7 +58,7 @@ func Run(t *testing.T, o Options) {
 	w.followsLoad = random.IntN(4) == 0
 	w.createTime = time.Duration(random.IntN(3000)) * time.Millisecond
 	agenttest.Run(t, options, func(c *agenttest.Cluster) {
-		w.Cluster = c
+		w.Cluster, w.began = c, time.Now().Add(-c.Elapsed())
 		defer w.watch()()
 		w.do("scale web=3", func() { w.scale(3) })
 		w.next = time.Now()
@@ -85,6 +76,9 @@ func Run(t *testing.T, o Options) {
 type world struct {
 	*agenttest.Cluster
 	t        *testing.T
+	seed     uint64
+	began    time.Time
+	kinds    []kind     // of which events are drawn
 	random   *rand.Rand // of the event that is drawn
 	logCalls bool
 	// followsLoad says that the pool has the size for its load, and not one that was asked for.
@@ -113,6 +107,8 @@ type world struct {
 	wanted   int
 	// deleted is when an agent deleted droplets, by name.
 	deleted map[string]time.Time
+	// ailed is when a load balancer or a droplet last was not well.
+	ailed time.Time
 	// restored is when the store last got an older copy.
 	restored time.Time
 	// leaving is since when each droplet is on its way out on record, by name.
@@ -145,6 +141,11 @@ func (w *world) must(err error) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
+}
+
+// fail records that doproxy has broken a promise.
+func (w *world) fail(format string, args ...any) {
+	w.t.Errorf("seed %d fails at %s: %s", w.seed, time.Since(w.began).Round(time.Millisecond), fmt.Sprintf(format, args...))
 }
 
 // span is how long a fault lasts: mostly short, up to ten minutes.
@@ -195,22 +196,6 @@ func (w *world) nextEnd() int {
 	return next
 }
 
-// happen has one thing happen that is possible now.
-func (w *world) happen() {
-	total := 0
-	for _, k := range kinds {
-		total += k.weight
-	}
-	for {
-		n := w.random.IntN(total)
-		i := slices.IndexFunc(kinds, func(k kind) bool { n -= k.weight; return n < 0 })
-		if what, f := kinds[i].draw(w); f != nil {
-			w.do(what, f)
-			return
-		}
-	}
-}
-
 // recover ends all faults, and waits until the cluster is what was asked for.
 func (w *world) recover() {
 	for len(w.ends) > 0 {
@@ -232,7 +217,7 @@ func (w *world) recover() {
 	w.sizeByHand()
 	wanted := w.State().Pools.Get(pool).Desired
 	if !w.followsLoad && !slices.Contains(w.mayWant, wanted) {
-		w.t.Errorf("the pool wants %d droplets, and requests left %v", wanted, w.mayWant)
+		w.fail("the pool wants %d droplets, and requests left %v", wanted, w.mayWant)
 	}
 	wanted = min(wanted, firstLimit*2/3) // a rollout needs room
 	// What lost records made surplus waits for a word that is given once all droplets are on record again.
@@ -245,13 +230,13 @@ func (w *world) recover() {
 	time.Sleep(5 * time.Minute)
 	w.awaitEnd(wanted)
 	if stands := w.standing(); stands != "" {
-		w.t.Errorf("all is well, and these conditions stand:\n%s", stands)
+		w.fail("all is well, and these conditions stand:\n%s", stands)
 	}
 	if line := fmt.Sprintf("pool: web (wanted: %d, serving: %d,", wanted, wanted); !strings.Contains(w.Doproxy("status"), line) {
-		w.t.Errorf("doproxy status lacks %q:\n%s", line, w.Doproxy("status"))
+		w.fail("doproxy status lacks %q:\n%s", line, w.Doproxy("status"))
 	}
 	if exist := len(w.ExistingDroplets()) - len(w.Nodes); exist != wanted {
-		w.t.Errorf("%d droplets cost money, and %d are wanted", exist, wanted)
+		w.fail("%d droplets cost money, and %d are wanted", exist, wanted)
 	}
 }
 

@@ -22,7 +22,7 @@ func TestHistories(t *testing.T) {
 			t.Parallel()
 			simulation.Run(t, simulation.Options{Seed: seed, Events: *events, LogCalls: *calls})
 			if t.Failed() {
-				t.Logf("the same history again: make simulate SEED=%d SEEDS=1", seed)
+				t.Logf("seed %d fails. The same history again: make simulate SEED=%[1]d SEEDS=1", seed)
 			}
 		})
 	}

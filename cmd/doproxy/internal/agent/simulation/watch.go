@@ -48,7 +48,7 @@ func (w *world) watch() (stop func()) {
 			if err == nil {
 				isReported[entry] = false
 			} else if could := w.canServe(entry); could != 0 && !isReported[entry] {
-				w.t.Errorf("%9s  a client got no answer, and droplet %d could have given one: %v", w.Elapsed(), could, err)
+				w.fail("a client got no answer, and droplet %d could have given one: %v", could, err)
 				isReported[entry] = true
 			}
 		}
@@ -67,7 +67,7 @@ func (w *world) lookAtCloud() {
 		}
 		count++
 		if id, isKnown := w.names[d.Name]; isKnown && id != d.ID && !w.isForgotten(id) {
-			w.t.Errorf("%9s  %s was created twice, as %d and %d", w.Elapsed(), d.Name, id, d.ID)
+			w.fail("%s was created twice, as %d and %d", d.Name, id, d.ID)
 		}
 		if w.names[d.Name] != d.ID {
 			w.created[d.ID] = now
@@ -91,6 +91,7 @@ func (w *world) lookAtCloud() {
 	}
 	w.noteLeader(state.Leader.Name)
 	w.checkLeaving(state)
+	w.checkReportedDown(state)
 	w.checkLimit(count)
 }
 

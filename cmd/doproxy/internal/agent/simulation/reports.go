@@ -1,0 +1,43 @@
+package simulation
+
+import (
+	"slices"
+	"time"
+
+	"github.com/doproxy/doproxy/cmd/doproxy/internal/agent/agenttest"
+	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// checkReportedDown: while all load balancers and droplets have been well for some time, doproxy says of none that it is down.
+// w.mu is held.
+func (w *world) checkReportedDown(state *inventory.State) {
+	now := time.Now()
+	isAiling := func(d *inventory.Droplet) bool {
+		_, answers := w.serving[int(d.ID)]
+		return d.Phase == inventory.Serving && (!answers || !w.isReachedByMost(d.Name))
+	}
+	isAway := func(n *agenttest.Node) bool { return now.Before(w.awayUntil[n]) }
+	droplets := state.PoolDroplets(pool)
+	if len(w.refusing) > 0 || now.Sub(w.restored) < steady || slices.ContainsFunc(droplets, isAiling) || slices.ContainsFunc(w.Nodes, isAway) {
+		w.ailed = now
+	}
+	if now.Sub(w.ailed) < steady {
+		return
+	}
+	for _, d := range droplets {
+		if d.Phase == inventory.Serving && !d.UnhealthySince.IsZero() {
+			w.fail("%s is on record as down, and all is well", d.Name)
+			w.ailed = now
+		}
+	}
+	if state.Report == nil {
+		return
+	}
+	for _, c := range state.Report.Conditions {
+		if c.Type == fleet.EventHealingHeld {
+			w.fail("all is well, and doproxy reports: %s", c.Message)
+			w.ailed = now
+		}
+	}
+}
