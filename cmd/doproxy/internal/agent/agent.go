@@ -17,6 +17,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/doproxy/doproxy/certificates"
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/cmd/doproxy/internal/config"
 	"github.com/doproxy/doproxy/election"
@@ -72,6 +73,9 @@ type Options struct {
 	Cloud http.RoundTripper
 	// Webhooks sends events to the receivers of webhooks; nil: over the network.
 	Webhooks http.RoundTripper
+	// Authority issues the certificates that clients see, and Locator finds out where their names lead; nil: over the network.
+	Authority certificates.Authority
+	Locator   certificates.Locator
 	// HAProxy makes the driver of this node's HAProxy. The driver calls onStatus when its
 	// status has changed and onSample with new figures, from one goroutine.
 	HAProxy func(onStatus func(haproxy.Status), onSample func(haproxy.Sample)) (HAProxy, error)
@@ -93,6 +97,12 @@ var ErrRestart = errors.New("ended to be started again, by request")
 func Run(ctx context.Context, o Options) error {
 	if o.Now == nil {
 		o.Now = time.Now
+	}
+	if o.Authority == nil {
+		o.Authority = &certificates.ACME{UserAgent: "doproxy/" + o.Version}
+	}
+	if o.Locator == nil {
+		o.Locator = certificates.Network{NameServer: o.Config.NameServer}
 	}
 	a, err := newAgent(o)
 	if err != nil {

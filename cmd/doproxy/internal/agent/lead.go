@@ -131,8 +131,8 @@ func (a *agent) lead(ctx context.Context, term election.Term) error {
 		return err
 	}
 	sites, err := certificates.New(certificates.Options{
-		Keys: a.keys, UID: state.Meta.UID, Sealer: a.sealer(), Texts: cloud, Authority: &certificates.ACME{UserAgent: "doproxy/" + a.version},
-		Locator: certificates.Network{NameServer: a.cfg.NameServer}, Directory: a.defaultAuthority(),
+		Keys: a.keys, UID: state.Meta.UID, Sealer: a.sealer(), Texts: cloud,
+		Authority: a.o.Authority, Locator: a.o.Locator, Directory: a.defaultAuthority(),
 	})
 	if err != nil {
 		return err

@@ -137,14 +137,34 @@ func start(t *testing.T, o Options) *Cluster {
 			n.Stop()
 		}
 	})
-	// They start one after the other, and at the same times in each run, so that what they do every second has the same order.
 	for _, n := range c.Nodes {
 		n.configure()
+	}
+	c.startAgents()
+	return c
+}
+
+// startAgents starts them one after the other, and at the same times in each run, so that what they do every second has the same order.
+func (c *Cluster) startAgents() {
+	for _, n := range c.Nodes {
 		n.Start()
 		c.Await(n.Name+" is ready", n.Ready)
 		time.Sleep(startInterval - c.Elapsed()%startInterval)
 	}
-	return c
+}
+
+// Skip lets a long time pass at no cost: agents stop and HAProxies check nothing until it is over.
+func (c *Cluster) Skip(d time.Duration) {
+	c.t.Helper()
+	for _, n := range c.Nodes {
+		n.Stop()
+		n.stopChecks()
+	}
+	time.Sleep(d)
+	for _, n := range c.Nodes {
+		n.startChecks()
+	}
+	c.startAgents()
 }
 
 // Doproxy runs a command line, such as "scale", "web=3", and returns what it prints. It

@@ -23,6 +23,8 @@ import (
 type Node struct {
 	Name    string
 	HAProxy *HAProxy
+	// Version is that of the agent from its next start on.
+	Version string
 	// Store is the agent's connection to the store, for faults. Each start has its own.
 	Store   *inventorytest.Memory
 	cluster *Cluster
@@ -32,6 +34,7 @@ type Node struct {
 	cancel  context.CancelFunc // nil while the agent does not run
 	ended   chan struct{}      // closed when the last agent has ended
 
+	stopChecks     context.CancelFunc
 	held           heldCommits
 	clockOffset    atomic.Int64 // see SetClock
 	isShuttingDown atomic.Bool
@@ -42,15 +45,25 @@ const clusterName = "test"
 var keys = inventory.KeysOf(clusterName)
 
 func newNode(c *Cluster, name string) *Node {
-	n := &Node{Name: name, HAProxy: newHAProxy(c.client), cluster: c, ended: make(chan struct{})}
+	n := &Node{Name: name, Version: "test", HAProxy: newHAProxy(c.client), cluster: c, ended: make(chan struct{})}
 	close(n.ended)
-	go n.HAProxy.run(c.ctx)
+	n.startChecks()
 	return n
 }
 
+// startChecks has HAProxy check its servers until stopChecks is called.
+func (n *Node) startChecks() {
+	var ctx context.Context
+	ctx, n.stopChecks = context.WithCancel(n.cluster.ctx)
+	go n.HAProxy.run(ctx)
+}
+
+// Dir is the folder of the node's files.
+func (n *Node) Dir() string { return filepath.Join(n.cluster.dir, n.Name) }
+
 // configure writes and reads the node's doproxy.yml.
 func (n *Node) configure() {
-	c, dir := n.cluster, filepath.Join(n.cluster.dir, n.Name)
+	c, dir := n.cluster, n.Dir()
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		c.t.Fatal(err)
 	}
@@ -120,11 +133,11 @@ func (n *Node) Start() {
 	n.SetStoreDelay(0)
 	ctx, cancel := context.WithCancel(c.ctx)
 	n.cancel, n.ended = cancel, make(chan struct{})
-	go func(ended chan struct{}) {
+	go func(ended chan struct{}, version string) {
 		defer close(ended)
 		err := agent.Run(ctx, agent.Options{
-			Config: n.config, Version: "test", Logger: c.logger.With("node", n.Name),
-			Store: connection{n.Store, &n.held}, Cloud: observed{n, c.client},
+			Config: n.config, Version: version, Logger: c.logger.With("node", n.Name),
+			Store: connection{n.Store, &n.held}, Cloud: observed{n, c.client}, Authority: authority{}, Locator: authority{},
 			API: []net.Listener{auth.AsPeer(api, auth.SocketPeer{})}, HTTP: localListener{health},
 			Webhooks:       &http.Transport{DialContext: c.network.Dial, DisableKeepAlives: true},
 			Now:            func() time.Time { return time.Now().Add(time.Duration(n.clockOffset.Load())) },
@@ -136,7 +149,7 @@ func (n *Node) Start() {
 		if ctx.Err() == nil {
 			c.t.Errorf("the agent of %s ended by itself: %v", n.Name, err)
 		}
-	}(n.ended)
+	}(n.ended, n.Version)
 }
 
 // observed is a node's way to DigitalOcean, for Options.OnCall.

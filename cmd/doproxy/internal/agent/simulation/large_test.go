@@ -52,6 +52,7 @@ func measureCluster(t *testing.T, nodes, pools, droplets int) (writes map[string
 			t.Logf("%-16s %9s %6d writes %8s of CPU", name, time.Since(began).Round(time.Second), writes[name],
 				(cpuTime() - used).Round(time.Millisecond))
 		}
+		began := cpuTime()
 		c.Doproxy("apply", "--no-wait", "-f", poolsFile(t, pools, droplets))
 		c.Await("all droplets serve", func() error {
 			time.Sleep(5 * time.Second)
@@ -62,6 +63,7 @@ func measureCluster(t *testing.T, nodes, pools, droplets int) (writes map[string
 			}
 			return nil
 		})
+		t.Logf("all droplets serve after %s, %d writes and %s of CPU", c.Elapsed(), c.State().Revision, (cpuTime() - began).Round(time.Millisecond))
 		time.Sleep(2 * time.Minute)
 		step("rest", func() { time.Sleep(5 * time.Minute) })
 		step("a droplet more", func() { c.Doproxy("scale", fmt.Sprintf("p0=%d", droplets+1)); time.Sleep(time.Minute) })

@@ -1,0 +1,47 @@
+package agenttest
+
+import (
+	"context"
+	"crypto"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
+	"time"
+
+	"github.com/doproxy/doproxy/certificates"
+)
+
+// certificateLife is that of Let's Encrypt.
+const certificateLife = 90 * 24 * time.Hour
+
+// authority stands in for an authority of certificates and for DNS: every name leads to the load balancers, and gets a certificate that
+// its own key has signed.
+type authority struct{}
+
+func (authority) Locate(context.Context, certificates.Question) error { return nil }
+
+func (authority) AwaitText(context.Context, string, string, string) {}
+
+func (authority) Register(_ context.Context, a certificates.Account) (string, error) {
+	return a.Directory + "/account", nil
+}
+
+func (authority) Order(_ context.Context, a certificates.Account, name, _, _ string) (string, error) {
+	return a.Directory + "/order/" + name, nil
+}
+
+func (authority) Proof(_ context.Context, _ certificates.Account, order string) (string, error) {
+	return order, nil
+}
+
+func (authority) Finish(_ context.Context, _ certificates.Account, _, name string, key crypto.Signer) (certificates.Issued, error) {
+	now := time.Now().UTC().Truncate(time.Second)
+	c := &x509.Certificate{DNSNames: []string{name}, NotBefore: now, NotAfter: now.Add(certificateLife)}
+	der, err := x509.CreateCertificate(rand.Reader, c, c, key.Public(), key)
+	chain := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+	return certificates.Issued{Chain: string(chain), Starts: c.NotBefore, Ends: c.NotAfter}, err
+}
+
+func (authority) RenewalWindow(context.Context, certificates.Account, string) (certificates.Window, error) {
+	return certificates.Window{}, nil
+}
