@@ -67,24 +67,29 @@ var cloudFaults = []kind{
 		return fmt.Sprintf("%d calls %s %s: %s %s %d", f.Count, f.Method, f.Path, f.Kind, f.When, f.Status), func() { w.set(f) }
 	}},
 	{4, func(w *world) (string, func()) {
-		return w.loseCreate("lack their tags", dosim.Fault{Omit: []string{"droplets.*.tags"}})
+		return w.loseCreate("lists of droplets lack their tags", listsWithoutTags)
+	}},
+	{4, func(w *world) (string, func()) {
+		single := dosim.Fault{Path: "/v2/droplets/*", Omit: []string{"droplet.tags"}}
+		return w.loseCreate("all answers about droplets lack their tags", listsWithoutTags, single)
 	}},
 	{4, func(w *world) (string, func()) {
 		if w.countListed() <= vanishGuard { // few droplets may all be gone
 			return "", nil
 		}
-		return w.loseCreate("are empty", dosim.Fault{Set: map[string]any{"droplets": []any{}, "meta.total": 0, "links": map[string]any{}}})
+		return w.loseCreate("lists of droplets are empty", emptyLists)
 	}},
 }
 
-// loseCreate has a create get no answer, and lists of droplets tell an untruth until long after it is safe to look for its droplet there.
-func (w *world) loseCreate(what string, lists dosim.Fault) (string, func()) {
-	d := time.Duration(30+w.random.IntN(90)) * time.Second
-	lists.Method, lists.Path, lists.Kind = http.MethodGet, "/v2/droplets", dosim.FaultEdit
-	return fmt.Sprintf("a create gets no answer, and lists of droplets %s for %s", what, d), func() {
+// loseCreate has a create get no answer, and DigitalOcean tell untruths until long after it is safe to look for its droplet.
+func (w *world) loseCreate(what string, edits ...dosim.Fault) (string, func()) {
+	d := time.Duration(45+w.random.IntN(90)) * time.Second
+	return fmt.Sprintf("a create gets no answer, and %s for %s", what, d), func() {
 		w.set(dosim.Fault{Method: http.MethodPost, Path: "/v2/droplets", Kind: dosim.FaultReset, When: dosim.After, Count: 1})
-		id := w.set(lists)
-		w.endAfter(d, "lists of droplets are right", func() { _ = w.Cloud.ClearFault(w.Context(), id) })
+		for _, f := range edits {
+			id := w.editAnswers(f, 0)
+			w.endAfter(d, "answers at "+f.Path+" are right", func() { _ = w.Cloud.ClearFault(w.Context(), id) })
+		}
 		w.change(1, "create", "-n", "1", "--no-wait")
 	}
 }

@@ -17,20 +17,23 @@ var untruths = []kind{
 		return "the records of droplets vanish", func() { w.DeleteRecords("droplets/") }
 	}},
 	{2, func(w *world) (string, func()) {
-		return "two lists of droplets are empty", func() {
-			w.editLists(dosim.Fault{Set: map[string]any{"droplets": []any{}, "meta.total": 0, "links": map[string]any{}}})
-		}
+		return "two lists of droplets are empty", func() { w.editAnswers(emptyLists, 2) }
 	}},
 	{2, func(w *world) (string, func()) {
-		return "two lists of droplets lack their tags", func() { w.editLists(dosim.Fault{Omit: []string{"droplets.*.tags"}}) }
+		return "two lists of droplets lack their tags", func() { w.editAnswers(listsWithoutTags, 2) }
 	}},
 }
 
-// editLists changes the next two lists of droplets.
-func (w *world) editLists(f dosim.Fault) {
-	f.Method, f.Path, f.Kind, f.Count = "GET", "/v2/droplets", dosim.FaultEdit, 2
-	_, err := w.Cloud.SetFault(w.Context(), f)
-	w.must(err)
+// What DigitalOcean may answer.
+var (
+	emptyLists       = dosim.Fault{Path: "/v2/droplets", Set: map[string]any{"droplets": []any{}, "meta.total": 0, "links": map[string]any{}}}
+	listsWithoutTags = dosim.Fault{Path: "/v2/droplets", Omit: []string{"droplets.*.tags"}}
+)
+
+// editAnswers changes so many answers, or all for 0, and returns the id of that fault.
+func (w *world) editAnswers(f dosim.Fault, count int) string {
+	f.Method, f.Kind, f.Count = "GET", dosim.FaultEdit, count
+	return w.set(f)
 }
 
 // isAnyAway says whether the cluster does not hear of a node.
