@@ -24,6 +24,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/doproxy/doproxy/internal/freeport"
 )
 
 // Options are how an authority is to behave.
@@ -60,7 +62,7 @@ func Start(t testing.TB, o Options) *Pebble {
 			t.Skip("DOPROXY_BIN names no folder with pebble and pebble-challtestsrv: run make bin/pebble bin/pebble-challtestsrv")
 		}
 	}
-	ports := freePorts(t, 4)
+	ports := []string{freeport.Address(t), freeport.Address(t), freeport.Address(t), freeport.Address(t)}
 	p := &Pebble{
 		t: t, Directory: "https://" + ports[0] + "/dir", management: ports[1], DNS: ports[2], manage: "http://" + ports[3],
 	}
@@ -238,23 +240,6 @@ func (p *Pebble) Log() string { return p.log.String() }
 
 // Count returns how often a text is in the log.
 func (p *Pebble) Count(text string) int { return strings.Count(p.Log(), text) }
-
-// freePorts returns addresses on loopback that are free for TCP and UDP.
-func freePorts(t testing.TB, n int) (all []string) {
-	t.Helper()
-	for len(all) < n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		if u, err := new(net.ListenConfig).ListenPacket(context.Background(), "udp", l.Addr().String()); err == nil {
-			_ = u.Close()
-			all = append(all, l.Addr().String())
-		}
-	}
-	return all
-}
 
 // buffer collects what programs write.
 type buffer struct {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/cloud/dosim/openapitest"
+	"github.com/doproxy/doproxy/internal/freeport"
 )
 
 // machine is a process of its own, as far as the simulator can tell: it echoes
@@ -107,7 +108,7 @@ func (w *world) answers(address string, port int) string {
 // entryWorld is two hosted droplets and a reserved IP that nobody holds.
 func entryWorld(t *testing.T, o dosim.Options) (w *world, a, b int, ip string, port int) {
 	t.Helper()
-	port = freePort(t)
+	port = freeport.Port(t)
 	o.EntryPorts = []int{port}
 	w = start(t, o, openapitest.AllowRefused())
 	for i, name := range []string{"lb-1", "lb-2"} {
@@ -216,7 +217,7 @@ func TestEntryOfADropletThatGoes(t *testing.T) {
 // An address that the simulator's own droplet holds leads to its application,
 // also after a restart.
 func TestEntryOfASimulatedDroplet(t *testing.T) {
-	port := freePort(t)
+	port := freeport.Port(t)
 	o := dosim.Options{StateFile: filepath.Join(t.TempDir(), "state.json"), DropletPort: port, EntryPorts: []int{port}}
 	first := start(t, o)
 	d := first.serving("web-1")
@@ -235,7 +236,7 @@ func TestEntryOfASimulatedDroplet(t *testing.T) {
 
 // What neither side reads must not fill the simulator's memory, nor be lost.
 func TestEntryCarriesMuch(t *testing.T) {
-	port := freePort(t)
+	port := freeport.Port(t)
 	w := start(t, dosim.Options{DropletPort: port, EntryPorts: []int{port}})
 	r, _, err := w.api.ReservedIPs.Create(t.Context(), &godo.ReservedIPCreateRequest{DropletID: w.serving("web-1").ID})
 	w.must(err)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/cloud/dosim/openapitest"
+	"github.com/doproxy/doproxy/internal/freeport"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -33,7 +34,7 @@ type world struct {
 func start(t *testing.T, o dosim.Options, options ...openapitest.Option) *world {
 	t.Helper()
 	if o.DropletPort == 0 {
-		o.DropletPort = freePort(t)
+		o.DropletPort = freeport.Port(t)
 	}
 	sim, err := dosim.New(o)
 	if err != nil {
@@ -72,15 +73,6 @@ func (b bearer) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	r.Header.Set("Authorization", "Bearer "+b.token)
 	return b.next.RoundTrip(r)
-}
-
-func freePort(t *testing.T) int {
-	l, err := net.Listen("tcp4", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
 }
 
 // await waits until the condition holds.

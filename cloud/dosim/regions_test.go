@@ -15,6 +15,7 @@ import (
 	"github.com/digitalocean/godo"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/internal/freeport"
 )
 
 // servingIn creates a droplet in a region and waits for its application.
@@ -262,7 +263,7 @@ func TestBehaviourOfARegion(t *testing.T) {
 // TestDropletsServeHTTPS verifies the certificate of a droplet as a load balancer does, also after a restart.
 func TestDropletsServeHTTPS(t *testing.T) {
 	o := dosim.Options{
-		DropletPort: freePort(t), DropletTLSPort: freePort(t), TLSNames: []string{"web.internal"},
+		DropletPort: freeport.Port(t), DropletTLSPort: freeport.Port(t), TLSNames: []string{"web.internal"},
 		StateFile: filepath.Join(t.TempDir(), "state.json"),
 	}
 	first := start(t, o)

@@ -10,10 +10,11 @@ import (
 	"github.com/digitalocean/godo"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/internal/freeport"
 )
 
 func TestStateSurvivesARestart(t *testing.T) {
-	o := dosim.Options{StateFile: filepath.Join(t.TempDir(), "state.json"), DropletPort: freePort(t), BootDelay: 300 * time.Millisecond}
+	o := dosim.Options{StateFile: filepath.Join(t.TempDir(), "state.json"), DropletPort: freeport.Port(t), BootDelay: 300 * time.Millisecond}
 	ctx := t.Context()
 	first := start(t, o)
 	served := first.serving("served", "web")
@@ -99,7 +100,7 @@ func TestOptionsAreValidated(t *testing.T) {
 }
 
 func TestSimulatorsRunSideBySide(t *testing.T) {
-	o := dosim.Options{DropletPort: freePort(t)}
+	o := dosim.Options{DropletPort: freeport.Port(t)}
 	a, b := start(t, o), start(t, o)
 	if a.sim.DropletPrefix() == b.sim.DropletPrefix() {
 		t.Fatal("both have", a.sim.DropletPrefix())

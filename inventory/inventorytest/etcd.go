@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -15,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/doproxy/doproxy/internal/freeport"
 )
 
 // Etcd is a cluster of real etcd processes on loopback ports, which ends with
@@ -68,18 +69,12 @@ func StartOldEtcd(t testing.TB) *Etcd {
 
 func startEtcd(t testing.TB, binary string, members int, args []string) *Etcd {
 	t.Helper()
-	// A port found free may be taken before etcd has it, so try again.
-	var err error
-	for range 3 {
-		e := newEtcd(t, binary, members, args)
-		if err = e.start(); err == nil {
-			t.Cleanup(e.kill)
-			return e
-		}
-		e.kill()
+	e := newEtcd(t, binary, members, args)
+	t.Cleanup(e.kill)
+	if err := e.start(); err != nil {
+		t.Fatalf("etcd did not start: %v", err)
 	}
-	t.Fatalf("etcd did not start: %v", err)
-	return nil
+	return e
 }
 
 // builtBinary is where the Makefile puts a program; empty outside of the module.
@@ -102,7 +97,10 @@ func isFile(path string) bool {
 }
 
 func newEtcd(t testing.TB, binary string, members int, args []string) *Etcd {
-	ports := freePorts(t, 3*members)
+	ports := make([]int, 3*members)
+	for i := range ports {
+		ports[i] = freeport.Port(t)
+	}
 	e := &Etcd{}
 	token := filepath.Base(t.TempDir())
 	var cluster []string
@@ -133,19 +131,6 @@ func newEtcd(t testing.TB, binary string, members int, args []string) *Etcd {
 		e.Endpoints = append(e.Endpoints, m.ClientURL)
 	}
 	return e
-}
-
-func freePorts(t testing.TB, n int) []int {
-	var ports []int
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		ports = append(ports, l.Addr().(*net.TCPAddr).Port)
-	}
-	return ports
 }
 
 func (e *Etcd) start() error {

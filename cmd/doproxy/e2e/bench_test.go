@@ -23,6 +23,7 @@ import (
 	"github.com/doproxy/doproxy/cmd/doproxy/internal/config"
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/haproxy/runtime"
+	"github.com/doproxy/doproxy/internal/freeport"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/etcd"
 	"github.com/doproxy/doproxy/inventory/inventorytest"
@@ -166,7 +167,7 @@ func newTier(b *testing.B, store string, servers, nodes int) *tier {
 		t.store = s
 	} else {
 		n, err := raft.Open(raft.Options{
-			Dir: filepath.Join(b.TempDir(), "raft"), Name: "bench", Address: freeAddress(b), Plain: true,
+			Dir: filepath.Join(b.TempDir(), "raft"), Name: "bench", Address: freeport.Address(b), Plain: true,
 			Version: "bench", Logger: slog.New(slog.DiscardHandler),
 		})
 		if err != nil {
@@ -257,20 +258,20 @@ func (t *tier) node(i int) *benchNode {
 		t.b.Fatal(err)
 	}
 	name := "lb-" + strconv.Itoa(i+1)
-	serve := freeAddress(t.b)
+	serve := freeport.Address(t.b)
 	at := func(file string) string { return filepath.Join(dir, file) }
 	file := config.File{
 		Cluster: "bench", Node: name, NeverLead: true, StateDir: dir,
-		API: config.API{Socket: at("api.sock"), Listen: []string{}, HTTP: freeAddress(t.b)},
+		API: config.API{Socket: at("api.sock"), Listen: []string{}, HTTP: freeport.Address(t.b)},
 		HAProxy: config.HAProxy{
 			Mode: config.Managed, ConfigFile: at("haproxy.cfg"), MasterSocket: at("master.sock"), PIDFile: at("haproxy.pid"),
-			Bind: []string{serve}, BindTLS: []string{}, Global: haproxy.Global{AdminSocket: at("admin.sock"), StatsBind: freeAddress(t.b)},
+			Bind: []string{serve}, BindTLS: []string{}, Global: haproxy.Global{AdminSocket: at("admin.sock"), StatsBind: freeport.Address(t.b)},
 		},
 	}
 	if t.raft == nil {
 		file.Etcd = config.Etcd{Endpoints: t.etcd.Endpoints}
 	} else {
-		file.Store, file.Raft = config.StoreRaft, config.Raft{Address: freeAddress(t.b), Plain: true}
+		file.Store, file.Raft = config.StoreRaft, config.Raft{Address: freeport.Address(t.b), Plain: true}
 	}
 	data, err := file.YAML()
 	if err != nil {
@@ -342,16 +343,6 @@ func (t *tier) join(name, socket string) {
 		}
 		return fmt.Errorf("%+v", all.Members)
 	})
-}
-
-func freeAddress(t testing.TB) string {
-	t.Helper()
-	l, err := net.Listen("tcp4", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }
 
 // isStable reports whether a node's HAProxy has all servers checked and serving,

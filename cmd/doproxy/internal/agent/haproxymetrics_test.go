@@ -3,19 +3,20 @@ package agent
 import (
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/doproxy/doproxy/internal/freeport"
 )
 
 // TestHAProxyMetrics: the agent adds what HAProxy counts to its metrics, without the figures of each server. Without an HAProxy there
 // is nothing to add, which is no error.
 func TestHAProxyMetrics(t *testing.T) {
-	if found := haproxyMetricNames(t, freeAddress(t)); len(found) != 0 {
+	if found := haproxyMetricNames(t, freeport.Address(t)); len(found) != 0 {
 		t.Errorf("without HAProxy there are the metrics %v", found)
 	}
 	found := haproxyMetricNames(t, startHAProxy(t))
@@ -52,7 +53,7 @@ func startHAProxy(t *testing.T) string {
 	if err != nil {
 		t.Skip("haproxy is not installed")
 	}
-	address, config := freeAddress(t), filepath.Join(t.TempDir(), "haproxy.cfg")
+	address, config := freeport.Address(t), filepath.Join(t.TempDir(), "haproxy.cfg")
 	text := fmt.Sprintf(`defaults
     mode http
     timeout connect 1s
@@ -79,15 +80,4 @@ backend web
 		}
 	}
 	return address
-}
-
-// freeAddress returns a loopback address on which nobody listens.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	return listener.Addr().String()
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/freeport"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/inventorytest"
 	"github.com/doproxy/doproxy/inventory/mirror"
@@ -45,7 +46,7 @@ func TestHTTPSFromAuthorityToClient(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	at := func(file string) string { return filepath.Join(dir, file) }
-	plain, secure := freePort(t), freePort(t)
+	plain, secure := freeport.Port(t), freeport.Port(t)
 	authority := certificatestest.Start(t, certificatestest.Options{HTTPPort: plain})
 	authority.SetAddresses("www.example.com", "127.0.0.1")
 
@@ -154,14 +155,4 @@ func redirects(url string, roots *x509.CertPool, port int) error {
 		return err
 	}
 	return conn.Close()
-}
-
-func freePort(t *testing.T) int {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
 }
