@@ -140,7 +140,7 @@ func (r *Registrar) raiseOrdinals(state *inventory.State, txn *inventory.Txn) (e
 		}
 		next := *p
 		next.NextOrdinal = floor
-		if next.RestoredAt.IsZero() && r.o.Now().Sub(state.Meta.Rebuilt) > rebuildTime {
+		if r.o.Now().Sub(state.Meta.Rebuilt) > rebuildTime {
 			scalein.MarkRestored(&next, timestamp(r.o.Now))
 		}
 		txn.Add(inventory.Put(r.o.Keys, &next))
