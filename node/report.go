@@ -14,8 +14,10 @@ import (
 )
 
 const (
-	// reportInterval is the least time between two reports.
-	reportInterval = 50 * time.Millisecond
+	// Every node reads every report. So the time after one grows with its size and the number of nodes, from the least to the most, and all
+	// nodes together write no more than reportRate bytes a second.
+	minReportInterval, maxReportInterval = 50 * time.Millisecond, 5 * time.Second
+	reportRate                           = 1 << 20
 	// reportDelay lets the nodes apply a change before they all report it, and
 	// collects in one report what one change brings.
 	reportDelay = 10 * time.Millisecond
@@ -221,7 +223,7 @@ func (r *Reporter) reportOnLease(ctx context.Context, succeeded func()) error {
 				}
 				succeeded()
 				written = op.Value
-				if pause(ctx, reportInterval) != nil {
+				if r.awaitNextReport(ctx, &facts, len(written)*state.Nodes.Len()) != nil {
 					return context.Cause(ctx)
 				}
 			}
@@ -234,6 +236,20 @@ func (r *Reporter) reportOnLease(ctx context.Context, succeeded func()) error {
 		}
 		if pause(ctx, reportDelay) != nil {
 			return context.Cause(ctx)
+		}
+	}
+}
+
+// awaitNextReport waits for as long as all nodes may take to write so many bytes. That HAProxy has failed or is about to stop does not wait
+// for that: addresses depend on it.
+func (r *Reporter) awaitNextReport(ctx context.Context, reported *facts, size int) error {
+	due := time.Now().Add(min(time.Duration(size)*time.Second/reportRate, maxReportInterval))
+	for {
+		if err := pause(ctx, minReportInterval); err != nil {
+			return err
+		}
+		if f := r.current(); !time.Now().Before(due) || f.status.State != reported.status.State || f.isLeaving != reported.isLeaving {
+			return nil
 		}
 	}
 }
