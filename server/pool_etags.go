@@ -49,6 +49,25 @@ func (s *Server) listedPool(st *inventory.State, p *inventory.Pool) *pb.Pool {
 	return m
 }
 
+// PoolSizes returns all pools with no more than their name, their desired, serving and unhealthy droplets, and their last scaling decision.
+// It costs a fraction of a status.
+func (s *Server) PoolSizes() (all []*pb.Pool) {
+	st := s.mirror.State()
+	for _, p := range st.SortedPools() {
+		m := &pb.Pool{Name: api.PoolName(p.Name), Desired: new(int32(p.Desired)), Unhealthy: CountUnhealthy(st, p.Name)}
+		for _, d := range st.PoolDroplets(p.Name) {
+			if d.Phase == inventory.Serving {
+				m.Serving++
+			}
+		}
+		if p.Autoscaling.IsActive() {
+			m.ScalingDecision = api.LastDecisionToProto(st.Autoscalers.Get(p.Name))
+		}
+		all = append(all, m)
+	}
+	return all
+}
+
 // CountUnhealthy counts a pool's droplets that are to serve and are down on most of the nodes. Those whose time to be replaced does
 // not run, because the whole pool is down, count as well.
 func CountUnhealthy(st *inventory.State, pool string) (count int32) {

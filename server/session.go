@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
 )
@@ -35,11 +34,6 @@ func (s *Server) LogIn(r *http.Request, token string) (*Session, error) {
 		return nil, err
 	}
 	return &Session{s, auth.FromContext(ctx)}, nil
-}
-
-// OwnSession returns a session of the node itself, which may see everything but secrets and change nothing.
-func (s *Server) OwnSession() *Session {
-	return &Session{s, auth.Identity{Name: "node:" + s.node, Role: inventory.RoleViewer}}
 }
 
 // Identity is who has the session.

@@ -24,7 +24,7 @@ func (a *agent) newPage(api *server.Server) *page.Page {
 		}
 	}
 	return page.New(page.Options{
-		Cluster: a.cfg.Cluster, Node: a.cfg.Node, LogIn: open(api.LogIn), OpenLink: open(api.OpenPageLink), Own: api.OwnSession(),
+		Cluster: a.cfg.Cluster, Node: a.cfg.Node, LogIn: open(api.LogIn), OpenLink: open(api.OpenPageLink), Sizes: api.PoolSizes,
 		Logger: a.logger,
 	})
 }

@@ -85,12 +85,7 @@ func (p *Page) Run(ctx context.Context) error {
 	tick := time.NewTicker(historyEvery)
 	defer tick.Stop()
 	for {
-		s, err := pb.NewClusterServiceClient(p.Own).GetStatus(ctx, &pb.GetStatusRequest{Events: 1})
-		if err == nil {
-			p.history.add(p.Now(), s.GetPools())
-		} else {
-			p.Logger.Debug("the page's history has a gap", "error", err)
-		}
+		p.history.add(p.Now(), p.Sizes())
 		select {
 		case <-ctx.Done():
 			return nil

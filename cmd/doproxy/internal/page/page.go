@@ -16,6 +16,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
 // Options are what a page needs. All but Now are required.
@@ -23,8 +25,8 @@ type Options struct {
 	Cluster, Node string
 	// LogIn returns the API as the bearer of a token may call it, and OpenLink as the maker of a link with this code may.
 	LogIn, OpenLink func(r *http.Request, secret string) (grpc.ClientConnInterface, error)
-	// Own is the API as the node itself may call it, for what the page remembers.
-	Own    grpc.ClientConnInterface
+	// Sizes returns the pools as far as the page's history needs them: see server.PoolSizes.
+	Sizes  func() []*pb.Pool
 	Logger *slog.Logger
 	Now    func() time.Time
 }

@@ -112,7 +112,7 @@ func newSite(t *testing.T) *site {
 			return s.api, nil
 		}
 	}
-	page.New(page.Options{Cluster: "test", Node: "lb-1", LogIn: open("token"), OpenLink: open("code"), Own: s.api,
+	page.New(page.Options{Cluster: "test", Node: "lb-1", LogIn: open("token"), OpenLink: open("code"),
 		Logger: slog.New(slog.DiscardHandler), Now: func() time.Time { return s.now }}).Register(s.mux)
 	return s
 }
