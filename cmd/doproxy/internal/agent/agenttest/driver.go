@@ -31,6 +31,7 @@ const (
 	applyDelay         = 2 * time.Millisecond
 	sampleInterval     = 2 * time.Second
 	fastSampleInterval = 250 * time.Millisecond // while a server boots or drains
+	completeInterval   = 5 * time.Second        // after which all servers are asked for
 )
 
 func newDriver(h *HAProxy, onStatus func(haproxy.Status), onSample func(haproxy.Sample)) *driver {
@@ -95,7 +96,11 @@ func (d *driver) takeSample() {
 	d.mu.Lock()
 	now := time.Now()
 	sample := d.sample
-	sample.Revision, sample.At, sample.Complete, sample.Servers = d.sampled, now, now, d.haproxy.sample()
+	servers, hasChanged := d.haproxy.sample()
+	sample.Revision, sample.At, sample.Servers = d.sampled, now, servers
+	if hasChanged || now.Sub(sample.Complete) >= completeInterval {
+		sample.Complete = now
+	}
 	if pools := d.wanted.Counted; len(pools)+len(sample.Pools) > 0 && now.Sub(sample.Counted) >= sampleInterval {
 		sample.Counted = now
 		counts, times := d.haproxy.workerCounts()

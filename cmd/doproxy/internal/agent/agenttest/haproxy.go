@@ -37,9 +37,10 @@ type HAProxy struct {
 	stopped bool
 	delay   time.Duration // of changes
 
-	errorShares map[string]float64 // see SetErrorShare; nil: nobody called it
-	cut         map[string]bool    // the droplets that it does not reach
-	isCutOff    bool               // it reaches none
+	sampled     map[string]haproxy.ServerHealth // the last sample; nil since the servers were changed
+	errorShares map[string]float64              // see SetErrorShare; nil: nobody called it
+	cut         map[string]bool                 // the droplets that it does not reach
+	isCutOff    bool                            // it reaches none
 }
 
 // server is what HAProxy knows of one server. It is guarded by HAProxy.mu.
@@ -49,7 +50,8 @@ type server struct {
 	hostname  string
 	healthURL string
 	health    haproxy.ServerHealth
-	failures  int // of checks in a row
+	sampled   haproxy.ServerHealth // health at the last sample
+	failures  int                  // of checks in a row
 	interval  time.Duration
 	nextCheck time.Time
 	isNew     bool // it gets no requests before its first check has ended
@@ -262,7 +264,7 @@ func (h *HAProxy) apply(cfg haproxy.Config) error {
 		}
 	}
 	maps.DeleteFunc(h.busy, func(key string, s *server) bool { return servers[key] != nil || s.health.Sessions == 0 })
-	h.config, h.servers = cfg, servers
+	h.config, h.servers, h.sampled = cfg, servers, nil
 	return nil
 }
 
@@ -323,13 +325,19 @@ func (h *HAProxy) isMoving() bool {
 	return h.config.Closing
 }
 
-// sample returns the health of all servers.
-func (h *HAProxy) sample() map[string]haproxy.ServerHealth {
+// sample returns the health of all servers, and whether it is another than at the last call. The map is shared.
+func (h *HAProxy) sample() (all map[string]haproxy.ServerHealth, hasChanged bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	all := make(map[string]haproxy.ServerHealth, len(h.servers))
-	for key, s := range h.servers {
-		all[key] = s.health
+	hasChanged = h.sampled == nil
+	for _, s := range h.servers {
+		hasChanged, s.sampled = hasChanged || s.health != s.sampled, s.health
 	}
-	return all
+	if hasChanged {
+		h.sampled = make(map[string]haproxy.ServerHealth, len(h.servers))
+		for key, s := range h.servers {
+			h.sampled[key] = s.health
+		}
+	}
+	return h.sampled, hasChanged
 }

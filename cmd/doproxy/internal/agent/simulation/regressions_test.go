@@ -45,18 +45,18 @@ func TestRegressions(t *testing.T) {
 				return
 			}
 			program := filepath.Join(t.TempDir(), "simulation.test")
-			if out, err := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", program).CombinedOutput(); err != nil {
+			build := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", program)
+			if out, err := build.CombinedOutput(); err != nil {
 				t.Fatalf("%v: %s", err, out)
 			}
 			const atOnce = 6
-			for seed := *first; seed < *first+*search; seed += atOnce {
-				out, err := exec.CommandContext(t.Context(), program, "-test.run=Histories", "-test.v", fmt.Sprint("-seed=", seed),
-					fmt.Sprint("-seeds=", atOnce)).CombinedOutput()
-				if found := brokenPromise.FindSubmatch(out); found != nil {
-					t.Logf("%s", found[1])
+			for from := *first; from < *first+*search; from += atOnce {
+				if seed, failure := live(t, program, fmt.Sprint(from), atOnce); seed != "" {
+					if _, without := live(t, os.Args[0], seed, 1); without != "" {
+						t.Fatalf("also without the fault, %s", without)
+					}
+					t.Log(failure)
 					return
-				} else if err != nil {
-					t.Fatalf("%v: %s", err, out)
 				}
 			}
 			t.Errorf("none of %d seeds finds it: the simulation lacks a kind of event or a check", *search)
@@ -64,7 +64,18 @@ func TestRegressions(t *testing.T) {
 	}
 }
 
-var brokenPromise = regexp.MustCompile(`(seed \d+ fails.*)`)
+var brokenPromise = regexp.MustCompile(`seed (\d+) fails.*`)
+
+// live has a program of these tests live through some histories, and returns the first failure; empty if there is none.
+func live(t *testing.T, program, from string, count int) (seed, failure string) {
+	out, err := exec.CommandContext(t.Context(), program, "-test.run=Histories", "-seed="+from, fmt.Sprint("-seeds=", count)).CombinedOutput()
+	if found := brokenPromise.FindStringSubmatch(string(out)); found != nil {
+		return found[1], found[0]
+	} else if err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	return "", ""
+}
 
 // overlay returns a file for the flag -overlay of the go command, which has the fault.
 func (r regression) overlay(t *testing.T) string {
