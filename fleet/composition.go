@@ -20,7 +20,7 @@ func Composition(now time.Time, s *inventory.State, pool *inventory.Pool) (c *pl
 		return nil, true
 	}
 	p := &planner{shared: shared{view: newView(Input{Now: now, State: s, Facts: new(Facts)})}}
-	p.nodes = observeNodes(s.Nodes)
+	p.nodes = observeNodes(s)
 	if s.Report != nil {
 		p.usage.Usage = s.Report.Usage
 	}

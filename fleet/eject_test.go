@@ -257,7 +257,7 @@ func (w *world) checkEjections(in Input, d Decision) {
 	if isNew == "" {
 		return
 	}
-	nodes := observeNodes(in.State.Nodes)
+	nodes := observeNodes(in.State)
 	serving, ejected, down := 0, 0, 0
 	for n := range next.Values() {
 		switch {

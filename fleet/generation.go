@@ -157,7 +157,7 @@ func (s *snapshot) growthVariants() []variant {
 // A pool whose template never changed has generation 0.
 func NextGeneration(now time.Time, s *inventory.State, pool *inventory.Pool) int64 {
 	p := &planner{shared: shared{view: newView(Input{Now: now, State: s, Facts: new(Facts)})}}
-	p.nodes = observeNodes(s.Nodes)
+	p.nodes = observeNodes(s)
 	pp := p.recordedDraft(pool)
 	pp.countCanaries()
 	pp.updateTrial()

@@ -26,12 +26,19 @@ func (v *view) healthOf(d *inventory.Droplet) string {
 // droplets says nothing about this one.
 func (v *view) isHealthyOnQuorum(d *inventory.Droplet) bool {
 	up, voters := v.nodes.countHealth(d, inventory.Up), len(v.nodes.running)
-	for _, node := range v.nodes.running {
-		if up > 0 && 2*up <= voters && node.Health(d).Health == inventory.Down && v.State.IsCutOff(node) {
+	for _, node := range v.nodes.cutOff {
+		if up > 0 && node.Health(d).Health == inventory.Down {
 			voters--
 		}
 	}
 	return 2*up > voters
+}
+
+// isMissedBySome says whether a node finds a droplet down that reaches others: if it were the last one, that node's clients would have none.
+func (v *view) isMissedBySome(d *inventory.Droplet) bool {
+	return v.nodes.exceptions[d.Name] && slices.ContainsFunc(v.nodes.running, func(node *inventory.Node) bool {
+		return node.Health(d).Health == inventory.Down && !slices.Contains(v.nodes.cutOff, node)
+	})
 }
 
 // wasDown says whether a droplet was down when that was last known.

@@ -17,6 +17,7 @@ const (
 type liveNodes struct {
 	live    []*inventory.Node
 	running []*inventory.Node  // with HAProxy running
+	cutOff  []*inventory.Node  // of these, those that reach no droplet
 	applied inventory.Revision // the least of all, of servers
 	former  string             // a live one that serves with a configuration from before doproxy
 
@@ -24,8 +25,8 @@ type liveNodes struct {
 	exceptions     map[string]bool    // droplets that not all find up, or that one finds to be an outlier
 }
 
-func observeNodes(nodes inventory.Map[string, *inventory.Node]) (n liveNodes) {
-	for node := range nodes.Values() {
+func observeNodes(s *inventory.State) (n liveNodes) {
+	for node := range s.Nodes.Values() {
 		if applied := node.AppliedServers(); len(n.live) == 0 || applied < n.applied {
 			n.applied = applied
 		}
@@ -39,6 +40,9 @@ func observeNodes(nodes inventory.Map[string, *inventory.Node]) (n liveNodes) {
 			}
 			n.running = append(n.running, node)
 			n.addExceptions(node)
+			if s.IsCutOff(node) {
+				n.cutOff = append(n.cutOff, node)
+			}
 		}
 	}
 	return n

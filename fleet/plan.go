@@ -80,7 +80,7 @@ type shared struct {
 // observe takes in what the nodes report and which records cannot be read. It completes
 // the view and begins the draft.
 func (p *planner) observe() {
-	p.nodes = observeNodes(p.State.Nodes)
+	p.nodes = observeNodes(p.State)
 	p.draft = p.newDraft()
 	p.updateNodeLiveness()
 	p.setUnreadableAside()

@@ -284,7 +284,7 @@ func (w *world) checkReplacements(in Input, d Decision) {
 	if !leaving {
 		return
 	}
-	nodes := observeNodes(in.State.Nodes)
+	nodes := observeNodes(in.State)
 	healthy, unhealthy := 0, 0
 	for n := range next.Values() {
 		switch {

@@ -65,7 +65,7 @@ func (f *Facts) observeResting(s *inventory.State, now time.Time) {
 		}
 	}
 	v := newView(Input{Now: now, State: s, Facts: f})
-	v.nodes = observeNodes(s.Nodes)
+	v.nodes = observeNodes(s)
 	for name := range v.nodes.exceptions {
 		if d := s.Droplets.Get(name); d != nil {
 			r.exclude(d)

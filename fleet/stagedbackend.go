@@ -84,9 +84,9 @@ func countDownOnFirst(s *inventory.State, staged *inventory.StagedBackend) (down
 	if first == nil || first.HAProxy != haproxyRunning {
 		return 0
 	}
-	others := s.Nodes
-	others.Delete(staged.Node)
-	nodes := observeNodes(others)
+	others := *s
+	others.Nodes.Delete(staged.Node)
+	nodes := observeNodes(&others)
 	for _, d := range s.PoolDroplets(staged.Pool) {
 		if d.Phase == inventory.Serving && first.Health(d).Health == inventory.Down && nodes.hasQuorum(d, inventory.Up) {
 			down++

@@ -37,3 +37,13 @@ func TestBootingLeavesBeforeWhatFewFindDown(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// TestWhatOneNodeMissesLeavesFirst: if it were the one that stays, the clients of that node would have none.
+func TestWhatOneNodeMissesLeavesFirst(t *testing.T) {
+	s := newScene(inventory.Serving)
+	s.pool.Desired, s.pool.ScaleInAllowance = 2, 1
+	s.sees(1, inventory.ServerState{Health: inventory.Down})
+	if got := story(Plan(s.Input)); !strings.Contains(got, "web-1 draining") {
+		t.Error(got)
+	}
+}

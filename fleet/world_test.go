@@ -144,7 +144,7 @@ func (w *world) checkReturns(in Input, d Decision) {
 			}
 		}
 	}
-	nodes := observeNodes(in.State.Nodes)
+	nodes := observeNodes(in.State)
 	for was := range in.State.Droplets.Values() {
 		n := next.Get(was.Name)
 		if created[was.Pool] != "" && was.Phase == inventory.Draining && was.ReasonType == inventory.ReasonSurplus && n.Phase.Leaving() &&
