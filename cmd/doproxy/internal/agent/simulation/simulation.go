@@ -45,7 +45,7 @@ func Run(t *testing.T, o Options) {
 		serving: map[int]time.Time{}, answered: map[int]time.Time{}, dismissed: map[int]bool{},
 		names: map[string]int{}, leaving: map[string]time.Time{}, deleted: map[string]time.Time{}, cutUntil: map[link]time.Time{},
 		created: map[int]time.Time{}, existed: map[int]time.Time{}, repeats: map[int]repeats{}, addressed: map[string]time.Time{},
-		slowest:   map[*agenttest.Node]time.Duration{},
+		slowest: map[*agenttest.Node]time.Duration{}, served: map[string]bool{},
 		awaySince: map[*agenttest.Node]time.Time{}, awayUntil: map[*agenttest.Node]time.Time{}, refusing: map[*agenttest.Node]time.Time{},
 	}
 	options := agenttest.Options{
@@ -102,6 +102,8 @@ type world struct {
 	serving map[int]time.Time
 	// addressed is since when most nodes can check each, by name: DigitalOcean has reported its address, and they reach it.
 	addressed map[string]time.Time
+	// served says which have served on record, by name.
+	served map[string]bool
 	// answered is when each last did, and wanted how many there were to be.
 	answered map[int]time.Time
 	wanted   int

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -88,7 +89,10 @@ func (w *world) lookAtCloud() {
 		if _, isKnown := w.addressed[d.Name]; d.PrivateIPv4.IsValid() && (!isKnown || d.Phase == inventory.Booting && w.lacksQuorum(d.Name)) {
 			w.addressed[d.Name] = now
 		}
+		w.served[d.Name] = w.served[d.Name] || d.Phase == inventory.Serving
 	}
+	// One whose record vanished before it served is adopted only when DigitalOcean says whose it is.
+	maps.DeleteFunc(w.addressed, func(name string, _ time.Time) bool { return !w.served[name] && state.Droplets.Get(name) == nil })
 	w.noteLeader(state.Leader.Name)
 	w.checkLeaving(state)
 	w.checkReportedDown(state)
