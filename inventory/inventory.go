@@ -290,7 +290,7 @@ type Node struct {
 	// Seen is the revision that HAProxy ran before Servers was sampled, so that
 	// zero sessions on a server drained by then are final. It stands still while none drains.
 	Seen Revision `json:"seen"`
-	// Servers has every droplet that is Booting or Draining, and of those
+	// Servers has every droplet that is Booting and has an address, or Draining, and of those
 	// Serving only the ones that are not up: the report's size follows what is
 	// unusual, not the inventory.
 	Servers map[string]ServerState `json:"servers,omitempty"`

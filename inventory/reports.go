@@ -122,10 +122,5 @@ func (s *State) MayBeCutOff(n *Node) bool {
 
 // findsAny says whether a node reports this health of a droplet that serves.
 func (s *State) findsAny(n *Node, health string) bool {
-	for d := range s.Droplets.Values() {
-		if d.Phase == Serving && n.Health(d).Health == health {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.SortedDroplets(), func(d *Droplet) bool { return d.Phase == Serving && n.Health(d).Health == health })
 }

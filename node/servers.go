@@ -9,8 +9,8 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// serverStates are the servers that a report names: those of droplets that are booting or
-// draining, and of those serving that are not up. See inventory.Node.Servers.
+// serverStates are the servers that a report names: those of droplets that boot and have an address or that
+// drain, and of those serving that are not up. See inventory.Node.Servers.
 //
 // All droplets are gone through only when HAProxy was asked for all servers. Other samples are about servers that boot or
 // drain or have just come, and those are named already, or new.
@@ -44,7 +44,8 @@ func (s *serverStates) isAnyDraining() bool {
 func (s *serverStates) read(st *inventory.State, droplets []*inventory.Droplet, sample haproxy.Sample) {
 	s.droplets, s.states = nil, nil
 	for _, d := range droplets {
-		if d.ID == 0 || d.Phase == inventory.Requested || d.Phase == inventory.Deleting {
+		if d.ID == 0 || d.Phase == inventory.Requested || d.Phase == inventory.Deleting ||
+			d.Phase == inventory.Booting && !d.PrivateIPv4.IsValid() && !d.PublicIPv4.IsValid() {
 			continue
 		}
 		h, _ := sample.Server(d.Pool, haproxy.ServerName(d.ID))

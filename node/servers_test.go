@@ -1,6 +1,7 @@
 package node
 
 import (
+	"net/netip"
 	"testing"
 	"time"
 
@@ -41,7 +42,8 @@ func TestUncheckedAfterReload(t *testing.T) {
 func TestWrongStatusNamesTheHost(t *testing.T) {
 	var state inventory.State
 	state.Pools.Set("web", &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: "web"}})
-	state.Droplets.Set("web-0", &inventory.Droplet{Name: "web-0", Pool: "web", ID: 1, Phase: inventory.Booting})
+	address := netip.MustParseAddr("10.0.0.1")
+	state.Droplets.Set("web-0", &inventory.Droplet{Name: "web-0", Pool: "web", ID: 1, Phase: inventory.Booting, PrivateIPv4: address})
 	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 	var states serverStates
 	got := states.update(&state, haproxy.Sample{At: now, Complete: now, Servers: map[string]haproxy.ServerHealth{
@@ -61,5 +63,14 @@ func TestDrainingServerWithWeightIsUsed(t *testing.T) {
 		if got := new(serverStates).update(&state, sample)["web-0"]; got.IsUsed != (weight > 0) {
 			t.Errorf("with weight %d: %+v", weight, got)
 		}
+	}
+}
+
+// TestDropletWithoutAddressIsNotNamed: HAProxy has no server for it, and every node would read of it in every other one's report.
+func TestDropletWithoutAddressIsNotNamed(t *testing.T) {
+	var state inventory.State
+	state.Droplets.Set("web-0", &inventory.Droplet{Name: "web-0", Pool: "web", ID: 1, Phase: inventory.Booting})
+	if got := new(serverStates).update(&state, haproxy.Sample{Complete: time.Unix(1, 0)}); len(got) > 0 {
+		t.Errorf("the report has %+v", got)
 	}
 }
