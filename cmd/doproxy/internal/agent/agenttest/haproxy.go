@@ -28,6 +28,7 @@ type HAProxy struct {
 	mu      sync.Mutex
 	config  haproxy.Config
 	servers map[string]*server // by backend/server
+	all     []*server          // the same, which a slice has faster than a map
 	busy    map[string]*server // that were taken out while clients wait for their answers, likewise
 	loads   map[string]*load   // by pool
 	turn    int                // of round robin
@@ -140,7 +141,7 @@ func (h *HAProxy) Servers(pool string) []string {
 func (h *HAProxy) State(pool, droplet string) (isThere, getsRequests bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for _, s := range h.servers {
+	for _, s := range h.all {
 		isThere = isThere || s.pool == pool && s.hostname == droplet
 	}
 	isServing := func(s *server) bool { return s.hostname == droplet }
@@ -215,7 +216,7 @@ func (h *HAProxy) forward(ctx context.Context, s *server, path string) (string, 
 // serving returns the servers of a pool that get new requests. h.mu is held.
 func (h *HAProxy) serving(pool string) []*server {
 	var serving []*server
-	for _, s := range h.servers {
+	for _, s := range h.all {
 		if s.pool == pool && (s.health.Checked || !s.isNew) && s.health.Up && s.health.Weight > 0 {
 			serving = append(serving, s)
 		}
@@ -229,7 +230,7 @@ func (h *HAProxy) forgetChecks() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.worker++
-	for _, s := range h.servers {
+	for _, s := range h.all {
 		s.failures, s.health.Checked, s.health.Up, s.health.Check = checkFall-1, false, true, ""
 		s.isNew = false
 	}
@@ -264,7 +265,7 @@ func (h *HAProxy) apply(cfg haproxy.Config) error {
 		}
 	}
 	maps.DeleteFunc(h.busy, func(key string, s *server) bool { return servers[key] != nil || s.health.Sessions == 0 })
-	h.config, h.servers, h.sampled = cfg, servers, nil
+	h.config, h.servers, h.all, h.sampled = cfg, servers, slices.Collect(maps.Values(servers)), nil
 	return nil
 }
 
@@ -274,7 +275,7 @@ func (h *HAProxy) run(ctx context.Context) {
 		h.mu.Lock()
 		var checks sync.WaitGroup
 		now := time.Now()
-		for _, s := range h.servers {
+		for _, s := range h.all {
 			if now.Before(s.nextCheck) {
 				continue
 			}
@@ -317,7 +318,7 @@ func (h *HAProxy) check(ctx context.Context, s *server, url string, worker int) 
 func (h *HAProxy) isMoving() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for _, s := range h.servers {
+	for _, s := range h.all {
 		if s.health.Weight == 0 {
 			return true
 		}
@@ -330,7 +331,7 @@ func (h *HAProxy) sample() (all map[string]haproxy.ServerHealth, hasChanged bool
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	hasChanged = h.sampled == nil
-	for _, s := range h.servers {
+	for _, s := range h.all {
 		hasChanged, s.sampled = hasChanged || s.health != s.sampled, s.health
 	}
 	if hasChanged {

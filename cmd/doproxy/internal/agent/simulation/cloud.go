@@ -27,13 +27,21 @@ var cloudFaults = []kind{
 		if id == 0 {
 			return "", nil
 		}
-		set := func(isUnhealthy bool) func() {
-			return func() { _, _ = w.Cloud.SetDroplet(w.Context(), id, dosim.DropletChange{Unhealthy: &isUnhealthy}) } // it may be gone
+		return fmt.Sprintf("droplet %d is unhealthy for %s", id, d), func() { w.sicken(id, d) }
+	}},
+	{3, func(w *world) (string, func()) {
+		d := time.Minute + w.span()
+		if w.anyDroplet() == 0 {
+			return "", nil
 		}
-		return fmt.Sprintf("droplet %d is unhealthy for %s", id, d), func() {
-			w.excuse()
-			set(true)()
-			w.endAfter(d, fmt.Sprintf("droplet %d is healthy", id), set(false))
+		return fmt.Sprintf("scale web=1, and what stays is unhealthy for %s", d), func() {
+			w.scale(1)
+			w.sleep(time.Second)
+			for _, stays := range w.State().PoolDroplets(pool) {
+				if stays.Phase == inventory.Serving {
+					w.sicken(int(stays.ID), d)
+				}
+			}
 		}
 	}},
 	{3, func(w *world) (string, func()) {
@@ -74,11 +82,21 @@ var cloudFaults = []kind{
 		return w.loseCreate("all answers about droplets lack their tags", listsWithoutTags, single)
 	}},
 	{4, func(w *world) (string, func()) {
-		if w.countListed() <= vanishGuard { // few droplets may all be gone
+		if w.countListed() == 0 { // nothing would show that the lists are wrong
 			return "", nil
 		}
 		return w.loseCreate("lists of droplets are empty", emptyLists)
 	}},
+}
+
+// sicken has a droplet fail its health checks for some time.
+func (w *world) sicken(id int, d time.Duration) {
+	set := func(isUnhealthy bool) {
+		_, _ = w.Cloud.SetDroplet(w.Context(), id, dosim.DropletChange{Unhealthy: &isUnhealthy}) // it may be gone
+	}
+	w.excuse()
+	set(true)
+	w.endAfter(d, fmt.Sprintf("droplet %d is healthy", id), func() { set(false) })
 }
 
 // loseCreate has a create get no answer, and DigitalOcean tell untruths until long after it is safe to look for its droplet.
@@ -93,9 +111,6 @@ func (w *world) loseCreate(what string, edits ...dosim.Fault) (string, func()) {
 		w.change(1, "create", "-n", "1", "--no-wait")
 	}
 }
-
-// vanishGuard is how many droplets must be missing for doproxy to doubt an empty list.
-const vanishGuard = 3
 
 // countListed returns how many droplets a list must have.
 func (w *world) countListed() (n int) {

@@ -52,18 +52,19 @@ func measureCluster(t *testing.T, nodes, pools, droplets int) (writes map[string
 			t.Logf("%-16s %9s %6d writes %8s of CPU", name, time.Since(began).Round(time.Second), writes[name],
 				(cpuTime() - used).Round(time.Millisecond))
 		}
+		// The other nodes come when the droplets serve: all reports about all that boot would take one process tens of gigabytes.
+		later := c.Nodes[min(3, nodes):]
+		for _, n := range later {
+			n.Stop()
+		}
 		began := cpuTime()
 		c.Doproxy("apply", "--no-wait", "-f", poolsFile(t, pools, droplets))
-		c.Await("all droplets serve", func() error {
-			time.Sleep(5 * time.Second)
-			for i := range pools {
-				if n := len(c.Nodes[0].HAProxy.Servers(fmt.Sprintf("p%d", i))); n != droplets {
-					return fmt.Errorf("%d of pool p%d do", n, i)
-				}
-			}
-			return nil
-		})
-		t.Logf("all droplets serve after %s, %d writes and %s of CPU", c.Elapsed(), c.State().Revision, (cpuTime() - began).Round(time.Millisecond))
+		awaitAll(c, c.Nodes[0], pools, droplets)
+		for _, n := range later {
+			n.Start()
+			awaitAll(c, n, pools, droplets)
+		}
+		t.Logf("all nodes have all droplets after %s of CPU", (cpuTime() - began).Round(time.Millisecond))
 		time.Sleep(2 * time.Minute)
 		step("rest", func() { time.Sleep(5 * time.Minute) })
 		step("a droplet more", func() { c.Doproxy("scale", fmt.Sprintf("p0=%d", droplets+1)); time.Sleep(time.Minute) })
@@ -79,12 +80,25 @@ func measureCluster(t *testing.T, nodes, pools, droplets int) (writes map[string
 	return writes
 }
 
+// awaitAll waits until a node sends requests to all droplets.
+func awaitAll(c *agenttest.Cluster, n *agenttest.Node, pools, droplets int) {
+	c.Await("all droplets serve on "+n.Name, func() error {
+		time.Sleep(time.Second)
+		for i := pools - 1; i >= 0; i-- {
+			if serving := len(n.HAProxy.Servers(fmt.Sprintf("p%d", i))); serving != droplets {
+				return fmt.Errorf("%d of pool p%d do", serving, i)
+			}
+		}
+		return nil
+	})
+}
+
 func poolsFile(t *testing.T, pools, droplets int) string {
 	var b strings.Builder
 	b.WriteString("pools:\n")
 	for i := range pools {
 		fmt.Fprintf(&b, "- name: p%d\n  desired: %d\n  max: %d\n  template: {region: nyc3, size: s-1vcpu-1gb, image: debian-12-x64}\n"+
-			"  backend: {port: 8080, health_path: /health, check_interval: 1m, paths: [/p%d]}\n", i, droplets, droplets+1, i)
+			"  backend: {port: 8080, health_path: /health, check_interval: 5m, paths: [/p%d]}\n", i, droplets, droplets+1, i)
 	}
 	file := filepath.Join(t.TempDir(), "pools.yml")
 	if err := os.WriteFile(file, []byte(b.String()), 0o600); err != nil {
