@@ -27,17 +27,27 @@ build: ## bin/doproxy and bin/dosim
 demo: haproxy build ## a whole cluster on this machine against a simulated DigitalOcean
 	bin/doproxy dev
 
+# These packages have a clock of their own, and compute all the time. They get what the others leave of the cores.
+COMPUTING := ./fleet/... ./ingress ./cmd/doproxy/internal/agent/...
+
 # The end-to-end tests take longest, and so begin first.
 .PHONY: test
 test: ARCHITECTURES = $(shell $(GO) env GOARCH)
 test: haproxy build package bin/etcd bin/etcd-debian bin/promtool bin/pebble bin/pebble-challtestsrv bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openapiv2 bin/grpcurl bin/former/doproxy ## every test, on real etcd and real HAProxy
-	$(TEST) ./cmd/doproxy/e2e ./...
+	GOGC=400 nice $(TEST) $(COMPUTING) & computing=$$!; \
+	$(TEST) ./cmd/doproxy/e2e $$($(GO) list ./... | grep -vxF "$$($(GO) list $(COMPUTING))"); others=$$?; \
+	wait $$computing && exit $$others
 
+SIMULATE = GOGC=800 $(GO) test -vet=off -count=1 -timeout 2h ./cmd/doproxy/internal/agent/simulation
 .PHONY: simulate
 simulate: SEED = 1
 simulate: SEEDS = 100
 simulate: ## histories of a whole cluster in simulated time: as many as SEEDS, from SEED on; FLAGS=-calls logs calls to DigitalOcean
-	GOGC=800 $(GO) test -count=1 ./cmd/doproxy/internal/agent/simulation -seed $(SEED) -seeds $(SEEDS) $(FLAGS)
+	$(SIMULATE) -run Histories -seed $(SEED) -seeds $(SEEDS) $(FLAGS)
+
+.PHONY: simulate-regressions
+simulate-regressions: ## put faults back that doproxy had, and name the first seed that finds each
+	$(SIMULATE) -run Regressions -v -regressions 300
 
 .PHONY: bench
 bench: haproxy build bin/etcd ## the measurements that the documentation quotes
@@ -95,12 +105,14 @@ breaking: bin/buf ## fail if the API breaks clients of the released version
 # programs. Of inventory/raft itself, unlike its parts, only the tests run that change no member's address: hashicorp/raft 1.8.0
 # has a data race then. Under the detector, the members of several stores would have too little time to answer one another.
 # Properties are those of one goroutine, and so drawn once: -short has rapid draw a fifth. It skips clusters in simulated time, and
-# cmd/doproxy/internal/agent/simulation has no others.
+# cmd/doproxy/internal/agent/simulation has no others. The two slowest packages begin first.
 .PHONY: race
+# These compute much, and have nothing side by side that others lack.
+race: LARGE = ManyTemplateChanges|ApplyMuch|Alerts|DisplaysFitTheWindow|ReplaySearch|PredictIsQuick|Golden|CapacityInOutage|FloorOfManyPools
 race: haproxy bin/etcd ## the packages that start goroutines, under the race detector
 	@command -v gcc >/dev/null || { echo "the race detector needs a C compiler: apt-get install gcc libc6-dev"; exit 1; }
 	CGO_ENABLED=1 RAPID_CHECKS=5 DOPROXY_BIN=$(CURDIR)/bin $(GO) test -race -vet=off -short -timeout 20m -p $(SIDE_BY_SIDE) -parallel $(SIDE_BY_SIDE) \
-	  $$(grep -rlE '^\s*go [a-zA-Z_.]+\(|\.Go\(' --include='*.go' --exclude-dir=e2e --exclude-dir=simulation . | xargs -n1 dirname | sort -u | grep -vx ./inventory/raft)
+	  -skip '^Test($(LARGE))$$' ./haproxy ./server $$(grep -rlE '^\s*go [a-zA-Z_.]+\(|\.Go\(' --include='*.go' --exclude-dir=e2e --exclude-dir=simulation . | xargs -n1 dirname | sort -u | grep -vx ./inventory/raft)
 	CGO_ENABLED=1 $(GO) test -race -vet=off -short -timeout 20m -parallel 1 -run '^(TestConformance|TestCloseUnderRequests|TestAnswerLost)$$' ./inventory/raft
 
 # HAProxy is the one part that comes from the distribution, with curl, which a node's set-up uses.
