@@ -36,7 +36,7 @@ func (v *view) isHealthyOnQuorum(d *inventory.Droplet) bool {
 
 // isMissedBySome says whether a node finds a droplet down that reaches others: if it were the last one, that node's clients would have none.
 func (v *view) isMissedBySome(d *inventory.Droplet) bool {
-	return v.nodes.exceptions[d.Name] && slices.ContainsFunc(v.nodes.running, func(node *inventory.Node) bool {
+	return v.nodes.isException(d.Name) && slices.ContainsFunc(v.nodes.running, func(node *inventory.Node) bool {
 		return node.Health(d).Health == inventory.Down && !slices.Contains(v.nodes.cutOff, node)
 	})
 }

@@ -22,7 +22,22 @@ type liveNodes struct {
 	former  string             // a live one that serves with a configuration from before doproxy
 
 	runningApplied inventory.Revision // the least of those with HAProxy running
-	exceptions     map[string]bool    // droplets that not all find up, or that one finds to be an outlier
+	exceptions     map[string]votes   // against droplets that not all find up, or that one finds to be an outlier
+}
+
+// votes are how many nodes report each health of a droplet.
+type votes struct{ up, down, unchecked int }
+
+func (v votes) with(health string) votes {
+	switch health {
+	case inventory.Up:
+		v.up++
+	case inventory.Down:
+		v.down++
+	default:
+		v.unchecked++
+	}
+	return v
 }
 
 func observeNodes(s *inventory.State) (n liveNodes) {
@@ -50,27 +65,46 @@ func observeNodes(s *inventory.State) (n liveNodes) {
 
 func (n *liveNodes) addExceptions(node *inventory.Node) {
 	if n.exceptions == nil {
-		n.exceptions = map[string]bool{}
+		n.exceptions = map[string]votes{}
 	}
 	for name, server := range node.Servers {
 		if server.Health != inventory.Up {
-			n.exceptions[name] = true
+			n.exceptions[name] = n.exceptions[name].with(server.Health)
 		}
 	}
 	for name := range node.OutlierVotes {
-		n.exceptions[name] = true
+		if !n.isException(name) {
+			n.exceptions[name] = votes{}
+		}
 	}
 }
 
-// countHealth counts the nodes with HAProxy running that report this health.
-func (n *liveNodes) countHealth(d *inventory.Droplet, health string) int {
-	count := 0
-	for _, node := range n.running {
-		if node.Health(d).Health == health {
-			count++
-		}
+func (n *liveNodes) isException(droplet string) bool {
+	_, is := n.exceptions[droplet]
+	return is
+}
+
+// votesOn returns those of the nodes with HAProxy running. For a droplet that serves on all of them, that costs the same with any number of
+// nodes.
+func (n *liveNodes) votesOn(d *inventory.Droplet) (v votes) {
+	if d.Phase == inventory.Serving && n.runningApplied >= d.Mod {
+		v = n.exceptions[d.Name]
+		v.up = len(n.running) - v.down - v.unchecked
+		return v
 	}
-	return count
+	for _, node := range n.running {
+		v = v.with(node.Health(d).Health)
+	}
+	return v
+}
+
+// countHealth counts the nodes with HAProxy running that find a droplet inventory.Up, or Down.
+func (n *liveNodes) countHealth(d *inventory.Droplet, health string) int {
+	v := n.votesOn(d)
+	if health == inventory.Up {
+		return v.up
+	}
+	return v.down
 }
 
 // hasQuorum says whether more than half of the nodes with HAProxy running report this health.

@@ -160,7 +160,7 @@ func (v *view) isResting(d *inventory.Droplet) bool {
 	return d.Phase == inventory.Serving && d.UnhealthySince.IsZero() && d.Ejection == nil && v.formerDowntime(d) == 0 &&
 		d.ServerID > 0 && d.ServerID <= inventory.MaxServerID && d.Variant == "" && d.Capacity == 0 && d.Weight == 0 &&
 		!d.Active.After(d.Created.Truncate(time.Minute).Add(createWindow-time.Hour)) && // see countLateCreate
-		len(v.nodes.running) > 0 && d.Mod <= v.nodes.runningApplied && !v.nodes.exceptions[d.Name] && v.isAsListed(d)
+		len(v.nodes.running) > 0 && d.Mod <= v.nodes.runningApplied && !v.nodes.isException(d.Name) && v.isAsListed(d)
 }
 
 // isAsListed says whether the cloud's last answers have a droplet as its record has it.

@@ -34,7 +34,9 @@ func (pp *poolDraft) returnLast() {
 	if pp.pool().Desired <= 0 || pp.resting != nil || slices.ContainsFunc(pp.droplets, isServing) {
 		return
 	}
-	if all := pp.returnOrder(pp.isDrainingWell); len(all) > 0 {
+	// Half of the nodes are enough: the others have no droplet for their clients either way.
+	isOfUse := func(m *dropletDraft) bool { return m.isDraining() && pp.healthOf(m.d) == inventory.Up }
+	if all := pp.returnOrder(isOfUse); len(all) > 0 {
 		all[0].setPhase(inventory.Serving, pp.now, "", "")
 		all[0].readmit()
 		all[0].message = "no other droplet of its pool serves"
@@ -67,12 +69,10 @@ func (s *snapshot) returnOrder(mayReturn func(*dropletDraft) bool) []*dropletDra
 // canReturn says whether a droplet that is draining may serve again although others do: it was healthy surplus, and nobody named it since.
 func (s *snapshot) canReturn(m *dropletDraft) bool {
 	_, isNamed := slices.BinarySearch(s.old.Remove, m.d.Name)
-	return !isNamed && m.d.ReasonType == inventory.ReasonSurplus && s.isDrainingWell(m)
+	return !isNamed && m.d.ReasonType == inventory.ReasonSurplus && m.isDraining() && s.nodes.hasQuorum(m.d, inventory.Up)
 }
 
-// isDrainingWell says whether a droplet that is draining could serve. Every HAProxy still has it, with weight 0, until it is Deleting on
-// record.
-func (s *snapshot) isDrainingWell(m *dropletDraft) bool {
-	return m.old != nil && m.old.Phase == inventory.Draining && !m.forget && m.cloudState == existsAtCloud && reachable(m.d) &&
-		s.nodes.hasQuorum(m.d, inventory.Up)
+// isDraining says whether a droplet drains on record, and still exists. Every HAProxy has it, with weight 0, until it is Deleting.
+func (m *dropletDraft) isDraining() bool {
+	return m.old != nil && m.old.Phase == inventory.Draining && !m.forget && m.cloudState == existsAtCloud && reachable(m.d)
 }
