@@ -28,7 +28,7 @@ func (w *world) checkLeaving(state *inventory.State) {
 		case answers:
 			answering--
 		}
-		if !isKnown {
+		if w.left[d.Name] = now; !isKnown {
 			w.leaving[d.Name] = now
 			w.checkDown(d)
 			since, serves := w.serving[int(d.ID)]

@@ -22,6 +22,13 @@ func (w *world) checkReportedDown(state *inventory.State) {
 	if len(w.refusing) > 0 || now.Sub(w.restored) < steady || slices.ContainsFunc(droplets, isAiling) || slices.ContainsFunc(w.Nodes, isAway) {
 		w.ailed = now
 	}
+	var conditions []inventory.Condition
+	if state.Report != nil {
+		conditions = state.Report.Conditions
+	}
+	held := slices.IndexFunc(conditions, func(c inventory.Condition) bool { return c.Type == fleet.EventHealingHeld })
+	isNew := !w.isHealingHeld
+	w.isHealingHeld = held >= 0
 	if now.Sub(w.ailed) < steady {
 		return
 	}
@@ -31,13 +38,7 @@ func (w *world) checkReportedDown(state *inventory.State) {
 			w.ailed = now
 		}
 	}
-	if state.Report == nil {
-		return
-	}
-	for _, c := range state.Report.Conditions {
-		if c.Type == fleet.EventHealingHeld {
-			w.fail("all is well, and doproxy reports: %s", c.Message)
-			w.ailed = now
-		}
+	if isNew && w.isHealingHeld { // it stands for some minutes after droplets went down again and again
+		w.fail("all is well, and doproxy reports: %s", conditions[held].Message)
 	}
 }

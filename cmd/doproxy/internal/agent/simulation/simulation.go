@@ -45,7 +45,7 @@ func Run(t *testing.T, o Options) {
 		serving: map[int]time.Time{}, answered: map[int]time.Time{}, dismissed: map[int]bool{},
 		names: map[string]int{}, leaving: map[string]time.Time{}, deleted: map[string]time.Time{}, cutUntil: map[link]time.Time{},
 		created: map[int]time.Time{}, existed: map[int]time.Time{}, repeats: map[int]repeats{}, addressed: map[string]time.Time{},
-		slowest: map[*agenttest.Node]time.Duration{}, served: map[string]bool{},
+		slowest: map[*agenttest.Node]time.Duration{}, served: map[string]bool{}, left: map[string]time.Time{},
 		awaySince: map[*agenttest.Node]time.Time{}, awayUntil: map[*agenttest.Node]time.Time{}, refusing: map[*agenttest.Node]time.Time{},
 	}
 	options := agenttest.Options{
@@ -111,10 +111,12 @@ type world struct {
 	deleted map[string]time.Time
 	// ailed is when a load balancer or a droplet last was not well.
 	ailed time.Time
+	// isHealingHeld says that doproxy has last reported that of the pool.
+	isHealingHeld bool
 	// restored is when the store last got an older copy.
 	restored time.Time
-	// leaving is since when each droplet is on its way out on record, by name.
-	leaving map[string]time.Time
+	// leaving is since when each droplet is on its way out on record, and left when it last was, by name.
+	leaving, left map[string]time.Time
 	// dismissed are the droplets that were there when none was asked for.
 	dismissed map[int]bool
 	// names are the ids of all droplets that ever existed.

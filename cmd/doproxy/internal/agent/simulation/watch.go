@@ -132,11 +132,22 @@ func (w *world) canServe(entry *agenttest.Node) int {
 	for name, id := range w.names {
 		since, answers := w.serving[id]
 		addressed, isAddressed := w.addressed[name]
-		if answers && isAddressed && min(now.Sub(since), now.Sub(addressed)) >= steady && !w.dismissed[id] && w.reaches(entry, name) {
+		if answers && isAddressed && min(now.Sub(since), now.Sub(addressed)) >= steady && !w.dismissed[id] && w.reaches(entry, name) &&
+			(now.Sub(w.left[name]) > steady || w.canReturn(entry)) {
 			return id
 		}
 	}
 	return 0
+}
+
+// canReturn says whether nothing has lately stood in the way of a droplet that drains and is needed again by a load balancer. w.mu is held.
+func (w *world) canReturn(entry *agenttest.Node) bool {
+	lately := time.Now().Add(-checkTime)
+	_, isRefusing := w.refusing[entry]
+	isAway := func(n *agenttest.Node) bool {
+		return (n == entry || n.Name == w.leader.name) && w.awayUntil[n].After(lately)
+	}
+	return !isRefusing && w.leader.name != "" && w.leader.since.Before(lately) && w.restored.Before(lately) && !slices.ContainsFunc(w.Nodes, isAway)
 }
 
 // standing returns the conditions that stand, each on a line.
