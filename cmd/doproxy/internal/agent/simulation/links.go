@@ -53,7 +53,8 @@ func (w *world) cut(l link, d time.Duration) {
 // reaches says whether clients of a load balancer can count on a droplet that answers. While others are out of its reach, one that leaves
 // may have been the only one for them. w.mu is held.
 func (w *world) reaches(n *agenttest.Node, droplet string) bool {
-	_, isLeaving := w.leaving[droplet]
+	d := w.LastState().Droplets.Get(droplet)
+	isLeaving := d != nil && d.Phase.Leaving()
 	for l, until := range w.cutUntil {
 		if l.node == n && time.Now().Before(until.Add(steady)) && (isLeaving || l.droplet == droplet) {
 			return false

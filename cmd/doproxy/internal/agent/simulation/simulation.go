@@ -102,7 +102,7 @@ type world struct {
 	serving map[int]time.Time
 	// addressed is since when most nodes can check each, by name: DigitalOcean has reported its address, and they reach it.
 	addressed map[string]time.Time
-	// served says which have served on record, by name.
+	// served says which have served on record and answered ever since, by name.
 	served map[string]bool
 	// answered is when each last did, and wanted how many there were to be.
 	answered map[int]time.Time

@@ -89,9 +89,10 @@ func (w *world) lookAtCloud() {
 		if _, isKnown := w.addressed[d.Name]; d.PrivateIPv4.IsValid() && (!isKnown || d.Phase == inventory.Booting && w.lacksQuorum(d.Name)) {
 			w.addressed[d.Name] = now
 		}
-		w.served[d.Name] = w.served[d.Name] || d.Phase == inventory.Serving
+		since, answers := serving[int(d.ID)]
+		w.served[d.Name] = answers && (w.served[d.Name] || d.Phase == inventory.Serving && now.Sub(since) >= checkTime)
 	}
-	// One whose record vanished before it served is adopted only when DigitalOcean says whose it is.
+	// One whose record vanished while it did not serve is adopted only when DigitalOcean says whose it is.
 	maps.DeleteFunc(w.addressed, func(name string, _ time.Time) bool { return !w.served[name] && state.Droplets.Get(name) == nil })
 	w.noteLeader(state.Leader.Name)
 	w.checkLeaving(state)
