@@ -17,7 +17,7 @@ const (
 type liveNodes struct {
 	live    []*inventory.Node
 	running []*inventory.Node  // with HAProxy running
-	cutOff  []*inventory.Node  // of these, those that reach no droplet
+	cutOff  []*inventory.Node  // with HAProxy running, which reaches no droplet
 	applied inventory.Revision // the least of all, of servers
 	former  string             // a live one that serves with a configuration from before doproxy
 

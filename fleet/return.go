@@ -29,7 +29,8 @@ func (pp *poolDraft) returnToServing(lacking int) int {
 // one does: see keepLastServing.
 func (pp *poolDraft) returnLast() {
 	isServing := func(m dropletDraft) bool {
-		return m.d.Phase == inventory.Serving && m.cloudState == existsAtCloud && !m.d.IsEjected() && !pp.nodes.hasQuorum(m.d, inventory.Down)
+		v := pp.nodes.votesOn(m.d) // of the nodes that have checked it, half are enough
+		return m.d.Phase == inventory.Serving && m.cloudState == existsAtCloud && !m.d.IsEjected() && v.down <= v.up
 	}
 	if pp.pool().Desired <= 0 || pp.resting != nil || slices.ContainsFunc(pp.droplets, isServing) {
 		return

@@ -88,6 +88,11 @@ func TestLastReturns(t *testing.T) {
 		{"no session is left", func(s *scene) { s.sees(3, inventory.ServerState{Health: inventory.Up}) }, "web-1 serving id 1001"},
 		{"down, too", func(s *scene) { s.sees(3, down) }, "web-1 deleting id 1001"},
 		{"down on one of two nodes", func(s *scene) { s.State.Nodes.Delete("lb-3"); s.sees(1, down) }, "web-1 serving id 1001"},
+		{"one of two nodes has checked none", func(s *scene) {
+			s.State.Nodes.Delete("lb-3")
+			unchecked := inventory.ServerState{Health: inventory.Unchecked}
+			s.State.Nodes.Get("lb-2").Servers = map[string]inventory.ServerState{"web-0": unchecked, "web-2": unchecked}
+		}, "web-1 serving id 1001"},
 		{"none is wanted", func(s *scene) { s.pool.Desired = 0 }, "note surplus web"},
 		{"one node finds another one up", func(s *scene) { delete(s.State.Nodes.Get("lb-1").Servers, "web-2") }, "web-1 serving id 1001"},
 		{"most nodes find another one up", func(s *scene) {
