@@ -34,7 +34,7 @@ func (v *view) isHealthyOnQuorum(d *inventory.Droplet) bool {
 	return 2*up > voters
 }
 
-// isMissedBySome says whether a node finds a droplet down that reaches others: if it were the last one, that node's clients would have none.
+// isMissedBySome says whether a node finds a droplet down that reaches others: as the last one, it would be of no use to that node.
 func (v *view) isMissedBySome(d *inventory.Droplet) bool {
 	return v.nodes.isException(d.Name) && slices.ContainsFunc(v.nodes.running, func(node *inventory.Node) bool {
 		return node.Health(d).Health == inventory.Down && !slices.Contains(v.nodes.cutOff, node)

@@ -2,6 +2,7 @@
 package freeport
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -42,6 +43,6 @@ func isFree(address string) bool {
 		return false
 	}
 	defer stream.Close()
-	packets, err := net.ListenPacket("udp", address)
+	packets, err := new(net.ListenConfig).ListenPacket(context.Background(), "udp", address)
 	return err == nil && packets.Close() == nil
 }

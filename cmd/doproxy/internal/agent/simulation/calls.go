@@ -25,7 +25,7 @@ func (w *world) onCall(c *agenttest.Cluster, n *agenttest.Node, r *http.Request)
 	}
 	w.checkCaller(c, n, r)
 	if id, err := strconv.Atoi(path.Base(r.URL.Path)); err == nil && path.Dir(r.URL.Path) == "/v2/droplets" {
-		w.checkRepeats(c, n, id)
+		w.checkRepeats(n, id)
 		if r.Method == http.MethodDelete {
 			w.checkDelete(c, n, id)
 		}
@@ -36,7 +36,7 @@ func (w *world) onCall(c *agenttest.Cluster, n *agenttest.Node, r *http.Request)
 }
 
 // checkRepeats: the account's calls are not spent on a droplet that is gone.
-func (w *world) checkRepeats(c *agenttest.Cluster, n *agenttest.Node, id int) {
+func (w *world) checkRepeats(n *agenttest.Node, id int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
@@ -50,6 +50,6 @@ func (w *world) checkRepeats(c *agenttest.Cluster, n *agenttest.Node, id int) {
 	of.count++
 	w.repeats[id] = of
 	if of.count == maxRepeats+1 {
-		w.fail("%s calls for droplet %d more than %d times in a minute, and it is gone", n.Name, id, maxRepeats)
+		w.failf("%s calls for droplet %d more than %d times in a minute, and it is gone", n.Name, id, maxRepeats)
 	}
 }

@@ -35,9 +35,9 @@ func (w *world) checkDelete(c *agenttest.Cluster, n *agenttest.Node, id int) {
 		isLive := state.Nodes.Get(balancer.Name) != nil && now.After(w.awayUntil[balancer].Add(steady))
 		switch {
 		case getsRequests && (!isLeaving || now.Sub(leaves) < w.shortestDrain()):
-			w.fail("%s deletes %s, to which the HAProxy of %s sends requests", n.Name, record.Name, balancer.Name)
+			w.failf("%s deletes %s, to which the HAProxy of %s sends requests", n.Name, record.Name, balancer.Name)
 		case isThere && isLive && now.Sub(record.Since) < removeDeadline:
-			w.fail("%s deletes %s, which the HAProxy of %s has not taken out", n.Name, record.Name, balancer.Name)
+			w.failf("%s deletes %s, which the HAProxy of %s has not taken out", n.Name, record.Name, balancer.Name)
 		}
 	}
 }

@@ -83,7 +83,7 @@ func (w *world) checkHolder(holder *agenttest.Node) {
 		}
 	}
 	if lacking != "" {
-		w.fail("the reserved IP goes to %s, whose HAProxy lacks %s and all others that serve", holder.Name, lacking)
+		w.failf("the reserved IP goes to %s, whose HAProxy lacks %s and all others that serve", holder.Name, lacking)
 	}
 }
 
@@ -97,7 +97,7 @@ func (w *world) checkFailover(holder *agenttest.Node) {
 	case holder != o.node || !w.canFailOver():
 		o.movable = now
 	case now.Sub(o.movable) > failoverLimit:
-		w.fail("the reserved IP is at %s, which serves nobody, and could have moved for %s", holder.Name, failoverLimit)
+		w.failf("the reserved IP is at %s, which serves nobody, and could have moved for %s", holder.Name, failoverLimit)
 		o.movable = now.Add(time.Hour) // once is enough
 	}
 }

@@ -48,7 +48,7 @@ func (w *world) checkWriter(n *agenttest.Node, leader string, taken []inventory.
 	for _, txn := range taken {
 		for _, op := range txn.Ops {
 			if kind, _ := inventory.ParseKey(op.Key); kind == inventory.DropletKind || path.Base(op.Key) == "report" {
-				w.fail("the store takes %s from %s, and %q leads", op.Key, n.Name, leader)
+				w.failf("the store takes %s from %s, and %q leads", op.Key, n.Name, leader)
 			}
 		}
 	}

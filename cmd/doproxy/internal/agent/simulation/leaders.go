@@ -28,6 +28,6 @@ func (w *world) checkCaller(c *agenttest.Cluster, n *agenttest.Node, r *http.Req
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if l := w.leader; l.name != "" && l.name != n.Name && time.Since(l.since) > handover && c.LeaderOnRecord() == l.name {
-		w.fail("%s sends %s %s, and %s leads for %s", n.Name, r.Method, r.URL.Path, l.name, time.Since(l.since))
+		w.failf("%s sends %s %s, and %s leads for %s", n.Name, r.Method, r.URL.Path, l.name, time.Since(l.since))
 	}
 }

@@ -43,6 +43,6 @@ func (w *world) checkLeaving(state *inventory.State) {
 		w.wanted = p.Desired
 	}
 	if len(fresh) > 0 && answering < wanted && now.Sub(w.restored) > rereadTime {
-		w.fail("%s leaves (%s), and %d others answer: %d are wanted", fresh[0].Name, fresh[0].Reason, answering, wanted)
+		w.failf("%s leaves (%s), and %d others answer: %d are wanted", fresh[0].Name, fresh[0].Reason, answering, wanted)
 	}
 }

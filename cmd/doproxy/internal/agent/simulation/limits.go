@@ -53,7 +53,7 @@ func (w *world) checkLimit(exist int) {
 		l.allowed = max(l.droplets, min(l.allowed, exist))
 	}
 	if exist > l.allowed {
-		w.fail("%d droplets exist, and %d are allowed", exist, l.allowed)
+		w.failf("%d droplets exist, and %d are allowed", exist, l.allowed)
 		l.allowed = exist
 	}
 }

@@ -98,6 +98,6 @@ func (w *world) checkDown(d *inventory.Droplet) {
 		}
 	}
 	if 2*users > len(w.Nodes) {
-		w.fail("%s leaves (%s), and %d HAProxies of %d send it requests", d.Name, d.Reason, users, len(w.Nodes))
+		w.failf("%s leaves (%s), and %d HAProxies of %d send it requests", d.Name, d.Reason, users, len(w.Nodes))
 	}
 }

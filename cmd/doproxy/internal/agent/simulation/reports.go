@@ -34,11 +34,11 @@ func (w *world) checkReportedDown(state *inventory.State) {
 	}
 	for _, d := range droplets {
 		if d.Phase == inventory.Serving && !d.UnhealthySince.IsZero() {
-			w.fail("%s is on record as down, and all is well", d.Name)
+			w.failf("%s is on record as down, and all is well", d.Name)
 			w.ailed = now
 		}
 	}
 	if isNew && w.isHealingHeld { // it stands for some minutes after droplets went down again and again
-		w.fail("all is well, and doproxy reports: %s", conditions[held].Message)
+		w.failf("all is well, and doproxy reports: %s", conditions[held].Message)
 	}
 }

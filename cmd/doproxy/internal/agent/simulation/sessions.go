@@ -28,6 +28,6 @@ func (w *world) requestLong(entry *agenttest.Node) {
 	defer w.mu.Unlock()
 	droplet, _, _ := strings.Cut(err.Error(), ":")
 	if deleted, isDeleted := w.deleted[droplet]; isDeleted && deleted.After(began) {
-		w.fail("%s was deleted while a client of %s waited for its answer since %s", droplet, entry.Name, time.Since(began))
+		w.failf("%s was deleted while a client of %s waited for its answer since %s", droplet, entry.Name, time.Since(began))
 	}
 }

@@ -147,8 +147,8 @@ func (w *world) must(err error) {
 	}
 }
 
-// fail records that doproxy has broken a promise.
-func (w *world) fail(format string, args ...any) {
+// failf records that doproxy has broken a promise.
+func (w *world) failf(format string, args ...any) {
 	w.t.Errorf("seed %d fails at %s: %s", w.seed, time.Since(w.began).Round(time.Millisecond), fmt.Sprintf(format, args...))
 }
 
@@ -221,7 +221,7 @@ func (w *world) recover() {
 	w.sizeByHand()
 	wanted := w.State().Pools.Get(pool).Desired
 	if !w.followsLoad && !slices.Contains(w.mayWant, wanted) {
-		w.fail("the pool wants %d droplets, and requests left %v", wanted, w.mayWant)
+		w.failf("the pool wants %d droplets, and requests left %v", wanted, w.mayWant)
 	}
 	wanted = min(wanted, firstLimit*2/3) // a rollout needs room
 	// What lost records made surplus waits for a word that is given once all droplets are on record again.
@@ -234,13 +234,13 @@ func (w *world) recover() {
 	time.Sleep(5 * time.Minute)
 	w.awaitEnd(wanted)
 	if stands := w.standing(); stands != "" {
-		w.fail("all is well, and these conditions stand:\n%s", stands)
+		w.failf("all is well, and these conditions stand:\n%s", stands)
 	}
 	if line := fmt.Sprintf("pool: web (wanted: %d, serving: %d,", wanted, wanted); !strings.Contains(w.Doproxy("status"), line) {
-		w.fail("doproxy status lacks %q:\n%s", line, w.Doproxy("status"))
+		w.failf("doproxy status lacks %q:\n%s", line, w.Doproxy("status"))
 	}
 	if exist := len(w.ExistingDroplets()) - len(w.Nodes); exist != wanted {
-		w.fail("%d droplets cost money, and %d are wanted", exist, wanted)
+		w.failf("%d droplets cost money, and %d are wanted", exist, wanted)
 	}
 }
 

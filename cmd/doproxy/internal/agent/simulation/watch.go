@@ -49,7 +49,7 @@ func (w *world) watch() (stop func()) {
 			if err == nil {
 				isReported[entry] = false
 			} else if could := w.canServe(entry); could != 0 && !isReported[entry] {
-				w.fail("a client got no answer, and droplet %d could have given one: %v", could, err)
+				w.failf("a client got no answer, and droplet %d could have given one: %v", could, err)
 				isReported[entry] = true
 			}
 		}
@@ -68,7 +68,7 @@ func (w *world) lookAtCloud() {
 		}
 		count++
 		if id, isKnown := w.names[d.Name]; isKnown && id != d.ID && !w.isForgotten(id) {
-			w.fail("%s was created twice, as %d and %d", d.Name, id, d.ID)
+			w.failf("%s was created twice, as %d and %d", d.Name, id, d.ID)
 		}
 		if w.names[d.Name] != d.ID {
 			w.created[d.ID] = now
@@ -148,7 +148,8 @@ func (w *world) canReturn(entry *agenttest.Node) bool {
 	isAway := func(n *agenttest.Node) bool {
 		return (n == entry || n.Name == w.leader.name) && w.awayUntil[n].After(lately)
 	}
-	return !isRefusing && w.leader.name != "" && w.leader.since.Before(lately) && w.restored.Before(lately) && !slices.ContainsFunc(w.Nodes, isAway)
+	return !isRefusing && w.leader.name != "" && w.leader.since.Before(lately) && w.restored.Before(lately) &&
+		!slices.ContainsFunc(w.Nodes, isAway)
 }
 
 // standing returns the conditions that stand, each on a line.
