@@ -34,7 +34,7 @@ COMPUTING := ./fleet/... ./ingress ./cmd/doproxy/internal/agent/...
 .PHONY: test
 test: ARCHITECTURES = $(shell $(GO) env GOARCH)
 test: haproxy build package bin/etcd bin/etcd-debian bin/promtool bin/pebble bin/pebble-challtestsrv bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openapiv2 bin/grpcurl bin/former/doproxy ## every test, on real etcd and real HAProxy
-	GOGC=400 nice $(TEST) $(COMPUTING) & computing=$$!; \
+	nice env GOGC=400 $(TEST) $(COMPUTING) & computing=$$!; \
 	$(TEST) ./cmd/doproxy/e2e $$($(GO) list ./... | grep -vxF "$$($(GO) list $(COMPUTING))"); others=$$?; \
 	wait $$computing && exit $$others
 
