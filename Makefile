@@ -29,14 +29,17 @@ demo: haproxy build ## a whole cluster on this machine against a simulated Digit
 
 # These packages have a clock of their own, and compute all the time. They get what the others leave of the cores.
 COMPUTING := ./fleet/... ./ingress ./cmd/doproxy/internal/agent/...
+# These have leases and health checks of a second or two, and so run when the end-to-end tests are over.
+TIMED := ./inventory/raft/... ./haproxy/... ./server ./inventory/etcd ./election/...
 
 # The end-to-end tests take longest, and so begin first.
 .PHONY: test
 test: ARCHITECTURES = $(shell $(GO) env GOARCH)
 test: haproxy build package bin/etcd bin/etcd-debian bin/promtool bin/pebble bin/pebble-challtestsrv bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openapiv2 bin/grpcurl bin/former/doproxy ## every test, on real etcd and real HAProxy
 	nice env GOGC=400 $(TEST) $(COMPUTING) & computing=$$!; \
-	$(TEST) ./cmd/doproxy/e2e $$($(GO) list ./... | grep -vxF "$$($(GO) list $(COMPUTING))"); others=$$?; \
-	wait $$computing && exit $$others
+	$(TEST) ./cmd/doproxy/e2e $$($(GO) list ./... | grep -vxF "$$($(GO) list $(COMPUTING) $(TIMED))"); others=$$?; \
+	$(TEST) $(TIMED); timed=$$?; \
+	wait $$computing && exit $$((others | timed))
 
 SIMULATE = GOGC=800 $(GO) test -vet=off -count=1 -timeout 2h ./cmd/doproxy/internal/agent/simulation
 .PHONY: simulate
