@@ -110,12 +110,10 @@ breaking: bin/buf ## fail if the API breaks clients of the released version
 # Properties are those of one goroutine, and so drawn once: -short has rapid draw a fifth. It skips clusters in simulated time, and
 # cmd/doproxy/internal/agent/simulation has no others. The two slowest packages begin first.
 .PHONY: race
-# These compute much, and have nothing side by side that others lack.
-race: LARGE = ManyTemplateChanges|ApplyMuch|Alerts|DisplaysFitTheWindow|ReplaySearch|PredictIsQuick|Golden|CapacityInOutage|FloorOfManyPools
 race: haproxy bin/etcd ## the packages that start goroutines, under the race detector
 	@command -v gcc >/dev/null || { echo "the race detector needs a C compiler: apt-get install gcc libc6-dev"; exit 1; }
 	CGO_ENABLED=1 RAPID_CHECKS=5 DOPROXY_BIN=$(CURDIR)/bin $(GO) test -race -vet=off -short -timeout 20m -p $(SIDE_BY_SIDE) -parallel $(SIDE_BY_SIDE) \
-	  -skip '^Test($(LARGE))$$' ./haproxy ./server $$(grep -rlE '^\s*go [a-zA-Z_.]+\(|\.Go\(' --include='*.go' --exclude-dir=e2e --exclude-dir=simulation . | xargs -n1 dirname | sort -u | grep -vx ./inventory/raft)
+	  ./haproxy ./server $$(grep -rlE '^\s*go [a-zA-Z_.]+\(|\.Go\(' --include='*.go' --exclude-dir=e2e --exclude-dir=simulation . | xargs -n1 dirname | sort -u | grep -vx ./inventory/raft)
 	CGO_ENABLED=1 $(GO) test -race -vet=off -short -timeout 20m -parallel 1 -run '^(TestConformance|TestCloseUnderRequests|TestAnswerLost)$$' ./inventory/raft
 
 # HAProxy is the one part that comes from the distribution, with curl, which a node's set-up uses.
