@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// Every node reads every report. So the time after one grows with its size and the number of nodes, from the least to the most, and all
-	// nodes together write no more than reportRate bytes a second.
+	// Every node reads every report. So the time after one grows with its size and the number of nodes, so that all nodes together write
+	// reportRate bytes a second at most. That does not hold for reports so large that the longest time is too short.
 	minReportInterval, maxReportInterval = 50 * time.Millisecond, 5 * time.Second
 	reportRate                           = 1 << 20
 	// reportDelay lets the nodes apply a change before they all report it, and
