@@ -40,4 +40,5 @@ lib=${0%/*}/lib
 exec "$lib"/ld-linux-*.so.* --library-path "$lib" --argv0 "$0" "${0%/*}/program" "$@"
 END
 chmod +x "$folder/haproxy"
-"$folder/haproxy" -v | head -1
+# sed reads to the end: with head, HAProxy would now and then die of SIGPIPE and fail this script.
+"$folder/haproxy" -v | sed -n 1p
