@@ -83,6 +83,9 @@ func (c *controller) plan(v control.View) control.Plan {
 	}
 	d := c.decide(in)
 	c.facts.noteDeletions(d.Groups)
+	if d.isListPartial {
+		c.facts.List.wasPartial = true
+	}
 	plan := control.Plan{Calls: c.calls(v.State, d), Next: d.Next, Report: c.report(d)}
 	for _, g := range d.Groups {
 		group := control.Group{Events: g.Events}

@@ -97,6 +97,8 @@ type List struct {
 	unusable []cloud.Droplet
 	byID     map[int64]*cloud.Droplet
 	byName   map[string]int64 // lowest id of the name
+	// wasPartial says that a plan has found it to lack droplets.
+	wasPartial bool
 }
 
 func newList(sent time.Time, all []cloud.Droplet) *List {

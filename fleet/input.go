@@ -53,7 +53,8 @@ type Decision struct {
 	Verified    string
 	Differences []inventory.Difference
 
-	counted bool // Usage is: the inventory was fit to be read
+	counted       bool // Usage is: the inventory was fit to be read
+	isListPartial bool // see view.isListPartial
 }
 
 // Group is one transaction, and what may be done once it is committed.

@@ -166,7 +166,7 @@ func (pp *poolDraft) findInList(m *dropletDraft) {
 			pp.compareWithList(m, c)
 		}
 		return
-	case !pp.f.List.Sent.After(pp.recordedTime(m.d.Since).Add(pp.Settings.ListLag)):
+	case !pp.isListDue(m.d):
 		return
 	}
 	pp.listed.missing = append(pp.listed.missing, len(pp.droplets)-1)

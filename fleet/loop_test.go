@@ -34,6 +34,7 @@ type fakeCloud struct {
 	create   func(ctx context.Context, req cloud.CreateRequest) error // nil error: goes on
 	lost     func(req cloud.CreateRequest) bool                       // done, and no answer
 	boot     time.Duration
+	isBlind  atomic.Bool // lists are empty
 }
 
 func newFakeCloud() *fakeCloud {
@@ -80,7 +81,7 @@ func (c *fakeCloud) see(d *cloud.Droplet) cloud.Droplet {
 }
 
 func (c *fakeCloud) List(ctx context.Context) ([]cloud.Droplet, error) {
-	if err := c.calls.Wait(ctx, "list"); err != nil {
+	if err := c.calls.Wait(ctx, "list"); err != nil || c.isBlind.Load() {
 		return nil, err
 	}
 	c.mu.Lock()
@@ -406,6 +407,29 @@ func TestLoopDeposedCreatesNothingTwice(t *testing.T) {
 		if n := r.cloud.has(); n != 20 {
 			t.Errorf("%d droplets", n)
 		}
+	})
+}
+
+// TestLoopWrongListStaysWrong: a create gets no answer while lists are empty, and then the droplet leaves that showed them to be wrong.
+func TestLoopWrongListStaysWrong(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, pool("web", 3))
+		defer r.cluster.Stop()
+		r.cloud.lost = func(req cloud.CreateRequest) bool { return req.Names[0] == "web-1" }
+		defer r.lead("a", r.cluster.Store, nil)()
+		time.Sleep(time.Second)
+		r.scale("web", 1)
+		time.Sleep(5 * time.Minute)
+		r.cloud.isBlind.Store(true)
+		r.scale("web", 2)
+		time.Sleep(5 * time.Minute)
+		r.cloud.isBlind.Store(false)
+		r.scale("web", 0)
+		time.Sleep(time.Second)
+		if d := r.cluster.State().Droplets.Get("web-1"); d == nil {
+			t.Error("the record of web-1 is gone before a list has shown that there is no such droplet")
+		}
+		r.cluster.Until(5*time.Minute, "all are gone", func() bool { return r.cloud.has() == 0 })
 	})
 }
 

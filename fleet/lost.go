@@ -26,16 +26,21 @@ func (v *view) isListDoubted() bool {
 	return expected >= guard
 }
 
-// isListDue says whether the cloud's list should have a droplet.
+// isListDue says whether the cloud's list should have a droplet. One that has just begun to serve or to drain is no newer for that.
 func (v *view) isListDue(d *inventory.Droplet) bool {
-	return d.ID != 0 && d.Phase != inventory.Deleting && v.f.List.Sent.After(v.recordedTime(d.Since).Add(v.Settings.ListLag))
+	existed := d.Since
+	if !d.Active.IsZero() && d.Active.Before(existed) {
+		existed = d.Active
+	}
+	return d.ID != 0 && d.Phase != inventory.Deleting && v.f.List.Sent.After(v.recordedTime(existed).Add(v.Settings.ListLag))
 }
 
-// lacksRecorded says whether the cloud's list lacks one of these droplets that it should have and that is not known to be gone.
+// lacksRecorded says whether the cloud's list lacks one of these droplets that it should have and that is not known to be gone, or did
+// for an earlier plan: a wrong list does not become right when the droplets leave that showed it.
 func (v *view) lacksRecorded(droplets []*inventory.Droplet) bool {
-	return v.f.List != nil && slices.ContainsFunc(droplets, func(d *inventory.Droplet) bool {
+	return v.f.List != nil && (v.f.List.wasPartial || slices.ContainsFunc(droplets, func(d *inventory.Droplet) bool {
 		return v.isListDue(d) && v.f.List.byID[d.ID] == nil && v.f.known[d.ID].state != stateGone
-	})
+	}))
 }
 
 // reviewMissing deals with droplets that the list lacks and should have. The list may lag, so

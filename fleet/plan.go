@@ -93,6 +93,7 @@ func (p *planner) observe() {
 func (p *planner) runLifecycles() {
 	concerned := p.concerned()
 	p.isListPartial = p.listDoubted || p.lacksRecorded(concerned)
+	p.out.isListPartial = p.isListPartial
 	for _, d := range concerned {
 		switch pp := p.byName[d.Pool]; {
 		case pp == nil:

@@ -336,7 +336,8 @@ func TestPlan(t *testing.T) {
 
 		// What the list lacks.
 		{"missing: asked for by id", serve, func(s *scene) { s.d.Since = ago(time.Hour); s.list(ago(time.Second), 1000, 1002) }, "get 1001"},
-		{"missing, but new", serve, func(s *scene) { s.list(ago(time.Second), 1000, 1002) }, ""},
+		{"missing, but new", serve, func(s *scene) { s.d.Active = s.d.Since; s.list(ago(time.Second), 1000, 1002) }, ""},
+		{"missing, and new only in its phase", serve, func(s *scene) { s.list(ago(time.Second), 1000, 1002) }, "get 1001"},
 		{"missing and gone", serve, func(s *scene) {
 			s.list(ago(time.Second), 1000, 1002)
 			s.Facts.known[1001] = knownDroplet{sentAt: noon, state: stateGone}
@@ -392,6 +393,7 @@ func TestPlan(t *testing.T) {
 		{"duplicate", serve, func(s *scene) { s.also(cloud.Droplet{Droplet: inventory.Droplet{Name: "web-1", Pool: "web", ID: 9}}) },
 			"delete 9; note duplicate 9"},
 		{"duplicate of one that is not listed", serve, func(s *scene) {
+			s.d.Active = s.d.Since
 			s.list(ago(time.Second), 1000, 1002)
 			s.also(cloud.Droplet{Droplet: inventory.Droplet{Name: "web-1", Pool: "web", ID: 9}})
 		}, ""},

@@ -46,3 +46,18 @@ func (w *world) checkLeaving(state *inventory.State) {
 		w.failf("%s leaves (%s), and %d others answer: %d are wanted", fresh[0].Name, fresh[0].Reason, answering, wanted)
 	}
 }
+
+// dismiss takes in which droplets are rightly out of reach for clients: one that a request named before it ever served, and one that is to
+// be deleted while another one serves, or did until HAProxy could have found out. Its deletion may be on its way. w.mu is held.
+func (w *world) dismiss(state *inventory.State) {
+	droplets := state.PoolDroplets(pool)
+	isAnyServing := slices.ContainsFunc(droplets, func(d *inventory.Droplet) bool {
+		return d.Phase == inventory.Serving && time.Since(w.answered[int(d.ID)]) < checkTime
+	})
+	for _, d := range droplets {
+		isNamed := slices.Contains(state.Pools.Get(pool).Remove, d.Name)
+		if d.Phase == inventory.Deleting && isAnyServing || isNamed && d.Served.IsZero() {
+			w.dismissed[int(d.ID)] = true
+		}
+	}
+}

@@ -117,7 +117,7 @@ type world struct {
 	restored time.Time
 	// leaving is since when each droplet is on its way out on record, and left when it last was, by name.
 	leaving, left map[string]time.Time
-	// dismissed are the droplets that were there when none was asked for.
+	// dismissed are the droplets on which no client can count any more, though they answer: see request and dismiss.
 	dismissed map[int]bool
 	// names are the ids of all droplets that ever existed.
 	names map[string]int
@@ -264,9 +264,7 @@ func (w *world) endFaults() {
 		w.Doproxy("resume")
 	}
 	w.Doproxy("resume", pool)
-	if w.limit.droplets != firstLimit || w.limit.allowed != firstLimit {
-		w.setLimit(firstLimit)
-	}
+	w.setLimit(firstLimit) // a request for another one that failed may be on record
 	for _, n := range w.Nodes {
 		if m := state.Members.Get(n.Name); m != nil && !m.Drained.IsZero() {
 			w.Doproxy("node", "undrain", n.Name)
