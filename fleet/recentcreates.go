@@ -44,9 +44,23 @@ func (p *shared) countLateCreate(m *dropletDraft) {
 		if end := m.d.Since.Add(time.Hour); p.now.Before(end) {
 			p.usage.addCreates(1, end)
 		}
-	case p.now.Before(m.d.Active.Add(time.Hour)):
+	case p.isLateCreate(m.d):
 		p.usage.addCreates(1, m.d.Active.Add(time.Hour))
 	}
+}
+
+// lateCreateSpan returns when countLateCreate counts a droplet that is active. That is never, unless from is before until.
+func lateCreateSpan(d *inventory.Droplet) (from, until time.Time) {
+	if d.Adopted || d.Created.IsZero() {
+		return from, until
+	}
+	return d.Created.Truncate(time.Minute).Add(createWindow), d.Active.Add(time.Hour)
+}
+
+// isLateCreate says whether countLateCreate counts a droplet that is active.
+func (v *view) isLateCreate(d *inventory.Droplet) bool {
+	from, until := lateCreateSpan(d)
+	return !v.now.Before(from) && v.now.Before(until)
 }
 
 // mayHaveBeenCreated says whether a call of the last hour may have created a droplet that the

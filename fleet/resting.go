@@ -31,6 +31,7 @@ type restingPool struct {
 	sizes  map[string]int                // of the others
 	ids    idSet                         // their ServerIDs
 	mod    inventory.Revision            // no record of them is newer
+	until  time.Time                     // none of them is a late create before; zero: none will be one
 }
 
 // observeResting finds out which droplets rest.
@@ -88,7 +89,7 @@ func (f *Facts) observeResting(s *inventory.State, now time.Time) {
 		}
 		for other := range of.others {
 			if d := s.Droplets.Get(other); v.isResting(d) && !slices.Contains(pool.Remove, other) && of.ids.add(d.ServerID) {
-				of.rest(d)
+				of.rest(d, v.now)
 			}
 		}
 	}
@@ -134,11 +135,14 @@ func (r *restIndex) exclude(d *inventory.Droplet) {
 }
 
 // rest has a droplet rest whose ServerID is taken.
-func (of *restingPool) rest(d *inventory.Droplet) {
+func (of *restingPool) rest(d *inventory.Droplet, now time.Time) {
 	delete(of.others, d.Name)
 	of.all[d.Name] = d
 	of.mod = max(of.mod, d.Mod)
 	of.count(d, 1)
+	if from, until := lateCreateSpan(d); now.Before(until) && from.Before(until) && (of.until.IsZero() || from.Before(of.until)) {
+		of.until = from
+	}
 }
 
 func (of *restingPool) count(d *inventory.Droplet, n int) {
@@ -159,8 +163,12 @@ func canRest(pool *inventory.Pool, rollout *inventory.Rollout) bool {
 func (v *view) isResting(d *inventory.Droplet) bool {
 	return d.Phase == inventory.Serving && d.UnhealthySince.IsZero() && d.Ejection == nil && v.formerDowntime(d) == 0 &&
 		d.ServerID > 0 && d.ServerID <= inventory.MaxServerID && d.Variant == "" && d.Capacity == 0 && d.Weight == 0 &&
-		!d.Active.After(d.Created.Truncate(time.Minute).Add(createWindow-time.Hour)) && // see countLateCreate
-		len(v.nodes.running) > 0 && d.Mod <= v.nodes.runningApplied && !v.nodes.isException(d.Name) && v.isAsListed(d)
+		!v.isLateCreate(d) && len(v.nodes.running) > 0 && d.Mod <= v.nodes.runningApplied && !v.nodes.isException(d.Name) && v.isAsListed(d)
+}
+
+// holds says whether what is known of the droplets that rest is still all that there is to know.
+func (of *restingPool) holds(v *view) bool {
+	return len(of.all) > 0 && of.mod <= v.nodes.runningApplied && (of.until.IsZero() || v.now.Before(of.until))
 }
 
 // isAsListed says whether the cloud's last answers have a droplet as its record has it.
@@ -190,7 +198,7 @@ func (p *planner) concerned() (all []*inventory.Droplet) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(index.pools)) {
 		of, pp := index.pools[name], p.byName[name]
-		if p.isWhole || pp == nil || pp.unreadable || len(of.all) == 0 || of.mod > p.nodes.runningApplied || !canRest(pp.old, pp.rollout) {
+		if p.isWhole || pp == nil || pp.unreadable || !of.holds(&p.view) || !canRest(pp.old, pp.rollout) {
 			all = append(all, p.State.PoolDroplets(name)...)
 			continue
 		}

@@ -18,6 +18,11 @@ func TestResting(t *testing.T) {
 	}{
 		{"nothing happens", func(Input, *inventory.Droplet) {}, 0},
 		{"one boots", func(_ Input, d *inventory.Droplet) { d.Phase = inventory.Booting }, 1},
+		{"one took long to boot", func(_ Input, d *inventory.Droplet) { d.Created = d.Active.Add(-10 * time.Minute) }, 0},
+		{"one took long to boot, and counts as a create of the last hour", func(_ Input, d *inventory.Droplet) {
+			d.Created, d.Active = d.Created.Add(-10*time.Minute), d.Active.Add(time.Minute)
+		}, 1},
+		{"one was adopted", func(_ Input, d *inventory.Droplet) { d.Adopted, d.Created = true, d.Created.AddDate(-1, 0, 0) }, 0},
 		{"one drains as surplus", func(_ Input, d *inventory.Droplet) {
 			d.Phase, d.ReasonType = inventory.Draining, inventory.ReasonSurplus
 		}, 1},
@@ -48,6 +53,20 @@ func TestResting(t *testing.T) {
 				t.Errorf("%d droplets are looked at, want %d", got, test.want)
 			}
 		})
+	}
+}
+
+// TestRestingBecomesLateCreate: a droplet that took long to boot counts for limits.creates_hourly when its pool's record no longer has it.
+func TestRestingBecomesLateCreate(t *testing.T) {
+	in := resting(10)
+	d := in.State.Droplets.Get("web-7")
+	d.Created, d.Active = in.Now.Add(-time.Hour), in.Now.Add(-time.Minute)
+	for _, want := range []int{0, 1} {
+		in.Facts.observeResting(in.State, in.Now)
+		if got := Plan(in).Usage.Creates; got != want {
+			t.Errorf("%d creates in the hour before %s, want %d", got, in.Now, want)
+		}
+		in.Now = in.Now.Add(5 * time.Minute)
 	}
 }
 

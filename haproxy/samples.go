@@ -176,7 +176,7 @@ func (w *owner) sampleIfDue(ctx context.Context) {
 			questions, isComplete = own, false
 		}
 	}
-	clear(s.changed)
+	s.changed = map[string]bool{} // a cleared one would stay as large as it once was
 	q := &round{
 		timeout: sampleTimeout, worker: w.link.worker, client: s.client, process: w.o.Process, reader: s.reader, now: w.o.Now,
 		questions: questions, isComplete: isComplete, toReplaced: w.questionToReplaced(isComplete), tending: w.tending(),

@@ -24,7 +24,7 @@ func NewTracker(base Config) *Tracker { return &Tracker{base: base} }
 // Wanted returns what Wanted returns for the state's pools and droplets on a node in a region; empty is not known.
 func (t *Tracker) Wanted(state *inventory.State, region string) Config {
 	droplets := state.SortedDroplets()
-	if !t.begun || state.Pools != t.pools || region != t.base.Region {
+	if !t.begun || !inventory.IsServedAlike(t.pools, state.Pools) || region != t.base.Region {
 		t.base.Region = region
 		t.config = Wanted(t.base, state.Pools, state.Droplets)
 	} else {

@@ -186,7 +186,16 @@ func TestTrackerWantsTheSame(t *testing.T) {
 			for range rapid.IntRange(0, 4).Draw(t, "changes") {
 				name := fmt.Sprintf("d-%d", rapid.IntRange(0, 6).Draw(t, "droplet"))
 				pool := rapid.SampledFrom([]string{"a", "b"}).Draw(t, "pool")
-				switch rapid.IntRange(0, 5).Draw(t, "kind") {
+				switch rapid.IntRange(0, 6).Draw(t, "kind") {
+				case 6:
+					if p := pools.Get(pool); p != nil {
+						next := *p
+						next.Desired++
+						if rapid.Bool().Draw(t, "with a former endpoint") {
+							next.FormerEndpoints = []inventory.FormerEndpoint{{Endpoint: inventory.Endpoint{Port: uint16(next.Desired)}, Ended: time.Unix(0, 0)}}
+						}
+						pools.Set(pool, &next)
+					}
 				case 0:
 					droplets.Delete(name)
 				case 1:
@@ -224,6 +233,21 @@ func TestTrackerWantsTheSame(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A pool's record changes with each droplet more or less. That must not cost as much as all servers of all pools.
+func TestTrackerKeepsServersOfScaledPools(t *testing.T) {
+	state := &inventory.State{}
+	state.Droplets.Set("web-0", &inventory.Droplet{Name: "web-0", Pool: "web", Phase: inventory.Serving, ID: 7, PrivateIPv4: netip.MustParseAddr("10.0.0.7")})
+	tracker := NewTracker(Config{})
+	var servers [2][]Server
+	for i := range servers {
+		state.Pools.Set("web", &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: "web"}, Desired: i, NextOrdinal: int64(i)})
+		servers[i] = tracker.Wanted(state, "").Backends[0].Servers
+	}
+	if len(servers[0]) != 1 || !isSameSlice(servers[0], servers[1]) {
+		t.Errorf("the servers were made anew: %v", servers)
+	}
 }
 
 // Records that were written by hand must not make the whole configuration fail.

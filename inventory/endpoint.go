@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"reflect"
 	"slices"
 	"time"
 )
@@ -115,4 +116,16 @@ func isNeeded(st *State, pool string, hashes []string) bool {
 	has := func(hash string) bool { return slices.Contains(hashes, hash) }
 	return slices.ContainsFunc(st.PoolDroplets(pool), func(d *Droplet) bool { return has(d.TemplateHash) }) ||
 		slices.ContainsFunc(st.PoolGenerations(pool), func(g *Generation) bool { return slices.ContainsFunc(g.Template.Hashes(), has) })
+}
+
+// IsServedAlike says whether pools differ in nothing but how many droplets they want and what the leader notes of them, so that a load
+// balancer serves both in the same way. Its cost follows the records that differ.
+func IsServedAlike(a, b Pools) bool {
+	for name := range a.Changed(b) {
+		p, q := a.Get(name), b.Get(name)
+		if p == nil || q == nil || !reflect.DeepEqual(&p.PoolSpec, &q.PoolSpec) || !reflect.DeepEqual(p.FormerEndpoints, q.FormerEndpoints) {
+			return false
+		}
+	}
+	return true
 }

@@ -50,6 +50,8 @@ type RouteCheck struct {
 	mu     sync.Mutex
 	worker int // that was asked, by its pid
 	found  map[haproxy.RouteExample]routeResult
+	pools  inventory.Pools
+	routes []haproxy.RouteExample // of pools
 }
 
 // routeResult is what came of the requests for one route.
@@ -114,17 +116,21 @@ func (c *RouteCheck) IsDue(state *inventory.State) bool {
 	})
 }
 
-// examples returns a request for each route that is to be tried.
+// examples returns a request for each route that is to be tried. c.mu is held.
 func (c *RouteCheck) examples(state *inventory.State) []haproxy.RouteExample {
 	pools := state.PoolsOf(c.o.Node)
-	routed := haproxy.Config{Backends: haproxy.RoutedBackends(pools)}
+	if !inventory.IsServedAlike(c.pools, pools) {
+		routed := haproxy.Config{Backends: haproxy.RoutedBackends(pools)}
+		c.routes = routed.RouteExamples()
+	}
+	c.pools = pools
 	serves := map[string]bool{}
 	for p := range pools.Values() {
 		serves[p.Name] = !p.StartsOnDemand() && slices.ContainsFunc(state.PoolDroplets(p.Name), func(d *inventory.Droplet) bool {
 			return d.Phase == inventory.Serving && !d.IsEjected()
 		})
 	}
-	return slices.DeleteFunc(routed.RouteExamples(), func(e haproxy.RouteExample) bool { return !serves[e.Backend] })
+	return slices.DeleteFunc(slices.Clone(c.routes), func(e haproxy.RouteExample) bool { return !serves[e.Backend] })
 }
 
 // Run tries routes until ctx ends.

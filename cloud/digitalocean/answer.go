@@ -1,10 +1,13 @@
 package digitalocean
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"net/url"
@@ -50,29 +53,71 @@ func entries[T any](c *Client, path, member string, query url.Values) pager[entr
 	return func(ctx context.Context, page *godo.ListOptions) ([]entry[T], *godo.Response, error) {
 		q := url.Values{"page": {strconv.Itoa(page.Page)}, "per_page": {strconv.Itoa(page.PerPage)}}
 		maps.Copy(q, query)
-		answer, resp, err := c.do(ctx, http.MethodGet, path+"?"+q.Encode(), nil)
+		req, err := c.api.NewRequest(ctx, http.MethodGet, path+"?"+q.Encode(), nil)
+		if err != nil {
+			return nil, nil, err
+		}
+		var body bytes.Buffer
+		resp, err := c.api.Do(ctx, req, &body)
 		if err != nil {
 			return nil, resp, err
 		}
-		var meta *godo.Meta
-		if json.Unmarshal(answer["meta"], &meta) == nil {
-			resp.Meta = meta
-		}
-		var raw []json.RawMessage
-		if err := json.Unmarshal(answer[member], &raw); err != nil || raw == nil {
-			return nil, resp, fmt.Errorf("the answer has no list of %s", member)
-		}
-		all := make([]entry[T], len(raw))
-		for i := range raw {
-			all[i].err = decode(raw[i], &all[i].value)
-		}
-		return all, resp, nil
+		var all []entry[T]
+		all, resp.Meta, err = readPage[T](json.NewDecoder(&body), member)
+		return all, resp, err
 	}
 }
 
+// readPage reads one page of a list from beginning to end, once: that is most of what a leader with thousands of droplets does at rest.
+func readPage[T any](d *json.Decoder, member string) (all []entry[T], meta *godo.Meta, err error) {
+	_, err = d.Token() // the transport lets only objects pass
+	for err == nil && d.More() {
+		var name json.Token
+		if name, err = d.Token(); err != nil {
+			break
+		}
+		var other json.RawMessage
+		if name == member {
+			all, err = readEntries[T](d, member)
+		} else if err = d.Decode(&other); name == "meta" && json.Unmarshal(other, &meta) != nil {
+			meta = nil
+		}
+	}
+	if err == nil {
+		_, err = d.Token() // fails if the answer was cut off
+	}
+	if err == nil && all == nil {
+		err = errNoList(member)
+	}
+	return all, meta, err
+}
+
+func errNoList(member string) error { return fmt.Errorf("the answer has no list of %s", member) }
+
+// readEntries reads the list that comes next.
+func readEntries[T any](d *json.Decoder, member string) ([]entry[T], error) {
+	if begin, err := d.Token(); begin != json.Delim('[') {
+		return nil, cmp.Or(err, errNoList(member))
+	}
+	all := []entry[T]{}
+	for d.More() {
+		var e entry[T]
+		err := d.Decode(&e.value)
+		if _, isBroken := errors.AsType[*json.SyntaxError](err); isBroken || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
+			return nil, err
+		}
+		e.err = plainError(err)
+		all = append(all, e)
+	}
+	_, err := d.Token()
+	return all, err
+}
+
 // decode decodes into v the members that have the right type. The error is for people.
-func decode(raw json.RawMessage, v any) error {
-	err := json.Unmarshal(raw, v)
+func decode(raw json.RawMessage, v any) error { return plainError(json.Unmarshal(raw, v)) }
+
+// plainError returns an error of decoding in words for people.
+func plainError(err error) error {
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return fmt.Errorf("%s is a %s", strings.ToLower(wrong.Field), wrong.Value)
 	}

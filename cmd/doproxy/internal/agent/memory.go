@@ -17,10 +17,14 @@ const usualMemory = 96 << 20
 func tuneCollector(ctx context.Context) {
 	debug.SetGCPercent(300)
 	live := []runtimemetrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	var limit int64
 	for tick := time.NewTicker(time.Second); ; {
 		runtimemetrics.Read(live)
 		// With a limit close to what lives, Go would do little else than collect.
-		debug.SetMemoryLimit(max(usualMemory, int64(live[0].Value.Uint64())*3/2))
+		if next := max(usualMemory, int64(live[0].Value.Uint64())*3/2); next != limit { // setting it stops all goroutines
+			limit = next
+			debug.SetMemoryLimit(limit)
+		}
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
