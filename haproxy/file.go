@@ -87,16 +87,22 @@ func (f *configFile) markChanged() {
 	}
 }
 
-// maxQuiet is how many quiet times the file may be behind while changes go on.
-const maxQuiet = 5
+const (
+	// maxQuiet is how many quiet times the file may be behind while changes go on.
+	maxQuiet = 5
+	// quietBytes are some thousand servers. The quiet time counts once for each, so that writing takes the same share of the time for
+	// any file.
+	quietBytes = 150_000
+)
 
 // dueAt is when the file is to be written, if it is.
 func (f *configFile) dueAt() (at time.Time, isDue bool) {
 	if f.changedAt.IsZero() || f.written != nil {
 		return time.Time{}, false
 	}
-	at = f.lastChange.Add(f.quiet)
-	if latest := f.changedAt.Add(maxQuiet * f.quiet); latest.Before(at) {
+	quiet := f.quiet * time.Duration(max(1, len(f.content)/quietBytes))
+	at = f.lastChange.Add(quiet)
+	if latest := f.changedAt.Add(maxQuiet * quiet); latest.Before(at) {
 		at = latest
 	}
 	if f.retryAt.After(at) {

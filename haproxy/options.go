@@ -40,9 +40,9 @@ type Options struct {
 	AuditInterval     time.Duration // of comparing HAProxy's own answer; 10 s
 	StatsInterval     time.Duration // of samples at rest; 2 s
 	FastStatsInterval time.Duration // of samples while a server boots or drains; 250 ms
-	// FlushInterval is how long servers must not have changed before the file is written, 1 s: HAProxy needs it only when it
-	// starts again, and the agent writes it before it starts or reloads HAProxy. While changes go on, the file is behind for
-	// at most five times that.
+	// FlushInterval is how long servers must not have changed before the file is written, for each thousand of them; 1 s. HAProxy
+	// needs it only when it starts again, and the agent writes it before it starts or reloads HAProxy. While changes go on, the file is
+	// behind for at most five times that.
 	FlushInterval time.Duration
 	// FiguresWindow is the time that Sample.Figures are about; they are renewed six times in it; 30 s.
 	FiguresWindow time.Duration

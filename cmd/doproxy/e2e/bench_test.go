@@ -17,6 +17,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -182,7 +183,7 @@ func newTier(b *testing.B, store string, servers, nodes int) *tier {
 	if _, err := inventory.EnsureMeta(ctx, t.store, t.keys); err != nil {
 		b.Fatal(err)
 	}
-	port := t.backends()
+	port := serveAll(b)
 	for _, p := range []*inventory.Pool{
 		{PoolSpec: inventory.PoolSpec{Name: "bulk", HostnamePrefix: "bulk", Max: 20_000}},
 		{PoolSpec: inventory.PoolSpec{Name: "probe", HostnamePrefix: "probe", Max: 1, Backend: inventory.Backend{Hosts: []string{probeHost}}}},
@@ -238,16 +239,20 @@ func benchDroplet(pool string, i int, phase inventory.Phase) *inventory.Droplet 
 	}
 }
 
-// backends serves all addresses from one listener on every address of a port.
-func (t *tier) backends() uint16 {
-	listener, err := net.Listen("tcp4", "0.0.0.0:0")
+// serveAll answers at one port of all loopback addresses, and returns it. A listener for each would take more files than a process may have.
+func serveAll(t testing.TB) uint16 {
+	loopback := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) (err error) {
+		failed := c.Control(func(fd uintptr) { err = syscall.BindToDevice(int(fd), "lo") })
+		return errors.Join(failed, err)
+	}}
+	listener, err := loopback.Listen(t.Context(), "tcp4", ":0")
 	if err != nil {
-		t.b.Fatal(err)
+		t.Fatal(err)
 	}
 	srv := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "ok") })}
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = srv.Serve(listener) })
-	t.b.Cleanup(func() { srv.Close(); wg.Wait() })
+	t.Cleanup(func() { srv.Close(); wg.Wait() })
 	return uint16(listener.Addr().(*net.TCPAddr).Port)
 }
 

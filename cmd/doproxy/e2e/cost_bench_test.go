@@ -7,8 +7,12 @@ import (
 	"time"
 )
 
-// poolSize is the most droplets that one pool of the benchmark has.
-const poolSize = 500
+const (
+	// poolSize is the most droplets that one pool of the benchmark has.
+	poolSize = 500
+	// window is how long agents are measured. It has one list of all droplets, so that two windows differ only by what is done in them.
+	window = time.Minute
+)
 
 // BenchmarkCost measures from outside what the agents of three nodes take, with inventories of several sizes: at rest, and for a droplet
 // more or less beyond that. The command goes to a node that does not lead, and waits for the end.
@@ -23,16 +27,16 @@ func BenchmarkCost(b *testing.B) {
 }
 
 func measureCost(b *testing.B, t *table, store string, size int) {
-	const changes = 20
-	c := start(b, "--store", store, "--desired", "0", "--sim-arg=--droplet-limit=20000", "--sim-arg=--rate-limit-hour=0")
+	c := start(b, "--store", store, "--desired", "0", "--sim-arg=--droplet-limit=20000", "--sim-arg=--rate-limit-hour=0",
+		`--sim-arg=--behaviour={"select":{"image":"debian-12-x64"},"behaviour":{"no_app":true}}`)
 	c.fill(size)
-	time.Sleep(rest) // files are written
 	leader := c.leader(0)
 	asked, other := (leader+1)%len(c.Nodes), (leader+2)%len(c.Nodes)
-	atRest, resting := c.cpuDuring(func() { time.Sleep(4 * rest) }) // with one list of all droplets
-	changing, took := c.cpuDuring(func() {
-		for i := range changes {
-			c.ok(asked, "scale", fmt.Sprintf("pool0=%d", min(size, poolSize)+(i+1)%2))
+	atRest, changes := c.cpuDuring(func() {}), 0
+	changing := c.cpuDuring(func() {
+		for end := time.Now().Add(window - rest - 5*time.Second); time.Now().Before(end); changes += 2 {
+			c.ok(asked, "scale", fmt.Sprintf("pool0=%d", min(size, poolSize)+1))
+			c.ok(asked, "scale", fmt.Sprintf("pool0=%d", min(size, poolSize)))
 		}
 	})
 	if c.leader(0) != leader {
@@ -42,37 +46,49 @@ func measureCost(b *testing.B, t *table, store string, size int) {
 		who   string
 		index int
 	}{{"the leader", leader}, {"the node that is asked", asked}, {"the third node", other}} {
-		share := atRest[n.index].Seconds() / resting.Seconds()
-		t.addf(size, fmt.Sprintf("%s: a change, %s", store, n.who), "%.0f ms", (ms(changing[n.index])-share*ms(took))/changes)
-		t.addf(size, fmt.Sprintf("%s: at rest, %s", store, n.who), "%.1f %%", 100*share)
+		t.addf(size, fmt.Sprintf("%s: a change, %s", store, n.who), "%.0f ms", ms(changing[n.index]-atRest[n.index])/float64(changes))
+		t.addf(size, fmt.Sprintf("%s: at rest, %s", store, n.who), "%.1f %%", 100*atRest[n.index].Seconds()/window.Seconds())
 	}
-	t.addf(size, store+": a change takes", "%.1f s", took.Seconds()/changes)
+	t.addf(size, store+": changes", "%d", changes)
 }
 
-// fill has so many droplets serve. Many are checked seldom, so that three HAProxies and the simulator leave a small machine some time.
+// fill has so many droplets serve. Those of further pools are checked seldom, so that three HAProxies and the simulator leave a small
+// machine some time.
 func (c *cluster) fill(droplets int) {
-	pools, interval := max(1, droplets/poolSize), max(2*time.Second, time.Duration(droplets)*6*time.Millisecond)
+	port := serveAll(c.t)
 	var file strings.Builder
 	file.WriteString("limits: {droplets: 0, creates_hourly: 0}\npools:\n")
+	pools, interval, scale := max(1, droplets/poolSize), 2*time.Second, []string{"scale", "--no-wait"}
 	for i := range pools {
 		fmt.Fprintf(&file, "- {name: pool%d, max: 1000, template: {region: nyc3, size: s-1vcpu-1gb, image: debian-12-x64},\n"+
-			"   backend: {port: 8080, hosts: [pool%[1]d.test], check_interval: %s}}\n", i, interval)
+			"   backend: {hosts: [pool%[1]d.test], port: %d, check_interval: %s}}\n", i, port, interval)
+		scale, interval = append(scale, fmt.Sprintf("pool%d=%d", i, droplets/pools)), time.Duration(droplets)*6*time.Millisecond
 	}
 	c.ok(0, "apply", "--at-once", "-f", c.file("pools.yml", file.String()))
-	for i := range pools {
-		c.ok(0, "scale", fmt.Sprintf("pool%d=%d", i, droplets/pools))
+	c.ok(0, scale...)
+	for serving, end := 0, time.Now().Add(10*patience); serving < droplets; time.Sleep(2 * time.Second) {
+		if time.Now().After(end) {
+			c.t.Fatalf("%d of %d droplets serve", serving, droplets)
+		}
+		s, _ := c.status(0) // a node that is busy is asked again
+		serving = 0
+		for _, p := range s.Pools {
+			serving += p.Serving
+		}
 	}
+	time.Sleep(interval + rest) // the last node has checked all, and files are written
 }
 
-// cpuDuring returns what each agent uses while f runs, and how long that takes.
-func (c *cluster) cpuDuring(f func()) (used []time.Duration, took time.Duration) {
+// cpuDuring returns what each agent uses in a window that begins with f.
+func (c *cluster) cpuDuring(f func()) (used []time.Duration) {
 	for _, n := range c.Nodes {
 		used = append(used, -cpu(c.t, n.PID))
 	}
-	began := time.Now()
+	end := time.Now().Add(window)
 	f()
+	time.Sleep(time.Until(end))
 	for i, n := range c.Nodes {
 		used[i] += cpu(c.t, n.PID)
 	}
-	return used, time.Since(began)
+	return used
 }

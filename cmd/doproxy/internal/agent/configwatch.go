@@ -51,9 +51,12 @@ func (a *agent) watchConfig(ctx context.Context, reporter *node.Reporter) error 
 		if !reflect.DeepEqual(conditions, reporter.Conditions(node.SourceConfigFile)) {
 			reporter.SetConditions(node.SourceConfigFile, conditions...)
 		}
-		select {
-		case <-ctx.Done():
-		case <-wake:
+		for next := state; ctx.Err() == nil && next.Pools == state.Pools && next.Settings == state.Settings && next.Meta == state.Meta; {
+			select {
+			case <-ctx.Done():
+			case <-wake:
+				next = a.mirror.State()
+			}
 		}
 	}
 	return nil
