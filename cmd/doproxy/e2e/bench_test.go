@@ -36,6 +36,8 @@ const (
 	changes, droplets = 100, 30
 	// rest is how long nothing changes while an agent is measured at rest.
 	rest = 15 * time.Second
+	// pause is the time between two changes, in which all processes fall asleep.
+	pause = 20 * time.Millisecond
 )
 
 var (
@@ -77,7 +79,8 @@ func measureNode(b *testing.B, t *table, store string, servers int) {
 		return cpu(b, pid) - before
 	}
 	if store == config.StoreEtcd { // the same for both
-		t.addTimes(servers, "floor: the bare command", one.floor(changes))
+		t.addTimes(servers, "floor: the bare command", one.floor(changes, 0))
+		t.addTimes(servers, "floor: the same after a pause, as changes have", one.floor(changes, pause))
 	}
 	atRest := used(func() { time.Sleep(rest) })
 	var sent, answered []time.Duration
@@ -409,7 +412,7 @@ func (t *tier) propagate(times int) (fromSent, fromAnswer []time.Duration) {
 		fromSent, fromAnswer = append(fromSent, served.Sub(sent)), append(fromAnswer, served.Sub(answered))
 		t.setPhase(inventory.Draining)
 		t.all(http.StatusServiceUnavailable)
-		time.Sleep(20 * time.Millisecond)
+		time.Sleep(pause)
 	}
 	return fromSent, fromAnswer
 }
@@ -451,13 +454,14 @@ func (t *tier) setPhase(phase inventory.Phase) (sent, answered time.Time) {
 }
 
 // floor does the same by a bare command on the runtime socket.
-func (t *tier) floor(times int) []time.Duration {
+func (t *tier) floor(times int, pause time.Duration) []time.Duration {
 	n := t.nodes[0]
 	client := runtime.NewClient(filepath.Join(n.dir, "admin.sock"))
 	defer client.Close()
 	server := haproxy.ServerName(t.probe.ID)
 	var took []time.Duration
 	for range times {
+		time.Sleep(pause)
 		sent := time.Now()
 		for i, weight := range []uint16{haproxy.ServingWeight, 0} {
 			refusals, err := client.Run(context.Background(), runtime.SetWeight("probe", server, weight))
