@@ -54,7 +54,7 @@ simulate-regressions: ## put faults back that doproxy had, and name the first se
 
 .PHONY: bench
 bench: haproxy build bin/etcd ## the measurements that the documentation quotes
-	DOPROXY_BIN=$(CURDIR)/bin $(GO) test -run '^$$' -bench . -benchtime 1x -timeout 60m -v ./inventory/raft ./cmd/doproxy/e2e
+	DOPROXY_BIN=$(CURDIR)/bin $(GO) test -run '^$$' -bench . -benchtime 1x -timeout 2h -v ./inventory/raft ./cmd/doproxy/e2e
 	$(GO) test -run '^$$' -bench ResponseLog -benchtime 1x ./haproxy
 
 .PHONY: bench-autoscale

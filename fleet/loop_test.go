@@ -34,7 +34,6 @@ type fakeCloud struct {
 	create   func(ctx context.Context, req cloud.CreateRequest) error // nil error: goes on
 	lost     func(req cloud.CreateRequest) bool                       // done, and no answer
 	boot     time.Duration
-	isBlind  atomic.Bool // lists are empty
 }
 
 func newFakeCloud() *fakeCloud {
@@ -81,7 +80,7 @@ func (c *fakeCloud) see(d *cloud.Droplet) cloud.Droplet {
 }
 
 func (c *fakeCloud) List(ctx context.Context) ([]cloud.Droplet, error) {
-	if err := c.calls.Wait(ctx, "list"); err != nil || c.isBlind.Load() {
+	if err := c.calls.Wait(ctx, "list"); err != nil {
 		return nil, err
 	}
 	c.mu.Lock()
@@ -416,14 +415,15 @@ func TestLoopWrongListStaysWrong(t *testing.T) {
 		r := newRig(t, pool("web", 3))
 		defer r.cluster.Stop()
 		r.cloud.lost = func(req cloud.CreateRequest) bool { return req.Names[0] == "web-1" }
-		defer r.lead("a", r.cluster.Store, nil)()
+		lists := &listless{fakeCloud: r.cloud}
+		defer r.lead("a", r.cluster.Store, func(o *Options) { o.Cloud = lists })()
 		time.Sleep(time.Second)
 		r.scale("web", 1)
 		time.Sleep(5 * time.Minute)
-		r.cloud.isBlind.Store(true)
+		lists.isEmpty.Store(true)
 		r.scale("web", 2)
 		time.Sleep(5 * time.Minute)
-		r.cloud.isBlind.Store(false)
+		lists.isEmpty.Store(false)
 		r.scale("web", 0)
 		time.Sleep(time.Second)
 		if d := r.cluster.State().Droplets.Get("web-1"); d == nil {

@@ -37,6 +37,7 @@ func Plan(in Input) Decision {
 	p.runLifecycles()
 	p.countUsage()
 	p.countVanished()
+	p.countHeld()
 	for _, pp := range p.pools {
 		pp.includeResting()
 		if !pp.unreadable {

@@ -337,6 +337,14 @@ func TestPlan(t *testing.T) {
 		// What the list lacks.
 		{"missing: asked for by id", serve, func(s *scene) { s.d.Since = ago(time.Hour); s.list(ago(time.Second), 1000, 1002) }, "get 1001"},
 		{"missing, but new", serve, func(s *scene) { s.d.Active = s.d.Since; s.list(ago(time.Second), 1000, 1002) }, ""},
+		{"no record, not listed, and a node holds its server", serve, func(s *scene) {
+			s.State.Droplets.Delete("web-1")
+			s.list(ago(time.Second), 1000, 1002)
+			s.State.Nodes.Get("lb-2").Conditions = []inventory.Condition{{Pool: "web", Names: []string{"web-1"}}}
+		}, ""},
+		{"a node holds the server of one that is surplus and gone", serve, func(s *scene) {
+			s.State.Nodes.Get("lb-2").Conditions = []inventory.Condition{{Pool: "web", Names: []string{"web-9"}}}
+		}, ""},
 		{"missing, and new only in its phase", serve, func(s *scene) { s.list(ago(time.Second), 1000, 1002) }, "get 1001"},
 		{"missing and gone", serve, func(s *scene) {
 			s.list(ago(time.Second), 1000, 1002)

@@ -66,6 +66,31 @@ func (p *planner) countVanished() {
 	}
 }
 
+// countHeld counts the droplets whose records vanished before this term, and that the list does not show: nodes hold their servers for as
+// long as these are up.
+func (p *planner) countHeld() {
+	counted := map[string]bool{}
+	for _, node := range p.nodes.running {
+		for _, held := range node.Conditions {
+			pp := p.byName[held.Pool]
+			for _, name := range held.Names {
+				if pp == nil || p.f.List == nil || counted[name] || p.State.Droplets.Get(name) != nil || p.f.vanished[name] != nil {
+					continue
+				}
+				listed := p.f.List.byID[p.f.List.byName[name]]
+				if counted[name] = true; listed == nil {
+					size := pp.pool().Template.Size
+					price, known := p.price(size)
+					p.usage.addDroplet(size, price, known)
+				}
+				if listed == nil || listed.Pool != held.Pool {
+					pp.unrecorded++
+				}
+			}
+		}
+	}
+}
+
 // isFound says whether the list shows what became of a droplet whose record vanished.
 func (v *view) isFound(d *inventory.Droplet) bool {
 	if v.f.List == nil {

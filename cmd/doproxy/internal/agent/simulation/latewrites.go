@@ -34,10 +34,14 @@ var lateWrites = []kind{
 
 // restart stops and starts an agent that runs.
 func (w *world) restart(n *agenttest.Node) {
-	if n.IsRunning() {
-		n.Stop()
-		n.Start()
+	if !n.IsRunning() {
+		return
 	}
+	if slowest := w.slowest[n]; slowest > 0 { // it waits for its HAProxy, and its report may end meanwhile
+		w.isAway(n, slowest)
+	}
+	n.Stop()
+	n.Start()
 }
 
 // checkWriter: the store takes what only the leader writes from no other node.
