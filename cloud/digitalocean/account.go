@@ -67,7 +67,7 @@ func (a *Account) CreateDroplet(ctx context.Context, name string, t inventory.Te
 		return cloud.Droplet{}, fmt.Errorf("creating droplet %s: %w", name, err)
 	}
 	body.Tags = t.Tags
-	answer, _, err := a.c.do(ctx, http.MethodPost, "v2/droplets", body)
+	answer, err := a.c.do(ctx, http.MethodPost, "v2/droplets", body)
 	if err != nil {
 		return cloud.Droplet{}, a.c.explainRefusal(ctx, t, translate(err, false, "creating droplet %s", name))
 	}

@@ -25,19 +25,19 @@ import (
 // getObject returns one object, which is the answer's member of this name. It is nil if
 // the answer lacks it.
 func (c *Client) getObject(ctx context.Context, path, member string) (json.RawMessage, error) {
-	answer, _, err := c.do(ctx, http.MethodGet, path, nil)
+	answer, err := c.do(ctx, http.MethodGet, path, nil)
 	return answer[member], err
 }
 
 // do sends one request and returns the members of its answer.
-func (c *Client) do(ctx context.Context, method, path string, body any) (map[string]json.RawMessage, *godo.Response, error) {
+func (c *Client) do(ctx context.Context, method, path string, body any) (map[string]json.RawMessage, error) {
 	req, err := c.api.NewRequest(ctx, method, path, body)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	answer := map[string]json.RawMessage{}
-	resp, err := c.api.Do(ctx, req, &answer)
-	return answer, resp, err
+	_, err = c.api.Do(ctx, req, &answer)
+	return answer, err
 }
 
 // entry is one element of a list. Each is decoded separately, so that a bad one does not

@@ -23,7 +23,7 @@ func (c *Client) Create(ctx context.Context, req cloud.CreateRequest) ([]cloud.D
 	if err != nil {
 		return nil, fmt.Errorf("creating droplets: %w", err)
 	}
-	answer, _, err := c.do(ctx, http.MethodPost, "v2/droplets", body)
+	answer, err := c.do(ctx, http.MethodPost, "v2/droplets", body)
 	if err != nil {
 		return nil, c.explainRefusal(ctx, req.Template, translate(err, false, "creating droplets %s", strings.Join(req.Names, ", ")))
 	}

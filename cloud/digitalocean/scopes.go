@@ -204,7 +204,7 @@ func (c *Client) CheckScopes(ctx context.Context, features ...Feature) (excess [
 		if !(o.isProbe && slices.Contains(features, o.feature)) && o.path != needless.path {
 			continue
 		}
-		_, _, err := c.do(ctx, o.method, strings.TrimPrefix(o.path, "/")+"?per_page=1", nil)
+		_, err := c.do(ctx, o.method, strings.TrimPrefix(o.path, "/")+"?per_page=1", nil)
 		err = translate(err, false, "checking the token's scopes")
 		if refused, ok := errors.AsType[*cloud.RefusedError](err); err != nil && (!ok || refused.Status != http.StatusForbidden) {
 			return nil, err
