@@ -27,12 +27,12 @@ func (v *view) isListDoubted() bool {
 }
 
 // isListDue says whether the cloud's list should have a droplet. One that has just begun to serve or to drain is no newer for that.
-func (v *view) isListDue(d *inventory.Droplet) bool {
+func (in *Input) isListDue(d *inventory.Droplet) bool {
 	existed := d.Since
 	if !d.Active.IsZero() && d.Active.Before(existed) {
 		existed = d.Active
 	}
-	return d.ID != 0 && d.Phase != inventory.Deleting && v.f.List.Sent.After(v.recordedTime(existed).Add(v.Settings.ListLag))
+	return d.ID != 0 && d.Phase != inventory.Deleting && in.Facts.List.Sent.After(in.recordedTime(existed).Add(in.Settings.ListLag))
 }
 
 // lacksRecorded says whether the cloud's list lacks one of these droplets that it should have and that is not known to be gone, or did

@@ -107,7 +107,7 @@ func (c *comparison) compareRecord(d *inventory.Droplet) {
 		}
 	case seen != nil:
 		c.compareValues(d, seen)
-	case c.list.Sent.After(c.recordedTime(d.Since).Add(c.Settings.ListLag)):
+	case c.isListDue(d):
 		switch state := c.Facts.known[d.ID].state; {
 		case state == stateUntagged, state == stateRetagged, c.tagLost && state != stateGone:
 			c.addf(EventDropletUntagged, d.Name, "id %d is at DigitalOcean without the cluster's tag", d.ID)

@@ -28,7 +28,8 @@ func TestDifferences(t *testing.T) {
 		{"no list yet", inventory.Serving, func(s *scene) { s.Facts.List = nil }, ""},
 		{"missing", inventory.Serving, func(s *scene) { s.d.Since = ago(time.Hour); s.list(ago(time.Second), 1000, 1002) },
 			"droplet.missing web-1"},
-		{"missing, new", inventory.Serving, func(s *scene) { s.list(ago(time.Second), 1000, 1002) }, ""},
+		{"missing, new", inventory.Serving, func(s *scene) { s.d.Active = s.d.Since; s.list(ago(time.Second), 1000, 1002) }, ""},
+		{"missing, and new only in its phase", inventory.Serving, func(s *scene) { s.list(ago(time.Second), 1000, 1002) }, "droplet.missing web-1"},
 		{"untagged", inventory.Serving, func(s *scene) {
 			s.d.Since = ago(time.Hour)
 			s.list(ago(time.Second), 1000, 1002)
