@@ -68,7 +68,7 @@ func entries[T any](c *Client, path, member string, query url.Values) pager[entr
 	}
 }
 
-// readPage reads one page of a list from beginning to end, once: that is most of what a leader with thousands of droplets does at rest.
+// readPage reads one page of a list from beginning to end, once: a leader may read thousands of droplets every minute.
 func readPage[T any](d *json.Decoder, member string) (all []entry[T], meta *godo.Meta, err error) {
 	_, err = d.Token() // the transport lets only objects pass
 	for err == nil && d.More() {
