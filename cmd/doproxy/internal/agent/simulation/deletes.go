@@ -32,7 +32,7 @@ func (w *world) checkDelete(c *agenttest.Cluster, n *agenttest.Node, id int) {
 	leaves, isLeaving := w.leaving[record.Name]
 	for _, balancer := range c.Nodes {
 		isThere, getsRequests := balancer.HAProxy.State(pool, record.Name)
-		isLive := state.Nodes.Get(balancer.Name) != nil && now.After(w.awayUntil[balancer].Add(steady))
+		isLive := state.Nodes.Get(balancer.Name) != nil && now.After(w.away.end(balancer).Add(steady))
 		switch {
 		case getsRequests && (!isLeaving || now.Sub(leaves) < w.shortestDrain()):
 			w.failf("%s deletes %s, to which the HAProxy of %s sends requests", n.Name, record.Name, balancer.Name)

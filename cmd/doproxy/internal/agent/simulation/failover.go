@@ -70,7 +70,7 @@ func (w *world) checkHolder(holder *agenttest.Node) {
 	defer w.mu.Unlock()
 	_, isRefusing := w.refusing[holder]
 	hasMoved := w.ReservedIP.IsValid() && w.holder != nil && holder != nil && holder != w.holder
-	if w.holder = holder; !hasMoved || isRefusing || time.Now().Before(w.awayUntil[holder]) {
+	if w.holder = holder; !hasMoved || isRefusing || time.Now().Before(w.away.end(holder)) {
 		return // the call may have been on its way when that began
 	}
 	lacking := ""
@@ -112,7 +112,7 @@ func (w *world) canFailOver() bool {
 	hasSuccessor := false
 	for _, n := range w.Nodes {
 		_, isRefusing := w.refusing[n]
-		if isOff := n == w.outage.node && w.outage.isOff; isRefusing || !isOff && now.Before(w.awayUntil[n]) {
+		if isOff := n == w.outage.node && w.outage.isOff; isRefusing || !isOff && now.Before(w.away.end(n)) {
 			return false
 		}
 		if m := state.Members.Get(n.Name); n != w.outage.node && m != nil && m.Drained.IsZero() {

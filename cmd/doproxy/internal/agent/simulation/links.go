@@ -45,9 +45,7 @@ type link struct {
 func (w *world) cut(l link, d time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if until := time.Now().Add(d); until.After(w.cutUntil[l]) {
-		w.cutUntil[l] = until
-	}
+	w.cuts.begin(w, l, d)
 }
 
 // noteDropped: a load balancer holds no server that it finds down. One that does not reach a droplet without a record lacks it until that
@@ -56,8 +54,8 @@ func (w *world) noteDropped(state *inventory.State) {
 	for name := range w.names {
 		for _, n := range w.Nodes {
 			l := link{n, name}
-			if state.Droplets.Get(name) == nil && (n == w.outage.node || time.Since(w.cutUntil[l]) < checkTime) && time.Now().After(w.cutUntil[l]) {
-				w.cutUntil[l] = time.Now()
+			if state.Droplets.Get(name) == nil && (n == w.outage.node || time.Since(w.cuts.end(l)) < checkTime) {
+				w.cuts.prolong(l, 0)
 			}
 		}
 	}
@@ -68,8 +66,8 @@ func (w *world) noteDropped(state *inventory.State) {
 func (w *world) reaches(n *agenttest.Node, droplet string) bool {
 	d := w.LastState().Droplets.Get(droplet)
 	isLeaving := d != nil && d.Phase.Leaving()
-	for l, until := range w.cutUntil {
-		if l.node == n && time.Now().Before(until.Add(steady)) && (isLeaving || l.droplet == droplet) {
+	for l := range w.cuts {
+		if l.node == n && time.Now().Before(w.cuts.end(l).Add(steady)) && (isLeaving || l.droplet == droplet) {
 			return false
 		}
 	}
@@ -80,7 +78,7 @@ func (w *world) reaches(n *agenttest.Node, droplet string) bool {
 func (w *world) isReachedByMost(droplet string) bool {
 	cut := 0
 	for _, n := range w.Nodes {
-		if n == w.outage.node || time.Now().Before(w.cutUntil[link{n, droplet}].Add(steady)) {
+		if n == w.outage.node || time.Now().Before(w.cuts.end(link{n, droplet}).Add(steady)) {
 			cut++
 		}
 	}

@@ -138,13 +138,7 @@ func (w *world) excuse() {
 func (w *world) isAway(n *agenttest.Node, d time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	now := time.Now()
-	if now.After(w.awayUntil[n]) {
-		w.awaySince[n] = now
-	}
-	if until := now.Add(d); until.After(w.awayUntil[n]) {
-		w.awayUntil[n] = until
-	}
+	w.away.begin(w, n, d)
 }
 
 // withAwaited returns the cluster without the nodes of which it has not heard for as long as a drain may take: nothing waits for their
@@ -155,7 +149,7 @@ func (w *world) withAwaited(c *agenttest.Cluster) *agenttest.Cluster {
 	awaited := *c
 	awaited.Nodes = slices.DeleteFunc(slices.Clone(c.Nodes), func(n *agenttest.Node) bool {
 		now := time.Now()
-		return now.Before(w.awayUntil[n]) && now.Sub(w.awaySince[n]) >= w.shortestDrain()
+		return now.Before(w.away.end(n)) && now.Sub(w.away[n].since) >= w.shortestDrain()
 	})
 	return &awaited
 }

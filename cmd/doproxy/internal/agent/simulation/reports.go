@@ -17,7 +17,7 @@ func (w *world) checkReportedDown(state *inventory.State) {
 		_, answers := w.serving[int(d.ID)]
 		return d.Phase == inventory.Serving && (!answers || !w.isReachedByMost(d.Name))
 	}
-	isAway := func(n *agenttest.Node) bool { return now.Before(w.awayUntil[n]) }
+	isAway := func(n *agenttest.Node) bool { return now.Before(w.away.end(n)) }
 	droplets := state.PoolDroplets(pool)
 	if len(w.refusing) > 0 || now.Sub(w.restored) < steady || slices.ContainsFunc(droplets, isAiling) || slices.ContainsFunc(w.Nodes, isAway) {
 		w.ailed = now

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/doproxy/doproxy/cmd/doproxy/internal/agent/agenttest"
 	"github.com/doproxy/doproxy/cmd/doproxy/internal/cli"
@@ -104,7 +105,7 @@ func (w *world) request(size func(before int) int, args ...string) {
 	w.wanted = min(w.wanted, slices.Min(after)) // the next request may come before the next check
 	if slices.Contains(w.mayWant, 0) {
 		for id := range w.serving {
-			w.dismissed[id] = true
+			w.dismissed[id] = time.Now()
 		}
 	}
 	w.mu.Unlock()

@@ -42,11 +42,11 @@ func Run(t *testing.T, o Options) {
 		t: t, seed: o.Seed, kinds: drawKinds(drawFor(-1)), random: random,
 		logCalls: o.LogCalls, clocks: map[*agenttest.Node]bool{},
 		limit: dropletLimit{droplets: firstLimit, allowed: firstLimit}, mayWant: []int{0},
-		serving: map[int]time.Time{}, answered: map[int]time.Time{}, dismissed: map[int]bool{},
-		names: map[string]int{}, leaving: map[string]time.Time{}, deleted: map[string]time.Time{}, cutUntil: map[link]time.Time{},
+		serving: map[int]time.Time{}, answered: map[int]time.Time{}, dismissed: map[int]time.Time{},
+		names: map[string]int{}, leaving: map[string]time.Time{}, deleted: map[string]time.Time{}, cuts: periods[link]{},
 		created: map[int]time.Time{}, existed: map[int]time.Time{}, repeats: map[int]repeats{}, addressed: map[string]time.Time{},
 		slowest: map[*agenttest.Node]time.Duration{}, served: map[string]bool{}, left: map[string]time.Time{},
-		awaySince: map[*agenttest.Node]time.Time{}, awayUntil: map[*agenttest.Node]time.Time{}, refusing: map[*agenttest.Node]time.Time{},
+		away: periods[*agenttest.Node]{}, refusing: map[*agenttest.Node]time.Time{},
 	}
 	options := agenttest.Options{
 		ReservedIP: random.IntN(2) == 0, StoreLatency: time.Duration(100+random.IntN(400)) * time.Microsecond,
@@ -117,8 +117,8 @@ type world struct {
 	restored time.Time
 	// leaving is since when each droplet is on its way out on record, and left when it last was, by name.
 	leaving, left map[string]time.Time
-	// dismissed are the droplets on which no client can count any more, though they answer: see request and dismiss.
-	dismissed map[int]bool
+	// dismissed are the droplets on which no client can count any more, though they answer, and when that was last found: see dismiss.
+	dismissed map[int]time.Time
 	// names are the ids of all droplets that ever existed.
 	names map[string]int
 	// created and existed are when each was first and last there, and repeats are the calls for it since.
@@ -129,10 +129,9 @@ type world struct {
 	outage       outage
 	// holder is where the reserved IP last was.
 	holder *agenttest.Node
-	// awaySince and awayUntil are when the cluster does not hear of a node.
-	awaySince, awayUntil map[*agenttest.Node]time.Time
-	// cutUntil is how long load balancers do not reach droplets.
-	cutUntil map[link]time.Time
+	// away is when the cluster does not hear of a node, and cuts when load balancers do not reach droplets.
+	away periods[*agenttest.Node]
+	cuts periods[link]
 	// clocks are the nodes whose clocks were set.
 	clocks map[*agenttest.Node]bool
 	// refusing is since when HAProxies refuse changes.
@@ -166,7 +165,9 @@ type ending struct {
 }
 
 func (w *world) do(what string, f func()) {
-	w.t.Logf("%9s  %s", w.Elapsed(), what)
+	if what != "" {
+		w.t.Logf("%9s  %s", w.Elapsed(), what)
+	}
 	f()
 }
 

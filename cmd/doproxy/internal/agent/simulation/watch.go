@@ -80,7 +80,9 @@ func (w *world) lookAtCloud() {
 			if since, was := w.serving[d.ID]; was {
 				serving[d.ID] = since
 			}
-			w.dismissed[d.ID] = w.dismissed[d.ID] || slices.Contains(w.mayWant, 0)
+			if slices.Contains(w.mayWant, 0) {
+				w.dismissed[d.ID] = now
+			}
 		}
 	}
 	w.serving = serving
@@ -106,9 +108,9 @@ func (w *world) lookAtCloud() {
 func (w *world) lacksQuorum(droplet string) bool {
 	reporting, checking := 0, 0
 	for _, n := range w.Nodes {
-		if _, isRefusing := w.refusing[n]; time.Now().After(w.awayUntil[n]) {
+		if _, isRefusing := w.refusing[n]; time.Now().After(w.away.end(n)) {
 			reporting++
-			if !isRefusing && n != w.outage.node && time.Now().After(w.cutUntil[link{n, droplet}]) {
+			if !isRefusing && n != w.outage.node && time.Now().After(w.cuts.end(link{n, droplet})) {
 				checking++
 			}
 		}
@@ -123,19 +125,19 @@ func (w *world) canServe(entry *agenttest.Node) int {
 	defer w.mu.Unlock()
 	now := time.Now()
 	if slices.Contains(w.mayWant, 0) || now.Before(w.excusedUntil.Add(2*w.slowest[entry])) || entry == nil || entry == w.outage.node ||
-		!w.ReservedIP.IsValid() && now.Before(w.awayUntil[entry].Add(steady)) {
+		!w.ReservedIP.IsValid() && now.Before(w.away.end(entry).Add(steady)) {
 		return 0
 	}
 	if since, isRefusing := w.refusing[entry]; isRefusing {
 		now = since // it knows none that came later
 	}
-	if since := w.awaySince[entry]; time.Now().Before(w.awayUntil[entry].Add(steady)) && since.Before(now) {
+	if since := w.away[entry].since; time.Now().Before(w.away.end(entry).Add(steady)) && since.Before(now) {
 		now = since
 	}
 	for name, id := range w.names {
 		since, answers := w.serving[id]
 		addressed, isAddressed := w.addressed[name]
-		if answers && isAddressed && min(now.Sub(since), now.Sub(addressed)) >= steady && !w.dismissed[id] && w.reaches(entry, name) &&
+		if answers && isAddressed && min(now.Sub(since), now.Sub(addressed)) >= steady && w.dismissed[id].IsZero() && w.reaches(entry, name) &&
 			(now.Sub(w.left[name]) > steady || w.canReturn(entry)) {
 			return id
 		}
@@ -148,7 +150,7 @@ func (w *world) canReturn(entry *agenttest.Node) bool {
 	lately := time.Now().Add(-checkTime)
 	_, isRefusing := w.refusing[entry]
 	isAway := func(n *agenttest.Node) bool {
-		return (n == entry || n.Name == w.leader.name) && w.awayUntil[n].After(lately)
+		return (n == entry || n.Name == w.leader.name) && w.away.end(n).After(lately)
 	}
 	return !isRefusing && w.leader.name != "" && w.leader.since.Before(lately) && w.restored.Before(lately) &&
 		!slices.ContainsFunc(w.Nodes, isAway)
