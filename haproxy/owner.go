@@ -73,7 +73,9 @@ func (s *Sync) Run(ctx context.Context) error {
 		case result := <-w.file.written:
 			w.endWrite(result)
 		case r := <-s.reloads:
-			r <- w.reloadNow(ctx)
+			err := w.reloadNow(ctx)
+			w.publish()
+			r <- err
 		case r := <-s.audits:
 			w.audits = append(w.audits, r)
 			w.nextAudit = time.Time{}

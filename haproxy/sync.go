@@ -131,8 +131,8 @@ func (s *Sync) Sample() Sample {
 type reloadRequest chan error
 
 // Reload reads the template again, renders, checks and reloads, even if
-// nothing changed, and says how it went. A context that ends stops the waiting,
-// not the reload.
+// nothing changed, and says how it went, as Status does by then. A context that
+// ends stops the waiting, not the reload.
 func (s *Sync) Reload(ctx context.Context) error {
 	err, stopped := request(ctx, s, s.reloads)
 	if err = errors.Join(err, stopped); err != nil {

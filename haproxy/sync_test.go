@@ -186,11 +186,7 @@ func TestBadTemplateIsRolledBack(t *testing.T) {
 		if err := r.sync.Reload(context.Background()); err == nil {
 			t.Fatalf("%s: a reload with it went well", name)
 		}
-		// The one before left it failed too: its own reason says that it is this one.
-		s := r.wait(name, func(s haproxy.Status) bool {
-			return s.State == haproxy.Running && strings.Contains(s.Error, bad.why)
-		})
-		if s.PID != pid {
+		if s := r.sync.Status(); s.State != haproxy.Running || !strings.Contains(s.Error, bad.why) || s.PID != pid {
 			t.Fatalf("%s: %+v", name, s)
 		}
 		if now, _ := os.ReadFile(r.managed.ConfigFile); string(now) != string(good) {
@@ -209,6 +205,13 @@ func TestBadTemplateIsRolledBack(t *testing.T) {
 	r.wait("recovery", func(s haproxy.Status) bool { return s.State == haproxy.Running && s.Error == "" })
 	if now, _ := os.ReadFile(r.managed.ConfigFile); !strings.Contains(string(now), "# fixed") {
 		t.Fatal("the fixed template is not in the file")
+	}
+	// Who is answered finds the outcome in the status.
+	for _, text := range []string{text + "{{ .Nope", text} {
+		write(text)
+		if err, s := r.sync.Reload(t.Context()), r.sync.Status(); (err == nil) != (s.Error == "") {
+			t.Errorf("the reload ended with %v, and the status has the error %q", err, s.Error)
+		}
 	}
 }
 

@@ -284,8 +284,9 @@ type Node struct {
 
 	// RoutesDue says that the node has not tried yet whether requests get to all pools that have droplets.
 	RoutesDue bool `json:"routes_due,omitempty"`
-	// Reloaded is the id of the last reload asked of all nodes that is done.
-	Reloaded string `json:"reloaded,omitempty"`
+	// Reloaded is the id of the last reload asked of all nodes that is done, and ReloadError why that one failed.
+	Reloaded    string `json:"reloaded,omitempty"`
+	ReloadError string `json:"reload_error,omitempty"`
 
 	// Seen is the revision that HAProxy ran before Servers was sampled, so that
 	// zero sessions on a server drained by then are final. It stands still while none drains.

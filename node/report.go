@@ -78,7 +78,7 @@ type facts struct {
 	version     int // grows with each change of the rest
 	status      haproxy.Status
 	sample      haproxy.Sample
-	reloaded    string // the id of the last reload asked of all nodes that is done
+	reload      reload
 	audit       audit
 	conditions  [sourceCount][]inventory.Condition
 	authorities inventory.NodeAuthorities
@@ -276,7 +276,8 @@ func (r *Reporter) report(state *inventory.State, f *facts, droplets *dropletRep
 		HAProxy:        string(status.State),
 		HAProxyVersion: status.Version, HAProxyPID: status.PID, HAProxySince: recordTime(status.Since),
 		Reloads:     int64(status.Reloads),
-		Reloaded:    f.reloaded,
+		Reloaded:    f.reload.id,
+		ReloadError: f.reload.err,
 		Error:       status.Error,
 		FormerFile:  status.FormerFile,
 		RoutesDue:   r.routes.IsDue(state),

@@ -49,7 +49,7 @@ func (r *Requests) Run(ctx context.Context) error {
 		if state := r.o.Mirror.State(); state.Listed {
 			if r.reloads.accept(state.Reload) {
 				if state.ReloadedFirst == r.o.Node {
-					r.o.Reporter.set(func(f *facts) { f.reloaded = state.Reload })
+					r.o.Reporter.set(func(f *facts) { f.reload = reload{id: state.Reload} })
 				} else {
 					running.Go(func() { r.reload(ctx, state.Reload) })
 				}
@@ -73,15 +73,19 @@ func (r *Requests) Run(ctx context.Context) error {
 // reloadTimeout bounds a reload that was asked of all nodes.
 const reloadTimeout = time.Minute
 
-// reload does the reload with this id and then reports it as done, whatever came of it:
-// the error is in the node's status.
+// reload is what came of the last reload that was asked of all nodes.
+type reload struct{ id, err string }
+
+// reload does the reload with this id, and reports what came of it.
 func (r *Requests) reload(ctx context.Context, id string) {
 	ctx, cancel := context.WithTimeout(ctx, reloadTimeout)
 	defer cancel()
+	result := reload{id: id}
 	if err := r.o.HAProxy.Reload(ctx); err != nil {
+		result.err = err.Error()
 		r.o.Logger.Error("cannot reload haproxy as asked of all nodes", "id", id, "error", err)
 	}
-	r.o.Reporter.set(func(f *facts) { f.reloaded = id })
+	r.o.Reporter.set(func(f *facts) { f.reload = result })
 }
 
 // requestFilter finds out which requests to all nodes are meant for this one. Each

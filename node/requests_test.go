@@ -1,11 +1,33 @@
 package node
 
 import (
+	"context"
+	"errors"
+	"log/slog"
 	"testing"
 	"time"
 
 	"github.com/oklog/ulid/v2"
+
+	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/inventory"
 )
+
+// unloadedHAProxy has nothing to reload, which is no error of its status.
+type unloadedHAProxy struct{ appliedHAProxy }
+
+func (unloadedHAProxy) Reload(context.Context) error                   { return errors.New("nothing to load") }
+func (unloadedHAProxy) Audit(context.Context) ([]haproxy.Drift, error) { return nil, nil }
+
+func TestFailedReloadIsReported(t *testing.T) {
+	reporter := NewReporter(ReporterOptions{Self: Identity{Name: "lb-1"}, Now: time.Now})
+	r := NewRequests(RequestsOptions{Reporter: reporter, HAProxy: unloadedHAProxy{}, Logger: slog.New(slog.DiscardHandler), Now: time.Now})
+	r.reload(t.Context(), "id")
+	facts := reporter.current()
+	if n := reporter.report(new(inventory.State), &facts, new(dropletReport)); n.Reloaded != "id" || n.ReloadError != "nothing to load" {
+		t.Errorf("the report has the reload %q with the error %q", n.Reloaded, n.ReloadError)
+	}
+}
 
 // A request that comes while the agent runs is meant for it, whatever the clocks of
 // the two nodes say.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -105,7 +106,7 @@ func (s *Server) reloadAll(ctx context.Context) (*pb.ReloadResponse, error) {
 			}
 			result.Reloads = n.Reloads
 		default:
-			result.Error, result.Reloads = n.Error, n.Reloads
+			result.Error, result.Reloads = cmp.Or(n.ReloadError, n.Error), n.Reloads
 		}
 		resp.Results = append(resp.Results, result)
 	}

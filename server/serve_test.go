@@ -163,7 +163,7 @@ func TestReload(t *testing.T) {
 			for _, change := range b.Changes {
 				id := strings.Split(string(change.Value), `"`)[3]
 				c.report(&inventory.Node{Name: "lb1", Reloaded: id, Reloads: 2})
-				c.report(&inventory.Node{Name: "lb2", Reloaded: id, Error: "line 7: no"})
+				c.report(&inventory.Node{Name: "lb2", Reloaded: id, ReloadError: "line 7: no"})
 				c.commit(inventory.Txn{Ops: []inventory.Op{{Key: keys.Node("lb3"), Delete: true}}})
 			}
 			return nil
