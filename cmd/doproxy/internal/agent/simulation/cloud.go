@@ -3,6 +3,7 @@ package simulation
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
@@ -68,6 +69,9 @@ var cloudFaults = []kind{
 		case dosim.FaultError:
 			f.Status = []int{429, 500, 503}[w.random.IntN(3)]
 		case dosim.FaultLatency:
+			if w.isCloudSlow() { // delays add up, and doproxy counts on a create taking effect within a minute
+				return "", nil
+			}
 			f.Latency = dosim.Duration(time.Duration(1+w.random.IntN(40)) * time.Second) // beyond the client's patience
 		case dosim.FaultReset:
 			f.When = []string{dosim.Before, dosim.After}[w.random.IntN(2)]
@@ -87,6 +91,13 @@ var cloudFaults = []kind{
 		}
 		return w.loseCreate("lists of droplets are empty", emptyLists)
 	}},
+}
+
+// isCloudSlow says whether calls to DigitalOcean are yet to be delayed.
+func (w *world) isCloudSlow() bool {
+	faults, err := w.Cloud.Faults(w.Context())
+	w.must(err)
+	return slices.ContainsFunc(faults, func(f dosim.Fault) bool { return f.Kind == dosim.FaultLatency })
 }
 
 // sicken has a droplet fail its health checks for some time.

@@ -227,7 +227,8 @@ func (w *world) recover() {
 	wanted = min(wanted, firstLimit*2/3) // a rollout needs room
 	// What lost records made surplus waits for a word that is given once all droplets are on record again.
 	time.Sleep(2 * time.Minute)
-	if !w.restored.IsZero() { // docs/operations.md: An old etcd snapshot was restored
+	// docs/operations.md: a person confirms that an old etcd snapshot was restored, and that all droplets were destroyed.
+	if !w.restored.IsZero() || len(w.ExistingDroplets()) == len(w.Nodes) && w.State().Droplets.Len() > 0 {
 		w.try("confirm", pool, "--yes")
 	}
 	w.Doproxy("scale", fmt.Sprintf("%s=%d", pool, wanted), "--no-wait")
