@@ -57,7 +57,7 @@ type Facts struct {
 	batchFailure batchFailure            // of the last batch
 	tagged       map[int64]tagAttempt
 	recorded     inventory.Droplets            // as of the last state, without those that this leader deletes
-	vanished     map[string]*inventory.Droplet // whose records are gone, by name
+	vanished     map[string]*inventory.Droplet // that may exist and have no record, by name
 	poweredOn    map[int64]time.Time           // when droplets were last powered on, by id
 	canaries     map[string]analysis.History   // of pools whose canary is judged
 	staged       map[string]stagedFacts        // by pool
@@ -227,6 +227,7 @@ func (f *Facts) EndList(a control.Answer[[]cloud.Droplet]) {
 	}
 	f.listFailures = 0
 	f.List = newList(a.Sent, a.Value)
+	f.observeUnlisted()
 	f.resolveBatches()
 }
 

@@ -70,6 +70,9 @@ func (pp *poolDraft) updateHealth() {
 	var count healthCount
 	for i := range pp.droplets {
 		m := &pp.droplets[i]
+		if m.removing && m.d.Phase == inventory.Serving && !m.d.UnhealthySince.IsZero() && pp.healthOf(m.d) == inventory.Up {
+			m.edit().UnhealthySince = time.Time{} // it may wait for long, as in a pause
+		}
 		if m.d.Phase != inventory.Serving || !m.isStaying() || m.cloudState != existsAtCloud {
 			continue
 		}

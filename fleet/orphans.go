@@ -80,7 +80,7 @@ func (p *planner) ignoreOrphan(c *cloud.Droplet) {
 	p.out.invalidAnswers = append(p.out.invalidAnswers, invalidAnswer{&set, c.Name, "it is not taken into the pool"})
 	pp := p.byName[c.Pool]
 	if c.Pool == "" {
-		pp = p.poolOfName(c.Name)
+		pp = p.byName[poolOfName(p.State, c.Name)]
 	}
 	oldest := p.oldestCorrection()
 	switch isUnclear := c.Problem != "" && p.f.known[c.ID].sentAt.Before(oldest); {
@@ -94,14 +94,14 @@ func (p *planner) ignoreOrphan(c *cloud.Droplet) {
 	}
 }
 
-// poolOfName returns the pool whose droplets have names like this one; nil if there is none.
-func (p *planner) poolOfName(name string) *poolDraft {
-	for _, pp := range p.pools {
-		if _, isOfPool := inventory.Ordinal(pp.old.HostnamePrefix, name); isOfPool {
-			return pp
+// poolOfName returns the pool whose droplets have names like this one; empty if there is none.
+func poolOfName(s *inventory.State, name string) string {
+	for _, pool := range s.SortedPools() {
+		if _, isOfPool := inventory.Ordinal(pool.HostnamePrefix, name); isOfPool {
+			return pool.Name
 		}
 	}
-	return nil
+	return ""
 }
 
 // correctEntry returns what the cloud says of a droplet by its id if the entry in its list cannot be right.

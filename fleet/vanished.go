@@ -8,8 +8,8 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// A store that loses records says nothing about droplets. One whose record is gone although this leader did not delete it counts as its
-// pool's until it is on record again, or DigitalOcean denies it by its id: lists do not show new droplets, and may be wrong.
+// A store that loses records says nothing about droplets. One that this leader has seen, on record or in a list, and has not deleted counts
+// as its pool's until it is on record, or DigitalOcean denies it by its id: lists do not show new droplets, and may be wrong.
 
 // observeVanished finds the records that are gone since the last state.
 func (f *Facts) observeVanished(s *inventory.State) {
@@ -21,14 +21,31 @@ func (f *Facts) observeVanished(s *inventory.State) {
 	f.recorded = s.Droplets
 	for name, d := range f.vanished {
 		o, isAnswered := f.outcomes[name]
-		state := f.known[d.ID].state
+		g := f.known[d.ID]
+		isDenied := g.state == stateGone || g.state == stateUntagged || g.state == stateExists && g.droplet.Pool != d.Pool
 		switch {
-		case s.Droplets.Get(name) != nil, d.ID != 0 && (state == stateGone || state == stateUntagged), d.ID == 0 && isAnswered && o.made == nil:
+		case s.Droplets.Get(name) != nil, d.ID != 0 && isDenied, d.ID == 0 && isAnswered && o.made == nil:
 			delete(f.vanished, name)
 		case d.ID == 0 && isAnswered:
 			made := *d
 			made.ID = o.made.ID
 			f.vanished[name] = &made
+		}
+	}
+}
+
+// observeUnlisted finds the droplets without a record that the list before had, and a new one lacks.
+func (f *Facts) observeUnlisted() {
+	for id, c := range f.resting.unmatched {
+		if f.List.byID[id] != nil || f.resting.names[id] != "" || f.vanished[c.Name] != nil {
+			continue
+		}
+		d := c.Droplet
+		if d.Pool == "" && c.Problem != "" {
+			d.Pool = poolOfName(f.resting.state, d.Name)
+		}
+		if f.resting.state.Pools.Get(d.Pool) != nil {
+			f.vanished[d.Name] = &d
 		}
 	}
 }

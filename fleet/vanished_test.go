@@ -11,10 +11,17 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// listless is a cloud whose lists may lack all droplets.
+// listless is a cloud whose lists may lack all droplets, and whose gets may fail.
 type listless struct {
 	*fakeCloud
-	isEmpty atomic.Bool
+	isEmpty, failsGets atomic.Bool
+}
+
+func (c *listless) Get(ctx context.Context, id int64) (cloud.Droplet, error) {
+	if c.failsGets.Load() {
+		return cloud.Droplet{}, context.DeadlineExceeded
+	}
+	return c.fakeCloud.Get(ctx, id)
 }
 
 func (c *listless) List(ctx context.Context) ([]cloud.Droplet, error) {
@@ -23,6 +30,34 @@ func (c *listless) List(ctx context.Context) ([]cloud.Droplet, error) {
 		all = nil
 	}
 	return all, err
+}
+
+// TestLoopUnlistedOrphans: a leader finds droplets without a record in a list, cannot adopt them yet, and then lists lack them.
+func TestLoopUnlistedOrphans(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, pool("web", 30))
+		defer r.cluster.Stop()
+		resign := r.lead("a", r.cluster.Store, nil)
+		time.Sleep(time.Minute)
+		r.scale("web", 5)
+		time.Sleep(10 * time.Minute)
+		resign()
+		for name := range r.cluster.State().Droplets.Keys() {
+			r.cluster.Delete(r.cluster.Keys.Droplet("web", name))
+		}
+		lists := &listless{fakeCloud: r.cloud}
+		lists.failsGets.Store(true)
+		defer r.lead("b", r.cluster.Store, func(o *Options) { o.Cloud = lists })()
+		time.Sleep(10 * time.Second)
+		lists.isEmpty.Store(true)
+		time.Sleep(5 * time.Minute)
+		if n := r.cloud.has(); n != 5 {
+			t.Errorf("%d droplets, want 5", n)
+		}
+		lists.isEmpty.Store(false)
+		lists.failsGets.Store(false)
+		r.cluster.Until(10*time.Minute, "serving", func() bool { return r.count("web", inventory.Serving) == 5 })
+	})
 }
 
 // TestLoopVanishedRecords: the store loses all records of droplets while no list shows these. No others are created in their places.
