@@ -394,7 +394,8 @@ func (n *benchNode) ask() (int, error) {
 
 // until asks until the node answers with this code, and returns when it did.
 func (t *tier) until(n *benchNode, code int) time.Time {
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(100 * time.Microsecond) {
+	between := syscall.NsecToTimespec(50_000) // time.Sleep takes a millisecond at least in a process that is idle
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); _ = syscall.Nanosleep(&between, nil) {
 		if got, err := n.ask(); err == nil && got == code {
 			return time.Now()
 		}
