@@ -137,6 +137,9 @@ func (w *world) countListed() (n int) {
 func (w *world) set(f dosim.Fault) string {
 	f, err := w.Cloud.SetFault(w.Context(), f)
 	w.must(err)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.hasThrottled = w.hasThrottled || f.Status == http.StatusTooManyRequests
 	return f.ID
 }
 

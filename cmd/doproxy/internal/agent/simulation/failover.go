@@ -109,6 +109,10 @@ func (w *world) canFailOver() bool {
 		a != nil && len(a.Moves) > 0 && time.Since(a.Since) < holdDown<<(len(a.Moves)-1) {
 		return false
 	}
+	isThrottled := func(c inventory.Condition) bool { return c.Type == inventory.EventThrottled }
+	if w.hasThrottled && state.Report != nil && slices.ContainsFunc(state.Report.Conditions, isThrottled) {
+		return false
+	}
 	hasSuccessor := false
 	for _, n := range w.Nodes {
 		_, isRefusing := w.refusing[n]

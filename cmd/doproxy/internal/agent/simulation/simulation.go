@@ -113,6 +113,8 @@ type world struct {
 	ailed time.Time
 	// isHealingHeld says that doproxy has last reported that of the pool.
 	isHealingHeld bool
+	// hasThrottled says that DigitalOcean has refused a call for its limit on requests, or will.
+	hasThrottled bool
 	// restored is when the store last got an older copy.
 	restored time.Time
 	// leaving is since when each droplet is on its way out on record, and left when it last was, by name.
