@@ -147,6 +147,9 @@ func (pp *poolDraft) recordID(m *dropletDraft, c *cloud.Droplet) {
 		m.message = fmt.Sprintf("created with id %d", c.ID)
 	}
 	pp.fillGaps(m, c)
+	if d.Phase == inventory.Deleting && pp.mayBeCopied(m.old) && reachable(d) { // it may have served since the copy was made
+		m.setPhase(inventory.Draining, pp.now, d.ReasonType, d.Reason)
+	}
 	pp.row.isCreated = pp.row.isCreated || pp.endsRow(d)
 }
 

@@ -17,7 +17,7 @@ func (v *view) isListDoubted() bool {
 	if guard <= 0 || v.f.List == nil || len(v.f.List.All) > 0 {
 		return false
 	}
-	expected := 0
+	expected := v.countUnlisted()
 	for d := range v.State.Droplets.Values() {
 		if v.isListDue(d) {
 			expected++
@@ -35,10 +35,10 @@ func (in *Input) isListDue(d *inventory.Droplet) bool {
 	return d.ID != 0 && d.Phase != inventory.Deleting && in.Facts.List.Sent.After(in.recordedTime(existed).Add(in.Settings.ListLag))
 }
 
-// lacksRecorded says whether the cloud's list lacks one of these droplets that it should have and that is not known to be gone, or did
-// for an earlier plan: a wrong list does not become right when the droplets leave that showed it.
-func (v *view) lacksRecorded(droplets []*inventory.Droplet) bool {
-	return v.f.List != nil && (v.f.List.wasPartial || slices.ContainsFunc(droplets, func(d *inventory.Droplet) bool {
+// lacksAny says whether the cloud's list lacks a droplet, of these or without a record, that it should have and that is not known to be
+// gone, or did for an earlier plan: a wrong list does not become right when the droplets leave that showed it.
+func (v *view) lacksAny(droplets []*inventory.Droplet) bool {
+	return v.f.List != nil && (v.f.List.wasPartial || v.countUnlisted() > 0 || slices.ContainsFunc(droplets, func(d *inventory.Droplet) bool {
 		return v.isListDue(d) && v.f.List.byID[d.ID] == nil && v.f.known[d.ID].state != stateGone
 	}))
 }
@@ -52,6 +52,10 @@ func (p *planner) reviewMissing() {
 		}
 	}
 	if len(p.missing) == 0 {
+		if p.listDoubted {
+			p.out.addCondition("unlisted", EventHeld, "", "", fmt.Sprintf("DigitalOcean's list is empty, and %d droplets without a record may "+
+				"exist: none is created", p.countUnlisted())).Fix = "see whether the token is of the right account"
+		}
 		return
 	}
 	slices.SortFunc(p.missing, func(a, b missingDroplet) int {

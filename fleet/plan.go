@@ -93,7 +93,7 @@ func (p *planner) observe() {
 // then takes in what the cloud's list has otherwise than the records.
 func (p *planner) runLifecycles() {
 	concerned := p.concerned()
-	p.isListPartial = p.listDoubted || p.lacksRecorded(concerned)
+	p.isListPartial = p.listDoubted || p.lacksAny(concerned)
 	p.out.isListPartial = p.isListPartial
 	for _, d := range concerned {
 		switch pp := p.byName[d.Pool]; {

@@ -133,3 +133,14 @@ func TestRestoredDrainBeginsAnew(t *testing.T) {
 		t.Errorf("with one from a listing: %s", got)
 	}
 }
+
+// TestCopiedRecordWithoutIDDrains: a copy has a droplet as given up before it was made. It was made since, and may have served.
+func TestCopiedRecordWithoutIDDrains(t *testing.T) {
+	s := newScene(inventory.Deleting)
+	s.unmade(noon.Add(-time.Hour))
+	s.list(noon, 1000, 1001, 1002)
+	s.pool.Desired, s.State.ListedAt = 2, s.d.Mod
+	if got := story(Plan(s.Input)); got != "web-1 draining id 1001" {
+		t.Error(got)
+	}
+}

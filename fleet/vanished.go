@@ -83,29 +83,53 @@ func (p *planner) countVanished() {
 	}
 }
 
-// countHeld counts the droplets whose records vanished before this term, and that the list does not show: nodes hold their servers for as
-// long as these are up.
-func (p *planner) countHeld() {
-	counted := map[string]bool{}
-	for _, node := range p.nodes.running {
+// heldUnrecorded returns the pools of the droplets whose records vanished before this term, by name: nodes hold their servers for as long
+// as these are up.
+func (v *view) heldUnrecorded() map[string]string {
+	pools := map[string]string{}
+	for _, node := range v.nodes.running {
 		for _, held := range node.Conditions {
-			pp := p.byName[held.Pool]
 			for _, name := range held.Names {
-				if pp == nil || p.f.List == nil || counted[name] || p.State.Droplets.Get(name) != nil || p.f.vanished[name] != nil {
-					continue
-				}
-				listed := p.f.List.byID[p.f.List.byName[name]]
-				if counted[name] = true; listed == nil {
-					size := pp.pool().Template.Size
-					price, known := p.price(size)
-					p.usage.addDroplet(size, price, known)
-				}
-				if listed == nil || listed.Pool != held.Pool {
-					pp.unrecorded++
+				if v.State.Pools.Get(held.Pool) != nil && v.State.Droplets.Get(name) == nil && v.f.vanished[name] == nil {
+					pools[name] = held.Pool
 				}
 			}
 		}
 	}
+	return pools
+}
+
+// countHeld counts those of heldUnrecorded that the list does not show.
+func (p *planner) countHeld() {
+	if p.f.List == nil {
+		return
+	}
+	for name, pool := range p.heldUnrecorded() {
+		pp, listed := p.byName[pool], p.f.List.byID[p.f.List.byName[name]]
+		if listed == nil {
+			size := pp.pool().Template.Size
+			price, known := p.price(size)
+			p.usage.addDroplet(size, price, known)
+		}
+		if listed == nil || listed.Pool != pool {
+			pp.unrecorded++
+		}
+	}
+}
+
+// countUnlisted returns how many droplets without a record the list should have, and has not.
+func (v *view) countUnlisted() (n int) {
+	for _, d := range v.f.vanished {
+		if v.isListDue(d) && !v.isListed(d.ID) {
+			n++
+		}
+	}
+	for name := range v.heldUnrecorded() {
+		if v.f.List.byName[name] == 0 {
+			n++
+		}
+	}
+	return n
 }
 
 // isFound says whether the list shows what became of a droplet whose record vanished.

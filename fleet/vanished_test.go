@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"context"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -58,6 +59,26 @@ func TestLoopUnlistedOrphans(t *testing.T) {
 		lists.failsGets.Store(false)
 		r.cluster.Until(10*time.Minute, "serving", func() bool { return r.count("web", inventory.Serving) == 5 })
 	})
+}
+
+// TestEmptyListLacksUnrecorded: droplets without a record show that an empty list is wrong, as those on record do.
+func TestEmptyListLacksUnrecorded(t *testing.T) {
+	for name, know := range map[string]func(*scene){
+		"this leader had their records": func(s *scene) { s.Facts.Observe(s.State, noon) },
+		"a node holds them": func(s *scene) {
+			s.State.Nodes.Get("lb-1").Conditions = []inventory.Condition{{Pool: "web", Names: []string{"web-0", "web-1", "web-2"}}}
+		},
+	} {
+		s := newScene(inventory.Serving)
+		s.pool.Desired, s.d.Since = 5, noon.Add(-time.Hour)
+		know(s)
+		s.State.Droplets = inventory.Droplets{}
+		s.Facts.Observe(s.State, noon)
+		s.list(noon)
+		if d := Plan(s.Input); strings.Contains(story(d), "requested") || len(d.Conditions) != 1 || d.Conditions[0].Type != EventHeld {
+			t.Errorf("%s: %s, with the conditions %v", name, story(d), d.Conditions)
+		}
+	}
 }
 
 // TestLoopVanishedRecords: the store loses all records of droplets while no list shows these. No others are created in their places.
