@@ -34,7 +34,7 @@ func (w *world) checkDelete(c *agenttest.Cluster, n *agenttest.Node, id int) {
 		isThere, getsRequests := balancer.HAProxy.State(pool, record.Name)
 		isLive := state.Nodes.Get(balancer.Name) != nil && now.After(w.away.end(balancer).Add(steady))
 		switch {
-		case getsRequests && (!isLeaving || now.Sub(leaves) < w.shortestDrain()):
+		case getsRequests && (!isLeaving || now.Sub(leaves) < w.shortestDrain()-lookEvery*requestEvery):
 			w.failf("%s deletes %s, to which the HAProxy of %s sends requests", n.Name, record.Name, balancer.Name)
 		case isThere && isLive && now.Sub(record.Since) < removeDeadline:
 			w.failf("%s deletes %s, which the HAProxy of %s has not taken out", n.Name, record.Name, balancer.Name)

@@ -28,7 +28,6 @@ var comebacks = []kind{
 		return fmt.Sprintf("the agent of %s crashes for %s, while all droplets are replaced", n.Name, d), func() {
 			n.Crash()
 			w.isAway(n, d)
-			w.try("rollout", "restart", pool, "--no-wait")
 			w.endAfter(d, "the agent of "+n.Name+" starts with a slow HAProxy, and the others crash", func() {
 				w.slowDown(n, 8*time.Second, time.Minute)
 				n.Start()
@@ -38,6 +37,7 @@ var comebacks = []kind{
 					}
 				}
 			})
+			w.try("rollout", "restart", pool, "--no-wait")
 			w.next = w.next.Add(d)
 		}
 	}},
