@@ -198,6 +198,10 @@ type basis struct {
 	missing   bool // the store has no report of this node
 }
 
+func (r *Reporter) basisOf(state *inventory.State, f *facts) basis {
+	return basis{state.Inventory, f.version, isDrained(state, r.o.Self.Name), state.Nodes.Get(r.o.Self.Name) == nil}
+}
+
 // reportOnLease reports every change until ctx or the lease ends, or a write fails.
 func (r *Reporter) reportOnLease(ctx context.Context, succeeded func()) error {
 	lease, err := inventory.KeepLease(ctx, r.o.Leaser, r.o.TTL)
@@ -213,8 +217,7 @@ func (r *Reporter) reportOnLease(ctx context.Context, succeeded func()) error {
 	var droplets dropletReport
 	for {
 		state, facts := r.o.Mirror.State(), r.current()
-		now := basis{state.Inventory, facts.version, isDrained(state, r.o.Self.Name), state.Nodes.Get(r.o.Self.Name) == nil}
-		if now != reported {
+		if now := r.basisOf(state, &facts); now != reported {
 			reported = now
 			op := inventory.Overwrite(r.o.Keys, r.report(state, &facts, &droplets), lease.ID)
 			if now.missing || !bytes.Equal(op.Value, written) {
@@ -228,14 +231,23 @@ func (r *Reporter) reportOnLease(ctx context.Context, succeeded func()) error {
 				}
 			}
 		}
+		if r.awaitChange(ctx, wake, reported) != nil {
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// awaitChange waits until there may be more to report, and then for reportDelay. Most that wakes it are the reports of other nodes.
+func (r *Reporter) awaitChange(ctx context.Context, wake <-chan struct{}, reported basis) error {
+	for {
+		if facts := r.current(); r.basisOf(r.o.Mirror.State(), &facts) != reported {
+			return pause(ctx, reportDelay)
+		}
 		select {
 		case <-ctx.Done():
-			return context.Cause(ctx)
+			return ctx.Err()
 		case <-r.changed:
 		case <-wake:
-		}
-		if pause(ctx, reportDelay) != nil {
-			return context.Cause(ctx)
 		}
 	}
 }

@@ -41,6 +41,9 @@ func Dial(cfg Config) (*Store, error) {
 	return s, nil
 }
 
+// window is how many bytes etcd may send ahead. To find a size by itself, gRPC would follow each message with a ping.
+const window = 4 << 20
+
 // newClient connects in the background.
 func newClient(ctx context.Context, cfg Config) (*clientv3.Client, error) {
 	options := []grpc.DialOption{grpc.WithConnectParams(grpc.ConnectParams{
@@ -48,7 +51,7 @@ func newClient(ctx context.Context, cfg Config) (*clientv3.Client, error) {
 		// not be used for as long.
 		Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
 		MinConnectTimeout: cfg.Timeout,
-	})}
+	}), grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window)}
 	if cfg.Username != "" {
 		c := newCredentials(cfg.Username, cfg.Password)
 		options = append(options, grpc.WithChainUnaryInterceptor(c.interceptUnary), grpc.WithChainStreamInterceptor(c.interceptStream))
