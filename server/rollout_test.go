@@ -133,6 +133,9 @@ func TestTemplateChange(t *testing.T) {
 
 // One Apply changes the templates of as many pools as there can be, however long their histories are.
 func TestManyTemplateChanges(t *testing.T) {
+	if testing.Short() {
+		t.Skip("27 MB of templates take too long under the race detector")
+	}
 	c := newCluster(t, 1)
 	var pools []*pb.Pool
 	for i := range 60 {
