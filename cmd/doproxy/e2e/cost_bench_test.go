@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -10,8 +11,9 @@ import (
 const (
 	// poolSize is the most droplets that one pool of the benchmark has.
 	poolSize = 500
-	// window is how long agents are measured. It has one list of all droplets, so that two windows differ only by what is done in them.
-	window = time.Minute
+	// window is how long agents are measured between two lists of all droplets, which come every minute. A list of thousands takes
+	// more than all changes of a window, and not always the same.
+	window = 50 * time.Second
 )
 
 // BenchmarkCost measures from outside what the agents of three nodes take, with inventories of several sizes: at rest, and for a droplet
@@ -32,8 +34,11 @@ func measureCost(b *testing.B, t *table, store string, size int) {
 	c.fill(size)
 	leader := c.leader(0)
 	asked, other := (leader+1)%len(c.Nodes), (leader+2)%len(c.Nodes)
-	atRest, changes := c.cpuDuring(func() {}), 0
-	changing := c.cpuDuring(func() {
+	c.awaitList()
+	began, changes := time.Now(), 0
+	atRest, listing := c.cpuDuring(window, func() {}), c.cpuDuring(0, c.awaitList)
+	minute := time.Since(began)
+	changing := c.cpuDuring(window, func() {
 		for end := time.Now().Add(window - rest - 5*time.Second); time.Now().Before(end); changes += 2 {
 			c.ok(asked, "scale", fmt.Sprintf("pool0=%d", min(size, poolSize)+1))
 			c.ok(asked, "scale", fmt.Sprintf("pool0=%d", min(size, poolSize)))
@@ -47,7 +52,7 @@ func measureCost(b *testing.B, t *table, store string, size int) {
 		index int
 	}{{"the leader", leader}, {"the node that is asked", asked}, {"the third node", other}} {
 		t.addf(size, fmt.Sprintf("%s: a change, %s", store, n.who), "%.0f ms", ms(changing[n.index]-atRest[n.index])/float64(changes))
-		t.addf(size, fmt.Sprintf("%s: at rest, %s", store, n.who), "%.1f %%", 100*atRest[n.index].Seconds()/window.Seconds())
+		t.addf(size, fmt.Sprintf("%s: at rest, %s", store, n.who), "%.1f %%", 100*(atRest[n.index]+listing[n.index]).Seconds()/minute.Seconds())
 	}
 	t.addf(size, store+": changes", "%d", changes)
 }
@@ -79,12 +84,25 @@ func (c *cluster) fill(droplets int) {
 	time.Sleep(interval + rest) // the last node has checked all, and files are written
 }
 
-// cpuDuring returns what each agent uses in a window that begins with f.
-func (c *cluster) cpuDuring(f func()) (used []time.Duration) {
+// awaitList returns when the leader has read the last page of its next list of all droplets, and has had some time for it.
+func (c *cluster) awaitList() {
+	pages := func() int { return c.calls(http.MethodGet, "/v2/droplets") }
+	before := pages()
+	for last := before; ; time.Sleep(time.Second) {
+		now := pages()
+		if now != before && now == last {
+			return
+		}
+		last = now
+	}
+}
+
+// cpuDuring returns what each agent uses in a time that begins with f, and ends no sooner than that.
+func (c *cluster) cpuDuring(d time.Duration, f func()) (used []time.Duration) {
 	for _, n := range c.Nodes {
 		used = append(used, -cpu(c.t, n.PID))
 	}
-	end := time.Now().Add(window)
+	end := time.Now().Add(d)
 	f()
 	time.Sleep(time.Until(end))
 	for i, n := range c.Nodes {
