@@ -63,6 +63,8 @@ func (s *Sync) Run(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for ctx.Err() == nil {
+		var reloader reloadRequest
+		var reloadErr error
 		select {
 		case <-ctx.Done():
 		case <-s.wake:
@@ -72,10 +74,8 @@ func (s *Sync) Run(ctx context.Context) error {
 			w.disconnect(runtime.ErrClosed)
 		case result := <-w.file.written:
 			w.endWrite(result)
-		case r := <-s.reloads:
-			err := w.reloadNow(ctx)
-			w.publish()
-			r <- err
+		case reloader = <-s.reloads:
+			reloadErr = w.reloadNow(ctx)
 		case r := <-s.audits:
 			w.audits = append(w.audits, r)
 			w.nextAudit = time.Time{}
@@ -88,6 +88,10 @@ func (s *Sync) Run(ctx context.Context) error {
 		next := w.step(ctx)
 		timer.Reset(next.Sub(s.o.Now()))
 		w.refuseAudits(ErrNotRunning) // none was to be had
+		// Only now does the status say what came of a reload, also that HAProxy has ended over it.
+		if reloader != nil {
+			reloader <- reloadErr
+		}
 	}
 	w.writeLast()
 	w.sampling.close()

@@ -173,6 +173,8 @@ func request[T any, C ~chan T](ctx context.Context, s *Sync, requests chan C) (a
 	select {
 	case answer = <-r:
 		return answer, nil
+	case <-s.stopped:
+		return answer, errStopped
 	case <-ctx.Done():
 		return answer, context.Cause(ctx)
 	}
