@@ -3,7 +3,9 @@ package haproxy_test
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -73,4 +75,28 @@ func TestSupervisedHAProxyStartsWithWhatItRan(t *testing.T) {
 		t.Fatal(fmt.Errorf("applied: %+v", s))
 	}
 	r.answers("www-1")
+}
+
+// A master executes itself anew for each reload, and has no command line for a moment. It runs all the same.
+func TestMasterThatExecutesItselfRuns(t *testing.T) {
+	o := newRig(t).managed
+	const again = `exec sh -c "$0" "$0" "$@"`
+	master := exec.CommandContext(t.Context(), "sh", "-c", again, again, "-f", o.ConfigFile, "-S", o.MasterSocket)
+	if err := master.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _, _ = master.Process.Kill(), master.Wait() }()
+	if err := os.WriteFile(o.PIDFile, []byte(strconv.Itoa(master.Process.Pid)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	m, err := haproxy.NewManaged(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer m.Close()
+	for i := range 1000 {
+		if m.Liveness(t.Context()) != haproxy.Runs {
+			t.Fatalf("look %d does not find it", i)
+		}
+	}
 }

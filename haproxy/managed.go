@@ -138,11 +138,7 @@ func (m *Managed) isOurs(pid int) bool {
 	if !runtime.IsAlive(pid) {
 		return false
 	}
-	cmdline, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cmdline")
-	if err != nil {
-		return false
-	}
-	args := strings.Split(string(cmdline), "\x00")
+	args := commandLine(pid)
 	var file, socket bool
 	for i := 1; i < len(args); i++ {
 		file = file || args[i-1] == "-f" && args[i] == m.o.ConfigFile
@@ -390,4 +386,18 @@ func (m *Managed) Close() {
 	}
 	m.mu.Unlock()
 	m.watched.Wait()
+}
+
+// commandLine returns the arguments of a process; nil if it has none within a second. A master has none for a moment whenever it executes
+// itself anew, as for a reload.
+func commandLine(pid int) []string {
+	for end := time.Now().Add(time.Second); ; time.Sleep(time.Millisecond) {
+		text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cmdline")
+		if len(text) > 0 {
+			return strings.Split(string(text), "\x00")
+		}
+		if err != nil || !runtime.IsAlive(pid) || time.Now().After(end) {
+			return nil
+		}
+	}
 }
