@@ -46,7 +46,11 @@ func (c *controller) calls(s *inventory.State, d Decision) (all []control.Call) 
 // create is the call that makes droplets whose names are on record. The next leader
 // would have to wait until it is sure what became of it.
 func (c *controller) create(g Group, x Create) control.Call {
-	call := control.NewCallFor("create droplets", x, c.facts.StartCreate, c.sendCreate, c.facts.EndCreate, "pool", x.Pool, "names", x.Names)
+	begin := func(x Create, now time.Time) {
+		c.facts.noteAsked(g.Writes)
+		c.facts.StartCreate(x, now)
+	}
+	call := control.NewCallFor("create droplets", x, begin, c.sendCreate, c.facts.EndCreate, "pool", x.Pool, "names", x.Names)
 	call.Asked, call.Timeout, call.OutlivesTerm = x.Asked, c.Settings.CreateTimeout, true
 	call.Cause = createCause(g.Writes, x)
 	return call

@@ -50,6 +50,15 @@ func (f *Facts) observeUnlisted() {
 	}
 }
 
+// noteAsked takes in the records that were written for a create call: they may vanish before a plan sees them.
+func (f *Facts) noteAsked(writes []Write) {
+	for _, w := range writes {
+		if w.Droplet != nil && !w.Delete && !w.Droplet.Asked.IsZero() {
+			f.recorded.Set(w.Droplet.Name, w.Droplet)
+		}
+	}
+}
+
 // noteDeletions takes in which records this leader is about to delete.
 func (f *Facts) noteDeletions(groups []Group) {
 	for _, g := range groups {

@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -79,6 +80,39 @@ func TestEmptyListLacksUnrecorded(t *testing.T) {
 			t.Errorf("%s: %s, with the conditions %v", name, story(d), d.Conditions)
 		}
 	}
+}
+
+// TestLoopRecordsVanishAsCreateIsSent: no plan has seen on record that the droplets were asked for. They count all the same.
+func TestLoopRecordsVanishAsCreateIsSent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, pool("web", 30))
+		defer r.cluster.Stop()
+		defer r.lead("a", r.cluster.Store, func(o *Options) {
+			o.Cloud = &forgetful{fakeCloud: r.cloud, forget: func(name string) { r.cluster.Delete(r.cluster.Keys.Droplet("web", name)) }}
+		})()
+		time.Sleep(time.Minute)
+		r.scale("web", 5)
+		r.cluster.Until(5*time.Minute, "serving", func() bool { return r.count("web", inventory.Serving) == 5 })
+		if n := r.cloud.has(); n != 5 {
+			t.Errorf("%d droplets, want 5", n)
+		}
+	})
+}
+
+// forgetful is a cloud whose first create has the records of its droplets vanish, before it is under way.
+type forgetful struct {
+	*fakeCloud
+	once   sync.Once
+	forget func(name string)
+}
+
+func (c *forgetful) Create(ctx context.Context, req cloud.CreateRequest) ([]cloud.Droplet, error) {
+	c.once.Do(func() {
+		for _, name := range req.Names {
+			c.forget(name)
+		}
+	})
+	return c.fakeCloud.Create(ctx, req)
 }
 
 // TestLoopVanishedRecords: the store loses all records of droplets while no list shows these. No others are created in their places.
