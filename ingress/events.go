@@ -9,8 +9,8 @@ const (
 	// EventVerified is recorded when DigitalOcean shows a reserved IP at the node that is to
 	// hold it.
 	EventVerified inventory.EventType = "ingress.verified"
-	// EventAdopted is recorded when a reserved IP that the cluster never assigned stays with
-	// the node that holds it.
+	// EventAdopted is recorded when a reserved IP stays with the node that holds it: the cluster never assigned it,
+	// or its record is older than its last move.
 	EventAdopted inventory.EventType = "ingress.adopted"
 	// EventRepaired is recorded when somebody else moved a reserved IP: it is assigned again.
 	EventRepaired inventory.EventType = "ingress.repaired"

@@ -65,6 +65,8 @@ func NewFacts(now time.Time) *Facts {
 type address struct {
 	calling bool // an assign or a get is under way
 	seen    sighting
+	// hasStrayed says that it was seen to come to where it is, and not by a call of this leader.
+	hasStrayed bool
 	// tried is the last assign; gets counts the gets since.
 	tried       attempt
 	gets        int
@@ -73,6 +75,14 @@ type address struct {
 	getError    string
 	// refused are nodes that the cloud refused the address lately.
 	refused map[string]refusal
+}
+
+// see takes in where the cloud has the address.
+func (ip *address) see(s sighting) {
+	if !ip.seen.sent.IsZero() && s.droplet != ip.seen.droplet {
+		ip.hasStrayed = s.droplet != ip.tried.droplet
+	}
+	ip.seen = s
 }
 
 // sighting is what the cloud said of an address.
@@ -169,9 +179,9 @@ func (f *Facts) EndGet(a netip.Addr, r control.Answer[cloud.ReservedIP]) {
 	ip.calling = false
 	switch {
 	case r.Err == nil:
-		ip.seen = sighting{sent: r.Sent, sure: true, droplet: r.Value.Droplet, locked: r.Value.Locked}
+		ip.see(sighting{sent: r.Sent, sure: true, droplet: r.Value.Droplet, locked: r.Value.Locked})
 	case errors.Is(r.Err, cloud.ErrNotFound):
-		ip.seen = sighting{sent: r.Sent, sure: true, missing: true}
+		ip.see(sighting{sent: r.Sent, sure: true, missing: true})
 	default:
 		_, ip.getError = f.classify(r.Err)
 		ip.getFailures++
@@ -226,7 +236,7 @@ func (f *Facts) noteAddress(a netip.Addr, s sighting) {
 		return
 	}
 	s.sure = ip.seen.sure && ip.seen.droplet == s.droplet && ip.seen.missing == s.missing && !ip.seen.sent.Before(ip.tried.ended)
-	ip.seen = s
+	ip.see(s)
 	f.addresses[a] = ip
 }
 

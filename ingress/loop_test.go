@@ -297,6 +297,41 @@ func TestLoopRepairsAndVerifies(t *testing.T) {
 	})
 }
 
+// TestLoopRecordOfAnOldCopy: a store gets a copy from before a failover. Clients stay with the node that they are at, whether the
+// leader stays or not. What a person moves is still moved back.
+func TestLoopRecordOfAnOldCopy(t *testing.T) {
+	for _, isNewTerm := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t, twoIPs)
+			defer r.cluster.Stop()
+			stop := r.lead("a")
+			defer func() { stop() }()
+			r.cluster.Until(5*time.Second, "assigned", r.verified(ip7, "lb-1"))
+			old := *r.cluster.State().Assignments.Get(ip7)
+			asked := old
+			asked.Want = "lb-3"
+			r.cluster.Put(r.cluster.Keys.Assignment(ip7), asked)
+			r.cluster.Until(5*time.Second, "moved", r.verified(ip7, "lb-3"))
+			assigns := r.cloud.calls.Count("assign")
+
+			if isNewTerm {
+				stop()
+			}
+			r.cluster.Put(r.cluster.Keys.Assignment(ip7), old)
+			if isNewTerm {
+				stop = r.lead("b")
+			}
+			time.Sleep(2 * time.Minute)
+			if more := r.cloud.calls.Count("assign") - assigns; more != 0 || !r.verified(ip7, "lb-3")() {
+				t.Errorf("in a new term: %t: %d assigns, and the address is at %d", isNewTerm, more, r.cloud.at(ip7))
+			}
+
+			r.cloud.set(ip7, 11)
+			r.cluster.Until(time.Minute, "moved back", func() bool { return r.cloud.at(ip7) == 13 })
+		})
+	}
+}
+
 // While a list is tried again the plan knows nothing of the failure. That is no end
 // of the condition: it is worth one event however slow the calls are.
 func TestLoopFailingLooksAreOneEvent(t *testing.T) {

@@ -196,14 +196,24 @@ func (p *planner) adoptOrLeave(q *plan) bool {
 	switch {
 	case name == "":
 		p.reportForeign(q)
-		return true
-	case p.holderStatus(name).lost, p.otherAddressOf(q, name, seen.droplet) != "":
+	case p.canKeep(q, name):
+		p.adopt(q, name)
+	default:
 		return false
 	}
-	n := q.edit()
-	n.Node, n.Droplet, n.Since, n.Reason = name, seen.droplet, p.now, "it was there"
-	p.event(q, EventAdopted, name, fmt.Sprintf("%s stays with %s, which holds it", q.address, name))
 	return true
+}
+
+// canKeep says whether the node at which an address was seen may stay its holder.
+func (p *planner) canKeep(q *plan, name string) bool {
+	return name != "" && !p.holderStatus(name).lost && p.otherAddressOf(q, name, q.ip.seen.droplet) == ""
+}
+
+// adopt puts the node at which an address was seen on record as its holder.
+func (p *planner) adopt(q *plan, name string) {
+	n := q.edit()
+	n.Node, n.Droplet, n.Since, n.Reason, n.Verified = name, q.ip.seen.droplet, p.now, "it was there", time.Time{}
+	p.event(q, EventAdopted, name, fmt.Sprintf("%s stays with %s, which holds it", q.address, name))
 }
 
 // reportForeign reports that a droplet which is no node holds an address, unless it is
@@ -288,12 +298,13 @@ func (p *planner) confirmAddress(q *plan) {
 	}
 }
 
-// repairAddress deals with an address that somebody else moved. The next pass assigns it
-// again.
+// repairAddress deals with an address that is not at the holder on record. One that somebody else moved is assigned again by the next
+// pass. If this leader has seen no such move, the record may be that of an old copy of the store: the clients of a node stay with it.
 func (p *planner) repairAddress(q *plan) {
 	a, seen := q.was, q.ip.seen
 	where := fmt.Sprintf("at droplet %d", seen.droplet)
-	if name := p.nodeOfDroplet(seen.droplet); name != "" {
+	name := p.nodeOfDroplet(seen.droplet)
+	if name != "" {
 		where = "at " + name
 	} else if seen.droplet == 0 {
 		where = "at no droplet"
@@ -305,6 +316,8 @@ func (p *planner) repairAddress(q *plan) {
 		p.reportMissing(q)
 	case seen.locked: // an action on it is under way
 		p.getAddress(q)
+	case !q.ip.hasStrayed && p.canKeep(q, name):
+		p.adopt(q, name)
 	case p.isPaused():
 		p.addressCondition(q.address, "differs", EventDiffers, a.Node, fmt.Sprintf("%s is %s instead of at %s, and %s",
 			q.address, where, a.Node, whyPaused)).Fix = inventory.ResumeFix("")

@@ -628,9 +628,16 @@ func TestPlanPlaces(t *testing.T) {
 			s.State.Nodes.Delete("lb-1")
 			s.Facts = NewFacts(noon)
 			s.Facts.Observe(s.State, noon)
+			s.at(ip7, 99)
+			s.list(map[netip.Addr]int64{ip7: 99})
+		}, ""},
+		{"at another node, finds a new leader", func(s *scene) {
+			s.Facts = NewFacts(noon)
+			s.Facts.Observe(s.State, noon)
 			s.at(ip7, 12)
 			s.list(map[netip.Addr]int64{ip7: 12})
-		}, ""},
+		}, "203.0.113.7 at lb-2"},
+		{"moved to another node by somebody else", func(s *scene) { s.at(ip7, 12) }, "203.0.113.7 at lb-1 (it was at lb-2)"},
 		{"moved by somebody else, paused", func(s *scene) { s.at(ip7, 99); s.State.Pause = &inventory.Pause{} }, "note ip 203.0.113.7 differs"},
 		{"the audit is due", func(s *scene) { s.Now = noon.Add(time.Minute) }, "list"},
 	})
