@@ -60,10 +60,15 @@ func New(o Options) (control.Controller, error) {
 	return newController(o, Plan), nil
 }
 
+// isUnused says that the cluster has no HTTPS by itself, and nothing is left of it.
+func isUnused(s *inventory.State) bool {
+	return s.Settings.Ingress.HTTPS == nil && s.ACMEAccount == nil && s.SiteCertificates.Len() == 0
+}
+
 func newController(o Options, decide func(Input) Decision) control.Controller {
 	c := &controller{Options: o, decide: decide}
 	return control.Controller{
-		Name: "certificates", Plan: c.plan, CallTimeout: callTimeout,
+		Name: "certificates", Plan: c.plan, IsUnused: isUnused, CallTimeout: callTimeout,
 		MinInterval: 50 * time.Millisecond, RetryMin: 50 * time.Millisecond, RetryMax: 5 * time.Second,
 		// Where a name leads is not known while it is asked again.
 		ConditionMemory: time.Minute,

@@ -15,6 +15,9 @@ type Controller struct {
 	// Plan decides what to do next. It is called by one goroutine, which also gives it
 	// the outcomes of its calls, between two plans.
 	Plan func(View) Plan
+	// IsUnused says that a state has nothing for the controller, as when its feature is off. Once a plan has reported on such a state,
+	// others like it bring no pass. Nil is that every change brings one.
+	IsUnused func(*inventory.State) bool
 	// CallTimeout bounds a call that has no Timeout of its own.
 	CallTimeout time.Duration
 	// MinInterval is the least time between two passes; the first change after a quiet

@@ -116,7 +116,7 @@ func (r *Runner) run(ctx context.Context, s *scheduler) {
 	})()
 	wake, unsubscribe := r.options.Mirror.Subscribe()
 	defer unsubscribe()
-	s.run(ctx, wake, r.Pass)
+	s.run(ctx, wake, r)
 	if gaveUp(ctx) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), outliveFor)
 		defer cancel()

@@ -189,6 +189,42 @@ func TestLateCallIsNotSent(t *testing.T) {
 	})
 }
 
+// A controller whose feature is off makes no passes for what others write, and makes them again once it is on.
+func TestUnusedControllerRests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := controltest.NewCluster(t)
+		defer c.Stop()
+		m := &maker{cluster: c, make: slowly}
+		var plans atomic.Int32
+		defer c.Lead("lb-1", c.Store, func() (control.Controller, error) {
+			controller, err := m.controller()
+			controller.IsUnused = func(s *inventory.State) bool { return s.Pools.Len() == 0 }
+			controller.Plan = func(v control.View) control.Plan { plans.Add(1); return m.plan(v) }
+			return controller, err
+		})()
+		plansFor := func(change func()) int32 {
+			time.Sleep(time.Minute)
+			before := plans.Load()
+			change()
+			time.Sleep(time.Minute)
+			return plans.Load() - before
+		}
+		pause := func() { c.Put(c.Keys.Pause(), inventory.Pause{Since: time.Now()}) }
+		if n := plansFor(pause); n != 0 {
+			t.Errorf("%d plans without a pool", n)
+		}
+		if plansFor(func() { addPool(c) }); reason(c) != "made" {
+			t.Errorf("the first pool is %q", reason(c))
+		}
+		if n := plansFor(func() { c.Delete(c.Keys.Pool("web")) }); n != 1 {
+			t.Errorf("%d plans for the end of the last pool", n)
+		}
+		if n := plansFor(pause); n != 0 {
+			t.Errorf("%d plans after the last pool", n)
+		}
+	})
+}
+
 // Revisions of a store that was restored from an older copy are not those that a leader
 // waits for: its term ends.
 func TestTermEndsWhenTheStoreIsRestored(t *testing.T) {

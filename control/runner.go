@@ -41,6 +41,7 @@ type Runner struct {
 	written    inventory.Revision // of the last own write: a state to plan from has it
 	failures   int                // of commits, in a row
 	conditions conditions
+	isUnused   bool // the last plan has reported on a state that has nothing for the controller
 
 	// Calls that outlive the term have a context of their own.
 	outliving     context.Context
@@ -111,7 +112,14 @@ func (r *Runner) plan(ctx context.Context) (Plan, bool) {
 	if r.options.Budget != nil {
 		view.Budget = r.options.Budget.Allowances(time.Now()).InClock(r.runtime.At)
 	}
-	return r.controller.Plan(view), true
+	plan := r.controller.Plan(view)
+	r.isUnused = plan.Report != nil && r.controller.IsUnused != nil && r.controller.IsUnused(state)
+	return plan, true
+}
+
+// needsPass says whether a change of the inventory may concern the controller.
+func (r *Runner) needsPass() bool {
+	return !r.isUnused || !r.controller.IsUnused(r.options.Mirror.State())
 }
 
 // commit writes a group in one transaction and records its events.

@@ -30,22 +30,22 @@ func (s *scheduler) Wall() time.Time { return s.clock.Wall() }
 // At implements Runtime.
 func (s *scheduler) At(t time.Time) time.Time { return s.clock.At(t) }
 
-// run makes passes until ctx ends: one at once, and then one when wake receives, when
-// a call has ended, and at the time that the pass before returned as next, if that is
-// not zero; but none before the time that it returned as earliest.
-func (s *scheduler) run(ctx context.Context, wake <-chan struct{}, pass func(context.Context) (next, earliest time.Time)) {
+// run makes passes until ctx ends: one at once, and then one when wake receives and the
+// runner needs one, when a call has ended, and at the time that the pass before returned
+// as next, if that is not zero; but none before the time that it returned as earliest.
+func (s *scheduler) run(ctx context.Context, wake <-chan struct{}, r *Runner) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for ctx.Err() == nil {
 		began := s.Now()
-		next, earliest := pass(ctx)
-		s.rest(ctx, wake, timer, next, later(earliest, began.Add(s.minInterval)))
+		next, earliest := r.Pass(ctx)
+		s.rest(ctx, wake, r.needsPass, timer, next, later(earliest, began.Add(s.minInterval)))
 	}
 }
 
 // rest waits until something happened or next has come, and in any case until
 // earliest.
-func (s *scheduler) rest(ctx context.Context, wake <-chan struct{}, timer *time.Timer, next, earliest time.Time) {
+func (s *scheduler) rest(ctx context.Context, wake <-chan struct{}, needsPass func() bool, timer *time.Timer, next, earliest time.Time) {
 	due := false
 	for {
 		now := s.Now()
@@ -69,7 +69,7 @@ func (s *scheduler) rest(ctx context.Context, wake <-chan struct{}, timer *time.
 		case <-ctx.Done():
 			return
 		case <-heard:
-			due = true
+			due = needsPass()
 		case finish := <-s.finished:
 			finish()
 			due = true

@@ -28,6 +28,7 @@ func New(o Options) (control.Controller, error) {
 	c := &controller{Options: o}
 	return control.Controller{
 		Name: "restart", Plan: c.plan, CallTimeout: 10 * time.Second,
+		IsUnused:    func(s *inventory.State) bool { return s.Restart == nil || s.Restart.Current() == nil },
 		MinInterval: 50 * time.Millisecond, RetryMin: 50 * time.Millisecond, RetryMax: 5 * time.Second,
 	}, nil
 }

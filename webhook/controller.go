@@ -30,6 +30,7 @@ func New(o Options) (control.Controller, error) {
 	c := &controller{Options: o, outboxes: map[string]*outbox{}}
 	return control.Controller{
 		Name: "webhooks", Plan: c.plan, CallTimeout: sendTimeout + 5*time.Second,
+		IsUnused:    func(s *inventory.State) bool { return len(s.Settings.Webhooks())+s.Webhooks.Len() == 0 },
 		MinInterval: 10 * time.Millisecond, RetryMin: 100 * time.Millisecond, RetryMax: 10 * time.Second,
 		// A receiver that fails now and then is no news each time, all the less to other webhooks.
 		ConditionMemory: time.Hour,
