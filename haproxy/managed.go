@@ -125,20 +125,15 @@ func (m *Managed) runningPID() int {
 	}
 	for line := range strings.Lines(string(text)) {
 		pid, err := strconv.Atoi(strings.TrimSpace(line))
-		if err == nil && pid > 1 && m.isOurs(pid) {
+		if err == nil && pid > 1 && m.isOurs(awaitCommandLine(pid)) {
 			return pid
 		}
 	}
 	return 0
 }
 
-// isOurs says that the process lives and was started with our file and master
-// socket: a pid may have been given to another process since.
-func (m *Managed) isOurs(pid int) bool {
-	if !runtime.IsAlive(pid) {
-		return false
-	}
-	args := commandLine(pid)
+// isOurs says that a command line has our file and master socket: a pid may have been given to another process since.
+func (m *Managed) isOurs(args []string) bool {
 	var file, socket bool
 	for i := 1; i < len(args); i++ {
 		file = file || args[i-1] == "-f" && args[i] == m.o.ConfigFile
@@ -158,7 +153,7 @@ func (m *Managed) endOrphans(ctx context.Context) {
 		}
 		var left []int
 		for _, e := range entries {
-			if pid, err := strconv.Atoi(e.Name()); err == nil && pid > 1 && m.isOurs(pid) {
+			if pid, err := strconv.Atoi(e.Name()); err == nil && pid > 1 && m.isOurs(commandLine(pid)) {
 				left = append(left, pid)
 			}
 		}
@@ -368,7 +363,7 @@ func (m *Managed) Stop(ctx context.Context) error {
 		}
 		forced = true
 		for _, p := range append(proc.OldWorkers, proc.WorkerPID, pid) {
-			if p > 1 && m.isOurs(p) {
+			if p > 1 && m.isOurs(awaitCommandLine(p)) {
 				_ = syscall.Kill(p, syscall.SIGKILL)
 			}
 		}
@@ -388,16 +383,21 @@ func (m *Managed) Close() {
 	m.watched.Wait()
 }
 
-// commandLine returns the arguments of a process; nil if it has none within a second. A master has none for a moment whenever it executes
-// itself anew, as for a reload.
+// commandLine returns the arguments of a process; nil if it has ended, or has none, as the kernel's threads.
 func commandLine(pid int) []string {
+	text, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cmdline")
+	if len(text) == 0 || !runtime.IsAlive(pid) {
+		return nil
+	}
+	return strings.Split(string(text), "\x00")
+}
+
+// awaitCommandLine is commandLine for a process that may be a master. That has none for a moment whenever it executes itself anew, as for a
+// reload, so this waits for up to a second.
+func awaitCommandLine(pid int) []string {
 	for end := time.Now().Add(time.Second); ; time.Sleep(time.Millisecond) {
-		text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cmdline")
-		if len(text) > 0 {
-			return strings.Split(string(text), "\x00")
-		}
-		if err != nil || !runtime.IsAlive(pid) || time.Now().After(end) {
-			return nil
+		if args := commandLine(pid); args != nil || !runtime.IsAlive(pid) || time.Now().After(end) {
+			return args
 		}
 	}
 }
