@@ -8,7 +8,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -266,4 +268,19 @@ func (c *cluster) status(i int) (s status, err error) {
 		return s, err
 	}
 	return s, json.Unmarshal(data, &s)
+}
+
+// metrics returns those of the program at a URL.
+func (c *cluster) metrics(url string) string {
+	c.t.Helper()
+	resp, err := http.Get(url + "/metrics")
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return string(body)
 }

@@ -3,8 +3,6 @@ package e2e
 import (
 	"context"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -101,17 +99,8 @@ var authenticateCalls = regexp.MustCompile(`(?m)^grpc_server_started_total\{.*gr
 func (c *cluster) authentications() (n int) {
 	c.t.Helper()
 	for _, url := range c.Etcd {
-		resp, err := http.Get(url + "/metrics")
-		if err != nil {
-			c.t.Fatal(err)
-		}
-		body, err := io.ReadAll(resp.Body)
-		resp.Body.Close()
-		if err != nil {
-			c.t.Fatal(err)
-		}
-		if m := authenticateCalls.FindSubmatch(body); m != nil {
-			calls, err := strconv.ParseFloat(string(m[1]), 64)
+		if m := authenticateCalls.FindStringSubmatch(c.metrics(url)); m != nil {
+			calls, err := strconv.ParseFloat(m[1], 64)
 			if err != nil {
 				c.t.Fatal(err)
 			}

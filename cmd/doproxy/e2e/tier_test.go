@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -120,6 +121,11 @@ func TestTier(t *testing.T) {
 		}
 	}
 	c.follows(4)
+
+	cores := cmp.Or(os.Getenv("GOMAXPROCS"), fmt.Sprint(max(1, runtime.GOMAXPROCS(0)/2)))
+	if !strings.Contains(c.metrics(c.Nodes[0].Health), "\ngo_sched_gomaxprocs_threads "+cores+"\n") {
+		t.Errorf("the agent does not compute on %s cores", cores)
+	}
 
 	before := c.pids()
 	c.stop()

@@ -57,6 +57,9 @@ Ending the agent does not end HAProxy.`,
 			if os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" {
 				go tuneCollector(cmd.Context())
 			}
+			if os.Getenv("GOMAXPROCS") == "" {
+				limitCores()
+			}
 			logger := newLogger(os.Stderr, l, cfg.Node)
 			o, err := Open(cmd.Context(), cfg, version, logger)
 			if err != nil && !errors.Is(err, syscall.EADDRINUSE) { // the agent before may be ending

@@ -2,10 +2,17 @@ package agent
 
 import (
 	"context"
+	"runtime"
 	"runtime/debug"
 	runtimemetrics "runtime/metrics"
 	"time"
 )
+
+// limitCores has the agent compute on half of the cores that it may use. HAProxy needs them, and an agent's work comes in small pieces, for
+// each of which Go would wake a thread on an idle core: that takes more time than the work.
+func limitCores() {
+	runtime.GOMAXPROCS(max(1, runtime.GOMAXPROCS(0)/2))
+}
 
 // usualMemory is what Go's heap may grow to, in bytes, before garbage is collected
 // more often than it costs least.
