@@ -95,6 +95,9 @@ func (pp *poolDraft) resolveCreate(m *dropletDraft) {
 		return
 	}
 	takenEffect := pp.createTakesEffect(d.Asked)
+	if d.Phase == inventory.Deleting && pp.f.List != nil { // one that is wanted does not wait for that
+		takenEffect = later(takenEffect, pp.f.List.doubtedUntil)
+	}
 	if pp.f.List != nil && pp.f.List.Sent.After(takenEffect) && !pp.isListPartial && !pp.isListedWithoutPool(d) {
 		m.cloudState = notRequested
 		return

@@ -82,6 +82,34 @@ func TestEmptyListLacksUnrecorded(t *testing.T) {
 	}
 }
 
+// TestLoopEmptyListsOutlastTheirDisproof: a create gets no answer while lists are wrongly empty, and then all droplets leave by which that
+// showed. The record of the create stays until lists are right, or have been empty for long.
+func TestLoopEmptyListsOutlastTheirDisproof(t *testing.T) {
+	for _, wrongFor := range []time.Duration{emptyListDoubt / 2, 2 * emptyListDoubt} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t, pool("web", 30))
+			defer r.cluster.Stop()
+			r.cloud.lost = func(req cloud.CreateRequest) bool { return len(req.Names) == 1 }
+			lists := &listless{fakeCloud: r.cloud}
+			defer r.lead("a", r.cluster.Store, func(o *Options) { o.Cloud = lists })()
+			time.Sleep(time.Minute)
+			r.scale("web", 2)
+			time.Sleep(5 * time.Minute)
+			lists.isEmpty.Store(true)
+			r.scale("web", 3)
+			time.Sleep(2 * time.Minute)
+			r.scale("web", 0)
+			time.Sleep(wrongFor)
+			if records := r.cluster.State().Droplets.Len(); r.cloud.has() != 1 || (records == 1) != (wrongFor < emptyListDoubt) {
+				t.Errorf("after %s: %d droplets, %d records", wrongFor, r.cloud.has(), records)
+			}
+			if lists.isEmpty.Store(false); wrongFor < emptyListDoubt {
+				r.cluster.Until(2*time.Minute, "deleted", func() bool { return r.cloud.has()+r.cluster.State().Droplets.Len() == 0 })
+			}
+		})
+	}
+}
+
 // TestLoopRecordsVanishAsCreateIsSent: no plan has seen on record that the droplets were asked for. They count all the same.
 func TestLoopRecordsVanishAsCreateIsSent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
