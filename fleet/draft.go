@@ -51,6 +51,7 @@ type poolDraft struct {
 // rolloutWrites is what is decided of a pool's rollout.
 type rolloutWrites struct {
 	isChanged   bool // snapshot.rollout is a copy that may be changed
+	withPool    bool // it is written in the pool's transaction, as one that begins is
 	events      []inventory.Event
 	generations []Write                 // that are written with the rollout
 	begun       *inventory.RolloutStart // that the leader begins; nil if none

@@ -32,18 +32,21 @@ func (p *planner) emitGroups() {
 		p.out.Groups = append(p.out.Groups, moves)
 	}
 	for _, pp := range pools {
-		if pp.rolloutWrites.isChanged && pp.rolloutWrites.begun == nil {
-			writes := append([]Write{{Rollout: pp.rollout}}, pp.rolloutWrites.generations...)
-			p.out.Groups = append(p.out.Groups, Group{Writes: writes, Events: pp.rolloutWrites.events})
+		var rollout Group
+		if w := &pp.rolloutWrites; w.isChanged && w.begun == nil {
+			rollout = Group{Writes: append([]Write{{Rollout: pp.rollout}}, w.generations...), Events: w.events}
+			if !w.withPool {
+				p.out.Groups, rollout = append(p.out.Groups, rollout), Group{}
+			}
 		}
-		pp.emitPool()
+		pp.emitPool(rollout)
 	}
 }
 
-func (pp *poolDraft) emitPool() {
+// emitPool adds the pool's record, and all that must change with it, to a group.
+func (pp *poolDraft) emitPool(g Group) {
 	changed := pp.changed()
 	withPool := map[string]bool{}
-	var g Group
 	if pp.next != nil {
 		g.Writes = append(g.Writes, Write{Pool: pp.next})
 	}

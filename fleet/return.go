@@ -20,7 +20,7 @@ func (pp *poolDraft) returnToServing(lacking int) int {
 		m.setPhase(inventory.Serving, pp.now, "", "")
 		m.readmit()
 		m.withPool, m.message = true, "its pool wants it again"
-		pp.resumeRollout(m.d)
+		pp.resumeRollout(m)
 	}
 	return len(all)
 }
@@ -41,15 +41,17 @@ func (pp *poolDraft) returnLast() {
 		all[0].setPhase(inventory.Serving, pp.now, "", "")
 		all[0].readmit()
 		all[0].message = "no other droplet of its pool serves"
-		pp.resumeRollout(all[0].d)
+		pp.resumeRollout(all[0])
 	}
 }
 
-// resumeRollout has a rollout that was complete without a droplet replace it after all.
-func (pp *poolDraft) resumeRollout(d *inventory.Droplet) {
-	if r := pp.rollout; r != nil && r.Phase == inventory.RolloutComplete && r.IsOutdated(d, pp.templateHashes()) {
+// resumeRollout has a rollout that was complete without a droplet replace it after all. Both are written in one transaction: no later
+// plan would find that the rollout is not complete.
+func (pp *poolDraft) resumeRollout(m *dropletDraft) {
+	if r := pp.rollout; r != nil && r.Phase == inventory.RolloutComplete && r.IsOutdated(m.d, pp.templateHashes()) {
 		r = pp.editRollout()
 		r.Phase, r.Since = inventory.RolloutProgressing, pp.now
+		m.withPool, pp.rolloutWrites.withPool = true, true
 	}
 }
 

@@ -161,7 +161,8 @@ func TestReturnResumesRollout(t *testing.T) {
 		var phase inventory.RolloutPhase
 		for _, g := range Plan(s.Input).Groups {
 			for _, w := range g.Writes {
-				if w.Rollout != nil {
+				// In one transaction: the leader may end between two.
+				if w.Rollout != nil && slices.ContainsFunc(g.Writes, func(w Write) bool { return w.Droplet != nil && w.Droplet.Name == s.d.Name }) {
 					phase = w.Rollout.Phase
 				}
 			}
