@@ -112,7 +112,7 @@ func (p *planner) investigateEmptyList() (confirmed []missingDroplet) {
 			return p.missing
 		case g.state == stateExists && !g.sentAt.Before(p.f.List.Sent):
 			known++
-		case g.state == stateGone && !g.sentAt.Before(p.oldestCorrection()): // lists may come every few seconds
+		case p.isDeniedLately(m.d.ID):
 			gone++
 		}
 	}
@@ -149,8 +149,15 @@ func fixForLost(pool string) string {
 	return fmt.Sprintf("see whether the token is of the right account; if they were destroyed, `doproxy confirm %s` takes them for gone", pool)
 }
 
+// isDeniedLately says whether the cloud's word that a droplet is gone still counts. It need not be newer than the list: lists may come
+// every few seconds.
+func (v *view) isDeniedLately(id int64) bool {
+	g := v.f.known[id]
+	return g.state == stateGone && !g.sentAt.Before(v.oldestCorrection())
+}
+
 // probeMissing asks for one of the missing droplets by id: one that was not asked for since
-// the list was sent, and longest ago.
+// the list was sent, nor denied lately, and longest ago.
 func (p *planner) probeMissing() {
 	var next int64
 	for _, at := range p.missing {
@@ -158,7 +165,7 @@ func (p *planner) probeMissing() {
 		if p.f.calling[id] != 0 {
 			return
 		}
-		if g := p.f.known[id]; g.sentAt.Before(p.f.List.Sent) && (next == 0 || g.sentAt.Before(p.f.known[next].sentAt)) {
+		if g := p.f.known[id]; g.sentAt.Before(p.f.List.Sent) && !p.isDeniedLately(id) && (next == 0 || g.sentAt.Before(p.f.known[next].sentAt)) {
 			next = id
 		}
 	}

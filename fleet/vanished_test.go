@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -79,6 +80,20 @@ func TestEmptyListLacksUnrecorded(t *testing.T) {
 		if d := Plan(s.Input); strings.Contains(story(d), "requested") || len(d.Conditions) != 1 || d.Conditions[0].Type != EventHeld {
 			t.Errorf("%s: %s, with the conditions %v", name, story(d), d.Conditions)
 		}
+	}
+}
+
+// TestEmptyListSparesCalls: lists come every few seconds while they are wrong. Droplets that have just been denied are not asked for again
+// after each.
+func TestEmptyListSparesCalls(t *testing.T) {
+	s := newScene(inventory.Serving)
+	s.d.Since = noon.Add(-time.Hour)
+	s.knows(1000, noon.Add(-7*time.Second), cloud.ErrNotFound)
+	s.knows(1001, noon.Add(-6*time.Second), cloud.ErrNotFound)
+	s.knows(1002, noon.Add(-5*time.Second), nil)
+	s.list(noon)
+	if gets := Plan(s.Input).Gets; !slices.Equal(gets, []int64{1002}) {
+		t.Errorf("asks for %v, want the one that exists", gets)
 	}
 }
 
