@@ -292,9 +292,12 @@ func TestRotateCA(t *testing.T) {
 	c.awaitNewest(0, 1, 2)
 	requests.more(200)
 	endAlice()
-	if events := ok(asked, "events"); strings.Count(events, "another authority signs") != 2 {
-		t.Errorf("the events are\n%s", events)
-	}
+	eventually(t, "both changes of the authority are events", func() error {
+		if events := ok(asked, "events"); strings.Count(events, "another authority signs") != 2 {
+			return fmt.Errorf("the events are\n%s", events)
+		}
+		return nil
+	})
 
 	// Alice keeps her files up to date, and Bob does not.
 	r := c.run(asked, "--ca-file", filepath.Join(alice.dir, "ca.crt"), "--cert-file", alice.file(".crt"), "--key-file", alice.file(".key"), "certs", "renew")

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"html"
 	"io"
 	"net/http"
@@ -58,7 +59,12 @@ func TestPageScales(t *testing.T) {
 			t.Errorf("the change leads to %s", at)
 		}
 	}
-	if events := c.ok(0, "events", "--type", "pool.scaled"); strings.Count(events, "1 → 3") != 1 {
-		t.Errorf("the events are %s", events)
-	}
+	// Events are written a moment later, and in their order: with that of another change, those of both clicks are there.
+	c.ok(0, "scale", "web=4", "--no-wait")
+	eventually(t, "there is one event of the clicks", func() error {
+		if events := c.ok(0, "events", "--type", "pool.scaled"); !strings.Contains(events, "3 → 4") || strings.Count(events, "→ 3") != 1 {
+			return fmt.Errorf("the events are %s", events)
+		}
+		return nil
+	})
 }
