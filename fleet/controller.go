@@ -83,9 +83,7 @@ func (c *controller) plan(v control.View) control.Plan {
 	}
 	d := c.decide(in)
 	c.facts.noteDeletions(d.Groups)
-	if d.isListPartial {
-		c.facts.List.wasPartial = true
-	}
+	c.facts.noteListTrust(d.listTrust)
 	plan := control.Plan{Calls: c.calls(v.State, d), Next: d.Next, Report: c.report(d)}
 	for _, g := range d.Groups {
 		group := control.Group{Events: g.Events}

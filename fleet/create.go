@@ -29,7 +29,7 @@ func (s *snapshot) createDelay() createDelay {
 	pool := s.pool()
 	isOfPool := s.hasFailed()
 	switch {
-	case s.isPaused(pool.Name), isOfPool && !pool.Stopped.IsZero(), s.listDoubted, !s.hasList():
+	case s.isPaused(pool.Name), isOfPool && !pool.Stopped.IsZero(), s.listTrust == listDoubted, !s.hasList():
 		return createHeldBack
 	case s.isThrottled():
 		return createThrottled

@@ -97,24 +97,8 @@ type List struct {
 	unusable []cloud.Droplet
 	byID     map[int64]*cloud.Droplet
 	byName   map[string]int64 // lowest id of the name
-	// wasPartial says that a plan has found it to lack droplets.
-	wasPartial bool
-	// doubtedUntil is set in empty lists that follow a partial one: nothing shows that they have become right.
-	doubtedUntil time.Time
-}
-
-// emptyListDoubt is how long lists must stay empty after a partial one to show that a droplet which nobody wants was never created.
-const emptyListDoubt = 5 * time.Minute
-
-// inheritDoubt takes over what speaks against a list from the one before it, which may be nil.
-func (l *List) inheritDoubt(before *List) {
-	switch {
-	case before == nil || len(l.All) > 0:
-	case before.wasPartial:
-		l.doubtedUntil = l.Sent.Add(emptyListDoubt)
-	default:
-		l.doubtedUntil = before.doubtedUntil
-	}
+	// lastPartial is when the last list was sent that a plan found partial: this one, or one since which all are empty.
+	lastPartial time.Time
 }
 
 func newList(sent time.Time, all []cloud.Droplet) *List {
@@ -244,7 +228,9 @@ func (f *Facts) EndList(a control.Answer[[]cloud.Droplet]) {
 	f.listFailures = 0
 	before := f.List
 	f.List = newList(a.Sent, a.Value)
-	f.List.inheritDoubt(before)
+	if before != nil && len(f.List.All) == 0 {
+		f.List.lastPartial = before.lastPartial
+	}
 	f.observeUnlisted()
 	f.resolveBatches()
 }

@@ -53,8 +53,8 @@ type Decision struct {
 	Verified    string
 	Differences []inventory.Difference
 
-	counted       bool // Usage is: the inventory was fit to be read
-	isListPartial bool // see view.isListPartial
+	counted   bool // Usage is: the inventory was fit to be read
+	listTrust listTrust
 }
 
 // Group is one transaction, and what may be done once it is committed.

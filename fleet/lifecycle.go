@@ -22,7 +22,7 @@ func (pp *poolDraft) advance(was *inventory.Droplet) {
 	if was.ID == 0 {
 		m.cloudState = notRequested
 		pp.resolveCreate(m)
-	} else if pp.f.known[was.ID].state == stateGone && (!pp.listDoubted || pp.isConfirmed(m) || pp.isDeleted(was)) {
+	} else if pp.f.known[was.ID].state == stateGone && (pp.listTrust < listDoubted || pp.isConfirmed(m) || pp.isDeleted(was)) {
 		m.cloudState = goneFromCloud
 	}
 	if m.cloudState == existsAtCloud || m.cloudState == goneFromCloud {
@@ -95,10 +95,8 @@ func (pp *poolDraft) resolveCreate(m *dropletDraft) {
 		return
 	}
 	takenEffect := pp.createTakesEffect(d.Asked)
-	if d.Phase == inventory.Deleting && pp.f.List != nil { // one that is wanted does not wait for that
-		takenEffect = later(takenEffect, pp.f.List.doubtedUntil)
-	}
-	if pp.f.List != nil && pp.f.List.Sent.After(takenEffect) && !pp.isListPartial && !pp.isListedWithoutPool(d) {
+	isBelieved := pp.listTrust == listWhole || pp.listTrust == listUnproven && d.Phase != inventory.Deleting // one that is wanted cannot wait
+	if pp.f.List != nil && pp.f.List.Sent.After(takenEffect) && isBelieved && !pp.isListedWithoutPool(d) {
 		m.cloudState = notRequested
 		return
 	}

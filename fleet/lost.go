@@ -9,40 +9,6 @@ import (
 	"github.com/doproxy/doproxy/inventory/scalein"
 )
 
-// isListDoubted says whether the cloud's list has no droplet of the cluster although it should
-// have many. Then nothing is created, no name is free, and no droplet is lost for being
-// missing in the list.
-func (v *view) isListDoubted() bool {
-	guard := v.Settings.VanishGuard
-	if guard <= 0 || v.f.List == nil || len(v.f.List.All) > 0 {
-		return false
-	}
-	expected := v.countUnlisted()
-	for d := range v.State.Droplets.Values() {
-		if v.isListDue(d) {
-			expected++
-		}
-	}
-	return expected >= guard
-}
-
-// isListDue says whether the cloud's list should have a droplet. One that has just begun to serve or to drain is no newer for that.
-func (in *Input) isListDue(d *inventory.Droplet) bool {
-	existed := d.Since
-	if !d.Active.IsZero() && d.Active.Before(existed) {
-		existed = d.Active
-	}
-	return d.ID != 0 && d.Phase != inventory.Deleting && in.Facts.List.Sent.After(in.recordedTime(existed).Add(in.Settings.ListLag))
-}
-
-// lacksAny says whether the cloud's list lacks a droplet, of these or without a record, that it should have and that is not known to be
-// gone, or did for an earlier plan: a wrong list does not become right when the droplets leave that showed it.
-func (v *view) lacksAny(droplets []*inventory.Droplet) bool {
-	return v.f.List != nil && (v.f.List.wasPartial || v.countUnlisted() > 0 || slices.ContainsFunc(droplets, func(d *inventory.Droplet) bool {
-		return v.isListDue(d) && v.f.List.byID[d.ID] == nil && v.f.known[d.ID].state != stateGone
-	}))
-}
-
 // reviewMissing deals with droplets that the list lacks and should have. The list may lag, so
 // each is asked for by id before it is marked as lost.
 func (p *planner) reviewMissing() {
@@ -52,7 +18,7 @@ func (p *planner) reviewMissing() {
 		}
 	}
 	if len(p.missing) == 0 {
-		if p.listDoubted {
+		if p.listTrust == listDoubted {
 			p.out.addCondition("unlisted", EventHeld, "", "", fmt.Sprintf("DigitalOcean's list is empty, and %d droplets without a record may "+
 				"exist: none is created", p.countUnlisted())).Fix = "see whether the token is of the right account"
 		}
@@ -62,7 +28,7 @@ func (p *planner) reviewMissing() {
 		return cmp.Compare(a.pp.droplets[a.index].d.ID, b.pp.droplets[b.index].d.ID)
 	})
 	all := p.missing
-	if p.listDoubted {
+	if p.listTrust == listDoubted {
 		all = p.investigateEmptyList()
 	}
 	dead := map[*poolDraft][]*dropletDraft{}

@@ -86,15 +86,14 @@ func (p *planner) observe() {
 	p.updateNodeLiveness()
 	p.setUnreadableAside()
 	p.observeRegions()
-	p.listDoubted = p.isListDoubted()
 }
 
 // runLifecycles moves each droplet on as far as it can go without regard to the others, and
 // then takes in what the cloud's list has otherwise than the records.
 func (p *planner) runLifecycles() {
 	concerned := p.concerned()
-	p.isListPartial = p.listDoubted || p.lacksAny(concerned)
-	p.out.isListPartial = p.isListPartial
+	p.listTrust = p.judgeList(concerned)
+	p.out.listTrust = p.listTrust
 	for _, d := range concerned {
 		switch pp := p.byName[d.Pool]; {
 		case pp == nil:

@@ -55,7 +55,7 @@ var replacementReasons = []reason{
 
 // planReplacements finds out which of a pool's droplets are to be replaced, and by how much the pool may grow for that.
 func (pp *poolDraft) planReplacements() {
-	if pp.isPaused(pp.name()) || !pp.hasList() || pp.listDoubted || !pp.pool().RestoredAt.IsZero() || pp.isRebuilding() {
+	if pp.isPaused(pp.name()) || !pp.hasList() || pp.listTrust == listDoubted || !pp.pool().RestoredAt.IsZero() || pp.isRebuilding() {
 		return
 	}
 	r, isProposed := &pp.replacement, map[*dropletDraft]bool{}

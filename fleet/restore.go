@@ -57,8 +57,11 @@ func (m *dropletDraft) isStale(pool *inventory.Pool) bool {
 // isRestoreRecent says whether a pool's record was restored from an older copy so lately
 // that the list may still lack droplets which that copy does not know.
 func (v *view) isRestoreRecent(pool *inventory.Pool) bool {
-	at := v.restoredAt(pool)
-	return !at.IsZero() && (v.f.List == nil || !v.f.List.Sent.After(at.Add(v.Settings.ListLag)))
+	at, lag := v.restoredAt(pool), v.Settings.ListLag
+	if v.listTrust >= listPartial {
+		lag = max(lag, listDoubt)
+	}
+	return !at.IsZero() && (v.f.List == nil || !v.f.List.Sent.After(at.Add(lag)))
 }
 
 // restoredAt returns when a pool's record was last found to be restored, also if a request has said since how many droplets are wanted.

@@ -144,3 +144,15 @@ func TestCopiedRecordWithoutIDDrains(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// TestRestoreAwaitsWholeList: a list that lacks a droplet on record may also lack those that a restored store has forgotten.
+func TestRestoreAwaitsWholeList(t *testing.T) {
+	for ago, mayCreate := range map[time.Duration]bool{listDoubt / 2: false, 2 * listDoubt: true} {
+		s := newScene(inventory.Serving)
+		s.Settings.VanishGuard, s.pool.Desired, s.pool.RestoredAt, s.d.Since = 4, 5, noon.Add(-ago), noon.Add(-time.Hour)
+		s.list(noon)
+		if got := story(Plan(s.Input)); strings.Contains(got, "requested") != mayCreate {
+			t.Errorf("%s after the restore: %s", ago, got)
+		}
+	}
+}

@@ -100,7 +100,7 @@ func TestEmptyListSparesCalls(t *testing.T) {
 // TestLoopEmptyListsOutlastTheirDisproof: a create gets no answer while lists are wrongly empty, and then all droplets leave by which that
 // showed. The record of the create stays until lists are right, or have been empty for long.
 func TestLoopEmptyListsOutlastTheirDisproof(t *testing.T) {
-	for _, wrongFor := range []time.Duration{emptyListDoubt / 2, 2 * emptyListDoubt} {
+	for _, wrongFor := range []time.Duration{listDoubt / 2, 2 * listDoubt} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t, pool("web", 30))
 			defer r.cluster.Stop()
@@ -115,10 +115,10 @@ func TestLoopEmptyListsOutlastTheirDisproof(t *testing.T) {
 			time.Sleep(2 * time.Minute)
 			r.scale("web", 0)
 			time.Sleep(wrongFor)
-			if records := r.cluster.State().Droplets.Len(); r.cloud.has() != 1 || (records == 1) != (wrongFor < emptyListDoubt) {
+			if records := r.cluster.State().Droplets.Len(); r.cloud.has() != 1 || (records == 1) != (wrongFor < listDoubt) {
 				t.Errorf("after %s: %d droplets, %d records", wrongFor, r.cloud.has(), records)
 			}
-			if lists.isEmpty.Store(false); wrongFor < emptyListDoubt {
+			if lists.isEmpty.Store(false); wrongFor < listDoubt {
 				r.cluster.Until(2*time.Minute, "deleted", func() bool { return r.cloud.has()+r.cluster.State().Droplets.Len() == 0 })
 			}
 		})

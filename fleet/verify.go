@@ -26,7 +26,7 @@ const maxDifferences = 500
 // seen.
 func (p *planner) finishVerify() {
 	if p.isVerifyPending() && p.f.List != nil && !p.f.List.Sent.Before(p.f.verify.seen) {
-		if due := p.f.List.Sent.Add(explainFor); p.listDoubted && !p.emptyListExplained && p.now.Before(due) {
+		if due := p.f.List.Sent.Add(explainFor); p.listTrust == listDoubted && !p.emptyListExplained && p.now.Before(due) {
 			p.out.wakeAt(due)
 			return
 		}

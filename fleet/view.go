@@ -15,11 +15,7 @@ type view struct {
 	f     *Facts
 	nodes liveNodes
 
-	// listDoubted says that the cloud's list is not to be believed: see isListDoubted.
-	listDoubted bool
-	// isListPartial says that the cloud's list lacks droplets, so that it does not show either which creates had no effect: see
-	// lacksRecorded.
-	isListPartial bool
+	listTrust listTrust
 	// unreadableDroplets are those whose record cannot be read, unreadablePools the pools
 	// that have one or cannot be read themselves.
 	unreadableDroplets, unreadablePools map[string]bool

@@ -1,0 +1,74 @@
+package fleet
+
+import (
+	"slices"
+	"time"
+
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// listTrust says how far the cloud's last list is believed. Each value has the consequences of those before it, too.
+type listTrust uint8
+
+const (
+	// listWhole lacks no droplet that it should have.
+	listWhole listTrust = iota
+	// listUnproven is empty, as all have been since a partial one less than listDoubt ago. It does not show that a droplet which nobody
+	// wants was never created.
+	listUnproven
+	// listPartial lacks droplets. It does not show which creates had no effect, nor which droplets a restored store has forgotten.
+	listPartial
+	// listDoubted is empty, and should have Settings.VanishGuard droplets or more. Nothing is created, and no droplet is lost for being
+	// missing in it.
+	listDoubted
+)
+
+// listDoubt is how long the leader waits for a list that is certainly right, where it cannot wait for ever.
+const listDoubt = 5 * time.Minute
+
+// judgeList returns how far the list is believed. concerned are the droplets that may be missing in it.
+func (v *view) judgeList(concerned []*inventory.Droplet) listTrust {
+	l := v.f.List
+	if l == nil {
+		return listWhole
+	}
+	isMissing := func(d *inventory.Droplet) bool {
+		return v.isListDue(d) && l.byID[d.ID] == nil && v.f.known[d.ID].state != stateGone
+	}
+	unlisted := v.countUnlisted()
+	switch guard := v.Settings.VanishGuard; {
+	case guard > 0 && len(l.All) == 0 && unlisted+v.countListDue() >= guard:
+		return listDoubted
+	case l.lastPartial.Equal(l.Sent), unlisted > 0, slices.ContainsFunc(concerned, isMissing):
+		return listPartial
+	case l.Sent.Before(l.lastPartial.Add(listDoubt)):
+		return listUnproven
+	}
+	return listWhole
+}
+
+// noteListTrust takes in what a plan made of the list: a wrong one does not become right when the droplets leave that showed it.
+func (f *Facts) noteListTrust(trust listTrust) {
+	if trust >= listPartial {
+		f.List.lastPartial = f.List.Sent
+	}
+}
+
+// countListDue returns how many droplets on record the list should have.
+func (v *view) countListDue() (n int) {
+	for d := range v.State.Droplets.Values() {
+		if v.isListDue(d) {
+			n++
+		}
+	}
+	return n
+}
+
+// isListDue says whether the cloud's list should have a droplet. One that has just begun to serve or to drain is no newer for that.
+func (in *Input) isListDue(d *inventory.Droplet) bool {
+	existed := d.Since
+	if !d.Active.IsZero() && d.Active.Before(existed) {
+		existed = d.Active
+	}
+	return d.ID != 0 && d.Phase != inventory.Deleting && in.Facts.List.Sent.After(in.recordedTime(existed).Add(in.Settings.ListLag))
+}
