@@ -118,7 +118,7 @@ func (s *snapshot) keepLastServing(candidates []disruption) []disruption {
 		case m.d.Phase == inventory.Booting: // a restored copy has it so, and the scale-in guard of a node holds its server
 			return s.nodes.isHeld(m.d)
 		}
-		return m.d.Phase == inventory.Serving && !m.d.IsEjected() && s.healthOf(m.d) != inventory.Down
+		return m.d.Phase == inventory.Serving && !m.d.IsEjected() && (!s.isDown(m.d) || s.nodes.countHealth(m.d, inventory.Up) > 0)
 	}
 	last := len(candidates) - 1
 	for last >= 0 && !mayServe(candidates[last].droplet) {

@@ -28,15 +28,23 @@ func (pp *poolDraft) returnToServing(lacking int) int {
 // returnLast lets a droplet serve again that drains, whatever for, if no other one of its pool serves any more. It leaves once another
 // one does: see keepLastServing.
 func (pp *poolDraft) returnLast() {
+	isInRotation := func(m dropletDraft) bool {
+		return m.d.Phase == inventory.Serving && m.cloudState == existsAtCloud && !m.d.IsEjected()
+	}
 	isServing := func(m dropletDraft) bool {
 		v := pp.nodes.votesOn(m.d) // of the nodes that have checked it, half are enough
-		return m.d.Phase == inventory.Serving && m.cloudState == existsAtCloud && !m.d.IsEjected() && v.down <= v.up
+		return isInRotation(m) && v.down <= v.up
 	}
 	if pp.pool().Desired <= 0 || pp.resting != nil || slices.ContainsFunc(pp.droplets, isServing) {
 		return
 	}
-	// Half of the nodes are enough: the others have no droplet for their clients either way.
-	isOfUse := func(m *dropletDraft) bool { return m.isDraining() && pp.healthOf(m.d) == inventory.Up }
+	// One node is enough that has no other droplet for its clients.
+	isOfUse := func(m *dropletDraft) bool {
+		return m.isDraining() && slices.ContainsFunc(pp.nodes.running, func(node *inventory.Node) bool {
+			isUp := func(other dropletDraft) bool { return isInRotation(other) && node.Health(other.d).Health == inventory.Up }
+			return node.Health(m.d).Health == inventory.Up && !slices.ContainsFunc(pp.droplets, isUp)
+		})
+	}
 	if all := pp.returnOrder(isOfUse); len(all) > 0 {
 		all[0].setPhase(inventory.Serving, pp.now, "", "")
 		all[0].readmit()

@@ -87,6 +87,15 @@ func TestLastReturns(t *testing.T) {
 		{"removed by request", func(*scene) {}, "web-1 serving id 1001"},
 		{"no session is left", func(s *scene) { s.sees(3, inventory.ServerState{Health: inventory.Up}) }, "web-1 serving id 1001"},
 		{"down, too", func(s *scene) { s.sees(3, down) }, "web-1 deleting id 1001"},
+		{"up on one of three nodes", func(s *scene) { s.sees(2, down) }, "web-1 serving id 1001"},
+		{"up on one node, and another one on the next", func(s *scene) {
+			s.sees(2, down)
+			delete(s.State.Nodes.Get("lb-1").Servers, "web-2")
+		}, "web-1 serving id 1001"},
+		{"up on one node, as another one is", func(s *scene) {
+			s.sees(2, down)
+			delete(s.State.Nodes.Get("lb-3").Servers, "web-2")
+		}, "note healing web"},
 		{"down on one of two nodes", func(s *scene) { s.State.Nodes.Delete("lb-3"); s.sees(1, down) }, "web-1 serving id 1001"},
 		{"one of two nodes has checked none", func(s *scene) {
 			s.State.Nodes.Delete("lb-3")
