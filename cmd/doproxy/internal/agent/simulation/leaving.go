@@ -48,8 +48,8 @@ func (w *world) checkLeaving(state *inventory.State) {
 }
 
 // dismiss takes in which droplets are rightly out of reach for clients: one that a request named before it ever served, and one that is to
-// be deleted while another one serves, or did until HAProxy could have found out. Its deletion may be on its way. One that serves on record
-// again counts after some time. w.mu is held.
+// be deleted while none is wanted, or another one serves or did until HAProxy could have found out. Its deletion may be on its way. One
+// that serves on record again counts after some time. w.mu is held.
 func (w *world) dismiss(state *inventory.State) {
 	droplets := state.PoolDroplets(pool)
 	isAnyServing := slices.ContainsFunc(droplets, func(d *inventory.Droplet) bool {
@@ -57,7 +57,7 @@ func (w *world) dismiss(state *inventory.State) {
 	})
 	for _, d := range droplets {
 		isNamed := slices.Contains(state.Pools.Get(pool).Remove, d.Name)
-		if d.Phase == inventory.Deleting && isAnyServing || isNamed && d.Served.IsZero() {
+		if d.Phase == inventory.Deleting && (isAnyServing || slices.Contains(w.mayWant, 0)) || isNamed && d.Served.IsZero() {
 			w.dismissed[int(d.ID)] = time.Now()
 		}
 	}
