@@ -144,7 +144,7 @@ func (b *Balancer) apply(state *inventory.State) {
 	if !b.isTrusted(state) || !b.isDue(want) {
 		return
 	}
-	next, holds := scalein.KeepServing(b.applied.state, state, b.isUp)
+	next, holds := scalein.KeepServing(b.applied.state, state, b.health)
 	if len(holds) > 0 {
 		b.recheck = time.After(holdInterval)
 	}
@@ -185,11 +185,16 @@ func (b *Balancer) isTrusted(state *inventory.State) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// isUp says whether HAProxy finds a droplet up. What served is taken for up until HAProxy has said something of it: an agent may have just
-// started, and HAProxy may have been started with an older file.
-func (b *Balancer) isUp(d *inventory.Droplet) bool {
-	h, isKnown := b.o.HAProxy.Sample().Server(d.Pool, haproxy.ServerName(d.ID))
-	return h.Up || !isKnown
+// health returns what HAProxy finds of a droplet. It may have said nothing of one that served: an agent may have just started, and HAProxy
+// may have been started with an older file.
+func (b *Balancer) health(d *inventory.Droplet) string {
+	switch h, isKnown := b.o.HAProxy.Sample().Server(d.Pool, haproxy.ServerName(d.ID)); {
+	case !isKnown:
+		return inventory.Unchecked
+	case h.Up:
+		return inventory.Up
+	}
+	return inventory.Down
 }
 
 func (b *Balancer) saveState() {

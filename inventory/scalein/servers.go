@@ -22,17 +22,19 @@ type HeldServers struct {
 // older copy or the leader found it at the cloud again, or if its pool's record vanishes,
 // then the store was wiped or edited: the droplet serves on for as long as HAProxy finds it up. So do droplets that are sent away when
 // they are more than half of a pool's serving droplets, or all, and no request asked
-// for that. What an operator has confirmed leaves.
+// for that; and those that are sent away while their pool is to have droplets and no other is up. What an operator has confirmed leaves.
 //
+// health returns what this node's HAProxy finds of a droplet: inventory.Up, Down, or Unchecked if it has said nothing of it.
 // last is the state that KeepServing returned before; nil is nothing. Neither state is changed; the
 // given one is returned when there is nothing to hold.
-func KeepServing(last, state *inventory.State, isUp func(*inventory.Droplet) bool) (*inventory.State, []HeldServers) {
+func KeepServing(last, state *inventory.State, health func(*inventory.Droplet) string) (*inventory.State, []HeldServers) {
 	if last == nil {
 		return state, nil
 	}
-	g := serverGuard{last: last, state: state, isUp: isUp, droplets: state.Droplets, pools: state.Pools, holds: map[string]*HeldServers{}}
+	g := serverGuard{last: last, state: state, health: health, droplets: state.Droplets, pools: state.Pools, holds: map[string]*HeldServers{}}
 	for pool, leaving := range g.holdLost() {
 		g.holdBulkScaleIn(pool, leaving)
+		g.holdLast(pool, leaving)
 	}
 	g.holdLostPools()
 	return g.result()
@@ -41,7 +43,7 @@ func KeepServing(last, state *inventory.State, isUp func(*inventory.Droplet) boo
 // serverGuard is the work of one KeepServing.
 type serverGuard struct {
 	last, state *inventory.State
-	isUp        func(*inventory.Droplet) bool
+	health      func(*inventory.Droplet) string
 
 	// droplets and pools are those of state with what is held.
 	droplets inventory.Droplets
@@ -86,7 +88,7 @@ func asServing(d *inventory.Droplet) *inventory.Droplet {
 // hold keeps a droplet in HAProxy in the form of shown, unless it is down or an operator
 // has confirmed that it may leave.
 func (g *serverGuard) hold(d, shown *inventory.Droplet, reason string) {
-	if IsConfirmed(g.state, d) || !g.isUp(d) {
+	if IsConfirmed(g.state, d) || g.health(d) == inventory.Down {
 		return
 	}
 	g.droplets.Set(d.Name, shown)
@@ -130,6 +132,20 @@ func (g *serverGuard) holdBulkScaleIn(name string, leaving []*inventory.Droplet)
 	for _, d := range leaving {
 		if !slices.Contains(pool.Remove, d.Name) {
 			g.hold(d, asServing(d), "more than half are sent away at once, and no request asked for it")
+		}
+	}
+}
+
+// holdLast holds droplets that are sent away from a pool that is to have some, until another one is up. An older copy of the inventory may
+// have them leave in favour of droplets that are gone by now.
+func (g *serverGuard) holdLast(name string, leaving []*inventory.Droplet) {
+	serves := func(d *inventory.Droplet) bool { return d.Phase == inventory.Serving && g.health(d) == inventory.Up }
+	if pool := g.state.Pools.Get(name); pool == nil || pool.Desired <= 0 || slices.ContainsFunc(g.state.PoolDroplets(name), serves) {
+		return
+	}
+	for _, d := range leaving {
+		if g.health(d) == inventory.Up {
+			g.hold(d, asServing(d), "they are sent away, and no other server of the pool is up")
 		}
 	}
 }

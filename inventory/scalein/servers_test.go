@@ -1,6 +1,7 @@
 package scalein
 
 import (
+	"cmp"
 	"net/netip"
 	"strings"
 	"testing"
@@ -30,7 +31,7 @@ func TestOlderRecordKeepsServing(t *testing.T) {
 		{"another droplet of the name", inventory.Droplet{Phase: inventory.Booting, ID: 2, PrivateIPv4: address}, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			got, holds := KeepServing(last, with(test.now), func(*inventory.Droplet) bool { return true })
+			got, holds := KeepServing(last, with(test.now), func(*inventory.Droplet) string { return inventory.Unchecked })
 			d := got.Droplets.Get("web-0")
 			if serves := d.Phase == inventory.Serving && d.ID == 1 && d.PrivateIPv4 == address; serves != test.held || len(holds) > 0 != test.held {
 				t.Errorf("it is %s with id %d at %s; held: %v", d.Phase, d.ID, d.PrivateIPv4, holds)
@@ -66,6 +67,7 @@ func TestKeepServing(t *testing.T) {
 		name      string
 		last, now *inventory.State
 		down      string
+		unchecked string
 		held      string
 		pools     int
 		serving   int
@@ -88,10 +90,15 @@ func TestKeepServing(t *testing.T) {
 		{name: "two of three, by name", last: state(true, serving, serving, serving), now: wanting(state(true, serving, draining, draining), 3, "web-1", "web-2"), pools: 1, serving: 1},
 		{name: "two of three, confirmed", last: state(true, serving, serving, serving), now: confirmed(wanting(state(true, serving, draining, draining), 3), "web-1", "web-2"), pools: 1, serving: 1},
 		{name: "two of three, one of them down", last: state(true, serving, serving, serving), now: wanting(state(true, serving, deleting, deleting), 3), down: "web-2", held: "web-1", pools: 1, serving: 2},
+		{name: "an older copy has another one serve", last: state(true, "", serving), now: wanting(state(true, serving, draining), 1), unchecked: "web-0", held: "web-1", pools: 1, serving: 2},
+		{name: "the other one is down", last: state(true, serving, serving), now: wanting(state(true, serving, draining), 1), down: "web-0", held: "web-1", pools: 1, serving: 2},
+		{name: "the last one, and none is wanted", last: state(true, serving), now: state(true, draining), pools: 1},
 		{name: "replaced while a new one boots", last: state(true, serving, serving), now: wanting(state(true, serving, draining, booting), 2), pools: 1, serving: 1},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			got, holds := KeepServing(test.last, test.now, func(d *inventory.Droplet) bool { return d.Name != test.down })
+			got, holds := KeepServing(test.last, test.now, func(d *inventory.Droplet) string {
+				return cmp.Or(map[string]string{test.down: inventory.Down, test.unchecked: inventory.Unchecked}[d.Name], inventory.Up)
+			})
 			var names []string
 			for _, h := range holds {
 				names = append(names, h.Names...)
