@@ -41,7 +41,9 @@ func (pp *poolDraft) returnLast() {
 	// One node is enough that has no other droplet for its clients.
 	isOfUse := func(m *dropletDraft) bool {
 		return m.isDraining() && slices.ContainsFunc(pp.nodes.running, func(node *inventory.Node) bool {
-			isUp := func(other dropletDraft) bool { return isInRotation(other) && node.Health(other.d).Health == inventory.Up }
+			isUp := func(other dropletDraft) bool {
+				return isInRotation(other) && node.Health(other.d).Health == inventory.Up
+			}
 			return node.Health(m.d).Health == inventory.Up && !slices.ContainsFunc(pp.droplets, isUp)
 		})
 	}
