@@ -23,8 +23,9 @@ func (f *Facts) observeVanished(s *inventory.State) {
 		o, isAnswered := f.outcomes[name]
 		g := f.known[d.ID]
 		isDenied := g.state == stateGone || g.state == stateUntagged || g.state == stateExists && g.droplet.Pool != d.Pool
-		switch {
-		case s.Droplets.Get(name) != nil, d.ID != 0 && isDenied, d.ID == 0 && isAnswered && o.made == nil:
+		record := s.Droplets.Get(name)
+		switch { // a record without an id does not know that its droplet was seen
+		case record != nil && (record.ID != 0 || d.ID == 0), d.ID != 0 && isDenied, d.ID == 0 && isAnswered && o.made == nil:
 			delete(f.vanished, name)
 		case d.ID == 0 && isAnswered:
 			made := *d

@@ -197,3 +197,21 @@ func TestLoopVanishedRecords(t *testing.T) {
 		})
 	}
 }
+
+// TestEmptyListLacksUnidentified: a list had a droplet of the name of a create without an answer, but not its tags. The next one is empty,
+// and no droplet on record shows that to be wrong.
+func TestEmptyListLacksUnidentified(t *testing.T) {
+	s := newScene(inventory.Requested)
+	s.unmade(noon.Add(-time.Hour))
+	s.pool.Desired = 1
+	s.State.Droplets.Delete("web-0")
+	s.State.Droplets.Delete("web-2")
+	s.list(noon.Add(-time.Second))
+	s.also(cloud.Droplet{Droplet: inventory.Droplet{Name: "web-1", ID: 77}, Problem: "no tags"})
+	s.Facts.observeResting(s.State, noon)
+	s.list(noon)
+	s.Facts.Observe(s.State, noon)
+	if got := story(Plan(s.Input)); got != "get 77" {
+		t.Errorf("got %q, want a get of it and no second create", got)
+	}
+}
