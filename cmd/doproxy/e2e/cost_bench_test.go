@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -36,8 +37,12 @@ func measureCost(b *testing.B, t *table, store string, size int) {
 	asked, other := (leader+1)%len(c.Nodes), (leader+2)%len(c.Nodes)
 	c.awaitList()
 	began, changes := time.Now(), 0
+	etcd := -c.etcdCPU()
 	atRest, listing := c.cpuDuring(window, func() {}), c.cpuDuring(0, c.awaitList)
 	minute := time.Since(began)
+	if etcd += c.etcdCPU(); etcd > 0 {
+		t.addf(size, store+": at rest, a member of etcd on average", "%.1f %%", 100*etcd.Seconds()/minute.Seconds())
+	}
 	changing := c.cpuDuring(window, func() {
 		for end := time.Now().Add(window - rest - 5*time.Second); time.Now().Before(end); changes += 2 {
 			c.ok(asked, "scale", fmt.Sprintf("pool0=%d", min(size, poolSize)+1))
@@ -107,6 +112,17 @@ func (c *cluster) cpuDuring(d time.Duration, f func()) (used []time.Duration) {
 	time.Sleep(time.Until(end))
 	for i, n := range c.Nodes {
 		used[i] += cpu(c.t, n.PID)
+	}
+	return used
+}
+
+// etcdCPU returns what a member of etcd has used so far, on average; zero with the integrated store.
+func (c *cluster) etcdCPU() (used time.Duration) {
+	members := c.memberDirs()
+	for _, dir := range members {
+		for _, pid := range pidsOf(filepath.Dir(dir)) {
+			used += cpu(c.t, pid) / time.Duration(len(members))
+		}
 	}
 	return used
 }
