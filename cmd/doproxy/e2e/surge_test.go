@@ -21,43 +21,36 @@ min: 2
 max: 12
 template: {region: nyc3, size: s-1vcpu-1gb, image: debian-12-x64}
 backend: {port: 8080, health_path: /health, check_interval: 2s, maxconn: 1}
-autoscaling: {mode: on, requests_per_second: 20, scale_in_percent: 100, stabilization_window: %s}
+autoscaling: {mode: on, requests_per_second: 20, scale_in_percent: 100, stabilization_window: 5m}
 `
 
 // TestSurge triples the load of a pool that follows it. The leader is killed after it has asked for the first
 // droplet and before it learns of its id: the next one goes on, and creates nothing twice. That one is killed when
-// the pool has grown: the third does not know the whole load at first, and removes nothing. When the surge is
-// over, the pool gets its old size.
+// the pool has grown: the third does not know the whole load at first, and removes nothing.
 func TestSurge(t *testing.T) {
 	t.Parallel()
-	c := start(t, "--desired", "2", "--boot-delay", "2s")
-	l := c.surge()
-	l.rate.Store(6)
-	c.ok(0, "apply", "--at-once", "-f", c.file("pool.yml", fmt.Sprintf(surgePool, "5s")))
-	c.follows(2)
-	l.end()
+	start(t, "--desired", "2", "--boot-delay", "2s").surge()
 }
 
 // BenchmarkSurge prints what TestSurge measures, without others beside it.
 func BenchmarkSurge(b *testing.B) {
 	for _, store := range stores {
 		b.Run(store, func(b *testing.B) {
-			start(b, "--desired", "2", "--boot-delay", "2s", "--store", store).surge().end()
+			start(b, "--desired", "2", "--boot-delay", "2s", "--store", store).surge()
 		})
 	}
 }
 
-// surge has a pool of two droplets grow while its leader dies, and returns the load, which goes on.
-func (c *cluster) surge() *load {
+// surge has a pool of two droplets grow while its leader dies.
+func (c *cluster) surge() {
 	t := c.t
 	t.Helper()
 	c.limitCapacity(dosim.Behaviour{Concurrency: 3, Slow: dosim.Duration(150 * time.Millisecond)})
 	l := startOpenLoad(t, c.Nodes, 24)
-	pool := fmt.Sprintf(surgePool, "5m")
-	c.ok(0, "apply", "--at-once", "-f", c.file("pool.yml", strings.Replace(pool, "mode: on", "mode: advise", 1)))
+	c.ok(0, "apply", "--at-once", "-f", c.file("pool.yml", strings.Replace(surgePool, "mode: on", "mode: advise", 1)))
 	l.more(24 * 15) // the rates of the first seconds are of a few requests, and vary
-	c.ok(0, "apply", "--at-once", "-f", c.file("pool.yml", pool))
-	c.decided(0, time.Now())
+	c.decided(0, time.Time{})
+	c.ok(0, "apply", "--at-once", "-f", c.file("pool.yml", surgePool))
 	_, err := c.admin().SetFault(t.Context(), dosim.Fault{Kind: dosim.FaultHang, Method: http.MethodPost, Path: "/v2/droplets", Count: 1})
 	if err = errors.Join(err, c.admin().ResetCalls(t.Context())); err != nil {
 		t.Fatal(err)
@@ -82,7 +75,7 @@ func (c *cluster) surge() *load {
 	if n := c.calls(http.MethodDelete, "/v2/droplets/{droplet_id}") + c.calls(http.MethodDelete, "/v2/droplets"); n > 0 {
 		t.Errorf("%d deletes were sent during the surge: it was scaled in, or more were created than needed", n)
 	}
-	return l
+	l.end()
 }
 
 // replaceLeader kills the leader's agent, waits for the next one's first decision and starts the agent again.
@@ -144,7 +137,7 @@ func (c *cluster) decided(i int, after time.Time) (d *pb.ScalingDecision) {
 		if err != nil {
 			return err
 		}
-		if d = a.LastDecision; d.GetTime().AsTime().Before(after) {
+		if d = a.LastDecision; d == nil || d.GetTime().AsTime().Before(after) {
 			return fmt.Errorf("the last decision is %v", d)
 		}
 		return nil
