@@ -32,13 +32,16 @@ COMPUTING := ./fleet/... ./ingress ./cmd/doproxy/internal/agent/...
 # These have leases and health checks of a second or two, and so run when the end-to-end tests are over.
 TIMED := ./inventory/raft/... ./haproxy/... ./server ./inventory/etcd ./election/...
 
+.PHONY: test-programs
+test-programs: ARCHITECTURES = $(shell $(GO) env GOARCH)
+test-programs: haproxy build package bin/etcd bin/etcd-debian bin/promtool bin/pebble bin/pebble-challtestsrv bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openapiv2 bin/grpcurl bin/former/doproxy
+
 # The end-to-end tests take longest, and so begin first.
 .PHONY: test
-test: ARCHITECTURES = $(shell $(GO) env GOARCH)
-test: haproxy build package bin/etcd bin/etcd-debian bin/promtool bin/pebble bin/pebble-challtestsrv bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openapiv2 bin/grpcurl bin/former/doproxy ## every test, on real etcd and real HAProxy
+test: test-programs ## every test, on real etcd and real HAProxy
 	nice env GOGC=400 $(TEST) $(COMPUTING) & computing=$$!; \
-	$(TEST) ./cmd/doproxy/e2e $$($(GO) list ./... | grep -vxF "$$($(GO) list $(COMPUTING) $(TIMED))"); others=$$?; \
-	$(TEST) $(TIMED); timed=$$?; \
+	$(TEST) -parallel $$(($(SIDE_BY_SIDE) + 1)) ./cmd/doproxy/e2e $$($(GO) list ./... | grep -vxF "$$($(GO) list $(COMPUTING) $(TIMED))"); others=$$?; \
+	$(TEST) -p $$(($$(nproc) + 1)) $(TIMED); timed=$$?; \
 	wait $$computing && exit $$((others | timed))
 
 SIMULATE = GOGC=800 $(GO) test -vet=off -count=1 -timeout 2h ./cmd/doproxy/internal/agent/simulation
@@ -104,17 +107,30 @@ RELEASED := 1a135a5df828053095e30733d2ef8b48ee457b04
 breaking: bin/buf ## fail if the API breaks clients of the released version
 	git archive $(RELEASED) buf.yaml proto | bin/buf breaking --against -#format=tar
 
-# Packages are found by a go statement or a call of Go, in tests too. Left out is cmd/doproxy/e2e, which runs the built
-# programs. Of inventory/raft itself, unlike its parts, only the tests run that change no member's address: hashicorp/raft 1.8.0
-# has a data race then. Under the detector, the members of several stores would have too little time to answer one another.
-# Properties are those of one goroutine, and so drawn once: -short has rapid draw a fifth. It skips clusters in simulated time, and
-# cmd/doproxy/internal/agent/simulation has no others. The two slowest packages begin first.
+# Packages are found by a go statement or a call of Go, in tests too; those that wait longest come first. Left out is cmd/doproxy/e2e,
+# which runs the built programs. -short skips clusters in simulated time, and cmd/doproxy/internal/agent/simulation has no others.
+RACED = $$({ printf './%s\n' server inventory/etcd certificates; \
+  grep -rlE '^\s*go [a-zA-Z_.]+\(|\.Go\(' --include='*.go' --exclude-dir=e2e --exclude-dir=simulation . | xargs -n1 dirname | sort -u; \
+  } | grep -vxE './(haproxy|inventory/raft)')
+# These compute for long, and one thing at a time. So do properties, which are drawn once: -short has rapid draw a fifth.
+SEQUENTIAL := Test(Alerts|ApplyMuch|BashCompletionAlone|CapacityInOutage|Golden|InventoryIsFull|PredictIsQuick|ReplaySearch)
+RACE = CGO_ENABLED=1 GOGC=400 RAPID_CHECKS=5 DOPROXY_BIN=$(CURDIR)/bin $(GO) test -race -vet=off -short -timeout 20m -skip '^$(SEQUENTIAL)$$'
+
+# The tests of haproxy take longest, and run beside the others. Of inventory/raft itself, unlike its parts, only those run that change no
+# member's address: hashicorp/raft 1.8.0 has a data race then. They run one by one and before the others, or else members would have too
+# little time to answer one another.
 .PHONY: race
 race: haproxy bin/etcd ## the packages that start goroutines, under the race detector
 	@command -v gcc >/dev/null || { echo "the race detector needs a C compiler: apt-get install gcc libc6-dev"; exit 1; }
-	CGO_ENABLED=1 RAPID_CHECKS=5 DOPROXY_BIN=$(CURDIR)/bin $(GO) test -race -vet=off -short -timeout 20m -p $(SIDE_BY_SIDE) -parallel $(SIDE_BY_SIDE) \
-	  ./haproxy ./server $$(grep -rlE '^\s*go [a-zA-Z_.]+\(|\.Go\(' --include='*.go' --exclude-dir=e2e --exclude-dir=simulation . | xargs -n1 dirname | sort -u | grep -vx ./inventory/raft)
-	CGO_ENABLED=1 $(GO) test -race -vet=off -short -timeout 20m -parallel 1 -run '^(TestConformance|TestCloseUnderRequests|TestAnswerLost)$$' ./inventory/raft
+	$(RACE) -parallel $(SIDE_BY_SIDE) ./haproxy & haproxy=$$!; \
+	$(RACE) -parallel 1 -run '^(TestConformance|TestCloseUnderRequests|TestAnswerLost)$$' ./inventory/raft; raft=$$?; \
+	$(RACE) -p $(SIDE_BY_SIDE) -parallel $(SIDE_BY_SIDE) $(RACED); others=$$?; \
+	wait $$haproxy && exit $$((raft | others))
+
+# What `make race` needs is compiled, and nothing run. .ci/run does so while other tests wait.
+.PHONY: race-compiled
+race-compiled:
+	CGO_ENABLED=1 $(GO) list -race -test -deps -export $(RACED) ./haproxy ./inventory/raft >/dev/null
 
 # HAProxy is the one part that comes from the distribution, with curl, which a node's set-up uses.
 .PHONY: haproxy
@@ -131,10 +147,10 @@ haproxy:
 # doproxy take the first haproxy in the PATH.
 CURRENT_HAPROXY := bin/haproxy-experimental
 .PHONY: test-current-haproxy
-test-current-haproxy: build bin/etcd $(CURRENT_HAPROXY)/haproxy ## the tests of HAProxy, and a whole cluster, on a current version (needs apt-get)
+test-current-haproxy: build bin/etcd $(CURRENT_HAPROXY)/haproxy ## a whole cluster, and `make race` with the tests of HAProxy, on a current version (needs apt-get)
 	export PATH=$(CURDIR)/$(CURRENT_HAPROXY):$$PATH; \
 	DOPROXY_BIN=$(CURDIR)/bin $(GO) test -vet=off -timeout 20m -run '^TestScalingUnderLoad$$' ./cmd/doproxy/e2e & cluster=$$!; \
-	RAPID_CHECKS=1 $(GO) test -vet=off -timeout 20m -parallel $(SIDE_BY_SIDE) ./haproxy/...; tests=$$?; \
+	$(MAKE) --no-print-directory race; tests=$$?; \
 	wait $$cluster && exit $$tests
 
 bin/haproxy-%/haproxy: tools/haproxy/unpack.sh
