@@ -91,8 +91,8 @@ func (s *snapshot) evictionCost(m *dropletDraft, canaries []*dropletDraft) int {
 		return booting // it will serve before long
 	case s.wasDown(m.d), m.d.IsEjected():
 		return notWorking
-	case s.nodes.hasQuorum(m.d, inventory.Down), s.isMissedBySome(m.d):
-		return doubtful // to other nodes it may be up
+	case s.nodes.hasQuorum(m.d, inventory.Down), s.isMissedBySome(m.d), s.isFlapping(m.d):
+		return doubtful // to other nodes it may be up, or it is for now
 	}
 	r := s.rollout
 	isUnderWay := r != nil && r.Phase != inventory.RolloutComplete

@@ -47,3 +47,13 @@ func TestWhatOneNodeMissesLeavesFirst(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// TestFlappingLeavesFirst: it is up for now, and must not be the one that stays.
+func TestFlappingLeavesFirst(t *testing.T) {
+	s := newScene(inventory.Serving)
+	s.pool.Desired, s.pool.ScaleInAllowance = 2, 1
+	s.d.Recovery = &inventory.Recovery{At: noon.Add(-time.Minute), Count: 2, Downtime: inventory.Duration(40 * time.Second)}
+	if got := story(Plan(s.Input)); !strings.Contains(got, "web-1 draining") {
+		t.Error(got)
+	}
+}
