@@ -124,6 +124,9 @@ func (w *world) refuse(n *agenttest.Node, err error) {
 	defer w.mu.Unlock()
 	if delete(w.refusing, n); err != nil {
 		w.refusing[n] = time.Now()
+		if time.Now().Before(w.away.end(n)) { // it has had no change since then either
+			w.refusing[n] = w.away[n].since
+		}
 	}
 }
 
