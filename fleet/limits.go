@@ -45,12 +45,15 @@ func (b *usage) addResting(of *restingPool, priceOf func(size string) (price inv
 // countUsage counts all records, and what the list shows beside them.
 func (p *planner) countUsage() {
 	b := &p.usage
-	fresh := map[int64]bool{} // ids that came on record in this run
+	counted := map[int64]bool{} // ids that came on record in this run, or that the list has without tags for a create in flight
 	for _, pp := range p.pools {
 		for i := range pp.droplets {
 			m := &pp.droplets[i]
 			if m.d.ID != 0 && (m.old == nil || m.old.ID == 0) {
-				fresh[m.d.ID] = true
+				counted[m.d.ID] = true
+			}
+			if m.cloudState == requestInFlight && p.f.List != nil && p.isListedWithoutPool(m.d) {
+				counted[p.f.List.byName[m.d.Name]] = true
 			}
 			p.countLateCreate(m)
 			if !m.forget && m.cloudState != goneFromCloud && m.cloudState != notRequested {
@@ -67,7 +70,7 @@ func (p *planner) countUsage() {
 		p.countRecentCreates(pp.pool())
 		if pp.unrecorded > 0 {
 			for _, id := range pp.old.Import {
-				if !fresh[id] && !p.isListed(id) && p.recordOf(id) == "" && p.f.tagged[id].refused == "" && p.f.known[id].state != stateGone {
+				if !counted[id] && !p.isListed(id) && p.recordOf(id) == "" && p.f.tagged[id].refused == "" && p.f.known[id].state != stateGone {
 					g := p.f.known[id].droplet
 					price, known := p.priceOf(&g.Droplet)
 					b.addDroplet(g.Size, price, known)
@@ -75,12 +78,12 @@ func (p *planner) countUsage() {
 			}
 		}
 	}
-	p.countUnplanned(fresh)
+	p.countUnplanned(counted)
 }
 
 // countUnplanned counts what no pool's draft has: droplets whose pool has no record, whose own
 // record cannot be read, or that have none.
-func (p *planner) countUnplanned(fresh map[int64]bool) {
+func (p *planner) countUnplanned(counted map[int64]bool) {
 	b := &p.usage
 	if p.poolMissing || len(p.unreadableDroplets) > 0 {
 		for name, d := range p.State.Droplets.All() {
@@ -94,7 +97,7 @@ func (p *planner) countUnplanned(fresh map[int64]bool) {
 		return
 	}
 	for _, c := range p.unmatched() {
-		if p.f.known[c.ID].state == stateGone || p.recordOf(c.ID) != "" || fresh[c.ID] {
+		if p.f.known[c.ID].state == stateGone || p.recordOf(c.ID) != "" || counted[c.ID] {
 			continue
 		}
 		price, known := p.priceOf(&c.Droplet)

@@ -387,3 +387,13 @@ func TestNeedGoesBeforeSurge(t *testing.T) {
 		t.Errorf("created are %v", asked)
 	}
 }
+
+// TestUnidentifiedCountsOnce: a create got no answer, and the list has a droplet of its name without tags.
+func TestUnidentifiedCountsOnce(t *testing.T) {
+	s := newScene(inventory.Requested)
+	s.unmade(noon.Add(-time.Hour))
+	s.also(cloud.Droplet{Droplet: inventory.Droplet{Name: "web-1", ID: 77}, Problem: "no tags"})
+	if n := Plan(s.Input).Usage.Droplets; n != 3 {
+		t.Errorf("%d droplets are counted, and there are 3", n)
+	}
+}
