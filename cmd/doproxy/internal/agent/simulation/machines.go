@@ -144,15 +144,17 @@ func (w *world) isAway(n *agenttest.Node, d time.Duration) {
 	w.away.begin(w, n, d)
 }
 
-// withAwaited returns the cluster without the nodes of which it has not heard for as long as a drain may take: nothing waits for their
-// HAProxies any more.
+// withAwaited returns the cluster without the nodes that are given up: nothing waits for their HAProxies any more.
 func (w *world) withAwaited(c *agenttest.Cluster) *agenttest.Cluster {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	awaited := *c
-	awaited.Nodes = slices.DeleteFunc(slices.Clone(c.Nodes), func(n *agenttest.Node) bool {
-		now := time.Now()
-		return now.Before(w.away.end(n)) && now.Sub(w.away[n].since) >= w.shortestDrain()
-	})
+	awaited.Nodes = slices.DeleteFunc(slices.Clone(c.Nodes), w.isGivenUp)
 	return &awaited
+}
+
+// isGivenUp says whether the cluster has not heard of a node for as long as a drain may take. w.mu is held.
+func (w *world) isGivenUp(n *agenttest.Node) bool {
+	now := time.Now()
+	return now.Before(w.away.end(n)) && now.Sub(w.away[n].since) >= w.shortestDrain()
 }

@@ -32,7 +32,7 @@ var requests = []kind{
 			return "", nil
 		}
 		name := droplets[w.random.IntN(len(droplets))].Name
-		return "delete " + name, func() { w.change(-1, "delete", name, "--no-wait") }
+		return "delete " + name, func() { w.delete(name) }
 	}},
 	{2, func(w *world) (string, func()) { return w.ask("pause") }},
 	{4, func(w *world) (string, func()) { return w.ask("resume") }},
@@ -92,6 +92,23 @@ func (w *world) scale(n int) {
 // change asks for more droplets or fewer.
 func (w *world) change(by int, args ...string) {
 	w.request(func(before int) int { return before + by }, args...)
+}
+
+// delete asks for a droplet to leave. If the request takes long and the droplet has begun to leave as surplus meanwhile, the pool wants as
+// many as before.
+func (w *world) delete(name string) {
+	began := time.Now()
+	w.mu.Lock()
+	before := slices.Clone(w.mayWant)
+	w.mu.Unlock()
+	if w.change(-1, "delete", name, "--no-wait"); time.Since(began) < time.Second {
+		return
+	}
+	if d := w.LastState().Droplets.Get(name); d == nil || d.ReasonType == inventory.ReasonSurplus {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.mayWant = append(w.mayWant, before...)
+	}
 }
 
 // request asks for another size of the pool. If that fails, it may be on record all the same.

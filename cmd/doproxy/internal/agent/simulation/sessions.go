@@ -14,7 +14,8 @@ const (
 	longEvery   = 60
 )
 
-// requestLong has a client wait for an answer. It gets one, unless the droplet dies: doproxy deletes none that still has a client.
+// requestLong has a client wait for an answer. It gets one, unless the droplet dies: doproxy deletes none that still has a client,
+// but at the end of its drain.
 func (w *world) requestLong(entry *agenttest.Node) {
 	if w.canServe(entry) == 0 {
 		return
@@ -27,7 +28,7 @@ func (w *world) requestLong(entry *agenttest.Node) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	droplet, _, _ := strings.Cut(err.Error(), ":")
-	if deleted, isDeleted := w.deleted[droplet]; isDeleted && deleted.After(began) {
+	if deleted, isDeleted := w.deleted[droplet]; isDeleted && deleted.After(began) && !w.isGivenUp(entry) {
 		w.failf("%s was deleted while a client of %s waited for its answer since %s", droplet, entry.Name, time.Since(began))
 	}
 }
