@@ -49,8 +49,8 @@ func (c *cluster) surge() {
 	l := startOpenLoad(t, c.Nodes, 24)
 	c.ok(0, "apply", "--at-once", "-f", c.file("pool.yml", strings.Replace(surgePool, "mode: on", "mode: advise", 1)))
 	l.more(24 * 15) // the rates of the first seconds are of a few requests, and vary
-	c.decided(0, time.Time{})
 	c.ok(0, "apply", "--at-once", "-f", c.file("pool.yml", surgePool))
+	c.decided(0, time.Now())
 	_, err := c.admin().SetFault(t.Context(), dosim.Fault{Kind: dosim.FaultHang, Method: http.MethodPost, Path: "/v2/droplets", Count: 1})
 	if err = errors.Join(err, c.admin().ResetCalls(t.Context())); err != nil {
 		t.Fatal(err)
@@ -137,7 +137,7 @@ func (c *cluster) decided(i int, after time.Time) (d *pb.ScalingDecision) {
 		if err != nil {
 			return err
 		}
-		if d = a.LastDecision; d == nil || d.GetTime().AsTime().Before(after) {
+		if d = a.LastDecision; d.GetTime().AsTime().Before(after) {
 			return fmt.Errorf("the last decision is %v", d)
 		}
 		return nil
