@@ -8,7 +8,8 @@ import (
 )
 
 // checkLeaving takes in which droplets are on their way out on record. One that serves, that nobody named and that most HAProxies reach
-// goes only if as many others do as are wanted, or did until HAProxy could have found out. w.mu is held.
+// goes only if as many others do as are wanted, or did until HAProxy could have found out. One that is named waits for one other: that the
+// nodes would hold its server is no excuse. w.mu is held.
 func (w *world) checkLeaving(state *inventory.State) {
 	now, answering := time.Now(), len(w.answered)
 	for id, last := range w.answered {
@@ -17,7 +18,7 @@ func (w *world) checkLeaving(state *inventory.State) {
 			answering--
 		}
 	}
-	var fresh []*inventory.Droplet
+	var fresh, named []*inventory.Droplet
 	for _, d := range state.PoolDroplets(pool) {
 		_, isKnown := w.leaving[d.Name]
 		_, answers := w.answered[int(d.ID)]
@@ -31,8 +32,11 @@ func (w *world) checkLeaving(state *inventory.State) {
 		if w.left[d.Name] = now; !isKnown {
 			w.leaving[d.Name] = now
 			w.checkDown(d)
-			since, serves := w.serving[int(d.ID)]
-			if serves && !d.Served.IsZero() && now.Sub(since) >= steady && d.ReasonType != inventory.ReasonRemoved && w.isReachedByMost(d.Name) {
+			switch since, serves := w.serving[int(d.ID)]; {
+			case !serves || d.Served.IsZero() || now.Sub(since) < steady || !w.isReachedByMost(d.Name):
+			case d.ReasonType == inventory.ReasonRemoved:
+				named = append(named, d)
+			default:
 				fresh = append(fresh, d)
 			}
 		}
@@ -41,6 +45,9 @@ func (w *world) checkLeaving(state *inventory.State) {
 	if p := state.Pools.Get(pool); p != nil {
 		wanted = min(wanted, p.Desired, w.wanted)
 		w.wanted = p.Desired
+	}
+	if answering <= 0 {
+		fresh = append(fresh, named...)
 	}
 	if len(fresh) > 0 && answering < wanted && now.Sub(w.restored) > rereadTime {
 		w.failf("%s leaves (%s), and %d others answer: %d are wanted", fresh[0].Name, fresh[0].Reason, answering, wanted)
