@@ -95,8 +95,7 @@ func (pp *poolDraft) resolveCreate(m *dropletDraft) {
 		return
 	}
 	takenEffect := pp.createTakesEffect(d.Asked)
-	isBelieved := pp.listTrust == listWhole || pp.listTrust == listUnproven && d.Phase != inventory.Deleting // one that is wanted cannot wait
-	if pp.f.List != nil && pp.f.List.Sent.After(takenEffect) && isBelieved && !pp.isListedWithoutPool(d) {
+	if pp.f.List != nil && pp.f.List.Sent.After(takenEffect) && pp.listTrust == listWhole && !pp.isListedWithoutPool(d) {
 		m.cloudState = notRequested
 		return
 	}

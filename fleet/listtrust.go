@@ -13,10 +13,10 @@ type listTrust uint8
 const (
 	// listWhole lacks no droplet that it should have.
 	listWhole listTrust = iota
-	// listUnproven is empty, as all have been since a partial one less than listDoubt ago. It does not show that a droplet which nobody
-	// wants was never created.
+	// listUnproven is empty, as all have been since a partial one less than listDoubt ago. It does not show which creates had no
+	// effect.
 	listUnproven
-	// listPartial lacks droplets. It does not show which creates had no effect, nor which droplets a restored store has forgotten.
+	// listPartial lacks droplets. It does not show which ones a restored store has forgotten.
 	listPartial
 	// listDoubted is empty, and should have Settings.VanishGuard droplets or more. Nothing is created, and no droplet is lost for being
 	// missing in it.

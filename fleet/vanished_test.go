@@ -215,3 +215,20 @@ func TestEmptyListLacksUnidentified(t *testing.T) {
 		t.Errorf("got %q, want a get of it and no second create", got)
 	}
 }
+
+// TestEmptyListAfterPartialOne: the droplets have left that showed lists to be wrong. A create without an answer is not repeated at once.
+func TestEmptyListAfterPartialOne(t *testing.T) {
+	for ago, isRepeated := range map[time.Duration]bool{listDoubt / 2: false, 2 * listDoubt: true} {
+		s := newScene(inventory.Requested)
+		s.unmade(noon.Add(-time.Hour))
+		s.pool.Desired = 1
+		s.list(noon.Add(-ago))
+		s.Facts.noteListTrust(Plan(s.Input).listTrust)
+		s.State.Droplets.Delete("web-0")
+		s.State.Droplets.Delete("web-2")
+		s.list(noon)
+		if got := story(Plan(s.Input)); strings.Contains(got, "create web-1") != isRepeated {
+			t.Errorf("%s after the partial list: %s", ago, got)
+		}
+	}
+}

@@ -20,7 +20,7 @@ type regression struct{ name, file, right, wrong string }
 var regressions = []regression{
 	{"create_is_repeated_too_early", "fleet/lifecycle.go", "pp.f.List.Sent.After(takenEffect) && ", ""},
 	{"list_without_tags_is_believed", "fleet/lifecycle.go", " && !pp.isListedWithoutPool(d)", ""},
-	{"empty_list_is_believed", "fleet/lifecycle.go", " && isBelieved", " && (isBelieved || true)"},
+	{"empty_list_is_believed", "fleet/lifecycle.go", " && pp.listTrust == listWhole", ""},
 	{"silent_node_is_not_awaited", "fleet/lifecycle.go", "pp.silentNodes(within); len(silent) > 0", "pp.silentNodes(within); false"},
 	{"droplet_is_deleted_while_in_haproxy", "fleet/lifecycle.go", "!pp.nodes.isRemoved(d)) &&", "false) &&"},
 	{"last_serving_droplet_leaves", "fleet/disrupt.go", "candidates = pp.keepLastServing(candidates)", ""},
