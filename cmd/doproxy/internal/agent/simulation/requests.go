@@ -53,9 +53,9 @@ func (w *world) applyImage() (string, func()) {
 	return "apply image " + image, func() { w.try("apply", "--no-wait", "-f", w.file(poolWith(image))) }
 }
 
-// poolWith returns the text of a file that defines the pool with an image.
+// poolWith returns the text of a file that defines the pool with an image. Its max stays: a lower one would lower what it wants.
 func poolWith(image string) string {
-	return fmt.Sprintf("pools:\n- name: %s\n  template:\n    region: nyc3\n    size: s-1vcpu-1gb\n    image: %s\n"+
+	return fmt.Sprintf("pools:\n- name: %s\n  max: 50\n  template:\n    region: nyc3\n    size: s-1vcpu-1gb\n    image: %s\n"+
 		"  backend:\n    port: 8080\n    health_path: /health\n", pool, image)
 }
 
