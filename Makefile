@@ -112,9 +112,8 @@ breaking: bin/buf ## fail if the API breaks clients of the released version
 RACED = $$({ printf './%s\n' server inventory/etcd certificates; \
   grep -rlE '^\s*go [a-zA-Z_.]+\(|\.Go\(' --include='*.go' --exclude-dir=e2e --exclude-dir=simulation . | xargs -n1 dirname | sort -u; \
   } | grep -vxE './(haproxy|inventory/raft)')
-# These compute for long, and one thing at a time. So do properties, which are drawn once: -short has rapid draw a fifth.
-SEQUENTIAL := Test(Alerts|ApplyMuch|BashCompletionAlone|CapacityInOutage|Golden|InventoryIsFull|PredictIsQuick|ReplaySearch)
-RACE = CGO_ENABLED=1 GOGC=400 RAPID_CHECKS=5 DOPROXY_BIN=$(CURDIR)/bin $(GO) test -race -vet=off -short -timeout 20m -skip '^$(SEQUENTIAL)$$'
+# Properties are those of one goroutine, and so drawn once: -short has rapid draw a fifth.
+RACE = CGO_ENABLED=1 GOGC=400 RAPID_CHECKS=5 DOPROXY_BIN=$(CURDIR)/bin $(GO) test -race -vet=off -short -timeout 20m
 
 # The tests of haproxy take longest, and run beside the others. Of inventory/raft itself, unlike its parts, only those run that change no
 # member's address: hashicorp/raft 1.8.0 has a data race then. They run one by one and before the others, or else members would have too

@@ -375,20 +375,20 @@ func (b *breakableHAProxy) fix() {
 	}
 }
 
-// TestRollingRestart drains, stops and starts the node that has the reserved IP, agent and HAProxy, and then the one that has got it, while
-// clients come by that address and by name over kept connections: no request fails.
+// TestRollingRestart drains, stops and starts three nodes, agents and HAProxies,
+// one after the other, while clients come by the reserved IP and by name over
+// kept connections: no request fails.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	c := start(t)
 	c.follows(3)
-	holder := c.awaitHolder(0, c.entry(0))
+	c.awaitHolder(0, c.entry(0))
 	c.recorded([]int{0, 1, 2})
 	l := startLoad(t, []node{{Name: "reserved IP", HTTP: c.Entry[0]}, c.byName()}, 100)
-	for range 2 {
-		i := holder
+	for i := range c.Nodes {
 		name, ask := c.Nodes[i].Name, (i+1)%3
 		c.ok(ask, "node", "drain", name, "--reason", "upgrade")
-		holder = c.awaitHolder(ask, c.entry(0), name)
+		c.awaitHolder(ask, c.entry(0), name)
 		kill(t, c.Nodes[i].PID, syscall.SIGTERM)
 		c.gone(c.Nodes[i].PID)
 		proxy := c.haproxy(i)

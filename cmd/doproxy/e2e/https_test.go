@@ -120,7 +120,6 @@ func fetch(client *http.Client, name string) (ends time.Time, err error) {
 
 // TestHTTPSByItself gets a certificate that lives for a minute and has it renewed while clients use it and one node's agent is away.
 func TestHTTPSByItself(t *testing.T) {
-	t.Parallel()
 	s := startSecured(t, certificatestest.Options{Validity: 75 * time.Second, Environment: []string{"PEBBLE_WFE_NONCEREJECT=20"}}, site)
 	s.served(0, site, len(s.Nodes))
 	var load sync.WaitGroup
@@ -136,7 +135,7 @@ func TestHTTPSByItself(t *testing.T) {
 		}
 		first[n.Name] = ends
 		load.Go(func() {
-			for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+			for ; ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
 				sent.Add(1)
 				if _, err := fetch(client, site); err != nil {
 					failed.Add(1)
