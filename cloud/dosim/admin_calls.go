@@ -82,6 +82,7 @@ func (s *Sim) adminRoutes(mux *http.ServeMux) {
 	admin := func(pattern string, h func(r *http.Request) (any, error)) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			s.mu.Lock()
+			s.timeline.catchUp()
 			body, err := h(r)
 			var encoded []byte
 			if err == nil {
@@ -166,6 +167,7 @@ func (s *Sim) adminDroplets(*http.Request) (any, error) {
 func (s *Sim) Droplets() []DropletView {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.timeline.catchUp()
 	return s.views()
 }
 

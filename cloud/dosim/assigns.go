@@ -35,8 +35,6 @@ func (s *Sim) scheduleAssign(a netip.Addr, droplet int, now time.Time) {
 		return
 	}
 	s.timeline.at(now.Add(s.options.MoveDelay), func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
 		if !s.closed && s.state.hasReservedIP(a) {
 			s.applyAssign(a, droplet, now, time.Now())
 		}

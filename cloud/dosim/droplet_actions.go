@@ -125,8 +125,6 @@ func (s *Sim) scheduleCompletion(a *action) {
 	}
 	id := a.ID
 	s.timeline.at(a.DoneAt, func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
 		if a := s.state.action(id); a != nil && a.Status == actionInProgress && !s.closed {
 			s.complete(a, time.Now())
 		}

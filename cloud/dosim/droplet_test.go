@@ -241,3 +241,24 @@ func TestTokenIsWanted(t *testing.T) {
 		refused(t, err, http.StatusUnauthorized, "Unable to authenticate you")
 	}
 }
+
+// TestNoDelay: what takes no time is over for the next request, however soon that comes.
+func TestNoDelay(t *testing.T) {
+	w := start(t, dosim.Options{})
+	direct := &dosim.Transport{Sim: w.sim, Host: strings.TrimPrefix(w.url, "http://")}
+	api := w.client(&http.Client{Transport: bearer{dosim.DefaultToken, direct}})
+	image := godo.DropletCreateImage{Slug: "debian-12-x64"}
+	request := &godo.DropletCreateRequest{Name: "web-0", Region: "nyc3", Size: "s-1vcpu-1gb", Image: image}
+	for range 50 {
+		d, _, err := api.Droplets.Create(t.Context(), request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := api.Droplets.Delete(t.Context(), d.ID); err != nil {
+			t.Fatal(err)
+		}
+		if _, answer, err := api.Droplets.Get(t.Context(), d.ID); answer == nil || answer.StatusCode != http.StatusNotFound {
+			t.Fatalf("droplet %d is there after its delete: %v", d.ID, err)
+		}
+	}
+}

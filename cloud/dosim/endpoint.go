@@ -106,6 +106,7 @@ func reset(w http.ResponseWriter) {
 func (s *Sim) work(r *request, method, template string, h handle, b injection) (answer, http.Header) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.timeline.catchUp()
 	r.now = time.Now()
 	scopes, authorized := s.authorize(r.http)
 	if !authorized {

@@ -39,8 +39,6 @@ func (s *Sim) advance(d *droplet, now time.Time) {
 // scheduleAdvance advances a droplet later, if it still exists then.
 func (s *Sim) scheduleAdvance(when time.Time, id int) {
 	s.timeline.at(when, func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
 		if d := s.state.droplet(id); d != nil && !s.closed {
 			s.advance(d, time.Now())
 		}

@@ -75,10 +75,10 @@ func New(o Options) (*Sim, error) {
 		state:    kept,
 		limiter:  newLimiter(o.RateLimitHour, o.RateLimitMinute),
 		calls:    newCallCounts(),
-		timeline: newTimeline(),
 		lastApps: map[netip.AddrPort]*app{},
 		entry:    newEntry(o.EntryPorts, o.CutOnMove),
 	}
+	s.timeline = newTimeline(&s.mu)
 	if s.state == nil {
 		s.state = newState(x)
 	}

@@ -6,35 +6,43 @@ import (
 	"time"
 )
 
-// timeline calls functions when their time has come, one at a time. One
-// goroutine serves them all; nothing polls.
+// timeline calls functions when their time has come, one at a time and with a lock held. One goroutine serves them all; nothing polls.
 type timeline struct {
-	mu   sync.Mutex
+	mu   sync.Locker // guards due
 	due  dueHeap
 	wake chan struct{}
 	stop chan struct{}
 	done chan struct{}
 }
 
-func newTimeline() *timeline {
-	t := &timeline{wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{})}
+func newTimeline(mu sync.Locker) *timeline {
+	t := &timeline{mu: mu, wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{})}
 	go t.run()
 	return t
 }
 
-// at calls fn at the given time, or at once when that has passed.
+// at calls fn at the given time, or soon when that has passed. The lock is held.
 func (t *timeline) at(when time.Time, fn func()) {
-	t.mu.Lock()
 	heap.Push(&t.due, due{when: when, fn: fn})
-	t.mu.Unlock()
 	select {
 	case t.wake <- struct{}{}:
 	default:
 	}
 }
 
-// close ends the timeline, waits for a call under way and drops the rest. No
-// function that the timeline calls may call it.
+// catchUp calls the functions that are due, and returns how long it is until the next one. The lock is held. Each request does so first,
+// so that no answer depends on how soon the goroutine runs.
+func (t *timeline) catchUp() (wait time.Duration) {
+	for len(t.due) > 0 {
+		if wait := time.Until(t.due[0].when); wait > 0 {
+			return wait
+		}
+		heap.Pop(&t.due).(due).fn()
+	}
+	return time.Hour
+}
+
+// close ends the goroutine, and waits for it. The lock is not held.
 func (t *timeline) close() {
 	close(t.stop)
 	<-t.done
@@ -45,37 +53,16 @@ func (t *timeline) run() {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
-		fn, wait := t.next(time.Now())
-		if fn != nil {
-			fn()
-			select {
-			case <-t.stop:
-				return
-			default:
-				continue
-			}
-		}
-		timer.Reset(wait)
 		select {
 		case <-timer.C:
 		case <-t.wake:
 		case <-t.stop:
 			return
 		}
+		t.mu.Lock()
+		timer.Reset(t.catchUp())
+		t.mu.Unlock()
 	}
-}
-
-// next removes and returns the first function that is due, or returns how long to wait.
-func (t *timeline) next(now time.Time) (fn func(), wait time.Duration) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if len(t.due) == 0 {
-		return nil, time.Hour
-	}
-	if wait := t.due[0].when.Sub(now); wait > 0 {
-		return nil, wait
-	}
-	return heap.Pop(&t.due).(due).fn, 0
 }
 
 type due struct {
