@@ -89,6 +89,8 @@ type Report struct {
 	// what was reported before stands.
 	Usage *inventory.Usage
 	Sizes *inventory.Sizes
+	// Unrecorded are the droplets of Usage that have no record.
+	Unrecorded []inventory.UnrecordedDroplet
 	// Verified is the id of an inventory.Verify that this plan answers, and Differences
 	// are what it found.
 	Verified    string

@@ -36,9 +36,9 @@ type reporter struct {
 
 	mu    sync.Mutex
 	parts []reportPart
-	// prices are those that the leader before reported. They stand until a controller
-	// knows newer ones.
-	sizes inventory.Sizes
+	// What the leader before reported of these stands until a controller knows better.
+	sizes      inventory.Sizes
+	unrecorded []inventory.UnrecordedDroplet
 }
 
 // reportPart is what one controller has reported.
@@ -56,7 +56,7 @@ func newReporter(o Options, controllers []Controller, before *inventory.Report) 
 		r.parts[i].verifies = c.Verifies
 	}
 	if before != nil {
-		r.sizes = before.Sizes
+		r.sizes, r.unrecorded = before.Sizes, before.Unrecorded
 	}
 	return r
 }
@@ -69,7 +69,7 @@ func (r *reporter) publish(controller int, report Report, standing []inventory.C
 	part.complete = !report.Incomplete
 	part.Conditions, part.CloudError = standing, report.CloudError
 	if report.Usage != nil {
-		part.Usage = *report.Usage
+		part.Usage, r.unrecorded = *report.Usage, report.Unrecorded
 	}
 	if report.Sizes != nil {
 		part.Sizes = *report.Sizes
@@ -88,7 +88,7 @@ func (r *reporter) publish(controller int, report Report, standing []inventory.C
 func (r *reporter) merged() (all inventory.Report, complete bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	all, complete = inventory.Report{Node: r.node, Sizes: r.sizes}, true
+	all, complete = inventory.Report{Node: r.node, Sizes: r.sizes, Unrecorded: r.unrecorded}, true
 	throttled := func(c inventory.Condition) bool { return c.Type == inventory.EventThrottled }
 	first := true
 	for _, part := range r.parts {
@@ -117,7 +117,7 @@ func (r *reporter) merged() (all inventory.Report, complete bool) {
 }
 
 // run writes the report when it has changed, until ctx ends. What cannot be written now
-// is written later: nothing depends on it.
+// is written later.
 func (r *reporter) run(ctx context.Context, term Committer) {
 	var last *inventory.Report
 	var written time.Time

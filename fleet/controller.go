@@ -71,6 +71,7 @@ type controller struct {
 func (c *controller) plan(v control.View) control.Plan {
 	if c.facts == nil {
 		c.facts = NewFacts(v.Began)
+		c.facts.inheritUnrecorded(v.State.Report)
 	}
 	c.facts.observeResting(v.State, v.Now)
 	c.facts.Observe(v.State, v.Now)
@@ -108,7 +109,7 @@ func (c *controller) report(d Decision) *control.Report {
 		Conditions: d.Conditions, Sizes: c.facts.reportedSizes(), Verified: d.Verified, Differences: d.Differences,
 	}
 	if d.counted {
-		r.Usage = &d.Usage
+		r.Usage, r.Unrecorded = &d.Usage, d.unrecorded
 	}
 	if d.Verified != "" {
 		c.facts.EndVerify(d.Verified)

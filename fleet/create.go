@@ -14,10 +14,11 @@ type createDelay uint8
 
 const (
 	createNow createDelay = iota
-	// createHeldBack: an operator or the leader has stopped it, or there is no whole list of
+	// createHeldBack: an operator or the leader has stopped it, or there is no list of
 	// this term yet, which may show droplets that the records lack.
 	createHeldBack
 	createThrottled
+	createAfterWholeList
 	// createAfterRestore: the list may still lack droplets that an older copy of the
 	// inventory does not know, so that no name can be known to be free.
 	createAfterRestore
@@ -33,6 +34,8 @@ func (s *snapshot) createDelay() createDelay {
 		return createHeldBack
 	case s.isThrottled():
 		return createThrottled
+	case s.awaitsWholeList(pool):
+		return createAfterWholeList
 	case s.isRestoreRecent(pool):
 		return createAfterRestore
 	case isOfPool && s.now.Before(pool.RetryAt):
@@ -46,6 +49,8 @@ func (p *shared) awaitCreates(pool *inventory.Pool, delay createDelay) {
 	switch delay {
 	case createThrottled:
 		p.reportThrottled()
+	case createAfterWholeList:
+		p.reportPartialList(pool)
 	case createAfterRestore:
 		p.out.awaitCloud(p.restoredAt(pool))
 	case createAfterFailure:

@@ -20,9 +20,11 @@ import (
 type Facts struct {
 	// Term is when this leader's term began.
 	Term time.Time
-	// List is the last whole list, nil before the first.
+	// List is the last list of which all pages were read, nil before the first.
 	List *List
-	// Hold is the moment before which the cloud wants no call.
+	// hasSeenWholeList says that a plan of this term found a list to lack no droplet.
+	hasSeenWholeList bool
+	// ThrottledUntil is the moment before which the cloud wants no call.
 	ThrottledUntil time.Time
 
 	// Sizes are as the cloud last listed them; Prices is nil before that.
@@ -213,7 +215,7 @@ func (f *Facts) StartList(now time.Time) {
 	f.listTried = now
 }
 
-// EndList takes in a whole list, or why there is none.
+// EndList takes in a list, or why there is none.
 func (f *Facts) EndList(a control.Answer[[]cloud.Droplet]) {
 	f.listing = false
 	f.tokenRefused = ""

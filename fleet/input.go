@@ -55,6 +55,8 @@ type Decision struct {
 
 	counted   bool // Usage is: the inventory was fit to be read
 	listTrust listTrust
+	// unrecorded are the droplets that may exist and have no record.
+	unrecorded []inventory.UnrecordedDroplet
 }
 
 // Group is one transaction, and what may be done once it is committed.

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -52,6 +53,26 @@ func (f *Facts) noteListTrust(trust listTrust) {
 	if trust >= listPartial {
 		f.List.lastPartial = f.List.Sent
 	}
+	if trust == listWhole && f.List != nil {
+		f.hasSeenWholeList = true
+	}
+}
+
+// awaitsWholeList says whether creates wait for a list that lacks no droplet. Only such a list shows the droplets without a record: those
+// that a restored store has forgotten, or that the last leader knew of and could not adopt.
+func (v *view) awaitsWholeList(pool *inventory.Pool) bool {
+	since := v.restoredAt(pool)
+	if !v.f.hasSeenWholeList {
+		since = later(since, v.f.Term)
+	}
+	return v.listTrust >= listPartial && !v.f.List.Sent.After(since.Add(listDoubt))
+}
+
+// reportPartialList reports that a pool awaits a whole list.
+func (p *shared) reportPartialList(pool *inventory.Pool) {
+	p.out.awaitCloud(later(p.restoredAt(pool), p.f.Term))
+	p.out.addCondition("partial "+pool.Name, EventHeld, pool.Name, "", fmt.Sprintf("pool %s: DigitalOcean's list lacks droplets, and so may "+
+		"lack some that have no record: none is created until it is whole, for %.0f minutes at most", pool.Name, listDoubt.Minutes()))
 }
 
 // countListDue returns how many droplets on record the list should have.

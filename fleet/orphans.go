@@ -78,10 +78,7 @@ func (p *planner) ignoreOrphan(c *cloud.Droplet) {
 		set.Problem = "its name has a number that no droplet of its pool can have yet"
 	}
 	p.out.invalidAnswers = append(p.out.invalidAnswers, invalidAnswer{&set, c.Name, "it is not taken into the pool"})
-	pp := p.byName[c.Pool]
-	if c.Pool == "" {
-		pp = p.byName[poolOfName(p.State, c.Name)]
-	}
+	pp := p.byName[poolOfEntry(p.State, c)]
 	oldest := p.oldestCorrection()
 	switch isUnclear := c.Problem != "" && p.f.known[c.ID].sentAt.Before(oldest); {
 	case isUnclear && pp != nil && p.State.Droplets.Get(c.Name) == nil && p.f.vanished[c.Name] == nil:
@@ -94,10 +91,13 @@ func (p *planner) ignoreOrphan(c *cloud.Droplet) {
 	}
 }
 
-// poolOfName returns the pool whose droplets have names like this one; empty if there is none.
-func poolOfName(s *inventory.State, name string) string {
+// poolOfEntry returns the pool of a listed droplet: that of its tag, or of its name if the entry cannot be right. It may be empty.
+func poolOfEntry(s *inventory.State, c *cloud.Droplet) string {
+	if c.Pool != "" || c.Problem == "" {
+		return c.Pool
+	}
 	for _, pool := range s.SortedPools() {
-		if _, isOfPool := inventory.Ordinal(pool.HostnamePrefix, name); isOfPool {
+		if _, isOfPool := inventory.Ordinal(pool.HostnamePrefix, c.Name); isOfPool {
 			return pool.Name
 		}
 	}

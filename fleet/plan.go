@@ -38,6 +38,7 @@ func Plan(in Input) Decision {
 	p.countUsage()
 	p.countVanished()
 	p.countHeld()
+	p.reportUnrecorded()
 	for _, pp := range p.pools {
 		pp.includeResting()
 		if !pp.unreadable {

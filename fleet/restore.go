@@ -57,16 +57,18 @@ func (m *dropletDraft) isStale(pool *inventory.Pool) bool {
 // isRestoreRecent says whether a pool's record was restored from an older copy so lately
 // that the list may still lack droplets which that copy does not know.
 func (v *view) isRestoreRecent(pool *inventory.Pool) bool {
-	at, lag := v.restoredAt(pool), v.Settings.ListLag
-	if v.listTrust >= listPartial {
-		lag = max(lag, listDoubt)
-	}
-	return !at.IsZero() && (v.f.List == nil || !v.f.List.Sent.After(at.Add(lag)))
+	at := v.restoredAt(pool)
+	return !at.IsZero() && (v.f.List == nil || !v.f.List.Sent.After(at.Add(v.Settings.ListLag)) || v.awaitsWholeList(pool))
 }
 
 // restoredAt returns when a pool's record was last found to be restored, also if a request has said since how many droplets are wanted.
+// That is never before the term: any node records it, by a clock that may be behind.
 func (v *view) restoredAt(pool *inventory.Pool) time.Time {
-	return v.recordedTime(later(pool.RestoredAt, v.f.restored[pool.Name]))
+	at := later(pool.RestoredAt, v.f.restored[pool.Name])
+	if at.IsZero() {
+		return at
+	}
+	return later(v.recordedTime(at), v.f.Term)
 }
 
 // mayBeCopied says whether a droplet's record may be of a restored copy. That nodes are further than its revision then proves nothing:
@@ -101,7 +103,7 @@ func (pp *poolDraft) clearScaleInAllowance() {
 		return
 	}
 	if pp.isRestoreRecent(pool) {
-		pp.out.awaitCloud(pool.RestoredAt)
+		pp.out.awaitCloud(pp.restoredAt(pool))
 		return
 	}
 	if pp.unrecorded+pp.surplusAtCloud > 0 ||

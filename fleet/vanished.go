@@ -8,8 +8,46 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// A store that loses records says nothing about droplets. One that this leader has seen, on record or in a list, and has not deleted counts
+// A store that loses records says nothing about droplets. One that a leader has seen, on record or in a list, and has not deleted counts
 // as its pool's until it is on record, or DigitalOcean denies it by its id: lists do not show new droplets, and may be wrong.
+
+// maxUnrecorded bounds those in the leader's report. The list of the next leader is found partial if it lacks any of them.
+const maxUnrecorded = 1000
+
+// inheritUnrecorded takes over the droplets without a record that the last leader knew of. last may be nil.
+func (f *Facts) inheritUnrecorded(last *inventory.Report) {
+	if last == nil {
+		return
+	}
+	for _, d := range last.Unrecorded {
+		f.vanished[d.Name] = &inventory.Droplet{Name: d.Name, Pool: d.Pool, ID: d.ID, Size: d.Size, Created: f.Term, Since: f.Term, Asked: f.Term}
+	}
+}
+
+// reportUnrecorded names the droplets that have no record when this plan begins, and may exist.
+func (p *planner) reportUnrecorded() {
+	all := map[string]inventory.UnrecordedDroplet{}
+	add := func(d *inventory.Droplet, pool string) {
+		if p.byName[pool] != nil && p.f.known[d.ID].state != stateGone {
+			all[d.Name] = inventory.UnrecordedDroplet{Name: d.Name, Pool: pool, ID: d.ID, Size: d.Size}
+		}
+	}
+	for _, d := range p.f.vanished {
+		if !p.isFound(d) {
+			add(d, d.Pool)
+		}
+	}
+	if p.f.List != nil {
+		for _, c := range p.unmatched() {
+			if p.State.Droplets.Get(c.Name) == nil && p.recordOf(c.ID) == "" {
+				add(&c.Droplet, poolOfEntry(p.State, c))
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(all))[:min(len(all), maxUnrecorded)] {
+		p.out.unrecorded = append(p.out.unrecorded, all[name])
+	}
+}
 
 // observeVanished finds the records that are gone since the last state.
 func (f *Facts) observeVanished(s *inventory.State) {
@@ -42,10 +80,7 @@ func (f *Facts) observeUnlisted() {
 			continue
 		}
 		d := c.Droplet
-		if d.Pool == "" && c.Problem != "" {
-			d.Pool = poolOfName(f.resting.state, d.Name)
-		}
-		if f.resting.state.Pools.Get(d.Pool) != nil {
+		if d.Pool = poolOfEntry(f.resting.state, c); f.resting.state.Pools.Get(d.Pool) != nil {
 			f.vanished[d.Name] = &d
 		}
 	}

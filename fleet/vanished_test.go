@@ -232,3 +232,70 @@ func TestEmptyListAfterPartialOne(t *testing.T) {
 		}
 	}
 }
+
+// TestNewLeaderAwaitsWholeList: the last leader may have known of droplets without a record, which only a whole list shows to this one.
+func TestNewLeaderAwaitsWholeList(t *testing.T) {
+	for name, c := range map[string]struct {
+		term             time.Duration
+		hadWhole, awaits bool
+	}{
+		"a new leader":           {term: listDoubt / 2, awaits: true},
+		"after a whole list":     {term: listDoubt / 2, hadWhole: true},
+		"wrong lists for longer": {term: 2 * listDoubt},
+	} {
+		s := newScene(inventory.Serving)
+		s.Facts.Term, s.pool.Desired = noon.Add(-c.term), 4
+		if c.hadWhole {
+			s.list(s.Facts.Term, 1000, 1001, 1002)
+			s.Facts.noteListTrust(Plan(s.Input).listTrust)
+		}
+		s.list(noon, 1000, 1001)
+		d := Plan(s.Input)
+		isReported := slices.ContainsFunc(d.Conditions, func(c inventory.Condition) bool { return strings.Contains(c.Message, "until it is whole") })
+		if got := story(d); strings.Contains(got, "create") == c.awaits || isReported != c.awaits {
+			t.Errorf("%s: %s; conditions %v", name, got, d.Conditions)
+		}
+	}
+}
+
+// TestRestoreByClockBehind: the node that found the store restored has a clock that is behind the leader's.
+func TestRestoreByClockBehind(t *testing.T) {
+	s := newScene(inventory.Serving)
+	s.Facts.Term, s.pool.Desired, s.pool.RestoredAt = noon.Add(-time.Second), 4, noon.Add(-time.Hour)
+	s.list(noon, 1000, 1001, 1002)
+	if got := story(Plan(s.Input)); strings.Contains(got, "create") || strings.Contains(got, "recovered") {
+		t.Errorf("before lists show the newest droplets: %s", got)
+	}
+}
+
+// TestLoopInheritsUnrecorded: the records vanish under one leader, and no list or record shows the droplets to the next one.
+func TestLoopInheritsUnrecorded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, pool("web", 30))
+		defer r.cluster.Stop()
+		lists := &listless{fakeCloud: r.cloud}
+		resign := r.lead("a", r.cluster.Store, func(o *Options) { o.Cloud = lists })
+		time.Sleep(time.Minute)
+		lists.isEmpty.Store(true)
+		lists.failsGets.Store(true)
+		r.scale("web", 5)
+		r.cluster.Until(time.Minute, "booting", func() bool { return r.count("web", inventory.Booting) == 5 })
+		for name := range r.cluster.State().Droplets.Keys() {
+			r.cluster.Delete(r.cluster.Keys.Droplet("web", name))
+		}
+		for _, next := range []string{"b", "c"} {
+			time.Sleep(10 * time.Second)
+			resign()
+			resign = r.lead(next, r.cluster.Store, func(o *Options) { o.Cloud = lists })
+		}
+		defer resign()
+		time.Sleep(10 * time.Minute)
+		lists.isEmpty.Store(false)
+		lists.failsGets.Store(false)
+		if n := r.cloud.has(); n != 5 {
+			t.Errorf("%d droplets, want 5", n)
+		}
+		r.cluster.Until(10*time.Minute, "serving", func() bool { return r.count("web", inventory.Serving) == 5 })
+		r.cluster.Until(time.Minute, "all on record", func() bool { return len(r.cluster.State().Report.Unrecorded) == 0 })
+	})
+}

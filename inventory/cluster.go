@@ -233,6 +233,8 @@ type Report struct {
 	Usage      Usage       `json:"usage"`
 	Sizes
 	CloudError string `json:"cloud_error,omitempty"`
+	// Unrecorded are for the next leader, whose first lists may lack them. They are sorted by name.
+	Unrecorded []UnrecordedDroplet `json:"unrecorded,omitempty"`
 
 	// Verified is the id of the last Verify that is done, Differences what it found.
 	Verified    string       `json:"verified,omitempty"`
@@ -241,6 +243,14 @@ type Report struct {
 	Mod Revision `json:"-"`
 
 	unknown unknown
+}
+
+// UnrecordedDroplet is a droplet that may exist and has no record.
+type UnrecordedDroplet struct {
+	Name string `json:"name"`
+	Pool string `json:"pool"`
+	ID   int64  `json:"id,omitempty"` // zero if its create got no answer
+	Size string `json:"size,omitempty"`
 }
 
 // Sizes are what the cloud said of its sizes of droplets, by their slugs.
