@@ -220,6 +220,20 @@ func (w *world) protect(d *inventory.Droplet, protected bool) {
 	w.Put(w.Keys.Droplet(d.Pool, d.Name), next)
 }
 
+// TestLastDropletOfOneNodeStays: most nodes find the only droplet down, and the clients of the third still get answers from it.
+func TestLastDropletOfOneNodeStays(t *testing.T) {
+	for nodes, leaves := range map[int]bool{0: true, 1: false} {
+		s := newScene(inventory.Serving)
+		s.pool.Desired, s.pool.Remove = 2, []string{"web-1"}
+		s.State.Droplets.Get("web-0").Phase, s.State.Droplets.Get("web-2").Phase = inventory.Booting, inventory.Booting
+		s.sees(3, inventory.ServerState{Health: inventory.Down})
+		s.sees(nodes, inventory.ServerState{Health: inventory.Up})
+		if got := story(Plan(s.Input)); strings.Contains(got, "web-1 draining") != leaves {
+			t.Errorf("up on %d nodes: %s", nodes, got)
+		}
+	}
+}
+
 // TestLastServingDropletStays: a request does not leave clients without a droplet while others are still to take its place.
 func TestLastServingDropletStays(t *testing.T) {
 	for _, test := range []struct {
