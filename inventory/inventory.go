@@ -289,7 +289,7 @@ type Node struct {
 	ReloadError string `json:"reload_error,omitempty"`
 
 	// Seen is the revision that HAProxy ran before Servers was sampled, so that
-	// zero sessions on a server drained by then are final. It stands still while none drains.
+	// zero sessions on a server drained by then are final. It changes only when that matters for a droplet that drains.
 	Seen Revision `json:"seen"`
 	// Servers has every droplet that is Booting and has an address, or Draining, and of those
 	// Serving only the ones that are not up: the report's size follows what is

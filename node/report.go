@@ -212,36 +212,38 @@ func (r *Reporter) reportOnLease(ctx context.Context, succeeded func()) error {
 	defer r.startSamples(ctx, lease.ID)()
 	wake, cancel := r.o.Mirror.Subscribe()
 	defer cancel()
-	var written []byte
-	reported := basis{facts: -1} // nothing yet
+	var last writtenReport
 	var droplets dropletReport
 	for {
 		state, facts := r.o.Mirror.State(), r.current()
-		if now := r.basisOf(state, &facts); now != reported {
-			reported = now
-			op := inventory.Overwrite(r.o.Keys, r.report(state, &facts, &droplets), lease.ID)
-			if now.missing || !bytes.Equal(op.Value, written) {
-				if _, err := r.o.Store.Commit(ctx, inventory.Txn{Ops: []inventory.Op{op}}); err != nil {
-					return err
-				}
-				succeeded()
-				written = op.Value
-				if r.awaitNextReport(ctx, &facts, len(written)*state.Nodes.Len()) != nil {
-					return context.Cause(ctx)
-				}
+		reported := r.basisOf(state, &facts)
+		op := inventory.Overwrite(r.o.Keys, r.report(state, &facts, &droplets), lease.ID)
+		if reported.missing || !bytes.Equal(op.Value, last.value) {
+			if _, err := r.o.Store.Commit(ctx, inventory.Txn{Ops: []inventory.Op{op}}); err != nil {
+				return err
 			}
+			succeeded()
+			last = writtenReport{op.Value, time.Now(), facts.status.State, facts.isLeaving}
 		}
-		if r.awaitChange(ctx, wake, reported) != nil {
+		if r.awaitChange(ctx, wake, reported) != nil || r.awaitNextReport(ctx, last) != nil {
 			return context.Cause(ctx)
 		}
 	}
 }
 
-// awaitChange waits until there may be more to report, and then for reportDelay. Most that wakes it are the reports of other nodes.
+// writtenReport is a report that the store has.
+type writtenReport struct {
+	value     []byte
+	at        time.Time
+	haproxy   haproxy.State
+	isLeaving bool
+}
+
+// awaitChange waits until there may be more to report. Most that wakes it are the reports of other nodes.
 func (r *Reporter) awaitChange(ctx context.Context, wake <-chan struct{}, reported basis) error {
 	for {
 		if facts := r.current(); r.basisOf(r.o.Mirror.State(), &facts) != reported {
-			return pause(ctx, reportDelay)
+			return nil
 		}
 		select {
 		case <-ctx.Done():
@@ -252,15 +254,16 @@ func (r *Reporter) awaitChange(ctx context.Context, wake <-chan struct{}, report
 	}
 }
 
-// awaitNextReport waits for as long as all nodes may take to write so many bytes. That HAProxy has failed or is about to stop does not wait
-// for that: addresses depend on it.
-func (r *Reporter) awaitNextReport(ctx context.Context, reported *facts, size int) error {
-	due := time.Now().Add(min(time.Duration(size)*time.Second/reportRate, maxReportInterval))
-	for {
-		if err := pause(ctx, minReportInterval); err != nil {
+// awaitNextReport waits for reportDelay, and until all nodes have had the time to write a report as large as the last one. That HAProxy
+// has failed or is about to stop does not wait for that: addresses depend on it.
+func (r *Reporter) awaitNextReport(ctx context.Context, last writtenReport) error {
+	size := len(last.value) * r.o.Mirror.State().Nodes.Len()
+	due := last.at.Add(min(time.Duration(size)*time.Second/reportRate, maxReportInterval))
+	for wait := max(reportDelay, minReportInterval-time.Since(last.at)); ; wait = minReportInterval {
+		if err := pause(ctx, wait); err != nil {
 			return err
 		}
-		if f := r.current(); !time.Now().Before(due) || f.status.State != reported.status.State || f.isLeaving != reported.isLeaving {
+		if f := r.current(); !time.Now().Before(due) || f.status.State != last.haproxy || f.isLeaving != last.isLeaving {
 			return nil
 		}
 	}
@@ -269,7 +272,7 @@ func (r *Reporter) awaitNextReport(ctx context.Context, reported *facts, size in
 // dropletReport is what a report says of the droplets. Each part remembers what it said last.
 type dropletReport struct {
 	servers   serverStates
-	seen      inventory.Revision // of the last sample while a droplet drained
+	seen      inventory.Revision // of the last sample that was the first to cover a drain, or no longer did
 	outliers  outlierSearch
 	latencies regionLatencies
 	variants  variantMeter
@@ -302,8 +305,8 @@ func (r *Reporter) report(state *inventory.State, f *facts, droplets *dropletRep
 		RegionLatencies: droplets.latencies.update(state, f.sample),
 		VariantFigures:  droplets.variants.update(state, f.sample),
 	}
-	if droplets.servers.isAnyDraining() { // nothing else waits for it, and each change is a write
-		droplets.seen = inventory.Revision(f.sample.Revision)
+	if seen := inventory.Revision(f.sample.Revision); droplets.servers.isDrainBetween(droplets.seen, seen) { // each change is a write
+		droplets.seen = seen
 	}
 	n.Seen = droplets.seen
 	for _, found := range f.conditions {

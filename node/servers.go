@@ -37,8 +37,11 @@ func (s *serverStates) update(state *inventory.State, sample haproxy.Sample) map
 	return s.states
 }
 
-func (s *serverStates) isAnyDraining() bool {
-	return slices.ContainsFunc(s.droplets, func(d *inventory.Droplet) bool { return d.Phase == inventory.Draining })
+// isDrainBetween says whether one of two revisions has the record of a draining droplet, and the other has not.
+func (s *serverStates) isDrainBetween(a, b inventory.Revision) bool {
+	return slices.ContainsFunc(s.droplets, func(d *inventory.Droplet) bool {
+		return d.Phase == inventory.Draining && (a < d.Mod) != (b < d.Mod)
+	})
 }
 
 func (s *serverStates) read(st *inventory.State, droplets []*inventory.Droplet, sample haproxy.Sample) {

@@ -74,3 +74,16 @@ func TestDropletWithoutAddressIsNotNamed(t *testing.T) {
 		t.Errorf("the report has %+v", got)
 	}
 }
+
+// TestSeenChangesForDrains: each change of a report is a write that all nodes read. The leader asks only whether a drain was seen.
+func TestSeenChangesForDrains(t *testing.T) {
+	var state inventory.State
+	state.Droplets.Set("web-0", &inventory.Droplet{Name: "web-0", Pool: "web", ID: 1, Phase: inventory.Draining, Mod: 20})
+	r, droplets := NewReporter(ReporterOptions{Now: time.Now}), new(dropletReport)
+	for _, step := range [][2]int64{{10, 0}, {19, 0}, {21, 21}, {30, 21}, {0, 0}, {30, 30}} { // the last but one is of a new worker
+		f := facts{sample: haproxy.Sample{Revision: step[0]}}
+		if got := r.report(&state, &f, droplets).Seen; int64(got) != step[1] {
+			t.Errorf("after a sample of revision %d it has seen %d, want %d", step[0], got, step[1])
+		}
+	}
+}
