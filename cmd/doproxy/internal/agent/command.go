@@ -60,6 +60,7 @@ Ending the agent does not end HAProxy.`,
 			if os.Getenv("GOMAXPROCS") == "" {
 				limitCores()
 			}
+			relaxTimers()
 			logger := newLogger(os.Stderr, l, cfg.Node)
 			o, err := Open(cmd.Context(), cfg, version, logger)
 			if err != nil && !errors.Is(err, syscall.EADDRINUSE) { // the agent before may be ending
