@@ -78,12 +78,12 @@ func (l *Lease) renew(granted time.Time, ttl time.Duration) {
 	}()
 	every := ttl / 4
 	period := every
-	tick := time.NewTicker(period)
+	tick := time.NewTimer(UntilTick(period))
 	defer tick.Stop()
 	pace := func(next time.Duration) {
 		if next != period {
 			period = next
-			tick.Reset(next)
+			tick.Reset(UntilTick(period))
 		}
 	}
 	for last := granted; ; {
@@ -91,6 +91,7 @@ func (l *Lease) renew(granted time.Time, ttl time.Duration) {
 		case <-l.ctx.Done():
 			return
 		case <-tick.C:
+			tick.Reset(UntilTick(period))
 			if waiting == maxRenewals {
 				continue
 			}

@@ -28,7 +28,7 @@
 //	replica  context: until it is stopped
 //	         goroutines: term, port, services, contact, quorum, registration, announcements
 //	term     context: while its member leads
-//	         goroutines: proof, leases, announcer, admin
+//	         goroutines: heartbeats, proof, leases, announcer, admin
 //
 // Whoever has a context ends it and waits for the goroutines. The parts have small locks of
 // their own, and hold none while they wait for another member, with one exception:

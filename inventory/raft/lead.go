@@ -68,18 +68,7 @@ func (t *term) prove() {
 		case <-t.ctx.Done():
 			return
 		case <-changed:
-		case <-time.After(actFor / 4): // a member that is alone gets no answers
-		}
-	}
-}
-
-// probe asks the library something now and then, so that the transport notices when the library hangs.
-func (t *term) probe() {
-	for t.ctx.Err() == nil {
-		_, _ = t.readIndex(t.ctx)
-		select {
-		case <-t.ctx.Done():
-		case <-time.After(consensus.HeartbeatTimeout):
+		case <-time.After(inventory.UntilTick(consensus.HeartbeatInterval)): // a member that is alone gets no answers
 		}
 	}
 }

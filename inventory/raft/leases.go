@@ -14,8 +14,9 @@ const (
 	minTTL = time.Second
 	// expireAgain is how long after a failure leases are ended again.
 	expireAgain = 50 * time.Millisecond
-	// renewEvery is the time over which renewals are gathered into one entry, which every member writes to its disk.
-	renewEvery = 250 * time.Millisecond
+	// gatherFor is the least time for which renewals are gathered into one entry, which every member writes to its disk. It goes out with
+	// the heartbeat after that.
+	gatherFor = 100 * time.Millisecond
 )
 
 // leaseKeeper renews and ends leases for the length of a term.
@@ -41,7 +42,7 @@ func (k *leaseKeeper) expire() {
 	}
 	for {
 		expired, next := k.log.Machine.ExpiredLeases(time.Now())
-		wait := minTTL // in which one may be granted
+		wait := inventory.UntilTick(minTTL) // in which one may be granted
 		if !next.IsZero() {
 			wait = min(wait, time.Until(next)+time.Millisecond)
 		}
@@ -87,7 +88,11 @@ func (k *leaseKeeper) renewAll() {
 		case r := <-k.renewals:
 			batch = append(batch, r)
 		}
-		for full := time.After(renewEvery); full != nil; {
+		wait := inventory.UntilTick(consensus.HeartbeatInterval)
+		if wait < gatherFor {
+			wait += consensus.HeartbeatInterval
+		}
+		for full := time.After(wait); full != nil; {
 			select {
 			case r := <-k.renewals:
 				batch = append(batch, r)

@@ -3,6 +3,7 @@ package raft
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -48,7 +49,7 @@ func TestLateAnswer(t *testing.T) {
 	c := newCluster(t, 3)
 	leader := c.leader()
 	release := c.hold(leader)
-	time.Sleep(consensus.HeartbeatTimeout / 4) // each heartbeat waits for its answer
+	time.Sleep(2 * consensus.HeartbeatInterval) // each heartbeat waits for its answer
 	answer := make(chan error, 1)
 	go func() { answer <- c.reads(leader) }()
 	time.Sleep(20 * time.Millisecond)
@@ -108,4 +109,29 @@ func TestReadWhenClosed(t *testing.T) {
 	if _, err := l.readIndex(ctx); !errors.Is(err, inventory.ErrUnavailable) {
 		t.Error("after its end:", err)
 	}
+}
+
+// TestLibraryHeartbeats: the library leaves heartbeats to the leader only while all follow. A member that kept the longer timeout would be
+// slow to try a server again, or to stand for election.
+func TestLibraryHeartbeats(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	awaitTimeout := func(what string, member func() int, isUsual bool) {
+		t.Helper()
+		c.eventually(what, func() error {
+			if timeout := c.replica(member()).raft.ReloadableConfig().HeartbeatTimeout; (timeout == consensus.HeartbeatTimeout) != isUsual {
+				return fmt.Errorf("the timeout is %s", timeout)
+			}
+			return nil
+		})
+	}
+	awaitTimeout("all follow", c.leader, false)
+	away := (c.leader() + 1) % 3
+	c.isolate(away, true)
+	awaitTimeout("one is away", c.leader, true)
+	c.isolate(away, false)
+	awaitTimeout("it is back", c.leader, false)
+	former := c.leader()
+	c.eventually("it hands over", func() error { return c.nodes[former].StepDown(t.Context()) })
+	awaitTimeout("it follows", func() int { return former }, true)
 }

@@ -177,7 +177,7 @@ func (r *replica) run() {
 	r.work.Go(r.leadWhenElected)
 	r.work.Go(func() { r.measured.Bound(r.ctx, r.raft, consensus.MaxTrailing) })
 	r.work.Go(func() { r.contact.Watch(r.ctx, n.changed.notify) })
-	r.work.Go(func() { r.contact.HastenElections(r.ctx, n.logger) })
+	r.work.Go(func() { r.contact.HastenElections(r.ctx) })
 	r.work.Go(func() { r.registrar.Run(r.ctx, r.raft) })
 	r.work.Go(r.watchMembers)
 }

@@ -6,6 +6,8 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
+
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // writer is the goroutine that has the file.
@@ -30,7 +32,7 @@ type syncResult struct {
 }
 
 func (w *writer) run(ctx context.Context) {
-	tick := time.NewTicker(syncInterval)
+	tick := time.NewTimer(inventory.UntilTick(syncInterval))
 	defer tick.Stop()
 	w.flush()
 	for {
@@ -38,6 +40,7 @@ func (w *writer) run(ctx context.Context) {
 		case one := <-w.t.queue:
 			w.writeQueued(one)
 		case <-tick.C:
+			tick.Reset(inventory.UntilTick(syncInterval))
 			w.sum(false)
 			w.flush()
 			w.startSync()

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // Announcer tells the followers at once what is committed, for the length of a term. The
@@ -41,16 +43,22 @@ func NewAnnouncer(r *raft.Raft, t *Transport, term uint64) *Announcer {
 }
 
 // Announce tells all followers that the log is committed up to an index, which has to be
-// one of this term. What is not urgent they learn with the next message of the library.
+// one of this term. What is not urgent they learn with the next Flush.
 func (a *Announcer) Announce(index uint64, isUrgent bool) {
 	a.committed.Store(index)
-	if !isUrgent {
-		return
+	if isUrgent {
+		a.Flush()
 	}
+}
+
+// Flush announces what has not been announced to a follower yet.
+func (a *Announcer) Flush() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, f := range a.followers {
-		f.notify()
+		if f.index.Load() != a.committed.Load() {
+			f.notify()
+		}
 	}
 }
 
@@ -96,7 +104,7 @@ func (a *Announcer) Run(ctx context.Context, start func(func())) {
 				cancel()
 			}
 			return
-		case <-time.After(time.Second):
+		case <-time.After(inventory.UntilTick(time.Second)):
 		}
 	}
 }

@@ -21,15 +21,15 @@ import (
 	storev1 "github.com/doproxy/doproxy/proto/doproxy/store/v1"
 )
 
-// The library's clocks. A leader that reaches no quorum gives up after LeaderLease, well
+// The library's clocks. A leader that reaches no quorum gives up after LeaderLease,
 // before a follower that hears of no leader stands for election.
 const (
 	HeartbeatTimeout = 500 * time.Millisecond
 	ElectionTimeout  = 500 * time.Millisecond
-	LeaderLease      = 400 * time.Millisecond
+	LeaderLease      = HeartbeatTimeout
 	// commitTimeout is how soon a follower that no announcement reached learns what is
-	// committed.
-	commitTimeout = 250 * time.Millisecond
+	// committed. Renewals of leases come more often.
+	commitTimeout = 600 * time.Millisecond
 )
 
 // DefaultSnapshotEntries is about how many entries of the log a member applies again

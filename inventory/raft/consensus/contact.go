@@ -2,11 +2,12 @@ package consensus
 
 import (
 	"context"
-	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // lostAfter is how long there is no leader before watches end.
@@ -102,7 +103,7 @@ func (c *Contact) rank() (rank int) {
 // HastenElections has the library check whether the leader is silent when it may be,
 // until ctx ends. By itself the library checks at random times, which on average is after
 // twice the HeartbeatTimeout; and it takes two that have noticed to elect another.
-func (c *Contact) HastenElections(ctx context.Context, logger *slog.Logger) {
+func (c *Contact) HastenElections(ctx context.Context) {
 	var last time.Time
 	wait, limit := standAfter, standAfter
 	for {
@@ -117,17 +118,13 @@ func (c *Contact) HastenElections(ctx context.Context, logger *slog.Logger) {
 		if wait = limit - time.Since(last); wait > 0 {
 			continue
 		}
-		wait = standAfter
+		wait = inventory.UntilTick(HeartbeatTimeout)
 		if last.IsZero() || c.raft.State() != raft.Follower {
 			continue
 		}
 		// A follower checks at once when its HeartbeatTimeout is made shorter.
-		config := c.raft.ReloadableConfig()
-		for _, change := range []time.Duration{-1, 1} {
-			config.HeartbeatTimeout += change
-			if err := c.raft.ReloadConfig(config); err != nil {
-				logger.Debug("the store's clocks stay as they are", "error", err)
-			}
+		for _, timeout := range []time.Duration{HeartbeatTimeout + 1, HeartbeatTimeout} {
+			setTimeout(c.raft, timeout)
 		}
 	}
 }

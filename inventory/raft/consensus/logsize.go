@@ -61,7 +61,6 @@ func (l *MeasuredLog) Bound(ctx context.Context, r *raft.Raft, most int64) {
 		}
 		mean := max(1, (nowBytes-bytes)/(nowEntries-entries))
 		entries, bytes = nowEntries, nowBytes
-		conf.TrailingLogs = min(usual, max(minTrailing, uint64(most/mean)))
-		_ = r.ReloadConfig(conf) // it refuses values that make no sense
+		reload(r, func(c *raft.ReloadableConfig) { c.TrailingLogs = min(usual, max(minTrailing, uint64(most/mean))) })
 	}
 }

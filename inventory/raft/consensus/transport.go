@@ -28,7 +28,7 @@ type Transport struct {
 	mu       sync.Mutex
 	follows  map[raft.ServerID]followed
 	followed chan struct{}               // closed, and replaced, with each change of follows
-	answered map[raft.ServerID]time.Time // when a server last answered with its disk, which heartbeats do not
+	awaited  map[raft.ServerID]time.Time // since when a server has not answered with its disk, which heartbeats do not need
 }
 
 // followed is when the last message was sent that a server took as one of the leader
@@ -53,7 +53,7 @@ func NewTransport(stream raft.StreamLayer, self string, closed <-chan struct{}, 
 		MaxRPCsInFlight: 1,
 	})
 	return &Transport{Transport: network, network: network, self: raft.ServerID(self), closed: closed, began: time.Now(),
-		follows: map[raft.ServerID]followed{}, followed: make(chan struct{}), answered: map[raft.ServerID]time.Time{}}
+		follows: map[raft.ServerID]followed{}, followed: make(chan struct{}), awaited: map[raft.ServerID]time.Time{}}
 }
 
 // Attach gives the transport the library that uses it.
@@ -85,13 +85,16 @@ const repeatAfter = 100 * time.Millisecond
 // that was away for long without entries for ten seconds after it is back.
 func (t *Transport) AppendEntries(id raft.ServerID, address raft.ServerAddress,
 	args *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) error {
+	isHeartbeat := args.PrevLogEntry == 0 && len(args.Entries) == 0
+	if !isHeartbeat {
+		t.noteQuestion(id)
+	}
 	for {
 		if t.isHung() {
 			return errHung
 		}
 		sent := time.Now()
 		err := t.network.AppendEntries(id, t.addressOf(id, address), args, answer)
-		isHeartbeat := args.PrevLogEntry == 0 && len(args.Entries) == 0
 		if err == nil {
 			t.noteAnswer(id, args.Term, sent, isHeartbeat, answer.Success)
 		}
@@ -106,11 +109,19 @@ func (t *Transport) AppendEntries(id raft.ServerID, address raft.ServerAddress,
 	}
 }
 
+func (t *Transport) noteQuestion(id raft.ServerID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.awaited[id].IsZero() {
+		t.awaited[id] = time.Now()
+	}
+}
+
 func (t *Transport) noteAnswer(id raft.ServerID, term uint64, sent time.Time, isHeartbeat, success bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !isHeartbeat {
-		t.answered[id] = time.Now()
+		delete(t.awaited, id)
 	} else if success {
 		t.follows[id] = followed{term, sent}
 		close(t.followed)
@@ -118,12 +129,21 @@ func (t *Transport) noteAnswer(id raft.ServerID, term uint64, sent time.Time, is
 	}
 }
 
-// KeepsUp says whether a server has answered lately with its disk: it gets a message
-// from the leader after commitTimeout to twice as long.
+// areAllFollowing says whether every other server has answered one of the last two heartbeats.
+func (t *Transport) areAllFollowing() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return !slices.ContainsFunc(Servers(t.raft.Load()), func(s raft.Server) bool {
+		return s.ID != t.self && time.Since(t.follows[s.ID].sent) > 5*HeartbeatInterval/2
+	})
+}
+
+// KeepsUp says whether a server answers with its disk within HeartbeatTimeout. It is asked with each entry, such as a renewal of leases.
 func (t *Transport) KeepsUp(id raft.ServerID) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return time.Since(t.answered[id]) < 3*commitTimeout
+	since, isAwaited := t.awaited[id]
+	return !isAwaited || time.Since(since) < HeartbeatTimeout
 }
 
 // RequestPreVote implements raft.WithPreVote. It asks again for as long as an election

@@ -36,7 +36,7 @@ func (a *Admin) HandOver(onlyAble bool) error {
 	}
 	var errs error
 	for _, m := range able {
-		err := consensus.Wait(a.opts.Context, a.raft.LeadershipTransferToServer(raft.ServerID(m.Id), raft.ServerAddress(m.Address)))
+		err := consensus.Wait(a.opts.Context, consensus.Transfer(a.raft, raft.ServerID(m.Id), raft.ServerAddress(m.Address)))
 		if err == nil {
 			return nil
 		}

@@ -97,7 +97,7 @@ func (g *Registrar) Run(ctx context.Context, r *raft.Raft) {
 		case <-ctx.Done():
 			return
 		case <-g.Changed:
-		case <-time.After(checkEvery):
+		case <-time.After(inventory.UntilTick(checkEvery)):
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/raft/consensus"
 	storev1 "github.com/doproxy/doproxy/proto/doproxy/store/v1"
 )
@@ -86,9 +87,8 @@ func (a *Admin) Run(ctx context.Context) {
 		}
 	}
 	began := time.Now()
-	tick := time.NewTicker(min(time.Second, a.opts.StableAfter))
-	defer tick.Stop()
 	for {
+		tick := time.After(inventory.UntilTick(min(time.Second, a.opts.StableAfter)))
 		servers := a.observe(ctx)
 		now := time.Now()
 		l := limits{a.opts.StableAfter, a.opts.DeadAfter}
@@ -100,7 +100,7 @@ func (a *Admin) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-tick:
 		}
 		a.apply(ctx, nextChange(servers, now, l))
 		if err := a.retireAuthority(ctx, servers); err != nil {

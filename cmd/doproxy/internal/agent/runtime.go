@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	runtimemetrics "runtime/metrics"
 	"time"
+
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // limitCores has the agent compute on half of the cores that it may use. HAProxy needs them, and an agent's work comes in small pieces, for
@@ -25,17 +27,14 @@ func tuneCollector(ctx context.Context) {
 	debug.SetGCPercent(300)
 	live := []runtimemetrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	var limit int64
-	for tick := time.NewTicker(time.Second); ; {
+	for {
 		runtimemetrics.Read(live)
 		// With a limit close to what lives, Go would do little else than collect.
 		if next := max(usualMemory, int64(live[0].Value.Uint64())*3/2); next != limit { // setting it stops all goroutines
 			limit = next
 			debug.SetMemoryLimit(limit)
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			tick.Stop()
+		if pause(ctx, inventory.UntilTick(time.Second)) != nil {
 			return
 		}
 	}

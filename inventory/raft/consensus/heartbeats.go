@@ -1,0 +1,64 @@
+package consensus
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// HeartbeatInterval is the time between a leader's heartbeats.
+const HeartbeatInterval = HeartbeatTimeout / 4
+
+// The library sends a server a heartbeat when it has sent none for one to two tenths of its timeout, at random. With quietTimeout, the
+// heartbeats of SendHeartbeats come before that, and the library's own only if those fail to come, as while the disk is slow.
+const quietTimeout = 11 * HeartbeatInterval
+
+// SendHeartbeats has a leader send its heartbeats to all servers at the same time, until ctx ends with the term. Those of the library would
+// wake it for each server apart, and nearly twice as often. announce is called with each.
+//
+// Each is a question to the library, so that the transport notices when the library hangs.
+func (q *Quorum) SendHeartbeats(ctx context.Context, announce func()) {
+	defer setTimeout(q.raft, HeartbeatTimeout)
+	for ctx.Err() == nil {
+		if q.transport.areAllFollowing() {
+			setTimeout(q.raft, quietTimeout)
+		} else { // the library waits for up to half of its timeout before it tries a server again
+			setTimeout(q.raft, HeartbeatTimeout)
+		}
+		announce()
+		q.Confirm(ctx)
+		select {
+		case <-ctx.Done():
+		case <-time.After(inventory.UntilTick(HeartbeatInterval)):
+		}
+	}
+}
+
+// Transfer has the library hand the leadership to a server. It takes no writes until that is done, or its timeout is over.
+func Transfer(r *raft.Raft, id raft.ServerID, address raft.ServerAddress) raft.Future {
+	setTimeout(r, HeartbeatTimeout)
+	return r.LeadershipTransferToServer(id, address)
+}
+
+// setTimeout sets the library's HeartbeatTimeout. Its ElectionTimeout may not be shorter.
+func setTimeout(r *raft.Raft, timeout time.Duration) {
+	reload(r, func(c *raft.ReloadableConfig) {
+		c.HeartbeatTimeout, c.ElectionTimeout = timeout, max(timeout, ElectionTimeout)
+	})
+}
+
+// reloading keeps one change of the library's configuration from undoing another.
+var reloading sync.Mutex
+
+// reload changes the configuration of the running library.
+func reload(r *raft.Raft, change func(*raft.ReloadableConfig)) {
+	reloading.Lock()
+	defer reloading.Unlock()
+	c := r.ReloadableConfig()
+	change(&c)
+	_ = r.ReloadConfig(c) // it refuses only timeouts that contradict each other, and those of this package do not
+}
