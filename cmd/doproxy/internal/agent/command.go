@@ -60,8 +60,10 @@ Ending the agent does not end HAProxy.`,
 			if os.Getenv("GOMAXPROCS") == "" {
 				limitCores()
 			}
-			relaxTimers()
 			logger := newLogger(os.Stderr, l, cfg.Node)
+			if err := relaxTimers(); err != nil {
+				logger.Debug("the timer slack stays as it is", "error", err)
+			}
 			o, err := Open(cmd.Context(), cfg, version, logger)
 			if err != nil && !errors.Is(err, syscall.EADDRINUSE) { // the agent before may be ending
 				return &cli.Failure{Err: err, Exit: cli.ExitUsage}

@@ -3,4 +3,4 @@
 package agent
 
 // relaxTimers does nothing: only Linux has a timer slack.
-func relaxTimers() {}
+func relaxTimers() error { return nil }
