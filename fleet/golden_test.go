@@ -293,6 +293,7 @@ func putRecord(s *inventory.State, kv inventory.KV) (err error) {
 func (g *goldenCorpus) facts(from *goldenFacts) *Facts {
 	f := NewFacts(from.Term)
 	f.ThrottledUntil = from.Hold
+	f.hasSeenWholeList = true // the corpus is from before new leaders waited for that
 	if !from.ListSent.IsZero() {
 		all := make([]cloud.Droplet, 0, len(from.Listed))
 		for _, i := range from.Listed {

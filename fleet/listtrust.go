@@ -72,7 +72,8 @@ func (v *view) awaitsWholeList(pool *inventory.Pool) bool {
 func (p *shared) reportPartialList(pool *inventory.Pool) {
 	p.out.awaitCloud(later(p.restoredAt(pool), p.f.Term))
 	p.out.addCondition("partial "+pool.Name, EventHeld, pool.Name, "", fmt.Sprintf("pool %s: DigitalOcean's list lacks droplets, and so may "+
-		"lack some that have no record: none is created until it is whole, for %.0f minutes at most", pool.Name, listDoubt.Minutes()))
+		"lack some that have no record: none is created until it is whole, or this leader has waited for %.0f minutes", pool.Name,
+		listDoubt.Minutes()))
 }
 
 // countListDue returns how many droplets on record the list should have.
