@@ -24,11 +24,7 @@ const quietTimeout = 11 * HeartbeatInterval
 func (q *Quorum) SendHeartbeats(ctx context.Context, announce func()) {
 	defer setTimeout(q.raft, HeartbeatTimeout)
 	for ctx.Err() == nil {
-		if q.transport.areAllFollowing() {
-			setTimeout(q.raft, quietTimeout)
-		} else { // the library waits for up to half of its timeout before it tries a server again
-			setTimeout(q.raft, HeartbeatTimeout)
-		}
+		reload(q.raft, func(c *raft.ReloadableConfig) { setTimeouts(c, q.transport.leaderTimeout()) })
 		announce()
 		q.Confirm(ctx)
 		select {
@@ -38,17 +34,32 @@ func (q *Quorum) SendHeartbeats(ctx context.Context, announce func()) {
 	}
 }
 
-// Transfer has the library hand the leadership to a server. It takes no writes until that is done, or its timeout is over.
-func Transfer(r *raft.Raft, id raft.ServerID, address raft.ServerAddress) raft.Future {
-	setTimeout(r, HeartbeatTimeout)
-	return r.LeadershipTransferToServer(id, address)
+// leaderTimeout is the timeout that the library is to have now. It waits for up to half of that before it tries a server again, and takes no
+// writes for all of it when a transfer fails.
+func (t *Transport) leaderTimeout() time.Duration {
+	if t.transfers.Load() > 0 || !t.areAllFollowing() {
+		return HeartbeatTimeout
+	}
+	return quietTimeout
 }
 
-// setTimeout sets the library's HeartbeatTimeout. Its ElectionTimeout may not be shorter.
+// Transfer has the library hand the leadership to a server, and waits for the outcome.
+func (t *Transport) Transfer(ctx context.Context, id raft.ServerID, address raft.ServerAddress) error {
+	t.transfers.Add(1)
+	defer t.transfers.Add(-1)
+	r := t.raft.Load()
+	setTimeout(r, HeartbeatTimeout)
+	return Wait(ctx, r.LeadershipTransferToServer(id, address))
+}
+
+// setTimeout sets the HeartbeatTimeout of the running library.
 func setTimeout(r *raft.Raft, timeout time.Duration) {
-	reload(r, func(c *raft.ReloadableConfig) {
-		c.HeartbeatTimeout, c.ElectionTimeout = timeout, max(timeout, ElectionTimeout)
-	})
+	reload(r, func(c *raft.ReloadableConfig) { setTimeouts(c, timeout) })
+}
+
+// setTimeouts sets HeartbeatTimeout, and ElectionTimeout, which may not be shorter.
+func setTimeouts(c *raft.ReloadableConfig, timeout time.Duration) {
+	c.HeartbeatTimeout, c.ElectionTimeout = timeout, max(timeout, ElectionTimeout)
 }
 
 // reloading keeps one change of the library's configuration from undoing another.

@@ -24,6 +24,8 @@ type Transport struct {
 	// time since began; 0 while no answer is due.
 	askedAt atomic.Int64
 	moved   sync.Map // newAddress by server id
+	// transfers counts those of the leadership that are under way.
+	transfers atomic.Int32
 
 	mu       sync.Mutex
 	follows  map[raft.ServerID]followed

@@ -9,7 +9,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/doproxy/doproxy/inventory"
-	"github.com/doproxy/doproxy/inventory/raft/consensus"
 	storev1 "github.com/doproxy/doproxy/proto/doproxy/store/v1"
 )
 
@@ -36,7 +35,7 @@ func (a *Admin) HandOver(onlyAble bool) error {
 	}
 	var errs error
 	for _, m := range able {
-		err := consensus.Wait(a.opts.Context, consensus.Transfer(a.raft, raft.ServerID(m.Id), raft.ServerAddress(m.Address)))
+		err := a.opts.Transport.Transfer(a.opts.Context, raft.ServerID(m.Id), raft.ServerAddress(m.Address))
 		if err == nil {
 			return nil
 		}
