@@ -29,6 +29,7 @@ type Facts struct {
 	began     bool // the nodes were seen once
 	inventory inventory.Revision
 	changed   inventory.Revision // what lastChange made of that
+	newest    newestDroplet
 	// certificate is the neededCertificate.
 	certificate int64
 

@@ -57,7 +57,7 @@ func (f *Facts) Observe(s *inventory.State, now time.Time) {
 		return
 	}
 	if s.Inventory != f.inventory || f.changed == 0 {
-		f.inventory, f.changed = s.Inventory, lastChange(s)
+		f.inventory, f.changed = s.Inventory, f.lastChange(s)
 	}
 	t := timesOf(s.Settings.Ingress)
 	f.certificate = neededCertificate(s)
@@ -247,11 +247,32 @@ func countServers(s *inventory.State, node *inventory.Node) map[string]serverCou
 // lastChange is the revision of the last change to a pool or droplet that has a
 // record. State.Inventory is not it: that is the revision of the listing if there
 // was none since, which no node has to come to.
-func lastChange(s *inventory.State) (last inventory.Revision) {
+func (f *Facts) lastChange(s *inventory.State) inventory.Revision {
+	last := f.newest.update(s.SortedDroplets())
 	for p := range s.Pools.Values() {
 		last = max(last, p.Mod)
 	}
-	for d := range s.Droplets.Values() {
+	return last
+}
+
+// newestDroplet follows the highest revision of the droplets' records. It goes through all only when that record is deleted.
+type newestDroplet struct {
+	sorted   []*inventory.Droplet
+	revision inventory.Revision
+}
+
+func (n *newestDroplet) update(sorted []*inventory.Droplet) inventory.Revision {
+	removed, added := inventory.ChangedDroplets(n.sorted, sorted)
+	n.sorted = sorted
+	if highestMod(removed) == n.revision && highestMod(added) < n.revision {
+		n.revision = highestMod(sorted)
+	}
+	n.revision = max(n.revision, highestMod(added))
+	return n.revision
+}
+
+func highestMod(droplets []*inventory.Droplet) (last inventory.Revision) {
+	for _, d := range droplets {
 		last = max(last, d.Mod)
 	}
 	return last
