@@ -159,6 +159,7 @@ func (w *owner) acceptPending() {
 	}
 	w.servers.beginRamps(w.want, &p.config, w.o.Now())
 	w.servers.moving = p.config.moving()
+	w.sampling.noteDrains(w.servers.moving, p.revision)
 	w.want = &p.config
 	w.advanceRamps() // a file may be written before the next converge
 	w.updatePanic()

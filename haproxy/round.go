@@ -19,6 +19,7 @@ type round struct {
 
 	questions  []string // to the newest worker
 	isComplete bool     // they are about all servers
+	servers    int      // about how many those are
 	// toReplaced is what workers that reloads have replaced are asked; empty: nothing.
 	toReplaced string
 	counts     bool          // the figures of pools are to be renewed
@@ -46,7 +47,7 @@ func (q *round) run(ctx context.Context) answers {
 	if a.err != nil {
 		return a
 	}
-	newest := &reading{hasAllServers: q.isComplete}
+	newest := &reading{hasAllServers: q.isComplete, servers: make([]runtime.Row, 0, q.servers)}
 	if a.err = q.client.Stats(ctx, q.reader, newest.add, q.questions...); a.err != nil {
 		return a
 	}

@@ -72,7 +72,7 @@ const (
 	// sample may vouch for it.
 	vouchAfter = 50 * time.Millisecond
 	// holdInterval is that of samples while a server should serve but waits
-	// for its first check.
+	// for its first check, and when a drain has begun.
 	holdInterval = 50 * time.Millisecond
 	// sampleTimeout is how long HAProxy may take for a sample before it is held for hung; timePerServer is how long for each of
 	// its servers, if that is more.
@@ -108,6 +108,8 @@ type sampling struct {
 	// The revision that the next sample may vouch for, and since when it has been applied.
 	vouched      int64
 	vouchedSince time.Time
+	// drainedAt is the last revision that took the weight from a server. Its drain waits for a sample that vouches for that.
+	drainedAt int64
 }
 
 func newSampling(o Options) sampling {
@@ -157,11 +159,11 @@ func (s *sampling) follow(pid int, o Options) {
 }
 
 // sampleIfDue begins a round, unless one is under way. While a server should
-// serve it does not wait for the next one: its first check may have ended.
+// serve it does not wait for the next one: its first check may have ended. Nor does a drain that has begun.
 func (w *owner) sampleIfDue(ctx context.Context) {
 	s, now := &w.sampling, w.o.Now()
-	isHeldTooLong := w.held() > 0 && now.Sub(s.vouchedSince) >= holdInterval
-	if s.isBusy || now.Before(s.next) && !isHeldTooLong {
+	isAwaited := w.isSampleAwaited() && now.Sub(s.vouchedSince) >= holdInterval
+	if s.isBusy || now.Before(s.next) && !isAwaited {
 		return
 	}
 	s.isBusy = true
@@ -183,11 +185,10 @@ func (w *owner) sampleIfDue(ctx context.Context) {
 		counts: w.want != nil && len(w.want.Counted) > 0 && now.Sub(s.last.Counted) >= w.o.StatsInterval/2,
 	}
 	if isComplete {
-		servers := 0
 		for _, has := range w.servers.lastKnown {
-			servers += len(has)
+			q.servers += len(has)
 		}
-		q.timeout = max(sampleTimeout, time.Duration(servers)*timePerServer)
+		q.timeout = max(sampleTimeout, time.Duration(q.servers)*timePerServer)
 	}
 	switch {
 	case w.want == nil || len(w.want.Canaries) == 0:
@@ -366,12 +367,30 @@ func (w *owner) count(a *answers) {
 
 var errReplaced = errors.New("the worker was replaced by a reload that was not ours")
 
+// isSampleAwaited says whether a server waits for its first check, or for the first sample that covers its drain.
+func (w *owner) isSampleAwaited() bool {
+	s := &w.sampling
+	return w.held() > 0 || s.last.Revision < s.drainedAt && s.drainedAt <= w.sync.Status().ServersApplied
+}
+
+// noteDrains takes in the servers that have no weight as of a revision.
+func (s *sampling) noteDrains(moving []string, revision int64) {
+	s.drainedAt = min(s.drainedAt, revision) // revisions begin anew in another store
+	for _, key := range moving {
+		backend, name, _ := strings.Cut(key, "/")
+		if h, _ := s.last.Server(backend, name); h.Weight > 0 {
+			s.drainedAt = revision
+			return
+		}
+	}
+}
+
 func (w *owner) sampleInterval() time.Duration {
 	switch {
-	case w.held() > 0:
+	case w.isSampleAwaited():
 		return holdInterval
 	case w.isMoving() || w.want != nil && w.want.Closing:
-		return w.o.FastStatsInterval
+		return inventory.UntilTick(w.o.FastStatsInterval)
 	}
 	return w.o.StatsInterval
 }

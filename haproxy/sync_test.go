@@ -663,3 +663,24 @@ func TestUnwritableFileIsReported(t *testing.T) {
 	r.wait("the error is gone", func(s haproxy.Status) bool { return s.Error == "" })
 	r.fileShows("www-1=100 www-2=100")
 }
+
+// A drain does not wait for the samples that are taken at intervals.
+func TestDrainIsSampledAtOnce(t *testing.T) {
+	beside(t)
+	r := newRig(t)
+	r.options.StatsInterval, r.options.FastStatsInterval = time.Hour, time.Hour
+	web := &r.cfg.Backends[0]
+	web.Servers = []haproxy.Server{newApp(t, "www-1").server(100)}
+	r.start()
+	r.apply()
+	r.answers("www-1")
+	web.Servers[0].Weight = 0
+	r.apply()
+	r.eventually("a sample that covers the drain", func() error {
+		s := r.sync.Sample()
+		if h, _ := s.Server("web", "www-1"); s.Revision < r.rev || h.Weight != 0 {
+			return fmt.Errorf("revision %d of %d: %+v", s.Revision, r.rev, h)
+		}
+		return nil
+	})
+}
