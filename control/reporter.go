@@ -125,11 +125,13 @@ func (r *reporter) run(ctx context.Context, term Committer) {
 	defer again.Stop()
 	backoff := inventory.Backoff{Min: reportInterval, Max: 5 * time.Second}
 	for {
+		isTimed := false
 		select {
 		case <-ctx.Done():
 			return
 		case <-r.change:
 		case <-again.C:
+			isTimed = true
 		}
 		report, complete := r.merged()
 		if last == nil && !complete && time.Since(began) < completeWithin {
@@ -137,7 +139,11 @@ func (r *reporter) run(ctx context.Context, term Committer) {
 		}
 		if last != nil {
 			interval := intervalBetween(*last, report)
-			if wait := time.Until(written.Add(interval)); interval == 0 || wait > 0 {
+			wait := time.Until(written.Add(interval))
+			if interval == usageInterval && !isTimed {
+				wait = max(wait, inventory.UntilTick(inventory.WriteTick))
+			}
+			if interval == 0 || wait > 0 {
 				if interval != 0 && interval != callsInterval { // calls alone wait for something more
 					again.Reset(wait)
 				}

@@ -18,7 +18,6 @@ import (
 const (
 	journalQueue  = 256                    // events that wait while the store is away
 	journalBatch  = 64                     // events in one transaction
-	journalGather = 100 * time.Millisecond // in which events that belong together come
 	journalLife   = 24 * time.Hour         // of an event, at least
 	journalLease  = time.Hour              // how long one lease takes new events
 	journalFlush  = time.Second            // for what is queued when Run ends
@@ -97,9 +96,9 @@ func (j *Journal) Run(ctx context.Context) error {
 	}
 }
 
-// gather adds to an event those that come soon after it.
+// gather adds to an event those that come until the next tick.
 func (j *Journal) gather(ctx context.Context, first Event) []Event {
-	batch, soon := []Event{first}, time.After(journalGather)
+	batch, soon := []Event{first}, time.After(UntilTick(WriteTick))
 	for len(batch) < journalBatch {
 		select {
 		case e := <-j.queue:

@@ -16,11 +16,10 @@ import (
 const (
 	// Every node reads every report. So the time after one grows with its size and the number of nodes, so that all nodes together write
 	// reportRate bytes a second at most. That does not hold for reports so large that the longest time is too short.
-	minReportInterval, maxReportInterval = 50 * time.Millisecond, 5 * time.Second
-	reportRate                           = 1 << 20
-	// reportDelay lets the nodes apply a change before they all report it, and
-	// collects in one report what one change brings.
-	reportDelay = 10 * time.Millisecond
+	reportRate        = 1 << 20
+	maxReportInterval = 5 * time.Second
+	// urgentDelay collects in one report what a change of HAProxy's state brings.
+	urgentDelay = 10 * time.Millisecond
 )
 
 // Source is a part of the agent that finds conditions of this node.
@@ -254,17 +253,26 @@ func (r *Reporter) awaitChange(ctx context.Context, wake <-chan struct{}, report
 	}
 }
 
-// awaitNextReport waits for reportDelay, and until all nodes have had the time to write a report as large as the last one. That HAProxy
-// has failed or is about to stop does not wait for that: addresses depend on it.
+// awaitNextReport waits until all nodes have had the time to write a report as large as the last one, and then for the next tick. That HAProxy
+// has failed or is about to stop waits for neither: addresses depend on it.
 func (r *Reporter) awaitNextReport(ctx context.Context, last writtenReport) error {
 	size := len(last.value) * r.o.Mirror.State().Nodes.Len()
 	due := last.at.Add(min(time.Duration(size)*time.Second/reportRate, maxReportInterval))
-	for wait := max(reportDelay, minReportInterval-time.Since(last.at)); ; wait = minReportInterval {
-		if err := pause(ctx, wait); err != nil {
-			return err
+	tick := time.NewTimer(inventory.UntilTick(inventory.WriteTick))
+	defer tick.Stop()
+	for {
+		if f := r.current(); f.status.State != last.haproxy || f.isLeaving != last.isLeaving {
+			return pause(ctx, urgentDelay)
 		}
-		if f := r.current(); !time.Now().Before(due) || f.status.State != last.haproxy || f.isLeaving != last.isLeaving {
-			return nil
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-r.changed:
+		case <-tick.C:
+			if !time.Now().Before(due) {
+				return nil
+			}
+			tick.Reset(inventory.UntilTick(inventory.WriteTick))
 		}
 	}
 }

@@ -45,10 +45,43 @@ func TestLargeReportsAreRare(t *testing.T) {
 		}
 		for _, state := range []haproxy.State{haproxy.Failed, haproxy.Running} {
 			r.SetStatus(haproxy.Status{State: state})
-			time.Sleep(2 * minReportInterval)
+			time.Sleep(2 * urgentDelay)
 			if got := copied.State().Nodes.Get("lb-1").HAProxy; got != string(state) {
 				t.Errorf("HAProxy is %s, and the report has %q", state, got)
 			}
+		}
+	})
+}
+
+// TestNodesReportTogether: the store gets what nodes find within one tick at the same time, in one report of each.
+func TestNodesReportTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store, keys, logger := inventorytest.NewMemory(), inventory.KeysOf("test"), slog.New(slog.DiscardHandler)
+		copied := mirror.New(store, keys, logger)
+		go func() { _ = copied.Run(t.Context()) }()
+		var reporters []*Reporter
+		for _, name := range []string{"lb-1", "lb-2"} {
+			r := NewReporter(ReporterOptions{
+				Self: Identity{Name: name}, Keys: keys, Mirror: copied, Store: store, Leaser: store, TTL: 2 * time.Second, Logger: logger, Now: time.Now,
+			})
+			r.SetStatus(haproxy.Status{State: haproxy.Running})
+			go func() { _ = r.Run(t.Context()) }()
+			reporters = append(reporters, r)
+		}
+		time.Sleep(time.Second + inventory.UntilTick(inventory.WriteTick))
+		before := copied.State().Revision
+		for applied := range int64(4) {
+			time.Sleep(inventory.WriteTick / 5)
+			reporters[applied%2].SetStatus(haproxy.Status{State: haproxy.Running, Applied: applied + 1})
+		}
+		synctest.Wait()
+		if writes := copied.State().Revision - before; writes != 0 {
+			t.Errorf("%d reports before the tick", writes)
+		}
+		time.Sleep(inventory.WriteTick / 5)
+		synctest.Wait()
+		if s := copied.State(); s.Revision-before != 2 || s.Nodes.Get("lb-1").Applied != 3 || s.Nodes.Get("lb-2").Applied != 4 {
+			t.Errorf("%d reports at the tick, the last ones %+v", s.Revision-before, s.SortedNodes())
 		}
 	})
 }

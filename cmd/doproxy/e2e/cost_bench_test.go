@@ -30,7 +30,8 @@ func BenchmarkCost(b *testing.B) {
 }
 
 func measureCost(b *testing.B, t *table, store string, size int) {
-	c := start(b, "--store", store, "--desired", "0", "--sim-arg=--droplet-limit=20000", "--sim-arg=--rate-limit-hour=0",
+	c := start(b, "--store", store, "--desired", "0", "--sim-arg=--droplet-limit=20000",
+		"--sim-arg=--rate-limit-hour=0", "--sim-arg=--rate-limit-minute=0",
 		`--sim-arg=--behaviour={"select":{"image":"debian-12-x64"},"behaviour":{"no_app":true}}`)
 	c.fill(size)
 	leader := c.leader(0)
