@@ -20,7 +20,7 @@ type Controller struct {
 	IsUnused func(*inventory.State) bool
 	// CallTimeout bounds a call that has no Timeout of its own.
 	CallTimeout time.Duration
-	// MinInterval is the least time between two passes; the first change after a quiet
+	// MinInterval is the least time between two passes; the first change of a pool or droplet after a quiet
 	// time is acted on at once.
 	MinInterval time.Duration
 	// RetryMin and RetryMax bound the pause after a write that failed: RetryMin after the

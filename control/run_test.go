@@ -278,3 +278,32 @@ func TestNoPlanOnRestoredStore(t *testing.T) {
 		})
 	}
 }
+
+// One pass takes in the reports that come together, and a controller's own write brings one pass.
+func TestPassesAreFew(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := controltest.NewCluster(t)
+		defer c.Stop()
+		m := &maker{cluster: c, make: slowly}
+		var plans atomic.Int32
+		defer c.Lead("lb-1", c.Store, func() (control.Controller, error) {
+			controller, err := m.controller()
+			controller.Plan = func(v control.View) control.Plan { plans.Add(1); return m.plan(v) }
+			return controller, err
+		})()
+		time.Sleep(time.Minute + inventory.UntilTick(inventory.WriteTick))
+		plans.Store(0)
+		for _, name := range []string{"lb-1", "lb-2", "lb-3"} {
+			c.Put(c.Keys.Node(name), inventory.Node{Name: name})
+			time.Sleep(time.Millisecond)
+		}
+		if time.Sleep(time.Minute); plans.Swap(0) != 1 {
+			t.Error("three reports of one tick do not bring one plan")
+		}
+		addPool(c)
+		time.Sleep(time.Second / 2)
+		if n := plans.Load(); n != 2 {
+			t.Errorf("%d plans for a pool and the write that it brings", n)
+		}
+	})
+}

@@ -11,8 +11,12 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// commitTimeout bounds one transaction.
-const commitTimeout = 5 * time.Second
+const (
+	// commitTimeout bounds one transaction.
+	commitTimeout = 5 * time.Second
+	// gatherTick is the period within which the writes of one inventory.WriteTick usually arrive.
+	gatherTick = inventory.WriteTick / 10
+)
 
 // Runtime is the time that a Runner lives in, and what runs its calls.
 type Runtime interface {
@@ -41,7 +45,8 @@ type Runner struct {
 	written    inventory.Revision // of the last own write: a state to plan from has it
 	failures   int                // of commits, in a row
 	conditions conditions
-	isUnused   bool // the last plan has reported on a state that has nothing for the controller
+	planned    *inventory.State // of the last plan; nil before the first
+	isUnused   bool             // the last plan has reported on a state that has nothing for the controller
 
 	// Calls that outlive the term have a context of their own.
 	outliving     context.Context
@@ -113,13 +118,22 @@ func (r *Runner) plan(ctx context.Context) (Plan, bool) {
 		view.Budget = r.options.Budget.Allowances(time.Now()).InClock(r.runtime.At)
 	}
 	plan := r.controller.Plan(view)
+	r.planned = state
 	r.isUnused = plan.Report != nil && r.controller.IsUnused != nil && r.controller.IsUnused(state)
 	return plan, true
 }
 
-// needsPass says whether a change of the inventory may concern the controller.
-func (r *Runner) needsPass() bool {
-	return !r.isUnused || !r.controller.IsUnused(r.options.Mirror.State())
+// needsPass says whether a change of the inventory may concern the controller, and how long that pass can wait. Reports and events come
+// several at a time, so that one pass can take in all of them.
+func (r *Runner) needsPass() (isNeeded bool, wait time.Duration) {
+	state := r.options.Mirror.State()
+	if state == r.planned || r.isUnused && r.controller.IsUnused(state) {
+		return false, 0
+	}
+	if r.planned != nil && state.Inventory == r.planned.Inventory {
+		wait = inventory.UntilTick(gatherTick)
+	}
+	return true, wait
 }
 
 // commit writes a group in one transaction and records its events.

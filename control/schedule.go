@@ -39,13 +39,13 @@ func (s *scheduler) run(ctx context.Context, wake <-chan struct{}, r *Runner) {
 	for ctx.Err() == nil {
 		began := s.Now()
 		next, earliest := r.Pass(ctx)
-		s.rest(ctx, wake, r.needsPass, timer, next, later(earliest, began.Add(s.minInterval)))
+		s.rest(ctx, wake, r, timer, next, later(earliest, began.Add(s.minInterval)))
 	}
 }
 
 // rest waits until something happened or next has come, and in any case until
 // earliest.
-func (s *scheduler) rest(ctx context.Context, wake <-chan struct{}, needsPass func() bool, timer *time.Timer, next, earliest time.Time) {
+func (s *scheduler) rest(ctx context.Context, wake <-chan struct{}, r *Runner, timer *time.Timer, next, earliest time.Time) {
 	due := false
 	for {
 		now := s.Now()
@@ -69,7 +69,10 @@ func (s *scheduler) rest(ctx context.Context, wake <-chan struct{}, needsPass fu
 		case <-ctx.Done():
 			return
 		case <-heard:
-			due = needsPass()
+			var wait time.Duration
+			if due, wait = r.needsPass(); wait > 0 {
+				earliest = later(earliest, s.Now().Add(wait))
+			}
 		case finish := <-s.finished:
 			finish()
 			due = true
