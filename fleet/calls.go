@@ -13,7 +13,7 @@ import (
 // calls are those of a decision that depend on no write.
 func (c *controller) calls(s *inventory.State, d Decision) (all []control.Call) {
 	f := c.facts
-	causes := deleteCauses(s, d.Deletes)
+	causes := c.deleteCauses(s, d.Deletes)
 	for _, id := range d.Deletes {
 		call := control.NewCallFor("delete droplet", id, f.StartDelete, c.sendDelete, f.EndDelete, "id", id)
 		call.Cause = causes[id]
@@ -72,14 +72,12 @@ func createCause(writes []Write, x Create) (cause *inventory.Cause) {
 }
 
 // deleteCauses returns for whom droplets are deleted, by their ids.
-func deleteCauses(s *inventory.State, ids []int64) map[int64]*inventory.Cause {
+func (c *controller) deleteCauses(s *inventory.State, ids []int64) map[int64]*inventory.Cause {
 	causes := map[int64]*inventory.Cause{}
-	if len(ids) == 0 {
-		return causes
-	}
-	for d := range s.Droplets.Values() {
-		if slices.Contains(ids, d.ID) && (d.ReasonType == inventory.ReasonRemoved || d.ReasonType == inventory.ReasonSurplus) {
-			causes[d.ID] = d.Cause
+	for _, id := range ids {
+		d := s.Droplets.Get(c.facts.resting.names[id])
+		if d != nil && (d.ReasonType == inventory.ReasonRemoved || d.ReasonType == inventory.ReasonSurplus) {
+			causes[id] = d.Cause
 		}
 	}
 	return causes
@@ -89,7 +87,7 @@ func deleteCauses(s *inventory.State, ids []int64) map[int64]*inventory.Cause {
 func (c *controller) tagBatch(s *inventory.State, b *inventory.DeleteBatch) control.Call {
 	call := control.NewCallFor("tag droplets to delete", b, c.facts.StartTagBatch, c.sendTagBatch, c.facts.EndTagBatch,
 		"batch", b.Name, "droplets", len(b.IDs))
-	call.Asked, call.Timeout, call.Cause = b.Requested, batchTimeout, batchCause(s, b)
+	call.Asked, call.Timeout, call.Cause = b.Requested, batchTimeout, c.batchCause(s, b)
 	return call
 }
 
@@ -101,20 +99,20 @@ func (c *controller) batchStep(s *inventory.State, step BatchStep) control.Call 
 		start := func(b *inventory.DeleteBatch, now time.Time) { f.StartDeleteBatch(b, c.Settings.ListLag, now) }
 		call = control.NewCallFor("delete droplets", b, start, c.sendDeleteBatch, f.EndDeleteBatch,
 			"batch", b.Name, "ids", b.IDs)
-		call.Timeout, call.Cause = batchTimeout, batchCause(s, b)
+		call.Timeout, call.Cause = batchTimeout, c.batchCause(s, b)
 	}
 	return call
 }
 
 // batchCause returns for whom the droplets of a batch are deleted, if that is one request for all.
-func batchCause(s *inventory.State, b *inventory.DeleteBatch) (cause *inventory.Cause) {
-	causes := deleteCauses(s, b.IDs)
+func (c *controller) batchCause(s *inventory.State, b *inventory.DeleteBatch) (cause *inventory.Cause) {
+	causes := c.deleteCauses(s, b.IDs)
 	for _, id := range b.IDs {
-		switch c := causes[id]; {
-		case c == nil, cause != nil && cause.RequestID != c.RequestID:
+		switch one := causes[id]; {
+		case one == nil, cause != nil && cause.RequestID != one.RequestID:
 			return nil
 		default:
-			cause = c
+			cause = one
 		}
 	}
 	return cause

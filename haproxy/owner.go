@@ -158,7 +158,7 @@ func (w *owner) acceptPending() {
 		w.link.retryAt = time.Time{}
 	}
 	w.servers.beginRamps(w.want, &p.config, w.o.Now())
-	w.servers.moving = p.config.moving()
+	w.servers.findUnusual(&p.config)
 	w.sampling.noteDrains(w.servers.moving, p.revision)
 	w.want = &p.config
 	w.advanceRamps() // a file may be written before the next converge

@@ -21,7 +21,8 @@ type servers struct {
 	unchecked map[string]time.Time
 	leaving   map[string]leaving
 	// moving are the keys of wanted servers that boot or drain.
-	moving []string
+	moving  []string
+	unusual map[string]unusualServers // of what is wanted, by backend
 	// ramps are the servers, by such a key, whose weight grows; panicking has the backends whose
 	// ejected servers serve.
 	ramps     map[string]ramp
@@ -194,17 +195,30 @@ func (w *owner) checkInterval(backend string) time.Duration {
 // isMoving says whether a wanted server boots or drains.
 func (w *owner) isMoving() bool { return len(w.servers.moving) > 0 }
 
-// moving returns the servers with weight 0: they boot or drain.
-func (c *Config) moving() (keys []string) {
-	for i := range c.Backends {
-		b := &c.Backends[i]
-		for j := range b.Servers {
-			if b.Servers[j].Weight == 0 {
-				keys = append(keys, b.Name+"/"+b.Servers[j].Name)
+// unusualServers are those of one backend that are not just serving.
+type unusualServers struct {
+	of         []Server
+	moving     []string // keys of those with weight 0
+	hasEjected bool
+}
+
+// findUnusual takes in what is wanted. It goes through the backends whose servers have changed.
+func (s *servers) findUnusual(want *Config) {
+	before := s.unusual
+	s.unusual, s.moving = make(map[string]unusualServers, len(want.Backends)), nil
+	for i := range want.Backends {
+		b := &want.Backends[i]
+		u := before[b.Name]
+		if !isSameSlice(u.of, b.Servers) {
+			u = unusualServers{of: b.Servers, hasEjected: hasEjected(b)}
+			for j := range b.Servers {
+				if b.Servers[j].Weight == 0 {
+					u.moving = append(u.moving, b.Name+"/"+b.Servers[j].Name)
+				}
 			}
 		}
+		s.unusual[b.Name], s.moving = u, append(s.moving, u.moving...)
 	}
-	return keys
 }
 
 // separateIDs takes the ServerID from servers of a backend that have that of one

@@ -197,7 +197,7 @@ func (w *owner) updatePanic() {
 	}
 	for i := range w.want.Backends {
 		b := &w.want.Backends[i]
-		panics := hasEjected(b) && isPanicking(b, func(server string) bool {
+		panics := w.servers.unusual[b.Name].hasEjected && isPanicking(b, func(server string) bool {
 			h, isKnown := sample.Server(b.Name, server)
 			return isKnown && h.Up && !w.servers.isHeld(b.Name, server)
 		})

@@ -16,12 +16,12 @@ import (
 )
 
 const (
-	journalQueue  = 256                    // events that wait while the store is away
-	journalBatch  = 64                     // events in one transaction
-	journalLife   = 24 * time.Hour         // of an event, at least
-	journalLease  = time.Hour              // how long one lease takes new events
-	journalFlush  = time.Second            // for what is queued when Run ends
-	journalMaxTry = 5                      // of one batch that the store refuses
+	journalQueue  = 256            // events that wait while the store is away
+	journalBatch  = 64             // events in one transaction
+	journalLife   = 24 * time.Hour // of an event, at least
+	journalLease  = time.Hour      // how long one lease takes new events
+	journalFlush  = time.Second    // for what is queued when Run ends
+	journalMaxTry = 5              // of one batch that the store refuses
 )
 
 // Journal records events, best effort: whoever records one neither waits nor

@@ -2,8 +2,8 @@ package inventory
 
 import "time"
 
-// WriteTick is the period of writes that may wait for a moment: reports and events. Those of all nodes then come to the store together, which
-// syncs its disk once for them, and wakes each node once.
+// WriteTick is the period of writes that may wait for a moment: reports and events. Those of all nodes then come to the store together,
+// which syncs its disk once for them, and wakes each node once.
 const WriteTick = 125 * time.Millisecond
 
 // UntilTick returns how long it is until the wall clock shows a multiple of a period: more than zero, and no more than the period. What an

@@ -253,8 +253,8 @@ func (r *Reporter) awaitChange(ctx context.Context, wake <-chan struct{}, report
 	}
 }
 
-// awaitNextReport waits until all nodes have had the time to write a report as large as the last one, and then for the next tick. That HAProxy
-// has failed or is about to stop waits for neither: addresses depend on it.
+// awaitNextReport waits until all nodes have had the time to write a report as large as the last one, and then for the next tick. That
+// HAProxy has failed or is about to stop waits for neither: addresses depend on it.
 func (r *Reporter) awaitNextReport(ctx context.Context, last writtenReport) error {
 	size := len(last.value) * r.o.Mirror.State().Nodes.Len()
 	due := last.at.Add(min(time.Duration(size)*time.Second/reportRate, maxReportInterval))

@@ -52,6 +52,9 @@ type RouteCheck struct {
 	found  map[haproxy.RouteExample]routeResult
 	pools  inventory.Pools
 	routes []haproxy.RouteExample // of pools
+
+	droplets inventory.Droplets
+	serves   map[string]bool // what isServing has found of these droplets, by pool
 }
 
 // routeResult is what came of the requests for one route.
@@ -73,7 +76,7 @@ const (
 
 // NewRouteCheck returns a RouteCheck that does nothing until Run.
 func NewRouteCheck(o RouteCheckOptions) *RouteCheck {
-	c := &RouteCheck{o: o, found: map[haproxy.RouteExample]routeResult{}}
+	c := &RouteCheck{o: o, found: map[haproxy.RouteExample]routeResult{}, serves: map[string]bool{}}
 	if len(o.Binds) == 0 {
 		return c
 	}
@@ -121,16 +124,33 @@ func (c *RouteCheck) examples(state *inventory.State) []haproxy.RouteExample {
 	pools := state.PoolsOf(c.o.Node)
 	if !inventory.IsServedAlike(c.pools, pools) {
 		routed := haproxy.Config{Backends: haproxy.RoutedBackends(pools)}
-		c.routes = routed.RouteExamples()
+		c.routes, c.serves = routed.RouteExamples(), map[string]bool{}
 	}
 	c.pools = pools
-	serves := map[string]bool{}
-	for p := range pools.Values() {
-		serves[p.Name] = !p.StartsOnDemand() && slices.ContainsFunc(state.PoolDroplets(p.Name), func(d *inventory.Droplet) bool {
+	for name := range state.Droplets.Changed(c.droplets) {
+		for _, d := range []*inventory.Droplet{c.droplets.Get(name), state.Droplets.Get(name)} {
+			if d != nil {
+				delete(c.serves, d.Pool)
+			}
+		}
+	}
+	c.droplets = state.Droplets
+	return slices.DeleteFunc(slices.Clone(c.routes), func(e haproxy.RouteExample) bool {
+		p := pools.Get(e.Backend)
+		return p == nil || p.StartsOnDemand() || !c.isServing(state, p.Name)
+	})
+}
+
+// isServing says whether a droplet of a pool gets requests. c.mu is held.
+func (c *RouteCheck) isServing(state *inventory.State, pool string) bool {
+	serves, isKnown := c.serves[pool]
+	if !isKnown {
+		serves = slices.ContainsFunc(state.PoolDroplets(pool), func(d *inventory.Droplet) bool {
 			return d.Phase == inventory.Serving && !d.IsEjected()
 		})
+		c.serves[pool] = serves
 	}
-	return slices.DeleteFunc(slices.Clone(c.routes), func(e haproxy.RouteExample) bool { return !serves[e.Backend] })
+	return serves
 }
 
 // Run tries routes until ctx ends.

@@ -46,7 +46,7 @@ func New(c cloud.Templates) (control.Controller, error) {
 	}
 	return control.Controller{
 		Name: "preflight", Plan: (&controller{cloud: c}).plan, CallTimeout: time.Minute,
-		MinInterval: 250 * time.Millisecond, RetryMin: 50 * time.Millisecond, RetryMax: 5 * time.Second,
+		MinInterval: time.Second, RetryMin: 50 * time.Millisecond, RetryMax: 5 * time.Second,
 	}, nil
 }
 

@@ -34,8 +34,8 @@ func (q *Quorum) SendHeartbeats(ctx context.Context, announce func()) {
 	}
 }
 
-// leaderTimeout is the timeout that the library is to have now. It waits for up to half of that before it tries a server again, and takes no
-// writes for all of it when a transfer fails.
+// leaderTimeout is the timeout that the library is to have now. It waits for up to half of that before it tries a server again, and takes
+// no writes for all of it when a transfer fails.
 func (t *Transport) leaderTimeout() time.Duration {
 	if t.transfers.Load() > 0 || !t.areAllFollowing() {
 		return HeartbeatTimeout

@@ -30,7 +30,7 @@ func tuneCollector(ctx context.Context) {
 	for {
 		runtimemetrics.Read(live)
 		// With a limit close to what lives, Go would do little else than collect.
-		if next := max(usualMemory, int64(live[0].Value.Uint64())*3/2); next != limit { // setting it stops all goroutines
+		if next := max(usualMemory, 2*int64(live[0].Value.Uint64())); next != limit { // setting it stops all goroutines
 			limit = next
 			debug.SetMemoryLimit(limit)
 		}
