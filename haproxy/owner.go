@@ -159,7 +159,7 @@ func (w *owner) acceptPending() {
 	}
 	w.servers.beginRamps(w.want, &p.config, w.o.Now())
 	w.servers.findUnusual(&p.config)
-	w.sampling.noteDrains(w.servers.moving, p.revision)
+	w.noteDrains()
 	w.want = &p.config
 	w.advanceRamps() // a file may be written before the next converge
 	w.updatePanic()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -373,15 +374,12 @@ func (w *owner) isSampleAwaited() bool {
 	return w.held() > 0 || s.last.Revision < s.drainedAt && s.drainedAt <= w.sync.Status().ServersApplied
 }
 
-// noteDrains takes in the servers that have no weight as of a revision.
-func (s *sampling) noteDrains(moving []string, revision int64) {
-	s.drainedAt = min(s.drainedAt, revision) // revisions begin anew in another store
-	for _, key := range moving {
-		backend, name, _ := strings.Cut(key, "/")
-		if h, _ := s.last.Server(backend, name); h.Weight > 0 {
-			s.drainedAt = revision
-			return
-		}
+// noteDrains finds out whether a server loses its weight with the revision that is to be wanted next.
+func (w *owner) noteDrains() {
+	s := &w.sampling
+	s.drainedAt = min(s.drainedAt, w.wantRevision) // revisions begin anew in another store
+	if w.want != nil && slices.ContainsFunc(w.servers.moving, func(key string) bool { return w.wantedWeight(key) > 0 }) {
+		s.drainedAt = w.wantRevision
 	}
 }
 
