@@ -97,12 +97,14 @@ func subtract(a, b inventory.GenerationSample) inventory.GenerationSample { retu
 // combine returns a plus b times sign. It changes neither.
 func combine(a, b inventory.GenerationSample, sign int64) inventory.GenerationSample {
 	times := maps.Clone(a.ResponseTimes)
+	if times == nil && len(b.ResponseTimes) > 0 {
+		times = make(inventory.ResponseTimes, len(b.ResponseTimes))
+	}
 	for bucket, n := range b.ResponseTimes {
-		if times == nil {
-			times = inventory.ResponseTimes{}
-		}
-		if times[bucket] += sign * n; times[bucket] == 0 {
+		if sum := times[bucket] + sign*n; sum == 0 {
 			delete(times, bucket)
+		} else {
+			times[bucket] = sum
 		}
 	}
 	return inventory.GenerationSample{

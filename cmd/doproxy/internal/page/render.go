@@ -8,6 +8,7 @@ import (
 	"html/template"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/doproxy/doproxy/cmd/doproxy/internal/view"
@@ -66,18 +67,18 @@ func sentence(text string) string {
 	return strings.ToUpper(text[:1]) + text[1:]
 }
 
-var templates = func() map[string]*template.Template {
+var templates = sync.OnceValue(func() map[string]*template.Template {
 	all := map[string]*template.Template{}
 	for _, name := range []string{"overview", "pool", "balancers", "events", "change", "login", "problem"} {
 		all[name] = template.Must(template.New("frame.html").Funcs(words).ParseFS(embedded, "files/frame.html", "files/"+name+".html"))
 	}
 	return all
-}()
+})
 
 // render answers with a view. r, if not nil, may say what the browser has already.
 func (p *Page) render(w http.ResponseWriter, r *http.Request, code int, name string, data any) {
 	var b bytes.Buffer
-	if err := templates[name].Execute(&b, data); err != nil {
+	if err := templates()[name].Execute(&b, data); err != nil {
 		p.Logger.Error("the page cannot be made", "view", name, "error", err)
 		http.Error(w, "the page cannot be made: the node's log says why", http.StatusInternalServerError)
 		return
