@@ -5,15 +5,15 @@ LDFLAGS := -s -w -X main.version=$(VERSION)
 .DEFAULT_GOAL := build
 
 # One set of flags for programs, packages, tests and linters, so that each dependency is compiled once. The race detector alone needs
-# cgo, and so has everything compiled for itself.
-export GOFLAGS := $(strip $(shell $(GO) env GOFLAGS) -trimpath)
+# cgo, and so has everything compiled for itself. Debugging information would be stripped by the linker.
+export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS) -trimpath -gcflags=github.com/doproxy/...=-dwarf=false)
 export CGO_ENABLED := 0
 
 # Tests of processes and stores wait most of the time, so that each core has two.
 SIDE_BY_SIDE := $(shell echo $$((2 * $$(nproc))))
 
 # Tests that `make lint` has run with these flags are not run again by `make test`. golangci-lint vets.
-TEST = RAPID_CHECKS=50 DOPROXY_BIN=$(CURDIR)/bin $(GO) test -vet=off -timeout 40m -parallel $(SIDE_BY_SIDE)
+TEST = GOGC=400 RAPID_CHECKS=50 DOPROXY_BIN=$(CURDIR)/bin $(GO) test -vet=off -timeout 40m -parallel $(SIDE_BY_SIDE)
 
 .PHONY: help
 help: ## list the targets
@@ -39,7 +39,7 @@ test-programs: haproxy build package bin/etcd bin/etcd-debian bin/promtool bin/p
 # The end-to-end tests take longest, and so begin first.
 .PHONY: test
 test: test-programs ## every test, on real etcd and real HAProxy
-	nice env GOGC=400 $(TEST) $(COMPUTING) & computing=$$!; \
+	nice env $(TEST) $(COMPUTING) & computing=$$!; \
 	$(TEST) -parallel $$(($(SIDE_BY_SIDE) + 1)) ./cmd/doproxy/e2e $$($(GO) list ./... | grep -vxF "$$($(GO) list $(COMPUTING) $(TIMED))"); others=$$?; \
 	$(TEST) -p $$(($$(nproc) + 1)) $(TIMED); timed=$$?; \
 	wait $$computing && exit $$((others | timed))

@@ -173,6 +173,9 @@ func TestPredictWithoutPrices(t *testing.T) {
 
 // TestPredictIsQuick compares what a forecast takes with writing the droplets down as JSON, which is as slow on a machine that is busy.
 func TestPredictIsQuick(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long under the race detector, and computes in one goroutine")
+	}
 	for name, change := range map[string]func(s *inventory.State, p *inventory.Pool){
 		"out": func(_ *inventory.State, p *inventory.Pool) { p.Desired = 2000 },
 		"in":  func(_ *inventory.State, p *inventory.Pool) { p.Desired, p.ScaleInAllowance = 0, 1000 },

@@ -112,6 +112,9 @@ func TestAnswersFit(t *testing.T) {
 // TestInventoryIsFull: there is an end to what operators, or strangers at an API that
 // asks for nothing, can have every node keep in memory. What is there can be changed.
 func TestInventoryIsFull(t *testing.T) {
+	if testing.Short() {
+		t.Skip("megabytes of user data take too long under the race detector")
+	}
 	c := newCluster(t, 1)
 	n := c.nodes[0]
 	fill := func(from, to, userData int) {

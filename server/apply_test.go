@@ -150,6 +150,9 @@ func TestApplyWhatWasShown(t *testing.T) {
 // What one transaction does not take is done in several, and an error says how
 // far it came.
 func TestApplyMuch(t *testing.T) {
+	if testing.Short() {
+		t.Skip("megabytes of user data take too long under the race detector")
+	}
 	c := newCluster(t, 1)
 	n := c.nodes[0]
 	var pools []*pb.Pool

@@ -33,6 +33,7 @@ func TestMain(m *testing.M) {
 	if order := os.Getenv(attackVariable); order != "" {
 		os.Exit(attackMain(order))
 	}
+	os.Unsetenv("GOGC") // make sets it for the compiler, and an agent would obey
 	os.Exit(m.Run())
 }
 

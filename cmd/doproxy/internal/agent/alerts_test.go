@@ -214,6 +214,9 @@ var figures = []struct {
 // TestAlerts has clusters fail in simulated time, and Debian's promtool say which alerts of deploy/alerts.yml fire then. What happens
 // every day fires none.
 func TestAlerts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("its clusters live in simulated time, and the rest is promtool")
+	}
 	agent.Promtool(t, "check", "rules", alertFile)
 	text, err := os.ReadFile(alertFile)
 	if err != nil {

@@ -15,6 +15,9 @@ import (
 
 // A status and the progress of work fit any window, and what says most stays.
 func TestDisplaysFitTheWindow(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long under the race detector, and computes in one goroutine")
+	}
 	f := nightmare()
 	for i := range 30 {
 		p := proto.Clone(f.pools[0]).(*doproxyv1.Pool)
