@@ -14,6 +14,7 @@ SIDE_BY_SIDE := $(shell echo $$((2 * $$(nproc))))
 
 # Tests that `make lint` has run with these flags are not run again by `make test`. golangci-lint vets.
 TEST = GOGC=400 RAPID_CHECKS=50 DOPROXY_BIN=$(CURDIR)/bin $(GO) test -vet=off -timeout 40m -parallel $(SIDE_BY_SIDE)
+TEST_WAITING = $(TEST) -parallel $$(($(SIDE_BY_SIDE) + 1))
 
 .PHONY: help
 help: ## list the targets
@@ -40,7 +41,7 @@ test-programs: haproxy build package bin/etcd bin/etcd-debian bin/promtool bin/p
 .PHONY: test
 test: test-programs ## every test, on real etcd and real HAProxy
 	nice env $(TEST) $(COMPUTING) & computing=$$!; \
-	$(TEST) -parallel $$(($(SIDE_BY_SIDE) + 1)) ./cmd/doproxy/e2e $$($(GO) list ./... | grep -vxF "$$($(GO) list $(COMPUTING) $(TIMED))"); others=$$?; \
+	$(TEST_WAITING) ./cmd/doproxy/e2e $$($(GO) list ./... | grep -vxF "$$($(GO) list $(COMPUTING) $(TIMED))"); others=$$?; \
 	$(TEST) -p $$(($$(nproc) + 1)) $(TIMED); timed=$$?; \
 	wait $$computing && exit $$((others | timed))
 
@@ -70,7 +71,7 @@ verify: lint breaking race ## what a change must pass beside the tests
 .PHONY: lint
 lint: bin/golangci-lint bin/buf bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openapiv2 ## linters, formatting, imports, retired names, stale generated files
 	$(GO) mod tidy -diff
-	$(TEST) ./docs ./proto ./cmd/doproxy/internal/config
+	$(TEST_WAITING) ./docs ./proto ./cmd/doproxy/internal/config
 	bin/buf lint
 	bin/golangci-lint run
 
