@@ -14,7 +14,6 @@ SIDE_BY_SIDE := $(shell echo $$((2 * $$(nproc))))
 
 # Tests that `make lint` has run with these flags are not run again by `make test`. golangci-lint vets.
 TEST = GOGC=400 RAPID_CHECKS=50 DOPROXY_BIN=$(CURDIR)/bin $(GO) test -vet=off -timeout 40m -parallel $(SIDE_BY_SIDE)
-TEST_WAITING = $(TEST) -parallel $$(($(SIDE_BY_SIDE) + 1))
 
 .PHONY: help
 help: ## list the targets
@@ -31,7 +30,9 @@ demo: haproxy build ## a whole cluster on this machine against a simulated Digit
 # These packages have a clock of their own, and compute all the time. They get what the others leave of the cores.
 COMPUTING := ./fleet/... ./ingress ./cmd/doproxy/internal/agent/...
 # These have leases and health checks of a second or two, and so run when the end-to-end tests are over.
-TIMED := ./inventory/raft/... ./haproxy/... ./server ./inventory/etcd ./election/...
+TIMED := ./inventory/raft ./haproxy ./server ./inventory/etcd ./inventory/raft/... ./haproxy/... ./election/...
+# These end-to-end tests mostly wait, for a name's time to live or a certificate's, and so run beside the others.
+IDLE := ^Test(Surge|RollingRestart|OldSnapshot|OlderCluster|HTTPSByItself|Entry|MigrateStore)$$
 
 .PHONY: test-programs
 test-programs: ARCHITECTURES = $(shell $(GO) env GOARCH)
@@ -41,9 +42,12 @@ test-programs: haproxy build package bin/etcd bin/etcd-debian bin/promtool bin/p
 .PHONY: test
 test: test-programs ## every test, on real etcd and real HAProxy
 	nice env $(TEST) $(COMPUTING) & computing=$$!; \
-	$(TEST_WAITING) ./cmd/doproxy/e2e $$($(GO) list ./... | grep -vxF "$$($(GO) list $(COMPUTING) $(TIMED))"); others=$$?; \
-	$(TEST) -p $$(($$(nproc) + 1)) $(TIMED); timed=$$?; \
-	wait $$computing && exit $$((others | timed))
+	$(TEST) -parallel 2 -run '$(IDLE)' ./cmd/doproxy/e2e & idle=$$!; \
+	$(TEST) -parallel $$(($(SIDE_BY_SIDE) + 1)) -skip '$(IDLE)' ./cmd/doproxy/e2e & e2e=$$!; \
+	$(TEST) -p $$((($$(nproc) + 1) / 2)) $$($(GO) list ./... | grep -vxF "$$($(GO) list ./cmd/doproxy/e2e $(COMPUTING) $(TIMED))"); others=$$?; \
+	wait $$idle; idle=$$?; wait $$e2e; e2e=$$?; \
+	$(TEST) -p $(SIDE_BY_SIDE) $(TIMED); timed=$$?; \
+	wait $$computing && exit $$((idle | e2e | others | timed))
 
 SIMULATE = GOGC=800 $(GO) test -vet=off -count=1 -timeout 2h ./cmd/doproxy/internal/agent/simulation
 .PHONY: simulate
@@ -71,7 +75,7 @@ verify: lint breaking race ## what a change must pass beside the tests
 .PHONY: lint
 lint: bin/golangci-lint bin/buf bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openapiv2 ## linters, formatting, imports, retired names, stale generated files
 	$(GO) mod tidy -diff
-	$(TEST_WAITING) ./docs ./proto ./cmd/doproxy/internal/config
+	$(TEST) ./docs ./proto ./cmd/doproxy/internal/config
 	bin/buf lint
 	bin/golangci-lint run
 
