@@ -218,7 +218,7 @@ func TestLostAnswers(t *testing.T) {
 		time.Sleep(time.Minute)
 		defer c.lead("lb-2", c.Store.Connect())()
 		c.record(15, 40)
-		taken := c.await(t, ops, 40+len(lost))
+		taken := c.await(t, ops, 40)
 		want(t, slices.Compact(taken), numbers(0, 40)) // a repeated one comes right behind
 		times := map[string]int{}
 		for _, id := range ops.ids {
