@@ -11,6 +11,7 @@ import (
 
 	"github.com/doproxy/doproxy/control/controltest"
 	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/inventory/inventorytest"
 )
 
 // predict what comes of a change of the pool web.
@@ -171,7 +172,7 @@ func TestPredictWithoutPrices(t *testing.T) {
 	}
 }
 
-// TestPredictIsQuick compares what a forecast takes with writing the droplets down as JSON, which is as slow on a machine that is busy.
+// TestPredictIsQuick compares the processor time of a forecast with that of writing the droplets down as JSON.
 func TestPredictIsQuick(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes long under the race detector, and computes in one goroutine")
@@ -185,21 +186,17 @@ func TestPredictIsQuick(t *testing.T) {
 		},
 	} {
 		const most = 100 // times as long as writing
-		forecast, writing := time.Hour, time.Hour
-		for rounds := 0; rounds < 3 || rounds < 20 && forecast > most*writing; rounds++ {
-			in := priced(1000)
-			began := time.Now()
-			p := predict(t, in, change) // with the check that the input stays as it was
-			forecast = min(forecast, time.Since(began))
-			if len(p.Creates)+len(p.Deletes) != 1000 {
+		in := priced(1000)
+		forecast := inventorytest.ProcessorTime(func() {
+			if p := predict(t, in, change); len(p.Creates)+len(p.Deletes) != 1000 {
 				t.Fatalf("%s: %d creates, %d deletes", name, len(p.Creates), len(p.Deletes))
 			}
-			began = time.Now()
+		})
+		writing := inventorytest.ProcessorTime(func() {
 			if _, err := json.Marshal(slices.Collect(in.State.Droplets.Values())); err != nil {
 				t.Fatal(err)
 			}
-			writing = min(writing, time.Since(began))
-		}
+		})
 		t.Logf("%s: %s, and %s to write the droplets down", name, forecast, writing)
 		if forecast > most*writing {
 			t.Errorf("%s took %s, which is %d times as long as writing the droplets down", name, forecast, forecast/writing)

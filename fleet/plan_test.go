@@ -83,6 +83,8 @@ func story(d Decision) string {
 					w.Pool.Import)
 			case w.Rollout != nil:
 				add("rollout %d %s", w.Rollout.Generation, w.Rollout.Phase)
+			case w.Member != nil:
+				add("member %s", w.Member.Name)
 			case w.Delete:
 				add("forget %s", w.Droplet.Name)
 			default:

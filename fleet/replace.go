@@ -193,8 +193,10 @@ func (s *snapshot) proposeReplaced() (all []disruption) {
 				continue
 			}
 			available--
-		case available+unavailable-1 < desired && available < desired-r.maxUnavailable:
-			continue
+		case available >= desired-r.maxUnavailable:
+			unavailable--
+		case available+unavailable-1 < desired, s.healthOf(c.droplet.d) == inventory.Unchecked && !s.wasDown(c.droplet.d):
+			continue // clients may need one of which too few nodes know
 		default:
 			unavailable--
 		}

@@ -418,6 +418,28 @@ func TestRolloutWaitsForSurplus(t *testing.T) {
 	}
 }
 
+// TestRolloutKeepsWhatMayServe: two nodes are silent, and the third finds two outdated droplets down. Clients of the others may need them.
+func TestRolloutKeepsWhatMayServe(t *testing.T) {
+	in := resting(4)
+	in.State.Pools.Get("web").Desired = 3
+	in.State.Rollouts.Set("web", &inventory.Rollout{Pool: "web", Generation: 2, Phase: inventory.RolloutProgressing, Since: in.Now})
+	for _, name := range []string{"web-0", "web-1", "web-2"} {
+		in.State.Droplets.Get(name).TemplateHash = "older"
+	}
+	nodes := in.State.SortedNodes()
+	for _, n := range nodes {
+		in.State.Members.Set(n.Name, &inventory.Member{Name: n.Name})
+		n.Servers = map[string]inventory.ServerState{"web-1": {Health: inventory.Down}, "web-2": {Health: inventory.Down}}
+	}
+	if got := story(Plan(in)); !strings.Contains(got, "draining") {
+		t.Errorf("all nodes find them down, and none leaves: %s", got)
+	}
+	in.State.Nodes = inventory.MapOf(map[string]*inventory.Node{nodes[0].Name: nodes[0]})
+	if got := story(Plan(in)); strings.Contains(got, "draining") {
+		t.Errorf("one node of %d finds them down: %s", len(nodes), got)
+	}
+}
+
 // TestStalledRolloutSaysWhy: the condition has the cause, and no word that leads back to itself.
 func TestStalledRolloutSaysWhy(t *testing.T) {
 	for _, test := range []struct {

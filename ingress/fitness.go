@@ -36,6 +36,8 @@ type health struct {
 	lacking time.Time
 	// cutOff is when it becomes unfit for reaching no droplet; zero: it reaches one, or no node does. Until then it gets nothing.
 	cutOff time.Time
+	// cutOffEnds is when that is over because no other node reaches one either; zero: one does.
+	cutOffEnds time.Time
 }
 
 const lacksServers = "'s HAProxy has yet to get the servers of the inventory, and to check them"

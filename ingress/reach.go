@@ -9,19 +9,28 @@ import (
 const reachesNoDroplet = "'s HAProxy finds no droplet up, and another node does"
 
 // updateReach keeps the time from which a node counts as cut off from the droplets. Servers that it has not checked, as after a reload,
-// neither begin that nor end it.
+// neither begin that nor end it. That no other node reaches one either ends it only if that lasts: reports lag behind records that change
+// or vanish.
 func (h *health) updateReach(s *inventory.State, node *inventory.Node, t times, now time.Time) {
 	switch {
-	case node == nil || !s.MayBeCutOff(node):
-		h.cutOff = time.Time{}
-	case h.cutOff.IsZero() && s.IsCutOff(node):
+	case h.cutOff.IsZero() && node != nil && s.IsCutOff(node):
 		h.cutOff = now.Add(t.stale + checksApart(s))
+	case h.cutOff.IsZero():
+	case node != nil && s.MayBeCutOff(node):
+		h.cutOffEnds = time.Time{}
+	case node == nil || s.ReachesAny(node) || !h.cutOffEnds.IsZero() && !now.Before(h.cutOffEnds):
+		h.cutOff, h.cutOffEnds = time.Time{}, time.Time{}
+	case h.cutOffEnds.IsZero():
+		h.cutOffEnds = now.Add(t.stale / 2)
 	}
 }
 
 // reportCutOff reports the nodes that are unfit for reaching no droplet.
 func (p *planner) reportCutOff() {
 	for _, name := range p.order {
+		if ends := p.f.nodes[name].cutOffEnds; !ends.IsZero() {
+			p.planAgainAt(ends)
+		}
 		if since := p.f.nodes[name].cutOff; !since.IsZero() && !p.now.Before(since) {
 			p.condition("cut off "+name, EventCutOff, name, name+" reaches no droplet, and other nodes do").Fix =
 				"see whether it is in the droplets' VPC, and whether their firewall admits it"

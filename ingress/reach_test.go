@@ -43,6 +43,23 @@ func TestNodeThatReachesNoDroplet(t *testing.T) {
 			s.State.Nodes.Get("lb-2").Servers, s.State.Nodes.Get("lb-3").Servers = down, down
 			s.finds("lb-1", ago(time.Minute), inventory.Down, inventory.Down)
 		}, ""},
+		{"though the records vanish for a moment", func(s *scene) {
+			s.finds("lb-1", ago(time.Minute), down, down)
+			s.State.Droplets = inventory.Droplets{}
+			s.Facts.Observe(s.State, ago(time.Second))
+			s.finds("lb-1", ago(time.Second), down, down)
+		}, moved},
+		{"or for good, while another node holds their servers", func(s *scene) {
+			s.State.Nodes.Get("lb-2").Conditions = []inventory.Condition{{Pool: "web", Names: []string{"web-0"}}}
+			s.Facts.Observe(s.State, ago(time.Minute))
+			s.Facts.Observe(s.State, ago(time.Second))
+		}, "203.0.113.7 at lb-2 moves 1; note cut off lb-1; note cut off lb-3"},
+		{"not when the pool has had no droplets for a while", func(s *scene) {
+			s.finds("lb-1", ago(time.Minute), down, down)
+			s.State.Droplets = inventory.Droplets{}
+			s.Facts.Observe(s.State, ago(50*time.Second))
+			s.Facts.Observe(s.State, ago(40*time.Second))
+		}, ""},
 		{"gets none from the first moment on", func(s *scene) {
 			s.finds("lb-2", ago(time.Second), down, down)
 			s.vanishes("lb-1", noon)

@@ -116,8 +116,13 @@ func (s *State) IsCutOff(n *Node) bool { return s.MayBeCutOff(n) && !s.findsAny(
 
 // MayBeCutOff is IsCutOff but for droplets that the node has not checked.
 func (s *State) MayBeCutOff(n *Node) bool {
-	return len(n.Servers) > 0 && !s.findsAny(n, Up) &&
-		slices.ContainsFunc(s.SortedNodes(), func(other *Node) bool { return other.HAProxy == "running" && s.findsAny(other, Up) })
+	return n.HAProxy == "running" && !s.ReachesAny(n) && slices.ContainsFunc(s.SortedNodes(), s.ReachesAny)
+}
+
+// ReachesAny says whether a node's HAProxy runs, and finds a serving droplet up or has a server that the scale-in guard holds.
+func (s *State) ReachesAny(n *Node) bool {
+	isHold := func(c Condition) bool { return len(c.Names) > 0 }
+	return n.HAProxy == "running" && (slices.ContainsFunc(n.Conditions, isHold) || s.findsAny(n, Up))
 }
 
 // findsAny says whether a node reports this health of a droplet that serves.

@@ -90,8 +90,8 @@ func NewBalancer(o BalancerOptions) *Balancer {
 func (b *Balancer) Ready() <-chan struct{} { return b.ready }
 
 const (
-	// The copy on disk is written when nothing has changed for saveQuiet, and is behind for saveWithin at most. Only a node that
-	// starts without the store needs it.
+	// The copy on disk is written when nothing has changed for saveQuiet, and is behind for saveWithin at most. A node needs it if it
+	// starts without the store, or with a store that has lost records.
 	saveQuiet, saveWithin = 10 * time.Second, time.Minute
 	// holdInterval is how often the scale-in guard looks at the servers that it holds.
 	holdInterval = 2 * time.Second
@@ -121,7 +121,6 @@ func (b *Balancer) Run(ctx context.Context) error {
 		case <-b.recheck:
 			b.recheck = nil
 		case <-b.save:
-			b.save = nil
 			b.saveState()
 		}
 	}
@@ -148,7 +147,7 @@ func (b *Balancer) apply(state *inventory.State) {
 	if len(holds) > 0 {
 		b.recheck = time.After(holdInterval)
 	}
-	b.reportHolds(holds)
+	hasNewHolds := b.reportHolds(holds)
 	cfg := b.tracker.Wanted(b.o.Former.withServing(b.staged.of(next, b.o.Node)), want.region)
 	cfg.Closing, cfg.Nodes, cfg.Canaries = want.closing, want.nodes, want.canaries
 	want.entrance.set(&cfg)
@@ -156,7 +155,11 @@ func (b *Balancer) apply(state *inventory.State) {
 	b.o.HAProxy.Apply(cfg, int64(state.Inventory))
 	want.state = next
 	b.applied = want
-	if state.Listed {
+	switch {
+	case !state.Listed:
+	case hasNewHolds: // the store has nothing of these servers that the next agent could use
+		b.saveState()
+	default:
 		if b.unsaved.IsZero() {
 			b.unsaved = time.Now()
 		}
@@ -188,17 +191,12 @@ func (b *Balancer) isTrusted(state *inventory.State) bool {
 // health returns what HAProxy finds of a droplet. It may have said nothing of one that served: an agent may have just started, and HAProxy
 // may have been started with an older file.
 func (b *Balancer) health(d *inventory.Droplet) string {
-	switch h, isKnown := b.o.HAProxy.Sample().Server(d.Pool, haproxy.ServerName(d.ID)); {
-	case !isKnown:
-		return inventory.Unchecked
-	case h.Up:
-		return inventory.Up
-	}
-	return inventory.Down
+	h, _ := b.o.HAProxy.Sample().Server(d.Pool, haproxy.ServerName(d.ID))
+	return healthOf(h)
 }
 
 func (b *Balancer) saveState() {
-	b.unsaved = time.Time{}
+	b.save, b.unsaved = nil, time.Time{}
 	err := b.saved.Save(b.applied.state)
 	if err != nil {
 		b.o.Logger.Error("cannot keep the inventory on disk", "error", err)

@@ -10,10 +10,11 @@ import (
 )
 
 // reportHolds reports what the scale-in guard holds, and records events when that changes.
-func (b *Balancer) reportHolds(holds []scalein.HeldServers) {
+// It says whether a pool's held servers are others than before.
+func (b *Balancer) reportHolds(holds []scalein.HeldServers) (isNew bool) {
 	before := b.o.Reporter.Conditions(SourceScaleInGuard)
 	if len(holds) == 0 && len(before) == 0 {
-		return
+		return false
 	}
 	now := make([]inventory.Condition, 0, len(holds))
 	for _, h := range holds {
@@ -28,7 +29,7 @@ func (b *Balancer) reportHolds(holds []scalein.HeldServers) {
 				continue
 			}
 		}
-		now = append(now, c)
+		now, isNew = append(now, c), true
 		b.o.Logger.Error("the scale-in guard holds servers", "message", c.Message)
 		b.o.Journal.Record(inventory.Event{Type: c.Type, Pool: c.Pool, Node: c.Node, Message: c.Message, Fix: c.Fix})
 	}
@@ -39,6 +40,7 @@ func (b *Balancer) reportHolds(holds []scalein.HeldServers) {
 		})
 	}
 	b.o.Reporter.SetConditions(SourceScaleInGuard, now...)
+	return isNew
 }
 
 // heldMessage says what is held and why.

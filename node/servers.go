@@ -53,16 +53,11 @@ func (s *serverStates) read(st *inventory.State, droplets []*inventory.Droplet, 
 		}
 		h, _ := sample.Server(d.Pool, haproxy.ServerName(d.ID))
 		state := inventory.ServerState{
-			Health: inventory.Unchecked, Sessions: h.Sessions + h.Queue, Replaced: h.Replaced + sample.Unseen, Check: h.Check,
+			Health: healthOf(h), Sessions: h.Sessions + h.Queue, Replaced: h.Replaced + sample.Unseen, Check: h.Check,
 			IsUsed: d.Phase == inventory.Draining && h.Up && h.Weight > 0,
 		}
-		switch {
-		case !h.Checked:
+		if !h.Checked {
 			state.Check = "" // HAProxy says that the first check begins
-		case h.Up:
-			state.Health = inventory.Up
-		default:
-			state.Health = inventory.Down
 		}
 		if d.Phase == inventory.Serving && state.Health == inventory.Up {
 			continue
@@ -76,4 +71,15 @@ func (s *serverStates) read(st *inventory.State, droplets []*inventory.Droplet, 
 		s.states[d.Name] = state
 		s.droplets = append(s.droplets, d)
 	}
+}
+
+// healthOf returns inventory.Up, Down or Unchecked. The last is also that of a server which HAProxy does not have.
+func healthOf(h haproxy.ServerHealth) string {
+	switch {
+	case !h.Checked:
+		return inventory.Unchecked
+	case h.Up:
+		return inventory.Up
+	}
+	return inventory.Down
 }

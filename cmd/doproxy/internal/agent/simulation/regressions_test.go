@@ -30,7 +30,7 @@ var regressions = []regression{
 	{"drain_ends_by_another_clock", "fleet/clock.go", "later(in.recordedTime(since), in.Facts.Term).Add(within)", "in.deadline(since, within)"},
 	{"leader_writes_without_fence", "election/term.go", "append(guards, t.Fence())", "guards"},
 	{"vanished_records_leave_haproxy", "inventory/scalein/servers.go", "if last == nil {", "if true {"},
-	{"cut_off_node_keeps_address", "ingress/reach.go", "h.cutOff.IsZero() && s.IsCutOff(node)", "false"},
+	{"cut_off_node_keeps_address", "ingress/reach.go", "node != nil && s.IsCutOff(node)", "false"},
 	{"address_goes_to_node_without_servers", "ingress/fitness.go", "!h.catchingUp.IsZero() && !servesWithout(p.State, st.node)", "false"},
 }
 
