@@ -119,7 +119,7 @@ func (w *world) request(size func(before int) int, args ...string) {
 		after = append(after, size(n))
 	}
 	w.mayWant = append(w.mayWant, after...)
-	w.wanted = min(w.wanted, slices.Min(after)) // the next request may come before the next check
+	w.wanted = min(w.wanted, slices.Min(w.mayWant)) // a size may last for less than the time between two checks
 	if slices.Contains(w.mayWant, 0) {
 		for id := range w.serving {
 			w.dismissed[id] = time.Now()
