@@ -32,9 +32,13 @@ func KeepServing(last, state *inventory.State, health func(*inventory.Droplet) s
 		return state, nil
 	}
 	g := serverGuard{last: last, state: state, health: health, droplets: state.Droplets, pools: state.Pools, holds: map[string]*HeldServers{}}
-	for pool, leaving := range g.holdLost() {
-		g.holdBulkScaleIn(pool, leaving)
-		g.holdLast(pool, leaving)
+	leaving, lostDraining := g.holdLost()
+	for pool, droplets := range leaving {
+		g.holdBulkScaleIn(pool, droplets)
+		g.holdLast(pool, droplets)
+	}
+	for pool, droplets := range lostDraining {
+		g.holdLast(pool, droplets)
 	}
 	g.holdLostPools()
 	return g.result()
@@ -51,17 +55,18 @@ type serverGuard struct {
 	holds    map[string]*HeldServers // by pool
 }
 
-// holdLost holds droplets that served and whose records vanished or came back as new.
-// It returns those that are on their way out, by pool.
-func (g *serverGuard) holdLost() (leaving map[string][]*inventory.Droplet) {
-	leaving = map[string][]*inventory.Droplet{}
+// holdLost holds droplets that served and whose records vanished or came back as new. One that drained when its record vanished drains on.
+// It returns those that have begun to leave on record and those that drain without one, by pool.
+func (g *serverGuard) holdLost() (leaving, lostDraining map[string][]*inventory.Droplet) {
+	leaving, lostDraining = map[string][]*inventory.Droplet{}, map[string][]*inventory.Droplet{}
 	changed, _ := inventory.ChangedDroplets(g.last.SortedDroplets(), g.state.SortedDroplets())
 	for _, old := range changed {
 		now := g.state.Droplets.Get(old.Name)
-		if old == now || old.Phase != inventory.Serving {
-			continue
-		}
 		switch {
+		case now == nil && old.Phase == inventory.Draining:
+			g.hold(old, old, "their records vanished")
+			lostDraining[old.Pool] = append(lostDraining[old.Pool], old)
+		case old == now || old.Phase != inventory.Serving:
 		case now == nil:
 			g.hold(old, old, "their records vanished")
 		case now.ID == 0 && now.Phase == inventory.Requested, now.ID == old.ID && now.Phase == inventory.Booting && !hasAddress(now):
@@ -73,7 +78,7 @@ func (g *serverGuard) holdLost() (leaving map[string][]*inventory.Droplet) {
 			leaving[now.Pool] = append(leaving[now.Pool], now)
 		}
 	}
-	return leaving
+	return leaving, lostDraining
 }
 
 func hasAddress(d *inventory.Droplet) bool { return d.PrivateIPv4.IsValid() || d.PublicIPv4.IsValid() }
@@ -140,7 +145,11 @@ func (g *serverGuard) holdBulkScaleIn(name string, leaving []*inventory.Droplet)
 // have them leave in favour of droplets that are gone by now.
 func (g *serverGuard) holdLast(name string, leaving []*inventory.Droplet) {
 	serves := func(d *inventory.Droplet) bool { return d.Phase == inventory.Serving && g.health(d) == inventory.Up }
+	servesOn := func(held string) bool { d := g.droplets.Get(held); return d != nil && serves(d) }
 	if pool := g.state.Pools.Get(name); pool == nil || pool.Desired <= 0 || slices.ContainsFunc(g.state.PoolDroplets(name), serves) {
+		return
+	}
+	if h := g.holds[name]; h != nil && slices.ContainsFunc(h.Names, servesOn) {
 		return
 	}
 	for _, d := range leaving {

@@ -79,6 +79,8 @@ func TestKeepServing(t *testing.T) {
 		{name: "all records vanished", last: state(true, serving, serving), now: state(true), held: "web-0 web-1", pools: 1, serving: 2},
 		{name: "vanished, and confirmed", last: state(true, serving, serving), now: confirmed(state(true), "web-0"), held: "web-1", pools: 1, serving: 1},
 		{name: "vanished and down", last: state(true, serving, serving), now: state(true), down: "web-0", held: "web-1", pools: 1, serving: 1},
+		{name: "vanished while it drains", last: state(true, serving, draining), now: wanting(state(true), 1), held: "web-0 web-1", pools: 1, serving: 1},
+		{name: "and the other one is down", last: state(true, serving, draining), now: wanting(state(true), 1), down: "web-0", held: "web-1", pools: 1, serving: 1},
 		{name: "found again", last: state(true, serving, serving), now: state(true, booting, serving), held: "web-0", pools: 1, serving: 2},
 		{name: "the pool's record vanished", last: state(true, serving, serving), now: state(false, serving, serving), held: "web-0 web-1", pools: 1, serving: 2},
 		{name: "an empty pool was deleted", last: state(true), now: state(false)},
