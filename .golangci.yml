@@ -48,6 +48,16 @@ linters:
     - tagalign
     - varnamelen
 
+    # They are about SQL, or libraries that doproxy does not use, and take time all the same.
+    - arangolint
+    - ginkgolinter
+    - rowserrcheck
+    - spancheck
+    - sqlclosecheck
+    - testifylint
+    - unqueryvet
+    - zerologlint
+
     # Something else checks it.
     - errchkjson # errcheck; what cannot fail to encode needs no check
     - depguard # docs/imports_test.go: the import table of docs/architecture.md

@@ -13,7 +13,8 @@ export CGO_ENABLED := 0
 SIDE_BY_SIDE := $(shell echo $$((2 * $$(nproc))))
 
 # Tests that `make lint` has run with these flags are not run again by `make test`. golangci-lint vets.
-TEST = GOGC=400 RAPID_CHECKS=50 DOPROXY_BIN=$(CURDIR)/bin $(GO) test -vet=off -timeout 40m -parallel $(SIDE_BY_SIDE)
+TEST = GOGC=400 $(GO_TEST)
+GO_TEST = RAPID_CHECKS=50 DOPROXY_BIN=$(CURDIR)/bin $(GO) test -vet=off -timeout 40m -parallel $(SIDE_BY_SIDE)
 
 .PHONY: help
 help: ## list the targets
@@ -27,7 +28,8 @@ build: ## bin/doproxy and bin/dosim
 demo: haproxy build ## a whole cluster on this machine against a simulated DigitalOcean
 	bin/doproxy dev
 
-# These packages have a clock of their own, and compute all the time. They get what the others leave of the cores.
+# These packages have a clock of their own, and compute all the time. They get what the others leave of the cores, and one thread each:
+# waking a second one takes a sixth of their time.
 COMPUTING := ./fleet/... ./ingress ./cmd/doproxy/internal/agent/...
 # These have leases and health checks of a second or two, and so run when the end-to-end tests are over.
 TIMED := ./inventory/raft ./haproxy ./server ./inventory/etcd ./inventory/raft/... ./haproxy/... ./election/...
@@ -41,7 +43,7 @@ test-programs: haproxy build package bin/etcd bin/etcd-debian bin/promtool bin/p
 # The end-to-end tests take longest, and so begin first.
 .PHONY: test
 test: test-programs ## every test, on real etcd and real HAProxy
-	nice env $(TEST) $(COMPUTING) & computing=$$!; \
+	nice env GOMAXPROCS=1 GOGC=1000 $(GO_TEST) -p $$(nproc) $(COMPUTING) & computing=$$!; \
 	$(TEST) -parallel 2 -run '$(IDLE)' ./cmd/doproxy/e2e & idle=$$!; \
 	$(TEST) -parallel $$(($(SIDE_BY_SIDE) + 1)) -skip '$(IDLE)' ./cmd/doproxy/e2e & e2e=$$!; \
 	$(TEST) -p $$((($$(nproc) + 1) / 2)) $$($(GO) list ./... | grep -vxF "$$($(GO) list ./cmd/doproxy/e2e $(COMPUTING) $(TIMED))"); others=$$?; \
@@ -50,11 +52,12 @@ test: test-programs ## every test, on real etcd and real HAProxy
 	wait $$computing && exit $$((idle | e2e | others | timed))
 
 SIMULATE = GOGC=800 $(GO) test -vet=off -count=1 -timeout 2h ./cmd/doproxy/internal/agent/simulation
+# The nodes' files are in memory: a simulated crash loses nothing that was written, synced or not.
 .PHONY: simulate
 simulate: SEED = 1
 simulate: SEEDS = 100
 simulate: ## histories of a whole cluster in simulated time: as many as SEEDS, from SEED on; FLAGS=-calls logs calls to DigitalOcean
-	$(SIMULATE) -run Histories -seed $(SEED) -seeds $(SEEDS) $(FLAGS)
+	$(SIMULATE) -exec 'env TMPDIR=/dev/shm' -run Histories -seed $(SEED) -seeds $(SEEDS) $(FLAGS)
 
 .PHONY: simulate-regressions
 simulate-regressions: ## put faults back that doproxy had, and name the first seed that finds each
@@ -120,13 +123,13 @@ RACED = $$({ printf './%s\n' server inventory/etcd certificates; \
 # Properties are those of one goroutine, and so drawn once: -short has rapid draw a fifth.
 RACE = CGO_ENABLED=1 GOGC=400 RAPID_CHECKS=5 DOPROXY_BIN=$(CURDIR)/bin $(GO) test -race -vet=off -short -timeout 20m
 
-# The tests of haproxy take longest, and run beside the others. Of inventory/raft itself, unlike its parts, only those run that change no
-# member's address: hashicorp/raft 1.8.0 has a data race then. They run one by one and before the others, or else members would have too
-# little time to answer one another.
+# The tests of haproxy take longest, and run beside the others: one for each core, or health checks would time out.
+# Of inventory/raft itself, unlike its parts, only those run that change no member's address: hashicorp/raft 1.8.0 has a data race then.
+# They run one by one and before the others, or else members would have too little time to answer one another.
 .PHONY: race
 race: haproxy bin/etcd ## the packages that start goroutines, under the race detector
 	@command -v gcc >/dev/null || { echo "the race detector needs a C compiler: apt-get install gcc libc6-dev"; exit 1; }
-	$(RACE) -parallel $(SIDE_BY_SIDE) ./haproxy & haproxy=$$!; \
+	$(RACE) -parallel $$(nproc) ./haproxy & haproxy=$$!; \
 	$(RACE) -parallel 1 -run '^(TestConformance|TestCloseUnderRequests|TestAnswerLost)$$' ./inventory/raft; raft=$$?; \
 	$(RACE) -p $(SIDE_BY_SIDE) -parallel $(SIDE_BY_SIDE) $(RACED); others=$$?; \
 	wait $$haproxy && exit $$((raft | others))
@@ -148,11 +151,11 @@ haproxy:
 	fi
 
 # The newest HAProxy beside the distribution's, which may be older by years. It is unpacked and not installed; tests and
-# doproxy take the first haproxy in the PATH.
+# doproxy take the first haproxy in the PATH. Reading the system's certificate authorities would be half of each of its starts.
 CURRENT_HAPROXY := bin/haproxy-experimental
 .PHONY: test-current-haproxy
 test-current-haproxy: build bin/etcd $(CURRENT_HAPROXY)/haproxy ## a whole cluster, and `make race` with the tests of HAProxy, on a current version (needs apt-get)
-	export PATH=$(CURDIR)/$(CURRENT_HAPROXY):$$PATH; \
+	export PATH=$(CURDIR)/$(CURRENT_HAPROXY):$$PATH SSL_CERT_DIR=$(CURDIR)/$(CURRENT_HAPROXY); \
 	DOPROXY_BIN=$(CURDIR)/bin $(GO) test -vet=off -timeout 20m -run '^TestScalingUnderLoad$$' ./cmd/doproxy/e2e & cluster=$$!; \
 	$(MAKE) --no-print-directory race; tests=$$?; \
 	wait $$cluster && exit $$tests

@@ -40,7 +40,7 @@ func (r *rig) agentChecks(answer string) *atomic.Value {
 // The weight and state that a server's agent gives it stay, until the server is
 // to take no new sessions.
 func TestAgentChecksAreNotFought(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	r.options.AuditInterval = 50 * time.Millisecond
 	word := r.agentChecks("up ready 50%")
@@ -81,7 +81,7 @@ func TestAgentChecksAreNotFought(t *testing.T) {
 // An agent answers with a share of the weight that a server began with. One that
 // booted with 0 gets weight all the same once it is to serve.
 func TestAgentChecksOfNewServer(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	r.options.AuditInterval, r.options.ReloadInterval = 50*time.Millisecond, 50*time.Millisecond
 	word := r.agentChecks("up ready 50%")

@@ -12,7 +12,7 @@ import (
 // A server that is down gets no request after a reload, whoever asked for that, until a check of the new worker has passed:
 // each would wait for a connection. One that serves keeps its weight.
 func TestServerThatWasDownIsHeldOverReload(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	a, b := newApp(t, "www-1"), newApp(t, "www-2")
 	web := &r.cfg.Backends[0]

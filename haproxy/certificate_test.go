@@ -55,7 +55,7 @@ func (r *rig) presents(name string) {
 // A certificate that was renewed on disk is loaded, whether the agent ran or not;
 // one that is not whole is reported, and clients go on with the one before.
 func TestRenewedCertificateIsLoaded(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	for _, folder := range []bool{false, true} {
 		t.Run(fmt.Sprintf("folder %v", folder), func(t *testing.T) {
 			r := newRig(t)
@@ -133,7 +133,7 @@ func endingCertificate(t testing.TB, name string, end time.Time) []byte {
 // TestEndedCertificateIsNotLoaded: clients go on with a valid certificate when one that has ended is put in its place, also when
 // something else asks for a reload.
 func TestEndedCertificateIsNotLoaded(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	r.options.AuditInterval = 50 * time.Millisecond
 	file := filepath.Join(r.dir, "site.pem")

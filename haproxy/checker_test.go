@@ -42,7 +42,7 @@ func (r *rig) answerChecks(configFile string) {
 // TestCheckByAnother: what the one who checks files says is what an operator sees, and a
 // file that is not a draft of HAProxy's configuration is not checked.
 func TestCheckByAnother(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	for _, c := range []struct{ name, file, want string }{
 		{"refused", "", `"nonsense" : unknown keyword`},
 		{"another file", "/etc/haproxy/other.cfg", "is not checked here, but /etc/haproxy/other.cfg.new: set --config-file of doproxy-check@.service"},

@@ -42,7 +42,7 @@ func (r *rig) counted(what string, isMet func(inventory.PoolSample) bool) invent
 // TestCountsSurviveReloads: no request is missed and none counted twice, whoever reloads HAProxy,
 // and the totals never go back.
 func TestCountsSurviveReloads(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r, _ := newCountingRig(t)
 	r.start()
 	r.apply()
@@ -91,7 +91,7 @@ func TestCountsSurviveReloads(t *testing.T) {
 
 // TestCountsBeginAnewWithTheAgent: a new agent cannot know what workers that have ended had counted.
 func TestCountsBeginAnewWithTheAgent(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r, _ := newCountingRig(t)
 	r.start()
 	r.apply()
@@ -119,7 +119,7 @@ func TestCountsBeginAnewWithTheAgent(t *testing.T) {
 // TestConnectionsCountInAllWorkers: an upgraded connection is in flight for as long as it lasts, also
 // after a reload, and what it carries is no request. What waits for a server is queued.
 func TestConnectionsCountInAllWorkers(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r, a := newCountingRig(t)
 	r.cfg.Backends[0].MaxConn = 3
 	release := a.hold(t)
@@ -171,7 +171,7 @@ func TestConnectionsCountInAllWorkers(t *testing.T) {
 
 // TestRequestsToAnEmptyPoolCount: the first request starts a pool that is scaled to zero.
 func TestRequestsToAnEmptyPoolCount(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r, _ := newCountingRig(t)
 	r.cfg.Backends[0].Servers, r.cfg.Backends[0].RetryAfter = nil, time.Minute
 	r.start()
@@ -185,7 +185,7 @@ func TestRequestsToAnEmptyPoolCount(t *testing.T) {
 
 // TestClientsOfAnotherPool: a client of one pool keeps its connection to the frontend that all pools share.
 func TestClientsOfAnotherPool(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r, _ := newCountingRig(t)
 	shop := r.cfg.Backends[0]
 	shop.Name, shop.Paths, shop.Servers = "shop", []string{"/shop"}, []haproxy.Server{newApp(t, "www-2").server(100)}

@@ -12,7 +12,7 @@ import (
 // TestEjectedServer: HAProxy's figures name a server that passes its checks and answers errors. Ejected, it gets no requests
 // and none fails, until too few others are left.
 func TestEjectedServer(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	r.options.StatsInterval, r.options.FiguresWindow = 100*time.Millisecond, 600*time.Millisecond
 	var apps []*app
@@ -76,7 +76,7 @@ func TestEjectedServer(t *testing.T) {
 
 // TestFiguresOfTwoServers: droplets of two variants are compared, too, however few there are.
 func TestFiguresOfTwoServers(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	r.options.StatsInterval, r.options.FiguresWindow = 100*time.Millisecond, 600*time.Millisecond
 	a, b := newApp(t, "www-1"), newApp(t, "www-2")
@@ -100,7 +100,7 @@ func TestFiguresOfTwoServers(t *testing.T) {
 
 // TestWeightGrows: the weight of a new server grows in steps, without a reload, and the file follows. An agent that starts goes on.
 func TestWeightGrows(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	a, b := newApp(t, "www-1"), newApp(t, "www-2")
 	web := &r.cfg.Backends[0]

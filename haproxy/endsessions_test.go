@@ -83,7 +83,7 @@ func (v *vanishing) vanish(t *testing.T) {
 
 // The clients of a droplet that vanished are cut, whichever worker has them, and those of others are not.
 func TestClientsOfVanishedServerAreCut(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	r.cfg.Global.HardStopAfter = time.Hour
 	r.cfg.Timeouts.Check = 300 * time.Millisecond
@@ -115,7 +115,7 @@ func TestClientsOfVanishedServerAreCut(t *testing.T) {
 
 // WebSockets outlive reloads, and their workers are counted. When there are too many, those with the fewest clients end.
 func TestReplacedWorkersAreBounded(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	r.cfg.Global.HardStopAfter = time.Hour
 	r.options.StatsInterval, r.options.MaxReplaced, r.options.FinishTime = 50*time.Millisecond, 2, time.Millisecond

@@ -28,7 +28,7 @@ func TestFormerFile(t *testing.T) {
 // own and the socket where doproxy expects it, serves on untouched for as long as
 // HAProxy refuses the one to replace it. Then it is kept as a copy.
 func TestForeignConfiguration(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	a, b := newApp(t, "www-1"), newApp(t, "www-2")
 	file := []byte("global\n    stats socket " + r.cfg.Global.AdminSocket + " mode 600 level admin\n" +
@@ -87,7 +87,7 @@ func TestForeignConfiguration(t *testing.T) {
 // A HAProxy whose file gives doproxy no socket serves on, without an error, until there is something to put in its place.
 // Then the status names the copy for as long as it is there.
 func TestForeignConfigurationWithoutSocket(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	a, b := newApp(t, "www-1"), newApp(t, "www-2")
 	file := []byte("defaults\n    mode http\n    timeout connect 1s\n    timeout client 1s\n    timeout server 1s\n" +

@@ -12,7 +12,7 @@ import (
 
 // TestRenewalOnAFullDisk: clients get the next certificate all the same, the reason is said, and HAProxy starts again with the one before.
 func TestRenewalOnAFullDisk(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newSecuredRig(t)
 	folder := r.managed.ConfigFile + ".https"
 	if err := os.Mkdir(folder, 0o700); err != nil {

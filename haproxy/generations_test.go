@@ -40,7 +40,7 @@ func total(s inventory.PoolSample) (sum inventory.GenerationSample) {
 // TestGenerationsSurviveReloads: whoever reloads HAProxy, each request counts once, for the generation that answered it, and
 // so does the time that it took.
 func TestGenerationsSurviveReloads(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r, stable, canary := newCanaryRig(t)
 	r.cfg.Global.Log = "stderr" // then no line is left out
 	canary.errors.Store(5)
@@ -83,7 +83,7 @@ func TestGenerationsSurviveReloads(t *testing.T) {
 // TestServerWithoutAnswers: connections that a server refuses and those that it breaks off count against it, also where
 // another server answers the request.
 func TestServerWithoutAnswers(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r, _, canary := newCanaryRig(t)
 	r.cfg.Backends[0].CheckInter, r.cfg.Backends[0].CheckFall = time.Second, 100 // it stays up for HAProxy
 	r.start()
@@ -106,7 +106,7 @@ func TestServerWithoutAnswers(t *testing.T) {
 // TestResponsesWithLogFormats: response times are read whatever the operator logs, if the template logs them; without them
 // requests count all the same.
 func TestResponsesWithLogFormats(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	const own = "    log ring@doproxy_responses len 250 local0\n"
 	for name, test := range map[string]struct {
 		log     string
@@ -146,7 +146,7 @@ func TestResponsesWithLogFormats(t *testing.T) {
 
 // TestCanaryEnds: figures of generations come and go without a reload.
 func TestCanaryEnds(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r, _, _ := newCanaryRig(t)
 	r.cfg.Canaries = nil
 	r.start()
@@ -169,7 +169,7 @@ func TestCanaryEnds(t *testing.T) {
 
 // TestReaderHangs: requests do not wait for somebody who reads the log and hangs, and the log goes on when that one has gone.
 func TestReaderHangs(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r, _, _ := newCanaryRig(t)
 	r.cfg.Global.Log = "stderr" // then no line is left out
 	r.start()

@@ -152,7 +152,7 @@ type answer struct {
 
 // TestCertificatesAreLoadedAtRunTime: each name has its own certificate without a reload, and again after a reload and a restart of HAProxy.
 func TestCertificatesAreLoadedAtRunTime(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newSecuredRig(t)
 	r.start()
 	r.apply()
@@ -221,7 +221,7 @@ func (c countedTrips) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // TestRenewalUnderLoad: certificates are renewed while clients come, by new connections and kept ones. No request fails, and nothing reloads.
 func TestRenewalUnderLoad(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newSecuredRig(t)
 	r.start()
 	r.apply()
@@ -259,7 +259,7 @@ func TestRenewalUnderLoad(t *testing.T) {
 // TestRedirectToHTTPS: clients of names that have HTTPS are sent there in one hop, by a change at run time. Authorities are answered all the
 // same, and a client that came to a trusted proxy by TLS stays.
 func TestRedirectToHTTPS(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newSecuredRig(t)
 	certbot := r.cfg.Backends[0]
 	certbot.Name, certbot.Hosts = "own", []string{"own.example.com"}
@@ -325,7 +325,7 @@ func TestRedirectToHTTPS(t *testing.T) {
 
 // TestCertificateOfNoUse: what cannot be used is reported and takes the place of nothing.
 func TestCertificateOfNoUse(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newSecuredRig(t)
 	r.start()
 	r.apply()
@@ -369,7 +369,7 @@ func TestCertificateOfNoUse(t *testing.T) {
 
 // TestInterruptedCertificate: an agent that is killed between two commands does not keep the next one from loading certificates.
 func TestInterruptedCertificate(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newSecuredRig(t)
 	r.start()
 	r.apply()
@@ -396,7 +396,7 @@ func TestInterruptedCertificate(t *testing.T) {
 
 // TestLongCertificate: one that is too long for a command of HAProxy 2.6 comes by a reload.
 func TestLongCertificate(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newSecuredRig(t)
 	r.start()
 	r.apply()
@@ -421,7 +421,7 @@ func TestLongCertificate(t *testing.T) {
 
 // TestOwnCertificateStays: what the operator has brought is shown for its names, and the cluster's for the others.
 func TestOwnCertificateStays(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newSecuredRig(t)
 	own := filepath.Join(r.dir, "own.pem")
 	if err := os.WriteFile(own, []byte(r.issue("own.example.com").Content), 0o600); err != nil {
@@ -483,7 +483,7 @@ func TestManyNames(t *testing.T) {
 // TestCrashWhileLoadingCertificates: an agent is killed at any moment while it loads certificates, HAProxy is killed too, and starts again with
 // those that it had. The next agent brings the rest.
 func TestCrashWhileLoadingCertificates(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	for i := range 12 {
 		t.Run(strconv.Itoa(i), func(t *testing.T) {
 			t.Parallel()
@@ -526,7 +526,7 @@ func TestCrashWhileLoadingCertificates(t *testing.T) {
 
 // TestFormerTemplateShowsCertificates: a template that was written before there was HTTPS by itself has the certificates all the same.
 func TestFormerTemplateShowsCertificates(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newSecuredRig(t)
 	r.options.Template = haproxy.TemplateFile("testdata/former.cfg.tmpl")
 	r.cfg.HTTPS.Names = []string{"www.example.com"}
@@ -544,7 +544,7 @@ func TestFormerTemplateShowsCertificates(t *testing.T) {
 
 // TestPortForTLSIsTaken: where another program listens at the port for TLS, clients are served on in plain text, and HTTPS comes once it is free.
 func TestPortForTLSIsTaken(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newSecuredRig(t)
 	other, err := net.Listen("tcp", r.secure)
 	if err != nil {
@@ -580,7 +580,7 @@ func TestPortForTLSIsTaken(t *testing.T) {
 // TestTemplateWithItsOwnTLS: HAProxy would share the connections between two lines for one address. So a template that has one of its own is
 // not taken, and the reason is said.
 func TestTemplateWithItsOwnTLS(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newSecuredRig(t)
 	own := filepath.Join(r.dir, "own.pem")
 	if err := os.WriteFile(own, []byte(r.issue("own.example.com").Content), 0o600); err != nil {

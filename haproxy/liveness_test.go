@@ -15,7 +15,7 @@ import (
 // An agent that begins while HAProxy reloads, and refuses the file, takes neither the file for what HAProxy runs nor HAProxy
 // for gone. What is on disk afterwards is what HAProxy can start with.
 func TestAgentRestartsDuringRefusedReload(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	for _, kind := range []string{"managed", "supervised"} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
@@ -50,7 +50,7 @@ func TestAgentRestartsDuringRefusedReload(t *testing.T) {
 
 // The supervisor of a HAProxy that ended gets the file with which it ran, and not one that nobody has tried.
 func TestSupervisedHAProxyStartsWithWhatItRan(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	a := newApp(t, "www-1")
 	r.cfg.Backends[0].Servers = []haproxy.Server{a.server(100)}

@@ -14,7 +14,7 @@ import (
 // TestBackendStartsOnDemand: without a server that serves, the answer says when to come back, and
 // each request counts. Servers come and go without a reload.
 func TestBackendStartsOnDemand(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	r.cfg.Backends[0].RetryAfter = 90 * time.Second
 	r.start()

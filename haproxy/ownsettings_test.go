@@ -12,7 +12,7 @@ import (
 // TestServersOfFormerTemplate: while droplets of a former template answer in plain text and at another health path than the new ones, each
 // is asked in its own way, and no request fails.
 func TestServersOfFormerTemplate(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	authority := newAuthority(t)
 	former := func(name string) *app {
@@ -75,7 +75,7 @@ func TestServersOfFormerTemplate(t *testing.T) {
 
 // TestManyServersOfFormerTemplate: HAProxy takes a health check that names a thousand of them, whatever their paths have in them.
 func TestManyServersOfFormerTemplate(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	web := &r.cfg.Backends[0]
 	web.HealthCheckPath = "/new?a=b&c=1,(d)*;@!+"

@@ -57,7 +57,7 @@ func isFree(h haproxy.ServerHealth, s haproxy.Sample) bool {
 // A server that is to go has the sessions of all workers, those that a reload
 // replaced included, however many reloads came.
 func TestSessionsOfReplacedWorkersCount(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	for _, reloads := range []int{1, 2} {
 		t.Run(fmt.Sprintf("%d reloads", reloads), func(t *testing.T) {
 			r := newRig(t)
@@ -102,7 +102,7 @@ func TestSessionsOfReplacedWorkersCount(t *testing.T) {
 // A client that was idle when HAProxy was reloaded may still send a request
 // through the worker that it is connected to.
 func TestIdleClientOfReplacedWorkerCounts(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	r.cfg.Global.HardStopAfter = time.Minute
 	r.cfg.Timeouts = haproxy.Timeouts{KeepAlive: 4 * time.Second, HTTPRequest: time.Second}
@@ -139,7 +139,7 @@ func TestIdleClientOfReplacedWorkerCounts(t *testing.T) {
 
 // A connection that lives on, such as a WebSocket, keeps its server.
 func TestTunnelOfReplacedWorkerCounts(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	r.cfg.Global.HardStopAfter = time.Minute
 	r.cfg.Timeouts = haproxy.Timeouts{KeepAlive: 100 * time.Millisecond, HTTPRequest: 200 * time.Millisecond}
@@ -180,7 +180,7 @@ func TestTunnelOfReplacedWorkerCounts(t *testing.T) {
 
 // A worker that does not answer what it serves may serve anything.
 func TestSilentReplacedWorkerCounts(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	r.cfg.Global.HardStopAfter = time.Minute
 	a := newApp(t, "www-1")
@@ -214,7 +214,7 @@ func TestSilentReplacedWorkerCounts(t *testing.T) {
 // Only connections of clients keep a node from being drained, not those of a
 // scraper of statistics.
 func TestOwnFrontendsOfOperatorDoNotCount(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	stats := freeAddr(t)
 	r.template("{{ .Text }}\nfrontend mine\n    bind " + stats + "\n    stats enable\n    stats uri /\n")
@@ -261,7 +261,7 @@ func TestOwnFrontendsOfOperatorDoNotCount(t *testing.T) {
 // A client with HTTP/2 leaves a node that is drained, though it is in the middle of
 // its requests, and none of them fails.
 func TestClosingSendsHTTP2Away(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	r.options.ClosingInterval, r.options.FastStatsInterval = 200*time.Millisecond, 50*time.Millisecond
 	r.template(edited("bind {{ .Address }}", "bind {{ .Address }} proto h2"))

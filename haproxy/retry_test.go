@@ -57,7 +57,7 @@ func (a *attempts) await(t *testing.T, after, more int) []attempt {
 
 // The log tells when a configuration is tried again, and only where that is so.
 func TestNextAttemptIsWhenTheLogSays(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	log := &attempts{Handler: enabled{slog.DiscardHandler}}
 	r.options.Logger = slog.New(log)
@@ -98,7 +98,7 @@ func (enabled) Enabled(context.Context, slog.Level) bool { return true }
 
 // A HAProxy that is not installed is said to be that, and nothing else.
 func TestHAProxyIsNotInstalled(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	r.options.Binary = filepath.Join(r.dir, "haproxy")
 	r.startWith(haproxy.NewExternal(r.managed.MasterSocket, r.cfg.Global.AdminSocket))

@@ -35,15 +35,6 @@ func needHAProxy(t testing.TB) string {
 	return binary
 }
 
-// beside has a test run beside others: it waits most of the time. Not so with -short, as under the race detector, where health checks
-// would time out.
-func beside(t *testing.T) {
-	t.Helper()
-	if !testing.Short() {
-		t.Parallel()
-	}
-}
-
 // rig is one HAProxy in a directory of its own, with the Sync that keeps it.
 type rig struct {
 	t       testing.TB

@@ -106,7 +106,7 @@ func precedence(r *rig) (want map[string]string) {
 // TestPrecedence: where a request goes depends on how specific hosts and paths are, and not on the pools' names, in the built-in template and in
 // one that was written from the former one.
 func TestPrecedence(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	for name, text := range map[string]string{"built in": haproxy.DefaultTemplate(), "former": formerTemplate} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -143,7 +143,7 @@ func TestFormerTemplateTakesManyHosts(t *testing.T) {
 
 // TestNobodysRequests: a request that no pool takes is answered with 404; without any pool it is the load balancer that is not ready.
 func TestNobodysRequests(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	r.cfg.Backends = nil
 	r.start()
@@ -160,7 +160,7 @@ func TestNobodysRequests(t *testing.T) {
 // TestRoutesChangeWithoutReload: hosts and paths move between pools while HAProxy runs, also where it was changed by hand, and its files say the
 // same.
 func TestRoutesChangeWithoutReload(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	r.cfg.Backends = nil
 	r.serveRoutes("one", []string{"a.test"}, nil)
@@ -218,7 +218,7 @@ func TestRoutesChangeWithoutReload(t *testing.T) {
 
 // TestAgentAsksForRoutes: HAProxy names the backend of a request to the agent, for each route, and to nobody else. Droplets get nothing of it.
 func TestAgentAsksForRoutes(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	precedence(r)
 	r.start()
@@ -279,7 +279,7 @@ func (r *rig) headersOf(t *testing.T, address string, headers ...string) http.He
 
 // TestForwardedHeaders: droplets see the client that a trusted proxy names, and nobody else can name one.
 func TestForwardedHeaders(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	app := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) { _ = json.NewEncoder(w).Encode(req.Header) }))
 	t.Cleanup(app.Close)
 	r := newRig(t)
@@ -345,7 +345,7 @@ func dialled(address string) error {
 
 // TestRetries: what got no answer is sent again if that can do no harm.
 func TestRetries(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	l := must(net.Listen("tcp", "127.0.0.1:0"))
 	t.Cleanup(func() { l.Close() })
 	var mu sync.Mutex
@@ -396,7 +396,7 @@ func TestRetries(t *testing.T) {
 
 // TestPoolNamedLikeTheFrontend: a pool may have the name that HAProxy's frontend has otherwise, also with a canary.
 func TestPoolNamedLikeTheFrontend(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	r.cfg.Backends = nil
 	r.serveRoutes("other", []string{"other.test"}, nil)
@@ -416,7 +416,7 @@ func TestPoolNamedLikeTheFrontend(t *testing.T) {
 
 // TestMetrics: the statistics port has HAProxy's own metrics, if the program has them.
 func TestMetrics(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	r.cfg.Global.StatsBind = freeAddr(t)
 	r.start()

@@ -36,7 +36,7 @@ func areWithin(got, want []float64) bool {
 // TestSharesFollowWeights: servers get requests by their weights, the smallest too. A weight that changes needs no reload, is
 // in the file, and is put right when somebody changes it in HAProxy.
 func TestSharesFollowWeights(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	small, middle, large := newApp(t, "www-1"), newApp(t, "www-2"), newApp(t, "www-3")
 	web := &r.cfg.Backends[0]
@@ -80,7 +80,7 @@ func (r *rig) awaitUp(name string) {
 
 // TestSmallWeightGrows: a weight of 10 has ten steps too, each of them more than 0.
 func TestSmallWeightGrows(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	a, b := newApp(t, "www-1"), newApp(t, "www-2")
 	web := &r.cfg.Backends[0]
@@ -116,7 +116,7 @@ func TestSmallWeightGrows(t *testing.T) {
 
 // TestWeightOfAgentChecks: an agent answers with a share of the server's weight. Another weight on record takes a reload.
 func TestWeightOfAgentChecks(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	r.options.AuditInterval, r.options.ReloadInterval = 50*time.Millisecond, 50*time.Millisecond
 	r.agentChecks("up ready 50%")

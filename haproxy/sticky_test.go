@@ -55,7 +55,7 @@ func moved(a, b map[string]string) (n int) {
 // Two nodes that came to the same servers by different ways, with and without
 // reloads, send each client to the same server.
 func TestClientsStickOnAllNodes(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	for name, balance := range map[string]string{
 		"source": "",
 		"uri":    "balance uri\n    hash-type consistent",
@@ -117,7 +117,7 @@ func TestClientsStickOnAllNodes(t *testing.T) {
 // A server's id says what share it has of the clients, so ids that HAProxy takes
 // for the same are refused, and those given are spread evenly.
 func TestSharesAreEven(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	r.cfg.Backends[0].Balance = "source"
 	var apps []*app
@@ -150,7 +150,7 @@ func TestSharesAreEven(t *testing.T) {
 // Ids that come late, as when records get them, or two servers that have the same,
 // cost a reload at most, and no server.
 func TestIDsThatChange(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	r.options.ReloadInterval = 50 * time.Millisecond
 	a, b := newApp(t, "www-1"), newApp(t, "www-2")

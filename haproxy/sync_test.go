@@ -18,7 +18,7 @@ import (
 )
 
 func TestServersComeAndGoUnderLoadWithoutAReload(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	a, b := newApp(t, "www-1"), newApp(t, "www-2")
 	web := &r.cfg.Backends[0]
@@ -83,7 +83,7 @@ func TestServersComeAndGoUnderLoadWithoutAReload(t *testing.T) {
 }
 
 func TestReloadWhenMoreThanServersChanges(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	a, b := newApp(t, "www-1"), newApp(t, "www-2")
 	r.cfg.Backends[0].Servers = []haproxy.Server{a.server(100)}
@@ -126,7 +126,7 @@ func TestReloadWhenMoreThanServersChanges(t *testing.T) {
 }
 
 func TestForcedReloadKeepsTheState(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	a, b := newApp(t, "www-1"), newApp(t, "www-2")
 	r.cfg.Backends[0].Servers = []haproxy.Server{a.server(100)}
@@ -151,7 +151,7 @@ func TestForcedReloadKeepsTheState(t *testing.T) {
 }
 
 func TestBadTemplateIsRolledBack(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	text := haproxy.DefaultTemplate()
 	file := filepath.Join(r.dir, "haproxy.cfg.tmpl")
@@ -217,7 +217,7 @@ func TestBadTemplateIsRolledBack(t *testing.T) {
 
 // What haproxy -c does not see is found by the reload itself.
 func TestFailedReloadIsRolledBack(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	a, b := newApp(t, "www-1"), newApp(t, "www-2")
 	web := &r.cfg.Backends[0]
@@ -255,7 +255,7 @@ func TestFailedReloadIsRolledBack(t *testing.T) {
 }
 
 func TestKilledHAProxyIsBroughtBack(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	for _, victim := range []string{"worker", "master"} {
 		t.Run(victim, func(t *testing.T) {
 			r := newRig(t)
@@ -284,7 +284,7 @@ func TestKilledHAProxyIsBroughtBack(t *testing.T) {
 }
 
 func TestDriftIsRepaired(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	a, b := newApp(t, "www-1"), newApp(t, "www-2")
 	r.cfg.Backends[0].Servers = []haproxy.Server{a.server(100), b.server(100)}
@@ -340,7 +340,7 @@ func TestDriftIsRepaired(t *testing.T) {
 }
 
 func TestReloadByAnotherIsNoticed(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	r.options.StatsInterval = 50 * time.Millisecond
 	a := newApp(t, "www-1")
@@ -358,7 +358,7 @@ func TestReloadByAnotherIsNoticed(t *testing.T) {
 }
 
 func TestAgentRestartAdopts(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	a, b := newApp(t, "www-1"), newApp(t, "www-2")
 	r.cfg.Backends[0].Servers = []haproxy.Server{a.server(100)}
@@ -392,7 +392,7 @@ func TestAgentRestartAdopts(t *testing.T) {
 }
 
 func TestStartsFromTheLastFileWithoutAnInventory(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	a := newApp(t, "www-1")
 	r.cfg.Backends[0].Servers = []haproxy.Server{a.server(100)}
@@ -412,7 +412,7 @@ func TestStartsFromTheLastFileWithoutAnInventory(t *testing.T) {
 }
 
 func TestExternalHAProxy(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	a := newApp(t, "www-1")
 	r.cfg.Backends[0].Servers = []haproxy.Server{a.server(100)}
@@ -447,7 +447,7 @@ func TestExternalHAProxy(t *testing.T) {
 // An agent that first hears of a server when it already serves holds it at
 // weight 0 until its check has ended.
 func TestServingServerIsHeldUntilItsFirstCheck(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	a, b := newApp(t, "www-1"), newApp(t, "www-2")
 	web := &r.cfg.Backends[0]
@@ -476,7 +476,7 @@ func TestServingServerIsHeldUntilItsFirstCheck(t *testing.T) {
 // A server taken away while it answers finishes its answer, does not hold up
 // other changes, and is cut at the deadline.
 func TestRemovedServerMayFinish(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	for name, deadline := range map[string]time.Duration{"finishes": 20 * time.Second, "is cut": 300 * time.Millisecond} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
@@ -523,7 +523,7 @@ func TestRemovedServerMayFinish(t *testing.T) {
 // What is due is decided by the clock in the options: a removed server whose deadline is
 // hours away is cut when that clock says so.
 func TestDeadlinesFollowTheClock(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	var ahead atomic.Int64
 	r.options.Now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
@@ -550,7 +550,7 @@ func TestDeadlinesFollowTheClock(t *testing.T) {
 
 // What is on disk gives the state that HAProxy has.
 func TestFileEqualsRunningState(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	apps := []*app{newApp(t, "www-1"), newApp(t, "www-2"), newApp(t, "www-3")}
 	web := &r.cfg.Backends[0]
@@ -580,7 +580,7 @@ func TestFileEqualsRunningState(t *testing.T) {
 }
 
 func TestInvalidConfigIsRefusedWhole(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	a := newApp(t, "www-1")
 	web := &r.cfg.Backends[0]
@@ -603,7 +603,7 @@ func TestInvalidConfigIsRefusedWhole(t *testing.T) {
 }
 
 func TestMovedServerIsReplacedWithoutAReload(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	a, b := newApp(t, "www-1"), newApp(t, "www-2")
 	web := &r.cfg.Backends[0]
@@ -622,7 +622,7 @@ func TestMovedServerIsReplacedWithoutAReload(t *testing.T) {
 }
 
 func TestCallsAfterTheEndReturn(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	r.start()
 	if err := r.sync.Reload(context.Background()); err == nil {
@@ -639,7 +639,7 @@ func TestCallsAfterTheEndReturn(t *testing.T) {
 
 // A file that cannot be written is reported: a restart would bring back what was.
 func TestUnwritableFileIsReported(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	a, b := newApp(t, "www-1"), newApp(t, "www-2")
 	r.cfg.Backends[0].Servers = []haproxy.Server{a.server(100)}
@@ -666,7 +666,7 @@ func TestUnwritableFileIsReported(t *testing.T) {
 
 // A drain does not wait for the samples that are taken at intervals.
 func TestDrainIsSampledAtOnce(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	r.options.StatsInterval, r.options.FastStatsInterval = time.Hour, time.Hour
 	web := &r.cfg.Backends[0]

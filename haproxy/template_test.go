@@ -59,7 +59,7 @@ func newTLSApp(t testing.TB, name string) *app {
 // Servers that come later are what a reload of the file would make of them: added
 // at run time where that is the same, and by a reload elsewhere.
 func TestAddedServersAreAsInTheFile(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	up := func(h haproxy.ServerHealth) error {
 		if !h.Up {
 			return fmt.Errorf("%+v", h)
@@ -194,7 +194,7 @@ func TestReloadsForServersAreCoalesced(t *testing.T) {
 // A template that cannot be had does not keep servers from coming and going, by
 // reload or otherwise.
 func TestServersComeWhileATemplateIsRefused(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	for _, extra := range []string{"", "\n    default-server inter 100ms"} {
 		t.Run("with"+strings.TrimSpace(extra), func(t *testing.T) {
 			r := newRig(t)
@@ -228,7 +228,7 @@ func TestServersComeWhileATemplateIsRefused(t *testing.T) {
 
 // Files that HAProxy takes and that would cut doproxy off are refused.
 func TestTemplateThatCutsDoproxyOff(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	socket := "stats socket {{ .Global.AdminSocket }} mode 600 level admin expose-fd listeners"
 	for name, c := range map[string]struct{ line, why string }{
 		"no socket":        {"", "leaves out doproxy's socket"},
@@ -270,7 +270,7 @@ func TestTemplateThatCutsDoproxyOff(t *testing.T) {
 // A file that passes haproxy -c and over which HAProxy ends costs a moment, once:
 // HAProxy starts again with the file from before.
 func TestTemplateThatEndsHAProxy(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	write := r.template(edited())
 	a, b := newApp(t, "www-1"), newApp(t, "www-2")
@@ -316,7 +316,7 @@ func TestTemplateThatEndsHAProxy(t *testing.T) {
 
 // While a reload that is to bring servers is refused, the status has HAProxy's words.
 func TestRefusedReloadForServers(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	r.options.ReloadInterval = 50 * time.Millisecond
 	page := filepath.Join(r.dir, "503.http")
@@ -386,7 +386,7 @@ func TestTemplateOfPoorServers(t *testing.T) {
 // An agent finds a HAProxy that runs with a file which gives it no socket, such as
 // its distribution's own, and takes it over without a restart.
 func TestHAProxyWithoutSocketIsTakenOver(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	a := newApp(t, "www-1")
 	r.cfg.Backends[0].Servers = []haproxy.Server{a.server(100)}
@@ -413,7 +413,7 @@ func TestHAProxyWithoutSocketIsTakenOver(t *testing.T) {
 // A server of the operator's own, in a backend of their own or in a pool's, is theirs to
 // change, and changed.
 func TestServersOfTheTemplate(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	a, b, c := newApp(t, "www-1"), newApp(t, "b"), newApp(t, "c")
 	text := func(other *app) string {
@@ -465,7 +465,7 @@ func TestServersOfTheTemplate(t *testing.T) {
 
 // Options of servers count though the template does not write them elsewhere too.
 func TestChangedServerOptionsAreLoaded(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	r := newRig(t)
 	r.template(edited())
 	a := newApp(t, "www-1")
@@ -485,7 +485,7 @@ func TestChangedServerOptionsAreLoaded(t *testing.T) {
 
 // A file with passwords in it is not for everybody to read.
 func TestFileWithPasswordsIsPrivate(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	for text, want := range map[string]os.FileMode{
 		"": 0o644, "\nuserlist ops\n    user joe insecure-password secret\n": 0o600,
 		"\nfrontend own\n    bind " + freeAddr(t) + "\n    stats enable\n    stats auth joe:secret\n": 0o600,
