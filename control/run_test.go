@@ -194,14 +194,8 @@ func TestUnusedControllerRests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := controltest.NewCluster(t)
 		defer c.Stop()
-		m := &maker{cluster: c, make: slowly}
-		var plans atomic.Int32
-		defer c.Lead("lb-1", c.Store, func() (control.Controller, error) {
-			controller, err := m.controller()
-			controller.IsUnused = func(s *inventory.State) bool { return s.Pools.Len() == 0 }
-			controller.Plan = func(v control.View) control.Plan { plans.Add(1); return m.plan(v) }
-			return controller, err
-		})()
+		plans, stop := leadCounting(c, func(s *inventory.State) bool { return s.Pools.Len() == 0 })
+		defer stop()
 		plansFor := func(change func()) int32 {
 			time.Sleep(time.Minute)
 			before := plans.Load()
@@ -284,13 +278,8 @@ func TestPassesAreFew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := controltest.NewCluster(t)
 		defer c.Stop()
-		m := &maker{cluster: c, make: slowly}
-		var plans atomic.Int32
-		defer c.Lead("lb-1", c.Store, func() (control.Controller, error) {
-			controller, err := m.controller()
-			controller.Plan = func(v control.View) control.Plan { plans.Add(1); return m.plan(v) }
-			return controller, err
-		})()
+		plans, stop := leadCounting(c, nil)
+		defer stop()
 		time.Sleep(time.Minute + inventory.UntilTick(inventory.WriteTick))
 		plans.Store(0)
 		for _, name := range []string{"lb-1", "lb-2", "lb-3"} {
@@ -305,5 +294,16 @@ func TestPassesAreFew(t *testing.T) {
 		if n := plans.Load(); n != 2 {
 			t.Errorf("%d plans for a pool and the write that it brings", n)
 		}
+	})
+}
+
+// leadCounting has a maker lead, and counts its plans.
+func leadCounting(c *controltest.Cluster, isUnused func(*inventory.State) bool) (plans *atomic.Int32, stop func()) {
+	m, plans := &maker{cluster: c, make: slowly}, new(atomic.Int32)
+	return plans, c.Lead("lb-1", c.Store, func() (control.Controller, error) {
+		controller, err := m.controller()
+		controller.IsUnused = isUnused
+		controller.Plan = func(v control.View) control.Plan { plans.Add(1); return m.plan(v) }
+		return controller, err
 	})
 }
