@@ -232,7 +232,11 @@ func separateIDs(before, cfg *Config) {
 		if before != nil && i < len(before.Backends) && isSameSlice(before.Backends[i].Servers, servers) {
 			continue
 		}
-		seen := make([]uint64, MaxServerID/64+1) // a bit for each
+		highest := uint32(0)
+		for j := range servers {
+			highest = max(highest, min(servers[j].ServerID, MaxServerID))
+		}
+		seen := make([]uint64, highest/64+1) // a bit for each
 		for j := range servers {
 			id := servers[j].ServerID
 			if id == 0 || id > MaxServerID {

@@ -34,6 +34,8 @@ import (
 const (
 	// changes is how many changes of a weight a figure is of, droplets how many droplets that came and went.
 	changes, droplets = 100, 30
+	// turn is how many changes of one kind follow one another where two kinds are compared.
+	turn = 10
 	// rest is how long nothing changes while an agent is measured at rest.
 	rest = 15 * time.Second
 	// pause is the time between two changes, in which all processes fall asleep.
@@ -80,7 +82,15 @@ func measureNode(b *testing.B, t *table, store string, servers int) {
 	}
 	if store == config.StoreEtcd { // the same for both
 		t.addTimes(servers, "floor: the bare command", one.floor(changes, 0))
-		t.addTimes(servers, "floor: the same after a pause, as changes have", one.floor(changes, pause))
+		var bare, changed []time.Duration
+		for range changes / turn { // the machine's speed varies from minute to minute
+			bare = append(bare, one.floor(turn, pause)...)
+			time.Sleep(pause)
+			_, answered := one.propagate(turn)
+			changed = append(changed, answered...)
+		}
+		t.addTimes(servers, "in turns: the bare command after a pause, as changes have", bare)
+		t.addTimes(servers, "in turns: one node, from the store's answer", changed)
 	}
 	atRest := used(func() { time.Sleep(rest) })
 	var sent, answered []time.Duration
