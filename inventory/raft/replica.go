@@ -225,10 +225,11 @@ func (r *replica) stop() error {
 	return err
 }
 
-// applied is called after each entry that was applied here. Nobody waits for renewals of leases.
+// applied is called after each entry that was applied here. Of renewals of leases, followers hear with the next entry, or when they
+// read.
 func (r *replica) applied(index, term uint64, isRenewal bool) {
-	if t := r.term.Load(); t != nil && t.number == term {
-		t.announcer.Announce(index, !isRenewal)
+	if t := r.term.Load(); t != nil && t.number == term && !isRenewal {
+		t.announcer.Announce(index)
 	}
 }
 

@@ -101,7 +101,7 @@ func (s memberService) ReadIndex(ctx context.Context, r *storev1.ReadIndexReques
 	}
 	index, err := t.readIndex(ctx)
 	if err == nil && r.GetApplied() < index {
-		t.announcer.Repeat(r.GetId())
+		t.announcer.AnnounceTo(r.GetId(), index)
 	}
 	return respond(&storev1.ReadIndexResponse{Index: index}, err)
 }

@@ -68,7 +68,7 @@ func (r *replica) lead(ctx context.Context) {
 	r.node.logger.Info("this member leads the store", "term", t.number)
 	var work sync.WaitGroup
 	work.Go(t.prove)
-	work.Go(func() { r.quorum.SendHeartbeats(ctx, t.announcer.Flush) })
+	work.Go(func() { r.quorum.SendHeartbeats(ctx) })
 	work.Go(t.leases.renewAll)
 	work.Go(t.leases.expire)
 	work.Go(func() { t.announcer.Run(ctx, r.work.Go) })

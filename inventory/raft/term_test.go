@@ -184,3 +184,28 @@ func TestContested(t *testing.T) {
 		t.Error("both may act, in the end")
 	}
 }
+
+// TestReadAfterRenewal: a follower is told what is committed when it reads, and does not wait for the next entry.
+func TestReadAfterRenewal(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	follower := c.nodes[(c.leader()+1)%3]
+	lease, err := follower.Grant(t.Context(), time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	least := time.Hour
+	for range 5 {
+		if err := follower.Renew(t.Context(), lease); err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		if _, err := follower.List(t.Context(), "/"); err != nil {
+			t.Fatal(err)
+		}
+		least = min(least, time.Since(began))
+	}
+	if least > consensus.HeartbeatTimeout/2 {
+		t.Errorf("the quickest read took %s", least)
+	}
+}

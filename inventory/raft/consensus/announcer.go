@@ -42,30 +42,21 @@ func NewAnnouncer(r *raft.Raft, t *Transport, term uint64) *Announcer {
 	return &Announcer{raft: r, transport: t, term: term, followers: map[raft.ServerID]*follower{}}
 }
 
-// Announce tells all followers that the log is committed up to an index, which has to be
-// one of this term. What is not urgent they learn with the next Flush.
-func (a *Announcer) Announce(index uint64, isUrgent bool) {
-	a.committed.Store(index)
-	if isUrgent {
-		a.Flush()
-	}
-}
-
-// Flush announces what has not been announced to a follower yet.
-func (a *Announcer) Flush() {
+// Announce tells all followers that the log is committed up to an index, which has to be one of this term.
+func (a *Announcer) Announce(index uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.committed.Store(max(index, a.committed.Load()))
 	for _, f := range a.followers {
-		if f.index.Load() != a.committed.Load() {
-			f.notify()
-		}
+		f.notify()
 	}
 }
 
-// Repeat tells one server again, which may have been started since.
-func (a *Announcer) Repeat(id string) {
+// AnnounceTo tells one server, even if it was told before: it may have been started since.
+func (a *Announcer) AnnounceTo(id string, index uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.committed.Store(max(index, a.committed.Load()))
 	if f := a.followers[raft.ServerID(id)]; f != nil {
 		f.index.Store(0)
 		f.notify()
@@ -90,7 +81,7 @@ func (a *Announcer) Run(ctx context.Context, start func(func())) {
 			serverCtx, cancel := context.WithCancel(ctx)
 			running[s] = cancel
 			f := a.addFollower(s.ID)
-			start(func() { a.announceTo(serverCtx, s, f) })
+			start(func() { a.send(serverCtx, s, f) })
 		}
 		for s, cancel := range running {
 			if !present[s] {
@@ -118,9 +109,9 @@ func (a *Announcer) addFollower(id raft.ServerID) *follower {
 	return f
 }
 
-// announceTo sends requests without entries. They are valid whatever happens to them:
+// send sends requests without entries. They are valid whatever happens to them:
 // they name an entry that is committed in this leader's term.
-func (a *Announcer) announceTo(ctx context.Context, s raft.Server, f *follower) {
+func (a *Announcer) send(ctx context.Context, s raft.Server, f *follower) {
 	self := a.transport.EncodePeer(a.transport.self, a.transport.LocalAddr())
 	for {
 		select {

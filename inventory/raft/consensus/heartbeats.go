@@ -18,14 +18,13 @@ const HeartbeatInterval = HeartbeatTimeout / 4
 const quietTimeout = 11 * HeartbeatInterval
 
 // SendHeartbeats has a leader send its heartbeats to all servers at the same time, until ctx ends with the term. Those of the library would
-// wake it for each server apart, and nearly twice as often. announce is called with each.
+// wake it for each server apart, and nearly twice as often.
 //
 // Each is a question to the library, so that the transport notices when the library hangs.
-func (q *Quorum) SendHeartbeats(ctx context.Context, announce func()) {
+func (q *Quorum) SendHeartbeats(ctx context.Context) {
 	defer setTimeout(q.raft, HeartbeatTimeout)
 	for ctx.Err() == nil {
 		reload(q.raft, func(c *raft.ReloadableConfig) { setTimeouts(c, q.transport.leaderTimeout()) })
-		announce()
 		q.Confirm(ctx)
 		select {
 		case <-ctx.Done():
@@ -70,6 +69,8 @@ func reload(r *raft.Raft, change func(*raft.ReloadableConfig)) {
 	reloading.Lock()
 	defer reloading.Unlock()
 	c := r.ReloadableConfig()
-	change(&c)
+	if change(&c); c == r.ReloadableConfig() {
+		return
+	}
 	_ = r.ReloadConfig(c) // it refuses only timeouts that contradict each other, and those of this package do not
 }

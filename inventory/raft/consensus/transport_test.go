@@ -87,7 +87,7 @@ func TestFailedTransferIsShort(t *testing.T) {
 		leader, follower := startPair(t)
 		quorum := NewQuorum(t.Context(), leader.raft.Load(), leader)
 		go quorum.Run()
-		go quorum.SendHeartbeats(t.Context(), func() {})
+		go quorum.SendHeartbeats(t.Context())
 		time.Sleep(time.Second)
 		began := time.Now()
 		err := leader.Transfer(t.Context(), follower.self, follower.LocalAddr())
