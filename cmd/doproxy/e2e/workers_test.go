@@ -37,17 +37,7 @@ func TestScaleInAfterReloads(t *testing.T) {
 		}
 		slow <- err
 	}()
-	conn, err := net.Dial("tcp", strings.TrimPrefix(url, "http://"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	fmt.Fprint(conn, "GET /echo HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: echo\r\n\r\n")
-	lines := bufio.NewReader(conn)
-	//nolint:bodyclose // the connection becomes a tunnel
-	if resp, err := http.ReadResponse(lines, nil); err != nil || resp.StatusCode != http.StatusSwitchingProtocols {
-		t.Fatalf("%+v, %v", resp, err)
-	}
+	conn, lines := upgraded(t, url)
 	echo := func(text string) {
 		t.Helper()
 		fmt.Fprintln(conn, text)
@@ -217,4 +207,21 @@ func TestRefusedConfigurationServes(t *testing.T) {
 			t.Errorf("%s does not run what was applied: %v\n%s", n.Name, err, file)
 		}
 	}
+}
+
+// upgraded returns a connection like a WebSocket, on which a droplet echoes lines until the test ends.
+func upgraded(t *testing.T, url string) (net.Conn, *bufio.Reader) {
+	t.Helper()
+	conn, err := net.Dial("tcp", strings.TrimPrefix(url, "http://"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	fmt.Fprint(conn, "GET /echo HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: echo\r\n\r\n")
+	lines := bufio.NewReader(conn)
+	//nolint:bodyclose // the connection becomes a tunnel
+	if resp, err := http.ReadResponse(lines, nil); err != nil || resp.StatusCode != http.StatusSwitchingProtocols {
+		t.Fatalf("%+v, %v", resp, err)
+	}
+	return conn, lines
 }
