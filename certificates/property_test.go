@@ -130,7 +130,7 @@ func TestManyLivesOfCertificates(t *testing.T) {
 // TestManyNames gets certificates for 500 names within Let's Encrypt's limits, which take some hours.
 func TestManyNames(t *testing.T) {
 	if testing.Short() {
-		t.Skip("it takes long under the race detector, and computes in one goroutine")
+		t.Skip("it takes long under the race detector, where the other tests of its world run")
 	}
 	isDone := false
 	rapid.Check(t, func(t *rapid.T) {

@@ -33,7 +33,7 @@ const goldenFile = "testdata/golden.json.gz"
 // `go test ./fleet -run TestGolden -update` accepts a change that is meant.
 func TestGolden(t *testing.T) {
 	if testing.Short() {
-		t.Skip("it takes long under the race detector, and computes in one goroutine")
+		t.Skip("it takes long under the race detector, where the other tests of its world run")
 	}
 	corpus := readGolden(t)
 	for i := range corpus.Cases {

@@ -58,7 +58,7 @@ func measureCost(b *testing.B, t *table, store string, size int) {
 		index int
 	}{{"the leader", leader}, {"the node that is asked", asked}, {"the third node", other}} {
 		t.addf(size, fmt.Sprintf("%s: a change, %s", store, n.who), "%.0f ms", ms(changing[n.index]-atRest[n.index])/float64(changes))
-		t.addf(size, fmt.Sprintf("%s: at rest, %s", store, n.who), "%.1f %%", 100*(atRest[n.index]+listing[n.index]).Seconds()/minute.Seconds())
+		t.addf(size, fmt.Sprintf("%s: at rest, %s", store, n.who), "%.2f %%", 100*(atRest[n.index]+listing[n.index]).Seconds()/minute.Seconds())
 	}
 	t.addf(size, store+": changes", "%d", changes)
 }
