@@ -295,6 +295,9 @@ type Node struct {
 	// Serving only the ones that are not up: the report's size follows what is
 	// unusual, not the inventory.
 	Servers map[string]ServerState `json:"servers,omitempty"`
+	// Held has the last records of some droplets that serve here although the store has lost them. Nodes that lack their servers
+	// take them from here.
+	Held []*Droplet `json:"held,omitempty"`
 	// OutlierVotes are about droplets that pass their health check and that some node finds to answer far worse than the
 	// others of their pool, by name.
 	OutlierVotes map[string]OutlierVote `json:"outlier_votes,omitempty"`

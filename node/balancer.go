@@ -71,6 +71,7 @@ type applied struct {
 	canaries []string
 	region   string
 	entrance entrance
+	held     []*inventory.Droplet // by any node
 }
 
 // NewBalancer returns a Balancer that does nothing until Run. The mirror has still what was saved: the scale-in guard compares what the
@@ -138,7 +139,7 @@ func (b *Balancer) endFormer(ctx context.Context) {
 func (b *Balancer) apply(state *inventory.State) {
 	want := applied{
 		revision: state.Inventory, closing: isDrained(state, b.o.Node), nodes: clusterNodes(state), canaries: canaries(state),
-		region: regionOf(b.o.Base, state, b.o.Node), entrance: entranceOf(state),
+		region: regionOf(b.o.Base, state, b.o.Node), entrance: entranceOf(state), held: scalein.HeldByNodes(state),
 	}
 	if !b.isTrusted(state) || !b.isDue(want) {
 		return
@@ -147,7 +148,7 @@ func (b *Balancer) apply(state *inventory.State) {
 	if len(holds) > 0 {
 		b.recheck = time.After(holdInterval)
 	}
-	hasNewHolds := b.reportHolds(holds)
+	hasNewHolds := b.reportHolds(holds, scalein.ToReport(state, next, holds))
 	cfg := b.tracker.Wanted(b.o.Former.withServing(b.staged.of(next, b.o.Node)), want.region)
 	cfg.Closing, cfg.Nodes, cfg.Canaries = want.closing, want.nodes, want.canaries
 	want.entrance.set(&cfg)
@@ -173,7 +174,7 @@ func (b *Balancer) isDue(want applied) bool {
 	return b.applied.revision == 0 || want.revision != b.applied.revision ||
 		want.closing != b.applied.closing || !slices.Equal(want.nodes, b.applied.nodes) ||
 		!slices.Equal(want.canaries, b.applied.canaries) || want.region != b.applied.region ||
-		!reflect.DeepEqual(want.entrance, b.applied.entrance) ||
+		!reflect.DeepEqual(want.entrance, b.applied.entrance) || !slices.Equal(want.held, b.applied.held) ||
 		b.recheck == nil && len(b.o.Reporter.Conditions(SourceScaleInGuard)) > 0
 }
 

@@ -11,7 +11,7 @@ import (
 
 // reportHolds reports what the scale-in guard holds, and records events when that changes.
 // It says whether a pool's held servers are others than before.
-func (b *Balancer) reportHolds(holds []scalein.HeldServers) (isNew bool) {
+func (b *Balancer) reportHolds(holds []scalein.HeldServers, held []*inventory.Droplet) (isNew bool) {
 	before := b.o.Reporter.Conditions(SourceScaleInGuard)
 	if len(holds) == 0 && len(before) == 0 {
 		return false
@@ -39,7 +39,7 @@ func (b *Balancer) reportHolds(holds []scalein.HeldServers) (isNew bool) {
 			Type: EventServersReleased, Node: b.o.Node, Message: "the scale-in guard holds no server any more",
 		})
 	}
-	b.o.Reporter.SetConditions(SourceScaleInGuard, now...)
+	b.o.Reporter.set(func(f *facts) { f.conditions[SourceScaleInGuard], f.held = now, held })
 	return isNew
 }
 

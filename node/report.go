@@ -80,6 +80,7 @@ type facts struct {
 	reload      reload
 	audit       audit
 	conditions  [sourceCount][]inventory.Condition
+	held        []*inventory.Droplet
 	authorities inventory.NodeAuthorities
 	// certificates is nil until HAProxy has tried those of the cluster.
 	certificates *certificateReport
@@ -307,6 +308,7 @@ func (r *Reporter) report(state *inventory.State, f *facts, droplets *dropletRep
 		Verified:    f.audit.id,
 		Differences: f.audit.differences,
 		Authorities: f.authorities,
+		Held:        f.held,
 
 		Servers:         droplets.servers.update(state, f.sample),
 		OutlierVotes:    droplets.outliers.update(state, self.Name, f.sample),

@@ -23,13 +23,14 @@ type HeldServers struct {
 // then the store was wiped or edited: the droplet serves on for as long as HAProxy finds it up. So do droplets that are sent away when
 // they are more than half of a pool's serving droplets, or all, and no request asked
 // for that; and those that are sent away while their pool is to have droplets and no other is up. What an operator has confirmed leaves.
+// A node also serves the droplets that others report as held, since it may have been away when they came.
 //
 // health returns what this node's HAProxy finds of a droplet: inventory.Up, Down, or Unchecked if it has said nothing of it.
 // last is the state that KeepServing returned before; nil is nothing. Neither state is changed; the
 // given one is returned when there is nothing to hold.
 func KeepServing(last, state *inventory.State, health func(*inventory.Droplet) string) (*inventory.State, []HeldServers) {
 	if last == nil {
-		return state, nil
+		last = state
 	}
 	g := serverGuard{last: last, state: state, health: health, droplets: state.Droplets, pools: state.Pools, holds: map[string]*HeldServers{}}
 	leaving, lostDraining := g.holdLost()
@@ -41,6 +42,7 @@ func KeepServing(last, state *inventory.State, health func(*inventory.Droplet) s
 		g.holdLast(pool, droplets)
 	}
 	g.holdLostPools()
+	g.addHeldByOthers()
 	return g.result()
 }
 
@@ -178,9 +180,47 @@ func (g *serverGuard) holdLostPools() {
 	}
 }
 
+// addHeldByOthers gives the node the servers that other nodes hold, up or down. It holds them itself once it has them.
+func (g *serverGuard) addHeldByOthers() {
+	for _, d := range HeldByNodes(g.state) {
+		if isLost(g.droplets.Get(d.Name)) && g.pools.Get(d.Pool) != nil && !IsConfirmed(g.state, d) {
+			g.droplets.Set(d.Name, d)
+		}
+	}
+}
+
+// isLost says whether the record of a droplet that served has vanished, or came back as new.
+func isLost(d *inventory.Droplet) bool {
+	return d == nil || d.Phase == inventory.Requested || d.Phase == inventory.Booting
+}
+
+// HeldByNodes returns the droplets that the nodes' reports have as held.
+func HeldByNodes(state *inventory.State) (all []*inventory.Droplet) {
+	for _, n := range state.SortedNodes() {
+		all = append(all, n.Held...)
+	}
+	return slices.DeleteFunc(all, func(d *inventory.Droplet) bool { return d == nil })
+}
+
+// maxReported is how many droplets of a pool a node's report has as held: every node reads every report.
+const maxReported = 20
+
+// ToReport returns the droplets for a node's report. kept and holds are what KeepServing has returned for the state.
+func ToReport(state, kept *inventory.State, holds []HeldServers) (all []*inventory.Droplet) {
+	for _, h := range holds {
+		most := len(all) + maxReported
+		for _, name := range h.Names {
+			if d := kept.Droplets.Get(name); len(all) < most && d.Phase == inventory.Serving && isLost(state.Droplets.Get(name)) {
+				all = append(all, d)
+			}
+		}
+	}
+	return all
+}
+
 // result returns the state with what is held, and what that is, by pool.
 func (g *serverGuard) result() (*inventory.State, []HeldServers) {
-	if len(g.holds) == 0 {
+	if len(g.holds) == 0 && g.droplets == g.state.Droplets {
 		return g.state, nil
 	}
 	var holds []HeldServers

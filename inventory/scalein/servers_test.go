@@ -40,6 +40,37 @@ func TestOlderRecordKeepsServing(t *testing.T) {
 	}
 }
 
+// TestServersHeldByOthers: a node that was away when a droplet came gets its server from the report of one that holds it.
+func TestServersHeldByOthers(t *testing.T) {
+	var before, lost inventory.State
+	lost.Pools.Set("web", &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: "web"}, Desired: 1})
+	before.Droplets.Set("web-0", &inventory.Droplet{Name: "web-0", Pool: "web", Phase: inventory.Serving, ID: 1})
+	finding := func(health string) func(*inventory.Droplet) string {
+		return func(*inventory.Droplet) string { return health }
+	}
+	kept, holds := KeepServing(&before, &lost, finding(inventory.Up))
+	reported := lost
+	reported.Nodes.Set("lb-1", &inventory.Node{Name: "lb-1", Held: ToReport(&lost, kept, holds)})
+
+	var last *inventory.State
+	for i, step := range []struct {
+		state         *inventory.State
+		health        string
+		serves, holds bool
+	}{
+		{&reported, inventory.Unchecked, true, false},
+		{&reported, inventory.Down, true, false},
+		{&reported, inventory.Up, true, true},
+		{&lost, inventory.Up, true, true},
+		{&lost, inventory.Down, false, false},
+	} {
+		last, holds = KeepServing(last, step.state, finding(step.health))
+		if serves := last.Droplets.Get("web-0") != nil; serves != step.serves || len(holds) > 0 != step.holds {
+			t.Errorf("step %d: it has the server: %t, and holds %v", i, serves, holds)
+		}
+	}
+}
+
 func TestKeepServing(t *testing.T) {
 	state := func(pool bool, phases ...inventory.Phase) *inventory.State {
 		s := &inventory.State{}

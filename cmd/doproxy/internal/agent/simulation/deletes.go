@@ -30,13 +30,17 @@ func (w *world) checkDelete(c *agenttest.Cluster, n *agenttest.Node, id int) {
 	}
 	w.deleted[record.Name] = now
 	leaves, isLeaving := w.leaving[record.Name]
+	isOverdue := now.Sub(record.Since) >= removeDeadline
+	if len(w.clocks) > 0 { // the record has a leader's time
+		isOverdue = isLeaving && now.Sub(leaves) >= removeDeadline*9/10-lookEvery*requestEvery
+	}
 	for _, balancer := range c.Nodes {
 		isThere, getsRequests := balancer.HAProxy.State(pool, record.Name)
 		isLive := state.Nodes.Get(balancer.Name) != nil && now.After(w.away.end(balancer).Add(steady))
 		switch {
 		case getsRequests && (!isLeaving || now.Sub(leaves) < w.shortestDrain()-lookEvery*requestEvery):
 			w.failf("%s deletes %s, to which the HAProxy of %s sends requests", n.Name, record.Name, balancer.Name)
-		case isThere && isLive && now.Sub(record.Since) < removeDeadline:
+		case isThere && isLive && !isOverdue:
 			w.failf("%s deletes %s, which the HAProxy of %s has not taken out", n.Name, record.Name, balancer.Name)
 		}
 	}

@@ -48,19 +48,6 @@ func (w *world) cut(l link, d time.Duration) {
 	w.cuts.begin(w, l, d)
 }
 
-// noteDropped: a load balancer holds no server that it finds down. One that does not reach a droplet without a record lacks it until that
-// is back. w.mu is held.
-func (w *world) noteDropped(state *inventory.State) {
-	for name := range w.names {
-		for _, n := range w.Nodes {
-			l := link{n, name}
-			if state.Droplets.Get(name) == nil && (n == w.outage.node || time.Since(w.cuts.end(l)) < checkTime) {
-				w.cuts.prolong(l, 0)
-			}
-		}
-	}
-}
-
 // reaches says whether clients of a load balancer can count on a droplet that answers. While others are out of its reach, one that leaves
 // may have been the only one for them. w.mu is held.
 func (w *world) reaches(n *agenttest.Node, droplet string) bool {

@@ -97,7 +97,6 @@ func (w *world) lookAtCloud() {
 	// One whose record vanished while it did not serve is adopted only when DigitalOcean says whose it is.
 	maps.DeleteFunc(w.addressed, func(name string, _ time.Time) bool { return !w.served[name] && state.Droplets.Get(name) == nil })
 	w.noteLeader(state.Leader.Name)
-	w.noteDropped(state)
 	w.dismiss(state)
 	w.checkLeaving(state)
 	w.checkReportedDown(state)
