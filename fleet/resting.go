@@ -156,7 +156,8 @@ func (of *restingPool) count(d *inventory.Droplet, n int) {
 // canRest says whether droplets of a pool can rest: nothing is under way for which all of them count.
 func canRest(pool *inventory.Pool, rollout *inventory.Rollout) bool {
 	return (rollout == nil || rollout.Phase == inventory.RolloutComplete) && len(pool.Template.Variants) == 0 && len(pool.Outages) == 0 &&
-		pool.Rebalance == nil && pool.RestoredAt.IsZero() && pool.FailingSince.IsZero() && pool.EarlyDeath == ""
+		pool.Rebalance == nil && pool.RestoredAt.IsZero() && pool.AcceptedRestore.IsZero() && pool.FailingSince.IsZero() &&
+		pool.EarlyDeath == ""
 }
 
 // isResting says whether nothing is to be done about a droplet, and nothing is to be known of it but that it serves.

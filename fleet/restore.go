@@ -64,7 +64,7 @@ func (v *view) isRestoreRecent(pool *inventory.Pool) bool {
 // restoredAt returns when a pool's record was last found to be restored, also if a request has said since how many droplets are wanted.
 // That is never before the term: any node records it, by a clock that may be behind.
 func (v *view) restoredAt(pool *inventory.Pool) time.Time {
-	at := later(pool.RestoredAt, v.f.restored[pool.Name])
+	at := later(later(pool.RestoredAt, pool.AcceptedRestore), v.f.restored[pool.Name])
 	if at.IsZero() {
 		return at
 	}
@@ -88,6 +88,10 @@ func (s *snapshot) mayServeUnseen(m *dropletDraft) bool {
 // the mark of a restored record once every droplet is on record.
 func (pp *poolDraft) clearScaleInAllowance() {
 	pool := pp.pool()
+	if !pool.AcceptedRestore.IsZero() && !pp.isRestoreRecent(pool) {
+		pool = pp.edit()
+		pool.AcceptedRestore = time.Time{}
+	}
 	if pool.ScaleInAllowance == 0 && pool.RestoredAt.IsZero() {
 		return
 	}

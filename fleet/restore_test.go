@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/inventory/scalein"
 )
 
 // TestRestoredBootingWaitsForSilentNodes: a droplet that an older copy of the store has as booting may serve on a node that is silent.
@@ -41,12 +42,12 @@ func TestRestoredBootingWaitsForSilentNodes(t *testing.T) {
 }
 
 // TestScaleAfterRestoreWaitsForList: droplets that the copy does not know count for the limits once a list shows them, also if somebody has
-// scaled the pool before that.
+// scaled the pool before that, and before this leader saw that it was restored.
 func TestScaleAfterRestoreWaitsForList(t *testing.T) {
 	s := newScene(inventory.Serving)
 	s.pool.RestoredAt = noon.Add(-5 * time.Second)
-	s.Facts.Observe(s.State, s.pool.RestoredAt)
-	s.pool.RestoredAt, s.pool.Desired = time.Time{}, 4
+	scalein.AcceptRestore(s.pool)
+	s.pool.Desired = 4
 	if got := story(Plan(s.Input)); got != "" {
 		t.Errorf("at once: %s", got)
 	}
@@ -54,6 +55,9 @@ func TestScaleAfterRestoreWaitsForList(t *testing.T) {
 	s.list(s.Now, 1000, 1001, 1002)
 	if got := story(Plan(s.Input)); !strings.Contains(got, "create web-3") {
 		t.Errorf("after a later list: %s", got)
+	}
+	if p := Plan(s.Input).Groups[0].Writes[0].Pool; !p.AcceptedRestore.IsZero() {
+		t.Error("each later leader would wait, too")
 	}
 }
 

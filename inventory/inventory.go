@@ -188,6 +188,8 @@ type Pool struct {
 	// droplets at the cloud: the store was restored from an old copy. Until an
 	// operator scales or confirms, no droplet is removed as surplus.
 	RestoredAt time.Time `json:"rewound,omitzero"`
+	// AcceptedRestore is what RestoredAt was until an operator scaled. The leader clears it once lists show what the copy did not know.
+	AcceptedRestore time.Time `json:"accepted_restore,omitzero"`
 
 	// ScaleInAllowance is how many surplus droplets requests allow to remove. A server sets
 	// it with Desired; the leader counts it down. See docs/operations.md, the

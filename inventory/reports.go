@@ -110,8 +110,9 @@ func (s *State) Reports() *Reports { return s.nodeIndex().reports() }
 // CountDown returns how many of the nodes that report find a droplet down.
 func (s *State) CountDown(d *Droplet) int { return s.Reports().CountDown(d) }
 
-// IsCutOff says whether a node finds every serving droplet down, and another node finds one up. Its private network is down then, or a
-// firewall keeps it out: an application that fails does so for all nodes.
+// IsCutOff says whether a node finds every serving droplet down, and another node finds one up or holds one.
+//
+// Its private network is down then, or a firewall keeps it out: an application that fails does so for all nodes.
 func (s *State) IsCutOff(n *Node) bool { return s.MayBeCutOff(n) && !s.findsAny(n, Unchecked) }
 
 // MayBeCutOff is IsCutOff but for droplets that the node has not checked.

@@ -577,6 +577,7 @@ func TestGuessedSecrets(t *testing.T) {
 			t.Fatalf("the events do not say that user data changed: %s", seen)
 		}
 		seen = got.String() + must(clusters.ListEvents(viewer, &pb.ListEventsRequest{})).String()
+		time.Sleep(20 * time.Millisecond) // within the viewer's quota
 	}
 	// What is computed without the cluster's key, as an attacker would.
 	guess := *c.pool("web")

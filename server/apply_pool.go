@@ -214,7 +214,7 @@ func changedPool(st *inventory.State, p *inventory.Pool, w *wantedPool) (*invent
 		next.ClearFailures()
 	}
 	if desired != nil {
-		next.RestoredAt = time.Time{}
+		scalein.AcceptRestore(&next)
 	}
 	if desired != nil || next.Desired != p.Desired {
 		scalein.Allow(&next, st.PoolDroplets(next.Name))

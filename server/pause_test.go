@@ -173,7 +173,7 @@ func TestRequestsAndThePoolsGuards(t *testing.T) {
 			if goesOn := p.Stopped.IsZero() && p.Failures == 0 && p.RetryAt.IsZero() && p.Reason == ""; goesOn != test.goesOn {
 				t.Errorf("creates go on: %v, want %v", goesOn, test.goesOn)
 			}
-			if p.RestoredAt.IsZero() != test.number {
+			if p.RestoredAt.IsZero() != test.number || p.AcceptedRestore.IsZero() == test.number {
 				t.Errorf("rewound is %v", p.RestoredAt)
 			}
 			if p.ScaleInAllowance != test.release {

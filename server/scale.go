@@ -78,7 +78,7 @@ func (s *Server) decideScale(
 		return d, err
 	}
 	next.ClearFailures()
-	next.RestoredAt = time.Time{}
+	scalein.AcceptRestore(next)
 	s.putPool(&d.txn, p, next)
 	d.answer = scaled{Previous: p.Desired, Pool: message{summaryOf(st, next)}}
 	if req.GetValidateOnly() {

@@ -185,7 +185,7 @@ func TestContested(t *testing.T) {
 	}
 }
 
-// TestReadAfterRenewal: a follower is told what is committed when it reads, and does not wait for the next entry.
+// TestReadAfterRenewal: a follower learns what is committed when it reads, and does not wait for the next entry.
 func TestReadAfterRenewal(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)

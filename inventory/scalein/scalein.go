@@ -45,6 +45,13 @@ func MarkRestored(pool *inventory.Pool, now time.Time) {
 	pool.RestoredAt, pool.ScaleInAllowance = now, 0
 }
 
+// AcceptRestore ends what MarkRestored began: a request says how many droplets are wanted.
+func AcceptRestore(pool *inventory.Pool) {
+	if !pool.RestoredAt.IsZero() {
+		pool.RestoredAt, pool.AcceptedRestore = time.Time{}, pool.RestoredAt
+	}
+}
+
 // IsBulk says whether droplets that leave together are a mass removal: more than half
 // of those that serve, themselves included.
 func IsBulk(leaving, serving int) bool { return 2*leaving > serving }

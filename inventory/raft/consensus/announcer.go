@@ -52,7 +52,7 @@ func (a *Announcer) Announce(index uint64) {
 	}
 }
 
-// AnnounceTo tells one server, even if it was told before: it may have been started since.
+// AnnounceTo tells one server, even one that has had this index: it may have been started since.
 func (a *Announcer) AnnounceTo(id string, index uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
