@@ -52,6 +52,11 @@ func (v *view) wasDown(d *inventory.Droplet) bool {
 	return !d.UnhealthySince.IsZero()
 }
 
+// mayBeUp says whether too few nodes know how a droplet is that was up when that was last known. Clients of the others may need it.
+func (v *view) mayBeUp(d *inventory.Droplet) bool {
+	return v.healthOf(d) == inventory.Unchecked && !v.wasDown(d)
+}
+
 // updateHealth records since when each serving droplet of a pool is down.
 //
 // If more than half of them are down at once, it is the application, or the health check, and not the droplets: see updatePanic.

@@ -193,10 +193,8 @@ func (s *snapshot) proposeReplaced() (all []disruption) {
 				continue
 			}
 			available--
-		case available >= desired-r.maxUnavailable:
-			unavailable--
-		case available+unavailable-1 < desired, s.healthOf(c.droplet.d) == inventory.Unchecked && !s.wasDown(c.droplet.d):
-			continue // clients may need one of which too few nodes know
+		case available < desired-r.maxUnavailable && (available+unavailable-1 < desired || s.mayBeUp(c.droplet.d)):
+			continue
 		default:
 			unavailable--
 		}

@@ -148,7 +148,7 @@ func (b *Balancer) apply(state *inventory.State) {
 	if len(holds) > 0 {
 		b.recheck = time.After(holdInterval)
 	}
-	hasNewHolds := b.reportHolds(holds, scalein.ToReport(state, next, holds))
+	hasNewHolds := b.reportHolds(holds, scalein.ToReport(state, next, holds, b.health))
 	cfg := b.tracker.Wanted(b.o.Former.withServing(b.staged.of(next, b.o.Node)), want.region)
 	cfg.Closing, cfg.Nodes, cfg.Canaries = want.closing, want.nodes, want.canaries
 	want.entrance.set(&cfg)

@@ -49,8 +49,11 @@ func TestServersHeldByOthers(t *testing.T) {
 		return func(*inventory.Droplet) string { return health }
 	}
 	kept, holds := KeepServing(&before, &lost, finding(inventory.Up))
+	if offered := ToReport(&lost, kept, holds, finding(inventory.Unchecked)); len(offered) > 0 {
+		t.Error("a droplet is offered that may be long gone")
+	}
 	reported := lost
-	reported.Nodes.Set("lb-1", &inventory.Node{Name: "lb-1", Held: ToReport(&lost, kept, holds)})
+	reported.Nodes.Set("lb-1", &inventory.Node{Name: "lb-1", Held: ToReport(&lost, kept, holds, finding(inventory.Up))})
 
 	var last *inventory.State
 	for i, step := range []struct {
