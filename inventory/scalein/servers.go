@@ -65,7 +65,7 @@ func (g *serverGuard) holdLost() (leaving, lostDraining map[string][]*inventory.
 	for _, old := range changed {
 		now := g.state.Droplets.Get(old.Name)
 		switch {
-		case now == nil && old.Phase == inventory.Draining:
+		case now == nil && old.Phase == inventory.Draining && !old.Served.IsZero(): // others may have no server to find down
 			g.hold(old, old, "their records vanished")
 			lostDraining[old.Pool] = append(lostDraining[old.Pool], old)
 		case old == now || old.Phase != inventory.Serving:

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -83,7 +84,7 @@ func TestKeepServing(t *testing.T) {
 		for i, phase := range phases {
 			if phase != "" {
 				name := inventory.DropletName("web", int64(i))
-				s.Droplets.Set(name, &inventory.Droplet{Name: name, Pool: "web", Phase: phase, ID: int64(i + 1)})
+				s.Droplets.Set(name, &inventory.Droplet{Name: name, Pool: "web", Phase: phase, ID: int64(i + 1), Served: time.Unix(1, 0)})
 			}
 		}
 		return s
@@ -95,6 +96,10 @@ func TestKeepServing(t *testing.T) {
 	}
 	confirmed := func(s *inventory.State, names ...string) *inventory.State {
 		s.Confirms = inventory.MapOf(map[string]*inventory.Confirm{"web": {Pool: "web", Names: names}})
+		return s
+	}
+	neverServed := func(s *inventory.State) *inventory.State {
+		s.Droplets.Get("web-0").Served = time.Time{}
 		return s
 	}
 	for _, test := range []struct {
@@ -115,6 +120,7 @@ func TestKeepServing(t *testing.T) {
 		{name: "vanished and down", last: state(true, serving, serving), now: state(true), down: "web-0", held: "web-1", pools: 1, serving: 1},
 		{name: "vanished while it drains", last: state(true, serving, draining), now: wanting(state(true), 1), held: "web-0 web-1", pools: 1, serving: 1},
 		{name: "and the other one is down", last: state(true, serving, draining), now: wanting(state(true), 1), down: "web-0", held: "web-1", pools: 1, serving: 1},
+		{name: "it drained without having served", last: neverServed(state(true, draining)), now: state(true), unchecked: "web-0", pools: 1},
 		{name: "found again", last: state(true, serving, serving), now: state(true, booting, serving), held: "web-0", pools: 1, serving: 2},
 		{name: "the pool's record vanished", last: state(true, serving, serving), now: state(false, serving, serving), held: "web-0 web-1", pools: 1, serving: 2},
 		{name: "an empty pool was deleted", last: state(true), now: state(false)},
