@@ -109,7 +109,8 @@ func TestClientsAreCounted(t *testing.T) {
 		}
 		figures("answers that are not read", func() bool { return all.calls == 50 && all.held > 1<<20 })
 		cancel()
-		figures("calls that were cancelled", func() bool { return all.calls == 0 && all.held == 0 })
+		// gRPC may refer to one answer until the connection has another call.
+		figures("calls that were cancelled", func() bool { return all.calls == 0 && all.held < 64<<10 })
 		stream := ask(t.Context(), 1)
 		if _, err := stream.Recv(); err != nil {
 			t.Fatal(err)
