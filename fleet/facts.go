@@ -101,6 +101,8 @@ type List struct {
 	byName   map[string]int64 // lowest id of the name
 	// lastPartial is when the last list was sent that a plan found partial: this one, or one since which all are empty.
 	lastPartial time.Time
+	// earlier is when the two lists before an empty one were sent, the older first.
+	earlier [2]time.Time
 }
 
 func newList(sent time.Time, all []cloud.Droplet) *List {
@@ -231,7 +233,7 @@ func (f *Facts) EndList(a control.Answer[[]cloud.Droplet]) {
 	before := f.List
 	f.List = newList(a.Sent, a.Value)
 	if before != nil && len(f.List.All) == 0 {
-		f.List.lastPartial = before.lastPartial
+		f.List.lastPartial, f.List.earlier = before.lastPartial, [2]time.Time{before.earlier[1], before.Sent}
 	}
 	f.observeUnlisted()
 	f.resolveBatches()

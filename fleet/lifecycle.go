@@ -80,6 +80,9 @@ func (pp *poolDraft) resolveCreate(m *dropletDraft) {
 		return
 	}
 	if c := pp.namesake(d); c != nil {
+		if d.Asked.IsZero() && pp.mayBeCopied(d) {
+			pp.recoverVariant(m.edit(), c)
+		}
 		pp.recordID(m, c)
 		return
 	}
@@ -94,13 +97,12 @@ func (pp *poolDraft) resolveCreate(m *dropletDraft) {
 		pp.out.awaitCloud(d.Asked)
 		return
 	}
-	takenEffect := pp.createTakesEffect(d.Asked)
-	if pp.f.List != nil && pp.f.List.Sent.After(takenEffect) && pp.listTrust == listWhole && !pp.isListedWithoutPool(d) {
+	if pp.isCreateDisproved(d.Asked) && !pp.isListedWithoutPool(d) {
 		m.cloudState = notRequested
 		return
 	}
 	pp.out.awaitCloud(d.Asked)
-	pp.out.wakeAt(takenEffect)
+	pp.out.wakeAt(pp.createTakesEffect(d.Asked))
 }
 
 // isListedWithoutPool says whether the list has a droplet that may be the one of a record without an id, and not of which pool it is:

@@ -48,6 +48,19 @@ func (v *view) judgeList(concerned []*inventory.Droplet) listTrust {
 	return listWhole
 }
 
+// isCreateDisproved says whether the list would have the droplet of a create that was sent at a time. An empty list has nothing by which it
+// could be found wrong, and so takes two others before it.
+func (v *view) isCreateDisproved(asked time.Time) bool {
+	l := v.f.List
+	if l == nil || v.listTrust != listWhole {
+		return false
+	}
+	if len(l.All) == 0 {
+		return l.earlier[0].After(v.createTakesEffect(asked))
+	}
+	return l.Sent.After(v.createTakesEffect(asked))
+}
+
 // noteListTrust takes in what a plan made of the list: a wrong one does not become right when the droplets leave that showed it.
 func (f *Facts) noteListTrust(trust listTrust) {
 	if trust >= listPartial {

@@ -1,10 +1,12 @@
 package fleet
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/scalein"
 )
@@ -75,6 +77,21 @@ func (v *view) restoredAt(pool *inventory.Pool) time.Time {
 // they may have had its server until now.
 func (in *Input) mayBeCopied(d *inventory.Droplet) bool {
 	return d.Mod != 0 && d.Mod <= in.State.ListedAt
+}
+
+// recoverVariant corrects a record that was copied before its droplet was created: the create chose the variant anew, by the template of
+// its time. A droplet that fits no variant counts as adopted.
+func (s *snapshot) recoverVariant(d *inventory.Droplet, c *cloud.Droplet) {
+	generation, whole := s.generationOf(d)
+	variants := s.variantsOf(generation, &whole)
+	for i := range variants {
+		if v := &variants[i]; cmp.Or(c.Region, v.Region) == v.Region && cmp.Or(c.Size, v.Size) == v.Size && cmp.Or(c.Image, v.Image) == v.Image {
+			s.recordVariant(d, generation, v, variants)
+			return
+		}
+	}
+	d.Generation, d.Variant, d.TemplateHash, d.Adopted = 0, "", "", true
+	d.Region, d.Size, d.Image = c.Region, c.Size, c.Image
 }
 
 // mayServeUnseen says whether the HAProxy of a silent node may send requests to a droplet that does not serve on record: the store may

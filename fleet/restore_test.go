@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/scalein"
 )
@@ -157,6 +158,21 @@ func TestRestoreAwaitsWholeList(t *testing.T) {
 		s.list(noon)
 		if got := story(Plan(s.Input)); strings.Contains(got, "requested") != mayCreate {
 			t.Errorf("%s after the restore: %s", ago, got)
+		}
+	}
+}
+
+// TestCopyFromBeforeTheCreate: the record has the template of the time when its name was chosen, and the droplet was made of a later one.
+func TestCopyFromBeforeTheCreate(t *testing.T) {
+	for image, isAdopted := range map[string]bool{"present": false, "one that the copy does not know": true} {
+		s := newScene(inventory.Requested)
+		s.unmade(time.Time{})
+		s.pool.Template.Image, s.State.ListedAt = "present", s.d.Mod
+		s.d.Image, s.d.TemplateHash = "former", "of the former"
+		s.also(cloud.Droplet{Droplet: inventory.Droplet{Name: "web-1", Pool: "web", ID: 1001, Image: image}})
+		d := Plan(s.Input).Groups[0].Writes[0].Droplet
+		if d.ID != 1001 || d.Image != image || d.Adopted != isAdopted || (d.TemplateHash == s.pool.Template.Hash()) == isAdopted {
+			t.Errorf("%s: on record is %+v", image, d)
 		}
 	}
 }

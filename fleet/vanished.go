@@ -187,7 +187,7 @@ func (v *view) isFound(d *inventory.Droplet) bool {
 		return c != nil && c.Pool == d.Pool
 	}
 	c := v.f.List.byID[v.f.List.byName[d.Name]]
-	return c != nil && c.Pool == d.Pool || !v.isCreating(d) && v.listTrust == listWhole && v.f.List.Sent.After(v.createTakesEffect(d.Asked))
+	return c != nil && c.Pool == d.Pool || !v.isCreating(d) && v.isCreateDisproved(d.Asked)
 }
 
 // isCreating says whether a call of this leader that creates a droplet is under way.

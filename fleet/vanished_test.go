@@ -226,9 +226,28 @@ func TestEmptyListAfterPartialOne(t *testing.T) {
 		s.Facts.noteListTrust(Plan(s.Input).listTrust)
 		s.State.Droplets.Delete("web-0")
 		s.State.Droplets.Delete("web-2")
+		s.list(noon.Add(-time.Second))
 		s.list(noon)
 		if got := story(Plan(s.Input)); strings.Contains(got, "create web-1") != isRepeated {
 			t.Errorf("%s after the partial list: %s", ago, got)
+		}
+	}
+}
+
+// TestEmptyListIsAskedAgain: the pool has no other droplet that would show an empty list to be wrong. A create without an answer is
+// repeated only after the third list that should have had its droplet.
+func TestEmptyListIsAskedAgain(t *testing.T) {
+	s := newScene(inventory.Requested)
+	s.unmade(noon.Add(-30 * time.Minute))
+	s.pool.Desired, s.Facts.List = 1, nil
+	s.State.Droplets.Delete("web-0")
+	s.State.Droplets.Delete("web-2")
+	s.list(s.d.Asked.Add(time.Second))
+	for lists := 1; lists <= 3; lists++ {
+		s.Now = s.Now.Add(time.Second)
+		s.list(s.Now)
+		if got := story(Plan(s.Input)); strings.Contains(got, "create web-1") != (lists == 3) {
+			t.Errorf("after %d empty lists: %s", lists, got)
 		}
 	}
 }

@@ -187,10 +187,15 @@ func (pp *poolDraft) setVariant(d *inventory.Droplet) (t inventory.Template, isS
 	} else {
 		d.Placed = "" // there was no choice, whatever there was when its name was put on record
 	}
+	pp.recordVariant(d, generation, v, variants)
+	return v.template, true
+}
+
+// recordVariant says in a record that its droplet is of one of a generation's variants.
+func (s *snapshot) recordVariant(d *inventory.Droplet, generation int64, v *variant, variants []variant) {
 	d.Generation, d.Variant, d.TemplateHash = generation, v.Name, v.hash()
 	d.Region, d.Size, d.Image = v.Region, v.Size, v.Image
-	d.Capacity, d.Weight = pp.serverWeight(d, variants)
-	return v.template, true
+	d.Capacity, d.Weight = s.serverWeight(d, variants)
 }
 
 // ofOneVariant returns those droplets that can be made from one template, and that template. The others follow with the next
