@@ -153,7 +153,8 @@ func (c *cluster) start(name string, more ...net.Listener) *node {
 	logger := slog.New(slog.DiscardHandler)
 	n := &node{name: name, store: c.store.Connect(), local: &local{}}
 	n.mirror = mirror.New(n.store, keys, logger)
-	journal := inventory.NewJournal(n.store, n.store, keys, logger)
+	own := c.store.Connect() // its writes would use up the failures that are meant for a request
+	journal := inventory.NewJournal(own, own, keys, logger)
 	s, err := server.New(server.Options{
 		Cluster: "test", Node: name, Store: hooked{n.store, c.before}, Leaser: n.store, Keys: keys, Mirror: n.mirror, Journal: journal, Local: n.local, Logger: logger, Target: c.target,
 		Account: c.account, Preflight: c.options.Preflight, Trail: c.trail, StoreName: c.options.StoreName, StoreAdmin: c.options.StoreAdmin, Migrator: c.options.Migrator, Roles: c.options.Roles, Quotas: c.options.Quotas,
