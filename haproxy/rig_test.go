@@ -54,7 +54,7 @@ type rig struct {
 func newRig(t testing.TB) *rig {
 	t.Helper()
 	binary := needHAProxy(t)
-	dir, err := os.MkdirTemp("/tmp", "dpx")
+	dir, err := os.MkdirTemp("", "dpx")
 	if err != nil {
 		t.Fatal(err)
 	}

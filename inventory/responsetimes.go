@@ -1,7 +1,6 @@
 package inventory
 
 import (
-	"maps"
 	"math"
 	"slices"
 	"time"
@@ -42,9 +41,14 @@ func (r ResponseTimes) Count() (n int64) {
 
 // Quantile returns the time that a share q of the requests, 0 to 1, did not exceed. It is zero without requests.
 func (r ResponseTimes) Quantile(q float64) time.Duration {
-	rank := int64(math.Ceil(q * float64(r.Count())))
+	buckets, count := make([]int, 0, len(r)), int64(0)
+	for bucket, n := range r {
+		buckets, count = append(buckets, bucket), count+n
+	}
+	slices.Sort(buckets)
+	rank := int64(math.Ceil(q * float64(count)))
 	var seen int64
-	for _, bucket := range slices.Sorted(maps.Keys(r)) {
+	for _, bucket := range buckets {
 		if seen += r[bucket]; seen >= rank {
 			return time.Duration(math.Pow(responseTimesGrowth, float64(bucket)-0.5) * float64(time.Millisecond))
 		}

@@ -116,7 +116,7 @@ func TestParseServersRefusesWhatItDoesNotKnow(t *testing.T) {
 // means silence, "EOF" ends the connection.
 func fakeSocket(t *testing.T, f func(line string) string) string {
 	t.Helper()
-	dir, err := os.MkdirTemp("/tmp", "dpx")
+	dir, err := os.MkdirTemp("", "dpx")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -29,9 +29,12 @@ type Machine struct {
 	t *testing.T
 }
 
-// Require skips the test where machines cannot be booted.
+// Require skips the test where machines cannot be booted, and with -short.
 func Require(t *testing.T) {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("boots whole machines")
+	}
 	required := os.Getenv(Required)
 	if required == "no" {
 		t.Skipf("%s is %s", Required, required)
