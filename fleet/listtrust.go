@@ -55,10 +55,11 @@ func (v *view) isCreateDisproved(asked time.Time) bool {
 	if l == nil || v.listTrust != listWhole {
 		return false
 	}
+	sent := l.Sent
 	if len(l.All) == 0 {
-		return l.earlier[0].After(v.createTakesEffect(asked))
+		sent = l.earlier[0]
 	}
-	return l.Sent.After(v.createTakesEffect(asked))
+	return sent.After(v.createTakesEffect(asked))
 }
 
 // noteListTrust takes in what a plan made of the list: a wrong one does not become right when the droplets leave that showed it.

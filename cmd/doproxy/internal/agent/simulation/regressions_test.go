@@ -18,9 +18,9 @@ var search = flag.Uint64("regressions", 0, "how many seeds may be lived through 
 type regression struct{ name, file, right, wrong string }
 
 var regressions = []regression{
-	{"create_is_repeated_too_early", "fleet/lifecycle.go", "pp.f.List.Sent.After(takenEffect) && ", ""},
+	{"create_is_repeated_too_early", "fleet/listtrust.go", "sent.After(v.createTakesEffect(asked))", "!sent.IsZero()"},
 	{"list_without_tags_is_believed", "fleet/lifecycle.go", " && !pp.isListedWithoutPool(d)", ""},
-	{"empty_list_is_believed", "fleet/lifecycle.go", " && pp.listTrust == listWhole", ""},
+	{"empty_list_is_believed", "fleet/listtrust.go", " || v.listTrust != listWhole", ""},
 	{"silent_node_is_not_awaited", "fleet/lifecycle.go", "pp.silentNodes(within); len(silent) > 0", "pp.silentNodes(within); false"},
 	{"droplet_is_deleted_while_in_haproxy", "fleet/lifecycle.go", "!pp.nodes.isRemoved(d)) &&", "false) &&"},
 	{"last_serving_droplet_leaves", "fleet/disrupt.go", "candidates = pp.keepLastServing(candidates)", ""},
