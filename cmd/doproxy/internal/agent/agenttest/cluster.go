@@ -116,7 +116,7 @@ func start(t *testing.T, o Options) *Cluster {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &Cluster{
-		t: t, options: o, dir: t.TempDir(), network: newNetwork(), ctx: ctx, begun: time.Now(), Store: inventorytest.NewMemory(),
+		t: t, options: o, dir: shortTempDir(t), network: newNetwork(), ctx: ctx, begun: time.Now(), Store: inventorytest.NewMemory(),
 	}
 	c.logger = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		if a.Key == slog.TimeKey {
@@ -320,4 +320,14 @@ func (c *Cluster) AwaitServing(pool string, droplets int) {
 		}
 		return nil
 	})
+}
+
+// shortTempDir is t.TempDir without the test's name, which would make the paths of Unix sockets too long.
+func shortTempDir(t *testing.T) string {
+	dir, err := os.MkdirTemp("", "dp")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	return dir
 }
