@@ -69,8 +69,8 @@ func (s *snapshot) evictionCost(m *dropletDraft, canaries []*dropletDraft) int {
 	const (
 		waiting = iota
 		gone
-		requested
 		notWorking
+		requested
 		booting
 		doubtful
 		unproved

@@ -57,3 +57,16 @@ func TestFlappingLeavesFirst(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// TestDownLeavesBeforeRequested: so will one whose create got no answer, if it exists.
+func TestDownLeavesBeforeRequested(t *testing.T) {
+	s := newScene(inventory.Requested)
+	s.unmade(noon.Add(-time.Second))
+	s.pool.Desired, s.pool.ScaleInAllowance, s.d.Created = 2, 1, noon.Add(-2*time.Minute)
+	for n := range s.State.Nodes.Values() {
+		n.Servers["web-0"] = inventory.ServerState{Health: inventory.Down}
+	}
+	if got := story(Plan(s.Input)); !strings.Contains(got, "web-0 draining") || strings.Contains(got, "web-1") {
+		t.Errorf("of web-0, which is down, and web-1, which is requested, the plan is %q", got)
+	}
+}
