@@ -35,7 +35,8 @@ func (s *snapshot) isDownForGood(d *inventory.Droplet) bool {
 	if s.healthOf(d) != inventory.Down || d.UnhealthySince.IsZero() {
 		return false
 	}
-	if deadline := s.unhealthyDeadline(d); s.now.Before(deadline) {
+	// A new leader waits before it replaces one, but goes on with what the last one began: the replacement would be a surplus otherwise.
+	if deadline := s.unhealthyDeadline(d); s.now.Before(deadline) && (!d.UnhealthySince.Before(s.f.Term) || !s.isReplaced(d)) {
 		s.out.wakeAt(deadline)
 		return false
 	}

@@ -70,3 +70,17 @@ func TestDownLeavesBeforeRequested(t *testing.T) {
 		t.Errorf("of web-0, which is down, and web-1, which is requested, the plan is %q", got)
 	}
 }
+
+// TestNewLeaderGoesOnHealing: the droplet that the last leader made in place of one that is down is no surplus.
+func TestNewLeaderGoesOnHealing(t *testing.T) {
+	s := newScene(inventory.Booting)
+	s.pool.Desired, s.Facts.Term, s.d.Replaces = 2, noon.Add(-2*time.Second), "web-0"
+	s.State.Droplets.Get("web-0").UnhealthySince = noon.Add(-time.Hour)
+	s.sees(3, inventory.ServerState{Health: inventory.Unchecked})
+	for n := range s.State.Nodes.Values() {
+		n.Servers["web-0"] = inventory.ServerState{Health: inventory.Down}
+	}
+	if got := story(Plan(s.Input)); strings.Contains(got, "draining") || strings.Contains(got, "deleting") {
+		t.Errorf("before the replacement serves, the plan is %q", got)
+	}
+}

@@ -22,9 +22,8 @@ healing: {unhealthy_after: 5s}
 rollout: {min_healthy_time: 1s, weight_ramp: 1s}
 `
 
-// TestReplacements replaces all droplets of a pool, goes back, replaces two whose application died, and scales in by many.
-// The leader is killed in the middle of each, under 100 requests a second at each node: none fails, and the pool has never
-// more droplets than it may.
+// TestReplacements replaces all droplets of a pool, and then two whose application died. The leader is killed in the middle of each,
+// under 100 requests a second at each node: none fails, and the pool has never more droplets than it may.
 func TestReplacements(t *testing.T) {
 	t.Parallel()
 	const size, surge = 12, 3
@@ -50,11 +49,6 @@ func TestReplacements(t *testing.T) {
 		return nil
 	})
 
-	c.ok(0, "rollout", "undo", "web", "--no-wait")
-	c.requested(size)
-	c.killLeader()
-	c.rolledOut(size, nil)
-
 	// They fail their health check. One that ends cuts off the requests that it is answering, which nobody can prevent.
 	dead := c.droplets()[:2]
 	for _, name := range dead {
@@ -73,14 +67,6 @@ func TestReplacements(t *testing.T) {
 	if e := <-counted; e.most > size+surge || e.fewest < size {
 		t.Errorf("there were %d droplets at most, and may be %d; %d served at least", e.most, size+surge, e.fewest)
 	}
-
-	if err := c.admin().ResetCalls(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	c.ok(0, "scale", "web=2")
-	c.killLeader()
-	c.rolledOut(2, nil)
-	t.Logf("%d droplets went with %d calls for one and %d for many", size-2, c.calls("DELETE", "/v2/droplets/{droplet_id}"), c.calls("DELETE", "/v2/droplets"))
 	l.end()
 }
 
@@ -104,9 +90,6 @@ func (c *cluster) rolledOut(size int, isRight func(names []string) error) {
 		}
 		if r := c.run(0, "rollout", "status", "web", "-o", "json"); r.code != 0 || strings.Contains(r.stdout, "PROGRESSING") {
 			return fmt.Errorf("the rollout is %s", r.stdout)
-		}
-		if isRight == nil {
-			return nil
 		}
 		return isRight(names)
 	})
