@@ -318,7 +318,6 @@ func TestKilled(t *testing.T) {
 	}
 	for name, day := range days {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
 			all := newProcesses(t, func(o *memberOptions) {
 				if name[0] == 's' {
 					o.SnapshotEntries = 10
