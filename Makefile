@@ -156,7 +156,7 @@ CURRENT_HAPROXY := bin/haproxy-experimental
 .PHONY: test-current-haproxy
 test-current-haproxy: build bin/etcd $(CURRENT_HAPROXY)/haproxy ## a whole cluster, and `make race` with the tests of HAProxy, on a current version (needs apt-get)
 	export PATH=$(CURDIR)/$(CURRENT_HAPROXY):$$PATH SSL_CERT_DIR=$(CURDIR)/$(CURRENT_HAPROXY); \
-	DOPROXY_BIN=$(CURDIR)/bin $(GO) test -vet=off -timeout 20m -run '^TestTier$$' ./cmd/doproxy/e2e & cluster=$$!; \
+	DOPROXY_BIN=$(CURDIR)/bin $(GO) test -vet=off -timeout 20m -run '^TestScalingUnderLoad$$' ./cmd/doproxy/e2e & cluster=$$!; \
 	$(MAKE) --no-print-directory race; tests=$$?; \
 	wait $$cluster && exit $$tests
 

@@ -119,9 +119,6 @@ func TestDropletMetricWeighsByCapacity(t *testing.T) {
 // TestCapacityInOutage: what a unit of capacity carries is learnt from the droplets that get requests. While a region cannot be reached
 // those there get none, and once it is back they do again, before the pool relies on them.
 func TestCapacityInOutage(t *testing.T) {
-	if testing.Short() {
-		t.Skip("seven hours take long under the race detector, where the other tests of its cluster run")
-	}
 	began := time.Date(1999, 12, 31, 0, 0, 0, 0, time.UTC)
 	for _, test := range []struct {
 		name    string

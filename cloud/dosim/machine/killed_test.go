@@ -28,6 +28,9 @@ func TestKilledHub(t *testing.T) {
 		fmt.Println("booted")
 		select {}
 	}
+	if testing.Short() {
+		t.Skip("it boots machines")
+	}
 	t.Parallel()
 	machinetest.Require(t)
 	cache := t.TempDir()

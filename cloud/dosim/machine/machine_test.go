@@ -9,6 +9,9 @@ import (
 )
 
 func TestMachines(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it boots machines")
+	}
 	t.Parallel()
 	hub := machinetest.Start(t)
 	all := hub.Boot(machine.Spec{Name: "lb-1"}, machine.Spec{Name: "lb-2"}, machine.Spec{Name: "lb-3", Suite: machine.Debian13})

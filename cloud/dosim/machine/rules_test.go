@@ -14,6 +14,9 @@ import (
 // Firewalls go by tags in both directions, a reserved IP moves and can be asked by its own holder, and a rebuilt droplet is
 // a new machine at the old addresses.
 func TestTrafficBetweenDroplets(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it boots machines")
+	}
 	t.Parallel()
 	hub := machinetest.Start(t)
 	cloud := hub.StartCloud(dosim.Options{})

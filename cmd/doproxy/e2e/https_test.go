@@ -135,7 +135,7 @@ func TestHTTPSByItself(t *testing.T) {
 		}
 		first[n.Name] = ends
 		load.Go(func() {
-			for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+			for ; ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
 				sent.Add(1)
 				if _, err := fetch(client, site); err != nil {
 					failed.Add(1)

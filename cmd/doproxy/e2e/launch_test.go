@@ -45,6 +45,9 @@ type laptop struct {
 
 func newLaptop(t *testing.T) *laptop {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("boots whole machines")
+	}
 	hub := machinetest.Start(t)
 	l := &laptop{t: t, hub: hub, cloud: hub.StartCloud(dosim.Options{BootDelay: time.Second}), home: t.TempDir()}
 	if err := os.WriteFile(filepath.Join(l.home, "doproxy.yml"), []byte(launchFile), 0o600); err != nil {

@@ -29,12 +29,9 @@ type Machine struct {
 	t *testing.T
 }
 
-// Require skips the test where machines cannot be booted, and with -short.
+// Require skips the test where machines cannot be booted.
 func Require(t *testing.T) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("boots whole machines")
-	}
 	required := os.Getenv(Required)
 	if required == "no" {
 		t.Skipf("%s is %s", Required, required)

@@ -10,9 +10,6 @@ import (
 
 // The script for bash works where the package bash-completion is not installed.
 func TestBashCompletionAlone(t *testing.T) {
-	if testing.Short() {
-		t.Skip("each start of this program takes a second under the race detector")
-	}
 	bash, err := exec.LookPath("bash")
 	if err != nil {
 		t.Skip(err)

@@ -23,6 +23,9 @@ func (stepLog) Close()                       {}
 // TestHostKeys logs in to a machine with cloud-init and OpenSSH: it is known before the first connection, and the key that everybody on it
 // can read in its user data is soon worth nothing.
 func TestHostKeys(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it boots a machine")
+	}
 	hub := machinetest.Start(t)
 	first, err := newKeyPair()
 	if err != nil {
