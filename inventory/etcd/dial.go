@@ -51,7 +51,9 @@ func newClient(ctx context.Context, cfg Config) (*clientv3.Client, error) {
 		// not be used for as long.
 		Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
 		MinConnectTimeout: cfg.Timeout,
-	}), grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window)}
+	}), grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window),
+		grpc.WithDisableServiceConfig(), // that of the client's resolver, which names round robin
+		grpc.WithDefaultServiceConfig(`{"loadBalancingPolicy": "` + balancerName + `"}`)}
 	if cfg.Username != "" {
 		c := newCredentials(cfg.Username, cfg.Password)
 		options = append(options, grpc.WithChainUnaryInterceptor(c.interceptUnary), grpc.WithChainStreamInterceptor(c.interceptStream))
