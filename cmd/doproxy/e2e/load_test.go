@@ -32,6 +32,10 @@ type load struct {
 	first []string // of the failures
 }
 
+// idleTimeout has a client close a connection before HAProxy does, since a request may be on its way then. One that was opened and never
+// used has haproxy.timeouts.http_request, 10 s, and then gets a 408.
+const idleTimeout = 5 * time.Second
+
 // startLoad sends rate requests a second through each node until stopped.
 func startLoad(t testing.TB, nodes []node, rate int) *load {
 	ctx, stop := context.WithTimeout(context.Background(), 10*time.Minute)
@@ -40,7 +44,7 @@ func startLoad(t testing.TB, nodes []node, rate int) *load {
 	for _, n := range nodes {
 		transport := &http.Transport{
 			MaxIdleConnsPerHost: workers, MaxConnsPerHost: workers, DialContext: n.dial, DisableKeepAlives: n.fresh,
-			IdleConnTimeout: 10 * time.Second, // before HAProxy closes them: a request may be on its way then
+			IdleConnTimeout: idleTimeout,
 		}
 		t.Cleanup(transport.CloseIdleConnections)
 		client := &http.Client{Transport: transport, Timeout: 30 * time.Second}
@@ -74,7 +78,7 @@ func startOpenLoad(t testing.TB, nodes []node, rate int64) *load {
 	ctx, stop := context.WithTimeout(context.Background(), 10*time.Minute)
 	l := &load{t: t, stop: stop}
 	l.rate.Store(rate)
-	transport := &http.Transport{MaxIdleConnsPerHost: 1000}
+	transport := &http.Transport{MaxIdleConnsPerHost: 1000, IdleConnTimeout: idleTimeout}
 	t.Cleanup(transport.CloseIdleConnections)
 	client := &http.Client{Transport: transport, Timeout: 3 * queueTimeout}
 	l.wg.Go(func() {
