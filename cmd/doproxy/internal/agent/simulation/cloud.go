@@ -106,6 +106,9 @@ func (w *world) sicken(id int, d time.Duration) {
 		_, _ = w.Cloud.SetDroplet(w.Context(), id, dosim.DropletChange{Unhealthy: &isUnhealthy}) // it may be gone
 	}
 	w.excuse()
+	w.mu.Lock()
+	w.ailed = time.Now() // it may be over before the next check, and a worker that has just started believes one failure
+	w.mu.Unlock()
 	set(true)
 	w.endAfter(d, fmt.Sprintf("droplet %d is healthy", id), func() { set(false) })
 }
