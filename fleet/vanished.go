@@ -76,11 +76,13 @@ func (f *Facts) observeVanished(s *inventory.State) {
 // observeUnlisted finds the droplets without a record that the list before had, and a new one lacks.
 func (f *Facts) observeUnlisted() {
 	for id, c := range f.resting.unmatched {
-		if f.List.byID[id] != nil || f.resting.names[id] != "" || f.vanished[c.Name] != nil {
+		if f.List.byID[id] != nil || f.resting.names[id] != "" {
 			continue
 		}
 		d := c.Droplet
-		if d.Pool = poolOfEntry(f.resting.state, c); f.resting.state.Pools.Get(d.Pool) != nil {
+		d.Pool = poolOfEntry(f.resting.state, c)
+		known := f.vanished[d.Name] // without an id, empty lists could show that it was never created
+		if f.resting.state.Pools.Get(d.Pool) != nil && (known == nil || known.ID == 0 && known.Pool == d.Pool) {
 			f.vanished[d.Name] = &d
 		}
 	}

@@ -318,3 +318,37 @@ func TestLoopInheritsUnrecorded(t *testing.T) {
 		r.cluster.Until(time.Minute, "all on record", func() bool { return len(r.cluster.State().Report.Unrecorded) == 0 })
 	})
 }
+
+// untagging is a cloud whose answers about droplets lack their tags.
+type untagging struct{ *listless }
+
+func (c untagging) List(ctx context.Context) ([]cloud.Droplet, error) {
+	all, err := c.listless.List(ctx)
+	for i := range all {
+		all[i].Pool, all[i].Problem = "", "the answer lacks its tags"
+	}
+	return all, err
+}
+
+// TestLoopListedOnceWithoutRecord: a create gets no answer, its record vanishes, lists show its droplet without tags, and then are empty.
+// These do not show that it was never created.
+func TestLoopListedOnceWithoutRecord(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, pool("web", 30))
+		defer r.cluster.Stop()
+		r.cloud.lost = func(cloud.CreateRequest) bool { return true }
+		lists := &listless{fakeCloud: r.cloud}
+		lists.failsGets.Store(true)
+		defer r.lead("a", r.cluster.Store, func(o *Options) { o.Cloud = untagging{lists} })()
+		time.Sleep(time.Minute)
+		r.scale("web", 1)
+		time.Sleep(10 * time.Second)
+		r.cluster.Delete(r.cluster.Keys.Droplet("web", "web-0"))
+		time.Sleep(10 * time.Second)
+		lists.isEmpty.Store(true)
+		time.Sleep(4 * time.Minute)
+		if n := r.cloud.has(); n != 1 {
+			t.Errorf("%d droplets, want 1", n)
+		}
+	})
+}
