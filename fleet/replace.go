@@ -162,7 +162,7 @@ func (s *snapshot) proposeReplaced() (all []disruption) {
 	if len(r.candidates) == 0 {
 		return nil
 	}
-	available, unavailable := 0, 0 // the latter are candidates
+	available, unavailable, unknown := 0, 0, 0 // the latter two are candidates, and the last are among the unavailable
 	isAvailable := make(map[*dropletDraft]bool, len(s.droplets))
 	serving := 0
 	for i := range s.droplets {
@@ -180,10 +180,17 @@ func (s *snapshot) proposeReplaced() (all []disruption) {
 	for _, c := range r.candidates {
 		if !isAvailable[c.droplet] && c.droplet.d.Phase == inventory.Serving {
 			unavailable++
+			if s.mayBeUp(c.droplet.d) {
+				unknown++
+			}
 		}
 	}
 	desired := s.pool().Desired
 	for _, c := range r.candidates {
+		others := available + unavailable - 1
+		if s.healthOf(c.droplet.d) == inventory.Up && isReplacedByRequest(c.reason) {
+			others -= unknown // they stay, and may be of no use
+		}
 		switch {
 		case c.droplet.d.Phase == inventory.Booting:
 		case len(all) > 0 && 2*(len(all)+1) > serving: // never more than half at once, as the scale-in guard has it
@@ -193,7 +200,7 @@ func (s *snapshot) proposeReplaced() (all []disruption) {
 				continue
 			}
 			available--
-		case available < desired-r.maxUnavailable && (available+unavailable-1 < desired || s.mayBeUp(c.droplet.d)):
+		case available < desired-r.maxUnavailable && (others < desired || s.mayBeUp(c.droplet.d)):
 			continue
 		default:
 			unavailable--

@@ -440,6 +440,31 @@ func TestRolloutKeepsWhatMayServe(t *testing.T) {
 	}
 }
 
+// TestRolloutCountsNotOnWhatMayBeDown: an outdated droplet has just begun to serve, and the one node that reports finds another one down.
+// Without the first, two of three wanted droplets might answer.
+func TestRolloutCountsNotOnWhatMayBeDown(t *testing.T) {
+	in := resting(4)
+	in.State.Pools.Get("web").Desired = 3
+	in.State.Rollouts.Set("web", &inventory.Rollout{Pool: "web", Generation: 2, Phase: inventory.RolloutProgressing, Since: in.Now})
+	for d := range in.State.Droplets.Values() {
+		d.TemplateHash = "older"
+	}
+	fresh := in.State.Droplets.Get("web-3")
+	fresh.Generation, fresh.Served = 1, in.Now
+	nodes := in.State.SortedNodes()
+	for _, n := range nodes {
+		in.State.Members.Set(n.Name, &inventory.Member{Name: n.Name})
+	}
+	in.State.Nodes = inventory.MapOf(map[string]*inventory.Node{nodes[0].Name: nodes[0]})
+	if got := story(Plan(in)); !strings.Contains(got, "web-3 draining") {
+		t.Errorf("three others are up, and it stays: %s", got)
+	}
+	nodes[0].Servers = map[string]inventory.ServerState{"web-1": {Health: inventory.Down}}
+	if got := story(Plan(in)); strings.Contains(got, "draining") {
+		t.Errorf("two others are known to be up: %s", got)
+	}
+}
+
 // TestStalledRolloutSaysWhy: the condition has the cause, and no word that leads back to itself.
 func TestStalledRolloutSaysWhy(t *testing.T) {
 	for _, test := range []struct {
