@@ -1,6 +1,8 @@
 package simulation
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -52,7 +54,9 @@ var cloudFaults = []kind{
 		}
 		return fmt.Sprintf("somebody deletes droplet %d at DigitalOcean", id), func() {
 			w.excuse()
-			_ = w.DeleteDroplet(id) // which may get a fault itself
+			if errors.Is(w.DeleteDroplet(id), context.DeadlineExceeded) { // it may get a fault itself, and take effect much later
+				w.excuseFor(callLife)
+			}
 		}
 	}},
 	{3, func(w *world) (string, func()) {

@@ -84,9 +84,10 @@ func (w *world) nameOf(id int) string {
 	return ""
 }
 
-// checkDown: a droplet leaves for being down only if no more than half of the HAProxies send it requests. w.mu is held.
+// checkDown: a droplet leaves for being down only if no more than half of the HAProxies send it requests. Of one that has
+// only just recovered, the leader cannot know that yet. w.mu is held.
 func (w *world) checkDown(d *inventory.Droplet) {
-	if d.ReasonType != inventory.ReasonDown {
+	if since, answers := w.serving[int(d.ID)]; d.ReasonType != inventory.ReasonDown || answers && time.Since(since) < reportTime {
 		return
 	}
 	users := 0

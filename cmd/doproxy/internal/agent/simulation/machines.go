@@ -131,10 +131,14 @@ func (w *world) refuse(n *agenttest.Node, err error) {
 }
 
 // excuse lets clients fail for as long as HAProxy may need to find out what has just happened.
-func (w *world) excuse() {
+func (w *world) excuse() { w.excuseFor(checkTime) }
+
+func (w *world) excuseFor(d time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.excusedUntil = time.Now().Add(checkTime)
+	if until := time.Now().Add(d); until.After(w.excusedUntil) {
+		w.excusedUntil = until
+	}
 }
 
 // isAway notes that the cluster does not hear of a node for some time.

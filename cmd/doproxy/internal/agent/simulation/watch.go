@@ -20,6 +20,8 @@ const (
 	steady = 30 * time.Second
 	// checkTime is how long HAProxy may need to find out that a droplet has died, or answers again.
 	checkTime = 10 * time.Second
+	// reportTime is how long the leader may need to learn that a droplet answers again: a health check, and then a node's sample.
+	reportTime = 4 * time.Second
 )
 
 // watch sends requests as clients do, and checks all the time what must hold at any time, until stop is called.
