@@ -51,7 +51,8 @@ test: test-programs ## every test, on real etcd and real HAProxy
 	$(TEST) -p $(SIDE_BY_SIDE) $(TIMED); timed=$$?; \
 	wait $$computing && exit $$((idle | e2e | others | timed))
 
-SIMULATE = GOGC=800 $(GO) test -vet=off -count=1 -timeout 2h ./cmd/doproxy/internal/agent/simulation
+# cobra keeps the flags of every command that has run. Without a limit, a thousand histories would take 11 GB.
+SIMULATE = GOGC=800 GOMEMLIMIT=4GiB $(GO) test -vet=off -count=1 -timeout 2h ./cmd/doproxy/internal/agent/simulation
 # The nodes' files are in memory: a simulated crash loses nothing that was written, synced or not.
 .PHONY: simulate
 simulate: SEED = 1
