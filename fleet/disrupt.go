@@ -109,7 +109,7 @@ func (v *view) exemptUnchecked(candidates []disruption) []disruption {
 }
 
 // keepLastServing returns the candidates without the last droplet that may serve, if the pool is to have any and no other is known to be
-// up: those that take its place may still boot, or fail to.
+// up: those that take its place may still boot, or fail to. One that is known to be up stays rather than another.
 func (s *snapshot) keepLastServing(candidates []disruption) []disruption {
 	mayServe := func(m *dropletDraft) bool {
 		switch {
@@ -120,9 +120,12 @@ func (s *snapshot) keepLastServing(candidates []disruption) []disruption {
 		}
 		return m.d.Phase == inventory.Serving && !m.d.IsEjected() && (!s.isDown(m.d) || s.nodes.countHealth(m.d, inventory.Up) > 0)
 	}
-	last := len(candidates) - 1
-	for last >= 0 && !mayServe(candidates[last].droplet) {
-		last--
+	isUp := func(m *dropletDraft) bool { return mayServe(m) && s.healthOf(m.d) == inventory.Up }
+	last := -1
+	for i, c := range candidates {
+		if isUp(c.droplet) || mayServe(c.droplet) && (last < 0 || !isUp(candidates[last].droplet)) {
+			last = i
+		}
 	}
 	if last < 0 || s.pool().Desired <= 0 || s.resting != nil {
 		return candidates
@@ -132,7 +135,7 @@ func (s *snapshot) keepLastServing(candidates []disruption) []disruption {
 		leaves[c.droplet.d.Name] = true
 	}
 	for i := range s.droplets {
-		if m := &s.droplets[i]; !leaves[m.d.Name] && mayServe(m) && s.healthOf(m.d) == inventory.Up {
+		if m := &s.droplets[i]; !leaves[m.d.Name] && isUp(m) {
 			return candidates
 		}
 	}

@@ -151,6 +151,7 @@ func (f *Facts) Observe(s *inventory.State, now time.Time) {
 	}
 	f.forgetNodes(s)
 	f.observeBatches(s, now)
+	f.observeCopiedRequests(s)
 	f.observeVanished(s)
 	for p := range s.Pools.Values() {
 		f.ordinals[p.HostnamePrefix] = max(f.ordinals[p.HostnamePrefix], p.NextOrdinal)

@@ -234,6 +234,21 @@ func TestLastDropletOfOneNodeStays(t *testing.T) {
 	}
 }
 
+// TestLastDropletToStayIsUp: requests name both droplets that may serve. Two nodes are silent, and the third finds the second one down.
+func TestLastDropletToStayIsUp(t *testing.T) {
+	s := newScene(inventory.Serving)
+	s.pool.Desired, s.pool.Remove = 1, []string{"web-0", "web-1"}
+	s.State.Droplets.Get("web-2").Phase = inventory.Booting
+	s.sees(1, inventory.ServerState{Health: inventory.Down})
+	for _, n := range s.State.SortedNodes() {
+		s.State.Members.Set(n.Name, &inventory.Member{Name: n.Name})
+	}
+	s.State.Nodes = inventory.MapOf(map[string]*inventory.Node{"lb-1": s.State.Nodes.Get("lb-1")})
+	if got := story(Plan(s.Input)); strings.Contains(got, "web-0 draining") || !strings.Contains(got, "web-1 draining") {
+		t.Errorf("want web-0 to stay: %s", got)
+	}
+}
+
 // TestLastServingDropletStays: a request does not leave clients without a droplet while others are still to take its place.
 func TestLastServingDropletStays(t *testing.T) {
 	for _, test := range []struct {

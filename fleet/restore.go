@@ -73,6 +73,19 @@ func (v *view) restoredAt(pool *inventory.Pool) time.Time {
 	return later(v.recordedTime(at), v.f.Term)
 }
 
+// observeCopiedRequests takes the pools for restored in which a restored copy has a droplet as waiting. Its create may have been sent since,
+// which no name shows. Only the term's first records can be of the copy.
+func (f *Facts) observeCopiedRequests(s *inventory.State) {
+	if s.Restored == 0 || f.recorded.Len() > 0 {
+		return
+	}
+	for d := range s.Droplets.Values() {
+		if d.Phase == inventory.Requested && d.Asked.IsZero() && d.Mod <= s.ListedAt {
+			f.restored[d.Pool] = f.Term
+		}
+	}
+}
+
 // mayBeCopied says whether a droplet's record may be of a restored copy. That nodes are further than its revision then proves nothing:
 // they may have had its server until now.
 func (in *Input) mayBeCopied(d *inventory.Droplet) bool {

@@ -176,3 +176,21 @@ func TestCopyFromBeforeTheCreate(t *testing.T) {
 		}
 	}
 }
+
+// TestCopiedRequestWaitsForList: the copy has a droplet as waiting, and no name was taken since. Its create may have been sent all the same.
+func TestCopiedRequestWaitsForList(t *testing.T) {
+	for restores, isCreated := range map[int]bool{0: true, 1: false} {
+		s := newScene(inventory.Requested)
+		s.unmade(time.Time{})
+		s.Facts.Term, s.State.Restored, s.State.ListedAt = noon.Add(-5*time.Second), restores, s.d.Mod
+		s.Facts.Observe(s.State, noon)
+		if got := story(Plan(s.Input)); strings.Contains(got, "create web-1") != isCreated {
+			t.Errorf("at once, after %d restores: %s", restores, got)
+		}
+		s.Now = noon.Add(time.Minute)
+		s.list(s.Now, 1000, 1002)
+		if got := story(Plan(s.Input)); !strings.Contains(got, "create web-1") {
+			t.Errorf("after a later list: %s", got)
+		}
+	}
+}
