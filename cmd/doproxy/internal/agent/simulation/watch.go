@@ -90,7 +90,7 @@ func (w *world) lookAtCloud() {
 	w.serving = serving
 	state := w.LastState()
 	for _, d := range state.PoolDroplets(pool) {
-		if _, isKnown := w.addressed[d.Name]; d.PrivateIPv4.IsValid() && (!isKnown || d.Phase == inventory.Booting && w.lacksQuorum(d.Name)) {
+		if _, isKnown := w.addressed[d.Name]; d.PrivateIPv4.IsValid() && (!isKnown || d.Phase == inventory.Booting && w.lacksQuorum(state, d.Name)) {
 			w.addressed[d.Name] = now
 		}
 		since, answers := serving[int(d.ID)]
@@ -106,10 +106,10 @@ func (w *world) lookAtCloud() {
 }
 
 // lacksQuorum says whether half of the nodes that report may be unable to check a droplet. w.mu is held.
-func (w *world) lacksQuorum(droplet string) bool {
+func (w *world) lacksQuorum(state *inventory.State, droplet string) bool {
 	reporting, checking := 0, 0
 	for _, n := range w.Nodes {
-		if _, isRefusing := w.refusing[n]; time.Now().After(w.away.end(n)) {
+		if _, isRefusing := w.refusing[n]; time.Now().After(w.away.end(n)) || state.Nodes.Get(n.Name) != nil {
 			reporting++
 			if !isRefusing && n != w.outage.node && time.Now().After(w.cuts.end(link{n, droplet})) {
 				checking++
