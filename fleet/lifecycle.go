@@ -204,7 +204,8 @@ func (pp *poolDraft) advanceBooting(m *dropletDraft) {
 	since, wasOut := pp.bootsSince(d)
 	deadline := pp.deadline(since, within)
 	pp.out.wakeAt(deadline)
-	if pp.now.Before(deadline) || pp.isPaused(d.Pool) || pp.mayBoot(d) || len(pp.nodes.running) == 0 { // nothing can be healthy
+	if pp.now.Before(deadline) || pp.isPaused(d.Pool) || pp.mayBoot(d) || pp.nodes.isHeld(d) ||
+		len(pp.nodes.running) == 0 { // nothing can be healthy
 		return
 	}
 	// One that no HAProxy has checked is not judged. An older copy of the inventory
@@ -257,7 +258,7 @@ func (pp *poolDraft) advanceDraining(m *dropletDraft) {
 	deadline := pp.drainDeadline(m.d.Since, within)
 	// Clients with a cookie come back without having a connection open.
 	isAwaited := pp.old.Backend.StickyCookie != "" && !pp.nodes.hasQuorum(m.d, inventory.Down)
-	isDrained := !reachable(m.d) || !isAwaited && pp.nodes.isDrained(m.d)
+	isDrained := !reachable(m.d) && !pp.nodes.isHeld(m.d) || !isAwaited && pp.nodes.isDrained(m.d)
 	if isDrained && (reachable(m.d) || pp.mayServeUnseen(m)) {
 		if silent := pp.silentNodes(within); len(silent) > 0 {
 			isDrained = false
@@ -334,7 +335,7 @@ func (pp *poolDraft) evict(m *dropletDraft, reason inventory.DropletReason, text
 	case m.cloudState == notRequested:
 		m.forget = true
 		m.event, m.message = EventDropletDeleted, text+" before it was made"
-	case pp.mayServeUnseen(m):
+	case pp.mayServeUnseen(m), m.cloudState == existsAtCloud && pp.nodes.isHeld(d):
 		m.setPhase(inventory.Draining, pp.now, reason, text)
 	case m.cloudState == requestInFlight, m.cloudState == goneFromCloud, !reachable(d),
 		d.Phase == inventory.Booting && !pp.mayServe(m):

@@ -146,9 +146,9 @@ func (n *liveNodes) isHeld(d *inventory.Droplet) bool {
 	})
 }
 
-// isRemoved says whether every live node has applied the record.
+// isRemoved says whether every live node has applied the record, and none holds the server all the same.
 func (n *liveNodes) isRemoved(d *inventory.Droplet) bool {
-	return len(n.live) > 0 && n.applied >= d.Mod
+	return len(n.live) > 0 && n.applied >= d.Mod && !n.isHeld(d)
 }
 
 // describeCheck returns why HAProxy's health check of a droplet fails, such as " (L7STS/500)"; empty if that is not known. A droplet

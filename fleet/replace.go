@@ -192,6 +192,8 @@ func (s *snapshot) proposeReplaced() (all []disruption) {
 			others -= unknown // they stay, and may be of no use
 		}
 		switch {
+		case c.droplet.d.Phase == inventory.Booting && s.nodes.isHeld(c.droplet.d): // it serves, whatever a restored copy says
+			continue
 		case c.droplet.d.Phase == inventory.Booting:
 		case len(all) > 0 && 2*(len(all)+1) > serving: // never more than half at once, as the scale-in guard has it
 			return all

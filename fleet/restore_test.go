@@ -194,3 +194,38 @@ func TestCopiedRequestWaitsForList(t *testing.T) {
 		}
 	}
 }
+
+// TestHeldServerWithoutAddressServes: the copy has a droplet as booting and without an address, and a node holds its server.
+func TestHeldServerWithoutAddressServes(t *testing.T) {
+	removed := func(s *scene) { s.pool.Desired, s.pool.Remove = 2, []string{"web-1"} }
+	for _, test := range []struct {
+		name   string
+		phase  inventory.Phase
+		set    func(*scene)
+		unheld string
+		drains bool
+	}{
+		{"is outdated", inventory.Booting, func(s *scene) {
+			s.d.TemplateHash = "older"
+			s.State.Rollouts.Set("web", &inventory.Rollout{Pool: "web", Generation: 2, Phase: inventory.RolloutProgressing, Since: noon})
+		}, "web-1 deleting", false},
+		{"boots for too long", inventory.Booting, func(s *scene) { s.d.Since = s.d.Created }, "web-1 deleting", false},
+		{"is named", inventory.Booting, removed, "web-1 deleting", true},
+		{"drains", inventory.Draining, removed, "web-1 deleting", false},
+		{"is to be deleted", inventory.Deleting, removed, "delete 1001", false},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			s := newScene(test.phase)
+			s.d.PrivateIPv4, s.Facts.List.byID[1001].PrivateIPv4 = netip.Addr{}, netip.Addr{}
+			test.set(s)
+			if got := story(Plan(s.Input)); !strings.Contains(got, test.unheld) {
+				t.Errorf("while no node holds it: %s", got)
+			}
+			s.State.Nodes.Get("lb-1").Conditions = []inventory.Condition{{Pool: "web", Names: []string{"web-1"}}}
+			got := story(Plan(s.Input))
+			if strings.Contains(got, test.unheld) || strings.Contains(got, "web-1 draining") != test.drains {
+				t.Errorf("while one does: %s", got)
+			}
+		})
+	}
+}
