@@ -113,9 +113,9 @@ func (v *view) exemptUnchecked(candidates []disruption) []disruption {
 func (s *snapshot) keepLastServing(candidates []disruption) []disruption {
 	mayServe := func(m *dropletDraft) bool {
 		switch {
-		case m.cloudState != existsAtCloud || m.forget:
+		case m.cloudState == goneFromCloud || m.forget:
 			return false
-		case m.d.Phase == inventory.Booting: // a restored copy has it so, and the scale-in guard of a node holds its server
+		case m.d.Phase == inventory.Requested, m.d.Phase == inventory.Booting: // a restored copy has it so, and the scale-in guard of a node holds its server
 			return s.nodes.isHeld(m.d)
 		}
 		return m.d.Phase == inventory.Serving && !m.d.IsEjected() && (!s.isDown(m.d) || s.nodes.countHealth(m.d, inventory.Up) > 0)

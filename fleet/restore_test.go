@@ -229,3 +229,18 @@ func TestHeldServerWithoutAddressServes(t *testing.T) {
 		})
 	}
 }
+
+// TestLastHeldServerWithoutIDStays: the copy was made while the create of the only droplet that works was under way.
+func TestLastHeldServerWithoutIDStays(t *testing.T) {
+	s := newScene(inventory.Requested)
+	s.unmade(noon.Add(-time.Second))
+	s.pool.Desired, s.pool.Remove = 2, []string{"web-1"}
+	s.State.Droplets.Get("web-0").Phase, s.State.Droplets.Get("web-2").Phase = inventory.Booting, inventory.Booting
+	if got := story(Plan(s.Input)); !strings.Contains(got, "web-1 deleting") {
+		t.Errorf("while it gets no requests: %s", got)
+	}
+	s.State.Nodes.Get("lb-1").Conditions = []inventory.Condition{{Pool: "web", Names: []string{"web-1"}}}
+	if got := story(Plan(s.Input)); !strings.Contains(got, "note last web") || strings.Contains(got, "web-1 d") {
+		t.Errorf("while a node holds its server: %s", got)
+	}
+}
