@@ -109,9 +109,10 @@ func (w *world) lookAtCloud() {
 func (w *world) lacksQuorum(state *inventory.State, droplet string) bool {
 	reporting, checking := 0, 0
 	for _, n := range w.Nodes {
-		if _, isRefusing := w.refusing[n]; time.Now().After(w.away.end(n)) || state.Nodes.Get(n.Name) != nil {
+		_, isRefusing := w.refusing[n]
+		if isHeard := time.Now().After(w.away.end(n)); isHeard || state.Nodes.Get(n.Name) != nil { // its report may be old
 			reporting++
-			if !isRefusing && n != w.outage.node && time.Now().After(w.cuts.end(link{n, droplet})) {
+			if isHeard && !isRefusing && n != w.outage.node && time.Now().After(w.cuts.end(link{n, droplet})) {
 				checking++
 			}
 		}
@@ -151,7 +152,8 @@ func (w *world) canReturn(entry *agenttest.Node) bool {
 	lately := time.Now().Add(-checkTime)
 	_, isRefusing := w.refusing[entry]
 	isAway := func(n *agenttest.Node) bool {
-		return (n == entry || n.Name == w.leader.name) && w.away.end(n).After(lately)
+		hasOldReport := w.LastState().Nodes.Get(n.Name) != nil // which says that another droplet is up
+		return (n == entry || n.Name == w.leader.name || hasOldReport) && w.away.end(n).After(lately)
 	}
 	return !isRefusing && w.leader.name != "" && w.leader.since.Before(lately) && w.restored.Before(lately) &&
 		!slices.ContainsFunc(w.Nodes, isAway)
