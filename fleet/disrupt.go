@@ -27,7 +27,7 @@ type reason = func(*snapshot) []disruption
 //  2. exemptProtected: what an operator protected stays.
 //  3. guardSurplus: what no request accounts for passes the scale-in guard.
 //  4. limitSurplus: what a lost region's return makes surplus does not leave all at once.
-//  5. exemptUnchecked: what was down stays until the nodes know whether it still is.
+//  5. exemptUnchecked: what was down stays until the nodes know whether it still is, and what they hold until it can be drained.
 //  6. keepLastServing: the last droplet that serves stays until another one does.
 //  7. limitDisruptions: limits.leave_percent bounds how many are leaving at once.
 //
@@ -101,10 +101,11 @@ func (s *snapshot) exemptProtected(candidates []disruption) []disruption {
 }
 
 // exemptUnchecked returns the candidates without those that leave because they were down and of which the nodes do not know whether they
-// still are.
+// still are. Nor can they report the sessions of a server that they hold while its record, of a restored copy, has no address.
 func (v *view) exemptUnchecked(candidates []disruption) []disruption {
 	return slices.DeleteFunc(candidates, func(c disruption) bool {
-		return c.reason == inventory.ReasonDown && v.healthOf(c.droplet.d) == inventory.Unchecked
+		d := c.droplet.d
+		return c.reason == inventory.ReasonDown && v.healthOf(d) == inventory.Unchecked || !reachable(d) && v.nodes.isHeld(d)
 	})
 }
 
@@ -113,9 +114,9 @@ func (v *view) exemptUnchecked(candidates []disruption) []disruption {
 func (s *snapshot) keepLastServing(candidates []disruption) []disruption {
 	mayServe := func(m *dropletDraft) bool {
 		switch {
-		case m.cloudState == goneFromCloud || m.forget:
+		case m.cloudState != existsAtCloud || m.forget:
 			return false
-		case m.d.Phase == inventory.Requested, m.d.Phase == inventory.Booting: // a restored copy has it so, and the scale-in guard of a node holds its server
+		case m.d.Phase == inventory.Booting: // a restored copy has it so, and the scale-in guard of a node holds its server
 			return s.nodes.isHeld(m.d)
 		}
 		return m.d.Phase == inventory.Serving && !m.d.IsEjected() && (!s.isDown(m.d) || s.nodes.countHealth(m.d, inventory.Up) > 0)

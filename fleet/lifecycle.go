@@ -335,7 +335,7 @@ func (pp *poolDraft) evict(m *dropletDraft, reason inventory.DropletReason, text
 	case m.cloudState == notRequested:
 		m.forget = true
 		m.event, m.message = EventDropletDeleted, text+" before it was made"
-	case pp.mayServeUnseen(m), m.cloudState == existsAtCloud && pp.nodes.isHeld(d):
+	case pp.mayServeUnseen(m):
 		m.setPhase(inventory.Draining, pp.now, reason, text)
 	case m.cloudState == requestInFlight, m.cloudState == goneFromCloud, !reachable(d),
 		d.Phase == inventory.Booting && !pp.mayServe(m):

@@ -203,16 +203,16 @@ func TestHeldServerWithoutAddressServes(t *testing.T) {
 		phase  inventory.Phase
 		set    func(*scene)
 		unheld string
-		drains bool
 	}{
 		{"is outdated", inventory.Booting, func(s *scene) {
 			s.d.TemplateHash = "older"
 			s.State.Rollouts.Set("web", &inventory.Rollout{Pool: "web", Generation: 2, Phase: inventory.RolloutProgressing, Since: noon})
-		}, "web-1 deleting", false},
-		{"boots for too long", inventory.Booting, func(s *scene) { s.d.Since = s.d.Created }, "web-1 deleting", false},
-		{"is named", inventory.Booting, removed, "web-1 deleting", true},
-		{"drains", inventory.Draining, removed, "web-1 deleting", false},
-		{"is to be deleted", inventory.Deleting, removed, "delete 1001", false},
+		}, "web-1 deleting"},
+		{"boots for too long", inventory.Booting, func(s *scene) { s.d.Since = s.d.Created }, "web-1 deleting"},
+		{"is named", inventory.Booting, removed, "web-1 deleting"},
+		{"has no id", inventory.Requested, func(s *scene) { removed(s); s.unmade(noon.Add(-time.Second)) }, "web-1 deleting"},
+		{"drains", inventory.Draining, removed, "web-1 deleting"},
+		{"is to be deleted", inventory.Deleting, removed, "delete 1001"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			s := newScene(test.phase)
@@ -222,25 +222,9 @@ func TestHeldServerWithoutAddressServes(t *testing.T) {
 				t.Errorf("while no node holds it: %s", got)
 			}
 			s.State.Nodes.Get("lb-1").Conditions = []inventory.Condition{{Pool: "web", Names: []string{"web-1"}}}
-			got := story(Plan(s.Input))
-			if strings.Contains(got, test.unheld) || strings.Contains(got, "web-1 draining") != test.drains {
+			if got := story(Plan(s.Input)); strings.Contains(got, test.unheld) || strings.Contains(got, "web-1 draining") {
 				t.Errorf("while one does: %s", got)
 			}
 		})
-	}
-}
-
-// TestLastHeldServerWithoutIDStays: the copy was made while the create of the only droplet that works was under way.
-func TestLastHeldServerWithoutIDStays(t *testing.T) {
-	s := newScene(inventory.Requested)
-	s.unmade(noon.Add(-time.Second))
-	s.pool.Desired, s.pool.Remove = 2, []string{"web-1"}
-	s.State.Droplets.Get("web-0").Phase, s.State.Droplets.Get("web-2").Phase = inventory.Booting, inventory.Booting
-	if got := story(Plan(s.Input)); !strings.Contains(got, "web-1 deleting") {
-		t.Errorf("while it gets no requests: %s", got)
-	}
-	s.State.Nodes.Get("lb-1").Conditions = []inventory.Condition{{Pool: "web", Names: []string{"web-1"}}}
-	if got := story(Plan(s.Input)); !strings.Contains(got, "note last web") || strings.Contains(got, "web-1 d") {
-		t.Errorf("while a node holds its server: %s", got)
 	}
 }

@@ -50,6 +50,7 @@ func (pp *poolDraft) returnLast() {
 	if all := pp.returnOrder(isOfUse); len(all) > 0 {
 		all[0].setPhase(inventory.Serving, pp.now, "", "")
 		all[0].readmit()
+		_, all[0].removing = slices.BinarySearch(pp.old.Remove, all[0].d.Name) // or another one would be surplus
 		all[0].message = "no other droplet of its pool serves"
 		pp.resumeRollout(all[0])
 	}

@@ -76,6 +76,19 @@ func TestLastToDrainReturnsFirst(t *testing.T) {
 	}
 }
 
+// TestNamedThatReturnsIsNoSurplus: a droplet that a request named serves again for now, and no other one leaves for it.
+func TestNamedThatReturnsIsNoSurplus(t *testing.T) {
+	down := inventory.ServerState{Health: inventory.Down}
+	s := newScene(inventory.Draining)
+	s.d.ReasonType, s.pool.Desired, s.pool.Remove = inventory.ReasonRemoved, 2, []string{"web-1"}
+	for n := range s.State.Nodes.Values() {
+		n.Servers = map[string]inventory.ServerState{"web-0": down, "web-1": {Health: inventory.Up, Sessions: 1}, "web-2": down}
+	}
+	if got := story(Plan(s.Input)); !strings.Contains(got, "web-1 serving") || strings.Contains(got, "draining") {
+		t.Errorf("want only web-1 to change: %s", got)
+	}
+}
+
 // TestLastReturns: no other droplet of the pool serves than one that drains.
 func TestLastReturns(t *testing.T) {
 	up, down := inventory.ServerState{Health: inventory.Up, Sessions: 1}, inventory.ServerState{Health: inventory.Down}
