@@ -60,6 +60,9 @@ var balancerFaults = []kind{
 			w.refuse(n, errors.New("cannot allocate memory"))
 			w.endAfter(d, "HAProxy of "+n.Name+" takes changes", func() {
 				w.isAnyOff = false
+				w.mu.Lock()
+				w.away.backdate(n, w.refusing[n]) // only its agent can give it what it refused
+				w.mu.Unlock()
 				w.refuse(n, nil)
 				w.excuse() // until it has checked the droplets that it did not know
 			})
