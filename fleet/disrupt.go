@@ -49,6 +49,10 @@ func (p *planner) disrupt(pp *poolDraft) {
 			pp.edit().ScaleInAllowance--
 			c.droplet.withPool = true
 		}
+		if c.reason == inventory.ReasonRemoved && pp.pool().Desired <= 0 && pp.writesWithPool() < maxWrites {
+			pp.edit() // its guard fails if a droplet is wanted by then: this may be the last
+			c.droplet.withPool = true
+		}
 		pp.evict(c.droplet, c.reason, c.text)
 		c.droplet.edit().Cause = pp.pool().Cause
 		if isReplacedFor(c.reason) || c.reason == inventory.ReasonSurplus && pp.hasRecovered() {

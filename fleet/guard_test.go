@@ -89,7 +89,8 @@ func TestScaleInGuard(t *testing.T) {
 		{"restored, never made", req, func(s *scene) { s.unmade(time.Time{}); s.pool.Desired, s.pool.RestoredAt = 2, ago(time.Hour) },
 			"forget web-1; pool(next 3, failures 0, desired 2, remove [], import [])", ""},
 		{"asked away by name", serve, func(s *scene) { s.pool.Desired, s.pool.Remove = 0, []string{"web-0", "web-1", "web-2"} },
-			"web-0 draining id 1000; web-1 draining id 1001; web-2 draining id 1002", ""},
+			"pool(next 3, failures 0, desired 0, remove [web-0 web-1 web-2], import []); " +
+				"web-0 draining id 1000; web-1 draining id 1001; web-2 draining id 1002", ""},
 		{"before the first list of the term", serve, func(s *scene) { s.pool.Desired, s.pool.ScaleInAllowance = 2, 1; s.Facts.Term = noon }, "",
 			""},
 		{"released, and no surplus is left", serve, func(s *scene) { s.pool.ScaleInAllowance = 2 },

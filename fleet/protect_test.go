@@ -249,6 +249,16 @@ func TestLastDropletToStayIsUp(t *testing.T) {
 	}
 }
 
+// TestLastDropletLeavesWithItsPool: a droplet leaves because none is wanted. If that write is late, somebody may want one by then.
+func TestLastDropletLeavesWithItsPool(t *testing.T) {
+	s := newScene(inventory.Serving)
+	s.pool.Desired, s.pool.Remove = 0, []string{"web-0", "web-1", "web-2"}
+	d := Plan(s.Input)
+	if len(d.Groups) != 1 || !strings.Contains(story(d), "pool(") || strings.Count(story(d), "draining") != 3 {
+		t.Errorf("want one transaction with the pool, have %d: %s", len(d.Groups), story(d))
+	}
+}
+
 // TestLastServingDropletStays: a request does not leave clients without a droplet while others are still to take its place.
 func TestLastServingDropletStays(t *testing.T) {
 	for _, test := range []struct {
