@@ -52,7 +52,7 @@ func (w *world) cut(l link, d time.Duration) {
 // may have been the only one for them. w.mu is held.
 func (w *world) reaches(n *agenttest.Node, droplet string) bool {
 	d := w.LastState().Droplets.Get(droplet)
-	isLeaving := d != nil && d.Phase.Leaving()
+	isLeaving := d != nil && d.Phase.Leaving() || time.Since(w.left[droplet]) < 2*w.slowest[n] // HAProxy may not know that it is back
 	for l := range w.cuts {
 		if l.node == n && time.Now().Before(w.cuts.end(l).Add(steady)) && (isLeaving || l.droplet == droplet) {
 			return false
