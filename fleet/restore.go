@@ -73,8 +73,8 @@ func (v *view) restoredAt(pool *inventory.Pool) time.Time {
 	return later(v.recordedTime(at), v.f.Term)
 }
 
-// observeCopiedRequests takes the pools for restored in which a restored copy has a droplet as waiting. Its create may have been sent since,
-// which no name shows. Only the term's first records can be of the copy.
+// observeCopiedRequests takes the pools for restored in which a restored copy has a droplet as waiting. Its create may have been sent
+// since, which no name shows. Only the term's first records can be of the copy.
 func (f *Facts) observeCopiedRequests(s *inventory.State) {
 	if s.Restored == 0 || f.recorded.Len() > 0 {
 		return

@@ -94,8 +94,8 @@ func (w *world) change(by int, args ...string) {
 	w.request(func(before int) int { return before + by }, args...)
 }
 
-// delete asks for a droplet to leave. If the request takes long and the droplet has begun to leave for another reason meanwhile, the pool wants as
-// many as before.
+// delete asks for a droplet to leave. If the request takes long and the droplet has begun to leave for another reason meanwhile, the
+// pool wants as many as before.
 func (w *world) delete(name string) {
 	began := time.Now()
 	w.mu.Lock()

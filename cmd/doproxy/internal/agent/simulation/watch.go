@@ -90,7 +90,8 @@ func (w *world) lookAtCloud() {
 	w.serving = serving
 	state := w.LastState()
 	for _, d := range state.PoolDroplets(pool) {
-		if _, isKnown := w.addressed[d.Name]; d.PrivateIPv4.IsValid() && (!isKnown || d.Phase == inventory.Booting && w.lacksQuorum(state, d.Name)) {
+		_, isKnown := w.addressed[d.Name]
+		if d.PrivateIPv4.IsValid() && (!isKnown || d.Phase == inventory.Booting && w.lacksQuorum(state, d.Name)) {
 			w.addressed[d.Name] = now
 		}
 		since, answers := serving[int(d.ID)]
