@@ -1,8 +1,6 @@
 package simulation
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -54,9 +52,7 @@ var cloudFaults = []kind{
 		}
 		return fmt.Sprintf("somebody deletes droplet %d at DigitalOcean", id), func() {
 			w.excuse()
-			if errors.Is(w.DeleteDroplet(id), context.DeadlineExceeded) { // it may get a fault itself, and take effect much later
-				w.excuseFor(callLife)
-			}
+			_ = w.DeleteDroplet(id) // which may get a fault itself
 		}
 	}},
 	{3, func(w *world) (string, func()) {
@@ -110,9 +106,6 @@ func (w *world) sicken(id int, d time.Duration) {
 		_, _ = w.Cloud.SetDroplet(w.Context(), id, dosim.DropletChange{Unhealthy: &isUnhealthy}) // it may be gone
 	}
 	w.excuse()
-	w.mu.Lock()
-	w.ailed = time.Now() // it may be over before the next check, and a worker that has just started believes one failure
-	w.mu.Unlock()
 	set(true)
 	w.endAfter(d, fmt.Sprintf("droplet %d is healthy", id), func() { set(false) })
 }

@@ -48,8 +48,6 @@ func (w *world) checkLeaving(state *inventory.State) {
 	}
 	if answering <= 0 {
 		fresh = append(fresh, named...)
-	} else {
-		answering += len(named) // they may have been named after the others left
 	}
 	if len(fresh) > 0 && answering < wanted && now.Sub(w.restored) > rereadTime {
 		w.failf("%s leaves (%s), and %d others answer: %d are wanted", fresh[0].Name, fresh[0].Reason, answering, wanted)

@@ -8,7 +8,7 @@ import (
 const (
 	// firstLimit is how many droplets may exist when a history begins.
 	firstLimit = 12
-	// callLife is how long a call to DigitalOcean may take to have an effect, such as one that began before a limit was lowered.
+	// callLife is how long a call that began before a limit was lowered may take to have an effect.
 	callLife = time.Minute
 )
 

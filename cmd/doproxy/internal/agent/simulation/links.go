@@ -52,7 +52,7 @@ func (w *world) cut(l link, d time.Duration) {
 // may have been the only one for them. w.mu is held.
 func (w *world) reaches(n *agenttest.Node, droplet string) bool {
 	d := w.LastState().Droplets.Get(droplet)
-	isLeaving := d != nil && d.Phase.Leaving() || time.Since(w.left[droplet]) < 2*w.slowest[n] // HAProxy may not know that it is back
+	isLeaving := d != nil && d.Phase.Leaving()
 	for l := range w.cuts {
 		if l.node == n && time.Now().Before(w.cuts.end(l).Add(steady)) && (isLeaving || l.droplet == droplet) {
 			return false
@@ -84,10 +84,9 @@ func (w *world) nameOf(id int) string {
 	return ""
 }
 
-// checkDown: a droplet leaves for being down only if no more than half of the HAProxies send it requests. Of one that has
-// only just recovered, the leader cannot know that yet. w.mu is held.
+// checkDown: a droplet leaves for being down only if no more than half of the HAProxies send it requests. w.mu is held.
 func (w *world) checkDown(d *inventory.Droplet) {
-	if since, answers := w.serving[int(d.ID)]; d.ReasonType != inventory.ReasonDown || answers && time.Since(since) < reportTime {
+	if d.ReasonType != inventory.ReasonDown {
 		return
 	}
 	users := 0

@@ -60,9 +60,6 @@ var balancerFaults = []kind{
 			w.refuse(n, errors.New("cannot allocate memory"))
 			w.endAfter(d, "HAProxy of "+n.Name+" takes changes", func() {
 				w.isAnyOff = false
-				w.mu.Lock()
-				w.away.backdate(n, w.refusing[n]) // only its agent can give it what it refused
-				w.mu.Unlock()
 				w.refuse(n, nil)
 				w.excuse() // until it has checked the droplets that it did not know
 			})
@@ -134,14 +131,10 @@ func (w *world) refuse(n *agenttest.Node, err error) {
 }
 
 // excuse lets clients fail for as long as HAProxy may need to find out what has just happened.
-func (w *world) excuse() { w.excuseFor(checkTime) }
-
-func (w *world) excuseFor(d time.Duration) {
+func (w *world) excuse() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if until := time.Now().Add(d); until.After(w.excusedUntil) {
-		w.excusedUntil = until
-	}
+	w.excusedUntil = time.Now().Add(checkTime)
 }
 
 // isAway notes that the cluster does not hear of a node for some time.

@@ -40,14 +40,6 @@ func (ps periods[K]) prolong(key K, d time.Duration) {
 	ps[key] = p
 }
 
-// backdate has a period that is not over begin no later than at a time.
-func (ps periods[K]) backdate(key K, since time.Time) {
-	if p := ps[key]; time.Now().Before(ps.end(key)) && since.Before(p.since) {
-		p.since = since
-		ps[key] = p
-	}
-}
-
 // end returns when the last period ended, or is expected to; zero if there was none.
 func (ps periods[K]) end(key K) time.Time {
 	p := ps[key]

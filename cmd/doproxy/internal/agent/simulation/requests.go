@@ -94,8 +94,8 @@ func (w *world) change(by int, args ...string) {
 	w.request(func(before int) int { return before + by }, args...)
 }
 
-// delete asks for a droplet to leave. If the request takes long and the droplet has begun to leave for another reason meanwhile, the
-// pool wants as many as before.
+// delete asks for a droplet to leave. If the request takes long and the droplet has begun to leave as surplus meanwhile, the pool wants as
+// many as before.
 func (w *world) delete(name string) {
 	began := time.Now()
 	w.mu.Lock()
@@ -104,7 +104,7 @@ func (w *world) delete(name string) {
 	if w.change(-1, "delete", name, "--no-wait"); time.Since(began) < time.Second {
 		return
 	}
-	if d := w.LastState().Droplets.Get(name); d == nil || d.Phase.Leaving() && d.ReasonType != inventory.ReasonRemoved {
+	if d := w.LastState().Droplets.Get(name); d == nil || d.ReasonType == inventory.ReasonSurplus {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.mayWant = append(w.mayWant, before...)

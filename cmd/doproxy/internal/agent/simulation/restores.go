@@ -24,7 +24,6 @@ var restores = []kind{
 				w.mu.Lock()
 				defer w.mu.Unlock()
 				w.mayWant, w.restored = wanted, time.Now()
-				w.noteLeader("") // the key in the copy is new to whoever leads
 				w.limit.droplets, w.limit.allowed, w.limit.since = limit, max(limit, w.limit.allowed), time.Now()
 			})
 		}

@@ -20,8 +20,6 @@ const (
 	steady = 30 * time.Second
 	// checkTime is how long HAProxy may need to find out that a droplet has died, or answers again.
 	checkTime = 10 * time.Second
-	// reportTime is how long the leader may need to learn that a droplet answers again: a health check, and then a node's sample.
-	reportTime = 4 * time.Second
 )
 
 // watch sends requests as clients do, and checks all the time what must hold at any time, until stop is called.
@@ -90,8 +88,7 @@ func (w *world) lookAtCloud() {
 	w.serving = serving
 	state := w.LastState()
 	for _, d := range state.PoolDroplets(pool) {
-		_, isKnown := w.addressed[d.Name]
-		if d.PrivateIPv4.IsValid() && (!isKnown || d.Phase == inventory.Booting && w.lacksQuorum(state, d.Name)) {
+		if _, isKnown := w.addressed[d.Name]; d.PrivateIPv4.IsValid() && (!isKnown || d.Phase == inventory.Booting && w.lacksQuorum(d.Name)) {
 			w.addressed[d.Name] = now
 		}
 		since, answers := serving[int(d.ID)]
@@ -107,13 +104,12 @@ func (w *world) lookAtCloud() {
 }
 
 // lacksQuorum says whether half of the nodes that report may be unable to check a droplet. w.mu is held.
-func (w *world) lacksQuorum(state *inventory.State, droplet string) bool {
+func (w *world) lacksQuorum(droplet string) bool {
 	reporting, checking := 0, 0
 	for _, n := range w.Nodes {
-		_, isRefusing := w.refusing[n]
-		if isHeard := time.Now().After(w.away.end(n)); isHeard || state.Nodes.Get(n.Name) != nil { // its report may be old
+		if _, isRefusing := w.refusing[n]; time.Now().After(w.away.end(n)) {
 			reporting++
-			if isHeard && !isRefusing && n != w.outage.node && time.Now().After(w.cuts.end(link{n, droplet})) {
+			if !isRefusing && n != w.outage.node && time.Now().After(w.cuts.end(link{n, droplet})) {
 				checking++
 			}
 		}
@@ -153,8 +149,7 @@ func (w *world) canReturn(entry *agenttest.Node) bool {
 	lately := time.Now().Add(-checkTime)
 	_, isRefusing := w.refusing[entry]
 	isAway := func(n *agenttest.Node) bool {
-		hasOldReport := w.LastState().Nodes.Get(n.Name) != nil // which says that another droplet is up
-		return (n == entry || n.Name == w.leader.name || hasOldReport) && w.away.end(n).After(lately)
+		return (n == entry || n.Name == w.leader.name) && w.away.end(n).After(lately)
 	}
 	return !isRefusing && w.leader.name != "" && w.leader.since.Before(lately) && w.restored.Before(lately) &&
 		!slices.ContainsFunc(w.Nodes, isAway)
