@@ -1,0 +1,26 @@
+package launch
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"net/netip"
+)
+
+// found has the first machine begin the cluster.
+func (l *launcher) found(ctx context.Context, r *remote) error {
+	var addresses []netip.Addr
+	if address := l.folder.read().ReservedIP; address.IsValid() {
+		addresses = append(addresses, address)
+	}
+	text, err := l.shared.YAML(addresses...)
+	if err != nil {
+		return err
+	}
+	file := "/run/doproxy-launch-" + rand.Text() // of this run alone: what another one left behind may still be at work
+	if _, err := r.run(ctx, "umask 077 && cat >"+file, bytes.NewReader(text), nil); err != nil {
+		return fmt.Errorf("copying the configuration: %w", err)
+	}
+	return l.setUp(ctx, r, l.token, " --api "+file+"; code=$?; rm -f "+file+"; exit $code")
+}
