@@ -3,7 +3,7 @@
 # Debian 12 or 13 or Ubuntu 24.04:
 #
 #   doctl compute droplet create lb-2 --region nyc3 --size s-1vcpu-1gb \
-#     --image debian-12-x64 --enable-ipv6 --vpc-uuid UUID --ssh-keys ID \
+#     --image debian-13-x64 --enable-ipv6 --vpc-uuid UUID --ssh-keys ID \
 #     --user-data-file cloud-init.yml
 #
 # Fill in what is in <ANGLE BRACKETS> first. Droplets of one cluster take the same

@@ -79,7 +79,7 @@ func (s *Sim) checkAction(d *droplet, body *dropletActionBody) (answer, bool) {
 			return unprocessable("Name Only valid hostname characters are allowed. (a-z, A-Z, 0-9, . and -)"), true
 		}
 	case "rebuild", "restore":
-		if s.state.image(slugOrNumber(body.Image)) == nil {
+		if s.offeredImage(slugOrNumber(body.Image)) == nil {
 			return unprocessable("You specified an invalid image for Droplet."), true
 		}
 	case "power_cycle", "snapshot", "password_reset", "enable_backups", "disable_backups",

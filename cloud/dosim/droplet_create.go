@@ -91,7 +91,7 @@ func (s *Sim) checkCreate(body *createDropletBody, names []string) (answer, bool
 	if findSize(body.Size) == nil || s.state.isRetired(body.Size) {
 		return unprocessable("You specified an invalid size for Droplet creation."), true
 	}
-	img := s.state.image(slugOrNumber(body.Image))
+	img := s.offeredImage(slugOrNumber(body.Image))
 	if img == nil || s.state.shown(img).Status == "retired" || !slices.Contains(img.Regions, body.Region) {
 		return unprocessable("You specified an invalid image for Droplet creation."), true
 	}

@@ -1,13 +1,38 @@
 package dosim
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+)
+
+// checkWithdrawn validates Options.WithdrawnImages.
+func checkWithdrawn(slugs []string) error {
+	for _, slug := range slugs {
+		if !slices.ContainsFunc(catalogueImages, func(i *image) bool { return *i.Slug == slug }) {
+			return fmt.Errorf("WithdrawnImages has %q: give a slug of GET /v2/images, such as debian-12-x64", slug)
+		}
+	}
+	return nil
+}
+
+func (s *Sim) isWithdrawn(i *image) bool {
+	return i.Slug != nil && slices.Contains(s.options.WithdrawnImages, *i.Slug)
+}
+
+// offeredImage finds an image by slug or id. It returns nil for one that is withdrawn.
+func (s *Sim) offeredImage(slugOrID string) *image {
+	if i := s.state.image(slugOrID); i != nil && !s.isWithdrawn(i) {
+		return i
+	}
+	return nil
+}
 
 // listImages is GET /v2/images: the catalogue and the account's snapshots.
 func (s *Sim) listImages(r *request) answer {
 	q := r.query()
 	seen := []*image{}
 	for _, i := range slices.Concat(catalogueImages, s.state.Images) {
-		if q.Get("private") == "true" && i.Public ||
+		if s.isWithdrawn(i) || q.Get("private") == "true" && i.Public ||
 			q.Get("type") == "application" ||
 			q.Get("type") == "distribution" && i.Type != "base" ||
 			q.Get("tag_name") != "" && !slices.Contains(i.Tags, s.state.canonicalTag(q.Get("tag_name"))) {
@@ -19,7 +44,7 @@ func (s *Sim) listImages(r *request) answer {
 }
 
 func (s *Sim) getImage(r *request) answer {
-	i := s.state.image(r.http.PathValue("image_id"))
+	i := s.offeredImage(r.http.PathValue("image_id"))
 	if i == nil {
 		return notFound
 	}

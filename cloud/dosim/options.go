@@ -78,6 +78,10 @@ type Options struct {
 	// a droplet the last counts.
 	Behaviours []BehaviourRule
 
+	// WithdrawnImages are slugs of the catalogue that have reached their end of life, as debian-12-x64 has at DigitalOcean: they are
+	// not listed, a get returns 404, and a create or rebuild returns 422.
+	WithdrawnImages []string
+
 	// DropletLimit is how many droplets the account may have; 0 is DefaultDropletLimit.
 	DropletLimit int
 
@@ -124,6 +128,7 @@ func (o Options) Validate() error {
 			errs = append(errs, fmt.Errorf("behaviour %d of Behaviours: %w", i+1, err))
 		}
 	}
+	errs = append(errs, checkWithdrawn(o.WithdrawnImages))
 	if o.Machines != nil && (o.Listen == nil || o.DropletPrefix != "" && o.DropletPrefix != AutoPrefix || o.StateFile != "" || o.CutOnMove) {
 		errs = append(errs, errors.New("Machines need Listen, have their own DropletPrefix, and end with the simulator: "+
 			"leave DropletPrefix, StateFile and CutOnMove empty"))

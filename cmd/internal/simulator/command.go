@@ -115,6 +115,8 @@ exec" runs commands there.`,
 	f.BoolVar(&s.sim.CutOnMove, "cut-on-move", false, "reset open connections when their reserved IP moves")
 	f.StringArrayVar(&s.behaviour, "behaviour", nil, "how the droplets of an image, size, region, tag or user data misbehave, "+
 		"as JSON `rule` of PUT /_sim/behaviours; repeatable")
+	f.StringSliceVar(&s.sim.WithdrawnImages, "withdraw-image", nil,
+		"`slug` of an image to withdraw, as DigitalOcean has withdrawn debian-12-x64; repeatable")
 	f.IntVar(&s.sim.DropletLimit, "droplet-limit", dosim.DefaultDropletLimit, "how many droplets the account may have")
 	f.IntVar(&s.sim.RateLimitHour, "rate-limit-hour", 5000, "API calls an hour; 0 is no limit")
 	f.IntVar(&s.sim.RateLimitMinute, "rate-limit-minute", 250, "API calls a minute; 0 is no limit")
