@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 )
@@ -41,7 +42,8 @@ func BuildBase(ctx context.Context, cache, suite string) (string, error) {
 	if !suiteName.MatchString(suite) {
 		return "", fmt.Errorf("suite %q is not a release of Debian: write it like %q", suite, DefaultSuite)
 	}
-	recipe := sha256.Sum256([]byte(strings.Join(packages, ",") + finish))
+	options := []string{"--variant=minbase", "--skip=cleanup/apt", "--dpkgopt=force-unsafe-io", "--include=" + strings.Join(packages, ",")}
+	recipe := sha256.Sum256([]byte(strings.Join(options, " ") + finish))
 	tree := filepath.Join(cache, fmt.Sprintf("%s-%x", suite, recipe[:4]))
 	if err := os.MkdirAll(cache, 0o755); err != nil { //nolint:gosec // users of the machines, too, pass through it
 		return "", fmt.Errorf("make the folder of base trees: %w", err)
@@ -63,8 +65,10 @@ func BuildBase(ctx context.Context, cache, suite string) (string, error) {
 		return "", fmt.Errorf("write the recipe: %w", err)
 	}
 	defer os.Remove(hook)
-	c := exec.CommandContext(ctx, "mmdebstrap", "--variant=minbase", "--skip=cleanup/apt", "--dpkgopt=force-unsafe-io",
-		"--include="+strings.Join(packages, ","), "--customize-hook="+hook, suite, building)
+	// mmdebstrap mounts /proc and /sys in the tree. In namespaces of its own, an interrupted build leaves no mount or process behind
+	// that would keep the next one from removing the tree.
+	c := exec.CommandContext(ctx, "unshare", slices.Concat([]string{"--mount-proc", "--pid", "--fork", "--kill-child", "mmdebstrap"},
+		options, []string{"--customize-hook=" + hook, suite, building})...)
 	c.Env = append(os.Environ(), "TMPDIR="+cache, "PATH="+os.Getenv("PATH")+":/usr/local/sbin:/usr/sbin:/sbin") // the tree's programs, too
 	if out, err := c.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("make the base tree of %s with mmdebstrap: %w\n%s", suite, err, lastLines(out))

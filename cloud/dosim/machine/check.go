@@ -11,7 +11,7 @@ import (
 // programs are what a hub runs, and the Debian packages that have them.
 var programs = [][2]string{
 	{"ip", "iproute2"}, {"mmdebstrap", "mmdebstrap"}, {"mount", "mount"}, {"nft", "nftables"}, {"nsenter", "util-linux"},
-	{"setpriv", "util-linux"}, {"systemd-nspawn", "systemd-container"},
+	{"setpriv", "util-linux"}, {"systemd-nspawn", "systemd-container"}, {"unshare", "util-linux"},
 }
 
 // Check reports why this process cannot boot machines; nil if it can, as far as can be known without trying.
