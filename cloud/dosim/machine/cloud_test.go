@@ -41,7 +41,7 @@ func TestDropletIsMachine(t *testing.T) {
 	must(r, err)
 
 	d, m := cloud.Create(&godo.DropletCreateRequest{
-		Name: "web-1", Region: "nyc3", Size: "s-1vcpu-1gb", Image: godo.DropletCreateImage{Slug: "debian-12-x64"},
+		Name: "web-1", Region: "nyc3", Size: "s-1vcpu-1gb", Image: godo.DropletCreateImage{Slug: "debian-13-x64"},
 		SSHKeys:  []godo.DropletCreateSSHKey{{ID: key.ID}},
 		UserData: "#cloud-config\npackages: [nginx]\nruncmd:\n- echo made by cloud-init >/var/www/html/index.html\n",
 	})

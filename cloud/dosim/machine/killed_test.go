@@ -22,7 +22,7 @@ func TestKilledHub(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := hub.Boot(t.Context(), machine.Spec{Name: "left"}); err != nil {
+		if _, err := hub.Boot(t.Context(), machine.Spec{Name: "left", Suite: machine.Debian13}); err != nil {
 			t.Fatal(err)
 		}
 		fmt.Println("booted")
@@ -34,7 +34,7 @@ func TestKilledHub(t *testing.T) {
 	t.Parallel()
 	machinetest.Require(t)
 	cache := t.TempDir()
-	base, err := machine.BuildBase(t.Context(), machine.DefaultCache(), machine.DefaultSuite)
+	base, err := machine.BuildBase(t.Context(), machine.DefaultCache(), machine.Debian13)
 	if err != nil {
 		t.Fatal(err)
 	}

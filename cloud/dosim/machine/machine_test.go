@@ -14,8 +14,9 @@ func TestMachines(t *testing.T) {
 	}
 	t.Parallel()
 	hub := machinetest.Start(t)
-	all := hub.Boot(machine.Spec{Name: "lb-1"}, machine.Spec{Name: "lb-2"}, machine.Spec{Name: "lb-3", Suite: machine.Debian13})
-	for i, suite := range []string{machine.Debian12, machine.Debian12, machine.Debian13} {
+	all := hub.Boot(machine.Spec{Name: "lb-1", Suite: machine.Debian13}, machine.Spec{Name: "lb-2", Suite: machine.Debian13},
+		machine.Spec{Name: "lb-3"})
+	for i, suite := range []string{machine.Debian13, machine.Debian13, machine.Debian12} {
 		m := all[i]
 		if got := m.Run("sh", "-c", `. /etc/os-release; echo "$(hostname) $VERSION_CODENAME"`); got != m.Name+" "+suite {
 			t.Errorf("%s is %s", m.Name, got)
@@ -27,8 +28,11 @@ func TestMachines(t *testing.T) {
 			t.Errorf("a route leads out of %s: %s", m.Name, out)
 		}
 	}
-	for _, m := range all[1:] {
+	for m, version := range map[*machinetest.Machine]string{all[1]: "3.0.", all[2]: "2.6."} {
 		m.Run("apt-get", "install", "-y", "haproxy", "nginx")
+		if got := m.Run("haproxy", "-v"); !strings.HasPrefix(got, "HAProxy version "+version) {
+			t.Errorf("%s has %s, want version %sx", m.Name, got, version)
+		}
 		if page := hub.Run("curl", "-sS", "http://"+m.Addresses[0].String()); !strings.Contains(page, "nginx") {
 			t.Errorf("nginx of %s answers %q", m.Name, page)
 		}

@@ -29,7 +29,7 @@ func TestTrafficBetweenDroplets(t *testing.T) {
 	}
 	for _, name := range []string{"lb", "web"} {
 		_, r, err := cloud.API.Droplets.Create(ctx, &godo.DropletCreateRequest{
-			Name: name, Region: "nyc3", Size: "s-1vcpu-1gb", Image: godo.DropletCreateImage{Slug: "debian-12-x64"}, Tags: []string{name},
+			Name: name, Region: "nyc3", Size: "s-1vcpu-1gb", Image: godo.DropletCreateImage{Slug: "debian-13-x64"}, Tags: []string{name},
 			UserData: "#!/bin/sh\nsystemd-run --working-directory=/etc python3 -m http.server 80\n",
 		})
 		must(r, err)
@@ -73,14 +73,14 @@ func TestTrafficBetweenDroplets(t *testing.T) {
 		t.Errorf("behind the firewall the metadata service answers %q", got)
 	}
 
-	a, r, err := cloud.API.DropletActions.RebuildByImageSlug(ctx, lbDroplet.ID, "debian-13-x64")
+	a, r, err := cloud.API.DropletActions.RebuildByImageSlug(ctx, lbDroplet.ID, "debian-12-x64")
 	must(r, err)
 	eventually(t, "rebuild", func() bool {
 		a, r, err = cloud.API.Actions.Get(ctx, a.ID)
 		must(r, err)
 		return a.Status == "completed"
 	})
-	if got := lb.Run("grep", "VERSION_CODENAME", "/etc/os-release"); !strings.Contains(got, machine.Debian13) {
+	if got := lb.Run("grep", "VERSION_CODENAME", "/etc/os-release"); !strings.Contains(got, machine.Debian12) {
 		t.Errorf("rebuilt it has %s", got)
 	}
 	eventually(t, "the new machine to answer", func() bool { return get(cloud.HTTP, private(lbDroplet)) != "" })
