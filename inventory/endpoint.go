@@ -123,7 +123,8 @@ func isNeeded(st *State, pool string, hashes []string) bool {
 func IsServedAlike(a, b Pools) bool {
 	for name := range a.Changed(b) {
 		p, q := a.Get(name), b.Get(name)
-		if p == nil || q == nil || !reflect.DeepEqual(&p.PoolSpec, &q.PoolSpec) || !reflect.DeepEqual(p.FormerEndpoints, q.FormerEndpoints) {
+		if p == nil || q == nil || !reflect.DeepEqual(&p.PoolSpec, &q.PoolSpec) || !reflect.DeepEqual(p.FormerEndpoints, q.FormerEndpoints) ||
+			!slices.Equal(p.PendingRoutes, q.PendingRoutes) {
 			return false
 		}
 	}

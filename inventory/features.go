@@ -217,6 +217,7 @@ var requestFeatures = map[string]string{
 	"droplets/protected":    "the protection of droplet",
 	"pools/overrides":       "the size that is set for a time for pool",
 	"pools/paused":          "the pause of pool",
+	"pools/pending_routes":  "the pending routes of pool",
 	"pools/rebalance":       "the rebalance of pool",
 	"rolling-restart/steps": "a rolling restart of agents",
 	"rollouts/generation":   "the rollout of pool",

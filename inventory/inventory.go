@@ -151,6 +151,9 @@ type Pool struct {
 
 	// FormerEndpoints are those that droplets of the pool's former templates keep until they are replaced, the oldest first.
 	FormerEndpoints []FormerEndpoint `json:"former_endpoints,omitempty"`
+	// PendingRoutes are requests of the backend that other pools keep until this one serves. A server sets them in the transaction that
+	// changes hosts or paths, and the leader removes them.
+	PendingRoutes []PendingRoute `json:"pending_routes,omitempty"`
 
 	// The rest is the leader's.
 
@@ -259,6 +262,9 @@ type Node struct {
 	Supervisor string   `json:"supervisor,omitempty"`
 	GRPC       string   `json:"grpc,omitempty"` // address that other machines may call, if any
 	HTTP       []string `json:"http,omitempty"` // addresses that HAProxy serves on
+	// Binds are the addresses at which HAProxy accepts connections from other machines, according to the file that it runs. Nil is
+	// unknown, as in the reports of older agents.
+	Binds []netip.AddrPort `json:"binds,omitzero"`
 
 	PublicIPv4  netip.Addr `json:"public_ipv4,omitzero"`
 	PublicIPv6  netip.Addr `json:"public_ipv6,omitzero"`

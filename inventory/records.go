@@ -91,7 +91,9 @@ func (m *Meta) check() error {
 	}
 	return nil
 }
-func (p *Pool) check() error    { return errors.Join(ValidName(p.Name), p.Backend.validate()) }
+func (p *Pool) check() error {
+	return errors.Join(ValidName(p.Name), p.Backend.validate(), validatePendingRoutes(p.PendingRoutes))
+}
 func (d *Droplet) check() error { return errors.Join(ValidName(d.Pool), d.validServer()) }
 func (n *Node) check() error    { return checkPlainName(n.Name) }
 func (m *Member) check() error {
