@@ -20,7 +20,7 @@ func (w *owner) checkAddresses(d *draft) error {
 	if w.want.HTTPS == nil && !hasPorts {
 		return nil
 	}
-	listening, before := listeners(), bindsOf(w.file.lastRun())
+	listening, before := listeners(os.ReadFile), bindsOf(w.file.lastRun())
 	for _, host := range bindHosts(w.want.Binds) {
 		for i := range w.want.Backends {
 			b := &w.want.Backends[i]
@@ -57,9 +57,12 @@ func parseListener(address string) (netip.AddrPort, bool) {
 	if i < 0 {
 		return netip.AddrPort{}, false
 	}
-	host := strings.Trim(address[:i], "[]")
-	if host == "" || host == "*" {
+	host, isIPv6 := strings.CutPrefix(strings.TrimPrefix(address[:i], "ipv4@"), "ipv6@")
+	if host = strings.Trim(host, "[]"); host == "" || host == "*" {
 		host = "0.0.0.0"
+		if isIPv6 {
+			host = "::"
+		}
 	}
 	ip, err := netip.ParseAddr(host)
 	port, portErr := strconv.ParseUint(address[i+1:], 10, 16)
@@ -95,9 +98,9 @@ func countOverlaps(wanted netip.AddrPort, all []netip.AddrPort) (n int) {
 }
 
 // listeners returns where programs of this machine listen, as the kernel says; nil if it does not.
-func listeners() (all []netip.AddrPort) {
+func listeners(read func(string) ([]byte, error)) (all []netip.AddrPort) {
 	for _, file := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
-		text, _ := os.ReadFile(file)
+		text, _ := read(file)
 		for line := range strings.Lines(string(text)) {
 			const listen = "0A"
 			fields := strings.Fields(line)

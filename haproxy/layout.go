@@ -18,6 +18,7 @@ type layout struct {
 	frontends map[string]*frontendLayout
 	// files are certificates and the like that HAProxy read with the file.
 	files []string
+	binds string // see Status.Binds
 	// unknown says that the template that made the file is not known.
 	unknown bool
 }
@@ -100,7 +101,7 @@ func inspectFile(file []byte) *layout {
 			}
 		}
 	}
-	l.files = filesOf(sections)
+	l.files, l.binds = filesOf(sections), clientAddresses(sections)
 	return l
 }
 

@@ -296,6 +296,9 @@ func (w *owner) publish() {
 		}
 		s.Wanted, s.Held, s.Connected = w.wantRevision, held, w.link.isUp()
 		s.Replaced = len(w.replaced.byPID)
+		if w.loaded.layout != nil {
+			s.Binds = w.loaded.layout.binds
+		}
 	})
 }
 

@@ -34,6 +34,9 @@ type Status struct {
 	Version   string
 	PID       int // of the worker
 	MasterPID int
+	// Binds are the addresses with ports at which the running file accepts connections from other machines, separated by spaces. It is
+	// empty if that is unknown, as when HAProxy listens only on loopback behind another proxy.
+	Binds string
 	// Replaced counts the workers that reloads have replaced and that still have clients.
 	Replaced int
 	// Reloads, Repairs (differences that neither Apply nor this Sync had

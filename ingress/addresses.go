@@ -164,7 +164,7 @@ func (p *planner) applyManualFailover(q *plan) {
 	var why, fix string
 	if to == inventory.AnyNode {
 		to, why = p.chooseNode(q, a.Node)
-		fix = addNode
+		fix = p.fixForNoHolder(q)
 	} else {
 		why = p.obstacle(q, to)
 	}
@@ -181,7 +181,7 @@ func (p *planner) applyManualFailover(q *plan) {
 
 // obstacle says why a node cannot get the address; empty is that it can.
 func (p *planner) obstacle(q *plan, name string) string {
-	st := p.holderStatus(name)
+	st := p.holderStatusFor(q, name)
 	switch {
 	case !st.fit:
 		return st.reason
@@ -232,6 +232,10 @@ func (p *planner) chooseNode(q *plan, not ...string) (to, why string) {
 			continue
 		}
 		fit++
+		if !bindsReservedIP(st.node, q.address) {
+			why = cmp.Or(why, notBound(name, q.address))
+			continue
+		}
 		r, refused := q.ip.refused[name]
 		if until := r.at.Add(p.refusalLasts(q, r)); refused && !p.waitUntil(until) {
 			why = fmt.Sprintf("DigitalOcean does not give it to %s: %s", name, r.message)

@@ -21,4 +21,6 @@
 //     not on record are others'.
 //   - A DNS record is deleted only while the cloud shows another of the same name
 //     and family whose node is fit.
+//   - Only addresses on which a node's HAProxy listens are published or assigned to
+//     it. An AAAA record of any other address also goes if only A records remain.
 package ingress

@@ -86,6 +86,9 @@ const (
 	// when a node has no DNS record. Add the domain at DigitalOcean, or take its names out
 	// of ingress.dns; a record is added by itself.
 	EventDNSMissing inventory.EventType = "dns.missing"
+	// EventDNSUnbound is a condition: no node's HAProxy listens on its public address, so a name in ingress.dns gets no record. Correct
+	// haproxy.bind and haproxy.bind_tls.
+	EventDNSUnbound inventory.EventType = "dns.unbound"
 	// EventDNSForeign is a condition and a difference: beside the nodes, a name in ingress.dns has the address of another machine,
 	// such as a former server. Part of the visitors are sent there. doproxy leaves the record alone: delete it if nobody needs it.
 	EventDNSForeign inventory.EventType = "dns.foreign"

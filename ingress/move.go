@@ -16,7 +16,7 @@ func (p *planner) evacuate(q *plan) {
 	if a == nil || a.Node == "" || q.next != nil && q.next.Since.Equal(p.now) {
 		return
 	}
-	st := p.holderStatus(a.Node)
+	st := p.holderStatusFor(q, a.Node)
 	words := q.refusal()
 	switch late := p.lateNode(q); {
 	case late != "":
@@ -58,7 +58,7 @@ func (p *planner) moveFromLostNode(q *plan, st nodeStatus) {
 			to, why = last, ""
 		}
 	}
-	fix := addNode
+	fix := p.fixForNoHolder(q)
 	if why == "" && p.isPaused() {
 		why, fix = whyPaused, inventory.ResumeFix("")
 	}
@@ -82,7 +82,7 @@ func (p *planner) moveFromLostNode(q *plan, st nodeStatus) {
 // better than a holder that serves nobody.
 func (p *planner) lastResort(q *plan, not string) string {
 	for _, name := range p.order {
-		st := p.holderStatus(name)
+		st := p.holderStatusFor(q, name)
 		if _, isRefused := q.ip.refused[name]; name == not || isRefused || !st.serving || st.node.Droplet == 0 || p.sameDroplet(name, not) {
 			continue
 		}
@@ -128,7 +128,7 @@ func (p *planner) moveFromRefusedNode(q *plan, words string) {
 func (p *planner) acceptExchange(q *plan, words string) bool {
 	a := q.assignment()
 	there := p.nodeOfDroplet(q.ip.seen.droplet)
-	if there == "" || !p.holderStatus(there).fit {
+	if there == "" || !p.holderStatusFor(q, there).fit {
 		return false
 	}
 	for _, other := range p.sorted() {
@@ -157,7 +157,7 @@ func (p *planner) assignNode(q *plan) {
 		return
 	}
 	to, why := p.chooseNode(q)
-	fix := addNode
+	fix := p.fixForNoHolder(q)
 	if why == "" && p.isPaused() {
 		why, fix = whyPaused, inventory.ResumeFix("")
 	}

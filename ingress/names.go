@@ -100,6 +100,7 @@ func (p *planner) planName(n inventory.DNSName) {
 		p.addRecords(d)
 		p.correctTTLs(d)
 		p.reportForeignRecords(d)
+		p.reportUnbound(d)
 	}
 	if d.changed {
 		if len(d.creates) == 0 && !slices.ContainsFunc(d.next.Records, func(r inventory.DNSRecord) bool { return r.ID == 0 }) {
@@ -301,7 +302,7 @@ func (p *planner) findSoundAddresses(d *namePlan) {
 		if !st.fit {
 			continue
 		}
-		for _, a := range publicAddresses(st.node) {
+		for _, a := range boundAddresses(st.node) {
 			if p.addressConflict(name, a) != "" {
 				continue
 			}
@@ -361,7 +362,7 @@ func (p *planner) markLeaving(d *namePlan) {
 		}
 		key := fmt.Sprintf("dns %s %s", d.FQDN, r.Address)
 		switch {
-		case !d.hasOther(r.Address):
+		case !p.canRemove(d, *r):
 			d.requestList()
 			p.condition(key, EventDNSKept, r.Node, fmt.Sprintf("%s: %s stays though %s: no other %s record of a fit node is there", d.FQDN,
 				text(*r), why, recordType(r.Address)))
@@ -390,6 +391,9 @@ func (p *planner) reasonToLeave(r *inventory.DNSRecord) string {
 	}
 	if have.IsValid() && have.Unmap() != r.Address {
 		return fmt.Sprintf("%s's address is now %s", r.Node, have)
+	}
+	if !bindsPublicAddress(st.node, r.Address) {
+		return notBound(r.Node, r.Address)
 	}
 	return ""
 }

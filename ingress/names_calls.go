@@ -11,7 +11,7 @@ import (
 )
 
 // deleteLeaving deletes records that are leaving, each only while a fresh list shows
-// another one of its family whose node is fit.
+// that the name can do without it.
 func (p *planner) deleteLeaving(d *namePlan) {
 	for _, r := range d.next.Records {
 		if !r.Leaving || r.ID == 0 || d.f.changing[r.ID] {
@@ -25,7 +25,7 @@ func (p *planner) deleteLeaving(d *namePlan) {
 		del := d.f.deletes[r.ID]
 		switch {
 		case !p.isLeavingOnRecord(d, r): // not yet
-		case !d.hasOther(r.Address) && !d.sound[r.Address]:
+		case !p.canRemove(d, r) && !d.sound[r.Address]:
 			d.requestList()
 			p.condition(key, EventDNSKept, r.Node, fmt.Sprintf("%s: %s stays though %s: no other %s record of a fit node is there", d.FQDN, text(r),
 				r.Reason, recordType(r.Address)))
@@ -65,7 +65,7 @@ func (p *planner) addRecords(d *namePlan) {
 		if st.node == nil {
 			continue
 		}
-		for _, a := range publicAddresses(st.node) {
+		for _, a := range boundAddresses(st.node) {
 			if wanted[a] == name {
 				p.addRecord(d, a, name)
 			}
@@ -90,7 +90,7 @@ func (p *planner) wantedAddresses(d *namePlan) map[netip.Addr]string {
 				if !st.fit || st.stable != stable {
 					continue
 				}
-				for _, a := range publicAddresses(st.node) {
+				for _, a := range boundAddresses(st.node) {
 					if _, taken := all[a]; !taken && a.Is4() == four && p.addressConflict(name, a) == "" {
 						all[a] = name
 						found = true
@@ -290,7 +290,7 @@ func (p *planner) nameDifferences(n inventory.DNSName, since time.Time) {
 		if !st.stable {
 			continue
 		}
-		for _, a := range publicAddresses(st.node) {
+		for _, a := range boundAddresses(st.node) {
 			if !there[a] && p.addressConflict(name, a) == "" {
 				p.differ(EventDNSMissing, fqdn, name, fmt.Sprintf("%s %s (%s) is missing", recordType(a), a, name))
 			}

@@ -42,7 +42,7 @@ func Target(state *inventory.State, address netip.Addr, to string) (node string,
 	if to == "" || to == inventory.AnyNode {
 		node, why := p.chooseNode(q, q.node())
 		if why != "" {
-			return "", fmt.Errorf("address %s cannot move: %s; %s", address, why, addNode)
+			return "", fmt.Errorf("address %s cannot move: %s; %s", address, why, p.fixForNoHolder(q))
 		}
 		return node, nil
 	}

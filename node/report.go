@@ -278,13 +278,14 @@ func (r *Reporter) awaitNextReport(ctx context.Context, last writtenReport) erro
 	}
 }
 
-// dropletReport is what a report says of the droplets. Each part remembers what it said last.
+// dropletReport is what a report says of the droplets and binds. Each part remembers what it said last.
 type dropletReport struct {
 	servers   serverStates
 	seen      inventory.Revision // of the last sample that was the first to cover a drain, or no longer did
 	outliers  outlierSearch
 	latencies regionLatencies
 	variants  variantMeter
+	binds     bindReport
 }
 
 // report returns what this node has to report.
@@ -295,6 +296,7 @@ func (r *Reporter) report(state *inventory.State, f *facts, droplets *dropletRep
 		PublicIPv4: self.PublicIPv4, PublicIPv6: self.PublicIPv6, PrivateIPv4: self.PrivateIPv4,
 		Droplet:        self.Droplet,
 		HTTP:           self.URLs,
+		Binds:          droplets.binds.update(status.Binds, self.PublicIPv4, isLocalAddress),
 		Applied:        inventory.Revision(status.Applied),
 		ServersApplied: inventory.Revision(status.ServersApplied),
 		HAProxy:        string(status.State),

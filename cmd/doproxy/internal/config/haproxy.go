@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/doproxy/doproxy/haproxy"
 )
@@ -91,6 +93,7 @@ func (r *resolver) setBinds(h *HAProxy) {
 				show(certificate))
 		}
 	}
+	r.addIPv6Binds(h)
 	check := func(key string, addresses []string) (valid []string) {
 		for i, a := range addresses {
 			if !inHAProxy(haproxy.Config{Binds: []haproxy.Bind{{Address: a}}}) {
@@ -111,4 +114,33 @@ func (r *resolver) setBinds(h *HAProxy) {
 		}
 	}
 	h.Bind, h.BindTLS = nil, nil
+}
+
+// addIPv6Binds adds [::] to the binds that the file leaves at their defaults. The IPv4 binds stay, so that IPv4 clients keep plain IPv4
+// addresses and a reload keeps their sockets. A list in the file without an IPv6 address keeps the other one on IPv4 too: clients need both.
+func (r *resolver) addIPv6Binds(h *HAProxy) {
+	f := r.file.HAProxy
+	hasIPv6 := func(address string) bool { return strings.Count(address, ":") > 1 }
+	for _, list := range [][]string{f.Bind, f.BindTLS} {
+		if len(list) > 0 && !slices.ContainsFunc(list, hasIPv6) {
+			return
+		}
+	}
+	var ports []uint16
+	if f.Bind == nil {
+		ports = append(ports, 80)
+	}
+	if f.BindTLS == nil {
+		ports = append(ports, 443)
+	}
+	canBind, err := haproxy.CanBindIPv6(r.read, h.ConfigFile, h.Template, ports...)
+	if err != nil {
+		r.warnf("haproxy.bind", "%v, so HAProxy accepts IPv4 only: stop that program and restart the agent, or set haproxy.bind", err)
+	}
+	if canBind && f.Bind == nil {
+		h.Bind = append(slices.Clone(h.Bind), "[::]:80")
+	}
+	if canBind && f.BindTLS == nil {
+		h.BindTLS = append(slices.Clone(h.BindTLS), "[::]:443")
+	}
 }
