@@ -189,6 +189,11 @@ const (
 	// EventBackendReverted is a condition: a changed backend was bad on the first node, and the pool has the former one again.
 	// Its message says why.
 	EventBackendReverted inventory.EventType = "backend.reverted"
+	// EventRoutesPending is a condition: hosts or paths of a pool stay with their previous pool until this one serves. Its message says
+	// what the move waits for.
+	EventRoutesPending inventory.EventType = "route.pending"
+	// EventRoutesMoved is recorded when a pool takes over the hosts and paths that their previous pool kept until it served.
+	EventRoutesMoved inventory.EventType = "route.moved"
 )
 
 // Types of events and conditions of nodes, as the leader sees them.

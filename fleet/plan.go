@@ -18,7 +18,7 @@ import (
 //	lifecycle  the cloud's answers   each droplet's next phase and values, failures, orphans
 //	health     node reports          since when droplets are down or ejected, and regions out of reach
 //	replace    the snapshot          which droplets others are to replace, and the surge for that
-//	stage      the first node        which nodes get a changed backend
+//	stage      the first node        which nodes get a changed backend; when pending routes move
 //	disrupt    the snapshot          which droplets leave, after protection, guard and limits
 //	limit      usage, API budget     what is created within the limits; what waits for them
 //	emit       the whole draft       transactions, calls, the next wake-up, conditions
@@ -52,6 +52,7 @@ func Plan(in Input) Decision {
 			pp.planReplacements()
 			pp.advanceRollout()
 			pp.advanceStagedBackend()
+			pp.advancePendingRoutes()
 			pp.returnLast()
 		}
 		p.disrupt(pp)

@@ -12,7 +12,10 @@ import (
 // RoutedBackends returns of the pools what decides where requests go.
 func RoutedBackends(pools inventory.Pools) (all []Backend) {
 	for p := range pools.Values() {
-		all = append(all, Backend{Name: p.Name, Hosts: p.Backend.ClientHosts(), Paths: p.Backend.Paths, TCPPort: p.Backend.TCPPort})
+		all = append(all, Backend{
+			Name: p.Name, Hosts: p.Backend.ClientHosts(), RedirectHosts: p.Backend.RedirectHosts, Paths: p.Backend.Paths,
+			PendingRoutes: p.PendingRoutes, TCPPort: p.Backend.TCPPort,
+		})
 	}
 	return all
 }

@@ -21,7 +21,8 @@ type Route struct {
 // Routes returns the ways into backends, the most specific first: an exact host comes before one with a star, the longer
 // of two of those before the shorter, and any host last; for one host the longer path comes first. The first route that
 // matches a request is the one that counts. Where two backends have the same route, it is that of the first by name; one
-// that has the path "/" comes before one that has no path. Nothing else decides where a request goes.
+// that has the path "/" comes before one that has no path. The requests of a backend's PendingRoutes go to the backends that keep them.
+// Nothing else decides where a request goes.
 func Routes(backends []Backend) []Route {
 	var all []Route
 	for i := range backends {
@@ -35,14 +36,19 @@ func Routes(backends []Backend) []Route {
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b Route) int {
-		return cmp.Or(compareHosts(a.Host, b.Host), len(b.Path)-len(a.Path), strings.Compare(a.Path, b.Path),
-			strings.Compare(a.Backend, b.Backend))
-	})
+	slices.SortFunc(all, compareRoutes)
 	for i := range all {
 		all[i].Path = strings.TrimSuffix(all[i].Path, "/") // of "/" alone
 	}
-	return slices.CompactFunc(all, func(a, b Route) bool { return a.key() == b.key() })
+	all = slices.CompactFunc(all, func(a, b Route) bool { return a.key() == b.key() })
+	if slices.ContainsFunc(backends, func(b Backend) bool { return len(b.PendingRoutes) > 0 }) {
+		return withPendingRoutes(all, backends)
+	}
+	return all
+}
+
+func compareRoutes(a, b Route) int {
+	return cmp.Or(compareHosts(a.Host, b.Host), len(b.Path)-len(a.Path), strings.Compare(a.Path, b.Path), strings.Compare(a.Backend, b.Backend))
 }
 
 // orAny returns one empty pattern in place of none.

@@ -82,7 +82,8 @@ func (w *owner) convergeRoutes(ctx context.Context, target *Config) error {
 // tableOf returns the routes into backends. They are worked out again only if hosts or paths have changed.
 func (r *routesInMemory) tableOf(backends []Backend) routeTable {
 	isSame := slices.EqualFunc(r.backends, backends, func(a, b Backend) bool {
-		return a.Name == b.Name && slices.Equal(a.Hosts, b.Hosts) && slices.Equal(a.Paths, b.Paths)
+		return a.Name == b.Name && slices.Equal(a.Hosts, b.Hosts) && slices.Equal(a.Paths, b.Paths) &&
+			slices.Equal(a.PendingRoutes, b.PendingRoutes)
 	})
 	if !isSame || r.wanted == nil {
 		r.backends, r.wanted = backends, newRouteTable(Routes(backends))

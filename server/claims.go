@@ -97,7 +97,8 @@ func checkClaims(v *api.Violations, c claims, spec inventory.PoolSpec, prefix st
 
 // orderClaims adds to a transaction that changes which requests go to which pool
 // what lets such transactions come one after the other: two that are decided at
-// once could give the same requests to two pools.
+// once could give the same requests to two pools. It also adds the pending routes
+// that follow from the change.
 func (s *Server) orderClaims(ctx context.Context, st *inventory.State, next []*inventory.Pool, txn *inventory.Txn) error {
 	same := func(p *inventory.Pool) bool {
 		old := st.Pools.Get(p.Name)
@@ -106,6 +107,7 @@ func (s *Server) orderClaims(ctx context.Context, st *inventory.State, next []*i
 	if !slices.ContainsFunc(next, func(p *inventory.Pool) bool { return !same(p) }) {
 		return nil
 	}
+	s.putPendingRoutes(st, next, txn)
 	kv, err := s.get(ctx, s.keys.Backends())
 	if err != nil {
 		return err

@@ -1,0 +1,82 @@
+package haproxy
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+// withPending returns after with the pending routes that a change from before needs.
+func withPending(before, after []Backend, keeps func(from, to string) bool) []Backend {
+	pending := PendingRoutes(before, after, keeps)
+	after = slices.Clone(after)
+	for i := range after {
+		after[i].PendingRoutes = pending[after[i].Name]
+	}
+	return after
+}
+
+// TestPendingRoutesKeepRequests: through any series of changes, a request stays where it is while the pool that claims it does not serve,
+// goes to that pool once it does, and no other request is affected.
+func TestPendingRoutesKeepRequests(t *testing.T) {
+	hosts, paths := []string{"a.test", "*.a.test", "b.a.test", "any.test", "*.test", "c"}, []string{"/", "/x", "/x/y", "/z"}
+	for seed := range uint64(500) {
+		r := rand.New(rand.NewPCG(seed, 3))
+		draw := func() (all []Backend) {
+			for i := range 4 {
+				all = append(all, Backend{Name: fmt.Sprint("p", i), Hosts: pick(r, 2, hosts...), Paths: pick(r, 2, paths...)})
+			}
+			return all
+		}
+		keeps := func(from, to string) bool { return from < "p2" && to >= "p2" } // p0 and p1 serve
+		before := draw()
+		for range 3 {
+			declared := draw()
+			after := withPending(before, declared, keeps)
+			ready := slices.Clone(after)
+			ready[2].PendingRoutes = nil
+			was, claims := newRouteTable(Routes(before)), newRouteTable(Routes(declared))
+			is, later := newRouteTable(Routes(after)), newRouteTable(Routes(ready))
+			for _, host := range []string{"a.test", "b.a.test", "z.a.test", "any.test", "z.test", "c", "d"} {
+				for _, path := range []string{"/", "/x", "/x/y", "/x/q", "/z", "/q"} {
+					from, to := was.find(host, path), claims.find(host, path)
+					want, wantLater := to, to
+					if from != "" && keeps(from, to) {
+						want = from
+					}
+					if to != "p2" {
+						wantLater = want
+					}
+					if got, gotLater := is.find(host, path), later.find(host, path); got != want || gotLater != wantLater {
+						t.Fatalf("seed %d: %s%s goes to %q, then %q; want %q, then %q\n%v\n%v", seed, host, path, got, gotLater, want, wantLater,
+							Routes(before), Routes(declared))
+					}
+				}
+			}
+			before = after
+		}
+	}
+}
+
+func TestPendingRoutesOfRedirects(t *testing.T) {
+	site := func(name, host string, redirects ...string) Backend {
+		return Backend{Name: name, Hosts: append([]string{host}, redirects...), RedirectHosts: redirects}
+	}
+	before := []Backend{site("old", "a.test", "www.a.test")}
+	for name, test := range map[string]struct {
+		next Backend
+		want string
+	}{
+		"a redirect to a kept host moves":       {site("new", "a.test", "www.a.test"), "[{a.test  old} {www.a.test  new} {z.test  old}]"},
+		"a redirect to a host that fails waits": {site("new", "b.test", "a.test"), "[{a.test  old} {b.test  new} {z.test  old}]"},
+	} {
+		after := withPending(before, []Backend{test.next, site("old", "z.test")}, func(string, string) bool { return true })
+		if got := fmt.Sprint(Routes(after)); got != test.want {
+			t.Errorf("%s: %s, want %s", name, got, test.want)
+		}
+		if got := Routes(after[:1]); got[0].Backend != "new" {
+			t.Errorf("%s: without the pool that keeps them: %v", name, got)
+		}
+	}
+}

@@ -1,0 +1,73 @@
+package server
+
+import (
+	"slices"
+
+	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// maxPendingRoutes bounds what pending routes add to a pool's record. More than that move immediately, with a warning.
+const maxPendingRoutes = 2000
+
+// routePlan is what a change of pools means for requests.
+type routePlan struct {
+	st    *inventory.State
+	pools inventory.Pools // after the change
+	// before has the routes that are in effect, and after those that the pools declare after the change.
+	before, after []haproxy.Backend
+	pending       map[string][]inventory.PendingRoute // by the pool that takes the requests
+}
+
+// planRoutes decides which requests stay with their pool until the pool that takes them serves. None do while an older agent runs: its
+// HAProxy would move them regardless, and as the leader it would never complete the move.
+func (s *Server) planRoutes(st *inventory.State, next []*inventory.Pool) routePlan {
+	plan := routePlan{st: st, pools: st.Pools, before: haproxy.RoutedBackends(st.Pools)}
+	for _, p := range next {
+		plan.pools.Set(p.Name, p)
+	}
+	plan.after = haproxy.RoutedBackends(plan.pools)
+	for i := range plan.after {
+		plan.after[i].PendingRoutes = nil
+	}
+	plan.pending = haproxy.PendingRoutes(plan.before, plan.after, func(from, to string) bool {
+		taker := plan.pools.Get(to)
+		isStarting := len(taker.PendingRoutes) > 0 || !plan.serves(to)
+		return isStarting && !taker.AcceptsRequestsEmpty() && plan.serves(from) && plan.pools.Get(from).Backend.TCPPort == 0
+	})
+	for name, routes := range plan.pending {
+		if len(routes) > maxPendingRoutes || st.SkewOf([]inventory.Op{inventory.Overwrite(s.keys, plan.record(name), 0)}) != nil {
+			delete(plan.pending, name)
+		}
+	}
+	return plan
+}
+
+// serves says whether a pool has a serving droplet now.
+func (p routePlan) serves(pool string) bool {
+	return slices.ContainsFunc(p.st.PoolDroplets(pool), func(d *inventory.Droplet) bool { return d.Phase == inventory.Serving })
+}
+
+// record returns a pool after the change, with its pending routes.
+func (p routePlan) record(pool string) *inventory.Pool {
+	next := *p.pools.Get(pool)
+	next.PendingRoutes = p.pending[pool]
+	return &next
+}
+
+// putPendingRoutes adds the pending routes to the transaction that writes next. That may include a pool which the request does not name,
+// such as a catch-all pool to which another one leaves a host.
+func (s *Server) putPendingRoutes(st *inventory.State, next []*inventory.Pool, txn *inventory.Txn) {
+	plan := s.planRoutes(st, next)
+	for _, name := range slices.Sorted(plan.pools.Keys()) {
+		if slices.Equal(plan.pools.Get(name).PendingRoutes, plan.pending[name]) {
+			continue
+		}
+		guard, op := inventory.Put(s.keys, plan.record(name))
+		if i := slices.IndexFunc(txn.Ops, func(o inventory.Op) bool { return o.Key == op.Key }); i >= 0 {
+			txn.Ops[i] = op
+		} else {
+			txn.Add(guard, op)
+		}
+	}
+}
