@@ -239,8 +239,12 @@ func TestPackageOnMachines(t *testing.T) {
 	last.Run("doproxy", "leave", "--yes")
 	p.purge(last)
 	p.purgeHAProxyFirst(last, deb)
-	p.remove(p.machines[1], next)
-	p.purge(p.machines[1]) // it has not left the cluster
+	for _, m := range p.machines[:2] { // one of each release
+		p.remove(m, next)
+	}
+	for _, m := range p.machines[:2] {
+		p.purge(m) // it has not left the cluster
+	}
 }
 
 // nextVersion makes a package of a later version with the same files.
@@ -255,7 +259,7 @@ func nextVersion(t *testing.T, deb string) string {
 	return next
 }
 
-// setUp makes a cluster of three machines, two with Debian 12 and one with Debian 13.
+// setUp makes a cluster of three machines: the first has Debian 12, the others Debian 13.
 func (p *packaged) setUp(deb string) {
 	p.Helper()
 	ip, _, err := p.cloud.API.ReservedIPs.Create(p.Context(), &godo.ReservedIPCreateRequest{Region: "nyc3"})
@@ -263,7 +267,7 @@ func (p *packaged) setUp(deb string) {
 		p.Fatal(err)
 	}
 	p.address = ip.IP
-	images := []string{"debian-12-x64", "debian-12-x64", "debian-13-x64"}
+	images := []string{"debian-12-x64", "debian-13-x64", "debian-13-x64"}
 	p.machines = make([]*machinetest.Machine, len(images))
 	var wg sync.WaitGroup
 	for i, image := range images {

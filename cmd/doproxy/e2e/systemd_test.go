@@ -10,6 +10,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/doproxy/doproxy/cloud/dosim/machine"
+	"github.com/doproxy/doproxy/cloud/dosim/machine/machinetest"
 )
 
 const onSystemd = `token_file: /etc/doproxy/token
@@ -41,11 +44,28 @@ func TestUnitsOnSystemd(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a whole systemd")
 	}
-	for _, needed := range []string{"/lib/systemd/systemd", "/lib/systemd/system/haproxy.service"} {
-		if _, err := os.Stat(needed); err != nil {
-			t.Skip("it needs Debian's packages systemd and haproxy: ", err)
+	t.Run("this machine", func(t *testing.T) {
+		t.Parallel()
+		for _, needed := range []string{"/lib/systemd/systemd", "/lib/systemd/system/haproxy.service"} {
+			if _, err := os.Stat(needed); err != nil {
+				t.Skip("it needs Debian's packages systemd and haproxy: ", err)
+			}
 		}
-	}
+		probeUnitsOn(t, "/")
+	})
+	t.Run("Debian 13", func(t *testing.T) {
+		t.Parallel()
+		machinetest.Require(t)
+		base, err := machine.BuildBase(t.Context(), machine.DefaultCache(), machine.Debian13)
+		if err != nil {
+			t.Fatal(err)
+		}
+		probeUnitsOn(t, base)
+	})
+}
+
+// probeUnitsOn boots a copy of the system in a folder, and checks what testdata/systemd/probe.sh finds there.
+func probeUnitsOn(t *testing.T, system string) {
 	if out, err := exec.Command("unshare", append(isolated, "mount", "-t", "tmpfs", "tmpfs", "/mnt")...).CombinedOutput(); err != nil {
 		t.Skipf("this machine starts no other within it: %v: %s", err, out)
 	}
@@ -93,7 +113,7 @@ func TestUnitsOnSystemd(t *testing.T) {
 	defer metadata.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "unshare", append(isolated, "bash", "testdata/systemd/boot.sh", dir)...)
+	cmd := exec.CommandContext(ctx, "unshare", append(isolated, "bash", "testdata/systemd/boot.sh", dir, system)...)
 	cmd.Env = append(os.Environ(), "METADATA_URL="+metadata.URL)
 	out, err := cmd.CombinedOutput()
 	log, _ := os.ReadFile(filepath.Join(dir, "result/log"))

@@ -1,6 +1,6 @@
 #!/bin/bash
-# boot.sh DIR starts systemd as process 1 of its own namespaces, on a copy of this machine's
-# files whose changes are gone afterwards, and runs DIR/probe.sh there. DIR/root is copied over
+# boot.sh DIR SYSTEM starts systemd as process 1 of its own namespaces, on a copy of the folder
+# SYSTEM whose changes are gone afterwards, and runs DIR/probe.sh there. DIR/root is copied over
 # the files first. TestUnitsOnSystemd calls it within new namespaces.
 set -eu
 dir=$1 root=$1/machine
@@ -8,7 +8,7 @@ mount --make-rprivate /
 mkdir -p "$dir/layer" "$root"
 mount -t tmpfs tmpfs "$dir/layer"
 mkdir "$dir/layer/upper" "$dir/layer/work"
-mount -t overlay overlay -o "lowerdir=/,upperdir=$dir/layer/upper,workdir=$dir/layer/work" "$root"
+mount -t overlay overlay -o "lowerdir=$2,upperdir=$dir/layer/upper,workdir=$dir/layer/work" "$root"
 mount -t proc proc "$root/proc"
 mount -t sysfs -o ro sysfs "$root/sys"
 mount -t cgroup2 cgroup2 "$root/sys/fs/cgroup"
@@ -26,6 +26,11 @@ ln -s /proc/self/fd "$root/dev/fd"
 mount --bind "$dir/result" "$root/result"
 
 : >"$root/etc/fstab"
+if [ ! -e "$root/usr/sbin/haproxy" ]; then # a base tree of package machine has it in a local repository
+	printf '#!/bin/sh\nexit 101\n' >"$root/usr/sbin/policy-rc.d" # so that the installation starts nothing
+	chmod +x "$root/usr/sbin/policy-rc.d"
+	chroot "$root" env -i PATH=/usr/sbin:/usr/bin DEBIAN_FRONTEND=noninteractive apt-get install -qq -y haproxy
+fi
 cp -r --preserve=mode "$dir/root/." "$root/"
 # The state of an agent that ran as root.
 install -d -m 700 "$root/var/lib/doproxy" "$root/var/lib/doproxy/raft"

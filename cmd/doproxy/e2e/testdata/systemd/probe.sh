@@ -20,7 +20,7 @@ retry 'curl -ksS -o /dev/null https://127.0.0.1/' && echo "certificate served"
 cat >/tmp/pools.yml <<END
 pools:
   - name: web
-    template: {region: nyc3, size: s-1vcpu-1gb, image: debian-12-x64}
+    template: {region: nyc3, size: s-1vcpu-1gb, image: debian-13-x64}
     rollout: {canary: {}}
 END
 doproxy apply -f /tmp/pools.yml --no-wait
