@@ -18,7 +18,7 @@ GO_TEST = RAPID_CHECKS=50 DOPROXY_BIN=$(CURDIR)/bin $(GO) test -vet=off -timeout
 
 .PHONY: help
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-21s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: build
 build: ## bin/doproxy and bin/dosim
@@ -38,7 +38,7 @@ IDLE := ^Test(Surge|RollingRestart|OldSnapshot|OlderCluster|HTTPSByItself|Entry|
 
 .PHONY: test-programs
 test-programs: ARCHITECTURES = $(shell $(GO) env GOARCH)
-test-programs: haproxy build package bin/etcd bin/etcd-debian bin/promtool bin/pebble bin/pebble-challtestsrv bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openapiv2 bin/grpcurl bin/former/doproxy
+test-programs: haproxy build package bin/etcd bin/etcd-debian bin/promtool bin/pebble bin/pebble-challtestsrv bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openapiv2 bin/grpcurl bin/apidiff released
 
 # The end-to-end tests take longest, and so begin first.
 .PHONY: test
@@ -109,12 +109,25 @@ generate: bin/buf bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openap
 	bin/buf generate # with the values and defaults that the tests have written into comments
 	$(GO) test ./proto -run TestOpenAPI -update
 
-# What people and programs were written for: API, commands, records and files of this commit work on in every later one. To compare
-# the API with another: make breaking RELEASED=main
-RELEASED := 1a135a5df828053095e30733d2ef8b48ee457b04
+# The API, commands, records and files of these commits keep working in every later one. To compare the APIs with another commit:
+# make breaking RELEASED=main
+RELEASED := $(shell cat internal/released/commits.txt)
+# 1a135a5 offered no Go package for import.
+GO_RELEASED = $(filter-out 1a135a5%,$(RELEASED))
 .PHONY: breaking
-breaking: bin/buf ## fail if the API breaks clients of the released version
-	git archive $(RELEASED) buf.yaml proto | bin/buf breaking --against -#format=tar
+breaking: bin/buf bin/apidiff ## fail if the gRPC API or an importable Go package breaks clients of a released version
+	@set -o pipefail; status=0; \
+	for commit in $(RELEASED); do \
+	  echo "gRPC API against $$commit"; git archive $$commit buf.yaml proto | bin/buf breaking --against -#format=tar || status=1; \
+	done; \
+	for commit in $(GO_RELEASED); do \
+	  echo "Go API against $$commit"; tools/apidiff/check.sh bin/apidiff $$commit || status=1; \
+	done; \
+	exit $$status
+
+.PHONY: record-release
+record-release: ## add this version to the golden files of released versions, once its commit is in internal/released/commits.txt
+	$(GO) test -vet=off $$(grep -rl --include=released_test.go 'released\.Check' . | xargs -n1 dirname) -run '^TestReleased' -release
 
 # Packages are found by a go statement or a call of Go, in tests too; those that wait longest come first. Left out is cmd/doproxy/e2e,
 # which runs the built programs. -short skips clusters in simulated time, and cmd/doproxy/internal/agent/simulation has no others.
@@ -161,6 +174,12 @@ test-current-haproxy: build bin/etcd $(CURRENT_HAPROXY)/haproxy ## a whole clust
 	$(MAKE) --no-print-directory race; tests=$$?; \
 	wait $$cluster && exit $$tests
 
+# Debian 13's HAProxy 3.0 is what `doproxy launch` installs.
+LAUNCHED_HAPROXY := bin/haproxy-trixie
+.PHONY: test-launched-haproxy
+test-launched-haproxy: $(LAUNCHED_HAPROXY)/haproxy ## the tests of HAProxy on Debian 13's version (needs apt-get)
+	PATH=$(CURDIR)/$(LAUNCHED_HAPROXY):$$PATH SSL_CERT_DIR=$(CURDIR)/$(LAUNCHED_HAPROXY) $(TEST) ./haproxy/...
+
 bin/haproxy-%/haproxy: tools/haproxy/unpack.sh
 	tools/haproxy/unpack.sh $* $(@D)
 
@@ -183,6 +202,7 @@ clean: ## remove what was built
 	rm -rf bin
 
 # Each tool has a module of its own, so that go.mod holds only what doproxy needs.
+bin/apidiff: PACKAGE = golang.org/x/exp/cmd/apidiff
 bin/buf: PACKAGE = github.com/bufbuild/buf/cmd/buf
 bin/etcd: PACKAGE = go.etcd.io/etcd/server/v3
 bin/golangci-lint: PACKAGE = github.com/golangci/golangci-lint/v2/cmd/golangci-lint
@@ -194,15 +214,16 @@ bin/protoc-gen-go: PACKAGE = google.golang.org/protobuf/cmd/protoc-gen-go
 bin/protoc-gen-go-grpc: PACKAGE = google.golang.org/grpc/cmd/protoc-gen-go-grpc
 bin/protoc-gen-openapiv2: PACKAGE = github.com/grpc-ecosystem/grpc-gateway/v2/protoc-gen-openapiv2
 
-# The released version, from which the two TestUpgrade upgrade a running cluster and a store.
-bin/former/doproxy: Makefile
-	@git cat-file -e '$(RELEASED)^{commit}' || { echo "commit $(RELEASED) is missing, and TestUpgrade needs it: git fetch --unshallow"; exit 1; }
-	rm -rf bin/former-source
-	git worktree prune
-	git worktree add --quiet --detach bin/former-source $(RELEASED)
-	cd bin/former-source && $(GO) build -trimpath -ldflags '-s -w -X main.version=former' -o ../former/ ./cmd/doproxy ./cmd/dosim
-	cd bin/former-source && $(GO) test -c -trimpath -ldflags '-s -w' -o ../former/raft.test ./inventory/raft
-	git worktree remove --force bin/former-source
+.PHONY: released
+released: $(RELEASED:%=bin/released/%/doproxy) ## bin/released: the programs of each released version, from which tests upgrade
+
+# doproxy is built last, so that an interrupted build is repeated.
+bin/released/%/doproxy:
+	@git cat-file -e '$*^{commit}' || { echo "commit $* is missing, and the upgrade tests need it: git fetch --unshallow"; exit 1; }
+	source=$$(mktemp -d) && trap 'rm -rf "$$source"' EXIT && git archive $* | tar -xC "$$source" && cd "$$source" && \
+	$(GO) test -c -vet=off -trimpath -ldflags '-s -w' -o $(CURDIR)/$(@D)/raft.test ./inventory/raft && \
+	$(GO) build -trimpath -ldflags '-s -w -X main.version=$(shell cut -c-8 <<<$*)' -o $(CURDIR)/$(@D)/ ./cmd/dosim && \
+	$(GO) build -trimpath -ldflags '-s -w -X main.version=$(shell cut -c-8 <<<$*)' -o $(CURDIR)/$(@D)/ ./cmd/doproxy
 
 bin/protoc-gen-%: tools/protoc/go.sum
 	cd tools/protoc && $(GO) build -trimpath -ldflags '-s -w' -o ../../$@ $(PACKAGE)

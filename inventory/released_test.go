@@ -5,6 +5,7 @@ import (
 	"encoding"
 	"encoding/json"
 	"flag"
+	"fmt"
 	"maps"
 	"net/netip"
 	"os"
@@ -13,12 +14,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/doproxy/doproxy/internal/released"
 )
 
-var update = flag.Bool("update", false, "add to the golden files what this version has and released ones have not")
+var update = flag.Bool("update", false, "add new features to features.txt")
 
-// releasedFile has a record of each kind, with every member set, as released versions store it, by its key.
-const releasedFile = "testdata/released.json"
+// releasedFile has a record of each kind, with every member set, as a released version stores it, by its key.
+func releasedFile(v released.Version) string { return "testdata/released/" + v.Name() + ".json" }
 
 // recordTypes are the types of records, by their kinds. The other kinds are raw values, which those who write them test.
 var recordTypes = map[*Kind]Record{
@@ -27,60 +30,110 @@ var recordTypes = map[*Kind]Record{
 	verifyKind: new(Verify), reportKind: new(Report), eventKind: new(Event), reloadKind: new(reload), samplesKind: new(Samples),
 	autoscalerKind: new(Autoscaler), RolloutKind: new(Rollout), GenerationKind: new(Generation), StagedBackendKind: new(StagedBackend),
 	deleteBatchKind: new(DeleteBatch), tokenKind: new(Token), authorityKind: new(Authority), certificateKind: new(Certificate),
-	auditHeadKind: new(AuditHead),
+	auditHeadKind: new(AuditHead), RestartKind: new(RollingRestart), acmeKind: new(ACMEAccount), siteCertificateKind: new(SiteCertificate),
+	webhookKind: new(WebhookProgress),
 }
 
 // TestReleasedRecords: what released versions stored is read whole, and written as they read it.
 func TestReleasedRecords(t *testing.T) {
-	file, err := os.ReadFile(releasedFile)
-	if err != nil {
-		t.Fatal(err)
+	if released.IsRecording() {
+		writeRecords(t, releasedFile(released.Newest()))
 	}
-	var released map[string]json.RawMessage
-	if err := json.Unmarshal(file, &released); err != nil {
-		t.Fatal(err)
-	}
-	for key, value := range released {
-		kind, _ := kindOf(key)
-		if kind == nil || recordTypes[kind] == nil {
-			t.Errorf("%s is of no kind", key)
-			continue
-		}
-		r := reflect.New(reflect.TypeOf(recordTypes[kind]).Elem()).Interface().(Record)
-		var lost unknown
-		if err := decodeKeeping(value, r, &lost); err != nil || lost != "" || r.check() != nil {
-			t.Errorf("%s: this version does not know %s: %v, %v", key, lost, err, r.check())
-			continue
-		}
-		if folder, name := r.place(); folder+name != key {
-			t.Errorf("%s is stored as %s", key, folder+name)
-		}
-		if got := encode(r); !reflect.DeepEqual(parsed(t, got), parsed(t, value)) {
-			t.Errorf("%s is written as\n%s\nand not as\n%s", key, got, value)
-		}
-	}
-	if *update && !t.Failed() {
-		addRecords(t, released)
+	for _, version := range released.Versions() {
+		t.Run(version.Name(), func(t *testing.T) {
+			for key, value := range readObject[json.RawMessage](t, releasedFile(version)) {
+				if got := rewritten(t, key, value); !reflect.DeepEqual(parsed(t, got), parsed(t, value)) {
+					t.Errorf("%s is written as\n%s\nand not as\n%s", key, got, value)
+				}
+			}
+		})
 	}
 }
 
-// addRecords writes the file anew, with the members that records have got since.
-func addRecords(t *testing.T, released map[string]json.RawMessage) {
+// TestFormerRecords: no member is lost of the records that clusters of version 7855c8d had in each store. TestFormerData of each store
+// checks that it returns them.
+func TestFormerRecords(t *testing.T) {
+	for _, file := range []string{"testdata/7855c8d/etcd.json", "testdata/7855c8d/raft.json"} {
+		for key, value := range readObject[string](t, file) {
+			key, _ = CutCluster(key)
+			if kind, _ := kindOf(key); kind != nil && recordTypes[kind] == nil {
+				continue // a raw value
+			}
+			if got := rewritten(t, key, []byte(value)); !includes(parsed(t, got), parsed(t, []byte(value))) {
+				t.Errorf("%s: %s is written as\n%s\nand not as\n%s", file, key, got, value)
+			}
+		}
+	}
+}
+
+// TestReleasedKinds: the keys of records stay, also those of raw values.
+func TestReleasedKinds(t *testing.T) {
+	var lines []string
+	for _, kind := range kinds {
+		lines = append(lines, kind.Layout)
+	}
+	released.Check(t, "testdata/released/kinds.txt", lines)
+}
+
+// TestReleasedFeatures: nodes report how many features they know, so a released feature keeps its number.
+func TestReleasedFeatures(t *testing.T) {
+	var lines []string
+	for path, number := range featureNumbers {
+		lines = append(lines, fmt.Sprintf("%03d %s", number, path))
+	}
+	released.Check(t, "testdata/released/features.txt", lines)
+}
+
+// readObject returns the members of the JSON object in a file.
+func readObject[T any](t *testing.T, file string) (members map[string]T) {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	if err == nil {
+		err = json.Unmarshal(text, &members)
+	}
+	if err != nil || len(members) == 0 {
+		t.Fatalf("%s has %d records: %v", file, len(members), err)
+	}
+	return members
+}
+
+// rewritten returns a record as this version writes it after reading it. The test fails if the record is invalid or has an unknown member.
+func rewritten(t *testing.T, key string, value []byte) []byte {
+	t.Helper()
+	kind, _ := kindOf(key)
+	if recordTypes[kind] == nil {
+		t.Fatalf("%s is of no kind", key)
+	}
+	r := reflect.New(reflect.TypeOf(recordTypes[kind]).Elem()).Interface().(Record)
+	var lost unknown
+	if err := decodeKeeping(value, r, &lost); err != nil || lost != "" || r.check() != nil {
+		t.Errorf("%s: this version does not know %s: %v, %v", key, lost, err, r.check())
+	}
+	if folder, name := r.place(); folder+name != key {
+		t.Errorf("%s is stored as %s", key, folder+name)
+	}
+	return encode(r)
+}
+
+// writeRecords writes a record of each kind, with every member set.
+func writeRecords(t *testing.T, file string) {
+	t.Helper()
 	all := map[string]json.RawMessage{}
-	for _, empty := range recordTypes {
-		r := reflect.New(reflect.TypeOf(empty).Elem())
+	for _, kind := range kinds {
+		if recordTypes[kind] == nil {
+			if _, isRaw := kind.field.(anyValue); kind.field != nil && !isRaw {
+				t.Fatalf("recordTypes lacks the type of %s", kind.Layout)
+			}
+			continue
+		}
+		r := reflect.New(reflect.TypeOf(recordTypes[kind]).Elem())
 		setAll(t, r.Elem(), "")
 		folder, name := r.Interface().(Record).place()
 		all[folder+name] = encode(r.Interface())
 	}
-	for key, value := range released {
-		if !includes(parsed(t, all[key]), parsed(t, value)) {
-			t.Errorf("%s has changed: %s became %s", key, value, all[key])
-		}
-	}
 	text, err := json.MarshalIndent(all, "", "  ")
-	if err == nil && !t.Failed() {
-		err = os.WriteFile(releasedFile, append(text, '\n'), 0o644)
+	if err == nil {
+		err = os.WriteFile(file, append(text, '\n'), 0o644)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -135,7 +188,7 @@ func includes(v, part any) bool {
 var words = map[string]string{
 	"balance": "leastconn", "health_path": "/health", "hosts": "a.example.com", "paths": "/a", "remote_address": "public", "locality": "prefer",
 	"phase": "serving", "role": "operator", "ca": authorityPEM, "mode": "on", "scale_in_order": "oldest-first", "placement": "shares",
-	"start": "manual", "powered_off": "replace", "outliers": "eject",
+	"start": "manual", "powered_off": "replace", "outliers": "eject", "health_status": "200-299", "protocol": "h2",
 }
 
 // authorityPEM is inventorytest.CA, which cannot be imported here.
@@ -161,6 +214,9 @@ func setAll(t *testing.T, v reflect.Value, name string) {
 	case *netip.Addr:
 		*value = netip.MustParseAddr("10.1.2.3")
 		return
+	case *Network:
+		*value = Network{Prefix: netip.MustParsePrefix("10.1.0.0/16")}
+		return
 	case *Duration:
 		*value = Duration(90 * time.Second)
 		return
@@ -183,7 +239,7 @@ func setAll(t *testing.T, v reflect.Value, name string) {
 		}
 		v.SetString(word)
 	case reflect.Bool:
-		v.SetBool(true)
+		v.SetBool(name != "accept_any") // it excludes ca; TestReleasedFeatures guards its name
 	case reflect.Int, reflect.Int64:
 		v.SetInt(7)
 	case reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"flag"
 	"fmt"
 	"slices"
 	"testing"
@@ -12,11 +11,9 @@ import (
 	"github.com/doproxy/doproxy/internal/released"
 )
 
-var update = flag.Bool("update", false, "add to the golden files what this version has and released ones have not")
-
 // TestReleasedCommands: the command lines that people and scripts have work on.
 func TestReleasedCommands(t *testing.T) {
-	released.Check(t, "testdata/commands.txt", linesOf(command()), *update)
+	released.Check(t, "testdata/commands.txt", linesOf(command()))
 }
 
 // linesOf returns a line for each name of a command and of those below it, for each number of arguments that it takes, and for each

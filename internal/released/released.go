@@ -2,28 +2,37 @@
 package released
 
 import (
+	"flag"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 )
 
-// Check fails the test if this version lacks one of the lines of a golden file, each of which names something that people and
-// programs rely on, or says how it is. Further lines are no matter: what no released version has may still change. With update
-// they are added to the file, as they are when a version is released.
-func Check(t *testing.T, file string, lines []string, update bool) {
+// recording is not the flag -update of other golden files, which must not add unreleased things to these.
+var recording = flag.Bool("release", false, "add what this version has to the golden files of released versions")
+
+// IsRecording reports whether tests add this version to the golden files, as `make record-release` has them do.
+func IsRecording() bool { return *recording }
+
+// Check fails the test if this version lacks one of the lines of a golden file, each of which names or describes something that people
+// and programs rely on. Further lines are allowed: what no released version has may still change. They are added to the file when a
+// release is recorded.
+func Check(t *testing.T, file string, lines []string) {
 	t.Helper()
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
+	if len(text) == 0 && !IsRecording() {
+		t.Fatalf("%s is empty, and so guards nothing: run `make record-release` on the released commit", file)
+	}
 	for line := range strings.Lines(string(text)) {
 		if line = strings.TrimSuffix(line, "\n"); !slices.Contains(lines, line) {
-			t.Errorf("%s: released versions have %q, and this one has not. What people wrote for them must work on: give it back, "+
-				"beside what is to replace it", file, line)
+			t.Errorf("%s: released versions have %q, and this version does not: restore it, and add its replacement beside it", file, line)
 		}
 	}
-	if update && !t.Failed() {
+	if IsRecording() && !t.Failed() {
 		all := slices.Compact(slices.Sorted(slices.Values(lines)))
 		if err := os.WriteFile(file, []byte(strings.Join(all, "\n")+"\n"), 0o600); err != nil {
 			t.Fatal(err)

@@ -1,8 +1,10 @@
 package raft
 
 import (
+	"encoding/json"
 	"fmt"
 	"log/slog"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
@@ -10,8 +12,8 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// TestFormerData: a member opens what version 7855c8d left on its disk, the first whose data every later one reads. Its records are those
-// that it had in etcd, too.
+// TestFormerData: a member opens what version 7855c8d left on its disk, the first whose data every later one reads. It
+// has every record that 7855c8d itself lists from that disk, except those with short leases. Package inventory checks their members.
 func TestFormerData(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -23,11 +25,28 @@ func TestFormerData(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer n.Close()
+	dump, err := os.ReadFile("../testdata/7855c8d/raft.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var want map[string]string
+	if err := json.Unmarshal(dump, &want); err != nil {
+		t.Fatal(err)
+	}
 	keys := inventory.KeysOf("dev")
 	eventually(t, "the records can be read", func() error {
 		l, err := n.List(t.Context(), keys.Prefix())
 		if err != nil {
 			return err
+		}
+		got := map[string]string{}
+		for _, kv := range l.KVs {
+			got[kv.Key] = string(kv.Value)
+		}
+		for key, value := range want {
+			if got[key] != value {
+				return fmt.Errorf("%s is %q, want %q", key, got[key], value)
+			}
 		}
 		next, err := inventory.NewState().AfterListing(keys, l)
 		if err != nil {

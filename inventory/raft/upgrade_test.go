@@ -7,17 +7,27 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/doproxy/doproxy/internal/released"
 )
 
-// TestUpgrade: members of a former version and of this one form one store, whoever leads,
-// and each former one goes on with its data when it is replaced. The former version is a
-// test binary of this package at an earlier commit.
+// TestUpgrade: members of each released version form one store with a member of this one, whichever leads, and each keeps its data when
+// it is upgraded. A released member is the test binary of this package at that commit.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	former := filepath.Join(os.Getenv("DOPROXY_BIN"), "former", "raft.test")
-	if _, err := os.Stat(former); err != nil {
-		t.Skip("`make bin/former/doproxy` builds a member of a former version, and DOPROXY_BIN names the folder bin: ", err)
+	for _, version := range released.Versions() {
+		t.Run(version.Name(), func(t *testing.T) {
+			t.Parallel()
+			former := filepath.Join(os.Getenv("DOPROXY_BIN"), version.Program("raft.test"))
+			if _, err := os.Stat(former); err != nil {
+				t.Skip("it needs `make released`, and the folder bin in DOPROXY_BIN: ", err)
+			}
+			upgradeFrom(t, former)
+		})
 	}
+}
+
+func upgradeFrom(t *testing.T, former string) {
 	all := newProcesses(t, func(o *memberOptions) {
 		o.Secured = true
 		o.SnapshotEntries = 50 // so that snapshots of each version are read by the other

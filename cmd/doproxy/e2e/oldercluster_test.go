@@ -4,13 +4,23 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/doproxy/doproxy/internal/released"
 )
 
-// TestOlderCluster: the command line of this version follows its work to the end on a cluster of the released version, whose nodes do not
-// know operations.
+// TestOlderCluster: the command line of this version follows its work to the end on a cluster of each released version. The nodes of
+// the oldest do not know operations.
 func TestOlderCluster(t *testing.T) {
 	t.Parallel()
-	c := startWith(t, program(t, "former/doproxy"), "--desired", "2")
+	for _, version := range released.Versions() {
+		t.Run(version.Name(), func(t *testing.T) {
+			t.Parallel()
+			followOnOlderCluster(t, startWith(t, program(t, version.Program("doproxy")), "--desired", "2"))
+		})
+	}
+}
+
+func followOnOlderCluster(t *testing.T, c *cluster) {
 	c.follows(2)
 	follow := func(last string, args ...string) {
 		t.Helper()

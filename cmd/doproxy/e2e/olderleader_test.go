@@ -4,30 +4,23 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
+	"github.com/doproxy/doproxy/internal/released"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// TestOlderLeader: one node of a cluster of the released version is upgraded, and another one leads. What the new node promises is kept:
-// the pause of one pool, and the protection of a droplet. What the older nodes do not know is refused, by the new node and by
+// TestOlderLeader: one node of a cluster of the oldest released version is upgraded, and another one leads. What the new node promises is
+// kept: the pause of one pool, and the protection of a droplet. What the older nodes do not know is refused, by the new node and by
 // the command line, and the status names it if such a node comes later.
 func TestOlderLeader(t *testing.T) {
 	t.Parallel()
-	released, current := program(t, "former/doproxy"), program(t, "doproxy")
-	c := startWith(t, released, "--desired", "2")
+	oldest, current := program(t, released.Oldest().Program("doproxy")), program(t, "doproxy")
+	c := startWith(t, oldest, "--desired", "2")
 	c.follows(2)
 	leader := c.leader(0)
 	newer, third := (leader+1)%3, (leader+2)%3
-	replace := func(i int, doproxy string) {
-		t.Helper()
-		kill(t, c.Nodes[i].PID, syscall.SIGTERM)
-		c.gone(c.Nodes[i].PID)
-		c.restartWith(doproxy, i)
-		eventually(t, c.Nodes[i].Name+" is back", func() error { return ready(c.Nodes[i]) })
-	}
-	replace(newer, current)
+	c.replaceAgent(current, newer)
 
 	c.ok(newer, "pause", "web")
 	c.ok(newer, "scale", "web=3", "--no-wait")
@@ -61,14 +54,14 @@ func TestOlderLeader(t *testing.T) {
 			t.Errorf("%s: %+v, want %q", c.Nodes[i].Name, r, want)
 		}
 	}
-	replace(leader, current)
-	replace(third, current)
+	c.replaceAgent(current, leader)
+	c.replaceAgent(current, third)
 	eventually(t, "all nodes know it", func() error {
 		if r := c.run(newer, "apply", "--no-wait", "-f", file); r.code != 0 {
 			return fmt.Errorf("%+v", r)
 		}
 		return nil
 	})
-	replace(third, released)
+	c.replaceAgent(oldest, third)
 	c.says(newer, "ignores backend.slow_start of pool web, runs on "+c.Nodes[third].Name)
 }

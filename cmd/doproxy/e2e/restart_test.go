@@ -12,13 +12,24 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/doproxy/doproxy/internal/released"
 )
 
 // TestNodeRestart: another version is installed in place of the one that runs, and one command brings all agents to it, while
-// clients are served by the same HAProxies as before. First that is this version in place of the released one, then a later one: its restarts
-// go on when the terminal closes that asked for them.
+// clients are served by the same HAProxies as before. First that is this version in place of each released one, then a later one:
+// its restarts go on when the terminal closes that asked for them.
 func TestNodeRestart(t *testing.T) {
 	t.Parallel()
+	for _, version := range released.Versions() {
+		t.Run(version.Name(), func(t *testing.T) {
+			t.Parallel()
+			restartFrom(t, program(t, version.Program("doproxy")))
+		})
+	}
+}
+
+func restartFrom(t *testing.T, previous string) {
 	dir := t.TempDir()
 	installed, next := filepath.Join(dir, "doproxy"), filepath.Join(dir, "next")
 	install := func(path, from string) {
@@ -31,7 +42,7 @@ func TestNodeRestart(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	install(installed, program(t, "former/doproxy"))
+	install(installed, previous)
 	out, err := exec.Command("go", "build", "-trimpath", "-ldflags", "-s -w -X main.version=later", "-o", next, "..").CombinedOutput()
 	if err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
@@ -47,11 +58,11 @@ func TestNodeRestart(t *testing.T) {
 	if err := os.Rename(current, installed); err != nil {
 		t.Fatal(err)
 	}
-	released := c.agents()
+	old := c.agents()
 	c.ok(0, "node", "restart", "--all", "--yes")
 	before := c.agents()
 	for i, now := range before {
-		if was := released[i]; now.Version == was.Version {
+		if was := old[i]; now.Version == was.Version {
 			t.Errorf("it runs the released version still: %+v", now)
 		}
 	}

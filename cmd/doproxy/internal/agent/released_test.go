@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"flag"
 	"regexp"
 	"testing"
 
@@ -11,11 +10,9 @@ import (
 	"github.com/doproxy/doproxy/server/audit"
 )
 
-var update = flag.Bool("update", false, "add to the golden files what this version has and released ones have not")
-
 // TestReleasedMetrics: the dashboards and alerts that people have work on.
 func TestReleasedMetrics(t *testing.T) {
-	released.Check(t, "testdata/metrics.txt", registeredMetrics(), *update)
+	released.Check(t, "testdata/metrics.txt", registeredMetrics())
 }
 
 // registeredMetrics returns name, constant labels and variable labels of each metric of the agent.

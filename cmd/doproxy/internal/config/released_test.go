@@ -2,14 +2,68 @@ package config
 
 import (
 	"os"
+	"reflect"
+	"regexp"
 	"testing"
+
+	"github.com/doproxy/doproxy/internal/released"
+	"github.com/doproxy/doproxy/inventory/schema"
 )
 
-// TestReleasedFile: a file with every key that released versions have is taken as it is.
+// TestReleasedFile: the file of each released version, which sets all keys that can be set together, is accepted unchanged.
 func TestReleasedFile(t *testing.T) {
-	data, err := os.ReadFile("testdata/released.yml")
+	name := func(v released.Version) string { return "testdata/released/" + v.Name() + ".yml" }
+	if released.IsRecording() {
+		if err := os.WriteFile(name(released.Newest()), uncommentedExample(t), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, version := range released.Versions() {
+		t.Run(version.Name(), func(t *testing.T) {
+			data, err := os.ReadFile(name(version))
+			if err != nil {
+				t.Fatal(err)
+			}
+			mustParse(t, string(data), docsWorld())
+		})
+	}
+}
+
+// uncommentedExample returns deploy/doproxy.yml with all its keys enabled and without its prose. TestExample checks that it lacks no key.
+func uncommentedExample(t *testing.T) []byte {
+	t.Helper()
+	data, err := os.ReadFile(example)
 	if err != nil {
 		t.Fatal(err)
 	}
-	mustParse(t, string(data), docsWorld())
+	data = regexp.MustCompile(`(?m)^( *)#((?: *- |(?:  +)?[a-z_0-9]+:).*|  +#.*)$`).ReplaceAll(data, []byte("$1$2"))
+	return regexp.MustCompile(`(?m)^ *(#( .*)?)?\n`).ReplaceAll(data, nil)
+}
+
+// TestReleasedKeys: every key of doproxy.yml stays, with its default and the words that it accepts.
+func TestReleasedKeys(t *testing.T) {
+	root := reflect.TypeFor[File]()
+	released.Check(t, "testdata/released/keys.txt", append(keysOf(root, ""), keyValues(root, "")...))
+}
+
+// keyValues lists the defaults and the accepted words of the keys below a path.
+func keyValues(t reflect.Type, path string) (lines []string) {
+	for _, f := range schema.Of(t) {
+		at := join(path, f.Name)
+		if f.IsStruct() {
+			if t.FieldByIndex(f.Index).Type.Kind() == reflect.Slice {
+				at += "[]"
+			}
+			lines = append(lines, keyValues(f.Type, at)...)
+		}
+		if value := f.Tag.Get("default"); value != "" {
+			lines = append(lines, at+" defaults to "+value)
+		}
+		for i, word := range f.OneOf {
+			if lines = append(lines, at+" accepts "+word); i == 0 && f.Default.IsValid() && f.Tag.Get("default") == "" {
+				lines = append(lines, at+" defaults to "+word)
+			}
+		}
+	}
+	return lines
 }

@@ -1,0 +1,35 @@
+package proto_test
+
+import (
+	"testing"
+
+	"github.com/getkin/kin-openapi/openapi3"
+
+	"github.com/doproxy/doproxy/internal/released"
+	"github.com/doproxy/doproxy/proto"
+)
+
+// TestReleasedRoutes: each HTTP route keeps its method, its parameters and its body. buf compares the messages, but not the option
+// google.api.http.
+func TestReleasedRoutes(t *testing.T) {
+	doc, err := openapi3.NewLoader().LoadFromData(proto.OpenAPI)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var lines []string
+	for path, item := range doc.Paths.Map() {
+		for method, operation := range item.Operations() {
+			route := method + " " + path
+			lines = append(lines, route+" calls "+operation.OperationID)
+			for _, p := range operation.Parameters {
+				lines = append(lines, route+" "+p.Value.In+" "+p.Value.Name)
+			}
+			if body := operation.RequestBody; body != nil {
+				for name := range body.Value.Content.Get("application/json").Schema.Value.Properties {
+					lines = append(lines, route+" body "+name)
+				}
+			}
+		}
+	}
+	released.Check(t, "testdata/routes.txt", lines)
+}
