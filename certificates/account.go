@@ -11,10 +11,14 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// planAccount makes the cluster's account, opens its secrets, and keeps them sealed for the members of today. It returns whether they are
-// open.
+// keyID identifies an account's key together with the secret that encrypts it. It stays when the secret is sealed again.
+func keyID(a *inventory.ACMEAccount) string { return a.Thumbprint + string(a.Key) }
+
+// planAccount creates the cluster's account, opens its secrets, keeps them sealed for the current members, and replaces an account whose
+// secret is lost. It returns whether they are open.
 func (p *planner) planAccount() (isReady bool) {
 	account, a := p.State.ACMEAccount, &p.f.account
+	isMissing := account == nil || keyID(account) == p.f.lost
 	call := func(step Step) {
 		if !a.busy && p.waitUntil(a.until) {
 			p.out.Calls = append(p.out.Calls, Call{Step: step})
@@ -23,13 +27,20 @@ func (p *planner) planAccount() (isReady bool) {
 	switch {
 	case account == nil && p.State.Settings.Ingress.HTTPS == nil:
 		return false
-	case account == nil && p.f.made != nil:
-		p.out.Account = p.f.made
+	case isMissing && p.f.made != nil:
+		next := *p.f.made
+		if account != nil {
+			next.Mod, next.Number = account.Mod, account.Number
+			p.out.accountEvents = append(p.out.accountEvents, inventory.Event{Type: EventAccountReplaced,
+				Message: "the cluster has a new ACME account, because the previous one cannot be used any more; nodes keep their valid certificates",
+				Fix:     "if a CAA record names the previous account, bring that back with `doproxy restore` from a backup with --secrets"})
+		}
+		p.out.Account = &next
 		return false
-	case account == nil:
+	case isMissing:
 		call(StepMakeAccount)
 		return false
-	case p.f.opened != account.Thumbprint:
+	case p.f.opened != keyID(account):
 		call(StepOpenAccount)
 		return false
 	case p.f.sealed != nil && string(p.f.sealed.before) == string(account.Secret):
@@ -45,7 +56,7 @@ func (p *planner) planAccount() (isReady bool) {
 // isRegistered says whether the account is known to an authority. If not, it is registered there.
 func (p *planner) isRegistered(directory string) bool {
 	account := p.State.ACMEAccount
-	if account == nil {
+	if account == nil || !p.isReady {
 		return false
 	}
 	r := p.f.registered[directory]
@@ -65,11 +76,16 @@ func (p *planner) isRegistered(directory string) bool {
 		}
 		return false
 	}
+	p.register(directory, r)
+	return false
+}
+
+// register has the CA find or create the account, unless that is in progress or has failed a moment ago.
+func (p *planner) register(directory string, r *registration) {
 	isPlanned := slices.ContainsFunc(p.out.Calls, func(c Call) bool { return c.Step == StepRegister && c.Directory == directory })
 	if !r.busy && !isPlanned && p.waitUntil(r.until) {
 		p.out.Calls = append(p.out.Calls, Call{Step: StepRegister, Directory: directory})
 	}
-	return false
 }
 
 // httpPort returns the port by which clients reach HTTP, and so an authority: 80, unless no node serves it.

@@ -282,7 +282,7 @@ func call[A any](ctx context.Context, a *ACME, account Account, do func(context.
 	answer, err = do(context.WithValue(ctx, retryAfterKey{}, &wait), client)
 	if problem, refused := problemOf(err); refused {
 		return answer, &RefusedError{Message: wordsOf(problem), Limited: isLimited(err), RetryAfter: wait,
-			NoAccount: problem.Type == acme.ProblemTypeAccountDoesNotExist}
+			NoAccount: problem.Type == acme.ProblemTypeAccountDoesNotExist, isUnauthorized: problem.Type == acme.ProblemTypeUnauthorized}
 	}
 	return answer, err
 }

@@ -51,6 +51,10 @@ type RefusedError struct {
 	RetryAfter time.Duration
 	// NoAccount says that the authority does not know the account any more.
 	NoAccount bool
+
+	isUnauthorized bool // the account may not do this
+	// isStale says that the CA does not know an order, or its latest state. Let's Encrypt reads from replicas, which may lag.
+	isStale bool
 }
 
 func (e *RefusedError) Error() string { return e.Message }

@@ -12,6 +12,9 @@ import (
 // begin announces orders for those that need one, as far as they may begin now. Certificates that end go before new ones, and names just
 // found to lead here before others: that is known for a short time only.
 func (p *planner) begin() {
+	if len(p.candidates) > 0 && !p.waitUntil(p.f.unsettled.Add(returnGrace)) {
+		return
+	}
 	slices.SortStableFunc(p.candidates, func(a, b *draft) int {
 		return cmp.Or(-compareBools(a.next.Chain != "", b.next.Chain != ""), a.next.Ends.Compare(b.next.Ends),
 			-compareBools(p.isLocated(a.f), p.isLocated(b.f)), compareBools(a.f.elsewhere != "", b.f.elsewhere != ""),

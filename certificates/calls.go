@@ -46,7 +46,9 @@ func (c *controller) endStep(q Call, n *nameFacts, a control.Answer[answer]) {
 	value, err := a.Value, a.Err
 	if refused, ok := errors.AsType[*RefusedError](err); ok && refused.NoAccount {
 		r := c.registration(q.Directory)
-		r.url, r.lost = "", c.state.ACMEAccount.Accounts[q.Directory]
+		if r.url, r.lost = "", ""; c.state.ACMEAccount != nil {
+			r.lost = c.state.ACMEAccount.Accounts[q.Directory]
+		}
 	} else if ok {
 		value.refused, err = refused, nil
 		if refused.Limited {
@@ -159,7 +161,7 @@ func (c *controller) accountCall(q Call) control.Call {
 		keys   *keyring
 		secret []byte
 	}
-	facts, record, began := c.facts, c.state.ACMEAccount, time.Time{}
+	facts, record, keys, began := c.facts, c.state.ACMEAccount, c.keys, time.Time{}
 	return control.NewCall(string(q.Step),
 		func(now time.Time) { began = now; facts.account.begin() },
 		func(ctx context.Context) (b brought, err error) {
@@ -168,19 +170,22 @@ func (c *controller) accountCall(q Call) control.Call {
 				b.record, err = newAccount(ctx, c.Sealer, began)
 			case StepOpenAccount:
 				b.keys, err = openAccount(ctx, c.Sealer, record)
-			default:
-				b.secret, err = sealAnew(ctx, c.Sealer, record)
+			default: // from memory: the members that could open it may be gone
+				b.secret, err = c.Sealer.Seal(ctx, keys.secret)
 			}
 			return b, err
 		},
 		func(a control.Answer[brought]) {
 			facts.account.end(a.Ended, a.Err)
 			switch {
+			case q.Step == StepOpenAccount && errors.Is(a.Err, inventory.ErrSecretLost):
+				facts.lost, facts.account = keyID(record), attempts{}
 			case a.Err != nil:
 			case q.Step == StepMakeAccount:
 				facts.made = a.Value.record
 			case q.Step == StepOpenAccount:
-				c.keys, facts.opened = a.Value.keys, record.Thumbprint
+				c.keys, facts.opened, facts.unsettled = a.Value.keys, keyID(record), a.Ended
+				clear(facts.registered) // of the previous account
 			default:
 				facts.sealed = &sealedAnew{before: record.Secret, now: a.Value.secret}
 			}
@@ -203,12 +208,15 @@ func (c *controller) registerCall(q Call) control.Call {
 		func(ctx context.Context) (string, error) { return c.Authority.Register(ctx, account) },
 		func(a control.Answer[string]) {
 			r.end(a.Ended, a.Err)
+			r.checked, r.isDeactivated = a.Ended, false
 			if r.url, r.refused = a.Value, ""; a.Err == nil && r.url == r.lost {
 				r.lost = "" // it is there again
 			}
 			if a.Err != nil {
 				if refused, ok := errors.AsType[*RefusedError](a.Err); ok {
-					r.refused = refused.Message
+					if !refused.Limited {
+						r.refused, r.isDeactivated = refused.Message, refused.isUnauthorized && account.URL != ""
+					}
 					r.until = a.Ended.Add(max(refused.RetryAfter, control.Backoff(r.n, time.Minute, time.Hour)))
 				}
 			}

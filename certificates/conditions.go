@@ -14,6 +14,11 @@ import (
 // elsewhereGrace is how long a name may lead elsewhere before anybody hears of it: nodes that start do not answer an authority yet.
 const elsewhereGrace = 15 * time.Second
 
+// fallbackGrace is how long a name may be served with the self-signed fallback before that is reported: its first order takes some seconds.
+const fallbackGrace = 20 * time.Second
+
+const fixUnreachable = "check the CA's status page, ingress.https.directory, and that the leader can reach it; requests are retried"
+
 // condition reports that a condition stands. What a person can do about it is set in the result.
 func (p *planner) condition(kind inventory.EventType, host, message string) *inventory.Condition {
 	c := inventory.Condition{Key: strings.TrimSpace(string(kind) + " " + host), Type: kind, Message: message}
@@ -31,7 +36,12 @@ func (p *planner) report(d *draft, isWanted bool) {
 		return
 	}
 	if d.f.elsewhere != "" && p.waitUntil(d.f.elsewhereSince.Add(elsewhereGrace)) {
-		found := p.condition(EventElsewhere, c.Name, fmt.Sprintf("no certificate is ordered for %s: %s", c.Name, d.f.elsewhere))
+		message := fmt.Sprintf("no certificate is ordered for %s: %s", c.Name, d.f.elsewhere)
+		if c.IsValid(p.now) {
+			message = fmt.Sprintf("the certificate of %s expires on %s and cannot be renewed: %s", c.Name, c.Ends.Format(time.DateTime+" MST"),
+				d.f.elsewhere)
+		}
+		found := p.condition(EventElsewhere, c.Name, message)
 		found.Fix = "have its DNS records lead to the load balancers, or take it out of ingress.https.names or backend.hosts"
 		if strings.HasPrefix(c.Name, "*.") {
 			found.Fix = "add its domain at DigitalOcean, or list the names below it in ingress.https.names"
@@ -55,18 +65,36 @@ func (p *planner) report(d *draft, isWanted bool) {
 				c.Ends.Format(time.DateTime+" MST"))).Fix = "see the other conditions of this name in `doproxy https`"
 		}
 	}
+	p.reportNodes(d)
+}
+
+// reportNodes reports nodes that serve a name without its certificate.
+func (p *planner) reportNodes(d *draft) {
+	c := &d.next
 	for _, node := range slices.Sorted(p.State.Nodes.Keys()) {
-		if why := p.State.Nodes.Get(node).CertificateErrors[c.Name]; why != "" {
-			p.condition(EventNotServed, c.Name, fmt.Sprintf("%s cannot serve the certificate of %s: %s", node, c.Name, why)).Node = node
-			return // one is enough to look into
+		if why := p.State.Nodes.Get(node).CertificateErrors[c.Name]; why != "" && c.IsValid(p.now) && !d.f.keys.isUnreadable {
+			found := p.condition(EventNotServed, c.Name, fmt.Sprintf("%s cannot serve the certificate of %s: %s", node, c.Name, why))
+			found.Node, found.Fix = node, "see the agent's log on "+node+": `journalctl -u doproxy`"
+			break // one is enough to look into
 		}
+	}
+	if since := d.f.fallbackSince; since.IsZero() || !p.waitUntil(since.Add(fallbackGrace)) {
+		return
+	}
+	nodes := fallbackNodes(p.State, c.Name, p.now)
+	found := p.condition(EventSelfSigned, c.Name, fmt.Sprintf("%s is served with the self-signed fallback certificate by %s", c.Name,
+		strings.Join(nodes, ", ")))
+	found.Fix = "`doproxy https` shows why the name has no certificate; fix that, or remove the name from ingress.https.names or backend.hosts"
+	if c.IsValid(p.now) && len(nodes) > 0 {
+		found.Fix = "see the agent's log on " + nodes[0] + "; until it has the certificate, `doproxy node drain " + nodes[0] + "`"
 	}
 }
 
 // reportHolds reports what holds orders up.
 func (p *planner) reportHolds() {
 	if a := p.f.account; a.n > 2 {
-		p.condition(EventAccountLocked, "", "no certificate can be ordered: "+a.err)
+		p.condition(EventAccountLocked, "", "no certificate can be ordered or renewed: "+a.err).Fix =
+			"start the members of the store that are down, or remove those that are gone with `doproxy cluster remove`"
 	}
 	https := p.State.Settings.Ingress.HTTPS
 	for _, directory := range slices.Sorted(maps.Keys(p.f.registered)) {
@@ -75,9 +103,10 @@ func (p *planner) reportHolds() {
 		case https == nil || directory != p.directory && directory != p.Staging[p.directory]:
 		case r.refused != "":
 			p.condition(EventAuthorityUnavailable, "", AuthorityName(directory)+" does not accept the cluster's account: "+r.refused).Fix =
-				"correct ingress.https.email or ingress.https.directory with `doproxy apply`"
+				"correct ingress.https.email or ingress.https.directory with `doproxy apply`; if the CA has deactivated the account, " +
+					"`doproxy verify --repair` creates a new one and keeps the certificates"
 		case r.n > 1:
-			p.condition(EventAuthorityUnavailable, "", AuthorityName(directory)+" does not answer: "+r.err)
+			p.condition(EventAuthorityUnavailable, "", AuthorityName(directory)+" does not answer: "+r.err).Fix = fixUnreachable
 		}
 	}
 	if h := p.f.held[p.directory]; https != nil && h != nil && p.now.Before(h.until) {
@@ -85,7 +114,7 @@ func (p *planner) reportHolds() {
 			p.condition(EventWaiting, "", fmt.Sprintf("%s takes no orders until %s: %s", AuthorityName(p.directory),
 				h.until.Format(time.DateTime+" MST"), h.err))
 		} else if h.n > 1 {
-			p.condition(EventAuthorityUnavailable, "", AuthorityName(p.directory)+" does not answer: "+h.err)
+			p.condition(EventAuthorityUnavailable, "", AuthorityName(p.directory)+" does not answer: "+h.err).Fix = fixUnreachable
 		}
 	}
 	inOrder := func(a, b wait) int { return cmp.Or(cmp.Compare(a.limit, b.limit), a.until.Compare(b.until)) }

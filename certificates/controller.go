@@ -92,6 +92,8 @@ func (c *controller) plan(v control.View) control.Plan {
 	}
 	c.state = v.State
 	c.facts.Observe(v.State)
+	c.facts.observeKeys(v.State, c.keys, v.Now)
+	c.facts.observeFallbacks(v.State, v.Now)
 	account := v.State.ACMEAccount
 	d := c.decide(Input{
 		Now: v.Now, UID: c.UID, State: v.State, Facts: c.facts, Directory: c.Directory, Staging: c.Staging,
@@ -107,7 +109,7 @@ func (c *controller) plan(v control.View) control.Plan {
 		plan.Calls = append(plan.Calls, c.call(call))
 	}
 	if d.Account != nil {
-		group := control.Group{}
+		group := control.Group{Events: d.accountEvents}
 		group.Writes.Add(inventory.Put(c.Keys, d.Account))
 		plan.Groups = append(plan.Groups, group)
 	}
@@ -127,7 +129,7 @@ func (c *controller) group(change Change) (control.Group, error) {
 		return group, nil
 	}
 	if change.NeedsKey {
-		key, _, err := c.keys.newKey(change.Certificate.Name)
+		key, err := c.keys.newKey(change.Certificate.Name)
 		if err != nil {
 			return group, err
 		}

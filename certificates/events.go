@@ -11,8 +11,8 @@ const (
 	// EventRefused is a condition, and recorded with each refusal: the authority refuses a certificate for a name, with its reason. It
 	// is asked again later, and at once after doproxy verify --repair.
 	EventRefused inventory.EventType = "https.refused"
-	// EventElsewhere is a condition: a name does not lead to the load balancers, so no certificate is ordered for it. Change its DNS
-	// records, or take it out of ingress.https.names or of backend.hosts.
+	// EventElsewhere is a condition: a name does not resolve to the load balancers, so no certificate is ordered or renewed for it. Change
+	// its DNS records, or take it out of ingress.https.names or of backend.hosts.
 	EventElsewhere inventory.EventType = "https.elsewhere"
 	// EventEnding is a condition: the certificate of a name ends soon or has ended, and could not be renewed.
 	EventEnding inventory.EventType = "https.ending"
@@ -25,17 +25,33 @@ const (
 	EventAccountLocked inventory.EventType = "https.account_locked"
 	// EventNotServed is a condition: nodes report that they cannot serve the certificate of a name.
 	EventNotServed inventory.EventType = "https.not_served"
+	// EventSelfSigned is a condition: nodes serve the self-signed fallback for a name, so its clients get certificate errors. The other
+	// conditions of the name give the cause.
+	EventSelfSigned inventory.EventType = "https.self_signed"
+	// EventNoSettings is a condition: the store has certificates but no settings, so none is renewed. Restore or apply the settings.
+	EventNoSettings inventory.EventType = "https.no_settings"
+	// EventAccountReplaced is recorded when the cluster gets a new ACME account because the secret of the previous one is lost, as after
+	// doproxy cluster recover, or because the CA has deactivated it and doproxy verify --repair was run. Valid certificates are kept.
+	EventAccountReplaced inventory.EventType = "https.account_replaced"
 )
+
+// VerifyConditions are the conditions that mean that a name is served without a valid certificate, or that a certificate cannot be
+// renewed. `doproxy verify` reports them. All are the leader's.
+var VerifyConditions = []inventory.EventType{
+	EventSelfSigned, EventNotServed, EventEnding, EventElsewhere, EventRefused, EventAuthorityUnavailable, EventAccountLocked,
+	EventNoSettings,
+}
 
 // ParameterHost is the name that an event or a condition is about.
 const ParameterHost = "host"
 
 // EventParameters has the names of the parameters of each type that has some.
 var EventParameters = map[inventory.EventType][]string{
-	EventIssued:    {ParameterHost},
-	EventRenewed:   {ParameterHost},
-	EventRefused:   {ParameterHost},
-	EventElsewhere: {ParameterHost},
-	EventEnding:    {ParameterHost},
-	EventNotServed: {ParameterHost},
+	EventIssued:     {ParameterHost},
+	EventRenewed:    {ParameterHost},
+	EventRefused:    {ParameterHost},
+	EventElsewhere:  {ParameterHost},
+	EventEnding:     {ParameterHost},
+	EventNotServed:  {ParameterHost},
+	EventSelfSigned: {ParameterHost},
 }

@@ -26,8 +26,12 @@ const (
 type Facts struct {
 	Term time.Time // when it began
 
-	// opened is the thumbprint of the account whose secrets are open.
-	opened  string
+	// opened is the keyID of the account whose secrets are open, and lost that of one that is to be replaced: its secret can never
+	// be opened, or the CA has deactivated it.
+	opened, lost string
+	// unsettled is when certificates last left the store or returned to it, or its account was opened.
+	unsettled time.Time
+
 	made    *inventory.ACMEAccount // to be put on record
 	sealed  *sealedAnew
 	account attempts
@@ -39,6 +43,9 @@ type Facts struct {
 	held map[string]*hold
 
 	repaired string // the id of the last inventory.Verify with Repair
+	verified string // the id of the last inventory.Verify
+	// contact is what of the settings a registration depends on.
+	contact [2]string
 }
 
 // sealedAnew is an account's secret, sealed for the members of today.
@@ -76,6 +83,10 @@ type registration struct {
 	url     string // to be put on record
 	lost    string // the address of an account that the authority does not know any more
 	refused string // in the authority's words
+	// isDeactivated says that the CA knows the account and no longer accepts it.
+	isDeactivated bool
+	// checked is when the CA last responded to a registration, or failed to.
+	checked time.Time
 }
 
 // hold is how long a directory is left alone.
@@ -101,6 +112,12 @@ type nameFacts struct {
 	retryNow bool
 	// inquired is when the authority was last asked when to renew.
 	inquired time.Time
+	// notFound counts the responses in a row that the CA does not know the order, or a part of it.
+	notFound int
+
+	keys keyFacts
+	// fallbackSince is since when some node has served the self-signed fallback for the name; zero: none does.
+	fallbackSince time.Time
 }
 
 // answer is what a step brought that is not on record yet.
@@ -139,13 +156,38 @@ func (f *Facts) Observe(s *inventory.State) {
 			delete(f.names, name)
 		}
 	}
+	f.observeAccount(s)
+	if v := s.Verify; v != nil && v.ID != f.verified {
+		f.verified = v.ID
+		f.checkAgain()
+	}
 	if v := s.Verify; v != nil && v.Repair && v.ID != f.repaired && !v.Time.Before(f.Term.Add(-time.Minute)) {
 		f.repaired = v.ID
 		for _, n := range f.names {
 			n.until, n.located, n.retryNow = time.Time{}, time.Time{}, true
 		}
 		for _, r := range f.registered {
+			if r.isDeactivated && f.opened != "" {
+				f.lost = f.opened
+			}
 			r.until, r.refused = time.Time{}, ""
+		}
+	}
+}
+
+// observeAccount forgets what no longer applies to the stored account and the settings.
+func (f *Facts) observeAccount(s *inventory.State) {
+	if f.made != nil && s.ACMEAccount != nil && keyID(s.ACMEAccount) != f.lost {
+		f.made = nil // it is stored, or a restored one is
+	}
+	if s.Settings == nil || s.Settings.Ingress.HTTPS == nil {
+		return
+	}
+	https := s.Settings.Ingress.HTTPS
+	if contact := [2]string{https.Email, https.DirectoryCA}; contact != f.contact {
+		f.contact = contact
+		for _, r := range f.registered {
+			r.until = time.Time{}
 		}
 	}
 }

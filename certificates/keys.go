@@ -17,9 +17,6 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// accountOwner is whose key that of the account is, for EncryptKey. No host has a space in it.
-const accountOwner = "the account"
-
 // keyring has the opened secrets of an account's record.
 type keyring struct {
 	secret  []byte
@@ -28,67 +25,91 @@ type keyring struct {
 
 // newAccount returns the record of a new account, which no authority knows yet.
 func newAccount(ctx context.Context, sealer inventory.Sealer, now time.Time) (*inventory.ACMEAccount, error) {
-	ring := &keyring{secret: make([]byte, inventory.SecretSize)}
-	_, _ = rand.Read(ring.secret) // it never fails
-	encrypted, signer, err := ring.newKey(accountOwner)
+	key, err := generateKey()
 	if err != nil {
 		return nil, err
+	}
+	secret, record := inventory.NewSecret(), &inventory.ACMEAccount{Created: now}
+	if _, err := SetAccountKey(record, secret, key); err != nil {
+		return nil, err
+	}
+	if record.Secret, err = sealer.Seal(ctx, secret); err != nil {
+		return nil, fmt.Errorf("seal the secret of certificates: %w", err)
+	}
+	return record, nil
+}
+
+// SetAccountKey gives an account a key, which is PEM, and encrypts it with the account's unsealed secret. It reports whether the account
+// had a different one; it is then registered with no CA.
+func SetAccountKey(record *inventory.ACMEAccount, secret, key []byte) (isChanged bool, err error) {
+	signer, err := parseKey(key)
+	if err != nil {
+		return false, err
 	}
 	account := acme.Account{PrivateKey: signer}
 	thumbprint, err := account.Thumbprint()
-	if err != nil {
-		return nil, err
+	if err != nil || thumbprint == record.Thumbprint {
+		return false, err
 	}
-	sealed, err := sealer.Seal(ctx, ring.secret)
-	if err != nil {
-		return nil, fmt.Errorf("seal the secret of certificates: %w", err)
-	}
-	return &inventory.ACMEAccount{Secret: sealed, Key: encrypted, Thumbprint: thumbprint, Created: now}, nil
+	record.Thumbprint, record.Accounts = thumbprint, nil
+	return true, record.SetKey(secret, key)
 }
 
-// openAccount returns the secrets of an account's record.
+// openAccount returns the secrets of an account's record. It fails with inventory.ErrSecretLost if no later attempt can succeed.
 func openAccount(ctx context.Context, sealer inventory.Sealer, record *inventory.ACMEAccount) (*keyring, error) {
 	secret, err := sealer.Unseal(ctx, record.Secret)
 	if err != nil {
 		return nil, fmt.Errorf("open the secret of certificates: %w", err)
 	}
 	ring := &keyring{secret: secret}
-	ring.account, err = ring.open(record.Key, accountOwner)
-	return ring, err
-}
-
-// sealAnew returns the record of an account with its secret sealed for the members of today.
-func sealAnew(ctx context.Context, sealer inventory.Sealer, record *inventory.ACMEAccount) ([]byte, error) {
-	secret, err := sealer.Unseal(ctx, record.Secret)
-	if err != nil {
-		return nil, fmt.Errorf("open the secret of certificates: %w", err)
+	key, err := record.OpenKey(secret)
+	if err == nil {
+		ring.account, err = parseKey(key)
 	}
-	return sealer.Seal(ctx, secret)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", inventory.ErrSecretLost, err)
+	}
+	return ring, nil
 }
 
-// newKey makes a key and returns it, encrypted and as it is.
-func (r *keyring) newKey(owner string) ([]byte, crypto.Signer, error) {
+// generateKey returns a new private key, as PEM.
+func generateKey() ([]byte, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, nil, err
-	}
-	der, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		return nil, nil, err
-	}
-	encrypted, err := inventory.EncryptKey(r.secret, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), owner)
-	return encrypted, key, err
-}
-
-// open returns a key that newKey made.
-func (r *keyring) open(encrypted []byte, owner string) (crypto.Signer, error) {
-	text, err := inventory.DecryptKey(r.secret, encrypted, owner)
 	if err != nil {
 		return nil, err
 	}
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), err
+}
+
+// newKey returns a new key for the certificate of a name, encrypted.
+func (r *keyring) newKey(name string) ([]byte, error) {
+	key, err := generateKey()
+	if err != nil {
+		return nil, err
+	}
+	return inventory.EncryptKey(r.secret, key, name)
+}
+
+// open returns a key that newKey made.
+func (r *keyring) open(encrypted []byte, name string) (crypto.Signer, error) {
+	text, err := inventory.DecryptKey(r.secret, encrypted, name)
+	if err != nil {
+		return nil, err
+	}
+	return parseKey(text)
+}
+
+// canDecrypt reports whether a key was encrypted with this secret.
+func (r *keyring) canDecrypt(encrypted []byte, name string) bool {
+	_, err := inventory.DecryptKey(r.secret, encrypted, name)
+	return err == nil
+}
+
+func parseKey(text []byte) (crypto.Signer, error) {
 	block, _ := pem.Decode(text)
 	if block == nil {
-		return nil, errors.New("the key of " + owner + " is none")
+		return nil, errors.New("the private key is not PEM")
 	}
 	key, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
@@ -96,7 +117,7 @@ func (r *keyring) open(encrypted []byte, owner string) (crypto.Signer, error) {
 	}
 	signer, ok := key.(crypto.Signer)
 	if !ok {
-		return nil, errors.New("the key of " + owner + " cannot sign")
+		return nil, errors.New("the private key cannot sign")
 	}
 	return signer, nil
 }

@@ -37,6 +37,8 @@ type Decision struct {
 	Calls      []Call
 	Conditions []inventory.Condition
 	Next       time.Time // zero is never
+
+	accountEvents []inventory.Event // follow once Account is written
 }
 
 // Change is what becomes of the record of one name, and what follows once it is written.
@@ -89,9 +91,13 @@ const (
 func Plan(in Input) Decision {
 	p := &planner{Input: in, now: in.Now.Round(0).UTC(), f: in.Facts}
 	s := in.State
-	if !s.Listed || s.Err != nil || s.Settings == nil || s.Meta == nil || s.Meta.UID != in.UID || s.Meta.Schema > inventory.Schema ||
-		s.Settings.Mod == 0 && s.SiteCertificates.Len() > 0 {
+	if !s.Listed || s.Err != nil || s.Settings == nil || s.Meta == nil || s.Meta.UID != in.UID || s.Meta.Schema > inventory.Schema {
 		return Decision{Held: true}
+	}
+	if s.Settings.Mod == 0 && s.Settings.Ingress.HTTPS == nil && s.SiteCertificates.Len() > 0 { // this node does not remember them either
+		p.condition(EventNoSettings, "", "no certificate is renewed: the store has certificates, but no settings").Fix =
+			"bring the settings back with `doproxy restore` or `doproxy apply`"
+		return p.out
 	}
 	if https := s.Settings.Ingress.HTTPS; https != nil {
 		p.https = *https
@@ -108,6 +114,7 @@ func Plan(in Input) Decision {
 		p.planName(name)
 	}
 	p.begin()
+	p.checkRenewals()
 	p.finishChanges()
 	p.reportHolds()
 	slices.SortStableFunc(p.out.Conditions, func(a, b inventory.Condition) int { return cmp.Compare(a.Key, b.Key) })
@@ -130,8 +137,9 @@ type planner struct {
 	drafts []*draft
 	// candidates need a new certificate.
 	candidates []*draft
-	last       int64 // the highest SiteCertificate.Number that was given
-	slots      int   // orders that may begin
+	current    []*draft // need none yet
+	last       int64    // the highest SiteCertificate.Number that was given
+	slots      int      // orders that may begin
 	pace       pace
 }
 
@@ -143,6 +151,8 @@ type draft struct {
 	was     *inventory.SiteCertificate // nil while there is no record
 	next    inventory.SiteCertificate
 	changed bool
+	// isInquiring says that the plan has a call about the name's renewal time.
+	isInquiring bool
 }
 
 // chooseNames finds the names to decide about, and which of them are wanted. One that is covered by a star needs a certificate of its own
@@ -161,13 +171,7 @@ func (p *planner) chooseNames() {
 		}
 	}
 	slices.Sort(p.names)
-	account := p.State.ACMEAccount
-	if account != nil {
-		p.last = account.Number
-	}
-	for c := range p.State.SiteCertificates.Values() {
-		p.last = max(p.last, c.Number)
-	}
+	p.last = p.State.LastCertificateNumber()
 }
 
 // isPromising says whether a name with a star has a certificate, or nothing says yet that it will get none.
@@ -194,15 +198,17 @@ func (p *planner) planName(name string) {
 	if d.f.retryNow && !d.next.RetryAt.IsZero() {
 		d.next.RetryAt, d.changed = time.Time{}, true
 	}
+	p.repairRecord(d)
 	switch {
 	case d.next.Order != nil:
 		p.planOrder(d, isWanted)
 	case d.next.Record != nil:
 		p.cleanRecord(d)
-	case isWanted && p.isDue(&d.next):
+	case isWanted && p.isDue(d):
 		p.candidates = append(p.candidates, d)
 	case isWanted:
 		p.updateRenewal(d)
+		p.current = append(p.current, d)
 	}
 	if !isWanted && d.was != nil && d.next.Order == nil && d.next.Record == nil {
 		gone := d.next.Unwanted.Add(keepUnwanted)
@@ -218,9 +224,9 @@ func (p *planner) planName(name string) {
 }
 
 // isDue says whether a name needs another certificate.
-func (p *planner) isDue(c *inventory.SiteCertificate) bool {
-	return c.Chain == "" || c.Directory != p.directory || p.waitUntil(c.RenewAt) ||
-		p.State.ACMEAccount != nil && p.State.ACMEAccount.Created.After(c.Issued) // its key cannot be opened any more
+func (p *planner) isDue(d *draft) bool {
+	c := &d.next
+	return c.Chain == "" || c.Directory != p.directory || p.waitUntil(c.RenewAt) || d.f.keys.isUnreadable
 }
 
 // finishChanges collects what is to be written. A record that goes leaves the highest number in the account's.

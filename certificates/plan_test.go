@@ -24,6 +24,7 @@ func scene(names []string, records ...inventory.SiteCertificate) Input {
 	}
 	f := NewFacts(noon.Add(-time.Hour))
 	f.opened = "abc"
+	f.registered[inventory.LetsEncrypt] = &registration{checked: noon}
 	f.Observe(s)
 	for _, n := range f.names {
 		n.located, n.inquired = noon.Add(-time.Second), noon

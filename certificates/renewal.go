@@ -42,6 +42,7 @@ func (p *planner) updateRenewal(d *draft) {
 		next = from.Add(spread(c.Name, interval))
 	}
 	if !d.f.busy && p.isReady && p.isRegistered(c.Directory) && p.waitUntil(next) && p.waitUntil(d.f.until) && !p.isHeld(c.Directory) {
+		d.isInquiring = true
 		p.out.Calls = append(p.out.Calls, Call{Step: StepInquire, Name: c.Name, Directory: c.Directory, About: d.was})
 	}
 }

@@ -21,6 +21,8 @@ type Certificate struct {
 	// Fingerprint is the certificate's SHA-1, as HAProxy writes it.
 	Fingerprint string
 	Validity
+	// Directory is the ACME directory of the CA that issued it; empty if that is not known. It is saved with the certificate.
+	Directory string
 }
 
 // NewCertificate returns a certificate for a name that HAProxy can be given. chain has the certificate and those of its authorities, and

@@ -15,6 +15,7 @@ import (
 	"math/big"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
@@ -36,6 +37,40 @@ func standInFile(configFile string) string {
 // certificateFile returns the file of a name's certificate. No host has an @, which takes the place of a star.
 func certificateFile(configFile, name string) string {
 	return filepath.Join(httpsFolder(configFile), strings.Replace(name, "*", "@", 1)+".pem")
+}
+
+// directoryComment begins the last line of a certificate's file, which names the CA. Readers of PEM ignore text between blocks.
+const directoryComment = "# ACME directory: "
+
+// fileContent returns what the certificate's file holds.
+func (c *Certificate) fileContent() string {
+	if c.Directory == "" {
+		return c.Content
+	}
+	return c.Content + directoryComment + strconv.Quote(c.Directory) + "\n"
+}
+
+// SavedCertificates returns the certificates that SetCertificates has put on disk, in this process or an earlier one. It skips files that
+// cannot be read or used.
+func (s *Sync) SavedCertificates() (all []*Certificate) {
+	folder := httpsFolder(s.o.ConfigFile)
+	entries, _ := os.ReadDir(folder) // there is none without HTTPS
+	for _, e := range entries {
+		name, isCertificate := strings.CutSuffix(strings.Replace(e.Name(), "@", "*", 1), ".pem")
+		if !isCertificate {
+			continue
+		}
+		content, err := os.ReadFile(filepath.Join(folder, e.Name()))
+		if err != nil {
+			continue
+		}
+		if c, err := NewCertificate(name, string(content), content); err == nil {
+			_, quoted, _ := strings.Cut(string(content), directoryComment)
+			c.Directory, _ = strconv.Unquote(strings.TrimSpace(quoted))
+			all = append(all, c)
+		}
+	}
+	return all
 }
 
 // prepareHTTPS makes sure that HAProxy can start with a configuration that names the list: it and the stand-in exist, and so do the files

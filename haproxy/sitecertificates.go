@@ -284,8 +284,8 @@ func (w *owner) bringCertificate(ctx context.Context, certificate *Certificate) 
 
 func (w *owner) writeCertificate(certificate *Certificate) error {
 	file := certificateFile(w.file.path, certificate.Name)
-	if before, err := os.ReadFile(file); err != nil || string(before) != certificate.Content {
-		if err := writeSecret(file, []byte(certificate.Content)); err != nil {
+	if before, err := os.ReadFile(file); err != nil || string(before) != certificate.fileContent() {
+		if err := writeSecret(file, []byte(certificate.fileContent())); err != nil {
 			return err
 		}
 	}

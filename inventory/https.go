@@ -16,8 +16,8 @@ const (
 
 // HTTPS has the leader get certificates for the names that clients use, and every node serve them.
 type HTTPS struct {
-	// Email is where the authority may write to.
-	Email string `json:"email,omitempty" none:"none" check:"email" like:"ops@example.com"`
+	// Email is the contact of the ACME account. Let's Encrypt needs none, and sends no expiry mail.
+	Email string `json:"email,omitempty" none:"none" check:"email" like:"you@your-domain.com"`
 	// Names are those that get a certificate; none are the hosts of the pools.
 	Names []string `json:"names,omitempty" none:"the pools' backend.hosts" check:"host" fold:"lower" most:"1000"`
 	// Directory is the ACME directory of the authority.

@@ -3,11 +3,33 @@ package inventory
 import (
 	"crypto/aes"
 	"crypto/cipher"
+	"crypto/rand"
 	"errors"
 )
 
 // SecretSize is the length of ACMEAccount.Secret before the store has sealed it.
 const SecretSize = 32
+
+// accountOwner is the owner of the account's key, for EncryptKey. No host has a space in it.
+const accountOwner = "the account"
+
+// NewSecret returns a random value for ACMEAccount.Secret, before the store has sealed it.
+func NewSecret() []byte {
+	secret := make([]byte, SecretSize)
+	_, _ = rand.Read(secret) // it never fails
+	return secret
+}
+
+// SetKey encrypts the account's key, which is PEM, with the unsealed secret.
+func (a *ACMEAccount) SetKey(secret, key []byte) (err error) {
+	a.Key, err = EncryptKey(secret, key, accountOwner)
+	return err
+}
+
+// OpenKey returns what SetKey was given. It fails unless secret is this account's.
+func (a *ACMEAccount) OpenKey(secret []byte) ([]byte, error) {
+	return DecryptKey(secret, a.Key, accountOwner)
+}
 
 // EncryptKey encrypts the key of a certificate or an account with the account's unsealed secret (AES-256-GCM). Owner is what the key is
 // of, such as the certificate's name: DecryptKey needs the same.

@@ -1,6 +1,13 @@
 package inventory
 
-import "context"
+import (
+	"context"
+	"errors"
+)
+
+// ErrSecretLost means that a sealed secret can never be opened again, for example because the members that it was sealed for are gone.
+// A secret that cannot be opened only for the moment fails with ErrUnavailable instead.
+var ErrSecretLost = errors.New("the sealed secret is lost")
 
 // Sealer encrypts secrets so that the store can keep them: what one member has on its disk does not open them.
 type Sealer interface {

@@ -2,10 +2,12 @@ package node
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"log/slog"
+	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy"
@@ -32,7 +34,8 @@ type CertificatesOptions struct {
 	Logger   *slog.Logger
 }
 
-// Certificates gives this node's HAProxy the certificates that the cluster got for the names of its clients.
+// Certificates gives this node's HAProxy the certificates that the cluster got for the names of its clients. The node's copies outlive
+// the store's: it keeps serving a valid certificate that the store has lost, cannot decrypt or has an older version of, and writes it back.
 type Certificates struct {
 	o CertificatesOptions
 
@@ -40,11 +43,22 @@ type Certificates struct {
 	sealed, secret []byte // the account's secret, as it was when it was opened, and open
 	failures       int    // to open it, in a row
 	opened         map[string]openedCertificate
-	given          []*haproxy.Certificate
-	isGiven        bool
+	held           map[string]heldCertificate // nil before the disk was read
+	given          *givenCertificates         // nil: HAProxy was given none
 }
 
-// openedCertificate is what became of a record: a certificate without content, if its key cannot be opened or does not fit.
+// givenCertificates is what HAProxy was last given, and what the node's report about them depends on.
+type givenCertificates struct {
+	all []*haproxy.Certificate // by name
+	// numbers are those of the valid records, by name.
+	numbers map[string]certificateNumbers
+	// unopened says why the key of a record cannot be used, by name.
+	unopened map[string]string
+}
+
+type certificateNumbers struct{ first, last int64 }
+
+// openedCertificate is what became of a record: an error, if its key cannot be opened or does not fit.
 type openedCertificate struct {
 	chain       string
 	key         []byte
@@ -74,18 +88,17 @@ func (c *Certificates) Run(ctx context.Context) error {
 	}
 	wake, cancel := c.o.Mirror.Subscribe()
 	defer cancel()
-	var done inventory.Map[string, *inventory.SiteCertificate]
-	var account *inventory.ACMEAccount
-	var isOn bool
+	var done certificatesBasis
 	var retry <-chan time.Time
-	for isFirst := true; ; {
+	for isDue := true; ; {
 		state := c.o.Mirror.State()
-		isDue := isFirst || retry == nil && (state.SiteCertificates != done || state.ACMEAccount != account || hasHTTPS(state) != isOn)
-		if state.Listed && state.Meta != nil && isDue {
-			isFirst, retry = false, nil
-			done, account, isOn = state.SiteCertificates, state.ACMEAccount, hasHTTPS(state)
-			if !c.update(ctx, state) {
-				retry = time.After(reopenInterval)
+		if state.Listed && state.Meta != nil {
+			before := done
+			if done = certificatesBasisOf(state, before); isDue || !done.isLike(before) {
+				isDue, retry = false, nil
+				if !c.update(ctx, state, done.names) {
+					retry = time.After(reopenInterval)
+				}
 			}
 		}
 		select {
@@ -93,18 +106,45 @@ func (c *Certificates) Run(ctx context.Context) error {
 			return nil
 		case <-wake:
 		case <-retry:
-			isFirst = true
+			isDue = true
 		}
 	}
 }
 
+// certificatesBasis is the part of a state that a node's certificates depend on.
+type certificatesBasis struct {
+	records inventory.Map[string, *inventory.SiteCertificate]
+	account *inventory.ACMEAccount
+	isOn    bool
+	names   []string // that are to have a certificate
+
+	// The names follow from these.
+	settings *inventory.Settings
+	pools    inventory.Pools
+}
+
+func certificatesBasisOf(state *inventory.State, before certificatesBasis) certificatesBasis {
+	b := certificatesBasis{records: state.SiteCertificates, account: state.ACMEAccount, isOn: hasHTTPS(state), names: before.names,
+		settings: state.Settings, pools: state.Pools}
+	if b.settings != before.settings || b.pools != before.pools {
+		b.names = state.SiteNames()
+	}
+	return b
+}
+
+func (b certificatesBasis) isLike(other certificatesBasis) bool {
+	return b.records == other.records && b.account == other.account && b.isOn == other.isOn && slices.Equal(b.names, other.names)
+}
+
 // httpsOf returns what HAProxy has to know for the certificates that the cluster gets; nil: it gets none.
 func httpsOf(state *inventory.State) *haproxy.HTTPS {
-	settings := state.Settings.Ingress.HTTPS
-	if settings == nil {
+	if !hasHTTPS(state) {
 		return nil
 	}
-	h := &haproxy.HTTPS{HSTS: time.Duration(settings.HSTS)}
+	h := new(haproxy.HTTPS)
+	if settings := state.Settings.Ingress.HTTPS; settings != nil {
+		h.HSTS = time.Duration(settings.HSTS)
+	}
 	if state.ACMEAccount != nil {
 		h.Thumbprint = state.ACMEAccount.Thumbprint
 	}
@@ -117,80 +157,141 @@ func httpsOf(state *inventory.State) *haproxy.HTTPS {
 	return h
 }
 
-func hasHTTPS(state *inventory.State) bool { return state.Settings.Ingress.HTTPS != nil }
+// hasHTTPS reports whether the cluster serves certificates. Deleting the settings record does not turn that off.
+func hasHTTPS(state *inventory.State) bool {
+	s := state.Settings
+	return s != nil && (s.Ingress.HTTPS != nil || s.Mod == 0 && state.SiteCertificates.Len() > 0)
+}
 
-// update gives HAProxy the certificates of a state. It returns false if not all could be opened.
-func (c *Certificates) update(ctx context.Context, state *inventory.State) (isComplete bool) {
+// update gives HAProxy the certificates of a state, and the store those that only this node has. It returns false if it has to be repeated.
+func (c *Certificates) update(ctx context.Context, state *inventory.State, names []string) (isComplete bool) {
 	if !hasHTTPS(state) {
 		c.o.HAProxy.SetCertificates(nil, func(map[string]haproxy.CertificateProblem) {})
 		c.o.Reporter.SetSiteCertificates(0, nil)
-		c.opened, c.given, c.isGiven = nil, nil, false
+		c.opened, c.given, c.held = nil, nil, map[string]heldCertificate{}
 		return true
 	}
+	c.readSaved()
 	records := slices.Collect(state.SiteCertificates.Values())
 	records = slices.DeleteFunc(records, func(r *inventory.SiteCertificate) bool { return r.Chain == "" })
-	if err := c.unsealFor(ctx, state.ACMEAccount, records); err != nil {
-		c.failures++
-		c.o.Logger.Warn("the keys of certificates cannot be opened yet", "error", err)
-		if c.failures < reportUnopened {
-			return false
-		}
-	} else {
+	err := c.unsealFor(ctx, state.ACMEAccount)
+	if c.failures++; err == nil {
 		c.failures = 0
+	} else {
+		c.o.Logger.Warn("the keys of certificates cannot be opened yet", "error", err)
 	}
-	slices.SortFunc(records, func(a, b *inventory.SiteCertificate) int { return strings.Compare(a.Name, b.Name) })
-	opened, unopened := make(map[string]openedCertificate, len(records)), map[string]string{}
-	all := make([]*haproxy.Certificate, len(records))
-	for i, r := range records {
-		o, isKnown := c.opened[r.Name]
-		if !isKnown || o.err != nil || o.chain != r.Chain || !bytes.Equal(o.key, r.Key) {
-			before := o
-			o = openedCertificate{chain: r.Chain, key: r.Key}
-			if o.certificate, o.err = c.open(r); o.err != nil {
-				unopened[r.Name] = o.err.Error()
-				o.certificate = &haproxy.Certificate{Name: r.Name}
-				if before.err != nil && before.err.Error() == o.err.Error() {
-					o.certificate = before.certificate // so that HAProxy is not given the same again
-				}
-			}
+	isEarly := err != nil && c.failures < reportUnopened
+	if isEarly && len(c.held) == 0 && len(records) > 0 {
+		return false
+	}
+	now := c.o.Reporter.o.Now()
+	c.openAll(records)
+	own := c.hold(state, now)
+	next := c.choose(records, names, now)
+	isComplete = err == nil && len(next.unopened) == 0
+	if isEarly {
+		clear(next.unopened)
+	}
+	c.give(next)
+	if err := c.writeBack(ctx, state, names, own, now); err != nil {
+		if !errors.Is(err, inventory.ErrConflict) { // all nodes try, and one succeeds
+			c.o.Logger.Warn("cannot write this node's certificates back to the store yet", "error", err)
 		}
-		all[i], opened[r.Name] = o.certificate, o
+		return false
+	}
+	return isComplete
+}
+
+// openAll decrypts the keys of the records that have changed.
+func (c *Certificates) openAll(records []*inventory.SiteCertificate) {
+	opened := make(map[string]openedCertificate, len(records))
+	for _, r := range records {
+		o, isKnown := c.opened[r.Name]
+		if !isKnown || o.err != nil || o.chain != r.Chain || !bytes.Equal(o.key, r.Key) || o.certificate.Directory != r.Directory {
+			o = openedCertificate{chain: r.Chain, key: r.Key}
+			o.certificate, o.err = c.open(r)
+		}
+		opened[r.Name] = o
 	}
 	c.opened = opened
-	if c.isGiven && slices.Equal(all, c.given) {
-		return len(unopened) == 0
+}
+
+// choose returns what HAProxy is to serve. A name without a usable certificate gets an empty one, so that HAProxy reports whether it has any.
+func (c *Certificates) choose(records []*inventory.SiteCertificate, names []string, now time.Time) *givenCertificates {
+	g := &givenCertificates{numbers: map[string]certificateNumbers{}, unopened: map[string]string{}}
+	chosen := map[string]*haproxy.Certificate{}
+	for _, name := range names {
+		if _, isCovered := c.held[inventory.CoveringName(names, name)]; !isCovered {
+			chosen[name] = &haproxy.Certificate{Name: name}
+		}
 	}
-	c.given, c.isGiven = all, true
-	c.o.HAProxy.SetCertificates(all, func(found map[string]haproxy.CertificateProblem) {
-		for name, reason := range unopened {
-			found[name] = haproxy.CertificateProblem{Reason: reason, IsMissing: found[name].IsMissing}
+	for _, r := range records {
+		o := c.opened[r.Name]
+		chosen[r.Name] = cmp.Or(o.certificate, &haproxy.Certificate{Name: r.Name})
+		if o.err != nil {
+			g.unopened[r.Name] = o.err.Error()
 		}
-		reasons := make(map[string]string, len(found))
+		if r.IsValid(now) {
+			g.numbers[r.Name] = certificateNumbers{r.First, r.Number}
+		}
+	}
+	for name, h := range c.held {
+		chosen[name] = h.Certificate
+	}
+	for _, name := range slices.Sorted(maps.Keys(chosen)) {
+		g.all = append(g.all, chosen[name])
+	}
+	return g
+}
+
+// noCertificate is what a node reports for a name for which neither it nor the store has one.
+const noCertificate = "no certificate has been issued"
+
+// give hands HAProxy the certificates unless it has these already, and reports what comes of them.
+func (c *Certificates) give(g *givenCertificates) {
+	if before := c.given; before != nil && maps.Equal(g.numbers, before.numbers) && maps.Equal(g.unopened, before.unopened) &&
+		slices.EqualFunc(g.all, before.all, func(a, b *haproxy.Certificate) bool { return *a == *b }) {
+		return
+	}
+	c.given = g
+	c.o.HAProxy.SetCertificates(g.all, func(found map[string]haproxy.CertificateProblem) {
+		reasons := maps.Clone(g.unopened)
 		for name, problem := range found {
-			reasons[name] = problem.Reason
+			_, isStored := g.numbers[name]
+			switch {
+			case reasons[name] != "":
+			case problem.Reason != "":
+				reasons[name] = problem.Reason
+			case !isStored:
+				reasons[name] = noCertificate
+			}
 		}
-		c.o.Reporter.SetSiteCertificates(lastComplete(records, found), reasons)
+		c.o.Reporter.SetSiteCertificates(lastComplete(g.numbers, found), reasons)
 	})
-	return len(unopened) == 0
 }
 
 // open returns the certificate of a record with its key.
 func (c *Certificates) open(r *inventory.SiteCertificate) (*haproxy.Certificate, error) {
+	if c.secret == nil {
+		return nil, errors.New("the secret that encrypts its key cannot be opened")
+	}
 	key, err := inventory.DecryptKey(c.secret, r.Key, r.Name)
 	if err != nil {
 		return nil, err
 	}
-	return haproxy.NewCertificate(r.Name, r.Chain, key)
+	certificate, err := haproxy.NewCertificate(r.Name, r.Chain, key)
+	if err == nil {
+		certificate.Directory = r.Directory
+	}
+	return certificate, err
 }
 
-// unsealFor opens the account's secret, if the one that is open does not open the keys of all records. The store seals it anew when its
-// members change.
-func (c *Certificates) unsealFor(ctx context.Context, account *inventory.ACMEAccount, records []*inventory.SiteCertificate) error {
-	isOpen := !slices.ContainsFunc(records, func(r *inventory.SiteCertificate) bool {
-		_, err := inventory.DecryptKey(c.secret, r.Key, r.Name)
-		return err != nil
-	})
-	if isOpen || account == nil || bytes.Equal(account.Secret, c.sealed) {
+// unsealFor opens the account's secret, unless that is open already: the store seals the same secret again when its members change.
+func (c *Certificates) unsealFor(ctx context.Context, account *inventory.ACMEAccount) error {
+	if account == nil || bytes.Equal(account.Secret, c.sealed) {
+		return nil
+	}
+	if _, err := account.OpenKey(c.secret); err == nil {
 		return nil
 	}
 	secret := account.Secret
@@ -203,18 +304,19 @@ func (c *Certificates) unsealFor(ctx context.Context, account *inventory.ACMEAcc
 		}
 	}
 	c.sealed, c.secret = account.Secret, secret
+	c.opened = nil // keys that the previous secret decrypted may be unreadable for other nodes
 	return nil
 }
 
 // lastComplete returns the highest number up to which HAProxy has a certificate of each name. A name whose newest one has a problem keeps
 // the one before, and does not hold up others.
-func lastComplete(records []*inventory.SiteCertificate, problems map[string]haproxy.CertificateProblem) (last int64) {
-	for _, r := range records {
-		last = max(last, r.Number)
+func lastComplete(numbers map[string]certificateNumbers, problems map[string]haproxy.CertificateProblem) (last int64) {
+	for _, n := range numbers {
+		last = max(last, n.last)
 	}
-	for _, r := range records {
-		if problems[r.Name].IsMissing {
-			last = min(last, r.First-1)
+	for name, n := range numbers {
+		if problems[name].IsMissing {
+			last = min(last, n.first-1)
 		}
 	}
 	return last

@@ -107,6 +107,7 @@ type certified struct {
 	haproxy *certifiedHAProxy
 	report  *Reporter
 	secret  []byte
+	written *writtenRecords
 }
 
 // set changes the state and waits until the node has done what it does about that.
@@ -128,7 +129,7 @@ func (c *certified) record(name string, number int64) *inventory.SiteCertificate
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	cert := &x509.Certificate{SerialNumber: big.NewInt(number), DNSNames: []string{name}, NotBefore: time.Now(), NotAfter: time.Now().Add(time.Hour)}
+	cert := &x509.Certificate{SerialNumber: big.NewInt(number), DNSNames: []string{name}, NotBefore: time.Now(), NotAfter: time.Now().Add(90 * time.Minute)}
 	signed, err := x509.CreateCertificate(rand.Reader, cert, cert, key.Public(), key)
 	if err != nil {
 		c.t.Fatal(err)
@@ -142,7 +143,7 @@ func (c *certified) record(name string, number int64) *inventory.SiteCertificate
 		c.t.Fatal(err)
 	}
 	return &inventory.SiteCertificate{
-		Name: name, Number: number, First: number, Key: encrypted,
+		Name: name, Number: number, First: number, Key: encrypted, Directory: inventory.LetsEncrypt, Starts: cert.NotBefore, Ends: cert.NotAfter,
 		Chain: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed})),
 	}
 }
@@ -166,9 +167,10 @@ func (c *certified) reports(last int64, names ...string) {
 func runCertified(t *testing.T, test func(*certified)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
+		written := new(writtenRecords)
 		c := &certified{
 			t: t, store: new(lockedStore), haproxy: &certifiedHAProxy{refused: map[string]string{}},
-			report: NewReporter(ReporterOptions{Now: time.Now}), secret: bytes.Repeat([]byte{7}, inventory.SecretSize),
+			written: written, report: NewReporter(ReporterOptions{Now: time.Now, Keys: certificateKeys, Store: written}), secret: bytes.Repeat([]byte{7}, inventory.SecretSize),
 			mirror: newRegistry(&inventory.State{Listed: true, Meta: new(inventory.Meta), Settings: new(inventory.Settings)}),
 		}
 		ctx, cancel := context.WithCancel(t.Context())
@@ -185,10 +187,19 @@ func runCertified(t *testing.T, test func(*certified)) {
 	})
 }
 
+// accountKey returns that of an account with the secret.
+func (c *certified) accountKey() []byte {
+	var account inventory.ACMEAccount
+	if err := account.SetKey(c.secret, []byte("key")); err != nil {
+		c.t.Fatal(err)
+	}
+	return account.Key
+}
+
 func (c *certified) turnOn(records ...*inventory.SiteCertificate) {
 	c.set(func(s *inventory.State) {
 		s.Settings = &inventory.Settings{Ingress: inventory.Ingress{HTTPS: new(inventory.HTTPS)}}
-		s.ACMEAccount = &inventory.ACMEAccount{Secret: append([]byte("sealed:"), c.secret...)}
+		s.ACMEAccount = &inventory.ACMEAccount{Secret: append([]byte("sealed:"), c.secret...), Key: c.accountKey()}
 		for _, r := range records {
 			s.SiteCertificates.Set(r.Name, r)
 		}
@@ -212,7 +223,9 @@ func TestCertificatesOfTheCluster(t *testing.T) {
 
 		// The members of the store change, and the secret is sealed anew: nobody has to be asked.
 		c.store.setDown(true)
-		c.set(func(s *inventory.State) { s.ACMEAccount = &inventory.ACMEAccount{Secret: []byte("sealed anew")} })
+		c.set(func(s *inventory.State) {
+			s.ACMEAccount = &inventory.ACMEAccount{Secret: []byte("sealed anew"), Key: c.accountKey()}
+		})
 		c.turnOn(c.record("b.example.com", 5))
 		c.reports(5)
 		if c.store.countOpened() != 1 {
@@ -229,6 +242,10 @@ func TestCertificatesOfTheCluster(t *testing.T) {
 		}
 
 		c.set(func(s *inventory.State) { s.Settings = new(inventory.Settings) })
+		if len(c.haproxy.shown()) != 3 {
+			t.Errorf("the settings record is deleted, and HAProxy has %v", c.haproxy.shown())
+		}
+		c.set(func(s *inventory.State) { s.Settings = &inventory.Settings{Mod: 1} })
 		c.reports(0)
 		if len(c.haproxy.shown()) > 0 {
 			t.Errorf("HTTPS is off, and HAProxy has %v", c.haproxy.shown())

@@ -19,6 +19,7 @@ func (s *Server) Export(req *pb.ExportRequest, stream grpc.ServerStreamingServer
 	if err != nil {
 		return err
 	}
+	var all []*pb.ExportResponse
 	for _, kind := range inventory.Kinds() {
 		if !kind.IsBackedUp {
 			continue
@@ -29,13 +30,19 @@ func (s *Server) Export(req *pb.ExportRequest, stream grpc.ServerStreamingServer
 		}
 		for _, m := range objects {
 			m.Kind = kind.Layout
-			m.Cluster, m.Revision, m.Node, m.StoreError = s.cluster, int64(st.Revision), api.NodeName(s.node), storeError(st)
-			if st.Meta != nil {
-				m.Uid = st.Meta.UID
-			}
-			if err := stream.Send(m); err != nil {
-				return err
-			}
+		}
+		all = append(all, objects...)
+	}
+	if req.GetSecrets() && req.GetSiteCertificates() { // clients that do not ask cannot read them
+		all = append(all, s.exportCertificates(stream.Context(), st)...)
+	}
+	for _, m := range all {
+		m.Cluster, m.Revision, m.Node, m.StoreError = s.cluster, int64(st.Revision), api.NodeName(s.node), storeError(st)
+		if st.Meta != nil {
+			m.Uid = st.Meta.UID
+		}
+		if err := stream.Send(m); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -88,25 +88,28 @@ func (n *Node) NeedsSealing(data []byte) bool {
 	return len(sealed.Shares) != max(2, len(recipients)) // a single member has two
 }
 
-// Unseal opens what Seal made, with the help of another member. It fails with
-// inventory.ErrUnavailable while none that can help is there.
+// Unseal opens what Seal made, with the help of another member. It fails with inventory.ErrUnavailable while the members that can help
+// do not respond, and with inventory.ErrSecretLost if too few of them are still members.
 func (n *Node) Unseal(ctx context.Context, data []byte) (secret []byte, err error) {
 	sealed := new(storev1.Sealed)
 	if err := proto.Unmarshal(data, sealed); err != nil {
-		return nil, fmt.Errorf("unsealing: %w", err)
+		return nil, fmt.Errorf("unsealing: %w: %w", inventory.ErrSecretLost, err)
 	}
 	switch {
 	case len(sealed.Shares) == 0 && n.opts.Plain:
 		return sealed.Data, nil
 	case len(sealed.Shares) == 0:
-		return nil, errors.New("unsealing: the secret is not sealed")
+		return nil, fmt.Errorf("unsealing: %w: it is not sealed", inventory.ErrSecretLost)
 	}
 	err = n.retry(ctx, "unsealing", func(ctx context.Context, r *replica) (err error) {
 		shares, err := r.openShares(ctx, sealed)
-		if err == nil {
-			secret, err = pki.Unseal(sealed, shares)
+		if err != nil {
+			return err
 		}
-		return err
+		if secret, err = pki.Unseal(sealed, shares); err != nil {
+			return fmt.Errorf("%w: %w", inventory.ErrSecretLost, err)
+		}
+		return nil
 	})
 	return secret, err
 }
@@ -140,6 +143,7 @@ func (r *replica) openShares(ctx context.Context, sealed *storev1.Sealed) (map[u
 		}
 	}
 	errs := []error{fmt.Errorf("%w: too few members answer that can open what is sealed", inventory.ErrUnavailable)}
+	rejected := map[uint32]bool{} // shares that their members could not open
 	for range others {
 		if len(opened) >= 2 {
 			break
@@ -147,13 +151,35 @@ func (r *replica) openShares(ctx context.Context, sealed *storev1.Sealed) (map[u
 		if a := <-answers; a.err == nil {
 			opened[a.number] = a.share
 		} else {
-			errs = append(errs, a.err)
+			errs, rejected[a.number] = append(errs, a.err), errors.Is(a.err, inventory.ErrRefused)
 		}
 	}
-	if len(opened) < 2 {
-		return nil, errors.Join(errs...)
+	if len(opened) >= 2 {
+		return opened, nil
 	}
-	return opened, nil
+	// Only the current list of members shows that a share is gone: a member that lags or is partitioned does not have it.
+	if r.catchUp(ctx) == nil {
+		left := 0
+		for _, s := range sealed.Shares {
+			if opened[s.Number] != nil || r.mayOpen(s, rejected[s.Number] || s.Id == r.id.ID) {
+				left++
+			}
+		}
+		if left < 2 {
+			return nil, fmt.Errorf("%w: it takes two of the members that it was sealed for, and the store has %d", inventory.ErrSecretLost, left)
+		}
+	}
+	return nil, errors.Join(errs...)
+}
+
+// mayOpen reports whether a later attempt may open a share: its member is still one, and has the share's key or has not been reached.
+func (r *replica) mayOpen(s *storev1.SealedShare, hasFailed bool) bool {
+	for _, server := range consensus.Servers(r.raft) {
+		if string(server.ID) == s.Id {
+			return !hasFailed || pki.Recipient{Key: r.registry.KeyOf(s.Id)}.IsOf(s)
+		}
+	}
+	return false
 }
 
 // askForShare has the member that a share is for open it.

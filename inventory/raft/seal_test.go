@@ -122,3 +122,34 @@ func TestSealedPlain(t *testing.T) {
 		t.Errorf("garbage: %v", err)
 	}
 }
+
+// TestSealedSecretIsLost: a secret is lost only when its members are gone from the store, not while they are down.
+func TestSealedSecretIsLost(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, secured)
+	sealed := c.seal(0, "secret")
+	for _, i := range []int{1, 2} {
+		if err := c.nodes[i].Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := c.nodes[0].Unseal(t.Context(), sealed); !errors.Is(err, inventory.ErrUnavailable) || errors.Is(err, inventory.ErrSecretLost) {
+		t.Errorf("while two members are down: %v", err)
+	}
+	if err := c.nodes[0].Close(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Recover(c.opts[0].Dir, c.opts[0].Address, c.logger("lb1")); err != nil {
+		t.Fatal(err)
+	}
+	var err error
+	if c.nodes[0], err = Open(c.opts[0]); err != nil {
+		t.Fatal(err)
+	}
+	c.eventually("it is lost", func() error {
+		if _, err := c.nodes[0].Unseal(t.Context(), sealed); !errors.Is(err, inventory.ErrSecretLost) {
+			return fmt.Errorf("after a recovery: %w", err)
+		}
+		return nil
+	})
+}

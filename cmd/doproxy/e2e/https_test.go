@@ -36,9 +36,15 @@ type secured struct {
 // startSecured has names lead to all nodes, as records of a round robin do.
 func startSecured(t *testing.T, o certificatestest.Options, names ...string) *secured {
 	t.Helper()
+	return startSecuredWith(t, o, nil, names...)
+}
+
+// startSecuredWith is startSecured with arguments of `doproxy dev`.
+func startSecuredWith(t *testing.T, o certificatestest.Options, args []string, names ...string) *secured {
+	t.Helper()
 	o.HTTPPort = dosim.DefaultDropletPort
 	authority := certificatestest.Start(t, o)
-	s := &secured{start(t, "--name-server", authority.DNS), authority}
+	s := &secured{start(t, append([]string{"--name-server", authority.DNS}, args...)...), authority}
 	var addresses []string
 	for _, n := range s.Nodes {
 		addresses = append(addresses, hostOf(t, n))

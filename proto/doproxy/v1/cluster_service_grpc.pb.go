@@ -19,20 +19,21 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	ClusterService_GetStatus_FullMethodName            = "/doproxy.v1.ClusterService/GetStatus"
-	ClusterService_ListEvents_FullMethodName           = "/doproxy.v1.ClusterService/ListEvents"
-	ClusterService_WatchEvents_FullMethodName          = "/doproxy.v1.ClusterService/WatchEvents"
-	ClusterService_Apply_FullMethodName                = "/doproxy.v1.ClusterService/Apply"
-	ClusterService_Export_FullMethodName               = "/doproxy.v1.ClusterService/Export"
-	ClusterService_GetSettings_FullMethodName          = "/doproxy.v1.ClusterService/GetSettings"
-	ClusterService_UpdateSettings_FullMethodName       = "/doproxy.v1.ClusterService/UpdateSettings"
-	ClusterService_ListSiteCertificates_FullMethodName = "/doproxy.v1.ClusterService/ListSiteCertificates"
-	ClusterService_Pause_FullMethodName                = "/doproxy.v1.ClusterService/Pause"
-	ClusterService_Resume_FullMethodName               = "/doproxy.v1.ClusterService/Resume"
-	ClusterService_ConfirmScaleIn_FullMethodName       = "/doproxy.v1.ClusterService/ConfirmScaleIn"
-	ClusterService_Verify_FullMethodName               = "/doproxy.v1.ClusterService/Verify"
-	ClusterService_Rebuild_FullMethodName              = "/doproxy.v1.ClusterService/Rebuild"
-	ClusterService_TestWebhook_FullMethodName          = "/doproxy.v1.ClusterService/TestWebhook"
+	ClusterService_GetStatus_FullMethodName               = "/doproxy.v1.ClusterService/GetStatus"
+	ClusterService_ListEvents_FullMethodName              = "/doproxy.v1.ClusterService/ListEvents"
+	ClusterService_WatchEvents_FullMethodName             = "/doproxy.v1.ClusterService/WatchEvents"
+	ClusterService_Apply_FullMethodName                   = "/doproxy.v1.ClusterService/Apply"
+	ClusterService_Export_FullMethodName                  = "/doproxy.v1.ClusterService/Export"
+	ClusterService_GetSettings_FullMethodName             = "/doproxy.v1.ClusterService/GetSettings"
+	ClusterService_UpdateSettings_FullMethodName          = "/doproxy.v1.ClusterService/UpdateSettings"
+	ClusterService_ListSiteCertificates_FullMethodName    = "/doproxy.v1.ClusterService/ListSiteCertificates"
+	ClusterService_RestoreSiteCertificates_FullMethodName = "/doproxy.v1.ClusterService/RestoreSiteCertificates"
+	ClusterService_Pause_FullMethodName                   = "/doproxy.v1.ClusterService/Pause"
+	ClusterService_Resume_FullMethodName                  = "/doproxy.v1.ClusterService/Resume"
+	ClusterService_ConfirmScaleIn_FullMethodName          = "/doproxy.v1.ClusterService/ConfirmScaleIn"
+	ClusterService_Verify_FullMethodName                  = "/doproxy.v1.ClusterService/Verify"
+	ClusterService_Rebuild_FullMethodName                 = "/doproxy.v1.ClusterService/Rebuild"
+	ClusterService_TestWebhook_FullMethodName             = "/doproxy.v1.ClusterService/TestWebhook"
 )
 
 // ClusterServiceClient is the client API for ClusterService service.
@@ -66,6 +67,9 @@ type ClusterServiceClient interface {
 	UpdateSettings(ctx context.Context, in *UpdateSettingsRequest, opts ...grpc.CallOption) (*Settings, error)
 	// The certificates that clients see, with the hosts that have none yet. Whose role is limited to pools sees those of their hosts.
 	ListSiteCertificates(ctx context.Context, in *ListSiteCertificatesRequest, opts ...grpc.CallOption) (*ListSiteCertificatesResponse, error)
+	// Stores certificates and the ACME account that Export returned. A certificate is skipped if it has expired, or if the
+	// cluster has a valid one for the host that is not older. The account replaces the cluster's.
+	RestoreSiteCertificates(ctx context.Context, in *RestoreSiteCertificatesRequest, opts ...grpc.CallOption) (*RestoreSiteCertificatesResponse, error)
 	// Stops every change at DigitalOcean: creates, deletes, tags, moves of addresses, DNS
 	// records; or only those for one pool. Requests are accepted, and carried out after
 	// Resume. HAProxies serve on.
@@ -194,6 +198,16 @@ func (c *clusterServiceClient) ListSiteCertificates(ctx context.Context, in *Lis
 	return out, nil
 }
 
+func (c *clusterServiceClient) RestoreSiteCertificates(ctx context.Context, in *RestoreSiteCertificatesRequest, opts ...grpc.CallOption) (*RestoreSiteCertificatesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RestoreSiteCertificatesResponse)
+	err := c.cc.Invoke(ctx, ClusterService_RestoreSiteCertificates_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *clusterServiceClient) Pause(ctx context.Context, in *PauseRequest, opts ...grpc.CallOption) (*PauseResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(PauseResponse)
@@ -285,6 +299,9 @@ type ClusterServiceServer interface {
 	UpdateSettings(context.Context, *UpdateSettingsRequest) (*Settings, error)
 	// The certificates that clients see, with the hosts that have none yet. Whose role is limited to pools sees those of their hosts.
 	ListSiteCertificates(context.Context, *ListSiteCertificatesRequest) (*ListSiteCertificatesResponse, error)
+	// Stores certificates and the ACME account that Export returned. A certificate is skipped if it has expired, or if the
+	// cluster has a valid one for the host that is not older. The account replaces the cluster's.
+	RestoreSiteCertificates(context.Context, *RestoreSiteCertificatesRequest) (*RestoreSiteCertificatesResponse, error)
 	// Stops every change at DigitalOcean: creates, deletes, tags, moves of addresses, DNS
 	// records; or only those for one pool. Requests are accepted, and carried out after
 	// Resume. HAProxies serve on.
@@ -335,6 +352,9 @@ func (UnimplementedClusterServiceServer) UpdateSettings(context.Context, *Update
 }
 func (UnimplementedClusterServiceServer) ListSiteCertificates(context.Context, *ListSiteCertificatesRequest) (*ListSiteCertificatesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListSiteCertificates not implemented")
+}
+func (UnimplementedClusterServiceServer) RestoreSiteCertificates(context.Context, *RestoreSiteCertificatesRequest) (*RestoreSiteCertificatesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RestoreSiteCertificates not implemented")
 }
 func (UnimplementedClusterServiceServer) Pause(context.Context, *PauseRequest) (*PauseResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Pause not implemented")
@@ -494,6 +514,24 @@ func _ClusterService_ListSiteCertificates_Handler(srv interface{}, ctx context.C
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ClusterService_RestoreSiteCertificates_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RestoreSiteCertificatesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServiceServer).RestoreSiteCertificates(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ClusterService_RestoreSiteCertificates_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServiceServer).RestoreSiteCertificates(ctx, req.(*RestoreSiteCertificatesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _ClusterService_Pause_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(PauseRequest)
 	if err := dec(in); err != nil {
@@ -628,6 +666,10 @@ var ClusterService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListSiteCertificates",
 			Handler:    _ClusterService_ListSiteCertificates_Handler,
+		},
+		{
+			MethodName: "RestoreSiteCertificates",
+			Handler:    _ClusterService_RestoreSiteCertificates_Handler,
 		},
 		{
 			MethodName: "Pause",

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/cmd/doproxy/internal/config"
 	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -28,7 +30,8 @@ to a file that its owner alone can read. It names the cluster, its uid and the t
 Droplets are not in it: DigitalOcean has them, see rebuild.
 
 Secrets, such as user data, are in it as hashes: a restore then leaves those of pools
-which still have them as they are, and cannot create others. --secrets has them whole.`,
+which still have them as they are, and cannot create others. --secrets has them whole,
+and also the ACME account and the certificates of ingress.https with their keys.`,
 		Example: "  doproxy backup --secrets -f doproxy-backup.yml\n  doproxy backup --secrets | age -R ops.pub > backup.age",
 	}
 	cmd.Flags().StringVarP(&file, "file", "f", "-", "the file, - for standard output")
@@ -50,12 +53,20 @@ func (s *session) backup(file string, secrets bool) error {
 		s.warnf("the user data or other secrets of %s are in it as hashes: only a backup with --secrets can create these anew",
 			strings.Join(hashed, ", "))
 	}
+	if secrets && doc.Settings.GetIngress().GetHttps() != nil && doc.Certificates == nil {
+		s.warnf("the certificates of ingress.https are not in it: the node cannot decrypt their keys now, or runs an earlier version; " +
+			"see `doproxy status`, and keep the previous backup")
+	}
 	body, err := s.opts.Format(*doc)
 	if err != nil {
 		return err
 	}
+	certificates, err := config.FormatCertificates(doc.Certificates)
+	if err != nil {
+		return err
+	}
 	now := s.opts.Now()
-	data := append([]byte(backupHead(now, st)), body...)
+	data := slices.Concat([]byte(backupHead(now, st)), body, certificates)
 	if file == "/dev/stdout" {
 		file = "-" // with nothing after it
 	}
@@ -98,7 +109,7 @@ func withSecrets(doc *Document) (names []string) {
 func (s *session) export(secrets bool) (doc *Document, last *doproxyv1.ExportResponse, err error) {
 	err = s.Try(s.ctx, client.Retry{Repeat: true, Attempt: 6 * client.AnswerTime}, func(ctx context.Context, _ func()) error {
 		doc = &Document{Settings: &doproxyv1.Settings{}}
-		stream, err := s.Export(ctx, &doproxyv1.ExportRequest{Secrets: secrets})
+		stream, err := s.Export(ctx, &doproxyv1.ExportRequest{Secrets: secrets, SiteCertificates: secrets})
 		for err == nil {
 			var m *doproxyv1.ExportResponse
 			if m, err = stream.Recv(); err != nil {
@@ -110,6 +121,10 @@ func (s *session) export(secrets bool) (doc *Document, last *doproxyv1.ExportRes
 				doc.Pools = append(doc.Pools, m.GetPool())
 			case m.GetSettings() != nil:
 				doc.Settings = m.GetSettings()
+			case m.GetAcmeAccount() != nil:
+				doc.Certificates = &doproxyv1.RestoreSiteCertificatesRequest{AcmeAccount: m.GetAcmeAccount()}
+			case m.GetSiteCertificate() != nil && doc.Certificates != nil:
+				doc.Certificates.SiteCertificates = append(doc.Certificates.SiteCertificates, m.GetSiteCertificate())
 			default:
 				return s.fail(fmt.Errorf("this doproxy does not know objects of the kind %q, which %s has", clean(m.GetKind()),
 					clean(nodeID(m.GetNode()))), "use doproxy of that node's version")
@@ -160,9 +175,17 @@ backup:
 `, dash(st.GetCluster()), dash(st.GetUid()), now.UTC().Format(time.RFC3339), st.GetCluster(), st.GetUid())
 }
 
-// checkOrigin has a backup of another cluster asked about, also by apply: both would have droplets for the same pools. Where nobody can
-// answer, it warns.
+// checkOrigin does what a backup needs before its settings and pools are applied.
 func (s *session) checkOrigin(doc *Document, how *applying) error {
+	if err := s.warnOfOtherCluster(doc, how); err != nil {
+		return err
+	}
+	return s.restoreCertificates(doc, how)
+}
+
+// warnOfOtherCluster has a backup of another cluster asked about, also by apply: both would have droplets for the same pools. Without a
+// terminal, it only warns.
+func (s *session) warnOfOtherCluster(doc *Document, how *applying) error {
 	from := doc.Backup
 	if from == nil || from.UID == "" {
 		return nil
@@ -192,7 +215,10 @@ func (c *commands) restoreCommand() *cobra.Command {
 		Long: `Show what a backup would change, ask, and change pools and settings to what it says,
 how many droplets are wanted included. If one of them was changed while it asked,
 nothing is done. Pools that the file does not name stay. Follow the others until they are
-as they are to be; Ctrl-C stops following, not the work.`,
+as they are to be; Ctrl-C stops following, not the work.
+
+A backup with --secrets also has the ACME account and the certificates of ingress.https.
+These are restored first, after a question of their own. A newer certificate stays.`,
 		Example: "  doproxy restore -f doproxy-backup.yml --dry-run\n  doproxy restore -f doproxy-backup.yml",
 	}
 	how.flags(cmd)

@@ -40,10 +40,15 @@ func ordersText(hosts []string) string {
 	if len(hosts) == 0 {
 		return ""
 	}
+	return "  certificates to order: " + someHosts(hosts) + "\n"
+}
+
+// someHosts lists the first of many hosts.
+func someHosts(hosts []string) string {
 	const most = 10
 	text := strings.Join(hosts[:min(len(hosts), most)], ", ")
 	if more := len(hosts) - most; more > 0 {
 		text += fmt.Sprintf(", and %d more", more)
 	}
-	return "  certificates to order: " + clean(text) + "\n"
+	return clean(text)
 }

@@ -23,16 +23,16 @@ const backupKey = "backup"
 // formerHead is how earlier versions said it, in a comment.
 var formerHead = regexp.MustCompile(`(?m)^# Backup of doproxy's pools and settings\.\n# cluster: (\S+)\n# uid: (\S+)\n# time: (\S+)$`)
 
-// takeBackup takes what a document says of the backup that it is out of its keys; nil if it is none.
-func takeBackup(p *problems, body *yaml.Node) *Backup {
+// takeKey decodes a key that only backups have, and removes it from a document; nil if the document does not have it.
+func takeKey[T any](p *problems, body *yaml.Node, key string) *T {
 	for i := 0; i+1 < len(body.Content); i += 2 {
-		if name, ok := keyOf(body.Content[i]); !ok || name != backupKey {
+		if name, ok := keyOf(body.Content[i]); !ok || name != key {
 			continue
 		}
-		b := &Backup{}
-		(&decoder{problems: p}).value(backupKey, body.Content[i+1], reflect.ValueOf(b).Elem(), new(schema.Field), 0)
+		value := new(T)
+		(&decoder{problems: p}).value(key, body.Content[i+1], reflect.ValueOf(value).Elem(), new(schema.Field), 0)
 		body.Content = slices.Delete(body.Content, i, i+2)
-		return b
+		return value
 	}
 	return nil
 }

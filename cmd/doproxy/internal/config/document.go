@@ -20,6 +20,8 @@ type Document struct {
 	Warnings []string
 	// Backup is nil for a file that is no backup.
 	Backup *Backup
+
+	certificates *certificatesFile // nil unless it is a backup with secrets of a cluster with HTTPS
 }
 
 // ParseDocument reads a file of `doproxy apply -f`: YAML documents that are each
@@ -56,8 +58,11 @@ func parseDocument(file string, data []byte, w world) (*Document, error) {
 			decode(p, body, &PoolFile{}) // says what it should be
 			continue
 		}
-		if b := takeBackup(p, body); b != nil {
+		if b := takeKey[Backup](p, body, backupKey); b != nil {
 			out.Backup = b
+		}
+		if f := takeKey[certificatesFile](p, body, certificatesKey); f != nil {
+			out.certificates = f
 		}
 		var pools []Pool
 		at := func(int) string { return "" }

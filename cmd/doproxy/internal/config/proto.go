@@ -16,6 +16,8 @@ type Objects struct {
 	Warnings []string
 	// Backup is nil for a file that is no backup.
 	Backup *Backup
+	// Certificates are nil unless the file is a backup with secrets of a cluster with HTTPS.
+	Certificates *pb.RestoreSiteCertificatesRequest
 }
 
 // ParseProto is ParseDocument in the form that the API takes.
@@ -24,7 +26,7 @@ func ParseProto(file string, data []byte) (*Objects, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := &Objects{Warnings: d.Warnings, Backup: d.Backup}
+	o := &Objects{Warnings: d.Warnings, Backup: d.Backup, Certificates: d.certificates.request()}
 	for _, p := range d.Pools {
 		m := api.SpecToProto(p.PoolSpec)
 		if p.DesiredSet {

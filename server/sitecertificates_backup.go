@@ -1,0 +1,129 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/certificates"
+	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+// maxRestoredCertificates is how many fit into one transaction, beside the account and the orders in progress.
+const maxRestoredCertificates = 50
+
+// exportCertificates returns the ACME account and the valid site certificates, with their keys. It returns none while the secret cannot be
+// opened: a backup of the pools is most needed when the store is unavailable, and the client warns of the missing account.
+func (s *Server) exportCertificates(ctx context.Context, st *inventory.State) (objects []*pb.ExportResponse) {
+	if st.ACMEAccount == nil {
+		return nil
+	}
+	secret, key, err := s.openACMEAccount(ctx, st.ACMEAccount)
+	if err != nil {
+		s.logger.Warn("a backup lacks the certificates of ingress.https", "error", err)
+		return nil
+	}
+	objects = append(objects, &pb.ExportResponse{Kind: "acme",
+		Object: &pb.ExportResponse_AcmeAccount{AcmeAccount: &pb.AcmeAccountBackup{PrivateKey: string(key)}}})
+	for _, name := range slices.Sorted(st.SiteCertificates.Keys()) {
+		c := st.SiteCertificates.Get(name)
+		if key, err := inventory.DecryptKey(secret, c.Key, name); err == nil && c.IsValid(time.Now()) {
+			objects = append(objects, &pb.ExportResponse{Kind: "site-certificates/<host>", Object: &pb.ExportResponse_SiteCertificate{
+				SiteCertificate: &pb.SiteCertificateBackup{Host: name, Directory: c.Directory, Chain: c.Chain, PrivateKey: string(key)},
+			}})
+		}
+	}
+	return objects
+}
+
+// openACMEAccount returns the account's unsealed secret and its key.
+func (s *Server) openACMEAccount(ctx context.Context, account *inventory.ACMEAccount) (secret, key []byte, err error) {
+	err = s.call(ctx, func(ctx context.Context) (err error) {
+		secret, err = s.sealer.Unseal(ctx, account.Secret)
+		return err
+	})
+	if err != nil {
+		return nil, nil, fmt.Errorf("open the secret of certificates: %w", err)
+	}
+	if key, err = account.OpenKey(secret); err != nil {
+		return nil, nil, fmt.Errorf("%w: %w", inventory.ErrSecretLost, err)
+	}
+	return secret, key, nil
+}
+
+// RestoreSiteCertificates implements pb.ClusterServiceServer.
+func (s *Server) RestoreSiteCertificates(ctx context.Context, req *pb.RestoreSiteCertificatesRequest) (
+	*pb.RestoreSiteCertificatesResponse, error,
+) {
+	if n := len(req.GetSiteCertificates()); n > maxRestoredCertificates {
+		return nil, api.Invalid("site_certificates", n, fmt.Sprintf("has too many: send at most %d in one request", maxRestoredCertificates))
+	}
+	var copies []inventory.CertificateCopy
+	for _, c := range req.GetSiteCertificates() {
+		if slices.ContainsFunc(copies, func(other inventory.CertificateCopy) bool { return other.Name == c.GetHost() }) {
+			return nil, api.Invalid("site_certificates", c.GetHost(), "has this host twice: send one certificate for it")
+		}
+		copies = append(copies,
+			inventory.CertificateCopy{Name: c.GetHost(), Directory: c.GetDirectory(), Chain: c.GetChain(), Key: c.GetPrivateKey()})
+	}
+	m := mutation{target: "restore certificates", dry: req.GetValidateOnly()}
+	out, err := change(ctx, s, m, func(st *inventory.State) (d decision[*pb.RestoreSiteCertificatesResponse], err error) {
+		now := time.Now().UTC().Truncate(time.Millisecond)
+		account, secret, isChanged, err := s.restoredAccount(ctx, st, req.GetAcmeAccount(), now)
+		if err != nil {
+			return d, err
+		}
+		records, err := st.RestoreCertificates(secret, copies, now)
+		if err != nil {
+			return d, api.Invalid("site_certificates", "", err.Error()+"; use an unchanged backup")
+		}
+		d.answer = &pb.RestoreSiteCertificatesResponse{AcmeAccountRestored: isChanged}
+		for _, r := range records {
+			d.answer.RestoredHosts = append(d.answer.RestoredHosts, r.Name)
+			d.txn.Add(inventory.Put(s.keys, r))
+		}
+		guard, op := inventory.Put(s.keys, account)
+		if d.txn.Guards = append(d.txn.Guards, guard); !isChanged {
+			return d, nil
+		}
+		d.txn.Ops = append(d.txn.Ops, op)
+		for c := range st.SiteCertificates.Values() {
+			if c.Order != nil && !slices.Contains(d.answer.RestoredHosts, c.Name) { // the order belongs to the previous account
+				next := *c
+				next.Order = nil
+				d.txn.Add(inventory.Put(s.keys, &next))
+			}
+		}
+		return d, nil
+	})
+	return out.answer, err
+}
+
+// restoredAccount returns the account as it is after a restore, and its unsealed secret. The secret stays unless there is none, or it is lost.
+func (s *Server) restoredAccount(ctx context.Context, st *inventory.State, backup *pb.AcmeAccountBackup, now time.Time) (
+	account *inventory.ACMEAccount, secret []byte, isChanged bool, err error,
+) {
+	account, err = new(inventory.ACMEAccount), inventory.ErrSecretLost
+	if st.ACMEAccount != nil {
+		*account = *st.ACMEAccount
+		secret, _, err = s.openACMEAccount(ctx, account)
+	}
+	switch {
+	case errors.Is(err, inventory.ErrSecretLost) && backup == nil:
+		return nil, nil, false, api.Invalid("acme_account", "", "is missing, and the cluster has no usable account: send that of the backup")
+	case errors.Is(err, inventory.ErrSecretLost):
+		secret, account.Thumbprint, account.Created = inventory.NewSecret(), "", now
+		account.Secret, err = s.sealer.Seal(ctx, secret)
+	}
+	if err != nil || backup == nil {
+		return account, secret, false, err
+	}
+	if isChanged, err = certificates.SetAccountKey(account, secret, []byte(backup.GetPrivateKey())); err != nil {
+		return nil, nil, false, api.Invalid("acme_account.private_key", "", "cannot be used: "+err.Error()+"; use an unchanged backup")
+	}
+	return account, secret, isChanged, nil
+}
