@@ -52,3 +52,18 @@ func followLinks(path string) (string, error) {
 	}
 	return "", &fs.PathError{Op: "open", Path: path, Err: syscall.ELOOP}
 }
+
+// keepOwner gives a new file the owner of the one that it replaces. Only root needs that, and only root can: otherwise a command run
+// with sudo would lock a user or a service out of its own file. In a directory such as /tmp, where anyone could have put the old file
+// to receive the secret, the new one stays root's.
+func keepOwner(f *os.File, replaced string) error {
+	info, err := os.Lstat(replaced)
+	if err != nil || os.Geteuid() != 0 || !info.Mode().IsRegular() {
+		return nil
+	}
+	if dir, err := os.Stat(filepath.Dir(replaced)); err != nil || dir.Mode().Perm()&0o002 != 0 {
+		return err
+	}
+	owner := info.Sys().(*syscall.Stat_t)
+	return f.Chown(int(owner.Uid), int(owner.Gid))
+}

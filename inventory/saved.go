@@ -106,6 +106,9 @@ func writePrivate(path string, write func(*bufio.Writer) error) error {
 		return err
 	}
 	defer func() { _ = f.Cleanup() }() // it does nothing once the file is in place
+	if err := keepOwner(f.File, path); err != nil {
+		return err
+	}
 	w := bufio.NewWriter(f)
 	if err := errors.Join(write(w), w.Flush()); err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -64,6 +65,11 @@ Ending the agent does not end HAProxy.`,
 			if err := relaxTimers(); err != nil {
 				logger.Debug("the timer slack stays as it is", "error", err)
 			}
+			defer func() { // root may run the agent by hand on the service's files
+				if err := errors.Join(restoreOwners(cfg.StateDir, ""), restoreOwners(filepath.Split(cfg.HAProxy.ConfigFile))); err != nil {
+					logger.Error("the service may not start with files that belong to root", "error", err)
+				}
+			}()
 			o, err := Open(cmd.Context(), cfg, version, logger)
 			if err != nil && !errors.Is(err, syscall.EADDRINUSE) { // the agent before may be ending
 				return &cli.Failure{Err: err, Exit: cli.ExitUsage}

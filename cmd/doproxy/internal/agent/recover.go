@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -39,7 +40,7 @@ refused, and join anew with a token.`,
   doproxy cluster recover --config /etc/doproxy/doproxy.yml --yes
   systemctl start doproxy`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if err := cli.CheckOutput(cmd); err != nil {
 				return err
 			}
@@ -53,6 +54,7 @@ refused, and join anew with a token.`,
 			if err := stopped(cmd.Context(), cfg); err != nil {
 				return err
 			}
+			defer func() { err = cmp.Or(err, restoreOwners(cfg.StateDir, "")) }()
 			logger := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(),
 				&slog.HandlerOptions{Level: slog.LevelError, ReplaceAttr: secret.HideAttr}))
 			has, err := raft.Inspect(RaftDir(cfg), logger)
