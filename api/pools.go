@@ -47,10 +47,9 @@ func desiredToProto(s inventory.PoolSpec, desired int) *pb.Pool {
 // PoolToProto is a pool with its user data, or without secrets with the hash of that; droplets are those of the pool.
 func PoolToProto(meta *inventory.Meta, p *inventory.Pool, droplets []*inventory.Droplet, secrets bool) *pb.Pool {
 	m := PoolSummary(meta, p, droplets, PoolETag(meta, p))
-	m.Template = TemplateToProto(meta, p.Template, secrets)
 	if secrets {
 		whole := SpecToProto(p.PoolSpec)
-		m.Autoscaling, m.Backend = whole.Autoscaling, whole.Backend
+		m.Template, m.Autoscaling, m.Backend = whole.Template, whole.Autoscaling, whole.Backend
 	}
 	return m
 }
@@ -66,13 +65,10 @@ func HasSecretHash(meta *inventory.Meta, data, hash string) bool {
 	return data != "" && (hash == meta.HashSecret(data) || hash == fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(data))))
 }
 
-// PoolSummary is a pool without its user data, which may be larger than all the rest, and with hashes in place of other
-// secrets. etag is what PoolETag returns for the pool.
+// PoolSummary is a pool with hashes in place of its user data and other secrets, so that it can be written back unchanged.
+// etag is what PoolETag returns for the pool.
 func PoolSummary(meta *inventory.Meta, p *inventory.Pool, droplets []*inventory.Droplet, etag string) *pb.Pool {
-	spec := p.PoolSpec
-	spec.Template = spec.Template.WithUserData(func(string) string { return "" })
-	spec = withHashes(meta, spec)
-	m := desiredToProto(spec, p.Desired)
+	m := desiredToProto(withHashes(meta, p.PoolSpec), p.Desired)
 	m.VariantStatuses = variantStatuses(p, droplets)
 	var cost inventory.MicroDollars
 	for _, d := range droplets {

@@ -38,5 +38,6 @@ func SettingsETag(meta *inventory.Meta, s *inventory.Settings) string {
 		Limits        inventory.Limits
 		Ingress       inventory.Ingress
 		Notifications *inventory.Notifications `json:",omitempty"` // so that versions without it have the same etag
-	}{s.Limits, s.Ingress, hashedSettings(meta, s).Notifications})
+		Defaults      *inventory.Defaults      `json:",omitempty"`
+	}{s.Limits, s.Ingress, hashedSettings(meta, s).Notifications, s.Defaults})
 }

@@ -106,7 +106,7 @@ func TestShown(t *testing.T) {
 		pool.Template.Variants = []inventory.Variant{{Name: "a", Region: "ams3", Size: "s"}}
 		pool.RefusedVariants = []inventory.RefusedVariant{*someRecord[inventory.RefusedVariant](isEmpty)}
 		pool.RefusedVariants[0].Variant = "a"
-		add("pool", PoolSummary(nil, pool, nil, "etag"))
+		add("pool", PoolSummary(&inventory.Meta{HashKey: "key"}, pool, nil, "etag"))
 	}
 	texts := map[string]json.RawMessage{}
 	for name, m := range shown {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -64,7 +65,15 @@ func PoolViolations(spec *inventory.PoolSpec, isGiven func(field string) bool) [
 
 // SettingsViolations returns likewise what is wrong with settings.
 func SettingsViolations(s *inventory.Settings, isGiven func(field string) bool) []inventory.Violation {
-	return checks.Violations(s, isGiven)
+	found := checks.Violations(s, isGiven)
+	hidden := s.WithSecrets(func(_, _ string) string { return "***" })
+	for i, w := range hidden.Webhooks() { // errors reach logs and the audit trail
+		field := fmt.Sprintf("notifications.webhooks[%d].url", i)
+		if at := slices.IndexFunc(found, func(v inventory.Violation) bool { return v.Field == field }); at >= 0 {
+			found[at].Value = w.URL
+		}
+	}
+	return found
 }
 
 // DesiredViolations returns what is wrong with the number of droplets that a pool is to have.

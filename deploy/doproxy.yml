@@ -162,6 +162,8 @@ token_file: /etc/doproxy/token
 #  # Reserved IPs of the account, which the leader keeps on healthy nodes.
 #  reserved_ips:
 #    - 203.0.113.10
+#  # Those that stay when a later file omits them. Only "reserved_ips: []" removes them.
+#  pinned_ips: [203.0.113.10]
 #  # Names whose A and AAAA records are the healthy nodes.
 #  dns:
 #    - domain: example.com
@@ -175,7 +177,8 @@ token_file: /etc/doproxy/token
 #  max_header_kib: 15
 #  # Certificates that the cluster gets and renews by itself, for the hosts of all pools or for these names.
 #  https:
-#    email: ops@example.com
+#    # An optional contact for the CA. Let's Encrypt rejects addresses at example.com, and sends no expiry mail.
+#    email: ""
 #    names: [www.example.com]
 #    # Another authority than Let's Encrypt, and the certificates by which its server is known: here, or in a file.
 #    directory: ""
@@ -208,6 +211,11 @@ token_file: /etc/doproxy/token
 #      pools: [web]
 #      needs_action: false
 
+# Values for pools that do not set their own.
+#defaults:
+#  # SSH keys for new droplets of pools without template.ssh_keys: ids or fingerprints.
+#  ssh_keys: ["4711"]
+
 # Created if the cluster does not have them yet; never changed from here
 # afterwards: use `doproxy scale` and `doproxy apply`.
 pools:
@@ -220,7 +228,7 @@ pools:
     template:
       region: nyc3
       size: s-1vcpu-1gb
-      image: debian-12-x64
+      image: debian-13-x64
       # Ids or fingerprints.
       #ssh_keys: []
       # cloud-init for a new droplet; or user_data_file: a file with it; or user_data_source:

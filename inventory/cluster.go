@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"slices"
 	"time"
 )
 
@@ -13,10 +14,26 @@ type Settings struct {
 	Ingress Ingress `json:"ingress,omitzero"`
 	// Notifications are nil if events are sent nowhere.
 	Notifications *Notifications `json:"notifications,omitempty"`
+	// Defaults are nil if none are set.
+	Defaults *Defaults `json:"defaults,omitempty"`
 
 	Mod Revision `json:"-"`
 
 	unknown unknown
+}
+
+// Defaults are values for pools that do not set their own.
+type Defaults struct {
+	// SSHKeys are for new droplets whose template has none. They are not part of the template, so a change replaces no droplet.
+	SSHKeys []string `json:"ssh_keys,omitempty" none:"none" check:"ssh_key"`
+}
+
+// DefaultSSHKeys returns the SSH keys for droplets whose template has none.
+func (s *Settings) DefaultSSHKeys() []string {
+	if s.Defaults == nil {
+		return nil
+	}
+	return s.Defaults.SSHKeys
 }
 
 // Limits bound what the leader may do. Zero is no limit. That of a pool's own
@@ -41,7 +58,9 @@ type Limits struct {
 type Ingress struct {
 	// ReservedIPs of the account, IPv4 and IPv6.
 	ReservedIPs []netip.Addr `json:"reserved_ips,omitempty" none:"none" check:"reserved_ip"`
-	DNS         []DNSName    `json:"dns,omitempty" none:"none"`
+	// PinnedIPs are the ReservedIPs that stay when a later change omits them.
+	PinnedIPs []netip.Addr `json:"pinned_ips,omitempty" none:"none" check:"reserved_ip"`
+	DNS       []DNSName    `json:"dns,omitempty" none:"none"`
 
 	// TrustedProxies are networks of proxies in front of the load balancers, which are believed what they say of a client.
 	TrustedProxies []Network `json:"trusted_proxies,omitempty" none:"none" check:"network"`
@@ -67,6 +86,24 @@ type Ingress struct {
 	// HoldDown is the least time between two moves of one address that nobody
 	// asked for, doubled with each further one. The first is never held. Default 5s.
 	HoldDown Duration `json:"hold_down,omitempty" default:"5s" zero:"5s" min:"1ms" max:"24h"`
+}
+
+// WithPinnedIPs returns the ingress with these addresses pinned as well, and with every pinned address among its reserved IPs.
+func (i Ingress) WithPinnedIPs(pinned ...netip.Addr) Ingress {
+	i.PinnedIPs = withAddresses(pinned, i.PinnedIPs)
+	i.ReservedIPs = withAddresses(i.ReservedIPs, i.PinnedIPs)
+	return i
+}
+
+// withAddresses returns a list followed by the addresses that it lacks. It does not change the list.
+func withAddresses(list, more []netip.Addr) []netip.Addr {
+	list = slices.Clip(list)
+	for _, a := range more {
+		if !slices.Contains(list, a) {
+			list = append(list, a)
+		}
+	}
+	return list
 }
 
 // LongestTTL is how long clients may remember an address that has no DNS record any more; zero: no record is doproxy's.

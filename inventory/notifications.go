@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -124,8 +125,20 @@ func (s Settings) WithSecrets(replace func(field, text string) string) Settings 
 	s.Notifications = &Notifications{Webhooks: webhooks}
 	for i := range webhooks {
 		w, at := &webhooks[i], fmt.Sprintf("notifications.webhooks[%d].", i)
-		w.URL = secret.Replace(w.URL, func(text string) string { return replace(at+"url", text) })
+		w.URL = replaceURLSecrets(w.URL, func(text string) string { return replace(at+"url", text) })
 		w.Secret = secret.Replace(w.Secret, func(text string) string { return replace(at+"secret", text) })
 	}
 	return s
+}
+
+// urlTarget splits a URL after the character that ends its host. The rest is its path, query and fragment.
+var urlTarget = regexp.MustCompile(`(?s)^((?:[^/?#]*//)?[^/?#]*[/?#])(.+)$`)
+
+// replaceURLSecrets replaces the password of a webhook's URL, and everything after its host: many receivers authenticate by that alone.
+func replaceURLSecrets(text string, replace func(secret string) string) string {
+	parts := urlTarget.FindStringSubmatch(text)
+	if parts == nil || strings.HasSuffix(parts[1], ":/") { // the URL ends with its host
+		return secret.Replace(text, replace)
+	}
+	return secret.Replace(parts[1], replace) + replace(parts[2])
 }

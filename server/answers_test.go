@@ -12,6 +12,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/inventory/secret"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -66,7 +67,7 @@ func TestAnswersFit(t *testing.T) {
 	for token, first := "", true; first || token != ""; first = false {
 		r := must(n.pools.ListPools(t.Context(), &pb.ListPoolsRequest{PageToken: token}))
 		for _, p := range r.Pools {
-			if names = append(names, p.Name); p.Template.UserData != "" || len(p.Backend.Paths) != 100 || p.Etag == "" {
+			if names = append(names, p.Name); !secret.IsHash(p.Template.UserData) || len(p.Backend.Paths) != 100 || p.Etag == "" {
 				t.Fatalf("%s: %d bytes of user data, %d paths", p.Name, len(p.Template.UserData), len(p.Backend.Paths))
 			}
 		}

@@ -138,13 +138,14 @@ func sendAll(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.ApplyResponse],
 // decideApply changes the settings and pools of a together: the pools are
 // checked among each other and the rest as they will be.
 func (s *Server) decideApply(ctx context.Context, st *inventory.State, a application, dry bool) (d decision[applyPlan], err error) {
-	plan := &d.answer
+	plan, settings := &d.answer, st.Settings
 	if a.settings != nil {
 		response, event, err := s.planSettings(st, a.settings, &d.txn)
 		if err != nil {
 			return d, err
 		}
 		plan.responses, d.events = append(plan.responses, response), append(d.events, event)
+		settings = new(api.SettingsFromProto(response.GetSettings().GetSettings()))
 	}
 	after := claimsOf(st.Pools)
 	for _, w := range a.pools {
@@ -175,6 +176,7 @@ func (s *Server) decideApply(ctx context.Context, st *inventory.State, a applica
 	for i, next := range plan.pools {
 		p := st.Pools.Get(next.Name)
 		response, event := applied(st, p, next)
+		response.Pool.Warnings = changeWarnings(st, settings, p, next)
 		m := &pb.ApplyResponse{PreviousEtag: api.NoPool, Object: &pb.ApplyResponse_Pool{Pool: response}}
 		if p != nil {
 			m.PreviousEtag = api.PoolETag(st.Meta, p)
@@ -204,7 +206,10 @@ func (s *Server) planSettings(st *inventory.State, req *pb.ApplyRequest, txn *in
 	if wanted.GetNotifications() == nil {
 		wanted.Notifications = before.Notifications
 	}
-	response, event, err := s.putSettings(st, api.SettingsFromProto(wanted), txn)
+	if wanted.GetDefaults() == nil {
+		wanted.Defaults = before.Defaults
+	}
+	response, event, err := s.putSettings(st, wantedSettings(st, wanted, nil), txn)
 	if err != nil {
 		return nil, nil, err
 	}

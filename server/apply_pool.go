@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"reflect"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -84,6 +83,7 @@ func (s *Server) UpdatePool(ctx context.Context, req *pb.UpdatePoolRequest) (*pb
 			return d, err
 		}
 		d.answer = summaryOf(st, next)
+		d.answer.Warnings = changeWarnings(st, st.Settings, st.Pools.Get(name), next)
 		warnOfReroutes([]*pb.Pool{d.answer}, st.Pools, next)
 		_, d.event = applied(st, st.Pools.Get(name), next)
 		if m.dry {
@@ -124,7 +124,6 @@ func (s *Server) mergedPool(st *inventory.State, name string, req *pb.UpdatePool
 // takes its place, and the event that says so. The event is nil if nothing does.
 func applied(st *inventory.State, p, next *inventory.Pool) (*pb.PoolChange, *inventory.Event) {
 	c := &pb.PoolChange{Pool: summaryOf(st, next), Created: p == nil, Changes: api.PoolChanges(st.Meta, p, next)}
-	c.Pool.Warnings = slices.Concat(warningsOf(st, next), changedUnits(st, p, next), changedLimit(st, p, next))
 	if p != nil && reflect.DeepEqual(p, next) {
 		return c, nil
 	}

@@ -289,7 +289,7 @@ func (c *cluster) pool(name string) *inventory.Pool {
 func webPool() *pb.Pool {
 	return &pb.Pool{
 		Name: "pools/web", HostnamePrefix: "web", Desired: proto.Int32(2), Min: 1, Max: 10,
-		Template: &pb.Template{Region: "nyc3", Size: "s-1vcpu-1gb", Image: "ubuntu-24-04-x64"},
+		Template: &pb.Template{Region: "nyc3", Size: "s-1vcpu-1gb", Image: "ubuntu-24-04-x64", SshKeys: []string{"4711"}},
 	}
 }
 

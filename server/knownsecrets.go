@@ -1,6 +1,7 @@
 package server
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/doproxy/doproxy/api"
@@ -32,4 +33,30 @@ func withSecretsOf[T secretHolder[T]](meta *inventory.Meta, known, wanted T, pre
 			"--secrets has")
 		return text
 	})
+}
+
+// withSettingsSecrets is withSecretsOf for the settings.
+func withSettingsSecrets(st *inventory.State, wanted inventory.Settings, v *api.Violations) inventory.Settings {
+	wanted = withSecretsOf(st.Meta, partlyHashedURLs(*st.Settings), partlyHashedURLs(wanted), "settings.", v).settings()
+	return withSecretsOf(st.Meta, *st.Settings, wanted, "settings.", v)
+}
+
+// partlyHashedURLs are settings as older backups have them: only the parts of a webhook's URL that have a secret's form are hashes.
+type partlyHashedURLs inventory.Settings
+
+func (s partlyHashedURLs) settings() inventory.Settings { return inventory.Settings(s) }
+
+// WithSecrets implements secretHolder.
+func (s partlyHashedURLs) WithSecrets(replace func(field, text string) string) partlyHashedURLs {
+	if s.Notifications == nil {
+		return s
+	}
+	webhooks := slices.Clone(s.Notifications.Webhooks)
+	s.Notifications = &inventory.Notifications{Webhooks: webhooks}
+	for i := range webhooks {
+		webhooks[i].URL = secret.Replace(webhooks[i].URL, func(text string) string {
+			return replace(fmt.Sprintf("notifications.webhooks[%d].url", i), text)
+		})
+	}
+	return s
 }

@@ -3,40 +3,46 @@ package server
 import (
 	"sync"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// poolETags remembers the etags of a state's pools: each takes a hash of all that is
-// wanted, user data included, which every status and list would pay for again.
+// poolETags remembers the etags and the hashed templates of a state's pools: both take a hash of the user data, which every status
+// and list would pay for again.
 type poolETags struct {
 	mu    sync.Mutex
 	known map[string]knownETag // by pool
 }
 
 type knownETag struct {
-	pool *inventory.Pool // as it was; it never changes
-	meta *inventory.Meta // likewise
-	etag string
+	pool     *inventory.Pool // as it was; it never changes
+	meta     *inventory.Meta // likewise
+	etag     string
+	template *pb.Template // with hashes in place of user data; callers must not change it
 }
 
-func (e *poolETags) of(st *inventory.State, p *inventory.Pool) string {
+func (e *poolETags) of(st *inventory.State, p *inventory.Pool) knownETag {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if k := e.known[p.Name]; k.pool == p && k.meta == st.Meta {
-		return k.etag
+		return k
 	}
 	if e.known == nil || len(e.known) > st.Pools.Len() { // some were deleted
 		e.known = map[string]knownETag{}
 	}
-	e.known[p.Name] = knownETag{p, st.Meta, api.PoolETag(st.Meta, p)}
-	return e.known[p.Name].etag
+	e.known[p.Name] = knownETag{p, st.Meta, api.PoolETag(st.Meta, p), api.TemplateToProto(st.Meta, p.Template, false)}
+	return e.known[p.Name]
 }
 
 // listedPool is a pool as status and lists show it.
 func (s *Server) listedPool(st *inventory.State, p *inventory.Pool) *pb.Pool {
-	m := api.PoolSummary(st.Meta, p, st.PoolDroplets(p.Name), s.etags.of(st, p))
+	known, bare := s.etags.of(st, p), *p
+	bare.Template = p.Template.WithUserData(func(string) string { return "" })
+	m := api.PoolSummary(st.Meta, &bare, st.PoolDroplets(p.Name), known.etag)
+	m.Template = proto.CloneOf(known.template)
 	setHeldGeneration(m, st, p)
 	m.Unhealthy = CountUnhealthy(st, p.Name)
 	api.SetVariantFigures(m, st)

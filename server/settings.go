@@ -2,6 +2,8 @@ package server
 
 import (
 	"context"
+	"net/netip"
+	"slices"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
@@ -36,7 +38,7 @@ func (s *Server) UpdateSettings(ctx context.Context, req *pb.UpdateSettingsReque
 		if err := v.Err(); err != nil {
 			return d, err
 		}
-		changed, event, err := s.putSettings(st, api.SettingsFromProto(merged), &d.txn)
+		changed, event, err := s.putSettings(st, wantedSettings(st, merged, req.GetUpdateMask().GetPaths()), &d.txn)
 		if err != nil {
 			return d, err
 		}
@@ -46,21 +48,42 @@ func (s *Server) UpdateSettings(ctx context.Context, req *pb.UpdateSettingsReque
 	return out.answer, err
 }
 
+// wantedSettings returns the settings of a request. Pinned addresses stay unless the request removes them explicitly: with
+// clear_reserved_ips, or with a path of its update mask.
+func wantedSettings(st *inventory.State, m *pb.Settings, paths []string) inventory.Settings {
+	wanted := api.SettingsFromProto(m)
+	in, kept := &wanted.Ingress, st.Settings.Ingress.PinnedIPs
+	if slices.Contains(paths, "ingress.pinned_ips") {
+		kept = nil
+	}
+	pinned := in.WithPinnedIPs(kept...)
+	if m.GetIngress().GetClearReservedIps() || slices.Contains(paths, "ingress.reserved_ips") {
+		pinned.ReservedIPs = in.ReservedIPs
+		pinned.PinnedIPs = slices.DeleteFunc(slices.Clone(pinned.PinnedIPs), func(a netip.Addr) bool {
+			return !slices.Contains(in.ReservedIPs, a)
+		})
+	}
+	*in = pinned
+	return wanted
+}
+
 // putSettings adds wanted settings to a transaction. Limits that wanted does not set stay, and so do secrets of which it has the hash. The
 // event is nil if nothing differs.
 func (s *Server) putSettings(
 	st *inventory.State, wanted inventory.Settings, txn *inventory.Txn,
 ) (*pb.SettingsChange, *inventory.Event, error) {
 	var v api.Violations
-	wanted = withSecretsOf(st.Meta, *st.Settings, wanted, "settings.", &v)
+	wanted = withSettingsSecrets(st, wanted, &v)
 	if err := v.Err(); err != nil {
 		return nil, nil, err
 	}
 	next := *st.Settings
 	next.Limits, next.Ingress, next.Notifications = wanted.Limits.Or(st.Settings.Limits), wanted.Ingress, wanted.Notifications
+	next.Defaults = wanted.Defaults
 	guard, op := inventory.Put(s.keys, &next)
 	txn.Guards = append(txn.Guards, guard)
 	c := &pb.SettingsChange{Settings: api.SettingsToProto(st.Meta, &next, false), Changes: api.SettingsChanges(st.Meta, st.Settings, &next)}
+	c.Settings.Warnings = settingsWarnings(st, &next)
 	if c.Settings.Etag == api.SettingsETag(st.Meta, st.Settings) {
 		return c, nil, nil
 	}

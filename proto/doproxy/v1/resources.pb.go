@@ -540,7 +540,9 @@ type PoolWarning struct {
 	// "pools/{pool}" that has these requests after the change.
 	ToPool string `protobuf:"bytes,4,opt,name=to_pool,json=toPool,proto3" json:"to_pool,omitempty"`
 	// Hosts and paths of these requests, such as "*.example.com/shop", "/shop" for any host, and "/" for all.
-	Requests      []string `protobuf:"bytes,5,rep,name=requests,proto3" json:"requests,omitempty"`
+	Requests []string `protobuf:"bytes,5,rep,name=requests,proto3" json:"requests,omitempty"`
+	// The change can take a site down or remove capacity. `doproxy apply` asks first in a terminal.
+	Disruptive    bool `protobuf:"varint,6,opt,name=disruptive,proto3" json:"disruptive,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -608,6 +610,13 @@ func (x *PoolWarning) GetRequests() []string {
 		return x.Requests
 	}
 	return nil
+}
+
+func (x *PoolWarning) GetDisruptive() bool {
+	if x != nil {
+		return x.Disruptive
+	}
+	return false
 }
 
 // What a pool has of one variant.
@@ -922,8 +931,8 @@ type Template struct {
 	// For cloud-init on a new droplet: plain text of at most 64 KiB.
 	//
 	// Compressed data is sent as a MIME message ("Content-Type: application/gzip", in base64),
-	// which cloud-init unpacks. It may hold secrets: lists leave it out, and GetPool and Export
-	// have its hash, "sha256:" and 64 hexadecimal digits, unless an administrator asks for
+	// which cloud-init unpacks. It may hold secrets: responses have its hash, "sha256:" and 64
+	// hexadecimal digits, unless an administrator asks GetPool or Export for
 	// secrets. In a request, the hash of what the pool has leaves that as it is.
 	UserData string `protobuf:"bytes,5,opt,name=user_data,json=userData,proto3" json:"user_data,omitempty"`
 	// The VPC of the droplets; unset, the region's default. The load balancers must be in it.
@@ -3113,6 +3122,10 @@ type Settings struct {
 	Etag string `protobuf:"bytes,4,opt,name=etag,proto3" json:"etag,omitempty"`
 	// Where events are sent.
 	Notifications *Notifications `protobuf:"bytes,5,opt,name=notifications,proto3" json:"notifications,omitempty"`
+	// Values for pools that do not set their own.
+	Defaults *Defaults `protobuf:"bytes,6,opt,name=defaults,proto3" json:"defaults,omitempty"`
+	// The consequences of a change. Set only in the responses of UpdateSettings and Apply, dry runs included.
+	Warnings      []*SettingsWarning `protobuf:"bytes,7,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3182,6 +3195,131 @@ func (x *Settings) GetNotifications() *Notifications {
 	return nil
 }
 
+func (x *Settings) GetDefaults() *Defaults {
+	if x != nil {
+		return x.Defaults
+	}
+	return nil
+}
+
+func (x *Settings) GetWarnings() []*SettingsWarning {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+// A consequence of a change to the settings. The change is still accepted.
+type SettingsWarning struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The path in Settings, such as "ingress.reserved_ips".
+	Field string `protobuf:"bytes,1,opt,name=field,proto3" json:"field,omitempty"`
+	// The consequence and how to avoid it, for people.
+	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	// The change can take a site down or turn a safeguard off. `doproxy apply` asks first in a terminal.
+	Disruptive    bool `protobuf:"varint,3,opt,name=disruptive,proto3" json:"disruptive,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SettingsWarning) Reset() {
+	*x = SettingsWarning{}
+	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SettingsWarning) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SettingsWarning) ProtoMessage() {}
+
+func (x *SettingsWarning) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SettingsWarning.ProtoReflect.Descriptor instead.
+func (*SettingsWarning) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *SettingsWarning) GetField() string {
+	if x != nil {
+		return x.Field
+	}
+	return ""
+}
+
+func (x *SettingsWarning) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *SettingsWarning) GetDisruptive() bool {
+	if x != nil {
+		return x.Disruptive
+	}
+	return false
+}
+
+// Values for pools that do not set their own.
+type Defaults struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// SSH keys for new droplets of pools without template.ssh_keys: ids or fingerprints. Changing them replaces no droplet.
+	// `doproxy launch` sets the keys of the load balancers.
+	SshKeys       []string `protobuf:"bytes,1,rep,name=ssh_keys,json=sshKeys,proto3" json:"ssh_keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Defaults) Reset() {
+	*x = Defaults{}
+	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Defaults) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Defaults) ProtoMessage() {}
+
+func (x *Defaults) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Defaults.ProtoReflect.Descriptor instead.
+func (*Defaults) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *Defaults) GetSshKeys() []string {
+	if x != nil {
+		return x.SshKeys
+	}
+	return nil
+}
+
 // Bounds on what the leader may do, in addition to each pool's max. Zero is no limit.
 type Limits struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3209,7 +3347,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3221,7 +3359,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3234,7 +3372,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{22}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Limits) GetDroplets() int32 {
@@ -3305,14 +3443,23 @@ type Ingress struct {
 	// How long the headers of one request or answer may be, all together, in KiB. Each request that is under way takes up to twice as much
 	// memory on its load balancer.
 	// Values: 15 to 256. Default: 15.
-	MaxHeaderKib  int32 `protobuf:"varint,10,opt,name=max_header_kib,json=maxHeaderKib,proto3" json:"max_header_kib,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	MaxHeaderKib int32 `protobuf:"varint,10,opt,name=max_header_kib,json=maxHeaderKib,proto3" json:"max_header_kib,omitempty"`
+	// Reserved IPs that stay in reserved_ips when a later file omits them. `doproxy launch` pins the one that it creates.
+	// "reserved_ips: []" in a file removes them.
+	//
+	// So does an update whose mask names ingress.reserved_ips, and clear_reserved_ips.
+	// Default: none.
+	PinnedIps []string `protobuf:"bytes,11,rep,name=pinned_ips,json=pinnedIps,proto3" json:"pinned_ips,omitempty"`
+	// Remove the pinned addresses that reserved_ips does not list. It stands for "reserved_ips: []" in a file, because a request cannot
+	// tell an empty list from a missing one.
+	ClearReservedIps bool `protobuf:"varint,12,opt,name=clear_reserved_ips,json=clearReservedIps,proto3" json:"clear_reserved_ips,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Ingress) Reset() {
 	*x = Ingress{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3324,7 +3471,7 @@ func (x *Ingress) String() string {
 func (*Ingress) ProtoMessage() {}
 
 func (x *Ingress) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3337,7 +3484,7 @@ func (x *Ingress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ingress.ProtoReflect.Descriptor instead.
 func (*Ingress) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{23}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Ingress) GetReservedIps() []string {
@@ -3410,6 +3557,20 @@ func (x *Ingress) GetMaxHeaderKib() int32 {
 	return 0
 }
 
+func (x *Ingress) GetPinnedIps() []string {
+	if x != nil {
+		return x.PinnedIps
+	}
+	return nil
+}
+
+func (x *Ingress) GetClearReservedIps() bool {
+	if x != nil {
+		return x.ClearReservedIps
+	}
+	return false
+}
+
 // Certificates for the names that clients use, from an authority that speaks ACME.
 type Https struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3437,7 +3598,7 @@ type Https struct {
 
 func (x *Https) Reset() {
 	*x = Https{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3449,7 +3610,7 @@ func (x *Https) String() string {
 func (*Https) ProtoMessage() {}
 
 func (x *Https) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3462,7 +3623,7 @@ func (x *Https) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Https.ProtoReflect.Descriptor instead.
 func (*Https) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{24}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Https) GetEmail() string {
@@ -3518,7 +3679,7 @@ type Notifications struct {
 
 func (x *Notifications) Reset() {
 	*x = Notifications{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3530,7 +3691,7 @@ func (x *Notifications) String() string {
 func (*Notifications) ProtoMessage() {}
 
 func (x *Notifications) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3543,7 +3704,7 @@ func (x *Notifications) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notifications.ProtoReflect.Descriptor instead.
 func (*Notifications) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{25}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Notifications) GetWebhooks() []*Webhook {
@@ -3559,7 +3720,9 @@ type Webhook struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A name of your own.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Where to send events by POST. Redirects are not followed, and no proxy is used.
+	// Where to send events by POST. Redirects are not followed, and no proxy is used. Its path and query are secrets.
+	//
+	// Responses have their hash, "sha256:" and 64 hexadecimal digits. In a request, that hash leaves them as they are.
 	Url string `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
 	// What signs the events: whsec_ and random bytes in base64. Required but for the format slack.
 	// Default: not signed.
@@ -3581,7 +3744,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3593,7 +3756,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3606,7 +3769,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{26}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Webhook) GetName() string {
@@ -3689,7 +3852,7 @@ type SiteCertificate struct {
 
 func (x *SiteCertificate) Reset() {
 	*x = SiteCertificate{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3701,7 +3864,7 @@ func (x *SiteCertificate) String() string {
 func (*SiteCertificate) ProtoMessage() {}
 
 func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3714,7 +3877,7 @@ func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteCertificate.ProtoReflect.Descriptor instead.
 func (*SiteCertificate) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{27}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SiteCertificate) GetHost() string {
@@ -3812,7 +3975,7 @@ type DnsName struct {
 
 func (x *DnsName) Reset() {
 	*x = DnsName{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3824,7 +3987,7 @@ func (x *DnsName) String() string {
 func (*DnsName) ProtoMessage() {}
 
 func (x *DnsName) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3837,7 +4000,7 @@ func (x *DnsName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsName.ProtoReflect.Descriptor instead.
 func (*DnsName) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{28}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DnsName) GetDomain() string {
@@ -3891,7 +4054,7 @@ type ReservedIp struct {
 
 func (x *ReservedIp) Reset() {
 	*x = ReservedIp{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3903,7 +4066,7 @@ func (x *ReservedIp) String() string {
 func (*ReservedIp) ProtoMessage() {}
 
 func (x *ReservedIp) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3916,7 +4079,7 @@ func (x *ReservedIp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReservedIp.ProtoReflect.Descriptor instead.
 func (*ReservedIp) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{29}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReservedIp) GetName() string {
@@ -4014,7 +4177,7 @@ type DnsRecord struct {
 
 func (x *DnsRecord) Reset() {
 	*x = DnsRecord{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4026,7 +4189,7 @@ func (x *DnsRecord) String() string {
 func (*DnsRecord) ProtoMessage() {}
 
 func (x *DnsRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4039,7 +4202,7 @@ func (x *DnsRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsRecord.ProtoReflect.Descriptor instead.
 func (*DnsRecord) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{30}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *DnsRecord) GetFqdn() string {
@@ -4121,7 +4284,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4133,7 +4296,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4146,7 +4309,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{31}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Usage) GetDroplets() int32 {
@@ -4208,14 +4371,16 @@ type Difference struct {
 	// "nodes/{node}" whose HAProxy differs; empty if it is DigitalOcean that does.
 	Node string `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
 	// For people.
-	Message       string `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
+	Message string `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
+	// What an operator must do about it. Empty if a repair fixes it.
+	Fix           string `protobuf:"bytes,5,opt,name=fix,proto3" json:"fix,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4227,7 +4392,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4240,7 +4405,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{32}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Difference) GetType() string {
@@ -4267,6 +4432,13 @@ func (x *Difference) GetNode() string {
 func (x *Difference) GetMessage() string {
 	if x != nil {
 		return x.Message
+	}
+	return ""
+}
+
+func (x *Difference) GetFix() string {
+	if x != nil {
+		return x.Fix
 	}
 	return ""
 }
@@ -4302,7 +4474,7 @@ type Forecast struct {
 
 func (x *Forecast) Reset() {
 	*x = Forecast{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4314,7 +4486,7 @@ func (x *Forecast) String() string {
 func (*Forecast) ProtoMessage() {}
 
 func (x *Forecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4327,7 +4499,7 @@ func (x *Forecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forecast.ProtoReflect.Descriptor instead.
 func (*Forecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{33}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Forecast) GetCreates() []string {
@@ -4423,7 +4595,7 @@ type VariantForecast struct {
 
 func (x *VariantForecast) Reset() {
 	*x = VariantForecast{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4435,7 +4607,7 @@ func (x *VariantForecast) String() string {
 func (*VariantForecast) ProtoMessage() {}
 
 func (x *VariantForecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4448,7 +4620,7 @@ func (x *VariantForecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VariantForecast.ProtoReflect.Descriptor instead.
 func (*VariantForecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{34}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *VariantForecast) GetName() string {
@@ -4515,7 +4687,7 @@ type Pause struct {
 
 func (x *Pause) Reset() {
 	*x = Pause{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4527,7 +4699,7 @@ func (x *Pause) String() string {
 func (*Pause) ProtoMessage() {}
 
 func (x *Pause) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4540,7 +4712,7 @@ func (x *Pause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pause.ProtoReflect.Descriptor instead.
 func (*Pause) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{35}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Pause) GetStartTime() *timestamppb.Timestamp {
@@ -4579,7 +4751,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4591,7 +4763,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4604,7 +4776,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{36}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *FieldChange) GetField() string {
@@ -4677,7 +4849,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x15max_connections_total\x18# \x01(\x03B\x03\xe0A\x03R\x13maxConnectionsTotal:,\xeaA)\n" +
 	"\fdoproxy/Pool\x12\fpools/{pool}*\x05pools2\x04poolB\n" +
 	"\n" +
-	"\b_desired\"\xca\x01\n" +
+	"\b_desired\"\xef\x01\n" +
 	"\vPoolWarning\x12\x19\n" +
 	"\x05field\x18\x01 \x01(\tB\x03\xe0A\x03R\x05field\x12\x1d\n" +
 	"\amessage\x18\x02 \x01(\tB\x03\xe0A\x03R\amessage\x121\n" +
@@ -4685,7 +4857,10 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\fdoproxy/PoolR\bfromPool\x12-\n" +
 	"\ato_pool\x18\x04 \x01(\tB\x14\xe0A\x03\xfaA\x0e\n" +
 	"\fdoproxy/PoolR\x06toPool\x12\x1f\n" +
-	"\brequests\x18\x05 \x03(\tB\x03\xe0A\x03R\brequests\"\xc4\x03\n" +
+	"\brequests\x18\x05 \x03(\tB\x03\xe0A\x03R\brequests\x12#\n" +
+	"\n" +
+	"disruptive\x18\x06 \x01(\bB\x03\xe0A\x03R\n" +
+	"disruptive\"\xc4\x03\n" +
 	"\rVariantStatus\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\x03R\x04name\x12\x1b\n" +
 	"\x06region\x18\x02 \x01(\tB\x03\xe0A\x03R\x06region\x12\x17\n" +
@@ -4976,21 +5151,31 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"parameters\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9c\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x91\x03\n" +
 	"\bSettings\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12/\n" +
 	"\x06limits\x18\x02 \x01(\v2\x12.doproxy.v1.LimitsB\x03\xe0A\x01R\x06limits\x122\n" +
 	"\aingress\x18\x03 \x01(\v2\x13.doproxy.v1.IngressB\x03\xe0A\x01R\aingress\x12\x17\n" +
 	"\x04etag\x18\x04 \x01(\tB\x03\xe0A\x01R\x04etag\x12D\n" +
-	"\rnotifications\x18\x05 \x01(\v2\x19.doproxy.v1.NotificationsB\x03\xe0A\x01R\rnotifications:3\xeaA0\n" +
-	"\x10doproxy/Settings\x12\bsettings*\bsettings2\bsettings\"\xdc\x01\n" +
+	"\rnotifications\x18\x05 \x01(\v2\x19.doproxy.v1.NotificationsB\x03\xe0A\x01R\rnotifications\x125\n" +
+	"\bdefaults\x18\x06 \x01(\v2\x14.doproxy.v1.DefaultsB\x03\xe0A\x01R\bdefaults\x12<\n" +
+	"\bwarnings\x18\a \x03(\v2\x1b.doproxy.v1.SettingsWarningB\x03\xe0A\x03R\bwarnings:3\xeaA0\n" +
+	"\x10doproxy/Settings\x12\bsettings*\bsettings2\bsettings\"p\n" +
+	"\x0fSettingsWarning\x12\x19\n" +
+	"\x05field\x18\x01 \x01(\tB\x03\xe0A\x03R\x05field\x12\x1d\n" +
+	"\amessage\x18\x02 \x01(\tB\x03\xe0A\x03R\amessage\x12#\n" +
+	"\n" +
+	"disruptive\x18\x03 \x01(\bB\x03\xe0A\x03R\n" +
+	"disruptive\"*\n" +
+	"\bDefaults\x12\x1e\n" +
+	"\bssh_keys\x18\x01 \x03(\tB\x03\xe0A\x01R\asshKeys\"\xdc\x01\n" +
 	"\x06Limits\x12$\n" +
 	"\bdroplets\x18\x01 \x01(\x05B\x03\xe0A\x01H\x00R\bdroplets\x88\x01\x01\x121\n" +
 	"\x12cost_hourly_micros\x18\x02 \x01(\x03B\x03\xe0A\x01R\x10costHourlyMicros\x12/\n" +
 	"\x0ecreates_hourly\x18\x03 \x01(\x05B\x03\xe0A\x01H\x01R\rcreatesHourly\x88\x01\x01\x12(\n" +
 	"\rleave_percent\x18\x04 \x01(\x05B\x03\xe0A\x01R\fleavePercentB\v\n" +
 	"\t_dropletsB\x11\n" +
-	"\x0f_creates_hourly\"\x90\x04\n" +
+	"\x0f_creates_hourly\"\xe7\x04\n" +
 	"\aIngress\x12&\n" +
 	"\freserved_ips\x18\x01 \x03(\tB\x03\xe0A\x01R\vreservedIps\x12*\n" +
 	"\x03dns\x18\x02 \x03(\v2\x13.doproxy.v1.DnsNameB\x03\xe0A\x01R\x03dns\x12=\n" +
@@ -5004,7 +5189,10 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x05https\x18\b \x01(\v2\x11.doproxy.v1.HttpsB\x03\xe0A\x01R\x05https\x12*\n" +
 	"\x0eproxy_protocol\x18\t \x03(\tB\x03\xe0A\x01R\rproxyProtocol\x12)\n" +
 	"\x0emax_header_kib\x18\n" +
-	" \x01(\x05B\x03\xe0A\x01R\fmaxHeaderKib\"\xdb\x01\n" +
+	" \x01(\x05B\x03\xe0A\x01R\fmaxHeaderKib\x12\"\n" +
+	"\n" +
+	"pinned_ips\x18\v \x03(\tB\x03\xe0A\x01R\tpinnedIps\x121\n" +
+	"\x12clear_reserved_ips\x18\f \x01(\bB\x03\xe0A\x04R\x10clearReservedIps\"\xdb\x01\n" +
 	"\x05Https\x12\x19\n" +
 	"\x05email\x18\x01 \x01(\tB\x03\xe0A\x01R\x05email\x12\x19\n" +
 	"\x05names\x18\x02 \x03(\tB\x03\xe0A\x01R\x05names\x12!\n" +
@@ -5084,14 +5272,15 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\tapi_limit\x18\x04 \x01(\x05B\x03\xe0A\x03R\bapiLimit\x12(\n" +
 	"\rapi_remaining\x18\x05 \x01(\x05B\x03\xe0A\x03R\fapiRemaining\x12E\n" +
 	"\x0eapi_reset_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x03R\fapiResetTime\x126\n" +
-	"\x15api_calls_last_minute\x18\a \x01(\x05B\x03\xe0A\x03R\x12apiCallsLastMinute\"\x8d\x01\n" +
+	"\x15api_calls_last_minute\x18\a \x01(\x05B\x03\xe0A\x03R\x12apiCallsLastMinute\"\xa4\x01\n" +
 	"\n" +
 	"Difference\x12\x17\n" +
 	"\x04type\x18\x01 \x01(\tB\x03\xe0A\x03R\x04type\x12\x1d\n" +
 	"\asubject\x18\x02 \x01(\tB\x03\xe0A\x03R\asubject\x12(\n" +
 	"\x04node\x18\x03 \x01(\tB\x14\xe0A\x03\xfaA\x0e\n" +
 	"\fdoproxy/NodeR\x04node\x12\x1d\n" +
-	"\amessage\x18\x04 \x01(\tB\x03\xe0A\x03R\amessage\"\xc6\x04\n" +
+	"\amessage\x18\x04 \x01(\tB\x03\xe0A\x03R\amessage\x12\x15\n" +
+	"\x03fix\x18\x05 \x01(\tB\x03\xe0A\x03R\x03fix\"\xc6\x04\n" +
 	"\bForecast\x121\n" +
 	"\acreates\x18\x01 \x03(\tB\x17\xe0A\x03\xfaA\x11\n" +
 	"\x0fdoproxy/DropletR\acreates\x12/\n" +
@@ -5154,7 +5343,7 @@ func file_doproxy_v1_resources_proto_rawDescGZIP() []byte {
 }
 
 var file_doproxy_v1_resources_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_doproxy_v1_resources_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_doproxy_v1_resources_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_doproxy_v1_resources_proto_goTypes = []any{
 	(Phase)(0),                    // 0: doproxy.v1.Phase
 	(WebhookFormat)(0),            // 1: doproxy.v1.WebhookFormat
@@ -5180,131 +5369,135 @@ var file_doproxy_v1_resources_proto_goTypes = []any{
 	(*Condition)(nil),             // 21: doproxy.v1.Condition
 	(*Event)(nil),                 // 22: doproxy.v1.Event
 	(*Settings)(nil),              // 23: doproxy.v1.Settings
-	(*Limits)(nil),                // 24: doproxy.v1.Limits
-	(*Ingress)(nil),               // 25: doproxy.v1.Ingress
-	(*Https)(nil),                 // 26: doproxy.v1.Https
-	(*Notifications)(nil),         // 27: doproxy.v1.Notifications
-	(*Webhook)(nil),               // 28: doproxy.v1.Webhook
-	(*SiteCertificate)(nil),       // 29: doproxy.v1.SiteCertificate
-	(*DnsName)(nil),               // 30: doproxy.v1.DnsName
-	(*ReservedIp)(nil),            // 31: doproxy.v1.ReservedIp
-	(*DnsRecord)(nil),             // 32: doproxy.v1.DnsRecord
-	(*Usage)(nil),                 // 33: doproxy.v1.Usage
-	(*Difference)(nil),            // 34: doproxy.v1.Difference
-	(*Forecast)(nil),              // 35: doproxy.v1.Forecast
-	(*VariantForecast)(nil),       // 36: doproxy.v1.VariantForecast
-	(*Pause)(nil),                 // 37: doproxy.v1.Pause
-	(*FieldChange)(nil),           // 38: doproxy.v1.FieldChange
-	nil,                           // 39: doproxy.v1.Backend.VariablesEntry
-	nil,                           // 40: doproxy.v1.Backend.RequestHeadersEntry
-	nil,                           // 41: doproxy.v1.Backend.ResponseHeadersEntry
-	nil,                           // 42: doproxy.v1.Condition.ParametersEntry
-	nil,                           // 43: doproxy.v1.Event.ParametersEntry
-	(*timestamppb.Timestamp)(nil), // 44: google.protobuf.Timestamp
-	(*Autoscaling)(nil),           // 45: doproxy.v1.Autoscaling
-	(*SizeOverride)(nil),          // 46: doproxy.v1.SizeOverride
-	(*ScalingDecision)(nil),       // 47: doproxy.v1.ScalingDecision
-	(*Healing)(nil),               // 48: doproxy.v1.Healing
-	(*RolloutPolicy)(nil),         // 49: doproxy.v1.RolloutPolicy
-	(*Rollout)(nil),               // 50: doproxy.v1.Rollout
-	(*durationpb.Duration)(nil),   // 51: google.protobuf.Duration
-	(*AutoscalerForecast)(nil),    // 52: doproxy.v1.AutoscalerForecast
-	(*RolloutForecast)(nil),       // 53: doproxy.v1.RolloutForecast
+	(*SettingsWarning)(nil),       // 24: doproxy.v1.SettingsWarning
+	(*Defaults)(nil),              // 25: doproxy.v1.Defaults
+	(*Limits)(nil),                // 26: doproxy.v1.Limits
+	(*Ingress)(nil),               // 27: doproxy.v1.Ingress
+	(*Https)(nil),                 // 28: doproxy.v1.Https
+	(*Notifications)(nil),         // 29: doproxy.v1.Notifications
+	(*Webhook)(nil),               // 30: doproxy.v1.Webhook
+	(*SiteCertificate)(nil),       // 31: doproxy.v1.SiteCertificate
+	(*DnsName)(nil),               // 32: doproxy.v1.DnsName
+	(*ReservedIp)(nil),            // 33: doproxy.v1.ReservedIp
+	(*DnsRecord)(nil),             // 34: doproxy.v1.DnsRecord
+	(*Usage)(nil),                 // 35: doproxy.v1.Usage
+	(*Difference)(nil),            // 36: doproxy.v1.Difference
+	(*Forecast)(nil),              // 37: doproxy.v1.Forecast
+	(*VariantForecast)(nil),       // 38: doproxy.v1.VariantForecast
+	(*Pause)(nil),                 // 39: doproxy.v1.Pause
+	(*FieldChange)(nil),           // 40: doproxy.v1.FieldChange
+	nil,                           // 41: doproxy.v1.Backend.VariablesEntry
+	nil,                           // 42: doproxy.v1.Backend.RequestHeadersEntry
+	nil,                           // 43: doproxy.v1.Backend.ResponseHeadersEntry
+	nil,                           // 44: doproxy.v1.Condition.ParametersEntry
+	nil,                           // 45: doproxy.v1.Event.ParametersEntry
+	(*timestamppb.Timestamp)(nil), // 46: google.protobuf.Timestamp
+	(*Autoscaling)(nil),           // 47: doproxy.v1.Autoscaling
+	(*SizeOverride)(nil),          // 48: doproxy.v1.SizeOverride
+	(*ScalingDecision)(nil),       // 49: doproxy.v1.ScalingDecision
+	(*Healing)(nil),               // 50: doproxy.v1.Healing
+	(*RolloutPolicy)(nil),         // 51: doproxy.v1.RolloutPolicy
+	(*Rollout)(nil),               // 52: doproxy.v1.Rollout
+	(*durationpb.Duration)(nil),   // 53: google.protobuf.Duration
+	(*AutoscalerForecast)(nil),    // 54: doproxy.v1.AutoscalerForecast
+	(*RolloutForecast)(nil),       // 55: doproxy.v1.RolloutForecast
 }
 var file_doproxy_v1_resources_proto_depIdxs = []int32{
 	7,  // 0: doproxy.v1.Pool.template:type_name -> doproxy.v1.Template
 	9,  // 1: doproxy.v1.Pool.backend:type_name -> doproxy.v1.Backend
 	13, // 2: doproxy.v1.Pool.policy:type_name -> doproxy.v1.Policy
-	44, // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
+	46, // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
 	14, // 4: doproxy.v1.Pool.create_backoff:type_name -> doproxy.v1.CreateBackoff
-	37, // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
-	44, // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
+	39, // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
+	46, // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
 	21, // 7: doproxy.v1.Pool.conditions:type_name -> doproxy.v1.Condition
 	15, // 8: doproxy.v1.Pool.lagging_nodes:type_name -> doproxy.v1.LaggingNode
-	45, // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
-	46, // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
-	44, // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
-	47, // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
-	48, // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
-	49, // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
-	50, // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
+	47, // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
+	48, // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
+	46, // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
+	49, // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
+	50, // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
+	51, // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
+	52, // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
 	6,  // 16: doproxy.v1.Pool.staged_backend:type_name -> doproxy.v1.StagedBackend
 	4,  // 17: doproxy.v1.Pool.variant_statuses:type_name -> doproxy.v1.VariantStatus
-	44, // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
+	46, // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
 	3,  // 19: doproxy.v1.Pool.warnings:type_name -> doproxy.v1.PoolWarning
 	5,  // 20: doproxy.v1.VariantStatus.refusal:type_name -> doproxy.v1.VariantRefusal
-	51, // 21: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
-	44, // 22: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
-	44, // 23: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
-	44, // 24: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
-	44, // 25: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
+	53, // 21: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
+	46, // 22: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
+	46, // 23: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
+	46, // 24: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
+	46, // 25: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
 	8,  // 26: doproxy.v1.Template.variants:type_name -> doproxy.v1.Variant
-	51, // 27: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
-	39, // 28: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
+	53, // 27: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
+	41, // 28: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
 	12, // 29: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
-	51, // 30: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
-	51, // 31: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
-	40, // 32: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
-	41, // 33: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
+	53, // 30: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
+	53, // 31: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
+	42, // 32: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
+	43, // 33: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
 	11, // 34: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
 	10, // 35: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
-	51, // 36: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
-	51, // 37: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
-	51, // 38: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
-	51, // 39: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
-	44, // 40: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
-	44, // 41: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
+	53, // 36: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
+	53, // 37: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	53, // 38: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
+	53, // 39: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
+	46, // 40: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
+	46, // 41: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
 	0,  // 42: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
-	44, // 43: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
-	44, // 44: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
-	44, // 45: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
+	46, // 43: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
+	46, // 44: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
+	46, // 45: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
 	18, // 46: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
-	44, // 47: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
+	46, // 47: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
 	17, // 48: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
-	44, // 49: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
-	44, // 50: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
-	44, // 51: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
-	44, // 52: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
-	44, // 53: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
-	44, // 54: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
+	46, // 49: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
+	46, // 50: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
+	46, // 51: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
+	46, // 52: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
+	46, // 53: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
+	46, // 54: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
 	21, // 55: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
 	20, // 56: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
-	51, // 57: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
-	42, // 58: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
-	44, // 59: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
-	44, // 60: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
-	43, // 61: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
-	24, // 62: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
-	25, // 63: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
-	27, // 64: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
-	30, // 65: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
-	51, // 66: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
-	51, // 67: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
-	51, // 68: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
-	51, // 69: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
-	26, // 70: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
-	51, // 71: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
-	28, // 72: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
-	1,  // 73: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
-	44, // 74: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
-	44, // 75: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
-	44, // 76: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
-	44, // 77: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
-	51, // 78: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
-	44, // 79: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
-	44, // 80: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
-	44, // 81: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
-	44, // 82: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
-	21, // 83: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
-	52, // 84: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
-	53, // 85: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
-	36, // 86: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
-	44, // 87: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
-	88, // [88:88] is the sub-list for method output_type
-	88, // [88:88] is the sub-list for method input_type
-	88, // [88:88] is the sub-list for extension type_name
-	88, // [88:88] is the sub-list for extension extendee
-	0,  // [0:88] is the sub-list for field type_name
+	53, // 57: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
+	44, // 58: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
+	46, // 59: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
+	46, // 60: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
+	45, // 61: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
+	26, // 62: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
+	27, // 63: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
+	29, // 64: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
+	25, // 65: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
+	24, // 66: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
+	32, // 67: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
+	53, // 68: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
+	53, // 69: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
+	53, // 70: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
+	53, // 71: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
+	28, // 72: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
+	53, // 73: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
+	30, // 74: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
+	1,  // 75: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
+	46, // 76: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
+	46, // 77: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
+	46, // 78: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
+	46, // 79: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
+	53, // 80: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
+	46, // 81: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
+	46, // 82: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
+	46, // 83: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
+	46, // 84: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
+	21, // 85: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
+	54, // 86: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
+	55, // 87: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
+	38, // 88: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
+	46, // 89: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
+	90, // [90:90] is the sub-list for method output_type
+	90, // [90:90] is the sub-list for method input_type
+	90, // [90:90] is the sub-list for extension type_name
+	90, // [90:90] is the sub-list for extension extendee
+	0,  // [0:90] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_resources_proto_init() }
@@ -5315,14 +5508,14 @@ func file_doproxy_v1_resources_proto_init() {
 	file_doproxy_v1_autoscaling_proto_init()
 	file_doproxy_v1_rollout_proto_init()
 	file_doproxy_v1_resources_proto_msgTypes[0].OneofWrappers = []any{}
-	file_doproxy_v1_resources_proto_msgTypes[22].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[24].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doproxy_v1_resources_proto_rawDesc), len(file_doproxy_v1_resources_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   42,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -168,7 +168,7 @@ func (b *bootstrap) writeSettings(ctx context.Context, state *inventory.State, m
 			return nil // the record was deleted, and nobody knows what it held last
 		}
 		if s := b.cfg.Settings; s != nil {
-			next.Limits, next.Ingress, next.Notifications = s.Limits, s.Ingress, s.Notifications
+			next.Limits, next.Ingress, next.Notifications, next.Defaults = s.Limits, s.Ingress.WithPinnedIPs(), s.Notifications, s.Defaults
 			event.Message = "settings taken from " + b.cfg.File
 		}
 	}

@@ -42,6 +42,8 @@ func compareFile(cfg *config.Config, state *inventory.State) (parts []filePart) 
 		want := *cfg.Settings
 		want.Limits = want.Limits.Or(settings.Limits) // an apply keeps what the file leaves out
 		want.Notifications = cmp.Or(want.Notifications, settings.Notifications)
+		want.Defaults = cmp.Or(want.Defaults, settings.Defaults)
+		want.Ingress = want.Ingress.WithPinnedIPs(settings.Ingress.PinnedIPs...)
 		changes := api.DescribeChanges(api.SettingsChanges(state.Meta, settings, &want))
 		parts = append(parts, filePart{name: settingsPart, digest: digest(cfg.Settings), changes: changes})
 	}

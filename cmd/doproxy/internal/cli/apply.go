@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -29,12 +31,16 @@ first is changed, so that pools may exchange hosts and paths. What the file does
 name stays. Follow the pools until they are as they are to be, and every HAProxy runs them
 so; Ctrl-C stops following, not the work.
 
+A section that the file has is replaced as a whole. If that turns off failover or HTTPS,
+or has a similar consequence, apply prints a warning; in a terminal it asks first.
+
 A changed backend reaches one load balancer first, and the others when that one has run it
 well for 30 s. If it has not, the pool gets its former backend again.`,
 		Example: "  doproxy apply -f doproxy.yml --dry-run\n  doproxy apply -f - < pools.yml",
 	}
 	how.flags(cmd)
 	cmd.Flags().BoolVar(&how.ask, "ask", false, "show the same as --dry-run, ask, and do exactly that or nothing")
+	yesFlag(cmd, &how.yes)
 	cmd.Flags().BoolVar(&how.atOnce, "at-once", false, "change the backend on all load balancers at the same time")
 	cmd.RunE = c.run(func(s *session, _ []string) error { return s.applyFile(&how) })
 	return cmd
@@ -128,8 +134,15 @@ func (s *session) applyFile(how *applying) error {
 		req.AtOnce = how.atOnce
 	}
 	var done applied
-	if how.dryRun || how.ask {
-		if done, err = s.applyAll(reqs, true); err != nil {
+	if how.dryRun || how.ask || !how.yes && s.canAsk(how) {
+		var text strings.Builder
+		done, err = s.applyAll(reqs, true, func(part string) { text.WriteString(part) })
+		if how.ask = how.ask || done.isDisruptive(); how.dryRun || how.ask {
+			s.tell(text.String())
+		} else {
+			done = applied{} // nothing was shown, so the change does not depend on it
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -146,7 +159,7 @@ func (s *session) applyFile(how *applying) error {
 		for _, req := range reqs {
 			req.Etag = done.etags[objectName(req)] // what was shown is done, or nothing
 		}
-		if done, err = s.applyAll(reqs, false); err != nil {
+		if done, err = s.applyAll(reqs, false, s.tell); err != nil {
 			if how.ask && exitOf(status.Code(err)) == ExitStale {
 				return s.fail(err, "run the same again, and look at what it would change now")
 			}
@@ -159,6 +172,11 @@ func (s *session) applyFile(how *applying) error {
 		}
 	}
 	return s.show(done.json(how.dryRun), "")
+}
+
+// canAsk reports whether a person can answer a question about the file.
+func (s *session) canAsk(how *applying) bool {
+	return s.format != "json" && how.file != "-" && s.opts.Interactive(s.in)
 }
 
 // tell writes for people.
@@ -217,6 +235,14 @@ func (a applied) changes() bool {
 	return len(a.settings.GetChanges()) > 0
 }
 
+// isDisruptive reports whether a warning deserves a question before the change.
+func (a applied) isDisruptive() bool {
+	return slices.ContainsFunc(a.settings.GetSettings().GetWarnings(), (*doproxyv1.SettingsWarning).GetDisruptive) ||
+		slices.ContainsFunc(a.pools, func(p *doproxyv1.PoolChange) bool {
+			return slices.ContainsFunc(p.GetPool().GetWarnings(), (*doproxyv1.PoolWarning).GetDisruptive)
+		})
+}
+
 func (a applied) json(dryRun bool) any {
 	return struct {
 		DryRun   bool `json:"dry_run"`
@@ -227,7 +253,7 @@ func (a applied) json(dryRun bool) any {
 
 // applyAll has the cluster take all requests together, or only check them, and
 // shows what came of each: also of those that were done before an error.
-func (s *session) applyAll(reqs []*doproxyv1.ApplyRequest, validate bool) (applied, error) {
+func (s *session) applyAll(reqs []*doproxyv1.ApplyRequest, validate bool, tell func(string)) (applied, error) {
 	answers := map[string]*doproxyv1.ApplyResponse{}
 	e := client.Changing // a second time, what is as asked already is left as it is
 	e.Attempt += time.Duration(len(reqs)) * client.AnswerTime / 100
@@ -272,7 +298,7 @@ func (s *session) applyAll(reqs []*doproxyv1.ApplyRequest, validate bool) (appli
 		done.etags[name] = answer.GetPreviousEtag()
 		if res := answer.GetSettings(); res != nil {
 			done.settings = res
-			s.tell(settingsText(s.style, res, validate) + ordersText(res.GetCertificateHosts()))
+			tell(settingsText(s.style, res, validate) + ordersText(res.GetCertificateHosts()))
 			continue
 		}
 		res := answer.GetPool()
@@ -281,7 +307,7 @@ func (s *session) applyAll(reqs []*doproxyv1.ApplyRequest, validate bool) (appli
 		if validate && (res.GetCreated() || len(res.GetChanges()) > 0) {
 			text += forecastText(s.style, res.GetForecast()) + ordersText(res.GetCertificateHosts())
 		}
-		s.tell(text)
+		tell(text)
 	}
 	return done, err
 }

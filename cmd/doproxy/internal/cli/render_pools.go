@@ -25,7 +25,15 @@ func applyText(st style, res *doproxyv1.PoolChange, dryRun bool) string {
 
 // settingsText is what one apply changes of the settings, or would.
 func settingsText(st style, res *doproxyv1.SettingsChange, dryRun bool) string {
-	return st.bold("settings") + ": " + changeWord(res.GetChanges(), dryRun) + "\n" + changesText(st, res.GetChanges())
+	text := st.bold("settings") + ": " + changeWord(res.GetChanges(), dryRun) + "\n" + changesText(st, res.GetChanges())
+	for _, w := range cleaned(res).GetSettings().GetWarnings() {
+		text += warningText(st, view.Key(w.GetField()), w.GetMessage())
+	}
+	return text
+}
+
+func warningText(st style, subject, message string) string {
+	return st.red(st.text("▲ WARNING: " + subject + ": " + message))
 }
 
 func changeWord(changes []*doproxyv1.FieldChange, dryRun bool) string {
@@ -41,7 +49,7 @@ func changeWord(changes []*doproxyv1.FieldChange, dryRun bool) string {
 // warningsText is what to know of a pool's specification although it is in force.
 func warningsText(st style, p *doproxyv1.Pool) (text string) {
 	for _, w := range cleaned(p).GetWarnings() {
-		text += st.red(st.text("▲ WARNING: " + poolID(clean(p.GetName())) + ": " + view.Key(w.GetField()) + ": " + w.GetMessage()))
+		text += warningText(st, poolID(clean(p.GetName()))+": "+view.Key(w.GetField()), w.GetMessage())
 	}
 	return text
 }

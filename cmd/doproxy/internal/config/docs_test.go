@@ -46,7 +46,7 @@ func TestExample(t *testing.T) {
 	want.Advertise.PrivateIPv4 = netip.MustParseAddr("10.132.0.2")
 	want.TokenFrom = "token_file /etc/doproxy/token"
 	web := inventory.PoolSpec{Name: "web", HostnamePrefix: "web", Max: DefaultMax, Template: inventory.Template{
-		Region: "nyc3", Size: "s-1vcpu-1gb", Image: "debian-12-x64", UserData: "#cloud-config\npackages: [nginx]\n",
+		Region: "nyc3", Size: "s-1vcpu-1gb", Image: "debian-13-x64", UserData: "#cloud-config\npackages: [nginx]\n",
 	}}
 	want.Pools = []Pool{{PoolSpec: web}}
 	if !reflect.DeepEqual(got, want) {
@@ -77,14 +77,16 @@ func TestExample(t *testing.T) {
 		Limits: inventory.Limits{Droplets: new(inventory.DefaultDroplets), CreatesHourly: new(inventory.DefaultCreatesHourly), LeavePercent: 100},
 		Ingress: inventory.Ingress{
 			ReservedIPs:    []netip.Addr{netip.MustParseAddr("203.0.113.10")},
+			PinnedIPs:      []netip.Addr{netip.MustParseAddr("203.0.113.10")},
 			DNS:            []inventory.DNSName{{Domain: "example.com", Name: "www", TTL: 60}},
 			TrustedProxies: []inventory.Network{{Prefix: netip.MustParsePrefix("203.0.113.0/24")}},
 			ProxyProtocol:  []inventory.Network{{Prefix: netip.MustParsePrefix("10.132.0.0/20")}},
 			MaxHeaderKiB:   15,
-			HTTPS:          &inventory.HTTPS{Email: "ops@example.com", Names: []string{"www.example.com"}},
+			HTTPS:          &inventory.HTTPS{Names: []string{"www.example.com"}},
 			FailAfter:      inventory.Duration(300 * time.Millisecond), SettleAfter: inventory.Duration(30 * time.Second),
 			StaleAfter: inventory.Duration(15 * time.Second), HoldDown: inventory.Duration(5 * time.Second),
 		},
+		Defaults: &inventory.Defaults{SSHKeys: []string{"4711"}},
 		Notifications: &inventory.Notifications{Webhooks: []inventory.Webhook{{
 			Name: "chat", URL: "https://example.com/doproxy", Secret: "whsec_YW4gZXhhbXBsZTogbWFrZSB5b3VyIG93biE=", Format: "standard",
 			Types: []string{"healing", "droplet.died"}, Pools: []string{"web"},

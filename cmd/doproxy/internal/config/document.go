@@ -16,6 +16,8 @@ type Document struct {
 	// the other is zero because nothing was said.
 	Settings              *inventory.Settings
 	HasLimits, HasIngress bool
+	// ClearsReservedIPs reports that the file says "reserved_ips: []", which also removes pinned addresses.
+	ClearsReservedIPs bool
 	// Warnings are for the operator to read; nothing is broken.
 	Warnings []string
 	// Backup is nil for a file that is no backup.
@@ -113,9 +115,13 @@ func (d *Document) addSettings(r *resolver, said map[string]int) {
 	}
 	if r.has("ingress") {
 		d.Settings.Ingress, d.HasIngress = s.Ingress, true
+		d.ClearsReservedIPs = s.Ingress.ReservedIPs != nil && len(s.Ingress.ReservedIPs) == 0
 	}
 	if r.has("notifications") {
 		d.Settings.Notifications = s.Notifications
+	}
+	if r.has("defaults") {
+		d.Settings.Defaults = s.Defaults
 	}
 }
 

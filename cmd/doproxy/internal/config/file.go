@@ -57,7 +57,9 @@ type File struct {
 	Ingress   inventory.Ingress `json:"ingress,omitzero"`
 	// Notifications are nil if the file does not have the key.
 	Notifications *inventory.Notifications `json:"notifications,omitempty"`
-	Pools         []PoolFile               `json:"pools,omitzero"`
+	// Defaults are nil if the file does not have the key.
+	Defaults *inventory.Defaults `json:"defaults,omitempty"`
+	Pools    []PoolFile          `json:"pools,omitzero"`
 
 	// The keys of DOProxy's own doproxy.yml.
 

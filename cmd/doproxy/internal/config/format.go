@@ -13,6 +13,7 @@ type documentFile struct {
 	Limits        *inventory.Limits        `json:"limits,omitzero"`
 	Ingress       *inventory.Ingress       `json:"ingress,omitzero"`
 	Notifications *inventory.Notifications `json:"notifications,omitempty"`
+	Defaults      *inventory.Defaults      `json:"defaults,omitempty"`
 	Pools         []PoolFile               `json:"pools,omitzero"`
 }
 
@@ -23,7 +24,7 @@ type documentFile struct {
 func FormatDocument(pools []Pool, settings *inventory.Settings, header string) ([]byte, error) {
 	var f documentFile
 	if settings != nil {
-		f.Limits, f.Ingress, f.Notifications = &settings.Limits, &settings.Ingress, settings.Notifications
+		f.Limits, f.Ingress, f.Notifications, f.Defaults = &settings.Limits, &settings.Ingress, settings.Notifications, settings.Defaults
 	}
 	for i := range pools {
 		f.Pools = append(f.Pools, poolFile(&pools[i]))

@@ -43,6 +43,9 @@ func ParseProto(file string, data []byte) (*Objects, error) {
 		if !d.HasIngress {
 			o.Settings.Ingress = nil
 		}
+		if d.ClearsReservedIPs {
+			o.Settings.Ingress.ClearReservedIps = true
+		}
 	}
 	return o, nil
 }

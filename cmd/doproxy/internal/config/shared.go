@@ -85,12 +85,15 @@ func (f *File) ownFiles() []struct{ key, value string } {
 // HasSettings says whether the file has limits or an ingress.
 func (s *Shared) HasSettings() bool { return s.hasSettings }
 
-// YAML writes the file for the first node. reservedIPs are added to those of the file.
-func (s *Shared) YAML(reservedIPs ...netip.Addr) ([]byte, error) {
+// YAML writes the file for the first node. It pins reservedIPs, and sshKeys become the default for pools unless the file sets one.
+func (s *Shared) YAML(sshKeys []string, reservedIPs ...netip.Addr) ([]byte, error) {
 	var settings *inventory.Settings
-	if s.hasSettings || len(reservedIPs) > 0 {
+	if s.hasSettings || len(reservedIPs)+len(sshKeys) > 0 {
 		settings = new(s.Settings)
-		settings.Ingress.ReservedIPs = slices.Concat(settings.Ingress.ReservedIPs, reservedIPs)
+		settings.Ingress = settings.Ingress.WithPinnedIPs(reservedIPs...)
+		if settings.Defaults == nil && len(sshKeys) > 0 {
+			settings.Defaults = &inventory.Defaults{SSHKeys: sshKeys}
+		}
 	}
 	cluster, err := FormatDocument(s.Pools, settings, "")
 	if err != nil {

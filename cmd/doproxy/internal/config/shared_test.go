@@ -39,7 +39,7 @@ pools:
 	if ports := s.Ports(); !slices.Equal(ports, []int{80, 443, 1883, 8080}) {
 		t.Errorf("ports %v", ports)
 	}
-	text, err := s.YAML(netip.MustParseAddr("203.0.113.10"))
+	text, err := s.YAML([]string{"4711"}, netip.MustParseAddr("203.0.113.10"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +52,8 @@ pools:
 	if len(c.Pools) != 2 || c.Pools[0].Desired != 2 || !strings.Contains(c.Pools[0].Template.UserData, "nginx") {
 		t.Errorf("%+v", c.Pools)
 	}
-	if s := c.Settings; *s.Limits.Droplets != 7 || len(s.Ingress.TrustedProxies) != 1 || len(s.Ingress.ReservedIPs) != 1 {
+	if s := c.Settings; *s.Limits.Droplets != 7 || len(s.Ingress.TrustedProxies) != 1 || len(s.Ingress.ReservedIPs) != 1 ||
+		!slices.Equal(s.Ingress.PinnedIPs, s.Ingress.ReservedIPs) || !slices.Equal(s.DefaultSSHKeys(), []string{"4711"}) {
 		t.Errorf("%+v", c.Settings)
 	}
 	if c.DigitalOcean.URL != s.DigitalOcean.URL || len(c.DigitalOcean.Allow) != 1 || c.HAProxy.LogLevel != "info" || c.Advertise.PrivateIPv4.IsValid() {
@@ -67,7 +68,7 @@ pools:
 		if err != nil {
 			t.Fatal(err)
 		}
-		if text, err := s.YAML(); err != nil || !strings.HasPrefix(string(text), "# ") || strings.Count(string(text), "\n") != 1 {
+		if text, err := s.YAML(nil); err != nil || !strings.HasPrefix(string(text), "# ") || strings.Count(string(text), "\n") != 1 {
 			t.Errorf("%q, %v", text, err)
 		}
 	}

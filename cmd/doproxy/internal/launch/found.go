@@ -14,7 +14,7 @@ func (l *launcher) found(ctx context.Context, r *remote) error {
 	if address := l.folder.read().ReservedIP; address.IsValid() {
 		addresses = append(addresses, address)
 	}
-	text, err := l.shared.YAML(addresses...)
+	text, err := l.shared.YAML(l.spec.template.SSHKeys, addresses...)
 	if err != nil {
 		return err
 	}

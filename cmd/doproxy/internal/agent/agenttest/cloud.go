@@ -70,6 +70,7 @@ func (c *Cluster) createLoadBalancers() {
 	if err != nil {
 		c.t.Fatal(err)
 	}
+	c.API = api
 	for _, n := range c.Nodes {
 		d, _, err := api.Droplets.Create(c.ctx, &godo.DropletCreateRequest{
 			Name: n.Name, Region: region, Size: "s-1vcpu-1gb", Image: godo.DropletCreateImage{Slug: "debian-12-x64"},

@@ -21,6 +21,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/netip"
@@ -33,6 +34,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/digitalocean/godo"
 	"github.com/spf13/cobra"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
@@ -67,6 +69,8 @@ type Cluster struct {
 	Nodes []*Node
 	// Cloud sets faults at the simulated DigitalOcean and counts its calls.
 	Cloud dosim.Admin
+	// API calls the simulated DigitalOcean as another user of the account does.
+	API *godo.Client
 	// Store is the test's own connection to the store.
 	Store *inventorytest.Memory
 	// ReservedIP is the zero Addr unless Options ask for one.
@@ -180,19 +184,26 @@ func (c *Cluster) Doproxy(args ...string) string {
 
 // Try is Doproxy for a command that may fail.
 func (c *Cluster) Try(args ...string) (stdout, stderr string, exit int) {
+	return c.TryInTerminal("", args...)
+}
+
+// TryInTerminal is Try with a person who answers a question. Without an answer, standard input is not a terminal.
+func (c *Cluster) TryInTerminal(answer string, args ...string) (stdout, stderr string, exit int) {
 	root := &cobra.Command{Use: "doproxy"}
 	cli.Add(root, cli.Options{
 		Parse:  config.ParseProto,
 		Format: func(d cli.Document) ([]byte, error) { return config.FormatProto(d.Pools, d.Settings, "") },
 		Getenv: func(string) string { return "" },
 		Dial:   c.network.Dial,
+
+		Interactive: func(io.Reader) bool { return answer != "" },
 	})
 	var servers []string
 	for _, n := range c.Nodes {
 		servers = append(servers, n.apiAddress())
 	}
 	var out, errs bytes.Buffer
-	root.SetIn(strings.NewReader(""))
+	root.SetIn(strings.NewReader(answer))
 	root.SetOut(&out)
 	root.SetErr(&errs)
 	exit = cli.Execute(c.ctx, root, append([]string{"--server", strings.Join(servers, ",")}, args...))

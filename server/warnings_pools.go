@@ -1,0 +1,53 @@
+package server
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+// changeWarnings returns all warnings for the response to a change of a pool. before is nil for a new pool, and settings are those
+// after the change.
+func changeWarnings(st *inventory.State, settings *inventory.Settings, before, next *inventory.Pool) []*pb.PoolWarning {
+	return slices.Concat(warningsOf(st, next), changedUnits(st, before, next), changedLimit(st, before, next), poolLosses(before, next),
+		missingSSHKey(settings, before, next))
+}
+
+// poolLosses names the consequence of what a change takes from a pool, possibly only by omitting a key.
+func poolLosses(before, next *inventory.Pool) (all []*pb.PoolWarning) {
+	if before == nil {
+		return nil
+	}
+	add := func(field, format string, args ...any) {
+		all = append(all, &pb.PoolWarning{Field: field, Message: fmt.Sprintf(format, args...), Disruptive: true})
+	}
+	if before.Autoscaling.ChangesSize() && !next.Autoscaling.ChangesSize() && next.Desired < before.Desired {
+		add("desired", "without autoscaling the pool shrinks from %d droplets to %d. To keep its size, omit desired or set it to %[1]d, "+
+			"within max", before.Desired, next.Desired)
+	}
+	if hasUserData(&before.Template) && !hasUserData(&next.Template) {
+		add("template.user_data", "the user data is removed: every droplet is replaced by one that boots without it. To prevent this, "+
+			"keep the current value of template.user_data")
+	}
+	if port := before.Backend.TCPPort; port != 0 && next.Backend.TCPPort != port {
+		add("backend.tcp_port", "the load balancers no longer send port %d to this pool. To prevent this, keep the current value of "+
+			"backend.tcp_port", port)
+	}
+	return all
+}
+
+func hasUserData(t *inventory.Template) bool {
+	return t.UserDataSize() > 0 || t.UserDataSource != "" ||
+		slices.ContainsFunc(t.Variants, func(v inventory.Variant) bool { return v.UserDataSource != "" })
+}
+
+// missingSSHKey warns of a new template whose droplets get no SSH key.
+func missingSSHKey(settings *inventory.Settings, before, next *inventory.Pool) []*pb.PoolWarning {
+	if len(next.Template.SSHKeys) > 0 || len(settings.DefaultSSHKeys()) > 0 || before != nil && before.Template.IsEquivalent(&next.Template) {
+		return nil
+	}
+	return []*pb.PoolWarning{{Field: "template.ssh_keys", Message: "droplets without an SSH key get an expired root password by email, " +
+		"which breaks some package scripts. Set template.ssh_keys, or defaults.ssh_keys for all pools"}}
+}

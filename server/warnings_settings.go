@@ -1,0 +1,101 @@
+package server
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/doproxy/doproxy/certificates"
+	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+// settingsWarnings names the consequence of everything that a change removes from the settings. A section of a file replaces the whole
+// section, so a key that was only omitted is removed too.
+func settingsWarnings(st *inventory.State, next *inventory.Settings) []*pb.SettingsWarning {
+	var w warningList
+	was, is := &st.Settings.Ingress, &next.Ingress
+	w.removed("ingress.reserved_ips", missing(was.ReservedIPs, is.ReservedIPs, netip.Addr.String),
+		"failover stops for %s: the site is down there when the load balancer that holds the address fails")
+	w.removed("ingress.dns", missing(was.DNS, is.DNS, inventory.DNSName.FQDN),
+		"DNS failover stops for %s: the records stay as they are, also those of a load balancer that fails")
+	w.removed("ingress.trusted_proxies", uncovered(was.TrustedProxies, is.TrustedProxies),
+		"%s will no longer be trusted: applications and rate limits see the proxy's address instead of the client's")
+	w.removed("ingress.proxy_protocol", uncovered(was.ProxyProtocol, is.ProxyProtocol),
+		"connections from %s that start with a PROXY protocol header will fail")
+	w.https(st, next)
+	hookName := func(h inventory.Webhook) string { return h.Name }
+	w.removed("notifications.webhooks", missing(st.Settings.Webhooks(), next.Webhooks(), hookName), "events are no longer sent to webhook %s")
+	if limit := st.Settings.Limits.CostHourly; limit > 0 && next.Limits.CostHourly == 0 {
+		w.removed("limits.cost_hourly", []string{limit.String()}, "the limit of %s an hour is removed")
+	}
+	if limit := st.Settings.Limits.LeavePercent; limit > 0 && next.Limits.LeavePercent == 0 {
+		w.removed("limits.leave_percent", []string{fmt.Sprint(limit, "%")}, "the limit of %s is removed: any number of droplets may drain together")
+	}
+	if len(next.DefaultSSHKeys()) == 0 {
+		w.removed("defaults.ssh_keys", st.Settings.DefaultSSHKeys(), "new droplets of pools without template.ssh_keys no longer get the key %s")
+	}
+	return w
+}
+
+type warningList []*pb.SettingsWarning
+
+// removed adds a warning if there are values. The consequence has one %s for them.
+func (w *warningList) removed(field string, values []string, consequence string) {
+	if len(values) > 0 {
+		w.add(field, fmt.Sprintf(consequence, listed(values))+". To prevent this, keep the current value of "+field)
+	}
+}
+
+func (w *warningList) add(field, message string) {
+	*w = append(*w, &pb.SettingsWarning{Field: field, Message: message, Disruptive: true})
+}
+
+// https adds the warnings about certificates.
+func (w *warningList) https(st *inventory.State, next *inventory.Settings) {
+	was, is := st.Settings.Ingress.HTTPS, next.Ingress.HTTPS
+	if was == nil {
+		return
+	}
+	after := *st
+	after.Settings = next
+	kept := after.SiteNames()
+	dropped := slices.DeleteFunc(st.SiteNames(), func(name string) bool {
+		return slices.Contains(kept, name) || inventory.CoveringName(kept, name) != ""
+	})
+	if is == nil {
+		w.removed("ingress.https", []string{cmp.Or(listed(dropped), "all hosts")},
+			"automatic HTTPS is turned off for %s: https:// requests fail unless haproxy.certificate covers them")
+		return
+	}
+	w.removed("ingress.https.names", dropped, "the TLS certificate of %s is no longer renewed, and is deleted later")
+	before, now := cmp.Or(was.Directory, inventory.LetsEncrypt), cmp.Or(is.Directory, inventory.LetsEncrypt)
+	if before != now {
+		w.add("ingress.https.directory", fmt.Sprintf("the CA changes from %s to %s: every TLS certificate is ordered again, and clients that do "+
+			"not trust the new CA reject them", certificates.AuthorityName(before), certificates.AuthorityName(now)))
+	} else if was.DirectoryCA != "" && is.DirectoryCA == "" {
+		w.removed("ingress.https.directory_ca", []string{certificates.AuthorityName(now)},
+			"renewals fail unless the load balancers' system trust store has the root certificate of %s")
+	}
+}
+
+// missing returns the names of the entries of before that after does not have.
+func missing[T any](before, after []T, name func(T) string) (names []string) {
+	for _, entry := range before {
+		if !slices.ContainsFunc(after, func(other T) bool { return name(other) == name(entry) }) {
+			names = append(names, name(entry))
+		}
+	}
+	return names
+}
+
+// uncovered returns the networks of before that no network of after contains.
+func uncovered(before, after []inventory.Network) (names []string) {
+	for _, n := range before {
+		if !slices.ContainsFunc(after, func(other inventory.Network) bool { return other.Bits() <= n.Bits() && other.Contains(n.Addr()) }) {
+			names = append(names, n.String())
+		}
+	}
+	return names
+}
