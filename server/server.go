@@ -118,6 +118,8 @@ type Options struct {
 	CallTimeout time.Duration
 	// ReloadTimeout bounds a reload, also one of all nodes, and a verify. Zero is 60 s.
 	ReloadTimeout time.Duration
+	// VerifyConditions are the types of conditions that a verify reports as differences while they are active.
+	VerifyConditions []inventory.EventType
 	// ShutdownTimeout is how long calls may end by themselves. Zero is 10 s.
 	ShutdownTimeout time.Duration
 }
@@ -193,6 +195,8 @@ type Server struct {
 
 	callTimeout, reloadTimeout, shutdownTimeout time.Duration
 
+	verifyConditions []inventory.EventType
+
 	stop     sync.Once
 	stopping chan struct{} // closed when streams must end
 }
@@ -227,10 +231,11 @@ func New(o Options) (*Server, error) {
 		store: o.Store, leaser: o.Leaser, keys: o.Keys, mirror: o.Mirror, journal: o.Journal, local: o.Local, logger: o.Logger, target: o.Target,
 		webhooks:  o.Webhooks,
 		storeName: cmp.Or(o.StoreName, "etcd"), storeAdmin: o.StoreAdmin, migrator: o.Migrator,
-		callTimeout:     cmp.Or(o.CallTimeout, 5*time.Second),
-		reloadTimeout:   cmp.Or(o.ReloadTimeout, 60*time.Second),
-		shutdownTimeout: cmp.Or(o.ShutdownTimeout, 10*time.Second),
-		stopping:        make(chan struct{}),
+		callTimeout:      cmp.Or(o.CallTimeout, 5*time.Second),
+		reloadTimeout:    cmp.Or(o.ReloadTimeout, 60*time.Second),
+		verifyConditions: o.VerifyConditions,
+		shutdownTimeout:  cmp.Or(o.ShutdownTimeout, 10*time.Second),
+		stopping:         make(chan struct{}),
 	}, nil
 }
 

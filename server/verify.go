@@ -1,10 +1,13 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/api"
@@ -72,6 +75,14 @@ func (s *Server) verified(st *inventory.State, id string, asked []string) *pb.Ve
 		missing("", "no node leads")
 	default:
 		missing("", "%s, which leads, has not answered within %s%s", st.Leader.Name, s.reloadTimeout, cloudTrouble(st))
+	}
+	for _, c := range standingConditions(st) {
+		if slices.Contains(s.verifyConditions, c.Type) {
+			subject := strings.TrimSpace(strings.TrimPrefix(c.Key, string(c.Type)))
+			resp.Differences = append(resp.Differences, &pb.Difference{
+				Type: string(c.Type), Subject: cmp.Or(subject, "cluster"), Node: api.NodeName(c.Node), Message: c.Message, Fix: c.Fix,
+			})
+		}
 	}
 	for _, name := range asked {
 		member := st.Members.Get(name)

@@ -20,6 +20,7 @@ import (
 	"github.com/doproxy/doproxy/certificates"
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/cmd/doproxy/internal/config"
+	"github.com/doproxy/doproxy/cmd/doproxy/internal/failover"
 	"github.com/doproxy/doproxy/election"
 	electionraft "github.com/doproxy/doproxy/election/raft"
 	"github.com/doproxy/doproxy/haproxy"
@@ -328,6 +329,7 @@ func (a *agent) newServer(local server.Local, trail *audit.Trail) (*server.Serve
 		StoreName: a.cfg.Store, Conditions: a.conditions, Webhooks: a.webhooks, Trail: trail, Quotas: a.metrics.quotas,
 		Roles: a.cfg.API.Roles, Worker: a.cfg.HAProxy.Global.User,
 		PageURL: a.pageURL(), Certificate: a.o.Certificate, OnAuthorities: a.reporter.SetAuthorities, Sealer: a.sealer(),
+		VerifyConditions: []inventory.EventType{failover.EventUnavailable, EventTokenMissingScopes},
 	}
 	if len(a.cfg.Token) > 0 {
 		service.Account, service.Preflight = account{a.digitalOcean}, a.preflight

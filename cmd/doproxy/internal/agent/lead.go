@@ -10,6 +10,7 @@ import (
 	"github.com/doproxy/doproxy/certificates"
 	"github.com/doproxy/doproxy/cloud/digitalocean"
 	"github.com/doproxy/doproxy/cmd/doproxy/internal/config"
+	"github.com/doproxy/doproxy/cmd/doproxy/internal/failover"
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/election"
 	"github.com/doproxy/doproxy/fleet"
@@ -103,7 +104,7 @@ func (a *agent) lead(ctx context.Context, term election.Term) error {
 		a.budget.RestoreLimit(r.Usage.APILimit, r.Usage.APIRemaining, r.Usage.APIReset, time.Now())
 	}
 	droplets, err := fleet.New(fleet.Options{
-		Keys: a.keys, UID: state.Meta.UID, Cloud: cloud, Batches: cloud, Sizes: cloud, SSHKeys: cloud,
+		Keys: a.keys, UID: state.Meta.UID, Cloud: defaultKeyCloud{cloud, a.mirror, a.logger}, Batches: cloud, Sizes: cloud, SSHKeys: cloud,
 		Floor:    func() map[string]int64 { return a.mirror.State().Floor },
 		Settings: a.cfg.Fleet,
 	})
@@ -152,7 +153,7 @@ func (a *agent) lead(ctx context.Context, term election.Term) error {
 	return control.Run(ctx, term, term.Created, control.Options{
 		Node: a.cfg.Node, Keys: a.keys, Mirror: a.mirror, Budget: &a.budget, Journal: a.journal,
 		Logger: a.logger, Metrics: a.metrics.control, Wall: a.o.Now,
-	}, droplets, entry, sizes, templates, sites, restarts, webhooks)
+	}, droplets, entry, sizes, templates, sites, restarts, webhooks, failover.New(cloud, members.Members))
 }
 
 // defaultAuthority returns the directory of the authority that issues certificates if the settings name none. With a simulated

@@ -47,7 +47,7 @@ func (a *agent) watchScopes(ctx context.Context, api *digitalocean.Client) {
 func usedFeatures(s *inventory.State) []digitalocean.Feature {
 	features := []digitalocean.Feature{digitalocean.FeatureDroplets}
 	for pool := range s.Pools.Values() {
-		if len(pool.Template.SSHKeys) > 0 {
+		if len(pool.Template.SSHKeys)+len(s.Settings.DefaultSSHKeys()) > 0 {
 			features = append(features, digitalocean.FeatureSSHKeys)
 			break
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,8 +24,9 @@ func (c *commands) verifyCommand() *cobra.Command {
 		Use: "verify", GroupID: GroupCluster,
 		Short: "Compare inventory, DigitalOcean and every HAProxy",
 		Long: `Have the leader compare the inventory with DigitalOcean, and every node with its
-HAProxy, now. Each difference is shown. The exit code is 9 if there is one, or if
-somebody did not answer.`,
+HAProxy, now. Each difference is shown, and so is a reserved IP without failover, a
+name served with the self-signed certificate, and a certificate that cannot be renewed.
+The exit code is 9 if anything is found, or if a node did not respond.`,
 		Example: "  doproxy verify\n  doproxy verify --repair\n  doproxy verify -o json | jq '.differences[].kind'",
 	}
 	cmd.Flags().BoolVar(&req.Repair, "repair", false, "have what differs fixed now rather than when it is due")
@@ -54,10 +56,19 @@ func verifyFailure(res *doproxyv1.VerifyResponse, repair bool) error {
 	var why, fix []string
 	if n > 0 {
 		words := countedAs(n, "difference", "differences")
-		if repair {
+		isRepairable := false
+		for _, d := range cleaned(res).GetDifferences() {
+			isRepairable = isRepairable || d.GetFix() == ""
+			if d.GetFix() != "" && !slices.Contains(fix, d.GetFix()) {
+				fix = append(fix, d.GetFix())
+			}
+		}
+		switch {
+		case !isRepairable:
+		case repair:
 			words += ", being fixed"
 			fix = append(fix, "see with `doproxy verify` in a moment whether they are gone, and with `doproxy status` what holds the rest up")
-		} else {
+		default:
 			fix = append(fix, "have them fixed now with `doproxy verify --repair`")
 		}
 		why = append(why, words)
