@@ -106,6 +106,9 @@ func (r *rebuilding) plan(ctx context.Context, listing inventory.Listing, known 
 			droplets++
 		}
 	}
+	if _, hasMeta := r.there[keys.Meta()]; droplets > 0 && !hasMeta && r.tagged == nil {
+		return r.onlyMeta(known, droplets), nil
+	}
 	if droplets > 0 {
 		return nil, notEmpty(fmt.Sprintf("the records of %d droplets", droplets))
 	}
@@ -160,6 +163,16 @@ func (r *rebuilding) plan(ctx context.Context, listing inventory.Listing, known 
 	}
 	r.meta = inventory.Op{Key: keys.Meta(), Value: value}
 	return resp, nil
+}
+
+// onlyMeta writes the remembered meta record into a store that has lost nothing else, as after `doproxy store delete meta`.
+func (r *rebuilding) onlyMeta(known *inventory.State, droplets int) *pb.RebuildResponse {
+	r.meta = inventory.Overwrite(r.s.keys, known.Meta, 0)
+	resp := &pb.RebuildResponse{Droplets: int32(droplets)}
+	for _, p := range known.SortedPools() {
+		resp.Pools = append(resp.Pools, api.PoolSummary(known.Meta, p, nil, api.PoolETag(known.Meta, p)))
+	}
+	return resp
 }
 
 // adopting has the pools that are there, which the nodes' configuration defines, want
@@ -217,7 +230,27 @@ func (r *rebuilding) remembered(known *inventory.State) []*pb.Pool {
 			r.txn.Add(inventory.Put(keys, &next))
 		}
 	}
+	r.putCredentials(known)
 	return out
+}
+
+// putCredentials writes back the tokens, client certificates and ACME account that the node remembers, unless the store has others at their
+// keys. The leader replaces the account if this store cannot open its secret. Nodes write site certificates back from their disks.
+func (r *rebuilding) putCredentials(known *inventory.State) {
+	put := func(record inventory.Record) {
+		if op := inventory.Overwrite(r.s.keys, record, 0); r.there[op.Key].Mod == 0 {
+			r.txn.Add(inventory.Guard{Key: op.Key}, op)
+		}
+	}
+	for token := range known.Tokens.Values() {
+		put(token)
+	}
+	for certificate := range known.Certificates.Values() {
+		put(certificate)
+	}
+	if known.ACMEAccount != nil {
+		put(known.ACMEAccount)
+	}
 }
 
 // deleteRollouts deletes the rollouts, generations and staged backends of other pools that have the names of remembered ones.

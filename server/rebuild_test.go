@@ -15,6 +15,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server"
 )
 
 // lose deletes every record of the store, and waits until the first node knows.
@@ -169,4 +170,53 @@ func TestRebuildWhatIsNotRemembered(t *testing.T) {
 	c.commit(inventory.Txn{Ops: []inventory.Op{{Key: keys.Meta(), Value: []byte(`{"uid":"x","schema":99}`)}}})
 	_, err = client.Rebuild(ctx, &pb.RebuildRequest{Uid: lost})
 	wantProblem(t, err, codes.FailedPrecondition, api.ReasonRecordUnreadable)
+}
+
+// TestRebuildKeepsCredentials: tokens, client certificates and the ACME account that the node remembers are written back.
+func TestRebuildKeepsCredentials(t *testing.T) {
+	c, s := newSecured(t, server.Options{})
+	uid := c.meta().UID
+	s.issue(t, "alice", pb.Role_ROLE_VIEWER)
+	must(s.access.CreateToken(t.Context(), &pb.CreateTokenRequest{Token: &pb.Token{Name: "tokens/ci", Role: pb.Role_ROLE_VIEWER}}))
+	c.write(func(txn *inventory.Txn) {
+		txn.Add(inventory.Put(keys, &inventory.ACMEAccount{Secret: []byte{1}, Key: []byte{2}, Thumbprint: "ab12"}))
+	})
+	before := c.contents()
+	c.lose()
+	must(c.nodes[0].cluster.Rebuild(t.Context(), &pb.RebuildRequest{Uid: uid}))
+	after, found := c.contents(), 0
+	for key, value := range before {
+		name := strings.TrimPrefix(key, keys.Prefix())
+		if name == "acme" || name == "tokens/ci" || strings.HasPrefix(name, "certificates/") {
+			if found++; after[key] != value {
+				t.Errorf("%s is %q, want %q", name, after[key], value)
+			}
+		}
+	}
+	if found != 3 {
+		t.Errorf("the store had %d of 3 records", found)
+	}
+}
+
+// TestRebuildOnlyMeta: if only the meta record was deleted, a rebuild writes that again and leaves the rest.
+func TestRebuildOnlyMeta(t *testing.T) {
+	c := newCluster(t, 1)
+	c.apply(webPool())
+	c.serving(2)
+	before := c.contents()
+	uid := c.meta().UID
+	c.commit(inventory.Txn{Ops: []inventory.Op{{Key: keys.Meta(), Delete: true}}})
+	_, err := c.nodes[0].cluster.Rebuild(t.Context(), &pb.RebuildRequest{Uid: "0123456789ab"})
+	if err == nil {
+		t.Error("the droplets were given to another cluster")
+	}
+	done := must(c.nodes[0].cluster.Rebuild(t.Context(), &pb.RebuildRequest{Uid: uid}))
+	if done.Droplets != 2 || len(done.Pools) != 1 {
+		t.Errorf("rebuilt %v", done)
+	}
+	for _, key := range []string{keys.Meta(), keys.Pool("web"), keys.Droplet("web", "web-0")} {
+		if got := c.contents()[key]; got != before[key] {
+			t.Errorf("%s is %s, want %s", key, got, before[key])
+		}
+	}
 }
