@@ -24,6 +24,10 @@ type Call struct {
 	OutlivesTerm bool
 	// Cause is the request or decision that the call carries out. The log has it with the call; nil is none.
 	Cause *inventory.Cause
+	// Share names the part of the account's requests from which the call is paid; empty is no limit. A call in Plan.Calls is not started
+	// while its share is used up, and the controller plans again when it is not. Requests is how many the call sends, if more than one.
+	Share    string
+	Requests int
 
 	kind  string
 	attrs []any

@@ -55,6 +55,8 @@ type View struct {
 	State *inventory.State
 	// Budget is what the account lets each class of calls do now; nil is no bound.
 	Budget *cloud.Allowances
+	// Shares says what each Call.Share has left of that.
+	Shares *Shares
 }
 
 // Plan is what to do next. All of it is safe to do in part.

@@ -45,6 +45,7 @@ type Runner struct {
 	written    inventory.Revision // of the last own write: a state to plan from has it
 	failures   int                // of commits, in a row
 	conditions conditions
+	shares     *Shares          // nil without a budget
 	planned    *inventory.State // of the last plan; nil before the first
 	isUnused   bool             // the last plan has reported on a state that has nothing for the controller
 
@@ -59,10 +60,14 @@ type Runner struct {
 func NewRunner(o Options, c Controller, term Committer, began inventory.Revision, runtime Runtime) *Runner {
 	o = o.withDefaults()
 	now := runtime.Now()
+	var shares *Shares
+	if o.Budget != nil {
+		shares = &Shares{byName: map[string]*share{}}
+	}
 	return &Runner{
 		options: o, controller: c, term: term, runtime: runtime, publish: func(Report, []inventory.Condition) {},
 		isVoid: func(*inventory.State) bool { return false },
-		began:  now, written: began, outliving: context.Background(),
+		began:  now, written: began, outliving: context.Background(), shares: shares,
 		conditions: newConditions(o.Mirror.State().Report, now, c.ConditionMemory),
 	}
 }
@@ -77,10 +82,14 @@ func (r *Runner) Pass(ctx context.Context) (next, earliest time.Time) {
 	if plan.Report != nil {
 		r.report(*plan.Report)
 	}
-	for _, c := range plan.Calls {
-		r.start(ctx, c)
-	}
 	next = plan.Next
+	for _, c := range plan.Calls {
+		if left, more := r.shares.Left(c.Share, r.runtime.Now()); left >= c.requests() {
+			r.start(ctx, c)
+		} else if next.IsZero() || more.Before(next) {
+			next = more
+		}
+	}
 	complete := true
 	for _, g := range plan.Groups {
 		err := r.commit(ctx, g)
@@ -113,7 +122,7 @@ func (r *Runner) plan(ctx context.Context) (Plan, bool) {
 	}
 	defer r.observe("plan", time.Now(), nil)
 	now := r.runtime.Now()
-	view := View{Began: r.began, Now: now, WallAhead: r.runtime.Wall().Sub(now), State: state}
+	view := View{Began: r.began, Now: now, WallAhead: r.runtime.Wall().Sub(now), State: state, Shares: r.shares}
 	if r.options.Budget != nil {
 		view.Budget = r.options.Budget.Allowances(time.Now()).InClock(r.runtime.At)
 	}
@@ -178,6 +187,7 @@ func (r *Runner) start(ctx context.Context, c Call) {
 		r.unrecorded = r.unrecorded || c.OutlivesTerm
 		return
 	}
+	r.shares.spend(c, now)
 	if c.OutlivesTerm {
 		ctx = r.outliving
 		r.outlivingLeft++

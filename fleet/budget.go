@@ -54,17 +54,22 @@ func (p *shared) reportBudgetUsed(c cloud.Class, what string) {
 // now. What does not fit is planned again when a call is over.
 func (p *planner) budgetDeletes() {
 	p.planBatches()
+	p.applyShares()
 	p.freeCalls = max(0, p.Settings.CallParallel-len(p.f.calling))
-	p.out.Deletes = p.firstFree(p.out.Deletes)
+	if len(p.out.Gets) > 0 && p.f.gets == 0 && p.freeCalls > 0 && p.Settings.CallParallel > 1 { // calls that hang must not keep gets out
+		p.freeCalls--
+		defer func() { p.freeCalls++ }()
+	}
+	p.out.Deletes = longestWaiting(p.out.Deletes, p.freeCalls, itself, p.f.lastDelete)
 	p.out.Deletes = p.out.Deletes[:p.reserveCalls(cloud.Delete, len(p.out.Deletes), "deletes")]
 	p.freeCalls -= len(p.out.Deletes)
-	p.out.tagChecks = p.firstFree(p.out.tagChecks)
+	p.out.tagChecks = longestWaiting(p.out.tagChecks, p.freeCalls, itself, p.f.lastGet)
 	p.out.tagChecks = p.out.tagChecks[:p.reserveCalls(cloud.Delete, len(p.out.tagChecks), "deletes")]
 	p.freeCalls -= len(p.out.tagChecks)
-	p.out.Adopts = p.out.Adopts[:min(len(p.out.Adopts), p.freeCalls)]
+	p.out.Adopts = longestWaiting(p.out.Adopts, p.freeCalls, taggedID, p.f.lastTag)
 	p.out.Adopts = p.out.Adopts[:p.reserveCalls(cloud.Delete, len(p.out.Adopts), "tags")]
 	p.freeCalls -= len(p.out.Adopts)
-	p.out.PowerOns = p.firstFree(p.out.PowerOns)
+	p.out.PowerOns = longestWaiting(p.out.PowerOns, p.freeCalls, itself, func(id int64) time.Time { return p.f.poweredOn[id] })
 	p.out.PowerOns = p.out.PowerOns[:p.reserveCalls(cloud.Create, len(p.out.PowerOns), "powering on droplets")]
 	p.freeCalls -= len(p.out.PowerOns)
 }
@@ -85,7 +90,8 @@ func (p *shared) budgetReads() {
 		return slices.Contains(p.out.Deletes, id) || slices.Contains(p.out.tagChecks, id)
 	})
 	p.freeCalls = min(p.freeCalls, p.Settings.GetParallel-p.f.gets)
-	p.out.Gets = p.firstFree(p.out.Gets)
+	inShare := p.withinShare(shareGets, cloud.Poll, len(p.out.Gets)+len(p.out.tagChecks), 1) - len(p.out.tagChecks)
+	p.out.Gets = longestWaiting(p.out.Gets, min(p.freeCalls, inShare), itself, p.f.lastGet)
 	p.out.Gets = p.out.Gets[:p.reserveCalls(class, len(p.out.Gets), "gets")]
 	p.out.Gets = append(p.out.Gets, p.out.tagChecks...)
 	if p.out.Prices {
@@ -94,12 +100,6 @@ func (p *shared) budgetReads() {
 	if p.out.SSHKeys {
 		p.out.SSHKeys = p.reserveCalls(cloud.Poll, 1, "SSH keys") == 1
 	}
-}
-
-func (p *shared) firstFree(ids []int64) []int64 {
-	slices.Sort(ids)
-	ids = slices.Compact(ids)
-	return ids[:min(len(ids), max(0, p.freeCalls))]
 }
 
 // stretchInterval makes the time between two lists longer when few calls are left.

@@ -15,18 +15,23 @@ func (c *controller) calls(s *inventory.State, d Decision) (all []control.Call) 
 	f := c.facts
 	causes := c.deleteCauses(s, d.Deletes)
 	for _, id := range d.Deletes {
-		call := control.NewCallFor("delete droplet", id, f.StartDelete, c.sendDelete, f.EndDelete, "id", id)
-		call.Cause = causes[id]
+		call := control.NewCallFor("delete droplet", id, f.StartDelete, c.sendDelete, doubtNotFound(c, itself, f.EndDelete), "id", id)
+		call.Cause, call.Share = causes[id], shareDeletes
 		all = append(all, call)
 	}
 	for _, step := range d.BatchSteps {
 		all = append(all, c.batchStep(s, step))
 	}
 	for _, id := range d.Gets {
-		all = append(all, control.NewCallFor("get droplet", id, f.StartGet, c.Cloud.Get, f.EndGet, "id", id))
+		call := control.NewCallFor("get droplet", id, f.StartGet, c.Cloud.Get, doubtNotFound(c, itself, f.EndGet), "id", id)
+		call.Share = shareGets
+		all = append(all, call)
 	}
 	for _, a := range d.Adopts {
-		all = append(all, control.NewCallFor("tag droplet", a, f.StartAdopt, c.sendAdopt, f.EndAdopt, "id", a.ID, "pool", a.Pool))
+		call := control.NewCallFor("tag droplet", a, f.StartAdopt, c.sendAdopt, doubtNotFound(c, taggedID, f.EndAdopt),
+			"id", a.ID, "pool", a.Pool)
+		call.Share, call.Requests = shareTags, requestsPerTag
+		all = append(all, call)
 	}
 	for _, id := range d.PowerOns {
 		all = append(all, control.NewCallFor("power on droplet", id, f.StartPowerOn, c.sendPowerOn, f.EndPowerOn, "id", id))

@@ -79,6 +79,7 @@ func (c *controller) plan(v control.View) control.Plan {
 	c.facts.observeCanaries(v.State, v.Now)
 	c.facts.observeStagedBackends(v.State, v.Now)
 	in := Input{Now: v.Now, Ahead: v.WallAhead, Settings: c.Settings, UID: c.UID, State: v.State, Facts: c.facts, Budget: v.Budget}
+	in.shares = v.Shares
 	if c.Floor != nil {
 		in.Floor = c.Floor()
 	}

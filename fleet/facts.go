@@ -281,7 +281,9 @@ func (f *Facts) Prune(s *inventory.State) {
 	}
 	for id, i := range f.tagged {
 		_, ok := recorded[id]
-		if ok && listed(id) || !ok && !importing(s, id) || i.unconfirmed && confirmedImport(s, id) {
+		// Its backoff must last for as long as the list asks for the call.
+		isTagged := listed(id) && f.List.Sent.After(i.at) && f.List.byID[id].Pool != ""
+		if isTagged && (ok || !importing(s, id)) || !ok && !listed(id) && !importing(s, id) || i.unconfirmed && confirmedImport(s, id) {
 			delete(f.tagged, id)
 		}
 	}

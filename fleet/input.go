@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -23,6 +24,7 @@ type Input struct {
 	// restored from an older copy.
 	Floor map[string]int64
 
+	shares  *control.Shares
 	isWhole bool // no droplet rests, which changes no decision; see resting.go
 }
 

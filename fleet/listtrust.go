@@ -102,9 +102,5 @@ func (v *view) countListDue() (n int) {
 
 // isListDue says whether the cloud's list should have a droplet. One that has just begun to serve or to drain is no newer for that.
 func (in *Input) isListDue(d *inventory.Droplet) bool {
-	existed := d.Since
-	if !d.Active.IsZero() && d.Active.Before(existed) {
-		existed = d.Active
-	}
-	return d.ID != 0 && d.Phase != inventory.Deleting && in.Facts.List.Sent.After(in.recordedTime(existed).Add(in.Settings.ListLag))
+	return d.ID != 0 && d.Phase != inventory.Deleting && in.Facts.List.Sent.After(in.recordedTime(existsSince(d)).Add(in.Settings.ListLag))
 }

@@ -48,7 +48,9 @@ func (pp *poolDraft) compareWithList(m *dropletDraft, c *cloud.Droplet) {
 	} else if c.Pool == "" {
 		pp.out.addCondition("untagged "+m.d.Name, EventDropletUntagged, m.d.Pool, m.d.Name, "it lost the tag of its pool at "+
 			"DigitalOcean and gets it again")
-		pp.requestTags(cloud.AdoptRequest{ID: c.ID, Pool: m.d.Pool})
+		if i := pp.f.tagged[c.ID]; !i.done || pp.f.List.Sent.After(i.at.Add(pp.Settings.ListLag)) { // an earlier list may lack the new tag
+			pp.requestTags(cloud.AdoptRequest{ID: c.ID, Pool: m.d.Pool})
+		}
 	}
 	if m.d.Phase == inventory.Serving {
 		pp.listed.drifts = append(pp.listed.drifts, drifts...)

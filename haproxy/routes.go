@@ -48,7 +48,8 @@ func Routes(backends []Backend) []Route {
 }
 
 func compareRoutes(a, b Route) int {
-	return cmp.Or(compareHosts(a.Host, b.Host), len(b.Path)-len(a.Path), strings.Compare(a.Path, b.Path), strings.Compare(a.Backend, b.Backend))
+	return cmp.Or(compareHosts(a.Host, b.Host), len(b.Path)-len(a.Path), strings.Compare(a.Path, b.Path),
+		strings.Compare(a.Backend, b.Backend))
 }
 
 // orAny returns one empty pattern in place of none.

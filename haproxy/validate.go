@@ -186,8 +186,8 @@ func (v *validation) backend(b *Backend) {
 			"must be a path such as /api: it starts with / and has no //, blank, quote, backslash, #, ? or control character")
 	}
 	for _, r := range b.PendingRoutes {
-		v.check((r.Host == "" || hostName(strings.TrimPrefix(r.Host, "*."))) && (r.Path == "" || uri(r.Path)), at("pending_routes"), r.Host+r.Path,
-			"must be a host and a path as hosts and paths have them")
+		v.check((r.Host == "" || hostName(strings.TrimPrefix(r.Host, "*."))) && (r.Path == "" || uri(r.Path)), at("pending_routes"),
+			r.Host+r.Path, "must be a host and a path as hosts and paths have them")
 	}
 	v.check(b.StickyCookie == "" || word(b.StickyCookie, 64), at("sticky_cookie"), b.StickyCookie, "must be the name of a cookie")
 	v.check(b.Locality == "" || slices.Contains(inventory.Localities, b.Locality), at("locality"), b.Locality,

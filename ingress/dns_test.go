@@ -190,6 +190,14 @@ func TestPlanDNS(t *testing.T) {
 			s.Facts.StartDelete(c, ago(time.Second))
 			s.Facts.EndDelete(c, answer(ago(time.Second), ago(500*time.Millisecond), control.None{}, cloud.ErrNotFound))
 		}, "www.example.com [192.0.2.2#2, 192.0.2.3#3]"},
+		{"a new leader does not believe a 404 about a record that may be new", func(s *scene) {
+			s.Facts.Term = ago(10 * time.Second)
+			leaving(s.dns(web1, web2, web3), 0, ago(2*time.Second))
+			s.ails("lb-1", "failed", ago(3*time.Second))
+			c := Change{www, cloud.DNSRecord{ID: 1}}
+			s.Facts.StartDelete(c, ago(time.Second))
+			s.Facts.EndDelete(c, answer(ago(time.Second), ago(500*time.Millisecond), control.None{}, cloud.ErrNotFound))
+		}, "records www.example.com"},
 		{"fit again before it was deleted", func(s *scene) { leaving(s.dns(web1, web2, web3), 0, ago(2*time.Second)) },
 			"www.example.com [192.0.2.1#1, 192.0.2.2#2, 192.0.2.3#3]"},
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -18,6 +19,8 @@ type Input struct {
 	Facts *Facts // that have seen State
 	// Budget is what the account lets each class of calls do now; nil is no bound.
 	Budget *cloud.Allowances
+
+	shares *control.Shares
 }
 
 // Decision is what to do next: commit each group's writes, then make its create;
@@ -40,6 +43,8 @@ type Decision struct {
 	// Differences what it found.
 	Verified    string
 	Differences []inventory.Difference
+
+	listShares map[string]string // the share of each of Names that has one, by FQDN
 }
 
 // Group is one transaction, and what may be done once it is committed.

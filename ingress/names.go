@@ -132,8 +132,9 @@ func (p *planner) listRecords(d *namePlan) {
 		next = p.now
 	case f.listFailures > 0:
 		next = f.listEnded.Add(max(time.Second, p.Settings.backoff(f.listFailures)))
-	case d.urgent:
-		next, class = f.listEnded.Add(time.Second), cloud.Failover
+	case d.urgent && p.waitUntil(f.listEnded.Add(time.Second)) && p.spendShare(shareDNSLists):
+		p.out.Names, p.out.listShares[d.FQDN] = append(p.out.Names, d.Name), shareDNSLists
+		return
 	}
 	if p.waitUntil(next) && p.spendCall(class) {
 		p.out.Names = append(p.out.Names, d.Name)
@@ -196,7 +197,8 @@ func (p *planner) resolveCreates(d *namePlan) {
 			}
 			continue
 		}
-		d.urgent = true
+		// Lists come each second, but after repeated failures only when one can show that the create had no effect.
+		d.urgent = d.urgent || d.f.creates[r.Address].failures < 2 || p.waitUntil(p.visibleAfter(r.Asked).Add(time.Millisecond))
 		if l := d.f.list; l != nil && (!ok || l.sent.After(o.ended)) {
 			if id := d.findUnrecorded(r.Address); id != 0 {
 				p.recordCreated(d, r, id)

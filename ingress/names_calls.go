@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -36,7 +37,7 @@ func (p *planner) deleteLeaving(d *namePlan) {
 			p.condition(key, EventDNSFailing, r.Node, fmt.Sprintf("%s: %s cannot be deleted, and is tried again: %s", d.FQDN, text(r), del.message))
 		case p.now.Sub(d.f.list.sent) > p.Settings.ListFresh || !d.f.list.sent.After(del.ended):
 			d.urgent = true
-		case p.spendCall(cloud.Failover):
+		case p.spendShare(shareDNSDeletes):
 			p.out.Deletes = append(p.out.Deletes, Change{d.Name, cloud.DNSRecord{ID: r.ID}})
 		}
 	}
@@ -131,7 +132,7 @@ func (p *planner) addRecord(d *namePlan, a netip.Addr, node string) {
 			return
 		}
 	}
-	if d.findUnrecorded(a) != 0 || !p.admitCreate(d, a, node) || !p.spendCall(cloud.Failover) {
+	if d.findUnrecorded(a) != 0 || !p.admitCreate(d, a, node) || !p.spendShare(shareDNSWrites) {
 		return
 	}
 	r := inventory.DNSRecord{Address: a, Node: node, Asked: p.now, Since: p.now}
@@ -162,7 +163,7 @@ func (p *planner) admitCreate(d *namePlan, a netip.Addr, node string) bool {
 		p.condition(fmt.Sprintf("dns %s %s", d.FQDN, a), EventDNSWaiting, node, what+" is to be added, and "+whyPaused).Fix =
 			inventory.ResumeFix("")
 		return false
-	case b.failures > 0 && !d.f.eager && !p.waitUntil(b.last.Add(p.Settings.backoff(b.failures))):
+	case b.failures > 0 && !d.f.eager && !p.waitUntil(b.last.Add(control.Backoff(b.failures, p.Settings.RetryMin, createPause))):
 		return false
 	}
 	if last := d.f.lately[a]; len(last) == createsHourly && p.now.Sub(last[0]) < time.Hour {
@@ -198,7 +199,7 @@ func (p *planner) correctTTLs(d *namePlan) {
 				continue
 			}
 		}
-		if p.spendCall(cloud.Failover) {
+		if p.spendShare(shareDNSWrites) {
 			x.TTL = d.ttl
 			p.out.TTLs = append(p.out.TTLs, Change{d.Name, x})
 		}

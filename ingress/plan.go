@@ -23,6 +23,8 @@ func Plan(in Input) Decision {
 		statuses: map[string]nodeStatus{},
 		unread:   map[string]bool{},
 		plans:    map[netip.Addr]*plan{},
+		shared:   map[string]int{},
+		out:      Decision{listShares: map[string]string{}},
 	}
 	if p.isDistrusted() {
 		p.out.Held = true
@@ -55,6 +57,7 @@ type planner struct {
 	unread   map[string]bool // records set aside: ip/<address>, dns/<fqdn>
 	lost     bool            // the settings cannot be read, so nothing is forgotten on their word
 	spent    int             // calls planned
+	shared   map[string]int  // those of them that have a share, by its name
 
 	plans   map[netip.Addr]*plan
 	doubles map[string][]inventory.Duplicate // by node, those that were asked for
@@ -161,6 +164,16 @@ func (p *planner) spendCall(class cloud.Class) bool {
 	}
 	p.spent++
 	return true
+}
+
+// spendShare is spendCall for an urgent call that its share must have room for.
+func (p *planner) spendShare(name string) bool {
+	if left, more := p.shares.Left(name, p.now); left <= p.shared[name] {
+		p.planAgainAt(more)
+		return false
+	}
+	p.shared[name]++
+	return p.spendCall(cloud.Failover)
 }
 
 // listAddresses lists all reserved IPs when that is due.

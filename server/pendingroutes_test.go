@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -14,7 +12,7 @@ import (
 // routed returns a pool with a desired size that takes hosts, separated by spaces.
 func routed(name string, desired int32, hosts string) *pb.Pool {
 	p := webPool()
-	p.Name, p.HostnamePrefix, p.Min, p.Desired = "pools/"+name, "", 0, proto.Int32(desired)
+	p.Name, p.HostnamePrefix, p.Min, p.Desired = "pools/"+name, "", 0, new(desired)
 	p.Backend = &pb.Backend{Hosts: strings.Fields(hosts)}
 	return p
 }

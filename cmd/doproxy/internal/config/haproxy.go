@@ -117,7 +117,7 @@ func (r *resolver) setBinds(h *HAProxy) {
 }
 
 // addIPv6Binds adds [::] to the binds that the file leaves at their defaults. The IPv4 binds stay, so that IPv4 clients keep plain IPv4
-// addresses and a reload keeps their sockets. A list in the file without an IPv6 address keeps the other one on IPv4 too: clients need both.
+// addresses and a reload keeps their sockets. An explicit list without IPv6 keeps the other one on IPv4 too: clients need both.
 func (r *resolver) addIPv6Binds(h *HAProxy) {
 	f := r.file.HAProxy
 	hasIPv6 := func(address string) bool { return strings.Count(address, ":") > 1 }
