@@ -158,8 +158,7 @@ type Backend struct {
 	// stands for itself and all below it. If both are given, both must match. See Routes.
 	Hosts []string
 	Paths []string
-	// PendingRoutes are requests for Hosts and Paths that other backends keep for now.
-	PendingRoutes []inventory.PendingRoute `json:",omitempty"`
+	pendingRoutes
 	// RedirectHosts are those of Hosts whose clients are sent to the first one, and HTTPSOnly sends clients to HTTPS.
 	RedirectHosts []string
 	HTTPSOnly     bool

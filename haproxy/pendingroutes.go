@@ -6,6 +6,9 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
+// pendingRoutes are requests for a backend's hosts and paths that other backends keep for now. Templates see them only in the routes.
+type pendingRoutes []inventory.PendingRoute
+
 // withPendingRoutes returns the declared routes, changed so that the requests of pending routes go to the backends that keep them. All
 // other requests go where they are declared to, also those that a kept route would shadow.
 func withPendingRoutes(declared []Route, backends []Backend) []Route {
@@ -13,7 +16,7 @@ func withPendingRoutes(declared []Route, backends []Backend) []Route {
 	pending, isHTTP := map[string]routeTable{}, map[string]bool{}
 	for i := range backends {
 		b, first := &backends[i], len(kept)
-		for _, r := range b.PendingRoutes {
+		for _, r := range b.pendingRoutes {
 			kept = append(kept, Route{r.Host, r.Path, r.From})
 		}
 		pending[b.Name], isHTTP[b.Name] = newRouteTable(kept[first:]), b.TCPPort == 0

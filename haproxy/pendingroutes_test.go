@@ -12,7 +12,7 @@ func withPending(before, after []Backend, keeps func(from, to string) bool) []Ba
 	pending := PendingRoutes(before, after, keeps)
 	after = slices.Clone(after)
 	for i := range after {
-		after[i].PendingRoutes = pending[after[i].Name]
+		after[i].pendingRoutes = pending[after[i].Name]
 	}
 	return after
 }
@@ -35,7 +35,7 @@ func TestPendingRoutesKeepRequests(t *testing.T) {
 			declared := draw()
 			after := withPending(before, declared, keeps)
 			ready := slices.Clone(after)
-			ready[2].PendingRoutes = nil
+			ready[2].pendingRoutes = nil
 			was, claims := newRouteTable(Routes(before)), newRouteTable(Routes(declared))
 			is, later := newRouteTable(Routes(after)), newRouteTable(Routes(ready))
 			for _, host := range []string{"a.test", "b.a.test", "z.a.test", "any.test", "z.test", "c", "d"} {

@@ -14,7 +14,7 @@ func RoutedBackends(pools inventory.Pools) (all []Backend) {
 	for p := range pools.Values() {
 		all = append(all, Backend{
 			Name: p.Name, Hosts: p.Backend.ClientHosts(), RedirectHosts: p.Backend.RedirectHosts, Paths: p.Backend.Paths,
-			PendingRoutes: p.PendingRoutes, TCPPort: p.Backend.TCPPort,
+			pendingRoutes: p.PendingRoutes, TCPPort: p.Backend.TCPPort,
 		})
 	}
 	return all

@@ -21,7 +21,7 @@ type Route struct {
 // Routes returns the ways into backends, the most specific first: an exact host comes before one with a star, the longer
 // of two of those before the shorter, and any host last; for one host the longer path comes first. The first route that
 // matches a request is the one that counts. Where two backends have the same route, it is that of the first by name; one
-// that has the path "/" comes before one that has no path. The requests of a backend's PendingRoutes go to the backends that keep them.
+// that has the path "/" comes before one that has no path. The requests of a backend's pending routes go to the backends that keep them.
 // Nothing else decides where a request goes.
 func Routes(backends []Backend) []Route {
 	var all []Route
@@ -41,7 +41,7 @@ func Routes(backends []Backend) []Route {
 		all[i].Path = strings.TrimSuffix(all[i].Path, "/") // of "/" alone
 	}
 	all = slices.CompactFunc(all, func(a, b Route) bool { return a.key() == b.key() })
-	if slices.ContainsFunc(backends, func(b Backend) bool { return len(b.PendingRoutes) > 0 }) {
+	if slices.ContainsFunc(backends, func(b Backend) bool { return len(b.pendingRoutes) > 0 }) {
 		return withPendingRoutes(all, backends)
 	}
 	return all

@@ -83,7 +83,7 @@ func (w *owner) convergeRoutes(ctx context.Context, target *Config) error {
 func (r *routesInMemory) tableOf(backends []Backend) routeTable {
 	isSame := slices.EqualFunc(r.backends, backends, func(a, b Backend) bool {
 		return a.Name == b.Name && slices.Equal(a.Hosts, b.Hosts) && slices.Equal(a.Paths, b.Paths) &&
-			slices.Equal(a.PendingRoutes, b.PendingRoutes)
+			slices.Equal(a.pendingRoutes, b.pendingRoutes)
 	})
 	if !isSame || r.wanted == nil {
 		r.backends, r.wanted = backends, newRouteTable(Routes(backends))

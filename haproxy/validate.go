@@ -185,7 +185,7 @@ func (v *validation) backend(b *Backend) {
 		v.check(uri(p) && !strings.Contains(p, "?") && !strings.Contains(p, "//"), at("paths"), p,
 			"must be a path such as /api: it starts with / and has no //, blank, quote, backslash, #, ? or control character")
 	}
-	for _, r := range b.PendingRoutes {
+	for _, r := range b.pendingRoutes {
 		v.check((r.Host == "" || hostName(strings.TrimPrefix(r.Host, "*."))) && (r.Path == "" || uri(r.Path)), at("pending_routes"),
 			r.Host+r.Path, "must be a host and a path as hosts and paths have them")
 	}

@@ -43,7 +43,7 @@ func Wanted(base Config, pools inventory.Pools, droplets inventory.Droplets) Con
 			RedirectHosts:   p.Backend.RedirectHosts,
 			HTTPSOnly:       p.Backend.HTTPSOnly,
 			Paths:           p.Backend.Paths,
-			PendingRoutes:   p.PendingRoutes,
+			pendingRoutes:   p.PendingRoutes,
 			MaxConn:         p.Backend.MaxConn,
 			TimeoutServer:   time.Duration(p.Backend.Timeout),
 			StickyCookie:    p.Backend.StickyCookie,

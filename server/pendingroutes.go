@@ -26,10 +26,11 @@ func (s *Server) planRoutes(st *inventory.State, next []*inventory.Pool) routePl
 	for _, p := range next {
 		plan.pools.Set(p.Name, p)
 	}
-	plan.after = haproxy.RoutedBackends(plan.pools)
-	for i := range plan.after {
-		plan.after[i].PendingRoutes = nil
+	declared := plan.pools
+	for name := range plan.pools.Keys() {
+		declared.Set(name, plan.record(name)) // none is pending yet
 	}
+	plan.after = haproxy.RoutedBackends(declared)
 	plan.pending = haproxy.PendingRoutes(plan.before, plan.after, func(from, to string) bool {
 		taker := plan.pools.Get(to)
 		isStarting := len(taker.PendingRoutes) > 0 || !plan.serves(to)
