@@ -50,6 +50,11 @@ type DropletView struct {
 	UserData  string    `json:"user_data,omitempty"`
 	Behaviour Behaviour `json:"behaviour"`
 	Load      Load      `json:"load"`
+	// SSHKeys are the ids of the keys that it was created with.
+	SSHKeys []int `json:"ssh_keys,omitempty"`
+	// RootPasswordExpired is set for a droplet that was created without an SSH key. DigitalOcean emails a root password for it, which
+	// must be changed at the first login. Until then, package scripts that call chfn, su or sudo as root fail.
+	RootPasswordExpired bool `json:"root_password_expired,omitempty"`
 }
 
 func (d *droplet) view() DropletView {
@@ -57,6 +62,7 @@ func (d *droplet) view() DropletView {
 		ID: d.ID, Name: d.Name, Status: d.Status, Address: d.Private.String(), Region: d.Region,
 		Size: d.Size, Tags: orEmpty(slices.Clone(d.Tags)), App: "closed", Deleting: !d.GoneAt.IsZero(),
 		Image: d.Image.Name, CreatedAt: d.Created.UTC(), UserData: d.UserData, Behaviour: d.Behaviour, Load: d.Load,
+		SSHKeys: slices.Clone(d.Keys), RootPasswordExpired: len(d.Keys) == 0,
 	}
 	if d.Public.IsValid() {
 		v.Public = d.Public.String()

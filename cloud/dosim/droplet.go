@@ -26,6 +26,7 @@ type droplet struct {
 	Features  []string
 	Snapshots []int
 	UserData  string
+	Keys      []int `json:",omitempty"` // the ids of the SSH keys that it was created with
 	Private   netip.Addr
 	Public    netip.Addr // the zero Addr when it was not wanted
 	IPv6      netip.Addr

@@ -7,10 +7,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // maxNames is how many droplets one call creates.
 const maxNames = 10
+
+// maxUserData is the size limit of user data, in bytes.
+const maxUserData = 64 << 10
 
 var (
 	hostname = regexp.MustCompile(`^[a-zA-Z0-9]?[a-z0-9A-Z.\-]*[a-z0-9A-Z]$`)
@@ -45,7 +49,7 @@ func (s *Sim) createDroplets(r *request) answer {
 	if body.Name != nil {
 		names = []string{*body.Name}
 	}
-	if refused, bad := s.checkCreate(&body, names); bad {
+	if refused, bad := s.checkCreate(&body, names, r.now); bad {
 		return refused
 	}
 	droplets := []dropletBody{}
@@ -68,7 +72,7 @@ func (s *Sim) createDroplets(r *request) answer {
 }
 
 // checkCreate refuses what DigitalOcean refuses, in its words.
-func (s *Sim) checkCreate(body *createDropletBody, names []string) (answer, bool) {
+func (s *Sim) checkCreate(body *createDropletBody, names []string, now time.Time) (answer, bool) {
 	switch {
 	case body.Name != nil && body.Names != nil:
 		return unprocessable("You specified both name and names."), true
@@ -81,6 +85,9 @@ func (s *Sim) checkCreate(body *createDropletBody, names []string) (answer, bool
 		if len(n) > 255 || !hostname.MatchString(n) {
 			return unprocessable("Name Only valid hostname characters are allowed. (a-z, A-Z, 0-9, . and -)"), true
 		}
+	}
+	if len(body.UserData) > maxUserData {
+		return unprocessable("User data is too large (maximum is 64 KiB)."), true
 	}
 	if body.Region == "" {
 		body.Region = mainRegion
@@ -99,7 +106,7 @@ func (s *Sim) checkCreate(body *createDropletBody, names []string) (answer, bool
 		return unprocessable("You specified a size whose disk is smaller than the image needs."), true
 	}
 	for _, k := range body.SSHKeys {
-		if s.state.key(slugOrNumber(k)) == nil {
+		if s.state.key(slugOrNumber(k)) == nil || s.isLagging(now, varKey, slugOrNumber(k)) {
 			return unprocessable(fmt.Sprintf("%s are invalid key identifiers for Droplet creation.", slugOrNumber(k))), true
 		}
 	}
@@ -132,6 +139,10 @@ func (s *Sim) newDroplet(r *request, body *createDropletBody, name string) (*dro
 		Features: []string{"droplet_agent", "private_networking"},
 	}
 	st.NextDroplet++
+	s.startLag(r.now, varDroplet, d.ID)
+	for _, k := range body.SSHKeys {
+		d.Keys = append(d.Keys, st.key(slugOrNumber(k)).ID)
+	}
 	if body.PublicNetworking == nil || *body.PublicNetworking {
 		d.Public = publicOf(private)
 	}

@@ -125,6 +125,9 @@ func (s *Sim) work(r *request, method, template string, h handle, b injection) (
 	if b.is(FaultStuck, Before) || b.is(FaultErrored, Before) {
 		r.fails = b.fault.Kind
 	}
+	if s.isPathLagging(r) {
+		return notFound, limits
+	}
 	a := h(r)
 	if r.http.Method != http.MethodGet && a.status < 300 {
 		s.saveSoon()

@@ -1,7 +1,7 @@
 package dosim
 
 import (
-	"encoding/json"
+	"cmp"
 	"regexp"
 	"slices"
 	"time"
@@ -9,17 +9,17 @@ import (
 
 var firewallName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9.-]+$`)
 
-// firewall is on record alone: the simulator lets all traffic through.
+// firewall is a cloud firewall, in the API's own form. It filters only the traffic of machines.
 type firewall struct {
-	ID            string            `json:"id"`
-	Status        string            `json:"status"`
-	CreatedAt     time.Time         `json:"created_at"`
-	Pending       []struct{}        `json:"pending_changes"`
-	Name          string            `json:"name"`
-	InboundRules  []json.RawMessage `json:"inbound_rules"`
-	OutboundRules []json.RawMessage `json:"outbound_rules"`
-	DropletIDs    []int             `json:"droplet_ids"`
-	Tags          []string          `json:"tags"`
+	ID            string         `json:"id"`
+	Status        string         `json:"status"`
+	CreatedAt     time.Time      `json:"created_at"`
+	Pending       []struct{}     `json:"pending_changes"`
+	Name          string         `json:"name"`
+	InboundRules  []firewallRule `json:"inbound_rules"`
+	OutboundRules []firewallRule `json:"outbound_rules"`
+	DropletIDs    []int          `json:"droplet_ids"`
+	Tags          []string       `json:"tags"`
 }
 
 func (s *Sim) firewall(r *request) *firewall {
@@ -57,7 +57,10 @@ func (s *Sim) define(r *request, f *firewall) (refusal *answer) {
 	case slices.ContainsFunc(given.DropletIDs, func(id int) bool { return s.state.droplet(id) == nil }):
 		return new(badRequest("one or more droplets were not found"))
 	}
-	*f = given
+	if refusal := cmp.Or(s.checkTagsExist(r.now, given.Tags), s.acceptRules(r.now, given.InboundRules, given.OutboundRules)); refusal != nil {
+		return refusal
+	}
+	*f = given // as at DigitalOcean, whatever a PUT omits is reset
 	return nil
 }
 
@@ -67,6 +70,7 @@ func (s *Sim) createFirewall(r *request) answer {
 		return *refusal
 	}
 	s.state.Firewalls = append(s.state.Firewalls, f)
+	s.startLag(r.now, varFirewall, f.ID)
 	return accepted(map[string]any{"firewall": f})
 }
 

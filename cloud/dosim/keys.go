@@ -46,6 +46,7 @@ func (s *Sim) createKey(r *request) answer {
 	}
 	k := &sshKey{ID: s.state.NextKey, Fingerprint: digest, PublicKey: body.PublicKey, Name: body.Name}
 	s.state.NextKey++
+	s.startLag(r.now, varKey, k.ID, k.Fingerprint)
 	s.state.Keys = append(s.state.Keys, k)
 	return created(map[string]any{"ssh_key": k})
 }

@@ -159,24 +159,11 @@ func (s *Sim) filter(d *droplet, m *Machine) {
 	}
 }
 
-// firewallPeers are whom a firewall's rule is about.
-type firewallPeers struct {
-	Addresses  []string `json:"addresses"`
-	DropletIDs []int    `json:"droplet_ids"`
-	Tags       []string `json:"tags"`
-}
-
-func (s *Sim) machineRules(rules []json.RawMessage) []MachineRule {
+// machineRules converts the allow rules of a firewall.
+func (s *Sim) machineRules(rules []firewallRule) []MachineRule {
 	var all []MachineRule
-	for _, raw := range rules {
-		var r struct {
-			Protocol     string        `json:"protocol"`
-			Ports        string        `json:"ports"`
-			Sources      firewallPeers `json:"sources"`
-			Destinations firewallPeers `json:"destinations"`
-		}
-		if err := json.Unmarshal(raw, &r); err != nil {
-			s.log.Warn("firewall rule not understood", "rule", string(raw), "error", err)
+	for _, r := range rules {
+		if r.Action == ruleDeny {
 			continue
 		}
 		first, last, isRange := strings.Cut(r.Ports, "-")
@@ -186,20 +173,16 @@ func (s *Sim) machineRules(rules []json.RawMessage) []MachineRule {
 		rule := MachineRule{Protocol: r.Protocol}
 		rule.FirstPort, _ = strconv.Atoi(first) // "all" is 0
 		rule.LastPort, _ = strconv.Atoi(last)
-		rule.Peers = append(s.peerNetworks(r.Sources), s.peerNetworks(r.Destinations)...)
+		rule.Peers = s.peerNetworks(r.peers())
 		all = append(all, rule)
 	}
 	return all
 }
 
-func (s *Sim) peerNetworks(p firewallPeers) []netip.Prefix {
+func (s *Sim) peerNetworks(p *firewallPeers) []netip.Prefix {
 	var all []netip.Prefix
 	for _, text := range p.Addresses {
-		network, err := netip.ParsePrefix(text)
-		if a, e := netip.ParseAddr(text); e == nil {
-			network, err = a.Prefix(a.BitLen())
-		}
-		if err == nil && network.Addr().Is4() {
+		if network := peerNetwork(text); network.Addr().Is4() {
 			all = append(all, network)
 		}
 	}

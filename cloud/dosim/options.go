@@ -36,9 +36,11 @@ type Options struct {
 	DeleteDelay time.Duration
 	// ActionDelay is how long droplet and reserved IP actions stay "in-progress".
 	ActionDelay time.Duration
-	// ListLag is how long a created droplet is missing from lists. Getting it
-	// by id works at once.
+	// ListLag is how long a created droplet is missing from lists.
 	ListLag time.Duration
+	// GetLag is how long a created droplet, action, firewall, SSH key, tag, reserved IP or DNS record is unknown to requests that name it:
+	// they get 404 if it is in the path, and 422 if the body refers to it. Lists are not affected.
+	GetLag time.Duration
 	// DeleteLag is how long lists and gets still show a droplet that is gone.
 	DeleteLag time.Duration
 
@@ -107,7 +109,7 @@ func (o Options) Validate() error {
 	}{
 		{"BootDelay", o.BootDelay}, {"AppDelay", o.AppDelay}, {"DeleteDelay", o.DeleteDelay},
 		{"ActionDelay", o.ActionDelay}, {"ListLag", o.ListLag}, {"DeleteLag", o.DeleteLag},
-		{"MoveDelay", o.MoveDelay}, {"TagLag", o.TagLag},
+		{"MoveDelay", o.MoveDelay}, {"TagLag", o.TagLag}, {"GetLag", o.GetLag},
 	} {
 		if d.value < 0 {
 			errs = append(errs, fmt.Errorf("%s is %s: give a duration of 0 or more", d.name, d.value))

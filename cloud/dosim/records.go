@@ -79,7 +79,9 @@ func (s *Sim) createRecord(r *request) answer {
 	if d.conflicts(&rec) {
 		return unprocessable(nameShared)
 	}
-	return created(map[string]any{"domain_record": s.addRecord(d, rec)})
+	added := s.addRecord(d, rec)
+	s.startLag(r.now, varRecord, added.ID)
+	return created(map[string]any{"domain_record": added})
 }
 
 // nameShared is what DigitalOcean answers to a record that would stand beside a

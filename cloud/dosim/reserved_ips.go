@@ -72,8 +72,11 @@ func (s *Sim) createReservedIP(r *request, sp reservedSpelling) answer {
 	}
 	if body.Droplet != 0 {
 		d := s.state.droplet(body.Droplet)
-		if d == nil {
+		if d == nil || s.isLagging(r.now, varDroplet, d.ID) {
 			return unprocessable("The droplet you specified could not be found.")
+		}
+		if d.Pending != 0 {
+			return pendingEvent
 		}
 		if s.reservedIPOf(d.ID) != nil {
 			return unprocessable("The Droplet already has a reserved IP assigned.")
@@ -95,6 +98,8 @@ func (s *Sim) createReservedIP(r *request, sp reservedSpelling) answer {
 	}
 	ip := &reservedIP{IP: addr, Region: body.Region, Droplet: body.Droplet}
 	s.state.ReservedIPs = append(s.state.ReservedIPs, ip)
+	s.startLag(r.now, varReservedIP, addr)
+	s.startLag(r.now, varFloatingIP, addr)
 	links := map[string]any{"droplets": []actionLink{}, "actions": []actionLink{}}
 	if body.Droplet != 0 {
 		a := s.startReservedAction(r, "assign_ip", sp.one, ip.Region, ip.IP)

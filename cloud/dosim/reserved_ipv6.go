@@ -73,6 +73,7 @@ func (s *Sim) createReservedIPv6(r *request) answer {
 		IP:     netip.MustParseAddr(fmt.Sprintf("2604:a880:800:14::42c3:%x", 0xd000+s.state.ReservedIPv6Count)),
 		Region: body.Region, Reserved: r.now,
 	}
+	s.startLag(r.now, varReservedIPv6, ip.IP)
 	s.state.ReservedIPv6 = append(s.state.ReservedIPv6, ip)
 	return created(map[string]any{"reserved_ipv6": s.reservedIPv6Body(ip)})
 }

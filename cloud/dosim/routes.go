@@ -70,6 +70,8 @@ func (s *Sim) networkRoutes(api register) {
 	api("GET", "/v2/firewalls/{firewall_id}", s.getFirewall)
 	api("PUT", "/v2/firewalls/{firewall_id}", s.updateFirewall)
 	api("DELETE", "/v2/firewalls/{firewall_id}", s.deleteFirewall)
+	api("POST", "/v2/firewalls/{firewall_id}/rules", s.addFirewallRules)
+	api("DELETE", "/v2/firewalls/{firewall_id}/rules", s.removeFirewallRules)
 	api("GET", "/v2/vpcs", s.listVPCs)
 	api("POST", "/v2/vpcs", s.createVPC)
 	api("GET", "/v2/vpcs/{vpc_id}", s.getVPC)

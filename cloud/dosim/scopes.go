@@ -41,7 +41,7 @@ func scopesOf(method, template string) [][]string {
 	verb := map[string]string{
 		http.MethodGet: "read", http.MethodPost: "create", http.MethodPut: "update", http.MethodPatch: "update", http.MethodDelete: "delete",
 	}[method]
-	if method == http.MethodPost && strings.HasSuffix(template, "/actions") {
+	if method == http.MethodPost && strings.HasSuffix(template, "/actions") || strings.HasSuffix(template, "/rules") {
 		verb = "update"
 	}
 	scope := resource + ":" + verb
@@ -63,11 +63,10 @@ func isPermitted(scopes []string, method, template string, r *request) bool {
 	}
 	has := func(scope string) bool { return slices.Contains(scopes, scope) }
 	if method == http.MethodPost && template == "/v2/droplets" {
-		// Tags need a scope of their own, which the reference names apart from that of the call.
-		var body struct {
-			Tags []string `json:"tags"`
-		}
-		if r.decode(&body) == nil && len(body.Tags) > 0 && !has("tag:create") {
+		// These members need scopes of their own, which the reference names apart from that of the call.
+		var body createDropletBody
+		if r.decode(&body) == nil &&
+			(len(body.Tags) > 0 && !has("tag:create") || len(body.SSHKeys) > 0 && !has("ssh_key:read") || body.VPC != "" && !has("vpc:read")) {
 			return false
 		}
 	}

@@ -31,6 +31,7 @@ type Sim struct {
 	assigns  []Assign
 	ghosts   []ghost                 // droplets that are gone and still shown, ascending by end
 	lastApps map[netip.AddrPort]*app // that appAt found
+	lagging  map[string]time.Time    // until when new resources are hidden; see startLag
 	closed   bool
 
 	entry     *entry
@@ -76,6 +77,7 @@ func New(o Options) (*Sim, error) {
 		limiter:  newLimiter(o.RateLimitHour, o.RateLimitMinute),
 		calls:    newCallCounts(),
 		lastApps: map[netip.AddrPort]*app{},
+		lagging:  map[string]time.Time{},
 		entry:    newEntry(o.EntryPorts, o.CutOnMove),
 	}
 	s.timeline = newTimeline(&s.mu)

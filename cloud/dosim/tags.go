@@ -60,6 +60,9 @@ func (s *Sim) createTag(r *request) answer {
 	if !tagName.MatchString(body.Name) {
 		return unprocessable(invalidTagMessage)
 	}
+	if !s.state.hasTag(body.Name) {
+		s.startLag(r.now, varTag, body.Name)
+	}
 	s.state.addTags([]string{body.Name})
 	return created(map[string]any{"tag": s.tagBody(r, s.state.canonicalTag(body.Name))})
 }
@@ -128,7 +131,7 @@ func (s *Sim) onTagged(r *request, change func(tags []string, name string) []str
 		switch res.Type {
 		case "droplet":
 			d := s.state.droplet(id)
-			if d == nil {
+			if d == nil || s.isLagging(r.now, varDroplet, id) {
 				return notFound
 			}
 			lists, droplets = append(lists, &d.Tags), append(droplets, d)

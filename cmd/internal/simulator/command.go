@@ -102,6 +102,7 @@ exec" runs commands there.`,
 	f.DurationVar(&s.sim.DeleteDelay, "delete-delay", 500*time.Millisecond, "how long a deleted droplet still exists and answers")
 	f.DurationVar(&s.sim.ActionDelay, "action-delay", 500*time.Millisecond, "how long droplet and reserved IP actions take")
 	f.DurationVar(&s.sim.ListLag, "list-lag", 200*time.Millisecond, "how long a created droplet is missing from lists")
+	f.DurationVar(&s.sim.GetLag, "get-lag", 0, "how long requests that name a new droplet, key, tag or other resource get 404")
 	f.DurationVar(&s.sim.DeleteLag, "delete-lag", 0, "how long lists and gets still show a droplet that is gone")
 	f.DurationVar(&s.sim.TagLag, "tag-lag", 0, "how long lists by a tag miss a droplet that has just got it")
 	f.IntVar(&s.sim.DropletPort, "droplet-port", dosim.DefaultDropletPort, "TCP `port` of the droplets' HTTP servers")
