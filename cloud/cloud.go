@@ -136,8 +136,8 @@ type Droplets interface {
 	Create(ctx context.Context, req CreateRequest) ([]Droplet, error)
 	// List returns all droplets or an error, never a part. It may lag behind Create and Delete.
 	List(ctx context.Context) ([]Droplet, error)
-	// Get returns one droplet by id, and does not lag. Errors: ErrNotFound. A droplet that
-	// lacks the cluster's tag is returned together with a *RefusedError.
+	// Get returns one droplet by id. Errors: ErrNotFound; ErrAmbiguous in its place for a droplet
+	// that was just created. A droplet that lacks the cluster's tag is returned together with a *RefusedError.
 	Get(ctx context.Context, id int64) (Droplet, error)
 	// Adopt tags a droplet as one of this cluster and pool. Errors: ErrNotFound,
 	// *RefusedError (also when it has another cluster's or pool's tag, or NotOptedIn).

@@ -17,7 +17,8 @@ import (
 )
 
 // Account manages what a cluster's load balancers are made of: droplets that are in no pool, their tag, firewall and SSH key, and
-// reserved IPs. It belongs to no cluster, since it is there before one. Every method sends each of its requests once.
+// reserved IPs. It belongs to no cluster, since it is there before one. Every method sends each of its requests once,
+// except as Options.WaitThrottled says.
 type Account struct{ c *Client }
 
 // NewAccount returns an Account. It sends nothing. Of the options, Cluster and UserData do not count.
@@ -38,6 +39,28 @@ func (a *Account) CheckTemplate(ctx context.Context, t inventory.Template) ([]cl
 	return a.c.CheckTemplate(ctx, t)
 }
 
+// CurrentImages returns the slugs of a distribution's images, such as those of "debian", that a region offers. The newest is first.
+func (a *Account) CurrentImages(ctx context.Context, distribution, region string) ([]string, error) {
+	images, err := a.c.distributionImages(ctx)
+	return currentSlugs(images, region, distribution), err
+}
+
+// DropletQuota returns how many droplets the account has, and how many it may have. The limit is 0 if it is unknown, as it is to a token
+// without the scope account:read.
+func (a *Account) DropletQuota(ctx context.Context) (used, limit int, err error) {
+	account, _, err := a.c.api.Account.Get(ctx)
+	if err = translate(err, false, "getting the account's droplet limit"); IsRefused(err, http.StatusForbidden) {
+		return 0, 0, nil
+	} else if err != nil || account == nil {
+		return 0, 0, err
+	}
+	_, resp, err := entries[droplet](a.c, "v2/droplets", "droplets", nil)(ctx, &godo.ListOptions{Page: 1, PerPage: 1})
+	if err != nil || resp.Meta == nil {
+		return 0, 0, translate(err, false, "counting droplets")
+	}
+	return resp.Meta.Total, account.DropletLimit, nil
+}
+
 // Tagged returns every droplet with a tag, or an error. It may lag behind CreateDroplet and DeleteDroplet.
 func (a *Account) Tagged(ctx context.Context, tag string) ([]cloud.Droplet, error) {
 	read := entries[droplet](a.c, "v2/droplets", "droplets", url.Values{"tag_name": {tag}})
@@ -55,7 +78,7 @@ func (a *Account) Tagged(ctx context.Context, tag string) ([]cloud.Droplet, erro
 	return all, nil
 }
 
-// Droplet returns one droplet by id, and does not lag. Errors: cloud.ErrNotFound.
+// Droplet returns one droplet by id. Errors: cloud.ErrNotFound, also for a moment after CreateDroplet.
 func (a *Account) Droplet(ctx context.Context, id int64) (cloud.Droplet, error) {
 	return a.c.get(ctx, id)
 }
@@ -69,7 +92,7 @@ func (a *Account) CreateDroplet(ctx context.Context, name string, t inventory.Te
 	body.Tags = t.Tags
 	answer, err := a.c.do(ctx, http.MethodPost, "v2/droplets", body)
 	if err != nil {
-		return cloud.Droplet{}, a.c.explainRefusal(ctx, t, translate(err, false, "creating droplet %s", name))
+		return cloud.Droplet{}, fmt.Errorf("creating droplet %s: %w", name, a.c.explainRefusal(ctx, t, classify(err, false)))
 	}
 	var made []json.RawMessage
 	if err := decode(answer["droplets"], &made); err == nil && len(made) == 1 {
@@ -86,8 +109,7 @@ func (a *Account) DeleteDroplet(ctx context.Context, id int64) error { return a.
 
 // CreateTag creates a tag. One that exists stays as it is.
 func (a *Account) CreateTag(ctx context.Context, name string) error {
-	_, _, err := a.c.api.Tags.Create(ctx, &godo.TagCreateRequest{Name: name})
-	return translate(err, false, "creating tag %s", name)
+	return a.c.createTag(ctx, name)
 }
 
 // Tags returns how many resources have each of the account's tags.
@@ -114,6 +136,17 @@ func (a *Account) DeleteTag(ctx context.Context, name string) error {
 
 // SSHKeys returns the ids of the account's SSH keys by their fingerprints.
 func (a *Account) SSHKeys(ctx context.Context) (map[string]string, error) { return a.c.SSHKeys(ctx) }
+
+// SSHKeysNamed returns the fingerprints of the account's SSH keys that have a name.
+func (a *Account) SSHKeysNamed(ctx context.Context, name string) (fingerprints []string, err error) {
+	keys, err := listAll(ctx, "SSH keys", false, a.c.api.Keys.List, func(k *godo.Key) int { return k.ID })
+	for _, key := range keys {
+		if key.Name == name {
+			fingerprints = append(fingerprints, key.Fingerprint)
+		}
+	}
+	return fingerprints, err
+}
 
 // AddSSHKey adds a public key, in the form of authorized_keys, to the account. One that the account has already is refused.
 func (a *Account) AddSSHKey(ctx context.Context, name, key string) error {
@@ -153,95 +186,6 @@ func (a *Account) Release(ctx context.Context, address netip.Addr) error {
 	return asBusy(translate(err, true, "releasing reserved IP %s", address))
 }
 
-// FirewallRule lets traffic of a protocol in.
-type FirewallRule struct {
-	Protocol string // tcp, udp or icmp
-	Ports    string // such as 80 or 8000-9000; all for every port; empty for icmp
-	// From are addresses and networks, FromTag droplets with a tag. One of the two is given.
-	From    []string
-	FromTag string
-}
-
-// Firewall is a firewall for the droplets with a tag. It lets all traffic out.
-type Firewall struct {
-	ID    string // DigitalOcean's
-	Name  string
-	Tag   string
-	Rules []FirewallRule
-}
-
-// Firewalls returns the account's firewalls. Of one that somebody else made, what a Firewall cannot say is left out.
-func (a *Account) Firewalls(ctx context.Context) ([]Firewall, error) {
-	answer, err := listAll(ctx, "firewalls", false, a.c.api.Firewalls.List, func(f *godo.Firewall) string { return f.ID })
-	if err != nil {
-		return nil, err
-	}
-	all := make([]Firewall, len(answer))
-	for i, f := range answer {
-		all[i] = Firewall{ID: f.ID, Name: f.Name}
-		if len(f.Tags) == 1 {
-			all[i].Tag = f.Tags[0]
-		}
-		for _, r := range f.InboundRules {
-			rule := FirewallRule{Protocol: r.Protocol, Ports: r.PortRange}
-			if rule.Ports == "0" { // how the API shows every port
-				rule.Ports = allPorts
-			}
-			if r.Protocol == icmp {
-				rule.Ports = ""
-			}
-			if r.Sources != nil {
-				rule.From = r.Sources.Addresses
-				if len(r.Sources.Tags) == 1 {
-					rule.FromTag = r.Sources.Tags[0]
-				}
-			}
-			all[i].Rules = append(all[i].Rules, rule)
-		}
-	}
-	return all, nil
-}
-
-const (
-	icmp     = "icmp"
-	allPorts = "all"
-	noPorts  = "0" // what the API wants for a protocol without ports
-)
-
-// SetFirewall creates a firewall, or with an ID replaces all that it says. The tag must exist. A name that another firewall has is
-// refused.
-func (a *Account) SetFirewall(ctx context.Context, f Firewall) error {
-	everywhere := &godo.Destinations{Addresses: []string{"0.0.0.0/0", "::/0"}}
-	request := &godo.FirewallRequest{Name: f.Name, Tags: []string{f.Tag}, OutboundRules: []godo.OutboundRule{
-		{Protocol: "tcp", PortRange: allPorts, Destinations: everywhere},
-		{Protocol: "udp", PortRange: allPorts, Destinations: everywhere},
-		{Protocol: icmp, PortRange: noPorts, Destinations: everywhere},
-	}}
-	for _, r := range f.Rules {
-		sources := &godo.Sources{Addresses: r.From}
-		if r.FromTag != "" {
-			sources.Tags = []string{r.FromTag}
-		}
-		ports := r.Ports
-		if r.Protocol == icmp {
-			ports = noPorts
-		}
-		request.InboundRules = append(request.InboundRules, godo.InboundRule{Protocol: r.Protocol, PortRange: ports, Sources: sources})
-	}
-	if f.ID != "" {
-		_, _, err := a.c.api.Firewalls.Update(ctx, f.ID, request)
-		return translate(err, true, "changing firewall %s", f.Name)
-	}
-	_, _, err := a.c.api.Firewalls.Create(ctx, request)
-	return translate(err, false, "creating firewall %s", f.Name)
-}
-
-// DeleteFirewall deletes a firewall by its ID. cloud.ErrNotFound means that it is gone already.
-func (a *Account) DeleteFirewall(ctx context.Context, id string) error {
-	_, err := a.c.api.Firewalls.Delete(ctx, id)
-	return translate(err, true, "deleting firewall %s", id)
-}
-
 // IsRefused reports whether DigitalOcean refused a call with a status, such as 409.
 func IsRefused(err error, status int) bool {
 	refused, ok := errors.AsType[*cloud.RefusedError](err)
@@ -259,6 +203,8 @@ var launchOperations = []operation{
 	{method: http.MethodGet, path: "/v2/firewalls", scopes: []string{"firewall:read"}},
 	{method: http.MethodPost, path: "/v2/firewalls", scopes: []string{"firewall:create"}},
 	{method: http.MethodPut, path: "/v2/firewalls/{firewall_id}", scopes: []string{"firewall:update"}},
+	{method: http.MethodPost, path: "/v2/firewalls/{firewall_id}/rules", scopes: []string{"firewall:update"}},
+	{method: http.MethodDelete, path: "/v2/firewalls/{firewall_id}/rules", scopes: []string{"firewall:update"}},
 	{method: http.MethodDelete, path: "/v2/firewalls/{firewall_id}", scopes: []string{"firewall:delete"}},
 	{method: http.MethodPost, path: "/v2/account/keys", scopes: []string{"ssh_key:create"}},
 	{method: http.MethodDelete, path: "/v2/account/keys/{ssh_key_identifier}", scopes: []string{"ssh_key:delete"}},

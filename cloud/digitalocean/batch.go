@@ -37,15 +37,15 @@ func (c *Client) TagBatch(ctx context.Context, name string, ids []int64) error {
 			return fmt.Errorf("finding out whether tags can be deleted: %w: %w", cloud.ErrNoTag, err)
 		}
 	}
-	if _, _, err := c.api.Tags.Create(ctx, &godo.TagCreateRequest{Name: tag}); err != nil {
-		return translate(err, false, "creating tag %s", tag)
+	if err := c.createTag(ctx, tag); err != nil {
+		return err
 	}
 	for page := range slices.Chunk(ids, cloud.BatchPage) {
 		req := &godo.TagResourcesRequest{}
 		for _, id := range page {
 			req.Resources = append(req.Resources, godo.Resource{ID: strconv.FormatInt(id, 10), Type: godo.DropletResourceType})
 		}
-		if _, err := c.api.Tags.TagResources(ctx, tag, req); err != nil {
+		if err := c.applyNewTag(ctx, tag, req); err != nil {
 			return translate(err, false, "tagging %d droplets with %s", len(page), tag)
 		}
 	}
@@ -67,11 +67,12 @@ func (c *Client) DeleteBatch(ctx context.Context, name string, ids []int64) erro
 
 // UntagBatch implements cloud.Batches.
 func (c *Client) UntagBatch(ctx context.Context, name string) error {
-	_, err := c.api.Tags.Delete(ctx, batchTag(name))
-	if err != nil && errors.Is(classify(err, true), cloud.ErrNotFound) {
-		return nil
+	tag := batchTag(name)
+	_, err := c.api.Tags.Delete(ctx, tag)
+	if err := c.newTags.resolve(tag, translate(err, true, "deleting tag %s", tag)); !errors.Is(err, cloud.ErrNotFound) {
+		return err
 	}
-	return translate(err, true, "deleting tag %s", batchTag(name))
+	return nil
 }
 
 // compareBatch returns nil if exactly these droplets have the tag, and all of them are the cluster's. As long as too few

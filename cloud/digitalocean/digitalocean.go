@@ -3,11 +3,12 @@
 //
 // godo's own retries are off, because they repeat a create whose outcome is unknown.
 // Every method sends each of its requests once. Only a list may be read again, when it
-// changed while its pages were read.
+// changed while its pages were read, and tagging is retried while a new tag is not found.
 package digitalocean
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -50,6 +51,9 @@ type Options struct {
 	Budget *cloud.Budget
 	// OnRequest is called after each request that was sent, from the goroutine that sent it; nil: nobody wants to know.
 	OnRequest func(Request)
+	// WaitThrottled is called before a request is sent while the Retry-After of an earlier 429 has not passed. It returns nil once it has
+	// waited until that time, and the rejected request is sent again. With nil, a 429 is returned as cloud.ErrThrottled.
+	WaitThrottled func(ctx context.Context, until time.Time) error
 }
 
 // Request says how one request to the API went.
@@ -94,6 +98,11 @@ type Client struct {
 	scopes    scopeRecord
 	userData  func(inventory.UserDataSource) (string, error)
 
+	newDroplets  newResources[int64]
+	newRecords   newResources[int64]
+	newTags      newResources[string]
+	newAddresses newResources[netip.Addr] // other programs create them, so all of the latest list count as new
+
 	mu     sync.Mutex
 	limits Limits
 }
@@ -133,8 +142,12 @@ func New(o Options) (*Client, error) {
 			return "", fmt.Errorf("nobody reads the user data %s", source)
 		}
 	}
+	next = &transport{next: next, token: o.Token, observe: c.setLimits, budget: o.Budget, scopes: &c.scopes, report: o.OnRequest}
+	if o.WaitThrottled != nil {
+		next = &throttleTransport{next: next, wait: o.WaitThrottled}
+	}
 	client := &http.Client{
-		Transport: &transport{next: next, token: o.Token, observe: c.setLimits, budget: o.Budget, scopes: &c.scopes, report: o.OnRequest},
+		Transport: next,
 		// The API does not redirect, and the token must not go elsewhere.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}

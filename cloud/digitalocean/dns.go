@@ -81,6 +81,7 @@ func (c *Client) CreateRecord(ctx context.Context, domain string, r cloud.DNSRec
 		return cloud.DNSRecord{}, fmt.Errorf("%s: %w: the answer lacks its id", what, cloud.ErrAmbiguous)
 	}
 	r.ID = int64(answer.ID) // the rest is as requested
+	c.newRecords.add(r.ID)
 	return r, nil
 }
 
@@ -91,7 +92,7 @@ func (c *Client) SetTTL(ctx context.Context, domain string, r cloud.DNSRecord) e
 		return err
 	}
 	_, _, err := c.api.Domains.EditRecord(ctx, domain, int(r.ID), &godo.DomainRecordEditRequest{Type: r.Type, TTL: r.TTL})
-	return translate(err, true, "changing record %d of %s", r.ID, domain)
+	return c.newRecords.resolve(r.ID, translate(err, true, "changing record %d of %s", r.ID, domain))
 }
 
 // DeleteRecord deletes a record. Its id must come from Records or CreateRecord, because
@@ -101,7 +102,7 @@ func (c *Client) DeleteRecord(ctx context.Context, domain string, id int64) erro
 		return err
 	}
 	_, err := c.api.Domains.DeleteRecord(ctx, domain, int(id))
-	return translate(err, true, "deleting record %d of %s", id, domain)
+	return c.newRecords.resolve(id, translate(err, true, "deleting record %d of %s", id, domain))
 }
 
 // checkDomain refuses a domain that would change the path of the request.

@@ -25,7 +25,8 @@ func (c *Client) Create(ctx context.Context, req cloud.CreateRequest) ([]cloud.D
 	}
 	answer, err := c.do(ctx, http.MethodPost, "v2/droplets", body)
 	if err != nil {
-		return nil, c.explainRefusal(ctx, req.Template, translate(err, false, "creating droplets %s", strings.Join(req.Names, ", ")))
+		err = c.explainRefusal(ctx, req.Template, classify(err, false))
+		return nil, fmt.Errorf("creating droplets %s: %w", strings.Join(req.Names, ", "), err)
 	}
 	var all []json.RawMessage
 	if err := decode(answer["droplets"], &all); err != nil || all == nil {
@@ -36,6 +37,7 @@ func (c *Client) Create(ctx context.Context, req cloud.CreateRequest) ([]cloud.D
 		var g droplet
 		if d := c.dropletOf(&g, decode(raw, &g)); d.ID > 0 && slices.Contains(req.Names, d.Name) {
 			d.Pool = req.Pool // the answer to a create may lack the tags
+			c.newDroplets.add(d.ID)
 			created = append(created, d)
 		}
 	}
@@ -112,9 +114,12 @@ func (c *Client) List(ctx context.Context) ([]cloud.Droplet, error) {
 		return nil, err
 	}
 	var networks []string
+	listed := make(map[int64]bool, len(answer))
 	for i := range answer {
+		listed[answer[i].value.ID] = true
 		networks = append(networks, answer[i].value.VPC)
 	}
+	c.newDroplets.observeList(listed)
 	c.refreshVPCs(ctx, networks)
 	all := make([]cloud.Droplet, 0, len(answer))
 	for i := range answer {
@@ -148,8 +153,8 @@ func (c *Client) Get(ctx context.Context, id int64) (cloud.Droplet, error) {
 
 func (c *Client) get(ctx context.Context, id int64) (cloud.Droplet, error) {
 	answer, err := c.getObject(ctx, fmt.Sprintf("v2/droplets/%d", id), "droplet")
-	if err != nil {
-		return cloud.Droplet{}, translate(err, true, "getting droplet %d", id)
+	if err := c.newDroplets.resolve(id, translate(err, true, "getting droplet %d", id)); err != nil {
+		return cloud.Droplet{}, err
 	}
 	var g droplet
 	wrong := decode(answer, &g)
@@ -163,7 +168,7 @@ func (c *Client) get(ctx context.Context, id int64) (cloud.Droplet, error) {
 }
 
 // Adopt tags a droplet. The pool's tag comes first, so that no list shows the droplet in the
-// cluster without a pool. It sends up to six requests.
+// cluster without a pool. It sends up to six requests, and more while a new tag is not found.
 func (c *Client) Adopt(ctx context.Context, req cloud.AdoptRequest) error {
 	id, pool := req.ID, req.Pool
 	d, err := c.get(ctx, id)
@@ -199,10 +204,10 @@ func (c *Client) tag(ctx context.Context, id int64, tag string) error {
 	req := &godo.TagResourcesRequest{Resources: []godo.Resource{{ID: strconv.FormatInt(id, 10), Type: godo.DropletResourceType}}}
 	_, err := c.api.Tags.TagResources(ctx, tag, req)
 	if err != nil && errors.Is(classify(err, true), cloud.ErrNotFound) {
-		if _, _, err := c.api.Tags.Create(ctx, &godo.TagCreateRequest{Name: tag}); err != nil {
-			return translate(err, false, "creating tag %s", tag)
+		if err := c.createTag(ctx, tag); err != nil {
+			return err
 		}
-		_, err = c.api.Tags.TagResources(ctx, tag, req)
+		err = c.applyNewTag(ctx, tag, req)
 	}
 	return translate(err, false, "tagging droplet %d with %s", id, tag)
 }
@@ -211,11 +216,11 @@ func (c *Client) tag(ctx context.Context, id int64, tag string) error {
 // droplet belongs to the cluster.
 func (c *Client) Delete(ctx context.Context, id int64) error {
 	_, err := c.api.Droplets.Delete(ctx, int(id))
-	return translate(err, true, "deleting droplet %d", id)
+	return c.newDroplets.resolve(id, translate(err, true, "deleting droplet %d", id))
 }
 
 // PowerOn powers a droplet on. It checks no tag either.
 func (c *Client) PowerOn(ctx context.Context, id int64) error {
 	_, _, err := c.api.DropletActions.PowerOn(ctx, int(id))
-	return translate(err, true, "powering on droplet %d", id)
+	return c.newDroplets.resolve(id, translate(err, true, "powering on droplet %d", id))
 }

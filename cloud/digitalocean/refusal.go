@@ -20,8 +20,12 @@ func (c *Client) explainRefusal(ctx context.Context, t inventory.Template, err e
 	if !ok || refused.Status == 0 || refused.Field != "" {
 		return err
 	}
+	if IsDropletLimit(refused.Message) {
+		refused.Message = strings.TrimRight(refused.Message, ".") + " (" + DropletLimitFix + ")"
+		return err
+	}
 	faults, _ := c.CheckTemplate(ctx, t) // what it could not look at it may find next time
-	refused.Capacity = len(faults) == 0 && !isDropletLimit(refused)
+	refused.Capacity = len(faults) == 0
 	var reasons []string
 	for _, f := range faults {
 		refused.Capacity = refused.Capacity || f.Capacity
@@ -36,8 +40,11 @@ func (c *Client) explainRefusal(ctx context.Context, t inventory.Template, err e
 	return err
 }
 
-// isDropletLimit reports whether the account may have no more droplets, of whatever kind. The API has no id for it, only the message
-// "creating this/these droplet(s) will exceed your droplet limit".
-func isDropletLimit(refused *cloud.RefusedError) bool {
-	return strings.Contains(strings.ToLower(refused.Message), "droplet limit")
+// DropletLimitFix says what to do when the account has reached its droplet limit.
+const DropletLimitFix = "request a higher limit at https://cloud.digitalocean.com/limits, or delete other droplets"
+
+// IsDropletLimit reports whether the message of a rejected create says that the account may have no more droplets, of whatever kind. The
+// API has no id for it, only the message "creating this/these droplet(s) will exceed your droplet limit".
+func IsDropletLimit(message string) bool {
+	return strings.Contains(strings.ToLower(message), "droplet limit")
 }

@@ -25,13 +25,16 @@ func (c *Client) ReservedIPs(ctx context.Context) ([]cloud.ReservedIP, error) {
 		return nil, err
 	}
 	all := make([]cloud.ReservedIP, 0, len(v4)+len(v6))
+	listed := map[netip.Addr]bool{}
 	for _, e := range slices.Concat(v4, v6) {
 		r, err := e.value.toCloud(e.err)
 		if err != nil {
 			return nil, fmt.Errorf("listing reserved IPs: %w", err)
 		}
-		all = append(all, r)
+		all, listed[r.Address] = append(all, r), true
+		c.newAddresses.add(r.Address)
 	}
+	c.newAddresses.observeList(listed)
 	return all, nil
 }
 
@@ -40,9 +43,9 @@ func (c *Client) ReservedIPs(ctx context.Context) ([]cloud.ReservedIP, error) {
 func (c *Client) ReservedIP(ctx context.Context, address netip.Addr) (cloud.ReservedIP, error) {
 	address = address.Unmap()
 	found, err := c.reservedIP(ctx, address)
-	switch {
+	switch err := c.newAddresses.resolve(address, translate(err, true, "getting reserved IP %s", address)); {
 	case err != nil:
-		return cloud.ReservedIP{}, translate(err, true, "getting reserved IP %s", address)
+		return cloud.ReservedIP{}, err
 	case found.Address != address:
 		return cloud.ReservedIP{}, fmt.Errorf("getting reserved IP %s: %w: the answer is about another address", address, cloud.ErrAmbiguous)
 	}
@@ -77,7 +80,7 @@ func (c *Client) Assign(ctx context.Context, address netip.Addr, droplet int64) 
 	}
 	action, _, err := assign(ctx, address.String(), int(droplet))
 	if err != nil {
-		return asBusy(translate(err, true, "assigning reserved IP %s to droplet %d", address, droplet))
+		return c.newAddresses.resolve(address, asBusy(translate(err, true, "assigning reserved IP %s to droplet %d", address, droplet)))
 	}
 	if action == nil || action.Status == "errored" {
 		return fmt.Errorf("assigning reserved IP %s to droplet %d: %w: the action failed, or the answer lacks it",

@@ -20,7 +20,7 @@ import (
 // TestScopesOfOperations holds the scopes of each operation against DigitalOcean's OpenAPI document.
 func TestScopesOfOperations(t *testing.T) {
 	openapitest.Require(t)
-	for _, o := range slices.Concat(operations, []operation{needless}) {
+	for _, o := range slices.Concat(operations, launchOperations, []operation{needless}) {
 		enough := openapitest.Scopes(t, o.method, o.path)
 		if !slices.ContainsFunc(enough, func(all []string) bool {
 			return !slices.ContainsFunc(all, func(scope string) bool { return !slices.Contains(o.scopes, scope) })

@@ -70,7 +70,7 @@ func RetiredFaults(t inventory.Template) []cloud.TemplateFault {
 		}
 		if oldImage.MatchString(v.Image) {
 			byVariant[i] = append(byVariant[i], cloud.TemplateFault{
-				Field: "template.image", Message: v.Image + " is of a system whose support has ended: use one such as debian-12-x64",
+				Field: "template.image", Message: v.Image + " is of a system whose support has ended: use one such as debian-13-x64",
 			})
 		}
 	}
@@ -94,6 +94,7 @@ type templateCheck struct {
 	images  map[string]*godo.Image
 	vpcs    map[string]*godo.VPC
 	keys    map[string]*godo.Key
+	public  []godo.Image // of distributions; nil until they are needed
 	private []godo.Image // of the account; nil before they were listed
 	// errs are why something could not be checked. After one that concerns all requests no more are sent.
 	errs      []error
@@ -219,7 +220,7 @@ func (c *templateCheck) checkImage(ctx context.Context) error {
 	case image == nil:
 		return c.explainMissingImage(ctx)
 	case image.Status == "retired", image.Status == "deleted":
-		c.addFaultf("image", "%s is %s: DigitalOcean creates no droplets from it", name, image.Status)
+		c.addFaultf("image", "%s is %s: DigitalOcean creates no droplets from it%s", name, image.Status, c.suggestImages(ctx))
 	case image.Status == "NEW", image.Status == "pending":
 		c.addTemporaryf("image", "%s is not ready yet", name)
 	case !slices.Contains(image.Regions, c.template.Region):
@@ -254,7 +255,7 @@ func (c *templateCheck) explainMissingImage(ctx context.Context) error {
 	}
 	switch len(ids) {
 	case 0:
-		c.addFaultf("image", "neither DigitalOcean nor this account has an image %s: it may be retired", name)
+		c.addFaultf("image", "neither DigitalOcean nor this account has an image %s: it may be retired%s", name, c.suggestImages(ctx))
 	case 1:
 		c.addFaultf("image", "%s is the name of a private image: use its id %s", name, ids[0])
 	default:
