@@ -15,9 +15,6 @@
 # droplet lives, and so the token. To keep it out, leave the token's entry away
 # and copy /etc/doproxy/token there by hand: the agent tries again until it is there.
 
-package_update: true
-packages: [haproxy, curl]
-
 write_files:
   - path: /etc/doproxy/token
     permissions: "0600"
@@ -45,6 +42,15 @@ write_files:
       sha256=<ITS SHA-256>
       deploy=<URL OF THE FOLDER DEPLOY, WITHOUT A FINAL SLASH>
       set -eu
+      # On first boot DigitalOcean's droplet agent may hold apt's lock, and cloud-init's own "packages" would try only once.
+      export DEBIAN_FRONTEND=noninteractive
+      tries=0
+      until apt-get -qq update && apt-get -qq install -y haproxy curl; do
+        tries=$((tries + 1))
+        [ "$tries" -lt 120 ] || exit 1
+        sleep 5
+      done
+
       get() { curl -fsSL --retry 10 --retry-connrefused -o "$2.new" "$1" && chmod "$3" "$2.new" && mv "$2.new" "$2"; }
 
       curl -fsSL --retry 10 --retry-connrefused -o /usr/bin/doproxy.new "$binary"

@@ -16,7 +16,8 @@ import (
 const (
 	region = "nyc3"
 	size   = "s-1vcpu-1gb"
-	image  = "debian-12-x64"
+	// The pool has oldImage, so that files written for it change nothing, unless the simulator has withdrawn it.
+	oldImage, currentImage = "debian-12-x64", "debian-13-x64"
 	// domain is the simulated account's; the cluster keeps a name in it.
 	domain = "doproxy.test"
 )
@@ -35,6 +36,7 @@ func (b bearer) RoundTrip(r *http.Request) (*http.Response, error) {
 type account struct {
 	droplets []int64 // of the nodes, in their order
 	reserved []netip.Addr
+	image    string
 }
 
 func prepareAccount(ctx context.Context, o Options, sim simulator) (account, error) {
@@ -43,10 +45,15 @@ func prepareAccount(ctx context.Context, o Options, sim simulator) (account, err
 	if err != nil {
 		return acc, err
 	}
+	acc.image = oldImage
+	if _, res, err := api.Images.GetBySlug(ctx, oldImage); err != nil && res != nil && res.StatusCode == http.StatusNotFound {
+		acc.image = currentImage
+	}
 	admin := dosim.Admin{URL: sim.URL}
 	for i := range o.Nodes {
 		d, _, err := api.Droplets.Create(ctx, &godo.DropletCreateRequest{
-			Name: nodeName(i), Region: region, Size: size, Image: godo.DropletCreateImage{Slug: image}, Tags: []string{"load-balancer"}, IPv6: true,
+			Name: nodeName(i), Region: region, Size: size, Image: godo.DropletCreateImage{Slug: acc.image},
+			Tags: []string{"load-balancer"}, IPv6: true,
 		})
 		if err != nil {
 			return acc, err

@@ -165,7 +165,7 @@ func startNode(o Options, programs programs, s *supervisor, sim simulator, acc a
 		},
 		Pools: []config.PoolFile{{Desired: &desired, PoolSpec: inventory.PoolSpec{
 			Name: "web", HostnamePrefix: "web", Max: maximum,
-			Template: inventory.Template{Region: region, Size: size, Image: image},
+			Template: inventory.Template{Region: region, Size: size, Image: acc.image},
 			Backend:  inventory.Backend{Port: uint16(sim.Port), HealthPath: "/health", CheckInterval: inventory.Duration(time.Second)},
 			Policy:   inventory.Policy{BootDeadline: inventory.Duration(2 * time.Minute), DrainDeadline: inventory.Duration(time.Minute)},
 		}}},

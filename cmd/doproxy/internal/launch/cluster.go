@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,19 +11,17 @@ import (
 	"strings"
 	"time"
 
-	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/cmd/doproxy/internal/cli"
 )
 
 // status is what a node says of its cluster, in the form of `doproxy status -o json`.
 type status struct {
-	UID        string `json:"uid"`
-	StoreError string `json:"store_error"`
-	Pools      []struct {
-		Name    string `json:"name"`
-		Desired int    `json:"desired"`
-		Serving int    `json:"serving"`
-	} `json:"pools"`
+	UID        string       `json:"uid"`
+	StoreError string       `json:"store_error"`
+	Pools      []poolStatus `json:"pools"`
+	Nodes      []struct {
+		Name string `json:"name"`
+	} `json:"nodes"`
 	DNSRecords []struct {
 		Name string `json:"fqdn"`
 	} `json:"dns_records"`
@@ -61,6 +60,12 @@ func (l *launcher) statusOf(ctx context.Context, r *remote) *status {
 // setupCommand is how `doproxy setup` runs on a machine. What an interrupted run left behind there ends first.
 const setupCommand = "flock /run/lock/doproxy-launch /usr/bin/doproxy setup --yes --node "
 
+const joinFlag = " --join"
+
+// foundFlags are for the machine that begins the cluster. Other clusters in the account are no obstacle, since checkNotExisting has ruled
+// out this one, and awaitPools waits for the pools once all machines have joined. An older --program does not have the flags.
+const foundFlags = " $(/usr/bin/doproxy setup --help | grep -q -e --no-wait && echo --force --no-wait)"
+
 // join has another machine join the cluster of a member.
 func (l *launcher) join(ctx context.Context, r, member *remote) error {
 	var made struct {
@@ -69,12 +74,22 @@ func (l *launcher) join(ctx context.Context, r, member *remote) error {
 	if err := l.ask(ctx, member, &made, "cluster", "token"); err != nil {
 		return fmt.Errorf("%s gives no token to join with: %w", member.name, err)
 	}
-	return l.setUp(ctx, r, made.Token, " --join")
+	if !l.folder.machine(r.name).MustRejoin {
+		return l.setUp(ctx, r, made.Token, joinFlag)
+	}
+	l.steps.Set(r.name, "joining the recovered store")
+	if err := l.ask(ctx, r, &struct{}{}, "cluster", "join", made.Token); err != nil {
+		return err
+	}
+	return l.folder.changeMachine(r.name, func(m *machineRecord) { m.MustRejoin = false })
 }
 
 // setUp runs `doproxy setup` on a machine, with a secret that nobody but it reads.
 func (l *launcher) setUp(ctx context.Context, r *remote, secret, args string) error {
 	l.steps.Set(r.name, "doproxy setup")
+	if args != joinFlag {
+		args = foundFlags + args
+	}
 	_, err := r.run(ctx, setupCommand+r.name+args, strings.NewReader(secret+"\n"), func(line string) {
 		l.steps.Set(r.name, strings.TrimPrefix(line, r.name+": "))
 	})
@@ -90,27 +105,20 @@ func (l *launcher) reserveIP(ctx context.Context, founder int64) error {
 	if err := l.folder.change(func(r *record) { r.Reserves = true }); err != nil {
 		return err
 	}
-	for deadline := time.Now().Add(l.settle); ; {
-		l.steps.Set(place, "reserving")
-		address, err := l.heldBy(ctx, founder)
-		if err == nil && !address.IsValid() {
+	l.steps.Set(place, "reserving")
+	var address netip.Addr
+	err := l.repeat(ctx, func() (err error) {
+		if address, err = l.heldBy(ctx, founder); err == nil && !address.IsValid() {
 			address, err = l.account.Reserve(ctx, founder)
 		}
-		if err == nil {
-			l.steps.Done(place, address.String())
-			return l.folder.change(func(r *record) { r.ReservedIP = address })
-		}
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if !errors.Is(err, cloud.ErrAmbiguous) || time.Now().After(deadline) {
-			l.steps.Failed(place, err.Error())
-			return err
-		}
-		if err := l.pause(ctx); err != nil {
-			return err
-		}
+		return err
+	})
+	if err != nil {
+		l.steps.Failed(place, err.Error())
+		return cmp.Or(ctx.Err(), err)
 	}
+	l.steps.Done(place, address.String())
+	return l.folder.change(func(r *record) { r.ReservedIP = address })
 }
 
 // heldBy returns the reserved IPv4 that a droplet has, if any.
@@ -148,34 +156,6 @@ func (l *launcher) awaitVotes(ctx context.Context, member *remote) error {
 			return errors.New("not all load balancers vote yet: see `doproxy cluster members`")
 		case err == nil:
 			l.steps.Set(place, state+" so far")
-		}
-		if err := l.pause(ctx); err != nil {
-			return err
-		}
-	}
-}
-
-// awaitPools waits until the pools of a new cluster have the droplets that they want.
-func (l *launcher) awaitPools(ctx context.Context, member *remote) error {
-	for deadline := time.Now().Add(bootTime); ; {
-		s, missing := l.statusOf(ctx, member), 0
-		if s != nil {
-			l.hasPools = len(s.Pools) > 0
-			for _, p := range s.Pools {
-				place, state := "pool "+strings.TrimPrefix(p.Name, "pools/"), fmt.Sprintf("%d of %d droplets serve", p.Serving, p.Desired)
-				if p.Serving < p.Desired {
-					missing++
-					l.steps.Set(place, state)
-				} else {
-					l.steps.Done(place, state)
-				}
-			}
-		}
-		switch {
-		case s != nil && missing == 0:
-			return nil
-		case time.Now().After(deadline):
-			return errors.New("not all droplets of the pools serve yet: see `doproxy status`")
 		}
 		if err := l.pause(ctx); err != nil {
 			return err

@@ -3,8 +3,8 @@ package launch
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
@@ -18,7 +18,6 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/agent"
 
-	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/cloud/digitalocean"
 	"github.com/doproxy/doproxy/cmd/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/cmd/doproxy/internal/config"
@@ -29,7 +28,7 @@ import (
 const (
 	defaultName  = "doproxy"
 	defaultSize  = "s-1vcpu-1gb"
-	defaultImage = "debian-12-x64"
+	defaultImage = "debian-13-x64"
 	tokenName    = "DIGITALOCEAN_ACCESS_TOKEN"
 )
 
@@ -41,6 +40,7 @@ type request struct {
 	adminFrom, sshKeys             []string
 	tokenFile, program             string
 	isDryRun, isUndo, isAgreed     bool
+	deletesPools                   bool
 }
 
 // Command is `doproxy launch`.
@@ -58,7 +58,8 @@ plan and its price are shown first. FILE is a doproxy.yml with pools, limits and
 The token is that in DIGITALOCEAN_ACCESS_TOKEN or --token-file; otherwise it is asked for.
 
 After an interrupt or an error, run the same command again: it goes on, and makes nothing
-twice. It also replaces a load balancer whose droplet is gone, and adds some with --nodes.`,
+twice. It also replaces a load balancer whose droplet is gone, recovers the store if
+most are gone, and adds load balancers with --nodes.`,
 		Example: "  doproxy launch --region nyc3\n  doproxy launch --region fra1 --name shop --nodes 5 shop.yml\n" +
 			"  doproxy launch --region nyc3 --dry-run\n  doproxy launch --undo",
 		Args: cobra.MaximumNArgs(1),
@@ -73,7 +74,8 @@ twice. It also replaces a load balancer whose droplet is gone, and adds some wit
 	f.StringVar(&q.name, "name", defaultName, "`NAME` of the cluster: its droplets, firewall and context have it")
 	f.StringVar(&q.region, "region", "", "`REGION`, such as nyc3 (default that of FILE's pools)")
 	f.StringVar(&q.size, "size", "", "`SIZE` of the load balancers (default "+defaultSize+")")
-	f.StringVar(&q.image, "image", "", "`IMAGE` of the load balancers, a Debian or Ubuntu (default "+defaultImage+")")
+	f.StringVar(&q.image, "image", "", "`IMAGE` of the load balancers, a Debian or Ubuntu (default "+defaultImage+
+		", or the newest Debian if DigitalOcean has withdrawn that)")
 	f.StringVar(&q.vpc, "vpc", "", "id of the `VPC` (default that of FILE's pools, then the region's)")
 	f.IntVar(&q.nodes, "nodes", 0, "how many load balancers: 3 or 5, or 1 to try it (default as many as there were, at first 3)")
 	f.StringSliceVar(&q.adminFrom, "admin-from", nil, "`NETWORK` from which SSH and the API can be reached, such as 198.51.100.0/24 "+
@@ -84,6 +86,8 @@ twice. It also replaces a load balancer whose droplet is gone, and adds some wit
 	f.StringVar(&q.program, "program", "", "`FILE` with the program for the load balancers (default this one)")
 	f.BoolVar(&q.isDryRun, "dry-run", false, "show what would be made or removed, and what it costs, and change nothing")
 	f.BoolVar(&q.isUndo, "undo", false, "remove what launch has made, and the droplets of the cluster's pools")
+	f.BoolVar(&q.deletesPools, "delete-pools", false, "with --undo: delete the droplets of the pools even if the cluster cannot be "+
+		"asked which are protected")
 	f.BoolVarP(&q.isAgreed, "yes", "y", false, "do not ask")
 	return cmd
 }
@@ -138,6 +142,9 @@ func (q *request) check() error {
 	if q.nodes < 0 || q.nodes > maxNodes {
 		return misused(fmt.Sprintf("--nodes %d: want 1 to %d", q.nodes, maxNodes))
 	}
+	if q.deletesPools && !q.isUndo {
+		return misused("--delete-pools is for --undo", "leave it out")
+	}
 	for i, text := range q.adminFrom {
 		network, err := netip.ParsePrefix(text)
 		if address, isAddress := netip.ParseAddr(text); isAddress == nil {
@@ -191,6 +198,7 @@ func (l *launcher) prepare(q *request) error {
 	transport.ResponseHeaderTimeout = 30 * time.Second
 	l.account, err = digitalocean.NewAccount(digitalocean.Options{
 		Token: digitalocean.StaticToken(l.token), BaseURL: l.shared.DigitalOcean.URL, Allow: l.shared.DigitalOcean.Allow, Transport: transport,
+		WaitThrottled: l.waitThrottled,
 	})
 	if err != nil {
 		return misused(err.Error())
@@ -229,9 +237,6 @@ func (l *launcher) readToken(q *request) (string, error) {
 
 // launch shows the plan, asks, and carries it out.
 func (l *launcher) launch(ctx context.Context, q *request) error {
-	if l.spec.template.Region == "" {
-		return misused("--region is missing", "name the one nearest to your clients, such as --region nyc3, fra1 or sgp1")
-	}
 	var err error
 	if l.program, err = loadProgram(q.program); err != nil {
 		return err
@@ -241,22 +246,11 @@ func (l *launcher) launch(ctx context.Context, q *request) error {
 	} else if found != nil && !isOwn {
 		return refused("there is a context "+q.name+" already, which launch has not made", "choose another --name")
 	}
-	s, err := l.look(ctx)
+	known := l.folder.read()
+	l.isNew = known.UID == ""
+	p, err := l.planLaunch(ctx, q)
 	if err != nil {
 		return failure(err)
-	}
-	known := l.folder.read()
-	p, err := makePlan(&l.spec, &known, s)
-	if err != nil {
-		return err
-	}
-	if err := l.checkPlan(ctx, p, s); err != nil {
-		return err
-	}
-	if len(q.sshKeys) > 0 {
-		if err := l.useAgent(ctx); err != nil {
-			return err
-		}
 	}
 	if known.UID != "" && (len(l.shared.Pools) > 0 || l.shared.HasSettings()) {
 		l.console.Noticef("the cluster is there already, with its own pools and settings: to change them use `doproxy apply -f %s`", q.file)
@@ -284,8 +278,10 @@ func (l *launcher) launch(ctx context.Context, q *request) error {
 	l.steps.Close()
 	if err != nil {
 		f := failure(err)
-		f.Fix = append(f.Fix, "run the same command again: it goes on, and makes nothing twice",
-			"or remove what was made: `doproxy launch --undo --name "+q.name+"`")
+		f.Fix = append(f.Fix, "run the same command again: it goes on, and makes nothing twice")
+		if l.isNew && !known.ReservedIP.IsValid() && !p.address.IsValid() { // no client can know the address that this would release
+			f.Fix = append(f.Fix, "or remove what was made: `doproxy launch --undo --name "+q.name+"`")
+		}
 		return f
 	}
 	if l.console.IsJSON() {
@@ -293,6 +289,37 @@ func (l *launcher) launch(ctx context.Context, q *request) error {
 	}
 	l.showOutcome(out)
 	return nil
+}
+
+// planLaunch decides what to do, and rejects what would fail. It changes nothing.
+func (l *launcher) planLaunch(ctx context.Context, q *request) (*plan, error) {
+	s, err := l.look(ctx)
+	if err != nil {
+		return nil, err
+	}
+	known := l.folder.read()
+	if err := checkNotExisting(q.name, l.folder.path, &known, s); err != nil {
+		return nil, err
+	}
+	if l.spec.template.Region == "" {
+		return nil, misused("--region is missing", "name the one nearest to your clients, such as --region nyc3, fra1 or sgp1")
+	}
+	p, err := makePlan(&l.spec, &known, s)
+	if err != nil {
+		return nil, err
+	}
+	if err := l.checkPlan(ctx, q, p, s); err != nil {
+		return nil, err
+	}
+	if len(q.sshKeys) > 0 {
+		if err := l.useAgent(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if l.isNew {
+		return p, nil
+	}
+	return p, l.checkStore(ctx, p, p.firewall != nil)
 }
 
 // begin makes the folder, and writes down what was asked for.
@@ -304,39 +331,12 @@ func (l *launcher) begin(p *plan, q *request) error {
 		t := &l.spec.template
 		r.Region, r.Size, r.Image, r.VPC, r.SSHKeys = t.Region, t.Size, t.Image, t.VPC, q.sshKeys
 		r.Nodes = len(p.keep) + len(p.create)
+		r.ReservedIP = cmp.Or(r.ReservedIP, p.address)
+		maps.DeleteFunc(r.Machines, func(name string, m *machineRecord) bool { // lost, and not replaced
+			return m.Droplet != 0 && !slices.Contains(names(p.keep), name) && !slices.Contains(p.create, name)
+		})
 		r.URL, r.Allow = l.shared.DigitalOcean.URL, l.shared.DigitalOcean.Allow
 	})
-}
-
-// checkPlan finds out before anything is made what DigitalOcean would refuse.
-func (l *launcher) checkPlan(ctx context.Context, p *plan, s *observed) error {
-	for _, address := range l.shared.Settings.Ingress.ReservedIPs {
-		i := slices.IndexFunc(s.reserved, func(ip cloud.ReservedIP) bool { return ip.Address == address })
-		if i < 0 {
-			return refused(fmt.Sprintf("the account has no reserved IP %s, which ingress.reserved_ips names", address),
-				"leave it out: launch reserves one")
-		}
-		if region := s.reserved[i].Region; region != l.spec.template.Region {
-			return refused(fmt.Sprintf("the reserved IP %s is in %s, and the load balancers in %s", address, region, l.spec.template.Region),
-				"choose --region "+region)
-		}
-	}
-	if len(p.create) == 0 {
-		return nil
-	}
-	faults, err := l.account.CheckTemplate(ctx, l.spec.template)
-	if len(faults) == 0 && err != nil {
-		return failure(err)
-	}
-	var errs []error
-	for _, fault := range faults {
-		flag := strings.ReplaceAll(strings.TrimPrefix(fault.Field, "template."), "ssh_keys", "ssh-key")
-		errs = append(errs, fmt.Errorf("--%s: %s", flag, fault.Message))
-	}
-	if len(errs) > 0 {
-		return &cli.Failure{Op: op, Err: errors.Join(errs...), Exit: cli.ExitRefused}
-	}
-	return nil
 }
 
 // useAgent logs in with the keys of the user's ssh-agent. The connection to it lasts until the run ends.

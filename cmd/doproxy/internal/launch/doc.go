@@ -2,5 +2,6 @@
 //
 // What is to be done is a pure function of what is wanted, what the account has and what is on record here (plan.go). The record
 // (record.go) is written before each call whose answer may be lost, so that a run goes on where another one ended. Droplets are known by
-// their tag and name, everything else by its name or by the droplet that has it.
+// their tag and name, everything else by its name or by the droplet that has it. Marker tags (marker.go) tie the cluster's uid and
+// reserved IP to its name, so that it is recognised without the record.
 package launch

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/cloud/digitalocean"
 	"github.com/doproxy/doproxy/cmd/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -19,6 +20,12 @@ func refused(why string, fix ...string) *cli.Failure {
 // misused is an error about how the command was called.
 func misused(why string, fix ...string) *cli.Failure {
 	return &cli.Failure{Op: op, Err: errors.New(why), Exit: cli.ExitUsage, Fix: fix}
+}
+
+// isDropletLimit reports whether DigitalOcean rejected a create because of the account's droplet limit.
+func isDropletLimit(err error) bool {
+	refusal, ok := errors.AsType[*cloud.RefusedError](err)
+	return ok && digitalocean.IsDropletLimit(refusal.Message)
 }
 
 // failure is an error that ended a launch, with what the user can do if the cause is known.

@@ -53,6 +53,10 @@ type launcher struct {
 
 	timing
 
+	list     sharedList
+	creating sync.Mutex // held during the create of a droplet
+
+	isNew    bool // the cluster did not exist when this run began
 	steps    progress
 	hasPools bool // the cluster, once it is there
 }
@@ -70,6 +74,9 @@ func (l *launcher) look(ctx context.Context) (*observed, error) {
 	if s.reserved, err = l.account.ReservedIPs(ctx); err != nil {
 		return nil, err
 	}
+	if s.tags, err = l.account.Tags(ctx); err != nil {
+		return nil, err
+	}
 	s.sizes, err = l.account.Sizes(ctx)
 	return s, err
 }
@@ -84,7 +91,14 @@ func (l *launcher) machines(ctx context.Context) ([]cloud.Droplet, error) {
 		if m.Droplet == 0 || slices.ContainsFunc(all, func(d cloud.Droplet) bool { return d.ID == m.Droplet }) {
 			continue
 		}
-		d, err := l.account.Droplet(ctx, m.Droplet)
+		var d cloud.Droplet
+		isLagging := func(err error) bool { // a droplet that was never seen active may be too new to be found
+			return errors.Is(err, cloud.ErrNotFound) && m.Address == "" && time.Since(m.Requested) < l.settle
+		}
+		err := l.retry(ctx, isLagging, func() (err error) {
+			d, err = l.account.Droplet(ctx, m.Droplet)
+			return err
+		})
 		switch {
 		case errors.Is(err, cloud.ErrNotFound):
 		case err != nil:
@@ -101,15 +115,24 @@ func (l *launcher) carryOut(ctx context.Context, p *plan) (*outcome, error) {
 	if err := l.prepareAccount(ctx, p); err != nil {
 		return nil, err
 	}
+	if err := l.restoreStore(ctx, p); err != nil {
+		return nil, err
+	}
 	remotes := l.prepareMachines(ctx, p)
 	defer func() {
 		for _, r := range remotes.ready {
 			r.close()
 		}
 	}()
+	if i := slices.IndexFunc(remotes.errs, isDropletLimit); i >= 0 {
+		return nil, remotes.errs[i] // it has cancelled the others
+	}
 	member, err := l.form(ctx, remotes)
 	if err != nil {
 		return nil, errors.Join(append(remotes.errs, err)...)
+	}
+	if err := l.writeMarkers(ctx); err != nil {
+		return nil, err
 	}
 	if err := l.joinAll(ctx, remotes, member); err != nil {
 		return nil, err
@@ -132,43 +155,17 @@ func (l *launcher) prepareAccount(ctx context.Context, p *plan) error {
 	if err == nil {
 		err = l.repeat(ctx, func() error { return l.account.CreateTag(ctx, tagOf(l.spec.name)) })
 	}
-	if err == nil && p.firewall != nil {
-		err = l.repeat(ctx, func() error { return l.account.SetFirewall(ctx, *p.firewall) })
-		if digitalocean.IsRefused(err, http.StatusConflict) { // a lost answer was about this one
-			err = nil
-		}
+	if err == nil {
+		err = l.applyFirewall(ctx, p)
 	}
-	for _, d := range p.twins {
-		if err == nil {
-			err = l.remove(ctx, func() error { return l.account.DeleteDroplet(ctx, d.ID) })
-		}
+	if err == nil {
+		err = l.deleteDroplets(ctx, "unused droplets", tagOf(l.spec.name), p.twins)
 	}
 	if err != nil {
 		l.steps.Failed(place, err.Error())
 		return err
 	}
 	l.steps.Done(place, "SSH key, tag and firewall")
-	return nil
-}
-
-// repeat makes a call again while its answer is lost. The call must have the same outcome however often it is made.
-func (l *launcher) repeat(ctx context.Context, call func() error) error {
-	for deadline := time.Now().Add(l.settle); ; {
-		err := call()
-		if !errors.Is(err, cloud.ErrAmbiguous) || ctx.Err() != nil || time.Now().After(deadline) {
-			return err
-		}
-		if err := l.pause(ctx); err != nil {
-			return err
-		}
-	}
-}
-
-// remove repeats a call that removes something, which may be gone already.
-func (l *launcher) remove(ctx context.Context, call func() error) error {
-	if err := l.repeat(ctx, call); !errors.Is(err, cloud.ErrNotFound) {
-		return err
-	}
 	return nil
 }
 
@@ -219,12 +216,17 @@ func (l *launcher) prepareMachines(ctx context.Context, p *plan) *remotes {
 	}
 	found := make([]*remote, len(jobs))
 	statuses, errs := make([]*status, len(jobs)), make([]error, len(jobs))
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	var all sync.WaitGroup
 	for i, j := range jobs {
 		all.Go(func() {
 			if found[i], statuses[i], errs[i] = l.prepareMachine(ctx, j.name, j.id); errs[i] != nil {
 				errs[i] = fmt.Errorf("%s: %w", j.name, errs[i])
 				l.steps.Failed(j.name, explain(errors.Unwrap(errs[i])))
+			}
+			if isDropletLimit(errs[i]) {
+				cancel()
 			}
 		})
 	}
@@ -257,7 +259,7 @@ func (l *launcher) prepareMachine(ctx context.Context, name string, id int64) (*
 	if err != nil {
 		return nil, nil, err
 	}
-	if s := l.statusOf(ctx, r); s != nil {
+	if s := l.statusOf(ctx, r); s != nil || l.folder.machine(name).MustRejoin {
 		return r, s, nil
 	}
 	if err := l.install(ctx, r); err != nil {
@@ -273,7 +275,7 @@ func (l *launcher) prepareMachine(ctx context.Context, name string, id int64) (*
 func (l *launcher) form(ctx context.Context, all *remotes) (*remote, error) {
 	known := l.folder.read()
 	for _, r := range all.ready {
-		if s := all.statuses[r.name]; s != nil && (known.UID == "" || s.UID == known.UID) {
+		if s := all.statuses[r.name]; s != nil && (known.UID == "" || s.UID == known.UID) && !l.folder.machine(r.name).MustRejoin {
 			if known.UID == "" && l.folder.machine(r.name).IsReady {
 				known.UID = s.UID
 			}
@@ -284,8 +286,7 @@ func (l *launcher) form(ctx context.Context, all *remotes) (*remote, error) {
 	}
 	if known.UID != "" {
 		return nil, refused("no load balancer that answers belongs to the cluster "+known.UID,
-			"if they are lost: \"All load balancers are lost\" in docs/operations.md; or remove what is left with `doproxy launch --undo --name "+
-				l.spec.name+"`, and launch anew")
+			silentFix, allLostFix)
 	}
 	if len(all.ready) == 0 {
 		return nil, errors.New("no machine is ready to begin the cluster")
@@ -306,6 +307,9 @@ func (l *launcher) form(ctx context.Context, all *remotes) (*remote, error) {
 			return nil, err
 		}
 	}
+	if err := l.writeMarkers(ctx); err != nil {
+		return nil, err
+	}
 	if err := l.found(ctx, founder); err != nil {
 		l.steps.Failed(founder.name, explain(err))
 		return nil, fmt.Errorf("%s: %w", founder.name, err)
@@ -323,7 +327,7 @@ func (l *launcher) joinAll(ctx context.Context, all *remotes, member *remote) er
 	errs := make([]error, len(all.ready))
 	var joining sync.WaitGroup
 	for i, r := range all.ready {
-		if r == member || all.statuses[r.name] != nil && l.folder.machine(r.name).IsReady {
+		if m := l.folder.machine(r.name); r == member || all.statuses[r.name] != nil && m.IsReady && !m.MustRejoin {
 			l.steps.Done(r.name, "serves")
 			continue
 		}
@@ -375,7 +379,10 @@ func (l *launcher) finish(ctx context.Context, member *remote) (*outcome, error)
 	if strings.Contains(address, ":") {
 		out.URL = "http://[" + address + "]/"
 	}
-	if err := errors.Join(l.awaitPools(ctx, member), l.awaitVotes(ctx, member)); err != nil {
+	if err := l.awaitPools(ctx, member); err != nil {
+		return out, err
+	}
+	if err := l.awaitVotes(ctx, member); err != nil {
 		return out, err
 	}
 	l.steps.Set("address", "waiting for an answer of "+out.URL)

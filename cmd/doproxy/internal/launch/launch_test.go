@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"crypto/rand"
 	"encoding/json"
+	"maps"
 	"net"
 	"net/http"
 	"path/filepath"
@@ -25,10 +26,9 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// made is what the account has after a launch of three.
+// made is what the account has after a launch of three, apart from the address and the tags.
 var made = map[string][]string{
 	"droplets": {"doproxy-lb-1", "doproxy-lb-2", "doproxy-lb-3"}, "firewalls": {"doproxy-lb"}, "ssh_keys": {"doproxy-lb"},
-	"tags": {"doproxy-lb:doproxy"},
 }
 
 // checkMade fails if the account has more or less than a launch makes.
@@ -36,11 +36,15 @@ func checkMade(t *testing.T, w *world) {
 	t.Helper()
 	have := w.account()
 	if len(have["reserved_ips"]) != 1 {
-		t.Errorf("reserved IPs: %v", have["reserved_ips"])
+		t.Fatalf("reserved IPs: %v", have["reserved_ips"])
 	}
-	delete(have, "reserved_ips")
-	if !reflect.DeepEqual(have, made) {
-		t.Errorf("the account has %v, want %v", have, made)
+	want := maps.Clone(made)
+	want["reserved_ips"] = have["reserved_ips"]
+	want["tags"] = []string{
+		"doproxy-lb:doproxy", "doproxy-lb:doproxy:ip:" + strings.ReplaceAll(have["reserved_ips"][0], ".", "-"), "doproxy-lb:doproxy:uid:" + testUID,
+	}
+	if !reflect.DeepEqual(have, want) {
+		t.Errorf("the account has %v, want %v", have, want)
 	}
 	if w.shell.founded != 1 {
 		t.Errorf("%d clusters were begun", w.shell.founded)

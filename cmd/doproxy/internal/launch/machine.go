@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,22 +10,11 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/deploy"
 )
 
 // bootTime is how long a droplet may take to boot, or to be gone.
 const bootTime = 10 * time.Minute
-
-// pause waits before the next list call, or returns why not.
-func (l *launcher) pause(ctx context.Context) error { return sleep(ctx, l.poll) }
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
-}
 
 // createMachine creates a droplet, once: if the answer is lost, now or in an earlier run, it looks for the droplet before it asks again.
 func (l *launcher) createMachine(ctx context.Context, name string) (cloud.Droplet, error) {
@@ -36,48 +26,65 @@ func (l *launcher) createMachine(ctx context.Context, name string) (cloud.Drople
 				return d, err
 			}
 		}
-		l.steps.Set(name, "creating the droplet")
-		host, err := newKeyPair()
-		if err != nil {
-			return cloud.Droplet{}, err
+		d, err := l.requestMachine(ctx, name)
+		if !isAmbiguous(err) {
+			return d, err
 		}
-		template := l.spec.template
-		if template.UserData, err = userData(host); err != nil {
-			return cloud.Droplet{}, err
-		}
-		if err := l.folder.changeMachine(name, func(m *machineRecord) {
-			*m = machineRecord{Requested: time.Now(), FirstKey: host.public}
-		}); err != nil {
-			return cloud.Droplet{}, err
-		}
-		d, err := l.account.CreateDroplet(ctx, name, template)
-		switch {
-		case err == nil:
-			return d, l.folder.change(func(r *record) {
-				r.Machines[name].Droplet = d.ID
-				if r.Began.IsZero() {
-					r.Began = d.Created
-				}
-			})
-		case !errors.Is(err, cloud.ErrAmbiguous):
-			return d, errors.Join(err, l.folder.changeMachine(name, func(m *machineRecord) { *m = machineRecord{} }))
-		case ctx.Err() != nil:
+		if ctx.Err() != nil {
 			return d, ctx.Err()
 		}
 	}
 }
 
+// requestMachine sends the create of a droplet and records its outcome. Creates take turns, so that only one of them retries while
+// DigitalOcean does not know the new SSH key yet.
+func (l *launcher) requestMachine(ctx context.Context, name string) (d cloud.Droplet, err error) {
+	l.steps.Set(name, "creating the droplet")
+	l.creating.Lock()
+	defer l.creating.Unlock()
+	if ctx.Err() != nil {
+		return d, ctx.Err()
+	}
+	host, err := newKeyPair()
+	if err != nil {
+		return d, err
+	}
+	template := l.spec.template
+	if template.UserData, err = userData(host); err != nil {
+		return d, err
+	}
+	if err := l.folder.changeMachine(name, func(m *machineRecord) {
+		*m = machineRecord{Requested: time.Now(), FirstKey: host.public}
+	}); err != nil {
+		return d, err
+	}
+	err = l.retry(ctx, isUnknownYet, func() (err error) {
+		d, err = l.account.CreateDroplet(ctx, name, template)
+		return err
+	})
+	return d, errors.Join(err, l.folder.change(func(r *record) {
+		if err != nil && !isAmbiguous(err) {
+			r.Machines[name] = &machineRecord{}
+			return
+		}
+		r.Machines[name].Requested, r.Machines[name].Droplet = time.Now(), d.ID // the request may have waited for the rate limit
+		if r.Began.IsZero() {
+			r.Began = d.Created
+		}
+	}))
+}
+
 // findMachine looks for a droplet whose create had no answer until it must have shown. It returns none if there is none.
 func (l *launcher) findMachine(ctx context.Context, name string, until time.Time) (cloud.Droplet, error) {
 	for {
-		all, err := l.account.Tagged(ctx, tagOf(l.spec.name))
+		all, listed, err := l.listMachines(ctx)
 		if err != nil {
 			return cloud.Droplet{}, err
 		}
 		if i := slices.IndexFunc(all, func(d cloud.Droplet) bool { return d.Name == name }); i >= 0 {
 			return all[i], l.folder.changeMachine(name, func(m *machineRecord) { m.Droplet = all[i].ID })
 		}
-		if !time.Now().Before(until) {
+		if !listed.Before(until) {
 			return cloud.Droplet{}, nil
 		}
 		if err := l.pause(ctx); err != nil {
@@ -88,8 +95,9 @@ func (l *launcher) findMachine(ctx context.Context, name string, until time.Time
 
 // awaitActive waits until a droplet has booted and has an address.
 func (l *launcher) awaitActive(ctx context.Context, name string, id int64) (cloud.Droplet, error) {
-	for deadline := time.Now().Add(bootTime); ; {
-		d, err := l.account.Droplet(ctx, id)
+	began := time.Now()
+	for deadline := began.Add(bootTime); ; {
+		d, err := l.pollMachine(ctx, id, began.Add(l.settle))
 		switch {
 		case errors.Is(err, cloud.ErrNotFound):
 			return d, errors.New("its droplet is gone")
@@ -109,6 +117,19 @@ func (l *launcher) awaitActive(ctx context.Context, name string, id int64) (clou
 			return d, err
 		}
 	}
+}
+
+// pollMachine returns a droplet from the shared list. Lists and gets can both miss a new droplet, so the result is zero until it is due.
+// Only then is it requested by id, and can be cloud.ErrNotFound.
+func (l *launcher) pollMachine(ctx context.Context, id int64, due time.Time) (cloud.Droplet, error) {
+	all, listed, err := l.listMachines(ctx)
+	if i := slices.IndexFunc(all, func(d cloud.Droplet) bool { return d.ID == id }); i >= 0 {
+		return all[i], nil
+	}
+	if err != nil || listed.Before(due) {
+		return cloud.Droplet{}, err
+	}
+	return l.account.Droplet(ctx, id)
 }
 
 // errUnknownHost says that a machine was made elsewhere, or that the record is lost.
@@ -192,15 +213,16 @@ func (l *launcher) replaceHostKey(ctx context.Context, r *remote) error {
 	return err
 }
 
-// installPackages installs what a load balancer needs of its distribution. A new droplet may still be installing updates.
-const installPackages = `command -v haproxy >/dev/null && command -v curl >/dev/null && exit
-export DEBIAN_FRONTEND=noninteractive
-for try in 1 2 3 4 5 6 7 8 9 10; do
-	apt-get -qq update && break
-	[ $try != 10 ] || exit 1
-	sleep 6
-done
-apt-get -qq -o DPkg::Lock::Timeout=300 install -y --no-install-recommends haproxy curl`
+// installPackages installs what a load balancer needs of its distribution, with the script on its standard input.
+const installPackages = `script=$(cat); command -v haproxy >/dev/null && command -v curl >/dev/null || sh -c "$script" sh haproxy curl`
+
+func (l *launcher) installPackages(ctx context.Context, r *remote) error {
+	script, err := deploy.Files.ReadFile("install-packages")
+	if err == nil {
+		_, err = r.run(ctx, installPackages, bytes.NewReader(script), func(line string) { l.steps.Set(r.name, line) })
+	}
+	return err
+}
 
 // installProgram replaces the program if the whole of it has come.
 const installProgram = `set -e
@@ -224,12 +246,11 @@ func (l *launcher) install(ctx context.Context, r *remote) error {
 	if err != nil {
 		return err
 	}
+	l.steps.Set(r.name, "installing HAProxy and doproxy")
 	packages := make(chan error, 1) // beside the copy
 	go func() {
-		_, err := r.run(ctx, installPackages, nil, nil)
-		packages <- err
+		packages <- l.installPackages(ctx, r)
 	}()
-	l.steps.Set(r.name, "installing HAProxy and doproxy")
 	if !strings.HasPrefix(have, l.program.sum) {
 		if _, err = r.run(ctx, fmt.Sprintf(installProgram, l.program.sum), l.program.reader(), nil); err != nil {
 			err = fmt.Errorf("copying the program: %w", err)

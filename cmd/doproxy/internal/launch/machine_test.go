@@ -44,7 +44,7 @@ func TestHostKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := hub.Boot(machine.Spec{Name: "lb-1", UserData: data, Keys: []string{authorizedKey(login.PublicKey())}})[0]
+	m := hub.Boot(machine.Spec{Name: "lb-1", Suite: machine.Debian13, UserData: data, Keys: []string{authorizedKey(login.PublicKey())}})[0]
 
 	l := &launcher{steps: stepLog{t}, folder: f, dial: hub.Dial, login: []ssh.AuthMethod{ssh.PublicKeys(login)}, timing: timing{time.Second, 0, 10 * time.Second}}
 	address := m.Addresses[0].String()

@@ -3,6 +3,7 @@ package launch
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -55,6 +56,7 @@ type observed struct {
 	firewalls []digitalocean.Firewall
 	reserved  []cloud.ReservedIP
 	sizes     inventory.Sizes
+	tags      map[string]int // how many resources have each
 }
 
 // plan is what a launch does at DigitalOcean.
@@ -67,7 +69,17 @@ type plan struct {
 	// strangers have the tag and another name. They are left alone.
 	strangers []cloud.Droplet
 	firewall  *digitalocean.Firewall // to create or, with an ID, to change; nil if it is as it should be
-	reserve   bool
+	// addRules and removeRules turn the existing firewall into that one. otherAdmins are sources that rules of others admit to SSH or
+	// the API although they are not in --admin-from.
+	addRules, removeRules []digitalocean.FirewallRule
+	otherAdmins           []string
+	// reserve says that a reserved IP is created. Otherwise address may be one that is left of an earlier cluster of this name.
+	reserve bool
+	address netip.Addr
+	// recoverFrom are the surviving members of a store that has lost its quorum for good. isStoreUnchecked says that no load balancer was
+	// reachable, which the change of the firewall may fix.
+	recoverFrom      []string
+	isStoreUnchecked bool
 	// before and after are what all load balancers cost an hour.
 	before, after inventory.MicroDollars
 	isPriced      bool
@@ -91,10 +103,15 @@ func makePlan(w *spec, r *record, s *observed) (*plan, error) {
 			p.create = append(p.create, name)
 		}
 	}
-	if err := p.planFirewall(w, s.firewalls); err != nil {
+	if err := p.planFirewall(w, r.AdminFrom, s.firewalls); err != nil {
 		return nil, err
 	}
 	p.reserve = w.reserves && r.UID == "" && !r.ReservedIP.IsValid()
+	for _, ip := range s.markedAddresses(w.name) {
+		if p.reserve && ip.Droplet == 0 && ip.Region == w.template.Region {
+			p.reserve, p.address = false, ip.Address
+		}
+	}
 	for _, d := range p.keep {
 		p.before += d.PriceHourly
 	}
@@ -132,67 +149,7 @@ func (p *plan) sortDroplets(cluster string, r *record, tagged []cloud.Droplet) {
 	})
 }
 
-var anywhere = []string{"0.0.0.0/0", "::/0"}
-
-// planFirewall decides what the firewall lacks. Rules that somebody added stay.
-func (p *plan) planFirewall(w *spec, all []digitalocean.Firewall) error {
-	name, tag := firewallOf(w.name), tagOf(w.name)
-	have := digitalocean.Firewall{Name: name, Tag: tag}
-	if i := slices.IndexFunc(all, func(f digitalocean.Firewall) bool { return f.Name == name }); i >= 0 {
-		if have = all[i]; have.Tag != tag {
-			return refused(fmt.Sprintf("the account has a firewall %s that is not launch's: it is not for the droplets with the tag %s alone",
-				name, tag), "choose another --name")
-		}
-	}
-	want := slices.Clone(have.Rules)
-	for _, port := range []int{sshPort, apiPort} {
-		want = openPort(want, port, w.adminFrom, anywhere)
-	}
-	for _, port := range w.ports {
-		want = openPort(want, port, nil, anywhere)
-	}
-	// Among themselves they speak the store's protocol, and ask one another for what only one of them knows.
-	for _, rule := range []digitalocean.FirewallRule{
-		{Protocol: "tcp", Ports: "all", FromTag: tag}, {Protocol: "udp", Ports: "all", FromTag: tag}, {Protocol: "icmp", FromTag: tag},
-	} {
-		if !slices.ContainsFunc(want, func(r digitalocean.FirewallRule) bool {
-			return r.Protocol == rule.Protocol && r.Ports == rule.Ports && r.FromTag == tag
-		}) {
-			want = append(want, rule)
-		}
-	}
-	if have.ID == "" || !slices.EqualFunc(have.Rules, want, isSameRule) {
-		have.Rules = want
-		p.firewall = &have
-	}
-	return nil
-}
-
-// openPort returns rules that let networks to a TCP port: only those of from, or if that is nil those that the rules have, which
-// begin with usual.
-func openPort(rules []digitalocean.FirewallRule, port int, from, usual []string) []digitalocean.FirewallRule {
-	text := strconv.Itoa(port)
-	i := slices.IndexFunc(rules, func(r digitalocean.FirewallRule) bool {
-		return r.Protocol == "tcp" && r.Ports == text && r.FromTag == ""
-	})
-	switch {
-	case i < 0:
-		if from == nil {
-			from = usual
-		}
-		return append(rules, digitalocean.FirewallRule{Protocol: "tcp", Ports: text, From: from})
-	case from != nil:
-		rules[i].From = from
-	}
-	return rules
-}
-
-func isSameRule(a, b digitalocean.FirewallRule) bool {
-	sorted := func(list []string) []string { return slices.Sorted(slices.Values(list)) }
-	return a.Protocol == b.Protocol && a.Ports == b.Ports && a.FromTag == b.FromTag && slices.Equal(sorted(a.From), sorted(b.From))
-}
-
-// changesAccount says whether the plan has something that costs money or opens a port.
+// changesAccount says whether the plan has something that costs money, opens a port or may lose data.
 func (p *plan) changesAccount() bool {
-	return len(p.create) > 0 || len(p.twins) > 0 || p.firewall != nil || p.reserve
+	return len(p.create) > 0 || len(p.twins) > 0 || p.firewall != nil || p.reserve || len(p.recoverFrom) > 0
 }

@@ -30,6 +30,8 @@ type record struct {
 	Allow []netip.Prefix `json:"allow_addresses,omitempty"`
 	// SSHKeys are keys of the account that log in. Without any, the folder has a key of the cluster's own.
 	SSHKeys []string `json:"ssh_keys,omitempty"`
+	// AdminFrom are the networks that launch's own firewall rules for SSH and the API admit; nil if that was never recorded.
+	AdminFrom []string `json:"admin_from,omitempty"`
 
 	// Founder is the machine that begins the store, from before it does so. UID is the cluster's, once it is there.
 	Founder string `json:"founder,omitempty"`
@@ -59,6 +61,8 @@ type machineRecord struct {
 	HostKey  string `json:"host_key,omitempty"`
 	// IsReady says that the machine was set up to the end.
 	IsReady bool `json:"ready,omitempty"`
+	// MustRejoin says that the store was recovered on another machine, which has left this one out.
+	MustRejoin bool `json:"must_rejoin,omitempty"`
 }
 
 // folder has the files of one cluster on this machine: the record, the key that logs in, the hosts' keys for ssh, and the certificate for

@@ -2,7 +2,6 @@ package launch
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -13,27 +12,18 @@ import (
 // showPlan shows what is to be made, and what it costs.
 func (l *launcher) showPlan(p *plan) {
 	t, rows := &l.spec.template, [][]string{}
+	if len(p.recoverFrom) > 0 {
+		rows = append(rows, []string{"recovery", "recover the store from " + strings.Join(p.recoverFrom, " or ") +
+			": most load balancers are lost, and so are changes that only they had"})
+	}
 	if n := len(p.create); n > 0 {
 		rows = append(rows, []string{counted(n, "droplet"), fmt.Sprintf("%s (%s, %s)", strings.Join(p.create, ", "), t.Size, t.Image)})
 	}
-	if f := p.firewall; f != nil {
-		verb := "new"
-		if f.ID != "" {
-			verb = "changed"
-		}
-		var open []string
-		for _, r := range f.Rules {
-			if r.FromTag != "" || r.Protocol != "tcp" {
-				continue
-			}
-			from := " from " + strings.Join(r.From, ", ")
-			if slices.Equal(r.From, anywhere) {
-				from = ""
-			}
-			open = append(open, r.Ports+from)
-		}
-		text := fmt.Sprintf("%s, %s; open: TCP %s; among the load balancers all", f.Name, verb, strings.Join(open, ", "))
-		rows = append(rows, []string{"firewall", text})
+	if p.firewall != nil {
+		rows = append(rows, []string{"firewall", firewallText(p)})
+	}
+	if p.address.IsValid() {
+		rows = append(rows, []string{"reserved IP", p.address.String() + ", which is left of an earlier cluster of this name"})
 	}
 	if p.reserve {
 		rows = append(rows, []string{"reserved IP", "one, which costs nothing while a load balancer has it"})
@@ -43,6 +33,9 @@ func (l *launcher) showPlan(p *plan) {
 	}
 	if len(p.keep) > 0 {
 		l.console.Printf("%s has %s: %s.\n", l.spec.name, counted(len(p.keep), "load balancer"), strings.Join(names(p.keep), ", "))
+	}
+	if len(p.otherAdmins) > 0 {
+		l.console.Warnf("firewall rules that launch did not create still admit %s to SSH or the API", strings.Join(p.otherAdmins, ", "))
 	}
 	if len(rows) == 0 {
 		l.console.Printf("Nothing is to be made.\n")
@@ -67,6 +60,26 @@ func (l *launcher) showPlan(p *plan) {
 	if n := len(p.keep) + len(p.create); n%2 == 0 {
 		l.console.Warnf("%d load balancers survive the loss of no more than %d: 3 or 5 are better", n, (n-1)/2)
 	}
+}
+
+// firewallText describes the firewall as the plan leaves it.
+func firewallText(p *plan) string {
+	verb := "new"
+	if p.firewall.ID != "" {
+		verb = "changed"
+	}
+	var open []string
+	for _, r := range p.firewall.Rules {
+		if r.Deny || len(r.From) == 0 || r.Protocol != "tcp" {
+			continue
+		}
+		from := " from " + strings.Join(r.From, ", ")
+		if isSameNetworks(r.From, anywhere) {
+			from = ""
+		}
+		open = append(open, r.Ports+from)
+	}
+	return fmt.Sprintf("%s, %s; open: TCP %s; among the load balancers all", p.firewall.Name, verb, strings.Join(open, ", "))
 }
 
 // wantedDroplets is how many droplets the pools of the file begin with.
@@ -103,6 +116,7 @@ type planOutcome struct {
 	Create     []string `json:"create"`
 	Firewall   bool     `json:"changes_firewall"`
 	ReservedIP bool     `json:"reserves_ip"`
+	Recovers   bool     `json:"recovers_store"`
 	Before     int64    `json:"cost_hourly_before_micros"`
 	After      int64    `json:"cost_hourly_after_micros"`
 }
@@ -112,7 +126,7 @@ func (l *launcher) planJSON(p *plan) planOutcome {
 	return planOutcome{
 		DryRun: true, Name: l.spec.name, Region: t.Region, Size: t.Size, Image: t.Image,
 		Keep: names(p.keep), Create: append([]string{}, p.create...), Firewall: p.firewall != nil, ReservedIP: p.reserve,
-		Before: int64(p.before), After: int64(p.after),
+		Recovers: len(p.recoverFrom) > 0, Before: int64(p.before), After: int64(p.after),
 	}
 }
 

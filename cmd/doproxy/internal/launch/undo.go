@@ -4,45 +4,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"golang.org/x/crypto/ssh"
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/cloud/digitalocean"
 	"github.com/doproxy/doproxy/cmd/doproxy/internal/cli"
 )
 
-// remains is what an undo removes.
-type remains struct {
-	machines []cloud.Droplet
-	// pooled are the droplets of the cluster's pools, without those that stay: they are protected, or older than the cluster.
-	pooled, staying []cloud.Droplet
-	// isUnclear says that the cluster cannot be asked which of its droplets are protected: then all stay.
-	isUnclear   bool
-	address     netip.Addr // zero for none
-	firewall    *digitalocean.Firewall
-	fingerprint string // of the login key, if the account has it
-	tags        []string
-	dns         []string // names whose records stay
-}
-
-func (r *remains) isEmpty() bool {
-	return len(r.machines)+len(r.pooled)+len(r.tags) == 0 && !r.address.IsValid() && r.firewall == nil && r.fingerprint == ""
-}
-
 // undo lists what launch has made, asks, and removes exactly that.
 func (l *launcher) undo(ctx context.Context, q *request) error {
-	r, member, err := l.findRemains(ctx)
-	if err != nil {
-		return failure(err)
-	}
+	r, member, err := l.findRemains(ctx, q.deletesPools)
 	if member != nil {
 		defer member.close()
+	}
+	if err != nil {
+		return failure(err)
 	}
 	if !l.console.IsJSON() {
 		l.showRemains(r)
@@ -58,8 +37,10 @@ func (l *launcher) undo(ctx context.Context, q *request) error {
 	}
 	if l.folder.isKnown() {
 		if err := l.folder.change(func(k *record) {
-			k.Kept = append(k.Kept, ids(r.staying)...)
-			k.IsUndone, k.Tags = true, r.tags
+			k.UID, k.Tags = r.uid, r.tags
+			if !r.isUnclear {
+				k.IsUndone, k.Kept = true, append(k.Kept, ids(r.staying)...)
+			}
 		}); err != nil {
 			return failure(err)
 		}
@@ -76,164 +57,6 @@ func (l *launcher) undo(ctx context.Context, q *request) error {
 	return l.endUndo(r, true)
 }
 
-// findRemains finds what launch has made. member is a load balancer that answers for the cluster, or nil.
-func (l *launcher) findRemains(ctx context.Context) (*remains, *remote, error) {
-	r, known := &remains{}, l.folder.read()
-	for name, m := range known.Machines {
-		if !m.Requested.IsZero() && m.Droplet == 0 {
-			l.console.Noticef("looking whether the create of %s took effect, whose answer was lost", name)
-			if _, err := l.findMachine(ctx, name, m.Requested.Add(l.settle)); err != nil {
-				return nil, nil, err
-			}
-		}
-	}
-	s, err := l.look(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
-	for _, d := range s.tagged {
-		if isMachine(l.spec.name, d.Name) {
-			r.machines = append(r.machines, d)
-		}
-	}
-	slices.SortFunc(r.machines, func(a, b cloud.Droplet) int { return strings.Compare(a.Name, b.Name) })
-	if i := slices.IndexFunc(s.firewalls, func(f digitalocean.Firewall) bool {
-		return f.Name == firewallOf(l.spec.name) && f.Tag == tagOf(l.spec.name)
-	}); i >= 0 {
-		r.firewall = &s.firewalls[i]
-	}
-	for _, ip := range s.reserved {
-		isHeld := known.Reserves && !known.ReservedIP.IsValid() && slices.Contains(ids(r.machines), ip.Droplet) && ip.Address.Is4()
-		if ip.Address == known.ReservedIP || isHeld {
-			r.address = ip.Address
-		}
-	}
-	if len(known.SSHKeys) > 0 {
-		if err := l.useAgent(ctx); err != nil {
-			return nil, nil, err
-		}
-	} else if l.folder.isKnown() {
-		if err := l.findLoginKey(ctx, r); err != nil {
-			return nil, nil, err
-		}
-	}
-	member, now := l.anyMember(ctx, r.machines)
-	if now != nil {
-		known.UID = now.UID
-		for _, record := range now.DNSRecords {
-			r.dns = append(r.dns, record.Name)
-		}
-	}
-	if known.UID != "" {
-		if err := l.findPooled(ctx, r, &known, member); err != nil {
-			return nil, member, err
-		}
-	}
-	return r, member, l.findTags(ctx, r, &known)
-}
-
-// findLoginKey finds the cluster's own key in the account.
-func (l *launcher) findLoginKey(ctx context.Context, r *remains) error {
-	signer, err := l.folder.loginKey()
-	if err != nil {
-		return err
-	}
-	l.login = []ssh.AuthMethod{ssh.PublicKeys(signer)}
-	keys, err := l.account.SSHKeys(ctx)
-	if fingerprint := ssh.FingerprintLegacyMD5(signer.PublicKey()); keys[fingerprint] != "" {
-		r.fingerprint = fingerprint
-	}
-	return err
-}
-
-// anyMember connects to a load balancer that belongs to the cluster, if there is one.
-func (l *launcher) anyMember(ctx context.Context, machines []cloud.Droplet) (*remote, *status) {
-	for _, d := range machines {
-		m := l.folder.machine(d.Name)
-		if m.Address == "" || len(l.login) == 0 {
-			continue
-		}
-		r, err := connect(ctx, l.dial, d.Name, m.Address, l.login, m.HostKey, m.FirstKey)
-		if err != nil {
-			continue
-		}
-		if s := l.statusOf(ctx, r); s != nil {
-			return r, s
-		}
-		r.close()
-	}
-	return nil, nil
-}
-
-// findPooled finds the droplets of the cluster's pools, and tells those apart that are not to go.
-func (l *launcher) findPooled(ctx context.Context, r *remains, known *record, member *remote) error {
-	all, err := l.account.Tagged(ctx, digitalocean.ClusterTag(known.UID))
-	if err != nil || len(all) == 0 {
-		return err
-	}
-	var inventory struct {
-		Droplets []struct {
-			ID        int64 `json:"id"`
-			Protected bool  `json:"protected"`
-		} `json:"droplets"`
-	}
-	if !known.IsUndone {
-		if r.isUnclear = member == nil || l.ask(ctx, member, &inventory, "print") != nil; r.isUnclear {
-			r.staying = all
-			return nil
-		}
-	}
-	for _, d := range inventory.Droplets {
-		if d.Protected {
-			known.Kept = append(known.Kept, d.ID)
-		}
-	}
-	for _, d := range all {
-		if slices.Contains(known.Kept, d.ID) || d.Created.Before(known.Began) {
-			r.staying = append(r.staying, d)
-		} else {
-			r.pooled = append(r.pooled, d)
-		}
-	}
-	return nil
-}
-
-// findTags finds the tags that nothing has any more afterwards.
-func (l *launcher) findTags(ctx context.Context, r *remains, known *record) error {
-	counts, err := l.account.Tags(ctx)
-	if err != nil {
-		return err
-	}
-	own := append([]string{tagOf(l.spec.name)}, known.Tags...)
-	if known.UID != "" && len(r.staying) == 0 {
-		own = append(own, digitalocean.ClusterTag(known.UID))
-	}
-	leaving := map[string]int{}
-	for _, d := range slices.Concat(r.machines, r.pooled) {
-		for _, tag := range d.Tags {
-			leaving[tag]++
-			if digitalocean.IsPoolTag(tag) {
-				own = append(own, tag)
-			}
-		}
-	}
-	slices.Sort(own)
-	for _, tag := range slices.Compact(own) {
-		if count, exists := counts[tag]; exists && count <= leaving[tag] {
-			r.tags = append(r.tags, tag)
-		}
-	}
-	return nil
-}
-
-func ids(droplets []cloud.Droplet) []int64 {
-	all := make([]int64, len(droplets))
-	for i := range droplets {
-		all[i] = droplets[i].ID
-	}
-	return all
-}
-
 // removeAll removes first the load balancers, so that none of them makes droplets anew.
 func (l *launcher) removeAll(ctx context.Context, r *remains, member *remote) error {
 	if member != nil {
@@ -245,7 +68,12 @@ func (l *launcher) removeAll(ctx context.Context, r *remains, member *remote) er
 			l.steps.Done("cluster", "paused")
 		}
 	}
-	if err := l.deleteDroplets(ctx, "load balancers", r.machines); err != nil {
+	if r.isUnclear { // so that a later run finds the droplets that stay
+		if err := l.repeat(ctx, func() error { return l.account.CreateTag(ctx, uidMarker(l.spec.name, r.uid)) }); err != nil {
+			return err
+		}
+	}
+	if err := l.deleteDroplets(ctx, "load balancers", tagOf(l.spec.name), r.machines); err != nil {
 		return err
 	}
 	if !r.isUnclear {
@@ -253,26 +81,9 @@ func (l *launcher) removeAll(ctx context.Context, r *remains, member *remote) er
 			return err
 		}
 	}
-	type part struct {
-		place, what string
-		remove      func() error
-	}
-	var parts []part
-	if r.address.IsValid() {
-		parts = append(parts, part{"reserved IP", r.address.String(), func() error { return l.release(ctx, r.address) }})
-	}
-	if r.firewall != nil {
-		parts = append(parts, part{"firewall", r.firewall.Name, func() error { return l.account.DeleteFirewall(ctx, r.firewall.ID) }})
-	}
-	if r.fingerprint != "" {
-		parts = append(parts, part{"SSH key", r.fingerprint, func() error { return l.account.DeleteSSHKey(ctx, r.fingerprint) }})
-	}
-	for _, tag := range r.tags {
-		parts = append(parts, part{"tag", tag, func() error { return l.account.DeleteTag(ctx, tag) }})
-	}
-	for _, part := range parts {
+	for _, part := range l.partsOf(ctx, r) {
 		l.steps.Set(part.place, "removing "+part.what)
-		if err := l.remove(ctx, part.remove); err != nil {
+		if err := l.remove(ctx, part.remove, part.isListed); err != nil {
 			l.steps.Failed(part.place, explain(err))
 			return err
 		}
@@ -286,14 +97,51 @@ func (l *launcher) removeAll(ctx context.Context, r *remains, member *remote) er
 	return l.folder.remove()
 }
 
+// part is a resource other than a droplet that an undo removes.
+type part struct {
+	place, what string
+	remove      func() error
+	isListed    func() (bool, error)
+}
+
+// partsOf returns the parts in the order of their removal. Tags come last, since a later run finds the rest by them.
+func (l *launcher) partsOf(ctx context.Context, r *remains) (parts []part) {
+	for _, address := range r.addresses {
+		parts = append(parts, part{"reserved IP", address.String(), func() error { return l.account.Release(ctx, address) }, func() (bool, error) {
+			all, err := l.account.ReservedIPs(ctx)
+			return slices.ContainsFunc(all, func(ip cloud.ReservedIP) bool { return ip.Address == address }), err
+		}})
+	}
+	if f := r.firewall; f != nil {
+		parts = append(parts, part{"firewall", f.Name, func() error { return l.account.DeleteFirewall(ctx, f.ID) }, func() (bool, error) {
+			all, err := l.account.Firewalls(ctx)
+			return slices.ContainsFunc(all, func(other digitalocean.Firewall) bool { return other.ID == f.ID }), err
+		}})
+	}
+	for _, key := range r.fingerprints {
+		parts = append(parts, part{"SSH key", key, func() error { return l.account.DeleteSSHKey(ctx, key) }, func() (bool, error) {
+			all, err := l.account.SSHKeys(ctx)
+			return all[key] != "", err
+		}})
+	}
+	for _, tag := range r.tags {
+		parts = append(parts, part{"tag", tag, func() error { return l.account.DeleteTag(ctx, tag) }, func() (bool, error) {
+			all, err := l.account.Tags(ctx)
+			_, exists := all[tag]
+			return exists, err
+		}})
+	}
+	return parts
+}
+
 // deletePooled deletes the droplets of the pools, also those that show only now.
 func (l *launcher) deletePooled(ctx context.Context, r *remains) error {
-	uid := l.folder.read().UID
+	tag := digitalocean.ClusterTag(r.uid)
 	for {
-		if err := l.deleteDroplets(ctx, "pools", r.pooled); err != nil || uid == "" {
+		if err := l.deleteDroplets(ctx, "pools", tag, r.pooled); err != nil || r.uid == "" {
 			return err
 		}
-		all, err := l.account.Tagged(ctx, digitalocean.ClusterTag(uid))
+		all, err := l.account.Tagged(ctx, tag)
 		if err != nil {
 			return err
 		}
@@ -304,46 +152,47 @@ func (l *launcher) deletePooled(ctx context.Context, r *remains) error {
 	}
 }
 
-// deleteDroplets deletes droplets, and waits until they are gone.
-func (l *launcher) deleteDroplets(ctx context.Context, place string, all []cloud.Droplet) error {
-	for _, d := range all {
-		l.steps.Set(place, "deleting "+d.Name)
-		if err := l.remove(ctx, func() error { return l.account.DeleteDroplet(ctx, d.ID) }); err != nil {
-			l.steps.Failed(place, explain(err))
-			return err
-		}
+// deleteDroplets deletes droplets, and waits until the list of their tag no longer has them. A delete is repeated until DigitalOcean
+// accepts it or the list lacks the droplet: one that was just created may be not found yet, or still be busy.
+func (l *launcher) deleteDroplets(ctx context.Context, place, tag string, all []cloud.Droplet) error {
+	if len(all) == 0 {
+		return nil
 	}
-	for _, d := range all {
-		for deadline := time.Now().Add(bootTime); ; {
-			_, err := l.account.Droplet(ctx, d.ID)
-			if errors.Is(err, cloud.ErrNotFound) {
-				break
+	accepted, left := map[int64]bool{}, slices.Clone(all)
+	for deadline := time.Now().Add(bootTime); ; {
+		unsettled := map[int64]bool{}
+		for _, d := range left {
+			if accepted[d.ID] {
+				continue
 			}
-			if err != nil && !errors.Is(err, cloud.ErrAmbiguous) {
+			l.steps.Set(place, "deleting "+d.Name)
+			switch err := l.account.DeleteDroplet(ctx, d.ID); {
+			case err == nil:
+				accepted[d.ID], deadline = true, time.Now().Add(bootTime)
+			case ctx.Err() != nil:
+				return ctx.Err()
+			case isAmbiguous(err) || isPendingEvent(err):
+				unsettled[d.ID] = true
+			case !errors.Is(err, cloud.ErrNotFound):
+				l.steps.Failed(place, explain(err))
 				return err
 			}
-			if time.Now().After(deadline) {
-				return fmt.Errorf("droplet %d is not gone %v after it was deleted", d.ID, bootTime)
-			}
-			l.steps.Set(place, "waiting until "+d.Name+" is gone")
-			if err := l.pause(ctx); err != nil {
-				return err
-			}
 		}
-	}
-	if len(all) > 0 {
-		l.steps.Done(place, counted(len(all), "droplet")+" deleted")
-	}
-	return nil
-}
-
-// release gives the reserved IP back. An action on it may still be in progress.
-func (l *launcher) release(ctx context.Context, address netip.Addr) error {
-	for deadline := time.Now().Add(answerTime); ; {
-		err := l.account.Release(ctx, address)
-		if _, isBusy := errors.AsType[*cloud.BusyError](err); !isBusy || time.Now().After(deadline) {
+		listed, err := l.account.Tagged(ctx, tag)
+		if err != nil && !isAmbiguous(err) {
 			return err
 		}
+		left = slices.DeleteFunc(left, func(d cloud.Droplet) bool {
+			return err == nil && !unsettled[d.ID] && !slices.ContainsFunc(listed, func(other cloud.Droplet) bool { return other.ID == d.ID })
+		})
+		if len(left) == 0 {
+			l.steps.Done(place, counted(len(all), "droplet")+" deleted")
+			return nil
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("droplet %d is not gone %v after it was deleted", left[0].ID, bootTime)
+		}
+		l.steps.Set(place, "waiting until "+left[0].Name+" is gone")
 		if err := l.pause(ctx); err != nil {
 			return err
 		}
@@ -353,7 +202,9 @@ func (l *launcher) release(ctx context.Context, address netip.Addr) error {
 // showRemains lists what is to be removed, and what stays.
 func (l *launcher) showRemains(r *remains) {
 	if r.isEmpty() {
-		l.console.Printf("The account has nothing that launch made for %s.\n", l.spec.name)
+		if !r.isUnclear && len(r.others) == 0 {
+			l.console.Printf("The account has nothing that launch made for %s.\n", l.spec.name)
+		}
 		return
 	}
 	var rows [][]string
@@ -364,14 +215,14 @@ func (l *launcher) showRemains(r *remains) {
 	}
 	list("load balancer", r.machines)
 	list("droplet of a pool", r.pooled)
-	if r.address.IsValid() {
-		rows = append(rows, []string{"reserved IP", r.address.String()})
+	for _, address := range r.addresses {
+		rows = append(rows, []string{"reserved IP", address.String()})
 	}
 	if r.firewall != nil {
 		rows = append(rows, []string{"firewall", r.firewall.Name})
 	}
-	if r.fingerprint != "" {
-		rows = append(rows, []string{"SSH key", r.fingerprint})
+	for _, fingerprint := range r.fingerprints {
+		rows = append(rows, []string{"SSH key", fingerprint})
 	}
 	for _, tag := range r.tags {
 		rows = append(rows, []string{"tag", tag})
@@ -379,6 +230,9 @@ func (l *launcher) showRemains(r *remains) {
 	l.console.Printf("To be removed:\n")
 	l.console.Table(nil, rows)
 	l.console.Printf("and what this machine has of %s: its context, keys and certificate.\n", l.spec.name)
+	for _, address := range r.addresses {
+		l.console.Warnf("%s is released for good: DNS names that resolve to it stop working, and another customer may get it", address)
+	}
 }
 
 // endUndo says what stays.
@@ -386,22 +240,28 @@ func (l *launcher) endUndo(r *remains, isDone bool) error {
 	if l.console.IsJSON() {
 		return l.console.JSON(map[string]any{
 			"dry_run": !isDone, "name": l.spec.name, "load_balancers": names(r.machines), "pool_droplets": names(r.pooled),
-			"staying_droplets": names(r.staying),
+			"staying_droplets": names(r.staying), "staying_others": append([]string{}, r.others...),
 		})
 	}
 	switch {
 	case r.isUnclear:
-		l.console.Warnf("no load balancer answers, and so it is not known which droplets of the pools are protected: these stay: %s. "+
-			"Delete those that nobody needs at DigitalOcean", strings.Join(names(r.staying), ", "))
+		l.console.Warnf("the cluster cannot be asked which droplets of its pools are protected, so these stay and are billed: %s. "+
+			"To delete them too, run the same command with --delete-pools", strings.Join(names(r.staying), ", "))
 	case len(r.staying) > 0:
 		l.console.Noticef("these stay, because they are protected or older than the cluster: %s", strings.Join(names(r.staying), ", "))
 	}
 	if len(r.dns) > 0 {
 		l.console.Warnf("the DNS records of these names stay, and lead nowhere: %s", strings.Join(r.dns, ", "))
 	}
-	if isDone {
+	for _, other := range r.others {
+		l.console.Warnf("not removed: %s", other)
+	}
+	switch isPartial := r.isUnclear || len(r.others) > 0; {
+	case isDone && isPartial:
+		l.console.Printf("%s is partly removed: the warnings name what stays.\n", l.spec.name)
+	case isDone:
 		l.console.Printf("%s is removed.\n", l.spec.name)
-	} else if !r.isEmpty() {
+	case isPartial || !r.isEmpty():
 		l.console.Printf("Nothing was changed.\n")
 	}
 	return nil

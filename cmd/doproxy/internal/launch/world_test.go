@@ -16,6 +16,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -28,8 +30,10 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	grpcstatus "google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/cloud/dosim/openapitest"
 	"github.com/doproxy/doproxy/cmd/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/cmd/doproxy/internal/config"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -46,11 +50,53 @@ type world struct {
 	agent string // the socket of the user's ssh-agent; empty for none
 	shell *shell // of all machines
 	close func()
+	token string
+	times timing
 
 	// event is called before and after each change at DigitalOcean and each command on a machine; nil is nothing. An error after a change
 	// loses its answer.
 	mu    sync.Mutex
 	event func(what string) error
+	// throttled are the requests that get a 429 once, and retryAt is the time that the last one named.
+	throttled []string
+	retryAt   time.Time
+}
+
+// throttle has the next request of each kind, such as "POST /v2/tags", rejected by the rate limit.
+func (w *world) throttle(requests ...string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.throttled = requests
+}
+
+// isThrottled responds with 429 if the request is to get one. Repeating a request before its Retry-After fails the test.
+func (w *world) isThrottled(rw http.ResponseWriter, request string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if time.Now().Before(w.retryAt) && !strings.HasPrefix(request, "GET ") { // a concurrent list may have been on its way
+		w.t.Errorf("%s is sent before Retry-After has passed", request)
+	}
+	i := slices.IndexFunc(w.throttled, func(kind string) bool { return strings.HasPrefix(request, kind) })
+	if i < 0 {
+		return false
+	}
+	w.throttled, w.retryAt = slices.Delete(w.throttled, i, i+1), time.Now().Add(time.Second)
+	rw.Header().Set("Retry-After", "1")
+	http.Error(rw, `{"id": "too_many_requests", "message": "API rate limit exceeded."}`, http.StatusTooManyRequests)
+	return true
+}
+
+// editRecord changes what the user's machine has recorded of the cluster.
+func (w *world) editRecord(edit func(*record)) {
+	w.t.Helper()
+	f, err := openFolder(filepath.Join(w.home, ".config", "doproxy", "clusters", defaultName))
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	defer f.close()
+	if err := f.change(edit); err != nil {
+		w.t.Fatal(err)
+	}
 }
 
 func (w *world) happens(what string) error {
@@ -65,19 +111,25 @@ func (w *world) happens(what string) error {
 
 func newWorld(t *testing.T, o dosim.Options) *world {
 	t.Helper()
+	o.WithdrawnImages = append(o.WithdrawnImages, "debian-12-x64")
 	sim, err := dosim.New(o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &world{t: t, home: t.TempDir()}
+	w := &world{t: t, home: t.TempDir(), token: dosim.DefaultToken}
+	w.times = timing{poll: 2 * time.Millisecond, settle: 100*time.Millisecond + 20*o.GetLag, reach: 2 * time.Second}
+	api := openapitest.Handler(t, sim.Handler())
 	server := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		isChange := r.Method != http.MethodGet && strings.HasPrefix(r.URL.Path, "/v2/")
 		what := r.Method + " " + r.URL.Path
+		if w.isThrottled(rw, what) {
+			return
+		}
 		if isChange && w.happens("before "+what) != nil {
 			panic(http.ErrAbortHandler)
 		}
 		answer := httptest.NewRecorder()
-		sim.Handler().ServeHTTP(answer, r)
+		api.ServeHTTP(answer, r)
 		if isChange && w.happens("after "+what) != nil {
 			panic(http.ErrAbortHandler)
 		}
@@ -113,11 +165,11 @@ func (w *world) run(ctx context.Context, args ...string) (out, errs string, code
 		Parse: config.ParseProto, Dial: w.dial,
 		Format: func(d cli.Document) ([]byte, error) { return config.FormatProto(d.Pools, d.Settings, "") },
 		Getenv: func(name string) string {
-			return map[string]string{"HOME": w.home, tokenName: dosim.DefaultToken, "SSH_AUTH_SOCK": w.agent}[name]
+			return map[string]string{"HOME": w.home, tokenName: w.token, "SSH_AUTH_SOCK": w.agent}[name]
 		},
 	}
 	cli.Add(root, opts)
-	root.AddCommand(newCommand(opts, timing{poll: 2 * time.Millisecond, settle: 100 * time.Millisecond, reach: 2 * time.Second}))
+	root.AddCommand(newCommand(opts, w.times))
 	var stdout, stderr bytes.Buffer
 	root.SetOut(&stdout)
 	root.SetErr(&stderr)
@@ -164,11 +216,15 @@ func (w *world) call(method, path string, body any) []byte {
 	if err != nil {
 		w.t.Fatal(err)
 	}
+	if body == nil {
+		data = nil
+	}
 	request, err := http.NewRequestWithContext(w.t.Context(), method, w.sim.URL+"/v2/"+path, bytes.NewReader(data))
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	request.Header.Set("Authorization", "Bearer "+dosim.DefaultToken)
+	request.Header.Set("Content-Type", "application/json")
 	answer, err := w.sim.Client.Do(request)
 	if err != nil {
 		w.t.Fatal(err)
@@ -184,13 +240,41 @@ func (w *world) call(method, path string, body any) []byte {
 func (w *world) create(name string, tags ...string) {
 	w.t.Helper()
 	w.call(http.MethodPost, "droplets", map[string]any{
-		"name": name, "region": "nyc3", "size": "s-1vcpu-1gb", "image": "debian-12-x64", "tags": tags,
+		"name": name, "region": "nyc3", "size": "s-1vcpu-1gb", "image": "ubuntu-24-04-x64", "tags": tags,
 	})
 }
 
 func (w *world) delete(id int) {
 	w.t.Helper()
 	w.call(http.MethodDelete, fmt.Sprint("droplets/", id), nil)
+}
+
+// deleteNamed deletes droplets by their names.
+func (w *world) deleteNamed(names ...string) {
+	w.t.Helper()
+	droplets, err := w.sim.Droplets(w.t.Context())
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	for _, d := range droplets {
+		if slices.Contains(names, d.Name) {
+			w.delete(d.ID)
+		}
+	}
+}
+
+// refuses runs the command, which has to end with an exit code, say some things, and change nothing at DigitalOcean.
+func (w *world) refuses(code int, args []string, want ...string) string {
+	w.t.Helper()
+	before := w.account()
+	out, errs, got := w.run(w.t.Context(), args...)
+	if got != code || slices.ContainsFunc(want, func(text string) bool { return !strings.Contains(errs, text) }) {
+		w.t.Errorf("launch %s: exit code %d, want %d and %q in:\n%s%s", strings.Join(args, " "), got, code, want, out, errs)
+	}
+	if after := w.account(); !reflect.DeepEqual(after, before) {
+		w.t.Errorf("launch %s: the account has %v, and had %v", strings.Join(args, " "), after, before)
+	}
+	return errs
 }
 
 // dial is the only network that the command has: the simulator and its machines. There is no way to any other address.
@@ -254,6 +338,11 @@ type shell struct {
 	tokens   int
 	founded  int // how many clusters were begun
 	pools    []*doproxyv1.Pool
+	// hasNoLeader says that the store has lost its quorum. recovered is the machine that has restored it, and rejoined counts the members
+	// that have joined again since.
+	hasNoLeader bool
+	recovered   string
+	rejoined    int
 }
 
 type fakeMachine struct {
@@ -261,6 +350,7 @@ type fakeMachine struct {
 	hostKey, nextKey *keyPair
 	sum              string // of its program
 	isMember         bool
+	index            int // of the last entry of its log
 }
 
 func newShell(w *world) *shell {
@@ -318,9 +408,9 @@ func (s *shell) serve(conn net.Conn, d *dosim.DropletView) {
 		s.w.t.Errorf("%s: host key: %v", d.Name, err)
 		return
 	}
-	server := &ssh.ServerConfig{PublicKeyCallback: func(_ ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissions, error) {
-		if keys := s.w.account()["ssh_keys"]; len(keys) != 1 {
-			return nil, fmt.Errorf("the account has the keys %v", keys)
+	server := &ssh.ServerConfig{PublicKeyCallback: func(ssh.ConnMetadata, ssh.PublicKey) (*ssh.Permissions, error) {
+		if d.RootPasswordExpired {
+			return nil, errors.New("the droplet has no SSH key")
 		}
 		return &ssh.Permissions{}, nil
 	}}
@@ -418,6 +508,11 @@ func (s *shell) execute(m *fakeMachine, command string, in []byte) (string, erro
 	case strings.HasPrefix(command, "umask 077 && cat >"):
 		_, err := config.Decode("shared", in)
 		return "", err
+	case strings.Contains(command, "cluster recover --yes"):
+		s.hasNoLeader, s.recovered = false, m.name
+		return "", nil
+	case strings.Contains(command, "cluster recover"):
+		return fmt.Sprintf(`{"directory": "/var/lib/doproxy/raft", "term": 2, "index": %d}`, m.index+1), nil
 	case strings.HasPrefix(command, setupCommand+m.name+" "):
 		return s.setup(m, strings.Fields(command), strings.TrimSpace(string(in)))
 	}
@@ -432,7 +527,7 @@ func (s *shell) setup(m *fakeMachine, args []string, secret string) (string, err
 		return "", errors.New("doproxy: not found")
 	case isJoining && !strings.HasPrefix(secret, "join-"):
 		return "", fmt.Errorf("doproxy: setup: %q is no join token\n  fix: make one", secret)
-	case !isJoining && secret != dosim.DefaultToken:
+	case !isJoining && secret != s.w.token:
 		return "", fmt.Errorf("doproxy: setup: %q is no DigitalOcean token", secret)
 	case !isJoining && !m.isMember:
 		s.founded++
@@ -471,7 +566,27 @@ type fakeCluster struct {
 func (f *fakeCluster) GetStatus(context.Context, *doproxyv1.GetStatusRequest) (*doproxyv1.GetStatusResponse, error) {
 	f.s.mu.Lock()
 	defer f.s.mu.Unlock()
-	return &doproxyv1.GetStatusResponse{Uid: testUID, Pools: f.s.pools}, nil
+	status := &doproxyv1.GetStatusResponse{Uid: testUID}
+	for _, p := range f.s.pools {
+		status.Pools = append(status.Pools, proto.CloneOf(p))
+	}
+	names := map[string]bool{}
+	for _, m := range f.s.machines {
+		if m.isMember && !names[m.name] {
+			status.Nodes, names[m.name] = append(status.Nodes, &doproxyv1.Node{Name: "nodes/" + m.name}), true
+		}
+	}
+	return status, nil
+}
+
+// Resume has a pool retry its creates, which succeed.
+func (f *fakeCluster) Resume(context.Context, *doproxyv1.ResumeRequest) (*doproxyv1.ResumeResponse, error) {
+	f.s.mu.Lock()
+	defer f.s.mu.Unlock()
+	for _, p := range f.s.pools {
+		p.CreateBackoff, p.Serving = nil, p.GetDesired()
+	}
+	return &doproxyv1.ResumeResponse{}, nil
 }
 
 func (*fakeCluster) Pause(context.Context, *doproxyv1.PauseRequest) (*doproxyv1.PauseResponse, error) {
@@ -483,13 +598,28 @@ type fakeStore struct {
 	s *shell
 }
 
-func (*fakeStore) GetStore(context.Context, *doproxyv1.GetStoreRequest) (*doproxyv1.Store, error) {
+func (f *fakeStore) JoinStore(context.Context, *doproxyv1.JoinStoreRequest) (*doproxyv1.JoinStoreResponse, error) {
+	f.s.mu.Lock()
+	defer f.s.mu.Unlock()
+	f.s.rejoined++
+	return &doproxyv1.JoinStoreResponse{}, nil
+}
+
+func (f *fakeStore) GetStore(context.Context, *doproxyv1.GetStoreRequest) (*doproxyv1.Store, error) {
+	f.s.mu.Lock()
+	defer f.s.mu.Unlock()
+	if f.s.hasNoLeader {
+		return &doproxyv1.Store{Error: "the store has no leader"}, nil
+	}
 	return &doproxyv1.Store{Membership: &doproxyv1.Membership{FailureTolerance: 2}}, nil
 }
 
 func (f *fakeStore) CreateJoinToken(context.Context, *doproxyv1.CreateJoinTokenRequest) (*doproxyv1.CreateJoinTokenResponse, error) {
 	f.s.mu.Lock()
 	defer f.s.mu.Unlock()
+	if f.s.hasNoLeader {
+		return nil, grpcstatus.Error(codes.FailedPrecondition, "the store has no leader")
+	}
 	f.s.tokens++
 	return &doproxyv1.CreateJoinTokenResponse{Token: fmt.Sprint("join-", f.s.tokens)}, nil
 }

@@ -44,6 +44,8 @@ the token that ` + "`doproxy cluster token`" + ` makes on a load balancer of the
 	flags.StringVar(&o.tokenFile, "token-file", "", "`FILE` with the DigitalOcean token (default: the one in place, then it asks)")
 	flags.StringArrayVar(&o.reservedIPv6, "reserved-ipv6", nil, "a reserved IPv6 `ADDRESS` that this node may hold; may be repeated")
 	flags.BoolVar(&o.reservedOnly, "reserved-only", false, "take clients at reserved addresses alone")
+	flags.BoolVar(&o.force, "force", false, "begin a new cluster although the account has droplets of another one")
+	flags.BoolVar(&o.noWait, "no-wait", false, "do not wait until the droplets of FILE's pools serve")
 	flags.BoolVarP(&o.yes, "yes", "y", false, "do not ask before HAProxy gives up what it serves now")
 	return cmd
 }
@@ -52,6 +54,7 @@ the token that ` + "`doproxy cluster token`" + ` makes on a load balancer of the
 type options struct {
 	file, node, tokenFile        string
 	join, api, reservedOnly, yes bool
+	force, noWait                bool
 	reservedIPv6                 []string
 }
 

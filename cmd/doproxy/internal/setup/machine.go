@@ -131,17 +131,6 @@ func installProgram() error {
 	return nil
 }
 
-// apt installs a package of the distribution.
-func apt(ctx context.Context, name string) error {
-	env := []string{"DEBIAN_FRONTEND=noninteractive"}
-	if _, err := output(ctx, env, "apt-get", "update"); err != nil {
-		return err
-	}
-	// A new machine may still be installing updates.
-	_, err := output(ctx, env, "apt-get", "-o", "DPkg::Lock::Timeout=300", "install", "-y", name)
-	return err
-}
-
 // remove deletes files, as far as they are there.
 func remove(paths ...string) error {
 	for _, path := range paths {

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -112,9 +113,9 @@ func (s *setup) prepare(ctx context.Context) error {
 	if err := checkSystem(op); err != nil {
 		return err
 	}
-	if s.join && (s.options.file != "" || s.api || s.tokenFile != "") {
-		return &cli.Failure{Op: op, Err: errors.New("--join takes the settings of the cluster: leave FILE, --api and the token's file out"),
-			Exit: cli.ExitUsage}
+	if s.join && (s.options.file != "" || s.api || s.tokenFile != "" || s.force) {
+		return &cli.Failure{Op: op, Exit: cli.ExitUsage,
+			Err: errors.New("--join takes the settings of the cluster: leave FILE, --api, --force and the token's file out")}
 	}
 	served := haproxyConfig
 	if exists(dropIn) {
@@ -156,12 +157,16 @@ func isMember() bool {
 
 // install puts the programs and units in place that no package brought.
 func (s *setup) install(ctx context.Context) error {
-	for name, found := range map[string]bool{"haproxy": filepath.IsAbs(haproxy.FindBinary()), "curl": hasCurl()} {
-		if found {
-			continue
-		}
-		s.steps.Set(s.place, "installing the package "+name)
-		if err := apt(ctx, name); err != nil {
+	var missing []string
+	if !filepath.IsAbs(haproxy.FindBinary()) {
+		missing = append(missing, "haproxy")
+	}
+	if !hasCurl() {
+		missing = append(missing, "curl")
+	}
+	if len(missing) > 0 {
+		s.steps.Set(s.place, "installing "+strings.Join(missing, " and ")+", as soon as cloud-init has finished and apt is free")
+		if err := runScript(ctx, nil, "install-packages", missing...); err != nil {
 			return err
 		}
 	}
@@ -235,10 +240,10 @@ func (s *setup) enter(ctx context.Context) error {
 	case s.join:
 		err = doproxy(ctx, cfg, strings.NewReader(s.joinToken+"\n"), out, errs, "cluster", "join", "-")
 	default:
-		err = doproxy(ctx, cfg, nil, io.Discard, errs, "cluster", "init")
+		err = doproxy(ctx, cfg, nil, io.Discard, errs, "cluster", "init", "--force="+strconv.FormatBool(s.force))
 	}
 	if err == nil && s.document != "" {
-		err = doproxy(ctx, cfg, nil, out, errs, "apply", "--at-once", "-f", s.document)
+		err = doproxy(ctx, cfg, nil, out, errs, "apply", "--at-once", "--no-wait="+strconv.FormatBool(s.noWait), "-f", s.document)
 	}
 	if err != nil {
 		return err

@@ -1,0 +1,207 @@
+package launch
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"reflect"
+	"slices"
+	"strconv"
+
+	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/cloud/digitalocean"
+)
+
+type firewallRule = digitalocean.FirewallRule
+
+var anywhere = []string{"0.0.0.0/0", "::/0"}
+
+// isFirewallOf reports whether launch created a firewall for a cluster. Users may have applied it to more droplets since.
+func isFirewallOf(cluster string, f *digitalocean.Firewall) bool {
+	return f.Name == firewallOf(cluster) && (f.Tag == tagOf(cluster) || slices.Contains(f.Tags, tagOf(cluster)))
+}
+
+// firewall returns the cluster's firewall, or nil.
+func (s *observed) firewall(cluster string) *digitalocean.Firewall {
+	for i := range s.firewalls {
+		if isFirewallOf(cluster, &s.firewalls[i]) {
+			return &s.firewalls[i]
+		}
+	}
+	return nil
+}
+
+// planFirewall decides which rules to add and remove. ownAdmins is record.AdminFrom. The only rules that are ever removed are launch's own
+// for SSH and the API.
+func (p *plan) planFirewall(w *spec, ownAdmins []string, all []digitalocean.Firewall) error {
+	name, tag := firewallOf(w.name), tagOf(w.name)
+	have := digitalocean.Firewall{Name: name, Tag: tag}
+	if i := slices.IndexFunc(all, func(f digitalocean.Firewall) bool { return f.Name == name }); i >= 0 {
+		if have = all[i]; !isFirewallOf(w.name, &have) {
+			return refused(fmt.Sprintf("the account has a firewall %s that is not launch's: it is not for the droplets with the tag %s",
+				name, tag), "choose another --name")
+		}
+	}
+	want := slices.Clone(have.Rules)
+	for _, port := range []int{sshPort, apiPort} {
+		if w.adminFrom == nil {
+			want = openPort(want, port, orAnywhere(ownAdmins))
+			continue
+		}
+		want = restrictPort(want, port, ownAdmins, w.adminFrom)
+		for _, r := range want {
+			for _, source := range without(r.From, w.adminFrom) {
+				if allows(r, port) && !slices.Contains(p.otherAdmins, source) {
+					p.otherAdmins = append(p.otherAdmins, source)
+				}
+			}
+		}
+	}
+	for _, port := range w.ports {
+		want = openPort(want, port, anywhere)
+	}
+	// Among themselves they speak the store's protocol, and ask one another for what only one of them knows.
+	for _, rule := range []firewallRule{
+		{Protocol: "tcp", Ports: "all", FromTag: tag}, {Protocol: "udp", Ports: "all", FromTag: tag}, {Protocol: "icmp", FromTag: tag},
+	} {
+		if !slices.ContainsFunc(want, func(r firewallRule) bool {
+			return !r.Deny && r.Protocol == rule.Protocol && r.Ports == rule.Ports && r.FromTag == tag
+		}) {
+			want = append(want, rule)
+		}
+	}
+	p.addRules, p.removeRules = missingRules(want, have.Rules), missingRules(have.Rules, want)
+	if len(p.addRules)+len(p.removeRules) > 0 {
+		have.Rules = want
+		p.firewall = &have
+	}
+	return nil
+}
+
+func orAnywhere(networks []string) []string {
+	if networks == nil {
+		return anywhere
+	}
+	return networks
+}
+
+func allows(r firewallRule, port int) bool {
+	return !r.Deny && r.Protocol == "tcp" && r.Ports == strconv.Itoa(port)
+}
+
+// openPort adds a rule that admits networks to a TCP port, unless the port has an allow rule: a user may have narrowed it.
+func openPort(rules []firewallRule, port int, from []string) []firewallRule {
+	if slices.ContainsFunc(rules, func(r firewallRule) bool { return allows(r, port) }) {
+		return rules
+	}
+	return append(rules, firewallRule{Protocol: "tcp", Ports: strconv.Itoa(port), From: from})
+}
+
+// restrictPort replaces launch's own networks in its rule for a TCP port. Sources that a user has added to that rule stay.
+func restrictPort(rules []firewallRule, port int, own, from []string) []firewallRule {
+	find := func(matches func(firewallRule) bool) int {
+		return slices.IndexFunc(rules, func(r firewallRule) bool { return allows(r, port) && matches(r) })
+	}
+	admitting := func(networks []string) int {
+		if i := find(func(r firewallRule) bool { return r.HasOnlyAddresses() && isSameNetworks(r.From, networks) }); i >= 0 {
+			return i
+		}
+		return find(func(r firewallRule) bool { return len(without(networks, r.From)) == 0 })
+	}
+	i := admitting(orAnywhere(own))
+	if i < 0 && own == nil { // a version that did not record them has restricted the first rule
+		if i = find(firewallRule.HasOnlyAddresses); i >= 0 {
+			own = rules[i].From
+		}
+	}
+	switch {
+	case i >= 0:
+		rules[i].From = slices.Concat(without(without(rules[i].From, orAnywhere(own)), from), from)
+	case admitting(from) < 0:
+		rules = append(rules, firewallRule{Protocol: "tcp", Ports: strconv.Itoa(port), From: from})
+	}
+	return rules
+}
+
+// without returns the networks of a that are not in b. An address equals the network that has only it.
+func without(a, b []string) []string {
+	canonical := func(text string) string {
+		if network, err := netip.ParsePrefix(text); err == nil && network.IsSingleIP() {
+			return network.Addr().String()
+		}
+		return text
+	}
+	return slices.DeleteFunc(slices.Clone(a), func(x string) bool {
+		return slices.ContainsFunc(b, func(y string) bool { return canonical(x) == canonical(y) })
+	})
+}
+
+func isSameNetworks(a, b []string) bool { return len(without(a, b))+len(without(b, a)) == 0 }
+
+// missingRules returns the rules of a that b lacks.
+func missingRules(a, b []firewallRule) []firewallRule {
+	return slices.DeleteFunc(slices.Clone(a), func(x firewallRule) bool {
+		return slices.ContainsFunc(b, func(y firewallRule) bool {
+			isSameFrom := isSameNetworks(x.From, y.From)
+			y.From = x.From
+			return isSameFrom && reflect.DeepEqual(x, y)
+		})
+	})
+}
+
+// errRulesChanged asks for another look at a firewall whose rules were just changed.
+var errRulesChanged = fmt.Errorf("the firewall does not have the rules that were sent: %w", cloud.ErrAmbiguous)
+
+// applyFirewall creates the firewall or changes its rules, and records whom launch's own rules admit.
+func (l *launcher) applyFirewall(ctx context.Context, p *plan) error {
+	admins := l.spec.adminFrom
+	var err error
+	switch {
+	case p.firewall == nil:
+	case p.firewall.ID == "":
+		if admins == nil {
+			admins = orAnywhere(l.folder.read().AdminFrom)
+		}
+		err = l.repeat(ctx, func() error { return l.account.SetFirewall(ctx, *p.firewall) })
+		if digitalocean.IsRefused(err, http.StatusConflict) { // a lost answer was about this one
+			err = nil
+		}
+	default:
+		err = l.changeRules(ctx)
+	}
+	if err != nil || admins == nil {
+		return err
+	}
+	return l.folder.change(func(r *record) { r.AdminFrom = admins })
+}
+
+// changeRules adds and removes rules until the firewall has what it needs. Each round plans from the firewall as it is then, so that a
+// lost response repeats nothing, and a source that the old and the new rule share is restored if the removal took it along.
+func (l *launcher) changeRules(ctx context.Context) error {
+	own := l.folder.read().AdminFrom
+	return l.repeat(ctx, func() error {
+		all, err := l.account.Firewalls(ctx)
+		if err != nil {
+			return err
+		}
+		var p plan
+		if err := p.planFirewall(&l.spec, own, all); err != nil || p.firewall == nil {
+			return err
+		}
+		if p.firewall.ID == "" {
+			return errors.New("the firewall " + p.firewall.Name + " was deleted meanwhile")
+		}
+		if len(p.addRules) > 0 { // first, so that the port is never closed
+			err = l.account.AddFirewallRules(ctx, p.firewall.ID, p.addRules)
+		}
+		if err == nil && len(p.removeRules) > 0 {
+			if err = l.account.RemoveFirewallRules(ctx, p.firewall.ID, p.removeRules); err == nil {
+				own = l.spec.adminFrom // the old rule is gone, and no other one may be taken for it
+			}
+		}
+		return cmp.Or(err, errRulesChanged)
+	})
+}

@@ -1,0 +1,229 @@
+package launch
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"golang.org/x/crypto/ssh"
+
+	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/cloud/digitalocean"
+)
+
+// remains is what an undo removes, and what it leaves.
+type remains struct {
+	uid      string // empty if it is not known
+	machines []cloud.Droplet
+	// pooled are the droplets of the cluster's pools, without those that stay: they are protected, or older than the cluster.
+	pooled, staying []cloud.Droplet
+	// isUnclear says that the cluster cannot be asked which of its droplets are protected: then all stay.
+	isUnclear    bool
+	addresses    []netip.Addr
+	firewall     *digitalocean.Firewall
+	fingerprints []string // of login keys
+	tags         []string
+	dns          []string // names whose records stay
+	// others are the remaining resources that stay, each with the reason and what to do.
+	others []string
+}
+
+func (r *remains) isEmpty() bool {
+	return len(r.machines)+len(r.pooled)+len(r.addresses)+len(r.fingerprints)+len(r.tags) == 0 && r.firewall == nil
+}
+
+// findRemains finds what launch has made, from the record and from the account alone. member is a load balancer that answers for the
+// cluster, or nil.
+func (l *launcher) findRemains(ctx context.Context, deletesPools bool) (*remains, *remote, error) {
+	r, known := &remains{}, l.folder.read()
+	for name, m := range known.Machines {
+		if !m.Requested.IsZero() && m.Droplet == 0 {
+			l.console.Noticef("looking whether the create of %s took effect, whose answer was lost", name)
+			if _, err := l.findMachine(ctx, name, m.Requested.Add(l.settle)); err != nil {
+				return nil, nil, err
+			}
+		}
+	}
+	s, err := l.look(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, d := range s.tagged {
+		if isMachine(l.spec.name, d.Name) {
+			r.machines = append(r.machines, d)
+		}
+	}
+	slices.SortFunc(r.machines, func(a, b cloud.Droplet) int { return strings.Compare(a.Name, b.Name) })
+	r.findFirewall(l.spec.name, s)
+	r.findAddresses(l.spec.name, &known, s)
+	if err := l.findLoginKeys(ctx, r, s); err != nil {
+		return nil, nil, err
+	}
+	member, now := l.anyMember(ctx, r.machines)
+	r.uid = cmp.Or(known.UID, s.markedUID(l.spec.name))
+	if now != nil {
+		r.uid = now.UID
+		for _, record := range now.DNSRecords {
+			r.dns = append(r.dns, record.Name)
+		}
+	}
+	if r.uid != "" {
+		err = l.findPooled(ctx, r, &known, member, deletesPools)
+	} else if known.Founder != "" || !l.folder.isKnown() && (len(r.machines) > 0 || r.firewall != nil) {
+		for _, uid := range s.unmarkedUIDs() {
+			r.others = append(r.others, fmt.Sprintf("%s with the tag %s, billed: nothing shows whether that is this cluster's or another's. "+
+				"List them with `doctl compute droplet list --tag-name %[2]s`", counted(s.countPooled(uid), "droplet"), digitalocean.ClusterTag(uid)))
+		}
+	}
+	r.findTags(l.spec.name, &known, s)
+	return r, member, err
+}
+
+// findFirewall finds the cluster's firewall. It stays if it also protects other droplets.
+func (r *remains) findFirewall(cluster string, s *observed) {
+	f := s.firewall(cluster)
+	if f == nil {
+		return
+	}
+	if len(f.Tags) > 0 || slices.ContainsFunc(f.Droplets, func(id int) bool { return !slices.Contains(ids(r.machines), int64(id)) }) {
+		r.others = append(r.others, "firewall "+f.Name+": it also applies to other droplets")
+		return
+	}
+	r.firewall = f
+}
+
+// findAddresses finds the reserved IPs that launch created. One that another droplet holds by now stays, as do the user's own.
+func (r *remains) findAddresses(cluster string, known *record, s *observed) {
+	marked := s.markedAddresses(cluster)
+	for _, ip := range s.reserved {
+		isHeld := slices.Contains(ids(r.machines), ip.Droplet)
+		isOwn := ip.Address == known.ReservedIP || slices.Contains(marked, ip) ||
+			known.Reserves && !known.ReservedIP.IsValid() && isHeld && ip.Address.Is4() // the response to its create was lost
+		switch {
+		case isOwn && (isHeld || ip.Droplet == 0):
+			r.addresses = append(r.addresses, ip.Address)
+		case isOwn:
+			r.others = append(r.others, fmt.Sprintf("reserved IP %s: droplet %d holds it, which is not one of the load balancers",
+				ip.Address, ip.Droplet))
+		case isHeld:
+			r.others = append(r.others, fmt.Sprintf("reserved IP %s: nothing shows that launch created it. "+
+				"DigitalOcean bills a reserved IPv4 address while it is unassigned", ip.Address))
+		}
+	}
+}
+
+// findLoginKeys finds the cluster's own key in the account: by its fingerprint, or without the folder by its name.
+func (l *launcher) findLoginKeys(ctx context.Context, r *remains, s *observed) (err error) {
+	if len(l.folder.read().SSHKeys) > 0 {
+		return l.useAgent(ctx)
+	}
+	if !l.folder.isKnown() {
+		if _, wasLaunched := s.tags[tagOf(l.spec.name)]; wasLaunched {
+			r.fingerprints, err = l.account.SSHKeysNamed(ctx, firewallOf(l.spec.name))
+		}
+		return err
+	}
+	signer, err := l.folder.loginKey()
+	if err != nil {
+		return err
+	}
+	l.login = []ssh.AuthMethod{ssh.PublicKeys(signer)}
+	keys, err := l.account.SSHKeys(ctx)
+	if fingerprint := ssh.FingerprintLegacyMD5(signer.PublicKey()); keys[fingerprint] != "" {
+		r.fingerprints = []string{fingerprint}
+	}
+	return err
+}
+
+// anyMember connects to a load balancer that belongs to the cluster, if there is one.
+func (l *launcher) anyMember(ctx context.Context, machines []cloud.Droplet) (*remote, *status) {
+	for _, d := range machines {
+		m := l.folder.machine(d.Name)
+		if m.Address == "" || len(l.login) == 0 {
+			continue
+		}
+		r, err := connect(ctx, l.dial, d.Name, m.Address, l.login, m.HostKey, m.FirstKey)
+		if err != nil {
+			continue
+		}
+		if s := l.statusOf(ctx, r); s != nil {
+			return r, s
+		}
+		r.close()
+	}
+	return nil, nil
+}
+
+// findPooled finds the droplets of the cluster's pools, and tells those apart that are not to go.
+func (l *launcher) findPooled(ctx context.Context, r *remains, known *record, member *remote, deletesPools bool) error {
+	all, err := l.account.Tagged(ctx, digitalocean.ClusterTag(r.uid))
+	if err != nil || len(all) == 0 {
+		return err
+	}
+	var inventory struct {
+		Droplets []struct {
+			ID        int64 `json:"id"`
+			Protected bool  `json:"protected"`
+		} `json:"droplets"`
+	}
+	if !known.IsUndone && (member == nil || l.ask(ctx, member, &inventory, "print") != nil) && !deletesPools {
+		r.isUnclear, r.staying = true, all
+		return nil
+	}
+	for _, d := range inventory.Droplets {
+		if d.Protected {
+			known.Kept = append(known.Kept, d.ID)
+		}
+	}
+	for _, d := range all {
+		if slices.Contains(known.Kept, d.ID) || d.Created.Before(known.Began) {
+			r.staying = append(r.staying, d)
+		} else {
+			r.pooled = append(r.pooled, d)
+		}
+	}
+	return nil
+}
+
+// findTags finds the tags that nothing has any more afterwards. While it is unclear what becomes of the pools' droplets, the marker that
+// finds them stays.
+func (r *remains) findTags(cluster string, known *record, s *observed) {
+	own := slices.Clone(known.Tags)
+	if r.firewall != nil || s.firewall(cluster) == nil {
+		own = append(own, tagOf(cluster))
+	}
+	for _, rest := range s.tagsAfter(tagOf(cluster) + ":") {
+		if marker := tagOf(cluster) + ":" + rest; !r.isUnclear || marker != uidMarker(cluster, r.uid) {
+			own = append(own, marker)
+		}
+	}
+	if r.uid != "" && len(r.staying) == 0 {
+		own = append(own, digitalocean.ClusterTag(r.uid))
+	}
+	leaving := map[string]int{}
+	for _, d := range slices.Concat(r.machines, r.pooled) {
+		for _, tag := range d.Tags {
+			leaving[tag]++
+			if digitalocean.IsPoolTag(tag) {
+				own = append(own, tag)
+			}
+		}
+	}
+	slices.Sort(own)
+	for _, tag := range slices.Compact(own) {
+		if count, exists := s.tags[tag]; exists && count <= leaving[tag] {
+			r.tags = append(r.tags, tag)
+		}
+	}
+}
+
+func ids(droplets []cloud.Droplet) []int64 {
+	all := make([]int64, len(droplets))
+	for i := range droplets {
+		all[i] = droplets[i].ID
+	}
+	return all
+}
