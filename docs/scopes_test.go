@@ -1,6 +1,7 @@
 package docs_test
 
 import (
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -30,9 +31,15 @@ func TestScopeTable(t *testing.T) {
 	if len(listed) != len(digitalocean.Features) {
 		t.Errorf("the table has %d features, want %d", len(listed), len(digitalocean.Features))
 	}
-	_, launch, _ := strings.Cut(readPage(t, "docs/configuration.md"), "`doproxy launch` and its `--undo` also need these: ")
-	launch, _, _ = strings.Cut(launch, ".\n")
-	if want := "`" + strings.Join(digitalocean.LaunchScopes(), "`, `") + "`"; strings.ReplaceAll(launch, "\n", " ") != want {
-		t.Errorf("for doproxy launch the page lists %s, want %s", launch, want)
+	page, err := os.ReadFile("configuration.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, launch, _ := strings.Cut(string(page), "A token for `doproxy launch`")
+	_, launch, _ = strings.Cut(launch, "```text\n")
+	launch, _, _ = strings.Cut(launch, "```")
+	want := slices.Compact(slices.Sorted(slices.Values(slices.Concat(digitalocean.LeastScopes(), digitalocean.LaunchScopes()))))
+	if got := strings.Fields(launch); !slices.Equal(got, want) {
+		t.Errorf("for doproxy launch the page lists %s, want %s", got, want)
 	}
 }

@@ -47,7 +47,7 @@ func currentSlugs(images []godo.Image, region string, distributions ...string) (
 	return slugs
 }
 
-// suggestImages returns the end of a message about the template's unusable image: the current images of its distribution, or else those
+// suggestImages returns the end of a message about the template's unusable image: the current images of its distribution, otherwise those
 // of Debian and Ubuntu. It is empty if they cannot be listed, which must not hide the fault itself.
 func (c *templateCheck) suggestImages(ctx context.Context) string {
 	if c.public == nil {

@@ -46,7 +46,7 @@ func startMachines(t *testing.T) *newMachines {
 	}
 	n.ip = reserved.IP
 	created, _, err := n.cloud.API.Droplets.CreateMultiple(t.Context(), &godo.DropletMultiCreateRequest{
-		Names: []string{"lb-1", "lb-2", "lb-3"}, Region: "nyc3", Size: "s-1vcpu-1gb", Image: godo.DropletCreateImage{Slug: "debian-12-x64"},
+		Names: []string{"lb-1", "lb-2", "lb-3"}, Region: "nyc3", Size: "s-1vcpu-1gb", Image: godo.DropletCreateImage{Slug: "debian-13-x64"},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -117,21 +117,43 @@ func (n *newMachines) holder() int {
 	return now.Droplet.ID
 }
 
+// holdAptLock has a process hold the locks of apt and dpkg for the next seconds, as DigitalOcean's droplet agent does on first boot.
+func holdAptLock(m *machinetest.Machine) {
+	m.Run("python3", "-c", `import fcntl, os, time
+held, signal = os.pipe()
+if os.fork():
+    os.read(held, 1)
+else:
+    os.setsid()
+    locks = [open(name, "w") for name in ("/var/lib/apt/lists/lock", "/var/lib/dpkg/lock-frontend")]
+    for lock in locks:
+        fcntl.lockf(lock, fcntl.LOCK_EX)
+    os.closerange(0, 3)
+    os.write(signal, b".")
+    time.sleep(5)`)
+}
+
 var yamlBlock = regexp.MustCompile("(?s)## First steps on DigitalOcean.*?```yaml\n(.*?)```")
+
+// documented returns the first group of a pattern in a file of the repository.
+func documented(t *testing.T, file string, pattern *regexp.Regexp) string {
+	t.Helper()
+	text, err := os.ReadFile("../../../" + file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	found := pattern.FindSubmatch(text)
+	if found == nil {
+		t.Fatalf("%s has nothing that matches %s", file, pattern)
+	}
+	return string(found[1])
+}
 
 // firstPool is the file of the README's first steps, with what a simulated DigitalOcean takes beside it.
 func (n *newMachines) firstPool() string {
 	n.t.Helper()
-	readme, err := os.ReadFile("../../../README.md")
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	block := yamlBlock.FindSubmatch(readme)
-	if block == nil {
-		n.t.Fatal("README.md has no file in its first steps")
-	}
 	return fmt.Sprintf("digitalocean: {url: %q, allow_addresses: [198.18.0.0/15], metadata_url: %q}\ningress: {reserved_ips: [%s]}\n%s",
-		machine.CloudURL+"/", machine.MetadataURL, n.ip, block[1])
+		machine.CloudURL+"/", machine.MetadataURL, n.ip, documented(n.t, "README.md", yamlBlock))
 }
 
 // TestSetup: three Debian machines become load balancers by one command each and serve at a reserved IP, also when one loses power. Another
@@ -147,6 +169,7 @@ func TestSetup(t *testing.T) {
 	if err == nil || !strings.Contains(said, "does not take the token") {
 		t.Errorf("with a wrong token: %v, %s", err, said)
 	}
+	holdAptLock(first)
 	t.Log(n.mustRun(first, dosim.DefaultToken, "setup", "/root/web.yml"))
 	first.Run("sh", "-c", "echo 'name_server: 192.0.2.53' >>/etc/doproxy/doproxy.yml")
 	n.mustRun(first, "", "setup") // again

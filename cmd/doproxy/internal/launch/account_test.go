@@ -142,7 +142,7 @@ func TestDropletLimit(t *testing.T) {
 	if _, errs, code := w.run(t.Context(), "--yes", file); code != cli.ExitRefused || !strings.Contains(errs, fix) {
 		t.Errorf("a pool's droplet is rejected: exit code %d, %s", code, errs)
 	}
-	w.must("--yes", file) // the pool is told to retry
+	w.must("--yes", file) // the pool retries
 
 	if err := w.sim.NextCreates(t.Context(), 1, dosim.Behaviour{NeverBoot: true}); err != nil {
 		t.Fatal(err)

@@ -82,7 +82,8 @@ func (l *launcher) checkPlan(ctx context.Context, q *request, p *plan, s *observ
 	return l.checkDropletLimit(ctx, len(p.create)-len(p.twins), pooled)
 }
 
-// replaceWithdrawnImage switches from a Debian that DigitalOcean no longer offers to the default image, or else to the newest Debian.
+// replaceWithdrawnImage switches from a Debian that DigitalOcean no longer offers to the default image, or to the newest Debian
+// if that is withdrawn too.
 func (l *launcher) replaceWithdrawnImage(ctx context.Context) error {
 	t := &l.spec.template
 	if !strings.HasPrefix(t.Image, "debian-") {

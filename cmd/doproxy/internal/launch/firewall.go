@@ -152,7 +152,7 @@ func missingRules(a, b []firewallRule) []firewallRule {
 	})
 }
 
-// errRulesChanged asks for another look at a firewall whose rules were just changed.
+// errRulesChanged asks for another check of a firewall whose rules were just changed.
 var errRulesChanged = fmt.Errorf("the firewall does not have the rules that were sent: %w", cloud.ErrAmbiguous)
 
 // applyFirewall creates the firewall or changes its rules, and records whom launch's own rules admit.

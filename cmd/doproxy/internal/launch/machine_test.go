@@ -2,6 +2,7 @@ package launch
 
 import (
 	"errors"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -20,8 +21,16 @@ func (l stepLog) Done(place, state string)   { l.t.Logf("%s: %s (done)", place, 
 func (l stepLog) Failed(place, state string) { l.t.Logf("%s: %s (failed)", place, state) }
 func (stepLog) Close()                       {}
 
+// busyFirstBoot keeps cloud-init running until after the test has connected, and leaves a process behind that holds apt's locks.
+const busyFirstBoot = `runcmd:
+- until [ -e /root/connected ]; do sleep 0.1; done; sleep 2
+- systemd-run python3 -c 'import fcntl, time; f = [open(n, "w") for n in ("/var/cache/apt/archives/lock", "/var/lib/apt/lists/lock")];
+  [fcntl.lockf(x, fcntl.LOCK_EX) for x in f]; time.sleep(3)'
+- touch /root/finished
+`
+
 // TestHostKeys logs in to a machine with cloud-init and OpenSSH: it is known before the first connection, and the key that everybody on it
-// can read in its user data is soon worth nothing.
+// can read in its user data is soon worth nothing. Packages are installed although the machine is still busy.
 func TestHostKeys(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it boots a machine")
@@ -44,9 +53,14 @@ func TestHostKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := hub.Boot(machine.Spec{Name: "lb-1", Suite: machine.Debian13, UserData: data, Keys: []string{authorizedKey(login.PublicKey())}})[0]
+	m, err := hub.Hub.Boot(t.Context(), machine.Spec{
+		Name: "lb-1", Suite: machine.Debian13, UserData: data + busyFirstBoot, Keys: []string{authorizedKey(login.PublicKey())},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
 
-	l := &launcher{steps: stepLog{t}, folder: f, dial: hub.Dial, login: []ssh.AuthMethod{ssh.PublicKeys(login)}, timing: timing{time.Second, 0, 10 * time.Second}}
+	l := &launcher{steps: stepLog{t}, folder: f, dial: hub.Dial, login: []ssh.AuthMethod{ssh.PublicKeys(login)}, timing: timing{time.Second, 0, time.Minute}}
 	address := m.Addresses[0].String()
 	if err := f.changeMachine(m.Name, func(m *machineRecord) { m.Address, m.FirstKey = address, first.public }); err != nil {
 		t.Fatal(err)
@@ -65,5 +79,15 @@ func TestHostKeys(t *testing.T) {
 	}
 	if known := f.machine(m.Name); known.FirstKey != "" || known.HostKey != r.hostKey {
 		t.Errorf("%+v", known)
+	}
+
+	if err := os.WriteFile(m.Path("/root/connected"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := l.installPackages(t.Context(), r); err != nil {
+		t.Error(err)
+	}
+	if out, err := r.run(t.Context(), "ls /root/finished /usr/sbin/haproxy && test /root/finished -ot /etc/haproxy", nil, nil); err != nil {
+		t.Errorf("HAProxy must be installed after cloud-init has finished: %s, %v", out, err)
 	}
 }

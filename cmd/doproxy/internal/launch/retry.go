@@ -24,7 +24,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// retry repeats a call for up to the settle time while its error is transient.
+// retry repeats a call while its error is transient, for as long as a create may take to show.
 func (l *launcher) retry(ctx context.Context, isTransient func(error) bool, call func() error) error {
 	var deadline time.Time
 	for {
