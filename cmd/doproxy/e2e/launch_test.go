@@ -3,12 +3,14 @@ package e2e
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,23 +19,24 @@ import (
 	"time"
 
 	"github.com/digitalocean/godo"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/cloud/dosim/machine"
 	"github.com/doproxy/doproxy/cloud/dosim/machine/machinetest"
 )
 
-// launchFile has a pool of the simulator's light droplets.
-const launchFile = `digitalocean:
-  url: ` + machine.CloudURL + `
-  metadata_url: ` + machine.MetadataURL + `
-  allow_addresses: [198.18.0.0/15]
-pools:
-  - name: web
-    desired: 2
-    backend: {port: 8080, health_path: /health}
-    template: {region: nyc3, size: s-1vcpu-1gb, image: ubuntu-24-04-x64}
-`
+// simulatorAddress is all that a file needs to work with the simulator instead of DigitalOcean.
+const simulatorAddress = "digitalocean: {url: " + machine.CloudURL + ", metadata_url: " + machine.MetadataURL +
+	", allow_addresses: [198.18.0.0/15]}\n"
+
+// launchToken has exactly the scopes that the documentation lists for `doproxy launch`.
+const launchToken = "launch-token"
+
+var (
+	launchScopes = regexp.MustCompile("(?s)A token for `doproxy launch`.*?```text\n(.*?)```")
+	httpsBlock   = regexp.MustCompile("(?s)\n### HTTPS\n.*?```yaml\n(.*?)```")
+)
 
 // laptop is a machine that is none of the cluster's, with the program and a DigitalOcean token.
 type laptop struct {
@@ -49,16 +52,26 @@ func newLaptop(t *testing.T) *laptop {
 		t.Skip("boots whole machines")
 	}
 	hub := machinetest.Start(t)
-	l := &laptop{t: t, hub: hub, cloud: hub.StartCloud(dosim.Options{BootDelay: time.Second}), home: t.TempDir()}
-	if err := os.WriteFile(filepath.Join(l.home, "doproxy.yml"), []byte(launchFile), 0o600); err != nil {
-		t.Fatal(err)
+	return &laptop{t: t, hub: hub, home: t.TempDir(), cloud: hub.StartCloud(dosim.Options{
+		DropletPort: 80, BootDelay: time.Second, ListLag: time.Second, GetLag: 2 * time.Second,
+		RateLimitMinute: 250, RateLimitHour: 5000, WithdrawnImages: []string{"debian-12-x64"},
+		LimitedTokens: map[string][]string{launchToken: strings.Fields(documented(t, "docs/configuration.md", launchScopes))},
+	})}
+}
+
+// write writes a file of the user's, and returns its path.
+func (l *laptop) write(name, text string) string {
+	l.t.Helper()
+	path := filepath.Join(l.home, name)
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		l.t.Fatal(err)
 	}
-	return l
+	return path
 }
 
 func (l *laptop) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := l.hub.Command(ctx, program(l.t, "doproxy"), args...)
-	cmd.Env = append(os.Environ(), "HOME="+l.home, "DIGITALOCEAN_ACCESS_TOKEN="+dosim.DefaultToken)
+	cmd.Env = append(os.Environ(), "HOME="+l.home, "DIGITALOCEAN_ACCESS_TOKEN="+launchToken)
 	return cmd
 }
 
@@ -167,43 +180,172 @@ func (l *laptop) checkServing() {
 	}
 }
 
-// TestLaunch types one command and has a site behind a reserved IP, though the first try is killed. It replaces a load balancer that is
-// lost, and removes everything.
+// balancers returns the droplets of the load balancers.
+func (l *laptop) balancers() []godo.Droplet {
+	l.t.Helper()
+	all, _, err := l.cloud.API.Droplets.ListByTag(l.t.Context(), "doproxy-lb:doproxy", nil)
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	return all
+}
+
+// destroy deletes droplets, and waits until they are gone.
+func (l *laptop) destroy(ids ...int) {
+	l.t.Helper()
+	for _, id := range ids {
+		if _, err := l.cloud.API.Droplets.Delete(l.t.Context(), id); err != nil {
+			l.t.Fatal(err)
+		}
+	}
+	eventually(l.t, "the droplets are gone", func() error {
+		all, err := l.cloud.Admin.Droplets(l.t.Context())
+		if slices.ContainsFunc(all, func(d dosim.DropletView) bool { return slices.Contains(ids, d.ID) }) {
+			return errors.New("one still exists")
+		}
+		return err
+	})
+}
+
+// holder returns the id of the droplet that holds a reserved IP.
+func (l *laptop) holder(address string) int {
+	l.t.Helper()
+	ip, _, err := l.cloud.API.ReservedIPs.Get(l.t.Context(), address)
+	if err != nil || ip.Droplet == nil {
+		l.t.Fatalf("%s has no holder: %v", address, err)
+	}
+	return ip.Droplet.ID
+}
+
+// interrupt kills a command once its output has some words.
+func (l *laptop) interrupt(words string, args ...string) {
+	l.t.Helper()
+	if _, isSent, err := l.until(words, syscall.SIGKILL, args...); !isSent || err == nil {
+		l.t.Fatalf("sent the signal: %v; the command ended with %v", isSent, err)
+	}
+}
+
+// addHTTPS gives the pool of a file a host name, adds the guide's line with the test's CA, and applies the file.
+func (l *laptop) addHTTPS(file string, ca *hubCA) {
+	l.t.Helper()
+	var all struct {
+		DigitalOcean any                       `yaml:"digitalocean"`
+		Pools        []map[string]any          `yaml:"pools"`
+		Ingress      map[string]map[string]any `yaml:"ingress"`
+	}
+	for _, text := range []string{documented(l.t, "docs/guide.md", httpsBlock), file} {
+		if err := yaml.Unmarshal([]byte(text), &all); err != nil {
+			l.t.Fatal(err)
+		}
+	}
+	all.Pools[0]["backend"] = map[string]any{"hosts": []string{site}}
+	all.Ingress["https"]["directory"], all.Ingress["https"]["directory_ca"] = ca.directory, ca.serverPEM
+	text, err := yaml.Marshal(all)
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	l.must("apply", "-f", l.write("web.yml", string(text)))
+}
+
+// awaitHTTPS waits until the pool responds at an address, with a certificate for the site that the CA has issued.
+func (l *laptop) awaitHTTPS(address, roots string) {
+	l.t.Helper()
+	eventually(l.t, "HTTPS at "+address, func() error {
+		out, err := l.hub.Command(l.t.Context(), "curl", "-sSf", "--max-time", "3", "--cacert", roots,
+			"--resolve", site+":443:"+address, "https://"+site+"/").CombinedOutput()
+		if err != nil || !strings.Contains(string(out), "web-") {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		return nil
+	})
+}
+
+// TestLaunch follows the README's first steps with a token of exactly the documented scopes, although the first tries are killed and apt
+// is locked. The site gets HTTPS, and keeps it at its address through the loss of the address's holder, and then of two load balancers. A
+// second cluster comes and goes beside it. In the end everything is removed.
 func TestLaunch(t *testing.T) {
 	t.Parallel()
 	l := newLaptop(t)
 	before := l.account()
-	file := filepath.Join(l.home, "doproxy.yml")
-	args := []string{"launch", "--region", "nyc3", "--yes", file}
-	if _, isSent, err := l.until("lb-2: starting the agent", syscall.SIGKILL, args...); !isSent || err == nil {
-		t.Fatalf("sent the signal: %v; the launch ended with %v", isSent, err)
+	file := simulatorAddress + documented(t, "README.md", yamlBlock)
+	args := []string{"launch", "--yes", l.write("web.yml", file)}
+	l.interrupt(": booting", args...)
+	droplets, err := l.cloud.Admin.Droplets(t.Context())
+	if err != nil {
+		t.Fatal(err)
 	}
-	if out := l.must(args...); !strings.Contains(out, "http://"+l.account()["addresses"][0]+"/") {
+	eventually(t, "the droplet is found", func() error { _, _, err := l.cloud.API.Droplets.Get(t.Context(), droplets[0].ID); return err })
+	_, first := l.cloud.Await(droplets[0].ID)
+	holdAptLock(first)
+	l.interrupt("lb-2: starting the agent", args...)
+	out := l.must(args...)
+	l.checkServing()
+	address := l.account()["addresses"][0]
+	if !strings.Contains(out, "http://"+address+"/") {
 		t.Error("it does not end with the address")
 	}
-	l.checkServing()
 	if out := l.must("status"); strings.Count(out, "\nnode: ") != 3 {
 		t.Errorf("the context's status:\n%s", out)
 	}
 
-	droplets, _, err := l.cloud.API.Droplets.ListByName(t.Context(), "doproxy-lb-1", nil)
-	if err != nil || len(droplets) != 1 {
-		t.Fatal(droplets, err)
+	ca := startHubCA(t, l.hub, address)
+	for _, d := range l.balancers() {
+		ca.resolveFor(l.cloud.Machine(d.ID))
 	}
-	if _, err := l.cloud.API.Droplets.Delete(t.Context(), droplets[0].ID); err != nil {
+	l.addHTTPS(file, ca)
+	l.awaitHTTPS(address, ca.roots)
+	holder := l.holder(address)
+	if _, _, err := l.cloud.API.DropletActions.PowerOff(t.Context(), holder); err != nil {
 		t.Fatal(err)
 	}
-	for err == nil {
-		_, _, err = l.cloud.API.Droplets.Get(t.Context(), droplets[0].ID)
-	}
-	l.must("launch", "--yes")
-	l.checkServing()
-	if out := l.must("cluster", "members"); strings.Count(out, "member: doproxy-lb-") != 3 {
-		t.Errorf("the store's members:\n%s", out)
+	eventually(t, "the holder is off", func() error {
+		d, err := l.cloud.Admin.Droplet(t.Context(), holder)
+		if d.Status != "off" {
+			return fmt.Errorf("it is %s (%w)", d.Status, err)
+		}
+		return nil
+	})
+	l.awaitHTTPS(address, ca.roots)
+
+	l.destroy(holder)
+	l.replace(address, ca)
+	holder = l.holder(address)
+	others := slices.DeleteFunc(l.balancers(), func(d godo.Droplet) bool { return d.ID == holder })
+	l.destroy(holder, others[0].ID)
+	if out := l.replace(address, ca); !strings.Contains(out, "the store continues from "+others[1].Name) {
+		t.Error("it does not recover the store")
 	}
 
+	l.launchBeside(file)
+	l.awaitHTTPS(address, ca.roots)
 	l.must("launch", "--undo", "--yes")
 	if after := l.account(); !reflect.DeepEqual(after, before) {
 		t.Errorf("after an undo the account has %v, before a launch it had %v", after, before)
+	}
+}
+
+// replace has launch replace the lost load balancers, and returns what it writes.
+func (l *laptop) replace(address string, ca *hubCA) string {
+	l.t.Helper()
+	out := l.must("launch", "--yes")
+	l.awaitHTTPS(address, ca.roots)
+	if members := l.must("cluster", "members"); strings.Count(members, "member: doproxy-lb-") != 3 {
+		l.t.Errorf("the store's members:\n%s", members)
+	}
+	return out
+}
+
+// launchBeside launches a second cluster of a file, and removes it from a machine that does not have its folder.
+func (l *laptop) launchBeside(file string) {
+	l.t.Helper()
+	before, path := l.account(), l.write("staging.yml", file)
+	l.must("launch", "--name", "staging", "--nodes", "1", "--yes", path)
+	if have := l.account(); len(have["droplets"]) != len(before["droplets"])+3 || len(have["addresses"]) != 2 {
+		l.t.Errorf("with a second cluster the account has %v", have)
+	}
+	other := &laptop{t: l.t, hub: l.hub, cloud: l.cloud, home: l.t.TempDir()}
+	other.must("launch", "--name", "staging", "--undo", "--delete-pools", "--yes", path)
+	if after := l.account(); !reflect.DeepEqual(after, before) {
+		l.t.Errorf("without the second cluster the account has %v, and had %v", after, before)
 	}
 }

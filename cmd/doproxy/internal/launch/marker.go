@@ -49,7 +49,7 @@ func (s *observed) tagsAfter(prefix string) (all []string) {
 	return all
 }
 
-// markedUID returns the uid that is marked as a cluster's, or "". Of several it prefers one that has droplets, then the latest.
+// markedUID returns the uid that is marked as a cluster's, or "". Of several it prefers one that has droplets.
 func (s *observed) markedUID(cluster string) (uid string) {
 	for _, marked := range s.tagsAfter(uidMarker(cluster, "")) {
 		if s.countPooled(marked) > 0 || s.countPooled(uid) == 0 {
