@@ -42,8 +42,8 @@ func (r *firewallRule) peers() *firewallPeers {
 // identity is equal for rules that differ only in the order of their peers.
 func (r *firewallRule) identity() string {
 	p, sorted := r.peers(), func(list []string) []string { return slices.Sorted(slices.Values(list)) }
-	return fmt.Sprint(r.Protocol, "/", r.Ports, "/", cmp.Or(r.Action, ruleAllow), sorted(p.Addresses), slices.Sorted(slices.Values(p.DropletIDs)),
-		sorted(p.Tags), sorted(p.LoadBalancers), sorted(p.Kubernetes))
+	return fmt.Sprint(r.Protocol, "/", r.Ports, "/", cmp.Or(r.Action, ruleAllow), sorted(p.Addresses),
+		slices.Sorted(slices.Values(p.DropletIDs)), sorted(p.Tags), sorted(p.LoadBalancers), sorted(p.Kubernetes))
 }
 
 func hasRule(all []firewallRule, r *firewallRule) bool {

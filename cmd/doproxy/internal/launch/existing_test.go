@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -122,6 +123,7 @@ func TestLostQuorum(t *testing.T) {
 	w, address := launched(t, "--nodes", "5")
 	w.deleteNamed("doproxy-lb-1", "doproxy-lb-2", "doproxy-lb-4")
 	w.shell.hasNoLeader = true
+	w.shell.staleLeads = 1
 	for _, m := range w.shell.machines {
 		if m.name == "doproxy-lb-5" {
 			m.index = 7
@@ -168,4 +170,20 @@ func TestFailureOfExistingCluster(t *testing.T) {
 	w, _ := launched(t)
 	w.fault(dosim.Fault{Kind: dosim.FaultCapacity, Method: http.MethodPost, Path: "/v2/droplets"})
 	checkNoUndoAdvice(t, w.refuses(cli.ExitRefused, []string{"--yes", "--nodes", "5"}, "not available"))
+}
+
+// TestUntaggedIsNotLost: load balancers without their tag are cut off by the firewall, and may still be a majority among themselves.
+func TestUntaggedIsNotLost(t *testing.T) {
+	w, _ := launched(t)
+	droplets, err := w.sim.Droplets(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, d := range droplets[:2] {
+		w.call(http.MethodDelete, "tags/"+tagOf(defaultName)+"/resources", map[string]any{
+			"resources": []map[string]string{{"resource_id": strconv.Itoa(d.ID), "resource_type": "droplet"}},
+		})
+	}
+	w.shell.hasNoLeader = true
+	w.refuses(cli.ExitRefused, []string{"--yes"}, droplets[0].Name, "tag "+tagOf(defaultName))
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -91,11 +92,20 @@ func (l *launcher) checkStore(ctx context.Context, p *plan, mayDefer bool) error
 		}
 		l.login = []ssh.AuthMethod{ssh.PublicKeys(signer)}
 	}
+	known := l.folder.read()
+	missing := missingMembers(&known, p.keep)
 	s := l.surveyStore(ctx, p.keep)
+	if s.hasLeader && len(missing) > 0 && sleep(ctx, 2*l.poll) == nil { // a leader steps down only a moment after it has lost its quorum
+		s = l.surveyStore(ctx, p.keep)
+	}
 	for deadline := time.Now().Add(l.settle / 4); !s.hasLeader && s.mayElect() && time.Now().Before(deadline) && l.pause(ctx) == nil; {
 		s = l.surveyStore(ctx, p.keep)
 	}
-	known := l.folder.read()
+	if !s.hasLeader {
+		if err := l.checkDeleted(ctx, missing); err != nil {
+			return err
+		}
+	}
 	switch isUnreachable := len(s.members) == 0 && len(s.silent) > 0; {
 	case s.hasLeader || ctx.Err() != nil:
 		return ctx.Err()
@@ -123,6 +133,31 @@ func (l *launcher) checkStore(ctx context.Context, p *plan, mayDefer bool) error
 	}
 	p.recoverFrom = s.members
 	return nil
+}
+
+// missingMembers returns the machines that were set up and are not among the cluster's droplets.
+func missingMembers(r *record, droplets []cloud.Droplet) map[string]*machineRecord {
+	missing := maps.Clone(r.Machines)
+	maps.DeleteFunc(missing, func(_ string, m *machineRecord) bool { return !m.IsReady || slices.Contains(ids(droplets), m.Droplet) })
+	return missing
+}
+
+// checkDeleted fails if a missing member's droplet has only lost its tag. The firewall then cuts it off, but it still runs.
+func (l *launcher) checkDeleted(ctx context.Context, missing map[string]*machineRecord) error {
+	var untagged []string
+	for _, name := range slices.Sorted(maps.Keys(missing)) {
+		if _, err := l.account.Droplet(ctx, missing[name].Droplet); err == nil {
+			untagged = append(untagged, name)
+		} else if !errors.Is(err, cloud.ErrNotFound) {
+			return err
+		}
+	}
+	if len(untagged) == 0 {
+		return nil
+	}
+	tag := tagOf(l.spec.name)
+	return refused(fmt.Sprintf("no leader of the store was found, and the tag %s is missing from %s; nothing was created",
+		tag, strings.Join(untagged, ", ")), "restore it: `doctl compute droplet tag "+strings.Join(untagged, " ")+" --tag-name "+tag+"`")
 }
 
 // restoreStore carries out the recovery that the plan has, if any.

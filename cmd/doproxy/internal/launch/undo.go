@@ -107,7 +107,8 @@ type part struct {
 // partsOf returns the parts in the order of their removal. Tags come last, since a later run finds the rest by them.
 func (l *launcher) partsOf(ctx context.Context, r *remains) (parts []part) {
 	for _, address := range r.addresses {
-		parts = append(parts, part{"reserved IP", address.String(), func() error { return l.account.Release(ctx, address) }, func() (bool, error) {
+		release := func() error { return l.account.Release(ctx, address) }
+		parts = append(parts, part{"reserved IP", address.String(), release, func() (bool, error) {
 			all, err := l.account.ReservedIPs(ctx)
 			return slices.ContainsFunc(all, func(ip cloud.ReservedIP) bool { return ip.Address == address }), err
 		}})

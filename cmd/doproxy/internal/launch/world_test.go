@@ -341,6 +341,7 @@ type shell struct {
 	// hasNoLeader says that the store has lost its quorum. recovered is the machine that has restored it, and rejoined counts the members
 	// that have joined again since.
 	hasNoLeader bool
+	staleLeads  int // how often a leader still responds although it has no quorum
 	recovered   string
 	rejoined    int
 }
@@ -608,7 +609,7 @@ func (f *fakeStore) JoinStore(context.Context, *doproxyv1.JoinStoreRequest) (*do
 func (f *fakeStore) GetStore(context.Context, *doproxyv1.GetStoreRequest) (*doproxyv1.Store, error) {
 	f.s.mu.Lock()
 	defer f.s.mu.Unlock()
-	if f.s.hasNoLeader {
+	if f.s.staleLeads--; f.s.hasNoLeader && f.s.staleLeads < 0 {
 		return &doproxyv1.Store{Error: "the store has no leader"}, nil
 	}
 	return &doproxyv1.Store{Membership: &doproxyv1.Membership{FailureTolerance: 2}}, nil
