@@ -17,6 +17,8 @@ import (
 
 	"github.com/mholt/acmez/v3"
 	"github.com/mholt/acmez/v3/acme"
+
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // pollInterval is the time between two questions for the state of an order, if the authority names none.
@@ -53,7 +55,7 @@ func (a *ACME) client(account Account) (*acme.Client, error) {
 	}
 	c := &acme.Client{
 		Directory: account.Directory, UserAgent: a.UserAgent, PollInterval: pollInterval,
-		HTTPClient: &http.Client{Transport: noteRetryAfter{transport}},
+		HTTPClient: &http.Client{Transport: noteErrors{transport}},
 	}
 	if a.clients == nil {
 		a.clients = map[string]*acme.Client{}
@@ -75,6 +77,10 @@ func (a *ACME) Register(ctx context.Context, account Account) (string, error) {
 	account.URL = ""
 	return call(ctx, a, account, func(ctx context.Context, c *acme.Client) (string, error) {
 		made, err := c.NewAccount(ctx, account.acme())
+		if problem, _ := problemOf(err); problem.Type == acme.ProblemTypeInvalidContact && inventory.IsExampleEmail(account.Email) {
+			account.Email = "" // it was pasted from an example, and would reach no one
+			made, err = c.NewAccount(ctx, account.acme())
+		}
 		return made.Location, err
 	})
 }
@@ -278,13 +284,18 @@ func call[A any](ctx context.Context, a *ACME, account Account, do func(context.
 	if err != nil {
 		return answer, &RefusedError{Message: err.Error()}
 	}
-	var wait time.Duration
-	answer, err = do(context.WithValue(ctx, retryAfterKey{}, &wait), client)
-	if problem, refused := problemOf(err); refused {
-		return answer, &RefusedError{Message: wordsOf(problem), Limited: isLimited(err), RetryAfter: wait,
-			NoAccount: problem.Type == acme.ProblemTypeAccountDoesNotExist, isUnauthorized: problem.Type == acme.ProblemTypeUnauthorized}
+	var last lastError
+	answer, err = do(context.WithValue(ctx, lastErrorKey{}, &last), client)
+	problem, isRefused := problemOf(err)
+	if !isRefused {
+		return answer, err
 	}
-	return answer, err
+	refused := &RefusedError{Message: wordsOf(problem), Limited: isLimited(err), RetryAfter: last.retryAfter,
+		NoAccount: problem.Type == acme.ProblemTypeAccountDoesNotExist, isUnauthorized: problem.Type == acme.ProblemTypeUnauthorized}
+	if problem.Status == http.StatusNotFound || problem.Type == acme.ProblemTypeOrderNotReady {
+		refused.stale = last.url
+	}
+	return answer, refused
 }
 
 // problemOf returns what the authority said, and whether it refused. Faults of its own, and a nonce that it does not know any more, say
@@ -317,19 +328,25 @@ func wordsOf(p acme.Problem) string {
 	return strings.TrimPrefix(p.Type, acme.ProblemTypeNamespace)
 }
 
-// retryAfterKey is that of the place in a context where noteRetryAfter puts how long the authority wants to be left alone.
-type retryAfterKey struct{}
+// lastError is what the ACME client does not return of the last error response.
+type lastError struct {
+	url        string
+	retryAfter time.Duration
+}
 
-type noteRetryAfter struct{ http.RoundTripper }
+// lastErrorKey is that of the *lastError in a context, which noteErrors fills in.
+type lastErrorKey struct{}
+
+type noteErrors struct{ http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
-func (t noteRetryAfter) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t noteErrors) RoundTrip(r *http.Request) (*http.Response, error) {
 	answer, err := t.RoundTripper.RoundTrip(r)
 	if err != nil {
 		return answer, err
 	}
-	if wait, ok := r.Context().Value(retryAfterKey{}).(*time.Duration); ok && answer.StatusCode >= http.StatusBadRequest {
-		*wait = retryAfter(answer.Header.Get("Retry-After"), time.Now())
+	if last, ok := r.Context().Value(lastErrorKey{}).(*lastError); ok && answer.StatusCode >= http.StatusBadRequest {
+		*last = lastError{r.URL.String(), retryAfter(answer.Header.Get("Retry-After"), time.Now())}
 	}
 	return answer, nil
 }

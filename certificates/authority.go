@@ -53,8 +53,8 @@ type RefusedError struct {
 	NoAccount bool
 
 	isUnauthorized bool // the account may not do this
-	// isStale says that the CA does not know an order, or its latest state. Let's Encrypt reads from replicas, which may lag.
-	isStale bool
+	// stale is the URL of an order, or a part of one, that the CA does not know in its latest state; empty if that is not the error.
+	stale string
 }
 
 func (e *RefusedError) Error() string { return e.Message }

@@ -45,7 +45,7 @@ func (p *planner) beginOrder(d *draft) {
 		return
 	}
 	directory := p.directory
-	if staging := p.Staging[directory]; staging != "" && d.next.Failures > 0 && !d.next.Rehearsed {
+	if staging := p.Staging[directory]; p.shouldRehearse(d, staging) {
 		directory = staging
 	}
 	isStar := strings.HasPrefix(d.next.Name, "*.")

@@ -44,6 +44,9 @@ func (n *nameFacts) begin(step Step) {
 // endStep takes in what a step has brought. What the authority refused is an answer too.
 func (c *controller) endStep(q Call, n *nameFacts, a control.Answer[answer]) {
 	value, err := a.Value, a.Err
+	if n.awaitReplica(q.Step, a.Ended, err) {
+		return
+	}
 	if refused, ok := errors.AsType[*RefusedError](err); ok && refused.NoAccount {
 		r := c.registration(q.Directory)
 		if r.url, r.lost = "", ""; c.state.ACMEAccount != nil {
@@ -66,7 +69,34 @@ func (c *controller) endStep(q Call, n *nameFacts, a control.Answer[answer]) {
 		return
 	}
 	value.step, value.about = q.Step, about(q)
-	n.answer = &value
+	n.answer, n.staleSince = &value, nil
+}
+
+const (
+	// replicaLag is how long the CA may not know an order, an authorization or a certificate that it has just created: Let's Encrypt reads
+	// them from replicas of its database. replicaRetry is the longest time between two attempts meanwhile.
+	replicaLag   = time.Minute
+	replicaRetry = 5 * time.Second
+)
+
+// awaitReplica schedules another attempt at the same order if an error may come from a replica that lags, and reports whether it did.
+func (n *nameFacts) awaitReplica(step Step, now time.Time, err error) bool {
+	refused, ok := errors.AsType[*RefusedError](err)
+	if !ok || refused.stale == "" || step != StepProof && step != StepFinish {
+		return false
+	}
+	if n.staleSince == nil {
+		n.staleSince = map[string]time.Time{}
+	}
+	if _, isKnown := n.staleSince[refused.stale]; !isKnown {
+		n.staleSince[refused.stale] = now
+	}
+	if now.Sub(n.staleSince[refused.stale]) >= replicaLag {
+		return false
+	}
+	n.end(now, err)
+	n.until = now.Add(control.Backoff(n.n, shortestRetry, replicaRetry))
+	return true
 }
 
 // isOfCloud says whether an error is one of the cloud and not of the authority.

@@ -46,7 +46,7 @@ func (p *planner) checkRenewals() {
 func (f *Facts) checkAgain() {
 	for _, n := range f.names {
 		if n.elsewhere == "" {
-			n.located = time.Time{}
+			n.located = f.Term.Add(-checkInterval)
 		}
 	}
 	for _, r := range f.registered {

@@ -56,7 +56,7 @@ func (p *planner) report(d *draft, isWanted bool) {
 		}
 	}
 	if c.Chain != "" {
-		if late := c.RenewAt.Add(c.Ends.Sub(c.RenewAt) / 2); p.waitUntil(late) {
+		if p.isNearExpiry(c) {
 			verb := "ends"
 			if !p.now.Before(c.Ends) {
 				verb = "has ended"
@@ -100,7 +100,7 @@ func (p *planner) reportHolds() {
 	for _, directory := range slices.Sorted(maps.Keys(p.f.registered)) {
 		r := p.f.registered[directory]
 		switch {
-		case https == nil || directory != p.directory && directory != p.Staging[p.directory]:
+		case https == nil || directory != p.directory: // orders do not depend on a staging environment
 		case r.refused != "":
 			p.condition(EventAuthorityUnavailable, "", AuthorityName(directory)+" does not accept the cluster's account: "+r.refused).Fix =
 				"correct ingress.https.email or ingress.https.directory with `doproxy apply`; if the CA has deactivated the account, " +

@@ -112,8 +112,8 @@ type nameFacts struct {
 	retryNow bool
 	// inquired is when the authority was last asked when to renew.
 	inquired time.Time
-	// notFound counts the responses in a row that the CA does not know the order, or a part of it.
-	notFound int
+	// staleSince is when the CA first did not know a part of the order in progress, by URL.
+	staleSince map[string]time.Time
 
 	keys keyFacts
 	// fallbackSince is since when some node has served the self-signed fallback for the name; zero: none does.

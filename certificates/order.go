@@ -33,6 +33,8 @@ func (p *planner) planOrder(d *draft, isWanted bool) {
 	}
 	step := stepOf(&d.next)
 	switch a := d.f.answerTo(step, order.Began); {
+	case order.Directory != p.directory && (a != nil && a.refused != nil || a == nil && p.isRehearsalOver(d)):
+		p.abandonRehearsal(d, a)
 	case a != nil && a.refused != nil:
 		p.fail(d, a.refused)
 	case a != nil:
@@ -121,15 +123,21 @@ func (p *planner) fail(d *draft, why *RefusedError) {
 	if !why.Limited { // a limit says nothing of the name
 		next.Failures++
 		next.Rehearsed = false
-		wait = max(wait, control.Backoff(next.Failures, shortestWait, longestWait))
-		if left := next.Ends.Sub(p.now) / 8; next.Chain != "" && left > 0 {
-			wait = min(wait, max(left, shortestWait, why.RetryAfter))
-		}
+		wait = max(wait, p.failureWait(next))
 	} else if wait == 0 {
 		wait = time.Hour
 	}
 	next.RetryAt = p.now.Add(wait)
 	d.Events = append(d.Events, event(EventRefused, next.Name, refusal(next.Name, directory, why.Message)))
+}
+
+// failureWait returns the time from a failed order to the next. It is shorter for a certificate that expires soon.
+func (p *planner) failureWait(c *inventory.SiteCertificate) time.Duration {
+	wait := control.Backoff(c.Failures, shortestWait, longestWait)
+	if left := c.Ends.Sub(p.now) / 8; c.Chain != "" && left > 0 {
+		wait = min(wait, max(left, shortestWait))
+	}
+	return wait
 }
 
 func refusal(name, directory, words string) string {

@@ -36,6 +36,7 @@ type cluster struct {
 	mirror  *mirror.Mirror
 	port    int
 	texts   *texts
+	staging map[string]string
 	mu      sync.Mutex
 	events  []inventory.Event
 	isReady atomic.Bool // nodes load what there is
@@ -113,6 +114,7 @@ func (c *cluster) Record(e inventory.Event) {
 func (c *cluster) lead(authority certificates.Authority) (end func()) {
 	controller, err := certificates.New(certificates.Options{
 		Keys: c.keys, UID: "u1", Authority: authority, Locator: certificates.Network{NameServer: c.DNS}, Texts: c.texts,
+		Staging: c.staging,
 	})
 	if err != nil {
 		c.t.Fatal(err)

@@ -103,6 +103,37 @@ func TestPlan(t *testing.T) {
 			"order www.example.com at Let's Encrypt's staging environment"},
 		{"after a rehearsal", []string{"www.example.com"}, []inventory.SiteCertificate{{Name: "www.example.com", Failures: 1, Rehearsed: true}}, nil,
 			"order www.example.com at Let's Encrypt"},
+		{"after a failure, near expiry", []string{"www.example.com"}, []inventory.SiteCertificate{changed(www, func(c *inventory.SiteCertificate) {
+			c.Failures, c.RenewAt, c.Ends = 1, noon.Add(-20*24*time.Hour), noon.Add(10*24*time.Hour)
+		})}, nil, "order www.example.com at Let's Encrypt, https.ending"},
+		{"a rehearsal hangs", []string{"www.example.com"}, []inventory.SiteCertificate{{Name: "www.example.com", Failures: 1,
+			Order: &inventory.CertificateOrder{Directory: inventory.LetsEncryptStaging, URL: "order", Began: noon.Add(-rehearsalLife)}}},
+			nil, "www.example.com served: false"},
+		{"nodes may still write it back", []string{"www.example.com"}, nil, func(in *Input) { in.Facts.unsettled = noon }, ""},
+		{"its key is lost, and a node has it", []string{"www.example.com"}, []inventory.SiteCertificate{www}, func(in *Input) {
+			in.Facts.names[www.Name].keys.isUnreadable, in.Facts.names[www.Name].busy = true, true
+			node(in, 7, map[string]string{www.Name: "another secret"})
+		}, ""},
+		{"its key is lost, and no node has it", []string{"www.example.com"}, []inventory.SiteCertificate{www}, func(in *Input) {
+			in.Facts.names[www.Name].keys.isUnreadable, in.Facts.names[www.Name].busy = true, true
+			node(in, 6, map[string]string{www.Name: "another secret"})
+		}, "www.example.com served: false"},
+		{"a node serves the fallback", []string{"www.example.com"}, []inventory.SiteCertificate{www}, func(in *Input) {
+			node(in, 6, map[string]string{www.Name: "no space left"})
+			in.Facts.observeFallbacks(in.State, noon.Add(-fallbackGrace))
+		}, "https.not_served, https.self_signed"},
+		{"a node serves the previous certificate", []string{"www.example.com"}, []inventory.SiteCertificate{www}, func(in *Input) {
+			node(in, 7, map[string]string{www.Name: "no space left"})
+			in.Facts.observeFallbacks(in.State, noon.Add(-fallbackGrace))
+		}, "https.not_served"},
+		{"the fallback during the first order", []string{"www.example.com"}, nil, func(in *Input) {
+			node(in, 0, map[string]string{www.Name: "none"})
+			in.Facts.observeFallbacks(in.State, noon)
+		}, "order www.example.com at Let's Encrypt"},
+		{"the settings record is deleted", nil, []inventory.SiteCertificate{www}, func(in *Input) { in.State.Settings.Mod = 0 }, "https.no_settings"},
+		{"the secret cannot be opened for now", []string{"www.example.com"}, []inventory.SiteCertificate{www}, func(in *Input) {
+			in.Facts.opened, in.Facts.account.n = "", 100
+		}, "open the secret of certificates , https.account_locked"},
 		{"a name is taken out", nil, []inventory.SiteCertificate{www}, nil, "www.example.com is not wanted"},
 		{"a week ago", nil, []inventory.SiteCertificate{changed(www, func(c *inventory.SiteCertificate) { c.Unwanted = noon.Add(-keepUnwanted) })}, nil, "delete www.example.com"},
 		{"a week ago, with a simulated cloud", nil, []inventory.SiteCertificate{changed(www, func(c *inventory.SiteCertificate) { c.Unwanted = noon.Add(-keepUnwanted) })},

@@ -43,6 +43,13 @@ func TestEveryNameGetsItsCertificate(t *testing.T) {
 					w.want(w.names[1:]...)
 				}
 			},
+			"the secret is lost": func() {
+				if account := w.State().ACMEAccount; account != nil {
+					damaged := *account
+					damaged.Secret, damaged.Key = inventory.NewSecret(), inventory.NewSecret()
+					w.Put(w.Keys.Prefix()+"acme", damaged)
+				}
+			},
 			"time passes": func() { w.Pass(w.life / 7) },
 		})
 		w.converge()
@@ -82,6 +89,8 @@ func (w *world) unlike() string {
 			return name + " has no record"
 		case c.Chain == "" || !w.Now.Before(c.Ends):
 			return fmt.Sprintf("%s has no certificate: %+v %+v", name, *c, c.Order)
+		case !(&keyring{secret: w.State().ACMEAccount.Secret}).canDecrypt(c.Key, name):
+			return name + " has a key that cannot be decrypted"
 		case !c.IsServed || c.Order != nil || c.Record != nil:
 			return fmt.Sprintf("%s is under way: %+v", name, *c)
 		}
@@ -147,7 +156,7 @@ func TestManyNames(t *testing.T) {
 	})
 }
 
-// TestStagingComesFirstAfterAFailure: a name that failed is tried at the staging environment until that works.
+// TestStagingComesFirstAfterAFailure: a name that failed is tried at the staging environment before it is ordered again.
 func TestStagingComesFirstAfterAFailure(t *testing.T) {
 	isDone := false
 	rapid.Check(t, func(t *rapid.T) {

@@ -30,6 +30,13 @@ type HTTPS struct {
 	HSTS Duration `json:"hsts,omitempty" none:"not sent" zero:"not sent" min:"1s" max:"17520h"`
 }
 
+// IsExampleEmail reports whether an address is at a domain that is reserved for examples and tests (RFC 2606). Let's Encrypt rejects it.
+func IsExampleEmail(address string) bool {
+	domain := strings.ToLower(address[strings.LastIndexByte(address, '@')+1:])
+	return slices.Contains([]string{"example.com", "example.net", "example.org"}, domain) ||
+		slices.Contains([]string{"example", "invalid", "localhost", "test"}, domain[strings.LastIndexByte(domain, '.')+1:])
+}
+
 // ACMEAccount is the cluster's account at authorities of certificates. Every node needs it: HAProxy answers an authority with Thumbprint,
 // and the keys of certificates are opened with Secret.
 type ACMEAccount struct {
@@ -82,7 +89,7 @@ type SiteCertificate struct {
 	Failures int       `json:"failures,omitempty"`
 	RetryAt  time.Time `json:"retry_at,omitzero"`
 	Reason   string    `json:"reason,omitempty"`
-	// Rehearsed says that an order at the authority's staging environment has succeeded since the last failure.
+	// Rehearsed says that an order at the authority's staging environment has been tried since the last failure.
 	Rehearsed bool `json:"rehearsed,omitempty"`
 
 	// Unwanted is since when no setting names the host; zero is that one does.

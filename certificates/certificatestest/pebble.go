@@ -1,5 +1,5 @@
 // Package certificatestest runs an authority for tests: pebble, which speaks ACME as Let's Encrypt does, and the DNS server that tells it
-// where names lead. Both are on loopback.
+// where names lead. Both are on loopback. Like Let's Encrypt, it rejects contacts at example.com.
 package certificatestest
 
 import (
@@ -50,6 +50,7 @@ type Pebble struct {
 	manage     string // address of that server's management
 	management string // of pebble
 	log        buffer
+	front      front
 }
 
 // Start runs an authority until the test ends. It skips the test if the programs are not built.
@@ -75,12 +76,14 @@ func Start(t testing.TB, o Options) *Pebble {
 	p.run(programs[1], nil, "-dnsserver", p.DNS, "-management", ports[3], "-defaultIPv4", "", "-defaultIPv6", "",
 		"-http01", "", "-https01", "", "-tlsalpn01", "", "-doh", "")
 	certificate, key := p.newServerCertificate()
+	behind := freeport.Address(t)
+	p.serveFront(ports[0], behind, certificate, key)
 	life := o.Validity
 	if life == 0 {
 		life = 90 * 24 * time.Hour
 	}
 	config := map[string]any{"pebble": map[string]any{
-		"listenAddress": ports[0], "managementListenAddress": p.management, "certificate": certificate, "privateKey": key,
+		"listenAddress": behind, "managementListenAddress": p.management, "certificate": certificate, "privateKey": key,
 		"httpPort": o.HTTPPort, "tlsPort": 1, "domainBlocklist": o.Blocked, "keyAlgorithm": "ecdsa",
 		"retryAfter": map[string]int{"authz": 1, "order": 1},
 		"profiles":   map[string]any{"default": map[string]any{"description": "for tests", "validityPeriod": int(life.Seconds())}},
@@ -95,7 +98,7 @@ func Start(t testing.TB, o Options) *Pebble {
 	}
 	p.run(programs[0], append([]string{"PEBBLE_VA_NOSLEEP=1", "PEBBLE_WFE_NONCEREJECT=0", "PEBBLE_AUTHZREUSE=0"}, o.Environment...),
 		"-config", file, "-dnsserver", p.DNS)
-	p.await()
+	p.await("https://" + behind + "/dir")
 	return p
 }
 
@@ -155,10 +158,10 @@ func (p *Pebble) client() *http.Client {
 }
 
 // await waits until both programs answer.
-func (p *Pebble) await() {
+func (p *Pebble) await(directory string) {
 	p.t.Helper()
 	deadline := time.Now().Add(20 * time.Second)
-	for _, at := range []string{p.manage + "/", p.Directory} {
+	for _, at := range []string{p.manage + "/", directory} {
 		for {
 			_, err := get(p.client(), at)
 			if err == nil {

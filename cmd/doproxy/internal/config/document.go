@@ -115,6 +115,7 @@ func (d *Document) addSettings(r *resolver, said map[string]int) {
 	}
 	if r.has("ingress") {
 		d.Settings.Ingress, d.HasIngress = s.Ingress, true
+		r.warnOfExampleEmail(s.Ingress.HTTPS)
 		d.ClearsReservedIPs = s.Ingress.ReservedIPs != nil && len(s.Ingress.ReservedIPs) == 0
 	}
 	if r.has("notifications") {
@@ -122,6 +123,15 @@ func (d *Document) addSettings(r *resolver, said map[string]int) {
 	}
 	if r.has("defaults") {
 		d.Settings.Defaults = s.Defaults
+	}
+}
+
+// warnOfExampleEmail warns of a contact that Let's Encrypt rejects. It is no error, because the account is then created without one.
+func (r *resolver) warnOfExampleEmail(https *inventory.HTTPS) {
+	if https != nil && inventory.IsExampleEmail(https.Email) &&
+		slices.Contains([]string{"", inventory.LetsEncrypt, inventory.LetsEncryptStaging}, https.Directory) {
+		r.warnf("ingress.https.email", "is %s, which Let's Encrypt rejects, so the account gets no contact: "+
+			"remove the key (`https: {}` is enough), or give a real address", https.Email)
 	}
 }
 
