@@ -162,8 +162,18 @@ func (f *Facts) EndAssign(a Assign, r control.Answer[control.None]) {
 	ip.calling = false
 	ip.tried.ended = r.Ended
 	ip.tried.outcome, ip.tried.message = f.classify(r.Err)
+	if errors.Is(r.Err, cloud.ErrNotFound) && f.mayBeTooNew(r.Sent) {
+		ip.tried.outcome = unknown
+	}
 	f.addresses[a.Address] = ip
 }
+
+// createLag is how long after a create the cloud may still not find a reserved IP or a DNS record.
+const createLag = time.Minute
+
+// mayBeTooNew says whether a 404 at a time may be about something that was created just before this term. The cloud's client knows that
+// only of what it has created or listed itself.
+func (f *Facts) mayBeTooNew(at time.Time) bool { return at.Sub(f.Term) < createLag }
 
 // StartGet notes that an address is about to be asked for.
 func (f *Facts) StartGet(a netip.Addr, now time.Time) {

@@ -163,17 +163,13 @@ func (f *Facts) StartTTL(c Change, now time.Time) {
 	})
 }
 
-// createLag is how long after a create the cloud may still not find the record by its id.
-const createLag = time.Minute
-
 // EndDelete takes in what became of a delete.
 func (f *Facts) EndDelete(c Change, a control.Answer[control.None]) {
 	f.edit(c.FQDN, func(r *records) {
 		delete(r.changing, c.Record.ID)
 		d := r.deletes[c.Record.ID]
 		d.ended, d.message = a.Ended, ""
-		// A record that was just created may get a 404. The cloud's client knows that only of its own, not of the previous leader's.
-		if a.Err == nil || errors.Is(a.Err, cloud.ErrNotFound) && a.Sent.Sub(f.Term) > createLag {
+		if a.Err == nil || errors.Is(a.Err, cloud.ErrNotFound) && !f.mayBeTooNew(a.Sent) {
 			d.gone, d.failures = true, 0
 		} else {
 			d.failures++

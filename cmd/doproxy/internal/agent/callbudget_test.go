@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -16,8 +17,8 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// asOwner sends a request to DigitalOcean as the account's owner.
-func asOwner(t *testing.T, c *agenttest.Cluster, method, path, body string) {
+// asOwner sends a request to DigitalOcean as the account's owner, and returns the response's body.
+func asOwner(t *testing.T, c *agenttest.Cluster, method, path, body string) []byte {
 	t.Helper()
 	r, err := http.NewRequestWithContext(c.Context(), method, c.Cloud.URL+path, strings.NewReader(body))
 	if err != nil {
@@ -29,9 +30,12 @@ func asOwner(t *testing.T, c *agenttest.Cluster, method, path, body string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if response.Body.Close(); response.StatusCode >= 300 {
-		t.Fatalf("%s %s: %s", method, path, response.Status)
+	defer response.Body.Close()
+	data, err := io.ReadAll(response.Body)
+	if err != nil || response.StatusCode >= 300 {
+		t.Fatalf("%s %s: %s, %v", method, path, response.Status, err)
 	}
+	return data
 }
 
 // callsDuring returns the calls that DigitalOcean gets in a period.
