@@ -69,6 +69,25 @@ func (k *keeping) kept(after string) {
 	}
 }
 
+// accountKey returns the ACME account's key as a backup has it.
+func (k *keeping) accountKey() string {
+	_, key, _ := strings.Cut(k.ok(0, "backup", "--secrets"), "acme_account_key:")
+	key, _, _ = strings.Cut(key, "-----END")
+	return key
+}
+
+// allVote waits until every node is a voter of the store.
+func (k *keeping) allVote() {
+	k.t.Helper()
+	eventually(k.t, "all members vote", func() error {
+		out := k.ok(0, "cluster", "members", "-o", "json")
+		if strings.Count(strings.ReplaceAll(out, " ", ""), `"voter":true`) != len(k.Nodes) {
+			return errors.New(out)
+		}
+		return nil
+	})
+}
+
 // orders adds a name, and waits for its certificate. No other is issued.
 func (k *keeping) orders() {
 	k.t.Helper()
@@ -101,14 +120,27 @@ func (k *keeping) wipe(i int) {
 	}
 }
 
-// TestHTTPSSurvivesTheStore: certificates are not ordered again after a recovery that loses the secret, or after all load balancers are
-// lost.
+// TestHTTPSSurvivesTheStore: certificates are not ordered again after members get new keys or are replaced, after a recovery that loses
+// the secret, or after all load balancers are lost.
 func TestHTTPSSurvivesTheStore(t *testing.T) {
 	t.Parallel()
 	k := startKeeping(t)
+	account := k.accountKey()
+	k.ok(0, "cluster", "rotate-ca", "--only", "members")
+	for _, i := range []int{2, 1} {
+		k.wipe(i)
+		k.restart(i)
+		k.ok(i, "cluster", "join", strings.TrimSpace(k.ok(0, "cluster", "token")))
+		k.kept("a member is replaced")
+		k.allVote()
+	}
+	if k.accountKey() != account {
+		t.Error("the ACME account was replaced with the members")
+	}
+
 	k.wipe(1)
 	k.wipe(2)
-	k.killed(0)
+	k.killNode(0) // its HAProxy too, which starts from the files
 	recovery := exec.Command(program(t, "doproxy"), "cluster", "recover", "--config", k.Nodes[0].AgentConfig, "--yes")
 	if out, err := recovery.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)

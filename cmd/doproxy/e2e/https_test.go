@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
+	"github.com/doproxy/doproxy/certificates"
 	"github.com/doproxy/doproxy/certificates/certificatestest"
 	"github.com/doproxy/doproxy/cloud/dosim"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -52,7 +53,7 @@ func startSecuredWith(t *testing.T, o certificatestest.Options, args []string, n
 	for _, name := range names {
 		authority.SetAddresses(name, addresses...)
 	}
-	https := &pb.Https{Email: "ops@example.com", Names: names, Directory: authority.Directory, DirectoryCa: authority.CA}
+	https := &pb.Https{Names: names, Directory: authority.Directory, DirectoryCa: authority.CA}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	_, err := pb.NewClusterServiceClient(s.connect(s.Nodes[0].GRPC)).UpdateSettings(ctx, &pb.UpdateSettingsRequest{
@@ -125,8 +126,12 @@ func fetch(client *http.Client, name string) (ends time.Time, err error) {
 }
 
 // TestHTTPSByItself gets a certificate that lives for a minute and has it renewed while clients use it and one node's agent is away.
+// A name that the CA rejects is reported as served with the self-signed fallback.
 func TestHTTPSByItself(t *testing.T) {
-	s := startSecured(t, certificatestest.Options{Validity: 75 * time.Second, Environment: []string{"PEBBLE_WFE_NONCEREJECT=20"}}, site)
+	const rejected = "www.blocked.example"
+	s := startSecured(t, certificatestest.Options{
+		Validity: 75 * time.Second, Blocked: []string{"blocked.example"}, Environment: []string{"PEBBLE_WFE_NONCEREJECT=20"},
+	}, site, rejected)
 	s.served(0, site, len(s.Nodes))
 	var load sync.WaitGroup
 	var sent, failed atomic.Int64
@@ -174,6 +179,18 @@ func TestHTTPSByItself(t *testing.T) {
 	eventually(t, "the node that was away shows it too", func() error { return isRenewed(away) })
 	stop()
 	load.Wait()
+	s.shows(0, "the name without a certificate is reported, and no other", func(status *pb.GetStatusResponse) error {
+		var hosts []string
+		for _, c := range status.GetConditions() {
+			if c.GetType() == string(certificates.EventSelfSigned) && c.GetFix() != "" {
+				hosts = append(hosts, c.GetParameters()[certificates.ParameterHost])
+			}
+		}
+		if !slices.Equal(hosts, []string{rejected}) {
+			return fmt.Errorf("%v", status.GetConditions())
+		}
+		return nil
+	})
 	t.Logf("%d requests by HTTPS, %d failed", sent.Load(), failed.Load())
 	if failed.Load() > 0 {
 		t.Errorf("%d of %d requests failed", failed.Load(), sent.Load())
