@@ -81,7 +81,8 @@ func fallbackNodes(s *inventory.State, name string, now time.Time) (nodes []stri
 	c := s.SiteCertificates.Get(name)
 	for n := range s.Nodes.Values() {
 		// A node that cannot load a renewed certificate has an error too, but still has the previous one.
-		if n.HAProxy == "running" && n.CertificateErrors[name] != "" && (!c.IsValid(now) || n.SiteCertificates < c.First) {
+		lacksStored := c.IsValid(now) && n.CertificateErrors[name] != "" && n.SiteCertificates < c.First
+		if n.HAProxy == "running" && (lacksStored || n.CertificateErrors[inventory.FallbackKey(name)] != "") {
 			nodes = append(nodes, n.Name)
 		}
 	}

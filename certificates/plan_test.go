@@ -127,7 +127,7 @@ func TestPlan(t *testing.T) {
 			in.Facts.observeFallbacks(in.State, noon.Add(-fallbackGrace))
 		}, "https.not_served"},
 		{"the fallback during the first order", []string{"www.example.com"}, nil, func(in *Input) {
-			node(in, 0, map[string]string{www.Name: "none"})
+			node(in, 0, map[string]string{inventory.FallbackKey(www.Name): "none"})
 			in.Facts.observeFallbacks(in.State, noon)
 		}, "order www.example.com at Let's Encrypt"},
 		{"the settings record is deleted", nil, []inventory.SiteCertificate{www}, func(in *Input) { in.State.Settings.Mod = 0 }, "https.no_settings"},

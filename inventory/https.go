@@ -116,6 +116,11 @@ type ChallengeRecord struct {
 	ID     int64  `json:"id,omitempty"` // the cloud's; zero while it is not known whether the record exists
 }
 
+// FallbackKey is the key in Node.CertificateErrors by which a node says that it serves a name with the self-signed fallback while the store
+// has no valid certificate for it. It is not the name itself, which leaders of earlier versions would report as a node's fault, and it
+// sorts after all names, so that a bounded report drops it first.
+func FallbackKey(name string) string { return "~" + name }
+
 // Covers says whether a certificate of the name is good for a host, both in lower case. A star stands for one label.
 func (c *SiteCertificate) Covers(host string) bool { return CoversHost(c.Name, host) }
 

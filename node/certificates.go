@@ -216,7 +216,8 @@ func (c *Certificates) openAll(records []*inventory.SiteCertificate) {
 	c.opened = opened
 }
 
-// choose returns what HAProxy is to serve. A name without a usable certificate gets an empty one, so that HAProxy reports whether it has any.
+// choose returns what HAProxy is to serve. A name without a usable certificate gets an empty one, so that HAProxy reports whether it
+// has any.
 func (c *Certificates) choose(records []*inventory.SiteCertificate, names []string, now time.Time) *givenCertificates {
 	g := &givenCertificates{numbers: map[string]certificateNumbers{}, unopened: map[string]string{}}
 	chosen := map[string]*haproxy.Certificate{}
@@ -244,9 +245,6 @@ func (c *Certificates) choose(records []*inventory.SiteCertificate, names []stri
 	return g
 }
 
-// noCertificate is what a node reports for a name for which neither it nor the store has one.
-const noCertificate = "no certificate has been issued"
-
 // give hands HAProxy the certificates unless it has these already, and reports what comes of them.
 func (c *Certificates) give(g *givenCertificates) {
 	if before := c.given; before != nil && maps.Equal(g.numbers, before.numbers) && maps.Equal(g.unopened, before.unopened) &&
@@ -257,13 +255,11 @@ func (c *Certificates) give(g *givenCertificates) {
 	c.o.HAProxy.SetCertificates(g.all, func(found map[string]haproxy.CertificateProblem) {
 		reasons := maps.Clone(g.unopened)
 		for name, problem := range found {
-			_, isStored := g.numbers[name]
-			switch {
-			case reasons[name] != "":
-			case problem.Reason != "":
+			if _, isStored := g.numbers[name]; !isStored && problem.IsMissing {
+				reasons[inventory.FallbackKey(name)] = "no valid certificate"
+			}
+			if reasons[name] == "" && problem.Reason != "" {
 				reasons[name] = problem.Reason
-			case !isStored:
-				reasons[name] = noCertificate
 			}
 		}
 		c.o.Reporter.SetSiteCertificates(lastComplete(g.numbers, found), reasons)

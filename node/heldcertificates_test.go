@@ -130,6 +130,6 @@ func TestNodeReportsFallback(t *testing.T) {
 		time.Sleep(2 * time.Hour)
 		c.turnOn(expired, c.record("*.example.com", 2))
 		c.set(func(s *inventory.State) { wantNames(s, "*.example.com", "a.example.com", "none.example.org") })
-		c.reports(2, "expired.example.org", "none.example.org")
+		c.reports(2, "expired.example.org", inventory.FallbackKey("expired.example.org"), inventory.FallbackKey("none.example.org"))
 	})
 }

@@ -76,7 +76,11 @@ func siteCertificateToProto(st *inventory.State, name string, wanted []string) *
 		}
 	}
 	slices.Sort(m.Nodes)
-	if found := certificateConditions(st, name); m.Reason == "" && len(found) > 0 {
+	// The fallback is no reason: a name is served with it while it only waits for its turn.
+	found := slices.DeleteFunc(certificateConditions(st, name), func(c inventory.Condition) bool {
+		return c.Type == certificates.EventSelfSigned
+	})
+	if m.Reason == "" && len(found) > 0 {
 		m.Reason = found[0].Message
 	}
 	return m

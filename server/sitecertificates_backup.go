@@ -103,7 +103,7 @@ func (s *Server) RestoreSiteCertificates(ctx context.Context, req *pb.RestoreSit
 	return out.answer, err
 }
 
-// restoredAccount returns the account as it is after a restore, and its unsealed secret. The secret stays unless there is none, or it is lost.
+// restoredAccount returns the account as it is after a restore, and its unsealed secret. It keeps a secret that can be opened.
 func (s *Server) restoredAccount(ctx context.Context, st *inventory.State, backup *pb.AcmeAccountBackup, now time.Time) (
 	account *inventory.ACMEAccount, secret []byte, isChanged bool, err error,
 ) {

@@ -30,6 +30,9 @@ func TestSiteCertificates(t *testing.T) {
 			&inventory.Settings{Ingress: inventory.Ingress{HTTPS: &inventory.HTTPS{Names: names}}},
 			&inventory.SiteCertificate{Name: names[0], Chain: "PEM", Key: []byte("a secret"), Number: 3, First: 3, Ends: ends, IsServed: true},
 			&inventory.SiteCertificate{Name: names[2], Failures: 1, Reason: "it leads elsewhere"},
+			&inventory.Report{Conditions: []inventory.Condition{
+				{Key: "k", Type: "https.self_signed", Message: "no reason", Parameters: map[string]string{"host": names[1]}},
+			}},
 			&inventory.Node{Name: "lb2", HAProxy: "running", SiteCertificates: 3},
 			&inventory.Node{Name: "lb3", HAProxy: "running", SiteCertificates: 2},
 		} {

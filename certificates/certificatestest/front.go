@@ -2,7 +2,6 @@ package certificatestest
 
 import (
 	"bytes"
-	"crypto/tls"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -52,7 +51,7 @@ func (p *Pebble) serveFront(address, behind, certificate, key string) {
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	server := &http.Server{Handler: &p.front, ErrorLog: quiet, ReadHeaderTimeout: time.Minute, TLSConfig: &tls.Config{MinVersion: tls.VersionTLS12}}
+	server := &http.Server{Handler: &p.front, ErrorLog: quiet, ReadHeaderTimeout: time.Minute}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -100,7 +99,8 @@ func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // problem returns the error that a request gets; a status of zero is none.
 func (f *front) problem(r *http.Request) (status int, kind, detail string) {
 	if domain := forbiddenContact(r); domain != "" {
-		return http.StatusBadRequest, "invalidContact", fmt.Sprintf("Error validating contact(s) :: contact email has forbidden domain %q", domain)
+		return http.StatusBadRequest, "invalidContact",
+			fmt.Sprintf("Error validating contact(s) :: contact email has forbidden domain %q", domain)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -229,7 +229,9 @@ func TestHTTPSSurvivesAnotherStore(t *testing.T) {
 	k.formStore()
 	for _, way := range [][2]string{{"etcd", "raft"}, {"raft", "etcd"}} {
 		k.ok(1, "store", "migrate", "--from", way[0], "--to", way[1], "--yes")
-		restart(func(_ int, s string) string { return strings.Replace(s, "store: "+way[0]+"\n", "store: "+way[1]+"\n", 1) })
+		restart(func(_ int, s string) string {
+			return strings.Replace(s, "store: "+way[0]+"\n", "store: "+way[1]+"\n", 1)
+		})
 		k.kept("store migrate --to " + way[1])
 		k.orders()
 	}
