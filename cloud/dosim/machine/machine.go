@@ -32,6 +32,8 @@ type Spec struct {
 	Keys []string
 	// ID is cloud-init's name for the machine: another one makes it do the work of a first boot again. "" is one of the hub's.
 	ID string
+
+	expiresPassword bool // root gets an expired password, as on a droplet without an SSH key
 }
 
 // Machine is a Debian machine with a disk and a network interface, on or off. Its methods that change it may be called

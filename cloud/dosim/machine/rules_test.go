@@ -50,6 +50,10 @@ func TestTrafficBetweenDroplets(t *testing.T) {
 		return asks(lb, private(webDroplet)) == "web" && asks(web, private(lbDroplet)) == "lb"
 	})
 
+	if out := lb.Run("chage", "--list", "root"); !strings.Contains(out, "password must be changed") {
+		t.Errorf("a droplet without an SSH key has no expired root password:\n%s", out)
+	}
+
 	reserved, r, err := cloud.API.ReservedIPs.Create(ctx, &godo.ReservedIPCreateRequest{DropletID: lbDroplet.ID})
 	must(r, err)
 	eventually(t, "the reserved IP to lead to lb, also from itself", func() bool {

@@ -20,11 +20,16 @@ func (m *Machine) seed(s Spec) error {
 	if err := os.MkdirAll(m.Path(seed), 0o700); err != nil {
 		return err
 	}
+	vendorData := "#cloud-config\n{}\n"
+	if s.expiresPassword {
+		vendorData = "#cloud-config\nchpasswd: {expire: true, users: [{name: root, type: RANDOM}]}\n"
+	}
 	for name, text := range map[string]string{
-		"/etc/hostname":    s.Name + "\n",
-		"/etc/hosts":       "127.0.0.1 localhost\n127.0.1.1 " + s.Name + "\n::1 localhost\n",
-		seed + "meta-data": string(meta),
-		seed + "user-data": s.UserData,
+		"/etc/hostname":      s.Name + "\n",
+		"/etc/hosts":         "127.0.0.1 localhost\n127.0.1.1 " + s.Name + "\n::1 localhost\n",
+		seed + "meta-data":   string(meta),
+		seed + "user-data":   s.UserData,
+		seed + "vendor-data": vendorData,
 	} {
 		mode := os.FileMode(0o644)
 		if filepath.Dir(name) != "/etc" {
