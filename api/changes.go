@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"reflect"
@@ -33,7 +34,16 @@ func PoolChanges(meta *inventory.Meta, before, after *inventory.Pool) []*pb.Fiel
 
 // SettingsChanges are the fields in which two settings differ, with hashes in place of secrets.
 func SettingsChanges(meta *inventory.Meta, before, after *inventory.Settings) []*pb.FieldChange {
-	return changes(*hashedSettings(meta, before), *hashedSettings(meta, after))
+	found := changes(*hashedSettings(meta, before), *hashedSettings(meta, after))
+	// An empty `https: {}` turns HTTPS on, although none of its fields differs.
+	if was, is := before.Ingress.HTTPS, after.Ingress.HTTPS; (was == nil) != (is == nil) && reflect.ValueOf(*cmp.Or(was, is)).IsZero() {
+		change := &pb.FieldChange{Field: "ingress.https", Before: "off", After: "on"}
+		if is == nil {
+			change.Before, change.After = change.After, change.Before
+		}
+		found = append(found, change)
+	}
+	return found
 }
 
 // DescribeChanges writes all changes in one line; it is empty if there are none.

@@ -59,3 +59,14 @@ func TestAServingDropletIsUpOnceItIsApplied(t *testing.T) {
 		t.Errorf("not applied: %s", h)
 	}
 }
+
+// TestChangesShowEmptyHTTPS: `https: {}` turns HTTPS on, although none of its fields differs.
+func TestChangesShowEmptyHTTPS(t *testing.T) {
+	off, on := new(inventory.Settings), &inventory.Settings{Ingress: inventory.Ingress{HTTPS: new(inventory.HTTPS)}}
+	if got := DescribeChanges(SettingsChanges(nil, off, on)); got != "ingress.https: off → on" {
+		t.Errorf("turned on: %q", got)
+	}
+	if got := DescribeChanges(SettingsChanges(nil, on, off)); got != "ingress.https: on → off" {
+		t.Errorf("turned off: %q", got)
+	}
+}

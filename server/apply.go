@@ -186,7 +186,7 @@ func (s *Server) decideApply(ctx context.Context, st *inventory.State, a applica
 		}
 		plan.responses, d.events, changed = append(plan.responses, m), append(d.events, event), append(changed, response.Pool)
 	}
-	warnOfReroutes(changed, st.Pools, plan.pools...)
+	s.warnOfReroutes(changed, st, plan.pools...)
 	if err := s.room(st, d.txn.Ops); err != nil {
 		return d, err
 	}

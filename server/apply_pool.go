@@ -84,7 +84,7 @@ func (s *Server) UpdatePool(ctx context.Context, req *pb.UpdatePoolRequest) (*pb
 		}
 		d.answer = summaryOf(st, next)
 		d.answer.Warnings = changeWarnings(st, st.Settings, st.Pools.Get(name), next)
-		warnOfReroutes([]*pb.Pool{d.answer}, st.Pools, next)
+		s.warnOfReroutes([]*pb.Pool{d.answer}, st, next)
 		_, d.event = applied(st, st.Pools.Get(name), next)
 		if m.dry {
 			return d, nil

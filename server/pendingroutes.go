@@ -17,6 +17,7 @@ type routePlan struct {
 	// before has the routes that are in effect, and after those that the pools declare after the change.
 	before, after []haproxy.Backend
 	pending       map[string][]inventory.PendingRoute // by the pool that takes the requests
+	hasOlderAgent bool                                // so that no route is pending
 }
 
 // planRoutes decides which requests stay with their pool until the pool that takes them serves. None do while an older agent runs: its
@@ -37,7 +38,8 @@ func (s *Server) planRoutes(st *inventory.State, next []*inventory.Pool) routePl
 		return isStarting && !taker.AcceptsRequestsEmpty() && plan.serves(from) && plan.pools.Get(from).Backend.TCPPort == 0
 	})
 	for name, routes := range plan.pending {
-		if len(routes) > maxPendingRoutes || st.SkewOf([]inventory.Op{inventory.Overwrite(s.keys, plan.record(name), 0)}) != nil {
+		plan.hasOlderAgent = plan.hasOlderAgent || st.SkewOf([]inventory.Op{inventory.Overwrite(s.keys, plan.record(name), 0)}) != nil
+		if len(routes) > maxPendingRoutes || plan.hasOlderAgent {
 			delete(plan.pending, name)
 		}
 	}

@@ -79,3 +79,56 @@ func TestPendingRoutes(t *testing.T) {
 		})
 	}
 }
+
+// TestWarningsOfMovedRequests: the dry run and the result say who serves moved requests meanwhile, or how they fail.
+func TestWarningsOfMovedRequests(t *testing.T) {
+	const takes = "takes requests from pool web: a.test; "
+	onDemand, port := routed("next", 0, "a.test"), func(name string, port uint32) *pb.Pool {
+		p := routed(name, 2, "")
+		p.Backend.TcpPort = port
+		return p
+	}
+	onDemand.Autoscaling = &pb.Autoscaling{Mode: pb.AutoscalingMode_AUTOSCALING_MODE_ON, RequestsPerSecond: 10}
+	for name, test := range map[string]struct {
+		prepare func(*cluster)
+		pools   []*pb.Pool
+		want    string
+	}{
+		"kept": {nil, []*pb.Pool{routed("web", 2, "b.test"), routed("next", 1, "a.test")}, takes + "pool web keeps them until pool next serves"},
+		"the new pool stays empty": {nil, []*pb.Pool{routed("web", 2, "b.test"), routed("next", 0, "a.test")},
+			takes + "pool web keeps them until pool next serves, which is to have no droplets"},
+		"the old pool is emptied": {nil, []*pb.Pool{routed("web", 0, "b.test"), routed("next", 1, "a.test")},
+			takes + "they will fail with 503 until pool next serves, because pool web is to have no droplets"},
+		"on demand": {nil, []*pb.Pool{routed("web", 2, "b.test"), onDemand}, takes + "they will fail with 503 until pool next serves, which starts"},
+		"no pool":   {nil, []*pb.Pool{routed("web", 2, "b.test")}, "leaves requests to no pool: a.test; they will fail with 404"},
+		"an older agent": {func(c *cluster) { c.report(&inventory.Node{Name: "old", Version: "1"}) },
+			[]*pb.Pool{routed("web", 2, "b.test"), routed("next", 1, "a.test")}, takes + "they will fail with 503 until pool next serves, because an older"},
+		"a TCP port": {func(c *cluster) { c.apply(port("web", 7000)) }, []*pb.Pool{port("web", 7001), port("next", 7000)},
+			"takes requests from pool web: port 7000; they will fail until pool next serves"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newRoutedCluster(t)
+			if test.prepare != nil {
+				test.prepare(c)
+			}
+			for _, dry := range []bool{true, false} {
+				requests := wants(test.pools...)
+				requests[0].ValidateOnly = dry
+				var got []string
+				for _, m := range must(c.nodes[0].applyAll(t, requests...)) {
+					for _, w := range m.GetPool().GetPool().GetWarnings() {
+						if w.FromPool != "" {
+							got = append(got, w.Message)
+							if w.Disruptive != strings.Contains(w.Message, "will fail") {
+								t.Errorf("disruptive is %v for %q", w.Disruptive, w.Message)
+							}
+						}
+					}
+				}
+				if len(got) != 1 || !strings.HasPrefix(got[0], test.want) {
+					t.Errorf("dry run %v: got %q, want %q", dry, got, test.want)
+				}
+			}
+		})
+	}
+}

@@ -14,13 +14,14 @@ import (
 // maxRequestsSaid bounds the hosts and paths in a warning's message. The warning has all of them beside it.
 const maxRequestsSaid = 5
 
-// warnOfReroutes adds to the changed pools a warning for each pool from which they take requests, or to which they leave some.
-func warnOfReroutes(changed []*pb.Pool, before inventory.Pools, next ...*inventory.Pool) {
-	after := before
-	for _, p := range next {
-		after.Set(p.Name, p)
-	}
-	for _, r := range haproxy.Reroutes(haproxy.RoutedBackends(before), haproxy.RoutedBackends(after)) {
+// noPool names a catch-all backend that stands for HAProxy's 404. It sorts after every pool's name, so any real catch-all pool wins.
+const noPool = "~"
+
+// warnOfReroutes adds to the changed pools a warning for each pool from which they take requests, or to which they leave some. It says who
+// serves the requests meanwhile, or that they fail.
+func (s *Server) warnOfReroutes(changed []*pb.Pool, st *inventory.State, next ...*inventory.Pool) {
+	plan := s.planRoutes(st, next)
+	for _, r := range slices.Concat(haproxy.Reroutes(plan.before, append(plan.after, haproxy.Backend{Name: noPool})), plan.movedPorts()) {
 		said := strings.Join(r.Requests[:min(maxRequestsSaid, len(r.Requests))], ", ")
 		if more := len(r.Requests) - maxRequestsSaid; more > 0 {
 			said += fmt.Sprintf(" and %d more", more)
@@ -32,8 +33,71 @@ func warnOfReroutes(changed []*pb.Pool, before inventory.Pools, next ...*invento
 			i = slices.IndexFunc(changed, func(p *pb.Pool) bool { return p.GetName() == w.FromPool })
 			w.Message = fmt.Sprintf("leaves requests to pool %s: %s", r.To, said)
 		}
+		if r.To == noPool {
+			w.ToPool, w.Message = "", "leaves requests to no pool: "+said
+		}
+		if failure := plan.failure(r); failure != "" {
+			w.Message, w.Disruptive = w.Message+"; "+failure, plan.serves(r.From)
+		} else if plan.isKept(r) {
+			w.Message += "; " + plan.describeKept(r)
+		}
 		if i >= 0 {
 			changed[i].Warnings = append(changed[i].Warnings, w)
 		}
 	}
+}
+
+// movedPorts returns the TCP ports that go from one pool to another. A port belongs to one frontend, so it cannot be pending.
+func (p routePlan) movedPorts() (all []haproxy.Reroute) {
+	for i := range p.after {
+		to := &p.after[i]
+		if j := slices.IndexFunc(p.before, func(b haproxy.Backend) bool { return b.TCPPort == to.TCPPort }); to.TCPPort != 0 && j >= 0 &&
+			p.before[j].Name != to.Name {
+			all = append(all, haproxy.Reroute{From: p.before[j].Name, To: to.Name, Requests: []string{requests{port: to.TCPPort}.String()}})
+		}
+	}
+	return all
+}
+
+func (p routePlan) isKept(r haproxy.Reroute) bool {
+	return slices.ContainsFunc(p.pending[r.To], func(route inventory.PendingRoute) bool { return route.From == r.From })
+}
+
+func (p routePlan) describeKept(r haproxy.Reroute) string {
+	text := fmt.Sprintf("pool %s keeps them until pool %s serves", r.From, r.To)
+	if p.pools.Get(r.To).Desired == 0 {
+		text += fmt.Sprintf(", which is to have no droplets: `doproxy scale %s=N` gives it some", r.To)
+	}
+	return text
+}
+
+// failure says how the requests of a reroute fail after the change; empty if they do not.
+func (p routePlan) failure(r haproxy.Reroute) string {
+	if r.To == noPool {
+		return "they will fail with 404. To move them, add them to the new pool in the same apply"
+	}
+	from, to, fail := p.pools.Get(r.From), p.pools.Get(r.To), "they will fail with 503"
+	if to.Backend.TCPPort != 0 {
+		fail = "they will fail"
+	}
+	until := fmt.Sprintf("%s until pool %s serves", fail, r.To)
+	switch isKept := p.isKept(r); {
+	case isKept && from.Desired == 0:
+		return fmt.Sprintf("%s, because pool %s is to have no droplets: scale it to 0 after the move", until, r.From)
+	case isKept:
+		return ""
+	case to.Backend.Maintenance != nil && to.Backend.Maintenance.Enabled:
+		return fmt.Sprintf("they will get the maintenance page of pool %s", r.To)
+	case to.Desired == 0 && to.StartsOnDemand():
+		return until + ", which starts on demand: set its desired to 1 to avoid that"
+	case to.Desired == 0:
+		return fmt.Sprintf("%s, because pool %s is to have no droplets", fail, r.To)
+	case p.serves(r.To):
+		return ""
+	case !p.serves(r.From):
+		return fmt.Sprintf("%s, because pool %s has no serving droplet either", until, r.From)
+	case to.Backend.TCPPort == 0 && p.hasOlderAgent:
+		return until + ", because an older agent cannot keep them with their pool: upgrade all nodes first"
+	}
+	return until + ": let it serve before you move them"
 }

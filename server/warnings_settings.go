@@ -26,12 +26,14 @@ func settingsWarnings(st *inventory.State, next *inventory.Settings) []*pb.Setti
 		"connections from %s that start with a PROXY protocol header will fail")
 	w.https(st, next)
 	hookName := func(h inventory.Webhook) string { return h.Name }
-	w.removed("notifications.webhooks", missing(st.Settings.Webhooks(), next.Webhooks(), hookName), "events are no longer sent to webhook %s")
+	w.removed("notifications.webhooks", missing(st.Settings.Webhooks(), next.Webhooks(), hookName),
+		"events are no longer sent to webhook %s")
 	if limit := st.Settings.Limits.CostHourly; limit > 0 && next.Limits.CostHourly == 0 {
 		w.removed("limits.cost_hourly", []string{limit.String()}, "the limit of %s an hour is removed")
 	}
 	if limit := st.Settings.Limits.LeavePercent; limit > 0 && next.Limits.LeavePercent == 0 {
-		w.removed("limits.leave_percent", []string{fmt.Sprint(limit, "%")}, "the limit of %s is removed: any number of droplets may drain together")
+		w.removed("limits.leave_percent", []string{fmt.Sprint(limit, "%")},
+			"the limit of %s is removed: any number of droplets may drain together")
 	}
 	if len(next.DefaultSSHKeys()) == 0 {
 		w.removed("defaults.ssh_keys", st.Settings.DefaultSSHKeys(), "new droplets of pools without template.ssh_keys no longer get the key %s")

@@ -140,6 +140,7 @@ func TestWarningsOfReroutes(t *testing.T) {
 		p.Name, p.HostnamePrefix, p.Backend = "pools/"+name, "", &pb.Backend{Hosts: hosts, Paths: paths}
 		return p
 	}
+	moved := func(w *pb.PoolWarning) string { return strings.Split(w.Message, ";")[0] } // TestWarningsOfMovedRequests has the rest
 	c.apply(pool("web", nil, nil))
 	c.apply(pool("one", []string{"a.test"}, nil))
 	warnings := func(dry bool, pools ...*pb.Pool) (all []string) {
@@ -148,7 +149,7 @@ func TestWarningsOfReroutes(t *testing.T) {
 		reqs[0].ValidateOnly = dry
 		for _, m := range must(c.nodes[0].applyAll(t, reqs...)) {
 			for _, w := range m.GetPool().GetPool().GetWarnings() {
-				all = append(all, w.FromPool+" "+w.ToPool+" "+strings.Join(w.Requests, " ")+": "+w.Field+" "+w.Message)
+				all = append(all, w.FromPool+" "+w.ToPool+" "+strings.Join(w.Requests, " ")+": "+w.Field+" "+moved(w))
 			}
 		}
 		return all
@@ -169,7 +170,7 @@ func TestWarningsOfReroutes(t *testing.T) {
 	got := must(c.nodes[0].pools.UpdatePool(t.Context(), &pb.UpdatePoolRequest{
 		Pool: pool("one", []string{"other.test"}, nil), UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"backend.hosts"}}, ValidateOnly: true,
 	})).Warnings
-	if len(got) != 2 || got[0].Message != "takes requests from pool all: other.test" || got[1].Message != "leaves requests to pool all: a.test" {
+	if len(got) != 2 || moved(got[0]) != "takes requests from pool all: other.test" || moved(got[1]) != "leaves requests to pool all: a.test" {
 		t.Errorf("an update: %v", got)
 	}
 }
