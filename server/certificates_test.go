@@ -175,7 +175,7 @@ func TestNodeCertificateStays(t *testing.T) {
 }
 
 // sealer is for a number of members, which is the first byte of what it seals.
-type sealer struct{ members atomic.Int32 }
+type sealer struct{ members, lost atomic.Int32 }
 
 func (s *sealer) Seal(_ context.Context, secret []byte) ([]byte, error) {
 	sealed := []byte{byte(s.members.Load())}
@@ -186,6 +186,9 @@ func (s *sealer) Seal(_ context.Context, secret []byte) ([]byte, error) {
 }
 
 func (s *sealer) Unseal(ctx context.Context, sealed []byte) ([]byte, error) {
+	if lost := s.lost.Load(); lost != 0 && sealed[0] == byte(lost) {
+		return nil, inventory.ErrSecretLost
+	}
 	secret, err := s.Seal(ctx, sealed[1:])
 	return secret[1:], err
 }
@@ -209,6 +212,22 @@ func TestAuthorityKeyIsSealed(t *testing.T) {
 		}
 	}
 	s.issue(t, "alice", pb.Role_ROLE_VIEWER)
+}
+
+// TestAuthorityKeyIsLost: after a recovery that loses the key, the leader creates a new CA, and clients of the previous one keep working.
+func TestAuthorityKeyIsLost(t *testing.T) {
+	members := &sealer{}
+	members.members.Store(3)
+	c, s := newSecured(t, server.Options{Sealer: members})
+	alice := s.newClient(t, "alice")
+	members.lost.Store(3)
+	members.members.Store(1)
+	c.commit(inventory.Txn{Ops: []inventory.Op{{Key: keys.Leader(), Value: []byte("lb1")}}})
+	waitEvent(t, c.nodes[0], server.EventAuthorityRotated)
+	s.issue(t, "bob", pb.Role_ROLE_VIEWER)
+	if err := callAs(t, alice.connect(t, s)); err != nil {
+		t.Error(err)
+	}
 }
 
 func TestCertificatesThatAreNotIssued(t *testing.T) {

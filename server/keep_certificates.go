@@ -58,7 +58,12 @@ func (s *Server) updateCertificates(ctx context.Context, hosts []string) (err er
 	}
 	known, hasOwn := st.Authority, s.certificate != nil && len(hosts) > 0
 	defer func() { s.reportAuthorities(known, hasOwn) }()
-	if known != nil && st.Leader.Name == s.node {
+	if known == nil && hasOwn && len(s.certificate.Authorities()) > 0 {
+		// After a migration or a rebuild. A node that joins later would create a CA that lacks the previous ones, and lock their clients out.
+		if known, err = s.authority(ctx); err != nil {
+			return err
+		}
+	} else if known != nil && st.Leader.Name == s.node {
 		err = s.maintainAuthority(ctx, st)
 	}
 	if !hasOwn {
@@ -121,6 +126,9 @@ func (s *Server) maintainAuthority(ctx context.Context, st *inventory.State) err
 		}
 		if s.sealer.NeedsSealing(next.Key) {
 			secret, err := s.sealer.Unseal(ctx, next.Key)
+			if errors.Is(err, inventory.ErrSecretLost) {
+				return s.replaceLostAuthority(ctx, &next)
+			}
 			if err != nil {
 				return d, err
 			}
@@ -132,6 +140,20 @@ func (s *Server) maintainAuthority(ctx context.Context, st *inventory.State) err
 		return d, nil
 	})
 	return err
+}
+
+// replaceLostAuthority has a new CA follow one whose key cannot be unsealed any more, as after `cluster recover`. The previous one stays
+// trusted.
+func (s *Server) replaceLostAuthority(ctx context.Context, known *inventory.Authority) (d decision[any], err error) {
+	next, err := s.nextAuthority(ctx, known, time.Now().UTC().Truncate(time.Millisecond))
+	if err != nil {
+		return d, err
+	}
+	d.txn.Add(inventory.Put(s.keys, next))
+	d.event = &inventory.Event{Type: EventAuthorityRotated,
+		Message: "a new CA signs the certificates of the API: the key of the previous one is lost",
+		Fix:     "on each client, run `doproxy certs renew` or `doproxy certs authority --update`: until then it does not trust new nodes"}
+	return d, nil
 }
 
 // hasEnded says whether all nodes report that nothing is valid any more that the oldest authority has signed.

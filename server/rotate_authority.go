@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -61,7 +62,7 @@ func (s *Server) nextAuthority(ctx context.Context, known *inventory.Authority, 
 			"after %s, when the oldest ends, or retire the former ones (doproxy certs retire)", bundle.Len(), end.UTC().Format(time.DateTime)))
 	}
 	former, err := s.openAuthority(ctx, known)
-	if err != nil {
+	if err != nil && !errors.Is(err, inventory.ErrSecretLost) { // without its key, the previous CA cannot cross-sign the next
 		return nil, err
 	}
 	made, err := authority.New(s.cluster, now)

@@ -264,18 +264,14 @@ func TestFormerAuthorityEnds(t *testing.T) {
 	await("the former authority does not end", func(st *inventory.State) bool { return len(st.Authority.Certificates) == 1 })
 }
 
-// TestRotateAfterMove: in a store that has not got the authority, another one follows without its help. The node stays with its
+// TestAuthorityAfterMove: in a store that has not got the authority, another one follows unasked and without its help. The node stays with its
 // certificate, by which clients recognise it, until the former authority is retired.
-func TestRotateAfterMove(t *testing.T) {
+func TestAuthorityAfterMove(t *testing.T) {
 	c, s := reporting(t, server.Options{})
 	alice := s.newClient(t, "alice")
 	former := s.mirror.State().Authority
 	_, remove := inventory.Delete(keys, former)
 	c.commit(inventory.Txn{Ops: []inventory.Op{remove}})
-	res := must(s.access.RotateAuthority(t.Context(), &pb.RotateAuthorityRequest{}))
-	if until := res.Authority.RefreshTime.AsTime(); until.Before(time.Now().Add(21*24*time.Hour)) || until.After(time.Now().Add(30*24*time.Hour)) {
-		t.Errorf("clients have until %v", until)
-	}
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
 		kept := must(authority.OpenNodeCertificate(s.file))
 		if kept.Issuer() != inventory.CertificateHash(former.Signer()) {
@@ -287,6 +283,10 @@ func TestRotateAfterMove(t *testing.T) {
 		if time.Now().After(deadline) {
 			t.Fatal("the node does not know the newest authority")
 		}
+	}
+	until := must(s.access.GetAuthority(t.Context(), &pb.GetAuthorityRequest{})).RefreshTime.AsTime()
+	if until.Before(time.Now().Add(21*24*time.Hour)) || until.After(time.Now().Add(30*24*time.Hour)) {
+		t.Errorf("clients have until %v", until)
 	}
 	bob := s.newClient(t, "bob")
 	for _, one := range []client{alice, bob} {

@@ -154,7 +154,7 @@ func (n *NodeCertificate) Renew(a *Authority, record *inventory.Authority, node 
 
 // set keeps what is known, and uses it also if it cannot be kept.
 func (n *NodeCertificate) set(known *nodeCertificate) error {
-	defer n.current.Store(known)
+	n.current.Store(known)
 	if known.pair == nil {
 		return nil
 	}
