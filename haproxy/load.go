@@ -40,6 +40,9 @@ func (w *owner) draftWith(t *template.Template, cfg *Config) (*draft, error) {
 		if err := prepareHTTPS(w.file.path); err != nil {
 			return nil, err
 		}
+		if err := w.preloadCertificates(); err != nil {
+			return nil, err
+		}
 	}
 	content, err := Render(t, *cfg)
 	if err != nil {

@@ -333,6 +333,23 @@ func (c *siteCertificates) noteFailure(certificate *Certificate, reason error, n
 	}
 }
 
+// preloadCertificates lists the wanted certificates before the reload that turns HTTPS on. The new worker would otherwise serve the
+// self-signed fallback until it has been given them.
+func (w *owner) preloadCertificates() error {
+	if stat, err := os.Stat(certificateList(w.file.path)); err != nil || stat.Size() > 0 || w.sites.isServed || w.sites.want == nil {
+		return err
+	}
+	for _, certificate := range w.sites.want.all {
+		if certificate.Content == "" {
+			continue
+		}
+		if err := w.writeCertificate(certificate); err != nil {
+			return fmt.Errorf("write the certificate of %s: %w", certificate.Name, err)
+		}
+	}
+	return w.listCertificates()
+}
+
 // listCertificates writes the list that HAProxy reads when it starts: the wanted names whose certificates are on disk.
 func (w *owner) listCertificates() error {
 	c, list := &w.sites, certificateList(w.file.path)

@@ -60,7 +60,11 @@ type Balancer struct {
 	save    <-chan time.Time // when the copy on disk is due; nil: it is up to date
 	unsaved time.Time        // since when it is not; zero: it is
 	recheck <-chan time.Time // when held servers are looked at again; nil: none is held
+	// retryHTTPS fires when HTTPS, which waits for its certificates, is tried again.
+	retryHTTPS <-chan time.Time
 }
+
+const certificatesPoll = 50 * time.Millisecond
 
 // applied is what HAProxy was last brought to.
 type applied struct {
@@ -121,6 +125,7 @@ func (b *Balancer) Run(ctx context.Context) error {
 		case <-wake:
 		case <-b.recheck:
 			b.recheck = nil
+		case <-b.retryHTTPS:
 		case <-b.save:
 			b.saveState()
 		}
@@ -140,6 +145,11 @@ func (b *Balancer) apply(state *inventory.State) {
 	want := applied{
 		revision: state.Inventory, closing: isDrained(state, b.o.Node), nodes: clusterNodes(state), canaries: canaries(state),
 		region: regionOf(b.o.Base, state, b.o.Node), entrance: entranceOf(state), held: scalein.HeldByNodes(state),
+	}
+	// HTTPS starts with the certificates that the store already has, as after a restore, and not with the self-signed fallback.
+	if want.entrance.https != nil && b.applied.entrance.https == nil && state.SiteCertificates.Len() > 0 &&
+		b.o.Reporter.lacksCertificates.Load() {
+		want.entrance.https, b.retryHTTPS = nil, time.After(certificatesPoll)
 	}
 	if !b.isTrusted(state) || !b.isDue(want) {
 		return

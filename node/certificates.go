@@ -168,6 +168,7 @@ func (c *Certificates) update(ctx context.Context, state *inventory.State, names
 	if !hasHTTPS(state) {
 		c.o.HAProxy.SetCertificates(nil, func(map[string]haproxy.CertificateProblem) {})
 		c.o.Reporter.SetSiteCertificates(0, nil)
+		c.o.Reporter.lacksCertificates.Store(true)
 		c.opened, c.given, c.held = nil, nil, map[string]heldCertificate{}
 		return true
 	}
@@ -193,6 +194,7 @@ func (c *Certificates) update(ctx context.Context, state *inventory.State, names
 		clear(next.unopened)
 	}
 	c.give(next)
+	c.o.Reporter.lacksCertificates.Store(false)
 	if err := c.writeBack(ctx, state, names, own, now); err != nil {
 		if !errors.Is(err, inventory.ErrConflict) { // all nodes try, and one succeeds
 			c.o.Logger.Warn("cannot write this node's certificates back to the store yet", "error", err)

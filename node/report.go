@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy"
@@ -67,6 +68,9 @@ type Reporter struct {
 
 	mu    sync.Mutex
 	facts facts
+
+	// lacksCertificates is true from when HTTPS is off until Certificates has given HAProxy those of the store.
+	lacksCertificates atomic.Bool
 }
 
 // SetRoutes has reports say whether routes are still to be tried. It is called before Run.
