@@ -130,5 +130,8 @@ func (l *leaving) giveBackHAProxy(ctx context.Context, _ bool) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(remove(written...), os.Chown(filepath.Dir(agentConfig), 0, 0))
+	for _, path := range written { // one is the folder of certificates
+		err = errors.Join(err, os.RemoveAll(path))
+	}
+	return errors.Join(err, os.Chown(filepath.Dir(agentConfig), 0, 0))
 }
