@@ -221,6 +221,9 @@ func (pp *poolDraft) recordOrphan(c *cloud.Droplet) {
 	pp.fillGaps(&m, c)
 	pp.droplets = append(pp.droplets, m)
 	pool := pp.edit() // written in any case: its guard fails if the pool is deleted meanwhile
+	if !slices.Contains(pool.Import, c.ID) {
+		endImport(pool, c.ID) // a lost record's protection is in the new record now
+	}
 	n, ok := inventory.Ordinal(pool.HostnamePrefix, c.Name)
 	if ok && n >= pool.NextOrdinal && !pp.isOrdinalTooFar(pool.HostnamePrefix, pool.NextOrdinal, n) {
 		pool.NextOrdinal = n + 1

@@ -46,10 +46,17 @@ func (p *planner) planNames() {
 		}
 	}
 	for _, fqdn := range slices.Sorted(p.State.DNS.Keys()) {
-		if !wanted[fqdn] && !p.unread["dns/"+fqdn] && !p.f.names[fqdn].isBusy() {
-			p.forgetName(p.State.DNS.Get(fqdn), "is no longer in ingress.dns")
+		if was := p.State.DNS.Get(fqdn); !wanted[fqdn] && !p.unread["dns/"+fqdn] && !p.f.names[fqdn].isBusy() && !p.awaitsSettings(was) {
+			p.forgetName(was, "is no longer in ingress.dns")
 		}
 	}
+}
+
+// awaitsSettings reports whether a restore has just written the records of a name: its settings follow.
+func (p *planner) awaitsSettings(was *inventory.DNSRecords) bool {
+	return !p.State.Meta.Rebuilt.IsZero() && slices.ContainsFunc(was.Records, func(r inventory.DNSRecord) bool {
+		return r.ID == 0 && !r.Asked.IsZero() && !p.waitUntil(p.visibleAfter(r.Asked))
+	})
 }
 
 func (p *planner) forgetName(was *inventory.DNSRecords, why string) {

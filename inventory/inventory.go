@@ -390,6 +390,8 @@ type Meta struct {
 	Created time.Time `json:"created"`
 	// Rebuilt is when the inventory was begun anew from the cloud's tags.
 	Rebuilt time.Time `json:"rebuilt,omitzero"`
+	// AwaitsRestore says that no node remembered the cluster when it was rebuilt, and no backup has brought its credentials back yet.
+	AwaitsRestore bool `json:"awaits_restore,omitempty"`
 	// Former are the uids of clusters that this one has replaced in its store, by
 	// request. Nodes that knew one of them follow this one.
 	Former []string `json:"former,omitempty"`

@@ -44,7 +44,7 @@ const (
 	Expiring Lifetime = "expires"
 )
 
-// The kinds of records. A new one is an entry here and in kinds, and its type: see
+// The kinds of records. A new one is an entry here and in kinds, its type, and a row under "What survives" in docs/storage.md: see
 // docs/architecture.md. Those with a capital letter are what other packages ask ParseKey for.
 var (
 	metaKind = &Kind{
@@ -260,14 +260,14 @@ var (
 		Layout: acmeKey,
 		Value: "the account at authorities of certificates, and the secret that encrypts its key and those of certificates, " +
 			"which the integrated store seals",
-		Writer:   "the leader, fenced",
+		Writer:   "the leader, fenced; `restore`, `rebuild`",
 		Lifetime: Kept, IsWrittenAnew: true,
 		field: one(func(s *State) **ACMEAccount { return &s.ACMEAccount }),
 	}
 	siteCertificateKind = &Kind{
 		Layout:   siteCertificateFolder + "<host>",
 		Value:    "the certificate that clients of a name see, its key, encrypted, and the order under way for the next",
-		Writer:   "the leader, fenced",
+		Writer:   "the leader, fenced; `restore`; a node that has a certificate which the store has lost",
 		Lifetime: Kept, IsWrittenAnew: true,
 		field: many(name, func(s *State) *Map[string, *SiteCertificate] { return &s.SiteCertificates }),
 	}

@@ -36,6 +36,9 @@ func (s *Server) Export(req *pb.ExportRequest, stream grpc.ServerStreamingServer
 	if req.GetSecrets() && req.GetSiteCertificates() { // clients that do not ask cannot read them
 		all = append(all, s.exportCertificates(stream.Context(), st)...)
 	}
+	if req.GetSecrets() && req.GetRecoveryData() && st.Meta != nil {
+		all = append(all, exportRecoveryData(st))
+	}
 	for _, m := range all {
 		m.Cluster, m.Revision, m.Node, m.StoreError = s.cluster, int64(st.Revision), api.NodeName(s.node), storeError(st)
 		if st.Meta != nil {

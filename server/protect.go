@@ -117,3 +117,11 @@ func dropletsLeaving(names []string) error {
 		Message:  fmt.Sprintf("being deleted already, too late to protect: %s", enumerate(names)),
 		Metadata: map[string]string{"droplets": strings.Join(names, " ")}}
 }
+
+// withProtection adds a protected droplet to a pool's ImportProtected, so that it is protected again when it is adopted without its record.
+func withProtection(ids []int64, d *inventory.Droplet) []int64 {
+	if d == nil || !d.Protected || d.ID == 0 || slices.Contains(ids, d.ID) {
+		return ids
+	}
+	return slices.Sorted(slices.Values(append(slices.Clone(ids), d.ID)))
+}

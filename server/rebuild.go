@@ -116,6 +116,7 @@ func (r *rebuilding) plan(ctx context.Context, listing inventory.Listing, known 
 	if known.Meta != nil && known.Meta.HashKey != "" { // hashes in backups stay valid
 		meta.HashKey = known.Meta.HashKey
 	}
+	meta.HasRoles, meta.AwaitsRestore = known.Meta != nil && known.Meta.HasRoles, r.tagged != nil
 	r.hashes = &meta
 	if kv, ok := r.there[keys.Meta()]; ok {
 		present, err := inventory.Decode[inventory.Meta](keys, kv)
@@ -210,6 +211,7 @@ func (r *rebuilding) remembered(known *inventory.State) []*pb.Pool {
 			if n, ok := inventory.Ordinal(p.HostnamePrefix, d.Name); ok {
 				next.NextOrdinal = max(next.NextOrdinal, n+1)
 			}
+			next.ImportProtected = withProtection(next.ImportProtected, d)
 		}
 		r.txn.Add(inventory.Put(keys, &next))
 		if key := keys.Ordinal(p.HostnamePrefix); r.there[key].Mod == 0 {
@@ -234,8 +236,8 @@ func (r *rebuilding) remembered(known *inventory.State) []*pb.Pool {
 	return out
 }
 
-// putCredentials writes back the tokens, client certificates and ACME account that the node remembers, unless the store has others at their
-// keys. The leader replaces the account if this store cannot open its secret. Nodes write site certificates back from their disks.
+// putCredentials writes back the tokens, client certificates, API CA and ACME account that the node remembers, unless the store has others
+// at their keys. The leader replaces the last two if this store cannot unseal them. Nodes write site certificates back.
 func (r *rebuilding) putCredentials(known *inventory.State) {
 	put := func(record inventory.Record) {
 		if op := inventory.Overwrite(r.s.keys, record, 0); r.there[op.Key].Mod == 0 {
@@ -250,6 +252,9 @@ func (r *rebuilding) putCredentials(known *inventory.State) {
 	}
 	if known.ACMEAccount != nil {
 		put(known.ACMEAccount)
+	}
+	if known.Authority != nil {
+		put(known.Authority)
 	}
 }
 

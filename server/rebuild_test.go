@@ -172,7 +172,7 @@ func TestRebuildWhatIsNotRemembered(t *testing.T) {
 	wantProblem(t, err, codes.FailedPrecondition, api.ReasonRecordUnreadable)
 }
 
-// TestRebuildKeepsCredentials: tokens, client certificates and the ACME account that the node remembers are written back.
+// TestRebuildKeepsCredentials: tokens, client certificates, the API CA and the ACME account that the node remembers are written back.
 func TestRebuildKeepsCredentials(t *testing.T) {
 	c, s := newSecured(t, server.Options{})
 	uid := c.meta().UID
@@ -187,14 +187,14 @@ func TestRebuildKeepsCredentials(t *testing.T) {
 	after, found := c.contents(), 0
 	for key, value := range before {
 		name := strings.TrimPrefix(key, keys.Prefix())
-		if name == "acme" || name == "tokens/ci" || strings.HasPrefix(name, "certificates/") {
+		if name == "acme" || name == "authority" || name == "tokens/ci" || strings.HasPrefix(name, "certificates/") {
 			if found++; after[key] != value {
 				t.Errorf("%s is %q, want %q", name, after[key], value)
 			}
 		}
 	}
-	if found != 3 {
-		t.Errorf("the store had %d of 3 records", found)
+	if found != 4 {
+		t.Errorf("the store had %d of 4 records", found)
 	}
 }
 

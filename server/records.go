@@ -162,6 +162,13 @@ func (s *Server) DeleteRecord(ctx context.Context, req *pb.DeleteRecordRequest) 
 				Message: fmt.Sprintf("the record %s can be read, and counts: change what it is about instead (doproxy delete, pools delete, apply, "+
 					"node forget)", key)}
 		}
+		if kind, names := inventory.ParseKey(key); kind == inventory.DropletKind && st.Unreadable[key] != "" && st.Pools.Get(names[0]) != nil {
+			pool := *st.Pools.Get(names[0])
+			if ids := withProtection(pool.ImportProtected, st.Droplets.Get(names[1])); len(ids) > len(pool.ImportProtected) {
+				pool.ImportProtected = ids
+				d.txn.Add(inventory.Put(s.keys, &pool))
+			}
+		}
 		d.replaces = true
 		d.answer = api.RecordToProto(kv, why)
 		d.txn.Add(inventory.Guard{Key: key, Mod: kv.Mod}, inventory.Op{Key: key, Delete: true})

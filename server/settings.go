@@ -82,9 +82,13 @@ func (s *Server) putSettings(
 	next.Defaults = wanted.Defaults
 	guard, op := inventory.Put(s.keys, &next)
 	txn.Guards = append(txn.Guards, guard)
-	c := &pb.SettingsChange{Settings: api.SettingsToProto(st.Meta, &next, false), Changes: api.SettingsChanges(st.Meta, st.Settings, &next)}
+	stored := st.Settings
+	if stored.Mod == 0 { // nodes remember settings whose record was deleted, and those are to be written again
+		stored = new(inventory.Settings)
+	}
+	c := &pb.SettingsChange{Settings: api.SettingsToProto(st.Meta, &next, false), Changes: api.SettingsChanges(st.Meta, stored, &next)}
 	c.Settings.Warnings = settingsWarnings(st, &next)
-	if c.Settings.Etag == api.SettingsETag(st.Meta, st.Settings) {
+	if c.Settings.Etag == api.SettingsETag(st.Meta, stored) {
 		return c, nil, nil
 	}
 	txn.Ops = append(txn.Ops, op)

@@ -468,6 +468,141 @@ func (x *RestoreSiteCertificatesResponse) GetRestoredHosts() []string {
 	return nil
 }
 
+type RestoreRecoveryDataRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// ExportResponse.recovery_data, unchanged.
+	Secret string `protobuf:"bytes,1,opt,name=secret,proto3" json:"secret,omitempty"`
+	// Check the request and return what it would give; change nothing.
+	ValidateOnly  bool `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreRecoveryDataRequest) Reset() {
+	*x = RestoreRecoveryDataRequest{}
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreRecoveryDataRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreRecoveryDataRequest) ProtoMessage() {}
+
+func (x *RestoreRecoveryDataRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreRecoveryDataRequest.ProtoReflect.Descriptor instead.
+func (*RestoreRecoveryDataRequest) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *RestoreRecoveryDataRequest) GetSecret() string {
+	if x != nil {
+		return x.Secret
+	}
+	return ""
+}
+
+func (x *RestoreRecoveryDataRequest) GetValidateOnly() bool {
+	if x != nil {
+		return x.ValidateOnly
+	}
+	return false
+}
+
+type RestoreRecoveryDataResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The cluster was waiting for this data. The other fields are empty without it.
+	Restored bool `protobuf:"varint,1,opt,name=restored,proto3" json:"restored,omitempty"`
+	// The names of the restored tokens.
+	Tokens []string `protobuf:"bytes,2,rep,name=tokens,proto3" json:"tokens,omitempty"`
+	// The names in the restored client certificates.
+	ClientCertificates []string `protobuf:"bytes,3,rep,name=client_certificates,json=clientCertificates,proto3" json:"client_certificates,omitempty"`
+	// The droplets that are protected again.
+	ProtectedDroplets []string `protobuf:"bytes,4,rep,name=protected_droplets,json=protectedDroplets,proto3" json:"protected_droplets,omitempty"`
+	// Droplets that were protected, and that the cluster does not have.
+	MissingDroplets []string `protobuf:"bytes,5,rep,name=missing_droplets,json=missingDroplets,proto3" json:"missing_droplets,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *RestoreRecoveryDataResponse) Reset() {
+	*x = RestoreRecoveryDataResponse{}
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreRecoveryDataResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreRecoveryDataResponse) ProtoMessage() {}
+
+func (x *RestoreRecoveryDataResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreRecoveryDataResponse.ProtoReflect.Descriptor instead.
+func (*RestoreRecoveryDataResponse) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *RestoreRecoveryDataResponse) GetRestored() bool {
+	if x != nil {
+		return x.Restored
+	}
+	return false
+}
+
+func (x *RestoreRecoveryDataResponse) GetTokens() []string {
+	if x != nil {
+		return x.Tokens
+	}
+	return nil
+}
+
+func (x *RestoreRecoveryDataResponse) GetClientCertificates() []string {
+	if x != nil {
+		return x.ClientCertificates
+	}
+	return nil
+}
+
+func (x *RestoreRecoveryDataResponse) GetProtectedDroplets() []string {
+	if x != nil {
+		return x.ProtectedDroplets
+	}
+	return nil
+}
+
+func (x *RestoreRecoveryDataResponse) GetMissingDroplets() []string {
+	if x != nil {
+		return x.MissingDroplets
+	}
+	return nil
+}
+
 type GetStatusRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// How many of the last events. Default 10.
@@ -478,7 +613,7 @@ type GetStatusRequest struct {
 
 func (x *GetStatusRequest) Reset() {
 	*x = GetStatusRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[8]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -490,7 +625,7 @@ func (x *GetStatusRequest) String() string {
 func (*GetStatusRequest) ProtoMessage() {}
 
 func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[8]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -503,7 +638,7 @@ func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetStatusRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{8}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GetStatusRequest) GetEvents() int32 {
@@ -567,7 +702,7 @@ type GetStatusResponse struct {
 
 func (x *GetStatusResponse) Reset() {
 	*x = GetStatusResponse{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[9]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -579,7 +714,7 @@ func (x *GetStatusResponse) String() string {
 func (*GetStatusResponse) ProtoMessage() {}
 
 func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[9]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -592,7 +727,7 @@ func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusResponse.ProtoReflect.Descriptor instead.
 func (*GetStatusResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{9}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GetStatusResponse) GetCluster() string {
@@ -762,7 +897,7 @@ type UnreadableRecord struct {
 
 func (x *UnreadableRecord) Reset() {
 	*x = UnreadableRecord{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[10]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -774,7 +909,7 @@ func (x *UnreadableRecord) String() string {
 func (*UnreadableRecord) ProtoMessage() {}
 
 func (x *UnreadableRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[10]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -787,7 +922,7 @@ func (x *UnreadableRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreadableRecord.ProtoReflect.Descriptor instead.
 func (*UnreadableRecord) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{10}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *UnreadableRecord) GetKey() string {
@@ -818,7 +953,7 @@ type ListEventsRequest struct {
 
 func (x *ListEventsRequest) Reset() {
 	*x = ListEventsRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[11]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -830,7 +965,7 @@ func (x *ListEventsRequest) String() string {
 func (*ListEventsRequest) ProtoMessage() {}
 
 func (x *ListEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[11]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -843,7 +978,7 @@ func (x *ListEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListEventsRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{11}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListEventsRequest) GetPageSize() int32 {
@@ -887,7 +1022,7 @@ type EventFilter struct {
 
 func (x *EventFilter) Reset() {
 	*x = EventFilter{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[12]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -899,7 +1034,7 @@ func (x *EventFilter) String() string {
 func (*EventFilter) ProtoMessage() {}
 
 func (x *EventFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[12]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -912,7 +1047,7 @@ func (x *EventFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventFilter.ProtoReflect.Descriptor instead.
 func (*EventFilter) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{12}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *EventFilter) GetTypes() []string {
@@ -962,7 +1097,7 @@ type ListEventsResponse struct {
 
 func (x *ListEventsResponse) Reset() {
 	*x = ListEventsResponse{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[13]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -974,7 +1109,7 @@ func (x *ListEventsResponse) String() string {
 func (*ListEventsResponse) ProtoMessage() {}
 
 func (x *ListEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[13]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -987,7 +1122,7 @@ func (x *ListEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListEventsResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{13}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListEventsResponse) GetEvents() []*Event {
@@ -1019,7 +1154,7 @@ type WatchEventsRequest struct {
 
 func (x *WatchEventsRequest) Reset() {
 	*x = WatchEventsRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[14]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1031,7 +1166,7 @@ func (x *WatchEventsRequest) String() string {
 func (*WatchEventsRequest) ProtoMessage() {}
 
 func (x *WatchEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[14]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1044,7 +1179,7 @@ func (x *WatchEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEventsRequest.ProtoReflect.Descriptor instead.
 func (*WatchEventsRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{14}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *WatchEventsRequest) GetOnlyNew() bool {
@@ -1082,7 +1217,7 @@ type WatchEventsResponse struct {
 
 func (x *WatchEventsResponse) Reset() {
 	*x = WatchEventsResponse{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[15]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1094,7 +1229,7 @@ func (x *WatchEventsResponse) String() string {
 func (*WatchEventsResponse) ProtoMessage() {}
 
 func (x *WatchEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[15]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1107,7 +1242,7 @@ func (x *WatchEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEventsResponse.ProtoReflect.Descriptor instead.
 func (*WatchEventsResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{15}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *WatchEventsResponse) GetEvents() []*Event {
@@ -1149,7 +1284,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[16]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1161,7 +1296,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[16]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1174,7 +1309,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{16}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ApplyRequest) GetObject() isApplyRequest_Object {
@@ -1260,7 +1395,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[17]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1272,7 +1407,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[17]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1285,7 +1420,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{17}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ApplyResponse) GetObject() isApplyResponse_Object {
@@ -1359,7 +1494,7 @@ type PoolChange struct {
 
 func (x *PoolChange) Reset() {
 	*x = PoolChange{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[18]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1371,7 +1506,7 @@ func (x *PoolChange) String() string {
 func (*PoolChange) ProtoMessage() {}
 
 func (x *PoolChange) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[18]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1384,7 +1519,7 @@ func (x *PoolChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolChange.ProtoReflect.Descriptor instead.
 func (*PoolChange) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{18}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PoolChange) GetPool() *Pool {
@@ -1444,7 +1579,7 @@ type SettingsChange struct {
 
 func (x *SettingsChange) Reset() {
 	*x = SettingsChange{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[19]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1456,7 +1591,7 @@ func (x *SettingsChange) String() string {
 func (*SettingsChange) ProtoMessage() {}
 
 func (x *SettingsChange) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[19]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1469,7 +1604,7 @@ func (x *SettingsChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsChange.ProtoReflect.Descriptor instead.
 func (*SettingsChange) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{19}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SettingsChange) GetSettings() *Settings {
@@ -1499,13 +1634,15 @@ type ExportRequest struct {
 	Secrets bool `protobuf:"varint,1,opt,name=secrets,proto3" json:"secrets,omitempty"`
 	// With secrets: also return the ACME account and the valid certificates of ingress.https, with their private keys.
 	SiteCertificates bool `protobuf:"varint,2,opt,name=site_certificates,json=siteCertificates,proto3" json:"site_certificates,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// With secrets: also return recovery_data.
+	RecoveryData  bool `protobuf:"varint,3,opt,name=recovery_data,json=recoveryData,proto3" json:"recovery_data,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExportRequest) Reset() {
 	*x = ExportRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[20]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1517,7 +1654,7 @@ func (x *ExportRequest) String() string {
 func (*ExportRequest) ProtoMessage() {}
 
 func (x *ExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[20]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1530,7 +1667,7 @@ func (x *ExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportRequest.ProtoReflect.Descriptor instead.
 func (*ExportRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{20}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ExportRequest) GetSecrets() bool {
@@ -1547,9 +1684,16 @@ func (x *ExportRequest) GetSiteCertificates() bool {
 	return false
 }
 
+func (x *ExportRequest) GetRecoveryData() bool {
+	if x != nil {
+		return x.RecoveryData
+	}
+	return false
+}
+
 type ExportResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One of them, as Apply or RestoreSiteCertificates takes it.
+	// One of them, as Apply, RestoreSiteCertificates or RestoreRecoveryData takes it.
 	//
 	// Types that are valid to be assigned to Object:
 	//
@@ -1557,6 +1701,7 @@ type ExportResponse struct {
 	//	*ExportResponse_Settings
 	//	*ExportResponse_AcmeAccount
 	//	*ExportResponse_SiteCertificate
+	//	*ExportResponse_RecoveryData
 	Object isExportResponse_Object `protobuf_oneof:"object"`
 	// The cluster's name.
 	Cluster string `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`
@@ -1576,7 +1721,7 @@ type ExportResponse struct {
 
 func (x *ExportResponse) Reset() {
 	*x = ExportResponse{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[21]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1588,7 +1733,7 @@ func (x *ExportResponse) String() string {
 func (*ExportResponse) ProtoMessage() {}
 
 func (x *ExportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[21]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1601,7 +1746,7 @@ func (x *ExportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportResponse.ProtoReflect.Descriptor instead.
 func (*ExportResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{21}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ExportResponse) GetObject() isExportResponse_Object {
@@ -1645,6 +1790,15 @@ func (x *ExportResponse) GetSiteCertificate() *SiteCertificateBackup {
 		}
 	}
 	return nil
+}
+
+func (x *ExportResponse) GetRecoveryData() string {
+	if x != nil {
+		if x, ok := x.Object.(*ExportResponse_RecoveryData); ok {
+			return x.RecoveryData
+		}
+	}
+	return ""
 }
 
 func (x *ExportResponse) GetCluster() string {
@@ -1713,6 +1867,11 @@ type ExportResponse_SiteCertificate struct {
 	SiteCertificate *SiteCertificateBackup `protobuf:"bytes,10,opt,name=site_certificate,json=siteCertificate,proto3,oneof"`
 }
 
+type ExportResponse_RecoveryData struct {
+	// Only if the request has recovery_data. Opaque text for RestoreRecoveryData.
+	RecoveryData string `protobuf:"bytes,11,opt,name=recovery_data,json=recoveryData,proto3,oneof"`
+}
+
 func (*ExportResponse_Pool) isExportResponse_Object() {}
 
 func (*ExportResponse_Settings) isExportResponse_Object() {}
@@ -1720,6 +1879,8 @@ func (*ExportResponse_Settings) isExportResponse_Object() {}
 func (*ExportResponse_AcmeAccount) isExportResponse_Object() {}
 
 func (*ExportResponse_SiteCertificate) isExportResponse_Object() {}
+
+func (*ExportResponse_RecoveryData) isExportResponse_Object() {}
 
 type GetSettingsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1729,7 +1890,7 @@ type GetSettingsRequest struct {
 
 func (x *GetSettingsRequest) Reset() {
 	*x = GetSettingsRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[22]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1741,7 +1902,7 @@ func (x *GetSettingsRequest) String() string {
 func (*GetSettingsRequest) ProtoMessage() {}
 
 func (x *GetSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[22]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1754,7 +1915,7 @@ func (x *GetSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{22}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{24}
 }
 
 type UpdateSettingsRequest struct {
@@ -1773,7 +1934,7 @@ type UpdateSettingsRequest struct {
 
 func (x *UpdateSettingsRequest) Reset() {
 	*x = UpdateSettingsRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[23]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1785,7 +1946,7 @@ func (x *UpdateSettingsRequest) String() string {
 func (*UpdateSettingsRequest) ProtoMessage() {}
 
 func (x *UpdateSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[23]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1798,7 +1959,7 @@ func (x *UpdateSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateSettingsRequest.ProtoReflect.Descriptor instead.
 func (*UpdateSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{23}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *UpdateSettingsRequest) GetSettings() *Settings {
@@ -1836,7 +1997,7 @@ type PauseRequest struct {
 
 func (x *PauseRequest) Reset() {
 	*x = PauseRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[24]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1848,7 +2009,7 @@ func (x *PauseRequest) String() string {
 func (*PauseRequest) ProtoMessage() {}
 
 func (x *PauseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[24]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1861,7 +2022,7 @@ func (x *PauseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
 func (*PauseRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{24}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *PauseRequest) GetReason() string {
@@ -1895,7 +2056,7 @@ type PauseResponse struct {
 
 func (x *PauseResponse) Reset() {
 	*x = PauseResponse{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[25]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1907,7 +2068,7 @@ func (x *PauseResponse) String() string {
 func (*PauseResponse) ProtoMessage() {}
 
 func (x *PauseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[25]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1920,7 +2081,7 @@ func (x *PauseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseResponse.ProtoReflect.Descriptor instead.
 func (*PauseResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{25}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *PauseResponse) GetPause() *Pause {
@@ -1943,7 +2104,7 @@ type ResumeRequest struct {
 
 func (x *ResumeRequest) Reset() {
 	*x = ResumeRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[26]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1955,7 +2116,7 @@ func (x *ResumeRequest) String() string {
 func (*ResumeRequest) ProtoMessage() {}
 
 func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[26]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1968,7 +2129,7 @@ func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeRequest.ProtoReflect.Descriptor instead.
 func (*ResumeRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{26}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ResumeRequest) GetPool() string {
@@ -1995,7 +2156,7 @@ type ResumeResponse struct {
 
 func (x *ResumeResponse) Reset() {
 	*x = ResumeResponse{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[27]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2007,7 +2168,7 @@ func (x *ResumeResponse) String() string {
 func (*ResumeResponse) ProtoMessage() {}
 
 func (x *ResumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[27]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2020,7 +2181,7 @@ func (x *ResumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeResponse.ProtoReflect.Descriptor instead.
 func (*ResumeResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{27}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ResumeResponse) GetResumed() bool {
@@ -2045,7 +2206,7 @@ type ConfirmScaleInRequest struct {
 
 func (x *ConfirmScaleInRequest) Reset() {
 	*x = ConfirmScaleInRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[28]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2057,7 +2218,7 @@ func (x *ConfirmScaleInRequest) String() string {
 func (*ConfirmScaleInRequest) ProtoMessage() {}
 
 func (x *ConfirmScaleInRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[28]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2070,7 +2231,7 @@ func (x *ConfirmScaleInRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmScaleInRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmScaleInRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{28}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ConfirmScaleInRequest) GetPool() string {
@@ -2104,7 +2265,7 @@ type ConfirmScaleInResponse struct {
 
 func (x *ConfirmScaleInResponse) Reset() {
 	*x = ConfirmScaleInResponse{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[29]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2116,7 +2277,7 @@ func (x *ConfirmScaleInResponse) String() string {
 func (*ConfirmScaleInResponse) ProtoMessage() {}
 
 func (x *ConfirmScaleInResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[29]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2129,7 +2290,7 @@ func (x *ConfirmScaleInResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmScaleInResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmScaleInResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{29}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ConfirmScaleInResponse) GetConditions() []*Condition {
@@ -2149,7 +2310,7 @@ type VerifyRequest struct {
 
 func (x *VerifyRequest) Reset() {
 	*x = VerifyRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[30]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2161,7 +2322,7 @@ func (x *VerifyRequest) String() string {
 func (*VerifyRequest) ProtoMessage() {}
 
 func (x *VerifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[30]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2174,7 +2335,7 @@ func (x *VerifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyRequest.ProtoReflect.Descriptor instead.
 func (*VerifyRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{30}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *VerifyRequest) GetRepair() bool {
@@ -2200,7 +2361,7 @@ type VerifyResponse struct {
 
 func (x *VerifyResponse) Reset() {
 	*x = VerifyResponse{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[31]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2212,7 +2373,7 @@ func (x *VerifyResponse) String() string {
 func (*VerifyResponse) ProtoMessage() {}
 
 func (x *VerifyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[31]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2225,7 +2386,7 @@ func (x *VerifyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyResponse.ProtoReflect.Descriptor instead.
 func (*VerifyResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{31}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *VerifyResponse) GetDifferences() []*Difference {
@@ -2270,7 +2431,7 @@ type Unanswered struct {
 
 func (x *Unanswered) Reset() {
 	*x = Unanswered{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[32]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2282,7 +2443,7 @@ func (x *Unanswered) String() string {
 func (*Unanswered) ProtoMessage() {}
 
 func (x *Unanswered) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[32]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2295,7 +2456,7 @@ func (x *Unanswered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unanswered.ProtoReflect.Descriptor instead.
 func (*Unanswered) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{32}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Unanswered) GetNode() string {
@@ -2327,7 +2488,7 @@ type RebuildRequest struct {
 
 func (x *RebuildRequest) Reset() {
 	*x = RebuildRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[33]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2339,7 +2500,7 @@ func (x *RebuildRequest) String() string {
 func (*RebuildRequest) ProtoMessage() {}
 
 func (x *RebuildRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[33]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2352,7 +2513,7 @@ func (x *RebuildRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebuildRequest.ProtoReflect.Descriptor instead.
 func (*RebuildRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{33}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RebuildRequest) GetUid() string {
@@ -2392,7 +2553,7 @@ type RebuildResponse struct {
 
 func (x *RebuildResponse) Reset() {
 	*x = RebuildResponse{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[34]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2404,7 +2565,7 @@ func (x *RebuildResponse) String() string {
 func (*RebuildResponse) ProtoMessage() {}
 
 func (x *RebuildResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[34]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2417,7 +2578,7 @@ func (x *RebuildResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebuildResponse.ProtoReflect.Descriptor instead.
 func (*RebuildResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{34}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RebuildResponse) GetPools() []*Pool {
@@ -2481,7 +2642,16 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"|\n" +
 	"\x1fRestoreSiteCertificatesResponse\x122\n" +
 	"\x15acme_account_restored\x18\x01 \x01(\bR\x13acmeAccountRestored\x12%\n" +
-	"\x0erestored_hosts\x18\x02 \x03(\tR\rrestoredHosts\"/\n" +
+	"\x0erestored_hosts\x18\x02 \x03(\tR\rrestoredHosts\"c\n" +
+	"\x1aRestoreRecoveryDataRequest\x12\x1b\n" +
+	"\x06secret\x18\x01 \x01(\tB\x03\xe0A\x02R\x06secret\x12(\n" +
+	"\rvalidate_only\x18\x02 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\xdc\x01\n" +
+	"\x1bRestoreRecoveryDataResponse\x12\x1a\n" +
+	"\brestored\x18\x01 \x01(\bR\brestored\x12\x16\n" +
+	"\x06tokens\x18\x02 \x03(\tR\x06tokens\x12/\n" +
+	"\x13client_certificates\x18\x03 \x03(\tR\x12clientCertificates\x12-\n" +
+	"\x12protected_droplets\x18\x04 \x03(\tR\x11protectedDroplets\x12)\n" +
+	"\x10missing_droplets\x18\x05 \x03(\tR\x0fmissingDroplets\"/\n" +
 	"\x10GetStatusRequest\x12\x1b\n" +
 	"\x06events\x18\x01 \x01(\x05B\x03\xe0A\x01R\x06events\"\xa9\a\n" +
 	"\x11GetStatusResponse\x12\x18\n" +
@@ -2570,16 +2740,18 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\x0eSettingsChange\x120\n" +
 	"\bsettings\x18\x01 \x01(\v2\x14.doproxy.v1.SettingsR\bsettings\x121\n" +
 	"\achanges\x18\x02 \x03(\v2\x17.doproxy.v1.FieldChangeR\achanges\x12+\n" +
-	"\x11certificate_hosts\x18\x03 \x03(\tR\x10certificateHosts\"`\n" +
+	"\x11certificate_hosts\x18\x03 \x03(\tR\x10certificateHosts\"\x8a\x01\n" +
 	"\rExportRequest\x12\x1d\n" +
 	"\asecrets\x18\x01 \x01(\bB\x03\xe0A\x01R\asecrets\x120\n" +
-	"\x11site_certificates\x18\x02 \x01(\bB\x03\xe0A\x01R\x10siteCertificates\"\xae\x03\n" +
+	"\x11site_certificates\x18\x02 \x01(\bB\x03\xe0A\x01R\x10siteCertificates\x12(\n" +
+	"\rrecovery_data\x18\x03 \x01(\bB\x03\xe0A\x01R\frecoveryData\"\xd5\x03\n" +
 	"\x0eExportResponse\x12&\n" +
 	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolH\x00R\x04pool\x122\n" +
 	"\bsettings\x18\x02 \x01(\v2\x14.doproxy.v1.SettingsH\x00R\bsettings\x12B\n" +
 	"\facme_account\x18\t \x01(\v2\x1d.doproxy.v1.AcmeAccountBackupH\x00R\vacmeAccount\x12N\n" +
 	"\x10site_certificate\x18\n" +
-	" \x01(\v2!.doproxy.v1.SiteCertificateBackupH\x00R\x0fsiteCertificate\x12\x18\n" +
+	" \x01(\v2!.doproxy.v1.SiteCertificateBackupH\x00R\x0fsiteCertificate\x12%\n" +
+	"\rrecovery_data\x18\v \x01(\tH\x00R\frecoveryData\x12\x18\n" +
 	"\acluster\x18\x03 \x01(\tR\acluster\x12\x10\n" +
 	"\x03uid\x18\x04 \x01(\tR\x03uid\x12\x1a\n" +
 	"\brevision\x18\x05 \x01(\x03R\brevision\x12%\n" +
@@ -2641,7 +2813,7 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\bdroplets\x18\x02 \x01(\x05R\bdroplets\x12\x1f\n" +
 	"\vunknown_uid\x18\x03 \x01(\bR\n" +
 	"unknownUid\x12\x12\n" +
-	"\x04etag\x18\x04 \x01(\tR\x04etag2\xee\x0e\n" +
+	"\x04etag\x18\x04 \x01(\tR\x04etag2\x86\x10\n" +
 	"\x0eClusterService\x12h\n" +
 	"\tGetStatus\x12\x1c.doproxy.v1.GetStatusRequest\x1a\x1d.doproxy.v1.GetStatusResponse\"\x1e\xea\xe0\x18\x04\b\x01\x18\x01\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\f\x12\n" +
 	"/v1/status\x12k\n" +
@@ -2654,7 +2826,8 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\vGetSettings\x12\x1e.doproxy.v1.GetSettingsRequest\x1a\x14.doproxy.v1.Settings\" \xea\xe0\x18\x04\b\x01\x18\x01\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\x0e\x12\f/v1/settings\x12o\n" +
 	"\x0eUpdateSettings\x12!.doproxy.v1.UpdateSettingsRequest\x1a\x14.doproxy.v1.Settings\"$\xea\xe0\x18\x02\b\x03\x82\xd3\xe4\x93\x02\x18:\bsettings2\f/v1/settings\x12\x93\x01\n" +
 	"\x14ListSiteCertificates\x12'.doproxy.v1.ListSiteCertificatesRequest\x1a(.doproxy.v1.ListSiteCertificatesResponse\"(\xea\xe0\x18\x04\b\x01\x18\x01\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\x16\x12\x14/v1/siteCertificates\x12\xa5\x01\n" +
-	"\x17RestoreSiteCertificates\x12*.doproxy.v1.RestoreSiteCertificatesRequest\x1a+.doproxy.v1.RestoreSiteCertificatesResponse\"1\xea\xe0\x18\x02\b\x03\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02!:\x01*\"\x1c/v1/siteCertificates:restore\x12\x89\x01\n" +
+	"\x17RestoreSiteCertificates\x12*.doproxy.v1.RestoreSiteCertificatesRequest\x1a+.doproxy.v1.RestoreSiteCertificatesResponse\"1\xea\xe0\x18\x02\b\x03\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02!:\x01*\"\x1c/v1/siteCertificates:restore\x12\x95\x01\n" +
+	"\x13RestoreRecoveryData\x12&.doproxy.v1.RestoreRecoveryDataRequest\x1a'.doproxy.v1.RestoreRecoveryDataResponse\"-\xea\xe0\x18\x02\b\x03\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/v1/recoveryData:restore\x12\x89\x01\n" +
 	"\x05Pause\x12\x18.doproxy.v1.PauseRequest\x1a\x19.doproxy.v1.PauseResponse\"K\xea\xe0\x18\b\b\x02\x12\x04pool\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x025:\x01*Z\x1d:\x01*\"\x18/v1/{pool=pools/*}:pause\"\x11/v1/cluster:pause\x12\x8e\x01\n" +
 	"\x06Resume\x12\x19.doproxy.v1.ResumeRequest\x1a\x1a.doproxy.v1.ResumeResponse\"M\xea\xe0\x18\b\b\x02\x12\x04pool\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x027:\x01*Z\x1e:\x01*\"\x19/v1/{pool=pools/*}:resume\"\x12/v1/cluster:resume\x12\xb8\x01\n" +
 	"\x0eConfirmScaleIn\x12!.doproxy.v1.ConfirmScaleInRequest\x1a\".doproxy.v1.ConfirmScaleInResponse\"_\xea\xe0\x18\n" +
@@ -2675,7 +2848,7 @@ func file_doproxy_v1_cluster_service_proto_rawDescGZIP() []byte {
 	return file_doproxy_v1_cluster_service_proto_rawDescData
 }
 
-var file_doproxy_v1_cluster_service_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_doproxy_v1_cluster_service_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_doproxy_v1_cluster_service_proto_goTypes = []any{
 	(*TestWebhookRequest)(nil),              // 0: doproxy.v1.TestWebhookRequest
 	(*TestWebhookResponse)(nil),             // 1: doproxy.v1.TestWebhookResponse
@@ -2685,123 +2858,127 @@ var file_doproxy_v1_cluster_service_proto_goTypes = []any{
 	(*AcmeAccountBackup)(nil),               // 5: doproxy.v1.AcmeAccountBackup
 	(*RestoreSiteCertificatesRequest)(nil),  // 6: doproxy.v1.RestoreSiteCertificatesRequest
 	(*RestoreSiteCertificatesResponse)(nil), // 7: doproxy.v1.RestoreSiteCertificatesResponse
-	(*GetStatusRequest)(nil),                // 8: doproxy.v1.GetStatusRequest
-	(*GetStatusResponse)(nil),               // 9: doproxy.v1.GetStatusResponse
-	(*UnreadableRecord)(nil),                // 10: doproxy.v1.UnreadableRecord
-	(*ListEventsRequest)(nil),               // 11: doproxy.v1.ListEventsRequest
-	(*EventFilter)(nil),                     // 12: doproxy.v1.EventFilter
-	(*ListEventsResponse)(nil),              // 13: doproxy.v1.ListEventsResponse
-	(*WatchEventsRequest)(nil),              // 14: doproxy.v1.WatchEventsRequest
-	(*WatchEventsResponse)(nil),             // 15: doproxy.v1.WatchEventsResponse
-	(*ApplyRequest)(nil),                    // 16: doproxy.v1.ApplyRequest
-	(*ApplyResponse)(nil),                   // 17: doproxy.v1.ApplyResponse
-	(*PoolChange)(nil),                      // 18: doproxy.v1.PoolChange
-	(*SettingsChange)(nil),                  // 19: doproxy.v1.SettingsChange
-	(*ExportRequest)(nil),                   // 20: doproxy.v1.ExportRequest
-	(*ExportResponse)(nil),                  // 21: doproxy.v1.ExportResponse
-	(*GetSettingsRequest)(nil),              // 22: doproxy.v1.GetSettingsRequest
-	(*UpdateSettingsRequest)(nil),           // 23: doproxy.v1.UpdateSettingsRequest
-	(*PauseRequest)(nil),                    // 24: doproxy.v1.PauseRequest
-	(*PauseResponse)(nil),                   // 25: doproxy.v1.PauseResponse
-	(*ResumeRequest)(nil),                   // 26: doproxy.v1.ResumeRequest
-	(*ResumeResponse)(nil),                  // 27: doproxy.v1.ResumeResponse
-	(*ConfirmScaleInRequest)(nil),           // 28: doproxy.v1.ConfirmScaleInRequest
-	(*ConfirmScaleInResponse)(nil),          // 29: doproxy.v1.ConfirmScaleInResponse
-	(*VerifyRequest)(nil),                   // 30: doproxy.v1.VerifyRequest
-	(*VerifyResponse)(nil),                  // 31: doproxy.v1.VerifyResponse
-	(*Unanswered)(nil),                      // 32: doproxy.v1.Unanswered
-	(*RebuildRequest)(nil),                  // 33: doproxy.v1.RebuildRequest
-	(*RebuildResponse)(nil),                 // 34: doproxy.v1.RebuildResponse
-	(*durationpb.Duration)(nil),             // 35: google.protobuf.Duration
-	(*SiteCertificate)(nil),                 // 36: doproxy.v1.SiteCertificate
-	(*Node)(nil),                            // 37: doproxy.v1.Node
-	(*Pool)(nil),                            // 38: doproxy.v1.Pool
-	(*Event)(nil),                           // 39: doproxy.v1.Event
-	(*timestamppb.Timestamp)(nil),           // 40: google.protobuf.Timestamp
-	(*Condition)(nil),                       // 41: doproxy.v1.Condition
-	(*Usage)(nil),                           // 42: doproxy.v1.Usage
-	(*Settings)(nil),                        // 43: doproxy.v1.Settings
-	(*Pause)(nil),                           // 44: doproxy.v1.Pause
-	(*ReservedIp)(nil),                      // 45: doproxy.v1.ReservedIp
-	(*DnsRecord)(nil),                       // 46: doproxy.v1.DnsRecord
-	(*FieldChange)(nil),                     // 47: doproxy.v1.FieldChange
-	(*Forecast)(nil),                        // 48: doproxy.v1.Forecast
-	(*fieldmaskpb.FieldMask)(nil),           // 49: google.protobuf.FieldMask
-	(*Difference)(nil),                      // 50: doproxy.v1.Difference
+	(*RestoreRecoveryDataRequest)(nil),      // 8: doproxy.v1.RestoreRecoveryDataRequest
+	(*RestoreRecoveryDataResponse)(nil),     // 9: doproxy.v1.RestoreRecoveryDataResponse
+	(*GetStatusRequest)(nil),                // 10: doproxy.v1.GetStatusRequest
+	(*GetStatusResponse)(nil),               // 11: doproxy.v1.GetStatusResponse
+	(*UnreadableRecord)(nil),                // 12: doproxy.v1.UnreadableRecord
+	(*ListEventsRequest)(nil),               // 13: doproxy.v1.ListEventsRequest
+	(*EventFilter)(nil),                     // 14: doproxy.v1.EventFilter
+	(*ListEventsResponse)(nil),              // 15: doproxy.v1.ListEventsResponse
+	(*WatchEventsRequest)(nil),              // 16: doproxy.v1.WatchEventsRequest
+	(*WatchEventsResponse)(nil),             // 17: doproxy.v1.WatchEventsResponse
+	(*ApplyRequest)(nil),                    // 18: doproxy.v1.ApplyRequest
+	(*ApplyResponse)(nil),                   // 19: doproxy.v1.ApplyResponse
+	(*PoolChange)(nil),                      // 20: doproxy.v1.PoolChange
+	(*SettingsChange)(nil),                  // 21: doproxy.v1.SettingsChange
+	(*ExportRequest)(nil),                   // 22: doproxy.v1.ExportRequest
+	(*ExportResponse)(nil),                  // 23: doproxy.v1.ExportResponse
+	(*GetSettingsRequest)(nil),              // 24: doproxy.v1.GetSettingsRequest
+	(*UpdateSettingsRequest)(nil),           // 25: doproxy.v1.UpdateSettingsRequest
+	(*PauseRequest)(nil),                    // 26: doproxy.v1.PauseRequest
+	(*PauseResponse)(nil),                   // 27: doproxy.v1.PauseResponse
+	(*ResumeRequest)(nil),                   // 28: doproxy.v1.ResumeRequest
+	(*ResumeResponse)(nil),                  // 29: doproxy.v1.ResumeResponse
+	(*ConfirmScaleInRequest)(nil),           // 30: doproxy.v1.ConfirmScaleInRequest
+	(*ConfirmScaleInResponse)(nil),          // 31: doproxy.v1.ConfirmScaleInResponse
+	(*VerifyRequest)(nil),                   // 32: doproxy.v1.VerifyRequest
+	(*VerifyResponse)(nil),                  // 33: doproxy.v1.VerifyResponse
+	(*Unanswered)(nil),                      // 34: doproxy.v1.Unanswered
+	(*RebuildRequest)(nil),                  // 35: doproxy.v1.RebuildRequest
+	(*RebuildResponse)(nil),                 // 36: doproxy.v1.RebuildResponse
+	(*durationpb.Duration)(nil),             // 37: google.protobuf.Duration
+	(*SiteCertificate)(nil),                 // 38: doproxy.v1.SiteCertificate
+	(*Node)(nil),                            // 39: doproxy.v1.Node
+	(*Pool)(nil),                            // 40: doproxy.v1.Pool
+	(*Event)(nil),                           // 41: doproxy.v1.Event
+	(*timestamppb.Timestamp)(nil),           // 42: google.protobuf.Timestamp
+	(*Condition)(nil),                       // 43: doproxy.v1.Condition
+	(*Usage)(nil),                           // 44: doproxy.v1.Usage
+	(*Settings)(nil),                        // 45: doproxy.v1.Settings
+	(*Pause)(nil),                           // 46: doproxy.v1.Pause
+	(*ReservedIp)(nil),                      // 47: doproxy.v1.ReservedIp
+	(*DnsRecord)(nil),                       // 48: doproxy.v1.DnsRecord
+	(*FieldChange)(nil),                     // 49: doproxy.v1.FieldChange
+	(*Forecast)(nil),                        // 50: doproxy.v1.Forecast
+	(*fieldmaskpb.FieldMask)(nil),           // 51: google.protobuf.FieldMask
+	(*Difference)(nil),                      // 52: doproxy.v1.Difference
 }
 var file_doproxy_v1_cluster_service_proto_depIdxs = []int32{
-	35, // 0: doproxy.v1.TestWebhookResponse.duration:type_name -> google.protobuf.Duration
-	36, // 1: doproxy.v1.ListSiteCertificatesResponse.certificates:type_name -> doproxy.v1.SiteCertificate
+	37, // 0: doproxy.v1.TestWebhookResponse.duration:type_name -> google.protobuf.Duration
+	38, // 1: doproxy.v1.ListSiteCertificatesResponse.certificates:type_name -> doproxy.v1.SiteCertificate
 	5,  // 2: doproxy.v1.RestoreSiteCertificatesRequest.acme_account:type_name -> doproxy.v1.AcmeAccountBackup
 	4,  // 3: doproxy.v1.RestoreSiteCertificatesRequest.site_certificates:type_name -> doproxy.v1.SiteCertificateBackup
-	37, // 4: doproxy.v1.GetStatusResponse.nodes:type_name -> doproxy.v1.Node
-	38, // 5: doproxy.v1.GetStatusResponse.pools:type_name -> doproxy.v1.Pool
-	39, // 6: doproxy.v1.GetStatusResponse.events:type_name -> doproxy.v1.Event
-	40, // 7: doproxy.v1.GetStatusResponse.store_error_time:type_name -> google.protobuf.Timestamp
-	10, // 8: doproxy.v1.GetStatusResponse.unreadable:type_name -> doproxy.v1.UnreadableRecord
-	41, // 9: doproxy.v1.GetStatusResponse.conditions:type_name -> doproxy.v1.Condition
-	42, // 10: doproxy.v1.GetStatusResponse.usage:type_name -> doproxy.v1.Usage
-	43, // 11: doproxy.v1.GetStatusResponse.settings:type_name -> doproxy.v1.Settings
-	44, // 12: doproxy.v1.GetStatusResponse.pause:type_name -> doproxy.v1.Pause
-	45, // 13: doproxy.v1.GetStatusResponse.reserved_ips:type_name -> doproxy.v1.ReservedIp
-	46, // 14: doproxy.v1.GetStatusResponse.dns_records:type_name -> doproxy.v1.DnsRecord
-	12, // 15: doproxy.v1.ListEventsRequest.filter:type_name -> doproxy.v1.EventFilter
-	40, // 16: doproxy.v1.EventFilter.start_time:type_name -> google.protobuf.Timestamp
-	39, // 17: doproxy.v1.ListEventsResponse.events:type_name -> doproxy.v1.Event
-	12, // 18: doproxy.v1.WatchEventsRequest.filter:type_name -> doproxy.v1.EventFilter
-	39, // 19: doproxy.v1.WatchEventsResponse.events:type_name -> doproxy.v1.Event
-	38, // 20: doproxy.v1.ApplyRequest.pool:type_name -> doproxy.v1.Pool
-	43, // 21: doproxy.v1.ApplyRequest.settings:type_name -> doproxy.v1.Settings
-	18, // 22: doproxy.v1.ApplyResponse.pool:type_name -> doproxy.v1.PoolChange
-	19, // 23: doproxy.v1.ApplyResponse.settings:type_name -> doproxy.v1.SettingsChange
-	38, // 24: doproxy.v1.PoolChange.pool:type_name -> doproxy.v1.Pool
-	47, // 25: doproxy.v1.PoolChange.changes:type_name -> doproxy.v1.FieldChange
-	48, // 26: doproxy.v1.PoolChange.forecast:type_name -> doproxy.v1.Forecast
-	43, // 27: doproxy.v1.SettingsChange.settings:type_name -> doproxy.v1.Settings
-	47, // 28: doproxy.v1.SettingsChange.changes:type_name -> doproxy.v1.FieldChange
-	38, // 29: doproxy.v1.ExportResponse.pool:type_name -> doproxy.v1.Pool
-	43, // 30: doproxy.v1.ExportResponse.settings:type_name -> doproxy.v1.Settings
+	39, // 4: doproxy.v1.GetStatusResponse.nodes:type_name -> doproxy.v1.Node
+	40, // 5: doproxy.v1.GetStatusResponse.pools:type_name -> doproxy.v1.Pool
+	41, // 6: doproxy.v1.GetStatusResponse.events:type_name -> doproxy.v1.Event
+	42, // 7: doproxy.v1.GetStatusResponse.store_error_time:type_name -> google.protobuf.Timestamp
+	12, // 8: doproxy.v1.GetStatusResponse.unreadable:type_name -> doproxy.v1.UnreadableRecord
+	43, // 9: doproxy.v1.GetStatusResponse.conditions:type_name -> doproxy.v1.Condition
+	44, // 10: doproxy.v1.GetStatusResponse.usage:type_name -> doproxy.v1.Usage
+	45, // 11: doproxy.v1.GetStatusResponse.settings:type_name -> doproxy.v1.Settings
+	46, // 12: doproxy.v1.GetStatusResponse.pause:type_name -> doproxy.v1.Pause
+	47, // 13: doproxy.v1.GetStatusResponse.reserved_ips:type_name -> doproxy.v1.ReservedIp
+	48, // 14: doproxy.v1.GetStatusResponse.dns_records:type_name -> doproxy.v1.DnsRecord
+	14, // 15: doproxy.v1.ListEventsRequest.filter:type_name -> doproxy.v1.EventFilter
+	42, // 16: doproxy.v1.EventFilter.start_time:type_name -> google.protobuf.Timestamp
+	41, // 17: doproxy.v1.ListEventsResponse.events:type_name -> doproxy.v1.Event
+	14, // 18: doproxy.v1.WatchEventsRequest.filter:type_name -> doproxy.v1.EventFilter
+	41, // 19: doproxy.v1.WatchEventsResponse.events:type_name -> doproxy.v1.Event
+	40, // 20: doproxy.v1.ApplyRequest.pool:type_name -> doproxy.v1.Pool
+	45, // 21: doproxy.v1.ApplyRequest.settings:type_name -> doproxy.v1.Settings
+	20, // 22: doproxy.v1.ApplyResponse.pool:type_name -> doproxy.v1.PoolChange
+	21, // 23: doproxy.v1.ApplyResponse.settings:type_name -> doproxy.v1.SettingsChange
+	40, // 24: doproxy.v1.PoolChange.pool:type_name -> doproxy.v1.Pool
+	49, // 25: doproxy.v1.PoolChange.changes:type_name -> doproxy.v1.FieldChange
+	50, // 26: doproxy.v1.PoolChange.forecast:type_name -> doproxy.v1.Forecast
+	45, // 27: doproxy.v1.SettingsChange.settings:type_name -> doproxy.v1.Settings
+	49, // 28: doproxy.v1.SettingsChange.changes:type_name -> doproxy.v1.FieldChange
+	40, // 29: doproxy.v1.ExportResponse.pool:type_name -> doproxy.v1.Pool
+	45, // 30: doproxy.v1.ExportResponse.settings:type_name -> doproxy.v1.Settings
 	5,  // 31: doproxy.v1.ExportResponse.acme_account:type_name -> doproxy.v1.AcmeAccountBackup
 	4,  // 32: doproxy.v1.ExportResponse.site_certificate:type_name -> doproxy.v1.SiteCertificateBackup
-	43, // 33: doproxy.v1.UpdateSettingsRequest.settings:type_name -> doproxy.v1.Settings
-	49, // 34: doproxy.v1.UpdateSettingsRequest.update_mask:type_name -> google.protobuf.FieldMask
-	44, // 35: doproxy.v1.PauseResponse.pause:type_name -> doproxy.v1.Pause
-	41, // 36: doproxy.v1.ConfirmScaleInResponse.conditions:type_name -> doproxy.v1.Condition
-	50, // 37: doproxy.v1.VerifyResponse.differences:type_name -> doproxy.v1.Difference
-	32, // 38: doproxy.v1.VerifyResponse.unanswered:type_name -> doproxy.v1.Unanswered
-	38, // 39: doproxy.v1.RebuildResponse.pools:type_name -> doproxy.v1.Pool
-	8,  // 40: doproxy.v1.ClusterService.GetStatus:input_type -> doproxy.v1.GetStatusRequest
-	11, // 41: doproxy.v1.ClusterService.ListEvents:input_type -> doproxy.v1.ListEventsRequest
-	14, // 42: doproxy.v1.ClusterService.WatchEvents:input_type -> doproxy.v1.WatchEventsRequest
-	16, // 43: doproxy.v1.ClusterService.Apply:input_type -> doproxy.v1.ApplyRequest
-	20, // 44: doproxy.v1.ClusterService.Export:input_type -> doproxy.v1.ExportRequest
-	22, // 45: doproxy.v1.ClusterService.GetSettings:input_type -> doproxy.v1.GetSettingsRequest
-	23, // 46: doproxy.v1.ClusterService.UpdateSettings:input_type -> doproxy.v1.UpdateSettingsRequest
+	45, // 33: doproxy.v1.UpdateSettingsRequest.settings:type_name -> doproxy.v1.Settings
+	51, // 34: doproxy.v1.UpdateSettingsRequest.update_mask:type_name -> google.protobuf.FieldMask
+	46, // 35: doproxy.v1.PauseResponse.pause:type_name -> doproxy.v1.Pause
+	43, // 36: doproxy.v1.ConfirmScaleInResponse.conditions:type_name -> doproxy.v1.Condition
+	52, // 37: doproxy.v1.VerifyResponse.differences:type_name -> doproxy.v1.Difference
+	34, // 38: doproxy.v1.VerifyResponse.unanswered:type_name -> doproxy.v1.Unanswered
+	40, // 39: doproxy.v1.RebuildResponse.pools:type_name -> doproxy.v1.Pool
+	10, // 40: doproxy.v1.ClusterService.GetStatus:input_type -> doproxy.v1.GetStatusRequest
+	13, // 41: doproxy.v1.ClusterService.ListEvents:input_type -> doproxy.v1.ListEventsRequest
+	16, // 42: doproxy.v1.ClusterService.WatchEvents:input_type -> doproxy.v1.WatchEventsRequest
+	18, // 43: doproxy.v1.ClusterService.Apply:input_type -> doproxy.v1.ApplyRequest
+	22, // 44: doproxy.v1.ClusterService.Export:input_type -> doproxy.v1.ExportRequest
+	24, // 45: doproxy.v1.ClusterService.GetSettings:input_type -> doproxy.v1.GetSettingsRequest
+	25, // 46: doproxy.v1.ClusterService.UpdateSettings:input_type -> doproxy.v1.UpdateSettingsRequest
 	2,  // 47: doproxy.v1.ClusterService.ListSiteCertificates:input_type -> doproxy.v1.ListSiteCertificatesRequest
 	6,  // 48: doproxy.v1.ClusterService.RestoreSiteCertificates:input_type -> doproxy.v1.RestoreSiteCertificatesRequest
-	24, // 49: doproxy.v1.ClusterService.Pause:input_type -> doproxy.v1.PauseRequest
-	26, // 50: doproxy.v1.ClusterService.Resume:input_type -> doproxy.v1.ResumeRequest
-	28, // 51: doproxy.v1.ClusterService.ConfirmScaleIn:input_type -> doproxy.v1.ConfirmScaleInRequest
-	30, // 52: doproxy.v1.ClusterService.Verify:input_type -> doproxy.v1.VerifyRequest
-	33, // 53: doproxy.v1.ClusterService.Rebuild:input_type -> doproxy.v1.RebuildRequest
-	0,  // 54: doproxy.v1.ClusterService.TestWebhook:input_type -> doproxy.v1.TestWebhookRequest
-	9,  // 55: doproxy.v1.ClusterService.GetStatus:output_type -> doproxy.v1.GetStatusResponse
-	13, // 56: doproxy.v1.ClusterService.ListEvents:output_type -> doproxy.v1.ListEventsResponse
-	15, // 57: doproxy.v1.ClusterService.WatchEvents:output_type -> doproxy.v1.WatchEventsResponse
-	17, // 58: doproxy.v1.ClusterService.Apply:output_type -> doproxy.v1.ApplyResponse
-	21, // 59: doproxy.v1.ClusterService.Export:output_type -> doproxy.v1.ExportResponse
-	43, // 60: doproxy.v1.ClusterService.GetSettings:output_type -> doproxy.v1.Settings
-	43, // 61: doproxy.v1.ClusterService.UpdateSettings:output_type -> doproxy.v1.Settings
-	3,  // 62: doproxy.v1.ClusterService.ListSiteCertificates:output_type -> doproxy.v1.ListSiteCertificatesResponse
-	7,  // 63: doproxy.v1.ClusterService.RestoreSiteCertificates:output_type -> doproxy.v1.RestoreSiteCertificatesResponse
-	25, // 64: doproxy.v1.ClusterService.Pause:output_type -> doproxy.v1.PauseResponse
-	27, // 65: doproxy.v1.ClusterService.Resume:output_type -> doproxy.v1.ResumeResponse
-	29, // 66: doproxy.v1.ClusterService.ConfirmScaleIn:output_type -> doproxy.v1.ConfirmScaleInResponse
-	31, // 67: doproxy.v1.ClusterService.Verify:output_type -> doproxy.v1.VerifyResponse
-	34, // 68: doproxy.v1.ClusterService.Rebuild:output_type -> doproxy.v1.RebuildResponse
-	1,  // 69: doproxy.v1.ClusterService.TestWebhook:output_type -> doproxy.v1.TestWebhookResponse
-	55, // [55:70] is the sub-list for method output_type
-	40, // [40:55] is the sub-list for method input_type
+	8,  // 49: doproxy.v1.ClusterService.RestoreRecoveryData:input_type -> doproxy.v1.RestoreRecoveryDataRequest
+	26, // 50: doproxy.v1.ClusterService.Pause:input_type -> doproxy.v1.PauseRequest
+	28, // 51: doproxy.v1.ClusterService.Resume:input_type -> doproxy.v1.ResumeRequest
+	30, // 52: doproxy.v1.ClusterService.ConfirmScaleIn:input_type -> doproxy.v1.ConfirmScaleInRequest
+	32, // 53: doproxy.v1.ClusterService.Verify:input_type -> doproxy.v1.VerifyRequest
+	35, // 54: doproxy.v1.ClusterService.Rebuild:input_type -> doproxy.v1.RebuildRequest
+	0,  // 55: doproxy.v1.ClusterService.TestWebhook:input_type -> doproxy.v1.TestWebhookRequest
+	11, // 56: doproxy.v1.ClusterService.GetStatus:output_type -> doproxy.v1.GetStatusResponse
+	15, // 57: doproxy.v1.ClusterService.ListEvents:output_type -> doproxy.v1.ListEventsResponse
+	17, // 58: doproxy.v1.ClusterService.WatchEvents:output_type -> doproxy.v1.WatchEventsResponse
+	19, // 59: doproxy.v1.ClusterService.Apply:output_type -> doproxy.v1.ApplyResponse
+	23, // 60: doproxy.v1.ClusterService.Export:output_type -> doproxy.v1.ExportResponse
+	45, // 61: doproxy.v1.ClusterService.GetSettings:output_type -> doproxy.v1.Settings
+	45, // 62: doproxy.v1.ClusterService.UpdateSettings:output_type -> doproxy.v1.Settings
+	3,  // 63: doproxy.v1.ClusterService.ListSiteCertificates:output_type -> doproxy.v1.ListSiteCertificatesResponse
+	7,  // 64: doproxy.v1.ClusterService.RestoreSiteCertificates:output_type -> doproxy.v1.RestoreSiteCertificatesResponse
+	9,  // 65: doproxy.v1.ClusterService.RestoreRecoveryData:output_type -> doproxy.v1.RestoreRecoveryDataResponse
+	27, // 66: doproxy.v1.ClusterService.Pause:output_type -> doproxy.v1.PauseResponse
+	29, // 67: doproxy.v1.ClusterService.Resume:output_type -> doproxy.v1.ResumeResponse
+	31, // 68: doproxy.v1.ClusterService.ConfirmScaleIn:output_type -> doproxy.v1.ConfirmScaleInResponse
+	33, // 69: doproxy.v1.ClusterService.Verify:output_type -> doproxy.v1.VerifyResponse
+	36, // 70: doproxy.v1.ClusterService.Rebuild:output_type -> doproxy.v1.RebuildResponse
+	1,  // 71: doproxy.v1.ClusterService.TestWebhook:output_type -> doproxy.v1.TestWebhookResponse
+	56, // [56:72] is the sub-list for method output_type
+	40, // [40:56] is the sub-list for method input_type
 	40, // [40:40] is the sub-list for extension type_name
 	40, // [40:40] is the sub-list for extension extendee
 	0,  // [0:40] is the sub-list for field type_name
@@ -2814,19 +2991,20 @@ func file_doproxy_v1_cluster_service_proto_init() {
 	}
 	file_doproxy_v1_access_proto_init()
 	file_doproxy_v1_resources_proto_init()
-	file_doproxy_v1_cluster_service_proto_msgTypes[16].OneofWrappers = []any{
+	file_doproxy_v1_cluster_service_proto_msgTypes[18].OneofWrappers = []any{
 		(*ApplyRequest_Pool)(nil),
 		(*ApplyRequest_Settings)(nil),
 	}
-	file_doproxy_v1_cluster_service_proto_msgTypes[17].OneofWrappers = []any{
+	file_doproxy_v1_cluster_service_proto_msgTypes[19].OneofWrappers = []any{
 		(*ApplyResponse_Pool)(nil),
 		(*ApplyResponse_Settings)(nil),
 	}
-	file_doproxy_v1_cluster_service_proto_msgTypes[21].OneofWrappers = []any{
+	file_doproxy_v1_cluster_service_proto_msgTypes[23].OneofWrappers = []any{
 		(*ExportResponse_Pool)(nil),
 		(*ExportResponse_Settings)(nil),
 		(*ExportResponse_AcmeAccount)(nil),
 		(*ExportResponse_SiteCertificate)(nil),
+		(*ExportResponse_RecoveryData)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2834,7 +3012,7 @@ func file_doproxy_v1_cluster_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doproxy_v1_cluster_service_proto_rawDesc), len(file_doproxy_v1_cluster_service_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   35,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -28,6 +28,7 @@ const (
 	ClusterService_UpdateSettings_FullMethodName          = "/doproxy.v1.ClusterService/UpdateSettings"
 	ClusterService_ListSiteCertificates_FullMethodName    = "/doproxy.v1.ClusterService/ListSiteCertificates"
 	ClusterService_RestoreSiteCertificates_FullMethodName = "/doproxy.v1.ClusterService/RestoreSiteCertificates"
+	ClusterService_RestoreRecoveryData_FullMethodName     = "/doproxy.v1.ClusterService/RestoreRecoveryData"
 	ClusterService_Pause_FullMethodName                   = "/doproxy.v1.ClusterService/Pause"
 	ClusterService_Resume_FullMethodName                  = "/doproxy.v1.ClusterService/Resume"
 	ClusterService_ConfirmScaleIn_FullMethodName          = "/doproxy.v1.ClusterService/ConfirmScaleIn"
@@ -70,6 +71,10 @@ type ClusterServiceClient interface {
 	// Stores certificates and the ACME account that Export returned. A certificate is skipped if it has expired, or if the
 	// cluster has a valid one for the host that is not older. The account replaces the cluster's.
 	RestoreSiteCertificates(ctx context.Context, in *RestoreSiteCertificatesRequest, opts ...grpc.CallOption) (*RestoreSiteCertificatesResponse, error)
+	// Brings back the API tokens, client certificates and droplet protection that Export returned. It does so once, in a cluster that
+	// was rebuilt with the same uid after all of its nodes were lost. Otherwise it changes nothing, so that a backup cannot undo a
+	// revocation.
+	RestoreRecoveryData(ctx context.Context, in *RestoreRecoveryDataRequest, opts ...grpc.CallOption) (*RestoreRecoveryDataResponse, error)
 	// Stops every change at DigitalOcean: creates, deletes, tags, moves of addresses, DNS
 	// records; or only those for one pool. Requests are accepted, and carried out after
 	// Resume. HAProxies serve on.
@@ -208,6 +213,16 @@ func (c *clusterServiceClient) RestoreSiteCertificates(ctx context.Context, in *
 	return out, nil
 }
 
+func (c *clusterServiceClient) RestoreRecoveryData(ctx context.Context, in *RestoreRecoveryDataRequest, opts ...grpc.CallOption) (*RestoreRecoveryDataResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RestoreRecoveryDataResponse)
+	err := c.cc.Invoke(ctx, ClusterService_RestoreRecoveryData_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *clusterServiceClient) Pause(ctx context.Context, in *PauseRequest, opts ...grpc.CallOption) (*PauseResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(PauseResponse)
@@ -302,6 +317,10 @@ type ClusterServiceServer interface {
 	// Stores certificates and the ACME account that Export returned. A certificate is skipped if it has expired, or if the
 	// cluster has a valid one for the host that is not older. The account replaces the cluster's.
 	RestoreSiteCertificates(context.Context, *RestoreSiteCertificatesRequest) (*RestoreSiteCertificatesResponse, error)
+	// Brings back the API tokens, client certificates and droplet protection that Export returned. It does so once, in a cluster that
+	// was rebuilt with the same uid after all of its nodes were lost. Otherwise it changes nothing, so that a backup cannot undo a
+	// revocation.
+	RestoreRecoveryData(context.Context, *RestoreRecoveryDataRequest) (*RestoreRecoveryDataResponse, error)
 	// Stops every change at DigitalOcean: creates, deletes, tags, moves of addresses, DNS
 	// records; or only those for one pool. Requests are accepted, and carried out after
 	// Resume. HAProxies serve on.
@@ -355,6 +374,9 @@ func (UnimplementedClusterServiceServer) ListSiteCertificates(context.Context, *
 }
 func (UnimplementedClusterServiceServer) RestoreSiteCertificates(context.Context, *RestoreSiteCertificatesRequest) (*RestoreSiteCertificatesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RestoreSiteCertificates not implemented")
+}
+func (UnimplementedClusterServiceServer) RestoreRecoveryData(context.Context, *RestoreRecoveryDataRequest) (*RestoreRecoveryDataResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RestoreRecoveryData not implemented")
 }
 func (UnimplementedClusterServiceServer) Pause(context.Context, *PauseRequest) (*PauseResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Pause not implemented")
@@ -532,6 +554,24 @@ func _ClusterService_RestoreSiteCertificates_Handler(srv interface{}, ctx contex
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ClusterService_RestoreRecoveryData_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RestoreRecoveryDataRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServiceServer).RestoreRecoveryData(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ClusterService_RestoreRecoveryData_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServiceServer).RestoreRecoveryData(ctx, req.(*RestoreRecoveryDataRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _ClusterService_Pause_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(PauseRequest)
 	if err := dec(in); err != nil {
@@ -670,6 +710,10 @@ var ClusterService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RestoreSiteCertificates",
 			Handler:    _ClusterService_RestoreSiteCertificates_Handler,
+		},
+		{
+			MethodName: "RestoreRecoveryData",
+			Handler:    _ClusterService_RestoreRecoveryData_Handler,
 		},
 		{
 			MethodName: "Pause",

@@ -3278,6 +3278,7 @@ type Defaults struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// SSH keys for new droplets of pools without template.ssh_keys: ids or fingerprints. Changing them replaces no droplet.
 	// `doproxy launch` sets the keys of the load balancers.
+	// Default: none.
 	SshKeys       []string `protobuf:"bytes,1,rep,name=ssh_keys,json=sshKeys,proto3" json:"ssh_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3574,7 +3575,7 @@ func (x *Ingress) GetClearReservedIps() bool {
 // Certificates for the names that clients use, from an authority that speaks ACME.
 type Https struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Where the authority may write to, such as ops@example.com. Certificates come without it, too.
+	// The contact of the ACME account. Let's Encrypt needs none, sends no expiry mail, and rejects addresses at example.com.
 	// Default: none.
 	Email string `protobuf:"bytes,1,opt,name=email,proto3" json:"email,omitempty"`
 	// Names that get a certificate. Those that begin with *. need their domain at DigitalOcean.

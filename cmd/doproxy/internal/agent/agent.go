@@ -329,7 +329,7 @@ func (a *agent) newServer(local server.Local, trail *audit.Trail) (*server.Serve
 		StoreName: a.cfg.Store, Conditions: a.conditions, Webhooks: a.webhooks, Trail: trail, Quotas: a.metrics.quotas,
 		Roles: a.cfg.API.Roles, Worker: a.cfg.HAProxy.Global.User,
 		PageURL: a.pageURL(), Certificate: a.o.Certificate, OnAuthorities: a.reporter.SetAuthorities, Sealer: a.sealer(),
-		VerifyConditions: []inventory.EventType{failover.EventUnavailable, EventTokenMissingScopes},
+		VerifyConditions: append([]inventory.EventType{failover.EventUnavailable, EventTokenMissingScopes}, certificates.VerifyConditions...),
 	}
 	if len(a.cfg.Token) > 0 {
 		service.Account, service.Preflight = account{a.digitalOcean}, a.preflight

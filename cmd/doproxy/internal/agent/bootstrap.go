@@ -164,8 +164,8 @@ func (b *bootstrap) writeSettings(ctx context.Context, state *inventory.State, m
 	next := *state.Settings
 	event := inventory.Event{Type: inventory.EventSettingsChanged}
 	if next.Mod == 0 {
-		if b.known.Settings.Mod != 0 {
-			return nil // the record was deleted, and nobody knows what it held last
+		if b.known.Settings.Mod != 0 || state.SiteCertificates.Len()+state.Assignments.Len()+state.DNS.Len() > 0 {
+			return nil // the record was deleted; other settings would turn off HTTPS and failover
 		}
 		if s := b.cfg.Settings; s != nil {
 			next.Limits, next.Ingress, next.Notifications, next.Defaults = s.Limits, s.Ingress.WithPinnedIPs(), s.Notifications, s.Defaults

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/digitalocean/godo"
+
 	"github.com/doproxy/doproxy/cmd/doproxy/internal/agent/agenttest"
 	"github.com/doproxy/doproxy/cmd/doproxy/internal/cli"
 )
@@ -60,13 +62,34 @@ func TestPinnedIP(t *testing.T) {
 	})
 }
 
-// TestNoStandby: a reserved IP on the only load balancer has no failover.
+// TestNoStandby: with as many reserved IPs as load balancers, none can fail over.
 func TestNoStandby(t *testing.T) {
-	agenttest.Run(t, agenttest.Options{Nodes: 1, ReservedIP: true}, func(c *agenttest.Cluster) {
+	agenttest.Run(t, agenttest.Options{Nodes: 2, ReservedIP: true}, func(c *agenttest.Cluster) {
+		time.Sleep(time.Minute)
+		c.Doproxy("verify")
+		second, _, err := c.API.ReservedIPs.Create(c.Context(), &godo.ReservedIPCreateRequest{Region: "nyc3"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.Doproxy("apply", "-f", writeFile(t, fmt.Sprintf("ingress: {reserved_ips: [%s, %s]}", c.ReservedIP, second.IP)))
 		lost := fmt.Sprintf("reserved IP %s has no failover: no load balancer is free", c.ReservedIP)
 		awaitStatus(c, "ingress.no_failover: "+lost)
 		if out, _, exit := c.Try("verify"); exit != cli.ExitDiffers || !strings.Contains(out, lost) {
 			t.Errorf("verify: exit code %d\n%s", exit, out)
+		}
+	})
+}
+
+// TestDeletedSettings: a restore writes the settings again, although the nodes still remember the same ones.
+func TestDeletedSettings(t *testing.T) {
+	agenttest.Run(t, agenttest.Options{ReservedIP: true}, func(c *agenttest.Cluster) {
+		time.Sleep(time.Minute)
+		backup := writeFile(t, c.Doproxy("backup"))
+		c.DeleteRecords("settings")
+		awaitStatus(c, "the settings cannot be read or are missing")
+		c.Doproxy("restore", "--yes", "-f", backup)
+		if s := c.State().Settings; s.Mod == 0 || len(s.Ingress.ReservedIPs) != 1 {
+			t.Errorf("the settings are %+v", s)
 		}
 	})
 }

@@ -133,22 +133,22 @@ func (s *session) applyFile(how *applying) error {
 	for _, req := range reqs {
 		req.AtOnce = how.atOnce
 	}
-	var done applied
-	if how.dryRun || how.ask || !how.yes && s.canAsk(how) {
-		var text strings.Builder
-		done, err = s.applyAll(reqs, true, func(part string) { text.WriteString(part) })
-		if how.ask = how.ask || done.isDisruptive(); how.dryRun || how.ask {
-			s.tell(text.String())
-		} else {
-			done = applied{} // nothing was shown, so the change does not depend on it
+	if s.op != "restore" {
+		if doc.Certificates != nil {
+			s.warnf("%s ignores the certificates in %s: `doproxy restore` brings them back", s.op, clean(how.file))
 		}
-		if err != nil {
-			return err
-		}
+		doc.Certificates, doc.RecoveryData = nil, ""
 	}
+	done, err := s.preview(reqs, how)
+	if err != nil {
+		return err
+	}
+	hasSecrets, err := s.restoreSecrets(doc, true)
 	switch {
+	case err != nil:
+		return err
 	case how.dryRun:
-	case how.ask && !done.changes():
+	case how.ask && !done.changes() && !hasSecrets:
 		s.tell("Nothing to " + s.op + ": all is as in " + clean(how.file) + ".\n")
 	default:
 		if how.ask && !how.yes {
@@ -156,22 +156,47 @@ func (s *session) applyFile(how *applying) error {
 				return err
 			}
 		}
-		for _, req := range reqs {
-			req.Etag = done.etags[objectName(req)] // what was shown is done, or nothing
-		}
-		if done, err = s.applyAll(reqs, false, s.tell); err != nil {
-			if how.ask && exitOf(status.Code(err)) == ExitStale {
-				return s.fail(err, "run the same again, and look at what it would change now")
-			}
-			return err
-		}
-		if how.wait() {
-			if err := s.awaitApplied(done); err != nil {
+		if hasSecrets {
+			if _, err := s.restoreSecrets(doc, false); err != nil {
 				return err
 			}
+			done.etags = nil // they depend on the cluster's hash key, which may have been restored
+		}
+		if done, err = s.applyShown(reqs, done.etags, how); err != nil {
+			return err
 		}
 	}
 	return s.show(done.json(how.dryRun), "")
+}
+
+// preview shows what the requests would change, if that was asked for. In a terminal it also looks for disruptive changes, and then shows
+// them and sets how.ask.
+func (s *session) preview(reqs []*doproxyv1.ApplyRequest, how *applying) (applied, error) {
+	if !how.dryRun && !how.ask && (how.yes || !s.canAsk(how)) {
+		return applied{}, nil
+	}
+	var text strings.Builder
+	done, err := s.applyAll(reqs, true, func(part string) { text.WriteString(part) })
+	if how.ask = how.ask || done.isDisruptive(); !how.dryRun && !how.ask {
+		return applied{}, err // nothing is shown, so the change does not depend on it
+	}
+	s.tell(text.String())
+	return done, err
+}
+
+// applyShown makes the change that was shown for these etags, or none, and follows it.
+func (s *session) applyShown(reqs []*doproxyv1.ApplyRequest, etags map[string]string, how *applying) (applied, error) {
+	for _, req := range reqs {
+		req.Etag = etags[objectName(req)]
+	}
+	done, err := s.applyAll(reqs, false, s.tell)
+	switch {
+	case how.ask && exitOf(status.Code(err)) == ExitStale:
+		return done, s.fail(err, "run the same again, and look at what it would change now")
+	case err == nil && how.wait():
+		err = s.awaitApplied(done)
+	}
+	return done, err
 }
 
 // canAsk reports whether a person can answer a question about the file.

@@ -31,7 +31,8 @@ Droplets are not in it: DigitalOcean has them, see rebuild.
 
 Secrets, such as user data, are in it as hashes: a restore then leaves those of pools
 which still have them as they are, and cannot create others. --secrets has them whole,
-and also the ACME account and the certificates of ingress.https with their keys.`,
+and also the ACME account, the certificates of ingress.https with their keys, the hashes
+of API tokens and client certificates, and which droplets are protected.`,
 		Example: "  doproxy backup --secrets -f doproxy-backup.yml\n  doproxy backup --secrets | age -R ops.pub > backup.age",
 	}
 	cmd.Flags().StringVarP(&file, "file", "f", "-", "the file, - for standard output")
@@ -66,7 +67,7 @@ func (s *session) backup(file string, secrets bool) error {
 		return err
 	}
 	now := s.opts.Now()
-	data := slices.Concat([]byte(backupHead(now, st)), body, certificates)
+	data := slices.Concat([]byte(backupHead(now, st)), body, certificates, config.FormatRecoveryData(doc.RecoveryData))
 	if file == "/dev/stdout" {
 		file = "-" // with nothing after it
 	}
@@ -109,7 +110,7 @@ func withSecrets(doc *Document) (names []string) {
 func (s *session) export(secrets bool) (doc *Document, last *doproxyv1.ExportResponse, err error) {
 	err = s.Try(s.ctx, client.Retry{Repeat: true, Attempt: 6 * client.AnswerTime}, func(ctx context.Context, _ func()) error {
 		doc = &Document{Settings: &doproxyv1.Settings{}}
-		stream, err := s.Export(ctx, &doproxyv1.ExportRequest{Secrets: secrets, SiteCertificates: secrets})
+		stream, err := s.Export(ctx, &doproxyv1.ExportRequest{Secrets: secrets, SiteCertificates: secrets, RecoveryData: secrets})
 		for err == nil {
 			var m *doproxyv1.ExportResponse
 			if m, err = stream.Recv(); err != nil {
@@ -121,6 +122,8 @@ func (s *session) export(secrets bool) (doc *Document, last *doproxyv1.ExportRes
 				doc.Pools = append(doc.Pools, m.GetPool())
 			case m.GetSettings() != nil:
 				doc.Settings = m.GetSettings()
+			case m.GetRecoveryData() != "":
+				doc.RecoveryData = m.GetRecoveryData()
 			case m.GetAcmeAccount() != nil:
 				doc.Certificates = &doproxyv1.RestoreSiteCertificatesRequest{AcmeAccount: m.GetAcmeAccount()}
 			case m.GetSiteCertificate() != nil && doc.Certificates != nil:
@@ -175,17 +178,9 @@ backup:
 `, dash(st.GetCluster()), dash(st.GetUid()), now.UTC().Format(time.RFC3339), st.GetCluster(), st.GetUid())
 }
 
-// checkOrigin does what a backup needs before its settings and pools are applied.
-func (s *session) checkOrigin(doc *Document, how *applying) error {
-	if err := s.warnOfOtherCluster(doc, how); err != nil {
-		return err
-	}
-	return s.restoreCertificates(doc, how)
-}
-
-// warnOfOtherCluster has a backup of another cluster asked about, also by apply: both would have droplets for the same pools. Without a
+// checkOrigin has a backup of another cluster asked about, also by apply: both would have droplets for the same pools. Without a
 // terminal, it only warns.
-func (s *session) warnOfOtherCluster(doc *Document, how *applying) error {
+func (s *session) checkOrigin(doc *Document, how *applying) error {
 	from := doc.Backup
 	if from == nil || from.UID == "" {
 		return nil
@@ -203,7 +198,7 @@ func (s *session) warnOfOtherCluster(doc *Document, how *applying) error {
 	s.warnf("this is a backup of %s, and %s is another: if the former still runs, its droplets stay, and there will be as many again here. "+
 		"If its store was lost, take over its droplets instead: `doproxy rebuild --from-cloud --uid %s`", source, target, clean(from.UID))
 	how.target = fmt.Sprintf(" of %s into %s", source, target)
-	how.ask = how.ask || s.format != "json" && how.file != "-" && s.opts.Interactive(s.in)
+	how.ask = how.ask || s.canAsk(how)
 	return nil
 }
 
@@ -218,7 +213,8 @@ nothing is done. Pools that the file does not name stay. Follow the others until
 as they are to be; Ctrl-C stops following, not the work.
 
 A backup with --secrets also has the ACME account and the certificates of ingress.https.
-These are restored first, after a question of their own. A newer certificate stays.`,
+These are restored first; a newer certificate stays. Its API tokens, client certificates
+and droplet protection are restored only once, after all load balancers were lost.`,
 		Example: "  doproxy restore -f doproxy-backup.yml --dry-run\n  doproxy restore -f doproxy-backup.yml",
 	}
 	how.flags(cmd)

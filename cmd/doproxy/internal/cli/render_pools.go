@@ -25,11 +25,10 @@ func applyText(st style, res *doproxyv1.PoolChange, dryRun bool) string {
 
 // settingsText is what one apply changes of the settings, or would.
 func settingsText(st style, res *doproxyv1.SettingsChange, dryRun bool) string {
-	text := st.bold("settings") + ": " + changeWord(res.GetChanges(), dryRun) + "\n" + changesText(st, res.GetChanges())
-	for _, w := range cleaned(res).GetSettings().GetWarnings() {
-		text += warningText(st, view.Key(w.GetField()), w.GetMessage())
-	}
-	return text
+	warnings := view.Each(cleaned(res).GetSettings().GetWarnings(), func(w *doproxyv1.SettingsWarning) string {
+		return warningText(st, view.Key(w.GetField()), w.GetMessage())
+	})
+	return st.bold("settings") + ": " + changeWord(res.GetChanges(), dryRun) + "\n" + changesText(st, res.GetChanges()) + warnings
 }
 
 func warningText(st style, subject, message string) string {

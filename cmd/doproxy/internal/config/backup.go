@@ -20,6 +20,17 @@ type Backup struct {
 // backupKey is what a backup has beside the keys of doproxy.yml.
 const backupKey = "backup"
 
+// recoveryKey is where a backup with secrets has the cluster's tokens, client certificates and protected droplets, as opaque text.
+const recoveryKey = "recovery_data"
+
+// FormatRecoveryData writes that text as a top-level key of a backup, which ParseDocument reads back.
+func FormatRecoveryData(data string) []byte {
+	if data == "" {
+		return nil
+	}
+	return []byte(recoveryKey + ": " + text(data, indentation) + "\n")
+}
+
 // formerHead is how earlier versions said it, in a comment.
 var formerHead = regexp.MustCompile(`(?m)^# Backup of doproxy's pools and settings\.\n# cluster: (\S+)\n# uid: (\S+)\n# time: (\S+)$`)
 

@@ -23,6 +23,7 @@ type Document struct {
 	// Backup is nil for a file that is no backup.
 	Backup *Backup
 
+	recoveryData string
 	certificates *certificatesFile // nil unless it is a backup with secrets of a cluster with HTTPS
 }
 
@@ -65,6 +66,9 @@ func parseDocument(file string, data []byte, w world) (*Document, error) {
 		}
 		if f := takeKey[certificatesFile](p, body, certificatesKey); f != nil {
 			out.certificates = f
+		}
+		if text := takeKey[string](p, body, recoveryKey); text != nil {
+			out.recoveryData = *text
 		}
 		var pools []Pool
 		at := func(int) string { return "" }

@@ -198,9 +198,11 @@ type HAProxy struct {
 	CheckSocket string `json:"check_socket,omitzero" none:"/run/doproxy-check.sock; managed: none" path:"yes"`
 	// PIDFile is the file with the number of HAProxy's process.
 	PIDFile string `json:"pid_file,omitzero" none:"/run/haproxy.pid; managed: haproxy.pid in state_dir" path:"yes"`
-	// Bind is where clients connect, as a list of addresses such as `*:80` or `[::]:80`. `[]` is nowhere.
+	// Bind is where clients connect, as a list of addresses such as `*:80` or `[::]:80`. `[]` is nowhere. The default includes
+	// `[::]:80` if the machine has IPv6.
 	Bind []string `json:"bind,omitzero" default:"*:80" twice:"ok"`
-	// BindTLS is the same with TLS and HTTP/2, while there is `ingress.https` or `haproxy.certificate`.
+	// BindTLS is the same with TLS and HTTP/2, while there is `ingress.https` or `haproxy.certificate`. The default includes `[::]:443`
+	// if the machine has IPv6.
 	BindTLS []string `json:"bind_tls,omitzero" default:"*:443" twice:"ok"`
 	// Certificate is one of your own: PEM with chain and key, or a folder of such files. With `ingress.https` it is shown for its names.
 	Certificate string `json:"certificate,omitzero" path:"yes"`

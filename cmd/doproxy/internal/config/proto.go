@@ -18,6 +18,8 @@ type Objects struct {
 	Backup *Backup
 	// Certificates are nil unless the file is a backup with secrets of a cluster with HTTPS.
 	Certificates *pb.RestoreSiteCertificatesRequest
+	// RecoveryData is empty unless the file is a backup with secrets.
+	RecoveryData string
 }
 
 // ParseProto is ParseDocument in the form that the API takes.
@@ -26,7 +28,7 @@ func ParseProto(file string, data []byte) (*Objects, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := &Objects{Warnings: d.Warnings, Backup: d.Backup, Certificates: d.certificates.request()}
+	o := &Objects{Warnings: d.Warnings, Backup: d.Backup, Certificates: d.certificates.request(), RecoveryData: d.recoveryData}
 	for _, p := range d.Pools {
 		m := api.SpecToProto(p.PoolSpec)
 		if p.DesiredSet {

@@ -161,6 +161,7 @@ func keyRows(t *testing.T) []row {
 var messages = map[reflect.Type]proto.Message{
 	reflect.TypeFor[inventory.Limits](): new(pb.Limits), reflect.TypeFor[inventory.Ingress](): new(pb.Ingress), reflect.TypeFor[PoolFile](): new(pb.Pool),
 	reflect.TypeFor[inventory.Notifications](): new(pb.Notifications),
+	reflect.TypeFor[inventory.Defaults]():      new(pb.Defaults),
 }
 
 type rowWriter struct {

@@ -162,6 +162,7 @@ func conditions(s *inventory.State, account []cloud.ReservedIP, voters int) (all
 	for _, a := range managed {
 		family := slices.DeleteFunc(slices.Clone(managed), func(other netip.Addr) bool { return other.Is4() != a.Is4() })
 		switch {
+		case s.Members.Len() < 2: // a single load balancer is a choice, and no cluster promises failover with it
 		case len(nodes) <= len(family):
 			add(a, "no load balancer is free to take it over", addNodes)
 		case voters > 0 && voters < minVoters:

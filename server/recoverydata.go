@@ -1,0 +1,171 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/auth/authority"
+)
+
+// recoveryData is what a cluster needs after it has lost every node, beside its pools, settings and site certificates. Backups store it
+// as JSON, so members are only ever added.
+type recoveryData struct {
+	UID     string `json:"uid"`
+	HashKey string `json:"hash_key"`
+	// Tokens and Certificates have only the hashes of credentials.
+	Tokens       []*inventory.Token       `json:"tokens,omitempty"`
+	Certificates []*inventory.Certificate `json:"certificates,omitempty"`
+	// Authorities are the certificates of the API's CAs, without keys.
+	Authorities [][]byte `json:"authorities,omitempty"`
+	// Protected has the ids of the protected droplets, by name.
+	Protected map[string]int64 `json:"protected,omitempty"`
+	// DNS has the addresses in the records of ingress.dns. They are the lost nodes', and DigitalOcean gives them to other customers.
+	DNS []*inventory.DNSRecords `json:"dns,omitempty"`
+}
+
+func exportRecoveryData(st *inventory.State) *pb.ExportResponse {
+	data := recoveryData{UID: st.Meta.UID, HashKey: st.Meta.HashKey, Protected: map[string]int64{}}
+	for _, name := range slices.Sorted(st.Tokens.Keys()) {
+		data.Tokens = append(data.Tokens, st.Tokens.Get(name))
+	}
+	for _, serial := range slices.Sorted(st.Certificates.Keys()) {
+		data.Certificates = append(data.Certificates, st.Certificates.Get(serial))
+	}
+	if st.Authority != nil {
+		data.Authorities = st.Authority.Certificates
+	}
+	for d := range st.Droplets.Values() {
+		if d.Protected {
+			data.Protected[d.Name] = d.ID
+		}
+	}
+	for _, fqdn := range slices.Sorted(st.DNS.Keys()) {
+		name := &inventory.DNSRecords{FQDN: fqdn, Domain: st.DNS.Get(fqdn).Domain}
+		for _, node := range slices.Sorted(st.Members.Keys()) { // also those that have no record now: they may get one after the backup
+			for _, a := range []netip.Addr{st.Members.Get(node).PublicIPv4, st.Members.Get(node).PublicIPv6} {
+				if a.IsValid() {
+					name.Records = append(name.Records, inventory.DNSRecord{Address: a, Node: node})
+				}
+			}
+		}
+		data.DNS = append(data.DNS, name)
+	}
+	text, _ := json.Marshal(data) // records always marshal
+	return &pb.ExportResponse{Kind: "recovery data", Object: &pb.ExportResponse_RecoveryData{RecoveryData: string(text)}}
+}
+
+// RestoreRecoveryData implements pb.ClusterServiceServer. It may take several transactions. The last one ends Meta.AwaitsRestore, so an
+// interrupted call can be repeated.
+func (s *Server) RestoreRecoveryData(ctx context.Context, req *pb.RestoreRecoveryDataRequest) (*pb.RestoreRecoveryDataResponse, error) {
+	data, err := s.parseRecoveryData(req.GetSecret())
+	if err != nil {
+		return nil, api.Invalid("secret", "", "is not the recovery_data of a backup: "+err.Error()+"; use an unchanged backup")
+	}
+	var first *pb.RestoreRecoveryDataResponse
+	for hasMore := true; hasMore; {
+		m := mutation{target: "restore recovery data", dry: req.GetValidateOnly()}
+		out, err := change(ctx, s, m, func(st *inventory.State) (decision[*pb.RestoreRecoveryDataResponse], error) {
+			d := s.decideRecovery(st, data)
+			if hasMore = len(d.txn.Ops) > inventory.MaxOps/2; hasMore {
+				d.txn.Ops, d.txn.Guards = d.txn.Ops[:inventory.MaxOps/2], d.txn.Guards[:inventory.MaxOps/2]
+			}
+			return d, nil
+		})
+		if err != nil {
+			return nil, err
+		}
+		if first == nil {
+			first = out.answer
+		}
+		hasMore = hasMore && !m.dry
+	}
+	return first, nil
+}
+
+// parseRecoveryData returns the data if all of its records are valid.
+func (s *Server) parseRecoveryData(text string) (*recoveryData, error) {
+	data := new(recoveryData)
+	if err := json.Unmarshal([]byte(text), data); err != nil {
+		return nil, err
+	}
+	if slices.Contains(data.Tokens, nil) || slices.Contains(data.Certificates, nil) || slices.Contains(data.DNS, nil) {
+		return nil, errors.New("a record is null")
+	}
+	stored := func(r inventory.Record) inventory.KV {
+		op := inventory.Overwrite(s.keys, r, 0)
+		return inventory.KV{Key: op.Key, Value: op.Value}
+	}
+	_, err := authority.ParseBundle(&inventory.Authority{Certificates: data.Authorities})
+	for _, t := range data.Tokens {
+		_, invalid := inventory.Decode[inventory.Token](s.keys, stored(t))
+		err = cmp.Or(err, invalid)
+	}
+	for _, c := range data.Certificates {
+		_, invalid := inventory.Decode[inventory.Certificate](s.keys, stored(c))
+		err = cmp.Or(err, invalid)
+	}
+	for _, name := range data.DNS {
+		for i := range name.Records { // as creates whose outcome is unknown: the leader finds the records by address, and removes them
+			name.Records[i].Asked = time.Now().UTC().Truncate(time.Millisecond)
+		}
+		_, invalid := inventory.Decode[inventory.DNSRecords](s.keys, stored(name))
+		err = cmp.Or(err, invalid)
+	}
+	return data, err
+}
+
+// decideRecovery writes what the cluster lacks of the data, and the meta record last.
+func (s *Server) decideRecovery(st *inventory.State, data *recoveryData) (d decision[*pb.RestoreRecoveryDataResponse]) {
+	res := &pb.RestoreRecoveryDataResponse{Restored: st.Meta.AwaitsRestore && st.Meta.UID == data.UID}
+	if d.answer = res; !res.Restored {
+		return d
+	}
+	for _, t := range data.Tokens {
+		if st.Tokens.Get(t.Name) == nil {
+			d.txn.Add(inventory.Put(s.keys, t))
+			res.Tokens = append(res.Tokens, t.Name)
+		}
+	}
+	for _, c := range data.Certificates {
+		if st.Certificates.Get(c.Serial) == nil && !c.IsRevoked() {
+			d.txn.Add(inventory.Put(s.keys, c))
+			res.ClientCertificates = append(res.ClientCertificates, c.Name)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(data.Protected)) {
+		switch drop := st.Droplets.Get(name); {
+		case drop == nil || drop.ID != data.Protected[name] || drop.Phase.Leaving():
+			res.MissingDroplets = append(res.MissingDroplets, name)
+		case !drop.Protected:
+			next := *drop
+			next.Protected = true
+			d.txn.Add(inventory.Put(s.keys, &next))
+			res.ProtectedDroplets = append(res.ProtectedDroplets, name)
+		}
+	}
+	for _, name := range data.DNS {
+		if st.DNS.Get(name.FQDN) == nil {
+			d.txn.Add(inventory.Put(s.keys, name))
+		}
+	}
+	if st.Authority != nil { // the previous CAs are trusted again; the new one still signs
+		next := *st.Authority
+		lacking := slices.DeleteFunc(slices.Clone(data.Authorities), func(der []byte) bool { return next.Has(inventory.CertificateHash(der)) })
+		if next.Certificates = append(lacking, next.Certificates...); len(lacking) > 0 {
+			d.txn.Add(inventory.Put(s.keys, &next))
+		}
+	}
+	meta := *st.Meta
+	meta.AwaitsRestore, meta.HashKey = false, cmp.Or(data.HashKey, meta.HashKey)
+	d.txn.Add(inventory.Put(s.keys, &meta))
+	return d
+}

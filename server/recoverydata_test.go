@@ -1,0 +1,65 @@
+package server_test
+
+import (
+	"fmt"
+	"testing"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+// TestRecoveryData: a backup brings tokens and protection back once, after all nodes were lost. It never undoes a revocation.
+func TestRecoveryData(t *testing.T) {
+	const tokens = 150 // more than one transaction holds
+	c := newCluster(t, 1)
+	ctx, n := t.Context(), c.nodes[0]
+	c.apply(webPool())
+	protected := droplet(0, inventory.Serving)
+	protected.Protected = true
+	c.put(protected)
+	each := func(change func(*inventory.Txn, *inventory.Token)) {
+		for i := range tokens {
+			c.write(func(txn *inventory.Txn) {
+				change(txn, &inventory.Token{Name: fmt.Sprint("ci-", i), Hash: fmt.Sprintf("%064d", i), Role: inventory.RoleViewer})
+			})
+		}
+	}
+	revoke := func(txn *inventory.Txn, token *inventory.Token) {
+		txn.Ops = append(txn.Ops, inventory.Op{Key: inventory.Overwrite(keys, token, 0).Key, Delete: true})
+	}
+	each(func(txn *inventory.Txn, token *inventory.Token) { txn.Add(inventory.Put(keys, token)) })
+	req, hashKey := new(pb.RestoreRecoveryDataRequest), c.meta().HashKey
+	for export := must(n.cluster.Export(ctx, &pb.ExportRequest{Secrets: true, RecoveryData: true})); req.Secret == ""; {
+		req.Secret = must(export.Recv()).GetRecoveryData()
+	}
+	restore := func(why string, want int) {
+		t.Helper()
+		res := must(n.cluster.RestoreRecoveryData(ctx, req))
+		if have := n.mirror.State().Tokens.Len(); have != want || len(res.GetTokens()) != want {
+			t.Errorf("%s: %d tokens, want %d; the response names %d", why, have, want, len(res.GetTokens()))
+		}
+	}
+	each(revoke)
+	restore("a running cluster", 0)
+
+	c.write(func(txn *inventory.Txn) {
+		meta, adopted := *n.mirror.State().Meta, *n.mirror.State().Droplets.Get(protected.Name)
+		meta.AwaitsRestore, meta.HashKey, adopted.Protected = true, inventory.NewHashKey(), false
+		txn.Add(inventory.Put(keys, &meta))
+		txn.Add(inventory.Put(keys, &adopted))
+	})
+	restore("a rebuilt cluster", tokens)
+	if st := n.mirror.State(); !st.Droplets.Get(protected.Name).Protected || hashKey != "" && st.Meta.HashKey != hashKey {
+		t.Errorf("the droplet is %+v, and the cluster %+v", st.Droplets.Get(protected.Name), st.Meta)
+	}
+	each(revoke)
+	restore("a second restore", 0)
+
+	for _, req.Secret = range []string{"", "{", `{"tokens": [null]}`, `{"tokens": [{"name": "../meta"}]}`, `{"authorities": ["AA=="]}`} {
+		_, err := n.cluster.RestoreRecoveryData(ctx, req)
+		wantProblem(t, err, codes.InvalidArgument, api.ReasonInvalid)
+	}
+}
