@@ -85,10 +85,17 @@ func (f *File) ownFiles() []struct{ key, value string } {
 // HasSettings says whether the file has limits or an ingress.
 func (s *Shared) HasSettings() bool { return s.hasSettings }
 
+// WithoutCluster returns the file without its pools and settings, except for the reserved IPs.
+func (s *Shared) WithoutCluster() *Shared {
+	bare := &Shared{DigitalOcean: s.DigitalOcean, rest: s.rest}
+	bare.Settings.Ingress.ReservedIPs = s.Settings.Ingress.ReservedIPs
+	return bare
+}
+
 // YAML writes the file for the first node. It pins reservedIPs, and sshKeys become the default for pools unless the file sets one.
 func (s *Shared) YAML(sshKeys []string, reservedIPs ...netip.Addr) ([]byte, error) {
 	var settings *inventory.Settings
-	if s.hasSettings || len(reservedIPs)+len(sshKeys) > 0 {
+	if s.hasSettings || len(reservedIPs)+len(sshKeys)+len(s.Settings.Ingress.ReservedIPs) > 0 {
 		settings = new(s.Settings)
 		settings.Ingress = settings.Ingress.WithPinnedIPs(reservedIPs...)
 		if settings.Defaults == nil && len(sshKeys) > 0 {

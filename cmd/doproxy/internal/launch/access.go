@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cmd/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // renewTime is how long a certificate must still be valid so that a run keeps it.
@@ -38,7 +39,7 @@ func subject() string {
 func (l *launcher) keepAccess(ctx context.Context, member *remote) error {
 	name := subject()
 	certificate, key := l.folder.file(name+".crt"), l.folder.file(name+".key")
-	if !isValidFor(certificate, renewTime) {
+	if l.rebuilds || !isValidFor(certificate, renewTime) { // a rebuilt store does not know the old one
 		for _, old := range []string{certificate, key, l.folder.file("ca.crt")} {
 			if err := os.Remove(old); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
@@ -47,6 +48,14 @@ func (l *launcher) keepAccess(ctx context.Context, member *remote) error {
 		var issued struct{}
 		if err := l.ask(ctx, member, &issued, "certs", "issue", "--name", name, "--role", "admin", "--out", l.folder.path); err != nil {
 			return fmt.Errorf("no certificate for this machine: %w", err)
+		}
+	}
+	var authority struct {
+		PEM string `json:"certificate_pem"`
+	}
+	if err := l.ask(ctx, member, &authority, "certs", "authority"); err == nil && authority.PEM != "" { // a recovery replaces the CA
+		if err := inventory.WriteFile(l.folder.file("ca.crt"), []byte(authority.PEM)); err != nil {
+			return err
 		}
 	}
 	var servers []string

@@ -252,7 +252,9 @@ func (l *launcher) launch(ctx context.Context, q *request) error {
 	if err != nil {
 		return failure(err)
 	}
-	if known.UID != "" && (len(l.shared.Pools) > 0 || l.shared.HasSettings()) {
+	if l.rebuilds = p.rebuilds; l.rebuilds {
+		l.shared = l.shared.WithoutCluster() // its pools would create droplets before the existing ones are adopted
+	} else if known.UID != "" && (len(l.shared.Pools) > 0 || l.shared.HasSettings()) {
 		l.console.Noticef("the cluster is there already, with its own pools and settings: to change them use `doproxy apply -f %s`", q.file)
 	}
 	if !l.console.IsJSON() {
@@ -332,6 +334,9 @@ func (l *launcher) begin(p *plan, q *request) error {
 		r.Region, r.Size, r.Image, r.VPC, r.SSHKeys = t.Region, t.Size, t.Image, t.VPC, q.sshKeys
 		r.Nodes = len(p.keep) + len(p.create)
 		r.ReservedIP = cmp.Or(r.ReservedIP, p.address)
+		if p.rebuilds && !r.IsRebuilding {
+			r.IsRebuilding, r.Founder = true, ""
+		}
 		maps.DeleteFunc(r.Machines, func(name string, m *machineRecord) bool { // lost, and not replaced
 			return m.Droplet != 0 && !slices.Contains(names(p.keep), name) && !slices.Contains(p.create, name)
 		})

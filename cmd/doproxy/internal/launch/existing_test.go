@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"reflect"
@@ -158,10 +159,29 @@ func TestNoRecovery(t *testing.T) {
 	w.call(http.MethodPost, fmt.Sprint("droplets/", droplets[0].ID, "/actions"), map[string]string{"type": "power_off"})
 	checkNoUndoAdvice(t, w.refuses(cli.ExitRefused, []string{"--yes"}, droplets[0].Name, "power"))
 
-	w.deleteNamed("doproxy-lb-2", "doproxy-lb-3")
+	w.deleteNamed("doproxy-lb-2", "doproxy-lb-3", "web-1") // as it looks with the token of another account
 	checkNoUndoAdvice(t, w.refuses(cli.ExitRefused, []string{"--yes"}, "All load balancers are lost", testUID, address))
 	if w.shell.recovered != "" {
 		t.Errorf("recovered on %s", w.shell.recovered)
+	}
+}
+
+// TestAllLost: new load balancers adopt the cluster and keep its address, also if the first attempt fails.
+func TestAllLost(t *testing.T) {
+	w, address := launched(t)
+	w.deleteNamed("doproxy-lb-1", "doproxy-lb-2", "doproxy-lb-3")
+	w.refuses(cli.ExitUsage, nil, "--yes")
+	w.shell.wasLost, w.shell.rebuildErr = true, errors.New("no response")
+	if _, _, exit := w.run(t.Context(), "--yes"); exit == cli.ExitOK {
+		t.Fatal("it succeeds without a rebuild")
+	}
+	w.shell.rebuildErr = nil
+	out, _ := w.must("--yes")
+	if !strings.Contains(out, "restore -f") || !strings.Contains(out, address) || w.shell.founded != 2 || len(w.account()["reserved_ips"]) != 1 {
+		t.Errorf("%d clusters were begun, and the account has %v: %s", w.shell.founded, w.account(), out)
+	}
+	if out, _ := w.must(); strings.Contains(out, "restore -f") {
+		t.Errorf("the next run rebuilds again: %s", out)
 	}
 }
 

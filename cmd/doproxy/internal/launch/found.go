@@ -6,6 +6,8 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net/netip"
+	"slices"
+	"strings"
 )
 
 // found has the first machine begin the cluster.
@@ -15,6 +17,11 @@ func (l *launcher) found(ctx context.Context, r *remote) error {
 		addresses = append(addresses, address)
 	}
 	text, err := l.shared.YAML(l.spec.template.SSHKeys, addresses...)
+	if out, _ := r.run(ctx, "/usr/bin/doproxy apply --help | grep -q -e --yes || echo older", nil, nil); strings.Contains(out, "older") {
+		older := *l.shared // an older --program rejects pinned_ips and defaults
+		older.Settings.Ingress.ReservedIPs = slices.Concat(older.Settings.Ingress.ReservedIPs, addresses)
+		text, err = older.YAML(nil)
+	}
 	if err != nil {
 		return err
 	}

@@ -58,6 +58,7 @@ type launcher struct {
 
 	isNew    bool // the cluster did not exist when this run began
 	steps    progress
+	rebuilds bool // see plan
 	hasPools bool // the cluster, once it is there
 }
 
@@ -284,7 +285,7 @@ func (l *launcher) form(ctx context.Context, all *remotes) (*remote, error) {
 			}
 		}
 	}
-	if known.UID != "" {
+	if known.UID != "" && !known.IsRebuilding {
 		return nil, refused("no load balancer that answers belongs to the cluster "+known.UID,
 			silentFix, allLostFix)
 	}
@@ -314,8 +315,13 @@ func (l *launcher) form(ctx context.Context, all *remotes) (*remote, error) {
 		l.steps.Failed(founder.name, explain(err))
 		return nil, fmt.Errorf("%s: %w", founder.name, err)
 	}
+	if known.IsRebuilding {
+		if err := l.rebuild(ctx, founder, known.UID); err != nil {
+			return nil, err
+		}
+	}
 	s := l.statusOf(ctx, founder)
-	if s == nil {
+	if s == nil || known.IsRebuilding && s.UID != known.UID {
 		return nil, fmt.Errorf("%s is set up, and does not say to which cluster it belongs", founder.name)
 	}
 	all.statuses[founder.name] = s
@@ -379,7 +385,11 @@ func (l *launcher) finish(ctx context.Context, member *remote) (*outcome, error)
 	if strings.Contains(address, ":") {
 		out.URL = "http://[" + address + "]/"
 	}
-	if err := l.awaitPools(ctx, member); err != nil {
+	if l.rebuilds { // its pools serve only after a restore
+		if err := l.folder.change(func(r *record) { r.IsRebuilding = false }); err != nil {
+			return out, err
+		}
+	} else if err := l.awaitPools(ctx, member); err != nil {
 		return out, err
 	}
 	if err := l.awaitVotes(ctx, member); err != nil {

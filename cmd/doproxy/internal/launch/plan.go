@@ -78,7 +78,9 @@ type plan struct {
 	address netip.Addr
 	// recoverFrom are the surviving members of a store that has lost its quorum for good. isStoreUnchecked says that no load balancer was
 	// reachable, which the change of the firewall may fix.
-	recoverFrom      []string
+	recoverFrom []string
+	// rebuilds says that all load balancers are lost, so the first new one begins a store and adopts the pools' droplets.
+	rebuilds         bool
 	isStoreUnchecked bool
 	// before and after are what all load balancers cost an hour.
 	before, after inventory.MicroDollars

@@ -93,6 +93,9 @@ func (l *launcher) checkStore(ctx context.Context, p *plan, mayDefer bool) error
 		l.login = []ssh.AuthMethod{ssh.PublicKeys(signer)}
 	}
 	known := l.folder.read()
+	if p.rebuilds = known.IsRebuilding; p.rebuilds { // an earlier run was interrupted
+		return nil
+	}
 	missing := missingMembers(&known, p.keep)
 	s := l.surveyStore(ctx, p.keep)
 	if s.hasLeader && len(missing) > 0 && sleep(ctx, 2*l.poll) == nil { // a leader steps down only a moment after it has lost its quorum
@@ -117,11 +120,7 @@ func (l *launcher) checkStore(ctx context.Context, p *plan, mayDefer bool) error
 			strings.Join(s.silent, ", ")), silentFix,
 			"if one is lost for good, delete its droplet and run this command again: it replaces it, and recovers the store if necessary")
 	case len(s.members) == 0:
-		why := fmt.Sprintf("all load balancers of the cluster %s (uid %s) are lost; nothing was created", l.spec.name, known.UID)
-		if known.ReservedIP.IsValid() {
-			return refused(why, allLostFix, "list its address in the new load balancers' ingress.reserved_ips: "+known.ReservedIP.String())
-		}
-		return refused(why, allLostFix)
+		return l.planRebuild(ctx, p, &known)
 	case s.mayElect():
 		return refused("the store has no leader, although most load balancers respond; nothing was created", noLeaderFix)
 	}
@@ -166,7 +165,7 @@ func (l *launcher) restoreStore(ctx context.Context, p *plan) error {
 		if err := l.checkStore(ctx, p, false); err != nil {
 			return err
 		}
-		if len(p.recoverFrom) > 0 {
+		if len(p.recoverFrom) > 0 || p.rebuilds {
 			return refused("the load balancers are reachable now, and the store needs a recovery, which the plan did not show")
 		}
 	}

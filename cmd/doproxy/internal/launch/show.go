@@ -16,6 +16,9 @@ func (l *launcher) showPlan(p *plan) {
 		rows = append(rows, []string{"recovery", "recover the store from " + strings.Join(p.recoverFrom, " or ") +
 			": most load balancers are lost, and so are changes that only they had"})
 	}
+	if p.rebuilds {
+		rows = append(rows, []string{"recovery", "begin a new store and adopt the pools' droplets: all load balancers are lost"})
+	}
 	if n := len(p.create); n > 0 {
 		rows = append(rows, []string{counted(n, "droplet"), fmt.Sprintf("%s (%s, %s)", strings.Join(p.create, ", "), t.Size, t.Image)})
 	}
@@ -126,7 +129,7 @@ func (l *launcher) planJSON(p *plan) planOutcome {
 	return planOutcome{
 		DryRun: true, Name: l.spec.name, Region: t.Region, Size: t.Size, Image: t.Image,
 		Keep: names(p.keep), Create: append([]string{}, p.create...), Firewall: p.firewall != nil, ReservedIP: p.reserve,
-		Recovers: len(p.recoverFrom) > 0, Before: int64(p.before), After: int64(p.after),
+		Recovers: len(p.recoverFrom) > 0 || p.rebuilds, Before: int64(p.before), After: int64(p.after),
 	}
 }
 
@@ -134,7 +137,10 @@ func (l *launcher) planJSON(p *plan) planOutcome {
 func (l *launcher) showOutcome(out *outcome) {
 	l.console.Printf("%s is up, with %s in %s.\n\n  %s\n\n",
 		out.Name, counted(len(out.Nodes), "load balancer"), l.spec.template.Region, out.URL)
-	if len(l.shared.Pools) == 0 && !l.hasPools {
+	if l.rebuilds {
+		l.console.Printf("It has adopted the droplets, but not their pools' settings or certificates. Restore them now:\n"+
+			"  doproxy --context %s restore -f backup.yml\n", out.Context)
+	} else if len(l.shared.Pools) == 0 && !l.hasPools {
 		l.console.Printf("It has no pools yet, and answers 503. Make one:\n  doproxy --context %s apply -f pools.yml\n", out.Context)
 	}
 	l.console.Printf("See how it is:\n  doproxy --context %s status\n", out.Context)

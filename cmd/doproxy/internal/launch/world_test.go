@@ -327,6 +327,10 @@ func connected(ctx context.Context) (near, far net.Conn, err error) {
 
 // shell has what machines answer.
 type shell struct {
+	// wasLost gives the next cluster another uid until it is rebuilt, which fails with rebuildErr.
+	wasLost, isRebuilt bool
+	rebuildErr         error
+
 	w         *world
 	serving   sync.WaitGroup
 	api       *grpc.Server
@@ -364,6 +368,7 @@ func newShell(w *world) *shell {
 	doproxyv1.RegisterStoreServiceServer(s.api, &fakeStore{s: s})
 	doproxyv1.RegisterAccessServiceServer(s.api, &fakeAccess{s: s})
 	doproxyv1.RegisterDropletServiceServer(s.api, &fakeDroplets{s: s})
+	doproxyv1.RegisterOperationServiceServer(s.api, fakeOperations{})
 	s.serving.Go(func() { _ = s.api.Serve(s.apiConns) })
 	return s
 }
@@ -568,6 +573,9 @@ func (f *fakeCluster) GetStatus(context.Context, *doproxyv1.GetStatusRequest) (*
 	f.s.mu.Lock()
 	defer f.s.mu.Unlock()
 	status := &doproxyv1.GetStatusResponse{Uid: testUID}
+	if f.s.founded > 1 && f.s.wasLost && !f.s.isRebuilt {
+		status.Uid = "01NEWUID"
+	}
 	for _, p := range f.s.pools {
 		status.Pools = append(status.Pools, proto.CloneOf(p))
 	}
@@ -578,6 +586,25 @@ func (f *fakeCluster) GetStatus(context.Context, *doproxyv1.GetStatusRequest) (*
 		}
 	}
 	return status, nil
+}
+
+// Rebuild gives a new cluster the uid of the lost one.
+func (f *fakeCluster) Rebuild(_ context.Context, req *doproxyv1.RebuildRequest) (*doproxyv1.RebuildResponse, error) {
+	f.s.mu.Lock()
+	defer f.s.mu.Unlock()
+	if f.s.rebuildErr == nil && !req.GetValidateOnly() {
+		f.s.isRebuilt = req.GetUid() == testUID
+	}
+	return &doproxyv1.RebuildResponse{}, f.s.rebuildErr
+}
+
+// fakeOperations has every operation succeed immediately.
+type fakeOperations struct {
+	doproxyv1.UnimplementedOperationServiceServer
+}
+
+func (fakeOperations) WatchOperation(_ *doproxyv1.WatchOperationRequest, stream doproxyv1.OperationService_WatchOperationServer) error {
+	return stream.Send(&doproxyv1.Operation{State: doproxyv1.Operation_STATE_SUCCEEDED, Stages: []*doproxyv1.OperationStage{{}, {}}})
 }
 
 // Resume has a pool retry its creates, which succeed.
