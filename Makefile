@@ -35,21 +35,24 @@ COMPUTING := ./fleet/... ./ingress ./cmd/doproxy/internal/agent/...
 TIMED := ./inventory/raft ./haproxy ./server ./inventory/etcd ./inventory/raft/... ./haproxy/... ./election/...
 # These end-to-end tests mostly wait, for a name's time to live or a certificate's, and so run beside the others.
 IDLE := ^Test(Surge|RollingRestart|OldSnapshot|OlderCluster|HTTPSByItself|Entry|MigrateStore)$$
+# This one runs nine whole machines and fails on a single lost request, so it runs last.
+RUNBOOKS := ^TestRunbooks$$
 
 .PHONY: test-programs
 test-programs: ARCHITECTURES = $(shell $(GO) env GOARCH)
-test-programs: haproxy build package bin/etcd bin/etcd-debian bin/promtool bin/pebble bin/pebble-challtestsrv bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openapiv2 bin/grpcurl bin/apidiff released
+test-programs: haproxy build package bin/etcd bin/etcdctl bin/etcdutl bin/etcd-debian bin/promtool bin/pebble bin/pebble-challtestsrv bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openapiv2 bin/grpcurl bin/apidiff released
 
 # The end-to-end tests take longest, and so begin first.
 .PHONY: test
 test: test-programs ## every test, on real etcd and real HAProxy
 	nice env GOMAXPROCS=1 GOGC=1000 $(GO_TEST) -p $$(nproc) $(COMPUTING) & computing=$$!; \
 	$(TEST) -parallel 2 -run '$(IDLE)' ./cmd/doproxy/e2e & idle=$$!; \
-	$(TEST) -parallel $$(($(SIDE_BY_SIDE) + 1)) -skip '$(IDLE)' ./cmd/doproxy/e2e & e2e=$$!; \
+	$(TEST) -parallel $$(($(SIDE_BY_SIDE) + 1)) -skip '$(IDLE)|$(RUNBOOKS)' ./cmd/doproxy/e2e & e2e=$$!; \
 	$(TEST) -p $$((($$(nproc) + 1) / 2)) $$($(GO) list ./... | grep -vxF "$$($(GO) list ./cmd/doproxy/e2e $(COMPUTING) $(TIMED))"); others=$$?; \
 	wait $$idle; idle=$$?; wait $$e2e; e2e=$$?; \
 	$(TEST) -p $(SIDE_BY_SIDE) $(TIMED); timed=$$?; \
-	wait $$computing && exit $$((idle | e2e | others | timed))
+	$(TEST) -run '$(RUNBOOKS)' ./cmd/doproxy/e2e; runbooks=$$?; \
+	wait $$computing && exit $$((idle | e2e | others | timed | runbooks))
 
 # cobra keeps the flags of every command that has run. Without a limit, a thousand histories would take 11 GB.
 SIMULATE = GOGC=800 GOMEMLIMIT=4GiB $(GO) test -vet=off -count=1 -timeout 2h ./cmd/doproxy/internal/agent/simulation
@@ -205,6 +208,7 @@ clean: ## remove what was built
 bin/apidiff: PACKAGE = golang.org/x/exp/cmd/apidiff
 bin/buf: PACKAGE = github.com/bufbuild/buf/cmd/buf
 bin/etcd: PACKAGE = go.etcd.io/etcd/server/v3
+bin/etcdctl bin/etcdutl: PACKAGE = go.etcd.io/etcd/$(@F)/v3
 bin/golangci-lint: PACKAGE = github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 bin/govulncheck: PACKAGE = golang.org/x/vuln/cmd/govulncheck
 bin/grpcurl: PACKAGE = github.com/fullstorydev/grpcurl/cmd/grpcurl
@@ -229,6 +233,8 @@ bin/protoc-gen-%: tools/protoc/go.sum
 	cd tools/protoc && $(GO) build -trimpath -ldflags '-s -w' -o ../../$@ $(PACKAGE)
 bin/pebble bin/pebble-challtestsrv: tools/pebble/go.sum
 	cd tools/pebble && $(GO) build -trimpath -ldflags '-s -w' -o ../../$@ $(PACKAGE)
+bin/etcdctl bin/etcdutl: tools/etcd/go.sum
+	cd tools/etcd && $(GO) build -trimpath -ldflags '-s -w' -o ../../$@ $(PACKAGE)
 bin/sbom: tools/sbom/main.go tools/sbom/go.sum
 	cd tools/sbom && $(GO) build -trimpath -ldflags '-s -w' -o ../../$@ .
 bin/%: tools/%/go.sum

@@ -15,13 +15,14 @@ import (
 // hubCA is pebble and a DNS server on the network of whole machines, which cannot reach those of certificatestest on loopback.
 type hubCA struct {
 	t         *testing.T
+	hub       *machinetest.Hub
 	directory string
 	serverPEM string // the certificate of the directory's server
 	roots     string // the file with the root of the certificates that it issues
 }
 
 // startHubCA starts the CA. Every name resolves to address.
-func startHubCA(t *testing.T, hub *machinetest.Hub, address string) *hubCA {
+func startHubCA(t *testing.T, hub *machinetest.Hub, address string, validity time.Duration) *hubCA {
 	t.Helper()
 	dir, host := t.TempDir(), machine.HubAddress.String()
 	certificate, key, config := filepath.Join(dir, "server.pem"), filepath.Join(dir, "server.key"), filepath.Join(dir, "pebble.json")
@@ -30,7 +31,7 @@ func startHubCA(t *testing.T, hub *machinetest.Hub, address string) *hubCA {
 	text, err := json.Marshal(map[string]any{"pebble": map[string]any{
 		"listenAddress": host + ":14000", "managementListenAddress": host + ":15000", "certificate": certificate, "privateKey": key,
 		"httpPort": 80, "tlsPort": 1, "keyAlgorithm": "ecdsa", "retryAfter": map[string]int{"authz": 1, "order": 1},
-		"profiles": map[string]any{"default": map[string]any{"description": "for tests", "validityPeriod": 90 * 24 * 3600}},
+		"profiles": map[string]any{"default": map[string]any{"description": "for tests", "validityPeriod": int(validity.Seconds())}},
 	}})
 	if err == nil {
 		err = os.WriteFile(config, text, 0o600)
@@ -56,7 +57,7 @@ func startHubCA(t *testing.T, hub *machinetest.Hub, address string) *hubCA {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ca := &hubCA{t: t, directory: "https://" + host + ":14000/dir", serverPEM: string(server), roots: filepath.Join(dir, "roots.pem")}
+	ca := &hubCA{t: t, hub: hub, directory: "https://" + host + ":14000/dir", serverPEM: string(server), roots: filepath.Join(dir, "roots.pem")}
 	eventually(t, "pebble responds", func() error {
 		out, err := hub.Command(t.Context(), "curl", "-sSf", "--cacert", certificate, "-o", ca.roots, "https://"+host+":15000/roots/0").CombinedOutput()
 		if err != nil {

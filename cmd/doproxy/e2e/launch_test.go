@@ -238,7 +238,6 @@ func (l *laptop) addHTTPS(file string, ca *hubCA) {
 			l.t.Fatal(err)
 		}
 	}
-	all.Pools[0]["backend"] = map[string]any{"hosts": []string{site}}
 	all.Ingress["https"]["directory"], all.Ingress["https"]["directory_ca"] = ca.directory, ca.serverPEM
 	text, err := yaml.Marshal(all)
 	if err != nil {
@@ -288,7 +287,7 @@ func TestLaunch(t *testing.T) {
 		t.Errorf("the context's status:\n%s", out)
 	}
 
-	ca := startHubCA(t, l.hub, address)
+	ca := startHubCA(t, l.hub, address, 90*24*time.Hour)
 	for _, d := range l.balancers() {
 		ca.resolveFor(l.cloud.Machine(d.ID))
 	}

@@ -1,0 +1,94 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+)
+
+const (
+	launched  = "Launched load balancers"
+	lostStore = "The store is lost for good"
+	recovery  = "Recovery from a lost quorum"
+)
+
+// disasterRunbooks lose load balancers, the quorum or the whole store.
+var disasterRunbooks = []runbook{
+	{name: "one is lost", sections: []string{launched}, column: routine, may: machinesLost, run: func(e *everything) {
+		e.destroy(e.byRole()[0])
+		e.operator("doproxy launch --name NAME", "NAME", "doproxy")
+	}},
+	{name: "recover", sections: []string{recovery, launched}, column: "recover", may: machinesLost, run: func(e *everything) {
+		all := e.byRole()
+		e.destroy(all[0], all[1])
+		e.recover(all[2])
+		e.operator("doproxy launch --name NAME", "NAME", "doproxy")
+	}},
+	{name: "launch recovers", sections: []string{"Most launched load balancers are lost"}, column: "recover", may: machinesLost,
+		run: func(e *everything) {
+			e.destroy(e.byRole()[1:]...)
+			e.operator("doproxy launch --name NAME", "NAME", "doproxy")
+		}},
+	{name: "all addresses change", sections: []string{comeAndGo, recovery}, column: "recover", run: func(e *everything) {
+		all := e.byRole()
+		for _, b := range all {
+			e.sh(b, "systemctl stop doproxy")
+		}
+		for _, b := range all {
+			e.moveMember(b, "7479")
+		}
+		e.recover(all[0])
+		e.rejoin(all[0], all[1])
+		e.rejoin(all[0], all[2])
+	}},
+	{name: "rebuild", sections: []string{lostStore, comeAndGo, "Form the integrated store"}, column: "rebuild", run: func(e *everything) {
+		all := e.balancers()
+		for _, b := range all {
+			e.sh(b, "systemctl stop doproxy")
+		}
+		for _, b := range all {
+			e.sh(b, "mv "+e.written("/var/lib/doproxy/raft")+" \"$(mktemp -d)\"; systemctl start doproxy")
+		}
+		e.root(all[0], "", "doproxy cluster init")
+		e.rejoin(all[0], all[1])
+		e.rejoin(all[0], all[2])
+		e.rebuild(all[0], e.uid(all[0]))
+	}},
+	{name: "all are lost", sections: []string{"All load balancers are lost", backupTitle}, column: "restore",
+		may: siteIsOffline, run: loseAll},
+}
+
+func (e *everything) recover(b balancer) {
+	e.t.Helper()
+	e.root(b, "", "systemctl stop doproxy")
+	e.root(b, "", "doproxy cluster recover --config /etc/doproxy/doproxy.yml ")
+	e.root(b, "", "doproxy cluster recover --config /etc/doproxy/doproxy.yml --yes")
+	e.root(b, "", "systemctl start doproxy")
+}
+
+// uid returns the cluster's uid as a node's disk has it.
+func (e *everything) uid(b balancer) string {
+	e.t.Helper()
+	return e.sh(b, `sed 's/.*"meta":{"uid":"\([^"]*\)".*/\1/' /var/lib/doproxy/inventory.json`)
+}
+
+func (e *everything) rebuild(b balancer, uid string) {
+	e.t.Helper()
+	e.root(b, "", "doproxy rebuild --from-cloud --uid UID", "UID", uid+" --dry-run")
+	e.agree(b, "doproxy rebuild --from-cloud --uid UID", "UID", uid)
+}
+
+func loseAll(e *everything) {
+	e.operator("doproxy backup --secrets -f doproxy-backup.yml", "doproxy-backup", "backup")
+	e.destroy(e.balancers()...)
+	e.operator("doproxy launch --name NAME shop.yml", "NAME", "doproxy")
+	e.operator("doproxy restore -f backup.yml")
+}
+
+// copyBackup makes a backup on the laptop, and copies it to a load balancer as /root/backup.yml.
+func (e *everything) copyBackup(b balancer) {
+	e.t.Helper()
+	e.operator("doproxy backup --secrets -f doproxy-backup.yml")
+	data, err := os.ReadFile(filepath.Join(e.home, "doproxy-backup.yml"))
+	e.check(err)
+	e.check(os.WriteFile(b.Path("/root/backup.yml"), data, 0o600))
+}
