@@ -76,6 +76,16 @@ type applied struct {
 	region   string
 	entrance entrance
 	held     []*inventory.Droplet // by any node
+	saved    savedRecords
+}
+
+// savedRecords are the records that HAProxy does not depend on, and that a rebuild takes from the node's disk.
+type savedRecords struct {
+	meta         *inventory.Meta
+	settings     *inventory.Settings
+	members      inventory.Map[string, *inventory.Member]
+	tokens       inventory.Map[string, *inventory.Token]
+	certificates inventory.Map[string, *inventory.Certificate]
 }
 
 // NewBalancer returns a Balancer that does nothing until Run. The mirror has still what was saved: the scale-in guard compares what the
@@ -145,6 +155,7 @@ func (b *Balancer) apply(state *inventory.State) {
 	want := applied{
 		revision: state.Inventory, closing: isDrained(state, b.o.Node), nodes: clusterNodes(state), canaries: canaries(state),
 		region: regionOf(b.o.Base, state, b.o.Node), entrance: entranceOf(state), held: scalein.HeldByNodes(state),
+		saved: savedRecords{state.Meta, state.Settings, state.Members, state.Tokens, state.Certificates},
 	}
 	// HTTPS starts with the certificates that the store already has, as after a restore, and not with the self-signed fallback.
 	if want.entrance.https != nil && b.applied.entrance.https == nil && state.SiteCertificates.Len() > 0 &&
@@ -181,7 +192,7 @@ func (b *Balancer) apply(state *inventory.State) {
 // isDue says whether HAProxy is to be brought to what is wanted: something of it is new, or
 // held servers are to be looked at again.
 func (b *Balancer) isDue(want applied) bool {
-	return b.applied.revision == 0 || want.revision != b.applied.revision ||
+	return b.applied.revision == 0 || want.revision != b.applied.revision || want.saved != b.applied.saved ||
 		want.closing != b.applied.closing || !slices.Equal(want.nodes, b.applied.nodes) ||
 		!slices.Equal(want.canaries, b.applied.canaries) || want.region != b.applied.region ||
 		!reflect.DeepEqual(want.entrance, b.applied.entrance) || !slices.Equal(want.held, b.applied.held) ||
