@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -84,16 +86,32 @@ func (c *Client) Send(ctx context.Context, w *inventory.Webhook, e inventory.Eve
 	defer resp.Body.Close()
 	body, _ = io.ReadAll(io.LimitReader(resp.Body, maxAnswer)) // the status alone counts
 	text := strings.Join(strings.Fields(strings.ToValidUTF8(string(body), "")), " ")
-	a := Answer{Status: resp.StatusCode, Text: text, Took: time.Since(began)}
+	a := Answer{Status: resp.StatusCode, Text: withoutSecrets(text, req.URL), Took: time.Since(began)}
 	switch to := resp.Header.Get("Location"); {
 	case a.Status >= 200 && a.Status < 300:
 		return a, nil
 	case a.Status >= 300 && a.Status < 400 && to != "":
-		return a, fmt.Errorf("it answers %s and sends to %s, which is not followed: give the URL where it ends", resp.Status, to)
+		return a, fmt.Errorf("it answers %s and sends to %s, which is not followed: give the URL where it ends", resp.Status,
+			withoutSecrets(to, req.URL))
 	case a.Text != "":
 		return a, fmt.Errorf("it answers %s: %s", resp.Status, a.Text)
 	}
 	return a, fmt.Errorf("it answers %s", resp.Status)
+}
+
+// urlPart matches the words of a URL's path and query that are long enough to be a secret.
+var urlPart = regexp.MustCompile(`[^/?&=;]{3,}`)
+
+// withoutSecrets hides the path and query of a webhook's URL in a text. Receivers repeat them in redirects and error pages, which reach
+// events and logs.
+func withoutSecrets(text string, u *url.URL) string {
+	query, _ := url.QueryUnescape(u.RawQuery) // its raw form is hidden in any case
+	parts := urlPart.FindAllString(strings.Join([]string{u.Path, u.EscapedPath(), u.RawQuery, query}, "/"), -1)
+	slices.SortFunc(parts, func(a, b string) int { return len(b) - len(a) }) // one may contain another
+	for _, part := range parts {
+		text = strings.ReplaceAll(text, part, "***")
+	}
+	return text
 }
 
 // withoutURL takes off the URL, which may be secret.
