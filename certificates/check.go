@@ -2,8 +2,12 @@ package certificates
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 const (
@@ -52,4 +56,43 @@ func (f *Facts) checkAgain() {
 	for _, r := range f.registered {
 		r.checked = time.Time{}
 	}
+}
+
+// verifyTime is how long a verify waits for the checks. With many names, later ones become conditions after it.
+const verifyTime = 8 * time.Second
+
+// observeVerify notes a verify that waits for the checks. It gets no grace period for a name that has had a certificate.
+func (f *Facts) observeVerify(s *inventory.State, now time.Time) {
+	if f.verified == f.answered {
+		return
+	}
+	if s.Report != nil && s.Report.Verified >= f.verified { // by the previous leader
+		f.answered = f.verified
+		return
+	}
+	if f.verifying != f.verified {
+		f.verifying, f.verifyBy = f.verified, now.Add(verifyTime)
+	}
+	for name, n := range f.names {
+		if c := s.SiteCertificates.Get(name); c != nil && c.Chain != "" && n.elsewhere != "" && now.Sub(n.elsewhereSince) < elsewhereGrace {
+			n.elsewhereSince = now.Add(-elsewhereGrace)
+		}
+	}
+}
+
+// answerVerify returns the id of the last verify whose checks are done.
+func (f *Facts) answerVerify(plan *control.Plan, calls []Call, now time.Time) string {
+	isChecking := slices.ContainsFunc(calls, func(c Call) bool { return c.Step == StepLocate || c.Step == StepRegister })
+	for _, n := range f.names {
+		isChecking = isChecking || n.busy && n.step == StepLocate
+	}
+	for _, r := range f.registered {
+		isChecking = isChecking || r.busy
+	}
+	if f.answered == f.verified || !isChecking || !now.Before(f.verifyBy) {
+		f.answered = f.verified
+	} else if plan.Next.IsZero() || f.verifyBy.Before(plan.Next) {
+		plan.Next = f.verifyBy
+	}
+	return f.answered
 }

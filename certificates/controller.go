@@ -62,13 +62,14 @@ func New(o Options) (control.Controller, error) {
 
 // isUnused says that the cluster has no HTTPS by itself, and nothing is left of it.
 func isUnused(s *inventory.State) bool {
-	return s.Settings.Ingress.HTTPS == nil && s.ACMEAccount == nil && s.SiteCertificates.Len() == 0
+	return s.Settings.Ingress.HTTPS == nil && s.ACMEAccount == nil && s.SiteCertificates.Len() == 0 &&
+		(s.Verify == nil || s.Report != nil && s.Report.Verified >= s.Verify.ID)
 }
 
 func newController(o Options, decide func(Input) Decision) control.Controller {
 	c := &controller{Options: o, decide: decide}
 	return control.Controller{
-		Name: "certificates", Plan: c.plan, IsUnused: isUnused, CallTimeout: callTimeout,
+		Name: "certificates", Plan: c.plan, IsUnused: isUnused, CallTimeout: callTimeout, Verifies: true,
 		MinInterval: 50 * time.Millisecond, RetryMin: 50 * time.Millisecond, RetryMax: 5 * time.Second,
 		// Where a name leads is not known while it is asked again.
 		ConditionMemory: time.Minute,
@@ -94,6 +95,7 @@ func (c *controller) plan(v control.View) control.Plan {
 	c.facts.Observe(v.State)
 	c.facts.observeKeys(v.State, c.keys, v.Now)
 	c.facts.observeFallbacks(v.State, v.Now)
+	c.facts.observeVerify(v.State, v.Now)
 	account := v.State.ACMEAccount
 	d := c.decide(Input{
 		Now: v.Now, UID: c.UID, State: v.State, Facts: c.facts, Directory: c.Directory, Staging: c.Staging,
@@ -105,6 +107,7 @@ func (c *controller) plan(v control.View) control.Plan {
 		return plan
 	}
 	plan.Report = &control.Report{Conditions: d.Conditions}
+	plan.Report.Verified = c.facts.answerVerify(&plan, d.Calls, v.Now)
 	for _, call := range d.Calls {
 		plan.Calls = append(plan.Calls, c.call(call))
 	}

@@ -44,6 +44,9 @@ type Facts struct {
 
 	repaired string // the id of the last inventory.Verify with Repair
 	verified string // the id of the last inventory.Verify
+	// verifying is the one that waits for the checks, until verifyBy at the latest; answered is the last that does not any more.
+	verifying, answered string
+	verifyBy            time.Time
 	// contact is what of the settings a registration depends on.
 	contact [2]string
 }

@@ -85,8 +85,11 @@ func TestRenewalCannotHappen(t *testing.T) {
 	c.deactivate(before)
 	c.SetAddresses(www, "127.0.0.9")
 	c.put(&inventory.Verify{ID: "1", Time: time.Now()})
-	c.await(30*time.Second, "the account is reported", hasCondition(certificates.EventAuthorityUnavailable, "deactivated"))
-	c.await(90*time.Second, "the name is reported", hasCondition(certificates.EventElsewhere, "cannot be renewed"))
+	c.await(30*time.Second, "the verify is answered", func(s *inventory.State) bool { return s.Report != nil && s.Report.Verified == "1" })
+	if s := c.mirror.State(); !hasCondition(certificates.EventAuthorityUnavailable, "deactivated")(s) ||
+		!hasCondition(certificates.EventElsewhere, "cannot be renewed")(s) {
+		t.Errorf("the answer lacks the account or the name: %+v", s.Report.Conditions)
+	}
 
 	c.SetAddresses(www, "127.0.0.1")
 	c.put(&inventory.Verify{ID: "2", Time: time.Now(), Repair: true})
