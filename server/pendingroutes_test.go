@@ -132,3 +132,22 @@ func TestWarningsOfMovedRequests(t *testing.T) {
 		})
 	}
 }
+
+// TestScaleKeeperToZero: a scale that empties the pool which still has the requests warns.
+func TestScaleKeeperToZero(t *testing.T) {
+	c := newCluster(t, 1)
+	web := routed("web", 2, "a.test")
+	web.Min = 0
+	c.apply(web)
+	c.put(droplet(0, inventory.Serving))
+	web.Backend.Hosts = []string{"b.test"}
+	must(c.nodes[0].applyAll(t, wants(web, routed("next", 1, "a.test"))...))
+	for size, want := range []int{1, 0} {
+		res := must(c.nodes[0].pools.ScalePool(t.Context(), &pb.ScalePoolRequest{
+			Name: web.Name, Target: &pb.ScalePoolRequest_Desired{Desired: int32(size)}, ValidateOnly: true,
+		}))
+		if warnings := res.GetPool().GetWarnings(); len(warnings) != want {
+			t.Errorf("a scale to %d has the warnings %v", size, warnings)
+		}
+	}
+}

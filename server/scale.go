@@ -81,6 +81,7 @@ func (s *Server) decideScale(
 	scalein.AcceptRestore(next)
 	s.putPool(&d.txn, p, next)
 	d.answer = scaled{Previous: p.Desired, Pool: message{summaryOf(st, next)}}
+	d.answer.Pool.Warnings = emptiedKeeper(st, p, next)
 	if req.GetValidateOnly() {
 		d.answer.forecast = s.forecast(st, &d.txn, next)
 		addForeseen(d.answer.forecast, next.Name, s.foresee(ctx, st, next))

@@ -12,7 +12,7 @@ import (
 // after the change.
 func changeWarnings(st *inventory.State, settings *inventory.Settings, before, next *inventory.Pool) []*pb.PoolWarning {
 	return slices.Concat(warningsOf(st, next), changedUnits(st, before, next), changedLimit(st, before, next), poolLosses(before, next),
-		missingSSHKey(settings, before, next))
+		missingSSHKey(settings, before, next), emptiedKeeper(st, before, next))
 }
 
 // poolLosses names the consequence of what a change takes from a pool, possibly only by omitting a key.
@@ -34,6 +34,20 @@ func poolLosses(before, next *inventory.Pool) (all []*pb.PoolWarning) {
 	if port := before.Backend.TCPPort; port != 0 && next.Backend.TCPPort != port {
 		add("backend.tcp_port", "the load balancers no longer send port %d to this pool. To prevent this, keep the current value of "+
 			"backend.tcp_port", port)
+	}
+	return all
+}
+
+// emptiedKeeper warns when a pool is scaled to zero while it still keeps requests for a pool that does not serve yet.
+func emptiedKeeper(st *inventory.State, before, next *inventory.Pool) (all []*pb.PoolWarning) {
+	if before == nil || before.Desired == 0 || next.Desired > 0 {
+		return nil
+	}
+	for _, to := range st.SortedPools() {
+		if slices.ContainsFunc(to.PendingRoutes, func(r inventory.PendingRoute) bool { return r.From == next.Name }) {
+			all = append(all, &pb.PoolWarning{Field: "desired", Disruptive: true, Message: fmt.Sprintf("it still serves the requests that are "+
+				"moving to pool %s; they will fail with 503 until that pool serves. Scale it to 0 after the move", to.Name)})
+		}
 	}
 	return all
 }

@@ -152,7 +152,7 @@ func scaleText(st style, res *doproxyv1.ScalePoolResponse, dryRun bool) string {
 	if o := res.GetOverride(); o != nil {
 		text += fmt.Sprintf("  %s\n", view.OverrideText(o))
 	}
-	return text
+	return text + warningsText(st, res.GetPool())
 }
 
 func sizeText(st style, res *doproxyv1.ScalePoolResponse, dryRun bool) string {
