@@ -21,6 +21,8 @@ import (
 type recoveryData struct {
 	UID     string `json:"uid"`
 	HashKey string `json:"hash_key"`
+	// Rebuilt is the cluster's Meta.Rebuilt. A backup from after the last rebuild has only credentials that were not lost.
+	Rebuilt time.Time `json:"rebuilt,omitzero"`
 	// Tokens and Certificates have only the hashes of credentials.
 	Tokens       []*inventory.Token       `json:"tokens,omitempty"`
 	Certificates []*inventory.Certificate `json:"certificates,omitempty"`
@@ -33,7 +35,7 @@ type recoveryData struct {
 }
 
 func exportRecoveryData(st *inventory.State) *pb.ExportResponse {
-	data := recoveryData{UID: st.Meta.UID, HashKey: st.Meta.HashKey, Protected: map[string]int64{}}
+	data := recoveryData{UID: st.Meta.UID, HashKey: st.Meta.HashKey, Rebuilt: st.Meta.Rebuilt, Protected: map[string]int64{}}
 	for _, name := range slices.Sorted(st.Tokens.Keys()) {
 		data.Tokens = append(data.Tokens, st.Tokens.Get(name))
 	}
@@ -125,7 +127,9 @@ func (s *Server) parseRecoveryData(text string) (*recoveryData, error) {
 
 // decideRecovery writes what the cluster lacks of the data, and the meta record last.
 func (s *Server) decideRecovery(st *inventory.State, data *recoveryData) (d decision[*pb.RestoreRecoveryDataResponse]) {
-	res := &pb.RestoreRecoveryDataResponse{Restored: st.Meta.AwaitsRestore && st.Meta.UID == data.UID}
+	res := &pb.RestoreRecoveryDataResponse{
+		Restored: st.Meta.AwaitsRestore && st.Meta.UID == data.UID && !st.Meta.Rebuilt.Equal(data.Rebuilt),
+	}
 	if d.answer = res; !res.Restored {
 		return d
 	}

@@ -3,6 +3,7 @@ package server_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc/codes"
 
@@ -46,8 +47,15 @@ func TestRecoveryData(t *testing.T) {
 	restore("a running cluster", 0)
 
 	c.write(func(txn *inventory.Txn) {
+		meta := *n.mirror.State().Meta
+		meta.AwaitsRestore = true
+		txn.Add(inventory.Put(keys, &meta))
+	})
+	restore("a backup from after the rebuild", 0)
+
+	c.write(func(txn *inventory.Txn) {
 		meta, adopted := *n.mirror.State().Meta, *n.mirror.State().Droplets.Get(protected.Name)
-		meta.AwaitsRestore, meta.HashKey, adopted.Protected = true, inventory.NewHashKey(), false
+		meta.Rebuilt, meta.HashKey, adopted.Protected = time.Now().UTC(), inventory.NewHashKey(), false
 		txn.Add(inventory.Put(keys, &meta))
 		txn.Add(inventory.Put(keys, &adopted))
 	})

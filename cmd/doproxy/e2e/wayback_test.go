@@ -283,7 +283,8 @@ func TestBackupAndRestore(t *testing.T) {
 		}
 		return strings.Join(lines, "")
 	}
-	if content(again) != content(string(saved)) {
+	// The cluster's token is its only secret.
+	if declared, tokens, _ := strings.Cut(string(saved), "recovery_data: "); tokens == "" || content(again) != content(declared) {
 		t.Errorf("two backups differ:\n%s\n%s", saved, again)
 	}
 	c.ok(0, "apply", "-f", c.file("limits.yml", "limits: {droplets: 2}\n"))

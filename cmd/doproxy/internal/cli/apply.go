@@ -160,7 +160,9 @@ func (s *session) applyFile(how *applying) error {
 			if _, err := s.restoreSecrets(doc, false); err != nil {
 				return err
 			}
-			done.etags = nil // they depend on the cluster's hash key, which may have been restored
+		}
+		if doc.RecoveryData != "" {
+			done.etags = nil // they depend on the cluster's hash key, which was restored
 		}
 		if done, err = s.applyShown(reqs, done.etags, how); err != nil {
 			return err

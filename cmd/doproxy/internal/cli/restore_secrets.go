@@ -49,6 +49,7 @@ func (s *session) sendRecoveryData(doc *Document, validate bool) (string, error)
 		return err
 	})
 	if res = cleaned(res); err != nil || !res.GetRestored() {
+		doc.RecoveryData = "" // the cluster does not take it
 		return "", err
 	}
 	if missing := res.GetMissingDroplets(); len(missing) > 0 && !validate {
