@@ -37,8 +37,10 @@ func (s *Server) planRoutes(st *inventory.State, next []*inventory.Pool) routePl
 		isStarting := len(taker.PendingRoutes) > 0 || !plan.serves(to)
 		return isStarting && !taker.AcceptsRequestsEmpty() && plan.serves(from) && plan.pools.Get(from).Backend.TCPPort == 0
 	})
+	// A real pool's record would do as well, but encoding its user data takes long.
+	probe := &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: noPool}, PendingRoutes: []inventory.PendingRoute{{}}}
+	plan.hasOlderAgent = len(plan.pending) > 0 && st.SkewOf([]inventory.Op{inventory.Overwrite(s.keys, probe, 0)}) != nil
 	for name, routes := range plan.pending {
-		plan.hasOlderAgent = plan.hasOlderAgent || st.SkewOf([]inventory.Op{inventory.Overwrite(s.keys, plan.record(name), 0)}) != nil
 		if len(routes) > maxPendingRoutes || plan.hasOlderAgent {
 			delete(plan.pending, name)
 		}
