@@ -149,15 +149,15 @@ func (e *everything) receiveWebhooks() {
 // balancer is one load balancer.
 type balancer struct {
 	*machine.Machine
-	name, public string
-	id           int
+	name, public, private string
+	id                    int
 }
 
 // balancers returns the load balancers whose droplets exist, by name.
 func (e *everything) balancers() (all []balancer) {
 	for _, d := range e.cloud.Droplets() {
 		if m := e.cloud.Machine(d.ID); m != nil && !d.Deleting {
-			all = append(all, balancer{m, d.Name, d.Public, d.ID})
+			all = append(all, balancer{m, d.Name, d.Public, d.Address, d.ID})
 		}
 	}
 	slices.SortFunc(all, func(a, b balancer) int { return strings.Compare(a.name, b.name) })

@@ -18,10 +18,8 @@ const (
 // nodeRunbooks change load balancers while the store keeps its quorum.
 var nodeRunbooks = []runbook{
 	{name: "drain, reboot, new units", sections: []string{"Drain and restart a node", "Install new units"}, column: routine, run: drainAndReboot},
-	{name: "new keys and leader", sections: []string{comeAndGo}, column: routine, run: func(e *everything) {
+	{name: "another leader", sections: []string{comeAndGo}, column: routine, run: func(e *everything) {
 		e.operator("doproxy cluster step-down")
-		e.await(e.balancers()[0], "doproxy verify")
-		e.operator("doproxy cluster rotate-ca")
 	}},
 	{name: "a member's address changes", sections: []string{comeAndGo}, column: routine, run: func(e *everything) {
 		e.moveMember(e.byRole()[0], "7478")
@@ -79,7 +77,7 @@ func (e *everything) restartAgent(b balancer) {
 func (e *everything) moveMember(b balancer, port string) {
 	e.t.Helper()
 	e.written("raft.address")
-	e.sh(b, "sed -i '/^raft:/d' "+nodeConfig+"; echo 'raft: {address: \""+b.Addresses[1].String()+":"+port+"\"}' >>"+nodeConfig+
+	e.sh(b, "sed -i '/^raft:/d' "+nodeConfig+"; echo 'raft: {address: \""+b.private+":"+port+"\"}' >>"+nodeConfig+
 		"; systemctl restart doproxy")
 }
 

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -283,8 +284,8 @@ func TestBackupAndRestore(t *testing.T) {
 		}
 		return strings.Join(lines, "")
 	}
-	// The cluster's token is its only secret.
-	if declared, tokens, _ := strings.Cut(string(saved), "recovery_data: "); tokens == "" || content(again) != content(declared) {
+	saved, tokens, _ := bytes.Cut(saved, []byte("recovery_data: ")) // the cluster's token is its only secret
+	if len(tokens) == 0 || content(again) != content(string(saved)) {
 		t.Errorf("two backups differ:\n%s\n%s", saved, again)
 	}
 	c.ok(0, "apply", "-f", c.file("limits.yml", "limits: {droplets: 2}\n"))
