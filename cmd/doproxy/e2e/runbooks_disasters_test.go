@@ -40,6 +40,12 @@ var disasterRunbooks = []runbook{
 		e.rejoin(all[0], all[1])
 		e.rejoin(all[0], all[2])
 	}},
+	{name: "a new store by mistake", sections: []string{comeAndGo}, column: routine, may: siteIsOffline, run: func(e *everything) {
+		all := e.byRole()
+		e.emptyDisk(all[2])
+		e.root(all[2], "", "cluster init --force", "cluster", "doproxy cluster")
+		e.root(all[2], e.sh(all[0], "doproxy cluster token"), "doproxy cluster join --abandon -")
+	}},
 	{name: "rebuild", sections: []string{lostStore, comeAndGo, "Form the integrated store"}, column: "rebuild", run: func(e *everything) {
 		all := e.balancers()
 		for _, b := range all {

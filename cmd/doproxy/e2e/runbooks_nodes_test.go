@@ -26,7 +26,7 @@ var nodeRunbooks = []runbook{
 	}},
 	{name: "a member's disk is emptied", sections: []string{comeAndGo}, column: routine, run: func(e *everything) {
 		all := e.byRole()
-		e.sh(all[0], "systemctl stop doproxy; find /var/lib/doproxy -mindepth 1 -delete; systemctl start doproxy")
+		e.emptyDisk(all[0])
 		e.rejoin(all[1], all[0])
 	}},
 	{name: "a member is removed and comes back", sections: []string{comeAndGo}, column: routine, run: func(e *everything) {
@@ -49,6 +49,14 @@ var nodeRunbooks = []runbook{
 			e.operator("doproxy resume")
 		}},
 	{name: "upgrade", sections: []string{"Upgrade", "Remove the package"}, column: routine, run: upgradePackage},
+	{name: "upgraded node is purged", sections: []string{"Remove the package", launched}, column: routine, may: machinesLost,
+		run: func(e *everything) {
+			b := e.byRole()[2]
+			e.root(b, "y", "apt-get purge doproxy")
+			e.sh(b, "! ls -d /etc/haproxy/doproxy.cfg*")
+			e.destroy(b)
+			e.operator("doproxy launch --name NAME", "NAME", "doproxy")
+		}},
 	{name: "a key has leaked", sections: []string{"A key has leaked"}, column: routine, run: func(e *everything) {
 		b, alice := e.balancers()[0], filepath.Join(e.home, "alice")
 		e.root(b, "", "doproxy cluster rotate-ca")
@@ -57,6 +65,11 @@ var nodeRunbooks = []runbook{
 			"certs", "renew")
 		e.agree(b, "doproxy certs retire")
 	}},
+}
+
+func (e *everything) emptyDisk(b balancer) {
+	e.t.Helper()
+	e.sh(b, "systemctl stop doproxy; find /var/lib/doproxy -mindepth 1 -delete; systemctl start doproxy")
 }
 
 // rejoin has a load balancer join the store of a member.
