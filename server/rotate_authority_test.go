@@ -264,7 +264,7 @@ func TestFormerAuthorityEnds(t *testing.T) {
 	await("the former authority does not end", func(st *inventory.State) bool { return len(st.Authority.Certificates) == 1 })
 }
 
-// TestAuthorityAfterMove: in a store that has not got the authority, another one follows unasked and without its help. The node stays with its
+// TestAuthorityAfterMove: a store without the CA gets a new one automatically, without the old key. The node keeps its
 // certificate, by which clients recognise it, until the former authority is retired.
 func TestAuthorityAfterMove(t *testing.T) {
 	c, s := reporting(t, server.Options{})
