@@ -17,6 +17,19 @@ var disasterRunbooks = []runbook{
 		e.destroy(e.byRole()[0])
 		e.operator("doproxy launch --name NAME", "NAME", "doproxy")
 	}},
+	{name: "five load balancers and back", sections: []string{launched, "Replace a node"}, column: routine, may: machinesLost,
+		run: func(e *everything) {
+			e.operator("doproxy launch --name NAME --nodes 5", "NAME", "doproxy")
+			all := e.balancers()
+			for _, b := range all {
+				eventually(e.t, b.name+" serves", func() error { return e.visit(b.public) })
+			}
+			for _, b := range all[3:] {
+				e.destroy(b)
+				e.agree(all[0], "doproxy cluster remove lb-3", "lb-3", b.name)
+			}
+			e.operator("doproxy launch --name NAME", "NAME", "doproxy --nodes 3")
+		}},
 	{name: "recover", sections: []string{recovery, launched}, column: "recover", may: machinesLost, run: func(e *everything) {
 		all := e.byRole()
 		e.destroy(all[0], all[1])

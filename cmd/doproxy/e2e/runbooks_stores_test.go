@@ -44,6 +44,12 @@ var storeRunbooks = func() []runbook {
 				e.agree(b, "doproxy restore -f backup.yml")
 			}
 		}},
+		{name: "etcd: repaired record", sections: []string{unreadable}, column: routine, run: func(e *everything) {
+			const key = "/doproxy/default/pools/web"
+			e.write("fixed.json", e.hub.Run(program(e.t, "etcdctl"), "--endpoints", hubEtcd, "get", "--print-value-only", key))
+			e.damage(e.balancers()[0], "pools/web")
+			e.operator(`etcdctl put KEY "$(cat fixed.json)"`, "KEY", key)
+		}},
 		{name: "etcd: unreadable meta", sections: []string{unreadable, lostStore}, column: routine, run: func(e *everything) {
 			b := e.balancers()[0]
 			e.deleteUnreadable(b, "meta")
@@ -113,11 +119,17 @@ func (e *everything) migrate(from, to string) {
 	}
 }
 
-// deleteUnreadable damages a record, and deletes it as the docs say.
-func (e *everything) deleteUnreadable(b balancer, key string) {
+// damage makes a record in etcd unreadable, and waits until a load balancer reports that.
+func (e *everything) damage(b balancer, key string) {
 	e.t.Helper()
 	e.hub.Run(program(e.t, "etcdctl"), "--endpoints", hubEtcd, "put", "/doproxy/default/"+key, "{")
 	e.await(b, "doproxy status | grep -q "+key)
+}
+
+// deleteUnreadable damages a record, and deletes it as the docs say.
+func (e *everything) deleteUnreadable(b balancer, key string) {
+	e.t.Helper()
+	e.damage(b, key)
 	e.agree(b, "doproxy store delete KEY", "KEY", key)
 }
 
