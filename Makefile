@@ -30,7 +30,7 @@ demo: haproxy build ## a whole cluster on this machine against a simulated Digit
 
 # These packages have a clock of their own, and compute all the time. They get what the others leave of the cores, and one thread each:
 # waking a second one takes a sixth of their time.
-COMPUTING := ./fleet/... ./ingress ./cmd/doproxy/internal/agent/...
+COMPUTING := ./fleet/... ./ingress ./internal/agent ./test/simulation
 # These have leases and health checks of a second or two, and so run when the end-to-end tests are over.
 TIMED := ./inventory/raft ./haproxy ./server ./inventory/etcd ./inventory/raft/... ./haproxy/... ./election/...
 # These end-to-end tests mostly wait, for a name's time to live or a certificate's, and so run beside the others.
@@ -46,16 +46,16 @@ test-programs: haproxy build package bin/etcd bin/etcdctl bin/etcdutl bin/etcd-d
 .PHONY: test
 test: test-programs ## every test, on real etcd and real HAProxy
 	nice env GOMAXPROCS=1 GOGC=1000 $(GO_TEST) -p $$(nproc) $(COMPUTING) & computing=$$!; \
-	$(TEST) -parallel 2 -run '$(IDLE)' ./cmd/doproxy/e2e & idle=$$!; \
-	$(TEST) -parallel $$(($(SIDE_BY_SIDE) + 1)) -skip '$(IDLE)|$(RUNBOOKS)' ./cmd/doproxy/e2e & e2e=$$!; \
-	$(TEST) -p $$((($$(nproc) + 1) / 2)) $$($(GO) list ./... | grep -vxF "$$($(GO) list ./cmd/doproxy/e2e $(COMPUTING) $(TIMED))"); others=$$?; \
+	$(TEST) -parallel 2 -run '$(IDLE)' ./test/e2e & idle=$$!; \
+	$(TEST) -parallel $$(($(SIDE_BY_SIDE) + 1)) -skip '$(IDLE)|$(RUNBOOKS)' ./test/e2e & e2e=$$!; \
+	$(TEST) -p $$((($$(nproc) + 1) / 2)) $$($(GO) list ./... | grep -vxF "$$($(GO) list ./test/e2e $(COMPUTING) $(TIMED))"); others=$$?; \
 	wait $$idle; idle=$$?; wait $$e2e; e2e=$$?; \
 	$(TEST) -p $(SIDE_BY_SIDE) $(TIMED); timed=$$?; \
-	$(TEST) -run '$(RUNBOOKS)' ./cmd/doproxy/e2e; runbooks=$$?; \
+	$(TEST) -run '$(RUNBOOKS)' ./test/e2e; runbooks=$$?; \
 	wait $$computing && exit $$((idle | e2e | others | timed | runbooks))
 
 # cobra keeps the flags of every command that has run. Without a limit, a thousand histories would take 11 GB.
-SIMULATE = GOGC=800 GOMEMLIMIT=4GiB $(GO) test -vet=off -count=1 -timeout 2h ./cmd/doproxy/internal/agent/simulation
+SIMULATE = GOGC=800 GOMEMLIMIT=4GiB $(GO) test -vet=off -count=1 -timeout 2h ./test/simulation
 # The nodes' files are in memory: a simulated crash loses nothing that was written, synced or not.
 .PHONY: simulate
 simulate: SEED = 1
@@ -69,7 +69,7 @@ simulate-regressions: ## put faults back that doproxy had, and name the first se
 
 .PHONY: bench
 bench: haproxy build bin/etcd ## the measurements that the documentation quotes
-	DOPROXY_BIN=$(CURDIR)/bin $(GO) test -run '^$$' -bench . -benchtime 1x -timeout 2h -v ./inventory/raft ./cmd/doproxy/e2e
+	DOPROXY_BIN=$(CURDIR)/bin $(GO) test -run '^$$' -bench . -benchtime 1x -timeout 2h -v ./inventory/raft ./test/e2e
 	$(GO) test -run '^$$' -bench ResponseLog -benchtime 1x ./haproxy
 
 .PHONY: bench-autoscale
@@ -82,7 +82,7 @@ verify: lint breaking race ## what a change must pass beside the tests
 .PHONY: lint
 lint: bin/golangci-lint bin/buf bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openapiv2 ## linters, formatting, imports, retired names, stale generated files
 	$(GO) mod tidy -diff
-	$(TEST) ./docs ./proto ./cmd/doproxy/internal/config
+	$(TEST) ./docs ./proto ./internal/config
 	bin/buf lint
 	bin/golangci-lint run
 
@@ -108,7 +108,7 @@ format: bin/golangci-lint ## format the Go code
 .PHONY: generate
 generate: bin/buf bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openapiv2 ## the Go code of the API and of the store's messages, its OpenAPI document, and the tables in docs that are made from code
 	bin/buf generate
-	$(GO) test ./docs ./cmd/doproxy/internal/config -run Table -update
+	$(GO) test ./docs ./internal/config -run Table -update
 	bin/buf generate # with the values and defaults that the tests have written into comments
 	$(GO) test ./proto -run TestOpenAPI -update
 
@@ -132,8 +132,8 @@ breaking: bin/buf bin/apidiff ## fail if the gRPC API or an importable Go packag
 record-release: ## add this version to the golden files of released versions, once its commit is in internal/released/commits.txt
 	$(GO) test -vet=off $$(grep -rl --include=released_test.go 'released\.Check' . | xargs -n1 dirname) -run '^TestReleased' -release
 
-# Packages are found by a go statement or a call of Go, in tests too; those that wait longest come first. Left out is cmd/doproxy/e2e,
-# which runs the built programs. -short skips clusters in simulated time, and cmd/doproxy/internal/agent/simulation has no others.
+# Packages are found by a go statement or a call of Go, in tests too; those that wait longest come first. Left out is test/e2e,
+# which runs the built programs. -short skips clusters in simulated time, and test/simulation has no others.
 RACED = $$({ printf './%s\n' server inventory/etcd certificates; \
   grep -rlE '^\s*go [a-zA-Z_.]+\(|\.Go\(' --include='*.go' --exclude-dir=e2e --exclude-dir=simulation . | xargs -n1 dirname | sort -u; \
   } | grep -vxE './(haproxy|inventory/raft)')
@@ -173,7 +173,7 @@ CURRENT_HAPROXY := bin/haproxy-experimental
 .PHONY: test-current-haproxy
 test-current-haproxy: build bin/etcd $(CURRENT_HAPROXY)/haproxy ## a whole cluster, and `make race` with the tests of HAProxy, on a current version (needs apt-get)
 	export PATH=$(CURDIR)/$(CURRENT_HAPROXY):$$PATH SSL_CERT_DIR=$(CURDIR)/$(CURRENT_HAPROXY); \
-	DOPROXY_BIN=$(CURDIR)/bin $(GO) test -vet=off -timeout 20m -run '^TestScalingUnderLoad$$' ./cmd/doproxy/e2e & cluster=$$!; \
+	DOPROXY_BIN=$(CURDIR)/bin $(GO) test -vet=off -timeout 20m -run '^TestScalingUnderLoad$$' ./test/e2e & cluster=$$!; \
 	$(MAKE) --no-print-directory race; tests=$$?; \
 	wait $$cluster && exit $$tests
 

@@ -30,11 +30,11 @@ var retiredNames = map[string]map[string]string{
 	"inventory/raft": {
 		"leadBeside": "startLeading", "owes": "shouldReplicateTo", "sorted": "inboundConn", "strangers": "unauthenticated",
 	},
-	"haproxy":                    {"stubborn": "rejectedReloads", "belief": "lastKnown"},
-	"server":                     {"wish": "mutation", "letGo": "allowScaleIn", "tryAgain": "clearBackoff"},
-	"cmd/doproxy/internal/agent": {"bulletin": "reportPublisher", "repeats": "dedupHandler", "retain": "the scale-in guard"},
-	"node":                       {"bulletin": "reportPublisher", "repeats": "dedupHandler", "retain": "the scale-in guard"},
-	"cloud":                      {"Told": "Observe", "Recall": "Restore"},
+	"haproxy":        {"stubborn": "rejectedReloads", "belief": "lastKnown"},
+	"server":         {"wish": "mutation", "letGo": "allowScaleIn", "tryAgain": "clearBackoff"},
+	"internal/agent": {"bulletin": "reportPublisher", "repeats": "dedupHandler", "retain": "the scale-in guard"},
+	"node":           {"bulletin": "reportPublisher", "repeats": "dedupHandler", "retain": "the scale-in guard"},
+	"cloud":          {"Told": "Observe", "Recall": "Restore"},
 }
 
 // paraphrases must not appear in user-facing text, because operators search for the standard term. A word that also has a
@@ -120,7 +120,7 @@ func TestGlossaryScope(t *testing.T) {
 		{"docs/a.md", "`wanted`, pool.refused, a certificate authority, connection refused", 0},
 		{"proto/doproxy/a.proto", "// It is on\n// record.\nint32 wanted = 1;", 1},
 		{"deploy/a.yml", "# Join anew.", 1},
-		{"cmd/doproxy/internal/page/a.html", "<p>Under way: {{ .Wanted }}</p>", 1},
+		{"internal/webui/a.html", "<p>Under way: {{ .Wanted }}</p>", 1},
 		{"a/a.go", "package a\n// Join anew.\nvar former, b, c = `join anew`, \"wanted\", \"join\\nanew now\"", 2},
 		{"a/a_test.go", "package a\nvar a = `join anew`", 0},
 		{"fleet/a.go", "package a\nfunc bury(census int) {}", 1},
@@ -156,7 +156,7 @@ func TestTermsAreDefinedOnce(t *testing.T) {
 
 var (
 	testOrForeign = regexp.MustCompile(`_test\.go$|(test|testdata|simulation|e2e)/|^proto/google/`)
-	userFacing    = regexp.MustCompile(`\.(go|proto|md)$|^deploy/|^cmd/doproxy/internal/page/.*\.(html|js)$`)
+	userFacing    = regexp.MustCompile(`\.(go|proto|md)$|^deploy/|^internal/webui/.*\.(html|js)$`)
 	// beforeComment matches each line up to the text of its comment, or the whole line if it has none.
 	beforeComment = regexp.MustCompile(`(?m)^.*?(//|$)`)
 )

@@ -47,7 +47,7 @@ func TestReleasedLiterals(t *testing.T) {
 		pattern := regexp.MustCompile(c.pattern)
 		var lines []string
 		for path, texts := range literals {
-			i := slices.IndexFunc(c.folders, func(folder string) bool { return folder == "." || within(path, folder) })
+			i := slices.IndexFunc(c.folders, func(folder string) bool { return folder == "." || within(releasedPath(path), folder) })
 			if i < 0 {
 				continue
 			}
@@ -59,6 +59,14 @@ func TestReleasedLiterals(t *testing.T) {
 		}
 		released.Check(t, filepath.Join("testdata", file), lines)
 	}
+}
+
+// releasedPath returns where a file was in the released versions, whose folders the golden files name.
+func releasedPath(path string) string {
+	if within(path, "internal") {
+		return "cmd/doproxy/" + path
+	}
+	return path
 }
 
 // stringLiterals returns the values of the string literals in each Go file that is not a test.

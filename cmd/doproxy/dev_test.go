@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/doproxy/doproxy/cmd/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/cli"
 )
 
 // `doproxy dev` has the simulator within it: nothing else needs to be built for a first try.

@@ -13,9 +13,9 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/doproxy/doproxy/cmd/doproxy/internal/agent/agenttest"
-	"github.com/doproxy/doproxy/cmd/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/inventory/inventorytest"
+	"github.com/doproxy/doproxy/test/agenttest"
 )
 
 var yamlExample = regexp.MustCompile("(?s)```ya?ml\n(.*?)```")

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/doproxy/doproxy/cmd/doproxy/internal/cli"
-	"github.com/doproxy/doproxy/cmd/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/config"
 )
 
 func helpOutput(t *testing.T, args ...string) string {

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/doproxy/doproxy/cmd/doproxy/internal/cli"
-	"github.com/doproxy/doproxy/cmd/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/config"
 )
 
 // importCommand takes over what the DOProxy script of 2015 kept in a file.

@@ -12,12 +12,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/doproxy/doproxy/cmd/doproxy/internal/agent"
-	"github.com/doproxy/doproxy/cmd/doproxy/internal/cli"
-	"github.com/doproxy/doproxy/cmd/doproxy/internal/config"
-	"github.com/doproxy/doproxy/cmd/doproxy/internal/dev"
-	"github.com/doproxy/doproxy/cmd/doproxy/internal/launch"
-	"github.com/doproxy/doproxy/cmd/doproxy/internal/setup"
+	"github.com/doproxy/doproxy/internal/agent"
+	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/dev"
+	"github.com/doproxy/doproxy/internal/launch"
+	"github.com/doproxy/doproxy/internal/setup"
 	"github.com/doproxy/doproxy/inventory/secret"
 )
 

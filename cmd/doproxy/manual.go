@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra/doc"
 
-	"github.com/doproxy/doproxy/cmd/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/cli"
 )
 
 // init makes a generator of the program, which the package is built with: `go run -tags manual ./cmd/doproxy MANUAL COMPLETIONS`

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/doproxy/doproxy/cmd/doproxy/internal/cli"
-	"github.com/doproxy/doproxy/cmd/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/config"
 )
 
 // schemaCommand is `doproxy schema`.

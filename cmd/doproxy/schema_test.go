@@ -6,7 +6,7 @@ import (
 	"io"
 	"testing"
 
-	"github.com/doproxy/doproxy/cmd/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/cli"
 )
 
 func TestSchemaCommand(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/doproxy/doproxy/cmd/internal/simulator"
+	"github.com/doproxy/doproxy/internal/simulator"
 )
 
 func main() {

@@ -34,7 +34,7 @@ contents:
   - {src: "${STAGE}/changelog.gz", dst: /usr/share/doc/doproxy/changelog.gz, file_info: {mode: 0644}}
   - {src: deploy/alerts.yml, dst: /usr/share/doproxy/alerts.yml, file_info: {mode: 0644}}
   - {src: deploy/dashboard.json, dst: /usr/share/doproxy/dashboard.json, file_info: {mode: 0644}}
-  - {src: "cmd/doproxy/internal/config/schema/*.json", dst: /usr/share/doproxy/schema/, file_info: {mode: 0644}}
+  - {src: "internal/config/schema/*.json", dst: /usr/share/doproxy/schema/, file_info: {mode: 0644}}
   - {src: deploy/doproxy.yml, dst: /usr/share/doc/doproxy/examples/doproxy.yml, file_info: {mode: 0644}}
 
 scripts:

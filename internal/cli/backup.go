@@ -1,0 +1,225 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/inventory"
+	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+func (c *commands) backupCommand() *cobra.Command {
+	var file string
+	var secrets bool
+	cmd := &cobra.Command{
+		Use: "backup", GroupID: groupPools,
+		Short: "Back up pools and settings as YAML",
+		Long: `Write pools and settings as YAML for restore or apply, to standard output or to a file
+that only its owner can read. The backup records the cluster name, its uid and the time.
+It does not list droplets: doproxy rebuild recovers them from DigitalOcean.
+
+By default, secrets such as user data are replaced by hashes. A restore then keeps the
+secrets of pools that still have them, but cannot recreate the other pools. For disaster
+recovery use --secrets, which also includes the ACME account, the TLS certificates and
+keys of ingress.https, the hashes of API tokens and client certificates, and which
+droplets are protected.`,
+		Example: "  doproxy backup --secrets -f doproxy-backup.yml\n  doproxy backup --secrets | age -R ops.pub > backup.age",
+	}
+	cmd.Flags().StringVarP(&file, "file", "f", "-", "file to write, or - for standard output")
+	cmd.Flags().BoolVar(&secrets, "secrets", false, "include user data and other secrets (requires the admin role)")
+	_ = cmd.MarkFlagFilename("file", "yml", "yaml")
+	cmd.RunE = c.run(func(s *session, _ []string) error { return s.backup(file, secrets) })
+	return cmd
+}
+
+func (s *session) backup(file string, secrets bool) error {
+	doc, st, err := s.export(secrets)
+	if err != nil {
+		return err
+	}
+	if st.GetStoreError() != "" {
+		s.warnf("the store is unreachable; this is the last state that %s saw: %s", dash(nodeID(clean(st.GetNode()))), clean(st.GetStoreError()))
+	}
+	if hashed := withSecrets(doc); !secrets && len(hashed) > 0 {
+		s.warnf("the backup has only hashes of the user data or other secrets of %s: recreating them requires a backup with --secrets",
+			strings.Join(hashed, ", "))
+	}
+	if secrets && doc.Settings.GetIngress().GetHttps() != nil && doc.Certificates == nil {
+		s.warnf("the backup lacks the certificates of ingress.https: the node cannot decrypt their keys now, or runs an older version; see " +
+			"`doproxy status`, and keep the previous backup")
+	}
+	body, err := s.opts.Format(*doc)
+	if err != nil {
+		return err
+	}
+	certificates, err := config.FormatCertificates(doc.Certificates)
+	if err != nil {
+		return err
+	}
+	now := s.opts.Now()
+	data := slices.Concat([]byte(backupHead(now, st)), body, certificates, config.FormatRecoveryData(doc.RecoveryData))
+	if file == "/dev/stdout" {
+		file = "-" // with nothing after it
+	}
+	if file != "-" {
+		if err := inventory.WriteFile(file, data); err != nil {
+			return s.fail(err, "choose another file with -f, or omit -f to write to standard output")
+		}
+	}
+	if err := s.backedUp(doc, st, now, file, data); err != nil {
+		return err
+	}
+	if _, err := s.opts.Parse(file, data); err != nil {
+		return exitWith(ExitFailed, &wrapped{"the backup was written, but restore would reject it: ", err}, "change the file or the pool")
+	}
+	return nil
+}
+
+// withSecrets returns the names of the pools that have user data or other secrets, and "the webhooks" if these have some.
+func withSecrets(doc *Document) (names []string) {
+	hasSecret := false
+	see := func(_, text string) string {
+		hasSecret = hasSecret || text != ""
+		return text
+	}
+	for _, p := range doc.Pools {
+		hasSecret = false
+		if api.SpecFromProto(p).WithSecrets(see); hasSecret {
+			names = append(names, clean(poolID(p.GetName())))
+		}
+	}
+	hasSecret = false
+	if api.SettingsFromProto(doc.Settings).WithSecrets(see); hasSecret {
+		names = append(names, "the webhooks")
+	}
+	return names
+}
+
+// export reads the settings and pools as they stood at one revision. The last
+// response of the stream has what it says of the cluster.
+func (s *session) export(secrets bool) (doc *Document, last *doproxyv1.ExportResponse, err error) {
+	err = s.Try(s.ctx, client.Retry{Repeat: true, Attempt: 6 * client.AnswerTime}, func(ctx context.Context, _ func()) error {
+		doc = &Document{Settings: &doproxyv1.Settings{}}
+		stream, err := s.Export(ctx, &doproxyv1.ExportRequest{Secrets: secrets, SiteCertificates: secrets, RecoveryData: secrets})
+		for err == nil {
+			var m *doproxyv1.ExportResponse
+			if m, err = stream.Recv(); err != nil {
+				break
+			}
+			last = m
+			switch {
+			case m.GetPool() != nil:
+				doc.Pools = append(doc.Pools, m.GetPool())
+			case m.GetSettings() != nil:
+				doc.Settings = m.GetSettings()
+			case m.GetRecoveryData() != "":
+				doc.RecoveryData = m.GetRecoveryData()
+			case m.GetAcmeAccount() != nil:
+				doc.Certificates = &doproxyv1.RestoreSiteCertificatesRequest{AcmeAccount: m.GetAcmeAccount()}
+			case m.GetSiteCertificate() != nil && doc.Certificates != nil:
+				doc.Certificates.SiteCertificates = append(doc.Certificates.SiteCertificates, m.GetSiteCertificate())
+			default:
+				return s.fail(fmt.Errorf("this version of doproxy does not support objects of kind %q, which %s has", clean(m.GetKind()),
+					clean(nodeID(m.GetNode()))), "use the same doproxy version as that node")
+			}
+		}
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		return err
+	})
+	return doc, last, err
+}
+
+// backedUp shows the backup, or where it is.
+func (s *session) backedUp(doc *Document, st *doproxyv1.ExportResponse, now time.Time, file string, data []byte) (err error) {
+	switch {
+	case s.format == "json":
+		out := struct {
+			Cluster  string            `json:"cluster"`
+			UID      string            `json:"uid"`
+			Time     string            `json:"time"`
+			File     string            `json:"file"`
+			Pools    []json.RawMessage `json:"pools"`
+			Settings json.RawMessage   `json:"settings"`
+		}{st.GetCluster(), st.GetUid(), now.UTC().Format(time.RFC3339), file, protoList(doc.Pools), protoJSON(doc.Settings)}
+		return writeJSON(s.out, out)
+	case file == "-":
+		_, err = s.out.Write(data)
+	default:
+		_, err = fmt.Fprintf(s.out, "Success: saved %s and the settings to %s.\n", countedAs(len(doc.Pools), "pool", "pools"),
+			clean(file))
+	}
+	return err
+}
+
+func backupHead(now time.Time, st *doproxyv1.ExportResponse) string {
+	st = cleaned(st)
+	return fmt.Sprintf(`# Backup of doproxy's pools and settings.
+# cluster: %[1]s
+# uid: %[2]s
+# time: %[3]s
+# Restore it with: doproxy restore -f FILE
+# If the store is permanently lost, first run: doproxy rebuild --from-cloud --uid %[2]s
+backup:
+  cluster: %[4]q
+  uid: %[5]q
+  time: %[3]q
+`, dash(st.GetCluster()), dash(st.GetUid()), now.UTC().Format(time.RFC3339), st.GetCluster(), st.GetUid())
+}
+
+// checkOrigin has a backup of another cluster asked about, also by apply: both would have droplets for the same pools. Without a
+// terminal, it only warns.
+func (s *session) checkOrigin(doc *Document, how *applying) error {
+	from := doc.Backup
+	if from == nil || from.UID == "" {
+		return nil
+	}
+	here, err := s.getStatus(1)
+	if err != nil {
+		return err
+	}
+	if here.GetUid() == "" || here.GetUid() == from.UID {
+		return nil
+	}
+	here = cleaned(here)
+	source := fmt.Sprintf("cluster %s (uid %s)", clean(from.Cluster), clean(from.UID))
+	target := fmt.Sprintf("cluster %s (uid %s)", here.GetCluster(), here.GetUid())
+	s.warnf("this backup is from %s, not from %s: if the original cluster still runs, it keeps its droplets and this one creates "+
+		"duplicates. If its store was lost, adopt its droplets instead: `doproxy rebuild --from-cloud --uid %s`", source, target, clean(from.UID))
+	how.target = fmt.Sprintf(" of %s into %s", source, target)
+	how.ask = how.ask || s.canAsk(how)
+	return nil
+}
+
+func (c *commands) restoreCommand() *cobra.Command {
+	how := applying{question: "Restore", unasked: "add --yes", ask: true}
+	cmd := &cobra.Command{
+		Use: "restore -f FILE", GroupID: groupPools,
+		Short: "Restore pools and settings from a backup",
+		Long: `Show what a backup would change, ask for confirmation, and restore its pools and settings,
+including desired sizes. If any of them changes during the prompt, nothing is restored.
+Pools that are not in the file are left unchanged. The command waits until the restored
+pools are ready; Ctrl-C stops waiting but does not cancel the restore.
+
+A backup with --secrets also has the ACME account and the TLS certificates of ingress.https.
+These are restored first; newer certificates are kept. API tokens, client certificates
+and droplet protection are restored only once, after all load balancers were lost.`,
+		Example: "  doproxy restore -f doproxy-backup.yml --dry-run\n  doproxy restore -f doproxy-backup.yml",
+	}
+	how.flags(cmd)
+	yesFlag(cmd, &how.yes)
+	cmd.RunE = c.run(func(s *session, _ []string) error { return s.applyFile(&how) })
+	return cmd
+}

@@ -1,0 +1,131 @@
+package launch
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"os/user"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// renewTime is how long a certificate must still be valid so that a run keeps it.
+const renewTime = 30 * 24 * time.Hour
+
+var subjectPattern = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?$`)
+
+// subject is whom the certificate names: who runs this.
+func subject() string {
+	if u, err := user.Current(); err == nil && subjectPattern.MatchString(strings.ToLower(u.Username)) {
+		return strings.ToLower(u.Username)
+	}
+	return "launch"
+}
+
+// keepAccess makes a certificate for this machine, unless it has one, and a context with it. The certificate's key is made here, and stays.
+func (l *launcher) keepAccess(ctx context.Context, member *remote) error {
+	name := subject()
+	certificate, key := l.folder.file(name+".crt"), l.folder.file(name+".key")
+	if l.rebuilds || !isValidFor(certificate, renewTime) { // a rebuilt store does not know the old one
+		for _, old := range []string{certificate, key, l.folder.file("ca.crt")} {
+			if err := os.Remove(old); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+		}
+		var issued struct{}
+		if err := l.ask(ctx, member, &issued, "certs", "issue", "--name", name, "--role", "admin", "--out", l.folder.path); err != nil {
+			return fmt.Errorf("cannot issue a client certificate for this machine: %w", err)
+		}
+	}
+	var authority struct {
+		PEM string `json:"certificate_pem"`
+	}
+	if err := l.ask(ctx, member, &authority, "certs", "authority"); err == nil && authority.PEM != "" { // a recovery replaces the CA
+		if err := inventory.WriteFile(l.folder.file("ca.crt"), []byte(authority.PEM)); err != nil {
+			return err
+		}
+	}
+	var servers []string
+	for _, name := range l.machineNames() {
+		if address := l.folder.machine(name).Address; address != "" {
+			servers = append(servers, net.JoinHostPort(address, strconv.Itoa(apiPort)))
+		}
+	}
+	args := []string{
+		"context", "add", l.spec.name, "--replace", "--server", strings.Join(servers, ","),
+		"--ca-file", l.folder.file("ca.crt"), "--cert-file", certificate, "--key-file", key,
+	}
+	if !l.hasCurrentContext(ctx) {
+		args = append(args, "--use")
+	}
+	if _, err := cli.Call(ctx, l.cli, args...); err != nil {
+		return fmt.Errorf("cannot save a context on this machine: %w", err)
+	}
+	return nil
+}
+
+// isValidFor says whether a file has a certificate that is valid for some time yet.
+func isValidFor(file string, left time.Duration) bool {
+	data, err := os.ReadFile(file)
+	if err != nil {
+		return false
+	}
+	block, _ := pem.Decode(data)
+	if block == nil {
+		return false
+	}
+	c, err := x509.ParseCertificate(block.Bytes)
+	return err == nil && time.Until(c.NotAfter) > left
+}
+
+// contextInfo is what `doproxy context list -o json` says of one.
+type contextInfo struct {
+	Name     string  `json:"name"`
+	Current  bool    `json:"current"`
+	CertFile *string `json:"cert_file"`
+}
+
+// contexts returns this user's contexts.
+func (l *launcher) contexts(ctx context.Context) ([]contextInfo, error) {
+	var list struct {
+		Contexts []contextInfo `json:"contexts"`
+	}
+	data, err := cli.Call(ctx, l.cli, "context", "list")
+	if err == nil {
+		err = json.Unmarshal(data, &list)
+	}
+	return list.Contexts, err
+}
+
+// ownContext returns the context of the cluster's name, nil if there is none, and whether launch has made it.
+func (l *launcher) ownContext(ctx context.Context) (found *contextInfo, isOwn bool, err error) {
+	all, err := l.contexts(ctx)
+	if err != nil {
+		return nil, false, err
+	}
+	for i := range all {
+		if all[i].Name == l.spec.name {
+			return &all[i], all[i].CertFile != nil && filepath.Dir(*all[i].CertFile) == l.folder.path, nil
+		}
+	}
+	return nil, false, nil
+}
+
+// hasCurrentContext says whether commands are about a cluster that the user has chosen.
+func (l *launcher) hasCurrentContext(ctx context.Context) bool {
+	all, err := l.contexts(ctx)
+	return err != nil || slices.ContainsFunc(all, func(c contextInfo) bool { return c.Current && c.Name != "local" })
+}

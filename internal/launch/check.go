@@ -1,0 +1,156 @@
+package launch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/cloud/digitalocean"
+	"github.com/doproxy/doproxy/internal/cli"
+)
+
+// checkNotExisting rejects a launch that would begin a cluster although the account has one of this name, which the folder at path does
+// not know.
+func checkNotExisting(name, path string, r *record, s *observed) error {
+	if r.UID != "" {
+		return nil
+	}
+	const otherName = "for a second cluster, choose another --name"
+	var unknown []string
+	for _, d := range s.tagged {
+		if m := r.Machines[d.Name]; isMachine(name, d.Name) && (m == nil || m.FirstKey == "" && m.HostKey == "") {
+			unknown = append(unknown, d.Name)
+		}
+	}
+	if len(unknown) > 0 {
+		slices.Sort(unknown)
+		return refused(fmt.Sprintf("the cluster %s already exists (%s), and this machine does not have its keys; nothing was changed",
+			name, strings.Join(unknown, ", ")),
+			"copy its directory from the machine that launched it to "+path,
+			"if the directory is lost, see docs/disaster-recovery.md#the-cluster-directory-is-lost", otherName)
+	}
+	if r.Founder != "" { // the droplets of its pools may be this launch's own
+		return nil
+	}
+	uids := []string{s.markedUID(name)}
+	if uids[0] == "" && r.Region == "" && s.firewall(name) != nil {
+		uids = s.unmarkedUIDs()
+	}
+	for _, uid := range uids {
+		if n := s.countPooled(uid); n > 0 {
+			return refused(fmt.Sprintf("the cluster %s already exists: it has no load balancers, and %s with the tag %s; nothing was changed",
+				name, counted(n, "droplet"), digitalocean.ClusterTag(uid)), allLostFix, otherName)
+		}
+	}
+	return nil
+}
+
+// checkPlan finds out before anything is made what DigitalOcean would refuse.
+func (l *launcher) checkPlan(ctx context.Context, q *request, p *plan, s *observed) error {
+	for _, address := range l.shared.Settings.Ingress.ReservedIPs {
+		i := slices.IndexFunc(s.reserved, func(ip cloud.ReservedIP) bool { return ip.Address == address })
+		if i < 0 {
+			return refused(fmt.Sprintf("ingress.reserved_ips lists %s, but the account has no such reserved IP", address),
+				"remove it from the file: launch reserves an IP automatically")
+		}
+		if region := s.reserved[i].Region; region != l.spec.template.Region {
+			return refused(fmt.Sprintf("the reserved IP %s is in %s, but the load balancers are in %s", address, region, l.spec.template.Region),
+				"choose --region "+region)
+		}
+	}
+	known, t := l.folder.read(), &l.spec.template
+	isRecorded := t.Size == known.Size && t.Image == known.Image && t.VPC == known.VPC && slices.Equal(t.SSHKeys, known.SSHKeys)
+	if len(p.create) == 0 && isRecorded { // new values are checked now, because later load balancers get them
+		return nil
+	}
+	if q.image == "" {
+		if err := l.replaceWithdrawnImage(ctx); err != nil {
+			return err
+		}
+	}
+	if err := l.checkMachineTemplate(ctx); err != nil || len(p.create) == 0 {
+		return err
+	}
+	pooled := 0
+	if l.isNew && known.Founder == "" {
+		pooled = l.wantedDroplets()
+		if err := l.checkPoolTemplates(ctx); err != nil {
+			return err
+		}
+	}
+	return l.checkDropletLimit(ctx, len(p.create)-len(p.twins), pooled)
+}
+
+// replaceWithdrawnImage switches from a Debian that DigitalOcean no longer offers to the default image, or to the newest Debian
+// if that is withdrawn too.
+func (l *launcher) replaceWithdrawnImage(ctx context.Context) error {
+	t := &l.spec.template
+	if !strings.HasPrefix(t.Image, "debian-") {
+		return nil
+	}
+	current, err := l.account.CurrentImages(ctx, "debian", t.Region)
+	if err != nil || len(current) == 0 || slices.Contains(current, t.Image) {
+		return err
+	}
+	withdrawn := t.Image
+	if t.Image = defaultImage; !slices.Contains(current, defaultImage) {
+		t.Image = current[0]
+	}
+	l.console.Noticef("DigitalOcean no longer offers %s: new load balancers get %s", withdrawn, t.Image)
+	return nil
+}
+
+func (l *launcher) checkMachineTemplate(ctx context.Context) error {
+	faults, err := l.account.CheckTemplate(ctx, l.spec.template)
+	if len(faults) == 0 {
+		return err
+	}
+	var errs []error
+	for _, fault := range faults {
+		flag := strings.ReplaceAll(strings.TrimPrefix(fault.Field, "template."), "ssh_keys", "ssh-key")
+		errs = append(errs, fmt.Errorf("--%s: %s", flag, fault.Message))
+	}
+	return &cli.Failure{Op: op, Err: errors.Join(errs...), Exit: cli.ExitRefused}
+}
+
+// checkPoolTemplates rejects a pool whose first droplets can never be created. A fault that may pass, or that another variant can make
+// up for, is a warning.
+func (l *launcher) checkPoolTemplates(ctx context.Context) error {
+	var errs []error
+	for i := range l.shared.Pools {
+		pool := &l.shared.Pools[i]
+		faults, err := l.account.CheckTemplate(ctx, pool.Template)
+		if len(faults) == 0 && err != nil {
+			return err
+		}
+		for _, fault := range faults {
+			err := fmt.Errorf("pool %s: %s: %s", pool.Name, fault.Field, fault.Message)
+			if fault.Temporary || pool.Desired == 0 || strings.HasPrefix(fault.Field, "template.variants") {
+				l.console.Warnf("%v", err)
+			} else {
+				errs = append(errs, err)
+			}
+		}
+	}
+	if len(errs) > 0 {
+		return &cli.Failure{Op: op, Err: errors.Join(errs...), Exit: cli.ExitRefused}
+	}
+	return nil
+}
+
+// checkDropletLimit rejects a plan that exceeds the account's droplet limit, if the token may read that.
+func (l *launcher) checkDropletLimit(ctx context.Context, machines, pooled int) error {
+	used, limit, err := l.account.DropletQuota(ctx)
+	if err != nil || limit == 0 || used+machines+pooled <= limit {
+		return err
+	}
+	fix := []string{digitalocean.DropletLimitFix}
+	if l.isNew && used+1+pooled <= limit {
+		fix = append(fix, "or try it with one load balancer, without failover: --nodes 1")
+	}
+	return refused(fmt.Sprintf("the launch needs %d more droplets (%s, %d for pools); the account has %d, and its droplet limit is %d",
+		machines+pooled, counted(machines, "load balancer"), pooled, used, limit), fix...)
+}

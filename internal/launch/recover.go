@@ -1,0 +1,227 @@
+package launch
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/internal/cli"
+)
+
+// What a user can do about a cluster that launch cannot repair. None of it releases the site's address.
+const (
+	allLostFix = `to restore the cluster with its droplets and its address, see docs/disaster-recovery.md#all-load-balancers-are-lost`
+	silentFix  = "power on those that are off, run `systemctl start doproxy` where the agent is down, and check that --admin-from admits " +
+		"this machine"
+	noLeaderFix = `see docs/troubleshooting.md#the-store-has-no-leader`
+)
+
+// survey is what the existing load balancers say about the store.
+type survey struct {
+	hasLeader bool
+	// members respond as members of the cluster. silent may be members, and are unreachable or have no running agent.
+	members, silent []string
+	nodes           []string // all that the cluster knows
+}
+
+// surveyStore asks one load balancer after the other until one knows a leader.
+func (l *launcher) surveyStore(ctx context.Context, machines []cloud.Droplet) *survey {
+	found, uid := &survey{}, l.folder.read().UID
+	for _, d := range machines {
+		m := l.folder.machine(d.Name)
+		if m.FirstKey != "" && !m.IsReady { // it was never set up
+			continue
+		}
+		r, err := connect(ctx, l.dial, d.Name, m.Address, l.login, m.HostKey)
+		if err != nil {
+			found.silent = append(found.silent, d.Name)
+			continue
+		}
+		switch s := l.statusOf(ctx, r); {
+		case s != nil && s.UID == uid:
+			found.members = append(found.members, d.Name)
+			found.hasLeader = !m.MustRejoin && l.hasLeader(ctx, r)
+			for _, node := range s.Nodes {
+				found.nodes = append(found.nodes, strings.TrimPrefix(node.Name, "nodes/"))
+			}
+		case m.IsReady && !m.MustRejoin:
+			found.silent = append(found.silent, d.Name)
+		}
+		r.close()
+		if found.hasLeader {
+			break
+		}
+	}
+	slices.Sort(found.nodes)
+	found.nodes = slices.Compact(found.nodes)
+	return found
+}
+
+// hasLeader reports whether a member's store has a leader, which is the one that lists the members.
+func (l *launcher) hasLeader(ctx context.Context, r *remote) bool {
+	return l.ask(ctx, r, &struct{}{}, "cluster", "members", "--timeout", askTime) == nil
+}
+
+// lost returns the cluster's nodes that are no members any more.
+func (s *survey) lost() []string {
+	return slices.DeleteFunc(slices.Clone(s.nodes), func(node string) bool { return slices.Contains(s.members, node) })
+}
+
+// mayElect reports whether the members that respond can be a majority of the voters.
+func (s *survey) mayElect() bool {
+	return len(s.members) > 0 && 2*len(s.lost()) < min(len(s.nodes), maxVoters)
+}
+
+// checkStore finds out whether the existing cluster can take new members. If it has lost its quorum for good, it plans the recovery. That
+// is safe only if every missing member is one of launch's whose droplet is deleted: members that are merely cut off would form a second
+// store. With mayDefer, a cluster that is entirely unreachable is checked again after the firewall has changed.
+func (l *launcher) checkStore(ctx context.Context, p *plan, mayDefer bool) error {
+	known := l.folder.read()
+	if p.rebuilds = known.IsRebuilding; p.rebuilds { // an earlier run was interrupted
+		return nil
+	}
+	missing := missingMembers(&known, p.keep)
+	s := l.surveyStore(ctx, p.keep)
+	if s.hasLeader && len(missing) > 0 && sleep(ctx, 2*l.poll) == nil { // a leader steps down only a moment after it has lost its quorum
+		s = l.surveyStore(ctx, p.keep)
+	}
+	for deadline := time.Now().Add(l.settle / 4); !s.hasLeader && s.mayElect() && time.Now().Before(deadline) && l.pause(ctx) == nil; {
+		s = l.surveyStore(ctx, p.keep)
+	}
+	if !s.hasLeader {
+		if err := l.checkDeleted(ctx, missing); err != nil {
+			return err
+		}
+	}
+	switch isUnreachable := len(s.members) == 0 && len(s.silent) > 0; {
+	case s.hasLeader || ctx.Err() != nil:
+		return ctx.Err()
+	case isUnreachable && (mayDefer || len(p.create) == 0): // they may be rebooting, which the launch waits for
+		p.isStoreUnchecked = mayDefer
+		return nil
+	case len(s.silent) > 0:
+		return refused(fmt.Sprintf("no leader of the store was found, and there is no response from %s; nothing was created",
+			strings.Join(s.silent, ", ")), silentFix,
+			"if one is permanently lost, delete its droplet and run this command again to replace it and, if necessary, recover the store")
+	case len(s.members) == 0:
+		return l.planRebuild(ctx, p, &known)
+	case s.mayElect():
+		return refused("the store has no leader, although most load balancers respond; nothing was created", noLeaderFix)
+	}
+	if others := slices.DeleteFunc(s.lost(), func(node string) bool { return isMachine(l.spec.name, node) }); len(others) > 0 {
+		return refused(fmt.Sprintf("the store has no leader, and launch cannot tell whether %s still run; nothing was created",
+			strings.Join(others, ", ")), noLeaderFix,
+			"if they are permanently lost, run on "+s.members[0]+": `systemctl stop doproxy`, `doproxy cluster recover --yes`, "+
+				"`systemctl start doproxy`; then run this command again")
+	}
+	p.recoverFrom = s.members
+	return nil
+}
+
+// missingMembers returns the machines that were set up and are not among the cluster's droplets.
+func missingMembers(r *record, droplets []cloud.Droplet) map[string]*machineRecord {
+	missing := maps.Clone(r.Machines)
+	maps.DeleteFunc(missing, func(_ string, m *machineRecord) bool { return !m.IsReady || slices.Contains(ids(droplets), m.Droplet) })
+	return missing
+}
+
+// checkDeleted fails if a missing member's droplet has only lost its tag. The firewall then cuts it off, but it still runs.
+func (l *launcher) checkDeleted(ctx context.Context, missing map[string]*machineRecord) error {
+	var untagged []string
+	for _, name := range slices.Sorted(maps.Keys(missing)) {
+		if _, err := l.account.Droplet(ctx, missing[name].Droplet); err == nil {
+			untagged = append(untagged, name)
+		} else if !errors.Is(err, cloud.ErrNotFound) {
+			return err
+		}
+	}
+	if len(untagged) == 0 {
+		return nil
+	}
+	tag := tagOf(l.spec.name)
+	return refused(fmt.Sprintf("no leader of the store was found, and the tag %s is missing from %s; nothing was created",
+		tag, strings.Join(untagged, ", ")), "restore it: `doctl compute droplet tag "+strings.Join(untagged, " ")+" --tag-name "+tag+"`")
+}
+
+// restoreStore carries out the recovery that the plan has, if any.
+func (l *launcher) restoreStore(ctx context.Context, p *plan) error {
+	if p.isStoreUnchecked {
+		if err := l.checkStore(ctx, p, false); err != nil {
+			return err
+		}
+		if len(p.recoverFrom) > 0 || p.rebuilds {
+			return refused("the load balancers are reachable now, and the store needs a recovery, which the plan did not show")
+		}
+	}
+	if len(p.recoverFrom) == 0 {
+		return nil
+	}
+	const place = "recovery"
+	l.steps.Set(place, "finding the latest copy of the store")
+	name, err := l.recoverStore(ctx, p.recoverFrom)
+	if err != nil {
+		l.steps.Failed(place, explain(err))
+		return fmt.Errorf("recovering the store: %w", err)
+	}
+	l.steps.Done(place, "the store continues from "+name)
+	return nil
+}
+
+// whileStopped runs a command while the agent is stopped, and starts the agent again even if the connection ends. HAProxy keeps serving.
+func whileStopped(command string) string {
+	return "trap '' HUP PIPE; systemctl stop doproxy || exit; " + command + "; code=$?; systemctl start doproxy || exit; exit $code"
+}
+
+// recoverStore makes the survivor with the latest log the only member of the store, and returns its name. The others join again later.
+func (l *launcher) recoverStore(ctx context.Context, survivors []string) (string, error) {
+	var (
+		best *remote
+		log  cli.Recovery
+	)
+	for _, name := range survivors {
+		r, err := l.connectMachine(ctx, name)
+		if err != nil {
+			return "", fmt.Errorf("%s: %w", name, err)
+		}
+		defer r.close()
+		var has cli.Recovery
+		out, err := r.run(ctx, whileStopped("doproxy cluster recover -o json"), nil, nil)
+		if err == nil {
+			err = json.Unmarshal([]byte(out), &has)
+		}
+		if err != nil {
+			return "", fmt.Errorf("%s: %w", name, err)
+		}
+		if best == nil || cmp.Or(cmp.Compare(has.Term, log.Term), cmp.Compare(has.Index, log.Index)) > 0 {
+			best, log = r, has
+		}
+	}
+	if err := l.folder.change(func(k *record) {
+		for _, name := range survivors {
+			k.Machines[name].MustRejoin = name != best.name
+		}
+	}); err != nil {
+		return "", err
+	}
+	// The node's own program recovers, and older versions leave the files that they write to root.
+	dir := "'" + strings.ReplaceAll(log.Dir, "'", `'\''`) + "'"
+	if _, err := best.run(ctx, whileStopped("doproxy cluster recover --yes && chown -R --reference="+dir+" "+dir), nil, nil); err != nil {
+		return "", fmt.Errorf("%s: %w", best.name, err)
+	}
+	for deadline := time.Now().Add(answerTime); !l.hasLeader(ctx, best); {
+		if time.Now().After(deadline) {
+			return "", errors.New(best.name + " did not become leader of the recovered store: see `journalctl -u doproxy` on that node")
+		}
+		if err := l.pause(ctx); err != nil {
+			return "", err
+		}
+	}
+	return best.name, nil
+}

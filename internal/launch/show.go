@@ -1,0 +1,151 @@
+package launch
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/internal/cli"
+)
+
+// showPlan shows what is to be made, and what it costs.
+func (l *launcher) showPlan(p *plan) {
+	t, rows := &l.spec.template, [][]string{}
+	if len(p.recoverFrom) > 0 {
+		rows = append(rows, []string{"recovery", "recover the store from " + strings.Join(p.recoverFrom, " or ") +
+			": most load balancers are lost, and so are changes that only they had"})
+	}
+	if p.rebuilds {
+		rows = append(rows, []string{"recovery", "initialize a new store and adopt the pools' droplets: all load balancers are lost"})
+	}
+	if n := len(p.create); n > 0 {
+		rows = append(rows, []string{counted(n, "droplet"), fmt.Sprintf("%s (%s, %s)", strings.Join(p.create, ", "), t.Size, t.Image)})
+	}
+	if p.firewall != nil {
+		rows = append(rows, []string{"firewall", firewallText(p)})
+	}
+	if p.address.IsValid() {
+		rows = append(rows, []string{"reserved IP", p.address.String() + ", left over from an earlier cluster with this name"})
+	}
+	if p.reserve {
+		rows = append(rows, []string{"reserved IP", "one, free while assigned to a load balancer"})
+	}
+	for _, d := range p.twins {
+		rows = append(rows, []string{"delete", fmt.Sprintf("droplet %d, an unused duplicate of %s", d.ID, d.Name)})
+	}
+	if len(p.keep) > 0 {
+		l.console.Printf("%s has %s: %s.\n", l.spec.name, counted(len(p.keep), "load balancer"), strings.Join(names(p.keep), ", "))
+	}
+	if len(p.otherAdmins) > 0 {
+		l.console.Warnf("firewall rules that launch did not create still admit %s to SSH or the API", strings.Join(p.otherAdmins, ", "))
+	}
+	if len(rows) == 0 {
+		l.console.Printf("Nothing to create.\n")
+		return
+	}
+	l.console.Printf("To be created in %s:\n", t.Region)
+	l.console.Table(nil, rows)
+	switch {
+	case !p.isPriced:
+		l.console.Printf("The price of %s is not known.\n", t.Size)
+	case p.before > 0 && p.after != p.before:
+		l.console.Printf("The load balancers cost %s (previously %s).\n", cli.Cost(p.after), cli.Cost(p.before))
+	case p.after != p.before:
+		l.console.Printf("This costs %s.\n", cli.Cost(p.after))
+	}
+	if n := l.wantedDroplets(); n > 0 && l.folder.read().UID == "" {
+		l.console.Printf("The file's pools start with %s, billed separately.\n", counted(n, "droplet"))
+	}
+	for _, d := range p.strangers {
+		l.console.Warnf("droplet %s has the tag %s but was not created by launch: ignoring it", d.Name, tagOf(l.spec.name))
+	}
+	if n := len(p.keep) + len(p.create); n%2 == 0 {
+		l.console.Warnf("%d load balancers tolerate the loss of only %d: use 3 or 5", n, (n-1)/2)
+	}
+}
+
+// firewallText describes the firewall as the plan leaves it.
+func firewallText(p *plan) string {
+	verb := "new"
+	if p.firewall.ID != "" {
+		verb = "changed"
+	}
+	var open []string
+	for _, r := range p.firewall.Rules {
+		if r.Deny || len(r.From) == 0 || r.Protocol != "tcp" {
+			continue
+		}
+		from := " from " + strings.Join(r.From, ", ")
+		if isSameNetworks(r.From, anywhere) {
+			from = ""
+		}
+		open = append(open, r.Ports+from)
+	}
+	return fmt.Sprintf("%s, %s; open: TCP %s; all ports between load balancers", p.firewall.Name, verb, strings.Join(open, ", "))
+}
+
+// wantedDroplets is how many droplets the pools of the file begin with.
+func (l *launcher) wantedDroplets() (n int) {
+	for i := range l.shared.Pools {
+		n += l.shared.Pools[i].Desired
+	}
+	return n
+}
+
+func names(droplets []cloud.Droplet) []string {
+	all := make([]string, len(droplets))
+	for i := range droplets {
+		all[i] = droplets[i].Name
+	}
+	return all
+}
+
+func counted(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return strconv.Itoa(n) + " " + noun + "s"
+}
+
+// planOutcome is a dry run in the form of -o json.
+type planOutcome struct {
+	DryRun     bool     `json:"dry_run"`
+	Name       string   `json:"name"`
+	Region     string   `json:"region"`
+	Size       string   `json:"size"`
+	Image      string   `json:"image"`
+	Keep       []string `json:"keep"`
+	Create     []string `json:"create"`
+	Firewall   bool     `json:"changes_firewall"`
+	ReservedIP bool     `json:"reserves_ip"`
+	Recovers   bool     `json:"recovers_store"`
+	Before     int64    `json:"cost_hourly_before_micros"`
+	After      int64    `json:"cost_hourly_after_micros"`
+}
+
+func (l *launcher) planJSON(p *plan) planOutcome {
+	t := &l.spec.template
+	return planOutcome{
+		DryRun: true, Name: l.spec.name, Region: t.Region, Size: t.Size, Image: t.Image,
+		Keep: names(p.keep), Create: append([]string{}, p.create...), Firewall: p.firewall != nil, ReservedIP: p.reserve,
+		Recovers: len(p.recoverFrom) > 0 || p.rebuilds, Before: int64(p.before), After: int64(p.after),
+	}
+}
+
+// showOutcome ends with the address to open.
+func (l *launcher) showOutcome(out *outcome) {
+	l.console.Printf("%s is up, with %s in %s.\n\n  %s\n\n",
+		out.Name, counted(len(out.Nodes), "load balancer"), l.spec.template.Region, out.URL)
+	if l.rebuilds {
+		l.console.Printf("It has adopted the droplets, but not their pools' settings or certificates. Restore them now:\n"+
+			"  doproxy --context %s restore -f backup.yml\n", out.Context)
+	} else if len(l.shared.Pools) == 0 && !l.hasPools {
+		l.console.Printf("It has no pools yet, so it responds with 503. Create one:\n  doproxy --context %s apply -f pools.yml\n", out.Context)
+	}
+	l.console.Printf("Check its status:\n  doproxy --context %s status\n", out.Context)
+	if len(l.folder.read().SSHKeys) == 0 {
+		l.console.Printf("Log in:\n  ssh -i %s -o UserKnownHostsFile=%s root@%s\n", l.folder.file(loginKeyFile), l.folder.file("known_hosts"),
+			out.Nodes[0].Address)
+	}
+}

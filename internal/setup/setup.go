@@ -1,0 +1,285 @@
+package setup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/agent"
+	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/inventory/raft"
+)
+
+const op = "setup"
+
+// setup makes this machine a load balancer.
+type setup struct {
+	options
+	cmd  *cobra.Command
+	opts cli.Options
+
+	console *cli.Console
+	steps   *cli.Steps
+	place   string // this machine's name, in the display
+
+	// What the node is configured with: file is nil if the one in place stays, and binds are where HAProxy is to take clients by it.
+	file      []byte
+	binds     []string
+	cloud     string // URL of DigitalOcean's API; empty for the default
+	metadata  string // URL of the metadata service; empty for the script's default
+	token     string // DigitalOcean's; empty if the one in place stays
+	joinToken string
+	// document is what the cluster gets: a file of `doproxy apply`, or empty.
+	document string
+}
+
+func newSetup(cmd *cobra.Command, opts cli.Options, o options) *setup {
+	return &setup{options: o, cmd: cmd, opts: opts}
+}
+
+func (s *setup) run(ctx context.Context) (err error) {
+	if s.console, err = cli.NewConsole(s.cmd, s.opts); err != nil {
+		return err
+	}
+	defer func() { err = s.console.End(err) }()
+	if err := s.prepare(ctx); err != nil {
+		return err
+	}
+	// The agent's user must reach the program and the directories that are created here. Secrets get their modes explicitly.
+	defer syscall.Umask(syscall.Umask(0o022))
+	host, _ := os.Hostname()
+	s.place = cmp.Or(s.node, host)
+	s.steps = s.console.Steps("Setting up this machine")
+	for _, step := range []struct {
+		doing string
+		do    func(context.Context) error
+	}{
+		{"installing", s.install},
+		{"writing its configuration", s.configure},
+		{"starting HAProxy with sockets for the agent", s.startHAProxy},
+		{"starting the agent", s.startAgent},
+	} {
+		s.steps.Set(s.place, step.doing)
+		if err := step.do(ctx); err != nil {
+			return s.failed(step.doing, err)
+		}
+	}
+	s.steps.Done(s.place, "the agent is running")
+	s.steps.Close()
+	return s.enter(ctx)
+}
+
+// failed ends the display, and says what was being done.
+func (s *setup) failed(doing string, err error) error {
+	s.steps.Failed(s.place, doing)
+	s.steps.Close()
+	if f := (*cli.Failure)(nil); errors.As(err, &f) {
+		return err
+	}
+	return &cli.Failure{Op: op + ": " + doing, Err: err,
+		Fix: []string{"fix the problem, then run `doproxy setup` again to resume"}}
+}
+
+func refuse(fix, format string, args ...any) error {
+	return &cli.Failure{Op: op, Err: fmt.Errorf(format, args...), Exit: cli.ExitRefused, Fix: []string{fix}}
+}
+
+// checkSystem refuses what is no machine for this.
+func checkSystem(op string) error {
+	if os.Geteuid() != 0 {
+		return &cli.Failure{Op: op, Err: errors.New("this command changes the machine and needs root"), Exit: cli.ExitDenied,
+			Fix: []string{"run `sudo doproxy " + op + "`"}}
+	}
+	if !exists("/run/systemd/system") {
+		return &cli.Failure{Op: op, Err: errors.New("this machine has no systemd"), Exit: cli.ExitRefused,
+			Fix: []string{"use Debian 12 or later, or Ubuntu 24.04 or later"}}
+	}
+	return nil
+}
+
+// prepare reads everything, asks for what is missing, and changes nothing.
+func (s *setup) prepare(ctx context.Context) error {
+	if err := checkSystem(op); err != nil {
+		return err
+	}
+	if s.join && (s.options.file != "" || s.api || s.tokenFile != "" || s.force) {
+		return &cli.Failure{Op: op, Exit: cli.ExitUsage,
+			Err: errors.New("--join uses the cluster's settings: omit FILE, --api, --force and the token file")}
+	}
+	served := haproxyConfig
+	if exists(dropIn) {
+		served = agentConfig
+	}
+	content, err := os.ReadFile(served)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if servesClients(content) && !s.yes {
+		s.console.Warnf("HAProxy is already serving with %s. The cluster's pools replace that configuration; `doproxy leave` restores it", served)
+		if err := s.console.Agree(op, "Let doproxy take over?", "add --yes to let doproxy take over"); err != nil {
+			return err
+		}
+	}
+	if s.join {
+		err = s.readCluster(ctx)
+	} else {
+		err = s.readFile()
+	}
+	if err == nil {
+		err = s.checkToken(ctx)
+	}
+	if err != nil || servesClients(content) || haproxy.IsOwnFile(content) {
+		return err
+	}
+	return checkPorts(ctx, s.binds)
+}
+
+// isMember says whether this node belongs to a store already, because setup runs again.
+func isMember() bool {
+	cfg, err := config.Load(configFile, os.LookupEnv)
+	if err != nil {
+		return false
+	}
+	member, err := raft.HasMember(agent.RaftDir(cfg))
+	return err == nil && member
+}
+
+// install puts the programs and units in place that no package brought.
+func (s *setup) install(ctx context.Context) error {
+	var missing []string
+	if !filepath.IsAbs(haproxy.FindBinary()) {
+		missing = append(missing, "haproxy")
+	}
+	if !hasCurl() {
+		missing = append(missing, "curl")
+	}
+	if len(missing) > 0 {
+		s.steps.Set(s.place, "installing "+strings.Join(missing, " and ")+", as soon as cloud-init has finished and apt is free")
+		if err := runScript(ctx, nil, "install-packages", missing...); err != nil {
+			return err
+		}
+	}
+	return installProgram()
+}
+
+func hasCurl() bool {
+	_, err := exec.LookPath("curl")
+	return err == nil
+}
+
+// configure writes the node's files, and has doproxy-node-setup add what is the machine's own.
+func (s *setup) configure(ctx context.Context) error {
+	if s.token != "" {
+		if _, err := write(tokenFile, []byte(s.token+"\n"), 0o600); err != nil {
+			return err
+		}
+	}
+	if s.file != nil {
+		if before, err := os.ReadFile(configFile); err == nil && !bytes.HasPrefix(before, []byte(fileHead)) { // somebody wrote it by hand
+			if _, err := write(configFile+".former", before, 0o600); err != nil {
+				return err
+			}
+		}
+		if _, err := write(configFile, s.file, 0o600); err != nil {
+			return err
+		}
+	}
+	var args []string
+	if s.node != "" {
+		args = append(args, "--node", s.node)
+	}
+	for _, address := range s.reservedIPv6 {
+		args = append(args, "--reserved-ipv6", address)
+	}
+	if s.reservedOnly {
+		args = append(args, "--reserved-only")
+	}
+	var env []string
+	if s.metadata != "" && os.Getenv("METADATA_URL") == "" {
+		env = append(env, "METADATA_URL="+s.metadata)
+	}
+	return runScript(ctx, env, "doproxy-node-setup", args...)
+}
+
+func (s *setup) startAgent(ctx context.Context) error {
+	if out, err := output(ctx, nil, program, "agent", "--check", "--config", configFile); err != nil {
+		return &cli.Failure{Op: op, Err: errors.New("the configuration is invalid:\n" + out), Exit: cli.ExitUsage}
+	}
+	if err := run(ctx, "systemctl", "daemon-reload"); err != nil {
+		return err
+	}
+	if err := run(ctx, "systemctl", "enable", "--quiet", "doproxy"); err != nil {
+		return err
+	}
+	return run(ctx, "systemctl", "restart", "doproxy")
+}
+
+// enter begins the cluster or joins it, gives it what FILE has for it, and waits until HAProxy answers.
+func (s *setup) enter(ctx context.Context) error {
+	cfg, err := config.Load(configFile, os.LookupEnv)
+	if err != nil {
+		return err
+	}
+	out, errs := s.cmd.OutOrStdout(), s.cmd.ErrOrStderr()
+	if s.console.IsJSON() {
+		out = io.Discard
+	}
+	switch {
+	case cfg.Store != config.StoreRaft || isMember():
+	case s.join:
+		s.console.Noticef("joining the cluster: the other load balancers must reach this one at %s", cfg.Raft.Address)
+		err = doproxy(ctx, cfg, strings.NewReader(s.joinToken+"\n"), out, errs, "cluster", "join", "-")
+	default:
+		err = doproxy(ctx, cfg, nil, io.Discard, errs, "cluster", "init", "--force="+strconv.FormatBool(s.force))
+	}
+	if err == nil && s.document != "" {
+		err = doproxy(ctx, cfg, nil, out, errs, "apply", "--at-once", "--no-wait="+strconv.FormatBool(s.noWait), "-f", s.document)
+	}
+	if err != nil {
+		return err
+	}
+	address, err := s.awaitHAProxy(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	return s.finish(cfg, address)
+}
+
+// finish says what was done, and how the next machine is added.
+func (s *setup) finish(cfg *config.Config, address string) error {
+	next := "doproxy setup --join"
+	if cfg.Store != config.StoreRaft {
+		next = "doproxy setup " + cmp.Or(s.options.file, "doproxy.yml")
+	}
+	if s.console.IsJSON() {
+		return s.console.JSON(map[string]any{"node": cfg.Node, "address": address, "next": next})
+	}
+	s.console.Printf("%s is a load balancer: HAProxy listens on %s.\n", cfg.Node, address)
+	switch {
+	case s.join:
+	case cfg.Store != config.StoreRaft:
+		s.console.Printf("On the next machine, run: %s\n", next)
+	default:
+		if s.document == "" && len(cfg.Pools) == 0 {
+			s.console.Printf("It has no pools yet: define one and run `doproxy apply -f pool.yml` (docs/pools.md).\n")
+		}
+		s.console.Printf("Add two more for high availability. On each, "+
+			"run this and enter a token from `doproxy cluster token` on this node:\n  %s\n",
+			next)
+	}
+	return nil
+}

@@ -1,0 +1,96 @@
+package webui
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"html/template"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/view"
+)
+
+// words are what the templates call. Nothing here returns template.HTML: all that comes from the cluster is escaped.
+var words = template.FuncMap{
+	"id": view.ID, "money": view.Money, "monthly": view.Monthly, "prose": prose, "sentence": sentence,
+	"count":  view.Count[int32],
+	"number": func(n int32) string { return view.Number(int64(n)) },
+	"state":  view.NodeState,
+	"heldUp": view.HeldUp,
+	"ago":    func(t time.Time) string { return view.Ago(time.Now(), t) },
+	"stamp":  func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
+	"clock":  clock,
+	"path":   path,
+	"list":   func(all ...any) []any { return all },
+}
+
+// path is where the page shows a resource such as "pools/web"; the cluster if it has no name.
+func path(name string) string {
+	switch {
+	case name == "":
+		return "./"
+	case strings.HasPrefix(name, "nodes/"):
+		return "balancers"
+	}
+	return name
+}
+
+// clock writes a moment for browsers without the script, which writes it in the browser's own zone.
+func clock(t time.Time) string { return t.UTC().Format("15:04:05 UTC") }
+
+// span is a part of a text, as code if it stood between backticks.
+type span struct {
+	Text string
+	Code bool
+}
+
+// prose splits a text of doproxy's, such as "run `doproxy resume`".
+func prose(text string) (spans []span) {
+	for i, part := range strings.Split(text, "`") {
+		if part != "" {
+			spans = append(spans, span{part, i%2 == 1})
+		}
+	}
+	return spans
+}
+
+// sentence begins with a capital, unless the text begins with a name.
+func sentence(text string) string {
+	first, _, _ := strings.Cut(text, " ")
+	if text == "" || strings.ContainsAny(first, "-.`0123456789") {
+		return text
+	}
+	return strings.ToUpper(text[:1]) + text[1:]
+}
+
+var templates = sync.OnceValue(func() map[string]*template.Template {
+	all := map[string]*template.Template{}
+	for _, name := range []string{"overview", "pool", "balancers", "events", "change", "login", "problem"} {
+		all[name] = template.Must(template.New("frame.html").Funcs(words).ParseFS(embedded, "files/frame.html", "files/"+name+".html"))
+	}
+	return all
+})
+
+// render answers with a view. r, if not nil, may say what the browser has already.
+func (p *Page) render(w http.ResponseWriter, r *http.Request, code int, name string, data any) {
+	var b bytes.Buffer
+	if err := templates()[name].Execute(&b, data); err != nil {
+		p.Logger.Error("cannot render the web UI", "view", name, "error", err)
+		http.Error(w, "cannot render the web UI: see the node's log", http.StatusInternalServerError)
+		return
+	}
+	sum := sha256.Sum256(b.Bytes())
+	tag := fmt.Sprintf("%q", hex.EncodeToString(sum[:12]))
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	w.Header().Set("ETag", tag)
+	if r != nil && code == http.StatusOK && r.Header.Get("If-None-Match") == tag {
+		w.WriteHeader(http.StatusNotModified)
+		return
+	}
+	w.WriteHeader(code)
+	_, _ = w.Write(b.Bytes()) // the browser may have gone
+}

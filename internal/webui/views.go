@@ -1,0 +1,380 @@
+package webui
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/view"
+	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+// cluster is what every view is made of.
+type cluster struct {
+	Head         head
+	Me           *pb.Identity
+	Status       *pb.GetStatusResponse
+	Certificates []*pb.SiteCertificate
+	Findings     []view.Finding
+	Work         []*pb.Operation // that is under way
+}
+
+// load asks for what all views need; events is how many of the last ones.
+func (p *Page) load(r *http.Request, conn grpc.ClientConnInterface, at string, events int32) (c cluster, err error) {
+	me, err := pb.NewAccessServiceClient(conn).GetIdentity(r.Context(), &pb.GetIdentityRequest{})
+	if err != nil {
+		return c, err
+	}
+	service := pb.NewClusterServiceClient(conn)
+	if c.Status, err = service.GetStatus(r.Context(), &pb.GetStatusRequest{Events: events}); err != nil {
+		return c, err
+	}
+	certificates, err := service.ListSiteCertificates(r.Context(), &pb.ListSiteCertificatesRequest{})
+	if err != nil {
+		return c, err
+	}
+	c.Certificates = certificates.GetCertificates()
+	work, err := pb.NewOperationServiceClient(conn).ListOperations(r.Context(), &pb.ListOperationsRequest{})
+	if err != nil {
+		return c, err
+	}
+	c.Work = work.GetOperations()
+	c.Findings = view.Findings(p.Now(), c.Status, c.Certificates)
+	c.Head, c.Me = p.head(r, ""), me
+	c.Head.At, c.Head.Who = at, view.Identity(me)
+	return c, nil
+}
+
+// overview is the first page.
+type overview struct {
+	cluster
+	Verdict verdict
+	Offers  []offer // beside the remedies
+	Cost    int64
+	Pools   []poolCard
+	Brief   []poolCard // there are many, and these are well: a line each is enough
+	Events  view.Table
+}
+
+// verdict is the answer to the first question: is all well?
+type verdict struct {
+	Tone        view.Tone
+	Short, Long string
+}
+
+type poolCard struct {
+	*pb.Pool
+	ID         string
+	State      view.Cell
+	Dots       []dot
+	Each       int32 // droplets that one dot stands for
+	Autoscaler string
+	Chart      *chart
+}
+
+// dot is one droplet, or a few like ones.
+type dot struct {
+	Kind string // serving, down, starting or leaving
+}
+
+const (
+	maxDots  = 60
+	maxCards = 6
+)
+
+func (p *Page) overview(r *http.Request, conn grpc.ClientConnInterface) (any, error) {
+	c, err := p.load(r, conn, "./", 60)
+	if err != nil {
+		return nil, err
+	}
+	o := overview{cluster: c, Verdict: judge(c), Cost: max(c.Status.GetCostHourlyMicros(), c.Status.GetUsage().GetCostHourlyMicros()),
+		Events: latest(c.Status.GetEvents())}
+	o.Head.Title = o.Verdict.Short
+	if c.Status.GetPause() == nil {
+		o.Offers = c.offers("", "pause")
+	}
+	for _, pool := range c.Status.GetPools() {
+		card := p.card(pool, time.Hour, nil)
+		if len(c.Status.GetPools()) > maxCards && card.State.Tone == view.Good && pool.GetActiveRollout() == nil {
+			o.Brief = append(o.Brief, card)
+		} else {
+			o.Pools = append(o.Pools, card)
+		}
+	}
+	return o, nil
+}
+
+// card shows a pool with its size over a time; changes are those of its autoscaler.
+func (p *Page) card(pool *pb.Pool, span time.Duration, changes []*pb.ScalingDecision) poolCard {
+	card := poolCard{Pool: pool, ID: view.ID(pool.GetName()), State: view.PoolState(pool), Autoscaler: view.AutoscalerText(pool),
+		Chart: newChart(append(p.history.since(p.Now().Add(-span), pool.GetName(), changes), momentOf(p.Now(), pool)))}
+	all := pool.GetServing() + pool.GetStarting() + pool.GetLeaving()
+	card.Each = max(1, (all+maxDots-1)/maxDots)
+	for _, part := range []struct {
+		kind string
+		n    int32
+	}{{"serving", pool.GetServing() - pool.GetUnhealthy()}, {"down", pool.GetUnhealthy()}, {"starting", pool.GetStarting()},
+		{"leaving", pool.GetLeaving()}} {
+		for range (part.n + card.Each - 1) / card.Each {
+			card.Dots = append(card.Dots, dot{part.kind})
+		}
+	}
+	return card
+}
+
+// judge says in a few words how the cluster is, and in a sentence what it does.
+func judge(c cluster) verdict {
+	var serving, starting, leaving int32
+	for _, p := range c.Status.GetPools() {
+		serving, starting, leaving = serving+p.GetServing()-p.GetUnhealthy(), starting+p.GetStarting(), leaving+p.GetLeaving()
+	}
+	balancers := 0
+	for _, n := range c.Status.GetNodes() {
+		if view.NodeState(n).Tone == view.Good {
+			balancers++
+		}
+	}
+	verb := " distribute"
+	if balancers == 1 {
+		verb = " distributes"
+	}
+	v := verdict{Tone: view.Good, Short: "Healthy",
+		Long: view.Count(balancers, "load balancer") + verb + " traffic across " + view.Count(serving, "droplet") + "."}
+	if starting > 0 {
+		v.Long += " Starting: " + view.Number(int64(starting)) + "."
+	}
+	if leaving > 0 {
+		v.Long += " Being removed: " + view.Number(int64(leaving)) + "."
+	}
+	isQuiet := func(f view.Finding) bool { return f.Tone == view.Quiet }
+	if n := len(slices.DeleteFunc(slices.Clone(c.Findings), isQuiet)); n > 0 {
+		v.Tone, v.Short = view.Warn, view.Count(n, "warning")+" to review"
+		if c.Findings[0].Tone == view.Bad {
+			v.Tone, v.Short = view.Bad, "Needs attention"
+		}
+	}
+	return v
+}
+
+func eventTable(events []*pb.Event) view.Table {
+	events = slices.Clone(events)
+	slices.Reverse(events) // the newest first
+	return view.NewTable(events, (*pb.Event).GetId, view.EventColumns)
+}
+
+// latest has the last events, like ones in one row. Of a droplet's way it has where that ends.
+func latest(events []*pb.Event) view.Table {
+	const most, longest = 10, 160
+	steps := []inventory.EventType{fleet.EventDropletRequested, fleet.EventDropletBooting, fleet.EventDropletDraining,
+		fleet.EventDropletDeleting}
+	events = slices.DeleteFunc(slices.Clone(events), func(e *pb.Event) bool {
+		return slices.Contains(steps, inventory.EventType(e.GetType()))
+	})
+	t := eventTable(view.Together(events))
+	t.Rows = t.Rows[:min(most, len(t.Rows))]
+	for _, row := range t.Rows {
+		if what := &row.Cells[len(row.Cells)-1]; len(what.Text) > longest {
+			what.Text = strings.ToValidUTF8(what.Text[:longest], "") + " …"
+		}
+	}
+	return t
+}
+
+// poolView is one pool with its droplets.
+type poolView struct {
+	cluster
+	poolCard
+	Own                        []view.Finding
+	Span                       string // "day"; an hour otherwise
+	Overrides                  []*pb.SizeOverride
+	Rollout                    *pb.Rollout
+	Measures, Samples, Changes view.Table
+	Droplets, Events           view.Table
+	More                       bool // there are more droplets than the table has
+	MayScale                   bool
+	Offers, RolloutOffers      []offer
+}
+
+const maxDroplets = 200
+
+func (p *Page) pool(r *http.Request, conn grpc.ClientConnInterface) (any, error) {
+	c, err := p.load(r, conn, "pools", 1)
+	if err != nil {
+		return nil, err
+	}
+	name := api.PoolName(r.PathValue("pool"))
+	pools := pb.NewPoolServiceClient(conn)
+	pool, err := pools.GetPool(r.Context(), &pb.GetPoolRequest{Name: name})
+	if err != nil {
+		return nil, err
+	}
+	autoscaler := &pb.Autoscaler{}
+	if pool.GetAutoscaling() != nil {
+		if autoscaler, err = pools.GetAutoscaler(r.Context(), &pb.GetAutoscalerRequest{Name: api.AutoscalerName(view.ID(name))}); err != nil {
+			return nil, err
+		}
+	}
+	v := poolView{cluster: c, Span: r.FormValue("span"), Rollout: pool.GetActiveRollout(), Overrides: pool.GetOverrides()}
+	span := time.Hour
+	if v.Span == "day" {
+		span = 24 * time.Hour
+	}
+	v.poolCard = p.card(pool, span, autoscaler.GetChanges())
+	v.Work = slices.DeleteFunc(v.Work, func(o *pb.Operation) bool { return o.GetTarget() != name })
+	v.Head.Title, v.MayScale = v.ID, c.may("scale", name)
+	if pool.GetPause() == nil {
+		v.Offers = c.offers(name, "pause-pool")
+	}
+	v.RolloutOffers = c.offers(name, rolloutActions(v.Rollout)...)
+	for _, f := range c.Findings {
+		if f.About == name {
+			v.Own = append(v.Own, f)
+		}
+	}
+	if len(v.Own) > 0 {
+		v.State.Tone = v.Own[0].Tone
+	}
+	droplets, err := pb.NewDropletServiceClient(conn).ListDroplets(r.Context(), &pb.ListDropletsRequest{Parent: name, PageSize: maxDroplets})
+	if err != nil {
+		return nil, err
+	}
+	isOfAll := func(c view.Column[*pb.Droplet]) bool { return c.Head == "Pool" }
+	columns := slices.DeleteFunc(view.DropletColumns(droplets.GetDroplets()), isOfAll)
+	v.Droplets = view.NewTable(droplets.GetDroplets(), (*pb.Droplet).GetHostname, columns)
+	v.Own = append(v.Own, view.DropletFindings(droplets.GetDroplets(), c.Status.GetPools())...)
+	v.More = droplets.GetNextPageToken() != ""
+	v.Measures = view.NewTable(v.Rollout.GetAnalysis().GetMeasures(), (*pb.CanaryMeasure).GetName, view.MeasureColumns)
+	v.Samples = view.NewTable(autoscaler.GetSamples(), (*pb.LoadSample).GetNode, view.SampleColumns)
+	changes := slices.Clone(autoscaler.GetChanges())
+	slices.Reverse(changes)
+	v.Changes = view.NewTable(changes[:min(len(changes), 8)], func(d *pb.ScalingDecision) string { return d.GetTime().String() },
+		view.ChangeColumns)
+	events, err := pb.NewClusterServiceClient(conn).ListEvents(r.Context(), &pb.ListEventsRequest{Filter: &pb.EventFilter{Pool: name}})
+	if err != nil {
+		return nil, err
+	}
+	v.Events = latest(events.GetEvents())
+	return v, nil
+}
+
+// rolloutActions are those that a rollout under way allows.
+func rolloutActions(r *pb.Rollout) (all []string) {
+	if r == nil {
+		return nil
+	}
+	if r.GetPhase() == "canary" {
+		all = append(all, "promote")
+	}
+	if r.GetPause() != nil {
+		all = append(all, "resume-rollout")
+	} else {
+		all = append(all, "pause-rollout")
+	}
+	if r.GetUndoGeneration() != 0 {
+		all = append(all, "undo")
+	}
+	return all
+}
+
+// balancersView has where clients come in.
+type balancersView struct {
+	cluster
+	Nodes, Addresses, Records, Sites view.Table
+}
+
+func (p *Page) balancers(r *http.Request, conn grpc.ClientConnInterface) (any, error) {
+	c, err := p.load(r, conn, "balancers", 1)
+	if err != nil {
+		return nil, err
+	}
+	v := balancersView{cluster: c,
+		Nodes: view.NewTable(c.Status.GetNodes(), (*pb.Node).GetName,
+			append(view.NodeColumns(c.Status.GetInventoryRevision()), c.nodeActions()...)),
+		Addresses: view.NewTable(view.ReservedIPs(c.Status), (*pb.ReservedIp).GetAddress, view.AddressColumns),
+		Records: view.NewTable(view.DNSRecords(c.Status), func(d *pb.DnsRecord) string { return d.GetFqdn() + "-" + d.GetAddress() },
+			view.RecordColumns(c.Status)),
+		Sites: view.NewTable(c.Certificates, (*pb.SiteCertificate).GetHost, view.CertificateColumns(p.Now())),
+	}
+	v.Work = slices.DeleteFunc(v.Work, func(o *pb.Operation) bool { return strings.HasPrefix(o.GetTarget(), "pools/") })
+	v.Head.Title = "Load balancers"
+	return v, nil
+}
+
+// nodeActions is a column with what the caller may do with a load balancer; none if that is nothing.
+func (c cluster) nodeActions() []view.Column[*pb.Node] {
+	if !c.may("drain", "nodes/any") {
+		return nil
+	}
+	return []view.Column[*pb.Node]{{Head: "Action", Cell: func(n *pb.Node) view.Cell {
+		if n.GetDrainTime() != nil {
+			return view.Cell{Text: "undrain", Name: "change/undrain?name=" + n.GetName()}
+		}
+		return view.Cell{Text: "drain", Name: "change/drain?name=" + n.GetName()}
+	}}}
+}
+
+type eventsView struct {
+	cluster
+	Events view.Table
+}
+
+func (p *Page) events(r *http.Request, conn grpc.ClientConnInterface) (any, error) {
+	c, err := p.load(r, conn, "events", 1)
+	if err != nil {
+		return nil, err
+	}
+	events, err := pb.NewClusterServiceClient(conn).ListEvents(r.Context(), &pb.ListEventsRequest{})
+	if err != nil {
+		return nil, err
+	}
+	v := eventsView{cluster: c, Events: eventTable(events.GetEvents())}
+	v.Head.Title = "Events"
+	return v, nil
+}
+
+// pool returns a pool by its name; nil if there is none, which the getters of a message take.
+func (c cluster) pool(name string) *pb.Pool {
+	for _, p := range c.Status.GetPools() {
+		if p.GetName() == name {
+			return p
+		}
+	}
+	return nil
+}
+
+// held returns the droplets of a pool that the scale-in guard holds, each once.
+func (c cluster) held(pool string) (names []string) {
+	conditions := slices.Clone(c.Status.GetConditions())
+	for _, node := range c.Status.GetNodes() {
+		conditions = append(conditions, node.GetConditions()...)
+	}
+	for _, condition := range conditions {
+		if condition.GetPool() == pool {
+			names = append(names, condition.GetHeldDroplets()...)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// Names are those in DNS that lead to the cluster, each once.
+func (c cluster) Names() (names []string) {
+	for _, r := range c.Status.GetDnsRecords() {
+		if !slices.Contains(names, r.GetFqdn()) {
+			names = append(names, r.GetFqdn())
+		}
+	}
+	return names
+}
+
+// Nodes are the load balancers by name.
+func (c cluster) Nodes() []*pb.Node {
+	return slices.SortedFunc(slices.Values(c.Status.GetNodes()), func(a, b *pb.Node) int { return cmp.Compare(a.GetName(), b.GetName()) })
+}

@@ -1,0 +1,34 @@
+package simulation
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/doproxy/doproxy/test/agenttest"
+)
+
+const (
+	// longRequest is how long the application takes for some answers, and longEvery as many requests between two of these.
+	longRequest = 30 * time.Second
+	longEvery   = 60
+)
+
+// requestLong has a client wait for an answer. It gets one, unless the droplet dies: doproxy deletes none that still has a client,
+// but at the end of its drain.
+func (w *world) requestLong(entry *agenttest.Node) {
+	if w.canServe(entry) == 0 {
+		return
+	}
+	began := time.Now()
+	_, err := entry.HAProxy.Get(w.Context(), pool, fmt.Sprintf("/slow?ms=%d", longRequest.Milliseconds()))
+	if err == nil {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	droplet, _, _ := strings.Cut(err.Error(), ":")
+	if deleted, isDeleted := w.deleted[droplet]; isDeleted && deleted.After(began) && !w.isGivenUp(entry) {
+		w.failf("%s was deleted while a client of %s waited for its answer since %s", droplet, entry.Name, time.Since(began))
+	}
+}

@@ -1,0 +1,298 @@
+// Package simulation draws histories of a whole cluster from a seed: people ask for changes, and machines, the network, the store
+// and DigitalOcean fail, one thing after the other, also in the middle of another's consequences. After each it checks what
+// doproxy must never do, and in the end, when nothing fails any more, that the cluster comes to what was asked for.
+package simulation
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/test/agenttest"
+)
+
+const (
+	pool   = "web"
+	maxGap = 90 * time.Second
+)
+
+// Options are what a history has.
+type Options struct {
+	Seed   uint64
+	Events int
+	// LogCalls has each call of an agent to DigitalOcean in the log.
+	LogCalls bool
+}
+
+// Run lives the history of a seed. Each event draws from its own random numbers, so that one which comes out differently changes the others
+// as little as possible.
+func Run(t *testing.T, o Options) {
+	t.Helper()
+	drawFor := func(event int) *rand.Rand { return rand.New(rand.NewPCG(o.Seed, uint64(event))) }
+	random := drawFor(0)
+	lag := func() time.Duration { return time.Duration(random.IntN(8)) * time.Second }
+	w := &world{
+		t: t, seed: o.Seed, kinds: drawKinds(drawFor(-1)), random: random,
+		logCalls: o.LogCalls, clocks: map[*agenttest.Node]bool{},
+		limit: dropletLimit{droplets: firstLimit, allowed: firstLimit}, mayWant: []int{0},
+		serving: map[int]time.Time{}, answered: map[int]time.Time{}, dismissed: map[int]time.Time{},
+		names: map[string]int{}, leaving: map[string]time.Time{}, deleted: map[string]time.Time{}, cuts: periods[link]{},
+		created: map[int]time.Time{}, existed: map[int]time.Time{}, repeats: map[int]repeats{}, addressed: map[string]time.Time{},
+		slowest: map[*agenttest.Node]time.Duration{}, served: map[string]bool{}, left: map[string]time.Time{},
+		away: periods[*agenttest.Node]{}, refusing: map[*agenttest.Node]time.Time{},
+	}
+	options := agenttest.Options{
+		ReservedIP: random.IntN(2) == 0, StoreLatency: time.Duration(100+random.IntN(400)) * time.Microsecond,
+		Cloud: dosim.Options{BootDelay: 20 * time.Second, AppDelay: 5 * time.Second, DeleteDelay: 2 * time.Second,
+			ListLag: lag(), DeleteLag: lag(), TagLag: lag()},
+		Configure: w.configure,
+		OnCall:    func(c *agenttest.Cluster, n *agenttest.Node, r *http.Request) { w.onCall(w.withAwaited(c), n, r) },
+	}
+	w.followsLoad = random.IntN(4) == 0
+	w.createTime = time.Duration(random.IntN(3000)) * time.Millisecond
+	agenttest.Run(t, options, func(c *agenttest.Cluster) {
+		w.Cluster, w.began = c, time.Now().Add(-c.Elapsed())
+		defer w.watch()()
+		w.do("scale web=3", func() { w.scale(3) })
+		w.next = time.Now()
+		for event := range o.Events {
+			w.random = drawFor(event + 1)
+			w.next = w.next.Add(time.Duration(float64(maxGap) * w.random.Float64() * w.random.Float64() * w.random.Float64()))
+			w.sleep(time.Until(w.next))
+			w.happen()
+		}
+		w.recover()
+	})
+}
+
+// world is a cluster and what is known of it from outside.
+type world struct {
+	*agenttest.Cluster
+	t        *testing.T
+	seed     uint64
+	began    time.Time
+	kinds    []kind     // of which events are drawn
+	random   *rand.Rand // of the event that is drawn
+	logCalls bool
+	// followsLoad says that the pool has the size for its load, and not one that was asked for.
+	followsLoad bool
+	// createTime is how long a call that creates droplets is on its way.
+	createTime time.Duration
+
+	next      time.Time // when the last event was due, or the time that it has to itself is over
+	ends      []ending  // of faults that stand, in no order
+	ended     []int     // droplets whose app has ended
+	isAnyOff  bool      // a load balancer serves nobody, or takes no changes
+	isAnyLate bool      // what one writes is held up
+
+	mu sync.Mutex // guards the rest, which clients read at any time
+	// limit is how many droplets may exist, and leader who may change that.
+	limit  dropletLimit
+	leader leadership
+	// mayWant are the sizes of the pool that requests may have left on record.
+	mayWant []int
+	// serving is since when each droplet's app answers, by id.
+	serving map[int]time.Time
+	// addressed is since when most nodes can check each, by name: DigitalOcean has reported its address, and they reach it.
+	addressed map[string]time.Time
+	// served says which have served on record and answered ever since, by name.
+	served map[string]bool
+	// answered is when each last did, and wanted how many there were to be.
+	answered map[int]time.Time
+	wanted   int
+	// deleted is when an agent deleted droplets, by name.
+	deleted map[string]time.Time
+	// ailed is when a load balancer or a droplet last was not well.
+	ailed time.Time
+	// isHealingHeld says that doproxy has last reported that of the pool.
+	isHealingHeld bool
+	// hasThrottled says that DigitalOcean has refused a call for its limit on requests, or will.
+	hasThrottled bool
+	// restored is when the store last got an older copy.
+	restored time.Time
+	// leaving is since when each droplet is on its way out on record, and left when it last was, by name.
+	leaving, left map[string]time.Time
+	// dismissed are the droplets on which no client can count any more, though they answer, and when that was last found: see dismiss.
+	dismissed map[int]time.Time
+	// names are the ids of all droplets that ever existed.
+	names map[string]int
+	// created and existed are when each was first and last there, and repeats are the calls for it since.
+	created, existed map[int]time.Time
+	repeats          map[int]repeats
+	// excusedUntil is how long clients may fail: something has just died.
+	excusedUntil time.Time
+	outage       outage
+	// holder is where the reserved IP last was.
+	holder *agenttest.Node
+	// away is when the cluster does not hear of a node, and cuts when load balancers do not reach droplets.
+	away periods[*agenttest.Node]
+	cuts periods[link]
+	// clocks are the nodes whose clocks were set.
+	clocks map[*agenttest.Node]bool
+	// refusing is since when HAProxies refuse changes.
+	refusing map[*agenttest.Node]time.Time
+	// slowest is the longest that each has taken for one.
+	slowest map[*agenttest.Node]time.Duration
+}
+
+func (w *world) must(err error) {
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// failf records that doproxy has broken a promise.
+func (w *world) failf(format string, args ...any) {
+	w.t.Errorf("seed %d fails at %s: %s", w.seed, time.Since(w.began).Round(time.Millisecond), fmt.Sprintf(format, args...))
+}
+
+// span is how long a fault lasts: mostly short, up to ten minutes.
+func (w *world) span() time.Duration {
+	share := w.random.Float64()
+	return time.Duration(float64(10*time.Minute) * share * share * share).Round(time.Millisecond)
+}
+
+// ending is when a fault ends, and how.
+type ending struct {
+	at   time.Time
+	what string
+	do   func()
+}
+
+func (w *world) do(what string, f func()) {
+	if what != "" {
+		w.t.Logf("%9s  %s", w.Elapsed(), what)
+	}
+	f()
+}
+
+// endAfter has a fault end by itself.
+func (w *world) endAfter(d time.Duration, what string, end func()) {
+	w.ends = append(w.ends, ending{time.Now().Add(d), what, end})
+}
+
+// sleep lets time pass, in which faults end.
+func (w *world) sleep(d time.Duration) {
+	for until := time.Now().Add(d); ; {
+		i := w.nextEnd()
+		if i < 0 || w.ends[i].at.After(until) {
+			time.Sleep(time.Until(until))
+			return
+		}
+		next := w.ends[i]
+		w.ends = slices.Delete(w.ends, i, i+1)
+		time.Sleep(time.Until(next.at))
+		w.do(next.what, next.do)
+	}
+}
+
+func (w *world) nextEnd() int {
+	next := -1
+	for i, e := range w.ends {
+		if next < 0 || e.at.Before(w.ends[next].at) {
+			next = i
+		}
+	}
+	return next
+}
+
+// recover ends all faults, and waits until the cluster is what was asked for.
+func (w *world) recover() {
+	for len(w.ends) > 0 {
+		i := w.nextEnd()
+		end := w.ends[i]
+		w.ends = slices.Delete(w.ends, i, i+1)
+		w.do(end.what, end.do)
+	}
+	w.do("nothing fails any more", w.endFaults)
+	w.Await("all droplets are on record", func() error {
+		records := w.State().Droplets
+		for _, d := range w.ExistingDroplets() {
+			if slices.Contains(d.Tags, "doproxy-pool:"+pool) && records.Get(d.Name) == nil {
+				return fmt.Errorf("%s is not", d.Name)
+			}
+		}
+		return nil
+	})
+	w.sizeByHand()
+	wanted := w.State().Pools.Get(pool).Desired
+	if !w.followsLoad && !slices.Contains(w.mayWant, wanted) {
+		w.failf("the pool wants %d droplets, and requests left %v", wanted, w.mayWant)
+	}
+	wanted = min(wanted, firstLimit*2/3) // a rollout needs room
+	// What lost records made surplus waits for a word that is given once all droplets are on record again.
+	time.Sleep(2 * time.Minute)
+	// docs/disaster-recovery.md: a person confirms that an old etcd snapshot was restored, and that all droplets were destroyed.
+	if !w.restored.IsZero() || len(w.ExistingDroplets()) == len(w.Nodes) && w.State().Droplets.Len() > 0 {
+		w.try("confirm", pool, "--yes")
+	}
+	w.Doproxy("scale", fmt.Sprintf("%s=%d", pool, wanted), "--no-wait")
+	w.awaitEnd(wanted)
+	time.Sleep(5 * time.Minute)
+	w.awaitEnd(wanted)
+	if stands := w.standing(); stands != "" {
+		w.failf("all is well, and these conditions stand:\n%s", stands)
+	}
+	if line := fmt.Sprintf("pool: web (wanted: %d, serving: %d,", wanted, wanted); !strings.Contains(w.Doproxy("status"), line) {
+		w.failf("doproxy status lacks %q:\n%s", line, w.Doproxy("status"))
+	}
+	if exist := len(w.ExistingDroplets()) - len(w.Nodes); exist != wanted {
+		w.failf("%d droplets cost money, and %d are wanted", exist, wanted)
+	}
+}
+
+// endFaults ends what no time ends, and asks for what people ask for after an incident.
+func (w *world) endFaults() {
+	w.must(w.Cloud.ClearFaults(w.Context()))
+	w.must(w.Cloud.ClearNextCreates(w.Context()))
+	for _, d := range w.ExistingDroplets() {
+		no := false
+		_, _ = w.Cloud.SetDroplet(w.Context(), d.ID, dosim.DropletChange{NoApp: &no, NeverBoot: &no, Unhealthy: &no}) // it may be gone
+	}
+	for _, n := range w.Nodes {
+		if w.clocks[n] { // docs/troubleshooting.md#the-leaders-clock-jumped
+			n.SetClock(0)
+			n.Stop()
+			n.Start()
+		}
+	}
+	state := w.State()
+	if state.Pause != nil {
+		w.Doproxy("resume")
+	}
+	w.Doproxy("resume", pool)
+	w.setLimit(firstLimit) // a request for another one that failed may be on record
+	for _, n := range w.Nodes {
+		if m := state.Members.Get(n.Name); m != nil && !m.Drained.IsZero() {
+			w.Doproxy("node", "undrain", n.Name)
+		}
+	}
+}
+
+// awaitEnd waits until as many droplets serve, all of the pool's template.
+func (w *world) awaitEnd(wanted int) {
+	isResumed := false
+	w.Await("the rollout is over", func() error {
+		state := w.State()
+		if r := state.Rollouts.Get(pool); r != nil && r.Phase != inventory.RolloutComplete {
+			if r.Paused != nil && r.Paused.Reason == inventory.PausedFailed && !isResumed { // faults have hit its new droplets
+				isResumed = w.try("rollout", "resume", pool, "--no-wait")
+			}
+			return fmt.Errorf("it is %s; conditions:\n%s", r.Phase, w.standing())
+		}
+		for _, d := range state.PoolDroplets(pool) { // adopted ones stay as they are
+			if d.Image != state.Pools.Get(pool).Template.Image && !d.Adopted {
+				return fmt.Errorf("%s is of %s; conditions:\n%s", d.Name, d.Image, w.standing())
+			}
+		}
+		return nil
+	})
+	w.AwaitServing(pool, wanted)
+}
