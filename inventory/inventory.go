@@ -279,7 +279,7 @@ type Node struct {
 	Droplet int64 `json:"droplet,omitempty"`
 
 	// Applied: HAProxy runs the inventory as of this revision, which is that of a
-	// change to a pool or a droplet.
+	// change to the settings, a pool or a droplet.
 	Applied Revision `json:"applied"`
 	// ServersApplied: HAProxy has the servers as of this revision. It runs ahead of
 	// Applied while HAProxy refuses the rest of its configuration.

@@ -16,7 +16,7 @@ import (
 // one must not write to it, nor to anything that it points at.
 type State struct {
 	Revision Revision
-	// Inventory is the revision of the last change to a pool, a droplet or a
+	// Inventory is the revision of the last change to the settings, a pool, a droplet or a
 	// staged backend, or of the listing if there was none since.
 	Inventory Revision
 	// Reload is the id (a ULID) of the last reload asked of all nodes, if any.
