@@ -15,34 +15,34 @@ import (
 // listen for HTTPS, which may begin on all load balancers at once.
 
 // checkAddresses says which of the addresses for HTTPS and for pools with a port of their own a draft takes twice, or another program has.
-func (w *owner) checkAddresses(d *draft) error {
-	hasPorts := slices.ContainsFunc(w.want.Backends, func(b Backend) bool { return b.TCPPort != 0 })
-	if w.want.HTTPS == nil && !hasPorts {
+func (f *configFile) checkAddresses(want *Config, content []byte) error {
+	hasPorts := slices.ContainsFunc(want.Backends, func(b Backend) bool { return b.TCPPort != 0 })
+	if want.HTTPS == nil && !hasPorts {
 		return nil
 	}
-	listening, before := listeners(os.ReadFile), bindsOf(w.file.lastRun())
-	for _, host := range bindHosts(w.want.Binds) {
-		for i := range w.want.Backends {
-			b := &w.want.Backends[i]
+	listening, before := listeners(os.ReadFile), bindsOf(f.lastRun())
+	for _, host := range bindHosts(want.Binds) {
+		for i := range want.Backends {
+			b := &want.Backends[i]
 			address := fmt.Sprintf("%s:%d", host, b.TCPPort)
 			wanted, ok := parseListener(address)
-			if ok && b.TCPPort != 0 && w.file.busy[b.TCPPort] == "" && countOverlaps(wanted, before) == 0 && isAddressBusy(wanted, listening) {
+			if ok && b.TCPPort != 0 && f.busy[b.TCPPort] == "" && countOverlaps(wanted, before) == 0 && isAddressBusy(wanted, listening) {
 				return fmt.Errorf("another program is listening on %s, which is backend.tcp_port of pool %s: choose another port", address, b.Name)
 			}
 		}
 	}
-	if w.want.HTTPS == nil {
+	if want.HTTPS == nil {
 		return nil
 	}
-	for _, address := range w.want.TLSAddresses {
+	for _, address := range want.TLSAddresses {
 		wanted, ok := parseListener(address)
 		if !ok {
 			continue
 		}
-		if n := countOverlaps(wanted, bindsOf(d.content)); n > 1 {
-			if i := slices.IndexFunc(w.want.Backends, func(b Backend) bool { return b.TCPPort == wanted.Port() }); i >= 0 {
+		if n := countOverlaps(wanted, bindsOf(content)); n > 1 {
+			if i := slices.IndexFunc(want.Backends, func(b Backend) bool { return b.TCPPort == wanted.Port() }); i >= 0 {
 				return fmt.Errorf("backend.tcp_port of pool %s is %d, which HTTPS needs (ingress.https): choose another port, or change "+
-					"haproxy.bind_tls", w.want.Backends[i].Name, wanted.Port())
+					"haproxy.bind_tls", want.Backends[i].Name, wanted.Port())
 			}
 			return fmt.Errorf("the template has its own bind line for %s, which HTTPS needs (ingress.https): remove the line, because "+
 				".Binds includes this address, or change haproxy.bind_tls", address)
@@ -53,41 +53,6 @@ func (w *owner) checkAddresses(d *draft) error {
 		}
 	}
 	return nil
-}
-
-// parseListener reads an address of a bind line. No host, and a star, are all addresses of IPv4.
-func parseListener(address string) (netip.AddrPort, bool) {
-	i := strings.LastIndexByte(address, ':')
-	if i < 0 {
-		return netip.AddrPort{}, false
-	}
-	host, isIPv6 := strings.CutPrefix(strings.TrimPrefix(address[:i], "ipv4@"), "ipv6@")
-	if host = strings.Trim(host, "[]"); host == "" || host == "*" {
-		host = "0.0.0.0"
-		if isIPv6 {
-			host = "::"
-		}
-	}
-	ip, err := netip.ParseAddr(host)
-	port, portErr := strconv.ParseUint(address[i+1:], 10, 16)
-	return netip.AddrPortFrom(ip, uint16(port)), err == nil && portErr == nil
-}
-
-// bindsOf returns the addresses at which a configuration file has HAProxy listen.
-func bindsOf(file []byte) (all []netip.AddrPort) {
-	for _, s := range parseSections(file) {
-		for _, line := range s.lines {
-			if line[0] != "bind" || len(line) < 2 {
-				continue
-			}
-			for address := range strings.SplitSeq(line[1], ",") {
-				if a, ok := parseListener(address); ok {
-					all = append(all, a)
-				}
-			}
-		}
-	}
-	return all
 }
 
 // countOverlaps returns how many of the addresses cannot be listened at beside the wanted one.

@@ -17,20 +17,18 @@ func (w *owner) audit(ctx context.Context) error {
 		return err
 	}
 	drift := w.driftOf(w.servers.lastKnown, has)
-	driftOfRoutes, err := w.auditRoutes(ctx)
+	driftOfMaps, err := w.maps.audit(ctx, w.link.worker, w.hasHTTPS())
 	if err != nil {
 		return err
 	}
-	driftOfSettings, err := w.auditSettings(ctx)
-	if err != nil {
-		return err
-	}
-	driftOfCertificates, err := w.auditCertificates(ctx)
-	if err != nil {
+	var driftOfCertificates []Drift
+	if !w.hasHTTPS() {
+		w.sites.disable()
+	} else if driftOfCertificates, err = w.sites.auditCertificates(ctx, w.link.worker); err != nil {
 		return err
 	}
 	w.nextAudit = w.o.Now().Add(w.o.AuditInterval)
-	drift = slices.Concat(drift, driftOfRoutes, driftOfSettings, driftOfCertificates)
+	drift = slices.Concat(drift, driftOfMaps, driftOfCertificates)
 	w.servers.lastKnown = has
 	w.servers.compareAll()
 	if w.loaded.config != nil && w.file.isEdited() {
@@ -40,7 +38,7 @@ func (w *owner) audit(ctx context.Context) error {
 		drift = append(drift, Drift{Subject: w.file.path, Message: "the file was modified externally"})
 	}
 	for _, f := range w.loaded.beside {
-		if f.isWritten() {
+		if isWritten(f) {
 			continue
 		}
 		w.o.Logger.Warn("a file used by haproxy's configuration is missing or was modified externally: rewriting it", "file", f.path)
@@ -65,12 +63,6 @@ func (w *owner) audit(ctx context.Context) error {
 	}
 	w.audits = nil
 	return nil
-}
-
-// Drift is one thing in which a HAProxy is not as its Sync had left it.
-type Drift struct {
-	Subject string // backend/server, the host and path of a route, or the file
-	Message string
 }
 
 var driftMessages = map[ChangeKind]string{
@@ -112,7 +104,7 @@ func (w *owner) driftOf(lastKnown, has map[string][]runtime.ServerState) (drift 
 
 // ownServers leaves out servers of a backend that the template has beside doproxy's.
 func (w *owner) ownServers(backend string, all []runtime.ServerState) []runtime.ServerState {
-	isPool := w.want != nil && w.want.backend(backend) != nil
+	isPool := w.want != nil && findBackend(w.want, backend) != nil
 	isForeign := func(s runtime.ServerState) bool {
 		return w.loaded.layout.isForeign(backend, s.Name) || !isPool && !isOwnServer(s.Name)
 	}

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"net/netip"
 	"regexp"
-	"slices"
-	"strings"
 )
 
 // ownIPv6Bind matches a line of a template that binds an IPv6 address which does not come from .Binds.
@@ -30,34 +28,4 @@ func CanBindIPv6(read func(string) ([]byte, error), configFile, templateFile str
 		}
 	}
 	return true, nil
-}
-
-// clientAddresses returns Status.Binds for the sections of a file.
-func clientAddresses(sections []section) string {
-	var all []string
-	for _, s := range sections {
-		for _, line := range s.lines {
-			if s.kind != "frontend" && s.kind != "listen" || line[0] != "bind" || len(line) < 2 {
-				continue
-			}
-			for address := range strings.SplitSeq(line[1], ",") {
-				a, ok := parseListener(address)
-				switch {
-				case isLocalSocket(address), ok && a.Addr().IsLoopback():
-					continue
-				case !ok: // a host name, a variable, a range of ports or an inherited socket
-					return ""
-				case a.Addr() == netip.IPv6Unspecified() && !slices.Contains(line, "v6only"): // Linux gives it IPv4 too
-					all = append(all, netip.AddrPortFrom(netip.IPv4Unspecified(), a.Port()).String())
-				}
-				all = append(all, a.String())
-			}
-		}
-	}
-	slices.Sort(all)
-	return strings.Join(slices.Compact(all), " ")
-}
-
-func isLocalSocket(address string) bool {
-	return strings.HasPrefix(address, "/") || strings.HasPrefix(address, "unix@") || strings.HasPrefix(address, "abns")
 }

@@ -129,12 +129,12 @@ func findBusyPorts(binds []optionalBind, listening []netip.AddrPort) busyPorts {
 }
 
 // disableBusyPorts edits the file of a HAProxy that is not running so that it can start.
-func (w *owner) disableBusyPorts() {
-	w.file.awaitWrite()
-	disk, _ := readRendering(w.file.path)
-	file := w.file.lastRun()
-	if !IsOwnFile(file) && w.want != nil { // a new node
-		file, _ = render(nil, w.want)
+func (f *configFile) disableBusyPorts(want *Config) {
+	f.awaitWrite()
+	disk, _ := readRendering(f.path)
+	file := f.lastRun()
+	if !IsOwnFile(file) && want != nil { // a new node
+		file, _ = render(nil, want)
 	}
 	binds, required := optionalBinds(file)
 	if len(binds) == 0 {
@@ -144,11 +144,11 @@ func (w *owner) disableBusyPorts() {
 	if slices.ContainsFunc(required, func(a netip.AddrPort) bool { return slices.Contains(listening, a) }) {
 		return // the listeners may be those of a HAProxy that is starting or stopping
 	}
-	w.file.busy = findBusyPorts(binds, listening)
-	if IsOwnFile(disk) && !maps.Equal(w.file.busy, readBusyPorts(w.file.path)) {
-		w.file.content = nil
-		if err := w.file.replace(disk); err != nil {
-			w.o.Logger.Error("cannot disable busy ports in haproxy's configuration", "ports", w.file.busy.String(), "error", err)
+	f.busy = findBusyPorts(binds, listening)
+	if IsOwnFile(disk) && !maps.Equal(f.busy, readBusyPorts(f.path)) {
+		f.content = nil
+		if err := f.replace(disk); err != nil {
+			f.logger.Error("cannot disable busy ports in haproxy's configuration", "ports", f.busy.String(), "error", err)
 		}
 	}
 }

@@ -18,12 +18,25 @@ import (
 
 // certificateCopies is the state of the copies that HAProxy loads in place of each Bind.Certificate.
 type certificateCopies struct {
-	binds    []Bind // as they were applied
+	host     tlsHost
+	interval time.Duration // between updates
+	binds    []Bind        // as they were applied
 	hasHTTPS bool
 	results  map[string]certcopy.Result // by Bind.Certificate
 	next     time.Time                  // of the next update
 	served   *ServedFiles
 }
+
+// newCopies returns copies that are compared with their sources at an interval.
+func newCopies(host tlsHost, interval time.Duration) *certificateCopies {
+	return &certificateCopies{host: host, interval: interval}
+}
+
+// refresh makes the next update due immediately.
+func (c *certificateCopies) refresh() { c.next = time.Time{} }
+
+// dueAt returns when the next update is due, if there are copies.
+func (c *certificateCopies) dueAt() (time.Time, bool) { return c.next, len(c.results) > 0 }
 
 // ServedFiles describes how HAProxy serves the certificates of Config.Binds. It is immutable.
 type ServedFiles struct {
@@ -49,27 +62,26 @@ func checkCertificate(ctx context.Context, binary, file string) error {
 }
 
 // localCopies returns the store of an agent that has no CheckService to keep the copies.
-func (w *owner) localCopies(ctx context.Context) certcopy.Store {
-	return copyStore(ctx, w.o.Binary, w.file.path+".certificates")
+func (c *certificateCopies) localCopies(ctx context.Context) certcopy.Store {
+	return copyStore(ctx, c.host.Binary, c.host.ConfigFile+".certificates")
 }
 
 // useCopies makes a newly applied configuration name the copies.
-func (w *owner) useCopies(cfg *Config) {
-	c := &w.copies
+func (c *certificateCopies) useCopies(cfg, previous *Config) {
 	if hasHTTPS := cfg.HTTPS != nil; hasHTTPS != c.hasHTTPS || !slices.Equal(cfg.Binds, c.binds) {
 		c.binds, c.hasHTTPS, c.next = cfg.Binds, hasHTTPS, time.Time{}
-	} else if w.want != nil {
-		cfg.Binds = w.want.Binds
+	} else if previous != nil {
+		cfg.Binds = previous.Binds
 	}
 }
 
-// updateCopies brings the copies up to date if that is due, and has HAProxy load what changed.
-func (w *owner) updateCopies(ctx context.Context) {
-	c, now := &w.copies, w.o.Now()
-	if w.want == nil || now.Before(c.next) {
-		return
+// update refreshes the copies if that is due. It returns the binds that replace the current ones, and whether a copy has changed.
+func (c *certificateCopies) update(ctx context.Context, current []Bind) (binds []Bind, isChanged bool) {
+	now := c.host.Now()
+	if now.Before(c.next) {
+		return current, false
 	}
-	c.next = now.Add(w.o.AuditInterval)
+	c.next = now.Add(c.interval)
 	served, results := &ServedFiles{Binds: slices.Clone(c.binds)}, map[string]certcopy.Result{}
 	for i, b := range c.binds {
 		if b.Certificate == "" {
@@ -77,17 +89,16 @@ func (w *owner) updateCopies(ctx context.Context) {
 		}
 		result, isDone := results[b.Certificate]
 		if !isDone {
-			result = w.copyCertificates(ctx, certcopy.Request{Source: b.Certificate, Now: now, Covered: w.listedNames()})
+			result = c.copyCertificates(ctx, certcopy.Request{Source: b.Certificate, Now: now, Covered: c.listedNames()})
 			results[b.Certificate], served.Files = result, append(served.Files, result.Files...)
 		}
-		if result.IsChanged {
-			w.loading.reason, w.loading.retryAt = "a certificate has changed", time.Time{}
-		}
+		isChanged = isChanged || result.IsChanged
+		isSuperseded := slices.Contains(current, Bind{Address: b.Address, Certificate: defaultCertificateFile(c.host.ConfigFile)})
 		if len(result.Files) > 0 {
 			served.Binds[i].Certificate = result.Dir
-		} else if c.hasHTTPS && (result.Dir != "" || w.isDefaultBind(b.Address)) {
-			served.Binds[i].Certificate = defaultCertificateFile(w.file.path)
-			result.Dir = httpsFolder(w.file.path)
+		} else if c.hasHTTPS && (result.Dir != "" || isSuperseded) {
+			served.Binds[i].Certificate = defaultCertificateFile(c.host.ConfigFile)
+			result.Dir = httpsFolder(c.host.ConfigFile)
 			results[b.Certificate] = result
 		}
 	}
@@ -96,29 +107,17 @@ func (w *owner) updateCopies(ctx context.Context) {
 	} else if len(results) == 0 {
 		c.served = nil
 	}
-	if !slices.Equal(served.Binds, w.want.Binds) {
-		want := *w.want
-		want.Binds = served.Binds
-		w.want = &want
-		w.loaded.compare(w.want)
-		w.loading.wantChanged(w.want)
-		w.servers.compareAll()
-	}
-}
-
-// isDefaultBind reports whether an address has only the certificates of ingress.https, because those of its files were superseded.
-func (w *owner) isDefaultBind(address string) bool {
-	return slices.Contains(w.want.Binds, Bind{Address: address, Certificate: defaultCertificateFile(w.file.path)})
+	return served.Binds, isChanged
 }
 
 // copyCertificates has the check service make the copies, so that the agent never sees keys that only root may read.
-func (w *owner) copyCertificates(ctx context.Context, r certcopy.Request) certcopy.Result {
-	local := w.localCopies(ctx)
-	if w.checker.socket == "" {
+func (c *certificateCopies) copyCertificates(ctx context.Context, r certcopy.Request) certcopy.Result {
+	local := c.localCopies(ctx)
+	if c.host.Checker.socket == "" {
 		return local.Update(r)
 	}
-	answer, err := w.checker.ask(ctx, checkTimeout, checkRequest{Copy: &r})
-	switch last := w.copies.results[r.Source]; {
+	answer, err := c.host.Checker.ask(ctx, checkTimeout, checkRequest{Copy: &r})
+	switch last := c.results[r.Source]; {
 	case err == nil && answer.Copies != nil:
 		return *answer.Copies
 	case err != nil && (!isAbsent(err) || len(last.Files) > 0 && filepath.Dir(last.Dir) != local.Dir):
@@ -129,11 +128,11 @@ func (w *owner) copyCertificates(ctx context.Context, r certcopy.Request) certco
 }
 
 // listedNames returns the names for which HAProxy finds a certificate of ingress.https when it reloads.
-func (w *owner) listedNames() (names []string) {
-	if !w.copies.hasHTTPS {
+func (c *certificateCopies) listedNames() (names []string) {
+	if !c.hasHTTPS {
 		return nil
 	}
-	list, _ := os.ReadFile(certificateList(w.file.path)) // it does not exist at first
+	list, _ := os.ReadFile(certificateList(c.host.ConfigFile)) // it does not exist at first
 	for line := range strings.Lines(string(list)) {
 		_, name, _ := strings.Cut(strings.TrimSpace(line), " ")
 		names = append(names, name)
@@ -142,18 +141,18 @@ func (w *owner) listedNames() (names []string) {
 }
 
 // removeUnusedCopies deletes the copies that the previous configuration named and the loaded one does not.
-func (w *owner) removeUnusedCopies(ctx context.Context, previous []string) {
+func (c *certificateCopies) removeUnusedCopies(ctx context.Context, previous, loaded []string, desired []Bind) {
 	for _, dir := range previous {
-		isWanted := slices.ContainsFunc(w.want.Binds, func(b Bind) bool { return b.Certificate == dir })
-		if !certcopy.IsDir(dir) || isWanted || slices.Contains(w.certificates.files, dir) {
+		isWanted := slices.ContainsFunc(desired, func(b Bind) bool { return b.Certificate == dir })
+		if !certcopy.IsDir(dir) || isWanted || slices.Contains(loaded, dir) {
 			continue
 		}
-		err := w.localCopies(ctx).Remove(dir)
-		if err == nil && w.checker.socket != "" {
-			_, err = w.checker.ask(ctx, stampTimeout, checkRequest{RemoveCopies: dir})
+		err := c.localCopies(ctx).Remove(dir)
+		if err == nil && c.host.Checker.socket != "" {
+			_, err = c.host.Checker.ask(ctx, stampTimeout, checkRequest{RemoveCopies: dir})
 		}
 		if err != nil && !isAbsent(err) {
-			w.o.Logger.Warn("cannot remove unused copies of certificates", "directory", dir, "error", err)
+			c.host.Logger.Warn("cannot remove unused copies of certificates", "directory", dir, "error", err)
 		}
 	}
 }

@@ -27,11 +27,6 @@ import (
 // that stands in for names without. HAProxy does not start if the list names a file that is missing or not whole. So each is in its place
 // before it is listed, and goes only when it is not listed any more.
 
-// httpsFolder returns the folder of a configuration file. Only the agent may read it, and HAProxy's master, which is root.
-func httpsFolder(configFile string) string { return configFile + ".https" }
-
-func certificateList(configFile string) string { return filepath.Join(httpsFolder(configFile), "list") }
-
 // maxFileStem leaves room within the 255 bytes of a file name for the extension and for the affixes of a temporary file.
 const maxFileStem = 231
 
@@ -54,10 +49,9 @@ func (c *Certificate) fileContent() string {
 	return c.Content + directoryComment + strconv.Quote(c.Directory) + "\n"
 }
 
-// SavedCertificates returns the certificates that SetCertificates has put on disk, in this process or an earlier one. It skips files that
-// cannot be read or used.
-func (s *Sync) SavedCertificates() (all []*Certificate) {
-	folder := httpsFolder(s.o.ConfigFile)
+// savedCertificates returns the usable certificates in the directory of a configuration file.
+func savedCertificates(configFile string) (all []*Certificate) {
+	folder := httpsFolder(configFile)
 	entries, _ := os.ReadDir(folder) // there is none without HTTPS
 	for _, e := range entries {
 		name, isCertificate := strings.CutSuffix(strings.Replace(e.Name(), "@", "*", 1), ".pem")
@@ -70,7 +64,7 @@ func (s *Sync) SavedCertificates() (all []*Certificate) {
 		}
 		if pair, err := tls.X509KeyPair(content, content); err == nil {
 			for _, host := range pair.Leaf.DNSNames { // the file of a long name has only its beginning
-				if filepath.Base(certificateFile(s.o.ConfigFile, host)) == e.Name() {
+				if filepath.Base(certificateFile(configFile, host)) == e.Name() {
 					name = host
 				}
 			}

@@ -1,14 +1,12 @@
 package haproxy
 
 import (
-	"bytes"
 	"errors"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 )
@@ -25,8 +23,16 @@ type fileWatch struct {
 	files  []string
 	stamps map[string]fileStamp // as HAProxy read them
 	last   map[string]fileStamp // when checkChanged was last called
-	// look returns the stamps of files, or nil if they cannot be had now.
-	look func(files []string) map[string]fileStamp
+	host   tlsHost
+}
+
+// newFileWatch returns a watcher without files.
+func newFileWatch(host tlsHost) *fileWatch { return &fileWatch{host: host} }
+
+// look returns the stamps of files, or nil if they are unavailable. It skips doproxy's own certificates, which load without a reload.
+func (f *fileWatch) look(files []string) map[string]fileStamp {
+	isOwn := func(file string) bool { return filepath.Dir(file) == httpsFolder(f.host.ConfigFile) }
+	return f.host.Checker.stamp(slices.DeleteFunc(slices.Clone(files), isOwn))
 }
 
 // read notes which files HAProxy has read, and how they were.
@@ -92,52 +98,4 @@ func stampFiles(files []string) (stamps map[string]fileStamp, denied []string) {
 		}
 	}
 	return stamps, denied
-}
-
-// certificateKeywords are followed by the name of a file or directory with
-// certificates, keys or lists of revoked ones (configuration manual, 5 "Bind and
-// server options"), and the base directory that goes for each.
-var certificateKeywords = map[string]string{
-	"crt": "crt-base", "crt-list": "crt-base",
-	"ca-file": "ca-base", "ca-verify-file": "ca-base", "ca-sign-file": "ca-base", "crl-file": "ca-base",
-}
-
-// filesOf are the certificates that a configuration names.
-func filesOf(sections []section) []string {
-	bases := map[string]string{}
-	var files []string
-	add := func(keyword, name string) string {
-		if strings.HasPrefix(name, "@") { // HAProxy's own, such as @system-ca
-			return ""
-		}
-		if base := bases[certificateKeywords[keyword]]; base != "" && !filepath.IsAbs(name) {
-			name = filepath.Join(base, name)
-		}
-		files = append(files, name)
-		return name
-	}
-	for i := range sections {
-		for _, line := range sections[i].lines {
-			if sections[i].kind == "global" && len(line) == 2 && strings.HasSuffix(line[0], "-base") {
-				bases[line[0]] = line[1]
-			}
-			for j := 1; j+1 < len(line); j++ {
-				if certificateKeywords[line[j]] == "" {
-					continue
-				}
-				list := add(line[j], line[j+1])
-				if line[j] != "crt-list" {
-					continue
-				}
-				text, _ := os.ReadFile(list)
-				for entry := range bytes.Lines(text) {
-					if words := splitWords(string(entry)); len(words) > 0 {
-						add("crt", words[0])
-					}
-				}
-			}
-		}
-	}
-	slices.Sort(files)
-	return slices.Compact(files)
 }

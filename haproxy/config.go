@@ -3,7 +3,6 @@ package haproxy
 import (
 	"cmp"
 	"net/netip"
-	"reflect"
 	"slices"
 	"time"
 
@@ -280,8 +279,8 @@ func (b Backend) withDefaults() Backend {
 	return b
 }
 
-// backend returns the backend of that name, or nil.
-func (c *Config) backend(name string) *Backend {
+// findBackend returns the backend of that name, or nil.
+func findBackend(c *Config, name string) *Backend {
 	for i := range c.Backends {
 		if c.Backends[i].Name == name {
 			return &c.Backends[i]
@@ -290,36 +289,17 @@ func (c *Config) backend(name string) *Backend {
 	return nil
 }
 
-// withoutServers returns a copy whose backends have no servers, and without what HAProxy's own configuration does not depend on.
-func (c *Config) withoutServers() *Config {
-	out := *c
-	out.Counted, out.ComparesSessions, out.Canaries, out.Region = nil, false, nil, ""
-	out.Backends = slices.Clone(c.Backends)
-	for i := range out.Backends {
-		out.Backends[i].Servers = nil
-	}
-	return &out
-}
-
-// sameButServers says whether the configurations differ in servers only.
-func sameButServers(a, b *Config) bool {
-	hasSameCheck := func(a, b Backend) bool {
-		return isSameSlice(a.Servers, b.Servers) || a.hasGRPCCheck() == b.hasGRPCCheck()
-	}
-	return slices.EqualFunc(a.Backends, b.Backends, hasSameCheck) && reflect.DeepEqual(a.withoutServers(), b.withoutServers())
-}
-
-// graft returns the configuration base with the servers that want has for
-// backends of the same name. It is what can be had at run time while the rest
-// of want cannot.
-func graft(base, want *Config) *Config {
-	out := *base
-	out.Backends = slices.Clone(base.Backends)
-	for i := range out.Backends {
-		out.Backends[i].Servers = nil
-		if b := want.backend(out.Backends[i].Name); b != nil {
-			out.Backends[i].Servers = b.Servers
+// WithoutEjected returns the configuration with weight 0 for servers that are ejected.
+func (c Config) WithoutEjected() Config {
+	c.Backends = slices.Clone(c.Backends)
+	for i := range c.Backends {
+		servers := slices.Clone(c.Backends[i].Servers)
+		for j := range servers {
+			if servers[j].IsEjected {
+				servers[j].Weight = 0
+			}
 		}
+		c.Backends[i].Servers = servers
 	}
-	return &out
+	return c
 }

@@ -98,7 +98,7 @@ func (w *owner) bringUp(ctx context.Context) error {
 		return fmt.Errorf("%w: it is not installed (apt-get install haproxy)", ErrNotRunning)
 	}
 	if !ran {
-		w.disableBusyPorts()
+		w.file.disableBusyPorts(w.want)
 		switch {
 		case w.want != nil && w.o.Process.IsSupervised():
 			return w.awaitSupervisor(ctx)
@@ -231,7 +231,7 @@ func (w *owner) lastGood(onDisk []byte) []byte {
 	}
 	cfg := w.servers.withCurrentWeights(graft(w.loaded.config, w.want))
 	content, err := render(w.loaded.template, cfg)
-	if err != nil || writeSideFiles(cfg.sideFilesOf(content)) != nil {
+	if err != nil || writeSideFiles(sideFilesOf(cfg, content)) != nil {
 		return onDisk
 	}
 	return content

@@ -31,10 +31,10 @@ func (w *owner) converge(ctx context.Context) error {
 		}
 		isDone = !b.isPartial || len(b.commands) == 0
 	}
-	if err := w.convergeRoutes(ctx, target); err != nil {
-		return err
+	if slices.ContainsFunc(target.Backends, func(b Backend) bool { return b.StickyCookie != "" }) {
+		target = w.servers.withCurrentWeights(target)
 	}
-	if err := w.convergeSettings(ctx, target); err != nil {
+	if err := w.maps.converge(ctx, target, w.loaded.config != nil); err != nil {
 		return err
 	}
 	w.servers.forgetGone()
@@ -133,7 +133,7 @@ func (w *owner) plan(b *batch, backend *Backend, changes []Change) {
 				Name: name, Address: netip.AddrPortFrom(c.Server.Address, c.Server.Port), ID: c.Server.ID, Options: own,
 			}), runtime.EnableChecks(pool, name), runtime.EnableServer(pool, name))
 		case Remove:
-			if commands := w.removal(pool, name); len(commands) > 0 {
+			if commands := w.servers.removal(pool, name, w.o); len(commands) > 0 {
 				b.add(pool, c, commands...)
 			}
 			// Should it come back under another address, then by the next
@@ -157,16 +157,16 @@ func (w *owner) plan(b *batch, backend *Backend, changes []Change) {
 
 // removal returns the commands that take a server away; none while it is too early to
 // try again.
-func (w *owner) removal(backend, name string) []runtime.Command {
+func (s *servers) removal(backend, name string, o Options) []runtime.Command {
 	last := runtime.DeleteServer(backend, name)
-	l, isLeaving := w.servers.leaving[backend+"/"+name]
-	switch now := w.o.Now(); {
+	l, isLeaving := s.leaving[backend+"/"+name]
+	switch now := o.Now(); {
 	case !isLeaving:
 		return []runtime.Command{runtime.SetMaintenance(backend, name), last}
 	case now.Before(l.next):
 		return nil
-	case now.Sub(l.since) >= w.o.RemoveDeadline || w.servers.removed.isDue(backend+"/"+name, now):
-		w.o.Logger.Warn("closing the connections of a removed server: its deadline has passed", "server", backend+"/"+name)
+	case now.Sub(l.since) >= o.RemoveDeadline || s.removed.isDue(backend+"/"+name, now):
+		o.Logger.Warn("closing the connections of a removed server: its deadline has passed", "server", backend+"/"+name)
 		return []runtime.Command{runtime.ShutdownSessions(backend, name), last}
 	}
 	return []runtime.Command{last}
@@ -185,7 +185,7 @@ func (w *owner) leaveToReload(backend *Backend, changes []Change) map[string]boo
 		switch {
 		case c.Kind == Add && why != "", c.Kind == SetWeight && isStatic:
 			leave(c, why)
-		case c.Kind == Add && backend.hasOwnSettings(c.Server.Name):
+		case c.Kind == Add && hasOwnSettings(backend, c.Server.Name):
 			leave(c, "its health check or TLS settings come from a previous template")
 		case c.Kind == SetInitialWeight:
 			leave(c, "its agent checks scale the weight in the configuration file, which is outdated")
@@ -202,9 +202,9 @@ func (w *owner) noteOutcome(s step, refusals []error) error {
 	w.sampling.changed[key] = true
 	switch s.change.Kind {
 	case Add:
-		return w.noteAdded(s.backend, s.change.Server, errors.Join(refusals...))
+		return w.servers.noteAdded(s.backend, s.change.Server, errors.Join(refusals...), w.o.Now())
 	case Remove:
-		return w.noteRemoved(s.backend, s.change.Server.Name, refusals[len(refusals)-1])
+		return w.servers.noteRemoved(s.backend, s.change.Server.Name, refusals[len(refusals)-1], w.o.Now())
 	}
 	if refusals[0] != nil {
 		return refusals[0]
@@ -229,42 +229,41 @@ func (w *owner) noteOutcome(s step, refusals []error) error {
 	return nil
 }
 
-func (w *owner) noteAdded(backend string, server runtime.ServerState, refusal error) error {
+func (s *servers) noteAdded(backend string, server runtime.ServerState, refusal error, now time.Time) error {
 	if refusal != nil {
 		return refusal
 	}
 	server.Weight, server.Admin, server.Checks, server.Agent = 0, 0, true, runtime.NoAgent
-	if w.servers.lastKnown == nil {
-		w.servers.lastKnown = map[string][]runtime.ServerState{}
+	if s.lastKnown == nil {
+		s.lastKnown = map[string][]runtime.ServerState{}
 	}
-	has := w.servers.lastKnown[backend]
+	has := s.lastKnown[backend]
 	i, _ := searchStates(has, server.Name)
-	w.servers.lastKnown[backend] = slices.Insert(has, i, server)
-	w.servers.unchecked[backend+"/"+server.Name] = w.o.Now()
+	s.lastKnown[backend] = slices.Insert(has, i, server)
+	s.unchecked[backend+"/"+server.Name] = now
 	return nil
 }
 
-func (w *owner) noteRemoved(backend, name string, refusal error) error {
+func (s *servers) noteRemoved(backend, name string, refusal error, now time.Time) error {
 	key := backend + "/" + name
-	has := w.servers.lastKnown[backend]
+	has := s.lastKnown[backend]
 	i, found := searchStates(has, name)
 	switch {
 	case refusal == nil || errors.Is(refusal, runtime.ErrNoServer):
 		if found {
-			w.servers.lastKnown[backend] = slices.Delete(has, i, i+1)
+			s.lastKnown[backend] = slices.Delete(has, i, i+1)
 		}
-		delete(w.servers.leaving, key)
-		delete(w.servers.unchecked, key)
+		delete(s.leaving, key)
+		delete(s.unchecked, key)
 		return nil
 	case errors.Is(refusal, runtime.ErrBusy):
-		now := w.o.Now()
-		l, isLeaving := w.servers.leaving[key]
+		l, isLeaving := s.leaving[key]
 		if !isLeaving {
 			l = leaving{since: now, pause: 10 * time.Millisecond}
 		}
 		l.next = now.Add(l.pause)
 		l.pause = min(2*l.pause, 500*time.Millisecond)
-		w.servers.leaving[key] = l
+		s.leaving[key] = l
 		if found {
 			has[i].Admin |= runtime.ForcedMaint
 		}

@@ -178,3 +178,23 @@ func withProbes(cfg *Config) *Config {
 	}
 	return &out
 }
+
+// renderServers renders a valid configuration after a change of servers. mismatches names the backends whose servers have other options
+// in the file than at run time, with the reason.
+func renderServers(t *template.Template, cfg *Config) (content []byte, mismatches map[string]string, err error) {
+	v := newView(cfg)
+	if content, err = v.execute(t); err != nil {
+		return nil, nil, err
+	}
+	return content, v.strayed(content), nil
+}
+
+// requireReload records why adding servers to a backend needs a reload. It reports whether that was not known yet.
+func (l *layout) requireReload(backend, reason string) bool {
+	b := l.backends[backend]
+	if b == nil || b.addByReload != "" {
+		return false
+	}
+	b.addByReload = reason
+	return true
+}

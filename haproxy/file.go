@@ -122,12 +122,10 @@ func (f *configFile) beginWrite(t *template.Template, cfg *Config) {
 	f.written = written
 	before := f.content
 	go func() {
-		v := newView(cfg)
-		content, err := v.execute(t)
-		var strayed map[string]string
+		content, strayed, err := renderServers(t, cfg)
 		var beside []sideFile
 		if err == nil {
-			strayed, beside = v.strayed(content), cfg.sideFilesOf(content)
+			beside = sideFilesOf(cfg, content)
 			err = writeSideFiles(beside) // the map of settings follows the servers
 		}
 		if err == nil && !bytes.Equal(content, before) {
@@ -263,9 +261,9 @@ func (w *owner) endWrite(r writeResult) {
 	removeSideFiles(w.file.path, r.content)
 	for name, why := range r.strayed {
 		// Most servers are as the template was tried, and some are not.
-		if b := w.loaded.layout.backends[name]; b != nil && b.addByReload == "" {
+		if w.loaded.layout.requireReload(name, why) {
 			w.o.Logger.Info("adding servers to this backend now requires a reload", "backend", name, "reason", why)
-			b.addByReload, w.loading.reason = why, "the server options in its configuration file differ from the running ones"
+			w.loading.reason = "the server options in its configuration file differ from the running ones"
 		}
 	}
 }

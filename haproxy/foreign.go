@@ -8,21 +8,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/google/renameio/v2"
 )
-
-// ownHead begins every configuration file that doproxy writes. The default template
-// has it, and to what another gives it is added.
-const ownHead = "# Written by doproxy."
-
-// IsOwnFile says whether doproxy wrote this configuration file.
-func IsOwnFile(content []byte) bool { return bytes.HasPrefix(content, []byte(ownHead)) }
 
 // maxCopies bounds how many different files of others are kept: the first ones, and
 // the last.
@@ -82,12 +72,6 @@ func copyName(path string, content []byte) (name string, isKept bool) {
 	}
 }
 
-// clientSection finds a section of a configuration file that takes connections.
-var clientSection = regexp.MustCompile(`(?m)^\s*(?:frontend|listen)\s`)
-
-// TakesClients says whether a configuration file has a section that takes connections.
-func TakesClients(content []byte) bool { return clientSection.Match(content) }
-
 // ReplacementWarning says what is to be known before doproxy replaces the configuration file at path, for people. It is empty
 // unless clients are served by it, and doproxy did not write it.
 func ReplacementWarning(path string) string {
@@ -109,56 +93,9 @@ func FormerFile(path string) (newest string) {
 		if err != nil || !stat.ModTime().After(latest) {
 			continue
 		}
-		if content, err := os.ReadFile(name); err == nil && clientSection.Match(content) {
+		if content, err := os.ReadFile(name); err == nil && TakesClients(content) {
 			newest, latest = name, stat.ModTime()
 		}
 	}
 	return newest
-}
-
-// DropletIDs are those of the droplets that a configuration file balances over, by its
-// servers' names, which DOProxy chose as doproxy does.
-func DropletIDs(file []byte) (ids []int64) {
-	for _, s := range parseSections(file) {
-		for _, words := range s.lines {
-			if len(words) < 2 || words[0] != "server" || !isOwnServer(words[1]) {
-				continue
-			}
-			if id, err := strconv.ParseInt(strings.TrimPrefix(words[1], serverPrefix), 10, 64); err == nil {
-				ids = append(ids, id)
-			}
-		}
-	}
-	return ids
-}
-
-// ClientPorts are those at which a configuration file takes what it sends to droplets.
-func ClientPorts(file []byte) (ports []string) {
-	sections := parseSections(file)
-	balances := map[string]bool{} // sections with droplets in them
-	for _, s := range sections {
-		for _, words := range s.lines {
-			if words[0] == "server" && len(words) > 1 && isOwnServer(words[1]) {
-				balances[s.name] = true
-			}
-		}
-	}
-	for _, s := range sections {
-		clients := s.kind == "listen" && balances[s.name]
-		for _, words := range s.lines {
-			leads := words[0] == "default_backend" || words[0] == "use_backend"
-			clients = clients || s.kind == "frontend" && leads && len(words) > 1 && balances[words[1]]
-		}
-		for _, words := range s.lines {
-			if !clients || words[0] != "bind" || len(words) < 2 {
-				continue
-			}
-			for address := range strings.SplitSeq(words[1], ",") {
-				if i := strings.LastIndexByte(address, ':'); i >= 0 && !slices.Contains(ports, address[i+1:]) {
-					ports = append(ports, address[i+1:])
-				}
-			}
-		}
-	}
-	return ports
 }

@@ -26,7 +26,7 @@ func (c *Counters) AddGenerations(pools map[string]inventory.PoolSample, cfg *Co
 	c.generations = make(map[string]*generationTotals, len(cfg.Canaries))
 	for _, name := range cfg.Canaries {
 		sample, isCounted := pools[name]
-		backend := cfg.backend(name)
+		backend := findBackend(cfg, name)
 		if !isCounted || backend == nil {
 			continue
 		}

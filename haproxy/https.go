@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"net"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,7 +28,7 @@ const challengePath = "/.well-known/acme-challenge"
 
 // httpsTable returns what HAProxy looks up for HTTPS: for names whose clients are sent there the header Strict-Transport-Security, or
 // another word if they get none. No host has a slash, as the other keys do.
-func (c *Config) httpsTable() map[string]string {
+func httpsTable(c *Config) map[string]string {
 	table := map[string]string{}
 	if c.HTTPS == nil {
 		return table
@@ -67,7 +68,7 @@ func httpsMapPrefix(configFile string) string { return configFile + ".https-" }
 func (c *Config) httpsMap() sideFile {
 	var text strings.Builder
 	text.WriteString("# Written by doproxy: names whose clients are sent to HTTPS, and what else HAProxy needs for it.\n")
-	table := c.httpsTable()
+	table := httpsTable(c)
 	for _, key := range slices.Sorted(maps.Keys(table)) {
 		text.WriteString(key + " " + table[key] + "\n")
 	}
@@ -108,4 +109,16 @@ func httpsPort(binds []Bind) string {
 		}
 	}
 	return port
+}
+
+// httpsFolder returns the folder of a configuration file. Only the agent may read it, and HAProxy's master, which is root.
+func httpsFolder(configFile string) string { return configFile + ".https" }
+
+func certificateList(configFile string) string { return filepath.Join(httpsFolder(configFile), "list") }
+
+// defaultCertificateFile holds what clients get that send no SNI, or an unknown name: a copy of the first valid certificate, or the
+// self-signed fallback. HAProxy also serves the copy for its own name. Earlier versions would not renew it after a downgrade, so the
+// file must not be their stand-in.crt. HAProxy cannot replace a file at run time whose name ends in .crt.
+func defaultCertificateFile(configFile string) string {
+	return filepath.Join(httpsFolder(configFile), "default")
 }

@@ -33,7 +33,7 @@ func (w *owner) draft(cfg *Config) (*draft, error) {
 
 func (w *owner) draftWith(t *template.Template, cfg *Config) (*draft, error) {
 	cfg = w.servers.withCurrentWeights(cfg)
-	beside := cfg.sideFiles()
+	beside := sideFiles(cfg)
 	if err := writeSideFiles(beside); err != nil {
 		return nil, err
 	}
@@ -41,7 +41,7 @@ func (w *owner) draftWith(t *template.Template, cfg *Config) (*draft, error) {
 		if err := prepareHTTPS(w.file.path); err != nil {
 			return nil, err
 		}
-		if err := w.preloadCertificates(); err != nil {
+		if err := w.sites.preloadCertificates(); err != nil {
 			return nil, err
 		}
 	}
@@ -60,7 +60,7 @@ func (w *owner) check(ctx context.Context, d *draft) error {
 	if w.ended.err != nil && hasSameSkeleton(w.ended.content, d.content) {
 		return w.ended.err
 	}
-	if err := w.checkAddresses(d); err != nil {
+	if err := w.file.checkAddresses(w.want, d.content); err != nil {
 		return err
 	}
 	file := draftPath(w.file.path)
@@ -68,10 +68,10 @@ func (w *owner) check(ctx context.Context, d *draft) error {
 		return err
 	}
 	defer os.Remove(file)
-	if err := w.checker.check(ctx, w.o.Binary, file); err != nil {
+	if err := w.checker.check(ctx, w.o.Binary, file); err != nil || !w.link.isUp() {
 		return err
 	}
-	return w.refuseEnded(ctx, d)
+	return w.certificates.refuseEnded(ctx, d.stamps)
 }
 
 // markLoaded notes that HAProxy runs the wanted configuration.
@@ -111,7 +111,7 @@ func (w *owner) reloadNow(ctx context.Context) error {
 	if w.want == nil {
 		return errors.New("there is nothing to load yet: the inventory has not been read")
 	}
-	w.copies.next = time.Time{}
+	w.copies.refresh()
 	w.updateCopies(ctx)
 	w.link.retryAt = time.Time{} // HAProxy may have been restarted since the last attempt to connect
 	if !w.connect(ctx) {
@@ -214,7 +214,7 @@ func (w *owner) install(ctx context.Context, d *draft, markInstalled func()) err
 	removeSideFiles(w.file.path, d.content)
 	previous := w.certificates.files
 	markInstalled()
-	w.removeUnusedCopies(ctx, previous)
+	w.copies.removeUnusedCopies(ctx, previous, w.certificates.files, w.want.Binds)
 	if err != nil {
 		w.disconnect(err)
 		return nil // HAProxy took it; that it does not answer is for connect

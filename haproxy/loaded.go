@@ -66,7 +66,7 @@ func restrict(want *Config, has map[string][]runtime.ServerState) *Config {
 	out := *want
 	out.Backends = slices.DeleteFunc(slices.Clone(want.Backends), func(b Backend) bool { return len(has[b.Name]) == 0 })
 	for name := range has {
-		if want.backend(name) == nil {
+		if findBackend(want, name) == nil {
 			out.Backends = append(out.Backends, Backend{Name: name})
 		}
 	}

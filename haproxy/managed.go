@@ -31,10 +31,10 @@ type ManagedOptions struct {
 // Validate says what is missing.
 func (o ManagedOptions) Validate() error {
 	var v validation
-	v.check(filePath(o.ConfigFile), "config_file", o.ConfigFile, pathFix)
-	v.check(CheckSocketPath(o.MasterSocket) == nil, "master_socket", o.MasterSocket, errText(CheckSocketPath(o.MasterSocket)))
-	v.check(filePath(o.PIDFile), "pid_file", o.PIDFile, pathFix)
-	v.check(filePath(o.LogFile), "log_file", o.LogFile, pathFix)
+	v.checkFile("config_file", o.ConfigFile)
+	v.checkSocket("master_socket", o.MasterSocket)
+	v.checkFile("pid_file", o.PIDFile)
+	v.checkFile("log_file", o.LogFile)
 	return errors.Join(v...)
 }
 

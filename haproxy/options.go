@@ -71,8 +71,8 @@ type Options struct {
 // Validate names what is missing or cannot be used.
 func (o Options) Validate() error {
 	var v validation
-	v.check(filePath(o.ConfigFile), "config_file", o.ConfigFile, pathFix)
-	v.check(CheckSocketPath(o.AdminSocket) == nil, "admin_socket", o.AdminSocket, errText(CheckSocketPath(o.AdminSocket)))
+	v.checkFile("config_file", o.ConfigFile)
+	v.checkSocket("admin_socket", o.AdminSocket)
 	if o.Process == nil {
 		v = append(v, errors.New("process: is missing"))
 	}

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy/runtime"
@@ -32,17 +30,15 @@ type owner struct {
 	// byReload is what is to be done about servers that only a reload brings.
 	byReload serverReload
 
-	servers  servers
-	routes   routesInMemory
-	settings mapInMemory
-	https    mapInMemory
-	sites    siteCertificates
-	file     configFile
-	ended    endedConfig
-	checker  checker
+	servers servers
+	maps    runtimeMaps
+	sites   *siteCertificates
+	file    configFile
+	ended   endedConfig
+	checker checker
 	// certificates are those that HAProxy has read.
-	certificates fileWatch
-	copies       certificateCopies
+	certificates *fileWatch
+	copies       *certificateCopies
 
 	sampling sampling
 	replaced replacedWorkers
@@ -104,20 +100,22 @@ func (s *Sync) Run(ctx context.Context) error {
 }
 
 func newOwner(s *Sync) *owner {
-	c := checker{socket: s.o.CheckSocket}
-	look := func(files []string) map[string]fileStamp {
-		// What doproxy writes itself is loaded without a reload.
-		return c.stamp(slices.DeleteFunc(slices.Clone(files), func(f string) bool { return filepath.Dir(f) == httpsFolder(s.o.ConfigFile) }))
-	}
-	return &owner{
-		checker: c, certificates: fileWatch{look: look},
+	w := &owner{
 		o: s.o, sync: s, client: s.o.Process.Client(s.o.AdminSocket),
+		checker:  checker{socket: s.o.CheckSocket},
 		servers:  newServers(),
 		file:     newConfigFile(s.o),
 		ended:    readEnded(s.o.ConfigFile + ".ended"),
 		sampling: newSampling(s.o),
-		sites:    siteCertificates{written: map[string]writtenCertificate{}, failed: map[string]failedCertificate{}},
 	}
+	w.maps = runtimeMaps{client: w.client, file: &w.file, secretKey: s.secret + "?"}
+	host := tlsHost{
+		ConfigFile: s.o.ConfigFile, Binary: s.o.Binary, Client: w.client, Checker: w.checker, Logger: s.o.Logger, Now: s.o.Now,
+		RequestReload: func(reason string) { w.loading.reason = reason },
+		RefreshCopies: func() { w.copies.refresh() },
+	}
+	w.sites, w.copies, w.certificates = newSiteCertificates(host), newCopies(host, s.o.AuditInterval), newFileWatch(host)
+	return w
 }
 
 // refuseAudits answers those who wait for an audit that there was none.
@@ -161,10 +159,10 @@ func (w *owner) acceptPending() {
 		w.link.retryAt = time.Time{}
 	}
 	w.servers.beginRamps(w.want, &p.config, w.o.Now())
-	w.scheduleDrainedCuts(&p.config)
+	w.servers.scheduleDrainedCuts(&p.config, w.o)
 	w.servers.findUnusual(&p.config)
 	w.noteDrains()
-	w.useCopies(&p.config)
+	w.copies.useCopies(&p.config, w.want)
 	w.want = &p.config
 	w.advanceRamps() // a file may be written before the next converge
 	w.updatePanic()
@@ -215,9 +213,11 @@ func (w *owner) reconcile(ctx context.Context) {
 		w.loading.countRefusal(err, w.want, w.o)
 		w.nextAudit = w.o.Now()
 	}
-	if err := w.convergeCertificates(ctx); err != nil {
-		w.disconnect(err)
-		return
+	if w.hasHTTPS() {
+		if err := w.sites.convergeCertificates(ctx, w.link.worker, w.loaded.state == currentConfig); err != nil {
+			w.disconnect(err)
+			return
+		}
 	}
 	w.sampleIfDue(ctx)
 }
@@ -256,11 +256,11 @@ func (w *owner) nextStep() time.Time {
 	if w.want != nil && w.loaded.state != foreignConfig {
 		earlier(w.servers.nextConverge)
 	}
-	if len(w.copies.results) > 0 {
-		earlier(w.copies.next)
+	if at, ok := w.copies.dueAt(); ok {
+		earlier(at)
 	}
-	if w.sites.want != nil && w.sites.isServed {
-		earlier(w.sites.next)
+	if at, ok := w.sites.dueAt(); ok {
+		earlier(at)
 	}
 	if w.want != nil && w.mustLoad() {
 		earlier(w.loading.retryAt)

@@ -52,7 +52,7 @@ func newTLS(t *inventory.BackendTLS, configFile string) *TLS {
 }
 
 // hasOwnSettings says whether a server of the backend, by its name, has some.
-func (b *Backend) hasOwnSettings(server string) bool {
+func hasOwnSettings(b *Backend, server string) bool {
 	i, isKnown := findServer(b, server)
 	return isKnown && b.Servers[i].Own != nil
 }

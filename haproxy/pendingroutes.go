@@ -52,7 +52,7 @@ func PendingRoutes(before, after []Backend, keeps func(from, to string) bool) ma
 		from, to := now.find(c.host, c.Path), next.find(c.host, c.Path)
 		if from == "" || to == "" || from == to || !keeps(from, to) {
 			from = to
-		} else if b := newBackends.backend(to); b.redirects(c.Host) && oldBackends.backend(from).redirects(c.Host) &&
+		} else if b := findBackend(&newBackends, to); b.redirects(c.Host) && findBackend(&oldBackends, from).redirects(c.Host) &&
 			now.find(inventory.CanonicalHost(b.Hosts[0]), c.Path) == from {
 			from = to // only the new backend has the redirect now; it needs no server, and its target is kept
 		}

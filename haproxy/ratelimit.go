@@ -2,7 +2,6 @@ package haproxy
 
 import (
 	"net/netip"
-	"strconv"
 	"strings"
 	"time"
 
@@ -34,36 +33,4 @@ func (l *RateLimit) RetryAfter() int { return int(max(1, l.Period/time.Second)) 
 func limitsSocket(adminSocket string) string {
 	base := strings.TrimSuffix(adminSocket, ".sock")
 	return base[:min(len(base), maxSocketPath-len(".peer"))] + ".peer"
-}
-
-// settingsOf returns what HAProxy looks up in its map of settings, so that a change of it needs no reload.
-func settingsOf(backends []Backend) map[string]string {
-	settings := map[string]string{}
-	if mode := pathMode(backends); mode != "" {
-		settings["/paths"] = mode
-	}
-	for i := range backends {
-		if l := backends[i].RateLimit; l != nil {
-			settings[backends[i].Name+"/rate_limit"] = strconv.Itoa(l.Requests)
-		}
-		for _, host := range backends[i].RedirectHosts {
-			if host, home := inventory.CanonicalHost(host), inventory.CanonicalHost(orAny(backends[i].Hosts)[0]); host != home {
-				settings[backends[i].Name+"/home/"+host] = home
-			}
-		}
-		if b := &backends[i]; b.StickyCookie != "" {
-			for j := range b.Servers {
-				if s := &b.Servers[j]; s.IsFaulty || s.IsEjected {
-					settings[b.Name+"/faulty/"+s.Name] = "1"
-				}
-			}
-		}
-		if backends[i].HTTPSOnly {
-			settings[backends[i].Name+"/https_only"] = "1"
-		}
-		if backends[i].Maintenance.IsOn {
-			settings[backends[i].Name+"/maintenance"] = "1"
-		}
-	}
-	return settings
 }

@@ -47,7 +47,7 @@ func healthOf(row *runtime.Row) ServerHealth {
 }
 
 // isUsable says whether HAProxy counts the server in Row.Usable of its backend.
-func (h *ServerHealth) isUsable() bool {
+func isUsable(h *ServerHealth) bool {
 	return h.Weight > 0 && (strings.HasPrefix(h.Status, "UP") || h.Status == "no check")
 }
 

@@ -22,7 +22,7 @@ func (r removedServers) isDue(key string, now time.Time) bool {
 }
 
 // hasDroplet reports whether any backend has the server of a key. An old worker may know the droplet under another backend's name.
-func (c *Config) hasDroplet(key string) bool {
+func hasDroplet(c *Config, key string) bool {
 	_, name, _ := strings.Cut(key, "/")
 	return slices.ContainsFunc(c.Backends, func(b Backend) bool {
 		_, found := findServer(&b, name)
@@ -31,12 +31,12 @@ func (c *Config) hasDroplet(key string) bool {
 }
 
 // scheduleDrainedCuts records the draining servers that the next configuration removes, and forgets servers that it brings back.
-func (w *owner) scheduleDrainedCuts(next *Config) {
-	maps.DeleteFunc(w.servers.removed, func(key string, _ time.Time) bool { return next.hasDroplet(key) })
-	at := w.o.Now().Add(min(drainedGrace, w.o.RemoveDeadline))
-	for _, key := range w.servers.moving {
-		if !next.hasDroplet(key) {
-			w.servers.removed[key] = at
+func (s *servers) scheduleDrainedCuts(next *Config, o Options) {
+	maps.DeleteFunc(s.removed, func(key string, _ time.Time) bool { return hasDroplet(next, key) })
+	at := o.Now().Add(min(drainedGrace, o.RemoveDeadline))
+	for _, key := range s.moving {
+		if !hasDroplet(next, key) {
+			s.removed[key] = at
 		}
 	}
 }
@@ -53,7 +53,7 @@ func (w *owner) scheduleReplacedCuts() {
 			continue
 		}
 		for i := range worker.last.servers {
-			if s := &worker.last.servers[i]; s.Sessions > 0 && isOwnServer(s.Name) && !w.want.hasDroplet(s.Key) &&
+			if s := &worker.last.servers[i]; s.Sessions > 0 && isOwnServer(s.Name) && !hasDroplet(w.want, s.Key) &&
 				!w.loaded.layout.isForeign(s.Proxy, s.Name) {
 				isUsed[s.Key] = true
 			}

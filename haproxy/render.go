@@ -118,7 +118,7 @@ func newView(cfg *Config) *view {
 			v.LimitsSocket = limitsSocket(cfg.Global.AdminSocket)
 		}
 	}
-	if cfg.backend(v.Frontend) != nil { // HAProxy 3.3 takes no two sections of one name
+	if findBackend(cfg, v.Frontend) != nil { // HAProxy 3.3 takes no two sections of one name
 		v.Frontend = "doproxy_http"
 	}
 	v.MaxRewrite = headerReserve(cfg.Backends)

@@ -43,7 +43,7 @@ func (w *owner) questionToReplaced(isComplete bool) string {
 		return ""
 	}
 	w.replaced.asked = now
-	if isComplete || w.isMoving() || w.want != nil && w.want.Closing {
+	if isComplete || w.servers.isMoving() || w.want != nil && w.want.Closing {
 		return runtime.StatsOfAll
 	}
 	return runtime.StatsOfProxies

@@ -171,3 +171,21 @@ func examplesOf(routes []Route) []RouteExample {
 	}
 	return examples
 }
+
+// routeCache avoids expanding the routes again when only servers change. Its zero value is ready.
+type routeCache struct {
+	backends []Backend
+	table    routeTable
+}
+
+// entries returns the content of the route map. The caller must not change it.
+func (c *routeCache) entries(backends []Backend) map[string]string {
+	isSame := slices.EqualFunc(c.backends, backends, func(a, b Backend) bool {
+		return a.Name == b.Name && slices.Equal(a.Hosts, b.Hosts) && slices.Equal(a.Paths, b.Paths) &&
+			slices.Equal(a.pendingRoutes, b.pendingRoutes)
+	})
+	if !isSame || c.table == nil {
+		c.backends, c.table = backends, newRouteTable(Routes(backends))
+	}
+	return c.table
+}

@@ -13,61 +13,6 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// Sample is what HAProxy sees of everything at one time.
-type Sample struct {
-	// Revision had already been applied one sample earlier, so that no sessions
-	// here means no sessions after that revision took effect.
-	Revision int64
-	At       time.Time
-	// Servers has all servers by backend/server, as they were at Complete, when HAProxy was last asked for all: at
-	// intervals, and when the health of any has changed. Moving has those of which something is newer: they boot or
-	// drain, have just come or are down, or are served by replaced workers. The Server method finds a server in both.
-	Complete        time.Time
-	Servers, Moving map[string]ServerHealth
-	// Sessions are the clients' connections now, in all workers; those of frontends
-	// that cannot lead to a pool do not count.
-	Sessions int
-	// Pools has the figures of the pools in Config.Counted, in all workers, as they were at
-	// Counted. HAProxy is asked for them every StatsInterval while there are such pools.
-	Counted time.Time
-	Pools   map[string]inventory.PoolSample
-	// Figures has how the servers that got requests have answered lately, by backend/server, as of Figured.
-	Figured time.Time
-	Figures map[string]ServerFigures
-	// Unseen counts the workers that reloads have replaced and that have not yet answered
-	// what they serve: it may be anything.
-	Unseen int
-}
-
-// Server returns what HAProxy last said of a server.
-func (s Sample) Server(backend, name string) (h ServerHealth, isKnown bool) {
-	key := make([]byte, 0, 130)
-	key = append(append(append(key, backend...), '/'), name...)
-	if h, isKnown = s.Moving[string(key)]; !isKnown {
-		h, isKnown = s.Servers[string(key)]
-	}
-	return h, isKnown
-}
-
-// ServerHealth is what HAProxy sees of one server.
-type ServerHealth struct {
-	// Checked says whether at least one health check of this server has ended.
-	Checked bool
-	// Up says whether the last check passed and HAProxy takes the server for up.
-	Up     bool
-	Weight int
-	// Sessions are running now, Queue wait for this server; in all workers.
-	Sessions, Queue int
-	// Replaced counts the workers that reloads have replaced and whose clients may
-	// still send a request to this server.
-	Replaced int
-	// Status is HAProxy's word: UP, DRAIN, DOWN, MAINT, "UP 1/3" …; Check is
-	// the last check's, such as L7OK or L4CON.
-	Status, Check string
-	// CheckTime is how long the last check took, in whole milliseconds.
-	CheckTime time.Duration
-}
-
 const (
 	// vouchAfter is how long a revision must have been in effect before a
 	// sample may vouch for it.
@@ -319,10 +264,10 @@ func (w *owner) readServers(r *reading) (isExplained bool) {
 	expected := s.usable
 	for _, key := range s.asked {
 		backend, name, _ := strings.Cut(key, "/")
-		if h, isKnown := last.Server(backend, name); isKnown && h.isUsable() {
+		if h, isKnown := last.Server(backend, name); isKnown && isUsable(&h) {
 			expected[backend]--
 		}
-		if h := now[key]; h.isUsable() {
+		if h := now[key]; isUsable(&h) {
 			expected[backend]++
 		}
 	}
@@ -402,7 +347,7 @@ func (w *owner) sampleInterval() time.Duration {
 	switch {
 	case w.isSampleAwaited():
 		return holdInterval
-	case w.isMoving() || w.want != nil && w.want.Closing:
+	case w.servers.isMoving() || w.want != nil && w.want.Closing:
 		return inventory.UntilTick(w.o.FastStatsInterval)
 	}
 	return w.o.StatsInterval

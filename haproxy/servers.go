@@ -1,12 +1,14 @@
 package haproxy
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy/runtime"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // servers is what is known of the servers in HAProxy.
@@ -157,7 +159,7 @@ func (w *owner) wantedWeight(key string) uint16 {
 		return 0
 	}
 	backend, name, _ := strings.Cut(key, "/")
-	if b := w.want.backend(backend); b != nil {
+	if b := findBackend(w.want, backend); b != nil {
 		if i, ok := findServer(b, name); ok {
 			return b.Servers[i].Weight
 		}
@@ -187,14 +189,14 @@ func (w *owner) checkInterval(backend string) time.Duration {
 	if w.want == nil {
 		return 0
 	}
-	if b := w.want.backend(backend); b != nil {
-		return b.withDefaults().CheckInter
+	if b := findBackend(w.want, backend); b != nil {
+		return cmp.Or(b.CheckInter, time.Duration(inventory.Backend{}.WithDefaults().CheckInterval))
 	}
 	return 0
 }
 
 // isMoving says whether a wanted server boots or drains.
-func (w *owner) isMoving() bool { return len(w.servers.moving) > 0 }
+func (s *servers) isMoving() bool { return len(s.moving) > 0 }
 
 // unusualServers are those of one backend that are not just serving.
 type unusualServers struct {

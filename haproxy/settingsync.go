@@ -1,64 +1,112 @@
 package haproxy
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"maps"
-	"slices"
+
+	"github.com/doproxy/doproxy/haproxy/runtime"
 )
 
-// mapInMemory is a map in HAProxy's memory whose entries change without a reload.
-type mapInMemory struct {
-	id     string            // by which HAProxy's commands know the map; empty: it runs a file without one
-	table  map[string]string // as it was left with
-	worker int               // that was asked
+// runtimeMaps keeps the maps in HAProxy's memory equal to those of the desired configuration, without a reload.
+type runtimeMaps struct {
+	client *runtime.Client
+	file   *configFile
+	// secretKey is the entry of the route map that authenticates the agent's probes. No route has its question mark.
+	secretKey string
+	hasSecret bool
+
+	routes, settings, https runtimeMap
+	cache                   routeCache
 }
 
-// auditMap asks HAProxy for the map that it has read from a file whose name begins with prefix, and returns in what it is not as it was
-// left.
-func (w *owner) auditMap(ctx context.Context, m *mapInMemory, prefix, subject string) (drift []Drift, err error) {
-	id, entries, err := w.client.Map(ctx, prefix)
+// runtimeMap is the last known state of one map.
+type runtimeMap struct {
+	id      string // for commands; empty if the running file does not use the map
+	entries map[string]string
+	worker  int
+}
+
+// audit reads the maps of a worker and returns their drift.
+func (m *runtimeMaps) audit(ctx context.Context, worker int, hasHTTPS bool) (drift []Drift, err error) {
+	expected, err := m.read(ctx, &m.routes, routeMapPrefix(m.file.path), worker)
 	if err != nil {
 		return nil, err
 	}
-	if m.id == id && m.worker == w.link.worker && !maps.Equal(m.table, entries) {
-		drift = []Drift{{Subject: subject, Message: "they were changed in HAProxy's memory"}}
+	_, m.hasSecret = m.routes.entries[m.secretKey]
+	delete(m.routes.entries, m.secretKey)
+	for key, backend := range expected {
+		if m.routes.entries[key] != backend {
+			drift = append(drift, Drift{Subject: key, Message: "the route is missing or points to another pool"})
+		}
 	}
-	m.id, m.table, m.worker = id, entries, w.link.worker
-	return drift, nil
+	for key := range m.routes.entries {
+		if expected[key] == "" {
+			drift = append(drift, Drift{Subject: key, Message: "the route was added externally"})
+		}
+	}
+	compare := func(state *runtimeMap, prefix, subject string) {
+		if expected, err = m.read(ctx, state, prefix, worker); err == nil && !maps.Equal(expected, state.entries) {
+			drift = append(drift, Drift{Subject: subject, Message: "they were changed in HAProxy's memory"})
+		}
+	}
+	if compare(&m.settings, settingsMapPrefix(m.file.path), "pool settings"); err == nil && hasHTTPS {
+		compare(&m.https, httpsMapPrefix(m.file.path), "HTTPS hosts")
+	} else {
+		m.https = runtimeMap{}
+	}
+	return drift, err
 }
 
-// convergeMap gives HAProxy the entries of a configuration, if its file has the map.
-func (w *owner) convergeMap(ctx context.Context, m *mapInMemory, wanted map[string]string) error {
-	if m.id == "" || w.loaded.config == nil || maps.Equal(m.table, wanted) {
+// read updates state from HAProxy and returns the entries that were expected. For a new worker, those are the ones that it has.
+func (m *runtimeMaps) read(ctx context.Context, state *runtimeMap, prefix string, worker int) (expected map[string]string, err error) {
+	id, entries, err := m.client.Map(ctx, prefix)
+	if err != nil {
+		return nil, err
+	}
+	if expected = entries; state.id == id && state.worker == worker {
+		expected = state.entries
+	}
+	*state = runtimeMap{id, entries, worker}
+	return expected, nil
+}
+
+// converge gives HAProxy the entries of a configuration. Unless HAProxy's file isKnown to match it, only the secret is added.
+func (m *runtimeMaps) converge(ctx context.Context, target *Config, isKnown bool) error {
+	if m.routes.id != "" && !m.hasSecret {
+		refusals, err := m.client.Run(ctx, runtime.AddEntry(m.routes.id, m.secretKey, "asked"))
+		if err = cmp.Or(err, errors.Join(refusals...)); err != nil {
+			return err
+		}
+		m.hasSecret = true
+	}
+	if !isKnown {
 		return nil
 	}
-	if err := w.client.ReplaceMap(ctx, m.id, wanted); err != nil {
+	if err := m.replace(ctx, &m.routes, m.cache.entries(target.Backends)); err != nil {
 		return err
 	}
-	w.o.Logger.Info("updated haproxy's settings", "settings", len(wanted))
-	m.table = wanted
-	w.file.markChanged()
+	if err := m.replace(ctx, &m.settings, settingsOf(target.Backends)); err != nil || target.HTTPS == nil {
+		return err
+	}
+	return m.replace(ctx, &m.https, httpsTable(target))
+}
+
+// replace changes all entries of a map in one transaction.
+func (m *runtimeMaps) replace(ctx context.Context, state *runtimeMap, desired map[string]string) error {
+	if state.id == "" || maps.Equal(state.entries, desired) {
+		return nil
+	}
+	entries, message, kind := maps.Clone(desired), "updated haproxy's settings", "settings"
+	if state == &m.routes {
+		entries[m.secretKey], message, kind = "asked", "updated haproxy's routes", "routes"
+	}
+	if err := m.client.ReplaceMap(ctx, state.id, entries); err != nil {
+		return err
+	}
+	m.file.logger.Info(message, kind, len(desired))
+	state.entries = desired
+	m.file.markChanged()
 	return nil
-}
-
-// auditSettings asks HAProxy for its maps of settings, and returns in what they are not as they were left.
-func (w *owner) auditSettings(ctx context.Context) ([]Drift, error) {
-	drift, err := w.auditMap(ctx, &w.settings, settingsMapPrefix(w.file.path), "pool settings")
-	if err != nil || w.want == nil || w.want.HTTPS == nil {
-		w.https = mapInMemory{}
-		return drift, err
-	}
-	driftOfHTTPS, err := w.auditMap(ctx, &w.https, httpsMapPrefix(w.file.path), "HTTPS hosts")
-	return append(drift, driftOfHTTPS...), err
-}
-
-// convergeSettings gives HAProxy the settings of a configuration, if its file has maps of them.
-func (w *owner) convergeSettings(ctx context.Context, target *Config) error {
-	if slices.ContainsFunc(target.Backends, func(b Backend) bool { return b.StickyCookie != "" }) {
-		target = w.servers.withCurrentWeights(target)
-	}
-	if err := w.convergeMap(ctx, &w.settings, settingsOf(target.Backends)); err != nil || target.HTTPS == nil {
-		return err
-	}
-	return w.convergeMap(ctx, &w.https, target.httpsTable())
 }

@@ -2,20 +2,12 @@ package haproxy
 
 import (
 	"bytes"
-	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/google/renameio/v2"
-
-	"github.com/doproxy/doproxy/haproxy/internal/certcopy"
 )
 
 // A configuration names files beside it: certificates of authorities, maps and pages. The name of each has a hash of its
@@ -64,7 +56,7 @@ func (c *Config) settingsMap() sideFile {
 }
 
 // sideFiles returns the files that HAProxy needs beside the configuration file.
-func (c *Config) sideFiles() []sideFile {
+func sideFiles(c *Config) []sideFile {
 	files := []sideFile{c.routeMap(), c.settingsMap()}
 	if c.HTTPS != nil {
 		files = append(files, c.httpsMap())
@@ -90,77 +82,9 @@ func (c *Config) sideFiles() []sideFile {
 }
 
 // sideFilesOf returns the side files that a rendering of the configuration names.
-func (c *Config) sideFilesOf(content []byte) []sideFile {
-	return slices.DeleteFunc(c.sideFiles(), func(f sideFile) bool { return !bytes.Contains(content, []byte(f.path)) })
+func sideFilesOf(c *Config, content []byte) []sideFile {
+	return slices.DeleteFunc(sideFiles(c), func(f sideFile) bool { return !bytes.Contains(content, []byte(f.path)) })
 }
 
-func (f *sideFile) isWritten() bool {
-	has, err := os.ReadFile(f.path)
-	return err == nil && string(has) == f.content
-}
-
-// writeSideFiles writes those of the files that are not there already. It comes before the configuration file that names them is written.
-func writeSideFiles(files []sideFile) error {
-	for _, f := range files {
-		if f.isWritten() {
-			continue
-		}
-		if err := renameio.WriteFile(f.path, []byte(f.content), 0o644, renameio.WithTempDir(filepath.Dir(f.path))); err != nil {
-			return fmt.Errorf("write a file used by haproxy's configuration: %w", err)
-		}
-	}
-	return nil
-}
-
-// removeSideFiles removes those of a configuration file that its content does not name. One that stays by mistake does no harm.
-func removeSideFiles(configFile string, content []byte) {
-	if folder := httpsFolder(configFile); !bytes.Contains(content, []byte(folder+"/")) {
-		_ = os.RemoveAll(folder)
-	}
-	for _, pattern := range []string{".ca-*.pem", ".routes-*.map", ".settings-*.map", ".https-*.map", ".page-*.txt"} {
-		files, _ := filepath.Glob(configFile + pattern)
-		for _, file := range files {
-			if !bytes.Contains(content, []byte(file)) {
-				_ = os.Remove(file)
-			}
-		}
-	}
-}
-
-// CheckRendering has the program check what Render made of a configuration, on a machine that need not have the files which the
-// content names. A *FileError says what is wrong with it.
-func CheckRendering(ctx context.Context, binary string, cfg Config, content []byte) error {
-	dir, err := os.MkdirTemp("", "doproxy")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
-	if cfg.HTTPS != nil {
-		copied := filepath.Join(dir, "haproxy.cfg")
-		if err := prepareHTTPS(copied); err != nil {
-			return err
-		}
-		content = bytes.ReplaceAll(content, []byte(httpsFolder(cfg.File)+"/"), []byte(httpsFolder(copied)+"/"))
-	}
-	for _, b := range cfg.Binds {
-		if certcopy.IsDir(b.Certificate) { // only the node's HAProxy can read the copies
-			copied := filepath.Join(dir, "haproxy.cfg")
-			if err := prepareHTTPS(copied); err != nil {
-				return err
-			}
-			content = bytes.ReplaceAll(content, []byte(b.Certificate), []byte(defaultCertificateFile(copied)))
-		}
-	}
-	for _, f := range cfg.sideFiles() {
-		copied := filepath.Join(dir, filepath.Base(f.path))
-		if err := os.WriteFile(copied, []byte(f.content), 0o600); err != nil {
-			return err
-		}
-		content = bytes.ReplaceAll(content, []byte(f.path), []byte(copied))
-	}
-	file := filepath.Join(dir, "haproxy.cfg")
-	if err := os.WriteFile(file, content, 0o600); err != nil {
-		return err
-	}
-	return CheckFile(ctx, binary, file)
-}
+// sideFilePatterns match all side files, when appended to the name of the configuration file.
+var sideFilePatterns = []string{".ca-*.pem", ".routes-*.map", ".settings-*.map", ".https-*.map", ".page-*.txt"}

@@ -17,21 +17,6 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// SetCertificates makes these what clients are shown while Config.HTTPS is set, and returns at once. HAProxy gets them without a reload. A
-// name that is not among them has none any more. Before the first call HAProxy keeps what an earlier agent left it with.
-//
-// When all have been tried, and whenever that changes, report gets what is wrong, by name. It must not block. The caller must not change
-// the certificates afterwards.
-func (s *Sync) SetCertificates(certificates []*Certificate, report func(problems map[string]CertificateProblem)) {
-	s.mu.Lock()
-	s.certificates = &wantedCertificates{all: certificates, report: report}
-	s.mu.Unlock()
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
-
 // CertificateProblem says what is wrong with the certificate of a name.
 type CertificateProblem struct {
 	// Reason is why HAProxy has not the one that it was to get, or would lose it with a restart. Empty: it was to get none.
@@ -49,6 +34,7 @@ type wantedCertificates struct {
 
 // siteCertificates is what is known of the certificates that the cluster gets.
 type siteCertificates struct {
+	host tlsHost
 	want *wantedCertificates // nil before the first SetCertificates
 	// isServed says that the worker has read the list of certificates with its configuration. listed is what it has of that: names by file.
 	// has are the fingerprints of the certificates, by file.
@@ -87,31 +73,31 @@ const (
 	certificateInterval = time.Hour
 )
 
-// acceptCertificates makes the last certificates that were given the wanted ones.
-func (w *owner) acceptCertificates() {
-	w.sync.mu.Lock()
-	want := w.sync.certificates
-	w.sync.certificates = nil
-	w.sync.mu.Unlock()
-	if want != nil {
-		w.sites.want, w.sites.next, w.sites.isTidy = want, time.Time{}, false
-	}
+// newSiteCertificates returns the certificates of a HAProxy that has not been audited yet.
+func newSiteCertificates(host tlsHost) *siteCertificates {
+	return &siteCertificates{host: host, written: map[string]writtenCertificate{}, failed: map[string]failedCertificate{}}
 }
 
+// set replaces the desired certificates.
+func (c *siteCertificates) set(want *wantedCertificates) {
+	c.want, c.next, c.isTidy = want, time.Time{}, false
+}
+
+// disable records that HTTPS is off.
+func (c *siteCertificates) disable() { c.isServed, c.worker = false, 0 }
+
+// dueAt returns when Converge has to run next, if it has to.
+func (c *siteCertificates) dueAt() (time.Time, bool) { return c.next, c.want != nil && c.isServed }
+
 // auditCertificates asks HAProxy which certificates it has, and returns in what they are not as they were left.
-func (w *owner) auditCertificates(ctx context.Context) (drift []Drift, err error) {
-	c := &w.sites
-	if w.want == nil || w.want.HTTPS == nil {
-		c.isServed, c.worker = false, 0
-		return nil, nil
-	}
-	listed, isServed, err := w.client.CertificateList(ctx, certificateList(w.file.path))
+func (c *siteCertificates) auditCertificates(ctx context.Context, worker int) (drift []Drift, err error) {
+	listed, isServed, err := c.host.Client.CertificateList(ctx, certificateList(c.host.ConfigFile))
 	if err != nil {
 		return nil, err
 	}
-	isSame := c.worker == w.link.worker && c.isServed == isServed
+	isSame := c.worker == worker && c.isServed == isServed
 	if isSame && !maps.Equal(listed, c.listed) {
-		drift = append(drift, Drift{Subject: certificateList(w.file.path), Message: "certificates were added or removed"})
+		drift = append(drift, Drift{Subject: certificateList(c.host.ConfigFile), Message: "certificates were added or removed"})
 		isSame = false
 	}
 	for file, written := range c.written {
@@ -124,56 +110,56 @@ func (w *owner) auditCertificates(ctx context.Context) (drift []Drift, err error
 	if isSame {
 		return drift, nil
 	}
-	loaded, err := w.client.Certificates(ctx)
+	loaded, err := c.host.Client.Certificates(ctx)
 	if err != nil {
 		return nil, err
 	}
 	c.has, c.brought = make(map[string]string, len(loaded)), nil
 	for file, certificate := range loaded {
-		if filepath.Dir(file) == httpsFolder(w.file.path) {
+		if filepath.Dir(file) == httpsFolder(c.host.ConfigFile) {
 			c.has[file] = certificate.Fingerprint
 		} else {
 			c.brought = append(c.brought, certificate)
 		}
 	}
-	c.listed, c.isServed, c.worker, c.next = listed, isServed, w.link.worker, time.Time{}
+	c.listed, c.isServed, c.worker, c.next = listed, isServed, worker, time.Time{}
 	return drift, nil
 }
 
 // convergeCertificates gives HAProxy certificates that it lacks, and takes away those that are not wanted any more, as many as it can
-// before others have their turn. An error says that HAProxy does not answer.
-func (w *owner) convergeCertificates(ctx context.Context) error {
-	c, now := &w.sites, w.o.Now()
-	if c.want == nil || w.want == nil || w.want.HTTPS == nil || now.Before(c.next) {
+// before others have their turn. isCurrent means that the worker runs the desired configuration. An error means that it does not respond.
+func (c *siteCertificates) convergeCertificates(ctx context.Context, worker int, isCurrent bool) error {
+	now := c.host.Now()
+	if c.want == nil || now.Before(c.next) {
 		return nil
 	}
-	if c.worker != w.link.worker { // it may have the list, and was not asked yet
-		if _, err := w.auditCertificates(ctx); err != nil {
+	if c.worker != worker { // it may have the list, and was not asked yet
+		if _, err := c.auditCertificates(ctx, worker); err != nil {
 			return err
 		}
 	}
 	if !c.isServed {
-		if w.loaded.state == currentConfig {
+		if isCurrent {
 			c.next = now.Add(certificateInterval)
-			w.reportCertificates(c.unserved())
+			c.reportCertificates(c.unserved())
 		}
 		return nil
 	}
 	handover := c.findOthers(now)
-	isDone, err := w.bringCertificates(ctx)
+	isDone, err := c.bringCertificates(ctx)
 	if err != nil || !isDone {
 		return err
 	}
-	if err := w.removeCertificates(ctx); err != nil {
+	if err := c.removeCertificates(ctx, isCurrent); err != nil {
 		return err
 	}
 	c.next = handover
-	if err := w.convergeDefaultCertificate(ctx); err != nil {
+	if err := c.convergeDefaultCertificate(ctx); err != nil {
 		c.next = time.Time{}
 		return err
 	}
 	if slices.ContainsFunc(c.brought, func(b runtime.LoadedCertificate) bool { return !certcopy.IsValid(b.Begins, b.Ends, now) }) {
-		w.copies.next = time.Time{} // it may have a replacement now
+		c.host.RefreshCopies() // it may have a replacement now
 	}
 	problems := map[string]CertificateProblem{}
 	for _, certificate := range c.want.all {
@@ -181,12 +167,12 @@ func (w *owner) convergeCertificates(ctx context.Context) error {
 		if isFailed && f.retryAt.Before(c.next) {
 			c.next = f.retryAt
 		}
-		isMissing := c.listed[certificateFile(w.file.path, certificate.Name)] == "" && !c.hasOther(certificate.Name)
+		isMissing := c.listed[certificateFile(c.host.ConfigFile, certificate.Name)] == "" && !c.hasOther(certificate.Name)
 		if isFailed || isMissing {
 			problems[certificate.Name] = CertificateProblem{f.reason, isMissing}
 		}
 	}
-	w.reportCertificates(problems)
+	c.reportCertificates(problems)
 	return nil
 }
 
@@ -222,14 +208,14 @@ func (c *siteCertificates) unserved() map[string]CertificateProblem {
 	return problems
 }
 
-func (w *owner) reportCertificates(problems map[string]CertificateProblem) {
-	want := w.sites.want
+func (c *siteCertificates) reportCertificates(problems map[string]CertificateProblem) {
+	want := c.want
 	if want.reported != nil && maps.Equal(problems, want.reported) {
 		return
 	}
 	for _, name := range slices.Sorted(maps.Keys(problems)) {
 		if reason := problems[name].Reason; reason != "" && want.reported[name].Reason != reason {
-			w.o.Logger.Warn("haproxy lacks a certificate", "name", name, "reason", reason)
+			c.host.Logger.Warn("haproxy lacks a certificate", "name", name, "reason", reason)
 		}
 	}
 	want.reported = problems
@@ -238,8 +224,8 @@ func (w *owner) reportCertificates(problems map[string]CertificateProblem) {
 
 // bringCertificates gives HAProxy the certificates that it lacks. Each is on disk before the list there has it, and so before clients see
 // it. isDone is false if there are more.
-func (w *owner) bringCertificates(ctx context.Context) (isDone bool, err error) {
-	c, began := &w.sites, time.Now()
+func (c *siteCertificates) bringCertificates(ctx context.Context) (isDone bool, err error) {
+	began := time.Now()
 	var brought []*Certificate
 	isDone = true
 	for _, certificate := range c.want.all {
@@ -247,33 +233,33 @@ func (w *owner) bringCertificates(ctx context.Context) (isDone bool, err error) 
 			isDone = false
 			break
 		}
-		reason, err := w.bringCertificate(ctx, certificate)
+		reason, err := c.bringCertificate(ctx, certificate)
 		if err != nil {
 			return false, err
 		}
-		c.noteFailure(certificate, reason, w.o.Now())
+		c.noteFailure(certificate, reason, c.host.Now())
 		brought = append(brought, certificate)
 	}
-	if err := w.listCertificates(); err != nil {
+	if err := c.listCertificates(); err != nil {
 		for _, certificate := range brought {
-			if c.listed[certificateFile(w.file.path, certificate.Name)] == "" {
-				c.noteFailure(certificate, err, w.o.Now())
+			if c.listed[certificateFile(c.host.ConfigFile, certificate.Name)] == "" {
+				c.noteFailure(certificate, err, c.host.Now())
 			}
 		}
 	}
-	list := certificateList(w.file.path)
+	list := certificateList(c.host.ConfigFile)
 	for _, certificate := range brought {
-		file := certificateFile(w.file.path, certificate.Name)
+		file := certificateFile(c.host.ConfigFile, certificate.Name)
 		if c.has[file] == "" || c.listed[file] != "" || c.hasOther(certificate.Name) {
 			continue
 		}
 		refusal := new(runtime.CommandError)
-		err := w.client.ListCertificate(ctx, list, file, certificate.Name)
+		err := c.host.Client.ListCertificate(ctx, list, file, certificate.Name)
 		if err != nil && !errors.As(err, &refusal) {
 			return false, err
 		}
 		if err != nil {
-			c.noteFailure(certificate, err, w.o.Now())
+			c.noteFailure(certificate, err, c.host.Now())
 			continue
 		}
 		c.listed[file] = certificate.Name
@@ -283,8 +269,8 @@ func (w *owner) bringCertificates(ctx context.Context) (isDone bool, err error) 
 
 // bringCertificate has HAProxy load a certificate, and writes it to disk. reason is why one of the two failed; an error says that HAProxy
 // does not answer.
-func (w *owner) bringCertificate(ctx context.Context, certificate *Certificate) (reason, err error) {
-	c, now, file := &w.sites, w.o.Now(), certificateFile(w.file.path, certificate.Name)
+func (c *siteCertificates) bringCertificate(ctx context.Context, certificate *Certificate) (reason, err error) {
+	now, file := c.host.Now(), certificateFile(c.host.ConfigFile, certificate.Name)
 	isLoaded, isWritten := c.has[file] == certificate.Fingerprint, c.written[file].fingerprint == certificate.Fingerprint
 	if certificate.Content == "" || isLoaded && isWritten || c.hasOther(certificate.Name) {
 		return nil, nil
@@ -296,51 +282,51 @@ func (w *owner) bringCertificate(ctx context.Context, certificate *Certificate) 
 		if reason := certificate.Check(now); reason != nil {
 			return reason, nil
 		}
-		err := w.client.SetCertificate(ctx, file, certificate.Content, c.has[file] == "")
+		err := c.host.Client.SetCertificate(ctx, file, certificate.Content, c.has[file] == "")
 		refusal := new(runtime.CommandError)
 		switch {
 		case errors.As(err, &refusal):
 			return errors.New("HAProxy rejected the certificate: " + refusal.Answer), nil
 		case errors.Is(err, runtime.ErrTooLong):
-			return w.bringByReload(ctx, certificate), nil
+			return c.bringByReload(ctx, certificate), nil
 		case err != nil:
 			return nil, err
 		}
 		c.has[file] = certificate.Fingerprint
 	}
-	if err := w.writeCertificate(certificate); err != nil {
+	if err := c.writeCertificate(certificate); err != nil {
 		return fmt.Errorf("HAProxy serves the certificate but would lose it on restart: %w", err), nil
 	}
 	return nil, nil
 }
 
-func (w *owner) writeCertificate(certificate *Certificate) error {
-	file := certificateFile(w.file.path, certificate.Name)
+func (c *siteCertificates) writeCertificate(certificate *Certificate) error {
+	file := certificateFile(c.host.ConfigFile, certificate.Name)
 	if before, err := os.ReadFile(file); err != nil || string(before) != certificate.fileContent() {
 		if err := writeSecret(file, []byte(certificate.fileContent())); err != nil {
 			return err
 		}
 	}
 	stamps, _ := stampFiles([]string{file})
-	w.sites.written[file] = writtenCertificate{certificate.Fingerprint, stamps[file]}
+	c.written[file] = writtenCertificate{certificate.Fingerprint, stamps[file]}
 	return nil
 }
 
 // bringByReload has HAProxy read a certificate from disk that is too long for a command. HAProxy has checked it before, since it would not
 // start with one that it refuses.
-func (w *owner) bringByReload(ctx context.Context, certificate *Certificate) error {
-	tried := filepath.Join(httpsFolder(w.file.path), "tried.pem")
+func (c *siteCertificates) bringByReload(ctx context.Context, certificate *Certificate) error {
+	tried := filepath.Join(httpsFolder(c.host.ConfigFile), "tried.pem")
 	defer os.Remove(tried)
 	if err := writeSecret(tried, []byte(certificate.Content)); err != nil {
 		return err
 	}
-	if err := checkCertificate(ctx, w.o.Binary, tried); err != nil {
+	if err := checkCertificate(ctx, c.host.Binary, tried); err != nil {
 		return err
 	}
-	if err := w.writeCertificate(certificate); err != nil {
+	if err := c.writeCertificate(certificate); err != nil {
 		return err
 	}
-	w.loading.reason = "the certificate of " + certificate.Name + " is too long to be loaded at run time"
+	c.host.RequestReload("the certificate of " + certificate.Name + " is too long to be loaded at run time")
 	return errors.New("the certificate is waiting for an HAProxy reload")
 }
 
@@ -364,24 +350,24 @@ func (c *siteCertificates) noteFailure(certificate *Certificate, reason error, n
 
 // preloadCertificates lists the wanted certificates before the reload that turns HTTPS on. The new worker would otherwise serve the
 // self-signed fallback until it has been given them.
-func (w *owner) preloadCertificates() error {
-	if stat, err := os.Stat(certificateList(w.file.path)); err != nil || stat.Size() > 0 || w.sites.isServed || w.sites.want == nil {
+func (c *siteCertificates) preloadCertificates() error {
+	if stat, err := os.Stat(certificateList(c.host.ConfigFile)); err != nil || stat.Size() > 0 || c.isServed || c.want == nil {
 		return err
 	}
-	for _, certificate := range w.sites.want.all {
+	for _, certificate := range c.want.all {
 		if certificate.Content == "" {
 			continue
 		}
-		if err := w.writeCertificate(certificate); err != nil {
+		if err := c.writeCertificate(certificate); err != nil {
 			return fmt.Errorf("write the certificate of %s: %w", certificate.Name, err)
 		}
 	}
-	return w.listCertificates()
+	return c.listCertificates()
 }
 
 // listCertificates writes the list that HAProxy reads when it starts: the wanted names whose certificates are on disk.
-func (w *owner) listCertificates() error {
-	c, list := &w.sites, certificateList(w.file.path)
+func (c *siteCertificates) listCertificates() error {
+	list := certificateList(c.host.ConfigFile)
 	before, err := os.ReadFile(list)
 	if err != nil {
 		return fmt.Errorf("read the list of certificates: %w", err)
@@ -392,7 +378,7 @@ func (w *owner) listCertificates() error {
 	}
 	var now []byte
 	for _, certificate := range c.want.all {
-		file := certificateFile(w.file.path, certificate.Name)
+		file := certificateFile(c.host.ConfigFile, certificate.Name)
 		line := file + " " + certificate.Name + "\n"
 		if (c.written[file].fingerprint != "" || isListed[line]) && !c.hasOther(certificate.Name) {
 			now = append(now, line...)
@@ -408,33 +394,33 @@ func (w *owner) listCertificates() error {
 }
 
 // removeCertificates takes away what is not wanted: from HAProxy, and then from the disk, whose list has not had it since listCertificates.
-func (w *owner) removeCertificates(ctx context.Context) error {
-	c, list := &w.sites, certificateList(w.file.path)
-	isWanted := map[string]bool{list: true, defaultCertificateFile(w.file.path): true}
+func (c *siteCertificates) removeCertificates(ctx context.Context, isCurrent bool) error {
+	list := certificateList(c.host.ConfigFile)
+	isWanted := map[string]bool{list: true, defaultCertificateFile(c.host.ConfigFile): true}
 	names := map[string]bool{}
 	for _, certificate := range c.want.all {
-		isWanted[certificateFile(w.file.path, certificate.Name)] = !c.hasOther(certificate.Name)
+		isWanted[certificateFile(c.host.ConfigFile, certificate.Name)] = !c.hasOther(certificate.Name)
 		names[certificate.Name] = true
 	}
 	for file := range c.listed {
 		if isWanted[file] {
 			continue
 		}
-		if err := w.client.RemoveCertificate(ctx, list, file); err != nil {
+		if err := c.host.Client.RemoveCertificate(ctx, list, file); err != nil {
 			return err
 		}
 		delete(c.listed, file)
 		delete(c.has, file)
 	}
 	maps.DeleteFunc(c.failed, func(name string, _ failedCertificate) bool { return !names[name] })
-	if c.isTidy || w.loaded.state != currentConfig { // an earlier version's configuration may name other files
+	if c.isTidy || !isCurrent { // an earlier version's configuration may name other files
 		return nil
 	}
 	c.isTidy = true
-	entries, _ := os.ReadDir(httpsFolder(w.file.path))
+	entries, _ := os.ReadDir(httpsFolder(c.host.ConfigFile))
 	for _, e := range entries {
 		// Also what an agent left that was killed while it wrote.
-		if file := filepath.Join(httpsFolder(w.file.path), e.Name()); !isWanted[file] {
+		if file := filepath.Join(httpsFolder(c.host.ConfigFile), e.Name()); !isWanted[file] {
 			delete(c.written, file)
 			_ = os.Remove(file)
 		}

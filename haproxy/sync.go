@@ -206,3 +206,22 @@ func (s *Sync) updateStatus(f func(*Status)) {
 	s.mu.Unlock()
 	s.o.OnStatus(after)
 }
+
+// SetCertificates makes these what clients are shown while Config.HTTPS is set, and returns at once. HAProxy gets them without a reload. A
+// name that is not among them has none any more. Before the first call HAProxy keeps what an earlier agent left it with.
+//
+// When all have been tried, and whenever that changes, report gets what is wrong, by name. It must not block. The caller must not change
+// the certificates afterwards.
+func (s *Sync) SetCertificates(certificates []*Certificate, report func(problems map[string]CertificateProblem)) {
+	s.mu.Lock()
+	s.certificates = &wantedCertificates{all: certificates, report: report}
+	s.mu.Unlock()
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// SavedCertificates returns the certificates that SetCertificates has put on disk, in this process or an earlier one. It skips files that
+// cannot be read or used.
+func (s *Sync) SavedCertificates() []*Certificate { return savedCertificates(s.o.ConfigFile) }

@@ -43,7 +43,7 @@ func (t *Tracker) patch(state *inventory.State, droplets []*inventory.Droplet) C
 		if b, ok := cloned[pool]; ok {
 			return b
 		}
-		b := config.backend(pool)
+		b := findBackend(&config, pool)
 		if b != nil {
 			b.Servers = slices.Clone(b.Servers)
 		}

@@ -27,7 +27,7 @@ var logLevels = []string{"emerg", "alert", "crit", "err", "warning", "notice", "
 func (c Config) Validate() error {
 	var v validation
 	g := c.Global
-	v.check(CheckSocketPath(g.AdminSocket) == nil, "global.admin_socket", g.AdminSocket, errText(CheckSocketPath(g.AdminSocket)))
+	v.checkSocket("global.admin_socket", g.AdminSocket)
 	if g.StatsBind != "" {
 		host, ok := bindHost(g.StatsBind)
 		a, err := netip.ParseAddr(host)
@@ -53,7 +53,7 @@ func (c Config) Validate() error {
 		v.check(ok, "tls_addresses["+strconv.Itoa(i)+"]", address, "must be an IP address (or * or nothing) and a port, such as *:443")
 	}
 	if h := c.HTTPS; h != nil {
-		v.check(filePath(c.File), "file", c.File, pathFix)
+		v.checkFile("file", c.File)
 		v.check(h.Thumbprint == "" || word(h.Thumbprint, 128), "https.thumbprint", h.Thumbprint, "must be letters, digits, - and _")
 		v.duration("https.hsts", min(h.HSTS, 0))
 		for _, name := range h.Names {
@@ -106,60 +106,6 @@ func (c *Config) portUsers() map[uint16]string {
 	}
 	add(c.Global.StatsBind, "the statistics page")
 	return users
-}
-
-// validateChange is Validate for a configuration that follows a valid one: servers that
-// were there before are not checked again. It also returns the servers, by backend/server, in which the two differ; nil: more
-// than servers differs.
-func validateChange(before, c *Config) (differ []string, err error) {
-	if before == nil || !sameButServers(before, c) {
-		return nil, c.Validate()
-	}
-	differ = []string{}
-	changed := *c
-	changed.Backends = slices.Clone(c.Backends)
-	for i := range changed.Backends {
-		servers, removed, isSorted := newServersOf(before.Backends[i].Servers, c.Backends[i].Servers)
-		if !isSorted {
-			return nil, c.Validate() // says which
-		}
-		changed.Backends[i].Servers = servers
-		for _, s := range slices.Concat(servers, removed) {
-			differ = append(differ, c.Backends[i].Name+"/"+s.Name)
-		}
-	}
-	return differ, changed.Validate()
-}
-
-// newServersOf returns the servers that are not in before as they are now, those that are only there, and whether all are
-// sorted by name.
-func newServersOf(before, now []Server) (added, removed []Server, isSorted bool) {
-	if isSameSlice(before, now) {
-		return nil, nil, true
-	}
-	for i := range now {
-		s := &now[i]
-		if i > 0 && now[i-1].Name >= s.Name {
-			return nil, nil, false
-		}
-		for len(before) > 0 && before[0].Name < s.Name {
-			removed, before = append(removed, before[0]), before[1:]
-		}
-		isKnown := len(before) > 0 && before[0].Name == s.Name
-		if !isKnown || before[0] != *s {
-			added = append(added, *s)
-		}
-		if isKnown {
-			before = before[1:]
-		}
-	}
-	return added, append(removed, before...), true
-}
-
-// isSameSlice says whether two slices are one, so that their elements need not be
-// compared. Configurations that follow each other share what did not change.
-func isSameSlice(a, b []Server) bool {
-	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0])
 }
 
 func (v *validation) backend(b *Backend) {
@@ -258,7 +204,17 @@ func CheckSocketPath(path string) error {
 	return nil
 }
 
+// validation collects the errors of invalid fields.
 type validation []error
+
+// checkFile adds an error unless a path can be written into a configuration file.
+func (v *validation) checkFile(field, path string) { v.check(filePath(path), field, path, pathFix) }
+
+// checkSocket adds an error unless a Unix socket can have the path.
+func (v *validation) checkSocket(field, path string) {
+	err := CheckSocketPath(path)
+	v.check(err == nil, field, path, errText(err))
+}
 
 const pathFix = "must be an absolute path of letters, digits and ._-+@/"
 

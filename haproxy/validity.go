@@ -86,26 +86,23 @@ func readValidities(files []string) (found map[string]Validity, denied []string)
 	return found, denied
 }
 
-// refuseEnded returns an error if HAProxy would lose a valid certificate to one in the same file that has ended.
-func (w *owner) refuseEnded(ctx context.Context, d *draft) error {
-	if !w.link.isUp() {
-		return nil // it has none
-	}
+// refuseEnded returns an error if HAProxy would lose a valid certificate to one in the same file that has expired.
+func (f *fileWatch) refuseEnded(ctx context.Context, stamps map[string]fileStamp) error {
 	var changed []string
-	for path, stamp := range d.stamps {
-		if w.certificates.stamps[path] != stamp {
+	for path, stamp := range stamps {
+		if f.stamps[path] != stamp {
 			changed = append(changed, path)
 		}
 	}
 	if len(changed) == 0 {
 		return nil
 	}
-	now := w.o.Now()
-	for path, v := range w.checker.validities(changed) {
+	now := f.host.Now()
+	for path, v := range f.host.Checker.validities(changed) {
 		if now.Before(v.Ends) {
 			continue
 		}
-		loaded, err := w.client.CertificateEnd(ctx, path)
+		loaded, err := f.host.Client.CertificateEnd(ctx, path)
 		if err == nil && now.Before(loaded) {
 			return fmt.Errorf("the certificate in %s expired on %s; HAProxy keeps the previous one, which is valid until %s: install a "+
 				"valid certificate", path, v.Ends.Format(time.DateOnly), loaded.Format(time.DateOnly))

@@ -64,7 +64,7 @@ func (s *servers) beginRamps(before, want *Config, now time.Time) {
 		b := &want.Backends[i]
 		var old *Backend
 		if before != nil {
-			if old = before.backend(b.Name); old != nil && isSameSlice(old.Servers, b.Servers) {
+			if old = findBackend(before, b.Name); old != nil && isSameSlice(old.Servers, b.Servers) {
 				continue
 			}
 		}
@@ -173,9 +173,6 @@ func hasEjected(b *Backend) bool {
 	}
 	return false
 }
-
-// WithoutEjected returns the configuration with weight 0 for servers that are ejected.
-func (c Config) WithoutEjected() Config { return *new(servers).withCurrentWeights(&c) }
 
 // isPanicking says whether the ejected servers of a backend have to serve: fewer than half of the others are up, or none is
 // there. Envoy's panic threshold is the same half.

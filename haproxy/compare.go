@@ -1,0 +1,100 @@
+package haproxy
+
+import (
+	"reflect"
+	"slices"
+)
+
+// withoutServers returns a copy whose backends have no servers, and without what HAProxy's own configuration does not depend on.
+func (c *Config) withoutServers() *Config {
+	out := *c
+	out.Counted, out.ComparesSessions, out.Canaries, out.Region = nil, false, nil, ""
+	out.Backends = slices.Clone(c.Backends)
+	for i := range out.Backends {
+		out.Backends[i].Servers = nil
+	}
+	return &out
+}
+
+// sameButServers says whether the configurations differ in servers only.
+func sameButServers(a, b *Config) bool {
+	hasSameCheck := func(a, b Backend) bool {
+		return isSameSlice(a.Servers, b.Servers) || a.hasGRPCCheck() == b.hasGRPCCheck()
+	}
+	return slices.EqualFunc(a.Backends, b.Backends, hasSameCheck) && reflect.DeepEqual(a.withoutServers(), b.withoutServers())
+}
+
+// graft returns the configuration base with the servers that want has for
+// backends of the same name. It is what can be had at run time while the rest
+// of want cannot.
+func graft(base, want *Config) *Config {
+	out := *base
+	out.Backends = slices.Clone(base.Backends)
+	for i := range out.Backends {
+		out.Backends[i].Servers = nil
+		if b := findBackend(want, out.Backends[i].Name); b != nil {
+			out.Backends[i].Servers = b.Servers
+		}
+	}
+	return &out
+}
+
+// validateChange is Validate for a configuration that follows a valid one: servers that
+// were there before are not checked again. It also returns the servers, by backend/server, in which the two differ; nil: more
+// than servers differs.
+func validateChange(before, c *Config) (differ []string, err error) {
+	if before == nil || !sameButServers(before, c) {
+		return nil, c.Validate()
+	}
+	differ = []string{}
+	changed := *c
+	changed.Backends = slices.Clone(c.Backends)
+	for i := range changed.Backends {
+		servers, removed, isSorted := newServersOf(before.Backends[i].Servers, c.Backends[i].Servers)
+		if !isSorted {
+			return nil, c.Validate() // says which
+		}
+		changed.Backends[i].Servers = servers
+		for _, s := range slices.Concat(servers, removed) {
+			differ = append(differ, c.Backends[i].Name+"/"+s.Name)
+		}
+	}
+	return differ, changed.Validate()
+}
+
+// newServersOf returns the servers that are not in before as they are now, those that are only there, and whether all are
+// sorted by name.
+func newServersOf(before, now []Server) (added, removed []Server, isSorted bool) {
+	if isSameSlice(before, now) {
+		return nil, nil, true
+	}
+	for i := range now {
+		s := &now[i]
+		if i > 0 && now[i-1].Name >= s.Name {
+			return nil, nil, false
+		}
+		for len(before) > 0 && before[0].Name < s.Name {
+			removed, before = append(removed, before[0]), before[1:]
+		}
+		isKnown := len(before) > 0 && before[0].Name == s.Name
+		if !isKnown || before[0] != *s {
+			added = append(added, *s)
+		}
+		if isKnown {
+			before = before[1:]
+		}
+	}
+	return added, append(removed, before...), true
+}
+
+// isSameSlice says whether two slices are one, so that their elements need not be
+// compared. Configurations that follow each other share what did not change.
+func isSameSlice(a, b []Server) bool {
+	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0])
+}
+
+// Drift is one thing in which a HAProxy is not as its Sync had left it.
+type Drift struct {
+	Subject string // backend/server, the host and path of a route, or the file
+	Message string
+}
