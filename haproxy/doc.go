@@ -9,4 +9,6 @@
 // One mechanism keeps new sessions from a server, in the file and at run time
 // alike: weight 0. A booting droplet has it and so has a draining one; HAProxy
 // goes on checking the server's health, and a reload forgets nothing.
+//
+// This package is the public API of the packages below internal: config, driver, process, stats and tls.
 package haproxy

@@ -1,4 +1,4 @@
-package haproxy
+package config
 
 import (
 	"reflect"
@@ -16,34 +16,34 @@ func (c *Config) withoutServers() *Config {
 	return &out
 }
 
-// sameButServers says whether the configurations differ in servers only.
-func sameButServers(a, b *Config) bool {
+// EqualExceptServers reports whether the configurations differ in servers only.
+func EqualExceptServers(a, b *Config) bool {
 	hasSameCheck := func(a, b Backend) bool {
-		return isSameSlice(a.Servers, b.Servers) || a.hasGRPCCheck() == b.hasGRPCCheck()
+		return IsSameSlice(a.Servers, b.Servers) || a.hasGRPCCheck() == b.hasGRPCCheck()
 	}
 	return slices.EqualFunc(a.Backends, b.Backends, hasSameCheck) && reflect.DeepEqual(a.withoutServers(), b.withoutServers())
 }
 
-// graft returns the configuration base with the servers that want has for
+// WithServersOf returns the configuration base with the servers that want has for
 // backends of the same name. It is what can be had at run time while the rest
 // of want cannot.
-func graft(base, want *Config) *Config {
+func WithServersOf(base, want *Config) *Config {
 	out := *base
 	out.Backends = slices.Clone(base.Backends)
 	for i := range out.Backends {
 		out.Backends[i].Servers = nil
-		if b := findBackend(want, out.Backends[i].Name); b != nil {
+		if b := FindBackend(want, out.Backends[i].Name); b != nil {
 			out.Backends[i].Servers = b.Servers
 		}
 	}
 	return &out
 }
 
-// validateChange is Validate for a configuration that follows a valid one: servers that
+// ValidateChange is Validate for a configuration that follows a valid one: servers that
 // were there before are not checked again. It also returns the servers, by backend/server, in which the two differ; nil: more
 // than servers differs.
-func validateChange(before, c *Config) (differ []string, err error) {
-	if before == nil || !sameButServers(before, c) {
+func ValidateChange(before, c *Config) (differ []string, err error) {
+	if before == nil || !EqualExceptServers(before, c) {
 		return nil, c.Validate()
 	}
 	differ = []string{}
@@ -65,7 +65,7 @@ func validateChange(before, c *Config) (differ []string, err error) {
 // newServersOf returns the servers that are not in before as they are now, those that are only there, and whether all are
 // sorted by name.
 func newServersOf(before, now []Server) (added, removed []Server, isSorted bool) {
-	if isSameSlice(before, now) {
+	if IsSameSlice(before, now) {
 		return nil, nil, true
 	}
 	for i := range now {
@@ -87,9 +87,9 @@ func newServersOf(before, now []Server) (added, removed []Server, isSorted bool)
 	return added, append(removed, before...), true
 }
 
-// isSameSlice says whether two slices are one, so that their elements need not be
+// IsSameSlice reports whether two slices are one, so that their elements need not be
 // compared. Configurations that follow each other share what did not change.
-func isSameSlice(a, b []Server) bool {
+func IsSameSlice(a, b []Server) bool {
 	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0])
 }
 

@@ -1,4 +1,4 @@
-package haproxy
+package config
 
 import (
 	"cmp"
@@ -279,8 +279,8 @@ func (b Backend) withDefaults() Backend {
 	return b
 }
 
-// findBackend returns the backend of that name, or nil.
-func findBackend(c *Config, name string) *Backend {
+// FindBackend returns the backend of that name, or nil.
+func FindBackend(c *Config, name string) *Backend {
 	for i := range c.Backends {
 		if c.Backends[i].Name == name {
 			return &c.Backends[i]

@@ -1,4 +1,4 @@
-package haproxy
+package config
 
 import (
 	"cmp"
@@ -21,11 +21,11 @@ const retryAfter = 90 * time.Second
 // the pool's droplets that has an address and is not yet being deleted. Only a
 // Serving droplet has a weight. What a Sync gives servers may be less; see Server.
 func Wanted(base Config, pools inventory.Pools, droplets inventory.Droplets) Config {
-	return wantedConfig(base, &inventory.State{Pools: pools, Droplets: droplets})
+	return desiredConfig(base, &inventory.State{Pools: pools, Droplets: droplets})
 }
 
-// wantedConfig is Wanted for a whole state, whose rollouts also say which releases were rolled back.
-func wantedConfig(base Config, state *inventory.State) Config {
+// desiredConfig is Wanted for a whole state, whose rollouts also say which releases were rolled back.
+func desiredConfig(base Config, state *inventory.State) Config {
 	pools, droplets := state.Pools, state.Droplets
 	base.Backends, base.Counted, base.ComparesSessions = make([]Backend, 0, pools.Len()), nil, false
 	servers := make(map[string][]Server, pools.Len())

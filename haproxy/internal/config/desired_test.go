@@ -1,4 +1,4 @@
-package haproxy
+package config
 
 import (
 	"cmp"
@@ -245,7 +245,7 @@ func TestTrackerKeepsServersOfScaledPools(t *testing.T) {
 		state.Pools.Set("web", &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: "web"}, Desired: i, NextOrdinal: int64(i)})
 		servers[i] = tracker.Wanted(state, "").Backends[0].Servers
 	}
-	if len(servers[0]) != 1 || !isSameSlice(servers[0], servers[1]) {
+	if len(servers[0]) != 1 || !IsSameSlice(servers[0], servers[1]) {
 		t.Errorf("the servers were made anew: %v", servers)
 	}
 }

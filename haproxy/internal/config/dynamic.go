@@ -1,4 +1,4 @@
-package haproxy
+package config
 
 import (
 	"bytes"
@@ -13,11 +13,11 @@ import (
 // tryServers finds out which backends of the configuration take servers at run
 // time just as the file would give them. A configuration with servers that do not
 // exist is rendered too, for a template that treats some servers in another way.
-func (l *layout) tryServers(t *template.Template, cfg *Config) {
-	probe, probeErr := render(t, withProbes(cfg))
-	var probed *layout
+func (l *Layout) tryServers(t *template.Template, cfg *Config) {
+	probe, probeErr := RenderValid(t, withProbes(cfg))
+	var probed *Layout
 	if probeErr == nil {
-		probed = inspectFile(probe)
+		probed = InspectFile(probe)
 	}
 	for i := range cfg.Backends {
 		b := &cfg.Backends[i]
@@ -26,17 +26,17 @@ func (l *layout) tryServers(t *template.Template, cfg *Config) {
 			continue
 		}
 		section.numbered = true
-		section.addByReload = cmp.Or(section.unlikeRuntime(), section.unlike(b))
+		section.addByReload = cmp.Or(section.runtimeMismatch(), section.optionMismatch(b))
 		if probed == nil {
 			section.addByReload = cmp.Or(section.addByReload, "the template cannot be tested with other servers: "+probeErr.Error())
 			continue
 		}
 		other := probed.backends[b.Name]
 		switch {
-		case other == nil || !slices.ContainsFunc(other.servers, func(s serverLine) bool { return isOwnServer(s.name) }):
+		case other == nil || !slices.ContainsFunc(other.servers, func(s serverLine) bool { return IsOwnServer(s.name) }):
 			section.addByReload = cmp.Or(section.addByReload, "the template omits some servers")
 		default:
-			section.addByReload = cmp.Or(section.addByReload, other.unlikeRuntime(), other.unlike(b))
+			section.addByReload = cmp.Or(section.addByReload, other.runtimeMismatch(), other.optionMismatch(b))
 			section.numbered = section.numbered && other.areNumbered()
 		}
 	}
@@ -49,18 +49,18 @@ type ReloadReason struct{ Backend, Reason string }
 // configuration, whose servers cannot be added at run time just as the file would
 // give them. file is what the template makes of cfg, as Render returns it.
 func ReloadReasons(t *template.Template, cfg Config, file []byte) []ReloadReason {
-	l := inspect(t, &cfg, file)
+	l := Inspect(t, &cfg, file)
 	var out []ReloadReason
 	for i := range cfg.Backends {
-		if why := l.needsReload(&cfg.Backends[i]); why != "" {
+		if why := l.NeedsReload(&cfg.Backends[i]); why != "" {
 			out = append(out, ReloadReason{cfg.Backends[i].Name, why})
 		}
 	}
 	return out
 }
 
-// unlikeRuntime says what of the section a server added at run time does not get.
-func (b *backendLayout) unlikeRuntime() string {
+// runtimeMismatch says what of the section a server added at run time does not get.
+func (b *backendLayout) runtimeMismatch() string {
 	switch {
 	case b.static():
 		return "balance " + b.balance + " does not support adding servers at run time (add \"hash-type consistent\" to a hashing algorithm)"
@@ -72,16 +72,16 @@ func (b *backendLayout) unlikeRuntime() string {
 	return ""
 }
 
-// unlike says which of doproxy's servers has other options in the file than one
+// optionMismatch says which of doproxy's servers has other options in the file than one
 // gets that is added at run time.
-func (b *backendLayout) unlike(cfg *Backend) string {
+func (b *backendLayout) optionMismatch(cfg *Backend) string {
 	all := strings.Fields(cfg.ServerOptions())
 	for _, s := range b.servers {
-		if !isOwnServer(s.name) {
+		if !IsOwnServer(s.name) {
 			continue
 		}
 		want := all
-		if i, ok := findServer(cfg, s.name); ok && (cfg.Servers[i].IsBackup || cfg.Servers[i].Own != nil) {
+		if i, ok := FindServer(cfg, s.name); ok && (cfg.Servers[i].IsBackup || cfg.Servers[i].Own != nil) {
 			want = strings.Fields(cfg.optionsOf(&cfg.Servers[i]))
 		}
 		if got := s.options(); !slices.Equal(got, want) {
@@ -91,11 +91,11 @@ func (b *backendLayout) unlike(cfg *Backend) string {
 	return ""
 }
 
-// strayed says of which backends a rendering gives servers other options than they
+// mismatches says of which backends a rendering gives servers other options than they
 // get at run time, and which.
-func (v *view) strayed(file []byte) map[string]string {
+func (v *view) mismatches(file []byte) map[string]string {
 	var out map[string]string
-	var l *layout
+	var l *Layout
 	rest := file // most templates have the backends in this order
 	for i := range v.Backends {
 		b := &v.Backends[i]
@@ -107,10 +107,10 @@ func (v *view) strayed(file []byte) map[string]string {
 			continue
 		}
 		if l == nil {
-			l = inspectFile(file)
+			l = InspectFile(file)
 		}
 		if section := l.backends[b.Name]; section != nil {
-			if why := section.unlike(&b.Backend); why != "" {
+			if why := section.optionMismatch(&b.Backend); why != "" {
 				if out == nil {
 					out = map[string]string{}
 				}
@@ -137,7 +137,7 @@ func cutLines(file []byte, lines string) (after []byte, found bool) {
 
 func (b *backendLayout) areNumbered() bool {
 	return !slices.ContainsFunc(b.servers, func(s serverLine) bool {
-		return isOwnServer(s.name) && !slices.Contains(s.args, "id")
+		return IsOwnServer(s.name) && !slices.Contains(s.args, "id")
 	})
 }
 
@@ -179,18 +179,18 @@ func withProbes(cfg *Config) *Config {
 	return &out
 }
 
-// renderServers renders a valid configuration after a change of servers. mismatches names the backends whose servers have other options
+// RenderServers renders a valid configuration after a change of servers. mismatches names the backends whose servers have other options
 // in the file than at run time, with the reason.
-func renderServers(t *template.Template, cfg *Config) (content []byte, mismatches map[string]string, err error) {
+func RenderServers(t *template.Template, cfg *Config) (content []byte, mismatches map[string]string, err error) {
 	v := newView(cfg)
 	if content, err = v.execute(t); err != nil {
 		return nil, nil, err
 	}
-	return content, v.strayed(content), nil
+	return content, v.mismatches(content), nil
 }
 
-// requireReload records why adding servers to a backend needs a reload. It reports whether that was not known yet.
-func (l *layout) requireReload(backend, reason string) bool {
+// RequireReload records why adding servers to a backend needs a reload. It reports whether that was not known yet.
+func (l *Layout) RequireReload(backend, reason string) bool {
 	b := l.backends[backend]
 	if b == nil || b.addByReload != "" {
 		return false

@@ -1,4 +1,4 @@
-package haproxy
+package config
 
 import (
 	"reflect"
@@ -9,7 +9,7 @@ import (
 
 // TestReleasedTemplateFields: every field and method that a custom template can use keeps its path and its type.
 func TestReleasedTemplateFields(t *testing.T) {
-	released.Check(t, "testdata/released/fields.txt", templateFields("", reflect.TypeFor[view]()))
+	released.Check(t, "../../testdata/released/fields.txt", templateFields("", reflect.TypeFor[view]()))
 }
 
 // templateFields lists what a template reaches from a value at a path. A list's elements are at path[].

@@ -1,4 +1,4 @@
-package haproxy
+package config
 
 import (
 	"cmp"
@@ -15,7 +15,7 @@ import (
 
 // HTTPS is what HAProxy has to know for the certificates that the cluster gets. Beside whether it is set at all, it changes at run time.
 type HTTPS struct {
-	// Thumbprint is that of the account with which HAProxy answers an authority (HTTP-01). Empty: it answers none.
+	// Thumbprint is that of the account with which HAProxy answers a CA (HTTP-01). Empty: it answers none.
 	Thumbprint string `option:"the ACME challenges of ingress.https" needs:"/thumbprint"`
 	// Names are those whose clients are sent to HTTPS. One may begin with "*.", and is then each name right below that domain.
 	Names []string
@@ -23,12 +23,12 @@ type HTTPS struct {
 	HSTS time.Duration `option:"ingress.https.hsts" needs:"strict-transport-security"`
 }
 
-// challengePath is where an authority asks for a token (RFC 8555, 8.3).
+// challengePath is where a CA asks for a token (RFC 8555, 8.3).
 const challengePath = "/.well-known/acme-challenge"
 
-// httpsTable returns what HAProxy looks up for HTTPS: for names whose clients are sent there the header Strict-Transport-Security, or
+// HTTPSEntries returns what HAProxy looks up for HTTPS: for names whose clients are sent there the header Strict-Transport-Security, or
 // another word if they get none. No host has a slash, as the other keys do.
-func httpsTable(c *Config) map[string]string {
+func HTTPSEntries(c *Config) map[string]string {
 	table := map[string]string{}
 	if c.HTTPS == nil {
 		return table
@@ -55,20 +55,20 @@ func httpsTable(c *Config) map[string]string {
 	return table
 }
 
-// isForChallenge says whether a pool with this path answers authorities itself.
+// isForChallenge reports whether a pool with this path answers CAs itself.
 func isForChallenge(path string) bool {
 	path = inventory.CanonicalPath(path)
 	return path == challengePath || strings.HasPrefix(path, challengePath+"/")
 }
 
-// httpsMapPrefix begins the name of each map for HTTPS of a configuration file.
-func httpsMapPrefix(configFile string) string { return configFile + ".https-" }
+// HTTPSMapPrefix begins the name of each map for HTTPS of a configuration file.
+func HTTPSMapPrefix(configFile string) string { return configFile + ".https-" }
 
-// httpsMap returns the file with the httpsTable.
-func (c *Config) httpsMap() sideFile {
+// httpsMap returns the file with the HTTPSEntries.
+func (c *Config) httpsMap() SideFile {
 	var text strings.Builder
 	text.WriteString("# Written by doproxy: names whose clients are sent to HTTPS, and what else HAProxy needs for it.\n")
-	table := httpsTable(c)
+	table := HTTPSEntries(c)
 	for _, key := range slices.Sorted(maps.Keys(table)) {
 		text.WriteString(key + " " + table[key] + "\n")
 	}
@@ -84,12 +84,12 @@ func (c *Config) clientBinds() []Bind {
 	binds := slices.Clone(c.Binds)
 	for i := range binds {
 		if binds[i].Certificate != "" {
-			binds[i].Certificate += " crt-list " + certificateList(c.File)
+			binds[i].Certificate += " crt-list " + CertificateList(c.File)
 		}
 	}
 	for _, address := range c.TLSAddresses {
 		if !slices.ContainsFunc(binds, func(b Bind) bool { return b.Address == address }) {
-			binds = append(binds, Bind{Address: address, Certificate: defaultCertificateFile(c.File) + " crt-list " + certificateList(c.File)})
+			binds = append(binds, Bind{Address: address, Certificate: DefaultCertificateFile(c.File) + " crt-list " + CertificateList(c.File)})
 		}
 	}
 	return binds
@@ -111,14 +111,15 @@ func httpsPort(binds []Bind) string {
 	return port
 }
 
-// httpsFolder returns the folder of a configuration file. Only the agent may read it, and HAProxy's master, which is root.
-func httpsFolder(configFile string) string { return configFile + ".https" }
+// HTTPSDir returns the folder of a configuration file. Only the agent may read it, and HAProxy's master, which is root.
+func HTTPSDir(configFile string) string { return configFile + ".https" }
 
-func certificateList(configFile string) string { return filepath.Join(httpsFolder(configFile), "list") }
+// CertificateList returns the crt-list of the cluster's certificates.
+func CertificateList(configFile string) string { return filepath.Join(HTTPSDir(configFile), "list") }
 
-// defaultCertificateFile holds what clients get that send no SNI, or an unknown name: a copy of the first valid certificate, or the
+// DefaultCertificateFile holds what clients get that send no SNI, or an unknown name: a copy of the first valid certificate, or the
 // self-signed fallback. HAProxy also serves the copy for its own name. Earlier versions would not renew it after a downgrade, so the
 // file must not be their stand-in.crt. HAProxy cannot replace a file at run time whose name ends in .crt.
-func defaultCertificateFile(configFile string) string {
-	return filepath.Join(httpsFolder(configFile), "default")
+func DefaultCertificateFile(configFile string) string {
+	return filepath.Join(HTTPSDir(configFile), "default")
 }

@@ -1,4 +1,4 @@
-package haproxy
+package config
 
 import (
 	"bytes"
@@ -11,17 +11,17 @@ import (
 	"strings"
 )
 
-// ownHead begins every configuration file that doproxy writes. The default template
+// OwnHead begins every configuration file that doproxy writes. The default template
 // has it, and to what another gives it is added.
-const ownHead = "# Written by doproxy."
+const OwnHead = "# Written by doproxy."
 
-// IsOwnFile says whether doproxy wrote this configuration file.
-func IsOwnFile(content []byte) bool { return bytes.HasPrefix(content, []byte(ownHead)) }
+// IsOwnFile reports whether doproxy wrote this configuration file.
+func IsOwnFile(content []byte) bool { return bytes.HasPrefix(content, []byte(OwnHead)) }
 
 // clientSection finds a section of a configuration file that takes connections.
 var clientSection = regexp.MustCompile(`(?m)^\s*(?:frontend|listen)\s`)
 
-// TakesClients says whether a configuration file has a section that takes connections.
+// TakesClients reports whether a configuration file has a section that takes connections.
 func TakesClients(content []byte) bool { return clientSection.Match(content) }
 
 // DropletIDs are those of the droplets that a configuration file balances over, by its
@@ -29,7 +29,7 @@ func TakesClients(content []byte) bool { return clientSection.Match(content) }
 func DropletIDs(file []byte) (ids []int64) {
 	for _, s := range parseSections(file) {
 		for _, words := range s.lines {
-			if len(words) < 2 || words[0] != "server" || !isOwnServer(words[1]) {
+			if len(words) < 2 || words[0] != "server" || !IsOwnServer(words[1]) {
 				continue
 			}
 			if id, err := strconv.ParseInt(strings.TrimPrefix(words[1], serverPrefix), 10, 64); err == nil {
@@ -46,7 +46,7 @@ func ClientPorts(file []byte) (ports []string) {
 	balances := map[string]bool{} // sections with droplets in them
 	for _, s := range sections {
 		for _, words := range s.lines {
-			if words[0] == "server" && len(words) > 1 && isOwnServer(words[1]) {
+			if words[0] == "server" && len(words) > 1 && IsOwnServer(words[1]) {
 				balances[s.name] = true
 			}
 		}
@@ -71,8 +71,8 @@ func ClientPorts(file []byte) (ports []string) {
 	return ports
 }
 
-// parseListener reads an address of a bind line. No host, and a star, are all addresses of IPv4.
-func parseListener(address string) (netip.AddrPort, bool) {
+// ParseListener reads an address of a bind line. No host, and a star, are all addresses of IPv4.
+func ParseListener(address string) (netip.AddrPort, bool) {
 	i := strings.LastIndexByte(address, ':')
 	if i < 0 {
 		return netip.AddrPort{}, false
@@ -89,15 +89,15 @@ func parseListener(address string) (netip.AddrPort, bool) {
 	return netip.AddrPortFrom(ip, uint16(port)), err == nil && portErr == nil
 }
 
-// bindsOf returns the addresses at which a configuration file has HAProxy listen.
-func bindsOf(file []byte) (all []netip.AddrPort) {
+// BindsOf returns the addresses at which a configuration file has HAProxy listen.
+func BindsOf(file []byte) (all []netip.AddrPort) {
 	for _, s := range parseSections(file) {
 		for _, line := range s.lines {
 			if line[0] != "bind" || len(line) < 2 {
 				continue
 			}
 			for address := range strings.SplitSeq(line[1], ",") {
-				if a, ok := parseListener(address); ok {
+				if a, ok := ParseListener(address); ok {
 					all = append(all, a)
 				}
 			}
@@ -115,7 +115,7 @@ func clientAddresses(sections []section) string {
 				continue
 			}
 			for address := range strings.SplitSeq(line[1], ",") {
-				a, ok := parseListener(address)
+				a, ok := ParseListener(address)
 				switch {
 				case isLocalSocket(address), ok && a.Addr().IsLoopback():
 					continue

@@ -1,6 +1,8 @@
-package haproxy
+package config
 
-import "testing"
+import (
+	"testing"
+)
 
 func TestClientAddresses(t *testing.T) {
 	for file, want := range map[string]string{
@@ -11,7 +13,7 @@ func TestClientAddresses(t *testing.T) {
 		"frontend a\n bind 127.0.0.1:8080\npeers p\n bind 10.0.0.5:1": "",
 		"frontend a\n bind *:80\n bind ${ADDRESS}:80":                 "",
 	} {
-		if got := inspectFile([]byte(file)).binds; got != want {
+		if got := InspectFile([]byte(file)).Binds; got != want {
 			t.Errorf("%q: got %q, want %q", file, got, want)
 		}
 	}

@@ -1,4 +1,4 @@
-package haproxy
+package config
 
 import (
 	"cmp"
@@ -9,18 +9,18 @@ import (
 	"time"
 )
 
-// layout is what a configuration file says of all that doproxy must know of a
+// Layout is what a configuration file says of all that doproxy must know of a
 // HAProxy that runs it.
-type layout struct {
+type Layout struct {
 	sockets  []statsSocket // of the global section
 	backends map[string]*backendLayout
 	// frontends are the sections that take connections, listen sections included.
 	frontends map[string]*frontendLayout
-	// files are certificates and the like that HAProxy read with the file.
-	files []string
-	binds string // see Status.Binds
-	// unknown says that the template that made the file is not known.
-	unknown bool
+	// Files are certificates and the like that HAProxy read with the file.
+	Files []string
+	Binds string // see Status.Binds
+	// IsTemplateUnknown says that the template that made the file is not known.
+	IsTemplateUnknown bool
 }
 
 // statsSocket is a line "stats socket" of the global section.
@@ -70,9 +70,9 @@ type proxySettings struct {
 	client, httpRequest, keepAlive time.Duration
 }
 
-// inspectFile reads the layout off a configuration file.
-func inspectFile(file []byte) *layout {
-	l := &layout{backends: map[string]*backendLayout{}, frontends: map[string]*frontendLayout{}}
+// InspectFile reads the layout off a configuration file.
+func InspectFile(file []byte) *Layout {
+	l := &Layout{backends: map[string]*backendLayout{}, frontends: map[string]*frontendLayout{}}
 	defaults := map[string]proxySettings{}
 	var last proxySettings
 	sections := parseSections(file)
@@ -101,11 +101,11 @@ func inspectFile(file []byte) *layout {
 			}
 		}
 	}
-	l.files, l.binds = filesOf(sections), clientAddresses(sections)
+	l.Files, l.Binds = filesOf(sections), clientAddresses(sections)
 	return l
 }
 
-func (l *layout) global(s *section) {
+func (l *Layout) global(s *section) {
 	for _, line := range s.lines {
 		if len(line) < 3 || line[0] != "stats" || line[1] != "socket" {
 			continue
@@ -168,7 +168,7 @@ func backendOf(s *section, settings proxySettings) *backendLayout {
 		}
 	}
 	for _, s := range b.servers {
-		if !isOwnServer(s.name) {
+		if !IsOwnServer(s.name) {
 			b.others = append(b.others, s.name)
 		}
 	}
@@ -195,10 +195,10 @@ func frontendOf(s *section, settings proxySettings) *frontendLayout {
 	return f
 }
 
-// inspect reads the layout off a configuration file that the template has made of
+// Inspect reads the layout off a configuration file that the template has made of
 // a configuration.
-func inspect(t *template.Template, cfg *Config, file []byte) *layout {
-	l := inspectFile(file)
+func Inspect(t *template.Template, cfg *Config, file []byte) *Layout {
+	l := InspectFile(file)
 	for i := range cfg.Backends {
 		if b := l.backends[cfg.Backends[i].Name]; b != nil {
 			b.pool = true
@@ -211,9 +211,9 @@ func inspect(t *template.Template, cfg *Config, file []byte) *layout {
 // socketLine is what a template needs for doproxy's socket.
 const socketLine = "stats socket {{ .Global.AdminSocket }} mode 600 level admin"
 
-// checkSocket says why doproxy could not command a HAProxy that runs the file.
+// CheckSocket says why doproxy could not command a HAProxy that runs the file.
 // A path that holds a variable is not known, and passes.
-func (l *layout) checkSocket(g Global) error {
+func (l *Layout) checkSocket(g Global) error {
 	path, found := g.AdminSocket, false
 	for _, s := range l.sockets {
 		switch {
@@ -234,7 +234,7 @@ func (l *layout) checkSocket(g Global) error {
 
 // checkComplete says what of the configuration the file lacks: HAProxy would take
 // such a file, and clients would meet nobody.
-func (l *layout) checkComplete(cfg *Config) error {
+func (l *Layout) checkComplete(cfg *Config) error {
 	for i := range cfg.Backends {
 		b := &cfg.Backends[i]
 		section := l.backends[b.Name]
@@ -258,7 +258,7 @@ func (l *layout) checkComplete(cfg *Config) error {
 	return nil
 }
 
-func (l *layout) isDefaultBackend(name string) bool {
+func (l *Layout) isDefaultBackend(name string) bool {
 	for _, f := range l.frontends {
 		if f.defaultBackend == name {
 			return true
@@ -270,7 +270,7 @@ func (l *layout) isDefaultBackend(name string) bool {
 // checkServers says which of doproxy's servers would not be as doproxy relies on:
 // without health checks no droplet ever is healthy, and one that boots or drains would
 // get requests after a reload.
-func (l *layout) checkServers(cfg *Config) error {
+func (l *Layout) checkServers(cfg *Config) error {
 	for i := range cfg.Backends {
 		b := &cfg.Backends[i]
 		section := l.backends[b.Name]
@@ -278,7 +278,7 @@ func (l *layout) checkServers(cfg *Config) error {
 			continue
 		}
 		for _, line := range section.servers {
-			j, ok := findServer(b, line.name)
+			j, ok := FindServer(b, line.name)
 			if !ok {
 				continue
 			}
@@ -315,10 +315,10 @@ func (b *backendLayout) static() bool {
 	return !b.consistent // it hashes
 }
 
-// servesClients says that the connections of a frontend are those of clients: it
+// ServesClients says that the connections of a frontend are those of clients: it
 // can lead to a pool. Others, such as one for statistics, are the operator's own.
 // What is not known serves clients.
-func (l *layout) servesClients(frontend string) bool {
+func (l *Layout) ServesClients(frontend string) bool {
 	if l == nil {
 		return true
 	}
@@ -328,29 +328,29 @@ func (l *layout) servesClients(frontend string) bool {
 			return true
 		}
 		b := l.backends[name]
-		return b != nil && (b.pool || l.unknown)
+		return b != nil && (b.pool || l.IsTemplateUnknown)
 	})
 }
 
-// leadsTo says whether a frontend can lead to a backend. What is not known does.
-func (l *layout) leadsTo(frontend, backend string) bool {
+// RoutesTo reports whether a frontend can lead to a backend. What is not known does.
+func (l *Layout) RoutesTo(frontend, backend string) bool {
 	if l == nil || l.frontends[frontend] == nil {
 		return true
 	}
 	return slices.ContainsFunc(l.frontends[frontend].backends, func(name string) bool { return name == "*" || name == backend })
 }
 
-// idleTime is how long a client that has sent no request yet, or none since its
+// IdleTime is how long a client that has sent no request yet, or none since its
 // last one, may take to send it whole: after that HAProxy has closed its
 // connection. It is the longest of all frontends that serve clients. Without a timeout
 // HAProxy waits without end.
-func (l *layout) idleTime() time.Duration {
+func (l *Layout) IdleTime() time.Duration {
 	if l == nil {
 		return time.Minute // as good a guess as any
 	}
 	longest := time.Duration(0)
 	for name, f := range l.frontends {
-		if !l.servesClients(name) {
+		if !l.ServesClients(name) {
 			continue
 		}
 		request := cmp.Or(f.httpRequest, f.client, maxDuration)
@@ -359,38 +359,38 @@ func (l *layout) idleTime() time.Duration {
 	return longest
 }
 
-// needsReload says why a server cannot be added to a backend at run time just as
+// NeedsReload says why a server cannot be added to a backend at run time just as
 // the file would add it; empty is that it can.
-func (l *layout) needsReload(b *Backend) string {
+func (l *Layout) NeedsReload(b *Backend) string {
 	if l == nil || l.backends[b.Name] == nil {
 		return ""
 	}
 	section := l.backends[b.Name]
-	if l.unknown {
-		return cmp.Or(section.unlikeRuntime(), section.unlike(b))
+	if l.IsTemplateUnknown {
+		return cmp.Or(section.runtimeMismatch(), section.optionMismatch(b))
 	}
 	return section.addByReload
 }
 
-// isNumbered says that the file gives the backend's servers their ServerID.
-func (l *layout) isNumbered(backend string) bool {
+// IsNumbered says that the file gives the backend's servers their ServerID.
+func (l *Layout) IsNumbered(backend string) bool {
 	if l == nil || l.backends[backend] == nil {
 		return true
 	}
 	section := l.backends[backend]
-	return section.numbered || l.unknown
+	return section.numbered || l.IsTemplateUnknown
 }
 
-// isStatic says that a backend takes no weights at run time.
-func (l *layout) isStatic(backend string) bool {
+// IsStatic says that a backend takes no weights at run time.
+func (l *Layout) IsStatic(backend string) bool {
 	return l != nil && l.backends[backend] != nil && l.backends[backend].static()
 }
 
-// isForeign says that a server is in the file and not doproxy's to keep. Where the
+// IsForeign says that a server is in the file and not doproxy's to keep. Where the
 // file is not known, its name decides.
-func (l *layout) isForeign(backend, server string) bool {
+func (l *Layout) IsForeign(backend, server string) bool {
 	if l == nil || l.backends[backend] == nil {
-		return !isOwnServer(server)
+		return !IsOwnServer(server)
 	}
 	return l.backends[backend].hasOther(server)
 }

@@ -1,4 +1,4 @@
-package haproxy
+package config
 
 import (
 	"maps"
@@ -64,7 +64,7 @@ backend api
 `
 
 func TestInspectFile(t *testing.T) {
-	l := inspectFile([]byte(layoutFile))
+	l := InspectFile([]byte(layoutFile))
 	for _, name := range []string{"web", "api"} {
 		l.backends[name].pool = true
 	}
@@ -76,18 +76,18 @@ func TestInspectFile(t *testing.T) {
 	}
 	serves := map[string]bool{}
 	for name := range l.frontends {
-		serves[name] = l.servesClients(name)
+		serves[name] = l.ServesClients(name)
 	}
 	if want := map[string]bool{"front": true, "old": true, "stats": false, "both": false}; !maps.Equal(serves, want) {
 		t.Errorf("clients are served by %v, want %v", serves, want)
 	}
 	// front: keep-alive 2.5 s and, as there is no limit on a request, a minute;
 	// old: twice 5 s.
-	if got := l.idleTime(); got != time.Minute+2500*time.Millisecond {
+	if got := l.IdleTime(); got != time.Minute+2500*time.Millisecond {
 		t.Errorf("idle time is %v", got)
 	}
-	if want := []string{"/etc/ca.pem", "/etc/ssl/site.pem"}; !slices.Equal(l.files, want) {
-		t.Errorf("files are %v, want %v", l.files, want)
+	if want := []string{"/etc/ca.pem", "/etc/ssl/site.pem"}; !slices.Equal(l.Files, want) {
+		t.Errorf("files are %v, want %v", l.Files, want)
 	}
 	web, api := l.backends["web"], l.backends["api"]
 	if !web.static() || !web.defaultServer || api.static() || api.defaultServer {
@@ -122,12 +122,12 @@ backend api
 		"": 2 * maxDuration, "timeout client 0": 2 * maxDuration, "timeout client 10s": 20 * time.Second, "timeout http-request 1s": 2 * time.Second,
 		"timeout http-keep-alive 1s": maxDuration + time.Second,
 	} {
-		l := inspectFile([]byte(strings.ReplaceAll(file, "DEFAULT", line)))
+		l := InspectFile([]byte(strings.ReplaceAll(file, "DEFAULT", line)))
 		l.backends["web"].pool = true
-		if !l.servesClients("front") || l.servesClients("other") {
-			t.Errorf("front serves clients: %v, other: %v", l.servesClients("front"), l.servesClients("other"))
+		if !l.ServesClients("front") || l.ServesClients("other") {
+			t.Errorf("front serves clients: %v, other: %v", l.ServesClients("front"), l.ServesClients("other"))
 		}
-		if got := l.idleTime(); got != want {
+		if got := l.IdleTime(); got != want {
 			t.Errorf("%q: idle time is %v, want %v", line, got, want)
 		}
 	}
@@ -157,7 +157,7 @@ func TestSameSkeleton(t *testing.T) {
 			t.Fatalf("%s: the file has no %q", name, test.old)
 		}
 		changed := strings.Replace(layoutFile, test.old, test.new, 1)
-		if got := hasSameSkeleton([]byte(layoutFile), []byte(changed)); got != test.same {
+		if got := HasSameSkeleton([]byte(layoutFile), []byte(changed)); got != test.same {
 			t.Errorf("%s: the same is %v, want %v", name, got, test.same)
 		}
 	}
@@ -165,7 +165,7 @@ func TestSameSkeleton(t *testing.T) {
 
 // The documentation names all that a template can use.
 func TestTemplateFieldsAreDocumented(t *testing.T) {
-	data, err := os.ReadFile("../docs/haproxy-template.md")
+	data, err := os.ReadFile("../../../docs/haproxy-template.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package haproxy
+package config
 
 import (
 	"cmp"
@@ -51,9 +51,9 @@ func newTLS(t *inventory.BackendTLS, configFile string) *TLS {
 	return &TLS{CA: t.CA, CAFile: caFile(configFile, t.CA), ServerName: t.ServerName}
 }
 
-// hasOwnSettings says whether a server of the backend, by its name, has some.
-func hasOwnSettings(b *Backend, server string) bool {
-	i, isKnown := findServer(b, server)
+// HasOwnSettings reports whether a server of the backend, by its name, has some.
+func HasOwnSettings(b *Backend, server string) bool {
+	i, isKnown := FindServer(b, server)
 	return isKnown && b.Servers[i].Own != nil
 }
 
@@ -67,7 +67,7 @@ func (b Backend) For(s *Server) Backend {
 	return b
 }
 
-// IsHealthy says whether a health check that gets this status code passes.
+// IsHealthy reports whether a health check that gets this status code passes.
 func (b Backend) IsHealthy(status int) bool {
 	code := strconv.Itoa(status)
 	for codes := range strings.SplitSeq(b.HealthyStatus, ",") {

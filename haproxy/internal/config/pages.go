@@ -1,4 +1,4 @@
-package haproxy
+package config
 
 import (
 	"cmp"
@@ -19,7 +19,7 @@ func newPage(text, configFile string) *Page {
 	if text == "" {
 		return nil
 	}
-	return &Page{Text: text, File: newSideFile(configFile, "page", ".txt", text).path}
+	return &Page{Text: text, File: newSideFile(configFile, "page", ".txt", text).Path}
 }
 
 // ContentType returns the media type of the text: HTML, JSON or plain text.

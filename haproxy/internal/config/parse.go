@@ -1,4 +1,4 @@
-package haproxy
+package config
 
 import (
 	"bytes"
@@ -17,9 +17,9 @@ type section struct {
 	lines [][]string
 }
 
-// sectionKinds are the words that begin a section (configuration manual, 1 to 4
+// SectionKinds are the words that begin a section (configuration manual, 1 to 4
 // and 12). A word that is not here is a keyword of the section that it stands in.
-var sectionKinds = []string{
+var SectionKinds = []string{
 	"global", "defaults", "frontend", "backend", "listen", "peers", "resolvers", "mailers", "userlist", "ring",
 	"log-forward", "log-profile", "cache", "program", "http-errors", "fcgi-app", "crt-store", "traces", "acme",
 }
@@ -32,7 +32,7 @@ func parseSections(file []byte) []section {
 		words := splitWords(string(line))
 		switch {
 		case len(words) == 0 || words[0][0] == '.':
-		case slices.Contains(sectionKinds, words[0]):
+		case slices.Contains(SectionKinds, words[0]):
 			s := section{kind: words[0]}
 			if len(words) > 1 && words[1] != "from" {
 				s.name = words[1]
@@ -92,8 +92,8 @@ func splitWords(line string) []string {
 	return slices.DeleteFunc(words, func(w string) bool { return w == "" })
 }
 
-// isOwnServer says that a server of this name is one of doproxy's; see ServerName.
-func isOwnServer[T string | []byte](name T) bool {
+// IsOwnServer says that a server of this name is one of doproxy's; see ServerName.
+func IsOwnServer[T string | []byte](name T) bool {
 	digits, ok := bytes.CutPrefix([]byte(name), []byte(serverPrefix))
 	return ok && len(digits) > 0 && len(bytes.TrimLeft(digits, "0123456789")) == 0
 }

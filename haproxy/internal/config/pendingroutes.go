@@ -1,4 +1,4 @@
-package haproxy
+package config
 
 import (
 	"slices"
@@ -39,7 +39,7 @@ func withPendingRoutes(declared []Route, backends []Backend) []Route {
 }
 
 // PendingRoutes returns, by backend, the pending routes with which requests stay where they are when the backends change from before to
-// after. keeps says whether one backend is to keep the requests that move to another. The backends of after have no pending routes.
+// after. keeps reports whether one backend is to keep the requests that move to another. The backends of after have no pending routes.
 func PendingRoutes(before, after []Backend, keeps func(from, to string) bool) map[string][]inventory.PendingRoute {
 	was, is := Routes(before), Routes(after)
 	if slices.Equal(was, is) {
@@ -52,7 +52,7 @@ func PendingRoutes(before, after []Backend, keeps func(from, to string) bool) ma
 		from, to := now.find(c.host, c.Path), next.find(c.host, c.Path)
 		if from == "" || to == "" || from == to || !keeps(from, to) {
 			from = to
-		} else if b := findBackend(&newBackends, to); b.redirects(c.Host) && findBackend(&oldBackends, from).redirects(c.Host) &&
+		} else if b := FindBackend(&newBackends, to); b.redirects(c.Host) && FindBackend(&oldBackends, from).redirects(c.Host) &&
 			now.find(inventory.CanonicalHost(b.Hosts[0]), c.Path) == from {
 			from = to // only the new backend has the redirect now; it needs no server, and its target is kept
 		}

@@ -1,6 +1,8 @@
-package haproxy
+package config
 
-import "strings"
+import (
+	"strings"
+)
 
 // proxyHeaders are the beginnings of the header names with which proxies and CDNs describe a client, and which frameworks trust.
 var proxyHeaders = []string{

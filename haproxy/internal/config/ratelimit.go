@@ -1,4 +1,4 @@
-package haproxy
+package config
 
 import (
 	"net/netip"
@@ -25,7 +25,7 @@ func newRateLimit(l *inventory.RateLimit) *RateLimit {
 	return &RateLimit{Requests: with.Requests, Period: time.Duration(with.Period), Exempt: prefixes(l.Exempt)}
 }
 
-// RetryAfter is the number of seconds that a refused client is asked to wait.
+// RetryAfter is the number of seconds that a rejected client is asked to wait.
 func (l *RateLimit) RetryAfter() int { return int(max(1, l.Period/time.Second)) }
 
 // limitsSocket returns where a worker hands its counters of clients to the one that takes its place. It is beside the socket of the runtime

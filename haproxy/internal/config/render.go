@@ -1,4 +1,4 @@
-package haproxy
+package config
 
 import (
 	"bytes"
@@ -21,7 +21,8 @@ var defaultTemplate string
 // has none.
 func DefaultTemplate() string { return defaultTemplate }
 
-var builtin = template.Must(ParseTemplate(defaultTemplate))
+// Builtin is the parsed default template.
+var Builtin = template.Must(ParseTemplate(defaultTemplate))
 
 // ParseTemplate reads a template of a configuration file. A template sees
 // .Global, .Binds, .Timeouts, .Closing, .Routes, .DefaultBackend, .LogResponses and .Backends; a backend
@@ -59,24 +60,24 @@ func Render(tmpl *template.Template, cfg Config) ([]byte, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	out, err := render(tmpl, &cfg)
+	out, err := RenderValid(tmpl, &cfg)
 	if err != nil {
 		return nil, err
 	}
-	l := inspectFile(out)
+	l := InspectFile(out)
 	err = errors.Join(l.checkSocket(cfg.Global), l.checkComplete(&cfg), l.checkServers(&cfg), checkGRPCRules(&cfg, out),
 		checkOptions(tmpl, &cfg))
 	if err == nil { // what is wrong with servers to come is better known now
 		others := withProbes(&cfg)
-		if file, failed := render(tmpl, others); failed == nil {
-			err = inspectFile(file).checkServers(others)
+		if file, failed := RenderValid(tmpl, others); failed == nil {
+			err = InspectFile(file).checkServers(others)
 		}
 	}
 	return out, err
 }
 
-// render is Render for a configuration that is known to be valid.
-func render(tmpl *template.Template, cfg *Config) ([]byte, error) {
+// RenderValid is Render for a configuration that is known to be valid.
+func RenderValid(tmpl *template.Template, cfg *Config) ([]byte, error) {
 	return newView(cfg).execute(tmpl)
 }
 
@@ -87,7 +88,7 @@ func newView(cfg *Config) *view {
 		LogToStream: cfg.Global.Log == "stdout" || cfg.Global.Log == "stderr",
 		Timeouts:    cfg.Timeouts.WithDefaults(),
 		Binds:       cfg.clientBinds(),
-		BindHosts:   bindHosts(cfg.Binds),
+		BindHosts:   BindHosts(cfg.Binds),
 		Closing:     cfg.Closing,
 
 		Frontend:          "doproxy",
@@ -118,21 +119,21 @@ func newView(cfg *Config) *view {
 			v.LimitsSocket = limitsSocket(cfg.Global.AdminSocket)
 		}
 	}
-	if findBackend(cfg, v.Frontend) != nil { // HAProxy 3.3 takes no two sections of one name
+	if FindBackend(cfg, v.Frontend) != nil { // HAProxy 3.3 takes no two sections of one name
 		v.Frontend = "doproxy_http"
 	}
 	v.MaxRewrite = headerReserve(cfg.Backends)
 	v.BufferSize = max(cfg.MaxHeader, defaultMaxHeader) + v.MaxRewrite
-	v.SettingsMap, v.HTTPSPort = cfg.settingsMap().path, httpsPort(v.Binds)
+	v.SettingsMap, v.HTTPSPort = cfg.settingsMap().Path, httpsPort(v.Binds)
 	if cfg.HTTPS != nil {
-		v.HTTPSMap = cfg.httpsMap().path
+		v.HTTPSMap = cfg.httpsMap().Path
 	}
 	v.setRoutes(cfg)
 	return v
 }
 
-// bindHosts returns where connections are taken, each in the form that stands before a port.
-func bindHosts(binds []Bind) (hosts []string) {
+// BindHosts returns where connections are taken, each in the form that stands before a port.
+func BindHosts(binds []Bind) (hosts []string) {
 	for _, b := range binds {
 		host := b.Address[:strings.LastIndexByte(b.Address, ':')]
 		if !slices.Contains(hosts, host) {
@@ -145,7 +146,7 @@ func bindHosts(binds []Bind) (hosts []string) {
 // execute renders the configuration file.
 func (v *view) execute(tmpl *template.Template) ([]byte, error) {
 	if tmpl == nil {
-		tmpl = builtin
+		tmpl = Builtin
 	}
 	size := 4096
 	for i := range v.Backends {
@@ -162,7 +163,7 @@ func (v *view) execute(tmpl *template.Template) ([]byte, error) {
 		out.WriteByte('\n')
 	}
 	if !IsOwnFile(out.Bytes()) {
-		return append([]byte(ownHead+"\n"), out.Bytes()...), nil
+		return append([]byte(OwnHead+"\n"), out.Bytes()...), nil
 	}
 	return out.Bytes(), nil
 }

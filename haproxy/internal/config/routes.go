@@ -1,4 +1,4 @@
-package haproxy
+package config
 
 import (
 	"cmp"
@@ -172,14 +172,14 @@ func examplesOf(routes []Route) []RouteExample {
 	return examples
 }
 
-// routeCache avoids expanding the routes again when only servers change. Its zero value is ready.
-type routeCache struct {
+// RouteCache avoids expanding the routes again when only servers change. Its zero value is ready.
+type RouteCache struct {
 	backends []Backend
 	table    routeTable
 }
 
-// entries returns the content of the route map. The caller must not change it.
-func (c *routeCache) entries(backends []Backend) map[string]string {
+// Entries returns the content of the route map. The caller must not change it.
+func (c *RouteCache) Entries(backends []Backend) map[string]string {
 	isSame := slices.EqualFunc(c.backends, backends, func(a, b Backend) bool {
 		return a.Name == b.Name && slices.Equal(a.Hosts, b.Hosts) && slices.Equal(a.Paths, b.Paths) &&
 			slices.Equal(a.pendingRoutes, b.pendingRoutes)

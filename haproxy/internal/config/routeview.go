@@ -1,4 +1,4 @@
-package haproxy
+package config
 
 import (
 	"cmp"
@@ -20,7 +20,7 @@ const (
 	hostOfRequest = "req.hdr(host),host_only,lower,rtrim(.)"
 	// maxHosts bounds the hosts of one condition: HAProxy takes 64 words in a line, and templates may have the condition twice in one.
 	maxHosts = 16
-	// minDomainLabels is how many labels the domain of a host with a star may have in each configuration, so that one which comes
+	// minDomainLabels is how many labels the domain of a wildcard host may have in each configuration, so that one which comes
 	// later needs no reload.
 	minDomainLabels = 5
 )
@@ -28,7 +28,7 @@ const (
 // setRoutes gives the template the routes in both forms: the map that the built-in template looks them up in, and conditions in
 // the order in which they count.
 func (v *view) setRoutes(cfg *Config) {
-	v.RouteMap = cfg.routeMap().path
+	v.RouteMap = cfg.routeMap().Path
 	routes := Routes(cfg.Backends)
 	v.DomainLabels = domainLabels(routes)
 	slices.SortStableFunc(routes, func(a, b Route) int { // so that hosts which can share a condition stand together
@@ -51,7 +51,7 @@ func (v *view) setRoutes(cfg *Config) {
 	}
 }
 
-// domainLabels returns how many labels the domains of hosts with a star have, the most first.
+// domainLabels returns how many labels the domains of wildcard hosts have, the most first.
 func domainLabels(routes []Route) []int {
 	var labels []int
 	for n := range minDomainLabels {

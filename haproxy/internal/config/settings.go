@@ -1,4 +1,4 @@
-package haproxy
+package config
 
 import (
 	"strconv"
@@ -6,8 +6,8 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// settingsOf returns what HAProxy looks up in its map of settings, so that a change of it needs no reload.
-func settingsOf(backends []Backend) map[string]string {
+// SettingsEntries returns what HAProxy looks up in its map of settings, so that a change of it needs no reload.
+func SettingsEntries(backends []Backend) map[string]string {
 	settings := map[string]string{}
 	if mode := pathMode(backends); mode != "" {
 		settings["/paths"] = mode

@@ -1,4 +1,4 @@
-package haproxy
+package config
 
 import (
 	"bytes"
@@ -10,32 +10,32 @@ import (
 	"strings"
 )
 
-// A configuration names files beside it: certificates of authorities, maps and pages. The name of each has a hash of its
-// content, so that such a file never changes: the configuration file alone decides what HAProxy loads, and the former one
+// A configuration names files beside it: certificates of CAs, maps and pages. The name of each has a hash of its
+// Content, so that such a file never changes: the configuration file alone decides what HAProxy loads, and the previous one
 // still has its own if it comes back.
 
-// sideFile is a file that a configuration names.
-type sideFile struct{ path, content string }
+// SideFile is a file that a configuration names.
+type SideFile struct{ Path, Content string }
 
-func newSideFile(configFile, kind, extension, content string) sideFile {
+func newSideFile(configFile, kind, extension, content string) SideFile {
 	sum := sha256.Sum256([]byte(content))
-	return sideFile{configFile + "." + kind + "-" + hex.EncodeToString(sum[:8]) + extension, content}
+	return SideFile{configFile + "." + kind + "-" + hex.EncodeToString(sum[:8]) + extension, content}
 }
 
-// caFile returns where certificates of authorities are kept for a configuration file.
-func caFile(configFile, ca string) string { return newSideFile(configFile, "ca", ".pem", ca).path }
+// caFile returns where certificates of CAs are kept for a configuration file.
+func caFile(configFile, ca string) string { return newSideFile(configFile, "ca", ".pem", ca).Path }
 
-// routeMapPrefix begins the name of each map of routes of a configuration file.
-func routeMapPrefix(configFile string) string { return configFile + ".routes-" }
+// RouteMapPrefix begins the name of each map of routes of a configuration file.
+func RouteMapPrefix(configFile string) string { return configFile + ".routes-" }
 
-// settingsMapPrefix begins the name of each map of settings of a configuration file.
-func settingsMapPrefix(configFile string) string { return configFile + ".settings-" }
+// SettingsMapPrefix begins the name of each map of settings of a configuration file.
+func SettingsMapPrefix(configFile string) string { return configFile + ".settings-" }
 
 // mapName is what distinguishes maps of one kind by their names. HAProxy can be given another one's content at run time.
 var mapName = regexp.MustCompile(`\.(routes|settings|https)-[0-9a-f]{16}\.map`)
 
 // routeMap returns the file with the map that says which backend takes a request.
-func (c *Config) routeMap() sideFile {
+func (c *Config) routeMap() SideFile {
 	var text strings.Builder
 	text.WriteString("# Written by doproxy: host and path, and the pool that takes the requests.\n")
 	for _, r := range Routes(c.Backends) {
@@ -45,46 +45,46 @@ func (c *Config) routeMap() sideFile {
 }
 
 // settingsMap returns the file with the map of the settings that HAProxy looks up for each request.
-func (c *Config) settingsMap() sideFile {
+func (c *Config) settingsMap() SideFile {
 	var text strings.Builder
 	text.WriteString("# Written by doproxy: settings of pools that change without a reload.\n")
-	settings := settingsOf(c.Backends)
+	settings := SettingsEntries(c.Backends)
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		text.WriteString(key + " " + settings[key] + "\n")
 	}
 	return newSideFile(c.File, "settings", ".map", text.String())
 }
 
-// sideFiles returns the files that HAProxy needs beside the configuration file.
-func sideFiles(c *Config) []sideFile {
-	files := []sideFile{c.routeMap(), c.settingsMap()}
+// SideFiles returns the files that HAProxy needs beside the configuration file.
+func SideFiles(c *Config) []SideFile {
+	files := []SideFile{c.routeMap(), c.settingsMap()}
 	if c.HTTPS != nil {
 		files = append(files, c.httpsMap())
 	}
 	for i := range c.Backends {
 		b := &c.Backends[i]
 		if b.TLS != nil && b.TLS.CAFile != "" {
-			files = append(files, sideFile{b.TLS.CAFile, b.TLS.CA})
+			files = append(files, SideFile{b.TLS.CAFile, b.TLS.CA})
 		}
 		for _, page := range []*Page{b.Maintenance.Page, b.ErrorPage} {
 			if page != nil {
-				files = append(files, sideFile{page.File, page.Text})
+				files = append(files, SideFile{page.File, page.Text})
 			}
 		}
 		for j := range b.Servers {
 			if own := b.Servers[j].Own; own != nil && own.TLS != nil && own.TLS.CAFile != "" {
-				files = append(files, sideFile{own.TLS.CAFile, own.TLS.CA})
+				files = append(files, SideFile{own.TLS.CAFile, own.TLS.CA})
 			}
 		}
 	}
-	slices.SortFunc(files, func(a, b sideFile) int { return strings.Compare(a.path, b.path) })
+	slices.SortFunc(files, func(a, b SideFile) int { return strings.Compare(a.Path, b.Path) })
 	return slices.Compact(files)
 }
 
-// sideFilesOf returns the side files that a rendering of the configuration names.
-func sideFilesOf(c *Config, content []byte) []sideFile {
-	return slices.DeleteFunc(sideFiles(c), func(f sideFile) bool { return !bytes.Contains(content, []byte(f.path)) })
+// SideFilesOf returns the side files that a rendering of the configuration names.
+func SideFilesOf(c *Config, content []byte) []SideFile {
+	return slices.DeleteFunc(SideFiles(c), func(f SideFile) bool { return !bytes.Contains(content, []byte(f.Path)) })
 }
 
-// sideFilePatterns match all side files, when appended to the name of the configuration file.
-var sideFilePatterns = []string{".ca-*.pem", ".routes-*.map", ".settings-*.map", ".https-*.map", ".page-*.txt"}
+// SideFilePatterns match all side files, when appended to the name of the configuration file.
+var SideFilePatterns = []string{".ca-*.pem", ".routes-*.map", ".settings-*.map", ".https-*.map", ".page-*.txt"}

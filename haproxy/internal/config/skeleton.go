@@ -1,4 +1,4 @@
-package haproxy
+package config
 
 import (
 	"bytes"
@@ -25,13 +25,13 @@ func skeletonOf(file []byte) skeleton {
 	section := ""
 	for line := range bytes.Lines(file) {
 		words := bytes.Fields(line)
-		if len(words) > 1 && slices.Contains(sectionKinds, string(words[0])) {
+		if len(words) > 1 && slices.Contains(SectionKinds, string(words[0])) {
 			section = ""
 			if kind := string(words[0]); kind == "backend" || kind == "listen" {
 				section = string(words[1])
 			}
 		}
-		if section == "" || len(words) < 3 || string(words[0]) != "server" || !isOwnServer(words[1]) {
+		if section == "" || len(words) < 3 || string(words[0]) != "server" || !IsOwnServer(words[1]) {
 			s.text = append(s.text, line...)
 			continue
 		}
@@ -48,9 +48,9 @@ func skeletonOf(file []byte) skeleton {
 	return s
 }
 
-// hasSameSkeleton says whether two files differ in nothing that a reload alone would
+// HasSameSkeleton reports whether two files differ in nothing that a reload alone would
 // change. Options of servers that only one of them has are no difference.
-func hasSameSkeleton(a, b []byte) bool {
+func HasSameSkeleton(a, b []byte) bool {
 	x, y := skeletonOf(a), skeletonOf(b)
 	if !bytes.Equal(x.text, y.text) {
 		return false

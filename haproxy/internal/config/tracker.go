@@ -1,4 +1,4 @@
-package haproxy
+package config
 
 import (
 	"slices"
@@ -26,7 +26,7 @@ func (t *Tracker) Wanted(state *inventory.State, region string) Config {
 	droplets := state.SortedDroplets()
 	if !t.begun || !inventory.IsServedAlike(t.pools, state.Pools) || region != t.base.Region {
 		t.base.Region = region
-		t.config = wantedConfig(t.base, state)
+		t.config = desiredConfig(t.base, state)
 	} else {
 		t.config = t.patch(state, droplets)
 	}
@@ -43,7 +43,7 @@ func (t *Tracker) patch(state *inventory.State, droplets []*inventory.Droplet) C
 		if b, ok := cloned[pool]; ok {
 			return b
 		}
-		b := findBackend(&config, pool)
+		b := FindBackend(&config, pool)
 		if b != nil {
 			b.Servers = slices.Clone(b.Servers)
 		}
@@ -69,7 +69,8 @@ func (t *Tracker) patch(state *inventory.State, droplets []*inventory.Droplet) C
 	return config
 }
 
-func findServer(b *Backend, name string) (int, bool) {
+// FindServer returns the index of a server, or where it would be inserted.
+func FindServer(b *Backend, name string) (int, bool) {
 	return slices.BinarySearchFunc(b.Servers, name, func(s Server, name string) int { return strings.Compare(s.Name, name) })
 }
 
@@ -77,13 +78,13 @@ func removeServer(b *Backend, d *inventory.Droplet) {
 	if b == nil || d.ID == 0 {
 		return
 	}
-	if i, ok := findServer(b, ServerName(d.ID)); ok && b.Servers[i].Hostname == d.Name {
+	if i, ok := FindServer(b, ServerName(d.ID)); ok && b.Servers[i].Hostname == d.Name {
 		b.Servers = slices.Delete(b.Servers, i, i+1)
 	}
 }
 
 func insertServer(b *Backend, s Server) {
-	if i, ok := findServer(b, s.Name); !ok {
+	if i, ok := FindServer(b, s.Name); !ok {
 		b.Servers = slices.Insert(b.Servers, i, s)
 	}
 }

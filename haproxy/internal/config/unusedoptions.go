@@ -1,4 +1,4 @@
-package haproxy
+package config
 
 import (
 	"bytes"
@@ -49,7 +49,7 @@ type optionProbe struct {
 // newOptionProbe returns a probe for the options that are set. For the built-in template it has none.
 func newOptionProbe(t *template.Template, cfg *Config) *optionProbe {
 	p := new(optionProbe)
-	if t == nil || t == builtin {
+	if t == nil || t == Builtin {
 		return p
 	}
 	small := cfg.withoutServers()
@@ -98,7 +98,7 @@ var sharedMapName = regexp.MustCompile(`\.(settings|https)-[0-9a-f]{16}\.map`)
 // without renders a template with an option cleared. A template that fails then gives nil, which differs from any output.
 func (p *optionProbe) without(t *template.Template, fields ...reflect.Value) []byte {
 	if len(fields) == 0 {
-		file, _ := render(t, &p.cfg)
+		file, _ := RenderValid(t, &p.cfg)
 		return file
 	}
 	defer fields[0].Set(reflect.ValueOf(fields[0].Interface()))
@@ -128,11 +128,11 @@ func TemplateWarning(t *template.Template, cfg Config) string {
 	rules := func(t *template.Template, cleared ...reflect.Value) string {
 		return strings.ToLower(string(sharedMapName.ReplaceAll(p.without(t, cleared...), nil)))
 	}
-	custom, standard := rules(t), rules(builtin)
+	custom, standard := rules(t), rules(Builtin)
 	lacks := func(text string) bool { return strings.Contains(standard, text) && !strings.Contains(custom, text) }
 	var problems []string
 	for _, o := range p.options {
-		if rules(t, o.fields...) == custom && (lacks(o.tag.Get("needs")) || rules(builtin, o.fields...) != standard) {
+		if rules(t, o.fields...) == custom && (lacks(o.tag.Get("needs")) || rules(Builtin, o.fields...) != standard) {
 			problems = append(problems, "ignores "+o.String())
 		} else if lacks(o.tag.Get("fix")) {
 			problems = append(problems, "lets clients bypass "+o.String())

@@ -1,4 +1,4 @@
-package haproxy
+package config
 
 import (
 	"errors"
@@ -25,9 +25,9 @@ var logLevels = []string{"emerg", "alert", "crit", "err", "warning", "notice", "
 // for something else: every value is limited to characters that can end
 // neither a word nor a line of the file. Each error names field and value.
 func (c Config) Validate() error {
-	var v validation
+	var v Validation
 	g := c.Global
-	v.checkSocket("global.admin_socket", g.AdminSocket)
+	v.CheckSocket("global.admin_socket", g.AdminSocket)
 	if g.StatsBind != "" {
 		host, ok := bindHost(g.StatsBind)
 		a, err := netip.ParseAddr(host)
@@ -53,11 +53,11 @@ func (c Config) Validate() error {
 		v.check(ok, "tls_addresses["+strconv.Itoa(i)+"]", address, "must be an IP address (or * or nothing) and a port, such as *:443")
 	}
 	if h := c.HTTPS; h != nil {
-		v.checkFile("file", c.File)
+		v.CheckFile("file", c.File)
 		v.check(h.Thumbprint == "" || word(h.Thumbprint, 128), "https.thumbprint", h.Thumbprint, "must be letters, digits, - and _")
 		v.duration("https.hsts", min(h.HSTS, 0))
 		for _, name := range h.Names {
-			v.check(hostName(strings.TrimPrefix(name, "*.")), "https.names", name, "must be a host name without a port; it may begin with *.")
+			v.check(IsHostName(strings.TrimPrefix(name, "*.")), "https.names", name, "must be a host name without a port; it may begin with *.")
 		}
 	}
 	t := c.Timeouts
@@ -108,13 +108,13 @@ func (c *Config) portUsers() map[uint16]string {
 	return users
 }
 
-func (v *validation) backend(b *Backend) {
+func (v *Validation) backend(b *Backend) {
 	at := func(f string) string { return "backends[" + strconv.Quote(b.Name) + "]." + f }
 	v.check(word(b.Name, 64), at("name"), b.Name, "must be 1 to 64 letters, digits and ._-")
 	v.check(b.Balance == "" || slices.Contains(Balances, b.Balance), at("balance"), b.Balance, "must be one of "+strings.Join(Balances, ", "))
 	v.check(b.HealthCheckPath == "" || uri(b.HealthCheckPath), at("health_check_path"), b.HealthCheckPath,
 		"must be a path such as /healthz: it starts with / and has no space, quote, backslash, # or control character")
-	v.check(b.HealthCheckHost == "" || hostName(b.HealthCheckHost) || inventory.IsHostHeader(b.HealthCheckHost), at("health_check_host"),
+	v.check(b.HealthCheckHost == "" || IsHostName(b.HealthCheckHost) || inventory.IsHostHeader(b.HealthCheckHost), at("health_check_host"),
 		b.HealthCheckHost, "must be a host name with an optional port")
 	v.check(b.CheckFall >= 0 && b.CheckFall <= 1000, at("check_fall"), b.CheckFall, "must be 0 to 1000")
 	v.check(b.CheckRise >= 0 && b.CheckRise <= 1000, at("check_rise"), b.CheckRise, "must be 0 to 1000")
@@ -126,14 +126,14 @@ func (v *validation) backend(b *Backend) {
 	v.duration(at("timeout_queue"), b.TimeoutQueue)
 	v.duration(at("timeout_tunnel"), b.TimeoutTunnel)
 	for _, h := range b.Hosts {
-		v.check(hostName(strings.TrimPrefix(h, "*.")), at("hosts"), h, "must be a host name without a port; it may begin with *.")
+		v.check(IsHostName(strings.TrimPrefix(h, "*.")), at("hosts"), h, "must be a host name without a port; it may begin with *.")
 	}
 	for _, p := range b.Paths {
 		v.check(routePath(p), at("paths"), p,
 			"must be a path such as /api: it starts with / and has no //, space, quote, backslash, #, ? or control character")
 	}
 	for _, r := range b.pendingRoutes {
-		v.check((r.Host == "" || hostName(strings.TrimPrefix(r.Host, "*."))) && (r.Path == "" || routePath(r.Path)), at("pending_routes"),
+		v.check((r.Host == "" || IsHostName(strings.TrimPrefix(r.Host, "*."))) && (r.Path == "" || routePath(r.Path)), at("pending_routes"),
 			r.Host+r.Path, "must be a host and a path in the format of hosts and paths")
 	}
 	v.check(b.StickyCookie == "" || word(b.StickyCookie, 64), at("sticky_cookie"), b.StickyCookie, "must be the name of a cookie")
@@ -142,7 +142,7 @@ func (v *validation) backend(b *Backend) {
 	if b.TLS != nil {
 		acceptsAny := b.TLS.CAFile == "" && b.TLS.CA == ""
 		v.check(acceptsAny || filePath(b.TLS.CAFile), at("tls.ca_file"), b.TLS.CAFile, pathFix)
-		v.check(acceptsAny && b.TLS.ServerName == "" || hostName(b.TLS.ServerName), at("tls.server_name"), b.TLS.ServerName,
+		v.check(acceptsAny && b.TLS.ServerName == "" || IsHostName(b.TLS.ServerName), at("tls.server_name"), b.TLS.ServerName,
 			"must be a host name")
 	}
 	for _, headers := range []map[string]string{b.RequestHeaders, b.ResponseHeaders} {
@@ -192,7 +192,7 @@ func (s *Server) valid() bool {
 	return word(s.Name, 64) && validAddr(s.Address) && s.Port != 0 && s.Weight <= 256 && s.ServerID <= MaxServerID && validComment(s.Hostname)
 }
 
-// CheckSocketPath says whether a Unix socket can have this path.
+// CheckSocketPath reports whether a Unix socket can have this path.
 func CheckSocketPath(path string) error {
 	switch {
 	case !filePath(path):
@@ -204,21 +204,21 @@ func CheckSocketPath(path string) error {
 	return nil
 }
 
-// validation collects the errors of invalid fields.
-type validation []error
+// Validation collects the errors of invalid fields.
+type Validation []error
 
-// checkFile adds an error unless a path can be written into a configuration file.
-func (v *validation) checkFile(field, path string) { v.check(filePath(path), field, path, pathFix) }
+// CheckFile adds an error unless a path can be written into a configuration file.
+func (v *Validation) CheckFile(field, path string) { v.check(filePath(path), field, path, pathFix) }
 
-// checkSocket adds an error unless a Unix socket can have the path.
-func (v *validation) checkSocket(field, path string) {
+// CheckSocket adds an error unless a Unix socket can have the path.
+func (v *Validation) CheckSocket(field, path string) {
 	err := CheckSocketPath(path)
 	v.check(err == nil, field, path, errText(err))
 }
 
 const pathFix = "must be an absolute path of letters, digits and ._-+@/"
 
-func (v *validation) check(ok bool, field string, value any, fix string) {
+func (v *Validation) check(ok bool, field string, value any, fix string) {
 	if !ok {
 		*v = append(*v, fmt.Errorf("%s: %q %s", field, fmt.Sprint(value), fix))
 	}
@@ -227,7 +227,7 @@ func (v *validation) check(ok bool, field string, value any, fix string) {
 // maxDuration keeps below HAProxy's own limit: 2^31 ms.
 const maxDuration = 24 * 24 * time.Hour
 
-func (v *validation) duration(field string, d time.Duration) {
+func (v *Validation) duration(field string, d time.Duration) {
 	v.check(d >= 0 && d <= maxDuration && d%time.Millisecond == 0, field, d, "must be whole milliseconds, 0 to 24 days")
 }
 
@@ -250,7 +250,7 @@ func validLog(s string) bool {
 	return ok && host != "" && host != "*"
 }
 
-// bindHost splits address:port and says whether both can stand in the file.
+// bindHost splits address:port and reports whether both can stand in the file.
 func bindHost(s string) (host string, ok bool) {
 	host, port, err := net.SplitHostPort(s)
 	if err != nil || len(port) > 5 {
@@ -289,11 +289,11 @@ func word(s string, longest int) bool {
 	return s != "" && len(s) <= longest && all(s, func(c byte) bool { return alnum(c) || c == '.' || c == '_' || c == '-' })
 }
 
-// hostName refuses a name that begins with a hyphen: HAProxy takes such a pattern for
+// IsHostName rejects a name that begins with a hyphen: HAProxy takes such a pattern for
 // a flag.
-func hostName(s string) bool { return word(s, 253) && s[0] != '-' }
+func IsHostName(s string) bool { return word(s, 253) && s[0] != '-' }
 
-func validComment(s string) bool { return s == "" || hostName(s) }
+func validComment(s string) bool { return s == "" || IsHostName(s) }
 
 func filePath(s string) bool {
 	return filepath.IsAbs(s) && filepath.Clean(s) == s && all(s, func(c byte) bool { return alnum(c) || strings.IndexByte("._-+@/", c) >= 0 })
@@ -303,7 +303,7 @@ func filePath(s string) bool {
 func routePath(s string) bool { return inventory.Checks["path"](strings.ReplaceAll(s, "*", "x")) == "" }
 
 // uri is the path (and query) of a request: what HAProxy's parser takes as one
-// plain word in which nothing is expanded. A percent sign is refused because
+// plain word in which nothing is expanded. A percent sign is rejected because
 // HAProxy may read it as a log-format sign.
 func uri(s string) bool {
 	return strings.HasPrefix(s, "/") && len(s) <= 512 && all(s, func(c byte) bool {

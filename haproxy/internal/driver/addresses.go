@@ -1,4 +1,4 @@
-package haproxy
+package driver
 
 import (
 	"encoding/hex"
@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/doproxy/doproxy/haproxy/internal/config"
 )
 
 // HAProxy finds out that an address is taken only by a reload, for which it refuses connections at all of its addresses for a moment, again
@@ -15,17 +17,17 @@ import (
 // listen for HTTPS, which may begin on all load balancers at once.
 
 // checkAddresses says which of the addresses for HTTPS and for pools with a port of their own a draft takes twice, or another program has.
-func (f *configFile) checkAddresses(want *Config, content []byte) error {
-	hasPorts := slices.ContainsFunc(want.Backends, func(b Backend) bool { return b.TCPPort != 0 })
+func (f *configFile) checkAddresses(want *config.Config, content []byte) error {
+	hasPorts := slices.ContainsFunc(want.Backends, func(b config.Backend) bool { return b.TCPPort != 0 })
 	if want.HTTPS == nil && !hasPorts {
 		return nil
 	}
-	listening, before := listeners(os.ReadFile), bindsOf(f.lastRun())
-	for _, host := range bindHosts(want.Binds) {
+	listening, before := listeners(os.ReadFile), config.BindsOf(f.lastRun())
+	for _, host := range config.BindHosts(want.Binds) {
 		for i := range want.Backends {
 			b := &want.Backends[i]
 			address := fmt.Sprintf("%s:%d", host, b.TCPPort)
-			wanted, ok := parseListener(address)
+			wanted, ok := config.ParseListener(address)
 			if ok && b.TCPPort != 0 && f.busy[b.TCPPort] == "" && countOverlaps(wanted, before) == 0 && isAddressBusy(wanted, listening) {
 				return fmt.Errorf("another program is listening on %s, which is backend.tcp_port of pool %s: choose another port", address, b.Name)
 			}
@@ -35,12 +37,12 @@ func (f *configFile) checkAddresses(want *Config, content []byte) error {
 		return nil
 	}
 	for _, address := range want.TLSAddresses {
-		wanted, ok := parseListener(address)
+		wanted, ok := config.ParseListener(address)
 		if !ok {
 			continue
 		}
-		if n := countOverlaps(wanted, bindsOf(content)); n > 1 {
-			if i := slices.IndexFunc(want.Backends, func(b Backend) bool { return b.TCPPort == wanted.Port() }); i >= 0 {
+		if n := countOverlaps(wanted, config.BindsOf(content)); n > 1 {
+			if i := slices.IndexFunc(want.Backends, func(b config.Backend) bool { return b.TCPPort == wanted.Port() }); i >= 0 {
 				return fmt.Errorf("backend.tcp_port of pool %s is %d, which HTTPS needs (ingress.https): choose another port, or change "+
 					"haproxy.bind_tls", want.Backends[i].Name, wanted.Port())
 			}
@@ -55,7 +57,7 @@ func (f *configFile) checkAddresses(want *Config, content []byte) error {
 	return nil
 }
 
-// countOverlaps returns how many of the addresses cannot be listened at beside the wanted one.
+// countOverlaps returns how many of the addresses cannot be listened at beside the desired one.
 func countOverlaps(wanted netip.AddrPort, all []netip.AddrPort) (n int) {
 	for _, a := range all {
 		isAny := a.Addr().IsUnspecified() || wanted.Addr().IsUnspecified()

@@ -1,4 +1,4 @@
-package haproxy
+package driver
 
 import (
 	"cmp"
@@ -6,12 +6,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/doproxy/doproxy/haproxy/internal/config"
 	"github.com/doproxy/doproxy/haproxy/runtime"
 )
 
 // audit asks HAProxy what it has. What differs from what was last known is repaired
 // by the converge that follows.
-func (w *owner) audit(ctx context.Context) error {
+func (w *reconciler) audit(ctx context.Context) error {
 	has, err := w.client.Servers(ctx)
 	if err != nil {
 		return err
@@ -21,10 +22,10 @@ func (w *owner) audit(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var driftOfCertificates []Drift
+	var driftOfCertificates []config.Drift
 	if !w.hasHTTPS() {
-		w.sites.disable()
-	} else if driftOfCertificates, err = w.sites.auditCertificates(ctx, w.link.worker); err != nil {
+		w.sites.Disable()
+	} else if driftOfCertificates, err = w.sites.Audit(ctx, w.link.worker); err != nil {
 		return err
 	}
 	w.nextAudit = w.o.Now().Add(w.o.AuditInterval)
@@ -35,19 +36,19 @@ func (w *owner) audit(ctx context.Context) error {
 		w.o.Logger.Warn("haproxy's configuration file was modified externally: rewriting it", "file", w.file.path)
 		w.file.content = nil
 		w.file.markChanged()
-		drift = append(drift, Drift{Subject: w.file.path, Message: "the file was modified externally"})
+		drift = append(drift, config.Drift{Subject: w.file.path, Message: "the file was modified externally"})
 	}
-	for _, f := range w.loaded.beside {
+	for _, f := range w.loaded.sideFiles {
 		if isWritten(f) {
 			continue
 		}
-		w.o.Logger.Warn("a file used by haproxy's configuration is missing or was modified externally: rewriting it", "file", f.path)
-		drift = append(drift, Drift{Subject: f.path, Message: "the file is missing or was modified externally"})
+		w.o.Logger.Warn("a file used by haproxy's configuration is missing or was modified externally: rewriting it", "file", f.Path)
+		drift = append(drift, config.Drift{Subject: f.Path, Message: "the file is missing or was modified externally"})
 	}
-	if err := writeSideFiles(w.loaded.beside); err != nil {
+	if err := WriteSideFiles(w.loaded.sideFiles); err != nil {
 		w.o.Logger.Error("cannot write haproxy's startup files", "error", err)
 	}
-	if w.loaded.config != nil && w.certificates.checkChanged() {
+	if w.loaded.config != nil && w.certificates.CheckChanged() {
 		w.o.Logger.Info("a certificate has changed on disk: haproxy will reload")
 		w.loading.reason = "a certificate has changed"
 	}
@@ -76,7 +77,7 @@ var driftMessages = map[ChangeKind]string{
 
 // driftOf says how the servers that HAProxy has differ from those last known; nil
 // lastKnown: nothing is known.
-func (w *owner) driftOf(lastKnown, has map[string][]runtime.ServerState) (drift []Drift) {
+func (w *reconciler) driftOf(lastKnown, has map[string][]runtime.ServerState) (drift []config.Drift) {
 	if lastKnown == nil {
 		return nil
 	}
@@ -85,7 +86,7 @@ func (w *owner) driftOf(lastKnown, has map[string][]runtime.ServerState) (drift 
 			continue
 		}
 		for _, c := range Diff(w.ownServers(name, servers), w.ownServers(name, lastKnown[name])) {
-			drift = append(drift, Drift{Subject: name + "/" + c.Server.Name, Message: driftMessages[c.Kind]})
+			drift = append(drift, config.Drift{Subject: name + "/" + c.Server.Name, Message: driftMessages[c.Kind]})
 		}
 	}
 	for name, servers := range lastKnown {
@@ -93,20 +94,20 @@ func (w *owner) driftOf(lastKnown, has map[string][]runtime.ServerState) (drift 
 			continue
 		}
 		for _, s := range w.ownServers(name, servers) {
-			drift = append(drift, Drift{Subject: name + "/" + s.Name, Message: "its whole backend is missing"})
+			drift = append(drift, config.Drift{Subject: name + "/" + s.Name, Message: "its whole backend is missing"})
 		}
 	}
-	slices.SortFunc(drift, func(a, b Drift) int {
+	slices.SortFunc(drift, func(a, b config.Drift) int {
 		return cmp.Or(strings.Compare(a.Subject, b.Subject), strings.Compare(a.Message, b.Message))
 	})
 	return drift
 }
 
 // ownServers leaves out servers of a backend that the template has beside doproxy's.
-func (w *owner) ownServers(backend string, all []runtime.ServerState) []runtime.ServerState {
-	isPool := w.want != nil && findBackend(w.want, backend) != nil
+func (w *reconciler) ownServers(backend string, all []runtime.ServerState) []runtime.ServerState {
+	isPool := w.desired != nil && config.FindBackend(w.desired, backend) != nil
 	isForeign := func(s runtime.ServerState) bool {
-		return w.loaded.layout.isForeign(backend, s.Name) || !isPool && !isOwnServer(s.Name)
+		return w.loaded.layout.IsForeign(backend, s.Name) || !isPool && !config.IsOwnServer(s.Name)
 	}
 	if !slices.ContainsFunc(all, isForeign) {
 		return all

@@ -1,4 +1,4 @@
-package haproxy
+package driver
 
 import (
 	"bytes"
@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"github.com/doproxy/doproxy/haproxy/internal/config"
 )
 
 // HAProxy does not start if it cannot bind every address. If another program holds the port of a TCP pool or of the statistics page, that
@@ -37,10 +39,10 @@ func optionalBinds(file []byte) (optional []optionalBind, required []netip.AddrP
 		if len(words) < 2 {
 			continue
 		}
-		if slices.Contains(sectionKinds, words[0]) {
+		if slices.Contains(config.SectionKinds, words[0]) {
 			section = words[1]
 		}
-		address, ok := parseListener(words[1])
+		address, ok := config.ParseListener(words[1])
 		switch pool, isPool := strings.CutPrefix(section, "doproxy_tcp_"); {
 		case words[0] != "bind" || !ok:
 		case isPool:
@@ -129,12 +131,12 @@ func findBusyPorts(binds []optionalBind, listening []netip.AddrPort) busyPorts {
 }
 
 // disableBusyPorts edits the file of a HAProxy that is not running so that it can start.
-func (f *configFile) disableBusyPorts(want *Config) {
+func (f *configFile) disableBusyPorts(want *config.Config) {
 	f.awaitWrite()
 	disk, _ := readRendering(f.path)
 	file := f.lastRun()
-	if !IsOwnFile(file) && want != nil { // a new node
-		file, _ = render(nil, want)
+	if !config.IsOwnFile(file) && want != nil { // a new node
+		file, _ = config.RenderValid(nil, want)
 	}
 	binds, required := optionalBinds(file)
 	if len(binds) == 0 {
@@ -145,7 +147,7 @@ func (f *configFile) disableBusyPorts(want *Config) {
 		return // the listeners may be those of a HAProxy that is starting or stopping
 	}
 	f.busy = findBusyPorts(binds, listening)
-	if IsOwnFile(disk) && !maps.Equal(f.busy, readBusyPorts(f.path)) {
+	if config.IsOwnFile(disk) && !maps.Equal(f.busy, readBusyPorts(f.path)) {
 		f.content = nil
 		if err := f.replace(disk); err != nil {
 			f.logger.Error("cannot disable busy ports in haproxy's configuration", "ports", f.busy.String(), "error", err)
@@ -154,8 +156,8 @@ func (f *configFile) disableBusyPorts(want *Config) {
 }
 
 // enableFreePorts schedules a reload if a disabled port has become free or is no longer configured.
-func (w *owner) enableFreePorts() {
-	if len(w.file.busy) == 0 || w.want == nil {
+func (w *reconciler) enableFreePorts() {
+	if len(w.file.busy) == 0 || w.desired == nil {
 		return
 	}
 	binds, _ := optionalBinds(w.file.lastRun())

@@ -1,4 +1,4 @@
-package haproxy
+package driver
 
 import (
 	"context"
@@ -6,35 +6,35 @@ import (
 	"time"
 )
 
-// acceptCertificates makes the last certificates that were given the wanted ones.
-func (w *owner) acceptCertificates() {
+// acceptCertificates makes the last certificates that were given the desired ones.
+func (w *reconciler) acceptCertificates() {
 	w.sync.mu.Lock()
 	want := w.sync.certificates
 	w.sync.certificates = nil
 	w.sync.mu.Unlock()
 	if want != nil {
-		w.sites.set(want)
+		w.sites.Set(want)
 	}
 }
 
 // updateCopies refreshes the copies of certificate files when that is due, and makes the desired configuration name them.
-func (w *owner) updateCopies(ctx context.Context) {
-	if w.want == nil {
+func (w *reconciler) updateCopies(ctx context.Context) {
+	if w.desired == nil {
 		return
 	}
-	binds, isChanged := w.copies.update(ctx, w.want.Binds)
+	binds, isChanged := w.copies.Update(ctx, w.desired.Binds)
 	if isChanged {
 		w.loading.reason, w.loading.retryAt = "a certificate has changed", time.Time{}
 	}
-	if !slices.Equal(binds, w.want.Binds) {
-		want := *w.want
+	if !slices.Equal(binds, w.desired.Binds) {
+		want := *w.desired
 		want.Binds = binds
-		w.want = &want
-		w.loaded.compare(w.want)
-		w.loading.wantChanged(w.want)
+		w.desired = &want
+		w.loaded.compare(w.desired)
+		w.loading.desiredChanged(w.desired)
 		w.servers.compareAll()
 	}
 }
 
 // hasHTTPS reports whether the desired configuration serves the certificates of SetCertificates.
-func (w *owner) hasHTTPS() bool { return w.want != nil && w.want.HTTPS != nil }
+func (w *reconciler) hasHTTPS() bool { return w.desired != nil && w.desired.HTTPS != nil }

@@ -1,4 +1,4 @@
-package haproxy
+package driver
 
 import (
 	"context"
@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/doproxy/doproxy/haproxy/internal/config"
+	"github.com/doproxy/doproxy/haproxy/internal/process"
 	"github.com/doproxy/doproxy/haproxy/runtime"
 )
 
@@ -29,7 +31,7 @@ type link struct {
 func (l *link) isUp() bool { return l.dead != nil }
 
 // connect makes sure that HAProxy runs and answers on its runtime socket.
-func (w *owner) connect(ctx context.Context) bool {
+func (w *reconciler) connect(ctx context.Context) bool {
 	if w.link.isUp() {
 		select {
 		case <-w.link.dead:
@@ -42,7 +44,7 @@ func (w *owner) connect(ctx context.Context) bool {
 	if now.Before(w.link.retryAt) {
 		return false
 	}
-	err := w.bringUp(ctx)
+	err := w.ensureRunning(ctx)
 	if err == nil {
 		if w.link.err != nil {
 			w.o.Logger.Info("connected to haproxy's runtime API")
@@ -52,7 +54,7 @@ func (w *owner) connect(ctx context.Context) bool {
 	}
 	w.link.failures++
 	pause := min(w.o.RetryMin/10<<min(w.link.failures, 10), 5*time.Second)
-	if w.want == nil {
+	if w.desired == nil {
 		pause = min(pause, time.Second)
 	}
 	w.link.retryAt = now.Add(pause)
@@ -61,9 +63,9 @@ func (w *owner) connect(ctx context.Context) bool {
 			switch {
 			case errors.Is(err, errForeign):
 				w.o.Logger.Info("haproxy keeps its unmanaged configuration until this node has generated one", "file", w.file.path)
-			case isUnreachable(err) && (!errors.Is(err, ErrNotRunning) || errors.Is(err, fs.ErrPermission)):
+			case isUnreachable(err) && (!errors.Is(err, process.ErrNotRunning) || errors.Is(err, fs.ErrPermission)):
 				w.o.Logger.Error("haproxy is running, but its runtime API is not available yet", "error", err)
-			case errors.Is(err, errSilent):
+			case errors.Is(err, process.ErrUnresponsive):
 				w.o.Logger.Warn("cannot determine whether haproxy is running", "error", err)
 			default:
 				w.o.Logger.Error("haproxy is not running", "error", err)
@@ -74,8 +76,8 @@ func (w *owner) connect(ctx context.Context) bool {
 	return false
 }
 
-// disconnect notes that HAProxy does not answer any more.
-func (w *owner) disconnect(err error) {
+// disconnect records that HAProxy does not respond any more.
+func (w *reconciler) disconnect(err error) {
 	if w.link.isUp() {
 		w.o.Logger.Warn("lost the connection to haproxy", "error", err)
 	}
@@ -90,20 +92,20 @@ func (w *owner) disconnect(err error) {
 // errNoConfig means that nothing was applied yet, and an earlier agent left no file.
 var errNoConfig = errors.New("there is no configuration yet")
 
-// bringUp finds or starts HAProxy, with a file that is as current as it can be,
+// ensureRunning finds or starts HAProxy, with a file that is as current as it can be,
 // and connects to its worker.
-func (w *owner) bringUp(ctx context.Context) error {
-	ran := w.o.Process.Liveness(ctx) != DoesNotRun
+func (w *reconciler) ensureRunning(ctx context.Context) error {
+	ran := w.o.Process.Liveness(ctx) != process.DoesNotRun
 	if _, missing := exec.LookPath(w.o.Binary); missing != nil && !ran {
-		return fmt.Errorf("%w: it is not installed (apt-get install haproxy)", ErrNotRunning)
+		return fmt.Errorf("%w: it is not installed (apt-get install haproxy)", process.ErrNotRunning)
 	}
 	if !ran {
-		w.file.disableBusyPorts(w.want)
+		w.file.disableBusyPorts(w.desired)
 		switch {
-		case w.want != nil && w.o.Process.IsSupervised():
+		case w.desired != nil && w.o.Process.IsSupervised():
 			return w.awaitSupervisor(ctx)
-		case w.want != nil:
-			return w.startWanted(ctx)
+		case w.desired != nil:
+			return w.startDesired(ctx)
 		}
 		if _, err := os.Stat(w.file.path); err != nil {
 			return errNoConfig
@@ -116,7 +118,7 @@ func (w *owner) bringUp(ctx context.Context) error {
 		return w.attachForeign(ctx)
 	}
 	err := w.attach(ctx)
-	if err != nil && w.want != nil && w.link.failures >= takeOverAfter && isUnreachable(err) {
+	if err != nil && w.desired != nil && w.link.failures >= takeOverAfter && isUnreachable(err) {
 		return w.takeOver(ctx, err)
 	}
 	return err
@@ -127,12 +129,12 @@ var errForeign = errors.New("haproxy runs a configuration that doproxy did not w
 
 // attachForeign connects to a HAProxy that runs with a file which doproxy did not write. As a rule that gives doproxy no socket:
 // there is nothing to wait for.
-func (w *owner) attachForeign(ctx context.Context) error {
+func (w *reconciler) attachForeign(ctx context.Context) error {
 	err := w.attachOnce(ctx)
 	switch {
-	case !isUnreachable(err) || errors.Is(err, ErrNotRunning) || errors.Is(err, errSilent):
+	case !isUnreachable(err) || errors.Is(err, process.ErrNotRunning) || errors.Is(err, process.ErrUnresponsive):
 		return err
-	case w.want == nil:
+	case w.desired == nil:
 		return errForeign
 	}
 	return w.takeOver(ctx, err)
@@ -142,9 +144,9 @@ func (w *owner) attachForeign(ctx context.Context) error {
 // that runs and cannot be commanded is reloaded.
 const takeOverAfter = 3
 
-// takeOver makes a HAProxy load the wanted configuration that runs with a file which
+// takeOver makes a HAProxy load the desired configuration that runs with a file which
 // gives doproxy no socket, such as one that was written by hand.
-func (w *owner) takeOver(ctx context.Context, cause error) error {
+func (w *reconciler) takeOver(ctx context.Context, cause error) error {
 	d, err := w.checkedDraft(ctx)
 	if err != nil {
 		return errors.Join(cause, err)
@@ -155,9 +157,9 @@ func (w *owner) takeOver(ctx context.Context, cause error) error {
 	return w.install(ctx, d, func() { w.markLoaded(d) })
 }
 
-// startWanted writes the wanted configuration and starts HAProxy with it; if
+// startDesired writes the desired configuration and starts HAProxy with it; if
 // that cannot be, then with the last good one.
-func (w *owner) startWanted(ctx context.Context) error {
+func (w *reconciler) startDesired(ctx context.Context) error {
 	w.file.awaitWrite()
 	before := w.file.lastRun()
 	d, err := w.checkedDraft(ctx)
@@ -168,13 +170,13 @@ func (w *owner) startWanted(ctx context.Context) error {
 		err = w.file.replace(d.content)
 	}
 	if err != nil {
-		w.noteFailure(err)
+		w.recordFailure(err)
 		return w.startWith(ctx, w.lastGood(before), err)
 	}
 	if err := w.o.Process.Start(ctx); err != nil {
-		if before != nil && !hasSameSkeleton(before, d.content) {
+		if before != nil && !config.HasSameSkeleton(before, d.content) {
 			// -c cannot see everything: an address may be taken.
-			w.noteFailure(err)
+			w.recordFailure(err)
 			return w.startWith(ctx, before, err)
 		}
 		return err
@@ -185,9 +187,9 @@ func (w *owner) startWanted(ctx context.Context) error {
 	return w.attach(ctx)
 }
 
-// checkedDraft renders the wanted configuration and has HAProxy check it.
-func (w *owner) checkedDraft(ctx context.Context) (*draft, error) {
-	d, err := w.draft(w.want)
+// checkedDraft renders the desired configuration and has HAProxy check it.
+func (w *reconciler) checkedDraft(ctx context.Context) (*draft, error) {
+	d, err := w.draft(w.desired)
 	if err != nil {
 		return nil, err
 	}
@@ -198,18 +200,18 @@ func (w *owner) checkedDraft(ctx context.Context) (*draft, error) {
 const triesWithFile = 4
 
 // awaitSupervisor puts on disk what HAProxy's supervisor is to start it with, and returns ErrNotRunning. Nobody can tell
-// from here why a start fails, so that the file with which HAProxy last ran comes first: the wanted one is loaded when it
+// from here why a start fails, so that the file with which HAProxy last ran comes first: the desired one is loaded when it
 // runs. While it does not, the two take turns.
-func (w *owner) awaitSupervisor(ctx context.Context) error {
+func (w *reconciler) awaitSupervisor(ctx context.Context) error {
 	w.file.awaitWrite()
 	before := w.file.lastRun()
 	d, err := w.checkedDraft(ctx)
 	if err != nil {
-		w.noteFailure(err)
+		w.recordFailure(err)
 	}
-	isFormer := before != nil && IsOwnFile(before) && w.link.failures/triesWithFile%2 == 0
+	isFormer := before != nil && config.IsOwnFile(before) && w.link.failures/triesWithFile%2 == 0
 	switch {
-	case err == nil && (before == nil || hasSameSkeleton(before, d.content)):
+	case err == nil && (before == nil || config.HasSameSkeleton(before, d.content)):
 		err = w.file.replace(d.content)
 		w.file.confirm()
 	case err == nil && !isFormer:
@@ -225,21 +227,21 @@ func (w *owner) awaitSupervisor(ctx context.Context) error {
 
 // lastGood returns the file with what HAProxy ran before and the servers as they are
 // now, or what is on disk if that cannot be had.
-func (w *owner) lastGood(onDisk []byte) []byte {
+func (w *reconciler) lastGood(onDisk []byte) []byte {
 	if w.loaded.config == nil {
 		return onDisk
 	}
-	cfg := w.servers.withCurrentWeights(graft(w.loaded.config, w.want))
-	content, err := render(w.loaded.template, cfg)
-	if err != nil || writeSideFiles(sideFilesOf(cfg, content)) != nil {
+	cfg := w.servers.withCurrentWeights(config.WithServersOf(w.loaded.config, w.desired))
+	content, err := config.RenderValid(w.loaded.template, cfg)
+	if err != nil || WriteSideFiles(config.SideFilesOf(cfg, content)) != nil {
 		return onDisk
 	}
 	return content
 }
 
-// startWith starts HAProxy with a former file, for the reason why it cannot have
-// the wanted one.
-func (w *owner) startWith(ctx context.Context, former []byte, why error) error {
+// startWith starts HAProxy with a previous file, for the reason why it cannot have
+// the desired one.
+func (w *reconciler) startWith(ctx context.Context, former []byte, why error) error {
 	if former == nil {
 		return why
 	}
@@ -258,13 +260,13 @@ func (w *owner) startWith(ctx context.Context, former []byte, why error) error {
 const attachTimeout = time.Second
 
 // attach connects to the newest worker's runtime socket.
-func (w *owner) attach(ctx context.Context) error {
+func (w *reconciler) attach(ctx context.Context) error {
 	w.client.Close()
 	wait, cancel := context.WithTimeout(ctx, attachTimeout)
 	defer cancel()
 	for {
 		err := w.attachOnce(ctx)
-		if err == nil || errors.Is(err, ErrNotRunning) {
+		if err == nil || errors.Is(err, process.ErrNotRunning) {
 			return err
 		}
 		select {
@@ -275,13 +277,13 @@ func (w *owner) attach(ctx context.Context) error {
 	}
 }
 
-func (w *owner) attachOnce(ctx context.Context) error {
+func (w *reconciler) attachOnce(ctx context.Context) error {
 	processes, err := w.o.Process.Processes(ctx)
 	if err != nil {
-		if w.o.Process.Liveness(ctx) == DoesNotRun {
-			return fmt.Errorf("%w: %w", ErrNotRunning, err)
+		if w.o.Process.Liveness(ctx) == process.DoesNotRun {
+			return fmt.Errorf("%w: %w", process.ErrNotRunning, err)
 		}
-		return fmt.Errorf("%w: %w", errSilent, err)
+		return fmt.Errorf("%w: %w", process.ErrUnresponsive, err)
 	}
 	info, err := w.client.Info(ctx)
 	if err != nil {
@@ -290,7 +292,7 @@ func (w *owner) attachOnce(ctx context.Context) error {
 	if info.PID != processes.WorkerPID {
 		w.client.Close()
 		if slices.Contains(processes.OldWorkers, info.PID) && !w.isReady(ctx, processes.WorkerPID) {
-			return fmt.Errorf("%w: it is reloading", errSilent)
+			return fmt.Errorf("%w: it is reloading", process.ErrUnresponsive)
 		}
 		return &otherWorkerError{answers: info.PID, newest: processes.WorkerPID}
 	}
@@ -323,8 +325,8 @@ func (w *owner) attachOnce(ctx context.Context) error {
 	return nil
 }
 
-// isReady says whether a worker has begun to serve.
-func (w *owner) isReady(ctx context.Context, pid int) bool {
+// isReady reports whether a worker has begun to serve.
+func (w *reconciler) isReady(ctx context.Context, pid int) bool {
 	ctx, cancel := context.WithTimeout(ctx, attachTimeout)
 	defer cancel()
 	answer, err := w.o.Process.AskWorker(ctx, pid, "show cli level")
@@ -342,8 +344,8 @@ func (e *otherWorkerError) Error() string {
 	return fmt.Sprintf("haproxy: worker %d responds on doproxy's socket instead of %d", e.answers, e.newest)
 }
 
-// isUnreachable says whether a worker runs that has no socket for doproxy, or one
-// without the rights that it needs. That a socket does not answer in time is another
+// isUnreachable reports whether a worker runs that has no socket for doproxy, or one
+// without the rights that it needs. That a socket does not respond in time is another
 // matter.
 func isUnreachable(err error) bool {
 	var other *otherWorkerError
@@ -353,8 +355,8 @@ func isUnreachable(err error) bool {
 
 // recognize finds out whether HAProxy, whose worker began then, runs what doproxy would
 // give it: its file on disk is doproxy's, servers aside, and no reload was broken off.
-// isRefused says that HAProxy has refused the last file that it was to load.
-func (w *owner) recognize(began time.Time, isRefused bool) {
+// isRefused says that HAProxy has rejected the last file that it was to load.
+func (w *reconciler) recognize(began time.Time, isRefused bool) {
 	if before := w.file.lastRun(); isRefused && before != nil && !w.file.isConfirmed() {
 		w.o.Logger.Warn("haproxy rejected a configuration while the agent was down: restored the previous file")
 		if err := w.file.restore(before); err == nil {
@@ -370,36 +372,36 @@ func (w *owner) recognize(began time.Time, isRefused bool) {
 	}
 	if w.loaded.config == nil {
 		w.loaded.state = unknownConfig
-		if !IsOwnFile(disk) {
+		if !config.IsOwnFile(disk) {
 			w.loaded.state = foreignConfig
 		}
 	}
 	if w.loaded.layout == nil {
-		w.loaded.layout = inspectFile(disk)
-		w.loaded.layout.unknown = true
-		w.certificates.readBefore(w.loaded.layout.files, began)
+		w.loaded.layout = config.InspectFile(disk)
+		w.loaded.layout.IsTemplateUnknown = true
+		w.certificates.ReadBefore(w.loaded.layout.Files, began)
 	}
 	switch {
 	case !w.file.isConfirmed():
 		w.o.Logger.Warn("a reload was interrupted: haproxy will reload")
 		w.loading.reason = "a reload was interrupted"
-	case w.loaded.config != nil && w.file.content != nil && !hasSameSkeleton(disk, w.file.content):
+	case w.loaded.config != nil && w.file.content != nil && !config.HasSameSkeleton(disk, w.file.content):
 		w.loading.reason = "its configuration file was modified externally"
 	}
 }
 
-// identify notes that a HAProxy which ran before the agent has the wanted configuration,
+// identify records that a HAProxy which ran before the agent has the desired configuration,
 // if its file says so.
-func (w *owner) identify() {
-	d, err := w.draft(w.want)
+func (w *reconciler) identify() {
+	d, err := w.draft(w.desired)
 	if err != nil {
 		return // load will say so
 	}
 	disk, err := readRendering(w.file.path)
-	if err != nil || !hasSameSkeleton(disk, d.content) {
+	if err != nil || !config.HasSameSkeleton(disk, d.content) {
 		return
 	}
-	d.stamps = w.certificates.stamps // as they were when this worker began, as far as one can tell
+	d.stamps = w.certificates.Stamps // as they were when this worker began, as far as one can tell
 	w.markLoaded(d)
 	w.file.found(disk)
 }

@@ -1,4 +1,4 @@
-package haproxy
+package driver
 
 import (
 	"context"
@@ -9,15 +9,16 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/haproxy/internal/config"
 	"github.com/doproxy/doproxy/haproxy/runtime"
 )
 
 // converge makes the changes that can be made at run time, and notes in byReload
-// what cannot. A *CommandError says that HAProxy refused one; any other error that
-// it does not answer.
-func (w *owner) converge(ctx context.Context) error {
+// what cannot. A *CommandError says that HAProxy rejected one; any other error that
+// it does not respond.
+func (w *reconciler) converge(ctx context.Context) error {
 	nextRamp := w.advanceRamps()
-	target := w.loaded.target(w.want, w.servers.lastKnown)
+	target := w.loaded.target(w.desired, w.servers.lastKnown)
 	w.byReload.reason = ""
 	w.servers.compare(slices.Collect(maps.Keys(w.servers.leaving))...)
 	for isDone := false; !isDone; {
@@ -31,7 +32,7 @@ func (w *owner) converge(ctx context.Context) error {
 		}
 		isDone = !b.isPartial || len(b.commands) == 0
 	}
-	if slices.ContainsFunc(target.Backends, func(b Backend) bool { return b.StickyCookie != "" }) {
+	if slices.ContainsFunc(target.Backends, func(b config.Backend) bool { return b.StickyCookie != "" }) {
 		target = w.servers.withCurrentWeights(target)
 	}
 	if err := w.maps.converge(ctx, target, w.loaded.config != nil); err != nil {
@@ -56,9 +57,9 @@ func (w *owner) converge(ctx context.Context) error {
 	if w.invalid == nil {
 		w.publish() // who waits for the revision finds the rest up to date
 		w.sync.updateStatus(func(s *Status) {
-			s.ServersApplied = w.wantRevision
+			s.ServersApplied = w.desiredRevision
 			if w.loaded.state == currentConfig {
-				s.Applied, s.Wanted = w.wantRevision, w.wantRevision
+				s.Applied, s.Wanted = w.desiredRevision, w.desiredRevision
 			}
 		})
 	}
@@ -66,8 +67,8 @@ func (w *owner) converge(ctx context.Context) error {
 }
 
 // execute sends the commands and notes each outcome. All are tried; the first
-// refusal is returned.
-func (w *owner) execute(ctx context.Context, b *batch) error {
+// rejection is returned.
+func (w *reconciler) execute(ctx context.Context, b *batch) error {
 	if len(b.commands) == 0 {
 		return nil
 	}
@@ -78,7 +79,7 @@ func (w *owner) execute(ctx context.Context, b *batch) error {
 	w.file.markChanged()
 	var first error
 	for _, step := range b.steps {
-		if err := w.noteOutcome(step, refusals[step.from:step.to]); err != nil && first == nil {
+		if err := w.recordOutcome(step, refusals[step.from:step.to]); err != nil && first == nil {
 			first = err
 		}
 	}
@@ -106,7 +107,7 @@ func (b *batch) add(backend string, c Change, commands ...runtime.Command) {
 }
 
 // plan writes the commands of one backend's changes.
-func (w *owner) plan(b *batch, backend *Backend, changes []Change) {
+func (w *reconciler) plan(b *batch, backend *config.Backend, changes []Change) {
 	if len(changes) == 0 {
 		return
 	}
@@ -126,7 +127,7 @@ func (w *owner) plan(b *batch, backend *Backend, changes []Change) {
 			}
 			isBlocked[name] = true
 			own := options
-			if i, isKnown := findServer(backend, name); isKnown && backend.Servers[i].IsBackup {
+			if i, isKnown := config.FindServer(backend, name); isKnown && backend.Servers[i].IsBackup {
 				own += " backup"
 			}
 			b.add(pool, c, runtime.AddServer(pool, runtime.NewServer{
@@ -174,18 +175,18 @@ func (s *servers) removal(backend, name string, o Options) []runtime.Command {
 
 // leaveToReload returns the servers of a backend whose changes only a reload can
 // make, and notes why in byReload.
-func (w *owner) leaveToReload(backend *Backend, changes []Change) map[string]bool {
+func (w *reconciler) leaveToReload(backend *config.Backend, changes []Change) map[string]bool {
 	isLeft := map[string]bool{}
 	leave := func(c Change, why string) {
 		isLeft[c.Server.Name] = true
 		w.byReload.reason = backend.Name + "/" + c.Server.Name + ": " + why
 	}
-	why, isStatic := w.loaded.layout.needsReload(backend), w.loaded.layout.isStatic(backend.Name)
+	why, isStatic := w.loaded.layout.NeedsReload(backend), w.loaded.layout.IsStatic(backend.Name)
 	for _, c := range changes {
 		switch {
 		case c.Kind == Add && why != "", c.Kind == SetWeight && isStatic:
 			leave(c, why)
-		case c.Kind == Add && hasOwnSettings(backend, c.Server.Name):
+		case c.Kind == Add && config.HasOwnSettings(backend, c.Server.Name):
 			leave(c, "its health check or TLS settings come from a previous template")
 		case c.Kind == SetInitialWeight:
 			leave(c, "its agent checks scale the weight in the configuration file, which is outdated")
@@ -196,15 +197,15 @@ func (w *owner) leaveToReload(backend *Backend, changes []Change) map[string]boo
 	return isLeft
 }
 
-// noteOutcome notes what HAProxy has after one change, and returns why it refused it.
-func (w *owner) noteOutcome(s step, refusals []error) error {
+// recordOutcome notes what HAProxy has after one change, and returns why it rejected it.
+func (w *reconciler) recordOutcome(s step, refusals []error) error {
 	key := s.backend + "/" + s.change.Server.Name
 	w.sampling.changed[key] = true
 	switch s.change.Kind {
 	case Add:
-		return w.servers.noteAdded(s.backend, s.change.Server, errors.Join(refusals...), w.o.Now())
+		return w.servers.recordAdded(s.backend, s.change.Server, errors.Join(refusals...), w.o.Now())
 	case Remove:
-		return w.servers.noteRemoved(s.backend, s.change.Server.Name, refusals[len(refusals)-1], w.o.Now())
+		return w.servers.recordRemoved(s.backend, s.change.Server.Name, refusals[len(refusals)-1], w.o.Now())
 	}
 	if refusals[0] != nil {
 		return refusals[0]
@@ -229,7 +230,7 @@ func (w *owner) noteOutcome(s step, refusals []error) error {
 	return nil
 }
 
-func (s *servers) noteAdded(backend string, server runtime.ServerState, refusal error, now time.Time) error {
+func (s *servers) recordAdded(backend string, server runtime.ServerState, refusal error, now time.Time) error {
 	if refusal != nil {
 		return refusal
 	}
@@ -244,7 +245,7 @@ func (s *servers) noteAdded(backend string, server runtime.ServerState, refusal 
 	return nil
 }
 
-func (s *servers) noteRemoved(backend, name string, refusal error, now time.Time) error {
+func (s *servers) recordRemoved(backend, name string, refusal error, now time.Time) error {
 	key := backend + "/" + name
 	has := s.lastKnown[backend]
 	i, found := searchStates(has, name)

@@ -1,4 +1,4 @@
-package haproxy
+package driver
 
 import (
 	"cmp"
@@ -54,7 +54,7 @@ type Change struct {
 //
 // The result is in the order in which it is to be executed: a server that moved to
 // another address is removed and then added; what brings servers into service goes before
-// weights of 0, and what is not wanted goes last, so that a backend is never emptier than
+// weights of 0, and what is not desired goes last, so that a backend is never emptier than
 // before and after.
 func Diff(have, want []runtime.ServerState) []Change {
 	var out []Change

@@ -1,4 +1,4 @@
-package haproxy
+package driver
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/haproxy/internal/process"
 	"github.com/doproxy/doproxy/haproxy/runtime"
 )
 
@@ -80,9 +81,9 @@ func healthyBackends(servers []runtime.Row) map[string]bool {
 	return healthy
 }
 
-// tending is what one round is to do for the clients of workers.
-type tending struct {
-	process Process
+// sessionCleanup is what one round is to do for the clients of workers.
+type sessionCleanup struct {
+	process process.Process
 	// young are the replaced workers that may be finishing ordinary requests.
 	young       []int
 	maxReplaced int
@@ -93,8 +94,8 @@ type tending struct {
 	nextSlow time.Time
 }
 
-func (w *owner) tending() tending {
-	t := tending{process: w.o.Process, maxReplaced: w.o.MaxReplaced, slow: w.sampling.slow}
+func (w *reconciler) sessionCleanup() sessionCleanup {
+	t := sessionCleanup{process: w.o.Process, maxReplaced: w.o.MaxReplaced, slow: w.sampling.slow}
 	for pid, worker := range w.replaced.byPID {
 		if w.o.Now().Sub(worker.since) < w.o.FinishTime {
 			t.young = append(t.young, pid)
@@ -109,7 +110,7 @@ func (w *owner) tending() tending {
 }
 
 // run ends the sessions of unresponsive and removed servers, and workers of which there are too many. left are the replaced ones.
-func (t tending) run(ctx context.Context, client *runtime.Client, servers []runtime.Row, left []int) {
+func (t sessionCleanup) run(ctx context.Context, client *runtime.Client, servers []runtime.Row, left []int) {
 	unreachable, hung, healthy := map[string]cutScope{}, map[string]cutScope{}, healthyBackends(servers)
 	for _, key := range t.removed {
 		unreachable[key] = cutAll
@@ -149,7 +150,7 @@ func (t tending) run(ctx context.Context, client *runtime.Client, servers []runt
 
 // endSessions ends the sessions of unreachable servers in replaced workers, and all of those with the fewest, as many workers
 // as are too many.
-func (t tending) endSessions(ctx context.Context, workers []int, unreachable map[string]cutScope, excess int) {
+func (t sessionCleanup) endSessions(ctx context.Context, workers []int, unreachable map[string]cutScope, excess int) {
 	type worker struct {
 		pid      int
 		sessions []runtime.Session

@@ -1,4 +1,4 @@
-package haproxy
+package driver
 
 import (
 	"bytes"
@@ -14,10 +14,11 @@ import (
 
 	"github.com/google/renameio/v2"
 
+	"github.com/doproxy/doproxy/haproxy/internal/config"
 	"github.com/doproxy/doproxy/inventory/secret"
 )
 
-// configFile is the owner's view of the configuration file. While only servers change it
+// configFile is the reconciler's view of the configuration file. While only servers change it
 // is written in a goroutine, one write at a time, so that a disk that is slow to sync
 // does not hold up a change.
 type configFile struct {
@@ -42,10 +43,10 @@ type writeResult struct {
 	content []byte
 	stat    os.FileInfo
 	err     error
-	// strayed are the backends whose servers the file gives other options than they
+	// mismatches are the backends whose servers the file gives other options than they
 	// got at run time, and which.
-	strayed map[string]string
-	beside  []sideFile // that content names
+	mismatches map[string]string
+	sideFiles  []config.SideFile // that content names
 }
 
 func newConfigFile(o Options) configFile {
@@ -83,7 +84,7 @@ func (f *configFile) isConfirmed() bool {
 	return err != nil
 }
 
-// markChanged notes that HAProxy runs, or is to run, what is not in the file.
+// markChanged records that HAProxy runs, or is to run, what is not in the file.
 func (f *configFile) markChanged() {
 	f.lastChange = f.now()
 	if f.changedAt.IsZero() {
@@ -99,7 +100,7 @@ const (
 	quietBytes = 150_000
 )
 
-// dueAt is when the file is to be written, if it is.
+// DueAt is when the file is to be written, if it is.
 func (f *configFile) dueAt() (at time.Time, isDue bool) {
 	if f.changedAt.IsZero() || f.written != nil {
 		return time.Time{}, false
@@ -116,17 +117,17 @@ func (f *configFile) dueAt() (at time.Time, isDue bool) {
 }
 
 // beginWrite renders and writes in the background.
-func (f *configFile) beginWrite(t *template.Template, cfg *Config) {
+func (f *configFile) beginWrite(t *template.Template, cfg *config.Config) {
 	f.changedAt = time.Time{}
 	written := make(chan writeResult, 1)
 	f.written = written
 	before := f.content
 	go func() {
-		content, strayed, err := renderServers(t, cfg)
-		var beside []sideFile
+		content, strayed, err := config.RenderServers(t, cfg)
+		var beside []config.SideFile
 		if err == nil {
-			beside = sideFilesOf(cfg, content)
-			err = writeSideFiles(beside) // the map of settings follows the servers
+			beside = config.SideFilesOf(cfg, content)
+			err = WriteSideFiles(beside) // the map of settings follows the servers
 		}
 		if err == nil && !bytes.Equal(content, before) {
 			err = f.write(content)
@@ -154,7 +155,7 @@ func (f *configFile) endWrite(r writeResult) {
 	f.content, f.stat = r.content, r.stat
 }
 
-// isEdited says whether another changed the file since it was last written.
+// isEdited reports whether another changed the file since it was last written.
 func (f *configFile) isEdited() bool {
 	if f.written != nil || f.content == nil || f.stat == nil {
 		return false
@@ -174,7 +175,7 @@ func (f *configFile) isEdited() bool {
 	return true
 }
 
-// found notes that HAProxy runs what was found in the file.
+// found records that HAProxy runs what was found in the file.
 func (f *configFile) found(content []byte) {
 	f.content = content
 	f.stat, _ = os.Stat(f.path)
@@ -197,7 +198,7 @@ func (f *configFile) replace(content []byte) error {
 	return nil
 }
 
-// restore puts a former content back; nil removes the file.
+// restore puts a previous content back; nil removes the file.
 func (f *configFile) restore(content []byte) error {
 	if content != nil {
 		return f.replace(content)
@@ -243,32 +244,32 @@ func fileMode(content []byte) os.FileMode {
 var setHeader = regexp.MustCompile(`http-request set-header ([A-Za-z0-9_-]+) `)
 
 // writeIfDue begins to write the file if it is due.
-func (w *owner) writeIfDue() {
+func (w *reconciler) writeIfDue() {
 	at, isDue := w.file.dueAt()
-	if !isDue || w.o.Now().Before(at) || w.want == nil || w.loaded.config == nil {
+	if !isDue || w.o.Now().Before(at) || w.desired == nil || w.loaded.config == nil {
 		return
 	}
-	w.file.beginWrite(w.loaded.template, w.servers.withCurrentWeights(w.loaded.target(w.want, nil)))
+	w.file.beginWrite(w.loaded.template, w.servers.withCurrentWeights(w.loaded.target(w.desired, nil)))
 }
 
 // endWrite takes the result of a write.
-func (w *owner) endWrite(r writeResult) {
+func (w *reconciler) endWrite(r writeResult) {
 	w.file.endWrite(r)
 	if r.err != nil {
 		return
 	}
-	w.loaded.beside = r.beside
+	w.loaded.sideFiles = r.sideFiles
 	removeSideFiles(w.file.path, r.content)
-	for name, why := range r.strayed {
+	for name, why := range r.mismatches {
 		// Most servers are as the template was tried, and some are not.
-		if w.loaded.layout.requireReload(name, why) {
+		if w.loaded.layout.RequireReload(name, why) {
 			w.o.Logger.Info("adding servers to this backend now requires a reload", "backend", name, "reason", why)
 			w.loading.reason = "the server options in its configuration file differ from the running ones"
 		}
 	}
 }
 
-// awaitWrite waits for a write that is under way.
+// awaitWrite waits for a write that is in progress.
 func (f *configFile) awaitWrite() {
 	if f.written != nil {
 		f.endWrite(<-f.written)
@@ -276,7 +277,7 @@ func (f *configFile) awaitWrite() {
 }
 
 // writeLast writes what is not yet on disk, before the agent ends.
-func (w *owner) writeLast() {
+func (w *reconciler) writeLast() {
 	w.file.awaitWrite()
 	if !w.file.changedAt.IsZero() {
 		w.file.quiet, w.file.retryAt = 0, time.Time{}

@@ -1,10 +1,12 @@
-package haproxy
+package driver
 
 import (
 	"context"
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/haproxy/internal/config"
+	"github.com/doproxy/doproxy/haproxy/internal/stats"
 	"github.com/doproxy/doproxy/haproxy/runtime"
 )
 
@@ -25,7 +27,7 @@ func (f *firstChecks) commands(servers []runtime.Row) (commands []runtime.Comman
 	f.isDone = true
 	for i := range servers {
 		switch s := &servers[i]; {
-		case !isOwnServer(s.Name) || strings.HasPrefix(s.Status, "MAINT"):
+		case !config.IsOwnServer(s.Name) || strings.HasPrefix(s.Status, "MAINT"):
 		case s.Check == "INI" && (s.Weight > 0 || f.marked[s.Key]):
 			f.isDone = false
 			if isServed[s.Proxy] != f.marked[s.Key] {
@@ -44,17 +46,17 @@ func (f *firstChecks) commands(servers []runtime.Row) (commands []runtime.Comman
 
 // readNewest reads the statistics of the newest worker. It reads them again after marking servers, so that the sample has their
 // new state.
-func (q *round) readNewest(ctx context.Context) (*reading, error) {
+func (q *round) readNewest(ctx context.Context) (*stats.Reading, error) {
 	const maxReads = 3 // in a large pool, more checks end during each read
 	for reads := 1; ; reads++ {
-		r := &reading{hasAllServers: q.isComplete, servers: make([]runtime.Row, 0, q.servers)}
-		if err := q.client.Stats(ctx, q.reader, r.add, q.questions...); err != nil || q.firstChecks == nil || !q.isComplete {
+		r := &stats.Reading{HasAllServers: q.isComplete, Servers: make([]runtime.Row, 0, q.servers)}
+		if err := q.client.Stats(ctx, q.reader, r.Add, q.queries...); err != nil || q.firstChecks == nil || !q.isComplete {
 			return r, err
 		}
 		if reads == maxReads {
 			return r, nil
 		}
-		commands := q.firstChecks.commands(r.servers)
+		commands := q.firstChecks.commands(r.Servers)
 		if len(commands) == 0 {
 			return r, nil
 		}

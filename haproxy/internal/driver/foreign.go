@@ -1,4 +1,4 @@
-package haproxy
+package driver
 
 import (
 	"bytes"
@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/google/renameio/v2"
+
+	"github.com/doproxy/doproxy/haproxy/internal/config"
 )
 
 // maxCopies bounds how many different files of others are kept: the first ones, and
@@ -43,16 +45,16 @@ func copyForeign(path string) (string, error) {
 	return name, renameio.WriteFile(name, content, stat.Mode().Perm(), renameio.IgnoreUmask())
 }
 
-// isForeign says whether there is a configuration file that doproxy did not write. One that cannot be read is none.
+// IsForeign reports whether there is a configuration file that doproxy did not write. One that cannot be read is none.
 func isForeign(path string) bool {
 	f, err := os.Open(path)
 	if err != nil {
 		return false
 	}
 	defer f.Close()
-	head := make([]byte, len(ownHead))
+	head := make([]byte, len(config.OwnHead))
 	n, _ := io.ReadFull(f, head)
-	return n > 0 && !IsOwnFile(head[:n])
+	return n > 0 && !config.IsOwnFile(head[:n])
 }
 
 // copyName returns the file in which a content of the file at path is kept, and whether it is there.
@@ -76,7 +78,7 @@ func copyName(path string, content []byte) (name string, isKept bool) {
 // unless clients are served by it, and doproxy did not write it.
 func ReplacementWarning(path string) string {
 	content, err := os.ReadFile(path)
-	if err != nil || IsOwnFile(content) || !TakesClients(content) {
+	if err != nil || config.IsOwnFile(content) || !config.TakesClients(content) {
 		return ""
 	}
 	name, _ := copyName(path, content)
@@ -93,7 +95,7 @@ func FormerFile(path string) (newest string) {
 		if err != nil || !stat.ModTime().After(latest) {
 			continue
 		}
-		if content, err := os.ReadFile(name); err == nil && TakesClients(content) {
+		if content, err := os.ReadFile(name); err == nil && config.TakesClients(content) {
 			newest, latest = name, stat.ModTime()
 		}
 	}

@@ -1,10 +1,11 @@
-package haproxy
+package driver
 
 import (
 	"context"
 	"maps"
 	"strings"
 
+	"github.com/doproxy/doproxy/haproxy/internal/stats"
 	"github.com/doproxy/doproxy/haproxy/runtime"
 )
 
@@ -15,19 +16,19 @@ import (
 // holdDown begins that. Before a reload HAProxy is asked which servers are down; when another has begun a worker, the last
 // sample of the one before it says so. Servers that nobody had checked yet are not held unless they were already: after a
 // start that may be all of them.
-func (w *owner) holdDown(ctx context.Context) {
+func (w *reconciler) holdDown(ctx context.Context) {
 	last := maps.Clone(w.sampling.last.Servers)
 	maps.Copy(last, w.sampling.last.Moving)
 	if w.link.isUp() {
-		now := map[string]ServerHealth{}
-		add := func(row *runtime.Row) { now[row.Key] = healthOf(row) }
+		now := map[string]stats.ServerHealth{}
+		add := func(row *runtime.Row) { now[row.Key] = stats.HealthOf(row) }
 		if err := w.client.Stats(ctx, new(runtime.StatsReader), add, runtime.StatsOfAll); err == nil {
 			last = now
 		}
 	}
 	for key, h := range last {
 		backend, name, _ := strings.Cut(key, "/")
-		if !strings.HasPrefix(h.Status, "DOWN") || w.wantedWeight(key) == 0 || !w.canRamp(key) {
+		if !strings.HasPrefix(h.Status, "DOWN") || w.desiredWeight(key) == 0 || !w.canRamp(key) {
 			continue
 		}
 		if !w.servers.isHeld(backend, name) {

@@ -1,8 +1,9 @@
-package haproxy
+package driver
 
 import (
 	"time"
 
+	"github.com/doproxy/doproxy/haproxy/internal/stats"
 	"github.com/doproxy/doproxy/haproxy/runtime"
 )
 
@@ -20,20 +21,20 @@ type slowServer struct {
 }
 
 // after returns what is known after a reading of all servers, and when another one can decide more; zero is never.
-func (before slowServers) after(r *reading) (now slowServers, next time.Time) {
+func (before slowServers) after(r *stats.Reading) (now slowServers, next time.Time) {
 	now = slowServers{}
-	for i := range r.servers {
-		row := &r.servers[i]
+	for i := range r.Servers {
+		row := &r.Servers[i]
 		if !isCheckUnanswered(row) {
 			continue
 		}
 		s, isKnown := before[row.Key]
 		finished := row.Requests - int64(row.Sessions) - row.ResponseErrors - row.ConnectErrors
 		if !isKnown || finished > s.finished {
-			s.since = r.at
+			s.since = r.At
 		}
-		if s.finished, s.isHung = finished, r.at.Sub(s.since) >= hungAfter; !s.isHung {
-			next = r.at.Add(hungAfter)
+		if s.finished, s.isHung = finished, r.At.Sub(s.since) >= hungAfter; !s.isHung {
+			next = r.At.Add(hungAfter)
 		}
 		now[row.Key] = s
 	}

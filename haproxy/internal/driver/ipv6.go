@@ -1,9 +1,11 @@
-package haproxy
+package driver
 
 import (
 	"fmt"
 	"net/netip"
 	"regexp"
+
+	"github.com/doproxy/doproxy/haproxy/internal/config"
 )
 
 // ownIPv6Bind matches a line of a template that binds an IPv6 address which does not come from .Binds.
@@ -20,7 +22,7 @@ func CanBindIPv6(read func(string) ([]byte, error), configFile, templateFile str
 		return false, nil
 	}
 	running, _ := read(configFile)
-	listening, own := listeners(read), bindsOf(running)
+	listening, own := listeners(read), config.BindsOf(running)
 	for _, port := range ports {
 		wanted := netip.AddrPortFrom(netip.IPv6Unspecified(), port)
 		if countOverlaps(wanted, own) == 0 && countOverlaps(wanted, listening) > 0 {

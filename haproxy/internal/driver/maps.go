@@ -1,4 +1,4 @@
-package haproxy
+package driver
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 
+	"github.com/doproxy/doproxy/haproxy/internal/config"
 	"github.com/doproxy/doproxy/haproxy/runtime"
 )
 
@@ -18,7 +19,7 @@ type runtimeMaps struct {
 	hasSecret bool
 
 	routes, settings, https runtimeMap
-	cache                   routeCache
+	cache                   config.RouteCache
 }
 
 // runtimeMap is the last known state of one map.
@@ -29,8 +30,8 @@ type runtimeMap struct {
 }
 
 // audit reads the maps of a worker and returns their drift.
-func (m *runtimeMaps) audit(ctx context.Context, worker int, hasHTTPS bool) (drift []Drift, err error) {
-	expected, err := m.read(ctx, &m.routes, routeMapPrefix(m.file.path), worker)
+func (m *runtimeMaps) audit(ctx context.Context, worker int, hasHTTPS bool) (drift []config.Drift, err error) {
+	expected, err := m.read(ctx, &m.routes, config.RouteMapPrefix(m.file.path), worker)
 	if err != nil {
 		return nil, err
 	}
@@ -38,21 +39,21 @@ func (m *runtimeMaps) audit(ctx context.Context, worker int, hasHTTPS bool) (dri
 	delete(m.routes.entries, m.secretKey)
 	for key, backend := range expected {
 		if m.routes.entries[key] != backend {
-			drift = append(drift, Drift{Subject: key, Message: "the route is missing or points to another pool"})
+			drift = append(drift, config.Drift{Subject: key, Message: "the route is missing or points to another pool"})
 		}
 	}
 	for key := range m.routes.entries {
 		if expected[key] == "" {
-			drift = append(drift, Drift{Subject: key, Message: "the route was added externally"})
+			drift = append(drift, config.Drift{Subject: key, Message: "the route was added externally"})
 		}
 	}
 	compare := func(state *runtimeMap, prefix, subject string) {
 		if expected, err = m.read(ctx, state, prefix, worker); err == nil && !maps.Equal(expected, state.entries) {
-			drift = append(drift, Drift{Subject: subject, Message: "they were changed in HAProxy's memory"})
+			drift = append(drift, config.Drift{Subject: subject, Message: "they were changed in HAProxy's memory"})
 		}
 	}
-	if compare(&m.settings, settingsMapPrefix(m.file.path), "pool settings"); err == nil && hasHTTPS {
-		compare(&m.https, httpsMapPrefix(m.file.path), "HTTPS hosts")
+	if compare(&m.settings, config.SettingsMapPrefix(m.file.path), "pool settings"); err == nil && hasHTTPS {
+		compare(&m.https, config.HTTPSMapPrefix(m.file.path), "HTTPS hosts")
 	} else {
 		m.https = runtimeMap{}
 	}
@@ -73,7 +74,7 @@ func (m *runtimeMaps) read(ctx context.Context, state *runtimeMap, prefix string
 }
 
 // converge gives HAProxy the entries of a configuration. Unless HAProxy's file isKnown to match it, only the secret is added.
-func (m *runtimeMaps) converge(ctx context.Context, target *Config, isKnown bool) error {
+func (m *runtimeMaps) converge(ctx context.Context, target *config.Config, isKnown bool) error {
 	if m.routes.id != "" && !m.hasSecret {
 		refusals, err := m.client.Run(ctx, runtime.AddEntry(m.routes.id, m.secretKey, "asked"))
 		if err = cmp.Or(err, errors.Join(refusals...)); err != nil {
@@ -84,13 +85,13 @@ func (m *runtimeMaps) converge(ctx context.Context, target *Config, isKnown bool
 	if !isKnown {
 		return nil
 	}
-	if err := m.replace(ctx, &m.routes, m.cache.entries(target.Backends)); err != nil {
+	if err := m.replace(ctx, &m.routes, m.cache.Entries(target.Backends)); err != nil {
 		return err
 	}
-	if err := m.replace(ctx, &m.settings, settingsOf(target.Backends)); err != nil || target.HTTPS == nil {
+	if err := m.replace(ctx, &m.settings, config.SettingsEntries(target.Backends)); err != nil || target.HTTPS == nil {
 		return err
 	}
-	return m.replace(ctx, &m.https, httpsTable(target))
+	return m.replace(ctx, &m.https, config.HTTPSEntries(target))
 }
 
 // replace changes all entries of a map in one transaction.

@@ -1,4 +1,4 @@
-package haproxy
+package driver
 
 import (
 	"cmp"
@@ -6,13 +6,17 @@ import (
 	"log/slog"
 	"text/template"
 	"time"
+
+	"github.com/doproxy/doproxy/haproxy/internal/config"
+	"github.com/doproxy/doproxy/haproxy/internal/process"
+	"github.com/doproxy/doproxy/haproxy/internal/stats"
 )
 
 // Options are what a Sync needs. Intervals of 0 mean the defaults named beside
 // them.
 type Options struct {
 	// Process is the HAProxy to keep. Required.
-	Process Process
+	Process process.Process
 	// AdminSocket is the absolute path of its runtime API's socket. Required.
 	AdminSocket string
 	// Binary is the program that checks files. Empty: FindBinary.
@@ -35,7 +39,7 @@ type Options struct {
 	// OnStatus and OnSample are called from the goroutine that owns HAProxy;
 	// they must not block.
 	OnStatus func(Status)
-	OnSample func(Sample)
+	OnSample func(stats.Sample)
 
 	AuditInterval     time.Duration // of comparing HAProxy's own answer; 10 s
 	StatsInterval     time.Duration // of samples at rest; 2 s
@@ -70,9 +74,9 @@ type Options struct {
 
 // Validate names what is missing or cannot be used.
 func (o Options) Validate() error {
-	var v validation
-	v.checkFile("config_file", o.ConfigFile)
-	v.checkSocket("admin_socket", o.AdminSocket)
+	var v config.Validation
+	v.CheckFile("config_file", o.ConfigFile)
+	v.CheckSocket("admin_socket", o.AdminSocket)
 	if o.Process == nil {
 		v = append(v, errors.New("process: is missing"))
 	}
@@ -81,13 +85,13 @@ func (o Options) Validate() error {
 
 func (o Options) withDefaults() Options {
 	if o.Binary == "" {
-		o.Binary = FindBinary()
+		o.Binary = process.FindBinary()
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	if o.Template == nil {
-		o.Template = func() (*template.Template, error) { return builtin, nil }
+		o.Template = func() (*template.Template, error) { return config.Builtin, nil }
 	}
 	if o.Now == nil {
 		o.Now = time.Now
@@ -96,7 +100,7 @@ func (o Options) withDefaults() Options {
 		o.OnStatus = func(Status) {}
 	}
 	if o.OnSample == nil {
-		o.OnSample = func(Sample) {}
+		o.OnSample = func(stats.Sample) {}
 	}
 	o.AuditInterval = cmp.Or(o.AuditInterval, 10*time.Second)
 	o.StatsInterval = cmp.Or(o.StatsInterval, 2*time.Second)

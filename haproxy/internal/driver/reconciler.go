@@ -1,4 +1,4 @@
-package haproxy
+package driver
 
 import (
 	"cmp"
@@ -8,20 +8,23 @@ import (
 	"os"
 	"time"
 
+	"github.com/doproxy/doproxy/haproxy/internal/config"
+	"github.com/doproxy/doproxy/haproxy/internal/process"
+	"github.com/doproxy/doproxy/haproxy/internal/tls"
 	"github.com/doproxy/doproxy/haproxy/runtime"
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// owner is the state of the goroutine that owns HAProxy. Nobody else reads it.
-type owner struct {
+// reconciler is the state of the goroutine that owns HAProxy. Nobody else reads it.
+type reconciler struct {
 	o      Options
 	sync   *Sync
 	client *runtime.Client
 
-	want         *Config // nil before the first Apply
-	wantRevision int64
-	// invalid is why the configuration last applied was refused outright; what
-	// was wanted before still is.
+	desired         *config.Config // nil before the first Apply
+	desiredRevision int64
+	// invalid is why the configuration last applied was rejected outright; what
+	// was desired before still is.
 	invalid error
 
 	link    link
@@ -32,28 +35,28 @@ type owner struct {
 
 	servers servers
 	maps    runtimeMaps
-	sites   *siteCertificates
+	sites   *tls.Sites
 	file    configFile
-	ended   endedConfig
-	checker checker
+	crashed crashedConfig
+	checker tls.Checker
 	// certificates are those that HAProxy has read.
-	certificates *fileWatch
-	copies       *certificateCopies
+	certificates *tls.Watcher
+	copies       *tls.Copies
 
 	sampling sampling
-	replaced replacedWorkers
+	replaced oldWorkers
 
 	audits    []auditRequest // wait for the next audit
 	nextAudit time.Time
 }
 
-// Run keeps HAProxy in the wanted state until the context ends; then it writes
+// Run keeps HAProxy in the desired state until the context ends; then it writes
 // what is not yet on disk and returns nil. HAProxy runs on. Run may be called
 // once.
 func (s *Sync) Run(ctx context.Context) error {
 	defer close(s.stopped)
-	w := newOwner(s)
-	w.link.hasRun = IsOwnFile(w.file.lastRun())
+	w := newReconciler(s)
+	w.link.hasRun = config.IsOwnFile(w.file.lastRun())
 	former := FormerFile(s.o.ConfigFile)
 	s.updateStatus(func(st *Status) {
 		*st = Status{State: Starting, Since: s.o.Now(), Wanted: st.Wanted, FormerFile: former}
@@ -85,7 +88,7 @@ func (s *Sync) Run(ctx context.Context) error {
 		}
 		next := w.step(ctx)
 		timer.Reset(next.Sub(s.o.Now()))
-		w.refuseAudits(ErrNotRunning) // none was to be had
+		w.failAudits(process.ErrNotRunning) // none was to be had
 		// Only now does the status say what came of a reload, also that HAProxy has ended over it.
 		if reloader != nil {
 			reloader <- reloadErr
@@ -93,33 +96,33 @@ func (s *Sync) Run(ctx context.Context) error {
 	}
 	w.writeLast()
 	w.sampling.close()
-	w.refuseAudits(errStopped)
+	w.failAudits(errStopped)
 	w.client.Close()
 	s.o.Process.Close()
 	return nil
 }
 
-func newOwner(s *Sync) *owner {
-	w := &owner{
+func newReconciler(s *Sync) *reconciler {
+	w := &reconciler{
 		o: s.o, sync: s, client: s.o.Process.Client(s.o.AdminSocket),
-		checker:  checker{socket: s.o.CheckSocket},
+		checker:  tls.Checker{Socket: s.o.CheckSocket},
 		servers:  newServers(),
 		file:     newConfigFile(s.o),
-		ended:    readEnded(s.o.ConfigFile + ".ended"),
+		crashed:  readCrashed(s.o.ConfigFile + ".ended"),
 		sampling: newSampling(s.o),
 	}
 	w.maps = runtimeMaps{client: w.client, file: &w.file, secretKey: s.secret + "?"}
-	host := tlsHost{
+	host := tls.Host{
 		ConfigFile: s.o.ConfigFile, Binary: s.o.Binary, Client: w.client, Checker: w.checker, Logger: s.o.Logger, Now: s.o.Now,
 		RequestReload: func(reason string) { w.loading.reason = reason },
-		RefreshCopies: func() { w.copies.refresh() },
+		RefreshCopies: func() { w.copies.Refresh() },
 	}
-	w.sites, w.copies, w.certificates = newSiteCertificates(host), newCopies(host, s.o.AuditInterval), newFileWatch(host)
+	w.sites, w.copies, w.certificates = tls.NewSites(host), tls.NewCopies(host, s.o.AuditInterval), tls.NewWatcher(host)
 	return w
 }
 
-// refuseAudits answers those who wait for an audit that there was none.
-func (w *owner) refuseAudits(err error) {
+// failAudits answers those who wait for an audit that there was none.
+func (w *reconciler) failAudits(err error) {
 	for _, waiting := range w.audits {
 		waiting <- auditResult{nil, err}
 	}
@@ -128,7 +131,7 @@ func (w *owner) refuseAudits(err error) {
 
 // step does what is due and returns when it is to be called again at the
 // latest.
-func (w *owner) step(ctx context.Context) time.Time {
+func (w *reconciler) step(ctx context.Context) time.Time {
 	w.acceptPending()
 	w.acceptCertificates()
 	w.updateCopies(ctx)
@@ -140,44 +143,44 @@ func (w *owner) step(ctx context.Context) time.Time {
 	return w.nextStep()
 }
 
-// acceptPending makes the last applied configuration the wanted one.
-func (w *owner) acceptPending() {
+// acceptPending makes the last applied configuration the desired one.
+func (w *reconciler) acceptPending() {
 	p := w.sync.takePending()
 	if p == nil {
 		return
 	}
-	separateIDs(w.want, &p.config)
+	separateIDs(w.desired, &p.config)
 	// Nothing that is not valid gets further than this: neither into the file
 	// nor into a command.
-	w.wantRevision = p.revision
+	w.desiredRevision = p.revision
 	var differ []string
-	if differ, w.invalid = validateChange(w.want, &p.config); w.invalid != nil {
+	if differ, w.invalid = config.ValidateChange(w.desired, &p.config); w.invalid != nil {
 		w.o.Logger.Error("rejecting an invalid haproxy configuration", "revision", p.revision, "error", w.invalid)
 		return
 	}
-	if w.want == nil {
+	if w.desired == nil {
 		w.link.retryAt = time.Time{}
 	}
-	w.servers.beginRamps(w.want, &p.config, w.o.Now())
+	w.servers.beginRamps(w.desired, &p.config, w.o.Now())
 	w.servers.scheduleDrainedCuts(&p.config, w.o)
 	w.servers.findUnusual(&p.config)
-	w.noteDrains()
-	w.copies.useCopies(&p.config, w.want)
-	w.want = &p.config
+	w.recordDrains()
+	w.copies.Use(&p.config, w.desired)
+	w.desired = &p.config
 	w.advanceRamps() // a file may be written before the next converge
 	w.updatePanic()
-	w.loaded.compare(w.want)
+	w.loaded.compare(w.desired)
 	if differ == nil || w.loaded.state != currentConfig {
 		w.servers.compareAll()
 	}
 	w.servers.compare(differ...)
-	w.loading.wantChanged(w.want)
+	w.loading.desiredChanged(w.desired)
 	w.file.markChanged()
 }
 
 // reconcile does what is due while HAProxy answers.
-func (w *owner) reconcile(ctx context.Context) {
-	// Twice at most: when a change is refused, HAProxy is asked what it has,
+func (w *reconciler) reconcile(ctx context.Context) {
+	// Twice at most: when a change is rejected, HAProxy is asked what it has,
 	// and the change is worked out again.
 	for range 2 {
 		if !w.o.Now().Before(w.nextAudit) {
@@ -186,7 +189,7 @@ func (w *owner) reconcile(ctx context.Context) {
 				return
 			}
 		}
-		if w.want == nil {
+		if w.desired == nil {
 			break
 		}
 		w.loadIfDue(ctx)
@@ -201,7 +204,7 @@ func (w *owner) reconcile(ctx context.Context) {
 		}
 		err := w.converge(ctx)
 		if err == nil {
-			w.loading.refusals, w.loading.refusedReloads = 0, 0
+			w.loading.rejections, w.loading.rejectedReloads = 0, 0
 			break
 		}
 		var refusal *runtime.CommandError
@@ -210,11 +213,11 @@ func (w *owner) reconcile(ctx context.Context) {
 			return
 		}
 		w.o.Logger.Warn("haproxy rejected a change at run time", "command", refusal.Command, "answer", refusal.Answer)
-		w.loading.countRefusal(err, w.want, w.o)
+		w.loading.countRejection(err, w.desired, w.o)
 		w.nextAudit = w.o.Now()
 	}
 	if w.hasHTTPS() {
-		if err := w.sites.convergeCertificates(ctx, w.link.worker, w.loaded.state == currentConfig); err != nil {
+		if err := w.sites.Converge(ctx, w.link.worker, w.loaded.state == currentConfig); err != nil {
 			w.disconnect(err)
 			return
 		}
@@ -223,7 +226,7 @@ func (w *owner) reconcile(ctx context.Context) {
 }
 
 // loadIfDue makes HAProxy load a file if one is due.
-func (w *owner) loadIfDue(ctx context.Context) {
+func (w *reconciler) loadIfDue(ctx context.Context) {
 	if w.loaded.state == unknownConfig && !w.loading.isDue() {
 		w.identify()
 	}
@@ -235,12 +238,12 @@ func (w *owner) loadIfDue(ctx context.Context) {
 	}
 }
 
-// mustLoad says whether HAProxy has to load the wanted configuration: more than servers
+// mustLoad reports whether HAProxy has to load the desired configuration: more than servers
 // differs from what it runs, or something asks for a reload all the same.
-func (w *owner) mustLoad() bool { return w.loaded.state != currentConfig || w.loading.isDue() }
+func (w *reconciler) mustLoad() bool { return w.loaded.state != currentConfig || w.loading.isDue() }
 
 // nextStep returns when step must be called again.
-func (w *owner) nextStep() time.Time {
+func (w *reconciler) nextStep() time.Time {
 	if !w.link.isUp() {
 		return w.link.retryAt
 	}
@@ -253,16 +256,16 @@ func (w *owner) nextStep() time.Time {
 	if !w.sampling.isBusy {
 		earlier(w.sampling.next)
 	}
-	if w.want != nil && w.loaded.state != foreignConfig {
+	if w.desired != nil && w.loaded.state != foreignConfig {
 		earlier(w.servers.nextConverge)
 	}
-	if at, ok := w.copies.dueAt(); ok {
+	if at, ok := w.copies.DueAt(); ok {
 		earlier(at)
 	}
-	if at, ok := w.sites.dueAt(); ok {
+	if at, ok := w.sites.DueAt(); ok {
 		earlier(at)
 	}
-	if w.want != nil && w.mustLoad() {
+	if w.desired != nil && w.mustLoad() {
 		earlier(w.loading.retryAt)
 	}
 	if w.byReload.reason != "" {
@@ -275,7 +278,7 @@ func (w *owner) nextStep() time.Time {
 }
 
 // publish brings Status up to date.
-func (w *owner) publish() {
+func (w *reconciler) publish() {
 	now := w.o.Now()
 	held := w.held()
 	linkErr := w.link.err
@@ -287,7 +290,7 @@ func (w *owner) publish() {
 		switch {
 		case w.link.isUp():
 			state = Running
-		case errors.Is(w.link.err, errSilent) && s.State == Starting: // an agent that begins during a reload
+		case errors.Is(w.link.err, process.ErrUnresponsive) && s.State == Starting: // an agent that begins during a reload
 		case linkErr != nil || w.loading.err != nil || s.Starts > 0:
 			state = Failed
 		}
@@ -297,46 +300,46 @@ func (w *owner) publish() {
 		text := ""
 		s.DiskFix = ""
 		failure := cmp.Or(w.invalid, linkErr, w.loading.err, w.byReload.unmet(), w.file.err)
-		if err := w.copies.explain(failure); err != nil {
+		if err := w.copies.Explain(failure); err != nil {
 			text, s.DiskFix = err.Error(), inventory.DiskFix(err)
 		}
 		s.IsCertificateStale = failure == nil && text != ""
 		if s.Error != text {
 			s.Error, s.ErrorAt = text, now
 		}
-		s.Wanted, s.Held, s.Connected = w.wantRevision, held, w.link.isUp()
+		s.Wanted, s.Held, s.Connected = w.desiredRevision, held, w.link.isUp()
 		if !w.mustLoad() {
-			s.Certificates = w.copies.served
+			s.Certificates = w.copies.Served
 		}
 		s.Replaced, s.BusyPorts = len(w.replaced.byPID), w.file.busy.String()
 		if w.loaded.layout != nil {
-			s.Binds = w.loaded.layout.binds
+			s.Binds = w.loaded.layout.Binds
 		}
 	})
 }
 
-// endedConfig is a file over which HAProxy ended, and why. It is not tried again before
+// crashedConfig is a file over which HAProxy ended, and why. It is not tried again before
 // somebody asks for a reload. A copy on disk keeps the next agent from trying it.
-type endedConfig struct {
+type crashedConfig struct {
 	path    string
 	content []byte
 	err     error // nil: there is none
 }
 
-func readEnded(path string) endedConfig {
+func readCrashed(path string) crashedConfig {
 	content, err := os.ReadFile(path)
 	if err != nil {
-		return endedConfig{path: path}
+		return crashedConfig{path: path}
 	}
-	return endedConfig{path, content, fmt.Errorf("%w on the last attempt (once that is fixed: doproxy reload)", runtime.ErrEnded)}
+	return crashedConfig{path, content, fmt.Errorf("%w on the last attempt (once that is fixed: doproxy reload)", runtime.ErrEnded)}
 }
 
-func (e *endedConfig) set(content []byte, err error) error {
+func (e *crashedConfig) set(content []byte, err error) error {
 	e.content, e.err = content, err
 	return os.WriteFile(e.path, content, 0o600)
 }
 
-func (e *endedConfig) clear() {
+func (e *crashedConfig) clear() {
 	e.content, e.err = nil, nil
 	_ = os.Remove(e.path)
 }

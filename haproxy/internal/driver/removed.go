@@ -1,10 +1,12 @@
-package haproxy
+package driver
 
 import (
 	"maps"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/doproxy/doproxy/haproxy/internal/config"
 )
 
 // A deleted droplet sends no TCP reset, so clients that are still connected to it would hang. Their sessions are cut in every worker.
@@ -22,16 +24,16 @@ func (r removedServers) isDue(key string, now time.Time) bool {
 }
 
 // hasDroplet reports whether any backend has the server of a key. An old worker may know the droplet under another backend's name.
-func hasDroplet(c *Config, key string) bool {
+func hasDroplet(c *config.Config, key string) bool {
 	_, name, _ := strings.Cut(key, "/")
-	return slices.ContainsFunc(c.Backends, func(b Backend) bool {
-		_, found := findServer(&b, name)
+	return slices.ContainsFunc(c.Backends, func(b config.Backend) bool {
+		_, found := config.FindServer(&b, name)
 		return found
 	})
 }
 
 // scheduleDrainedCuts records the draining servers that the next configuration removes, and forgets servers that it brings back.
-func (s *servers) scheduleDrainedCuts(next *Config, o Options) {
+func (s *servers) scheduleDrainedCuts(next *config.Config, o Options) {
 	maps.DeleteFunc(s.removed, func(key string, _ time.Time) bool { return hasDroplet(next, key) })
 	at := o.Now().Add(min(drainedGrace, o.RemoveDeadline))
 	for _, key := range s.moving {
@@ -43,8 +45,8 @@ func (s *servers) scheduleDrainedCuts(next *Config, o Options) {
 
 // scheduleReplacedCuts records the removed servers that still have sessions in old workers, including those that a previous agent removed,
 // and schedules a round for each deadline.
-func (w *owner) scheduleReplacedCuts() {
-	if w.want == nil || w.loaded.state == foreignConfig {
+func (w *reconciler) scheduleReplacedCuts() {
+	if w.desired == nil || w.loaded.state == foreignConfig {
 		return
 	}
 	now, isUsed := w.o.Now(), map[string]bool{}
@@ -52,9 +54,9 @@ func (w *owner) scheduleReplacedCuts() {
 		if worker.last == nil {
 			continue
 		}
-		for i := range worker.last.servers {
-			if s := &worker.last.servers[i]; s.Sessions > 0 && isOwnServer(s.Name) && !hasDroplet(w.want, s.Key) &&
-				!w.loaded.layout.isForeign(s.Proxy, s.Name) {
+		for i := range worker.last.Servers {
+			if s := &worker.last.Servers[i]; s.Sessions > 0 && config.IsOwnServer(s.Name) && !hasDroplet(w.desired, s.Key) &&
+				!w.loaded.layout.IsForeign(s.Proxy, s.Name) {
 				isUsed[s.Key] = true
 			}
 		}

@@ -1,9 +1,11 @@
-package haproxy
+package driver
 
 import (
 	"context"
 	"time"
 
+	"github.com/doproxy/doproxy/haproxy/internal/process"
+	"github.com/doproxy/doproxy/haproxy/internal/stats"
 	"github.com/doproxy/doproxy/haproxy/runtime"
 )
 
@@ -13,34 +15,34 @@ type round struct {
 	timeout time.Duration
 	worker  int             // the pid of the newest
 	client  *runtime.Client // of the newest
-	process Process
+	process process.Process
 	reader  *runtime.StatsReader
 	now     func() time.Time
 
-	questions  []string // to the newest worker
+	queries    []string // to the newest worker
 	isComplete bool     // they are about all servers
 	servers    int      // about how many those are
-	// toReplaced is what workers that reloads have replaced are asked; empty: nothing.
-	toReplaced  string
-	counts      bool          // the figures of pools are to be renewed
-	responses   *responseLogs // nil: the logs of response times are not read
-	tending     tending
-	firstChecks *firstChecks // nil: none are pending
+	// oldWorkerQuery is what workers that reloads have replaced are asked; empty: nothing.
+	oldWorkerQuery string
+	counts         bool                // the figures of pools are to be renewed
+	responses      *stats.ResponseLogs // nil: the logs of response times are not read
+	sessionCleanup sessionCleanup
+	firstChecks    *firstChecks // nil: none are pending
 }
 
-// answers is what a round brought.
-type answers struct {
+// roundResult is what a round brought.
+type roundResult struct {
 	*round
 	info     runtime.Info
-	err      error            // the newest worker did not answer
-	workers  map[int]*reading // by pid; nil: it did not answer
-	replaced []int            // the workers of former reloads that are left; nil: nobody knows
+	err      error                  // the newest worker did not answer
+	workers  map[int]*stats.Reading // by pid; nil: it did not answer
+	replaced []int                  // the workers of former reloads that are left; nil: nobody knows
 }
 
-func (q *round) run(ctx context.Context) answers {
+func (q *round) run(ctx context.Context) roundResult {
 	ctx, cancel := context.WithTimeout(ctx, q.timeout)
 	defer cancel()
-	a := answers{round: q, workers: map[int]*reading{}}
+	a := roundResult{round: q, workers: map[int]*stats.Reading{}}
 	if a.info, a.err = q.client.Info(ctx); a.err == nil && a.info.PID != q.worker {
 		q.client.Close() // that was a worker from before a reload
 		a.info, a.err = q.client.Info(ctx)
@@ -48,16 +50,16 @@ func (q *round) run(ctx context.Context) answers {
 	if a.err != nil {
 		return a
 	}
-	var newest *reading
+	var newest *stats.Reading
 	if newest, a.err = q.readNewest(ctx); a.err != nil {
 		return a
 	}
-	newest.at = q.now()
+	newest.At = q.now()
 	a.workers[q.worker] = newest
-	q.askReplaced(ctx, &a)
+	q.queryOldWorkers(ctx, &a)
 	if q.isComplete {
-		q.tending.slow, q.tending.nextSlow = q.tending.slow.after(newest)
-		q.tending.run(ctx, q.client, newest.servers, a.replaced)
+		q.sessionCleanup.slow, q.sessionCleanup.nextSlow = q.sessionCleanup.slow.after(newest)
+		q.sessionCleanup.run(ctx, q.client, newest.Servers, a.replaced)
 	}
 	for pid, worker := range a.workers {
 		if worker != nil && q.responses != nil {
@@ -70,9 +72,9 @@ func (q *round) run(ctx context.Context) answers {
 // replacedTimeout bounds the questions to replaced workers of one round.
 const replacedTimeout = time.Second
 
-// askReplaced asks the master which workers are left, and each of those but the newest what it serves.
-func (q *round) askReplaced(ctx context.Context, a *answers) {
-	if q.toReplaced == "" {
+// queryOldWorkers asks the master which workers are left, and each of those but the newest what it serves.
+func (q *round) queryOldWorkers(ctx context.Context, a *roundResult) {
+	if q.oldWorkerQuery == "" {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, replacedTimeout)
@@ -84,9 +86,9 @@ func (q *round) askReplaced(ctx context.Context, a *answers) {
 	a.replaced = append([]int{}, processes.OldWorkers...)
 	for _, pid := range processes.OldWorkers {
 		a.workers[pid] = nil
-		answer, err := q.process.AskWorker(ctx, pid, q.toReplaced)
-		worker := &reading{at: q.now(), hasAllServers: q.toReplaced == runtime.StatsOfAll}
-		if err == nil && q.reader.Read([]byte(answer), worker.add) == nil {
+		answer, err := q.process.AskWorker(ctx, pid, q.oldWorkerQuery)
+		worker := &stats.Reading{At: q.now(), HasAllServers: q.oldWorkerQuery == runtime.StatsOfAll}
+		if err == nil && q.reader.Read([]byte(answer), worker.Add) == nil {
 			a.workers[pid] = worker
 		}
 	}
@@ -97,7 +99,7 @@ func (q *round) askReplaced(ctx context.Context, a *answers) {
 func (q *round) readResponses(ctx context.Context, pid int) {
 	for _, name := range runtime.ResponseLogs {
 		if log, err := q.process.AskWorker(ctx, pid, runtime.ShowResponseLog(name)); err == nil && runtime.HasResponseLog(log) {
-			q.responses.read(pid, log)
+			q.responses.Read(pid, log)
 			return
 		}
 	}

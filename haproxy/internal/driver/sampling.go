@@ -1,4 +1,4 @@
-package haproxy
+package driver
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/haproxy/internal/stats"
 	"github.com/doproxy/doproxy/haproxy/runtime"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -26,18 +27,18 @@ const (
 	timePerServer = time.Millisecond
 )
 
-// sampling is what the owner of HAProxy keeps between rounds.
+// sampling is what the reconciler of HAProxy keeps between rounds.
 type sampling struct {
 	client *runtime.Client
 	reader *runtime.StatsReader // the round's while isBusy
 	worker int                  // the pid that client was last used for
 	isBusy bool
-	done   chan answers // has room for one
+	done   chan roundResult // has room for one
 	next   time.Time
 
-	last         Sample
+	last         stats.Sample
 	nextComplete time.Time // when HAProxy is to be asked for all servers
-	// usable is Row.Usable of each backend in the last round, and asked are the servers that the one under way asks for.
+	// usable is Row.Usable of each backend in the last round, and asked are the servers that the one in progress asks for.
 	usable map[string]int
 	asked  []string
 	// down are servers that had weight and were not up in the last complete round, and changed those that were given to
@@ -48,8 +49,8 @@ type sampling struct {
 	slow        slowServers
 	firstChecks *firstChecks // the round's while isBusy; nil if none are pending
 
-	counters  Counters
-	responses *responseLogs // the round's while isBusy; nil without canaries
+	counters  stats.Counters
+	responses *stats.ResponseLogs // the round's while isBusy; nil without canaries
 	// held are connections to workers that reloads have replaced, by pid. Such a worker ends when its last connection does, so
 	// that what it has counted last can still be read.
 	held map[int]*runtime.Client
@@ -63,7 +64,7 @@ type sampling struct {
 
 func newSampling(o Options) sampling {
 	return sampling{
-		client: o.Process.Client(o.AdminSocket), reader: new(runtime.StatsReader), done: make(chan answers, 1),
+		client: o.Process.Client(o.AdminSocket), reader: new(runtime.StatsReader), done: make(chan roundResult, 1),
 		changed: map[string]bool{}, held: map[int]*runtime.Client{},
 	}
 }
@@ -114,9 +115,9 @@ func (s *sampling) follow(pid int, o Options) {
 	s.worker = pid
 }
 
-// sampleIfDue begins a round, unless one is under way. While a server should
+// sampleIfDue begins a round, unless one is in progress. While a server should
 // serve it does not wait for the next one: its first check may have ended. Nor does a drain that has begun.
-func (w *owner) sampleIfDue(ctx context.Context) {
+func (w *reconciler) sampleIfDue(ctx context.Context) {
 	s, now := &w.sampling, w.o.Now()
 	isAwaited := w.isSampleAwaited() && now.Sub(s.vouchedSince) >= holdInterval
 	if s.isBusy || now.Before(s.next) && !isAwaited {
@@ -130,15 +131,15 @@ func (w *owner) sampleIfDue(ctx context.Context) {
 	s.follow(w.link.worker, w.o)
 	questions, isComplete := []string{runtime.StatsOfAll}, true
 	if now.Before(s.nextComplete) {
-		if own := w.questionsOfServers(); own != nil {
+		if own := w.serverQueries(); own != nil {
 			questions, isComplete = own, false
 		}
 	}
 	s.changed = map[string]bool{} // a cleared one would stay as large as it once was
 	q := &round{
 		timeout: sampleTimeout, worker: w.link.worker, client: s.client, process: w.o.Process, reader: s.reader, now: w.o.Now,
-		questions: questions, isComplete: isComplete, toReplaced: w.questionToReplaced(isComplete), tending: w.tending(),
-		counts: w.want != nil && len(w.want.Counted) > 0 && now.Sub(s.last.Counted) >= w.o.StatsInterval/2, firstChecks: s.firstChecks,
+		queries: questions, isComplete: isComplete, oldWorkerQuery: w.oldWorkerQuery(isComplete), sessionCleanup: w.sessionCleanup(),
+		counts: w.desired != nil && len(w.desired.Counted) > 0 && now.Sub(s.last.Counted) >= w.o.StatsInterval/2, firstChecks: s.firstChecks,
 	}
 	if isComplete {
 		for _, has := range w.servers.lastKnown {
@@ -147,10 +148,10 @@ func (w *owner) sampleIfDue(ctx context.Context) {
 		q.timeout = max(sampleTimeout, time.Duration(q.servers)*timePerServer)
 	}
 	switch {
-	case w.want == nil || len(w.want.Canaries) == 0:
+	case w.desired == nil || len(w.desired.Canaries) == 0:
 		s.responses = nil
 	case isComplete: // that has the requests of which these are the response times
-		s.responses = cmp.Or(s.responses, &responseLogs{})
+		s.responses = cmp.Or(s.responses, &stats.ResponseLogs{})
 		q.responses = s.responses
 	default:
 		q.counts = false
@@ -158,9 +159,9 @@ func (w *owner) sampleIfDue(ctx context.Context) {
 	go func() { s.done <- q.run(ctx) }()
 }
 
-// questionsOfServers asks for frontends and backends, and for those servers of which something is waited for or may have
+// serverQueries asks for frontends and backends, and for those servers of which something is waited for or may have
 // changed. Nil: HAProxy is to be asked for all.
-func (w *owner) questionsOfServers() []string {
+func (w *reconciler) serverQueries() []string {
 	s := &w.sampling
 	asked := maps.Clone(s.changed)
 	for _, keys := range [][]string{w.servers.moving, s.down} {
@@ -172,7 +173,7 @@ func (w *owner) questionsOfServers() []string {
 		asked[key] = true
 	}
 	// One by one they cost as much as some eight in an answer about all.
-	if w.want == nil || w.servers.lastKnown == nil || len(asked) > max(32, len(s.last.Servers)/8) {
+	if w.desired == nil || w.servers.lastKnown == nil || len(asked) > max(32, len(s.last.Servers)/8) {
 		return nil
 	}
 	s.asked = s.asked[:0]
@@ -194,7 +195,7 @@ func (w *owner) questionsOfServers() []string {
 
 // endSample takes in what a round brought: it releases servers whose first check has ended, and finds out whether this is
 // still the worker that takes connections.
-func (w *owner) endSample(a answers) {
+func (w *reconciler) endSample(a roundResult) {
 	s := &w.sampling
 	s.isBusy = false
 	err := a.err
@@ -214,7 +215,7 @@ func (w *owner) endSample(a answers) {
 	w.replaced.read(&a)
 	isExplained := w.readServers(a.workers[a.worker])
 	w.count(&a)
-	w.sendClientsAway(s.last.Sessions)
+	w.closeClientConnections(s.last.Sessions)
 	sample := s.last
 	w.replaced.addTo(&sample, w.loaded.layout)
 	w.sync.setSample(sample)
@@ -222,8 +223,8 @@ func (w *owner) endSample(a answers) {
 	w.updatePanic()
 	w.scheduleReplacedCuts()
 	s.followFirstChecks(w.o.Now())
-	if s.slow = a.tending.slow; !a.tending.nextSlow.IsZero() {
-		s.completeBy(a.tending.nextSlow)
+	if s.slow = a.sessionCleanup.slow; !a.sessionCleanup.nextSlow.IsZero() {
+		s.completeBy(a.sessionCleanup.nextSlow)
 	}
 	if !isExplained {
 		s.next, s.nextComplete = time.Time{}, time.Time{}
@@ -237,25 +238,25 @@ func (w *owner) endSample(a answers) {
 
 // readServers brings the last sample up to date with what the newest worker says. It returns false if the health of a
 // server has changed for which it was not asked: its backend has another number of usable servers than that.
-func (w *owner) readServers(r *reading) (isExplained bool) {
+func (w *reconciler) readServers(r *stats.Reading) (isExplained bool) {
 	s := &w.sampling
 	last := s.last
-	s.last.At, s.last.Sessions = r.at, r.clients(w.loaded.layout)
-	now := make(map[string]ServerHealth, max(len(r.servers), len(last.Moving)))
-	for i := range r.servers {
-		now[r.servers[i].Key] = healthOf(&r.servers[i])
+	s.last.At, s.last.Sessions = r.At, r.Clients(w.loaded.layout)
+	now := make(map[string]stats.ServerHealth, max(len(r.Servers), len(last.Moving)))
+	for i := range r.Servers {
+		now[r.Servers[i].Key] = stats.HealthOf(&r.Servers[i])
 	}
 	usable := map[string]int{}
-	for i := range r.proxies {
-		if p := &r.proxies[i]; p.Kind == runtime.BackendRow {
+	for i := range r.Proxies {
+		if p := &r.Proxies[i]; p.Kind == runtime.BackendRow {
 			usable[p.Proxy] = p.Usable
 		}
 	}
-	if r.hasAllServers {
-		s.usable, s.last.Complete, s.last.Servers, s.last.Moving = usable, r.at, now, map[string]ServerHealth{}
-		s.nextComplete, s.down = r.at.Add(w.completeInterval()), nil
+	if r.HasAllServers {
+		s.usable, s.last.Complete, s.last.Servers, s.last.Moving = usable, r.At, now, map[string]stats.ServerHealth{}
+		s.nextComplete, s.down = r.At.Add(w.completeInterval()), nil
 		for key, h := range now {
-			if !h.Up && w.wantedWeight(key) > 0 {
+			if !h.Up && w.desiredWeight(key) > 0 {
 				s.down = append(s.down, key)
 			}
 		}
@@ -264,10 +265,10 @@ func (w *owner) readServers(r *reading) (isExplained bool) {
 	expected := s.usable
 	for _, key := range s.asked {
 		backend, name, _ := strings.Cut(key, "/")
-		if h, isKnown := last.Server(backend, name); isKnown && isUsable(&h) {
+		if h, isKnown := last.Server(backend, name); isKnown && stats.IsUsable(&h) {
 			expected[backend]--
 		}
-		if h := now[key]; isUsable(&h) {
+		if h := now[key]; stats.IsUsable(&h) {
 			expected[backend]++
 		}
 	}
@@ -281,23 +282,23 @@ func (w *owner) readServers(r *reading) (isExplained bool) {
 }
 
 // completeInterval is the longest time between two questions about all servers.
-func (w *owner) completeInterval() time.Duration {
-	if w.want != nil && (w.want.ComparesSessions || len(w.want.Canaries) > 0) {
+func (w *reconciler) completeInterval() time.Duration {
+	if w.desired != nil && (w.desired.ComparesSessions || len(w.desired.Canaries) > 0) {
 		return w.o.StatsInterval
 	}
 	return 5 * w.o.StatsInterval / 2
 }
 
-// count gives the last sample the figures of what workers have counted.
-func (w *owner) count(a *answers) {
+// count gives the last sample the statistics of what workers have counted.
+func (w *reconciler) count(a *roundResult) {
 	s := &w.sampling
-	workers := make(map[int]*WorkerCounts, len(a.workers))
+	workers := make(map[int]*stats.WorkerCounts, len(a.workers))
 	for pid := range w.replaced.byPID {
 		workers[pid] = nil
 	}
 	for pid, r := range a.workers {
 		if workers[pid] = nil; r != nil {
-			workers[pid] = r.counts(w.loaded.layout)
+			workers[pid] = r.Counts(w.loaded.layout)
 		}
 	}
 	s.counters.Update(workers)
@@ -305,22 +306,22 @@ func (w *owner) count(a *answers) {
 		s.last.Figured, s.last.Figures = s.last.At, s.counters.Servers(s.last.At, w.o.FiguresWindow)
 	}
 	var pools []string
-	if w.want != nil {
-		pools = w.want.Counted
+	if w.desired != nil {
+		pools = w.desired.Counted
 	}
 	switch {
 	case len(pools) == 0 && len(s.last.Pools) > 0:
 		s.last.Counted, s.last.Pools = s.last.At, nil
 	case len(pools) > 0 && a.counts:
 		s.last.Counted, s.last.Pools = s.last.At, s.counters.Pools(s.last.At, pools, w.sync.ownRequests())
-		var times serverTimes
+		var times stats.ServerTimes
 		if s.responses != nil {
-			times = s.responses.take(func(pid int) bool { _, isLeft := workers[pid]; return isLeft })
+			times = s.responses.Take(func(pid int) bool { _, isLeft := workers[pid]; return isLeft })
 		}
-		s.counters.AddGenerations(s.last.Pools, w.want, times)
+		s.counters.AddGenerations(s.last.Pools, w.desired, times)
 	}
 	for pid := range s.held {
-		if r, isLeft := a.workers[pid]; len(pools) == 0 || a.replaced != nil && !isLeft || r != nil && r.isIdle() {
+		if r, isLeft := a.workers[pid]; len(pools) == 0 || a.replaced != nil && !isLeft || r != nil && r.IsIdle() {
 			s.release(pid)
 		}
 	}
@@ -328,36 +329,36 @@ func (w *owner) count(a *answers) {
 
 var errReplaced = errors.New("the worker was replaced by an external reload")
 
-// isSampleAwaited says whether a server waits for its first check, or for the first sample that covers its drain.
-func (w *owner) isSampleAwaited() bool {
+// isSampleAwaited reports whether a server waits for its first check, or for the first sample that covers its drain.
+func (w *reconciler) isSampleAwaited() bool {
 	s := &w.sampling
 	return w.held() > 0 || s.last.Revision < s.drainedAt && s.drainedAt <= w.sync.Status().ServersApplied
 }
 
-// noteDrains finds out whether a server loses its weight with the revision that is to be wanted next.
-func (w *owner) noteDrains() {
+// recordDrains finds out whether a server loses its weight with the revision that is to be desired next.
+func (w *reconciler) recordDrains() {
 	s := &w.sampling
-	s.drainedAt = min(s.drainedAt, w.wantRevision) // revisions begin anew in another store
-	if w.want != nil && slices.ContainsFunc(w.servers.moving, func(key string) bool { return w.wantedWeight(key) > 0 }) {
-		s.drainedAt = w.wantRevision
+	s.drainedAt = min(s.drainedAt, w.desiredRevision) // revisions begin anew in another store
+	if w.desired != nil && slices.ContainsFunc(w.servers.moving, func(key string) bool { return w.desiredWeight(key) > 0 }) {
+		s.drainedAt = w.desiredRevision
 	}
 }
 
-func (w *owner) sampleInterval() time.Duration {
+func (w *reconciler) sampleInterval() time.Duration {
 	switch {
 	case w.isSampleAwaited():
 		return holdInterval
-	case w.servers.isMoving() || w.want != nil && w.want.Closing:
+	case w.servers.isMoving() || w.desired != nil && w.desired.Closing:
 		return inventory.UntilTick(w.o.FastStatsInterval)
 	}
 	return w.o.StatsInterval
 }
 
-// sendClientsAway asks for a reload while clients are to go and the newest worker has some:
+// closeClientConnections asks for a reload while clients are to go and the newest worker has some:
 // HTTP/2 knows no "Connection: close", and a client that uses it leaves when its worker
 // is replaced.
-func (w *owner) sendClientsAway(clients int) {
-	if clients == 0 || w.want == nil || !w.want.Closing || w.loaded.state != currentConfig {
+func (w *reconciler) closeClientConnections(clients int) {
+	if clients == 0 || w.desired == nil || !w.desired.Closing || w.loaded.state != currentConfig {
 		return
 	}
 	if w.o.Now().Sub(w.byReload.last) >= w.o.ClosingInterval {

@@ -1,17 +1,19 @@
-package haproxy
+package driver
 
 import (
 	"testing"
 	"time"
 
+	"github.com/doproxy/doproxy/haproxy/internal/config"
+	"github.com/doproxy/doproxy/haproxy/internal/stats"
 	"github.com/doproxy/doproxy/haproxy/runtime"
 )
 
 // TestHealthChangeIsNoticed: HAProxy says how many servers of a backend are usable. That is enough to notice that one went down for
 // which it was not asked, also if another came up at the same time.
 func TestHealthChangeIsNoticed(t *testing.T) {
-	all := []Server{{Name: "www-1", Weight: 100}, {Name: "www-2", Weight: 100}, {Name: "www-3", Weight: 100}}
-	w := &owner{want: &Config{Backends: []Backend{{Name: "web", Servers: all}}}, servers: newServers(), o: Options{StatsInterval: time.Second}}
+	all := []config.Server{{Name: "www-1", Weight: 100}, {Name: "www-2", Weight: 100}, {Name: "www-3", Weight: 100}}
+	w := &reconciler{desired: &config.Config{Backends: []config.Backend{{Name: "web", Servers: all}}}, servers: newServers(), o: Options{StatsInterval: time.Second}}
 	row := func(name, status string, weight int) runtime.Row {
 		check := "L7OK"
 		if status == "DOWN" {
@@ -34,8 +36,8 @@ func TestHealthChangeIsNoticed(t *testing.T) {
 		{"one gives its weight away", 1, []runtime.Row{row("www-1", "DOWN", 100), row("www-2", "DRAIN", 0)}, false},
 		{"the last one goes down", 0, []runtime.Row{row("www-1", "DOWN", 100), row("www-2", "DRAIN", 0)}, true},
 	} {
-		r := &reading{servers: step.servers, hasAllServers: len(step.servers) == len(all)}
-		r.proxies = []runtime.Row{{Kind: runtime.BackendRow, Proxy: "web", Usable: step.usable}}
+		r := &stats.Reading{Servers: step.servers, HasAllServers: len(step.servers) == len(all)}
+		r.Proxies = []runtime.Row{{Kind: runtime.BackendRow, Proxy: "web", Usable: step.usable}}
 		w.sampling.asked = nil
 		for _, s := range step.servers {
 			w.sampling.asked = append(w.sampling.asked, s.Key)

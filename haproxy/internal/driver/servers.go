@@ -1,4 +1,4 @@
-package haproxy
+package driver
 
 import (
 	"cmp"
@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/haproxy/internal/config"
+	"github.com/doproxy/doproxy/haproxy/internal/stats"
 	"github.com/doproxy/doproxy/haproxy/runtime"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -23,7 +25,7 @@ type servers struct {
 	unchecked map[string]time.Time
 	leaving   map[string]leaving
 	removed   removedServers
-	// moving are the keys of wanted servers that boot or drain.
+	// moving are the keys of desired servers that boot or drain.
 	moving  []string
 	unusual map[string]unusualServers // of what is wanted, by backend
 	// ramps are the servers, by such a key, whose weight grows; panicking has the backends whose
@@ -51,19 +53,19 @@ func (s *servers) compare(keys ...string) {
 func (s *servers) compareAll() { s.nextConverge, s.toCompare = time.Time{}, nil }
 
 // differences returns the changes that bring the servers of a backend to what they should be.
-func (w *owner) differences(b *Backend) []Change {
-	has, isNumbered := w.servers.lastKnown[b.Name], w.loaded.layout.isNumbered(b.Name)
+func (w *reconciler) differences(b *config.Backend) []Change {
+	has, isNumbered := w.servers.lastKnown[b.Name], w.loaded.layout.IsNumbered(b.Name)
 	if w.servers.toCompare == nil {
 		return Diff(w.ownServers(b.Name, has), w.servers.states(b, isNumbered))
 	}
-	part := Backend{Name: b.Name}
+	part := config.Backend{Name: b.Name}
 	var some []runtime.ServerState
 	for _, key := range slices.Sorted(maps.Keys(w.servers.toCompare)) {
 		name, isHere := strings.CutPrefix(key, b.Name+"/")
 		if !isHere {
 			continue
 		}
-		if i, isWanted := findServer(b, name); isWanted {
+		if i, isWanted := config.FindServer(b, name); isWanted {
 			part.Servers = append(part.Servers, b.Servers[i])
 		}
 		if i, isThere := searchStates(has, name); isThere {
@@ -126,7 +128,7 @@ func (s *servers) isHeld(backend, name string) bool {
 
 // states returns what HAProxy should have for the servers of a backend. The result is
 // valid until the next call.
-func (s *servers) states(b *Backend, isNumbered bool) []runtime.ServerState {
+func (s *servers) states(b *config.Backend, isNumbered bool) []runtime.ServerState {
 	out := s.wanted[:0]
 	for i := range b.Servers {
 		server := &b.Servers[i]
@@ -143,24 +145,24 @@ func (s *servers) states(b *Backend, isNumbered bool) []runtime.ServerState {
 }
 
 // held counts the servers that should serve but wait for their first check.
-func (w *owner) held() int {
+func (w *reconciler) held() int {
 	n := 0
 	for key := range w.servers.unchecked {
-		if w.wantedWeight(key) > 0 {
+		if w.desiredWeight(key) > 0 {
 			n++
 		}
 	}
 	return n
 }
 
-// wantedWeight is the weight that a server should have once it is not held.
-func (w *owner) wantedWeight(key string) uint16 {
-	if w.want == nil {
+// desiredWeight is the weight that a server should have once it is not held.
+func (w *reconciler) desiredWeight(key string) uint16 {
+	if w.desired == nil {
 		return 0
 	}
 	backend, name, _ := strings.Cut(key, "/")
-	if b := findBackend(w.want, backend); b != nil {
-		if i, ok := findServer(b, name); ok {
+	if b := config.FindBackend(w.desired, backend); b != nil {
+		if i, ok := config.FindServer(b, name); ok {
 			return b.Servers[i].Weight
 		}
 	}
@@ -169,14 +171,14 @@ func (w *owner) wantedWeight(key string) uint16 {
 
 // releaseChecked ends the hold of servers whose first check has ended. One that is
 // down needs no hold: HAProxy itself keeps sessions from it until it is up.
-func (w *owner) releaseChecked(sample Sample) {
+func (w *reconciler) releaseChecked(sample stats.Sample) {
 	now := w.o.Now()
 	for key, since := range w.servers.unchecked {
 		backend, name, _ := strings.Cut(key, "/")
 		h, ok := sample.Server(backend, name)
 		if ok && (h.Up || strings.HasPrefix(h.Status, "DOWN")) || now.Sub(since) >= w.o.HoldDeadline+w.checkInterval(backend) {
 			delete(w.servers.unchecked, key)
-			if w.wantedWeight(key) > 0 {
+			if w.desiredWeight(key) > 0 {
 				w.servers.compare(key)
 				w.file.markChanged()
 			}
@@ -185,34 +187,34 @@ func (w *owner) releaseChecked(sample Sample) {
 }
 
 // checkInterval is how long after a worker has begun the first check of a server may come.
-func (w *owner) checkInterval(backend string) time.Duration {
-	if w.want == nil {
+func (w *reconciler) checkInterval(backend string) time.Duration {
+	if w.desired == nil {
 		return 0
 	}
-	if b := findBackend(w.want, backend); b != nil {
+	if b := config.FindBackend(w.desired, backend); b != nil {
 		return cmp.Or(b.CheckInter, time.Duration(inventory.Backend{}.WithDefaults().CheckInterval))
 	}
 	return 0
 }
 
-// isMoving says whether a wanted server boots or drains.
+// isMoving reports whether a desired server boots or drains.
 func (s *servers) isMoving() bool { return len(s.moving) > 0 }
 
 // unusualServers are those of one backend that are not just serving.
 type unusualServers struct {
-	of         []Server
+	of         []config.Server
 	moving     []string // keys of those with weight 0
 	hasEjected bool
 }
 
-// findUnusual takes in what is wanted. It goes through the backends whose servers have changed.
-func (s *servers) findUnusual(want *Config) {
+// findUnusual takes in what is desired. It goes through the backends whose servers have changed.
+func (s *servers) findUnusual(want *config.Config) {
 	before := s.unusual
 	s.unusual, s.moving = make(map[string]unusualServers, len(want.Backends)), nil
 	for i := range want.Backends {
 		b := &want.Backends[i]
 		u := before[b.Name]
-		if !isSameSlice(u.of, b.Servers) {
+		if !config.IsSameSlice(u.of, b.Servers) {
 			u = unusualServers{of: b.Servers, hasEjected: hasEjected(b)}
 			for j := range b.Servers {
 				if b.Servers[j].Weight == 0 {
@@ -226,35 +228,35 @@ func (s *servers) findUnusual(want *Config) {
 
 // separateIDs takes the ServerID from servers of a backend that have that of one
 // before them, as records may say that were written by hand. Those get HAProxy's own
-// choice until the leader has given them one. before is what was wanted before, or nil:
+// choice until the leader has given them one. before is what was desired before, or nil:
 // its servers are known to have separate ones.
-func separateIDs(before, cfg *Config) {
+func separateIDs(before, cfg *config.Config) {
 	shared := cfg.Backends // others have it, too
 	for i := range shared {
 		servers := shared[i].Servers
-		if before != nil && i < len(before.Backends) && isSameSlice(before.Backends[i].Servers, servers) {
+		if before != nil && i < len(before.Backends) && config.IsSameSlice(before.Backends[i].Servers, servers) {
 			continue
 		}
 		highest := uint32(0)
 		for j := range servers {
-			highest = max(highest, min(servers[j].ServerID, MaxServerID))
+			highest = max(highest, min(servers[j].ServerID, config.MaxServerID))
 		}
 		seen := make([]uint64, highest/64+1) // a bit for each
 		for j := range servers {
 			id := servers[j].ServerID
-			if id == 0 || id > MaxServerID {
+			if id == 0 || id > config.MaxServerID {
 				continue // which is another matter
 			}
 			if bit := uint64(1) << (id % 64); seen[id/64]&bit == 0 {
 				seen[id/64] |= bit
 				continue
 			}
-			if isSameSlice(servers, shared[i].Servers) {
+			if config.IsSameSlice(servers, shared[i].Servers) {
 				servers = slices.Clone(servers)
 			}
 			servers[j].ServerID = 0
 		}
-		if !isSameSlice(servers, shared[i].Servers) {
+		if !config.IsSameSlice(servers, shared[i].Servers) {
 			cfg.Backends = slices.Clone(cfg.Backends)
 			cfg.Backends[i].Servers = servers
 		}

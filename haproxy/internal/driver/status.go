@@ -1,8 +1,12 @@
-package haproxy
+package driver
 
-import "time"
+import (
+	"time"
 
-// State says whether a HAProxy serves.
+	"github.com/doproxy/doproxy/haproxy/internal/tls"
+)
+
+// State reports whether a HAProxy serves.
 type State string
 
 // The states.
@@ -12,24 +16,24 @@ const (
 	// Running means that HAProxy runs and answers. Whether it has taken everything that was
 	// applied is another matter: Status.Error says what it has not.
 	Running State = "running"
-	// Failed means that HAProxy does not run, or does not answer; Status.Error says why.
+	// Failed means that HAProxy does not run, or does not respond; Status.Error says why.
 	Failed State = "failed"
 )
 
-// Status is how a HAProxy is, compared with what is wanted.
+// Status is how a HAProxy is, compared with what is desired.
 type Status struct {
 	State State
 	Since time.Time // of State
 	// Wanted is the revision last given to Apply, Applied the last one that took
 	// effect as a whole. ServersApplied is the last one as of which the servers are as
-	// wanted: it goes on while the rest is refused. (If another reloads HAProxy, it
+	// desired: it goes on while the rest is rejected. (If another reloads HAProxy, it
 	// takes up to StatsInterval until that is noticed; a Sample's Revision is never
 	// ahead of what the worker that takes connections has.) Held counts the servers
 	// that are kept at weight 0 until their first check has ended, though they should
 	// serve.
 	Wanted, Applied, ServersApplied int64
 	Held                            int
-	// Connected says whether HAProxy answers on its runtime socket.
+	// Connected reports whether HAProxy answers on its runtime socket.
 	Connected bool
 	Version   string
 	PID       int // of the worker
@@ -45,7 +49,7 @@ type Status struct {
 	// made) and Starts count since Run began.
 	Reloads, Repairs, Starts int
 	// Error is the last failure while it lasts, in HAProxy's own words where it has
-	// refused something. While State is Running, HAProxy serves with what it had.
+	// rejected something. While State is Running, HAProxy serves with what it had.
 	Error   string
 	ErrorAt time.Time
 	// IsCertificateStale says that Error is only about certificate files whose last good copies are served. HAProxy still loads changes.
@@ -57,5 +61,5 @@ type Status struct {
 	// TemplateWarning is the TemplateWarning of the running configuration.
 	TemplateWarning string
 	// Certificates is nil unless HAProxy has loaded a configuration with a Bind.Certificate.
-	Certificates *ServedFiles
+	Certificates *tls.ServedFiles
 }

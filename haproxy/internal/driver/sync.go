@@ -1,4 +1,4 @@
-package haproxy
+package driver
 
 import (
 	"cmp"
@@ -8,9 +8,13 @@ import (
 	"fmt"
 	"maps"
 	"sync"
+
+	"github.com/doproxy/doproxy/haproxy/internal/config"
+	"github.com/doproxy/doproxy/haproxy/internal/stats"
+	"github.com/doproxy/doproxy/haproxy/internal/tls"
 )
 
-// Sync keeps one HAProxy in a wanted state. All that touches HAProxy happens
+// Sync keeps one HAProxy in a desired state. All that touches HAProxy happens
 // in the goroutine of Run, so an apply and a reload never interleave.
 type Sync struct {
 	o       Options
@@ -23,15 +27,15 @@ type Sync struct {
 	mu      sync.Mutex // guards the rest; held for copies only
 	pending *wanted
 	status  Status
-	sample  Sample
+	sample  stats.Sample
 	own     map[string]int64 // requests of the agent's own, by backend
 	changed chan struct{}    // closed and replaced when status changes
-	// certificates are what SetCertificates was given, until the owner has them.
-	certificates *wantedCertificates
+	// certificates are what SetCertificates was given, until the reconciler has them.
+	certificates *tls.Desired
 }
 
 type wanted struct {
-	config   Config
+	config   config.Config
 	revision int64
 }
 
@@ -52,10 +56,10 @@ func New(o Options) (*Sync, error) {
 	}, nil
 }
 
-// Apply makes cfg what is wanted and returns at once; of several the last one
+// Apply makes cfg what is desired and returns immediately; of several the last one
 // counts. The caller must not change cfg or what it points to afterwards. The
 // revision appears in Status.Applied when it has taken effect.
-func (s *Sync) Apply(cfg Config, revision int64) {
+func (s *Sync) Apply(cfg config.Config, revision int64) {
 	cfg.File = cmp.Or(cfg.File, s.o.ConfigFile)
 	s.mu.Lock()
 	s.pending = &wanted{cfg, revision}
@@ -121,7 +125,7 @@ func (s *Sync) Wait(ctx context.Context, isMet func(Status) bool) (Status, error
 }
 
 // Sample returns the last sample; its time is zero before there is one.
-func (s *Sync) Sample() Sample {
+func (s *Sync) Sample() stats.Sample {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.sample
@@ -145,14 +149,14 @@ func (s *Sync) Reload(ctx context.Context) error {
 type auditRequest chan auditResult
 
 type auditResult struct {
-	drift []Drift
+	drift []config.Drift
 	err   error
 }
 
 // Audit compares what HAProxy has with what Sync left it with, now, and returns what
 // differs. That is repaired at once, as in every audit. The error says that HAProxy
-// does not answer.
-func (s *Sync) Audit(ctx context.Context) ([]Drift, error) {
+// does not respond.
+func (s *Sync) Audit(ctx context.Context) ([]config.Drift, error) {
 	result, err := request(ctx, s, s.audits)
 	if err = errors.Join(err, result.err); err != nil {
 		return nil, fmt.Errorf("haproxy: audit: %w", err)
@@ -160,7 +164,7 @@ func (s *Sync) Audit(ctx context.Context) ([]Drift, error) {
 	return result.drift, nil
 }
 
-// request gives the owner a channel for one answer, and waits for that.
+// request gives the reconciler a channel for one answer, and waits for that.
 func request[T any, C ~chan T](ctx context.Context, s *Sync, requests chan C) (answer T, err error) {
 	r := make(C, 1)
 	select {
@@ -183,7 +187,7 @@ func request[T any, C ~chan T](ctx context.Context, s *Sync, requests chan C) (a
 // errStopped is what callers get who ask when Run has ended.
 var errStopped = errors.New("the agent is stopping")
 
-func (s *Sync) setSample(sample Sample) {
+func (s *Sync) setSample(sample stats.Sample) {
 	s.mu.Lock()
 	s.sample = sample
 	s.mu.Unlock()
@@ -212,9 +216,9 @@ func (s *Sync) updateStatus(f func(*Status)) {
 //
 // When all have been tried, and whenever that changes, report gets what is wrong, by name. It must not block. The caller must not change
 // the certificates afterwards.
-func (s *Sync) SetCertificates(certificates []*Certificate, report func(problems map[string]CertificateProblem)) {
+func (s *Sync) SetCertificates(certificates []*tls.Certificate, report func(problems map[string]tls.CertificateProblem)) {
 	s.mu.Lock()
-	s.certificates = &wantedCertificates{all: certificates, report: report}
+	s.certificates = &tls.Desired{All: certificates, Report: report}
 	s.mu.Unlock()
 	select {
 	case s.wake <- struct{}{}:
@@ -224,4 +228,4 @@ func (s *Sync) SetCertificates(certificates []*Certificate, report func(problems
 
 // SavedCertificates returns the certificates that SetCertificates has put on disk, in this process or an earlier one. It skips files that
 // cannot be read or used.
-func (s *Sync) SavedCertificates() []*Certificate { return savedCertificates(s.o.ConfigFile) }
+func (s *Sync) SavedCertificates() []*tls.Certificate { return tls.Saved(s.o.ConfigFile) }

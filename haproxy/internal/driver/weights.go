@@ -1,10 +1,11 @@
-package haproxy
+package driver
 
 import (
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/haproxy/internal/config"
 	"github.com/doproxy/doproxy/haproxy/runtime"
 )
 
@@ -42,7 +43,7 @@ func (r ramp) shareAt(now time.Time) (share int, next time.Time) {
 
 // beginRamp returns the ramp of a server that is to have a weight now. isNew says that it had none until now; otherwise
 // nobody knows, because the agent has just started, and the time on record decides.
-func beginRamp(s *Server, isNew bool, now time.Time) (r ramp, hasRamp bool) {
+func beginRamp(s *config.Server, isNew bool, now time.Time) (r ramp, hasRamp bool) {
 	served := now.Sub(s.Served)
 	switch {
 	case s.Ramp <= 0 || s.Weight == 0:
@@ -57,14 +58,14 @@ func beginRamp(s *Server, isNew bool, now time.Time) (r ramp, hasRamp bool) {
 	return ramp{}, false
 }
 
-// beginRamps begins those of servers that get a weight with want; before is what was wanted until now, or nil. The others
+// beginRamps begins those of servers that get a weight with want; before is what was desired until now, or nil. The others
 // go on.
-func (s *servers) beginRamps(before, want *Config, now time.Time) {
+func (s *servers) beginRamps(before, want *config.Config, now time.Time) {
 	for i := range want.Backends {
 		b := &want.Backends[i]
-		var old *Backend
+		var old *config.Backend
 		if before != nil {
-			if old = findBackend(before, b.Name); old != nil && isSameSlice(old.Servers, b.Servers) {
+			if old = config.FindBackend(before, b.Name); old != nil && config.IsSameSlice(old.Servers, b.Servers) {
 				continue
 			}
 		}
@@ -74,7 +75,7 @@ func (s *servers) beginRamps(before, want *Config, now time.Time) {
 				continue
 			}
 			if old != nil {
-				if k, isKnown := findServer(old, server.Name); isKnown && old.Servers[k].Weight > 0 {
+				if k, isKnown := config.FindServer(old, server.Name); isKnown && old.Servers[k].Weight > 0 {
 					continue
 				}
 			}
@@ -90,13 +91,13 @@ func (s *servers) beginRamps(before, want *Config, now time.Time) {
 
 // advanceRamps brings the ramps up to date, and returns when that is due again; zero: never. It ends those of servers
 // to which HAProxy cannot give a share of their weight at run time.
-func (w *owner) advanceRamps() (next time.Time) {
+func (w *reconciler) advanceRamps() (next time.Time) {
 	now := w.o.Now()
 	for key, r := range w.servers.ramps {
 		var at time.Time
 		r.share, at = r.shareAt(now)
 		w.servers.compare(key)
-		if r.share == 100 || w.wantedWeight(key) == 0 || !w.canRamp(key) {
+		if r.share == 100 || w.desiredWeight(key) == 0 || !w.canRamp(key) {
 			delete(w.servers.ramps, key)
 			w.file.markChanged()
 			continue
@@ -109,16 +110,16 @@ func (w *owner) advanceRamps() (next time.Time) {
 	return next
 }
 
-// canRamp says whether a server's weight can be changed in steps. Where its balance takes no weights at run time each
+// canRamp reports whether a server's weight can be changed in steps. Where its balance takes no weights at run time each
 // would take a reload, and an agent of the server's own gives shares of the weight that it began with.
-func (w *owner) canRamp(key string) bool {
+func (w *reconciler) canRamp(key string) bool {
 	backend, _, _ := strings.Cut(key, "/")
 	server := w.servers.find(key)
-	return !w.loaded.layout.isStatic(backend) && (server == nil || server.Agent == runtime.NoAgent)
+	return !w.loaded.layout.IsStatic(backend) && (server == nil || server.Agent == runtime.NoAgent)
 }
 
 // currentWeight is the weight that a server is to have now.
-func (s *servers) currentWeight(backend string, server *Server) uint16 {
+func (s *servers) currentWeight(backend string, server *config.Server) uint16 {
 	if server.Weight == 0 || s.isHeld(backend, server.Name) || server.IsEjected && !s.panicking[backend] {
 		return 0
 	}
@@ -131,14 +132,14 @@ func (s *servers) currentWeight(backend string, server *Server) uint16 {
 }
 
 // withCurrentWeights returns cfg with the weights that servers have now: what belongs into the file.
-func (s *servers) withCurrentWeights(cfg *Config) *Config {
+func (s *servers) withCurrentWeights(cfg *config.Config) *config.Config {
 	out := cfg
 	for i := range cfg.Backends {
 		b := &cfg.Backends[i]
 		if len(s.unchecked)+len(s.ramps) == 0 && !hasEjected(b) {
 			continue
 		}
-		var changed []Server
+		var changed []config.Server
 		for j := range b.Servers {
 			weight := s.currentWeight(b.Name, &b.Servers[j])
 			if weight == b.Servers[j].Weight {
@@ -165,7 +166,7 @@ func (s *servers) withCurrentWeights(cfg *Config) *Config {
 	return out
 }
 
-func hasEjected(b *Backend) bool {
+func hasEjected(b *config.Backend) bool {
 	for i := range b.Servers {
 		if b.Servers[i].IsEjected {
 			return true
@@ -174,9 +175,9 @@ func hasEjected(b *Backend) bool {
 	return false
 }
 
-// isPanicking says whether the ejected servers of a backend have to serve: fewer than half of the others are up, or none is
+// isPanicking reports whether the ejected servers of a backend have to serve: fewer than half of the others are up, or none is
 // there. Envoy's panic threshold is the same half.
-func isPanicking(b *Backend, isUp func(server string) bool) bool {
+func isPanicking(b *config.Backend, isUp func(server string) bool) bool {
 	others, up := 0, 0
 	for i := range b.Servers {
 		if s := &b.Servers[i]; s.Weight > 0 && !s.IsEjected {
@@ -190,13 +191,13 @@ func isPanicking(b *Backend, isUp func(server string) bool) bool {
 }
 
 // updatePanic finds out which backends need their ejected servers. Before HAProxy has said anything, none does.
-func (w *owner) updatePanic() {
+func (w *reconciler) updatePanic() {
 	sample := w.sampling.last
-	if w.want == nil || sample.Complete.IsZero() {
+	if w.desired == nil || sample.Complete.IsZero() {
 		return
 	}
-	for i := range w.want.Backends {
-		b := &w.want.Backends[i]
+	for i := range w.desired.Backends {
+		b := &w.desired.Backends[i]
 		panics := w.servers.unusual[b.Name].hasEjected && isPanicking(b, func(server string) bool {
 			h, isKnown := sample.Server(b.Name, server)
 			return isKnown && h.Up && !w.servers.isHeld(b.Name, server)

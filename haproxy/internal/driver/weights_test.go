@@ -1,9 +1,11 @@
-package haproxy
+package driver
 
 import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/doproxy/doproxy/haproxy/internal/config"
 )
 
 // TestRampSteps: a weight grows in ten equal steps, from 10 percent at once to all of it at the end, and each step is due when it
@@ -52,13 +54,13 @@ func TestBeginRamp(t *testing.T) {
 		"it has just started with a clock behind":     {-time.Second, false, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r, hasRamp := beginRamp(&Server{Weight: 100, Ramp: 10 * time.Second, Served: now.Add(-test.served)}, test.isNew, now)
+			r, hasRamp := beginRamp(&config.Server{Weight: 100, Ramp: 10 * time.Second, Served: now.Add(-test.served)}, test.isNew, now)
 			if hasRamp != (test.want > 0) || r.share != test.want {
 				t.Errorf("got %+v, %v", r, hasRamp)
 			}
 		})
 	}
-	for _, s := range []Server{{Weight: 100, Served: now}, {Ramp: time.Second, Served: now}} {
+	for _, s := range []config.Server{{Weight: 100, Served: now}, {Ramp: time.Second, Served: now}} {
 		if _, hasRamp := beginRamp(&s, true, now); hasRamp {
 			t.Errorf("%+v has a ramp", s)
 		}
@@ -76,10 +78,10 @@ func TestPanic(t *testing.T) {
 		"none is up":        {4, 0, true},
 		"there are no more": {0, 0, true},
 	} {
-		b := Backend{Servers: []Server{{Name: "ejected", Weight: 100, IsEjected: true}, {Name: "boots"}}}
+		b := config.Backend{Servers: []config.Server{{Name: "ejected", Weight: 100, IsEjected: true}, {Name: "boots"}}}
 		up := map[string]bool{"ejected": true, "boots": true}
 		for i := range test.others {
-			s := Server{Name: string(rune('a' + i)), Weight: 100}
+			s := config.Server{Name: string(rune('a' + i)), Weight: 100}
 			up[s.Name] = i < test.up
 			b.Servers = append(b.Servers, s)
 		}

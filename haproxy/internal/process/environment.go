@@ -1,4 +1,4 @@
-package haproxy
+package process
 
 import (
 	"os"

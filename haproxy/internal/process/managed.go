@@ -1,4 +1,4 @@
-package haproxy
+package process
 
 import (
 	"context"
@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/doproxy/doproxy/haproxy/internal/config"
 	"github.com/doproxy/doproxy/haproxy/runtime"
 )
 
@@ -30,11 +31,11 @@ type ManagedOptions struct {
 
 // Validate says what is missing.
 func (o ManagedOptions) Validate() error {
-	var v validation
-	v.checkFile("config_file", o.ConfigFile)
-	v.checkSocket("master_socket", o.MasterSocket)
-	v.checkFile("pid_file", o.PIDFile)
-	v.checkFile("log_file", o.LogFile)
+	var v config.Validation
+	v.CheckFile("config_file", o.ConfigFile)
+	v.CheckSocket("master_socket", o.MasterSocket)
+	v.CheckFile("pid_file", o.PIDFile)
+	v.CheckFile("log_file", o.LogFile)
 	return errors.Join(v...)
 }
 
@@ -251,13 +252,13 @@ func awaitEnd(ctx context.Context, pid int) {
 	}
 }
 
-// hasEnded says whether the process of a pidfd has.
+// hasEnded reports whether the process of a pidfd has.
 func hasEnded(pidfd uintptr) bool {
 	n, _ := unix.Poll([]unix.PollFd{{Fd: int32(pidfd), Events: unix.POLLIN}}, 0)
 	return n > 0
 }
 
-// reapIfEnded says whether the process has ended. One that is our child is reaped then.
+// reapIfEnded reports whether the process has ended. One that is our child is reaped then.
 func reapIfEnded(pid int, isChild bool) bool {
 	if isChild {
 		var status syscall.WaitStatus

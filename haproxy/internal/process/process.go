@@ -1,4 +1,4 @@
-package haproxy
+package process
 
 import (
 	"bytes"
@@ -20,16 +20,16 @@ import (
 // Process is the HAProxy that a Sync owns: its life and its reloads. What goes
 // on in it is the Runtime's.
 type Process interface {
-	// Liveness says whether HAProxy runs, whoever started it.
+	// Liveness reports whether HAProxy runs, whoever started it.
 	Liveness(ctx context.Context) Liveness
-	// IsSupervised says whether starting HAProxy is another's business.
+	// IsSupervised reports whether starting HAProxy is another's business.
 	IsSupervised() bool
 	// Start makes sure that HAProxy runs: it finds one that does, or starts
 	// one with the configuration file. It returns when the master answers.
 	// ErrNotRunning means that none runs and that it is supervised.
 	Start(ctx context.Context) error
 	// Reload makes HAProxy read its file again and returns when the new worker
-	// runs. runtime.ErrReloadFailed means that the file was refused and the old worker
+	// runs. runtime.ErrReloadFailed means that the file was rejected and the old worker
 	// serves on, runtime.ErrEnded that HAProxy ended over it.
 	Reload(ctx context.Context) error
 	// Processes asks the master for its processes.
@@ -51,7 +51,7 @@ type Liveness uint8
 
 // The values of Liveness.
 const (
-	// LivenessUnknown means that HAProxy may run: its master does not answer, as while it reloads, and nothing says that it
+	// LivenessUnknown means that HAProxy may run: its master does not respond, as while it reloads, and nothing says that it
 	// has gone. What is on disk must not be changed then, and nobody knows what HAProxy has loaded.
 	LivenessUnknown Liveness = iota
 	Runs
@@ -73,7 +73,7 @@ func NewExternal(masterSocket, adminSocket string) *External {
 	return &External{runtime.NewMaster(masterSocket), adminSocket}
 }
 
-// Liveness implements Process. HAProxy has gone when nobody listens on either socket: a master refuses connections while
+// Liveness implements Process. HAProxy has gone when nobody listens on either socket: a master rejects connections while
 // it reloads, and its worker goes on answering then.
 func (e *External) Liveness(ctx context.Context) Liveness {
 	_, err := e.master.Processes(ctx)
@@ -89,7 +89,7 @@ func (e *External) Liveness(ctx context.Context) Liveness {
 // IsSupervised implements Process.
 func (e *External) IsSupervised() bool { return true }
 
-// isAbandoned says whether an error means that no process listens on a socket.
+// isAbandoned reports whether an error means that no process listens on a socket.
 func isAbandoned(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED)
 }
@@ -106,11 +106,11 @@ func (e *External) Start(ctx context.Context) error {
 	case isAbandoned(err):
 		return fmt.Errorf("%w: its supervisor has to start it: %w", ErrNotRunning, err)
 	}
-	return fmt.Errorf("%w: %w", errSilent, err)
+	return fmt.Errorf("%w: %w", ErrUnresponsive, err)
 }
 
-// errSilent means that HAProxy may run, and its master does not answer.
-var errSilent = errors.New("haproxy's master is not responding yet")
+// ErrUnresponsive means that HAProxy may run, and its master does not respond.
+var ErrUnresponsive = errors.New("haproxy's master is not responding yet")
 
 // Reload implements Process.
 func (e *External) Reload(ctx context.Context) error {
@@ -121,7 +121,7 @@ func (e *External) Reload(ctx context.Context) error {
 	return err
 }
 
-// withAlerts adds HAProxy's reason to a refused reload, if it has given one.
+// withAlerts adds HAProxy's reason to a rejected reload, if it has given one.
 func withAlerts(err error) error {
 	if refused, isRefused := errors.AsType[*runtime.RefusedError](err); isRefused {
 		return fmt.Errorf("%w: %s", err, alerts([]byte(refused.Log)))
@@ -150,7 +150,7 @@ func (e *External) Exited() <-chan struct{} { return nil }
 // Close implements Process.
 func (e *External) Close() {}
 
-// FileError is HAProxy's refusal of a configuration file.
+// FileError is HAProxy's rejection of a configuration file.
 type FileError struct {
 	File   string
 	Output string

@@ -1,4 +1,4 @@
-package haproxy
+package process
 
 import (
 	"os"
@@ -11,9 +11,9 @@ var unitFiles = []string{
 	"/etc/systemd/system/haproxy.service", "/usr/lib/systemd/system/haproxy.service", "/lib/systemd/system/haproxy.service",
 }
 
-// loadedBeside returns what HAProxy's unit has it load after the configuration file, such as the folder /etc/haproxy/conf.d
+// UnitConfigFiles returns what HAProxy's unit has it load after the configuration file, such as the folder /etc/haproxy/conf.d
 // of Debian's unit for 3.4.
-func loadedBeside() []string {
+func UnitConfigFiles() []string {
 	for _, name := range unitFiles {
 		if unit, err := os.ReadFile(name); err == nil {
 			return filesBeside(string(unit))

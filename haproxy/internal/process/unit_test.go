@@ -1,4 +1,4 @@
-package haproxy
+package process
 
 import (
 	"os"
@@ -21,7 +21,7 @@ func TestFilesBeside(t *testing.T) {
 	}
 }
 
-// TestCheckSeesOtherFiles: a file is refused that HAProxy cannot load together with what its unit names too.
+// TestCheckSeesOtherFiles: a file is rejected that HAProxy cannot load together with what its unit names too.
 func TestCheckSeesOtherFiles(t *testing.T) {
 	binary := FindBinary()
 	if !filepath.IsAbs(binary) {

@@ -1,4 +1,4 @@
-package haproxy
+package stats
 
 import (
 	"maps"
@@ -26,7 +26,7 @@ type PoolCounts struct {
 	OtherInFlight int
 }
 
-// Counters adds up what the workers of one HAProxy have counted. All figures of pools, generations and servers are made from
+// Counters adds up what the workers of one HAProxy have counted. All statistics of pools, generations and servers are made from
 // that. Its zero value is ready.
 type Counters struct {
 	updates int
@@ -34,7 +34,7 @@ type Counters struct {
 	// pools and servers have the totals of all workers that there were, by the keys of WorkerCounts.
 	pools, servers map[string]total
 
-	figures     map[string]*poolFigures      // see Pools
+	histories   map[string]*poolHistory      // see Pools
 	generations map[string]*generationTotals // see countGenerations
 	history     []pastTotals                 // see Servers
 }
@@ -50,7 +50,7 @@ type total struct {
 	requests int64 // in that update
 }
 
-// Update takes in what each worker says now, by its pid. One that does not answer is in there with nil: what it said last
+// Update takes in what each worker says now, by its pid. One that does not respond is in there with nil: what it said last
 // stands. One that is missing has ended: what it has counted stays. What a worker had counted before it was first listed
 // counts, too, if it answered then.
 func (c *Counters) Update(workers map[int]*WorkerCounts) {

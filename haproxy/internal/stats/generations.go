@@ -1,8 +1,9 @@
-package haproxy
+package stats
 
 import (
 	"maps"
 
+	"github.com/doproxy/doproxy/haproxy/internal/config"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -21,12 +22,14 @@ type generationServer struct {
 // AddGenerations gives the samples of pools that have a canary what was counted for each generation of their droplets, as of
 // the last Update. Servers that never were among those of the configuration, such as the operator's own, do not count.
 // times are the response times since the call before, by pool and server. Totals never go back.
-func (c *Counters) AddGenerations(pools map[string]inventory.PoolSample, cfg *Config, times map[string]map[string]inventory.ResponseTimes) {
+func (c *Counters) AddGenerations(
+	pools map[string]inventory.PoolSample, cfg *config.Config, times map[string]map[string]inventory.ResponseTimes,
+) {
 	before := c.generations
 	c.generations = make(map[string]*generationTotals, len(cfg.Canaries))
 	for _, name := range cfg.Canaries {
 		sample, isCounted := pools[name]
-		backend := findBackend(cfg, name)
+		backend := config.FindBackend(cfg, name)
 		if !isCounted || backend == nil {
 			continue
 		}
@@ -41,7 +44,7 @@ func (c *Counters) AddGenerations(pools map[string]inventory.PoolSample, cfg *Co
 	}
 }
 
-func (g *generationTotals) update(backend *Backend, totals map[string]total, times map[string]inventory.ResponseTimes) {
+func (g *generationTotals) update(backend *config.Backend, totals map[string]total, times map[string]inventory.ResponseTimes) {
 	for i := range backend.Servers {
 		s := &backend.Servers[i]
 		g.servers[s.Name] = generationServer{s.Generation, g.servers[s.Name].counted}
@@ -65,7 +68,7 @@ func (g *generationTotals) update(backend *Backend, totals map[string]total, tim
 			sum.ResponseTimes = merged
 		}
 		g.sums[s.generation], g.servers[name] = sum, generationServer{s.generation, now}
-		if _, isWanted := findServer(backend, name); !isLeft && !isWanted {
+		if _, isWanted := config.FindServer(backend, name); !isLeft && !isWanted {
 			delete(g.servers, name)
 		}
 	}

@@ -1,4 +1,4 @@
-package haproxy
+package stats
 
 import (
 	"time"
@@ -6,8 +6,8 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// poolFigures is what is kept of one pool between two samples.
-type poolFigures struct {
+// poolHistory is what is kept of one pool between two samples.
+type poolHistory struct {
 	epoch      string
 	history    []requestTotal // of the last minute, the oldest first
 	others     int64          // requests to other backends of the same frontends
@@ -22,15 +22,15 @@ type requestTotal struct {
 // Pools returns a sample of each of the pools, as of the last Update. own has how many requests to each are the agent's,
 // which are no load. A pool that the call before did not name begins a new epoch.
 func (c *Counters) Pools(now time.Time, pools []string, own map[string]int64) map[string]inventory.PoolSample {
-	before := c.figures
-	c.figures = make(map[string]*poolFigures, len(pools))
+	before := c.histories
+	c.histories = make(map[string]*poolHistory, len(pools))
 	samples := make(map[string]inventory.PoolSample, len(pools))
 	for _, name := range pools {
 		total, p := c.pools[name], before[name]
 		if p == nil {
-			p = &poolFigures{epoch: now.UTC().Format(time.RFC3339Nano)}
+			p = &poolHistory{epoch: now.UTC().Format(time.RFC3339Nano)}
 		}
-		c.figures[name] = p
+		c.histories[name] = p
 		var sum PoolCounts
 		for _, worker := range c.workers {
 			if worker != nil {
@@ -61,7 +61,7 @@ func (c *Counters) Pools(now time.Time, pools []string, own map[string]int64) ma
 }
 
 // remember adds a total, and drops those that no rate needs any more.
-func (p *poolFigures) remember(total requestTotal) {
+func (p *poolHistory) remember(total requestTotal) {
 	p.history = append(p.history, total)
 	for len(p.history) > 2 && total.at.Sub(p.history[1].at) >= time.Minute {
 		p.history = p.history[1:]
@@ -69,7 +69,7 @@ func (p *poolFigures) remember(total requestTotal) {
 }
 
 // rate returns the requests a second over a time, or since the first total if that is less.
-func (p *poolFigures) rate(over time.Duration) float64 {
+func (p *poolHistory) rate(over time.Duration) float64 {
 	last := p.history[len(p.history)-1]
 	first := p.history[0]
 	for _, total := range p.history[1:] {

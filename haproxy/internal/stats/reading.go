@@ -1,86 +1,89 @@
-package haproxy
+package stats
 
 import (
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/haproxy/internal/config"
 	"github.com/doproxy/doproxy/haproxy/runtime"
 )
 
-// reading is what one worker says of its frontends, its backends and of servers: the one source of health, sessions and counters.
-type reading struct {
-	at            time.Time
-	proxies       []runtime.Row
-	servers       []runtime.Row
-	hasAllServers bool
+// Reading is what one worker says of its frontends, its backends and of servers: the one source of health, sessions and counters.
+type Reading struct {
+	At            time.Time
+	Proxies       []runtime.Row
+	Servers       []runtime.Row
+	HasAllServers bool
 }
 
-func (r *reading) add(row *runtime.Row) {
+// Add copies a row into the reading.
+func (r *Reading) Add(row *runtime.Row) {
 	if row.Kind == runtime.ServerRow {
-		r.servers = append(r.servers, *row)
+		r.Servers = append(r.Servers, *row)
 	} else {
-		r.proxies = append(r.proxies, *row)
+		r.Proxies = append(r.Proxies, *row)
 	}
 }
 
-// clients returns the connections of frontends that can lead to a pool.
-func (r *reading) clients(layout *layout) (clients int) {
-	for i := range r.proxies {
-		if p := &r.proxies[i]; p.Kind == runtime.FrontendRow && layout.servesClients(p.Proxy) {
+// Clients returns the connections of frontends that can lead to a pool.
+func (r *Reading) Clients(layout *config.Layout) (clients int) {
+	for i := range r.Proxies {
+		if p := &r.Proxies[i]; p.Kind == runtime.FrontendRow && layout.ServesClients(p.Proxy) {
 			clients += p.Sessions
 		}
 	}
 	return clients
 }
 
-// isIdle says whether the worker serves nobody, so that what it has counted is final if it is a replaced one.
-func (r *reading) isIdle() bool {
-	return !slices.ContainsFunc(r.proxies, func(p runtime.Row) bool { return p.Sessions > 0 })
+// IsIdle reports whether the worker serves nobody, so that what it has counted is final if it is a replaced one.
+func (r *Reading) IsIdle() bool {
+	return !slices.ContainsFunc(r.Proxies, func(p runtime.Row) bool { return p.Sessions > 0 })
 }
 
-func healthOf(row *runtime.Row) ServerHealth {
+// HealthOf returns the health in a server's row.
+func HealthOf(row *runtime.Row) ServerHealth {
 	return ServerHealth{
 		Checked: row.IsChecked(), Up: row.IsUp(), Weight: row.Weight,
 		Sessions: row.Sessions, Queue: row.Queue, Status: row.Status, Check: row.Check, CheckTime: row.CheckTime,
 	}
 }
 
-// isUsable says whether HAProxy counts the server in Row.Usable of its backend.
-func isUsable(h *ServerHealth) bool {
+// IsUsable reports whether HAProxy counts the server in Row.Usable of its backend.
+func IsUsable(h *ServerHealth) bool {
 	return h.Weight > 0 && (strings.HasPrefix(h.Status, "UP") || h.Status == "no check")
 }
 
-// counts returns what the worker has counted.
-func (r *reading) counts(layout *layout) *WorkerCounts {
-	c := &WorkerCounts{Pools: make(map[string]PoolCounts, len(r.proxies)), HasAllServers: r.hasAllServers}
-	if len(r.servers) > 0 || r.hasAllServers {
-		c.Servers = make(map[string]runtime.Totals, len(r.servers))
+// Counts returns what the worker has counted.
+func (r *Reading) Counts(layout *config.Layout) *WorkerCounts {
+	c := &WorkerCounts{Pools: make(map[string]PoolCounts, len(r.Proxies)), HasAllServers: r.HasAllServers}
+	if len(r.Servers) > 0 || r.HasAllServers {
+		c.Servers = make(map[string]runtime.Totals, len(r.Servers))
 	}
-	for i := range r.proxies {
-		if p := &r.proxies[i]; p.Kind == runtime.BackendRow {
+	for i := range r.Proxies {
+		if p := &r.Proxies[i]; p.Kind == runtime.BackendRow {
 			c.Pools[p.Proxy] = PoolCounts{Totals: p.Totals, InFlight: max(0, p.Sessions-p.Queue), Queued: p.Queue}
 		}
 	}
-	for i := range r.proxies {
-		if p := &r.proxies[i]; p.Kind == runtime.FrontendRow {
+	for i := range r.Proxies {
+		if p := &r.Proxies[i]; p.Kind == runtime.FrontendRow {
 			c.addClients(p, layout)
 		}
 	}
-	for i := range r.servers {
-		c.Servers[r.servers[i].Key] = r.servers[i].Totals
+	for i := range r.Servers {
+		c.Servers[r.Servers[i].Key] = r.Servers[i].Totals
 	}
 	return c
 }
 
 // addClients counts the clients of a frontend for each backend that it leads to. Nobody can say whose they are before they send a
 // request, so each backend gets what the others had, too.
-func (c *WorkerCounts) addClients(frontend *runtime.Row, layout *layout) {
+func (c *WorkerCounts) addClients(frontend *runtime.Row, layout *config.Layout) {
 	var reached []string
 	var requests int64
 	inFlight := 0
 	for name, pool := range c.Pools {
-		if layout.leadsTo(frontend.Proxy, name) {
+		if layout.RoutesTo(frontend.Proxy, name) {
 			reached = append(reached, name)
 			requests += pool.Requests
 			inFlight += pool.InFlight + pool.Queued

@@ -1,4 +1,4 @@
-package haproxy
+package stats
 
 import (
 	"strings"
@@ -7,10 +7,10 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// serverTimes are response times by backend and server.
-type serverTimes map[string]map[string]inventory.ResponseTimes
+// ServerTimes are response times by backend and server.
+type ServerTimes map[string]map[string]inventory.ResponseTimes
 
-func (t serverTimes) add(r runtime.Response) {
+func (t ServerTimes) add(r runtime.Response) {
 	servers := t[r.Backend]
 	if servers == nil {
 		servers = map[string]inventory.ResponseTimes{}
@@ -24,21 +24,21 @@ func (t serverTimes) add(r runtime.Response) {
 	times.Add(r.Time)
 }
 
-// responseLogs collects what is new in the response logs of HAProxy's workers. Such a log holds the last lines only: if
+// ResponseLogs collects what is new in the response logs of HAProxy's workers. Such a log holds the last lines only: if
 // more have come since it was read, the others are left out. Its zero value is ready.
-type responseLogs struct {
+type ResponseLogs struct {
 	last  map[int]string // the last line that each worker's log had, by pid; it begins with a time in microseconds
-	times serverTimes    // that nobody has taken yet
+	times ServerTimes    // that nobody has taken yet
 }
 
-// read takes in the lines of a worker's log that it did not have before.
-func (l *responseLogs) read(pid int, log string) {
+// Read takes in the lines of a worker's log that it did not have before.
+func (l *ResponseLogs) Read(pid int, log string) {
 	log = strings.Trim(log, "\n")
 	if log == "" {
 		return
 	}
 	if l.last == nil {
-		l.last, l.times = map[int]string{}, serverTimes{}
+		l.last, l.times = map[int]string{}, ServerTimes{}
 	}
 	before, isKnown := l.last[pid]
 	l.last[pid] = strings.Clone(log[strings.LastIndexByte(log, '\n')+1:])
@@ -54,14 +54,14 @@ func (l *responseLogs) read(pid int, log string) {
 	}
 }
 
-// take returns what was collected since the last call, and forgets workers that have ended.
-func (l *responseLogs) take(isLeft func(pid int) bool) serverTimes {
+// Take returns what was collected since the last call, and forgets workers that have ended.
+func (l *ResponseLogs) Take(isLeft func(pid int) bool) ServerTimes {
 	for pid := range l.last {
 		if !isLeft(pid) {
 			delete(l.last, pid)
 		}
 	}
 	times := l.times
-	l.times = serverTimes{}
+	l.times = ServerTimes{}
 	return times
 }

@@ -1,4 +1,4 @@
-package haproxy
+package stats
 
 import (
 	"fmt"
@@ -12,7 +12,7 @@ import (
 // were there when it was read.
 func TestResponseLogsCountOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var logs responseLogs
+		var logs ResponseLogs
 		var lines []string
 		written, unread, want := 0, 0, int64(0)
 		for range rapid.IntRange(1, 10).Draw(t, "reads") {
@@ -25,9 +25,9 @@ func TestResponseLogsCountOnce(t *testing.T) {
 			lines = lines[min(len(lines), rapid.IntRange(0, 4).Draw(t, "evicted")):]
 			seen := min(unread, len(lines))
 			want, unread = want+int64(seen), 0
-			logs.read(7, "\n"+strings.Join(lines, "\n")+"\n\n")
+			logs.Read(7, "\n"+strings.Join(lines, "\n")+"\n\n")
 		}
-		if got := logs.take(func(int) bool { return true })["web"]["www-1"].Count(); got != want {
+		if got := logs.Take(func(int) bool { return true })["web"]["www-1"].Count(); got != want {
 			t.Fatalf("%d lines counted, want %d", got, want)
 		}
 	})
@@ -35,15 +35,15 @@ func TestResponseLogsCountOnce(t *testing.T) {
 
 func TestResponseLogsOfWorkers(t *testing.T) {
 	const line = "<6>2026-12-23T12:58:27.000001+00:00 web/www-1 0/0/0/2/2 200\n"
-	var logs responseLogs
-	logs.read(1, line)
-	logs.read(2, line)
-	logs.read(2, "No such event sink\n")
-	if n := logs.take(func(pid int) bool { return pid == 1 })["web"]["www-1"].Count(); n != 2 {
+	var logs ResponseLogs
+	logs.Read(1, line)
+	logs.Read(2, line)
+	logs.Read(2, "No such event sink\n")
+	if n := logs.Take(func(pid int) bool { return pid == 1 })["web"]["www-1"].Count(); n != 2 {
 		t.Errorf("%d lines of two workers", n)
 	}
-	logs.read(1, line)
-	if len(logs.last) != 1 || len(logs.take(func(int) bool { return true })) != 0 {
+	logs.Read(1, line)
+	if len(logs.last) != 1 || len(logs.Take(func(int) bool { return true })) != 0 {
 		t.Errorf("%+v after the second worker ended", logs)
 	}
 }

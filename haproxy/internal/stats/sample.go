@@ -1,4 +1,4 @@
-package haproxy
+package stats
 
 import (
 	"time"
@@ -20,7 +20,7 @@ type Sample struct {
 	// Sessions are the clients' connections now, in all workers; those of frontends
 	// that cannot lead to a pool do not count.
 	Sessions int
-	// Pools has the figures of the pools in Config.Counted, in all workers, as they were at
+	// Pools has the statistics of the pools in Config.Counted, in all workers, as they were at
 	// Counted. HAProxy is asked for them every StatsInterval while there are such pools.
 	Counted time.Time
 	Pools   map[string]inventory.PoolSample
@@ -44,9 +44,9 @@ func (s Sample) Server(backend, name string) (h ServerHealth, isKnown bool) {
 
 // ServerHealth is what HAProxy sees of one server.
 type ServerHealth struct {
-	// Checked says whether at least one health check of this server has ended.
+	// Checked reports whether at least one health check of this server has ended.
 	Checked bool
-	// Up says whether the last check passed and HAProxy takes the server for up.
+	// Up reports whether the last check passed and HAProxy takes the server for up.
 	Up     bool
 	Weight int
 	// Sessions are running now, Queue wait for this server; in all workers.

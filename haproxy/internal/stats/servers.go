@@ -1,4 +1,4 @@
-package haproxy
+package stats
 
 import (
 	"maps"
@@ -28,7 +28,7 @@ type pastTotals struct {
 	servers map[string]total
 }
 
-// Servers returns the figures of the servers that got requests since the last call that was at least the window ago, by
+// Servers returns the statistics of the servers that got requests since the last call that was at least the window ago, by
 // pool/server; nil before there is such a call. The last Update had all servers.
 func (c *Counters) Servers(now time.Time, window time.Duration) map[string]ServerFigures {
 	if n := len(c.history); n > 0 && now.Sub(c.history[n-1].at) > window {

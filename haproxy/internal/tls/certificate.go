@@ -1,4 +1,4 @@
-package haproxy
+package tls
 
 import (
 	"crypto/sha1" //nolint:gosec // it is how HAProxy names certificates, and protects nothing
@@ -10,13 +10,15 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/doproxy/doproxy/haproxy/internal/config"
 )
 
-// Certificate is what clients of a name are shown.
+// Certificate is what clients of a name are served.
 type Certificate struct {
 	// Name is a host in lower case. "*.example.com" is each name right below example.com.
 	Name string
-	// Content has the certificate, those of its authorities and the key, as PEM. Empty: HAProxy keeps what it has for the name.
+	// Content has the certificate, those of its CAs and the key, as PEM. Empty: HAProxy keeps what it has for the name.
 	Content string
 	// Fingerprint is the certificate's SHA-1, as HAProxy writes it.
 	Fingerprint string
@@ -25,10 +27,10 @@ type Certificate struct {
 	Directory string
 }
 
-// NewCertificate returns a certificate for a name that HAProxy can be given. chain has the certificate and those of its authorities, and
+// NewCertificate returns a certificate for a name that HAProxy can be given. chain has the certificate and those of its CAs, and
 // key its key, both as PEM.
 func NewCertificate(name, chain string, key []byte) (*Certificate, error) {
-	if !hostName(strings.TrimPrefix(name, "*.")) {
+	if !config.IsHostName(strings.TrimPrefix(name, "*.")) {
 		return nil, fmt.Errorf("%q is not a host name", name)
 	}
 	pair, err := tls.X509KeyPair([]byte(chain), key)
@@ -46,7 +48,7 @@ func NewCertificate(name, chain string, key []byte) (*Certificate, error) {
 	c := &Certificate{
 		Name: name, Fingerprint: fingerprint(leaf), Validity: Validity{leaf.NotBefore.UTC(), leaf.NotAfter.UTC()},
 	}
-	// Written anew, it has no empty line, which would end a command of HAProxy's.
+	// Written again, it has no empty line, which would end a command of HAProxy's.
 	var content strings.Builder
 	for _, der := range pair.Certificate {
 		content.Write(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))

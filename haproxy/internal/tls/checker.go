@@ -1,4 +1,4 @@
-package haproxy
+package tls
 
 import (
 	"context"
@@ -14,31 +14,32 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy/internal/certcopy"
+	"github.com/doproxy/doproxy/haproxy/internal/process"
 )
 
-// checker checks configuration files, and looks at the certificates that they name. An
+// Checker checks configuration files, and looks at the certificates that they name. An
 // agent that is not root asks a process that may read them, at the socket.
-type checker struct{ socket string }
+type Checker struct{ Socket string }
 
 // checkRequest is what a checker asks for: one of these.
 type checkRequest struct {
 	// File is the configuration file to check.
 	File string `json:"file,omitempty"`
-	// Stamp are files and directories whose stamps are wanted.
+	// Stamp are files and directories whose stamps are desired.
 	Stamp []string `json:"stamp,omitempty"`
-	// Ends are files and directories with certificates whose ends are wanted.
+	// Ends are files and directories with certificates whose ends are desired.
 	Ends []string `json:"ends,omitempty"`
 	// Copy asks for current copies of certificates, and RemoveCopies for the removal of a directory of them.
 	Copy         *certcopy.Request `json:"copy,omitempty"`
 	RemoveCopies string            `json:"remove_copies,omitempty"`
 }
 
-type checkAnswer struct {
+type checkResponse struct {
 	// Refusal is what HAProxy finds wrong with the file.
 	Refusal string `json:"refusal,omitempty"`
 	// Error is why there is no other answer.
 	Error  string               `json:"error,omitempty"`
-	Stamps map[string]fileStamp `json:"stamps,omitempty"`
+	Stamps map[string]FileStamp `json:"stamps,omitempty"`
 	Ends   map[string]Validity  `json:"ends,omitempty"`
 	// Copies is nil if the service keeps none.
 	Copies *certcopy.Result `json:"copies,omitempty"`
@@ -50,29 +51,29 @@ const (
 	maxRequest   = 1 << 20
 )
 
-// check is CheckFile by whoever may read the certificates.
-func (c checker) check(ctx context.Context, binary, file string) error {
-	if c.socket == "" {
-		return CheckFile(ctx, binary, file)
+// Check is CheckFile by whoever may read the certificates.
+func (c Checker) Check(ctx context.Context, binary, file string) error {
+	if c.Socket == "" {
+		return process.CheckFile(ctx, binary, file)
 	}
 	answer, err := c.ask(ctx, checkTimeout, checkRequest{File: file})
 	if isAbsent(err) {
 		// Without TLS there is nothing that only root reads.
-		if direct := CheckFile(ctx, binary, file, loadedBeside()...); direct != nil {
+		if direct := process.CheckFile(ctx, binary, file, process.UnitConfigFiles()...); direct != nil {
 			return fmt.Errorf("%w (checked without root privileges: %w)", direct, err)
 		}
 		return nil
 	}
 	if err == nil && answer.Refusal != "" {
-		return &FileError{File: file, Output: answer.Refusal}
+		return &process.FileError{File: file, Output: answer.Refusal}
 	}
 	return err
 }
 
 // stamp returns the stamps of files, or nil if they cannot be had now.
-func (c checker) stamp(files []string) map[string]fileStamp {
+func (c Checker) stamp(files []string) map[string]FileStamp {
 	stamps, denied := stampFiles(files)
-	if len(denied) == 0 || c.socket == "" {
+	if len(denied) == 0 || c.Socket == "" {
 		return stamps
 	}
 	answer, err := c.ask(context.Background(), stampTimeout, checkRequest{Stamp: denied})
@@ -83,21 +84,21 @@ func (c checker) stamp(files []string) map[string]fileStamp {
 	return stamps
 }
 
-// isAbsent says whether nobody serves the socket.
+// isAbsent reports whether nobody serves the socket.
 func isAbsent(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, fs.ErrPermission)
 }
 
-func (c checker) ask(ctx context.Context, timeout time.Duration, r checkRequest) (*checkAnswer, error) {
+func (c Checker) ask(ctx context.Context, timeout time.Duration, r checkRequest) (*checkResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, "unix", c.socket)
+	conn, err := new(net.Dialer).DialContext(ctx, "unix", c.Socket)
 	if err != nil {
 		return nil, fmt.Errorf("request a check of haproxy's files: %w", err)
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
-	var answer checkAnswer
+	var answer checkResponse
 	if err = json.NewEncoder(conn).Encode(r); err == nil {
 		err = json.NewDecoder(conn).Decode(&answer)
 	}
@@ -132,7 +133,7 @@ func (s CheckService) Answer(ctx context.Context, conn io.ReadWriter) error {
 	if err := json.NewDecoder(io.LimitReader(conn, maxRequest)).Decode(&r); err != nil {
 		return fmt.Errorf("read the request: %w", err)
 	}
-	var answer checkAnswer
+	var answer checkResponse
 	switch {
 	case r.Copy != nil && s.CopyDir != "":
 		answer.Copies = new(copyStore(ctx, binary, s.CopyDir).Update(*r.Copy))
@@ -144,13 +145,13 @@ func (s CheckService) Answer(ctx context.Context, conn io.ReadWriter) error {
 		answer.Ends, _ = readValidities(r.Ends)
 	case r.File == "":
 		answer.Stamps, _ = stampFiles(r.Stamp)
-	case filepath.Clean(r.File) != draftPath(configFile):
+	case filepath.Clean(r.File) != DraftPath(configFile):
 		answer.Error = fmt.Sprintf("cannot check %s, because this service checks %s: "+
 			"set --config-file of doproxy-check@.service to haproxy.config_file",
-			r.File, draftPath(configFile))
+			r.File, DraftPath(configFile))
 	default:
-		err := CheckFile(ctx, binary, r.File, loadedBeside()...)
-		var refused *FileError
+		err := process.CheckFile(ctx, binary, r.File, process.UnitConfigFiles()...)
+		var refused *process.FileError
 		switch {
 		case errors.As(err, &refused):
 			answer.Refusal = refused.Output
@@ -161,5 +162,5 @@ func (s CheckService) Answer(ctx context.Context, conn io.ReadWriter) error {
 	return json.NewEncoder(conn).Encode(answer)
 }
 
-// draftPath is where a configuration file is checked before it is installed.
-func draftPath(configFile string) string { return configFile + ".new" }
+// DraftPath is where a configuration file is checked before it is installed.
+func DraftPath(configFile string) string { return configFile + ".new" }

@@ -1,4 +1,4 @@
-package haproxy
+package tls
 
 import (
 	"cmp"
@@ -13,35 +13,37 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy/internal/certcopy"
+	"github.com/doproxy/doproxy/haproxy/internal/config"
+	"github.com/doproxy/doproxy/haproxy/internal/process"
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// certificateCopies is the state of the copies that HAProxy loads in place of each Bind.Certificate.
-type certificateCopies struct {
-	host     tlsHost
+// Copies is the state of the copies that HAProxy loads in place of each Bind.Certificate.
+type Copies struct {
+	host     Host
 	interval time.Duration // between updates
-	binds    []Bind        // as they were applied
+	binds    []config.Bind // as they were applied
 	hasHTTPS bool
 	results  map[string]certcopy.Result // by Bind.Certificate
 	next     time.Time                  // of the next update
-	served   *ServedFiles
+	Served   *ServedFiles
 }
 
-// newCopies returns copies that are compared with their sources at an interval.
-func newCopies(host tlsHost, interval time.Duration) *certificateCopies {
-	return &certificateCopies{host: host, interval: interval}
+// NewCopies returns copies that are compared with their sources at an interval.
+func NewCopies(host Host, interval time.Duration) *Copies {
+	return &Copies{host: host, interval: interval}
 }
 
-// refresh makes the next update due immediately.
-func (c *certificateCopies) refresh() { c.next = time.Time{} }
+// Refresh makes the next update due immediately.
+func (c *Copies) Refresh() { c.next = time.Time{} }
 
-// dueAt returns when the next update is due, if there are copies.
-func (c *certificateCopies) dueAt() (time.Time, bool) { return c.next, len(c.results) > 0 }
+// DueAt returns when the next update is due, if there are copies.
+func (c *Copies) DueAt() (time.Time, bool) { return c.next, len(c.results) > 0 }
 
 // ServedFiles describes how HAProxy serves the certificates of Config.Binds. It is immutable.
 type ServedFiles struct {
 	// Binds are those of the configuration file, which names the last good copies of the certificates.
-	Binds []Bind
+	Binds []config.Bind
 	Files []inventory.CertificateFile
 }
 
@@ -58,16 +60,16 @@ func checkCertificate(ctx context.Context, binary, file string) error {
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		return err
 	}
-	return CheckFile(ctx, binary, config)
+	return process.CheckFile(ctx, binary, config)
 }
 
 // localCopies returns the store of an agent that has no CheckService to keep the copies.
-func (c *certificateCopies) localCopies(ctx context.Context) certcopy.Store {
+func (c *Copies) localCopies(ctx context.Context) certcopy.Store {
 	return copyStore(ctx, c.host.Binary, c.host.ConfigFile+".certificates")
 }
 
-// useCopies makes a newly applied configuration name the copies.
-func (c *certificateCopies) useCopies(cfg, previous *Config) {
+// Use makes a newly applied configuration name the copies.
+func (c *Copies) Use(cfg, previous *config.Config) {
 	if hasHTTPS := cfg.HTTPS != nil; hasHTTPS != c.hasHTTPS || !slices.Equal(cfg.Binds, c.binds) {
 		c.binds, c.hasHTTPS, c.next = cfg.Binds, hasHTTPS, time.Time{}
 	} else if previous != nil {
@@ -75,8 +77,8 @@ func (c *certificateCopies) useCopies(cfg, previous *Config) {
 	}
 }
 
-// update refreshes the copies if that is due. It returns the binds that replace the current ones, and whether a copy has changed.
-func (c *certificateCopies) update(ctx context.Context, current []Bind) (binds []Bind, isChanged bool) {
+// Update refreshes the copies if that is due. It returns the binds that replace the current ones, and whether a copy has changed.
+func (c *Copies) Update(ctx context.Context, current []config.Bind) (binds []config.Bind, isChanged bool) {
 	now := c.host.Now()
 	if now.Before(c.next) {
 		return current, false
@@ -93,27 +95,27 @@ func (c *certificateCopies) update(ctx context.Context, current []Bind) (binds [
 			results[b.Certificate], served.Files = result, append(served.Files, result.Files...)
 		}
 		isChanged = isChanged || result.IsChanged
-		isSuperseded := slices.Contains(current, Bind{Address: b.Address, Certificate: defaultCertificateFile(c.host.ConfigFile)})
+		isSuperseded := slices.Contains(current, config.Bind{Address: b.Address, Certificate: config.DefaultCertificateFile(c.host.ConfigFile)})
 		if len(result.Files) > 0 {
 			served.Binds[i].Certificate = result.Dir
 		} else if c.hasHTTPS && (result.Dir != "" || isSuperseded) {
-			served.Binds[i].Certificate = defaultCertificateFile(c.host.ConfigFile)
-			result.Dir = httpsFolder(c.host.ConfigFile)
+			served.Binds[i].Certificate = config.DefaultCertificateFile(c.host.ConfigFile)
+			result.Dir = config.HTTPSDir(c.host.ConfigFile)
 			results[b.Certificate] = result
 		}
 	}
-	if c.results = results; len(results) > 0 && !reflect.DeepEqual(served, c.served) {
-		c.served = served
+	if c.results = results; len(results) > 0 && !reflect.DeepEqual(served, c.Served) {
+		c.Served = served
 	} else if len(results) == 0 {
-		c.served = nil
+		c.Served = nil
 	}
 	return served.Binds, isChanged
 }
 
 // copyCertificates has the check service make the copies, so that the agent never sees keys that only root may read.
-func (c *certificateCopies) copyCertificates(ctx context.Context, r certcopy.Request) certcopy.Result {
+func (c *Copies) copyCertificates(ctx context.Context, r certcopy.Request) certcopy.Result {
 	local := c.localCopies(ctx)
-	if c.host.Checker.socket == "" {
+	if c.host.Checker.Socket == "" {
 		return local.Update(r)
 	}
 	answer, err := c.host.Checker.ask(ctx, checkTimeout, checkRequest{Copy: &r})
@@ -128,11 +130,11 @@ func (c *certificateCopies) copyCertificates(ctx context.Context, r certcopy.Req
 }
 
 // listedNames returns the names for which HAProxy finds a certificate of ingress.https when it reloads.
-func (c *certificateCopies) listedNames() (names []string) {
+func (c *Copies) listedNames() (names []string) {
 	if !c.hasHTTPS {
 		return nil
 	}
-	list, _ := os.ReadFile(certificateList(c.host.ConfigFile)) // it does not exist at first
+	list, _ := os.ReadFile(config.CertificateList(c.host.ConfigFile)) // it does not exist at first
 	for line := range strings.Lines(string(list)) {
 		_, name, _ := strings.Cut(strings.TrimSpace(line), " ")
 		names = append(names, name)
@@ -140,15 +142,15 @@ func (c *certificateCopies) listedNames() (names []string) {
 	return names
 }
 
-// removeUnusedCopies deletes the copies that the previous configuration named and the loaded one does not.
-func (c *certificateCopies) removeUnusedCopies(ctx context.Context, previous, loaded []string, desired []Bind) {
+// RemoveUnused deletes the copies that the previous configuration named and the loaded one does not.
+func (c *Copies) RemoveUnused(ctx context.Context, previous, loaded []string, desired []config.Bind) {
 	for _, dir := range previous {
-		isWanted := slices.ContainsFunc(desired, func(b Bind) bool { return b.Certificate == dir })
+		isWanted := slices.ContainsFunc(desired, func(b config.Bind) bool { return b.Certificate == dir })
 		if !certcopy.IsDir(dir) || isWanted || slices.Contains(loaded, dir) {
 			continue
 		}
 		err := c.localCopies(ctx).Remove(dir)
-		if err == nil && c.host.Checker.socket != "" {
+		if err == nil && c.host.Checker.Socket != "" {
 			_, err = c.host.Checker.ask(ctx, stampTimeout, checkRequest{RemoveCopies: dir})
 		}
 		if err != nil && !isAbsent(err) {
@@ -157,9 +159,9 @@ func (c *certificateCopies) removeUnusedCopies(ctx context.Context, previous, lo
 	}
 }
 
-// explain adds what is wrong with certificate files to the outcome of a load, which may be nil. HAProxy is given a source without
+// Explain adds what is wrong with certificate files to the outcome of a load, which may be nil. HAProxy is given a source without
 // copies as it is, and may be able to use it, so its problems count only if HAProxy names it.
-func (c *certificateCopies) explain(err error) error {
+func (c *Copies) Explain(err error) error {
 	var stale error
 	for _, b := range c.binds {
 		result := c.results[b.Certificate]

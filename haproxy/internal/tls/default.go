@@ -1,4 +1,4 @@
-package haproxy
+package tls
 
 import (
 	"context"
@@ -6,13 +6,14 @@ import (
 	"errors"
 	"os"
 
+	"github.com/doproxy/doproxy/haproxy/internal/config"
 	"github.com/doproxy/doproxy/haproxy/runtime"
 )
 
 // convergeDefaultCertificate keeps the default certificate equal to the first valid one that is served. An error means that HAProxy does
 // not respond.
-func (c *siteCertificates) convergeDefaultCertificate(ctx context.Context) error {
-	for _, wanted := range c.want.all {
+func (c *Sites) convergeDefaultCertificate(ctx context.Context) error {
+	for _, wanted := range c.desired.All {
 		file := certificateFile(c.host.ConfigFile, wanted.Name)
 		if c.listed[file] == "" {
 			continue
@@ -27,9 +28,9 @@ func (c *siteCertificates) convergeDefaultCertificate(ctx context.Context) error
 			return err
 		}
 	}
-	content, _ := os.ReadFile(defaultCertificateFile(c.host.ConfigFile))
+	content, _ := os.ReadFile(config.DefaultCertificateFile(c.host.ConfigFile))
 	if pair, err := tls.X509KeyPair(content, content); err != nil || len(pair.Leaf.DNSNames) > 0 {
-		if content, err = newStandIn(); err != nil {
+		if content, err = newFallback(); err != nil {
 			return err
 		}
 	}
@@ -38,8 +39,8 @@ func (c *siteCertificates) convergeDefaultCertificate(ctx context.Context) error
 }
 
 // setDefaultCertificate changes the default certificate in HAProxy, if that uses one, and on disk.
-func (c *siteCertificates) setDefaultCertificate(ctx context.Context, content []byte) (isSet bool, err error) {
-	file := defaultCertificateFile(c.host.ConfigFile)
+func (c *Sites) setDefaultCertificate(ctx context.Context, content []byte) (isSet bool, err error) {
+	file := config.DefaultCertificateFile(c.host.ConfigFile)
 	pair, err := tls.X509KeyPair(content, content)
 	if err != nil {
 		return false, nil

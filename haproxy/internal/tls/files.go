@@ -1,4 +1,4 @@
-package haproxy
+package tls
 
 import (
 	"bytes"
@@ -21,6 +21,8 @@ import (
 	"time"
 
 	"github.com/google/renameio/v2"
+
+	"github.com/doproxy/doproxy/haproxy/internal/config"
 )
 
 // The certificates that the cluster gets are in a folder beside the configuration file: one file for each name, a list of them, and one
@@ -35,7 +37,7 @@ func certificateFile(configFile, name string) string {
 	if len(name) > maxFileStem {
 		name = fmt.Sprintf("%.100s+%x", name, sha256.Sum256([]byte(name)))
 	}
-	return filepath.Join(httpsFolder(configFile), strings.Replace(name, "*", "@", 1)+".pem")
+	return filepath.Join(config.HTTPSDir(configFile), strings.Replace(name, "*", "@", 1)+".pem")
 }
 
 // directoryComment begins the last line of a certificate's file, which names the CA. Readers of PEM ignore text between blocks.
@@ -49,9 +51,9 @@ func (c *Certificate) fileContent() string {
 	return c.Content + directoryComment + strconv.Quote(c.Directory) + "\n"
 }
 
-// savedCertificates returns the usable certificates in the directory of a configuration file.
-func savedCertificates(configFile string) (all []*Certificate) {
-	folder := httpsFolder(configFile)
+// Saved returns the usable certificates in the directory of a configuration file.
+func Saved(configFile string) (all []*Certificate) {
+	folder := config.HTTPSDir(configFile)
 	entries, _ := os.ReadDir(folder) // there is none without HTTPS
 	for _, e := range entries {
 		name, isCertificate := strings.CutSuffix(strings.Replace(e.Name(), "@", "*", 1), ".pem")
@@ -78,15 +80,15 @@ func savedCertificates(configFile string) (all []*Certificate) {
 	return all
 }
 
-// prepareHTTPS makes sure that HAProxy can start with a configuration that names the list: it and the stand-in exist, and so do the files
+// PrepareDir makes sure that HAProxy can start with a configuration that names the list: it and the stand-in exist, and so do the files
 // that are listed.
-func prepareHTTPS(configFile string) error {
-	if err := os.MkdirAll(httpsFolder(configFile), 0o700); err != nil {
+func PrepareDir(configFile string) error {
+	if err := os.MkdirAll(config.HTTPSDir(configFile), 0o700); err != nil {
 		return fmt.Errorf("create the certificate directory: %w", err)
 	}
-	standIn := defaultCertificateFile(configFile)
+	standIn := config.DefaultCertificateFile(configFile)
 	if _, err := tls.LoadX509KeyPair(standIn, standIn); err != nil {
-		content, err := newStandIn()
+		content, err := newFallback()
 		if err == nil {
 			err = writeSecret(standIn, content)
 		}
@@ -94,7 +96,7 @@ func prepareHTTPS(configFile string) error {
 			return fmt.Errorf("create the self-signed fallback certificate: %w", err)
 		}
 	}
-	list := certificateList(configFile)
+	list := config.CertificateList(configFile)
 	before, err := os.ReadFile(list)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("read the list of certificates: %w", err)
@@ -120,8 +122,8 @@ func writeSecret(file string, content []byte) error {
 	return renameio.WriteFile(file, content, 0o600, renameio.WithTempDir(filepath.Dir(file)))
 }
 
-// newStandIn returns a self-signed certificate for no name, with its key.
-func newStandIn() ([]byte, error) {
+// newFallback returns a self-signed certificate for no name, with its key.
+func newFallback() ([]byte, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-package haproxy
+package tls
 
 import (
 	"log/slog"
@@ -7,11 +7,11 @@ import (
 	"github.com/doproxy/doproxy/haproxy/runtime"
 )
 
-// tlsHost is the HAProxy that serves the certificates.
-type tlsHost struct {
+// Host is the HAProxy that serves the certificates.
+type Host struct {
 	ConfigFile, Binary string
 	Client             *runtime.Client
-	Checker            checker
+	Checker            Checker
 	Logger             *slog.Logger
 	Now                func() time.Time
 	// RequestReload schedules a reload.

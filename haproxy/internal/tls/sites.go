@@ -1,4 +1,4 @@
-package haproxy
+package tls
 
 import (
 	"bytes"
@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy/internal/certcopy"
+	"github.com/doproxy/doproxy/haproxy/internal/config"
 	"github.com/doproxy/doproxy/haproxy/runtime"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -21,32 +22,33 @@ import (
 type CertificateProblem struct {
 	// Reason is why HAProxy has not the one that it was to get, or would lose it with a restart. Empty: it was to get none.
 	Reason string
-	// IsMissing says that clients are shown none for the name, not even a former one.
+	// IsMissing says that clients are served none for the name, not even a previous one.
 	IsMissing bool
 }
 
-type wantedCertificates struct {
-	all    []*Certificate
-	report func(problems map[string]CertificateProblem)
+// Desired are the certificates to serve, and the function that receives their problems.
+type Desired struct {
+	All    []*Certificate
+	Report func(problems map[string]CertificateProblem)
 	// reported is what report was last called with; nil: it was not.
 	reported map[string]CertificateProblem
 }
 
-// siteCertificates is what is known of the certificates that the cluster gets.
-type siteCertificates struct {
-	host tlsHost
-	want *wantedCertificates // nil before the first SetCertificates
+// Sites is what is known of the certificates that the cluster gets.
+type Sites struct {
+	host    Host
+	desired *Desired // nil before the first SetCertificates
 	// isServed says that the worker has read the list of certificates with its configuration. listed is what it has of that: names by file.
 	// has are the fingerprints of the certificates, by file.
 	isServed bool
 	listed   map[string]string
 	has      map[string]string
 	worker   int // that was asked
-	// others are the names for which the operator has brought valid certificates: these are shown.
+	// others are the names for which the operator has brought valid certificates: these are served.
 	others []string
-	// brought are the operator's certificates that HAProxy has, valid or not.
-	brought []runtime.LoadedCertificate
-	// written are the files that are known to have the wanted certificate of a fingerprint.
+	// supplied are the operator's certificates that HAProxy has, valid or not.
+	supplied []runtime.LoadedCertificate
+	// written are the files that are known to have the desired certificate of a fingerprint.
 	written map[string]writtenCertificate
 	failed  map[string]failedCertificate // by name
 	isTidy  bool                         // nothing is in the folder that does not belong there
@@ -56,7 +58,7 @@ type siteCertificates struct {
 
 type writtenCertificate struct {
 	fingerprint string
-	stamp       fileStamp
+	stamp       FileStamp
 }
 
 type failedCertificate struct {
@@ -73,36 +75,36 @@ const (
 	certificateInterval = time.Hour
 )
 
-// newSiteCertificates returns the certificates of a HAProxy that has not been audited yet.
-func newSiteCertificates(host tlsHost) *siteCertificates {
-	return &siteCertificates{host: host, written: map[string]writtenCertificate{}, failed: map[string]failedCertificate{}}
+// NewSites returns the certificates of a HAProxy that has not been audited yet.
+func NewSites(host Host) *Sites {
+	return &Sites{host: host, written: map[string]writtenCertificate{}, failed: map[string]failedCertificate{}}
 }
 
-// set replaces the desired certificates.
-func (c *siteCertificates) set(want *wantedCertificates) {
-	c.want, c.next, c.isTidy = want, time.Time{}, false
+// Set replaces the desired certificates.
+func (c *Sites) Set(want *Desired) {
+	c.desired, c.next, c.isTidy = want, time.Time{}, false
 }
 
-// disable records that HTTPS is off.
-func (c *siteCertificates) disable() { c.isServed, c.worker = false, 0 }
+// Disable records that HTTPS is off.
+func (c *Sites) Disable() { c.isServed, c.worker = false, 0 }
 
-// dueAt returns when Converge has to run next, if it has to.
-func (c *siteCertificates) dueAt() (time.Time, bool) { return c.next, c.want != nil && c.isServed }
+// DueAt returns when Converge has to run next, if it has to.
+func (c *Sites) DueAt() (time.Time, bool) { return c.next, c.desired != nil && c.isServed }
 
-// auditCertificates asks HAProxy which certificates it has, and returns in what they are not as they were left.
-func (c *siteCertificates) auditCertificates(ctx context.Context, worker int) (drift []Drift, err error) {
-	listed, isServed, err := c.host.Client.CertificateList(ctx, certificateList(c.host.ConfigFile))
+// Audit asks HAProxy which certificates it has, and returns in what they are not as they were left.
+func (c *Sites) Audit(ctx context.Context, worker int) (drift []config.Drift, err error) {
+	listed, isServed, err := c.host.Client.CertificateList(ctx, config.CertificateList(c.host.ConfigFile))
 	if err != nil {
 		return nil, err
 	}
 	isSame := c.worker == worker && c.isServed == isServed
 	if isSame && !maps.Equal(listed, c.listed) {
-		drift = append(drift, Drift{Subject: certificateList(c.host.ConfigFile), Message: "certificates were added or removed"})
+		drift = append(drift, config.Drift{Subject: config.CertificateList(c.host.ConfigFile), Message: "certificates were added or removed"})
 		isSame = false
 	}
 	for file, written := range c.written {
 		if stamps, _ := stampFiles([]string{file}); stamps[file] != written.stamp {
-			drift = append(drift, Drift{Subject: file, Message: "the file is missing or was modified externally"})
+			drift = append(drift, config.Drift{Subject: file, Message: "the file is missing or was modified externally"})
 			delete(c.written, file)
 			c.next = time.Time{}
 		}
@@ -114,27 +116,27 @@ func (c *siteCertificates) auditCertificates(ctx context.Context, worker int) (d
 	if err != nil {
 		return nil, err
 	}
-	c.has, c.brought = make(map[string]string, len(loaded)), nil
+	c.has, c.supplied = make(map[string]string, len(loaded)), nil
 	for file, certificate := range loaded {
-		if filepath.Dir(file) == httpsFolder(c.host.ConfigFile) {
+		if filepath.Dir(file) == config.HTTPSDir(c.host.ConfigFile) {
 			c.has[file] = certificate.Fingerprint
 		} else {
-			c.brought = append(c.brought, certificate)
+			c.supplied = append(c.supplied, certificate)
 		}
 	}
 	c.listed, c.isServed, c.worker, c.next = listed, isServed, worker, time.Time{}
 	return drift, nil
 }
 
-// convergeCertificates gives HAProxy certificates that it lacks, and takes away those that are not wanted any more, as many as it can
+// Converge gives HAProxy certificates that it lacks, and takes away those that are not desired any more, as many as it can
 // before others have their turn. isCurrent means that the worker runs the desired configuration. An error means that it does not respond.
-func (c *siteCertificates) convergeCertificates(ctx context.Context, worker int, isCurrent bool) error {
+func (c *Sites) Converge(ctx context.Context, worker int, isCurrent bool) error {
 	now := c.host.Now()
-	if c.want == nil || now.Before(c.next) {
+	if c.desired == nil || now.Before(c.next) {
 		return nil
 	}
 	if c.worker != worker { // it may have the list, and was not asked yet
-		if _, err := c.auditCertificates(ctx, worker); err != nil {
+		if _, err := c.Audit(ctx, worker); err != nil {
 			return err
 		}
 	}
@@ -146,7 +148,7 @@ func (c *siteCertificates) convergeCertificates(ctx context.Context, worker int,
 		return nil
 	}
 	handover := c.findOthers(now)
-	isDone, err := c.bringCertificates(ctx)
+	isDone, err := c.loadAll(ctx)
 	if err != nil || !isDone {
 		return err
 	}
@@ -158,11 +160,11 @@ func (c *siteCertificates) convergeCertificates(ctx context.Context, worker int,
 		c.next = time.Time{}
 		return err
 	}
-	if slices.ContainsFunc(c.brought, func(b runtime.LoadedCertificate) bool { return !certcopy.IsValid(b.Begins, b.Ends, now) }) {
+	if slices.ContainsFunc(c.supplied, func(b runtime.LoadedCertificate) bool { return !certcopy.IsValid(b.Begins, b.Ends, now) }) {
 		c.host.RefreshCopies() // it may have a replacement now
 	}
 	problems := map[string]CertificateProblem{}
-	for _, certificate := range c.want.all {
+	for _, certificate := range c.desired.All {
 		f, isFailed := c.failed[certificate.Name]
 		if isFailed && f.retryAt.Before(c.next) {
 			c.next = f.retryAt
@@ -177,9 +179,9 @@ func (c *siteCertificates) convergeCertificates(ctx context.Context, worker int,
 }
 
 // findOthers updates others, and returns when to do so again.
-func (c *siteCertificates) findOthers(now time.Time) (next time.Time) {
+func (c *Sites) findOthers(now time.Time) (next time.Time) {
 	c.others, next = nil, now.Add(certificateInterval)
-	for _, b := range c.brought {
+	for _, b := range c.supplied {
 		if !certcopy.IsValid(b.Begins, b.Ends, now) {
 			continue
 		}
@@ -192,24 +194,24 @@ func (c *siteCertificates) findOthers(now time.Time) (next time.Time) {
 }
 
 // wakeAt has the certificates converge again no later than t.
-func (c *siteCertificates) wakeAt(t time.Time) {
+func (c *Sites) wakeAt(t time.Time) {
 	if t.Before(c.next) {
 		c.next = t
 	}
 }
 
 // unserved says of each name that HAProxy cannot have its certificate.
-func (c *siteCertificates) unserved() map[string]CertificateProblem {
+func (c *Sites) unserved() map[string]CertificateProblem {
 	problems := map[string]CertificateProblem{}
-	for _, certificate := range c.want.all {
+	for _, certificate := range c.desired.All {
 		problems[certificate.Name] = CertificateProblem{"HAProxy's configuration does not use the certificate list: no address accepts " +
 			"TLS, or your custom template lacks \"ssl crt {{ .Certificate }}\"", true}
 	}
 	return problems
 }
 
-func (c *siteCertificates) reportCertificates(problems map[string]CertificateProblem) {
-	want := c.want
+func (c *Sites) reportCertificates(problems map[string]CertificateProblem) {
+	want := c.desired
 	if want.reported != nil && maps.Equal(problems, want.reported) {
 		return
 	}
@@ -219,35 +221,35 @@ func (c *siteCertificates) reportCertificates(problems map[string]CertificatePro
 		}
 	}
 	want.reported = problems
-	want.report(maps.Clone(problems))
+	want.Report(maps.Clone(problems))
 }
 
-// bringCertificates gives HAProxy the certificates that it lacks. Each is on disk before the list there has it, and so before clients see
+// loadAll gives HAProxy the certificates that it lacks. Each is on disk before the list there has it, and so before clients see
 // it. isDone is false if there are more.
-func (c *siteCertificates) bringCertificates(ctx context.Context) (isDone bool, err error) {
+func (c *Sites) loadAll(ctx context.Context) (isDone bool, err error) {
 	began := time.Now()
 	var brought []*Certificate
 	isDone = true
-	for _, certificate := range c.want.all {
+	for _, certificate := range c.desired.All {
 		if time.Since(began) > certificateSlice {
 			isDone = false
 			break
 		}
-		reason, err := c.bringCertificate(ctx, certificate)
+		reason, err := c.load(ctx, certificate)
 		if err != nil {
 			return false, err
 		}
-		c.noteFailure(certificate, reason, c.host.Now())
+		c.recordFailure(certificate, reason, c.host.Now())
 		brought = append(brought, certificate)
 	}
 	if err := c.listCertificates(); err != nil {
 		for _, certificate := range brought {
 			if c.listed[certificateFile(c.host.ConfigFile, certificate.Name)] == "" {
-				c.noteFailure(certificate, err, c.host.Now())
+				c.recordFailure(certificate, err, c.host.Now())
 			}
 		}
 	}
-	list := certificateList(c.host.ConfigFile)
+	list := config.CertificateList(c.host.ConfigFile)
 	for _, certificate := range brought {
 		file := certificateFile(c.host.ConfigFile, certificate.Name)
 		if c.has[file] == "" || c.listed[file] != "" || c.hasOther(certificate.Name) {
@@ -259,7 +261,7 @@ func (c *siteCertificates) bringCertificates(ctx context.Context) (isDone bool, 
 			return false, err
 		}
 		if err != nil {
-			c.noteFailure(certificate, err, c.host.Now())
+			c.recordFailure(certificate, err, c.host.Now())
 			continue
 		}
 		c.listed[file] = certificate.Name
@@ -267,9 +269,9 @@ func (c *siteCertificates) bringCertificates(ctx context.Context) (isDone bool, 
 	return isDone, nil
 }
 
-// bringCertificate has HAProxy load a certificate, and writes it to disk. reason is why one of the two failed; an error says that HAProxy
-// does not answer.
-func (c *siteCertificates) bringCertificate(ctx context.Context, certificate *Certificate) (reason, err error) {
+// load has HAProxy load a certificate, and writes it to disk. reason is why one of the two failed; an error says that HAProxy
+// does not respond.
+func (c *Sites) load(ctx context.Context, certificate *Certificate) (reason, err error) {
 	now, file := c.host.Now(), certificateFile(c.host.ConfigFile, certificate.Name)
 	isLoaded, isWritten := c.has[file] == certificate.Fingerprint, c.written[file].fingerprint == certificate.Fingerprint
 	if certificate.Content == "" || isLoaded && isWritten || c.hasOther(certificate.Name) {
@@ -288,7 +290,7 @@ func (c *siteCertificates) bringCertificate(ctx context.Context, certificate *Ce
 		case errors.As(err, &refusal):
 			return errors.New("HAProxy rejected the certificate: " + refusal.Answer), nil
 		case errors.Is(err, runtime.ErrTooLong):
-			return c.bringByReload(ctx, certificate), nil
+			return c.loadByReload(ctx, certificate), nil
 		case err != nil:
 			return nil, err
 		}
@@ -300,7 +302,7 @@ func (c *siteCertificates) bringCertificate(ctx context.Context, certificate *Ce
 	return nil, nil
 }
 
-func (c *siteCertificates) writeCertificate(certificate *Certificate) error {
+func (c *Sites) writeCertificate(certificate *Certificate) error {
 	file := certificateFile(c.host.ConfigFile, certificate.Name)
 	if before, err := os.ReadFile(file); err != nil || string(before) != certificate.fileContent() {
 		if err := writeSecret(file, []byte(certificate.fileContent())); err != nil {
@@ -312,10 +314,10 @@ func (c *siteCertificates) writeCertificate(certificate *Certificate) error {
 	return nil
 }
 
-// bringByReload has HAProxy read a certificate from disk that is too long for a command. HAProxy has checked it before, since it would not
-// start with one that it refuses.
-func (c *siteCertificates) bringByReload(ctx context.Context, certificate *Certificate) error {
-	tried := filepath.Join(httpsFolder(c.host.ConfigFile), "tried.pem")
+// loadByReload has HAProxy read a certificate from disk that is too long for a command. HAProxy has checked it before, since it would not
+// start with one that it rejects.
+func (c *Sites) loadByReload(ctx context.Context, certificate *Certificate) error {
+	tried := filepath.Join(config.HTTPSDir(c.host.ConfigFile), "tried.pem")
 	defer os.Remove(tried)
 	if err := writeSecret(tried, []byte(certificate.Content)); err != nil {
 		return err
@@ -330,16 +332,16 @@ func (c *siteCertificates) bringByReload(ctx context.Context, certificate *Certi
 	return errors.New("the certificate is waiting for an HAProxy reload")
 }
 
-// hasOther says whether the operator has brought a certificate for a name.
-func (c *siteCertificates) hasOther(name string) bool {
+// hasOther reports whether the operator has brought a certificate for a name.
+func (c *Sites) hasOther(name string) bool {
 	return slices.ContainsFunc(c.others, func(other string) bool { return inventory.CoversHost(other, name) })
 }
 
 // errStillFailed stands for the reason that is known already.
 var errStillFailed = errors.New("waiting to retry the certificate")
 
-// noteFailure notes why a certificate is not in place; a nil reason says that it is.
-func (c *siteCertificates) noteFailure(certificate *Certificate, reason error, now time.Time) {
+// recordFailure notes why a certificate is not in place; a nil reason says that it is.
+func (c *Sites) recordFailure(certificate *Certificate, reason error, now time.Time) {
 	switch {
 	case reason == nil:
 		delete(c.failed, certificate.Name)
@@ -348,13 +350,13 @@ func (c *siteCertificates) noteFailure(certificate *Certificate, reason error, n
 	}
 }
 
-// preloadCertificates lists the wanted certificates before the reload that turns HTTPS on. The new worker would otherwise serve the
+// Preload lists the desired certificates before the reload that turns HTTPS on. The new worker would otherwise serve the
 // self-signed fallback until it has been given them.
-func (c *siteCertificates) preloadCertificates() error {
-	if stat, err := os.Stat(certificateList(c.host.ConfigFile)); err != nil || stat.Size() > 0 || c.isServed || c.want == nil {
+func (c *Sites) Preload() error {
+	if stat, err := os.Stat(config.CertificateList(c.host.ConfigFile)); err != nil || stat.Size() > 0 || c.isServed || c.desired == nil {
 		return err
 	}
-	for _, certificate := range c.want.all {
+	for _, certificate := range c.desired.All {
 		if certificate.Content == "" {
 			continue
 		}
@@ -365,9 +367,9 @@ func (c *siteCertificates) preloadCertificates() error {
 	return c.listCertificates()
 }
 
-// listCertificates writes the list that HAProxy reads when it starts: the wanted names whose certificates are on disk.
-func (c *siteCertificates) listCertificates() error {
-	list := certificateList(c.host.ConfigFile)
+// listCertificates writes the list that HAProxy reads when it starts: the desired names whose certificates are on disk.
+func (c *Sites) listCertificates() error {
+	list := config.CertificateList(c.host.ConfigFile)
 	before, err := os.ReadFile(list)
 	if err != nil {
 		return fmt.Errorf("read the list of certificates: %w", err)
@@ -377,7 +379,7 @@ func (c *siteCertificates) listCertificates() error {
 		isListed[line] = true
 	}
 	var now []byte
-	for _, certificate := range c.want.all {
+	for _, certificate := range c.desired.All {
 		file := certificateFile(c.host.ConfigFile, certificate.Name)
 		line := file + " " + certificate.Name + "\n"
 		if (c.written[file].fingerprint != "" || isListed[line]) && !c.hasOther(certificate.Name) {
@@ -394,11 +396,11 @@ func (c *siteCertificates) listCertificates() error {
 }
 
 // removeCertificates takes away what is not wanted: from HAProxy, and then from the disk, whose list has not had it since listCertificates.
-func (c *siteCertificates) removeCertificates(ctx context.Context, isCurrent bool) error {
-	list := certificateList(c.host.ConfigFile)
-	isWanted := map[string]bool{list: true, defaultCertificateFile(c.host.ConfigFile): true}
+func (c *Sites) removeCertificates(ctx context.Context, isCurrent bool) error {
+	list := config.CertificateList(c.host.ConfigFile)
+	isWanted := map[string]bool{list: true, config.DefaultCertificateFile(c.host.ConfigFile): true}
 	names := map[string]bool{}
-	for _, certificate := range c.want.all {
+	for _, certificate := range c.desired.All {
 		isWanted[certificateFile(c.host.ConfigFile, certificate.Name)] = !c.hasOther(certificate.Name)
 		names[certificate.Name] = true
 	}
@@ -417,10 +419,10 @@ func (c *siteCertificates) removeCertificates(ctx context.Context, isCurrent boo
 		return nil
 	}
 	c.isTidy = true
-	entries, _ := os.ReadDir(httpsFolder(c.host.ConfigFile))
+	entries, _ := os.ReadDir(config.HTTPSDir(c.host.ConfigFile))
 	for _, e := range entries {
 		// Also what an agent left that was killed while it wrote.
-		if file := filepath.Join(httpsFolder(c.host.ConfigFile), e.Name()); !isWanted[file] {
+		if file := filepath.Join(config.HTTPSDir(c.host.ConfigFile), e.Name()); !isWanted[file] {
 			delete(c.written, file)
 			_ = os.Remove(file)
 		}

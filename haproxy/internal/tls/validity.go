@@ -1,4 +1,4 @@
-package haproxy
+package tls
 
 import (
 	"context"
@@ -26,7 +26,7 @@ const maxNotice = 6 * 7 * 24 * time.Hour
 // earlier, at a third.
 func (v Validity) Notice() time.Duration { return min(v.Ends.Sub(v.Begins)/5, maxNotice) }
 
-// IsEnding says whether a certificate should have been renewed by now.
+// IsEnding reports whether a certificate should have been renewed by now.
 func (v Validity) IsEnding(now time.Time) bool { return !now.Before(v.Ends.Add(-v.Notice())) }
 
 // FirstEnd returns the validity of that certificate in a PEM file which ends first; false if there is none.
@@ -46,12 +46,12 @@ func FirstEnd(text []byte) (first Validity, ok bool) {
 // Validities returns when the certificates in files end, and in the files of directories. An agent that may not read them asks at the
 // socket; see checker. What cannot be read is left out.
 func Validities(checkSocket string, files ...string) map[string]Validity {
-	return checker{checkSocket}.validities(files)
+	return Checker{checkSocket}.validities(files)
 }
 
-func (c checker) validities(files []string) map[string]Validity {
+func (c Checker) validities(files []string) map[string]Validity {
 	found, denied := readValidities(files)
-	if len(denied) > 0 && c.socket != "" {
+	if len(denied) > 0 && c.Socket != "" {
 		if answer, err := c.ask(context.Background(), stampTimeout, checkRequest{Ends: denied}); err == nil {
 			maps.Copy(found, answer.Ends)
 		}
@@ -86,11 +86,11 @@ func readValidities(files []string) (found map[string]Validity, denied []string)
 	return found, denied
 }
 
-// refuseEnded returns an error if HAProxy would lose a valid certificate to one in the same file that has expired.
-func (f *fileWatch) refuseEnded(ctx context.Context, stamps map[string]fileStamp) error {
+// RejectExpired returns an error if HAProxy would lose a valid certificate to one in the same file that has expired.
+func (f *Watcher) RejectExpired(ctx context.Context, stamps map[string]FileStamp) error {
 	var changed []string
 	for path, stamp := range stamps {
-		if f.stamps[path] != stamp {
+		if f.Stamps[path] != stamp {
 			changed = append(changed, path)
 		}
 	}

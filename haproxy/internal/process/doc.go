@@ -1,0 +1,2 @@
+// Package process starts, finds and reloads HAProxy, and has it check files.
+package process

@@ -1,0 +1,27 @@
+package haproxy
+
+import (
+	"github.com/doproxy/doproxy/haproxy/internal/stats"
+)
+
+// WorkerCounts is what one worker of HAProxy has counted since it began.
+type WorkerCounts = stats.WorkerCounts
+
+// PoolCounts is what one worker says of one pool.
+type PoolCounts = stats.PoolCounts
+
+// Counters adds up what the workers of one HAProxy have counted. All figures of pools, generations and servers are made from
+// that. Its zero value is ready.
+type Counters = stats.Counters
+
+// Sample is what HAProxy sees of everything at one time.
+type Sample = stats.Sample
+
+// ServerHealth is what HAProxy sees of one server.
+type ServerHealth = stats.ServerHealth
+
+// ServerFigures is how a server has answered lately, in all workers.
+type ServerFigures = stats.ServerFigures
+
+// MinCompared is how many servers a pool must have to be compared with each other.
+const MinCompared = stats.MinCompared
