@@ -1,8 +1,7 @@
-package server
+package access
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"time"
 
@@ -11,44 +10,28 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/server/auth"
+	"github.com/doproxy/doproxy/server/internal/trail"
+	"github.com/doproxy/doproxy/server/internal/transport"
 )
 
 // checkIdentityEvery is how often a stream checks whether its caller's token has expired.
 const checkIdentityEvery = 10 * time.Second
 
-// connection returns what is known of who is at the other end.
-func (c *client) connection() auth.Connection {
-	known := auth.Connection{Peer: c.peer}
-	if c.peer == nil {
-		known.Address = c.Conn.RemoteAddr().String()
-	}
-	if secure, ok := c.Conn.(*tls.Conn); ok {
-		state := secure.ConnectionState()
-		known.TLS = &state
-	}
-	return known
-}
-
 // authorize finds out who makes a call, and whether that caller may call the method at all. The context it returns has
 // the identity, also with an error.
-func (s *Server) authorize(ctx context.Context, method string) (context.Context, error) {
-	if identity, isSession, err := s.identifySession(ctx); isSession {
+func (g *Guard) authorize(ctx context.Context, method string) (context.Context, error) {
+	if identity, isSession, err := g.authenticateSession(ctx); isSession {
 		if err == nil {
 			err = identity.CheckMethod(method)
 		}
 		return auth.NewContext(ctx, identity), err
 	}
-	var connection auth.Connection
-	if c := clientOf(ctx); c != nil {
-		connection = c.connection()
-	}
 	authorization := ""
 	if values := metadata.ValueFromIncomingContext(ctx, "authorization"); len(values) > 0 {
 		authorization = values[0]
 	}
-	identity, err := s.identify(connection, authorization)
+	identity, err := g.authenticate(transport.ConnectionOf(ctx), authorization)
 	if err == nil {
 		err = identity.CheckMethod(method)
 	}
@@ -59,7 +42,7 @@ func (s *Server) authorize(ctx context.Context, method string) (context.Context,
 // valid.
 type authorizedStream struct {
 	grpc.ServerStream
-	server *Server
+	guard  *Guard
 	method string
 	ctx    context.Context
 }
@@ -67,38 +50,38 @@ type authorizedStream struct {
 func (s *authorizedStream) Context() context.Context { return s.ctx }
 
 func (s *authorizedStream) SendMsg(m any) error {
-	callOf(s.ctx).answers(s.ctx)
-	return s.ServerStream.SendMsg(s.server.limited(s.ctx, m))
+	trail.FromContext(s.ctx).Flush(s.ctx)
+	return s.ServerStream.SendMsg(s.guard.filterResponse(s.ctx, m))
 }
 
 func (s *authorizedStream) RecvMsg(m any) error {
 	if err := s.ServerStream.RecvMsg(m); err != nil {
 		return err
 	}
-	callOf(s.ctx).received(m)
+	trail.FromContext(s.ctx).AddRequest(m)
 	identity := auth.FromContext(s.ctx)
 	if identity.MayEnd() {
-		if err := identity.Check(s.server.mirror.State(), time.Now()); err != nil {
+		if err := identity.Check(s.guard.Mirror.State(), time.Now()); err != nil {
 			return err
 		}
 	}
 	return identity.CheckRequest(s.method, m)
 }
 
-// whileIdentified returns a context that ends with ctx, or when the caller's identity does. end has to be called.
-func (s *Server) whileIdentified(ctx context.Context) (_ context.Context, end context.CancelFunc) {
+// whileAuthenticated returns a context that ends with ctx, or when the caller's identity does. end has to be called.
+func (g *Guard) whileAuthenticated(ctx context.Context) (_ context.Context, end context.CancelFunc) {
 	identity := auth.FromContext(ctx)
 	if !identity.MayEnd() {
 		return ctx, func() {}
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
-	wake, unsubscribe := s.mirror.Subscribe()
+	wake, unsubscribe := g.Mirror.Subscribe()
 	go func() {
 		defer unsubscribe()
 		tick := time.NewTicker(checkIdentityEvery)
 		defer tick.Stop()
 		for {
-			if err := identity.Check(s.mirror.State(), time.Now()); err != nil {
+			if err := identity.Check(g.Mirror.State(), time.Now()); err != nil {
 				cancel(err)
 				return
 			}
@@ -113,47 +96,28 @@ func (s *Server) whileIdentified(ctx context.Context) (_ context.Context, end co
 	return ctx, func() { cancel(nil) }
 }
 
-// refusalOf returns the error with which a call ends whose caller's identity ended meanwhile, or err.
-func refusalOf(ctx context.Context, err error) error {
+// authErrorOr returns the error with which a call ends whose caller's identity ended meanwhile, or err.
+func authErrorOr(ctx context.Context, err error) error {
 	if cause, ok := errors.AsType[*api.Error](context.Cause(ctx)); ok && err != nil && cause.Code == codes.Unauthenticated {
 		return cause
 	}
 	return err
 }
 
-// limited returns what the caller may see of an answer.
-func (s *Server) limited(ctx context.Context, answer any) any {
+// filterResponse returns what the caller may see of an answer.
+func (g *Guard) filterResponse(ctx context.Context, answer any) any {
 	identity := auth.FromContext(ctx)
 	if len(identity.Pools) == 0 {
 		return answer
 	}
-	return identity.Limit(s.mirror.State(), answer)
+	return identity.Limit(g.Mirror.State(), answer)
 }
 
-// limitedError returns what the caller may see of how a call ended.
-func (s *Server) limitedError(ctx context.Context, err error) error {
+// filterError returns what the caller may see of how a call ended.
+func (g *Guard) filterError(ctx context.Context, err error) error {
 	identity := auth.FromContext(ctx)
 	if err == nil || len(identity.Pools) == 0 {
 		return err
 	}
-	return identity.LimitError(s.mirror.State(), callOf(ctx).lastRequest(), err)
-}
-
-// visible returns the state with no more pools than the caller's role extends to. It is for finding what a request names, and
-// for lists: what is decided needs the whole state, since limits count all pools.
-func visible(ctx context.Context, st *inventory.State) *inventory.State {
-	identity := auth.FromContext(ctx)
-	if len(identity.Pools) == 0 {
-		return st
-	}
-	return st.OfPools(identity.Pools)
-}
-
-// checkSecrets returns an error if the caller asks for secrets, and may not see them.
-func checkSecrets(ctx context.Context, isAsked bool) error {
-	if !isAsked {
-		return nil
-	}
-	identity := auth.FromContext(ctx)
-	return identity.CheckSecrets()
+	return identity.LimitError(g.Mirror.State(), trail.FromContext(ctx).LastRequest(), err)
 }

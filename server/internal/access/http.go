@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"context"
@@ -11,26 +11,28 @@ import (
 
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/server/auth"
+	"github.com/doproxy/doproxy/server/internal/apierror"
+	"github.com/doproxy/doproxy/server/internal/trail"
 )
 
-// identifyHTTP finds out who sent a request, as authorize does for a call, and whether check lets that caller pass. The
+// AuthenticateHTTP finds out who sent a request, as authorize does for a call, and whether check lets that caller pass. The
 // context it returns has the identity.
-func (s *Server) identifyHTTP(r *http.Request, check func(*auth.Identity) error) (context.Context, error) {
-	identity, err := s.identify(auth.Connection{Address: r.RemoteAddr, TLS: r.TLS}, r.Header.Get("Authorization"))
+func (g *Guard) AuthenticateHTTP(r *http.Request, check func(*auth.Identity) error) (context.Context, error) {
+	identity, err := g.authenticate(auth.Connection{Address: r.RemoteAddr, TLS: r.TLS}, r.Header.Get("Authorization"))
 	if err == nil {
 		err = check(&identity)
 	}
 	ctx := auth.NewContext(r.Context(), identity)
 	if err != nil {
-		refused := s.beginCall(ctx, "/HTTP/"+r.Method+" "+r.URL.Path)
-		_ = callOf(refused).end(refused, toStatus(err))
+		refused := g.BeginCall(ctx, "/HTTP/"+r.Method+" "+r.URL.Path)
+		_ = trail.FromContext(refused).End(refused, apierror.ToStatus(err))
 	}
 	return ctx, err
 }
 
-func refuseHTTP(w http.ResponseWriter, err error) {
+func DenyHTTP(w http.ResponseWriter, err error) {
 	code := http.StatusForbidden
-	if status.Code(toStatus(err)) == codes.Unauthenticated {
+	if status.Code(apierror.ToStatus(err)) == codes.Unauthenticated {
 		w.Header().Set("WWW-Authenticate", "Bearer")
 		code = http.StatusUnauthorized
 	}
@@ -38,12 +40,12 @@ func refuseHTTP(w http.ResponseWriter, err error) {
 }
 
 // MonitoringHandler lets requests pass that come from this machine, or from a caller with the role viewer for all pools.
-func (s *Server) MonitoringHandler(next http.Handler) http.Handler {
+func (g *Guard) MonitoringHandler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !isFromHere(r) {
+		if !isLoopback(r) {
 			isViewer := func(i *auth.Identity) error { return i.CheckRole("reading the metrics", inventory.RoleViewer) }
-			if _, err := s.identifyHTTP(r, isViewer); err != nil {
-				refuseHTTP(w, err)
+			if _, err := g.AuthenticateHTTP(r, isViewer); err != nil {
+				DenyHTTP(w, err)
 				return
 			}
 		}
@@ -51,7 +53,7 @@ func (s *Server) MonitoringHandler(next http.Handler) http.Handler {
 	})
 }
 
-func isFromHere(r *http.Request) bool {
+func isLoopback(r *http.Request) bool {
 	host, _, err := net.SplitHostPort(r.RemoteAddr)
 	if err != nil {
 		return false

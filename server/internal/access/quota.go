@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"context"
@@ -18,12 +18,12 @@ import (
 
 // withinQuota makes a call unless its caller has too many. One whom nobody knows has none: the call
 // is refused already, and identify bounds such refusals.
-func (s *Server) withinQuota(ctx context.Context, method string, call func() error) error {
+func (g *Guard) withinQuota(ctx context.Context, method string, call func() error) error {
 	identity := auth.FromContext(ctx)
 	if identity.Name == "" {
 		return call()
 	}
-	end, err := s.quotas.Begin(identity.Name, isWatch(method), time.Now())
+	end, err := g.Quotas.Begin(identity.Name, isWatch(method), time.Now())
 	if err != nil {
 		return quotaExceeded(identity.Name, err)
 	}
@@ -52,15 +52,15 @@ func quotaExceeded(identity string, err error) error {
 		Metadata: map[string]string{"identity": identity, "limit": string(exceeded.Kind)}}
 }
 
-// identify finds out who is at the other end of a connection. An address that keeps failing to say
+// authenticate finds out who is at the other end of a connection. An address that keeps failing to say
 // so gets another error; valid credentials are accepted all the same.
-func (s *Server) identify(connection auth.Connection, authorization string) (auth.Identity, error) {
-	identity, err := s.authenticator.Identify(connection, authorization)
+func (g *Guard) authenticate(connection auth.Connection, authorization string) (auth.Identity, error) {
+	identity, err := g.Authenticator.Identify(connection, authorization)
 	if status.Code(err) != codes.Unauthenticated {
 		return identity, err
 	}
 	address, _ := netip.ParseAddrPort(connection.Address) // none on a Unix socket
-	if retry := s.failures.Add(address.Addr(), time.Now()); retry > 0 {
+	if retry := g.failures.Add(address.Addr(), time.Now()); retry > 0 {
 		return identity, &api.Error{Code: codes.Unauthenticated, Reason: api.ReasonTooManyFailures, Retry: retry, Cause: err,
 			Message: "too many failed authentication attempts from this address; last error: " + err.Error()}
 	}

@@ -1,9 +1,8 @@
-package server
+package access
 
 import (
 	"context"
 	"net/http"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -19,21 +18,24 @@ import (
 // pass all that those over the network pass: roles, quotas and the audit trail. They fail with UNAUTHENTICATED once the caller's token
 // or certificate has ended. Its methods may be called from any goroutine.
 type Session struct {
-	server   *Server
+	guard    *Guard
 	identity auth.Identity
 }
 
 type sessionKey struct{}
 
+// NewSession returns a session for an authenticated caller.
+func (g *Guard) NewSession(identity auth.Identity) *Session { return &Session{g, identity} }
+
 // LogIn returns a session of who sends a token with a request.
-func (s *Server) LogIn(r *http.Request, token string) (*Session, error) {
+func (g *Guard) LogIn(r *http.Request, token string) (*Session, error) {
 	r = r.Clone(r.Context())
 	r.Header.Set("Authorization", "Bearer "+token)
-	ctx, err := s.identifyHTTP(r, func(i *auth.Identity) error { return i.CheckMethod(pb.ClusterService_GetStatus_FullMethodName) })
+	ctx, err := g.AuthenticateHTTP(r, func(i *auth.Identity) error { return i.CheckMethod(pb.ClusterService_GetStatus_FullMethodName) })
 	if err != nil {
 		return nil, err
 	}
-	return &Session{s, auth.FromContext(ctx)}, nil
+	return &Session{g, auth.FromContext(ctx)}, nil
 }
 
 // Identity is who has the session.
@@ -42,19 +44,19 @@ func (c *Session) Identity() auth.Identity { return c.identity }
 // Invoke implements grpc.ClientConnInterface. Of a method that streams answers it returns the last one when the stream has ended.
 func (c *Session) Invoke(ctx context.Context, method string, request, response any, _ ...grpc.CallOption) error {
 	ctx = context.WithValue(ctx, sessionKey{}, c.identity)
-	handler := unaryHandler(method)
-	if handler == nil {
-		if stream := streamHandler(method); stream != nil {
-			return c.server.stream(c.server, &lastAnswer{ctx: ctx, request: request.(proto.Message), answer: response.(proto.Message)},
-				&grpc.StreamServerInfo{FullMethod: method, IsServerStream: true}, stream)
-		}
+	h := c.guard.handlers[method]
+	if h.stream != nil {
+		stream := &lastResponse{ctx: ctx, request: request.(proto.Message), response: response.(proto.Message)}
+		return c.guard.Stream(h.service, stream, &grpc.StreamServerInfo{FullMethod: method, IsServerStream: true}, h.stream)
+	}
+	if h.unary == nil {
 		return status.Errorf(codes.Unimplemented, "a session cannot call %s", method)
 	}
 	decode := func(m any) error {
 		proto.Merge(m.(proto.Message), request.(proto.Message))
 		return nil
 	}
-	answer, err := handler(c.server, ctx, decode, c.server.unary)
+	answer, err := h.unary(h.service, ctx, decode, c.guard.Unary)
 	if err != nil {
 		return err
 	}
@@ -67,66 +69,55 @@ func (c *Session) NewStream(_ context.Context, _ *grpc.StreamDesc, method string
 	return nil, status.Errorf(codes.Unimplemented, "a session cannot call %s, which is a stream", method)
 }
 
-// lastAnswer is a stream with one request, which keeps the last answer.
-type lastAnswer struct {
+// lastResponse is a stream with one request, which keeps the last answer.
+type lastResponse struct {
 	grpc.ServerStream
-	ctx             context.Context
-	request, answer proto.Message
+	ctx               context.Context
+	request, response proto.Message
 }
 
-func (s *lastAnswer) Context() context.Context { return s.ctx }
+func (s *lastResponse) Context() context.Context { return s.ctx }
 
-func (s *lastAnswer) RecvMsg(m any) error {
+func (s *lastResponse) RecvMsg(m any) error {
 	proto.Merge(m.(proto.Message), s.request)
 	return nil
 }
 
-func (s *lastAnswer) SendMsg(m any) error {
-	proto.Reset(s.answer)
-	proto.Merge(s.answer, m.(proto.Message))
+func (s *lastResponse) SendMsg(m any) error {
+	proto.Reset(s.response)
+	proto.Merge(s.response, m.(proto.Message))
 	return nil
 }
 
-var services = []*grpc.ServiceDesc{
-	&pb.PoolService_ServiceDesc, &pb.RolloutService_ServiceDesc, &pb.DropletService_ServiceDesc, &pb.ClusterService_ServiceDesc,
-	&pb.NodeService_ServiceDesc, &pb.StoreService_ServiceDesc, &pb.AccessService_ServiceDesc,
-	&pb.OperationService_ServiceDesc,
+// handler is a method that sessions can call. Either unary or stream is set.
+type handler struct {
+	service any
+	unary   grpc.MethodHandler
+	stream  grpc.StreamHandler
 }
 
-// unaryHandler returns what answers a method such as "/doproxy.v1.PoolService/ScalePool"; nil if there is none, or it is a stream.
-func unaryHandler(method string) grpc.MethodHandler {
-	service, name, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/")
-	for _, desc := range services {
-		if desc.ServiceName != service {
-			continue
-		}
-		for i := range desc.Methods {
-			if desc.Methods[i].MethodName == name {
-				return desc.Methods[i].Handler
-			}
+// RegisterService implements grpc.ServiceRegistrar. It makes a service available to sessions, except its client-streaming methods.
+// Call it before the first session starts.
+func (g *Guard) RegisterService(desc *grpc.ServiceDesc, service any) {
+	if g.handlers == nil {
+		g.handlers = map[string]handler{}
+	}
+	prefix := "/" + desc.ServiceName + "/"
+	for _, m := range desc.Methods {
+		g.handlers[prefix+m.MethodName] = handler{service: service, unary: m.Handler}
+	}
+	for _, s := range desc.Streams {
+		if !s.ClientStreams {
+			g.handlers[prefix+s.StreamName] = handler{service: service, stream: s.Handler}
 		}
 	}
-	return nil
 }
 
-// streamHandler returns what answers a method with a stream; nil if there is none, or the caller sends a stream too.
-func streamHandler(method string) grpc.StreamHandler {
-	service, name, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/")
-	for _, desc := range services {
-		for _, stream := range desc.Streams {
-			if desc.ServiceName == service && stream.StreamName == name && !stream.ClientStreams {
-				return stream.Handler
-			}
-		}
-	}
-	return nil
-}
-
-// identifySession returns who makes a call of a Session, and whether that identity still holds. isSession is false for other calls.
-func (s *Server) identifySession(ctx context.Context) (identity auth.Identity, isSession bool, err error) {
+// authenticateSession returns who makes a call of a Session, and whether that identity still holds. isSession is false for other calls.
+func (g *Guard) authenticateSession(ctx context.Context) (identity auth.Identity, isSession bool, err error) {
 	identity, isSession = ctx.Value(sessionKey{}).(auth.Identity)
 	if isSession {
-		err = identity.Check(s.mirror.State(), time.Now())
+		err = identity.Check(g.Mirror.State(), time.Now())
 	}
 	return identity, isSession, err
 }

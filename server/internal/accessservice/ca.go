@@ -1,4 +1,4 @@
-package server
+package accessservice
 
 import (
 	"context"
@@ -7,49 +7,50 @@ import (
 
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/server/auth/authority"
+	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
-// authority returns the record of the API's certificate authority, and makes one if there is none yet.
-func (s *Server) authority(ctx context.Context) (*inventory.Authority, error) {
-	if record := s.mirror.State().Authority; record != nil {
+// ensureCA returns the record of the API's certificate authority, and makes one if there is none yet.
+func (s *Service) ensureCA(ctx context.Context) (*inventory.Authority, error) {
+	if record := s.Store.Mirror.State().Authority; record != nil {
 		return record, nil
 	}
-	create := mutation{target: "create the API CA"}
-	out, err := change(ctx, s, create, func(st *inventory.State) (d decision[*inventory.Authority], err error) {
-		if d.answer = st.Authority; d.answer == nil {
-			d.answer, err = s.newAuthority(ctx, time.Now().UTC().Truncate(time.Millisecond))
+	create := txn.Mutation{Target: "create the API CA"}
+	out, err := txn.Run(ctx, s.Store, create, func(st *inventory.State) (d txn.Decision[*inventory.Authority], err error) {
+		if d.Result = st.Authority; d.Result == nil {
+			d.Result, err = s.newCA(ctx, time.Now().UTC().Truncate(time.Millisecond))
 			if err == nil {
-				d.txn.Add(inventory.Put(s.keys, d.answer))
+				d.Txn.Add(inventory.Put(s.Store.Keys, d.Result))
 			}
 		}
 		return d, err
 	})
-	return out.answer, err
+	return out.Result, err
 }
 
-// openAuthority returns the authority that signs.
-func (s *Server) openAuthority(ctx context.Context, record *inventory.Authority) (*authority.Authority, error) {
-	key, err := s.sealer.Unseal(ctx, record.Key)
+// openCA returns the authority that signs.
+func (s *Service) openCA(ctx context.Context, record *inventory.Authority) (*authority.Authority, error) {
+	key, err := s.Sealer.Unseal(ctx, record.Key)
 	if err != nil {
 		return nil, fmt.Errorf("unseal the API CA key: %w", err)
 	}
 	return authority.Parse(record.Signer(), key)
 }
 
-// newAuthority makes one that joins those that this node trusts already: the inventory may
+// newCA makes one that joins those that this node trusts already: the inventory may
 // have come from another store, which could not hand its key over.
-func (s *Server) newAuthority(ctx context.Context, now time.Time) (*inventory.Authority, error) {
-	made, err := authority.New(s.cluster, now)
+func (s *Service) newCA(ctx context.Context, now time.Time) (*inventory.Authority, error) {
+	made, err := authority.New(s.Cluster, now)
 	if err != nil {
 		return nil, err
 	}
-	sealed, err := s.sealer.Seal(ctx, made.Key())
+	sealed, err := s.Sealer.Seal(ctx, made.Key())
 	if err != nil {
 		return nil, fmt.Errorf("seal the API CA key: %w", err)
 	}
 	var known authority.Bundle
-	if s.certificate != nil {
-		known = s.certificate.Bundle()
+	if s.Certificate != nil {
+		known = s.Certificate.Bundle()
 	}
 	if known, err = known.Rotate(nil, made); err != nil {
 		return nil, err

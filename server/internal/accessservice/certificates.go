@@ -1,4 +1,4 @@
-package server
+package accessservice
 
 import (
 	"cmp"
@@ -17,6 +17,9 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
 	"github.com/doproxy/doproxy/server/auth/authority"
+	"github.com/doproxy/doproxy/server/internal/apierror"
+	"github.com/doproxy/doproxy/server/internal/eventtype"
+	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
 // maxCertificates bounds how many certificates of clients there can be. Every node has all of their records in memory.
@@ -25,15 +28,12 @@ const maxCertificates = 1000
 // maxOfName bounds how many of them can have one name.
 const maxOfName = 50
 
-// maxPruned is how many records that are of no use any more go with one change. A transaction has a limit.
-const maxPruned = 20
-
 var errNoAuthority = &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonCertificateMissing, Subject: "authority",
 	Message: "the cluster has no API CA yet: set api.tls.auto in a node's doproxy.yml, or run doproxy certs issue"}
 
 // GetAuthority implements pb.AccessServiceServer.
-func (s *Server) GetAuthority(context.Context, *pb.GetAuthorityRequest) (*pb.Authority, error) {
-	known := s.mirror.State().Authority
+func (s *Service) GetAuthority(context.Context, *pb.GetAuthorityRequest) (*pb.Authority, error) {
+	known := s.Store.Mirror.State().Authority
 	if known == nil {
 		return nil, errNoAuthority
 	}
@@ -52,7 +52,7 @@ func authorityToProto(record *inventory.Authority) *pb.Authority {
 }
 
 // IssueCertificate implements pb.AccessServiceServer.
-func (s *Server) IssueCertificate(ctx context.Context, req *pb.IssueCertificateRequest) (*pb.IssueCertificateResponse, error) {
+func (s *Service) IssueCertificate(ctx context.Context, req *pb.IssueCertificateRequest) (*pb.IssueCertificateResponse, error) {
 	var v api.Violations
 	wanted := req.GetCertificate()
 	v.Check(inventory.ValidName(wanted.GetSubject()) == nil, "certificate.subject", wanted.GetSubject(),
@@ -68,24 +68,24 @@ func (s *Server) IssueCertificate(ctx context.Context, req *pb.IssueCertificateR
 }
 
 // issue has the authority sign a certificate, and puts on record what its bearer may do.
-func (s *Server) issue(ctx context.Context, record *inventory.Certificate, request []byte) (*pb.IssueCertificateResponse, error) {
+func (s *Service) issue(ctx context.Context, record *inventory.Certificate, request []byte) (*pb.IssueCertificateResponse, error) {
 	parsed, err := authority.ParseRequest(request)
 	if err != nil {
 		return nil, api.Invalid("request", "", err.Error())
 	}
-	if _, err := s.authority(ctx); err != nil {
+	if _, err := s.ensureCA(ctx); err != nil {
 		return nil, err
 	}
 	identity := auth.FromContext(ctx)
 	now := time.Now().UTC().Truncate(time.Millisecond)
-	issue := mutation{target: "issue certificate " + record.Name}
-	out, err := change(ctx, s, issue, func(st *inventory.State) (d decision[*pb.IssueCertificateResponse], err error) {
+	issue := txn.Mutation{Target: "issue certificate " + record.Name}
+	out, err := txn.Run(ctx, s.Store, issue, func(st *inventory.State) (d txn.Decision[*pb.IssueCertificateResponse], err error) {
 		for _, pool := range record.Pools {
 			if st.Pools.Get(pool) == nil {
-				return d, poolNotFound(pool)
+				return d, apierror.PoolNotFound(pool)
 			}
 		}
-		issued, err := s.signClient(ctx, st, &d.txn, record, parsed, now)
+		issued, err := s.signClient(ctx, st, &d.Txn, record, parsed, now)
 		if err != nil {
 			return d, err
 		}
@@ -98,8 +98,8 @@ func (s *Server) issue(ctx context.Context, record *inventory.Certificate, reque
 				if other.Name == record.Name {
 					ofName++
 				}
-			case len(d.txn.Ops) < maxPruned:
-				d.txn.Add(inventory.Delete(s.keys, other))
+			case len(d.Txn.Ops) < txn.MaxPruned:
+				d.Txn.Add(inventory.Delete(s.Store.Keys, other))
 			}
 		}
 		if valid >= maxCertificates {
@@ -112,28 +112,28 @@ func (s *Server) issue(ctx context.Context, record *inventory.Certificate, reque
 				Message: fmt.Sprintf("the limit of %d certificates for %s is reached: revoke them (doproxy certs revoke %[2]s), or use "+
 					"another name", maxOfName, record.Name)}
 		}
-		d.txn.Add(inventory.Put(s.keys, record))
-		d.event = &inventory.Event{Type: EventCertificateIssued, Message: fmt.Sprintf("certificate %s (%s) was issued by %s: role %s%s",
+		d.Txn.Add(inventory.Put(s.Store.Keys, record))
+		d.Event = &inventory.Event{Type: eventtype.CertificateIssued, Message: fmt.Sprintf("certificate %s (%s) was issued by %s: role %s%s",
 			record.Name, record.Serial, identity.Name, record.Role, limitedTo(record.Pools))}
-		d.answer = &pb.IssueCertificateResponse{
+		d.Result = &pb.IssueCertificateResponse{
 			Certificate: certificateToProto(record), CertificatePem: string(authority.EncodeDER(issued.Raw)),
 			AuthorityPem: authorityToProto(st.Authority).CertificatePem,
 		}
 		return d, nil
 	})
-	return out.answer, err
+	return out.Result, err
 }
 
 // signClient has the authority sign a client's certificate, and writes into the record which one it is. The transaction fails if the
 // authority is retired meanwhile.
-func (s *Server) signClient(ctx context.Context, st *inventory.State, txn *inventory.Txn, record *inventory.Certificate,
+func (s *Service) signClient(ctx context.Context, st *inventory.State, tx *inventory.Txn, record *inventory.Certificate,
 	request *x509.CertificateRequest, now time.Time) (*x509.Certificate, error) {
 	if st.Authority == nil {
 		return nil, errNoAuthority // it was deleted a moment ago
 	}
-	guard, _ := inventory.Put(s.keys, st.Authority)
-	txn.Guards = append(txn.Guards, guard)
-	signer, err := s.openAuthority(ctx, st.Authority)
+	guard, _ := inventory.Put(s.Store.Keys, st.Authority)
+	tx.Guards = append(tx.Guards, guard)
+	signer, err := s.openCA(ctx, st.Authority)
 	if err != nil {
 		return nil, err
 	}
@@ -149,8 +149,8 @@ func (s *Server) signClient(ctx context.Context, st *inventory.State, txn *inven
 }
 
 // ListCertificates implements pb.AccessServiceServer.
-func (s *Server) ListCertificates(context.Context, *pb.ListCertificatesRequest) (*pb.ListCertificatesResponse, error) {
-	st, err := s.state()
+func (s *Service) ListCertificates(context.Context, *pb.ListCertificatesRequest) (*pb.ListCertificatesResponse, error) {
+	st, err := s.Store.State()
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-package server
+package accessservice
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
+	"github.com/doproxy/doproxy/server/internal/access"
 )
 
 const (
@@ -40,8 +41,8 @@ func (l *pageLinks) add(link pageLink) {
 	l.open = l.open[max(0, len(l.open)-maxPageLinks):]
 }
 
-// take returns whose link has a code, and makes it useless.
-func (l *pageLinks) take(code string, now time.Time) (identity auth.Identity, ok bool) {
+// redeem returns whose link has a code, and makes it useless.
+func (l *pageLinks) redeem(code string, now time.Time) (identity auth.Identity, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.open = slices.DeleteFunc(l.open, func(link pageLink) bool {
@@ -55,22 +56,22 @@ func (l *pageLinks) take(code string, now time.Time) (identity auth.Identity, ok
 }
 
 // CreatePageLink implements pb.AccessServiceServer.
-func (s *Server) CreatePageLink(ctx context.Context, _ *pb.CreatePageLinkRequest) (*pb.CreatePageLinkResponse, error) {
-	if s.pageURL == "" {
+func (s *Service) CreatePageLink(ctx context.Context, _ *pb.CreatePageLinkRequest) (*pb.CreatePageLinkResponse, error) {
+	if s.PageURL == "" {
 		return nil, &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonNoPage, Subject: "api.http",
 			Message: "the web UI is disabled on this node: set api.http in its doproxy.yml, or use another node"}
 	}
 	link := pageLink{code: rand.Text(), identity: auth.FromContext(ctx), expires: time.Now().Add(pageLinkLife)}
 	s.pageLinks.add(link)
-	return &pb.CreatePageLinkResponse{Url: s.pageURL + "/login?code=" + link.code, ExpireTime: timestamppb.New(link.expires)}, nil
+	return &pb.CreatePageLinkResponse{Url: s.PageURL + "/login?code=" + link.code, ExpireTime: timestamppb.New(link.expires)}, nil
 }
 
 // OpenPageLink returns a session of who made the link with this code. A code is good once.
-func (s *Server) OpenPageLink(r *http.Request, code string) (*Session, error) {
-	identity, ok := s.pageLinks.take(code, time.Now())
+func (s *Service) OpenPageLink(r *http.Request, code string) (*access.Session, error) {
+	identity, ok := s.pageLinks.redeem(code, time.Now())
 	if !ok {
 		return nil, &api.Error{Code: codes.Unauthenticated, Reason: api.ReasonUnauthenticated,
 			Message: "this link was already used or is older than five minutes: create a new one with `doproxy page`"}
 	}
-	return &Session{s, identity.From(r.RemoteAddr)}, nil
+	return s.Guard.NewSession(identity.From(r.RemoteAddr)), nil
 }

@@ -1,4 +1,4 @@
-package server
+package accessservice
 
 import (
 	"context"
@@ -14,6 +14,10 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
 	"github.com/doproxy/doproxy/server/auth/authority"
+	"github.com/doproxy/doproxy/server/internal/eventtype"
+	"github.com/doproxy/doproxy/server/internal/trail"
+	"github.com/doproxy/doproxy/server/internal/transport"
+	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
 // renewalInterval is for how long a certificate is not renewed after its issue, and for how long it stays valid once it is renewed.
@@ -25,12 +29,12 @@ var errNothingToRenew = &api.Error{Code: codes.FailedPrecondition, Reason: api.R
 
 // RenewCertificate implements pb.AccessServiceServer. The certificate that is renewed changes in the same transaction: one that was
 // revoked meanwhile is not renewed, and one that was renewed meanwhile is not revoked without the other.
-func (s *Server) RenewCertificate(ctx context.Context, req *pb.RenewCertificateRequest) (*pb.IssueCertificateResponse, error) {
+func (s *Service) RenewCertificate(ctx context.Context, req *pb.RenewCertificateRequest) (*pb.IssueCertificateResponse, error) {
 	identity := auth.FromContext(ctx)
 	if identity.Serial == "" {
 		return nil, errNothingToRenew
 	}
-	shown := clientOf(ctx).connection().TLS.PeerCertificates[0]
+	shown := transport.ConnectionOf(ctx).TLS.PeerCertificates[0]
 	request, err := authority.ParseRequest(req.GetRequest())
 	if err != nil {
 		return nil, api.Invalid("request", "", err.Error())
@@ -40,27 +44,27 @@ func (s *Server) RenewCertificate(ctx context.Context, req *pb.RenewCertificateR
 			"a new certificate (doproxy certs issue)")
 	}
 	now := time.Now().UTC().Truncate(time.Millisecond)
-	st := s.mirror.State()
+	st := s.Store.Mirror.State()
 	if latest, err := findRenewal(st, &identity, shown, now); err == nil && !latest.isDue {
-		callOf(ctx).changesNothing()
-		return answerRenewal(st, latest), nil
+		trail.FromContext(ctx).MarkReadOnly()
+		return renewalResponse(st, latest), nil
 	}
-	if _, err := s.authority(ctx); err != nil {
+	if _, err := s.ensureCA(ctx); err != nil {
 		return nil, err
 	}
-	renew := mutation{target: "renew certificate " + identity.Serial}
-	out, err := change(ctx, s, renew, func(st *inventory.State) (d decision[*pb.IssueCertificateResponse], err error) {
+	renew := txn.Mutation{Target: "renew certificate " + identity.Serial}
+	out, err := txn.Run(ctx, s.Store, renew, func(st *inventory.State) (d txn.Decision[*pb.IssueCertificateResponse], err error) {
 		latest, err := findRenewal(st, &identity, shown, now)
 		if err != nil {
 			return d, err
 		}
 		if !latest.isDue {
-			d.answer = answerRenewal(st, latest)
+			d.Result = renewalResponse(st, latest)
 			return d, nil
 		}
 		former := *latest.record
 		record := &inventory.Certificate{Name: former.Name, Role: former.Role, Pools: former.Pools, Origin: former.FirstSerial()}
-		issued, err := s.signClient(ctx, st, &d.txn, record, request, now)
+		issued, err := s.signClient(ctx, st, &d.Txn, record, request, now)
 		if err != nil {
 			return d, err
 		}
@@ -68,17 +72,17 @@ func (s *Server) RenewCertificate(ctx context.Context, req *pb.RenewCertificateR
 		if end := now.Add(renewalInterval); end.Before(former.Expires) {
 			former.Expires = end
 		}
-		d.answer = answerRenewal(st, renewal{record: record, certificate: issued})
-		d.txn.Add(inventory.Put(s.keys, &former))
-		d.txn.Add(inventory.Put(s.keys, record))
-		d.event = &inventory.Event{Type: EventCertificateIssued, Message: fmt.Sprintf("certificate %s (%s) was renewed: the new one is %s",
+		d.Result = renewalResponse(st, renewal{record: record, certificate: issued})
+		d.Txn.Add(inventory.Put(s.Store.Keys, &former))
+		d.Txn.Add(inventory.Put(s.Store.Keys, record))
+		d.Event = &inventory.Event{Type: eventtype.CertificateIssued, Message: fmt.Sprintf("certificate %s (%s) was renewed: the new one is %s",
 			former.Name, former.Serial, record.Serial)}
 		return d, nil
 	})
-	return out.answer, err
+	return out.Result, err
 }
 
-func answerRenewal(st *inventory.State, r renewal) *pb.IssueCertificateResponse {
+func renewalResponse(st *inventory.State, r renewal) *pb.IssueCertificateResponse {
 	return &pb.IssueCertificateResponse{
 		Certificate: certificateToProto(r.record), CertificatePem: string(authority.EncodeDER(r.certificate.Raw)),
 		AuthorityPem: authorityToProto(st.Authority).GetCertificatePem(),

@@ -1,4 +1,4 @@
-package server
+package accessservice
 
 import (
 	"bytes"
@@ -10,6 +10,9 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
+	"github.com/doproxy/doproxy/server/internal/apierror"
+	"github.com/doproxy/doproxy/server/internal/eventtype"
+	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
 // renewTimeout is how long the nodes have to renew their certificates before former authorities are retired.
@@ -18,10 +21,10 @@ const renewTimeout = 30 * time.Second
 // RetireAuthorities implements pb.AccessServiceServer. The record first says that the former authorities are about to be retired,
 // and loses them once no node shows a certificate of theirs. If that is interrupted, all of them are trusted still, and another
 // request goes on.
-func (s *Server) RetireAuthorities(ctx context.Context, req *pb.RetireAuthoritiesRequest) (*pb.RetireAuthoritiesResponse, error) {
+func (s *Service) RetireAuthorities(ctx context.Context, req *pb.RetireAuthoritiesRequest) (*pb.RetireAuthoritiesResponse, error) {
 	identity := auth.FromContext(ctx)
-	announce := mutation{target: "announce the retirement of CAs", dry: req.GetValidateOnly()}
-	out, err := change(ctx, s, announce, func(st *inventory.State) (d decision[*pb.RetireAuthoritiesResponse], err error) {
+	announce := txn.Mutation{Target: "announce the retirement of CAs", DryRun: req.GetValidateOnly()}
+	out, err := txn.Run(ctx, s.Store, announce, func(st *inventory.State) (d txn.Decision[*pb.RetireAuthoritiesResponse], err error) {
 		known := st.Authority
 		switch {
 		case known == nil:
@@ -30,34 +33,34 @@ func (s *Server) RetireAuthorities(ctx context.Context, req *pb.RetireAuthoritie
 			return d, authorityRefused("the cluster has no previous CA to retire: replace the current CA first with doproxy cluster " +
 				"rotate-ca")
 		}
-		d.answer = retirement(st)
-		if req.GetEtag() != "" && req.GetEtag() != d.answer.GetEtag() {
-			return d, answerChanged(d.answer.GetEtag())
+		d.Result = retirement(st)
+		if req.GetEtag() != "" && req.GetEtag() != d.Result.GetEtag() {
+			return d, apierror.PlanChanged(d.Result.GetEtag())
 		}
 		next := *known
 		next.Retiring = true
-		d.txn.Add(inventory.Put(s.keys, &next))
+		d.Txn.Add(inventory.Put(s.Store.Keys, &next))
 		return d, nil
 	})
 	if err != nil || req.GetValidateOnly() {
-		return out.answer, err
+		return out.Result, err
 	}
 	if err := s.awaitRenewal(ctx); err != nil {
 		return nil, err
 	}
-	retire := mutation{target: "retire previous CAs"}
-	out, err = change(ctx, s, retire, func(st *inventory.State) (d decision[*pb.RetireAuthoritiesResponse], err error) {
-		if st.Authority == nil || !st.Authority.Retiring || retirement(st).GetEtag() != out.answer.GetEtag() {
+	retire := txn.Mutation{Target: "retire previous CAs"}
+	out, err = txn.Run(ctx, s.Store, retire, func(st *inventory.State) (d txn.Decision[*pb.RetireAuthoritiesResponse], err error) {
+		if st.Authority == nil || !st.Authority.Retiring || retirement(st).GetEtag() != out.Result.GetEtag() {
 			return d, authorityRefused("another request changed the CAs concurrently: see doproxy certs authority")
 		}
-		d.answer = retirement(st)
+		d.Result = retirement(st)
 		next := retired(st.Authority)
-		d.txn.Add(inventory.Put(s.keys, next))
-		d.event = &inventory.Event{Type: EventAuthoritiesRetired, Message: fmt.Sprintf("%s retired %d previous API CAs and their %d client "+
-			"certificates", identity.Name, len(st.Authority.Certificates)-1, len(d.answer.GetCertificates()))}
+		d.Txn.Add(inventory.Put(s.Store.Keys, next))
+		d.Event = &inventory.Event{Type: eventtype.AuthoritiesRetired, Message: fmt.Sprintf("%s retired %d previous API CAs and their %d client "+
+			"certificates", identity.Name, len(st.Authority.Certificates)-1, len(d.Result.GetCertificates()))}
 		return d, nil
 	})
-	return out.answer, err
+	return out.Result, err
 }
 
 // retired returns a record without its former authorities.
@@ -78,14 +81,14 @@ func retirement(st *inventory.State) *pb.RetireAuthoritiesResponse {
 }
 
 // awaitRenewal waits until no node shows a certificate of a former authority.
-func (s *Server) awaitRenewal(ctx context.Context) error {
-	wake, cancel := s.mirror.Subscribe()
+func (s *Service) awaitRenewal(ctx context.Context) error {
+	wake, cancel := s.Store.Mirror.Subscribe()
 	defer cancel()
 	deadline := time.NewTimer(renewTimeout)
 	defer deadline.Stop()
 	for {
 		var late []string
-		st := s.mirror.State()
+		st := s.Store.Mirror.State()
 		if st.Authority == nil {
 			return errNoAuthority
 		}

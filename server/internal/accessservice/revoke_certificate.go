@@ -1,4 +1,4 @@
-package server
+package accessservice
 
 import (
 	"context"
@@ -13,6 +13,8 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
+	"github.com/doproxy/doproxy/server/internal/eventtype"
+	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
 // maxRevoked is how many certificates one transaction revokes, which has room for some guards too. Earlier versions let a name have
@@ -20,7 +22,7 @@ import (
 const maxRevoked = inventory.MaxOps - 8
 
 // RevokeCertificate implements pb.AccessServiceServer. Certificates of one row of renewals have one key, so all of them end.
-func (s *Server) RevokeCertificate(ctx context.Context, req *pb.RevokeCertificateRequest) (*pb.RevokeCertificateResponse, error) {
+func (s *Service) RevokeCertificate(ctx context.Context, req *pb.RevokeCertificateRequest) (*pb.RevokeCertificateResponse, error) {
 	serial, ok := strings.CutPrefix(req.GetName(), "certificates/")
 	if !ok || serial == "" || strings.Contains(serial, "/") {
 		return nil, api.Invalid("name", req.GetName(), `must be "certificates/" and the certificate's serial number, in hex`)
@@ -42,12 +44,12 @@ func (s *Server) RevokeCertificate(ctx context.Context, req *pb.RevokeCertificat
 }
 
 // RevokeCertificates implements pb.AccessServiceServer.
-func (s *Server) RevokeCertificates(ctx context.Context, req *pb.RevokeCertificatesRequest) (*pb.RevokeCertificatesResponse, error) {
+func (s *Service) RevokeCertificates(ctx context.Context, req *pb.RevokeCertificatesRequest) (*pb.RevokeCertificatesResponse, error) {
 	subject := req.GetSubject()
 	if inventory.ValidName(subject) != nil {
 		return nil, api.Invalid("subject", subject, "must be 1 to 40 of a-z, 0-9 and inner hyphens")
 	}
-	if _, err := s.catchUp(ctx); err != nil { // another node may have issued one a moment ago
+	if _, err := s.Store.CatchUp(ctx); err != nil { // another node may have issued one a moment ago
 		return nil, err
 	}
 	isBegun := false
@@ -79,35 +81,35 @@ func (s *Server) RevokeCertificates(ctx context.Context, req *pb.RevokeCertifica
 // revokeCertificates makes those useless that find returns of a state, in one transaction unless there are more than maxRevoked. A renewal
 // that is under way changes the record of the certificate that it renews, so that either it fails, or find is asked again and
 // returns the new one too. The records stay of those that isDeleted does not name.
-func (s *Server) revokeCertificates(ctx context.Context, target string, isDeleted func(*inventory.Certificate) bool,
+func (s *Service) revokeCertificates(ctx context.Context, target string, isDeleted func(*inventory.Certificate) bool,
 	find func(*inventory.State) ([]*inventory.Certificate, error)) (revoked []*inventory.Certificate, err error) {
 	identity := auth.FromContext(ctx)
 	for isLast := false; !isLast; {
-		revoke := mutation{target: "revoke certificate " + target}
-		out, err := change(ctx, s, revoke, func(st *inventory.State) (d decision[[]*inventory.Certificate], err error) {
+		revoke := txn.Mutation{Target: "revoke certificate " + target}
+		out, err := txn.Run(ctx, s.Store, revoke, func(st *inventory.State) (d txn.Decision[[]*inventory.Certificate], err error) {
 			found, err := find(st)
 			if err != nil {
 				return d, err
 			}
 			isLast = len(found) <= maxRevoked
-			d.answer = found[:min(len(found), maxRevoked)]
+			d.Result = found[:min(len(found), maxRevoked)]
 			now := time.Now().UTC().Truncate(time.Millisecond)
-			for _, one := range d.answer {
+			for _, one := range d.Result {
 				if isDeleted(one) {
-					d.txn.Add(inventory.Delete(s.keys, one))
+					d.Txn.Add(inventory.Delete(s.Store.Keys, one))
 					continue
 				}
 				former := *one
 				former.Revoke(now)
-				d.txn.Add(inventory.Put(s.keys, &former))
+				d.Txn.Add(inventory.Put(s.Store.Keys, &former))
 			}
-			d.event = revocationEvent(d.answer, identity.Name)
+			d.Event = revocationEvent(d.Result, identity.Name)
 			return d, nil
 		})
 		if err != nil {
 			return nil, err
 		}
-		revoked = append(revoked, out.answer...)
+		revoked = append(revoked, out.Result...)
 	}
 	return revoked, nil
 }
@@ -121,7 +123,7 @@ func revocationEvent(revoked []*inventory.Certificate, by string) *inventory.Eve
 	if len(revoked) > 1 {
 		message = fmt.Sprintf("%d certificates of %s were revoked by %s", len(revoked), one.Name, by)
 	}
-	return &inventory.Event{Type: EventCertificateRevoked, Message: message}
+	return &inventory.Event{Type: eventtype.CertificateRevoked, Message: message}
 }
 
 // renewalsOf returns the other certificates of the row of renewals that one belongs to, but for those that were revoked. Earlier versions

@@ -1,4 +1,4 @@
-package server
+package accessservice
 
 import (
 	"context"
@@ -13,6 +13,8 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
 	"github.com/doproxy/doproxy/server/auth/authority"
+	"github.com/doproxy/doproxy/server/internal/eventtype"
+	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
 // maxAuthorities bounds how many are trusted at a time: nodes show clients a certificate for each of them.
@@ -24,35 +26,35 @@ func authorityRefused(message string) error {
 
 // RotateAuthority implements pb.AccessServiceServer. It is one transaction: each node finds the new authority in the inventory, and
 // renews its certificate by itself.
-func (s *Server) RotateAuthority(ctx context.Context, _ *pb.RotateAuthorityRequest) (*pb.RotateAuthorityResponse, error) {
+func (s *Service) RotateAuthority(ctx context.Context, _ *pb.RotateAuthorityRequest) (*pb.RotateAuthorityResponse, error) {
 	identity := auth.FromContext(ctx)
-	rotate := mutation{target: "rotate the API CA"}
-	out, err := change(ctx, s, rotate, func(st *inventory.State) (d decision[*inventory.Authority], err error) {
+	rotate := txn.Mutation{Target: "rotate the API CA"}
+	out, err := txn.Run(ctx, s.Store, rotate, func(st *inventory.State) (d txn.Decision[*inventory.Authority], err error) {
 		now := time.Now().UTC().Truncate(time.Millisecond)
 		switch {
 		case st.Authority != nil:
-			d.answer, err = s.nextAuthority(ctx, st.Authority, now)
-		case s.certificate != nil && len(s.certificate.Authorities()) > 0:
-			d.answer, err = s.newAuthority(ctx, now) // the inventory has come from another store
+			d.Result, err = s.nextCA(ctx, st.Authority, now)
+		case s.Certificate != nil && len(s.Certificate.Authorities()) > 0:
+			d.Result, err = s.newCA(ctx, now) // the inventory has come from another store
 		default:
 			err = errNoAuthority
 		}
 		if err != nil {
 			return d, err
 		}
-		d.txn.Add(inventory.Put(s.keys, d.answer))
-		d.event = &inventory.Event{Type: EventAuthorityRotated, Message: "the API CA was rotated by " +
+		d.Txn.Add(inventory.Put(s.Store.Keys, d.Result))
+		d.Event = &inventory.Event{Type: eventtype.AuthorityRotated, Message: "the API CA was rotated by " +
 			identity.Name}
 		return d, nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &pb.RotateAuthorityResponse{Authority: authorityToProto(out.answer)}, nil
+	return &pb.RotateAuthorityResponse{Authority: authorityToProto(out.Result)}, nil
 }
 
-// nextAuthority returns the record in which another authority signs, and those before are trusted.
-func (s *Server) nextAuthority(ctx context.Context, known *inventory.Authority, now time.Time) (*inventory.Authority, error) {
+// nextCA returns the record in which another authority signs, and those before are trusted.
+func (s *Service) nextCA(ctx context.Context, known *inventory.Authority, now time.Time) (*inventory.Authority, error) {
 	bundle, err := authority.ParseBundle(known)
 	if err != nil {
 		return nil, err
@@ -61,11 +63,11 @@ func (s *Server) nextAuthority(ctx context.Context, known *inventory.Authority, 
 		return nil, authorityRefused(fmt.Sprintf("the limit of %d CAs with valid certificates is reached: rotate after %s, when the oldest "+
 			"expires, or retire the previous CAs (doproxy certs retire)", bundle.Len(), end.UTC().Format(time.DateTime)))
 	}
-	former, err := s.openAuthority(ctx, known)
+	former, err := s.openCA(ctx, known)
 	if err != nil && !errors.Is(err, inventory.ErrSecretLost) { // without its key, the previous CA cannot cross-sign the next
 		return nil, err
 	}
-	made, err := authority.New(s.cluster, now)
+	made, err := authority.New(s.Cluster, now)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +77,7 @@ func (s *Server) nextAuthority(ctx context.Context, known *inventory.Authority, 
 	next := *known
 	bundle.Encode(&next)
 	next.Created, next.Retiring = now, false
-	if next.Key, err = s.sealer.Seal(ctx, made.Key()); err != nil {
+	if next.Key, err = s.Sealer.Seal(ctx, made.Key()); err != nil {
 		return nil, fmt.Errorf("seal the API CA key: %w", err)
 	}
 	return &next, nil

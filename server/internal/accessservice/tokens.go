@@ -1,4 +1,4 @@
-package server
+package accessservice
 
 import (
 	"context"
@@ -14,6 +14,9 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
+	"github.com/doproxy/doproxy/server/internal/apierror"
+	"github.com/doproxy/doproxy/server/internal/eventtype"
+	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
 // maxTokens bounds how many tokens there can be. Every node has all of them in memory.
@@ -23,13 +26,13 @@ const maxTokens = 1000
 const keepExpired = 30 * 24 * time.Hour
 
 // GetIdentity implements pb.AccessServiceServer.
-func (s *Server) GetIdentity(ctx context.Context, _ *pb.GetIdentityRequest) (*pb.Identity, error) {
+func (s *Service) GetIdentity(ctx context.Context, _ *pb.GetIdentityRequest) (*pb.Identity, error) {
 	identity := auth.FromContext(ctx)
 	return &pb.Identity{Name: identity.Name, Role: auth.RoleToProto(identity.Role), Pools: poolNames(identity.Pools)}, nil
 }
 
 // CreateToken implements pb.AccessServiceServer.
-func (s *Server) CreateToken(ctx context.Context, req *pb.CreateTokenRequest) (*pb.CreateTokenResponse, error) {
+func (s *Service) CreateToken(ctx context.Context, req *pb.CreateTokenRequest) (*pb.CreateTokenResponse, error) {
 	now := time.Now().UTC().Truncate(time.Millisecond)
 	token, err := newToken(req.GetToken(), now)
 	if err != nil {
@@ -39,13 +42,14 @@ func (s *Server) CreateToken(ctx context.Context, req *pb.CreateTokenRequest) (*
 	token.Creator = identity.Name
 	value, hash := auth.NewToken(token.Name)
 	token.Hash = hash
-	out, err := change(ctx, s, mutation{target: "create token " + token.Name}, func(st *inventory.State) (d decision[*pb.Token], err error) {
+	m := txn.Mutation{Target: "create token " + token.Name}
+	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.Token], err error) {
 		for _, pool := range token.Pools {
 			if st.Pools.Get(pool) == nil {
-				return d, poolNotFound(pool)
+				return d, apierror.PoolNotFound(pool)
 			}
 		}
-		valid := s.pruneTokens(&d.txn, st, token.Name, now)
+		valid := s.pruneTokens(&d.Txn, st, token.Name, now)
 		switch {
 		case st.Tokens.Get(token.Name) != nil:
 			return d, &api.Error{Code: codes.AlreadyExists, Reason: api.ReasonTokenExists, Metadata: map[string]string{"token": token.Name},
@@ -54,9 +58,9 @@ func (s *Server) CreateToken(ctx context.Context, req *pb.CreateTokenRequest) (*
 			return d, &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonInventoryFull, Subject: "tokens",
 				Message: fmt.Sprintf("the limit of %d tokens is reached: revoke unused tokens (doproxy token list)", maxTokens)}
 		}
-		d.txn.Add(inventory.Put(s.keys, token))
-		d.answer = tokenToProto(token)
-		d.event = &inventory.Event{Type: EventTokenCreated,
+		d.Txn.Add(inventory.Put(s.Store.Keys, token))
+		d.Result = tokenToProto(token)
+		d.Event = &inventory.Event{Type: eventtype.TokenCreated,
 			Message: fmt.Sprintf("token %s was created by %s: role %s%s", token.Name, token.Creator,
 				token.Role, limitedTo(token.Pools))}
 		return d, nil
@@ -64,19 +68,19 @@ func (s *Server) CreateToken(ctx context.Context, req *pb.CreateTokenRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	return &pb.CreateTokenResponse{Token: out.answer, Value: value}, nil
+	return &pb.CreateTokenResponse{Token: out.Result, Value: value}, nil
 }
 
 // pruneTokens adds to a transaction what deletes expired tokens, the one with the name of the next aside, and returns how many are valid.
 // One that has just expired stays while there is room: whoever uses it gets that as the error.
-func (s *Server) pruneTokens(txn *inventory.Txn, st *inventory.State, next string, now time.Time) (valid int) {
+func (s *Service) pruneTokens(tx *inventory.Txn, st *inventory.State, next string, now time.Time) (valid int) {
 	isFull := st.Tokens.Len() >= maxTokens
 	for token := range st.Tokens.Values() {
 		switch {
 		case !token.HasExpired(now):
 			valid++
-		case (isFull || token.HasExpired(now.Add(-keepExpired))) && token.Name != next && len(txn.Ops) < maxPruned:
-			txn.Add(inventory.Delete(s.keys, token))
+		case (isFull || token.HasExpired(now.Add(-keepExpired))) && token.Name != next && len(tx.Ops) < txn.MaxPruned:
+			tx.Add(inventory.Delete(s.Store.Keys, token))
 		}
 	}
 	return valid
@@ -127,8 +131,8 @@ func limitedTo(pools []string) string {
 }
 
 // ListTokens implements pb.AccessServiceServer.
-func (s *Server) ListTokens(context.Context, *pb.ListTokensRequest) (*pb.ListTokensResponse, error) {
-	st, err := s.state()
+func (s *Service) ListTokens(context.Context, *pb.ListTokensRequest) (*pb.ListTokensResponse, error) {
+	st, err := s.Store.State()
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +144,7 @@ func (s *Server) ListTokens(context.Context, *pb.ListTokensRequest) (*pb.ListTok
 }
 
 // RevokeToken implements pb.AccessServiceServer. The name may be the token itself.
-func (s *Server) RevokeToken(ctx context.Context, req *pb.RevokeTokenRequest) (*pb.RevokeTokenResponse, error) {
+func (s *Service) RevokeToken(ctx context.Context, req *pb.RevokeTokenRequest) (*pb.RevokeTokenResponse, error) {
 	name, hash := strings.TrimPrefix(req.GetName(), "tokens/"), req.GetSecretHash()
 	if named, given, isToken := auth.ParseToken(name); isToken {
 		name, hash = named, given
@@ -149,7 +153,8 @@ func (s *Server) RevokeToken(ctx context.Context, req *pb.RevokeTokenRequest) (*
 		return nil, api.Invalid("name", req.GetName(), `must be "tokens/" and the token's name`)
 	}
 	identity := auth.FromContext(ctx)
-	out, err := change(ctx, s, mutation{target: "revoke token " + name}, func(st *inventory.State) (d decision[*pb.Token], err error) {
+	m := txn.Mutation{Target: "revoke token " + name}
+	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.Token], err error) {
 		token := st.Tokens.Get(name)
 		if token == nil {
 			return d, &api.Error{Code: codes.NotFound, Reason: api.ReasonTokenNotFound, Missing: []string{"tokens/" + name},
@@ -160,12 +165,12 @@ func (s *Server) RevokeToken(ctx context.Context, req *pb.RevokeTokenRequest) (*
 				Message: fmt.Sprintf("this token is no longer valid; a different token is now named %s and was not revoked: revoke it by "+
 					"name (doproxy token revoke %[1]s)", name)}
 		}
-		d.txn.Add(inventory.Delete(s.keys, token))
-		d.answer = tokenToProto(token)
-		d.event = &inventory.Event{Type: EventTokenRevoked, Message: fmt.Sprintf("token %s was revoked by %s", name, identity.Name)}
+		d.Txn.Add(inventory.Delete(s.Store.Keys, token))
+		d.Result = tokenToProto(token)
+		d.Event = &inventory.Event{Type: eventtype.TokenRevoked, Message: fmt.Sprintf("token %s was revoked by %s", name, identity.Name)}
 		return d, nil
 	})
-	return &pb.RevokeTokenResponse{Token: out.answer}, err
+	return &pb.RevokeTokenResponse{Token: out.Result}, err
 }
 
 func tokenToProto(t *inventory.Token) *pb.Token {

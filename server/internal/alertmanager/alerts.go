@@ -1,4 +1,4 @@
-package server
+package alertmanager
 
 import (
 	"cmp"
@@ -19,7 +19,17 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
+	"github.com/doproxy/doproxy/server/internal/access"
+	"github.com/doproxy/doproxy/server/internal/apierror"
+	"github.com/doproxy/doproxy/server/internal/phrase"
+	"github.com/doproxy/doproxy/server/internal/trail"
 )
+
+// Receiver turns alerts into size overrides.
+type Receiver struct {
+	Guard *access.Guard
+	Pools pb.PoolServiceServer
+}
 
 const (
 	// maxAlerts bounds a request of Alertmanager's, in bytes.
@@ -46,14 +56,16 @@ type alert struct {
 
 func (a *alert) text(name string) string { return cmp.Or(a.Annotations[name], a.Labels[name]) }
 
-// AlertsHandler takes what Alertmanager sends to a webhook: an alert that fires sets the least size of a
+// Handler takes what Alertmanager sends to a webhook: an alert that fires sets the least size of a
 // pool, and one that is resolved ends that. The caller must be one that may call SetSizeOverride for the pool. Alerts that
 // name no pool are ignored.
-func (s *Server) AlertsHandler() http.Handler {
+func (rc *Receiver) Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		ctx, err := s.identifyHTTP(r, func(i *auth.Identity) error { return i.CheckMethod(pb.PoolService_SetSizeOverride_FullMethodName) })
+		ctx, err := rc.Guard.AuthenticateHTTP(r, func(i *auth.Identity) error {
+			return i.CheckMethod(pb.PoolService_SetSizeOverride_FullMethodName)
+		})
 		if err != nil {
-			refuseHTTP(w, err)
+			access.DenyHTTP(w, err)
 			return
 		}
 		r = r.WithContext(ctx)
@@ -64,7 +76,7 @@ func (s *Server) AlertsHandler() http.Handler {
 		}
 		var failed []error
 		for i := range body.Alerts {
-			if err := s.takeAlert(r.Context(), &body.Alerts[i]); err != nil {
+			if err := rc.applyAlert(r.Context(), &body.Alerts[i]); err != nil {
 				failed = append(failed, err)
 			}
 		}
@@ -77,7 +89,7 @@ func (s *Server) AlertsHandler() http.Handler {
 // httpStatus returns 503 if trying again may help, which Alertmanager then does.
 func httpStatus(failed []error) int {
 	for _, err := range failed {
-		switch status.Code(toStatus(err)) {
+		switch status.Code(apierror.ToStatus(err)) {
 		case codes.InvalidArgument, codes.NotFound, codes.FailedPrecondition, codes.PermissionDenied, codes.OutOfRange:
 		default:
 			return http.StatusServiceUnavailable
@@ -86,8 +98,8 @@ func httpStatus(failed []error) int {
 	return http.StatusBadRequest
 }
 
-// takeAlert sets or removes the size that an alert asks for.
-func (s *Server) takeAlert(ctx context.Context, a *alert) error {
+// applyAlert sets or removes the size that an alert asks for.
+func (rc *Receiver) applyAlert(ctx context.Context, a *alert) error {
 	pool := a.text(alertPool)
 	if pool == "" {
 		return nil
@@ -106,16 +118,16 @@ func (s *Server) takeAlert(ctx context.Context, a *alert) error {
 		}
 		least := int32(size)
 		request.Size, request.ExpireTime = &least, timestamppb.New(time.Now().Add(hold))
-		request.Reason = shortened(cmp.Or(a.Annotations["summary"], a.Labels["alertname"]), maxReason-len("…"))
+		request.Reason = phrase.Truncate(cmp.Or(a.Annotations["summary"], a.Labels["alertname"]), apierror.MaxReason-len("…"))
 	}
-	ctx = s.beginCall(ctx, pb.PoolService_SetSizeOverride_FullMethodName)
-	callOf(ctx).received(request)
+	ctx = rc.Guard.BeginCall(ctx, pb.PoolService_SetSizeOverride_FullMethodName)
+	trail.FromContext(ctx).AddRequest(request)
 	identity := auth.FromContext(ctx)
 	err := identity.CheckRequest(pb.PoolService_SetSizeOverride_FullMethodName, request)
 	if err == nil {
-		_, err = s.SetSizeOverride(ctx, request)
+		_, err = rc.Pools.SetSizeOverride(ctx, request)
 	}
-	_ = callOf(ctx).end(ctx, toStatus(err))
+	_ = trail.FromContext(ctx).End(ctx, apierror.ToStatus(err))
 	if err != nil {
 		return fmt.Errorf("alert %s of pool %s: %w", a.Labels["alertname"], pool, err)
 	}

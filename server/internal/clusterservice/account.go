@@ -1,9 +1,11 @@
-package server
+package clusterservice
 
 import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"google.golang.org/grpc/codes"
@@ -26,24 +28,24 @@ func cloudUnavailable(err error) error {
 
 // lostDroplets counts those of a cluster that this node does not know, by pool. Without
 // any there is nothing to rebuild: the uid is mistyped, or of another account.
-func (s *Server) lostDroplets(ctx context.Context, uid string) (map[string]int, error) {
-	if s.account == nil {
+func (s *Service) lostDroplets(ctx context.Context, uid string) (map[string]int, error) {
+	if s.Account == nil {
 		return nil, api.Invalid("uid", uid, "is unknown to this node, which has no DigitalOcean token to look it up: use a node that has "+
 			"one")
 	}
-	pools, err := s.account.Pools(ctx, uid)
+	pools, err := s.Account.Pools(ctx, uid)
 	if err != nil {
 		return nil, cloudUnavailable(err)
 	}
 	if len(pools) > 0 {
 		return pools, nil
 	}
-	clusters, err := s.account.Clusters(ctx)
+	clusters, err := s.Account.Clusters(ctx)
 	if err != nil {
 		return nil, cloudUnavailable(err)
 	}
 	var have []string
-	for _, other := range sortedKeys(clusters) {
+	for _, other := range slices.Sorted(maps.Keys(clusters)) {
 		have = append(have, fmt.Sprintf("%s (%d)", other, clusters[other]))
 	}
 	return nil, &api.Error{Code: codes.NotFound, Reason: api.ReasonClusterNotFound, Claim: api.NothingChanged,
@@ -52,12 +54,12 @@ func (s *Server) lostDroplets(ctx context.Context, uid string) (map[string]int, 
 			cmp.Or(strings.Join(have, ", "), "no cluster"))}
 }
 
-// replaceable refuses to give up a cluster that has droplets.
-func (s *Server) replaceable(ctx context.Context, former, uid string) error {
-	if s.account == nil {
-		return notEmpty("cluster " + former + ", and this node has no DigitalOcean token to check whether that cluster has droplets")
+// checkReplaceable refuses to give up a cluster that has droplets.
+func (s *Service) checkReplaceable(ctx context.Context, former, uid string) error {
+	if s.Account == nil {
+		return storeNotEmpty("cluster " + former + ", and this node has no DigitalOcean token to check whether that cluster has droplets")
 	}
-	clusters, err := s.account.Clusters(ctx)
+	clusters, err := s.Account.Clusters(ctx)
 	if err != nil {
 		return cloudUnavailable(err)
 	}

@@ -1,4 +1,4 @@
-package server
+package clusterservice
 
 import (
 	"cmp"
@@ -14,6 +14,10 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/edit"
+	"github.com/doproxy/doproxy/server/internal/forecast"
+	"github.com/doproxy/doproxy/server/internal/txn"
+	"github.com/doproxy/doproxy/server/internal/warning"
 )
 
 const (
@@ -25,23 +29,23 @@ const (
 	applyTimeout = time.Minute
 )
 
-// application is what one Apply asks for.
-type application struct {
+// applyRequest is what one Apply asks for.
+type applyRequest struct {
 	settings *pb.ApplyRequest // nil: none
-	pools    []*wantedPool
-	dry      bool
+	pools    []*edit.PoolRequest
+	dryRun   bool
 	// poolNames are those of the whole request, also in the part of it that has the settings.
 	poolNames []string
 }
 
 // Apply implements pb.ClusterServiceServer.
-func (s *Server) Apply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.ApplyResponse]) error {
+func (s *Service) Apply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.ApplyResponse]) error {
 	ctx := stream.Context()
 	a, err := receiveApply(stream)
 	if err != nil {
 		return err
 	}
-	st, err := s.catchUp(ctx)
+	st, err := s.Store.CatchUp(ctx)
 	if err != nil {
 		return err
 	}
@@ -50,21 +54,21 @@ func (s *Server) Apply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.Apply
 	if err != nil {
 		return err
 	}
-	settings := all.answer.responses[0].GetSettings().GetSettings()
-	found, err := findConflicts(ctx, st, settings, all.answer.pools, func(pool string) string { return api.PoolName(pool) + "." })
+	settings := all.Result.responses[0].GetSettings().GetSettings()
+	found, err := warning.FindConflicts(ctx, st, settings, all.Result.pools, func(pool string) string { return api.PoolName(pool) + "." })
 	if err != nil {
 		return err
 	}
-	if a.dry {
-		found.warnAll(all.answer.responses)
-		foreseen := s.foresee(ctx, st, all.answer.pools...)
-		for i, response := range all.answer.responses[len(all.answer.responses)-len(all.answer.pools):] {
-			addForeseen(response.GetPool().GetForecast(), all.answer.pools[i].Name, foreseen)
+	if a.dryRun {
+		found.WarnAll(all.Result.responses)
+		foreseen := s.Forecaster.CheckTemplates(ctx, st, all.Result.pools...)
+		for i, response := range all.Result.responses[len(all.Result.responses)-len(all.Result.pools):] {
+			forecast.AddConditions(response.GetPool().GetForecast(), all.Result.pools[i].Name, foreseen)
 		}
-		addOrders(all.answer.responses, st, all.answer.pools)
-		return sendAll(stream, all.answer.responses)
+		addOrders(all.Result.responses, st, all.Result.pools)
+		return sendAll(stream, all.Result.responses)
 	}
-	parts, err := partition(st.Pools, a, all.answer.pools)
+	parts, err := partition(st.Pools, a, all.Result.pools)
 	if err != nil {
 		return err
 	}
@@ -75,16 +79,16 @@ func (s *Server) Apply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.Apply
 			ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), applyTimeout) //nolint:fatcontext // once
 			defer cancel()
 		}
-		out, err := change(ctx, s, mutation{target: "apply"}, func(st *inventory.State) (decision[applyPlan], error) {
+		out, err := txn.Run(ctx, s.Store, txn.Mutation{Target: "apply"}, func(st *inventory.State) (txn.Decision[applyPlan], error) {
 			return s.decideApply(ctx, st, part, false)
 		})
 		if err != nil {
-			return partlyApplied(err, done, len(all.answer.responses))
+			return partlyApplied(err, done, len(all.Result.responses))
 		}
-		done += len(out.answer.responses)
-		s.restartChangedDeadlines(ctx, out.answer.responses)
-		found.warnAll(out.answer.responses)
-		_ = sendAll(stream, out.answer.responses) // fails if the caller has left
+		done += len(out.Result.responses)
+		s.Editor.RestartChangedDeadlines(ctx, out.Result.responses)
+		found.WarnAll(out.Result.responses)
+		_ = sendAll(stream, out.Result.responses) // fails if the caller has left
 	}
 	return nil
 }
@@ -96,8 +100,8 @@ type applyPlan struct {
 }
 
 // receiveApply reads and checks the requests one by one.
-func receiveApply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.ApplyResponse]) (application, error) {
-	var a application
+func receiveApply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.ApplyResponse]) (applyRequest, error) {
+	var a applyRequest
 	var v api.Violations
 	seen, size := map[string]bool{}, 0
 	for n := 0; ; n++ {
@@ -112,16 +116,16 @@ func receiveApply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.ApplyRespo
 			return a, api.Invalid("object", n, fmt.Sprintf("is too large for one Apply: at most %d objects and %d MiB in total", maxApplyObjects,
 				maxApply>>20))
 		}
-		a.dry = a.dry || req.GetValidateOnly()
+		a.dryRun = a.dryRun || req.GetValidateOnly()
 		name := api.SettingsName
 		switch object := req.GetObject().(type) {
 		case *pb.ApplyRequest_Pool:
 			name = object.Pool.GetName()
 			prefix := name + "."
 			v.CheckPool(object.Pool, prefix)
-			w := wantedFrom(object.Pool, prefix)
-			w.etag, w.orSame, w.isInitial, w.atOnce = req.GetEtag(), true, true, req.GetAtOnce()
-			a.pools, a.poolNames = append(a.pools, w), append(a.poolNames, w.spec.Name)
+			w := edit.NewPoolRequest(object.Pool, prefix)
+			w.ETag, w.OrSame, w.IsInitial, w.AtOnce = req.GetEtag(), true, true, req.GetAtOnce()
+			a.pools, a.poolNames = append(a.pools, w), append(a.poolNames, w.Spec.Name)
 		case *pb.ApplyRequest_Settings:
 			v.CheckSettings(object.Settings, "settings.")
 			a.settings = req
@@ -147,66 +151,68 @@ func sendAll(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.ApplyResponse],
 
 // decideApply changes the settings and pools of a together: the pools are
 // checked among each other and the rest as they will be.
-func (s *Server) decideApply(ctx context.Context, st *inventory.State, a application, dry bool) (d decision[applyPlan], err error) {
-	plan, settings := &d.answer, st.Settings
+func (s *Service) decideApply(ctx context.Context, st *inventory.State, a applyRequest, dryRun bool) (
+	d txn.Decision[applyPlan], err error,
+) {
+	plan, settings := &d.Result, st.Settings
 	if a.settings != nil {
-		response, event, err := s.planSettings(st, a.settings, &d.txn)
+		response, event, err := s.planSettings(st, a.settings, &d.Txn)
 		if err != nil {
 			return d, err
 		}
 		m := response.GetSettings().GetSettings()
-		m.Warnings = append(m.Warnings, webhookWarnings(st, m, a.poolNames)...)
-		plan.responses, d.events = append(plan.responses, response), append(d.events, event)
+		m.Warnings = append(m.Warnings, warning.ForWebhooks(st, m, a.poolNames)...)
+		plan.responses, d.Events = append(plan.responses, response), append(d.Events, event)
 		settings = new(api.SettingsFromProto(response.GetSettings().GetSettings()))
 	}
-	after := claimsOf(st.Pools)
+	after := edit.ClaimsOf(st.Pools)
 	for _, w := range a.pools {
-		next, err := s.planPool(ctx, st, w, &d.txn)
+		next, err := s.Editor.PlanPool(ctx, st, w, &d.Txn)
 		if err != nil {
 			return d, err
 		}
 		plan.pools = append(plan.pools, next)
-		after.replace(st.Pools, next.PoolSpec)
+		after.Replace(st.Pools, next.PoolSpec)
 	}
 	var v api.Violations
 	for i, w := range a.pools {
-		checkClaims(&v, after, plan.pools[i].PoolSpec, w.prefix)
+		edit.CheckClaims(&v, after, plan.pools[i].PoolSpec, w.Prefix)
 	}
 	if err := v.Err(); err != nil {
 		return d, err
 	}
-	if !dry {
-		if err := s.orderClaims(ctx, st, plan.pools, &d.txn); err != nil {
+	if !dryRun {
+		if err := s.Editor.SerializeClaims(ctx, st, plan.pools, &d.Txn); err != nil {
 			return d, err
 		}
 	}
 	var changed []*pb.Pool
 	var forecasts []*pb.Forecast
-	if dry {
-		forecasts = s.forecasts(st, &d.txn, plan.pools)
+	if dryRun {
+		forecasts = s.Forecaster.PerPool(st, &d.Txn, plan.pools)
 	}
 	for i, next := range plan.pools {
 		p := st.Pools.Get(next.Name)
-		response, event := applied(st, p, next)
-		response.Pool.Warnings = changeWarnings(st, settings, p, next)
+		response, event := edit.DescribeChange(st, p, next)
+		response.Pool.Warnings = warning.ForPoolChange(st, settings, p, next)
 		m := &pb.ApplyResponse{PreviousEtag: api.NoPool, Object: &pb.ApplyResponse_Pool{Pool: response}}
 		if p != nil {
 			m.PreviousEtag = api.PoolETag(st.Meta, p)
 		}
-		if dry {
+		if dryRun {
 			response.Forecast = forecasts[i]
 		}
-		plan.responses, d.events, changed = append(plan.responses, m), append(d.events, event), append(changed, response.Pool)
+		plan.responses, d.Events, changed = append(plan.responses, m), append(d.Events, event), append(changed, response.Pool)
 	}
-	s.warnOfReroutes(changed, st, plan.pools...)
-	if err := s.room(st, d.txn.Ops); err != nil {
+	s.Editor.WarnOfReroutes(changed, st, plan.pools...)
+	if err := s.Store.CheckCapacity(st, d.Txn.Ops); err != nil {
 		return d, err
 	}
-	return d, cmp.Or(readableAll(st, d.txn.Guards), knownToAll(st, d.txn.Ops))
+	return d, cmp.Or(txn.CheckReadable(st, d.Txn.Guards), txn.CheckVersionSkew(st, d.Txn.Ops))
 }
 
 // planSettings adds the settings that a request asks for to a transaction.
-func (s *Server) planSettings(st *inventory.State, req *pb.ApplyRequest, txn *inventory.Txn) (*pb.ApplyResponse, *inventory.Event, error) {
+func (s *Service) planSettings(st *inventory.State, req *pb.ApplyRequest, tx *inventory.Txn) (*pb.ApplyResponse, *inventory.Event, error) {
 	before := api.SettingsToProto(st.Meta, st.Settings, true)
 	wanted := proto.Clone(req.GetSettings()).(*pb.Settings)
 	if wanted.GetLimits() == nil {
@@ -221,7 +227,7 @@ func (s *Server) planSettings(st *inventory.State, req *pb.ApplyRequest, txn *in
 	if wanted.GetDefaults() == nil {
 		wanted.Defaults = before.Defaults
 	}
-	response, event, err := s.putSettings(st, wantedSettings(st, wanted, nil), txn)
+	response, event, err := s.putSettings(st, requestedSettings(st, wanted, nil), tx)
 	if err != nil {
 		return nil, nil, err
 	}

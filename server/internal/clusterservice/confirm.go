@@ -1,8 +1,9 @@
-package server
+package clusterservice
 
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -12,10 +13,14 @@ import (
 	"github.com/doproxy/doproxy/inventory/scalein"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
+	"github.com/doproxy/doproxy/server/internal/apierror"
+	"github.com/doproxy/doproxy/server/internal/eventtype"
+	"github.com/doproxy/doproxy/server/internal/phrase"
+	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
 // ConfirmScaleIn implements pb.ClusterServiceServer.
-func (s *Server) ConfirmScaleIn(ctx context.Context, req *pb.ConfirmScaleInRequest) (*pb.ConfirmScaleInResponse, error) {
+func (s *Service) ConfirmScaleIn(ctx context.Context, req *pb.ConfirmScaleInRequest) (*pb.ConfirmScaleInResponse, error) {
 	pool := ""
 	if req.GetPool() != "" {
 		var err error
@@ -31,38 +36,38 @@ func (s *Server) ConfirmScaleIn(ctx context.Context, req *pb.ConfirmScaleInReque
 		}
 		asked = append(asked, ref.Hostname)
 	}
-	lease := leased{s: s, life: scalein.ConfirmationLife}
-	defer lease.drop()
+	lease := s.Store.NewLease(scalein.ConfirmationLife)
+	defer lease.Release()
 	now := time.Now().UTC().Truncate(time.Millisecond)
-	m := mutation{target: "confirm " + pool, dry: req.GetValidateOnly()}
-	out, err := change(ctx, s, m, func(st *inventory.State) (d decision[*pb.ConfirmScaleInResponse], err error) {
-		chosen, names, err := choose(ctx, st, pool, asked)
+	m := txn.Mutation{Target: "confirm " + pool, DryRun: req.GetValidateOnly()}
+	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.ConfirmScaleInResponse], err error) {
+		chosen, names, err := selectHeld(ctx, st, pool, asked)
 		if err != nil {
 			return d, err
 		}
-		d.answer = &pb.ConfirmScaleInResponse{Conditions: api.ConditionsToProto(chosen)}
-		if m.dry {
+		d.Result = &pb.ConfirmScaleInResponse{Conditions: api.ConditionsToProto(chosen)}
+		if m.DryRun {
 			return d, nil
 		}
-		if err := lease.grant(ctx); err != nil {
+		if err := lease.Grant(ctx); err != nil {
 			return d, err
 		}
 		var described []string
-		for _, pool := range sortedKeys(names) {
+		for _, pool := range slices.Sorted(maps.Keys(names)) {
 			c := &inventory.Confirm{Pool: pool, Names: names[pool], Since: now}
-			described = append(described, fmt.Sprintf("%s of pool %s", enumerate(c.Names), pool))
+			described = append(described, fmt.Sprintf("%s of pool %s", phrase.List(c.Names), pool))
 			if before := st.Confirms.Get(pool); before != nil {
 				c.Mod = before.Mod
 				c.Names = union(c.Names, stillHeld(st, pool, before.Names))
 			}
-			guard, op := inventory.Put(s.keys, c)
-			op.Lease = lease.id
-			d.txn.Add(guard, op)
+			guard, op := inventory.Put(s.Store.Keys, c)
+			op.Lease = lease.ID
+			d.Txn.Add(guard, op)
 		}
-		d.event = &inventory.Event{Type: EventScaleInConfirmed,
+		d.Event = &inventory.Event{Type: eventtype.ScaleInConfirmed,
 			Message: "confirmed the removal blocked by the scale-in guard: " + strings.Join(described, "; ")}
 		if len(names) == 1 {
-			d.event.Pool = sortedKeys(names)[0]
+			d.Event.Pool = slices.Sorted(maps.Keys(names))[0]
 		}
 		return d, nil
 	})
@@ -70,23 +75,23 @@ func (s *Server) ConfirmScaleIn(ctx context.Context, req *pb.ConfirmScaleInReque
 		if !api.HasReason(err, api.ReasonOutcomeUnknown) {
 			return nil, err
 		}
-		lease.keep() // the records that hang on it may be there
+		lease.Keep() // the records that hang on it may be there
 		return nil, err
 	}
-	if !m.dry {
-		lease.keep()
+	if !m.DryRun {
+		lease.Keep()
 	}
-	return out.answer, nil
+	return out.Result, nil
 }
 
-// choose returns what a confirmation allows to remove: the conditions, reduced to the names
+// selectHeld returns what a confirmation allows to remove: the conditions, reduced to the names
 // that are asked for if any are, and the names by pool, sorted.
-func choose(ctx context.Context, st *inventory.State, pool string, asked []string) ([]inventory.Condition, map[string][]string, error) {
+func selectHeld(ctx context.Context, st *inventory.State, pool string, asked []string) ([]inventory.Condition, map[string][]string, error) {
 	identity := auth.FromContext(ctx)
 	conditions := slices.DeleteFunc(scalein.Held(st, pool), func(c inventory.Condition) bool { return !identity.Covers(c.Pool) })
 	if len(conditions) == 0 {
 		if pool != "" && st.Pools.Get(pool) == nil {
-			return nil, nil, poolNotFound(pool)
+			return nil, nil, apierror.PoolNotFound(pool)
 		}
 		return nil, nil, nothingHeld(pool)
 	}

@@ -1,4 +1,4 @@
-package server
+package clusterservice
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
+	"github.com/doproxy/doproxy/server/internal/paging"
 )
 
 // eventBatch is how many events one message of a stream has at most: a day's
@@ -22,12 +23,12 @@ const eventBatch = 500
 const listedEvents = 200
 
 // ListEvents implements pb.ClusterServiceServer. Pages go from the oldest on.
-func (s *Server) ListEvents(ctx context.Context, req *pb.ListEventsRequest) (*pb.ListEventsResponse, error) {
+func (s *Service) ListEvents(ctx context.Context, req *pb.ListEventsRequest) (*pb.ListEventsResponse, error) {
 	wanted, err := eventFilter(ctx, req.GetFilter())
 	if err != nil {
 		return nil, err
 	}
-	st, err := s.state()
+	st, err := s.Store.State()
 	if err != nil {
 		return nil, err
 	}
@@ -41,8 +42,8 @@ func (s *Server) ListEvents(ctx context.Context, req *pb.ListEventsRequest) (*pb
 	if req.GetFilter() == nil {
 		events = events[max(0, len(events)-listedEvents):]
 	}
-	items, next, err := page(events, func(e inventory.Event) string { return e.ID }, api.EventToProto,
-		paging{within: "events", size: req.GetPageSize(), usual: listedEvents, most: listedEvents, token: req.GetPageToken()})
+	items, next, err := paging.Page(events, func(e inventory.Event) string { return e.ID }, api.EventToProto,
+		paging.Request{Listing: "events", Size: req.GetPageSize(), DefaultSize: listedEvents, MaxSize: listedEvents, Token: req.GetPageToken()})
 	if err != nil {
 		return nil, err
 	}
@@ -50,7 +51,7 @@ func (s *Server) ListEvents(ctx context.Context, req *pb.ListEventsRequest) (*pb
 }
 
 // WatchEvents implements pb.ClusterServiceServer.
-func (s *Server) WatchEvents(req *pb.WatchEventsRequest, stream grpc.ServerStreamingServer[pb.WatchEventsResponse]) error {
+func (s *Service) WatchEvents(req *pb.WatchEventsRequest, stream grpc.ServerStreamingServer[pb.WatchEventsResponse]) error {
 	ctx := stream.Context()
 	wanted, err := eventFilter(ctx, req.GetFilter())
 	if err != nil {
@@ -71,20 +72,20 @@ func (s *Server) WatchEvents(req *pb.WatchEventsRequest, stream grpc.ServerStrea
 	}
 	var at inventory.EventCursor
 	if req.GetOnlyNew() {
-		at.Next(s.mirror.State())
+		at.Next(s.Store.Mirror.State())
 	}
 	identity := auth.FromContext(ctx)
 	isWhole := req.GetAfter() != "" || req.GetFilter().GetStartTime() != nil
 	// The mirror has the last events of all: those that are wanted may be older.
 	isFiltered := !req.GetOnlyNew() && (req.GetFilter() != nil || len(identity.Pools) > 0)
 	if isWhole || isFiltered {
-		st := s.mirror.State()
+		st := s.Store.Mirror.State()
 		all, now, err := s.recordedEvents(ctx)
 		switch {
 		case err != nil && (isWhole || !errors.Is(err, inventory.ErrUnavailable)):
 			return err
 		case err != nil:
-			return s.follow(ctx, func(st *inventory.State) (bool, error) { return false, send(at.Next(st)) })
+			return s.Store.Follow(ctx, func(st *inventory.State) (bool, error) { return false, send(at.Next(st)) })
 		}
 		at = inventory.CursorAfter(st, all, now)
 		if !isWhole {
@@ -95,13 +96,13 @@ func (s *Server) WatchEvents(req *pb.WatchEventsRequest, stream grpc.ServerStrea
 			return err
 		}
 	}
-	return s.follow(ctx, func(st *inventory.State) (bool, error) { return false, send(at.Next(st)) })
+	return s.Store.Follow(ctx, func(st *inventory.State) (bool, error) { return false, send(at.Next(st)) })
 }
 
 // recordedEvents are all that the store still has, see inventory.RecordedEvents.
-func (s *Server) recordedEvents(ctx context.Context) (events []inventory.Event, revision inventory.Revision, err error) {
-	err = s.call(ctx, func(ctx context.Context) error {
-		events, revision, err = inventory.RecordedEvents(ctx, s.store, s.keys)
+func (s *Service) recordedEvents(ctx context.Context) (events []inventory.Event, revision inventory.Revision, err error) {
+	err = s.Store.Call(ctx, func(ctx context.Context) error {
+		events, revision, err = inventory.RecordedEvents(ctx, s.Store.Backend, s.Store.Keys)
 		return err
 	})
 	return events, revision, err
@@ -115,7 +116,7 @@ func withoutAudit(events []inventory.Event) []inventory.Event {
 // lastEvents returns the caller's last events, at most n, the latest last. The mirror has the last of all: the store is asked
 // if those of other pools may have pushed out some. If it does not answer, it is what the mirror has. own is what the caller
 // may see of the mirror's state.
-func (s *Server) lastEvents(ctx context.Context, own *inventory.State, n int) []inventory.Event {
+func (s *Service) lastEvents(ctx context.Context, own *inventory.State, n int) []inventory.Event {
 	events := withoutAudit(own.Events)
 	if identity := auth.FromContext(ctx); len(identity.Pools) > 0 && len(events) < n && own.Err == nil {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)

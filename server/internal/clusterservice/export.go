@@ -1,4 +1,4 @@
-package server
+package clusterservice
 
 import (
 	"fmt"
@@ -8,14 +8,16 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/condition"
+	"github.com/doproxy/doproxy/server/internal/scope"
 )
 
 // Export implements pb.ClusterServiceServer.
-func (s *Server) Export(req *pb.ExportRequest, stream grpc.ServerStreamingServer[pb.ExportResponse]) error {
-	if err := checkSecrets(stream.Context(), req.GetSecrets()); err != nil {
+func (s *Service) Export(req *pb.ExportRequest, stream grpc.ServerStreamingServer[pb.ExportResponse]) error {
+	if err := scope.CheckSecrets(stream.Context(), req.GetSecrets()); err != nil {
 		return err
 	}
-	st, err := s.state()
+	st, err := s.Store.State()
 	if err != nil {
 		return err
 	}
@@ -40,7 +42,7 @@ func (s *Server) Export(req *pb.ExportRequest, stream grpc.ServerStreamingServer
 		all = append(all, exportRecoveryData(st))
 	}
 	for _, m := range all {
-		m.Cluster, m.Revision, m.Node, m.StoreError = s.cluster, int64(st.Revision), api.NodeName(s.node), storeError(st)
+		m.Cluster, m.Revision, m.Node, m.StoreError = s.Cluster, int64(st.Revision), api.NodeName(s.Store.Node), condition.StoreError(st)
 		if st.Meta != nil {
 			m.Uid = st.Meta.UID
 		}

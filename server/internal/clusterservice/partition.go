@@ -1,4 +1,4 @@
-package server
+package clusterservice
 
 import (
 	"encoding/json"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/server/internal/edit"
 )
 
 // What one transaction of an Apply may hold, with room for the records beside
@@ -55,24 +56,24 @@ func jsonSize(v any) int {
 // the pools as they will be. Pools that take hosts or paths from each other stay
 // together. If they are too much for one transaction, each comes after those that
 // have what it takes. So each transaction leaves pools that can live side by side.
-func partition(pools inventory.Pools, a application, next []*inventory.Pool) ([]application, error) {
+func partition(pools inventory.Pools, a applyRequest, next []*inventory.Pool) ([]applyRequest, error) {
 	if loadOf(pools, next).fits() {
-		return []application{a}, nil
+		return []applyRequest{a}, nil
 	}
-	now := claimsOf(pools)
-	wanted := make(map[string]*wantedPool, len(next))
+	now := edit.ClaimsOf(pools)
+	wanted := make(map[string]*edit.PoolRequest, len(next))
 	for _, w := range a.pools {
-		wanted[w.spec.Name] = w
+		wanted[w.Spec.Name] = w
 	}
-	parts, placed := []application{{settings: a.settings, poolNames: a.poolNames}}, load{}
+	parts, placed := []applyRequest{{settings: a.settings, poolNames: a.poolNames}}, load{}
 	place := func(group []*inventory.Pool, more load) {
 		if placed.ops > 0 && !placed.plus(more).fits() {
-			parts, placed = append(parts, application{}), load{}
+			parts, placed = append(parts, applyRequest{}), load{}
 		}
 		last := &parts[len(parts)-1]
 		for _, p := range group {
 			last.pools = append(last.pools, wanted[p.Name])
-			now.replace(pools, p.PoolSpec)
+			now.Replace(pools, p.PoolSpec)
 		}
 		placed = placed.plus(more)
 	}
@@ -82,8 +83,8 @@ func partition(pools inventory.Pools, a application, next []*inventory.Pool) ([]
 			continue
 		}
 		for _, p := range group {
-			if len(now.rivals(p.PoolSpec)) > 0 {
-				return nil, tooMuchAtOnce(len(group))
+			if len(now.Rivals(p.PoolSpec)) > 0 {
+				return nil, exchangeTooLarge(len(group))
 			}
 			one := []*inventory.Pool{p}
 			place(one, loadOf(pools, one))
@@ -92,7 +93,7 @@ func partition(pools inventory.Pools, a application, next []*inventory.Pool) ([]
 	return parts, nil
 }
 
-func tooMuchAtOnce(pools int) error {
+func exchangeTooLarge(pools int) error {
 	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonExchangeTooLarge, Claim: api.NothingChanged,
 		Subject: "pools", Message: fmt.Sprintf(
 			"%d pools exchange hosts and paths, too many for one transaction: split the change into several applies",
@@ -101,7 +102,7 @@ func tooMuchAtOnce(pools int) error {
 
 // related groups pools of which one takes what another has. In a group each comes
 // after those that have what it takes, as far as they do not exchange it.
-func related(now claims, next []*inventory.Pool) [][]*inventory.Pool {
+func related(now edit.Claims, next []*inventory.Pool) [][]*inventory.Pool {
 	byName := make(map[string]*inventory.Pool, len(next))
 	for _, p := range next {
 		byName[p.Name] = p
@@ -111,7 +112,7 @@ func related(now claims, next []*inventory.Pool) [][]*inventory.Pool {
 	var visit func(p *inventory.Pool, into int)
 	visit = func(p *inventory.Pool, into int) {
 		group[p.Name] = into
-		for _, name := range slices.Sorted(maps.Keys(now.rivals(p.PoolSpec))) {
+		for _, name := range slices.Sorted(maps.Keys(now.Rivals(p.PoolSpec))) {
 			rival := byName[name]
 			of, visited := group[name]
 			switch {

@@ -1,8 +1,9 @@
-package server
+package clusterservice
 
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -10,6 +11,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/server/internal/edit"
 )
 
 // However pools exchange hosts and paths, after every transaction of an Apply no
@@ -30,10 +32,10 @@ func TestPartition(t *testing.T) {
 		}
 		now, next := draw("before", 0), draw("after", rapid.SampledFrom([]int{0, 60_000}).Draw(t, "user data"))
 		maps.DeleteFunc(now, func(name string, _ *inventory.Pool) bool { return next[name] == nil }) // those that stay could be in the way
-		var a application
+		var a applyRequest
 		var list []*inventory.Pool
-		for _, name := range sortedKeys(next) {
-			a.pools, list = append(a.pools, &wantedPool{spec: next[name].PoolSpec}), append(list, next[name])
+		for _, name := range slices.Sorted(maps.Keys(next)) {
+			a.pools, list = append(a.pools, &edit.PoolRequest{Spec: next[name].PoolSpec}), append(list, next[name])
 		}
 		before := inventory.MapOf(now)
 		parts, err := partition(before, a, list)
@@ -47,16 +49,16 @@ func TestPartition(t *testing.T) {
 		for _, part := range parts {
 			var changed []*inventory.Pool
 			for _, w := range part.pools {
-				now[w.spec.Name] = next[w.spec.Name]
-				changed = append(changed, next[w.spec.Name])
+				now[w.Spec.Name] = next[w.Spec.Name]
+				changed = append(changed, next[w.Spec.Name])
 			}
 			if all := loadOf(before, changed); !all.fits() {
 				t.Fatalf("a transaction of %d operations, %d bytes", all.ops, all.bytes)
 			}
-			c := claimsOf(inventory.MapOf(now))
+			c := edit.ClaimsOf(inventory.MapOf(now))
 			for name, p := range now {
-				if rivals := c.rivals(p.PoolSpec); len(rivals) > 0 {
-					t.Fatalf("%s has the requests of %v", name, sortedKeys(rivals))
+				if rivals := c.Rivals(p.PoolSpec); len(rivals) > 0 {
+					t.Fatalf("%s has the requests of %v", name, slices.Sorted(maps.Keys(rivals)))
 				}
 			}
 		}

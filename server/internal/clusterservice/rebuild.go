@@ -1,10 +1,11 @@
-package server
+package clusterservice
 
 import (
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"time"
@@ -12,6 +13,11 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/apierror"
+	"github.com/doproxy/doproxy/server/internal/edit"
+	"github.com/doproxy/doproxy/server/internal/eventtype"
+	"github.com/doproxy/doproxy/server/internal/phrase"
+	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
 // What DigitalOcean takes in a tag, less the colon that ends doproxy's own.
@@ -19,9 +25,9 @@ var uidPattern = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,64}$`)
 
 // Rebuild implements pb.ClusterServiceServer. It asks the store itself: a mirror
 // that knows the cluster that was lost does not follow the one that is there.
-func (s *Server) Rebuild(ctx context.Context, req *pb.RebuildRequest) (*pb.RebuildResponse, error) {
+func (s *Service) Rebuild(ctx context.Context, req *pb.RebuildRequest) (*pb.RebuildResponse, error) {
 	uid := req.GetUid()
-	known := s.mirror.State()
+	known := s.Store.Mirror.State()
 	if uid == "" {
 		fix := "is missing: specify the uid of the lost cluster; its droplets are tagged doproxy:{uid} at DigitalOcean"
 		if known.Meta != nil {
@@ -40,21 +46,21 @@ func (s *Server) Rebuild(ctx context.Context, req *pb.RebuildRequest) (*pb.Rebui
 			return nil, err
 		}
 	}
-	for try := range maxTries {
+	for try := range txn.MaxTries {
 		if try > 1 {
-			if err := rest(ctx, 10*time.Millisecond); err != nil {
+			if err := txn.Sleep(ctx, 10*time.Millisecond); err != nil {
 				return nil, err
 			}
 		}
 		var listing inventory.Listing
-		err := s.call(ctx, func(ctx context.Context) (err error) {
-			listing, err = s.store.List(ctx, s.keys.Prefix())
+		err := s.Store.Call(ctx, func(ctx context.Context) (err error) {
+			listing, err = s.Store.Backend.List(ctx, s.Store.Keys.Prefix())
 			return err
 		})
 		if err != nil {
 			return nil, err
 		}
-		r := rebuilding{s: s, now: time.Now().UTC().Truncate(time.Millisecond), there: map[string]inventory.KV{}, tagged: tagged}
+		r := rebuilder{s: s, now: time.Now().UTC().Truncate(time.Millisecond), stored: map[string]inventory.KV{}, tagged: tagged}
 		resp, err := r.plan(ctx, listing, known, uid)
 		if err != nil {
 			return nil, err
@@ -62,29 +68,29 @@ func (s *Server) Rebuild(ctx context.Context, req *pb.RebuildRequest) (*pb.Rebui
 		resp.Etag = api.MessageETag(resp)
 		switch {
 		case req.GetEtag() != "" && req.GetEtag() != resp.Etag:
-			return nil, answerChanged(resp.Etag)
+			return nil, apierror.PlanChanged(resp.Etag)
 		case req.GetValidateOnly():
 			return resp, nil
 		}
 		rev, err := r.commit(ctx)
 		if err == nil {
-			s.recordEvent(ctx, inventory.Event{Type: EventClusterRebuilt, Node: s.node,
+			s.Store.RecordEvent(ctx, inventory.Event{Type: eventtype.ClusterRebuilt, Node: s.Store.Node,
 				Message: fmt.Sprintf("rebuilding the inventory of cluster %s with %d pools and adopting its droplets from the cloud, by request", uid,
 					len(resp.Pools))})
-			s.seen(ctx, rev)
+			s.Store.AwaitVisible(ctx, rev)
 			return resp, nil
 		} else if !errors.Is(err, inventory.ErrConflict) {
-			return nil, uncommitted(err, "")
+			return nil, apierror.CommitFailed(err, "")
 		}
 	}
 	return nil, fmt.Errorf("rebuilding: %w", inventory.ErrConflict)
 }
 
-// rebuilding writes an inventory into a store that has lost it.
-type rebuilding struct {
-	s      *Server
+// rebuilder writes an inventory into a store that has lost it.
+type rebuilder struct {
+	s      *Service
 	now    time.Time
-	there  map[string]inventory.KV
+	stored map[string]inventory.KV
 	tagged map[string]int  // droplets by pool, of a cluster that this node does not know
 	hashes *inventory.Meta // has the key of the hashes from now on
 
@@ -93,12 +99,12 @@ type rebuilding struct {
 	meta   inventory.Op
 }
 
-func (r *rebuilding) plan(ctx context.Context, listing inventory.Listing, known *inventory.State, uid string) (*pb.RebuildResponse, error) {
-	keys := r.s.keys
+func (r *rebuilder) plan(ctx context.Context, listing inventory.Listing, known *inventory.State, uid string) (*pb.RebuildResponse, error) {
+	keys := r.s.Store.Keys
 	var pools []string
 	droplets := 0
 	for _, kv := range listing.KVs {
-		r.there[kv.Key] = kv
+		r.stored[kv.Key] = kv
 		switch kind, names := inventory.ParseKey(kv.Key); kind {
 		case inventory.PoolKind:
 			pools = append(pools, names[0])
@@ -106,11 +112,11 @@ func (r *rebuilding) plan(ctx context.Context, listing inventory.Listing, known 
 			droplets++
 		}
 	}
-	if _, hasMeta := r.there[keys.Meta()]; droplets > 0 && !hasMeta && r.tagged == nil {
+	if _, hasMeta := r.stored[keys.Meta()]; droplets > 0 && !hasMeta && r.tagged == nil {
 		return r.onlyMeta(known, droplets), nil
 	}
 	if droplets > 0 {
-		return nil, notEmpty(fmt.Sprintf("the records of %d droplets", droplets))
+		return nil, storeNotEmpty(fmt.Sprintf("the records of %d droplets", droplets))
 	}
 	meta := inventory.Meta{UID: uid, Schema: inventory.Schema, Created: r.now, Rebuilt: r.now, HashKey: inventory.NewHashKey()}
 	if known.Meta != nil && known.Meta.HashKey != "" { // hashes in backups stay valid
@@ -118,19 +124,19 @@ func (r *rebuilding) plan(ctx context.Context, listing inventory.Listing, known 
 	}
 	meta.HasRoles, meta.AwaitsRestore = known.Meta != nil && known.Meta.HasRoles, r.tagged != nil
 	r.hashes = &meta
-	if kv, ok := r.there[keys.Meta()]; ok {
+	if kv, ok := r.stored[keys.Meta()]; ok {
 		present, err := inventory.Decode[inventory.Meta](keys, kv)
 		switch {
 		case err != nil:
-			return nil, unreadable(kv.Key, errors.Unwrap(err).Error())
+			return nil, apierror.Unreadable(kv.Key, errors.Unwrap(err).Error())
 		case present.Schema > inventory.Schema:
-			return nil, unreadable(kv.Key, fmt.Sprintf("it has schema %d and this doproxy supports %d", present.Schema, inventory.Schema))
+			return nil, apierror.Unreadable(kv.Key, fmt.Sprintf("it has schema %d and this doproxy supports %d", present.Schema, inventory.Schema))
 		case present.UID == uid && len(pools) > 0:
-			return nil, notEmpty("cluster " + uid + " already, with the pools " + enumerate(pools))
+			return nil, storeNotEmpty("cluster " + uid + " already, with the pools " + phrase.List(pools))
 		case present.UID == uid:
 			meta.Created, meta.Former = present.Created, present.Former
 		default:
-			if err := r.s.replaceable(ctx, present.UID, uid); err != nil {
+			if err := r.s.checkReplaceable(ctx, present.UID, uid); err != nil {
 				return nil, err
 			}
 			meta.Former = append(slices.Clone(present.Former), present.UID)
@@ -139,7 +145,7 @@ func (r *rebuilding) plan(ctx context.Context, listing inventory.Listing, known 
 	resp := &pb.RebuildResponse{UnknownUid: r.tagged != nil}
 	if resp.UnknownUid {
 		if before := known.Meta; before != nil && !slices.Contains(meta.Former, before.UID) {
-			if err := r.s.replaceable(ctx, before.UID, uid); err != nil {
+			if err := r.s.checkReplaceable(ctx, before.UID, uid); err != nil {
 				return nil, err
 			}
 			meta.Former = append(meta.Former, before.UID)
@@ -147,14 +153,14 @@ func (r *rebuilding) plan(ctx context.Context, listing inventory.Listing, known 
 		for _, n := range r.tagged {
 			resp.Droplets += int32(n)
 		}
-		resp.Pools = r.adopting(pools)
+		resp.Pools = r.sizeForAdoption(pools)
 	} else {
 		meta.Created = known.Meta.Created
 		resp.Droplets = int32(known.Droplets.Len())
-		resp.Pools = r.remembered(known)
+		resp.Pools = r.restoreKnown(known)
 		for _, name := range pools {
 			if key := keys.Pool(name); known.Pools.Get(name) == nil {
-				r.guards = append(r.guards, inventory.Guard{Key: key, Mod: r.there[key].Mod})
+				r.guards = append(r.guards, inventory.Guard{Key: key, Mod: r.stored[key].Mod})
 			}
 		}
 	}
@@ -167,8 +173,8 @@ func (r *rebuilding) plan(ctx context.Context, listing inventory.Listing, known 
 }
 
 // onlyMeta writes the remembered meta record into a store that has lost nothing else, as after `doproxy store delete meta`.
-func (r *rebuilding) onlyMeta(known *inventory.State, droplets int) *pb.RebuildResponse {
-	r.meta = inventory.Overwrite(r.s.keys, known.Meta, 0)
+func (r *rebuilder) onlyMeta(known *inventory.State, droplets int) *pb.RebuildResponse {
+	r.meta = inventory.Overwrite(r.s.Store.Keys, known.Meta, 0)
 	resp := &pb.RebuildResponse{Droplets: int32(droplets)}
 	for _, p := range known.SortedPools() {
 		resp.Pools = append(resp.Pools, api.PoolSummary(known.Meta, p, nil, api.PoolETag(known.Meta, p)))
@@ -176,16 +182,16 @@ func (r *rebuilding) onlyMeta(known *inventory.State, droplets int) *pb.RebuildR
 	return resp
 }
 
-// adopting has the pools that are there, which the nodes' configuration defines, want
+// sizeForAdoption has the pools that are there, which the nodes' configuration defines, want
 // the droplets that are to be adopted into them. The leader makes the others from tags.
-func (r *rebuilding) adopting(pools []string) []*pb.Pool {
-	keys := r.s.keys
+func (r *rebuilder) sizeForAdoption(pools []string) []*pb.Pool {
+	keys := r.s.Store.Keys
 	var out []*pb.Pool
 	for _, name := range pools {
 		key := keys.Pool(name)
-		p, err := inventory.Decode[inventory.Pool](keys, r.there[key])
+		p, err := inventory.Decode[inventory.Pool](keys, r.stored[key])
 		if err != nil { // it was set aside, and stays
-			r.guards = append(r.guards, inventory.Guard{Key: key, Mod: r.there[key].Mod})
+			r.guards = append(r.guards, inventory.Guard{Key: key, Mod: r.stored[key].Mod})
 			continue
 		}
 		p.Desired = r.tagged[name]
@@ -196,37 +202,37 @@ func (r *rebuilding) adopting(pools []string) []*pb.Pool {
 	return out
 }
 
-// remembered puts down what the node knows of pools, settings and members. Of
+// restoreKnown puts down what the node knows of pools, settings and members. Of
 // what was asked of the leader nothing is left to do: names and ids asked for
 // may mean other droplets by now.
-func (r *rebuilding) remembered(known *inventory.State) []*pb.Pool {
-	keys := r.s.keys
+func (r *rebuilder) restoreKnown(known *inventory.State) []*pb.Pool {
+	keys := r.s.Store.Keys
 	var out []*pb.Pool
 	for _, p := range known.SortedPools() {
 		next := *p
-		next.Mod = r.there[keys.Pool(p.Name)].Mod
+		next.Mod = r.stored[keys.Pool(p.Name)].Mod
 		next.Remove, next.ScaleInAllowance = nil, 0
 		next.Import, next.ImportUntagged, next.ImportProtected = nil, nil, nil
 		for _, d := range known.PoolDroplets(p.Name) {
 			if n, ok := inventory.Ordinal(p.HostnamePrefix, d.Name); ok {
 				next.NextOrdinal = max(next.NextOrdinal, n+1)
 			}
-			next.ImportProtected = withProtection(next.ImportProtected, d)
+			next.ImportProtected = edit.WithProtection(next.ImportProtected, d)
 		}
 		r.txn.Add(inventory.Put(keys, &next))
-		if key := keys.Ordinal(p.HostnamePrefix); r.there[key].Mod == 0 {
-			r.txn.Add(inventory.Guard{Key: key}, ordinals{Pool: p.Name, Next: next.NextOrdinal}.op(key))
+		if key := keys.Ordinal(p.HostnamePrefix); r.stored[key].Mod == 0 {
+			r.txn.Add(inventory.Guard{Key: key}, edit.Ordinals{Pool: p.Name, Next: next.NextOrdinal}.Op(key))
 		}
 		out = append(out, api.PoolSummary(known.Meta, &next, nil, api.PoolETag(known.Meta, &next)))
 	}
 	r.deleteRollouts(known.Pools)
 	if known.Settings.Mod != 0 {
 		next := *known.Settings
-		next.Mod = r.there[keys.Settings()].Mod
+		next.Mod = r.stored[keys.Settings()].Mod
 		r.txn.Add(inventory.Put(keys, &next))
 	}
 	for _, name := range slices.Sorted(known.Members.Keys()) {
-		if r.there[keys.Member(name)].Mod == 0 { // otherwise the node is back by itself
+		if r.stored[keys.Member(name)].Mod == 0 { // otherwise the node is back by itself
 			next := *known.Members.Get(name)
 			next.Mod = 0
 			r.txn.Add(inventory.Put(keys, &next))
@@ -238,9 +244,9 @@ func (r *rebuilding) remembered(known *inventory.State) []*pb.Pool {
 
 // putCredentials writes back the tokens, client certificates, API CA and ACME account that the node remembers, unless the store has others
 // at their keys. The leader replaces the last two if this store cannot unseal them. Nodes write site certificates back.
-func (r *rebuilding) putCredentials(known *inventory.State) {
+func (r *rebuilder) putCredentials(known *inventory.State) {
 	put := func(record inventory.Record) {
-		if op := inventory.Overwrite(r.s.keys, record, 0); r.there[op.Key].Mod == 0 {
+		if op := inventory.Overwrite(r.s.Store.Keys, record, 0); r.stored[op.Key].Mod == 0 {
 			r.txn.Add(inventory.Guard{Key: op.Key}, op)
 		}
 	}
@@ -259,25 +265,25 @@ func (r *rebuilding) putCredentials(known *inventory.State) {
 }
 
 // deleteRollouts deletes the rollouts, generations and staged backends of other pools that have the names of remembered ones.
-func (r *rebuilding) deleteRollouts(remembered inventory.Pools) {
-	for _, key := range sortedKeys(r.there) {
+func (r *rebuilder) deleteRollouts(remembered inventory.Pools) {
+	for _, key := range slices.Sorted(maps.Keys(r.stored)) {
 		kind, names := inventory.ParseKey(key)
 		isOfRollout := kind == inventory.RolloutKind || kind == inventory.GenerationKind || kind == inventory.StagedBackendKind
 		if isOfRollout && remembered.Get(names[0]) != nil {
-			r.txn.Add(inventory.Guard{Key: key, Mod: r.there[key].Mod}, inventory.Op{Key: key, Delete: true})
+			r.txn.Add(inventory.Guard{Key: key, Mod: r.stored[key].Mod}, inventory.Op{Key: key, Delete: true})
 		}
 	}
 }
 
 // commit writes the meta record last, so that nobody acts before all is there.
 // All of it is guarded by the meta record that was there before.
-func (r *rebuilding) commit(ctx context.Context) (inventory.Revision, error) {
-	meta := inventory.Guard{Key: r.meta.Key, Mod: r.there[r.meta.Key].Mod}
+func (r *rebuilder) commit(ctx context.Context) (inventory.Revision, error) {
+	meta := inventory.Guard{Key: r.meta.Key, Mod: r.stored[r.meta.Key].Mod}
 	room := inventory.MaxOps - 1
 	ops, guards := r.txn.Ops, r.txn.Guards
 	for len(ops) > room || len(guards)+len(r.guards) > room && len(ops) > 0 {
 		n := min(room, len(ops))
-		if _, err := r.s.commit(ctx, inventory.Txn{Ops: ops[:n], Guards: append([]inventory.Guard{meta}, guards[:n]...)}); err != nil {
+		if _, err := r.s.Store.Commit(ctx, inventory.Txn{Ops: ops[:n], Guards: append([]inventory.Guard{meta}, guards[:n]...)}); err != nil {
 			return 0, err
 		}
 		ops, guards = ops[n:], guards[n:]
@@ -287,5 +293,5 @@ func (r *rebuilding) commit(ctx context.Context) (inventory.Revision, error) {
 		Guards: append([]inventory.Guard{meta}, guards...),
 	}
 	last.Guards = append(last.Guards, r.guards[:min(len(r.guards), inventory.MaxOps-len(last.Guards))]...)
-	return r.s.commit(ctx, last)
+	return r.s.Store.Commit(ctx, last)
 }

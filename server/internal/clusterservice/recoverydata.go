@@ -1,4 +1,4 @@
-package server
+package clusterservice
 
 import (
 	"cmp"
@@ -14,6 +14,7 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth/authority"
+	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
 // recoveryData is what a cluster needs after it has lost every node, beside its pools, settings and site certificates. Backups store it
@@ -67,18 +68,18 @@ func exportRecoveryData(st *inventory.State) *pb.ExportResponse {
 
 // RestoreRecoveryData implements pb.ClusterServiceServer. It may take several transactions. The last one ends Meta.AwaitsRestore, so an
 // interrupted call can be repeated.
-func (s *Server) RestoreRecoveryData(ctx context.Context, req *pb.RestoreRecoveryDataRequest) (*pb.RestoreRecoveryDataResponse, error) {
+func (s *Service) RestoreRecoveryData(ctx context.Context, req *pb.RestoreRecoveryDataRequest) (*pb.RestoreRecoveryDataResponse, error) {
 	data, err := s.parseRecoveryData(req.GetSecret())
 	if err != nil {
 		return nil, api.Invalid("secret", "", "is not the recovery_data of a backup: "+err.Error()+"; use an unchanged backup")
 	}
 	var first *pb.RestoreRecoveryDataResponse
 	for hasMore := true; hasMore; {
-		m := mutation{target: "restore recovery data", dry: req.GetValidateOnly()}
-		out, err := change(ctx, s, m, func(st *inventory.State) (decision[*pb.RestoreRecoveryDataResponse], error) {
+		m := txn.Mutation{Target: "restore recovery data", DryRun: req.GetValidateOnly()}
+		out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (txn.Decision[*pb.RestoreRecoveryDataResponse], error) {
 			d := s.decideRecovery(st, data)
-			if hasMore = len(d.txn.Ops) > inventory.MaxOps/2; hasMore {
-				d.txn.Ops, d.txn.Guards = d.txn.Ops[:inventory.MaxOps/2], d.txn.Guards[:inventory.MaxOps/2]
+			if hasMore = len(d.Txn.Ops) > inventory.MaxOps/2; hasMore {
+				d.Txn.Ops, d.Txn.Guards = d.Txn.Ops[:inventory.MaxOps/2], d.Txn.Guards[:inventory.MaxOps/2]
 			}
 			return d, nil
 		})
@@ -86,15 +87,15 @@ func (s *Server) RestoreRecoveryData(ctx context.Context, req *pb.RestoreRecover
 			return nil, err
 		}
 		if first == nil {
-			first = out.answer
+			first = out.Result
 		}
-		hasMore = hasMore && !m.dry
+		hasMore = hasMore && !m.DryRun
 	}
 	return first, nil
 }
 
 // parseRecoveryData returns the data if all of its records are valid.
-func (s *Server) parseRecoveryData(text string) (*recoveryData, error) {
+func (s *Service) parseRecoveryData(text string) (*recoveryData, error) {
 	data := new(recoveryData)
 	if err := json.Unmarshal([]byte(text), data); err != nil {
 		return nil, err
@@ -103,45 +104,45 @@ func (s *Server) parseRecoveryData(text string) (*recoveryData, error) {
 		return nil, errors.New("a record is null")
 	}
 	stored := func(r inventory.Record) inventory.KV {
-		op := inventory.Overwrite(s.keys, r, 0)
+		op := inventory.Overwrite(s.Store.Keys, r, 0)
 		return inventory.KV{Key: op.Key, Value: op.Value}
 	}
 	_, err := authority.ParseBundle(&inventory.Authority{Certificates: data.Authorities})
 	for _, t := range data.Tokens {
-		_, invalid := inventory.Decode[inventory.Token](s.keys, stored(t))
+		_, invalid := inventory.Decode[inventory.Token](s.Store.Keys, stored(t))
 		err = cmp.Or(err, invalid)
 	}
 	for _, c := range data.Certificates {
-		_, invalid := inventory.Decode[inventory.Certificate](s.keys, stored(c))
+		_, invalid := inventory.Decode[inventory.Certificate](s.Store.Keys, stored(c))
 		err = cmp.Or(err, invalid)
 	}
 	for _, name := range data.DNS {
 		for i := range name.Records { // as creates whose outcome is unknown: the leader finds the records by address, and removes them
 			name.Records[i].Asked = time.Now().UTC().Truncate(time.Millisecond)
 		}
-		_, invalid := inventory.Decode[inventory.DNSRecords](s.keys, stored(name))
+		_, invalid := inventory.Decode[inventory.DNSRecords](s.Store.Keys, stored(name))
 		err = cmp.Or(err, invalid)
 	}
 	return data, err
 }
 
 // decideRecovery writes what the cluster lacks of the data, and the meta record last.
-func (s *Server) decideRecovery(st *inventory.State, data *recoveryData) (d decision[*pb.RestoreRecoveryDataResponse]) {
+func (s *Service) decideRecovery(st *inventory.State, data *recoveryData) (d txn.Decision[*pb.RestoreRecoveryDataResponse]) {
 	res := &pb.RestoreRecoveryDataResponse{
 		Restored: st.Meta.AwaitsRestore && st.Meta.UID == data.UID && !st.Meta.Rebuilt.Equal(data.Rebuilt),
 	}
-	if d.answer = res; !res.Restored {
+	if d.Result = res; !res.Restored {
 		return d
 	}
 	for _, t := range data.Tokens {
 		if st.Tokens.Get(t.Name) == nil {
-			d.txn.Add(inventory.Put(s.keys, t))
+			d.Txn.Add(inventory.Put(s.Store.Keys, t))
 			res.Tokens = append(res.Tokens, t.Name)
 		}
 	}
 	for _, c := range data.Certificates {
 		if st.Certificates.Get(c.Serial) == nil && !c.IsRevoked() {
-			d.txn.Add(inventory.Put(s.keys, c))
+			d.Txn.Add(inventory.Put(s.Store.Keys, c))
 			res.ClientCertificates = append(res.ClientCertificates, c.Name)
 		}
 	}
@@ -152,24 +153,24 @@ func (s *Server) decideRecovery(st *inventory.State, data *recoveryData) (d deci
 		case !drop.Protected:
 			next := *drop
 			next.Protected = true
-			d.txn.Add(inventory.Put(s.keys, &next))
+			d.Txn.Add(inventory.Put(s.Store.Keys, &next))
 			res.ProtectedDroplets = append(res.ProtectedDroplets, name)
 		}
 	}
 	for _, name := range data.DNS {
 		if st.DNS.Get(name.FQDN) == nil {
-			d.txn.Add(inventory.Put(s.keys, name))
+			d.Txn.Add(inventory.Put(s.Store.Keys, name))
 		}
 	}
 	if st.Authority != nil { // the previous CAs are trusted again; the new one still signs
 		next := *st.Authority
 		lacking := slices.DeleteFunc(slices.Clone(data.Authorities), func(der []byte) bool { return next.Has(inventory.CertificateHash(der)) })
 		if next.Certificates = append(lacking, next.Certificates...); len(lacking) > 0 {
-			d.txn.Add(inventory.Put(s.keys, &next))
+			d.Txn.Add(inventory.Put(s.Store.Keys, &next))
 		}
 	}
 	meta := *st.Meta
 	meta.AwaitsRestore, meta.HashKey = false, cmp.Or(data.HashKey, meta.HashKey)
-	d.txn.Add(inventory.Put(s.keys, &meta))
+	d.Txn.Add(inventory.Put(s.Store.Keys, &meta))
 	return d
 }

@@ -1,4 +1,4 @@
-package server
+package clusterservice
 
 import (
 	"context"
@@ -8,11 +8,15 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/edit"
+	"github.com/doproxy/doproxy/server/internal/phrase"
+	"github.com/doproxy/doproxy/server/internal/txn"
+	"github.com/doproxy/doproxy/server/internal/warning"
 )
 
 // GetSettings implements pb.ClusterServiceServer.
-func (s *Server) GetSettings(context.Context, *pb.GetSettingsRequest) (*pb.Settings, error) {
-	st, err := s.state()
+func (s *Service) GetSettings(context.Context, *pb.GetSettingsRequest) (*pb.Settings, error) {
+	st, err := s.Store.State()
 	if err != nil {
 		return nil, err
 	}
@@ -20,13 +24,13 @@ func (s *Server) GetSettings(context.Context, *pb.GetSettingsRequest) (*pb.Setti
 }
 
 // UpdateSettings implements pb.ClusterServiceServer.
-func (s *Server) UpdateSettings(ctx context.Context, req *pb.UpdateSettingsRequest) (*pb.Settings, error) {
+func (s *Service) UpdateSettings(ctx context.Context, req *pb.UpdateSettingsRequest) (*pb.Settings, error) {
 	if req.GetSettings() == nil {
 		return nil, api.ValidateSettings(nil)
 	}
-	m := mutation{target: "update settings", dry: req.GetValidateOnly()}
+	m := txn.Mutation{Target: "update settings", DryRun: req.GetValidateOnly()}
 	hasNewLimits := false
-	out, err := change(ctx, s, m, func(st *inventory.State) (d decision[*pb.Settings], err error) {
+	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.Settings], err error) {
 		merged := api.SettingsToProto(st.Meta, st.Settings, true)
 		if etag := req.GetSettings().GetEtag(); etag != "" && etag != merged.Etag {
 			return d, settingsChanged(etag, merged.Etag)
@@ -39,28 +43,28 @@ func (s *Server) UpdateSettings(ctx context.Context, req *pb.UpdateSettingsReque
 		if err := v.Err(); err != nil {
 			return d, err
 		}
-		changed, event, err := s.putSettings(st, wantedSettings(st, merged, req.GetUpdateMask().GetPaths()), &d.txn)
+		changed, event, err := s.putSettings(st, requestedSettings(st, merged, req.GetUpdateMask().GetPaths()), &d.Txn)
 		if err != nil {
 			return d, err
 		}
-		found, err := findConflicts(ctx, st, changed.Settings, nil, func(string) string { return "settings." })
+		found, err := warning.FindConflicts(ctx, st, changed.Settings, nil, func(string) string { return "settings." })
 		if err != nil {
 			return d, err
 		}
-		found.warnSettings(changed.Settings)
-		d.answer, d.event, hasNewLimits = changed.Settings, event, changesLimits(changed)
-		d.answer.Warnings = append(d.answer.Warnings, webhookWarnings(st, d.answer, nil)...)
-		return d, s.room(st, d.txn.Ops)
+		found.WarnSettings(changed.Settings)
+		d.Result, d.Event, hasNewLimits = changed.Settings, event, edit.ChangesLimits(changed)
+		d.Result.Warnings = append(d.Result.Warnings, warning.ForWebhooks(st, d.Result, nil)...)
+		return d, s.Store.CheckCapacity(st, d.Txn.Ops)
 	})
-	if err == nil && !m.dry && hasNewLimits {
-		s.restartDeadlines(ctx, "")
+	if err == nil && !m.DryRun && hasNewLimits {
+		s.Editor.RestartDeadlines(ctx, "")
 	}
-	return out.answer, err
+	return out.Result, err
 }
 
-// wantedSettings returns the settings of a request. Pinned addresses stay unless the request removes them explicitly: with
+// requestedSettings returns the settings of a request. Pinned addresses stay unless the request removes them explicitly: with
 // clear_reserved_ips, or with a path of its update mask.
-func wantedSettings(st *inventory.State, m *pb.Settings, paths []string) inventory.Settings {
+func requestedSettings(st *inventory.State, m *pb.Settings, paths []string) inventory.Settings {
 	wanted := api.SettingsFromProto(m)
 	in, kept := &wanted.Ingress, st.Settings.Ingress.PinnedIPs
 	if slices.Contains(paths, "ingress.pinned_ips") {
@@ -79,31 +83,31 @@ func wantedSettings(st *inventory.State, m *pb.Settings, paths []string) invento
 
 // putSettings adds wanted settings to a transaction. Limits that wanted does not set stay, and so do secrets of which it has the hash. The
 // event is nil if nothing differs.
-func (s *Server) putSettings(
-	st *inventory.State, wanted inventory.Settings, txn *inventory.Txn,
+func (s *Service) putSettings(
+	st *inventory.State, wanted inventory.Settings, tx *inventory.Txn,
 ) (*pb.SettingsChange, *inventory.Event, error) {
 	var v api.Violations
-	wanted = withSettingsSecrets(st, wanted, &v)
+	wanted = edit.WithSettingsSecrets(st, wanted, &v)
 	if err := v.Err(); err != nil {
 		return nil, nil, err
 	}
 	next := *st.Settings
 	next.Limits, next.Ingress, next.Notifications = wanted.Limits.Or(st.Settings.Limits), wanted.Ingress, wanted.Notifications
 	next.Defaults = wanted.Defaults
-	guard, op := inventory.Put(s.keys, &next)
-	txn.Guards = append(txn.Guards, guard)
+	guard, op := inventory.Put(s.Store.Keys, &next)
+	tx.Guards = append(tx.Guards, guard)
 	stored := st.Settings
 	if stored.Mod == 0 { // nodes remember settings whose record was deleted, and those are to be written again
 		stored = new(inventory.Settings)
 	}
 	c := &pb.SettingsChange{Settings: api.SettingsToProto(st.Meta, &next, false), Changes: api.SettingsChanges(st.Meta, stored, &next)}
-	c.Settings.Warnings = settingsWarnings(st, &next)
+	c.Settings.Warnings = warning.ForSettings(st, &next)
 	if c.Settings.Etag == api.SettingsETag(st.Meta, stored) {
 		return c, nil, nil
 	}
-	txn.Ops = append(txn.Ops, op)
+	tx.Ops = append(tx.Ops, op)
 	if len(c.Changes) == 0 { // a default was written down
 		return c, nil, nil
 	}
-	return c, &inventory.Event{Type: inventory.EventSettingsChanged, Message: "settings changed: " + summary(c.Changes)}, nil
+	return c, &inventory.Event{Type: inventory.EventSettingsChanged, Message: "settings changed: " + phrase.Changes(c.Changes)}, nil
 }

@@ -1,4 +1,4 @@
-package server
+package clusterservice
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"github.com/doproxy/doproxy/certificates"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
 // maxRestoredCertificates is how many fit into one transaction, beside the account and the orders in progress.
@@ -18,13 +19,13 @@ const maxRestoredCertificates = 50
 
 // exportCertificates returns the ACME account and the valid site certificates, with their keys. It returns none while the secret cannot be
 // opened: a backup of the pools is most needed when the store is unavailable, and the client warns of the missing account.
-func (s *Server) exportCertificates(ctx context.Context, st *inventory.State) (objects []*pb.ExportResponse) {
+func (s *Service) exportCertificates(ctx context.Context, st *inventory.State) (objects []*pb.ExportResponse) {
 	if st.ACMEAccount == nil {
 		return nil
 	}
 	secret, key, err := s.openACMEAccount(ctx, st.ACMEAccount)
 	if err != nil {
-		s.logger.Warn("the backup omits the TLS certificates of ingress.https", "error", err)
+		s.Logger.Warn("the backup omits the TLS certificates of ingress.https", "error", err)
 		return nil
 	}
 	objects = append(objects, &pb.ExportResponse{Kind: "acme",
@@ -41,9 +42,9 @@ func (s *Server) exportCertificates(ctx context.Context, st *inventory.State) (o
 }
 
 // openACMEAccount returns the account's unsealed secret and its key.
-func (s *Server) openACMEAccount(ctx context.Context, account *inventory.ACMEAccount) (secret, key []byte, err error) {
-	err = s.call(ctx, func(ctx context.Context) (err error) {
-		secret, err = s.sealer.Unseal(ctx, account.Secret)
+func (s *Service) openACMEAccount(ctx context.Context, account *inventory.ACMEAccount) (secret, key []byte, err error) {
+	err = s.Store.Call(ctx, func(ctx context.Context) (err error) {
+		secret, err = s.Sealer.Unseal(ctx, account.Secret)
 		return err
 	})
 	if err != nil {
@@ -56,7 +57,7 @@ func (s *Server) openACMEAccount(ctx context.Context, account *inventory.ACMEAcc
 }
 
 // RestoreSiteCertificates implements pb.ClusterServiceServer.
-func (s *Server) RestoreSiteCertificates(ctx context.Context, req *pb.RestoreSiteCertificatesRequest) (
+func (s *Service) RestoreSiteCertificates(ctx context.Context, req *pb.RestoreSiteCertificatesRequest) (
 	*pb.RestoreSiteCertificatesResponse, error,
 ) {
 	if n := len(req.GetSiteCertificates()); n > maxRestoredCertificates {
@@ -71,8 +72,8 @@ func (s *Server) RestoreSiteCertificates(ctx context.Context, req *pb.RestoreSit
 		copies = append(copies,
 			inventory.CertificateCopy{Name: c.GetHost(), Directory: c.GetDirectory(), Chain: c.GetChain(), Key: c.GetPrivateKey()})
 	}
-	m := mutation{target: "restore certificates", dry: req.GetValidateOnly()}
-	out, err := change(ctx, s, m, func(st *inventory.State) (d decision[*pb.RestoreSiteCertificatesResponse], err error) {
+	m := txn.Mutation{Target: "restore certificates", DryRun: req.GetValidateOnly()}
+	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.RestoreSiteCertificatesResponse], err error) {
 		now := time.Now().UTC().Truncate(time.Millisecond)
 		account, secret, isChanged, err := s.restoredAccount(ctx, st, req.GetAcmeAccount(), now)
 		if err != nil {
@@ -82,30 +83,30 @@ func (s *Server) RestoreSiteCertificates(ctx context.Context, req *pb.RestoreSit
 		if err != nil {
 			return d, api.Invalid("site_certificates", "", err.Error()+"; use an unchanged backup")
 		}
-		d.answer = &pb.RestoreSiteCertificatesResponse{AcmeAccountRestored: isChanged}
+		d.Result = &pb.RestoreSiteCertificatesResponse{AcmeAccountRestored: isChanged}
 		for _, r := range records {
-			d.answer.RestoredHosts = append(d.answer.RestoredHosts, r.Name)
-			d.txn.Add(inventory.Put(s.keys, r))
+			d.Result.RestoredHosts = append(d.Result.RestoredHosts, r.Name)
+			d.Txn.Add(inventory.Put(s.Store.Keys, r))
 		}
-		guard, op := inventory.Put(s.keys, account)
-		if d.txn.Guards = append(d.txn.Guards, guard); !isChanged {
+		guard, op := inventory.Put(s.Store.Keys, account)
+		if d.Txn.Guards = append(d.Txn.Guards, guard); !isChanged {
 			return d, nil
 		}
-		d.txn.Ops = append(d.txn.Ops, op)
+		d.Txn.Ops = append(d.Txn.Ops, op)
 		for c := range st.SiteCertificates.Values() {
-			if c.Order != nil && !slices.Contains(d.answer.RestoredHosts, c.Name) { // the order belongs to the previous account
+			if c.Order != nil && !slices.Contains(d.Result.RestoredHosts, c.Name) { // the order belongs to the previous account
 				next := *c
 				next.Order = nil
-				d.txn.Add(inventory.Put(s.keys, &next))
+				d.Txn.Add(inventory.Put(s.Store.Keys, &next))
 			}
 		}
 		return d, nil
 	})
-	return out.answer, err
+	return out.Result, err
 }
 
 // restoredAccount returns the account as it is after a restore, and its unsealed secret. It keeps a secret that can be opened.
-func (s *Server) restoredAccount(ctx context.Context, st *inventory.State, backup *pb.AcmeAccountBackup, now time.Time) (
+func (s *Service) restoredAccount(ctx context.Context, st *inventory.State, backup *pb.AcmeAccountBackup, now time.Time) (
 	account *inventory.ACMEAccount, secret []byte, isChanged bool, err error,
 ) {
 	account, err = new(inventory.ACMEAccount), inventory.ErrSecretLost
@@ -119,7 +120,7 @@ func (s *Server) restoredAccount(ctx context.Context, st *inventory.State, backu
 			"from the backup")
 	case errors.Is(err, inventory.ErrSecretLost):
 		secret, account.Thumbprint, account.Created = inventory.NewSecret(), "", now
-		account.Secret, err = s.sealer.Seal(ctx, secret)
+		account.Secret, err = s.Sealer.Seal(ctx, secret)
 	}
 	if err != nil || backup == nil {
 		return account, secret, false, err

@@ -1,4 +1,4 @@
-package server
+package clusterservice
 
 import (
 	"context"
@@ -10,16 +10,18 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/txn"
+	"github.com/doproxy/doproxy/server/internal/view"
 )
 
 // RenewSiteCertificate implements pb.ClusterServiceServer.
-func (s *Server) RenewSiteCertificate(ctx context.Context, req *pb.RenewSiteCertificateRequest) (*pb.RenewSiteCertificateResponse, error) {
+func (s *Service) RenewSiteCertificate(ctx context.Context, req *pb.RenewSiteCertificateRequest) (*pb.RenewSiteCertificateResponse, error) {
 	host := inventory.CanonicalHost(req.GetHost())
 	if host == "" {
 		return nil, api.Invalid("host", "", "is missing: give a name that `doproxy https` lists")
 	}
-	m := mutation{target: "renew the certificate of " + host, dry: req.GetValidateOnly()}
-	out, err := change(ctx, s, m, func(st *inventory.State) (d decision[*pb.RenewSiteCertificateResponse], err error) {
+	m := txn.Mutation{Target: "renew the certificate of " + host, DryRun: req.GetValidateOnly()}
+	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.RenewSiteCertificateResponse], err error) {
 		stored, wanted := st.SiteCertificates.Get(host), st.SiteNames()
 		if stored == nil || stored.Chain == "" {
 			return d, noSiteCertificate(st, host)
@@ -36,13 +38,13 @@ func (s *Server) RenewSiteCertificate(ctx context.Context, req *pb.RenewSiteCert
 				Requested: time.Now().UTC().Truncate(time.Millisecond), Directory: next.Directory, Chain: next.Chain, Key: next.Key, Ends: next.Ends,
 			})
 		}
-		d.txn.Add(inventory.Put(s.keys, &next))
-		c := siteCertificateToProto(st, host, wanted)
+		d.Txn.Add(inventory.Put(s.Store.Keys, &next))
+		c := view.SiteCertificate(st, host, wanted)
 		c.RenewalRequested, c.RevocationPending = isRenewable, len(next.Revocations) > 0
-		d.answer = &pb.RenewSiteCertificateResponse{Certificate: c}
+		d.Result = &pb.RenewSiteCertificateResponse{Certificate: c}
 		return d, nil
 	})
-	return out.answer, err
+	return out.Result, err
 }
 
 func noSiteCertificate(st *inventory.State, host string) error {

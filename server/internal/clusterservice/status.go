@@ -1,30 +1,33 @@
-package server
+package clusterservice
 
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/condition"
+	"github.com/doproxy/doproxy/server/internal/scope"
 )
 
 // GetStatus implements pb.ClusterServiceServer. It answers whatever happens.
-func (s *Server) GetStatus(ctx context.Context, req *pb.GetStatusRequest) (*pb.GetStatusResponse, error) {
+func (s *Service) GetStatus(ctx context.Context, req *pb.GetStatusRequest) (*pb.GetStatusResponse, error) {
 	if req.GetEvents() < 0 {
 		return nil, api.Invalid("events", req.GetEvents(), "must not be negative")
 	}
-	st := s.mirror.State()
-	own := visible(ctx, st)
+	st := s.Store.Mirror.State()
+	own := scope.Visible(ctx, st)
 	resp := &pb.GetStatusResponse{
-		Cluster:    s.cluster,
-		Store:      s.storeName,
+		Cluster:    s.Cluster,
+		Store:      s.StoreName,
 		Revision:   int64(st.Revision),
 		Leader:     api.NodeName(st.Leader.Name),
-		StoreError: storeError(st),
-		Node:       api.NodeName(s.node),
+		StoreError: condition.StoreError(st),
+		Node:       api.NodeName(s.Store.Node),
 		CloudError: cloudError(own),
 		Usage:      api.UsageToProto(st),
 		Settings:   api.SettingsToProto(st.Meta, st.Settings, false),
@@ -33,7 +36,7 @@ func (s *Server) GetStatus(ctx context.Context, req *pb.GetStatusRequest) (*pb.G
 		ReservedIps: api.ReservedIPsToProto(st),
 		DnsRecords:  api.DNSRecordsToProto(st, nil),
 	}
-	resp.Conditions = api.ConditionsToProto(slices.Concat(s.conditions(), versionSkew(st, own), reportedConditions(st)))
+	resp.Conditions = api.ConditionsToProto(slices.Concat(s.Conditions(), condition.VersionSkew(st, own), condition.Reported(st)))
 	if st.Meta != nil {
 		resp.Uid = st.Meta.UID
 	}
@@ -45,7 +48,7 @@ func (s *Server) GetStatus(ctx context.Context, req *pb.GetStatusRequest) (*pb.G
 		resp.Nodes = append(resp.Nodes, api.NodeToProto(st, id, now))
 	}
 	for _, p := range own.SortedPools() {
-		resp.Pools = append(resp.Pools, s.listedPool(st, p))
+		resp.Pools = append(resp.Pools, s.Views.ListedPool(st, p))
 		resp.InventoryRevision = max(resp.InventoryRevision, int64(p.Mod))
 	}
 	resp.CostHourlyMicros = int64(api.Cost(st))
@@ -53,10 +56,10 @@ func (s *Server) GetStatus(ctx context.Context, req *pb.GetStatusRequest) (*pb.G
 		resp.InventoryRevision = max(resp.InventoryRevision, int64(d.Mod))
 	}
 	resp.Events = api.EventsToProto(s.lastEvents(ctx, own, int(cmp.Or(req.GetEvents(), 10))))
-	for _, key := range sortedKeys(own.Unreadable) {
+	for _, key := range slices.Sorted(maps.Keys(own.Unreadable)) {
 		resp.Unreadable = append(resp.Unreadable, &pb.UnreadableRecord{Key: key, Error: own.Unreadable[key]})
 	}
-	fit(resp)
+	truncateStatus(resp)
 	return resp, nil
 }
 
@@ -72,4 +75,10 @@ func cloudError(st *inventory.State) string {
 		}
 	}
 	return ""
+}
+
+// StandingConditions returns every condition that stands, as far as this node knows: what the leader and all nodes report, and what
+// follows from the inventory.
+func (s *Service) StandingConditions() []inventory.Condition {
+	return slices.Concat(s.Conditions(), condition.Active(s.Store.Mirror.State()))
 }

@@ -1,4 +1,4 @@
-package server
+package clusterservice
 
 import (
 	"cmp"
@@ -14,29 +14,32 @@ import (
 	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/apierror"
+	"github.com/doproxy/doproxy/server/internal/condition"
+	"github.com/doproxy/doproxy/server/internal/eventtype"
 )
 
 // Verify implements pb.ClusterServiceServer. It waits until the leader and each
 // node that lives now have looked, or are gone, or ReloadTimeout passes.
-func (s *Server) Verify(ctx context.Context, req *pb.VerifyRequest) (*pb.VerifyResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, s.reloadTimeout)
+func (s *Service) Verify(ctx context.Context, req *pb.VerifyRequest) (*pb.VerifyResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.VerifyTimeout)
 	defer cancel()
-	if st := s.mirror.State(); inventory.Untrusted(st.Err) {
-		return nil, untrusted(st.Err)
+	if st := s.Store.Mirror.State(); inventory.Untrusted(st.Err) {
+		return nil, apierror.Untrusted(st.Err)
 	}
-	asked := api.NodeIDs(s.mirror.State())
-	id, rev, err := s.orderVerify(ctx, req.GetRepair())
+	asked := api.NodeIDs(s.Store.Mirror.State())
+	id, rev, err := s.broadcastVerify(ctx, req.GetRepair())
 	if err != nil {
 		return nil, err
 	}
-	event := inventory.Event{Type: EventVerifyRequested, Node: s.node,
+	event := inventory.Event{Type: eventtype.VerifyRequested, Node: s.Store.Node,
 		Message: "verification of the store, the cloud and every HAProxy requested"}
 	if req.GetRepair() {
 		event.Message += ", with immediate repair"
 	}
-	s.recordEvent(ctx, event)
-	st, _ := s.await(ctx, rev)
-	err = s.follow(ctx, func(now *inventory.State) (bool, error) {
+	s.Store.RecordEvent(ctx, event)
+	st, _ := s.Store.Await(ctx, rev)
+	err = s.Store.Follow(ctx, func(now *inventory.State) (bool, error) {
 		st = now
 		if st.Revision < rev || !leaderVerified(st, id) {
 			return false, nil
@@ -51,15 +54,15 @@ func (s *Server) Verify(ctx context.Context, req *pb.VerifyRequest) (*pb.VerifyR
 	if err != nil && !errors.Is(err, context.DeadlineExceeded) {
 		return nil, err
 	}
-	return s.verified(st, id, asked), nil
+	return s.verifyResponse(st, id, asked), nil
 }
 
 func leaderVerified(st *inventory.State, id string) bool {
 	return st.Report != nil && st.Report.Verified >= id
 }
 
-// verified gathers what was found, and who did not tell.
-func (s *Server) verified(st *inventory.State, id string, asked []string) *pb.VerifyResponse {
+// verifyResponse gathers what was found, and who did not tell.
+func (s *Service) verifyResponse(st *inventory.State, id string, asked []string) *pb.VerifyResponse {
 	resp := &pb.VerifyResponse{Droplets: int32(st.Droplets.Len())}
 	missing := func(node, format string, args ...any) {
 		resp.Unanswered = append(resp.Unanswered, &pb.Unanswered{Node: api.NodeName(node), Reason: fmt.Sprintf(format, args...)})
@@ -75,10 +78,10 @@ func (s *Server) verified(st *inventory.State, id string, asked []string) *pb.Ve
 	case st.Leader.Name == "":
 		missing("", "the cluster has no leader")
 	default:
-		missing("", "the leader %s did not respond within %s%s", st.Leader.Name, s.reloadTimeout, cloudTrouble(st))
+		missing("", "the leader %s did not respond within %s%s", st.Leader.Name, s.VerifyTimeout, cloudErrorSuffix(st))
 	}
-	for _, c := range standingConditions(st) {
-		if slices.Contains(s.verifyConditions, c.Type) {
+	for _, c := range condition.Active(st) {
+		if slices.Contains(s.VerifyConditions, c.Type) {
 			subject := strings.TrimSpace(strings.TrimPrefix(c.Key, string(c.Type)))
 			resp.Differences = append(resp.Differences, &pb.Difference{
 				Type: string(c.Type), Subject: cmp.Or(subject, "cluster"), Node: api.NodeName(c.Node), Message: c.Message, Fix: c.Fix,
@@ -92,7 +95,7 @@ func (s *Server) verified(st *inventory.State, id string, asked []string) *pb.Ve
 			resp.Nodes++
 			add(n.Differences, name)
 		case n != nil:
-			missing(name, "%s did not respond within %s", name, s.reloadTimeout)
+			missing(name, "%s did not respond within %s", name, s.VerifyTimeout)
 		case member != nil && !member.Silent.IsZero():
 			missing(name, "%s has been unresponsive since %s", name, member.Silent.UTC().Format(time.RFC3339))
 		default:
@@ -102,9 +105,9 @@ func (s *Server) verified(st *inventory.State, id string, asked []string) *pb.Ve
 	return resp
 }
 
-// cloudTrouble says what keeps the leader from asking the cloud, after a colon; empty
+// cloudErrorSuffix says what keeps the leader from asking the cloud, after a colon; empty
 // if nothing is known to.
-func cloudTrouble(st *inventory.State) string {
+func cloudErrorSuffix(st *inventory.State) string {
 	if st.Report == nil {
 		return ""
 	}
@@ -120,17 +123,18 @@ func cloudTrouble(st *inventory.State) string {
 	return ""
 }
 
-// orderVerify asks the leader and all nodes for a comparison. A repair that was asked
+// broadcastVerify asks the leader and all nodes for a comparison. A repair that was asked
 // for just now and is not answered yet is asked for on.
-func (s *Server) orderVerify(ctx context.Context, repair bool) (id string, rev inventory.Revision, err error) {
-	return s.order(ctx, s.keys.Verify(), "requesting verification", func(kv inventory.KV, id string, now time.Time) inventory.Op {
+func (s *Service) broadcastVerify(ctx context.Context, repair bool) (id string, rev inventory.Revision, err error) {
+	key := s.Store.Keys.Verify()
+	return s.Store.Broadcast(ctx, key, "requesting verification", func(kv inventory.KV, id string, now time.Time) inventory.Op {
 		v := &inventory.Verify{ID: id, Time: now, Repair: repair}
 		var before inventory.Verify
-		if kv.Mod != 0 && json.Unmarshal(kv.Value, &before) == nil && now.Sub(before.Time).Abs() < s.reloadTimeout &&
-			!leaderVerified(s.mirror.State(), before.ID) {
+		if kv.Mod != 0 && json.Unmarshal(kv.Value, &before) == nil && now.Sub(before.Time).Abs() < s.VerifyTimeout &&
+			!leaderVerified(s.Store.Mirror.State(), before.ID) {
 			v.Repair = v.Repair || before.Repair
 		}
-		_, op := inventory.Put(s.keys, v)
+		_, op := inventory.Put(s.Store.Keys, v)
 		return op
 	})
 }

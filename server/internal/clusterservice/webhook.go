@@ -1,4 +1,4 @@
-package server
+package clusterservice
 
 import (
 	"context"
@@ -16,8 +16,8 @@ import (
 )
 
 // TestWebhook implements pb.ClusterServiceServer.
-func (s *Server) TestWebhook(ctx context.Context, req *pb.TestWebhookRequest) (*pb.TestWebhookResponse, error) {
-	st, err := s.state()
+func (s *Service) TestWebhook(ctx context.Context, req *pb.TestWebhookRequest) (*pb.TestWebhookResponse, error) {
+	st, err := s.Store.State()
 	if err != nil {
 		return nil, err
 	}
@@ -27,11 +27,12 @@ func (s *Server) TestWebhook(ctx context.Context, req *pb.TestWebhookRequest) (*
 			names = append(names, w.Name)
 			continue
 		}
-		answer, err := s.webhooks.Send(ctx, &w, inventory.Event{
-			ID: ulid.Make().String(), Time: time.Now().UTC(), Type: webhook.EventTest, Node: s.node, Message: "this is a test of webhook " + w.Name,
+		answer, err := s.Webhooks.Send(ctx, &w, inventory.Event{
+			ID: ulid.Make().String(), Time: time.Now().UTC(), Type: webhook.EventTest, Node: s.Store.Node,
+			Message: "this is a test of webhook " + w.Name,
 		})
 		m := &pb.TestWebhookResponse{
-			Status: int32(answer.Status), Answer: secret.Hide(answer.Text), Duration: durationpb.New(answer.Took), Node: api.NodeName(s.node),
+			Status: int32(answer.Status), Answer: secret.Hide(answer.Text), Duration: durationpb.New(answer.Took), Node: api.NodeName(s.Store.Node),
 		}
 		if err != nil {
 			m.Error = secret.Hide(err.Error())

@@ -1,31 +1,29 @@
-package server
+package condition
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/certificates"
 	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/server/internal/eventtype"
 )
 
-// StandingConditions returns every condition that stands, as far as this node knows: what the leader and all nodes report, and what
-// follows from the inventory.
-func (s *Server) StandingConditions() []inventory.Condition {
-	return slices.Concat(s.conditions(), standingConditions(s.mirror.State()))
-}
-
-// standingConditions returns the conditions that a state has. Of one that is out of touch with the store it returns only that: nobody
+// Active returns the conditions that a state has. Of one that is out of touch with the store it returns only that: nobody
 // knows whether the others still stand.
-func standingConditions(st *inventory.State) []inventory.Condition {
-	derived := blockers(st, nil)
+func Active(st *inventory.State) []inventory.Condition {
+	derived := Blockers(st, nil)
 	if st.Err != nil {
 		return derived[:1]
 	}
 	for _, p := range st.SortedPools() {
 		derived = append(derived, poolBlockers(p)...)
 	}
-	derived = slices.Concat(derived, cloudFailure(st), versionSkew(st, st), silentNodes(st), drainingNodes(st), laggards(st.SortedNodes()))
-	reported := reportedConditions(st)
+	derived = slices.Concat(derived, cloudFailure(st), VersionSkew(st, st),
+		unresponsiveNodes(st), drainingNodes(st), FailingHAProxies(st.SortedNodes()))
+	reported := Reported(st)
 	for _, n := range st.SortedNodes() {
 		reported = append(reported, n.Conditions...)
 	}
@@ -37,8 +35,8 @@ func standingConditions(st *inventory.State) []inventory.Condition {
 	return append(slices.DeleteFunc(derived, isReported), reported...)
 }
 
-// silentNodes are the members that do not report.
-func silentNodes(st *inventory.State) (out []inventory.Condition) {
+// unresponsiveNodes are the members that do not report.
+func unresponsiveNodes(st *inventory.State) (out []inventory.Condition) {
 	for _, name := range slices.Sorted(st.Members.Keys()) {
 		if st.Nodes.Get(name) == nil {
 			out = append(out, inventory.Condition{Key: string(fleet.EventNodeSilent) + " " + name, Type: fleet.EventNodeSilent, Node: name,
@@ -61,9 +59,46 @@ func drainingNodes(st *inventory.State) (out []inventory.Condition) {
 		}
 		isInUse = isInUse || len(api.DNSRecordsToProto(st, func(r inventory.DNSRecord) bool { return r.Node == n.Name })) > 0
 		if isInUse {
-			out = append(out, inventory.Condition{Key: string(EventDrainWaiting) + " " + n.Name, Type: EventDrainWaiting, Node: n.Name,
+			out = append(out, inventory.Condition{Key: string(eventtype.DrainWaiting) + " " + n.Name, Type: eventtype.DrainWaiting, Node: n.Name,
 				Since: member.Drained, Message: n.Name + " is drained and still has clients, addresses or DNS records"})
 		}
 	}
 	return out
+}
+
+// StoreError says why the state may be out of date; it is empty if it is not.
+func StoreError(st *inventory.State) string {
+	if st.Err == nil {
+		return ""
+	}
+	return st.Err.Error()
+}
+
+// OfCertificate returns what the leader says of the certificate of a host or, without one, of all together.
+func OfCertificate(st *inventory.State, host string) (all []inventory.Condition) {
+	if st.Report == nil {
+		return nil
+	}
+	for _, c := range st.Report.Conditions {
+		if c.Parameters[certificates.ParameterHost] == host && strings.HasPrefix(string(c.Type), "https.") {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// VersionSkew returns the condition that nodes ignore something of the inventory, of which own is what the caller may see.
+func VersionSkew(st, own *inventory.State) []inventory.Condition {
+	skew := own.Skew()
+	if skew == nil {
+		return nil
+	}
+	c := inventory.Condition{Type: inventory.EventVersionSkew, Message: skew.Text(st.Leader.Name), Fix: skew.Fix()}
+	c.Key = string(c.Type)
+	for _, n := range skew.Nodes {
+		if n.Started.After(c.Since) {
+			c.Since = n.Started
+		}
+	}
+	return []inventory.Condition{c}
 }

@@ -1,4 +1,4 @@
-package server
+package condition
 
 import (
 	"errors"
@@ -31,7 +31,7 @@ func TestStandingConditions(t *testing.T) {
 	check := func(want ...string) {
 		t.Helper()
 		var got []string
-		for _, c := range standingConditions(st) {
+		for _, c := range Active(st) {
 			got = append(got, string(c.Type)+" "+c.Pool+c.Node)
 		}
 		if slices.Sort(got); !slices.Equal(got, want) {

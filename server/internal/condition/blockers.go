@@ -1,4 +1,4 @@
-package server
+package condition
 
 import (
 	"fmt"
@@ -7,11 +7,12 @@ import (
 
 	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/server/internal/phrase"
 )
 
-// blockers are what keeps all work, or the work on a pool if it is not nil, from being
+// Blockers are what keeps all work, or the work on a pool if it is not nil, from being
 // done, the most important first.
-func blockers(st *inventory.State, p *inventory.Pool) (out []inventory.Condition) {
+func Blockers(st *inventory.State, p *inventory.Pool) (out []inventory.Condition) {
 	add := func(c inventory.Condition) {
 		c.Key = string(c.Type)
 		out = append(out, c)
@@ -24,7 +25,7 @@ func blockers(st *inventory.State, p *inventory.Pool) (out []inventory.Condition
 		add(inventory.Condition{Type: inventory.EventNoLeader, Message: "the cluster has no leader: an election takes a few seconds"})
 	}
 	if st.Pause != nil {
-		add(inventory.Condition{Type: inventory.EventClusterPaused, Since: st.Pause.Since, Message: pausedText(st.Pause, ""),
+		add(inventory.Condition{Type: inventory.EventClusterPaused, Since: st.Pause.Since, Message: phrase.Paused(st.Pause, ""),
 			Fix: inventory.ResumeFix("")})
 	}
 	if p != nil {
@@ -40,7 +41,7 @@ func poolBlockers(p *inventory.Pool) (out []inventory.Condition) {
 		out = append(out, c)
 	}
 	if p.Paused != nil {
-		add(inventory.Condition{Type: inventory.EventPoolPaused, Pool: p.Name, Since: p.Paused.Since, Message: pausedText(p.Paused, p.Name),
+		add(inventory.Condition{Type: inventory.EventPoolPaused, Pool: p.Name, Since: p.Paused.Since, Message: phrase.Paused(p.Paused, p.Name),
 			Fix: inventory.ResumeFix(p.Name)})
 	}
 	if p.Reason != "" {
@@ -56,11 +57,11 @@ func poolBlockers(p *inventory.Pool) (out []inventory.Condition) {
 	return out
 }
 
-// reportedConditions are those of the leader that still hold.
-func reportedConditions(st *inventory.State) (out []inventory.Condition) {
+// Reported are those of the leader that still hold.
+func Reported(st *inventory.State) (out []inventory.Condition) {
 	if st.Report != nil {
 		for _, c := range st.Report.Conditions {
-			if !isOfFormerRollout(st, c) {
+			if !isStaleStall(st, c) {
 				out = append(out, c)
 			}
 		}
@@ -68,29 +69,29 @@ func reportedConditions(st *inventory.State) (out []inventory.Condition) {
 	return out
 }
 
-// reportedOf are the conditions of the leader that are about a pool.
-func reportedOf(st *inventory.State, pool string) []inventory.Condition {
-	return slices.DeleteFunc(reportedConditions(st), func(c inventory.Condition) bool { return c.Pool != pool })
+// ReportedFor are the conditions of the leader that are about a pool.
+func ReportedFor(st *inventory.State, pool string) []inventory.Condition {
+	return slices.DeleteFunc(Reported(st), func(c inventory.Condition) bool { return c.Pool != pool })
 }
 
-// isOfFormerRollout says whether a condition is that a rollout stalls which has ended, or gone on, since. The leader's next report
+// isStaleStall says whether a condition is that a rollout stalls which has ended, or gone on, since. The leader's next report
 // lacks it.
-func isOfFormerRollout(st *inventory.State, c inventory.Condition) bool {
+func isStaleStall(st *inventory.State, c inventory.Condition) bool {
 	r := st.Rollouts.Get(c.Pool)
 	return c.Type == fleet.EventRolloutStalled && r != nil && (c.Since.Before(r.Since) || c.Since.Before(r.Progressed))
 }
 
-// delayersOf are the reported conditions of a pool without those that delay nothing: droplets that are replaced or ejected for their
+// Delaying are the reported conditions of a pool without those that delay nothing: droplets that are replaced or ejected for their
 // health as they should be.
-func delayersOf(st *inventory.State, pool string) []inventory.Condition {
-	return slices.DeleteFunc(reportedOf(st, pool), func(c inventory.Condition) bool {
+func Delaying(st *inventory.State, pool string) []inventory.Condition {
+	return slices.DeleteFunc(ReportedFor(st, pool), func(c inventory.Condition) bool {
 		return c.Type == fleet.EventHealing || c.Type == fleet.EventEjected
 	})
 }
 
-// cloudBlockers are what keeps the leader from making droplets of any pool, as it has reported.
-func cloudBlockers(st *inventory.State) []inventory.Condition {
-	all := slices.DeleteFunc(reportedConditions(st), func(c inventory.Condition) bool {
+// CloudBlockers are what keeps the leader from making droplets of any pool, as it has reported.
+func CloudBlockers(st *inventory.State) []inventory.Condition {
+	all := slices.DeleteFunc(Reported(st), func(c inventory.Condition) bool {
 		isOfCloud := c.Type == inventory.EventThrottled || c.Type == fleet.EventBudgetCreate || c.Type == fleet.EventHeld
 		return c.Pool != "" || !isOfCloud
 	})
@@ -106,9 +107,9 @@ func cloudFailure(st *inventory.State) []inventory.Condition {
 		Message: "the leader cannot list resources at DigitalOcean: " + st.Report.CloudError}}
 }
 
-// laggards are the nodes that do not run the last changes because their HAProxy has a
+// FailingHAProxies are the nodes that do not run the last changes because their HAProxy has a
 // problem.
-func laggards(nodes []*inventory.Node) (out []inventory.Condition) {
+func FailingHAProxies(nodes []*inventory.Node) (out []inventory.Condition) {
 	for _, n := range nodes {
 		c := inventory.Condition{Key: "behind " + n.Name, Type: inventory.EventNodeBehind, Node: n.Name}
 		switch {
@@ -124,8 +125,8 @@ func laggards(nodes []*inventory.Node) (out []inventory.Condition) {
 	return out
 }
 
-// refusalsOf are the nodes whose HAProxy has a problem, if that is why droplets of the pool cannot be healthy: none was given them.
-func refusalsOf(st *inventory.State, p *inventory.Pool) []inventory.Condition {
+// RejectingNodes are the nodes whose HAProxy has a problem, if that is why droplets of the pool cannot be healthy: none was given them.
+func RejectingNodes(st *inventory.State, p *inventory.Pool) []inventory.Condition {
 	nodes := st.SortedNodes()
 	isUnchecked := func(d *inventory.Droplet) bool {
 		return d.Phase == inventory.Booting && d.Status == "active" && !slices.ContainsFunc(nodes, func(n *inventory.Node) bool {
@@ -136,20 +137,20 @@ func refusalsOf(st *inventory.State, p *inventory.Pool) []inventory.Condition {
 	if !slices.ContainsFunc(st.PoolDroplets(p.Name), isUnchecked) {
 		return nil
 	}
-	return laggards(nodes)
+	return FailingHAProxies(nodes)
 }
 
-// describeFirst says what the most important condition is, and what can be done about it;
+// DescribeFirst says what the most important condition is, and what can be done about it;
 // empty if there is none.
-func describeFirst(conditions []inventory.Condition) string {
+func DescribeFirst(conditions []inventory.Condition) string {
 	if len(conditions) == 0 {
 		return ""
 	}
-	return describe(conditions[0])
+	return Describe(conditions[0])
 }
 
-// describe writes a condition where there is room for one text only.
-func describe(c inventory.Condition) string {
+// Describe writes a condition where there is room for one text only.
+func Describe(c inventory.Condition) string {
 	if c.Fix == "" {
 		return c.Message
 	}

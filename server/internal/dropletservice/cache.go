@@ -1,4 +1,4 @@
-package server
+package dropletservice
 
 import (
 	"slices"
@@ -38,7 +38,7 @@ type madeDroplet struct {
 
 // of is the view of a state: the last one if nothing looks different. A droplet that
 // looks as it did in the last view is the same message.
-func (v *dropletViews) of(st *inventory.State, hashes *templateHashes) *dropletView {
+func (v *dropletViews) of(st *inventory.State, isOutdated func(*inventory.State, *inventory.Droplet) bool) *dropletView {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.state == st {
@@ -48,7 +48,7 @@ func (v *dropletViews) of(st *inventory.State, hashes *templateHashes) *dropletV
 	v.reports, v.made = api.ReportsOf(st, v.reports), make(map[string]madeDroplet, len(all))
 	sorted := make([]*pb.Droplet, len(all))
 	for i, d := range all {
-		next := madeDroplet{droplet: d, isOutdated: hashes.isOutdated(st, d), applied: v.reports.CountApplied(d)}
+		next := madeDroplet{droplet: d, isOutdated: isOutdated(st, d), applied: v.reports.CountApplied(d)}
 		next.message = v.messageOf(next, before[d.Name])
 		sorted[i], v.made[d.Name] = next.message, next
 	}

@@ -1,10 +1,11 @@
-package server
+package dropletservice
 
 import (
 	"testing"
 
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/inventorytest"
+	"github.com/doproxy/doproxy/server/internal/view"
 )
 
 // TestDropletViewOfManyNodes: a report that says nothing new of droplets changes no message, and droplets that all nodes find up share
@@ -29,8 +30,8 @@ func TestDropletViewOfManyNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	views, hashes := new(dropletViews), new(templateHashes)
-	first := views.of(next.State, hashes)
+	views, isOutdated := new(dropletViews), new(view.Builder).IsOutdated
+	first := views.of(next.State, isOutdated)
 	for _, m := range first.sorted {
 		if len(m.Health) != 100 || m.NodesServing != 100 || &m.Health[0] != &first.sorted[0].Health[0] {
 			t.Fatalf("%s has a health of its own: %d nodes, and serves on %d", m.Name, len(m.Health), m.NodesServing)
@@ -40,13 +41,13 @@ func TestDropletViewOfManyNodes(t *testing.T) {
 	n := *next.State.Nodes.Get("lb-7")
 	n.Reloads++
 	report(n)
-	if views.of(next.State, hashes) != first {
+	if views.of(next.State, isOutdated) != first {
 		t.Error("a reload of a node changed the droplets")
 	}
 
 	n.Servers = map[string]inventory.ServerState{"pool-1-3": {Health: inventory.Down}}
 	report(n)
-	changed, deleted := views.of(next.State, hashes).since(first, func(string) bool { return true })
+	changed, deleted := views.of(next.State, isOutdated).since(first, func(string) bool { return true })
 	if len(changed) != 1 || changed[0].Hostname != "pool-1-3" || len(deleted) > 0 {
 		t.Errorf("%v and %v differ when a node finds pool-1-3 down", changed, deleted)
 	}

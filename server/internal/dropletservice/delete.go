@@ -1,7 +1,6 @@
-package server
+package dropletservice
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -12,54 +11,45 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/scalein"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/edit"
+	"github.com/doproxy/doproxy/server/internal/eventtype"
+	"github.com/doproxy/doproxy/server/internal/progress"
+	"github.com/doproxy/doproxy/server/internal/scope"
+	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
 // maxDelete bounds the droplets of one delete: each is a guard of one transaction.
 const maxDelete = 100
 
-// deletion is what a delete put on record.
-type deletion struct {
-	Droplets []doomed `json:"droplets"`
-
-	forecast *pb.Forecast // of a dry run
-}
-
-type doomed struct {
-	Pool string `json:"pool"`
-	Name string `json:"name"`
-	ID   int64  `json:"id,omitempty"`
-}
-
 // DeleteDroplets implements pb.DropletServiceServer.
-func (s *Server) DeleteDroplets(req *pb.DeleteDropletsRequest, stream grpc.ServerStreamingServer[pb.DeleteDropletsResponse]) error {
+func (s *Service) DeleteDroplets(req *pb.DeleteDropletsRequest, stream grpc.ServerStreamingServer[pb.DeleteDropletsResponse]) error {
 	ctx := stream.Context()
-	refs, err := parseDoomed(req.GetNames())
+	refs, err := parseDropletNames(req.GetNames())
 	if err != nil {
 		return err
 	}
-	m := mutation{
-		requestID: req.GetRequestId(),
-		target:    "delete " + strings.Join(slices.Sorted(slices.Values(req.GetNames())), " "),
-		dry:       req.GetValidateOnly(),
+	m := txn.Mutation{
+		RequestID: req.GetRequestId(),
+		Target:    "delete " + strings.Join(slices.Sorted(slices.Values(req.GetNames())), " "),
+		DryRun:    req.GetValidateOnly(),
 	}
-	out, err := change(ctx, s, m, func(st *inventory.State) (decision[deletion], error) {
-		return s.decideDelete(ctx, st, refs, req.GetEtag(), m.dry)
+	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (txn.Decision[progress.Deletion], error) {
+		return s.decideDelete(ctx, st, refs, req.GetEtag(), m.DryRun)
 	})
 	if err != nil {
 		return err
 	}
-	f := newDeleteFollower(out.answer)
+	f := progress.NewDeleteFollower(out.Result)
 	send := func(p *pb.Progress) error { return stream.Send(&pb.DeleteDropletsResponse{Progress: p}) }
-	st, reached := s.await(ctx, out.revision)
-	if !reached || m.dry {
-		f.last = f.progress(st)
-		f.last.Done = false
-		first := &pb.DeleteDropletsResponse{Progress: f.last, Forecast: f.forecast}
-		if err := stream.Send(first); err != nil || m.dry {
+	st, reached := s.Store.Await(ctx, out.Revision)
+	if !reached || m.DryRun {
+		f.Last = f.Progress(st)
+		f.Last.Done = false
+		first := &pb.DeleteDropletsResponse{Progress: f.Last, Forecast: f.Forecast}
+		if err := stream.Send(first); err != nil || m.DryRun {
 			return err
 		}
 	}
@@ -67,13 +57,13 @@ func (s *Server) DeleteDroplets(req *pb.DeleteDropletsRequest, stream grpc.Serve
 	if once && !reached {
 		return nil
 	}
-	return s.follow(ctx, func(st *inventory.State) (bool, error) {
-		if st.Revision < out.revision {
+	return s.Store.Follow(ctx, func(st *inventory.State) (bool, error) {
+		if st.Revision < out.Revision {
 			return false, nil
 		}
-		p := f.progress(st)
-		if !proto.Equal(p, f.last) {
-			f.last = p
+		p := f.Progress(st)
+		if !proto.Equal(p, f.Last) {
+			f.Last = p
 			if err := send(p); err != nil {
 				return true, err
 			}
@@ -81,11 +71,11 @@ func (s *Server) DeleteDroplets(req *pb.DeleteDropletsRequest, stream grpc.Serve
 		if p.GetDone() || once {
 			return true, nil
 		}
-		return false, f.refused(st)
+		return false, f.CheckRejected(st)
 	})
 }
 
-func parseDoomed(names []string) ([]api.DropletRef, error) {
+func parseDropletNames(names []string) ([]api.DropletRef, error) {
 	var v api.Violations
 	v.Check(len(names) > 0, "names", "", "is empty: name the droplets to delete")
 	v.Check(len(names) <= maxDelete, "names", fmt.Sprintf("%d names", len(names)),
@@ -107,9 +97,9 @@ func parseDoomed(names []string) ([]api.DropletRef, error) {
 // decideDelete takes away all that are named, or none. One that leaves already
 // is followed, but what is wanted was lowered for it before, or its place is to
 // be filled again: it does not count a second time.
-func (s *Server) decideDelete(ctx context.Context, st *inventory.State, refs []api.DropletRef, etag string, dry bool) (
-	d decision[deletion], err error) {
-	own := visible(ctx, st)
+func (s *Service) decideDelete(ctx context.Context, st *inventory.State, refs []api.DropletRef, etag string, dryRun bool) (
+	d txn.Decision[progress.Deletion], err error) {
+	own := scope.Visible(ctx, st)
 	if err := checkListing(st, own, refs, etag); err != nil {
 		return d, err
 	}
@@ -121,9 +111,9 @@ func (s *Server) decideDelete(ctx context.Context, st *inventory.State, refs []a
 	next := map[string]*inventory.Pool{}
 	taken := map[string][]string{}
 	for _, drop := range droplets {
-		d.answer.Droplets = append(d.answer.Droplets, doomed{drop.Pool, drop.Name, drop.ID})
-		d.txn.Guards = append(d.txn.Guards, inventory.Guard{Key: s.keys.Droplet(drop.Pool, drop.Name), Mod: drop.Mod})
-		p, err := s.poolToChange(st, drop.Pool, "")
+		d.Result.Droplets = append(d.Result.Droplets, progress.DeletedDroplet{Pool: drop.Pool, Name: drop.Name, ID: drop.ID})
+		d.Txn.Guards = append(d.Txn.Guards, inventory.Guard{Key: s.Store.Keys.Droplet(drop.Pool, drop.Name), Mod: drop.Mod})
+		p, err := s.Store.FindPool(st, drop.Pool, "")
 		if err != nil {
 			return d, err
 		}
@@ -139,94 +129,24 @@ func (s *Server) decideDelete(ctx context.Context, st *inventory.State, refs []a
 		return d, dropletsProtected(protected)
 	}
 	var described []string
-	for _, name := range sortedKeys(taken) {
+	for _, name := range slices.Sorted(maps.Keys(taken)) {
 		p := st.Pools.Get(name)
-		if next[name], err = want(st, p, int64(p.Desired-len(taken[name]))); err != nil {
+		if next[name], err = edit.Resize(st, p, int64(p.Desired-len(taken[name]))); err != nil {
 			return d, err
 		}
-		next[name].Overrides = withRequestAtMost(next[name].Overrides, next[name].Desired)
+		next[name].Overrides = edit.WithRequestAtMost(next[name].Overrides, next[name].Desired)
 		next[name].Remove = slices.Sorted(slices.Values(append(slices.Clone(p.Remove), taken[name]...)))
 		scalein.Allow(next[name], st.PoolDroplets(name))
-		s.putPool(&d.txn, p, next[name])
+		s.Store.PutPool(&d.Txn, p, next[name])
 		described = append(described, fmt.Sprintf("%s; desired size of %s: %d → %d", strings.Join(taken[name], ", "), name, p.Desired,
 			next[name].Desired))
 	}
-	if dry {
-		d.answer.forecast = s.forecast(st, &d.txn, slices.Collect(maps.Values(next))...)
+	if dryRun {
+		d.Result.Forecast = s.Forecaster.Combined(st, &d.Txn, slices.Collect(maps.Values(next))...)
 	}
-	d.event = &inventory.Event{Type: EventDeleteRequested, Message: "deletion requested: " + strings.Join(described, "; ")}
+	d.Event = &inventory.Event{Type: eventtype.DeleteRequested, Message: "deletion requested: " + strings.Join(described, "; ")}
 	if len(taken) == 1 {
-		d.event.Pool = sortedKeys(taken)[0]
+		d.Event.Pool = slices.Sorted(maps.Keys(taken))[0]
 	}
 	return d, nil
-}
-
-// deleteFollower tells how far a deletion has come.
-type deleteFollower struct {
-	deletion
-	known map[string]*pb.Droplet // as last seen
-	gone  []string               // as of the message before
-	last  *pb.Progress
-}
-
-func newDeleteFollower(d deletion) *deleteFollower {
-	f := &deleteFollower{deletion: d, known: map[string]*pb.Droplet{}}
-	for _, d := range f.Droplets {
-		f.known[d.Name] = &pb.Droplet{Name: api.DropletName(d.Pool, d.Name), Hostname: d.Name, Pool: api.PoolName(d.Pool), Id: d.ID}
-	}
-	return f
-}
-
-// refused is an error if what is left cannot be deleted until somebody acts.
-func (f *deleteFollower) refused(st *inventory.State) error {
-	for _, was := range f.Droplets {
-		if p := st.Pools.Get(was.Pool); p != nil && st.Droplets.Get(was.Name) != nil && p.RefusedField == inventory.TokenField {
-			return tokenRefused(p)
-		}
-	}
-	return nil
-}
-
-func (f *deleteFollower) progress(st *inventory.State) *pb.Progress {
-	reports := api.ReportsOf(st, nil)
-	m := &pb.Progress{Total: int32(len(f.Droplets)), NodesLive: int32(len(reports.Nodes))}
-	var pool *inventory.Pool
-	var gone []string
-	for _, was := range f.Droplets {
-		pool = cmp.Or(pool, st.Pools.Get(was.Pool))
-		d := st.Droplets.Get(was.Name)
-		if d == nil || d.Pool != was.Pool {
-			gone = append(gone, was.Name)
-			m.Draining, m.Removed, m.Deleted = m.Draining+1, m.Removed+1, m.Deleted+1
-			m.DeletedDroplets = append(m.DeletedDroplets, f.known[was.Name])
-			if !slices.Contains(f.gone, was.Name) {
-				m.Droplets = append(m.Droplets, f.known[was.Name])
-			}
-			continue
-		}
-		f.known[was.Name] = reports.Droplet(d)
-		m.Droplets = append(m.Droplets, f.known[was.Name])
-		if d.Phase.Leaving() {
-			m.Draining++
-		}
-		if d.Phase == inventory.Deleting && reports.CountApplied(d) == len(reports.Nodes) {
-			m.Removed++
-		}
-	}
-	f.gone = gone
-	if pool != nil {
-		m.Pool = summaryOf(st, pool)
-	}
-	m.Done = m.Deleted == m.Total
-	if !m.Done {
-		all := blockers(st, nil)
-		if len(all) == 0 && pool != nil {
-			all = delayersOf(st, pool.Name)
-			if m.Draining == m.Total { // what keeps others from leaving is over
-				all = slices.DeleteFunc(all, func(c inventory.Condition) bool { return c.Type != fleet.EventDrainWaiting })
-			}
-		}
-		m.Conditions = api.ConditionsToProto(all)
-	}
-	return m
 }

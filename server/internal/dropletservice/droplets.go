@@ -1,9 +1,10 @@
-package server
+package dropletservice
 
 import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +15,14 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
+	"github.com/doproxy/doproxy/server/internal/apierror"
+	"github.com/doproxy/doproxy/server/internal/condition"
+	"github.com/doproxy/doproxy/server/internal/edit"
+	"github.com/doproxy/doproxy/server/internal/eventtype"
+	"github.com/doproxy/doproxy/server/internal/paging"
+	"github.com/doproxy/doproxy/server/internal/scope"
+	"github.com/doproxy/doproxy/server/internal/txn"
+	"github.com/doproxy/doproxy/server/internal/view"
 )
 
 // dropletsOf are those of "pools/{pool}", or all if parent is empty.
@@ -26,7 +35,7 @@ func dropletsOf(st *inventory.State, parent string) ([]*inventory.Droplet, error
 		return nil, err
 	}
 	if st.Pools.Get(pool) == nil {
-		return nil, poolNotFound(pool)
+		return nil, apierror.PoolNotFound(pool)
 	}
 	return st.PoolDroplets(pool), nil
 }
@@ -37,41 +46,43 @@ func printKey(d *inventory.Droplet) string {
 }
 
 // ListDroplets implements pb.DropletServiceServer.
-func (s *Server) ListDroplets(ctx context.Context, req *pb.ListDropletsRequest) (*pb.ListDropletsResponse, error) {
-	st, err := s.state()
+func (s *Service) ListDroplets(ctx context.Context, req *pb.ListDropletsRequest) (*pb.ListDropletsResponse, error) {
+	st, err := s.Store.State()
 	if err != nil {
 		return nil, err
 	}
-	own := visible(ctx, st)
+	own := scope.Visible(ctx, st)
 	all, err := dropletsOf(own, req.GetParent())
 	if err != nil {
 		return nil, err
 	}
-	view := s.droplets.of(st, &s.hashes)
-	droplets, next, err := page(all, printKey, func(d *inventory.Droplet) *pb.Droplet { return view.byName[api.DropletName(d.Pool, d.Name)] },
-		paging{within: "droplets of " + req.GetParent(), size: req.GetPageSize(), usual: 1000, most: 10_000, token: req.GetPageToken()})
+	view := s.droplets.of(st, s.Views.IsOutdated)
+	droplets, next, err := paging.Page(all, printKey,
+		func(d *inventory.Droplet) *pb.Droplet { return view.byName[api.DropletName(d.Pool, d.Name)] },
+		paging.Request{Listing: "droplets of " + req.GetParent(), Size: req.GetPageSize(), DefaultSize: 1000, MaxSize: 10_000,
+			Token: req.GetPageToken()})
 	if err != nil {
 		return nil, err
 	}
-	return &pb.ListDropletsResponse{Droplets: droplets, NextPageToken: next, Etag: listingETag(own), StoreError: storeError(st)}, nil
+	return &pb.ListDropletsResponse{Droplets: droplets, NextPageToken: next, Etag: listingETag(own), StoreError: condition.StoreError(st)}, nil
 }
 
 // GetDroplet implements pb.DropletServiceServer.
-func (s *Server) GetDroplet(ctx context.Context, req *pb.GetDropletRequest) (*pb.Droplet, error) {
+func (s *Service) GetDroplet(ctx context.Context, req *pb.GetDropletRequest) (*pb.Droplet, error) {
 	ref, err := api.ParseDroplet("name", req.GetName(), false)
 	if err != nil {
 		return nil, err
 	}
-	st, err := s.state()
+	st, err := s.Store.State()
 	if err != nil {
 		return nil, err
 	}
-	d := find(visible(ctx, st), ref)
+	d := find(scope.Visible(ctx, st), ref)
 	if d == nil {
 		return nil, dropletNotFound([]string{ref.Text})
 	}
 	m := api.ReportsOf(st, nil).Droplet(d)
-	m.Outdated = s.hashes.isOutdated(st, d)
+	m.Outdated = s.Views.IsOutdated(st, d)
 	return m, nil
 }
 
@@ -92,19 +103,19 @@ func find(st *inventory.State, ref api.DropletRef) *inventory.Droplet {
 	return d
 }
 
-// thePool is the one that parent names, or the only one that the caller may see.
-func (s *Server) thePool(ctx context.Context, whole *inventory.State, parent string) (*inventory.Pool, error) {
+// resolvePool is the one that parent names, or the only one that the caller may see.
+func (s *Service) resolvePool(ctx context.Context, whole *inventory.State, parent string) (*inventory.Pool, error) {
 	if parent != "" {
 		name, err := api.ParsePool("parent", parent)
 		if err != nil {
 			return nil, err
 		}
-		return s.poolToChange(whole, name, "")
+		return s.Store.FindPool(whole, name, "")
 	}
-	st := visible(ctx, whole)
-	for _, key := range sortedKeys(st.Unreadable) {
+	st := scope.Visible(ctx, whole)
+	for _, key := range slices.Sorted(maps.Keys(st.Unreadable)) {
 		if kind, names := inventory.ParseKey(key); kind == inventory.PoolKind && st.Pools.Get(names[0]) == nil {
-			return nil, unreadable(key, st.Unreadable[key]) // it may be the one that is meant
+			return nil, apierror.Unreadable(key, st.Unreadable[key]) // it may be the one that is meant
 		}
 	}
 	switch names := slices.Sorted(st.Pools.Keys()); len(names) {
@@ -118,7 +129,7 @@ func (s *Server) thePool(ctx context.Context, whole *inventory.State, parent str
 }
 
 // ImportDroplets implements pb.DropletServiceServer.
-func (s *Server) ImportDroplets(ctx context.Context, req *pb.ImportDropletsRequest) (*pb.ImportDropletsResponse, error) {
+func (s *Service) ImportDroplets(ctx context.Context, req *pb.ImportDropletsRequest) (*pb.ImportDropletsResponse, error) {
 	var v api.Violations
 	v.Check(len(req.GetIds()) > 0, "ids", "", "is empty: specify the ids of the droplets to import")
 	v.Check(len(req.GetIds()) <= api.MaxDroplets, "ids", len(req.GetIds()),
@@ -129,9 +140,9 @@ func (s *Server) ImportDroplets(ctx context.Context, req *pb.ImportDropletsReque
 	if err := v.Err(); err != nil {
 		return nil, err
 	}
-	m := mutation{target: "import into " + cmp.Or(req.GetParent(), "the only pool"), dry: req.GetValidateOnly()}
-	out, err := change(ctx, s, m, func(st *inventory.State) (d decision[*pb.ImportDropletsResponse], err error) {
-		p, err := s.thePool(ctx, st, req.GetParent())
+	m := txn.Mutation{Target: "import into " + cmp.Or(req.GetParent(), "the only pool"), DryRun: req.GetValidateOnly()}
+	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.ImportDropletsResponse], err error) {
+		p, err := s.resolvePool(ctx, st, req.GetParent())
 		if err != nil {
 			return d, err
 		}
@@ -139,7 +150,7 @@ func (s *Server) ImportDroplets(ctx context.Context, req *pb.ImportDropletsReque
 		if err != nil {
 			return d, err
 		}
-		next, err := wantHeld(st, p, int64(p.Desired)+int64(len(adding)), hold{})
+		next, err := edit.ResizeWithHold(st, p, int64(p.Desired)+int64(len(adding)), edit.Hold{})
 		if err != nil && len(adding) > 0 {
 			return d, err
 		} else if len(adding) == 0 {
@@ -157,21 +168,21 @@ func (s *Server) ImportDroplets(ctx context.Context, req *pb.ImportDropletsReque
 				next.ImportProtected = add(p.ImportProtected)
 			}
 		}
-		s.putPool(&d.txn, p, next)
-		d.answer = &pb.ImportDropletsResponse{Pool: summaryOf(st, next), Importing: adding}
-		if m.dry {
-			d.answer.Forecast = s.forecast(st, &d.txn, next)
+		s.Store.PutPool(&d.Txn, p, next)
+		d.Result = &pb.ImportDropletsResponse{Pool: view.PoolSummary(st, next), Importing: adding}
+		if m.DryRun {
+			d.Result.Forecast = s.Forecaster.Combined(st, &d.Txn, next)
 			if len(adding) > 0 {
-				d.answer.Forecast.Conditions = append(d.answer.Forecast.Conditions, api.ConditionToProto(inventory.Condition{
-					Key: string(EventCostUnknown), Type: EventCostUnknown, Pool: p.Name,
+				d.Result.Forecast.Conditions = append(d.Result.Forecast.Conditions, api.ConditionToProto(inventory.Condition{
+					Key: string(eventtype.CostUnknown), Type: eventtype.CostUnknown, Pool: p.Name,
 					Message: "the cost of the droplets is unknown until they are imported"}))
 			}
 		}
-		d.event = &inventory.Event{Type: EventImportRequested, Pool: p.Name,
+		d.Event = &inventory.Event{Type: eventtype.ImportRequested, Pool: p.Name,
 			Message: fmt.Sprintf("import of %d droplets requested %v; desired: %d → %d", len(adding), adding, p.Desired, next.Desired)}
 		return d, nil
 	})
-	return out.answer, err
+	return out.Result, err
 }
 
 // unknownIDs are those that are neither recorded in the pool nor on their way
@@ -204,12 +215,12 @@ func unknownIDs(st *inventory.State, into *inventory.Pool, ids []int64) ([]int64
 }
 
 // WatchDroplets implements pb.DropletServiceServer.
-func (s *Server) WatchDroplets(req *pb.WatchDropletsRequest, stream grpc.ServerStreamingServer[pb.WatchDropletsResponse]) error {
-	st, err := s.state()
+func (s *Service) WatchDroplets(req *pb.WatchDropletsRequest, stream grpc.ServerStreamingServer[pb.WatchDropletsResponse]) error {
+	st, err := s.Store.State()
 	if err != nil {
 		return err
 	}
-	if _, err := dropletsOf(visible(stream.Context(), st), req.GetParent()); err != nil {
+	if _, err := dropletsOf(scope.Visible(stream.Context(), st), req.GetParent()); err != nil {
 		return err
 	}
 	identity := auth.FromContext(stream.Context())
@@ -217,14 +228,14 @@ func (s *Server) WatchDroplets(req *pb.WatchDropletsRequest, stream grpc.ServerS
 		return identity.Covers(pool) && (req.GetParent() == "" || req.GetParent() == api.PoolName(pool))
 	}
 	var sent *dropletView
-	return s.follow(stream.Context(), func(st *inventory.State) (bool, error) {
-		now := s.droplets.of(st, &s.hashes)
+	return s.Store.Follow(stream.Context(), func(st *inventory.State) (bool, error) {
+		now := s.droplets.of(st, s.Views.IsOutdated)
 		changed, deleted := now.since(sent, isWanted)
 		if sent != nil && len(changed) == 0 && len(deleted) == 0 {
 			return false, nil
 		}
 		sent = now
-		parts := chunks(changed)
+		parts := paging.Chunks(changed)
 		for i, part := range parts {
 			m := &pb.WatchDropletsResponse{Droplets: part, Revision: int64(st.Revision)}
 			if i == len(parts)-1 {

@@ -1,4 +1,4 @@
-package server
+package edit
 
 import (
 	"cmp"
@@ -12,55 +12,55 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// claims index what only one pool can have: the prefix of its hostnames, and the
-// requests that go to its backend.
-type claims struct {
+// Claims index what only one pool can have: the prefix of its hostnames, and the
+// routes that go to its backend.
+type Claims struct {
 	prefixes map[string][]string // names of pools by prefix, in lower case
-	requests map[requests][]string
+	routes   map[Route][]string
 }
 
-func claimsOf(pools inventory.Pools) claims {
-	c := claims{prefixes: map[string][]string{}, requests: map[requests][]string{}}
+func ClaimsOf(pools inventory.Pools) Claims {
+	c := Claims{prefixes: map[string][]string{}, routes: map[Route][]string{}}
 	for p := range pools.Values() {
 		c.add(p.PoolSpec)
 	}
 	return c
 }
 
-func (c claims) add(spec inventory.PoolSpec) {
+func (c Claims) add(spec inventory.PoolSpec) {
 	prefix := strings.ToLower(spec.HostnamePrefix)
 	c.prefixes[prefix] = append(c.prefixes[prefix], spec.Name)
-	for _, r := range requestsOf(spec.Backend) {
-		c.requests[r] = append(c.requests[r], spec.Name)
+	for _, r := range routesOf(spec.Backend) {
+		c.routes[r] = append(c.routes[r], spec.Name)
 	}
 }
 
-func (c claims) remove(spec inventory.PoolSpec) {
+func (c Claims) remove(spec inventory.PoolSpec) {
 	is := func(name string) bool { return name == spec.Name }
 	prefix := strings.ToLower(spec.HostnamePrefix)
 	c.prefixes[prefix] = slices.DeleteFunc(c.prefixes[prefix], is)
-	for _, r := range requestsOf(spec.Backend) {
-		c.requests[r] = slices.DeleteFunc(c.requests[r], is)
+	for _, r := range routesOf(spec.Backend) {
+		c.routes[r] = slices.DeleteFunc(c.routes[r], is)
 	}
 }
 
-// replace has next in place of the pool of that name, if there is one.
-func (c claims) replace(pools inventory.Pools, next inventory.PoolSpec) {
+// Replace has next in place of the pool of that name, if there is one.
+func (c Claims) Replace(pools inventory.Pools, next inventory.PoolSpec) {
 	if p := pools.Get(next.Name); p != nil {
 		c.remove(p.PoolSpec)
 	}
 	c.add(next)
 }
 
-// rivals are the other pools that have what spec claims, each with the first of
+// Rivals are the other pools that have what spec claims, each with the first of
 // its requests that both claim, or nil if that is the prefix alone.
-func (c claims) rivals(spec inventory.PoolSpec) map[string]*requests {
-	found := map[string]*requests{}
+func (c Claims) Rivals(spec inventory.PoolSpec) map[string]*Route {
+	found := map[string]*Route{}
 	for _, name := range c.prefixes[strings.ToLower(spec.HostnamePrefix)] {
 		found[name] = nil
 	}
-	for _, r := range requestsOf(spec.Backend) {
-		for _, name := range c.requests[r] {
+	for _, r := range routesOf(spec.Backend) {
+		for _, name := range c.routes[r] {
 			if found[name] == nil {
 				found[name] = &r
 			}
@@ -70,11 +70,11 @@ func (c claims) rivals(spec inventory.PoolSpec) map[string]*requests {
 	return found
 }
 
-// checkClaims adds to v what other pools have and the pool of spec cannot have too. prefix
+// CheckClaims adds to v what other pools have and the pool of spec cannot have too. prefix
 // stands before the names of fields. Of many pools that claim the same, one is named: files may have hundreds of pools.
-func checkClaims(v *api.Violations, c claims, spec inventory.PoolSpec, prefix string) {
-	rivals := c.rivals(spec)
-	samePrefix, isNamed := c.prefixes[strings.ToLower(spec.HostnamePrefix)], map[requests]bool{}
+func CheckClaims(v *api.Violations, c Claims, spec inventory.PoolSpec, prefix string) {
+	rivals := c.Rivals(spec)
+	samePrefix, isNamed := c.prefixes[strings.ToLower(spec.HostnamePrefix)], map[Route]bool{}
 	for _, name := range slices.Sorted(maps.Keys(rivals)) {
 		if slices.Contains(samePrefix, name) {
 			v.Check(false, prefix+"hostname_prefix", spec.HostnamePrefix, fmt.Sprintf("is already used by pool %s: choose another", name))
@@ -86,7 +86,7 @@ func checkClaims(v *api.Violations, c claims, spec inventory.PoolSpec, prefix st
 		}
 		isNamed[*request] = true
 		switch *request {
-		case everything:
+		case catchAll:
 			v.Check(false, prefix+"backend", "no hosts and no paths",
 				fmt.Sprintf("matches every request, but pool %s is already the catch-all: set hosts or paths on one of the pools", name))
 		default:
@@ -95,47 +95,47 @@ func checkClaims(v *api.Violations, c claims, spec inventory.PoolSpec, prefix st
 	}
 }
 
-// orderClaims adds to a transaction that changes which requests go to which pool
+// SerializeClaims adds to a transaction that changes which requests go to which pool
 // what lets such transactions come one after the other: two that are decided at
 // once could give the same requests to two pools. It also adds the pending routes
 // that follow from the change.
-func (s *Server) orderClaims(ctx context.Context, st *inventory.State, next []*inventory.Pool, txn *inventory.Txn) error {
+func (e *Editor) SerializeClaims(ctx context.Context, st *inventory.State, next []*inventory.Pool, tx *inventory.Txn) error {
 	same := func(p *inventory.Pool) bool {
 		old := st.Pools.Get(p.Name)
-		return old != nil && slices.Equal(requestsOf(old.Backend), requestsOf(p.Backend))
+		return old != nil && slices.Equal(routesOf(old.Backend), routesOf(p.Backend))
 	}
 	if !slices.ContainsFunc(next, func(p *inventory.Pool) bool { return !same(p) }) {
 		return nil
 	}
-	s.putPendingRoutes(st, next, txn)
-	kv, err := s.get(ctx, s.keys.Backends())
+	e.putPendingRoutes(st, next, tx)
+	kv, err := e.Store.Get(ctx, e.Store.Keys.Backends())
 	if err != nil {
 		return err
 	}
 	// If the state is older than the last such change, the guard fails, and all is
 	// decided anew.
-	txn.Add(inventory.Guard{Key: kv.Key, Mod: min(kv.Mod, st.Revision)}, inventory.Op{Key: kv.Key, Value: []byte("{}")})
+	tx.Add(inventory.Guard{Key: kv.Key, Mod: min(kv.Mod, st.Revision)}, inventory.Op{Key: kv.Key, Value: []byte("{}")})
 	return nil
 }
 
-// requests is one way into a backend. An empty field is any.
-type requests struct {
+// Route is one way into a backend. An empty field is any.
+type Route struct {
 	host, path string
 	port       uint16 // of a pool that takes connections
 }
 
-var everything = requests{}
+var catchAll = Route{}
 
-func (r requests) String() string {
+func (r Route) String() string {
 	if r.port != 0 {
 		return fmt.Sprintf("port %d", r.port)
 	}
 	return r.host + cmp.Or(r.path, "/")
 }
 
-func requestsOf(b inventory.Backend) []requests {
+func routesOf(b inventory.Backend) []Route {
 	if b.TCPPort != 0 {
-		return []requests{{port: b.TCPPort}}
+		return []Route{{port: b.TCPPort}}
 	}
 	hosts, paths := b.ClientHosts(), b.Paths
 	if len(hosts) == 0 {
@@ -144,13 +144,11 @@ func requestsOf(b inventory.Backend) []requests {
 	if len(paths) == 0 {
 		paths = []string{""}
 	}
-	var out []requests
+	var out []Route
 	for _, h := range hosts {
 		for _, p := range paths {
-			out = append(out, requests{host: inventory.CanonicalHost(h), path: strings.TrimSuffix(inventory.CanonicalPath(p), "/")})
+			out = append(out, Route{host: inventory.CanonicalHost(h), path: strings.TrimSuffix(inventory.CanonicalPath(p), "/")})
 		}
 	}
 	return out
 }
-
-func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

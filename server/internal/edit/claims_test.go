@@ -1,4 +1,4 @@
-package server
+package edit
 
 import (
 	"fmt"
@@ -16,10 +16,10 @@ func TestManyClaim(t *testing.T) {
 		name := fmt.Sprintf("p%d", i)
 		pools[name] = &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: name, HostnamePrefix: "web"}}
 	}
-	c := claimsOf(inventory.MapOf(pools))
+	c := ClaimsOf(inventory.MapOf(pools))
 	var v api.Violations
 	for name, p := range pools {
-		checkClaims(&v, c, p.PoolSpec, name+".")
+		CheckClaims(&v, c, p.PoolSpec, name+".")
 	}
 	if len(v) != 2*len(pools) {
 		t.Errorf("%d pools have the same prefix and requests, and %d violations", len(pools), len(v))

@@ -1,4 +1,4 @@
-package server
+package edit
 
 import (
 	"context"
@@ -9,51 +9,52 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
-// restartDeadlines restarts rollout.healthy_deadline of a pool's rollout, or of all rollouts if pool is empty. It follows a change that
+// RestartDeadlines restarts rollout.healthy_deadline of a pool's rollout, or of all rollouts if pool is empty. It follows a change that
 // may unblock them, so that the next command does not report a stall from before it. That change stands even if this fails.
-func (s *Server) restartDeadlines(ctx context.Context, pool string) {
+func (e *Editor) RestartDeadlines(ctx context.Context, pool string) {
 	isRunning := func(r *inventory.Rollout) bool {
 		return r != nil && r.Phase == inventory.RolloutProgressing && r.Paused == nil
 	}
-	for name, r := range s.mirror.State().Rollouts.All() {
+	for name, r := range e.Store.Mirror.State().Rollouts.All() {
 		if pool != "" && name != pool || !isRunning(r) {
 			continue
 		}
-		_, err := change(ctx, s, mutation{target: "rollout " + name}, func(st *inventory.State) (d decision[bool], err error) {
+		_, err := txn.Run(ctx, e.Store, txn.Mutation{Target: "rollout " + name}, func(st *inventory.State) (d txn.Decision[bool], err error) {
 			if r := st.Rollouts.Get(name); isRunning(r) {
 				next := *r
 				next.Progressed = time.Now().UTC().Truncate(time.Millisecond)
-				d.txn.Add(inventory.Put(s.keys, &next))
+				d.Txn.Add(inventory.Put(e.Store.Keys, &next))
 			}
 			return d, nil
 		})
 		if err != nil {
-			s.logger.Warn("cannot restart the deadline of a rollout", "pool", name, "error", err)
+			e.Logger.Warn("cannot restart the deadline of a rollout", "pool", name, "error", err)
 			return
 		}
 	}
 }
 
-// restartChangedDeadlines calls restartDeadlines for what an Apply changed. Applying the same file again restarts nothing.
-func (s *Server) restartChangedDeadlines(ctx context.Context, responses []*pb.ApplyResponse) {
+// RestartChangedDeadlines calls RestartDeadlines for what an Apply changed. Applying the same file again restarts nothing.
+func (e *Editor) RestartChangedDeadlines(ctx context.Context, responses []*pb.ApplyResponse) {
 	for _, r := range responses {
-		if changesLimits(r.GetSettings()) {
-			s.restartDeadlines(ctx, "")
+		if ChangesLimits(r.GetSettings()) {
+			e.RestartDeadlines(ctx, "")
 			return
 		}
-		if c := r.GetPool(); changesRunningRollout(c) {
-			s.restartDeadlines(ctx, api.ID(c.GetPool().GetName()))
+		if c := r.GetPool(); ChangesRunningRollout(c) {
+			e.RestartDeadlines(ctx, api.ID(c.GetPool().GetName()))
 		}
 	}
 }
 
-func changesLimits(c *pb.SettingsChange) bool {
+func ChangesLimits(c *pb.SettingsChange) bool {
 	return slices.ContainsFunc(c.GetChanges(), func(f *pb.FieldChange) bool { return strings.HasPrefix(f.GetField(), "limits.") })
 }
 
-// changesRunningRollout reports whether a pool changed without beginning a new rollout.
-func changesRunningRollout(c *pb.PoolChange) bool {
+// ChangesRunningRollout reports whether a pool changed without beginning a new rollout.
+func ChangesRunningRollout(c *pb.PoolChange) bool {
 	return len(c.GetChanges()) > 0 && c.GetGeneration() == 0 && !c.GetCreated()
 }

@@ -1,4 +1,4 @@
-package server
+package edit
 
 import (
 	"slices"
@@ -22,7 +22,7 @@ type routePlan struct {
 
 // planRoutes decides which requests stay with their pool until the pool that takes them serves. None do while an older agent runs: its
 // HAProxy would move them regardless, and as the leader it would never complete the move.
-func (s *Server) planRoutes(st *inventory.State, next []*inventory.Pool) routePlan {
+func (e *Editor) planRoutes(st *inventory.State, next []*inventory.Pool) routePlan {
 	plan := routePlan{st: st, pools: st.Pools, before: haproxy.RoutedBackends(st.Pools)}
 	for _, p := range next {
 		plan.pools.Set(p.Name, p)
@@ -39,7 +39,7 @@ func (s *Server) planRoutes(st *inventory.State, next []*inventory.Pool) routePl
 	})
 	// A real pool's record would do as well, but encoding its user data takes long.
 	probe := &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: noPool}, PendingRoutes: []inventory.PendingRoute{{}}}
-	plan.hasOlderAgent = len(plan.pending) > 0 && st.SkewOf([]inventory.Op{inventory.Overwrite(s.keys, probe, 0)}) != nil
+	plan.hasOlderAgent = len(plan.pending) > 0 && st.SkewOf([]inventory.Op{inventory.Overwrite(e.Store.Keys, probe, 0)}) != nil
 	for name, routes := range plan.pending {
 		if len(routes) > maxPendingRoutes || plan.hasOlderAgent {
 			delete(plan.pending, name)
@@ -62,17 +62,17 @@ func (p routePlan) record(pool string) *inventory.Pool {
 
 // putPendingRoutes adds the pending routes to the transaction that writes next. That may include a pool which the request does not name,
 // such as a catch-all pool to which another one leaves a host.
-func (s *Server) putPendingRoutes(st *inventory.State, next []*inventory.Pool, txn *inventory.Txn) {
-	plan := s.planRoutes(st, next)
+func (e *Editor) putPendingRoutes(st *inventory.State, next []*inventory.Pool, tx *inventory.Txn) {
+	plan := e.planRoutes(st, next)
 	for _, name := range slices.Sorted(plan.pools.Keys()) {
 		if slices.Equal(plan.pools.Get(name).PendingRoutes, plan.pending[name]) {
 			continue
 		}
-		guard, op := inventory.Put(s.keys, plan.record(name))
-		if i := slices.IndexFunc(txn.Ops, func(o inventory.Op) bool { return o.Key == op.Key }); i >= 0 {
-			txn.Ops[i] = op
+		guard, op := inventory.Put(e.Store.Keys, plan.record(name))
+		if i := slices.IndexFunc(tx.Ops, func(o inventory.Op) bool { return o.Key == op.Key }); i >= 0 {
+			tx.Ops[i] = op
 		} else {
-			txn.Add(guard, op)
+			tx.Add(guard, op)
 		}
 	}
 }

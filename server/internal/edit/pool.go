@@ -1,40 +1,51 @@
-package server
+package edit
 
 import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"slices"
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/scalein"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/apierror"
+	"github.com/doproxy/doproxy/server/internal/eventtype"
+	"github.com/doproxy/doproxy/server/internal/phrase"
+	"github.com/doproxy/doproxy/server/internal/trail"
+	"github.com/doproxy/doproxy/server/internal/txn"
+	"github.com/doproxy/doproxy/server/internal/view"
 )
 
-// wantedPool is a pool as somebody requests it.
-type wantedPool struct {
-	spec    inventory.PoolSpec
-	desired *int // nil: as many as now
-	// isInitial says that desired does not count for a pool that exists and whose autoscaler
-	// changes its size.
-	isInitial bool
-	prefix    string // stands before the names of its fields in errors
-	// etag is the one that the pool must have; empty is any. With orSame, a pool
-	// that is as requested already may have another.
-	etag   string
-	orSame bool
-	// atOnce has all nodes get a changed backend at the same time.
-	atOnce bool
+// Editor adds pool changes to transactions.
+type Editor struct {
+	Store  *txn.Store
+	Logger *slog.Logger
 }
 
-func wantedFrom(m *pb.Pool, prefix string) *wantedPool {
-	w := &wantedPool{spec: api.SpecFromProto(m), prefix: prefix}
+// PoolRequest is a pool as somebody requests it.
+type PoolRequest struct {
+	Spec    inventory.PoolSpec
+	desired *int // nil: as many as now
+	// IsInitial says that desired does not count for a pool that exists and whose autoscaler
+	// changes its size.
+	IsInitial bool
+	Prefix    string // stands before the names of its fields in errors
+	// ETag is the one that the pool must have; empty is any. With OrSame, a pool
+	// that is as requested already may have another.
+	ETag   string
+	OrSame bool
+	// AtOnce has all nodes get a changed backend at the same time.
+	AtOnce bool
+}
+
+func NewPoolRequest(m *pb.Pool, prefix string) *PoolRequest {
+	w := &PoolRequest{Spec: api.SpecFromProto(m), Prefix: prefix}
 	if m != nil && m.Desired != nil {
 		w.desired = new(int(m.GetDesired()))
 	}
@@ -42,113 +53,38 @@ func wantedFrom(m *pb.Pool, prefix string) *wantedPool {
 }
 
 // withSecretsOf returns the pool as wanted, with secrets of p, which may be nil, in place of the hashes of those in the request.
-func (w *wantedPool) withSecretsOf(meta *inventory.Meta, p *inventory.Pool) (*wantedPool, error) {
+func (w *PoolRequest) withSecretsOf(meta *inventory.Meta, p *inventory.Pool) (*PoolRequest, error) {
 	var known inventory.PoolSpec
 	if p != nil {
 		known = p.PoolSpec
 	}
 	var v api.Violations
 	whole := *w
-	whole.spec = withSecretsOf(meta, known, w.spec, w.prefix, &v)
-	if x := whole.spec.Template.UserDataViolation(); x != nil { // hashes stood for some of it
-		v.Check(false, w.prefix+"template."+x.Field, x.Value, x.Fix)
+	whole.Spec = withSecretsOf(meta, known, w.Spec, w.Prefix, &v)
+	if x := whole.Spec.Template.UserDataViolation(); x != nil { // hashes stood for some of it
+		v.Check(false, w.Prefix+"template."+x.Field, x.Value, x.Fix)
 	}
 	return &whole, v.Err()
 }
 
-// UpdatePool implements pb.PoolServiceServer.
-func (s *Server) UpdatePool(ctx context.Context, req *pb.UpdatePoolRequest) (*pb.Pool, error) {
-	name, err := api.ParsePool("pool.name", req.GetPool().GetName())
-	if err != nil {
-		var v api.Violations
-		v.CheckPool(req.GetPool(), "pool.")
-		return nil, v.Err()
-	}
-	m := mutation{target: "update pool " + name, dry: req.GetValidateOnly()}
-	var changed *pb.PoolChange
-	out, err := change(ctx, s, m, func(st *inventory.State) (d decision[*pb.Pool], err error) {
-		wanted, err := s.mergedPool(st, name, req)
-		if err != nil {
-			return d, err
-		}
-		next, err := s.planPool(ctx, st, wanted, &d.txn)
-		if err != nil {
-			return d, err
-		}
-		after := claimsOf(st.Pools)
-		after.replace(st.Pools, next.PoolSpec)
-		var v api.Violations
-		checkClaims(&v, after, next.PoolSpec, wanted.prefix)
-		if err := v.Err(); err != nil {
-			return d, err
-		}
-		if err := s.room(st, d.txn.Ops); err != nil {
-			return d, err
-		}
-		d.answer = summaryOf(st, next)
-		d.answer.Warnings = changeWarnings(st, st.Settings, st.Pools.Get(name), next)
-		s.warnOfReroutes([]*pb.Pool{d.answer}, st, next)
-		found, err := findConflicts(ctx, st, nil, []*inventory.Pool{next}, func(string) string { return wanted.prefix })
-		if err != nil {
-			return d, err
-		}
-		found.warnPool(d.answer)
-		changed, d.event = applied(st, st.Pools.Get(name), next)
-		if m.dry {
-			return d, nil
-		}
-		return d, s.orderClaims(ctx, st, []*inventory.Pool{next}, &d.txn)
-	})
-	if err == nil && !m.dry && changesRunningRollout(changed) {
-		s.restartDeadlines(ctx, name)
-	}
-	return out.answer, err
-}
-
-// mergedPool is the pool of a request with the fields that its mask leaves as they are.
-func (s *Server) mergedPool(st *inventory.State, name string, req *pb.UpdatePoolRequest) (*wantedPool, error) {
-	merged := proto.CloneOf(req.GetPool())
-	if p := st.Pools.Get(name); p != nil {
-		now := api.SpecToProto(p.PoolSpec)
-		merged = proto.CloneOf(now)
-		api.DropDefaultNames(merged.Template)
-		if err := api.Merge(merged, req.GetPool(), req.GetUpdateMask(), "update_mask"); err != nil {
-			return nil, err
-		}
-		if len(req.GetUpdateMask().GetPaths()) == 0 && len(req.GetPool().GetTemplate().GetVariants()) > 0 {
-			api.KeepVariantFields(merged.Template, now.Template)
-		}
-	} else if _, err := s.poolToChange(st, name, ""); err != nil && !(req.GetAllowMissing() && api.HasReason(err, api.ReasonPoolNotFound)) {
-		return nil, err
-	}
-	var v api.Violations
-	v.CheckPool(merged, "pool.")
-	if err := v.Err(); err != nil {
-		return nil, err
-	}
-	wanted := wantedFrom(merged, "pool.")
-	wanted.etag, wanted.atOnce = req.GetPool().GetEtag(), req.GetAtOnce()
-	return wanted, nil
-}
-
-// applied is what differs between a pool, which is nil if there was none, and the one that
+// DescribeChange is what differs between a pool, which is nil if there was none, and the one that
 // takes its place, and the event that says so. The event is nil if nothing does.
-func applied(st *inventory.State, p, next *inventory.Pool) (*pb.PoolChange, *inventory.Event) {
-	c := &pb.PoolChange{Pool: summaryOf(st, next), Created: p == nil, Changes: api.PoolChanges(st.Meta, p, next)}
+func DescribeChange(st *inventory.State, p, next *inventory.Pool) (*pb.PoolChange, *inventory.Event) {
+	c := &pb.PoolChange{Pool: view.PoolSummary(st, next), Created: p == nil, Changes: api.PoolChanges(st.Meta, p, next)}
 	if p != nil && reflect.DeepEqual(p, next) {
 		return c, nil
 	}
 	if p != nil && !p.Template.IsEquivalent(&next.Template) {
 		c.Generation = inventory.NextGeneration(st, p)
 	}
-	message := "pool changed: " + summary(c.Changes)
+	message := "pool changed: " + phrase.Changes(c.Changes)
 	switch {
 	case c.Created:
 		message = describeNewPool(next)
 	case len(c.Changes) == 0: // a default was written down, or failures were forgotten
 		return c, nil
 	}
-	return c, &inventory.Event{Type: EventPoolApplied, Pool: next.Name, Message: message}
+	return c, &inventory.Event{Type: eventtype.PoolApplied, Pool: next.Name, Message: message}
 }
 
 // describeNewPool returns the event message for a pool that was just created.
@@ -162,49 +98,49 @@ func describeNewPool(p *inventory.Pool) string {
 	return fmt.Sprintf("created pool %s: %d × %s", p.Name, p.Desired, strings.Join(kinds, " or "))
 }
 
-// planPool adds a pool to a transaction and returns its record. It leaves the
+// PlanPool adds a pool to a transaction and returns its record. It leaves the
 // other pools out of account.
-func (s *Server) planPool(ctx context.Context, st *inventory.State, w *wantedPool, txn *inventory.Txn) (*inventory.Pool, error) {
-	p := st.Pools.Get(w.spec.Name)
+func (e *Editor) PlanPool(ctx context.Context, st *inventory.State, w *PoolRequest, tx *inventory.Txn) (*inventory.Pool, error) {
+	p := st.Pools.Get(w.Spec.Name)
 	w, err := w.withSecretsOf(st.Meta, p)
 	if err != nil {
 		return nil, err
 	}
 	if p == nil {
-		if why, bad := st.Unreadable[s.keys.Pool(w.spec.Name)]; bad {
-			return nil, unreadable(s.keys.Pool(w.spec.Name), why)
+		if why, bad := st.Unreadable[e.Store.Keys.Pool(w.Spec.Name)]; bad {
+			return nil, apierror.Unreadable(e.Store.Keys.Pool(w.Spec.Name), why)
 		}
-		if w.etag != "" && w.etag != api.NoPool {
-			return nil, poolChanged(w.spec.Name, w.etag, "")
+		if w.ETag != "" && w.ETag != api.NoPool {
+			return nil, apierror.PoolChanged(w.Spec.Name, w.ETag, "")
 		}
-		return s.newPool(ctx, st, w, txn)
+		return e.newPool(ctx, st, w, tx)
 	}
 	next, err := changedPool(st, p, w)
 	if err != nil {
 		return nil, err
 	}
-	if have := api.PoolETag(st.Meta, p); w.etag != "" && w.etag != have {
-		if !w.orSame || api.PoolETag(st.Meta, next) != have {
-			return nil, poolChanged(p.Name, w.etag, have)
+	if have := api.PoolETag(st.Meta, p); w.ETag != "" && w.ETag != have {
+		if !w.OrSame || api.PoolETag(st.Meta, next) != have {
+			return nil, apierror.PoolChanged(p.Name, w.ETag, have)
 		}
 		next = p
 	}
 	now := time.Now().UTC().Truncate(time.Millisecond)
 	inventory.KeepEndpoints(st, next, now)
 	inventory.KeepSizing(st, next)
-	s.putPool(txn, p, next)
-	s.stageBackend(txn, st, next, w.atOnce, now)
-	if start := inventory.BeginRollout(st, next, inventory.TriggerTemplate, causeOf(ctx), now); start != nil {
-		start.AddTo(txn, s.keys)
+	e.Store.PutPool(tx, p, next)
+	e.StageBackend(tx, st, next, w.AtOnce, now)
+	if start := inventory.BeginRollout(st, next, inventory.TriggerTemplate, trail.CauseOf(ctx), now); start != nil {
+		start.AddTo(tx, e.Store.Keys)
 	}
 	return next, nil
 }
 
-func changedPool(st *inventory.State, p *inventory.Pool, w *wantedPool) (*inventory.Pool, error) {
-	spec := w.spec
+func changedPool(st *inventory.State, p *inventory.Pool, w *PoolRequest) (*inventory.Pool, error) {
+	spec := w.Spec
 	spec.HostnamePrefix = cmp.Or(spec.HostnamePrefix, p.HostnamePrefix)
 	if spec.HostnamePrefix != p.HostnamePrefix {
-		return nil, api.Invalid(w.prefix+"hostname_prefix", spec.HostnamePrefix,
+		return nil, api.Invalid(w.Prefix+"hostname_prefix", spec.HostnamePrefix,
 			fmt.Sprintf("differs from %q and cannot be changed after the pool is created: keep it, or create another pool", p.HostnamePrefix))
 	}
 	var keyIDs map[string]string
@@ -216,8 +152,8 @@ func changedPool(st *inventory.State, p *inventory.Pool, w *wantedPool) (*invent
 	next.PoolSpec = spec
 	desired := w.desired
 	if p.Autoscaling.ChangesSize() && spec.Autoscaling.ChangesSize() {
-		if !w.isInitial && desired != nil && *desired != p.Desired {
-			return nil, api.Invalid(w.prefix+"desired", *desired, fmt.Sprintf("is set to %d by the pool's autoscaler: override it with "+
+		if !w.IsInitial && desired != nil && *desired != p.Desired {
+			return nil, api.Invalid(w.Prefix+"desired", *desired, fmt.Sprintf("is set to %d by the pool's autoscaler: override it with "+
 				"ScalePool, or omit desired", p.Desired))
 		}
 		desired = nil // that of a file is for a new pool
@@ -246,23 +182,23 @@ func changedPool(st *inventory.State, p *inventory.Pool, w *wantedPool) (*invent
 
 // newPool goes on with the ordinals of an earlier pool of its prefix. The
 // ordinals' record is written too: two pools made at once cannot both get the prefix.
-func (s *Server) newPool(ctx context.Context, st *inventory.State, w *wantedPool, txn *inventory.Txn) (*inventory.Pool, error) {
-	spec := w.spec
+func (e *Editor) newPool(ctx context.Context, st *inventory.State, w *PoolRequest, tx *inventory.Txn) (*inventory.Pool, error) {
+	spec := w.Spec
 	spec.HostnamePrefix = cmp.Or(spec.HostnamePrefix, spec.Name)
 	next := &inventory.Pool{PoolSpec: spec, Desired: spec.Min, Created: time.Now().UTC().Truncate(time.Millisecond)}
 	if w.desired != nil {
 		next.Desired = max(*w.desired, spec.Min)
 	}
-	guard, taken, err := s.ordinals(ctx, spec.HostnamePrefix)
+	guard, taken, err := e.ReadOrdinals(ctx, spec.HostnamePrefix)
 	if err != nil {
 		return nil, err
 	}
 	if taken.Pool != "" && taken.Pool != spec.Name {
 		// The state may be older than that record.
-		if kv, err := s.get(ctx, s.keys.Pool(taken.Pool)); err != nil {
+		if kv, err := e.Store.Get(ctx, e.Store.Keys.Pool(taken.Pool)); err != nil {
 			return nil, err
 		} else if kv.Mod != 0 {
-			return nil, api.Invalid(w.prefix+"hostname_prefix", spec.HostnamePrefix,
+			return nil, api.Invalid(w.Prefix+"hostname_prefix", spec.HostnamePrefix,
 				fmt.Sprintf("is already used by pool %s: choose another", taken.Pool))
 		}
 	}
@@ -272,8 +208,46 @@ func (s *Server) newPool(ctx context.Context, st *inventory.State, w *wantedPool
 			next.NextOrdinal = n + 1
 		}
 	}
-	txn.Add(inventory.Put(s.keys, next))
-	s.deleteRollout(st, spec.Name, txn) // of a pool whose record somebody deleted by hand
-	txn.Add(guard, ordinals{Pool: spec.Name, Next: next.NextOrdinal}.op(guard.Key))
+	tx.Add(inventory.Put(e.Store.Keys, next))
+	e.DeleteRollout(st, spec.Name, tx) // of a pool whose record somebody deleted by hand
+	tx.Add(guard, Ordinals{Pool: spec.Name, Next: next.NextOrdinal}.Op(guard.Key))
 	return next, nil
+}
+
+// StageBackend adds what it takes for one node to have the backend of next before the others. With AtOnce, all nodes have it
+// at once, and what is under way as well.
+func (e *Editor) StageBackend(tx *inventory.Txn, st *inventory.State, next *inventory.Pool, atOnce bool, now time.Time) {
+	known := st.StagedBackends.Get(next.Name)
+	var staged *inventory.StagedBackend
+	if !atOnce {
+		staged = inventory.StageBackend(st, next, now)
+	}
+	switch {
+	case staged == known:
+	case staged == nil:
+		tx.Add(inventory.Delete(e.Store.Keys, known))
+	default:
+		tx.Add(inventory.Put(e.Store.Keys, staged))
+	}
+}
+
+// DeleteRollout deletes the rollout of a pool, its generations, and its staged backend.
+func (e *Editor) DeleteRollout(st *inventory.State, pool string, tx *inventory.Txn) {
+	if r := st.Rollouts.Get(pool); r != nil {
+		tx.Add(inventory.Delete(e.Store.Keys, r))
+	}
+	for _, g := range st.PoolGenerations(pool) {
+		tx.Add(inventory.Delete(e.Store.Keys, g))
+	}
+	if staged := st.StagedBackends.Get(pool); staged != nil {
+		tx.Add(inventory.Delete(e.Store.Keys, staged))
+	}
+}
+
+// WithProtection adds a protected droplet to a pool's ImportProtected, so that it is protected again when it is adopted without its record.
+func WithProtection(ids []int64, d *inventory.Droplet) []int64 {
+	if d == nil || !d.Protected || d.ID == 0 || slices.Contains(ids, d.ID) {
+		return ids
+	}
+	return slices.Sorted(slices.Values(append(slices.Clone(ids), d.ID)))
 }

@@ -1,4 +1,4 @@
-package server
+package edit
 
 import (
 	"fmt"
@@ -11,19 +11,19 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// maxRequestsSaid bounds the hosts and paths in a warning's message. The warning has all of them beside it.
-const maxRequestsSaid = 5
+// maxRoutesShown bounds the hosts and paths in a warning's message. The warning has all of them beside it.
+const maxRoutesShown = 5
 
 // noPool names a catch-all backend that stands for HAProxy's 404. It sorts after every pool's name, so any real catch-all pool wins.
 const noPool = "~"
 
-// warnOfReroutes adds to the changed pools a warning for each pool from which they take requests, or to which they leave some. It says who
+// WarnOfReroutes adds to the changed pools a warning for each pool from which they take requests, or to which they leave some. It says who
 // serves the requests meanwhile, or that they fail.
-func (s *Server) warnOfReroutes(changed []*pb.Pool, st *inventory.State, next ...*inventory.Pool) {
-	plan := s.planRoutes(st, next)
+func (e *Editor) WarnOfReroutes(changed []*pb.Pool, st *inventory.State, next ...*inventory.Pool) {
+	plan := e.planRoutes(st, next)
 	for _, r := range slices.Concat(haproxy.Reroutes(plan.before, append(plan.after, haproxy.Backend{Name: noPool})), plan.movedPorts()) {
-		said := strings.Join(r.Requests[:min(maxRequestsSaid, len(r.Requests))], ", ")
-		if more := len(r.Requests) - maxRequestsSaid; more > 0 {
+		said := strings.Join(r.Requests[:min(maxRoutesShown, len(r.Requests))], ", ")
+		if more := len(r.Requests) - maxRoutesShown; more > 0 {
 			said += fmt.Sprintf(" and %d more", more)
 		}
 		w := &pb.PoolWarning{Field: "backend", FromPool: api.PoolName(r.From), ToPool: api.PoolName(r.To), Requests: r.Requests}
@@ -53,7 +53,7 @@ func (p routePlan) movedPorts() (all []haproxy.Reroute) {
 		to := &p.after[i]
 		if j := slices.IndexFunc(p.before, func(b haproxy.Backend) bool { return b.TCPPort == to.TCPPort }); to.TCPPort != 0 && j >= 0 &&
 			p.before[j].Name != to.Name {
-			all = append(all, haproxy.Reroute{From: p.before[j].Name, To: to.Name, Requests: []string{requests{port: to.TCPPort}.String()}})
+			all = append(all, haproxy.Reroute{From: p.before[j].Name, To: to.Name, Requests: []string{Route{port: to.TCPPort}.String()}})
 		}
 	}
 	return all

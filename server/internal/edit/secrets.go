@@ -1,4 +1,4 @@
-package server
+package edit
 
 import (
 	"fmt"
@@ -35,8 +35,8 @@ func withSecretsOf[T secretHolder[T]](meta *inventory.Meta, known, wanted T, pre
 	})
 }
 
-// withSettingsSecrets is withSecretsOf for the settings.
-func withSettingsSecrets(st *inventory.State, wanted inventory.Settings, v *api.Violations) inventory.Settings {
+// WithSettingsSecrets is withSecretsOf for the settings.
+func WithSettingsSecrets(st *inventory.State, wanted inventory.Settings, v *api.Violations) inventory.Settings {
 	wanted = withSecretsOf(st.Meta, partlyHashedURLs(*st.Settings), partlyHashedURLs(wanted), "settings.", v).settings()
 	return withSecretsOf(st.Meta, *st.Settings, wanted, "settings.", v)
 }

@@ -1,8 +1,10 @@
-package server
+package forecast
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -13,9 +15,16 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// forecast is what the leader would do for some pools after a change: they are as its transaction has them.
-func (s *Server) forecast(st *inventory.State, txn *inventory.Txn, changed ...*inventory.Pool) *pb.Forecast {
-	after := s.afterChange(st, txn)
+// Forecaster predicts the effect of an uncommitted transaction.
+type Forecaster struct {
+	Keys      inventory.Keys
+	Logger    *slog.Logger
+	Preflight func(context.Context, *inventory.State, ...*inventory.Pool) ([]inventory.Condition, error) // may be nil
+}
+
+// Combined is what the leader would do for some pools after a change: they are as its transaction has them.
+func (f *Forecaster) Combined(st *inventory.State, tx *inventory.Txn, changed ...*inventory.Pool) *pb.Forecast {
+	after := f.afterChange(st, tx)
 	p := fleet.Predict(time.Now().UTC(), st, after)
 	m := forecastOf(&p, changed...)
 	m.CostHourlyBeforeMicros, m.CostHourlyAfterMicros = int64(p.CostBefore), int64(p.CostAfter)
@@ -25,12 +34,12 @@ func (s *Server) forecast(st *inventory.State, txn *inventory.Txn, changed ...*i
 	return m
 }
 
-// forecasts is a forecast for each of the pools that one transaction changes. The cost of each contains that of those before it.
-func (s *Server) forecasts(st *inventory.State, txn *inventory.Txn, changed []*inventory.Pool) (all []*pb.Forecast) {
+// PerPool is a forecast for each of the pools that one transaction changes. The cost of each contains that of those before it.
+func (f *Forecaster) PerPool(st *inventory.State, tx *inventory.Txn, changed []*inventory.Pool) (all []*pb.Forecast) {
 	if len(changed) == 0 {
 		return nil
 	}
-	after := s.afterChange(st, txn)
+	after := f.afterChange(st, tx)
 	p := fleet.Predict(time.Now().UTC(), st, after)
 	cost := p.CostAfter // without what these pools change
 	for _, next := range changed {
@@ -49,15 +58,15 @@ func (s *Server) forecasts(st *inventory.State, txn *inventory.Txn, changed []*i
 }
 
 // afterChange returns the state that a transaction makes of st.
-func (s *Server) afterChange(st *inventory.State, txn *inventory.Txn) *inventory.State {
+func (f *Forecaster) afterChange(st *inventory.State, tx *inventory.Txn) *inventory.State {
 	batch := inventory.Batch{Revision: st.Revision + 1}
-	for _, op := range txn.Ops {
+	for _, op := range tx.Ops {
 		kv := inventory.KV{Key: op.Key, Value: op.Value, Created: batch.Revision, Mod: batch.Revision}
 		batch.Changes = append(batch.Changes, inventory.Change{KV: kv, Deleted: op.Delete})
 	}
-	next, err := st.AfterBatch(s.keys, batch)
+	next, err := st.AfterBatch(f.Keys, batch)
 	if err != nil { // st is not to be acted upon, and the leader does nothing with it
-		s.logger.Debug("cannot forecast the result of a dry run", "error", err)
+		f.Logger.Debug("cannot forecast the result of a dry run", "error", err)
 		return st
 	}
 	return next.State
@@ -121,38 +130,6 @@ func priceOfSize(st *inventory.State, size string) inventory.MicroDollars {
 	return st.Report.Prices[size]
 }
 
-// addRolloutForecast adds the rollout that would begin with next, if it would have another template than now.
-func addRolloutForecast(m *pb.Forecast, st, after *inventory.State, next *inventory.Pool) {
-	r := after.Rollouts.Get(next.Name)
-	if before := st.Rollouts.Get(next.Name); r == nil || st.Pools.Get(next.Name) == nil || before != nil && before.Generation == r.Generation {
-		return
-	}
-	var placed []fleet.PlacedVariant
-	m.Rollout, placed = rolloutForecast(st, next, &inventory.RolloutStart{Rollout: r})
-	if m.Rollout.Replaces > 0 && (r.Phase != inventory.RolloutProgressing || r.Paused != nil) { // what would delay it later
-		for _, c := range fleet.PredictRollout(time.Now().UTC(), after, r) {
-			isKnown := slices.ContainsFunc(m.Conditions, func(known *pb.Condition) bool { return known.GetKey() == c.Key })
-			if c.Pool == next.Name && !isKnown {
-				m.Conditions = append(m.Conditions, api.ConditionsToProto([]inventory.Condition{c})...)
-			}
-		}
-	}
-	m.CostHourlyAfterMicros += m.Rollout.CostHourlyChangeMicros
-	for i := range placed {
-		v := &placed[i]
-		if v.Droplets == 0 {
-			continue
-		}
-		if v.Price == 0 && !slices.Contains(m.UnpricedSizes, v.Size) {
-			m.UnpricedSizes = append(m.UnpricedSizes, v.Size)
-		}
-		if len(m.Variants) > 0 {
-			m.Variants[i].Replacements = int32(v.Droplets)
-			m.Variants[i].Reason = cmp.Or(m.Variants[i].Reason, v.Reason)
-		}
-	}
-}
-
 // autoscalerForecast is what a pool's autoscaler would do; nil if it has none. Capacities may differ from
 // those with which the load was measured last.
 func autoscalerForecast(st *inventory.State, p *inventory.Pool) *pb.AutoscalerForecast {
@@ -161,15 +138,15 @@ func autoscalerForecast(st *inventory.State, p *inventory.Pool) *pb.AutoscalerFo
 		return nil
 	}
 	m := &pb.AutoscalerForecast{Mode: api.ModeToProto(a.Mode)}
-	m.CostHourlyMaxMicros = int64(dearestPrice(st, p)) * int64(p.Max)
-	if d := predictScaling(st, p); d != nil {
+	m.CostHourlyMaxMicros = int64(highestPrice(st, p)) * int64(p.Max)
+	if d := Scaling(st, p); d != nil {
 		m.Desired = new(int32(d.Desired))
 	}
 	return m
 }
 
-// predictScaling returns what a pool's autoscaler would decide for the last measured load, or nil if that is not known.
-func predictScaling(st *inventory.State, p *inventory.Pool) *inventory.ScalingDecision {
+// Scaling returns what a pool's autoscaler would decide for the last measured load, or nil if that is not known.
+func Scaling(st *inventory.State, p *inventory.Pool) *inventory.ScalingDecision {
 	a, record := p.Autoscaling, st.Autoscalers.Get(p.Name)
 	if record == nil || !a.IsActive() {
 		return nil
@@ -212,14 +189,14 @@ func loadsFor(a *inventory.Autoscaling, measured []inventory.ScalingLoad) (loads
 	return loads
 }
 
-// dearestPrice is that of the dearest variant of a pool; zero if the price of one is not known.
-func dearestPrice(st *inventory.State, p *inventory.Pool) (dearest inventory.MicroDollars) {
+// highestPrice is that of the dearest variant of a pool; zero if the price of one is not known.
+func highestPrice(st *inventory.State, p *inventory.Pool) (highest inventory.MicroDollars) {
 	for _, v := range p.Template.Resolve() {
 		price := priceOfSize(st, v.Size)
 		if price == 0 {
 			return 0
 		}
-		dearest = max(dearest, price)
+		highest = max(highest, price)
 	}
-	return dearest
+	return highest
 }

@@ -1,4 +1,4 @@
-package server
+package forecast
 
 import (
 	"context"
@@ -9,24 +9,25 @@ import (
 	"github.com/doproxy/doproxy/fleet/preflight"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/condition"
 )
 
 // preflightTimeout bounds how long a dry run waits for the cloud.
 const preflightTimeout = 5 * time.Second
 
-// foresee returns what would keep the next droplets of pools from being made or reached: as the cloud says or, if this node cannot ask
+// CheckTemplates returns what would keep the next droplets of pools from being made or reached: as the cloud says or, if this node cannot ask
 // it, as the leader last reported.
-func (s *Server) foresee(ctx context.Context, st *inventory.State, pools ...*inventory.Pool) []inventory.Condition {
-	if s.preflight != nil {
+func (f *Forecaster) CheckTemplates(ctx context.Context, st *inventory.State, pools ...*inventory.Pool) []inventory.Condition {
+	if f.Preflight != nil {
 		ctx, cancel := context.WithTimeout(ctx, preflightTimeout)
 		defer cancel()
-		all, err := s.preflight(ctx, st, pools...)
+		all, err := f.Preflight(ctx, st, pools...)
 		if err == nil {
 			return all
 		}
-		s.logger.Warn("cannot check whether droplets can be created", "error", err)
+		f.Logger.Warn("cannot check whether droplets can be created", "error", err)
 	}
-	return slices.DeleteFunc(reportedConditions(st), func(c inventory.Condition) bool {
+	return slices.DeleteFunc(condition.Reported(st), func(c inventory.Condition) bool {
 		if c.Type != preflight.EventTemplateUnusable && c.Type != preflight.EventTemplateUnreachable {
 			return true
 		}
@@ -37,8 +38,8 @@ func (s *Server) foresee(ctx context.Context, st *inventory.State, pools ...*inv
 	})
 }
 
-// addForeseen adds to the forecast of a dry run what would keep the pool's next droplets from being made or reached.
-func addForeseen(f *pb.Forecast, pool string, foreseen []inventory.Condition) {
+// AddConditions adds to the forecast of a dry run what would keep the pool's next droplets from being made or reached.
+func AddConditions(f *pb.Forecast, pool string, foreseen []inventory.Condition) {
 	for _, c := range foreseen {
 		if f != nil && c.Pool == pool {
 			f.Conditions = append(f.Conditions, api.ConditionsToProto([]inventory.Condition{c})...)

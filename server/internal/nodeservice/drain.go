@@ -1,10 +1,9 @@
-package server
+package nodeservice
 
 import (
 	"cmp"
 	"context"
 	"net/netip"
-	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -13,43 +12,37 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/apierror"
+	"github.com/doproxy/doproxy/server/internal/condition"
+	"github.com/doproxy/doproxy/server/internal/phrase"
+	"github.com/doproxy/doproxy/server/internal/progress"
+	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
-// memberToChange finds a node that the cluster knows.
-func (s *Server) memberToChange(st *inventory.State, name string) (*inventory.Member, error) {
-	if m := st.Members.Get(name); m != nil {
-		return m, nil
-	}
-	if why, bad := st.Unreadable[s.keys.Member(name)]; bad {
-		return nil, unreadable(s.keys.Member(name), why)
-	}
-	return nil, nodeNotFound(name, slices.Sorted(st.Members.Keys()))
-}
-
 // putMember writes next in place of m, if it differs.
-func (s *Server) putMember(txn *inventory.Txn, m, next *inventory.Member) {
-	guard, op := inventory.Put(s.keys, next)
-	txn.Guards = append(txn.Guards, guard)
+func (s *Service) putMember(tx *inventory.Txn, m, next *inventory.Member) {
+	guard, op := inventory.Put(s.Store.Keys, next)
+	tx.Guards = append(tx.Guards, guard)
 	if *m != *next {
-		txn.Ops = append(txn.Ops, op)
+		tx.Ops = append(tx.Ops, op)
 	}
 }
 
 // DrainNode implements pb.NodeServiceServer.
-func (s *Server) DrainNode(req *pb.DrainNodeRequest, stream grpc.ServerStreamingServer[pb.DrainNodeResponse]) error {
+func (s *Service) DrainNode(req *pb.DrainNodeRequest, stream grpc.ServerStreamingServer[pb.DrainNodeResponse]) error {
 	ctx := stream.Context()
 	name, err := api.ParseNode("name", req.GetName())
 	if err != nil {
 		return err
 	}
-	if err := checkReason(req.GetReason()); err != nil {
+	if err := apierror.CheckReason(req.GetReason()); err != nil {
 		return err
 	}
 	now := time.Now() // with its monotonic reading, by which records expire
-	f := drainFollower{name: name, records: map[string]time.Duration{}}
-	m := mutation{target: "drain " + name, dry: req.GetValidateOnly()}
-	out, err := change(ctx, s, m, func(st *inventory.State) (d decision[*pb.Node], err error) {
-		m, err := s.memberToChange(st, name)
+	f := progress.DrainFollower{Name: name, Records: map[string]time.Duration{}}
+	m := txn.Mutation{Target: "drain " + name, DryRun: req.GetValidateOnly()}
+	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.Node], err error) {
+		m, err := s.Store.FindMember(st, name)
 		if err != nil {
 			return d, err
 		}
@@ -58,43 +51,43 @@ func (s *Server) DrainNode(req *pb.DrainNodeRequest, stream grpc.ServerStreaming
 		if req.GetLeave() {
 			next.Leaving = now.UTC().Truncate(time.Millisecond)
 		}
-		f.expire, f.asked = time.Time{}, m.Drained.IsZero()
-		if f.asked {
+		f.Expire, f.IsRequester = time.Time{}, m.Drained.IsZero()
+		if f.IsRequester {
 			next.Drained, next.Reason = now.UTC().Truncate(time.Millisecond), req.GetReason()
 			next.DrainedForRestart = st.IsRestartReserved(m, now)
 			if st.IsLastInService(name) {
 				return d, lastNode(name)
 			}
-			st.GuardOthers(&d.txn, s.keys, name)
-			d.event = &inventory.Event{Type: inventory.EventNodeDrained, Node: name,
-				Message: "the node is draining, by request" + because(next.Reason)}
-			f.note(st, now)
+			st.GuardOthers(&d.Txn, s.Store.Keys, name)
+			d.Event = &inventory.Event{Type: inventory.EventNodeDrained, Node: name,
+				Message: "the node is draining, by request" + phrase.Because(next.Reason)}
+			f.ObserveDNS(st, now)
 		} else {
 			// Its records may have gone before this stream began.
 			longest := st.Settings.Ingress.LongestTTL()
-			f.expire = now.Add(min(longest, longest-now.Sub(m.Drained)))
+			f.Expire = now.Add(min(longest, longest-now.Sub(m.Drained)))
 		}
-		s.putMember(&d.txn, m, &next)
-		d.answer = api.NodeToProto(st, name, now)
-		d.answer.DrainTime, d.answer.DrainReason = api.Timestamp(next.Drained), next.Reason
-		d.answer.DrainedForRestart = next.DrainedForRestart
+		s.putMember(&d.Txn, m, &next)
+		d.Result = api.NodeToProto(st, name, now)
+		d.Result.DrainTime, d.Result.DrainReason = api.Timestamp(next.Drained), next.Reason
+		d.Result.DrainedForRestart = next.DrainedForRestart
 		return d, nil
 	})
 	if err != nil {
 		return err
 	}
-	st, reached := s.await(ctx, out.revision)
-	if !reached || m.dry {
-		first := f.picture(st, now)
-		first.Node, first.Conditions = out.answer, api.ConditionsToProto(blockers(st, nil))
+	st, reached := s.Store.Await(ctx, out.Revision)
+	if !reached || m.DryRun {
+		first := f.Snapshot(st, now)
+		first.Node, first.Conditions = out.Result, api.ConditionsToProto(condition.Blockers(st, nil))
 		for _, ip := range first.ReservedIps {
-			if address, err := netip.ParseAddr(ip.Address); err == nil && m.dry && s.target != nil {
-				if _, err := s.target(st, address, ""); err != nil {
+			if address, err := netip.ParseAddr(ip.Address); err == nil && m.DryRun && s.Target != nil {
+				if _, err := s.Target(st, address, ""); err != nil {
 					ip.Error = err.Error()
 				}
 			}
 		}
-		if err := stream.Send(first); err != nil || m.dry {
+		if err := stream.Send(first); err != nil || m.DryRun {
 			return err
 		}
 	}
@@ -103,12 +96,12 @@ func (s *Server) DrainNode(req *pb.DrainNodeRequest, stream grpc.ServerStreaming
 		return nil
 	}
 	var last *pb.DrainNodeResponse
-	return s.followUntil(ctx, func(st *inventory.State) (next time.Time, done bool, err error) {
-		if st.Revision < out.revision {
+	return s.Store.FollowUntil(ctx, func(st *inventory.State) (next time.Time, done bool, err error) {
+		if st.Revision < out.Revision {
 			return next, false, nil
 		}
 		now := time.Now()
-		m, next, err := f.progress(st, now)
+		m, next, err := f.Progress(st, now)
 		if err != nil {
 			return next, true, err
 		}
@@ -123,24 +116,24 @@ func (s *Server) DrainNode(req *pb.DrainNodeRequest, stream grpc.ServerStreaming
 }
 
 // UndrainNode implements pb.NodeServiceServer.
-func (s *Server) UndrainNode(ctx context.Context, req *pb.UndrainNodeRequest) (*pb.Node, error) {
+func (s *Service) UndrainNode(ctx context.Context, req *pb.UndrainNodeRequest) (*pb.Node, error) {
 	name, err := api.ParseNode("name", req.GetName())
 	if err != nil {
 		return nil, err
 	}
-	m := mutation{target: "undrain " + name, dry: req.GetValidateOnly()}
-	out, err := change(ctx, s, m, func(st *inventory.State) (d decision[*pb.Node], err error) {
-		m, err := s.memberToChange(st, name)
+	m := txn.Mutation{Target: "undrain " + name, DryRun: req.GetValidateOnly()}
+	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.Node], err error) {
+		m, err := s.Store.FindMember(st, name)
 		if err != nil {
 			return d, err
 		}
 		next := *m
 		next.Undrain()
-		s.putMember(&d.txn, m, &next)
-		d.event = &inventory.Event{Type: inventory.EventNodeUndrained, Node: name, Message: "the node is back in service, by request"}
-		d.answer = api.NodeToProto(st, name, time.Now())
-		d.answer.DrainTime, d.answer.DrainReason, d.answer.DrainedForRestart = nil, "", false
+		s.putMember(&d.Txn, m, &next)
+		d.Event = &inventory.Event{Type: inventory.EventNodeUndrained, Node: name, Message: "the node is back in service, by request"}
+		d.Result = api.NodeToProto(st, name, time.Now())
+		d.Result.DrainTime, d.Result.DrainReason, d.Result.DrainedForRestart = nil, "", false
 		return d, nil
 	})
-	return out.answer, err
+	return out.Result, err
 }

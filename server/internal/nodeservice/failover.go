@@ -1,4 +1,4 @@
-package server
+package nodeservice
 
 import (
 	"cmp"
@@ -14,19 +14,16 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/apierror"
+	"github.com/doproxy/doproxy/server/internal/condition"
+	"github.com/doproxy/doproxy/server/internal/eventtype"
+	"github.com/doproxy/doproxy/server/internal/phrase"
+	"github.com/doproxy/doproxy/server/internal/progress"
+	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
-// failover is what a request put on record.
-type failover struct {
-	address netip.Addr
-	to      string // a node, or inventory.AnyNode
-	before  string // who held it
-	ip      *pb.ReservedIp
-	target  string // of a dry run
-}
-
 // Failover implements pb.NodeServiceServer.
-func (s *Server) Failover(req *pb.FailoverRequest, stream grpc.ServerStreamingServer[pb.FailoverResponse]) error {
+func (s *Service) Failover(req *pb.FailoverRequest, stream grpc.ServerStreamingServer[pb.FailoverResponse]) error {
 	ctx := stream.Context()
 	address, err := api.ParseReservedIP("name", req.GetName())
 	if err != nil {
@@ -39,9 +36,9 @@ func (s *Server) Failover(req *pb.FailoverRequest, stream grpc.ServerStreamingSe
 		}
 	}
 	now := time.Now().UTC().Truncate(time.Millisecond)
-	m := mutation{target: fmt.Sprintf("failover %s to %s", address, to), dry: req.GetValidateOnly()}
-	out, err := change(ctx, s, m, func(st *inventory.State) (d decision[failover], err error) {
-		if d.answer, err = decideFailover(st, address, to); err != nil {
+	m := txn.Mutation{Target: fmt.Sprintf("failover %s to %s", address, to), DryRun: req.GetValidateOnly()}
+	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[progress.Failover], err error) {
+		if d.Result, err = decideFailover(st, address, to); err != nil {
 			return d, err
 		}
 		next := inventory.Assignment{Address: address, Since: now, Reason: "it is not assigned to a node yet"}
@@ -51,39 +48,39 @@ func (s *Server) Failover(req *pb.FailoverRequest, stream grpc.ServerStreamingSe
 		if next.Node != to || next.Want != "" { // otherwise it is there, or on its way
 			next.Want = to
 		}
-		d.answer.ip = api.ReservedIPToProto(address, &next)
-		if m.dry {
-			d.answer.target, err = s.failoverTarget(st, d.answer)
+		d.Result.IP = api.ReservedIPToProto(address, &next)
+		if m.DryRun {
+			d.Result.Target, err = s.failoverTarget(st, d.Result)
 			return d, err
 		}
-		guard, op := inventory.Put(s.keys, &next)
-		d.txn.Guards = append(d.txn.Guards, guard)
+		guard, op := inventory.Put(s.Store.Keys, &next)
+		d.Txn.Guards = append(d.Txn.Guards, guard)
 		if a := st.Assignments.Get(address); a == nil || a.Want != next.Want {
-			d.txn.Ops = append(d.txn.Ops, op)
+			d.Txn.Ops = append(d.Txn.Ops, op)
 		}
-		d.event = &inventory.Event{Type: EventFailoverRequested, Message: fmt.Sprintf(
-			"reserved IP %s is moving to %s, by request", address, nodeOrAny(to))}
+		d.Event = &inventory.Event{Type: eventtype.FailoverRequested, Message: fmt.Sprintf(
+			"reserved IP %s is moving to %s, by request", address, phrase.NodeOrAny(to))}
 		return d, nil
 	})
 	if err != nil {
 		return err
 	}
-	if m.dry {
-		return stream.Send(&pb.FailoverResponse{ReservedIp: out.answer.ip, TargetNode: out.answer.target})
+	if m.DryRun {
+		return stream.Send(&pb.FailoverResponse{ReservedIp: out.Result.IP, TargetNode: out.Result.Target})
 	}
-	st, reached := s.await(ctx, out.revision)
+	st, reached := s.Store.Await(ctx, out.Revision)
 	if !reached {
-		out.answer.ip.Error = cmp.Or(out.answer.ip.Error, describeFirst(blockers(st, nil)))
-		if err := stream.Send(&pb.FailoverResponse{ReservedIp: out.answer.ip}); err != nil || req.GetNoWait() {
+		out.Result.IP.Error = cmp.Or(out.Result.IP.Error, condition.DescribeFirst(condition.Blockers(st, nil)))
+		if err := stream.Send(&pb.FailoverResponse{ReservedIp: out.Result.IP}); err != nil || req.GetNoWait() {
 			return err
 		}
 	}
 	var last *pb.FailoverResponse
-	return s.follow(ctx, func(st *inventory.State) (bool, error) {
-		if st.Revision < out.revision {
+	return s.Store.Follow(ctx, func(st *inventory.State) (bool, error) {
+		if st.Revision < out.Revision {
 			return false, nil
 		}
-		m, err := out.answer.progress(st)
+		m, err := out.Result.Progress(st)
 		if err != nil {
 			return true, err
 		}
@@ -97,58 +94,52 @@ func (s *Server) Failover(req *pb.FailoverRequest, stream grpc.ServerStreamingSe
 	})
 }
 
-func nodeOrAny(to string) string {
-	if to == inventory.AnyNode {
-		return "another node"
-	}
-	return to
-}
-
 // decideFailover says what keeps an address from going to a node.
-func decideFailover(st *inventory.State, address netip.Addr, to string) (failover, error) {
-	f := failover{address: address, to: to}
+func decideFailover(st *inventory.State, address netip.Addr, to string) (progress.Failover, error) {
+	f := progress.Failover{Address: address, To: to}
 	if !slices.Contains(st.Settings.Ingress.ReservedIPs, address) {
 		var known []string
 		for _, a := range st.Settings.Ingress.ReservedIPs {
 			known = append(known, a.String())
 		}
-		return f, reservedIPUnknown(address.String(), known)
+		return f, apierror.ReservedIPUnknown(address.String(), known)
 	}
 	if st.Pause != nil {
-		return f, paused(st.Pause)
+		return f, clusterPaused(st.Pause)
 	}
 	if a := st.Assignments.Get(address); a != nil {
-		f.before = a.Node
+		f.Before = a.Node
 	}
 	if to != inventory.AnyNode {
 		if st.Nodes.Get(to) == nil && st.Members.Get(to) == nil {
-			return f, nodeNotFound(to, api.NodeIDs(st))
+			return f, apierror.NodeNotFound(to, api.NodeIDs(st))
 		}
-		if f.before == to {
+		if f.Before == to {
 			return f, nil
 		}
-		if why := unfit(st, address, to); why != "" {
-			return f, nodeUnfit(to, why)
+		if why := ineligibleReason(st, address, to); why != "" {
+			return f, nodeIneligible(to, why)
 		}
 		return f, nil
 	}
 	var reasons []string
 	for _, name := range api.NodeIDs(st) {
-		if name == f.before {
+		if name == f.Before {
 			continue
 		}
-		why := unfit(st, address, name)
+		why := ineligibleReason(st, address, name)
 		if why == "" {
 			return f, nil
 		}
 		reasons = append(reasons, why)
 	}
-	return f, nodeUnfit("", fmt.Sprintf("no other node is eligible for %s: %s", address, cmp.Or(strings.Join(reasons, "; "), "there is none")))
+	return f, nodeIneligible("",
+		fmt.Sprintf("no other node is eligible for %s: %s", address, cmp.Or(strings.Join(reasons, "; "), "there is none")))
 }
 
-// unfit says why a node cannot hold an address; empty if nothing is known to
+// ineligibleReason says why a node cannot hold an address; empty if nothing is known to
 // stand against it.
-func unfit(st *inventory.State, address netip.Addr, name string) string {
+func ineligibleReason(st *inventory.State, address netip.Addr, name string) string {
 	n, m := st.Nodes.Get(name), st.Members.Get(name)
 	switch {
 	case n == nil:
@@ -170,51 +161,16 @@ func unfit(st *inventory.State, address netip.Addr, name string) string {
 
 // failoverTarget is the node that the leader would choose; empty if that is not
 // known.
-func (s *Server) failoverTarget(st *inventory.State, f failover) (string, error) {
+func (s *Service) failoverTarget(st *inventory.State, f progress.Failover) (string, error) {
 	switch {
-	case f.to != inventory.AnyNode && (s.target == nil || f.to == f.before):
-		return api.NodeName(f.to), nil
-	case s.target == nil:
+	case f.To != inventory.AnyNode && (s.Target == nil || f.To == f.Before):
+		return api.NodeName(f.To), nil
+	case s.Target == nil:
 		return "", nil
 	}
-	node, err := s.target(st, f.address, f.to)
+	node, err := s.Target(st, f.Address, f.To)
 	if err != nil {
-		return "", nodeUnfit(strings.TrimSuffix(f.to, inventory.AnyNode), err.Error())
+		return "", nodeIneligible(strings.TrimSuffix(f.To, inventory.AnyNode), err.Error())
 	}
 	return api.NodeName(node), nil
-}
-
-// progress is how far it has come, or why it will not.
-func (f failover) progress(st *inventory.State) (*pb.FailoverResponse, error) {
-	a := st.Assignments.Get(f.address)
-	if a == nil {
-		return nil, reservedIPUnknown(f.address.String(), nil)
-	}
-	m := &pb.FailoverResponse{ReservedIp: api.ReservedIPToProto(f.address, a)}
-	there := a.Node == f.to || f.to == inventory.AnyNode && a.Node != "" && a.Node != f.before
-	switch {
-	case a.Want == "" && there && !a.Verified.IsZero():
-		m.Done = true
-	case a.Want == "" && !there:
-		return nil, notMoved(f.address.String(), nodeOrAny(f.to), a)
-	case a.Want != "" && a.Want != f.to:
-		return nil, notMoved(f.address.String(), nodeOrAny(f.to), a)
-	case a.Error == "":
-		m.ReservedIp.Error = cmp.Or(describeFirst(blockers(st, nil)), addressCondition(st, f.address.String()))
-	}
-	return m, nil
-}
-
-// addressCondition is what the leader says of an address that is on record; empty
-// for nothing. That it is held by a droplet of somebody else was reported before it was
-// asked for, and no longer keeps it there.
-func addressCondition(st *inventory.State, address string) string {
-	if st.Report != nil {
-		for _, c := range st.Report.Conditions {
-			if c.Type != inventory.EventForeignReservedIP && c.Parameters[inventory.ParameterAddress] == address {
-				return describe(c)
-			}
-		}
-	}
-	return ""
 }

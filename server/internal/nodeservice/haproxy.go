@@ -1,4 +1,4 @@
-package server
+package nodeservice
 
 import (
 	"cmp"
@@ -9,29 +9,30 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oklog/ulid/v2"
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/eventtype"
 )
 
 // Render implements pb.NodeServiceServer.
-func (s *Server) Render(ctx context.Context, _ *pb.RenderRequest) (*pb.RenderResponse, error) {
-	config, path, err := s.local.Render(ctx)
+func (s *Service) Render(ctx context.Context, _ *pb.RenderRequest) (*pb.RenderResponse, error) {
+	config, path, err := s.Local.Render(ctx)
 	if err != nil {
-		return nil, &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonRenderFailed, Subject: api.NodeName(s.node), Cause: err,
+		return nil, &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonRenderFailed, Subject: api.NodeName(s.Store.Node), Cause: err,
 			Message: "there is no valid configuration to show: " + err.Error()}
 	}
 	return &pb.RenderResponse{Config: string(config), Path: path}, nil
 }
 
 // GetTemplateData implements pb.NodeServiceServer.
-func (s *Server) GetTemplateData(ctx context.Context, _ *pb.GetTemplateDataRequest) (*pb.GetTemplateDataResponse, error) {
-	cfg, err := s.local.TemplateData(ctx)
+func (s *Service) GetTemplateData(ctx context.Context, _ *pb.GetTemplateDataRequest) (*pb.GetTemplateDataResponse, error) {
+	cfg, err := s.Local.TemplateData(ctx)
 	if err != nil {
-		return nil, &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonRenderFailed, Subject: api.NodeName(s.node), Cause: err,
+		return nil, &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonRenderFailed, Subject: api.NodeName(s.Store.Node), Cause: err,
 			Message: "there is nothing to render yet: " + err.Error()}
 	}
 	data, err := json.Marshal(cfg)
@@ -42,46 +43,46 @@ func (s *Server) GetTemplateData(ctx context.Context, _ *pb.GetTemplateDataReque
 }
 
 // AcknowledgeTrail implements pb.NodeServiceServer.
-func (s *Server) AcknowledgeTrail(context.Context, *pb.AcknowledgeTrailRequest) (*pb.AcknowledgeTrailResponse, error) {
-	response := &pb.AcknowledgeTrailResponse{Node: api.NodeName(s.node)}
-	if s.trail != nil {
-		response.Acknowledged = s.trail.Acknowledge()
+func (s *Service) AcknowledgeTrail(context.Context, *pb.AcknowledgeTrailRequest) (*pb.AcknowledgeTrailResponse, error) {
+	response := &pb.AcknowledgeTrailResponse{Node: api.NodeName(s.Store.Node)}
+	if s.Trail != nil {
+		response.Acknowledged = s.Trail.Acknowledge()
 	}
 	return response, nil
 }
 
 // Reload implements pb.NodeServiceServer.
-func (s *Server) Reload(ctx context.Context, req *pb.ReloadRequest) (*pb.ReloadResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, s.reloadTimeout)
+func (s *Service) Reload(ctx context.Context, req *pb.ReloadRequest) (*pb.ReloadResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.ReloadTimeout)
 	defer cancel()
 	if req.GetAll() {
 		return s.reloadAll(ctx)
 	}
-	result := &pb.ReloadResult{Node: api.NodeName(s.node)}
-	if err := s.local.Reload(ctx); err != nil {
+	result := &pb.ReloadResult{Node: api.NodeName(s.Store.Node)}
+	if err := s.Local.Reload(ctx); err != nil {
 		result.Error = err.Error()
 	}
-	result.Reloads = s.local.Reloads()
+	result.Reloads = s.Local.Reloads()
 	return &pb.ReloadResponse{Results: []*pb.ReloadResult{result}}, nil
 }
 
 // reloadAll reloads this node's HAProxy and, if that one takes its configuration, those of all others: a mistake in a
 // template that all share reaches one node. It waits until each node that lives now has reported it, or is gone, or ctx ends.
-func (s *Server) reloadAll(ctx context.Context) (*pb.ReloadResponse, error) {
+func (s *Service) reloadAll(ctx context.Context) (*pb.ReloadResponse, error) {
 	var asked []string
-	for _, n := range s.mirror.State().SortedNodes() {
+	for _, n := range s.Store.Mirror.State().SortedNodes() {
 		asked = append(asked, n.Name)
 	}
-	if err := s.local.Reload(ctx); err != nil {
+	if err := s.Local.Reload(ctx); err != nil {
 		return s.reloadStopped(asked, err), nil
 	}
-	id, rev, err := s.orderReload(ctx)
+	id, rev, err := s.broadcastReload(ctx)
 	if err != nil {
 		return nil, err
 	}
-	s.recordEvent(ctx, inventory.Event{Type: EventReloadRequested, Node: s.node, Message: "reload of all nodes requested"})
-	st, _ := s.await(ctx, rev)
-	err = s.follow(ctx, func(now *inventory.State) (bool, error) {
+	s.Store.RecordEvent(ctx, inventory.Event{Type: eventtype.ReloadRequested, Node: s.Store.Node, Message: "reload of all nodes requested"})
+	st, _ := s.Store.Await(ctx, rev)
+	err = s.Store.Follow(ctx, func(now *inventory.State) (bool, error) {
 		st = now
 		for _, name := range asked {
 			if n := st.Nodes.Get(name); n != nil && n.Reloaded < id {
@@ -114,17 +115,17 @@ func (s *Server) reloadAll(ctx context.Context) (*pb.ReloadResponse, error) {
 }
 
 // reloadStopped returns the results of a reload of all nodes that the first one, this one, refused.
-func (s *Server) reloadStopped(asked []string, refused error) *pb.ReloadResponse {
+func (s *Service) reloadStopped(asked []string, refused error) *pb.ReloadResponse {
 	response := &pb.ReloadResponse{}
-	if !slices.Contains(asked, s.node) { // its report is late
-		asked = slices.Sorted(slices.Values(append(asked, s.node)))
+	if !slices.Contains(asked, s.Store.Node) { // its report is late
+		asked = slices.Sorted(slices.Values(append(asked, s.Store.Node)))
 	}
-	why := "not reloaded, because " + s.node + " failed to reload first and kept its old configuration"
+	why := "not reloaded, because " + s.Store.Node + " failed to reload first and kept its old configuration"
 	for _, name := range asked {
 		result := &pb.ReloadResult{Node: api.NodeName(name), Error: why}
-		if name == s.node {
-			result.Error, result.Reloads = refused.Error(), s.local.Reloads()
-		} else if n := s.mirror.State().Nodes.Get(name); n != nil {
+		if name == s.Store.Node {
+			result.Error, result.Reloads = refused.Error(), s.Local.Reloads()
+		} else if n := s.Store.Mirror.State().Nodes.Get(name); n != nil {
 			result.Reloads = n.Reloads
 		}
 		response.Results = append(response.Results, result)
@@ -132,51 +133,25 @@ func (s *Server) reloadStopped(asked []string, refused error) *pb.ReloadResponse
 	return response
 }
 
-// orderReload asks all other nodes for a reload.
-func (s *Server) orderReload(ctx context.Context) (id string, rev inventory.Revision, err error) {
-	return s.order(ctx, s.keys.Reload(), "requesting a reload", func(_ inventory.KV, id string, now time.Time) inventory.Op {
-		return inventory.PutReload(s.keys, id, s.node, now)
+// broadcastReload asks all other nodes for a reload.
+func (s *Service) broadcastReload(ctx context.Context) (id string, rev inventory.Revision, err error) {
+	return s.Store.Broadcast(ctx, s.Store.Keys.Reload(), "requesting a reload", func(_ inventory.KV, id string, now time.Time) inventory.Op {
+		return inventory.PutReload(s.Store.Keys, id, s.Store.Node, now)
 	})
 }
 
-// order writes a record with an id that sorts after all before it, so that who
-// reports a later one has seen to this one too. put makes it; before is the one
-// that it replaces.
-func (s *Server) order(ctx context.Context, key, what string, put func(before inventory.KV, id string, now time.Time) inventory.Op) (
-	id string, rev inventory.Revision, err error) {
-	if st := s.mirror.State(); inventory.Untrusted(st.Err) {
-		return "", 0, untrusted(st.Err)
-	}
-	for range maxTries {
-		kv, err := s.get(ctx, key)
-		if err != nil {
-			return "", 0, err
-		}
-		var before struct{ ID string }
-		if kv.Mod != 0 {
-			// One that cannot be read orders nothing: it is replaced.
-			_ = json.Unmarshal(kv.Value, &before)
-		}
-		now := time.Now().UTC().Truncate(time.Millisecond)
-		id := laterID(before.ID, now)
-		var txn inventory.Txn
-		txn.Add(inventory.Guard{Key: kv.Key, Mod: kv.Mod}, put(kv, id, now))
-		rev, err := s.commit(ctx, txn)
-		if err == nil {
-			return id, rev, nil
-		} else if !errors.Is(err, inventory.ErrConflict) {
-			return "", 0, uncommitted(err, "")
-		}
-	}
-	return "", 0, fmt.Errorf("%s: %w", what, inventory.ErrConflict)
-}
-
-// laterID is a ULID of now, or of just after the one before where the clock of
-// whoever wrote that runs ahead.
-func laterID(before string, now time.Time) string {
-	ms := ulid.Timestamp(now)
-	if old, err := ulid.ParseStrict(before); err == nil && old.Time() >= ms {
-		ms = old.Time() + 1
-	}
-	return ulid.MustNew(ms, ulid.DefaultEntropy()).String()
+// Local is this node's HAProxy. Its methods are safe for concurrent use.
+type Local interface {
+	// Reload renders the configuration, checks it and reloads HAProxy with it.
+	// Its error says why the old worker still serves.
+	Reload(ctx context.Context) error
+	// Render renders the configuration and touches nothing. path is where the
+	// agent keeps it.
+	Render(ctx context.Context) (config []byte, path string, err error)
+	// TemplateData is what Render renders.
+	TemplateData(ctx context.Context) (haproxy.Config, error)
+	// Reloads counts all reloads that the agent made.
+	Reloads() int64
+	// ReplacementWarning is what a person is to know before doproxy replaces the configuration that serves now; as a rule empty.
+	ReplacementWarning() string
 }

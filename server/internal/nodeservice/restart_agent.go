@@ -1,4 +1,4 @@
-package server
+package nodeservice
 
 import (
 	"context"
@@ -8,10 +8,12 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/trail"
+	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
 // RestartAgent implements pb.NodeServiceServer. The request names the agent by when it started, so that no later one ends for it.
-func (s *Server) RestartAgent(ctx context.Context, req *pb.RestartAgentRequest) (*pb.Node, error) {
+func (s *Service) RestartAgent(ctx context.Context, req *pb.RestartAgentRequest) (*pb.Node, error) {
 	name, err := api.ParseNode("name", req.GetName())
 	if err != nil {
 		return nil, err
@@ -19,17 +21,17 @@ func (s *Server) RestartAgent(ctx context.Context, req *pb.RestartAgentRequest) 
 	if t := req.GetStartTime(); t != nil && t.CheckValid() != nil {
 		return nil, api.Invalid("start_time", t.String(), "must be the start_time of the node")
 	}
-	m := mutation{target: "restart the agent of " + name, dry: req.GetValidateOnly()}
-	out, err := change(ctx, s, m, func(st *inventory.State) (d decision[*pb.Node], err error) {
-		member, err := s.memberToChange(st, name)
+	m := txn.Mutation{Target: "restart the agent of " + name, DryRun: req.GetValidateOnly()}
+	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.Node], err error) {
+		member, err := s.Store.FindMember(st, name)
 		if err != nil {
 			return d, err
 		}
-		d.answer = api.NodeToProto(st, name, time.Now())
+		d.Result = api.NodeToProto(st, name, time.Now())
 		n := st.Nodes.Get(name)
 		now := time.Now().UTC().Truncate(time.Millisecond)
 		if next := st.Restart.Confirmed(name); next != nil && !req.GetReserveOnly() {
-			d.txn.Add(inventory.Put(s.keys, next))
+			d.Txn.Add(inventory.Put(s.Store.Keys, next))
 			return d, nil
 		}
 		if t := req.GetStartTime(); t != nil {
@@ -40,25 +42,25 @@ func (s *Server) RestartAgent(ctx context.Context, req *pb.RestartAgentRequest) 
 		}
 		switch {
 		case n == nil:
-			return d, nodeSilent(name)
+			return d, nodeUnresponsive(name)
 		case n.Supervisor == "":
 			return d, noSupervisor(name)
 		}
 		if other := st.OtherRestarting(name, now); other != nil {
-			return d, restartUnderWay(other)
+			return d, restartInProgress(other)
 		}
-		st.GuardOthers(&d.txn, s.keys, name)
+		st.GuardOthers(&d.Txn, s.Store.Keys, name)
 		next := *member
-		st.ReserveRestart(&next, n.Started, causeOf(ctx), now)
+		st.ReserveRestart(&next, n.Started, trail.CauseOf(ctx), now)
 		if req.GetReserveOnly() {
-			s.putMember(&d.txn, member, &next)
+			s.putMember(&d.Txn, member, &next)
 			return d, nil
 		}
 		next.Restart = n.Started
-		s.putMember(&d.txn, member, &next)
-		d.event = &inventory.Event{Type: inventory.EventAgentRestarted, Node: name,
+		s.putMember(&d.Txn, member, &next)
+		d.Event = &inventory.Event{Type: inventory.EventAgentRestarted, Node: name,
 			Message: fmt.Sprintf("the agent (version %s) is restarting by request; HAProxy keeps serving", n.Version)}
 		return d, nil
 	})
-	return out.answer, err
+	return out.Result, err
 }

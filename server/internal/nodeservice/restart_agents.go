@@ -1,4 +1,4 @@
-package server
+package nodeservice
 
 import (
 	"cmp"
@@ -10,13 +10,17 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/apierror"
+	"github.com/doproxy/doproxy/server/internal/phrase"
+	"github.com/doproxy/doproxy/server/internal/trail"
+	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
-// usualRestart is how long a node may take by default until it is back from its restart.
-const usualRestart = 2 * time.Minute
+// defaultRestartTimeout is how long a node may take by default until it is back from its restart.
+const defaultRestartTimeout = 2 * time.Minute
 
 // RestartAgents implements pb.NodeServiceServer.
-func (s *Server) RestartAgents(ctx context.Context, req *pb.RestartAgentsRequest) (*pb.RestartAgentsResponse, error) {
+func (s *Service) RestartAgents(ctx context.Context, req *pb.RestartAgentsRequest) (*pb.RestartAgentsResponse, error) {
 	names := make([]string, len(req.GetNodes()))
 	for i, name := range req.GetNodes() {
 		var err error
@@ -26,28 +30,28 @@ func (s *Server) RestartAgents(ctx context.Context, req *pb.RestartAgentsRequest
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)
-	timeout := usualRestart
+	timeout := defaultRestartTimeout
 	if t := req.GetTimeout(); t != nil {
 		if timeout = t.AsDuration(); t.CheckValid() != nil || timeout <= 0 {
 			return nil, api.Invalid("timeout", timeout, "must be more than 0s, such as 120s")
 		}
 	}
-	m := mutation{requestID: req.GetRequestId(), dry: req.GetValidateOnly(),
-		target: fmt.Sprintf("restart agents %s drain=%t confirm=%t", enumerate(names), req.GetDrain(), req.GetConfirm())}
-	type answer = recorded[pb.RestartAgentsResponse, *pb.RestartAgentsResponse]
-	out, err := change(ctx, s, m, func(st *inventory.State) (d decision[answer], err error) {
+	m := txn.Mutation{RequestID: req.GetRequestId(), DryRun: req.GetValidateOnly(),
+		Target: fmt.Sprintf("restart agents %s drain=%t confirm=%t", phrase.List(names), req.GetDrain(), req.GetConfirm())}
+	type answer = txn.ProtoResult[pb.RestartAgentsResponse, *pb.RestartAgentsResponse]
+	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[answer], err error) {
 		now := time.Now()
 		if len(names) == 1 {
 			if next := st.Restart.Confirmed(names[0]); next != nil {
-				d.answer.message = api.RestartToProto(next)
-				d.txn.Add(inventory.Put(s.keys, next))
+				d.Result.Message = api.RestartToProto(next)
+				d.Txn.Add(inventory.Put(s.Store.Keys, next))
 				return d, nil
 			}
 		}
 		if st.Restart.IsUnderWay() {
-			return d, restartsUnderWay(st.Restart)
+			return d, rollingRestartInProgress(st.Restart)
 		}
-		next := &inventory.RollingRestart{Requested: now.UTC().Truncate(time.Millisecond), Cause: causeOf(ctx), Drain: req.GetDrain(),
+		next := &inventory.RollingRestart{Requested: now.UTC().Truncate(time.Millisecond), Cause: trail.CauseOf(ctx), Drain: req.GetDrain(),
 			Confirm: req.GetConfirm(), Patience: inventory.Duration(timeout)}
 		chosen := names
 		if len(chosen) == 0 {
@@ -61,23 +65,23 @@ func (s *Server) RestartAgents(ctx context.Context, req *pb.RestartAgentsRequest
 				return d, lastNode(step.Node)
 			}
 		}
-		d.answer.message = api.RestartToProto(next)
+		d.Result.Message = api.RestartToProto(next)
 		if st.Restart != nil {
 			next.Mod = st.Restart.Mod
 		}
-		d.txn.Add(inventory.Put(s.keys, next))
+		d.Txn.Add(inventory.Put(s.Store.Keys, next))
 		return d, nil
 	})
-	return out.answer.message, err
+	return out.Result.Message, err
 }
 
 // restartSteps returns the restarts of agents in their order: first that of a node which an earlier restart left drained, and the leader's
 // last. It refuses agents that would not come back, all of them at once.
-func (s *Server) restartSteps(st *inventory.State, names []string, now time.Time) (steps []inventory.RestartStep, err error) {
+func (s *Service) restartSteps(st *inventory.State, names []string, now time.Time) (steps []inventory.RestartStep, err error) {
 	var silent, unsupervised []string
 	rank := map[string]int{st.Leader.Name: 2}
 	for _, name := range names {
-		m, err := s.memberToChange(st, name)
+		m, err := s.Store.FindMember(st, name)
 		if err != nil {
 			return nil, err
 		}
@@ -95,15 +99,15 @@ func (s *Server) restartSteps(st *inventory.State, names []string, now time.Time
 	}
 	switch {
 	case len(names) == 0:
-		return nil, errNotReady
+		return nil, apierror.ErrNotReady
 	case len(silent) > 0:
-		return nil, nodeSilent(silent...)
+		return nil, nodeUnresponsive(silent...)
 	case len(unsupervised) > 0:
 		return nil, noSupervisor(unsupervised...)
 	}
 	slices.SortStableFunc(steps, func(a, b inventory.RestartStep) int { return cmp.Compare(rank[a.Node], rank[b.Node]) })
 	if other := st.OtherRestarting(steps[0].Node, now); other != nil {
-		return nil, restartUnderWay(other)
+		return nil, restartInProgress(other)
 	}
 	return steps, nil
 }

@@ -1,26 +1,26 @@
-package server
+package operationservice
 
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/certificates"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/condition"
+	"github.com/doproxy/doproxy/server/internal/view"
 )
 
 // certificateOperation follows a host's way to a certificate that all nodes have. names returns the SiteNames of a state.
 func certificateOperation(host string, names func(*inventory.State) []string) operation {
 	return func(st *inventory.State, _ time.Time) (m *pb.Operation, next time.Time, err error) {
 		wanted := names(st)
-		c := siteCertificateToProto(st, host, wanted)
+		c := view.SiteCertificate(st, host, wanted)
 		m = &pb.Operation{Target: "siteCertificates/" + host, Title: "Getting a certificate for " + host, State: pb.Operation_STATE_RUNNING,
-			Conditions: api.ConditionsToProto(certificateConditions(st, ""))}
+			Conditions: api.ConditionsToProto(condition.OfCertificate(st, ""))}
 		isRequested := hasRenewalRequest(st, host)
 		switch {
 		case !slices.Contains(wanted, host) && !isRequested:
@@ -31,7 +31,7 @@ func certificateOperation(host string, names func(*inventory.State) []string) op
 		case c.Reason != "":
 			m.Message = "no order is in progress"
 			fix := "see `doproxy https`"
-			if found := certificateConditions(st, host); len(found) > 0 && found[0].Fix != "" {
+			if found := condition.OfCertificate(st, host); len(found) > 0 && found[0].Fix != "" {
 				fix = found[0].Fix
 			}
 			return m, next, api.OperationStopped(m.Target, c.Reason, fix)
@@ -46,19 +46,6 @@ func certificateOperation(host string, names func(*inventory.State) []string) op
 		}
 		return m, next, nil
 	}
-}
-
-// certificateConditions returns what the leader says of the certificate of a host or, without one, of all together.
-func certificateConditions(st *inventory.State, host string) (all []inventory.Condition) {
-	if st.Report == nil {
-		return nil
-	}
-	for _, c := range st.Report.Conditions {
-		if c.Parameters[certificates.ParameterHost] == host && strings.HasPrefix(string(c.Type), "https.") {
-			all = append(all, c)
-		}
-	}
-	return all
 }
 
 // hasRenewalRequest reports whether an operator has ever requested a renewal or a revocation for a host.

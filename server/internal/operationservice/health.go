@@ -1,4 +1,4 @@
-package server
+package operationservice
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"github.com/doproxy/doproxy/internal/healthcheck"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/condition"
 )
 
 // failsCheck reports whether a serving droplet is down on more nodes than it is up. A pool in maintenance needs no healthy droplet.
@@ -34,14 +35,15 @@ type healthWait struct {
 
 // check returns an error once the wait is over, and otherwise when that will be. The time is zero if nothing is wrong.
 func (w *healthWait) check(st *inventory.State, p *inventory.Pool, m *pb.Progress, now time.Time) (time.Time, error) {
-	if rejecting := refusalsOf(st, p); len(rejecting) > 0 && len(rejecting) == st.Nodes.Len() {
+	if rejecting := condition.RejectingNodes(st, p); len(rejecting) > 0 && len(rejecting) == st.Nodes.Len() {
 		if w.rejectedSince.IsZero() {
 			w.rejectedSince = now
 		}
 		if end := w.rejectedSince.Add(loadTimeout); now.Before(end) {
 			return end, nil
 		}
-		return time.Time{}, api.OperationStopped(api.PoolName(p.Name), "no HAProxy accepts the pool's new droplets: "+describeFirst(rejecting),
+		return time.Time{}, api.OperationStopped(api.PoolName(p.Name),
+			"no HAProxy accepts the pool's new droplets: "+condition.DescribeFirst(rejecting),
 			"correct the pool or the load balancer's configuration, then run the command again")
 	}
 	w.rejectedSince = time.Time{}

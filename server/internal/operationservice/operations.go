@@ -1,10 +1,11 @@
-package server
+package operationservice
 
 import (
 	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -19,6 +20,11 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
+	"github.com/doproxy/doproxy/server/internal/apierror"
+	"github.com/doproxy/doproxy/server/internal/progress"
+	"github.com/doproxy/doproxy/server/internal/scope"
+	"github.com/doproxy/doproxy/server/internal/trail"
+	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
 // operation returns how one piece of work stands in a state, and when that changes without a change of the state; zero is never. An
@@ -32,7 +38,7 @@ func (o operation) at(name string, st *inventory.State, now time.Time) (*pb.Oper
 		m.Name = name
 	}
 	if m != nil && err != nil {
-		wrong := explain(err)
+		wrong := apierror.From(err)
 		m.Error, m.State = wrong.Error(), pb.Operation_STATE_WAITING
 		if wrong.Code == codes.Aborted {
 			m.State = pb.Operation_STATE_FAILED
@@ -42,21 +48,21 @@ func (o operation) at(name string, st *inventory.State, now time.Time) (*pb.Oper
 }
 
 // WatchOperation implements pb.OperationServiceServer.
-func (s *Server) WatchOperation(req *pb.WatchOperationRequest, stream grpc.ServerStreamingServer[pb.Operation]) error {
+func (s *Service) WatchOperation(req *pb.WatchOperationRequest, stream grpc.ServerStreamingServer[pb.Operation]) error {
 	ctx := stream.Context()
 	// A copy that lags behind the request which began the work would show what was before. Without the store it is the best there is.
-	_, _ = s.catchUp(ctx)
+	_, _ = s.Store.CatchUp(ctx)
 	follow, err := s.operationNamed(ctx, req.GetName())
 	if err != nil {
 		return err
 	}
 	var last *pb.Operation
-	return s.followUntil(ctx, func(*inventory.State) (next time.Time, done bool, err error) {
-		st, err := s.state()
+	return s.Store.FollowUntil(ctx, func(*inventory.State) (next time.Time, done bool, err error) {
+		st, err := s.Store.State()
 		if err != nil {
 			return next, false, err
 		}
-		m, next, err := follow.at(req.GetName(), visible(ctx, st), time.Now())
+		m, next, err := follow.at(req.GetName(), scope.Visible(ctx, st), time.Now())
 		if m != nil && !proto.Equal(m, last) {
 			last = m
 			if err := stream.Send(m); err != nil {
@@ -68,7 +74,7 @@ func (s *Server) WatchOperation(req *pb.WatchOperationRequest, stream grpc.Serve
 }
 
 // operationNamed returns the operation of a name, whose forms operation_service.proto has.
-func (s *Server) operationNamed(ctx context.Context, name string) (operation, error) {
+func (s *Service) operationNamed(ctx context.Context, name string) (operation, error) {
 	id, _ := strings.CutPrefix(name, "operations/")
 	collection, rest, _ := strings.Cut(id, ".")
 	parts := strings.Split(rest, ".")
@@ -79,18 +85,18 @@ func (s *Server) operationNamed(ctx context.Context, name string) (operation, er
 		return restartOperation(), nil
 	case collection == "reservedIps":
 		if f, ok := parseMove(rest); ok {
-			return f.operation, nil
+			return f.Operation, nil
 		}
 	case collection == "droplets" && len(parts) == 2 && (parts[1] == "serving" || parts[1] == "adopted"):
 		if count, err := strconv.ParseInt(parts[0], 10, 32); err == nil && count >= 0 {
 			return adoptionOperation(int32(count), parts[1] == "adopted"), nil
 		}
 	case collection == "siteCertificates":
-		st, err := s.state()
+		st, err := s.Store.State()
 		if err != nil {
 			return nil, err
 		}
-		if (slices.Contains(st.SiteNames(), rest) || hasRenewalRequest(st, rest)) && seesCertificate(ctx, st, rest) {
+		if (slices.Contains(st.SiteNames(), rest) || hasRenewalRequest(st, rest)) && scope.SeesCertificate(ctx, st, rest) {
 			return certificateOperation(rest, (*inventory.State).SiteNames), nil
 		}
 	case inventory.ValidName(parts[0]) != nil:
@@ -112,20 +118,20 @@ func (s *Server) operationNamed(ctx context.Context, name string) (operation, er
 }
 
 // ListOperations implements pb.OperationServiceServer.
-func (s *Server) ListOperations(ctx context.Context, _ *pb.ListOperationsRequest) (*pb.ListOperationsResponse, error) {
-	st, err := s.state()
+func (s *Service) ListOperations(ctx context.Context, _ *pb.ListOperationsRequest) (*pb.ListOperationsResponse, error) {
+	st, err := s.Store.State()
 	if err != nil {
 		return nil, err
 	}
-	all := slices.DeleteFunc(s.operations(visible(ctx, st), time.Now()), func(m *pb.Operation) bool {
+	all := slices.DeleteFunc(s.operations(scope.Visible(ctx, st), time.Now()), func(m *pb.Operation) bool {
 		host, isCertificate := strings.CutPrefix(m.Target, "siteCertificates/")
-		return isCertificate && !seesCertificate(ctx, st, host)
+		return isCertificate && !scope.SeesCertificate(ctx, st, host)
 	})
 	return &pb.ListOperationsResponse{Operations: all}, nil
 }
 
 // operations returns what is under way in a state, by name.
-func (s *Server) operations(st *inventory.State, now time.Time) (all []*pb.Operation) {
+func (s *Service) operations(st *inventory.State, now time.Time) (all []*pb.Operation) {
 	add := func(o operation, parts ...string) bool {
 		m, _, _ := o.at(api.OperationName(parts...), st, now)
 		if m.GetMessage() == "" || m.GetState() == pb.Operation_STATE_SUCCEEDED {
@@ -166,7 +172,7 @@ func (s *Server) operations(st *inventory.State, now time.Time) (all []*pb.Opera
 		if a.Want != "" || a.Node != "" && a.Verified.IsZero() {
 			id := api.MoveID(api.ReservedIPToProto(address, a))
 			if f, ok := parseMove(strings.TrimPrefix(id, "reservedIps.")); ok {
-				add(f.operation, id)
+				add(f.Operation, id)
 			}
 		}
 	}
@@ -175,32 +181,22 @@ func (s *Server) operations(st *inventory.State, now time.Time) (all []*pb.Opera
 }
 
 // parseMove reads what the name of a reserved IP's operation has after "reservedIps.".
-func parseMove(text string) (f failover, ok bool) {
+func parseMove(text string) (f progress.Failover, ok bool) {
 	address, node, isTo := strings.Cut(text, ".to.")
-	f.to = node
+	f.To = node
 	if !isTo {
-		address, f.before, _ = strings.Cut(text, ".from.")
-		f.to, node = inventory.AnyNode, f.before
+		address, f.Before, _ = strings.Cut(text, ".from.")
+		f.To, node = inventory.AnyNode, f.Before
 	} else if node == api.Wildcard {
-		f.to = inventory.AnyNode
+		f.To = inventory.AnyNode
 	}
 	var err error
-	f.address, err = netip.ParseAddr(address)
+	f.Address, err = netip.ParseAddr(address)
 	return f, err == nil && (node == api.Wildcard && isTo || inventory.ValidName(node) == nil)
 }
 
-func (f failover) operation(st *inventory.State, _ time.Time) (*pb.Operation, time.Time, error) {
-	m, err := f.progress(st)
-	if a := st.Assignments.Get(f.address); a == nil {
-		return nil, time.Time{}, err
-	} else if m == nil {
-		m = &pb.FailoverResponse{ReservedIp: api.ReservedIPToProto(f.address, a)}
-	}
-	return api.FailoverOperation(m), time.Time{}, err
-}
-
-// adoptionPatience is how long no droplet may come to an inventory that is rebuilt and misses some.
-const adoptionPatience = 2 * time.Minute
+// adoptionStallTimeout is how long no droplet may come to an inventory that is rebuilt and misses some.
+const adoptionStallTimeout = 2 * time.Minute
 
 // adoptionOperation follows droplets into an inventory that is rebuilt, until so many serve or, with isAdopted, are on record.
 func adoptionOperation(count int32, isAdopted bool) operation {
@@ -221,9 +217,9 @@ func adoptionOperation(count int32, isAdopted bool) operation {
 		if m.State == pb.Operation_STATE_SUCCEEDED {
 			return m, next, nil
 		}
-		if next = since.Add(adoptionPatience); !now.Before(next) {
+		if next = since.Add(adoptionStallTimeout); !now.Before(next) {
 			return m, time.Time{},
-				api.OperationStalled(fmt.Sprintf("%s, with no progress for %v; the operation continues", m.Message, adoptionPatience),
+				api.OperationStalled(fmt.Sprintf("%s, with no progress for %v; the operation continues", m.Message, adoptionStallTimeout),
 					"run `doproxy status` to see what blocks it, and `doproxy verify` to see what is missing")
 		}
 		return m, next, nil
@@ -232,17 +228,17 @@ func adoptionOperation(count int32, isAdopted bool) operation {
 
 // drainOperation follows a node's way out of service.
 func drainOperation(name string) operation {
-	var f *drainFollower
+	var f *progress.DrainFollower
 	var last *pb.Operation
 	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
 		if f == nil {
-			f = &drainFollower{name: name}
+			f = &progress.DrainFollower{Name: name}
 			if member := st.Members.Get(name); member != nil { // its records may have gone before somebody looked
 				longest := st.Settings.Ingress.LongestTTL()
-				f.expire = now.Add(min(longest, longest-now.Sub(member.Drained)))
+				f.Expire = now.Add(min(longest, longest-now.Sub(member.Drained)))
 			}
 		}
-		m, next, err := f.progress(st, now)
+		m, next, err := f.Progress(st, now)
 		if m != nil && !proto.Equal(m, last.GetDrain()) { // how long clients remember a record is said once
 			last = api.DrainOperation(m, now)
 		}
@@ -251,42 +247,42 @@ func drainOperation(name string) operation {
 }
 
 // requestOperation follows the droplets that a request to create or delete some is about.
-func (s *Server) requestOperation(ctx context.Context, id string) (operation, error) {
-	if !requestIDPattern.MatchString(id) {
+func (s *Service) requestOperation(ctx context.Context, id string) (operation, error) {
+	if !trail.RequestIDPattern.MatchString(id) {
 		return nil, api.Invalid("name", id, "has no request id after requests.")
 	}
-	kv, head, err := s.requestRecord(ctx, id)
+	kv, head, err := s.Store.FindRequest(ctx, id)
 	if err != nil || kv.Mod == 0 {
 		return nil, cmp.Or(err, requestNotFound(id))
 	}
 	identity := auth.FromContext(ctx)
-	isOthers := slices.ContainsFunc(sortedKeys(head.Pools), func(pool string) bool { return !identity.Covers(pool) })
-	if remade, err := s.remade(ctx, head.Pools); err != nil || remade != "" || isOthers {
+	isOthers := slices.ContainsFunc(slices.Sorted(maps.Keys(head.Pools)), func(pool string) bool { return !identity.Covers(pool) })
+	if remade, err := s.Store.RecreatedPool(ctx, head.Pools); err != nil || remade != "" || isOthers {
 		return nil, cmp.Or(err, requestNotFound(id))
 	}
-	var first request[struct {
-		creation
-		deletion
+	var first txn.Request[struct {
+		progress.Creation
+		progress.Deletion
 	}]
 	if err := json.Unmarshal(kv.Value, &first); err != nil {
 		return nil, fmt.Errorf("%s: %w", kv.Key, err)
 	}
-	switch made, gone := first.Answer.creation, first.Answer.deletion; {
+	switch made, gone := first.Answer.Creation, first.Answer.Deletion; {
 	case made.Count > 0:
-		f := createFollower{creation: made, activeRollout: s.activeRollout}
+		f := progress.CreateFollower{Creation: made, ActiveRollout: s.Views.ActiveRollout}
 		return func(st *inventory.State, _ time.Time) (m *pb.Operation, next time.Time, err error) {
-			if f.last, err = f.progress(st); f.last != nil {
-				m = api.CreateOperation(f.last)
+			if f.Last, err = f.Progress(st); f.Last != nil {
+				m = api.CreateOperation(f.Last)
 			}
 			return m, next, err
 		}, nil
 	case len(gone.Droplets) > 0:
-		f := newDeleteFollower(gone)
+		f := progress.NewDeleteFollower(gone)
 		return func(st *inventory.State, _ time.Time) (m *pb.Operation, next time.Time, err error) {
-			if f.last = f.progress(st); !f.last.Done {
-				err = f.refused(st)
+			if f.Last = f.Progress(st); !f.Last.Done {
+				err = f.CheckRejected(st)
 			}
-			return api.DeleteOperation(f.last), next, err
+			return api.DeleteOperation(f.Last), next, err
 		}, nil
 	}
 	return nil, requestNotFound(id)

@@ -1,4 +1,4 @@
-package server
+package operationservice
 
 import (
 	"errors"
@@ -14,6 +14,10 @@ import (
 	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/apierror"
+	"github.com/doproxy/doproxy/server/internal/condition"
+	"github.com/doproxy/doproxy/server/internal/txn"
+	"github.com/doproxy/doproxy/server/internal/view"
 )
 
 // droplets of the pool web on a cluster with one node, which runs all up to revision 10.
@@ -56,7 +60,7 @@ func TestRestartOperation(t *testing.T) {
 	st.Restart.Ended, st.Restart.Error = moment, "it is not back"
 	m, _, err := restartOperation().at("operations/restart", st, moment)
 	const want = "it is not back; lb-3 and lb-4 were not restarted"
-	if wrong := explain(err); m.GetState() != pb.Operation_STATE_FAILED || m.GetTarget() != "nodes/lb-2" || wrong == nil || wrong.Message != want ||
+	if wrong := apierror.From(err); m.GetState() != pb.Operation_STATE_FAILED || m.GetTarget() != "nodes/lb-2" || wrong == nil || wrong.Message != want ||
 		!strings.HasSuffix(wrong.Metadata["fix"], "\nonce lb-2 is back, continue with `doproxy node restart lb-3 lb-4`") {
 		t.Errorf("%v, %v", m, err)
 	}
@@ -135,7 +139,7 @@ func TestOperations(t *testing.T) {
 		"no move": {assigned(inventory.Assignment{Node: "lb-2", Verified: moment}), ""},
 	} {
 		var got []string
-		for _, m := range new(Server).operations(test.st, moment) {
+		for _, m := range newService().operations(test.st, moment) {
 			state := strings.ToLower(strings.TrimPrefix(m.GetState().String(), "STATE_"))
 			line := strings.TrimPrefix(m.GetName(), "operations/") + " " + state + ": " + m.GetMessage()
 			if m.GetError() != "" {
@@ -153,7 +157,7 @@ func TestOperations(t *testing.T) {
 func TestStagedBackendTitle(t *testing.T) {
 	st := stateOfPool(inventory.Pool{Desired: 1}, inventory.Serving)
 	st.StagedBackends = inventory.MapOf(map[string]*inventory.StagedBackend{"web": {Pool: "web", Node: "lb-1"}})
-	if all := new(Server).operations(st, time.Now()); len(all) != 1 || all[0].GetTitle() != "Changing the backend of web" {
+	if all := newService().operations(st, time.Now()); len(all) != 1 || all[0].GetTitle() != "Changing the backend of web" {
 		t.Errorf("%v", all)
 	}
 }
@@ -161,7 +165,7 @@ func TestStagedBackendTitle(t *testing.T) {
 // TestApplyWaitsForHAProxy: a change is in force once every HAProxy has it. One that refuses it, or takes too long, is named.
 func TestApplyWaitsForHAProxy(t *testing.T) {
 	st := stateOfPool(inventory.Pool{Desired: 1, Mod: 20}, inventory.Serving)
-	size, apply := new(Server).poolOperation("web", api.OperationSize), new(Server).poolOperation("web", api.OperationApply)
+	size, apply := newService().poolOperation("web", api.OperationSize), newService().poolOperation("web", api.OperationApply)
 	if m, _, err := size(st, moment); err != nil || m.GetState() != pb.Operation_STATE_SUCCEEDED || m.GetMessage() != "" {
 		t.Errorf("its size: %v, %v", m, err)
 	}
@@ -191,7 +195,7 @@ func TestApplyWaitsForHAProxy(t *testing.T) {
 // TestSizeThatIsNotReached: a pool that keeps protected droplets does not come to its size by itself.
 func TestSizeThatIsNotReached(t *testing.T) {
 	st := stateOfPool(inventory.Pool{Desired: 1}, inventory.Serving, inventory.Serving)
-	follow := new(Server).poolOperation("web", api.OperationSize)
+	follow := newService().poolOperation("web", api.OperationSize)
 	if _, _, err := follow(st, moment); err != nil {
 		t.Errorf("one may go: %v", err)
 	}
@@ -216,11 +220,11 @@ func TestDelayingConditionsComeFirst(t *testing.T) {
 		return all
 	}
 	given := []inventory.Condition{{Type: fleet.EventRebalanceWaiting}, {Type: fleet.EventVariantRefused}, {Type: fleet.EventHeld}}
-	if got := types(delayingFirst(given, api.OperationSize)); !slices.Equal(got, []inventory.EventType{fleet.EventHeld, fleet.EventVariantRefused}) {
+	if got := types(condition.DelayingFirst(given, api.OperationSize)); !slices.Equal(got, []inventory.EventType{fleet.EventHeld, fleet.EventVariantRefused}) {
 		t.Error(got)
 	}
 	want := []inventory.EventType{fleet.EventHeld, fleet.EventRebalanceWaiting, fleet.EventVariantRefused}
-	if got := types(delayingFirst(given, api.OperationRebalance)); !slices.Equal(got, want) {
+	if got := types(condition.DelayingFirst(given, api.OperationRebalance)); !slices.Equal(got, want) {
 		t.Error(got)
 	}
 }
@@ -246,10 +250,12 @@ func TestAdoption(t *testing.T) {
 		t.Errorf("one boots: %v, %v", m, err)
 	}
 	if _, _, err := serving(st, next); !api.HasReason(err, api.ReasonOperationStalled) {
-		t.Errorf("after %v: %v", adoptionPatience, err)
+		t.Errorf("after %v: %v", adoptionStallTimeout, err)
 	}
 	st.Err = errors.New("another cluster")
 	if m, _, _ := adopted(st, moment); m.GetState() != pb.Operation_STATE_RUNNING {
 		t.Errorf("of the lost inventory: %v", m)
 	}
 }
+
+func newService() *Service { return &Service{Store: new(txn.Store), Views: new(view.Builder)} }

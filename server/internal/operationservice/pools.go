@@ -1,4 +1,4 @@
-package server
+package operationservice
 
 import (
 	"slices"
@@ -8,6 +8,9 @@ import (
 	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/condition"
+	"github.com/doproxy/doproxy/server/internal/progress"
+	"github.com/doproxy/doproxy/server/internal/view"
 )
 
 // loadTimeout is how long a HAProxy may take to load a change, with others before it.
@@ -17,12 +20,12 @@ const loadTimeout = 30 * time.Second
 const stallReportWait = 10 * time.Second
 
 // poolOperation follows a pool to what it wants: as many droplets, and what else the kind of operation is about.
-func (s *Server) poolOperation(pool, kind string) operation {
+func (s *Service) poolOperation(pool, kind string) operation {
 	hadToWait := false
 	var health healthWait
 	var loading time.Time // since when all is done but for HAProxies that are to take the change
 	return func(st *inventory.State, now time.Time) (m *pb.Operation, next time.Time, err error) {
-		p, err := s.poolToChange(st, pool, "")
+		p, err := s.Store.FindPool(st, pool, "")
 		if err != nil {
 			return nil, next, err
 		}
@@ -49,7 +52,7 @@ func (s *Server) poolOperation(pool, kind string) operation {
 				m.State, m.Stages = pb.Operation_STATE_RUNNING, nil
 				return m, next, nil
 			}
-			behind := laggingNodes(st, p)
+			behind := view.LaggingNodes(st, p)
 			if progress.Done && len(behind) > 0 {
 				m.State = pb.Operation_STATE_RUNNING
 				if loading.IsZero() {
@@ -78,10 +81,11 @@ func (s *Server) poolOperation(pool, kind string) operation {
 // poolProgress is a pool's way to what it wants, in the form of a create's progress. It names the droplets of which something is
 // waited for.
 func poolProgress(st *inventory.State, p *inventory.Pool, kind string) *pb.Progress {
-	reports, conditions := api.ReportsOf(st, nil), slices.Concat(blockers(st, p), reportedOf(st, p.Name), refusalsOf(st, p))
-	conditions = trialBackoffLast(st, p, append(conditions, cloudBlockers(st)...))
-	m := &pb.Progress{Pool: summaryOf(st, p), Total: int32(awaitedSize(st, p)), NodesLive: int32(len(reports.Nodes)),
-		Conditions: api.ConditionsToProto(delayingFirst(conditions, kind))}
+	reports := api.ReportsOf(st, nil)
+	conditions := slices.Concat(condition.Blockers(st, p), condition.ReportedFor(st, p.Name), condition.RejectingNodes(st, p))
+	conditions = condition.TrialBackoffLast(st, p, append(conditions, condition.CloudBlockers(st)...))
+	m := &pb.Progress{Pool: view.PoolSummary(st, p), Total: int32(progress.AwaitedSize(st, p)), NodesLive: int32(len(reports.Nodes)),
+		Conditions: api.ConditionsToProto(condition.DelayingFirst(conditions, kind))}
 	isLeaving := false
 	for _, d := range st.PoolDroplets(p.Name) {
 		isServing := getsRequests(p, d, reports)
@@ -124,11 +128,6 @@ func isScaleInPaused(st *inventory.State, p *inventory.Pool, size int, condition
 	})
 }
 
-// awaitedSize returns how many droplets a pool gets regardless of its rollout. Growth that came with a template waits for that template.
-func awaitedSize(st *inventory.State, p *inventory.Pool) int {
-	return min(p.Desired, st.StableDesired(p))
-}
-
 // isReplacedButUndeletable reports whether the cloud rejects the delete of a droplet that no request asked to remove. The pool serves
 // what was requested without it.
 func isReplacedButUndeletable(d *inventory.Droplet, conditions []inventory.Condition) bool {
@@ -136,38 +135,8 @@ func isReplacedButUndeletable(d *inventory.Droplet, conditions []inventory.Condi
 	return d.ReasonType != inventory.ReasonRemoved && d.ReasonType != inventory.ReasonSurplus && slices.ContainsFunc(conditions, isRejection)
 }
 
-// delayingFirst returns the conditions of a pool, last those beside which it gets as many droplets as it wants: people see only the first
-// while work comes along. That a rebalance waits delays nothing but that.
-func delayingFirst(conditions []inventory.Condition, kind string) (sorted []inventory.Condition) {
-	var symptoms, others []inventory.Condition
-	for _, c := range conditions {
-		switch c.Type {
-		case fleet.EventRebalanceWaiting:
-			if kind == api.OperationRebalance {
-				others = append(others, c)
-			}
-		case fleet.EventRegionOutage, fleet.EventRegionBack, fleet.EventVariantRefused:
-			others = append(others, c)
-		case fleet.EventRolloutStalled, fleet.EventCheckFailing: // a limit says more about why droplets are missing
-			symptoms = append(symptoms, c)
-		default:
-			sorted = append(sorted, c)
-		}
-	}
-	return slices.Concat(sorted, symptoms, others)
-}
-
-// trialBackoffLast moves a pool's backoff to the end of its conditions if that only delays a generation which the pool can do without.
-func trialBackoffLast(st *inventory.State, p *inventory.Pool, all []inventory.Condition) []inventory.Condition {
-	i := slices.IndexFunc(all, func(c inventory.Condition) bool { return c.Type == inventory.EventPoolBackoff })
-	if i < 0 || st.HoldsGrowthBack(p) {
-		return all
-	}
-	return slices.Concat(all[:i], all[i+1:], all[i:i+1])
-}
-
 // sizeBlocked returns why a pool does not come to the size that it wants until somebody acts; nil if it may.
-func (s *Server) sizeBlocked(st *inventory.State, p *inventory.Pool) error {
+func (s *Service) sizeBlocked(st *inventory.State, p *inventory.Pool) error {
 	droplets, made := st.PoolDroplets(p.Name), 0
 	isKept := !slices.ContainsFunc(droplets, func(d *inventory.Droplet) bool { return !d.Protected })
 	if len(droplets) > p.Desired && isKept {
@@ -178,11 +147,11 @@ func (s *Server) sizeBlocked(st *inventory.State, p *inventory.Pool) error {
 			made++
 		}
 	}
-	if made >= awaitedSize(st, p) {
+	if made >= progress.AwaitedSize(st, p) {
 		return nil
 	}
-	pool := summaryOf(st, p)
-	pool.ActiveRollout = s.activeRollout(st, p)
+	pool := view.PoolSummary(st, p)
+	pool.ActiveRollout = s.Views.ActiveRollout(st, p)
 	return api.CreatesBlocked(pool)
 }
 
@@ -195,11 +164,11 @@ func stagedText(staged *inventory.StagedBackend) string {
 }
 
 // rolloutOperation follows a pool's rollout. generation is zero for the present one.
-func (s *Server) rolloutOperation(pool string, generation int64) operation {
-	f := rolloutFollower{server: s, pool: pool, generation: generation}
+func (s *Service) rolloutOperation(pool string, generation int64) operation {
+	f := progress.RolloutFollower{Store: s.Store, Views: s.Views, Pool: pool, Generation: generation}
 	size := s.poolOperation(pool, api.OperationSize)
 	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
-		m, next, err := f.progress(st, now)
+		m, next, err := f.Progress(st, now)
 		if m == nil {
 			return nil, next, err
 		}
@@ -212,8 +181,8 @@ func (s *Server) rolloutOperation(pool string, generation int64) operation {
 		if err != nil || op.State != pb.Operation_STATE_SUCCEEDED {
 			return op, next, err
 		}
-		if g := st.Generation(pool, f.generation); generation == 0 && g != nil && g.Trigger == inventory.TriggerRevert {
-			return op, next, overtaken(pool, g.Number-1, g, st.Generation(pool, g.Number-1)) // the last requested template failed
+		if g := st.Generation(pool, f.Generation); generation == 0 && g != nil && g.Trigger == inventory.TriggerRevert {
+			return op, next, progress.SupersededBy(pool, g.Number-1, g, st.Generation(pool, g.Number-1)) // the last requested template failed
 		}
 		// A rollout with nothing to replace is complete before any droplet serves.
 		sized, next, err := size(st, now)

@@ -1,4 +1,4 @@
-package server
+package operationservice
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
 // restartOperation follows the last rolling restart of agents.
@@ -35,7 +36,7 @@ func restartOperation() operation {
 }
 
 // CancelOperation implements pb.OperationServiceServer.
-func (s *Server) CancelOperation(ctx context.Context, req *pb.CancelOperationRequest) (*pb.Operation, error) {
+func (s *Service) CancelOperation(ctx context.Context, req *pb.CancelOperationRequest) (*pb.Operation, error) {
 	if _, err := s.operationNamed(ctx, req.GetName()); err != nil {
 		return nil, err
 	}
@@ -44,17 +45,18 @@ func (s *Server) CancelOperation(ctx context.Context, req *pb.CancelOperationReq
 			Claim:   api.NothingChanged,
 			Message: "only a rolling restart can be cancelled; to stop another operation, request a different state, as with `doproxy node undrain`"}
 	}
-	out, err := change(ctx, s, mutation{target: "cancel " + req.GetName()}, func(st *inventory.State) (d decision[*pb.Operation], err error) {
+	m := txn.Mutation{Target: "cancel " + req.GetName()}
+	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.Operation], err error) {
 		now := time.Now()
 		if st.Restart.IsUnderWay() && st.Restart.Cancelled.IsZero() {
 			next := *st.Restart
 			next.Cancelled = now.UTC().Truncate(time.Millisecond)
-			d.txn.Add(inventory.Put(s.keys, &next))
+			d.Txn.Add(inventory.Put(s.Store.Keys, &next))
 		}
-		if d.answer, _, err = restartOperation().at(req.GetName(), st, now); d.answer != nil {
+		if d.Result, _, err = restartOperation().at(req.GetName(), st, now); d.Result != nil {
 			err = nil // how it ended is in the answer
 		}
 		return d, err
 	})
-	return out.answer, err
+	return out.Result, err
 }

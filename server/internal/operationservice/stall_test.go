@@ -1,4 +1,4 @@
-package server
+package operationservice
 
 import (
 	"strings"
@@ -19,7 +19,7 @@ func TestRolloutOutlastsDrainAndExplainsStall(t *testing.T) {
 	st.Rollouts.Set("web", &inventory.Rollout{Pool: "web", Generation: 2, Phase: inventory.RolloutProgressing, Since: moment})
 	d := st.Droplets.Get("web-1")
 	d.Since, d.Served, d.ReasonType = moment, moment, inventory.ReasonOutdated
-	s := new(Server)
+	s := newService()
 	rollout, scale := s.rolloutOperation("web", 2), s.poolOperation("web", api.OperationSize)
 	drained := moment.Add(time.Minute)
 	for _, op := range []operation{rollout, scale} {

@@ -1,4 +1,4 @@
-package server
+package poolservice
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/apierror"
 )
 
 const (
@@ -20,12 +21,12 @@ const (
 )
 
 // GetAutoscaler implements pb.PoolServiceServer.
-func (s *Server) GetAutoscaler(_ context.Context, req *pb.GetAutoscalerRequest) (*pb.Autoscaler, error) {
+func (s *Service) GetAutoscaler(_ context.Context, req *pb.GetAutoscalerRequest) (*pb.Autoscaler, error) {
 	name, err := api.ParseAutoscaler("name", req.GetName())
 	if err != nil {
 		return nil, err
 	}
-	st, err := s.state()
+	st, err := s.Store.State()
 	if err != nil {
 		return nil, err
 	}
@@ -43,8 +44,8 @@ func (s *Server) GetAutoscaler(_ context.Context, req *pb.GetAutoscalerRequest) 
 }
 
 // autoscaledPool finds a pool whose size is computed.
-func (s *Server) autoscaledPool(st *inventory.State, name string) (*inventory.Pool, error) {
-	p, err := s.poolToChange(st, name, "")
+func (s *Service) autoscaledPool(st *inventory.State, name string) (*inventory.Pool, error) {
+	p, err := s.Store.FindPool(st, name, "")
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +63,7 @@ func sampleOf(st *inventory.State, node, pool string) (sample inventory.PoolSamp
 }
 
 // WatchSamples implements pb.PoolServiceServer.
-func (s *Server) WatchSamples(req *pb.WatchSamplesRequest, stream grpc.ServerStreamingServer[pb.WatchSamplesResponse]) error {
+func (s *Service) WatchSamples(req *pb.WatchSamplesRequest, stream grpc.ServerStreamingServer[pb.WatchSamplesResponse]) error {
 	name, err := api.ParseAutoscaler("name", req.GetName())
 	if err != nil {
 		return err
@@ -71,7 +72,7 @@ func (s *Server) WatchSamples(req *pb.WatchSamplesRequest, stream grpc.ServerStr
 	defer tick.Stop()
 	w := sampleWatch{pool: name, begun: time.Now(), seen: map[string]seenSample{}}
 	for {
-		st, err := s.state()
+		st, err := s.Store.State()
 		if err != nil {
 			return err
 		}
@@ -87,8 +88,8 @@ func (s *Server) WatchSamples(req *pb.WatchSamplesRequest, stream grpc.ServerStr
 		case <-tick.C:
 		case <-stream.Context().Done():
 			return stream.Context().Err()
-		case <-s.stopping:
-			return errShuttingDown
+		case <-s.Store.Stopping:
+			return apierror.ErrShuttingDown
 		}
 	}
 }

@@ -1,47 +1,52 @@
-package server
+package poolservice
 
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"fmt"
-	"reflect"
 	"slices"
-	"time"
 
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/condition"
+	"github.com/doproxy/doproxy/server/internal/edit"
+	"github.com/doproxy/doproxy/server/internal/eventtype"
+	"github.com/doproxy/doproxy/server/internal/paging"
+	"github.com/doproxy/doproxy/server/internal/scope"
+	"github.com/doproxy/doproxy/server/internal/txn"
+	"github.com/doproxy/doproxy/server/internal/view"
+	"github.com/doproxy/doproxy/server/internal/warning"
 )
 
 // GetPool implements pb.PoolServiceServer.
-func (s *Server) GetPool(ctx context.Context, req *pb.GetPoolRequest) (*pb.Pool, error) {
+func (s *Service) GetPool(ctx context.Context, req *pb.GetPoolRequest) (*pb.Pool, error) {
 	name, err := api.ParsePool("name", req.GetName())
 	if err != nil {
 		return nil, err
 	}
-	if err := checkSecrets(ctx, req.GetSecrets()); err != nil {
+	if err := scope.CheckSecrets(ctx, req.GetSecrets()); err != nil {
 		return nil, err
 	}
-	st, err := s.state()
+	st, err := s.Store.State()
 	if err != nil {
 		return nil, err
 	}
-	p, err := s.poolToChange(st, name, "")
+	p, err := s.Store.FindPool(st, name, "")
 	if err != nil {
 		return nil, err
 	}
 	m := api.PoolToProto(st.Meta, p, st.PoolDroplets(name), req.GetSecrets())
-	setHeldGeneration(m, st, p)
-	m.Conditions = api.ConditionsToProto(slices.Concat(blockers(st, p), reportedOf(st, name), refusalsOf(st, p)))
-	m.Unhealthy = CountUnhealthy(st, name)
+	view.SetHeldGeneration(m, st, p)
+	m.Conditions = api.ConditionsToProto(
+		slices.Concat(condition.Blockers(st, p), condition.ReportedFor(st, name), condition.RejectingNodes(st, p)))
+	m.Unhealthy = view.CountUnhealthy(st, name)
 	api.SetVariantFigures(m, st)
 	m.MaxConnectionsTotal = int64(p.Backend.MaxConn) * int64(st.Nodes.Len())
-	m.LaggingNodes = laggingNodes(st, p)
-	m.ActiveRollout = s.activeRollout(st, p)
-	m.Warnings = warningsOf(st, p)
+	m.LaggingNodes = view.LaggingNodes(st, p)
+	m.ActiveRollout = s.Views.ActiveRollout(st, p)
+	m.Warnings = warning.ForPool(st, p)
 	m.StagedBackend = api.StagedBackendToProto(st.StagedBackends.Get(name))
 	if p.Autoscaling.IsActive() {
 		m.ScalingDecision = api.LastDecisionToProto(st.Autoscalers.Get(name))
@@ -50,101 +55,18 @@ func (s *Server) GetPool(ctx context.Context, req *pb.GetPoolRequest) (*pb.Pool,
 }
 
 // ListPools implements pb.PoolServiceServer.
-func (s *Server) ListPools(ctx context.Context, req *pb.ListPoolsRequest) (*pb.ListPoolsResponse, error) {
-	st, err := s.state()
+func (s *Service) ListPools(ctx context.Context, req *pb.ListPoolsRequest) (*pb.ListPoolsResponse, error) {
+	st, err := s.Store.State()
 	if err != nil {
 		return nil, err
 	}
-	pools, next, err := page(visible(ctx, st).SortedPools(), func(p *inventory.Pool) string { return p.Name },
-		func(p *inventory.Pool) *pb.Pool { return s.listedPool(st, p) },
-		paging{within: "pools", size: req.GetPageSize(), usual: 100, most: 1000, token: req.GetPageToken()})
+	pools, next, err := paging.Page(scope.Visible(ctx, st).SortedPools(), func(p *inventory.Pool) string { return p.Name },
+		func(p *inventory.Pool) *pb.Pool { return s.Views.ListedPool(st, p) },
+		paging.Request{Listing: "pools", Size: req.GetPageSize(), DefaultSize: 100, MaxSize: 1000, Token: req.GetPageToken()})
 	if err != nil {
 		return nil, err
 	}
 	return &pb.ListPoolsResponse{Pools: pools, NextPageToken: next}, nil
-}
-
-// poolToChange finds the pool, which must still have the etag if one is given.
-func (s *Server) poolToChange(st *inventory.State, name, etag string) (*inventory.Pool, error) {
-	p := st.Pools.Get(name)
-	if p == nil {
-		if why, bad := st.Unreadable[s.keys.Pool(name)]; bad {
-			return nil, unreadable(s.keys.Pool(name), why)
-		}
-		return nil, poolNotFound(name)
-	}
-	if have := api.PoolETag(st.Meta, p); etag != "" && etag != have {
-		return nil, poolChanged(name, etag, have)
-	}
-	return p, nil
-}
-
-// putPool writes next in place of p. If nothing differs, it only makes sure that
-// p is still what there is.
-func (s *Server) putPool(txn *inventory.Txn, p, next *inventory.Pool) {
-	guard, op := inventory.Put(s.keys, next)
-	txn.Guards = append(txn.Guards, guard)
-	if !reflect.DeepEqual(p, next) {
-		txn.Ops = append(txn.Ops, op)
-	}
-}
-
-// stageBackend adds what it takes for one node to have the backend of next before the others. With atOnce, all nodes have it
-// at once, and what is under way as well.
-func (s *Server) stageBackend(txn *inventory.Txn, st *inventory.State, next *inventory.Pool, atOnce bool, now time.Time) {
-	known := st.StagedBackends.Get(next.Name)
-	var staged *inventory.StagedBackend
-	if !atOnce {
-		staged = inventory.StageBackend(st, next, now)
-	}
-	switch {
-	case staged == known:
-	case staged == nil:
-		txn.Add(inventory.Delete(s.keys, known))
-	default:
-		txn.Add(inventory.Put(s.keys, staged))
-	}
-}
-
-func summary(changes []*pb.FieldChange) string {
-	text := ""
-	for i, c := range changes {
-		if i == 8 {
-			return fmt.Sprintf("%s and %d more", text, len(changes)-i)
-		}
-		if i > 0 {
-			text += ", "
-		}
-		text += fmt.Sprintf("%s %s → %s", c.Field, shortened(cmp.Or(c.Before, "-"), 100), shortened(cmp.Or(c.After, "-"), 100))
-	}
-	return text
-}
-
-// ordinals is the record below Keys.Ordinal: the next ordinal of a prefix that
-// no pool has, or the pool that has it and the one it began with.
-type ordinals struct {
-	Pool string `json:"pool,omitempty"`
-	Next int64  `json:"next"`
-}
-
-func (o ordinals) op(key string) inventory.Op {
-	value, err := json.Marshal(o)
-	if err != nil {
-		panic("server: " + err.Error())
-	}
-	return inventory.Op{Key: key, Value: value}
-}
-
-// ordinals reads the record, and the guard to write it under.
-func (s *Server) ordinals(ctx context.Context, prefix string) (inventory.Guard, ordinals, error) {
-	var o ordinals
-	kv, err := s.get(ctx, s.keys.Ordinal(prefix))
-	if err == nil && kv.Mod != 0 {
-		if err = json.Unmarshal(kv.Value, &o); err != nil {
-			err = fmt.Errorf("%s: %w", kv.Key, err)
-		}
-	}
-	return inventory.Guard{Key: kv.Key, Mod: kv.Mod}, o, err
 }
 
 // maxOrdinals is how many records of ordinals there are for longer than their pools.
@@ -152,10 +74,10 @@ const maxOrdinals = 1000
 
 // pruneOrdinals adds to a transaction what deletes the oldest ordinals of pools that were deleted, beyond maxOrdinals: some people make a
 // pool for each branch of their code.
-func (s *Server) pruneOrdinals(ctx context.Context, st *inventory.State, txn *inventory.Txn) error {
+func (s *Service) pruneOrdinals(ctx context.Context, st *inventory.State, tx *inventory.Txn) error {
 	var all inventory.Listing
-	err := s.call(ctx, func(ctx context.Context) (err error) {
-		all, err = s.store.List(ctx, s.keys.Ordinal(""))
+	err := s.Store.Call(ctx, func(ctx context.Context) (err error) {
+		all, err = s.Store.Backend.List(ctx, s.Store.Keys.Ordinal(""))
 		return err
 	})
 	if err != nil {
@@ -163,38 +85,25 @@ func (s *Server) pruneOrdinals(ctx context.Context, st *inventory.State, txn *in
 	}
 	used := map[string]bool{}
 	for p := range st.Pools.Values() {
-		used[s.keys.Ordinal(p.HostnamePrefix)] = true
+		used[s.Store.Keys.Ordinal(p.HostnamePrefix)] = true
 	}
 	spare := slices.DeleteFunc(all.KVs, func(kv inventory.KV) bool { return used[kv.Key] })
 	slices.SortFunc(spare, func(a, b inventory.KV) int { return cmp.Compare(a.Mod, b.Mod) })
-	for _, kv := range spare[:min(max(0, len(spare)-maxOrdinals), maxPruned)] {
-		txn.Add(inventory.Guard{Key: kv.Key, Mod: kv.Mod}, inventory.Op{Key: kv.Key, Delete: true})
+	for _, kv := range spare[:min(max(0, len(spare)-maxOrdinals), txn.MaxPruned)] {
+		tx.Add(inventory.Guard{Key: kv.Key, Mod: kv.Mod}, inventory.Op{Key: kv.Key, Delete: true})
 	}
 	return nil
 }
 
-// deleteRollout deletes the rollout of a pool, its generations, and its staged backend.
-func (s *Server) deleteRollout(st *inventory.State, pool string, txn *inventory.Txn) {
-	if r := st.Rollouts.Get(pool); r != nil {
-		txn.Add(inventory.Delete(s.keys, r))
-	}
-	for _, g := range st.PoolGenerations(pool) {
-		txn.Add(inventory.Delete(s.keys, g))
-	}
-	if staged := st.StagedBackends.Get(pool); staged != nil {
-		txn.Add(inventory.Delete(s.keys, staged))
-	}
-}
-
 // DeletePool implements pb.PoolServiceServer.
-func (s *Server) DeletePool(ctx context.Context, req *pb.DeletePoolRequest) (*emptypb.Empty, error) {
+func (s *Service) DeletePool(ctx context.Context, req *pb.DeletePoolRequest) (*emptypb.Empty, error) {
 	name, err := api.ParsePool("name", req.GetName())
 	if err != nil {
 		return nil, err
 	}
-	m := mutation{target: "delete pool " + name, dry: req.GetValidateOnly()}
-	_, err = change(ctx, s, m, func(st *inventory.State) (d decision[struct{}], err error) {
-		p, err := s.poolToChange(st, name, req.GetEtag())
+	m := txn.Mutation{Target: "delete pool " + name, DryRun: req.GetValidateOnly()}
+	_, err = txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[struct{}], err error) {
+		p, err := s.Store.FindPool(st, name, req.GetEtag())
 		if err != nil {
 			return d, err
 		}
@@ -202,25 +111,44 @@ func (s *Server) DeletePool(ctx context.Context, req *pb.DeletePoolRequest) (*em
 		if droplets := st.PoolDroplets(name); len(droplets) > 0 || p.Desired > 0 || len(p.Import) > 0 {
 			return d, poolNotEmpty(p, droplets)
 		}
-		if m.dry {
+		if m.DryRun {
 			return d, nil
 		}
-		guard, was, err := s.ordinals(ctx, p.HostnamePrefix)
+		guard, was, err := s.Editor.ReadOrdinals(ctx, p.HostnamePrefix)
 		if err != nil {
 			return d, err
 		}
-		d.txn.Add(inventory.Delete(s.keys, p))
-		d.txn.Ops = append(d.txn.Ops, inventory.Op{Key: s.keys.Autoscaler(name), Delete: true})
-		s.deleteRollout(st, name, &d.txn)
-		d.txn.Add(guard, ordinals{Next: max(p.NextOrdinal, was.Next)}.op(guard.Key))
-		if err := s.pruneOrdinals(ctx, st, &d.txn); err != nil {
+		d.Txn.Add(inventory.Delete(s.Store.Keys, p))
+		d.Txn.Ops = append(d.Txn.Ops, inventory.Op{Key: s.Store.Keys.Autoscaler(name), Delete: true})
+		s.Editor.DeleteRollout(st, name, &d.Txn)
+		d.Txn.Add(guard, edit.Ordinals{Next: max(p.NextOrdinal, was.Next)}.Op(guard.Key))
+		if err := s.pruneOrdinals(ctx, st, &d.Txn); err != nil {
 			return d, err
 		}
-		d.event = &inventory.Event{Type: EventPoolDeleted, Pool: name, Message: "pool deleted, by request"}
+		d.Event = &inventory.Event{Type: eventtype.PoolDeleted, Pool: name, Message: "pool deleted, by request"}
 		return d, nil
 	})
 	if err != nil {
 		return nil, err
 	}
 	return &emptypb.Empty{}, nil
+}
+
+// PoolSizes returns all pools with no more than their name, their desired, serving and unhealthy droplets, and their last scaling decision.
+// It costs a fraction of a status.
+func (s *Service) PoolSizes() (all []*pb.Pool) {
+	st := s.Store.Mirror.State()
+	for _, p := range st.SortedPools() {
+		m := &pb.Pool{Name: api.PoolName(p.Name), Desired: new(int32(p.Desired)), Unhealthy: view.CountUnhealthy(st, p.Name)}
+		for _, d := range st.PoolDroplets(p.Name) {
+			if d.Phase == inventory.Serving {
+				m.Serving++
+			}
+		}
+		if p.Autoscaling.IsActive() {
+			m.ScalingDecision = api.LastDecisionToProto(st.Autoscalers.Get(p.Name))
+		}
+		all = append(all, m)
+	}
+	return all
 }

@@ -1,4 +1,4 @@
-package server
+package poolservice
 
 import (
 	"context"
@@ -7,18 +7,22 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/eventtype"
+	"github.com/doproxy/doproxy/server/internal/trail"
+	"github.com/doproxy/doproxy/server/internal/txn"
+	"github.com/doproxy/doproxy/server/internal/view"
 )
 
 // RebalancePool implements pb.PoolServiceServer.
-func (s *Server) RebalancePool(ctx context.Context, req *pb.RebalancePoolRequest) (*pb.RebalancePoolResponse, error) {
+func (s *Service) RebalancePool(ctx context.Context, req *pb.RebalancePoolRequest) (*pb.RebalancePoolResponse, error) {
 	name, err := api.ParsePool("name", req.GetName())
 	if err != nil {
 		return nil, err
 	}
-	m := mutation{requestID: req.GetRequestId(), target: "rebalance " + name, dry: req.GetValidateOnly()}
-	type answer = recorded[pb.RebalancePoolResponse, *pb.RebalancePoolResponse]
-	out, err := change(ctx, s, m, func(st *inventory.State) (d decision[answer], err error) {
-		p, err := s.poolToChange(st, name, req.GetEtag())
+	m := txn.Mutation{RequestID: req.GetRequestId(), Target: "rebalance " + name, DryRun: req.GetValidateOnly()}
+	type answer = txn.ProtoResult[pb.RebalancePoolResponse, *pb.RebalancePoolResponse]
+	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[answer], err error) {
+		p, err := s.Store.FindPool(st, name, req.GetEtag())
 		if err != nil {
 			return d, err
 		}
@@ -27,15 +31,15 @@ func (s *Server) RebalancePool(ctx context.Context, req *pb.RebalancePoolRequest
 		}
 		next := *p
 		next.ClearFailures() // what was refused may be there again
-		next.Rebalance = &inventory.Rebalance{Since: time.Now().UTC().Truncate(time.Millisecond), Cause: causeOf(ctx)}
-		s.putPool(&d.txn, p, &next)
-		d.answer.message = &pb.RebalancePoolResponse{Pool: summaryOf(st, &next)}
+		next.Rebalance = &inventory.Rebalance{Since: time.Now().UTC().Truncate(time.Millisecond), Cause: trail.CauseOf(ctx)}
+		s.Store.PutPool(&d.Txn, p, &next)
+		d.Result.Message = &pb.RebalancePoolResponse{Pool: view.PoolSummary(st, &next)}
 		if req.GetValidateOnly() {
-			d.answer.message.Forecast = s.forecast(st, &d.txn, &next)
+			d.Result.Message.Forecast = s.Forecaster.Combined(st, &d.Txn, &next)
 		}
-		d.event = &inventory.Event{Type: EventPoolRebalancing, Pool: name,
+		d.Event = &inventory.Event{Type: eventtype.PoolRebalancing, Pool: name,
 			Message: "replacing droplets whose variant no longer matches the placement policy, by request"}
 		return d, nil
 	})
-	return out.answer.message, err
+	return out.Result.Message, err
 }

@@ -1,7 +1,6 @@
-package server
+package poolservice
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -13,10 +12,16 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/scalein"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/edit"
+	"github.com/doproxy/doproxy/server/internal/eventtype"
+	"github.com/doproxy/doproxy/server/internal/forecast"
+	"github.com/doproxy/doproxy/server/internal/txn"
+	"github.com/doproxy/doproxy/server/internal/view"
+	"github.com/doproxy/doproxy/server/internal/warning"
 )
 
 // ScalePool implements pb.PoolServiceServer.
-func (s *Server) ScalePool(ctx context.Context, req *pb.ScalePoolRequest) (*pb.ScalePoolResponse, error) {
+func (s *Service) ScalePool(ctx context.Context, req *pb.ScalePoolRequest) (*pb.ScalePoolResponse, error) {
 	name, err := api.ParsePool("name", req.GetName())
 	if err != nil {
 		return nil, err
@@ -41,22 +46,23 @@ func (s *Server) ScalePool(ctx context.Context, req *pb.ScalePoolRequest) (*pb.S
 	if req.GetFixed() {
 		target += " fixed"
 	}
-	m := mutation{requestID: req.GetRequestId(), target: "scale " + name + " " + target, dry: req.GetValidateOnly()}
-	out, err := change(ctx, s, m, func(st *inventory.State) (decision[scaled], error) { return s.decideScale(ctx, st, name, req) })
+	m := txn.Mutation{RequestID: req.GetRequestId(), Target: "scale " + name + " " + target, DryRun: req.GetValidateOnly()}
+	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (txn.Decision[scaled], error) { return s.decideScale(ctx, st, name, req) })
 	if err != nil {
 		return nil, err
 	}
-	response := &pb.ScalePoolResponse{Pool: out.answer.Pool.Pool, PreviousDesired: int32(out.answer.Previous), Forecast: out.answer.forecast}
-	if i := slices.IndexFunc(response.Pool.GetOverrides(), func(o *pb.SizeOverride) bool { return o.GetSource() == sourceRequest }); i >= 0 {
+	response := &pb.ScalePoolResponse{Pool: out.Result.Pool.Pool, PreviousDesired: int32(out.Result.Previous), Forecast: out.Result.forecast}
+	isRequested := func(o *pb.SizeOverride) bool { return o.GetSource() == edit.SourceRequest }
+	if i := slices.IndexFunc(response.Pool.GetOverrides(), isRequested); i >= 0 {
 		response.Override = response.Pool.Overrides[i]
 	}
 	return response, nil
 }
 
-func (s *Server) decideScale(
+func (s *Service) decideScale(
 	ctx context.Context, st *inventory.State, name string, req *pb.ScalePoolRequest,
-) (d decision[scaled], err error) {
-	p, err := s.poolToChange(st, name, req.GetEtag())
+) (d txn.Decision[scaled], err error) {
+	p, err := s.Store.FindPool(st, name, req.GetEtag())
 	if err != nil {
 		return d, err
 	}
@@ -73,7 +79,7 @@ func (s *Server) decideScale(
 	if t, ok := req.GetTarget().(*pb.ScalePoolRequest_Delta); ok {
 		n = int64(p.Desired) + int64(t.Delta)
 	}
-	next, err := wantHeld(st, p, n, hold{req.GetHold().AsDuration(), req.GetFixed()})
+	next, err := edit.ResizeWithHold(st, p, n, edit.Hold{Duration: req.GetHold().AsDuration(), IsFixed: req.GetFixed()})
 	if err != nil {
 		return d, err
 	}
@@ -82,55 +88,19 @@ func (s *Server) decideScale(
 	}
 	next.ClearFailures()
 	scalein.AcceptRestore(next)
-	s.putPool(&d.txn, p, next)
-	d.answer = scaled{Previous: p.Desired, Pool: message{summaryOf(st, next)}}
-	d.answer.Pool.Warnings = emptiedKeeper(st, p, next)
+	s.Store.PutPool(&d.Txn, p, next)
+	d.Result = scaled{Previous: p.Desired, Pool: message{view.PoolSummary(st, next)}}
+	d.Result.Pool.Warnings = warning.ForScaleToZero(st, p, next)
 	if req.GetValidateOnly() {
-		d.answer.forecast = s.forecast(st, &d.txn, next)
-		addForeseen(d.answer.forecast, next.Name, s.foresee(ctx, st, next))
+		d.Result.forecast = s.Forecaster.Combined(st, &d.Txn, next)
+		forecast.AddConditions(d.Result.forecast, next.Name, s.Forecaster.CheckTemplates(ctx, st, next))
 	}
 	text := fmt.Sprintf("desired: %d → %d, by request", p.Desired, next.Desired)
 	if next.Autoscaling.ChangesSize() {
 		text += "; " + describeOverride(next.Overrides[len(next.Overrides)-1])
 	}
-	d.event = &inventory.Event{Type: EventPoolScaled, Pool: name, Message: text}
+	d.Event = &inventory.Event{Type: eventtype.PoolScaled, Pool: name, Message: text}
 	return d, nil
-}
-
-// hold says how a size that somebody requests holds against the autoscaler.
-type hold struct {
-	duration time.Duration // zero is defaultHold
-	isFixed  bool
-}
-
-// want is a copy of the pool that wants n droplets.
-func want(st *inventory.State, p *inventory.Pool, n int64) (*inventory.Pool, error) {
-	if n < int64(p.Min) || n > int64(p.Max) {
-		return nil, outOfBounds(p, n)
-	}
-	next := *p
-	setDesired(&next, int(n))
-	st.ShiftDesired(p, &next)
-	scalein.Allow(&next, st.PoolDroplets(next.Name))
-	return &next, nil
-}
-
-// wantHeld is want for a number that holds against the pool's autoscaler, if that changes the size. One
-// that removes droplets does so itself when the load allows it: a lower number removes none at once.
-func wantHeld(st *inventory.State, p *inventory.Pool, n int64, h hold) (*inventory.Pool, error) {
-	next, err := want(st, p, n)
-	if err != nil || !p.Autoscaling.ChangesSize() {
-		return next, err
-	}
-	if p.Autoscaling.Mode == inventory.AutoscalingOn {
-		next.Desired, next.DesiredBy, next.DesiredAt = p.Desired, p.DesiredBy, p.DesiredAt
-		if !p.Autoscaling.HasMeasure() && !h.isFixed { // no load will ever allow it
-			next.UnboundedSize = new(min(p.SizeWithoutBounds(), int(n)))
-		}
-	}
-	until := time.Now().UTC().Truncate(time.Second).Add(cmp.Or(h.duration, defaultHold))
-	setOverride(st, next, inventory.SizeOverride{Source: sourceRequest, Size: int(n), IsFixed: h.isFixed, Until: until})
-	return next, nil
 }
 
 type scaled struct {

@@ -1,4 +1,4 @@
-package server
+package progress
 
 import (
 	"cmp"
@@ -9,6 +9,10 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/apierror"
+	"github.com/doproxy/doproxy/server/internal/condition"
+	"github.com/doproxy/doproxy/server/internal/eventtype"
+	"github.com/doproxy/doproxy/server/internal/phrase"
 )
 
 // ttl is how long clients may remember a name's addresses.
@@ -22,19 +26,19 @@ func ttl(st *inventory.State, fqdn string) time.Duration {
 	return time.Duration(seconds) * time.Second
 }
 
-// drainFollower tells how far the drain of a node has come.
-type drainFollower struct {
-	name    string
-	machine inventory.Identity       // what leads to the node, whatever name it is recorded under
-	asked   bool                     // this stream asked for the drain; otherwise it was asked for before
-	records map[string]time.Duration // TTL by name, of those that had a record of it when last looked
-	expire  time.Time                // when the last client may have forgotten the records that are gone; zero is there were none
+// DrainFollower tells how far the drain of a node has come.
+type DrainFollower struct {
+	Name        string
+	machine     inventory.Identity       // what leads to the node, whatever name it is recorded under
+	IsRequester bool                     // this stream asked for the drain; otherwise it was asked for before
+	Records     map[string]time.Duration // TTL by name, of those that had a record of it when last looked
+	Expire      time.Time                // when the last client may have forgotten the records that are gone; zero is there were none
 }
 
-// note looks which names have records of the node, and since when others have
+// ObserveDNS looks which names have records of the node, and since when others have
 // none any more.
-func (f *drainFollower) note(st *inventory.State, now time.Time) {
-	f.machine = st.Identity(f.name)
+func (f *DrainFollower) ObserveDNS(st *inventory.State, now time.Time) {
+	f.machine = st.Identity(f.Name)
 	there := map[string]time.Duration{}
 	for fqdn, d := range st.DNS.All() {
 		for _, r := range d.Records {
@@ -43,20 +47,20 @@ func (f *drainFollower) note(st *inventory.State, now time.Time) {
 			}
 		}
 	}
-	for fqdn, ttl := range f.records {
+	for fqdn, ttl := range f.Records {
 		if _, still := there[fqdn]; !still {
-			if at := now.Add(ttl); at.After(f.expire) {
-				f.expire = at
+			if at := now.Add(ttl); at.After(f.Expire) {
+				f.Expire = at
 			}
 		}
 	}
-	f.records = there
+	f.Records = there
 }
 
-// picture is what stands between the node and a restart that disturbs nobody.
-func (f *drainFollower) picture(st *inventory.State, now time.Time) *pb.DrainNodeResponse {
-	f.note(st, now)
-	m := &pb.DrainNodeResponse{Node: api.NodeToProto(st, f.name, now), DnsRecords: api.DNSRecordsToProto(st, f.machine.IsNamedBy)}
+// Snapshot is what stands between the node and a restart that disturbs nobody.
+func (f *DrainFollower) Snapshot(st *inventory.State, now time.Time) *pb.DrainNodeResponse {
+	f.ObserveDNS(st, now)
+	m := &pb.DrainNodeResponse{Node: api.NodeToProto(st, f.Name, now), DnsRecords: api.DNSRecordsToProto(st, f.machine.IsNamedBy)}
 	for _, address := range api.SortedAddresses(st.Assignments) {
 		a := st.Assignments.Get(address)
 		if f.machine.IsReachedBy(a) {
@@ -64,26 +68,26 @@ func (f *drainFollower) picture(st *inventory.State, now time.Time) *pb.DrainNod
 		}
 	}
 	if len(m.DnsRecords) == 0 {
-		m.DnsExpireTime = api.Timestamp(f.expire.Truncate(time.Second))
+		m.DnsExpireTime = api.Timestamp(f.Expire.Truncate(time.Second))
 	}
 	m.Sessions = m.Node.Sessions
 	return m
 }
 
-// progress is the picture, and when it changes without a change of the state.
-func (f *drainFollower) progress(st *inventory.State, now time.Time) (m *pb.DrainNodeResponse, next time.Time, err error) {
-	member := st.Members.Get(f.name)
+// Progress is the picture, and when it changes without a change of the state.
+func (f *DrainFollower) Progress(st *inventory.State, now time.Time) (m *pb.DrainNodeResponse, next time.Time, err error) {
+	member := st.Members.Get(f.Name)
 	if member == nil {
-		return nil, next, nodeNotFound(f.name, slices.Sorted(st.Members.Keys()))
+		return nil, next, apierror.NodeNotFound(f.Name, slices.Sorted(st.Members.Keys()))
 	}
 	if member.Drained.IsZero() {
-		return nil, next, undrained(f.name)
+		return nil, next, drainCancelled(f.Name)
 	}
-	m = f.picture(st, now)
-	node := st.Nodes.Get(f.name)
+	m = f.Snapshot(st, now)
+	node := st.Nodes.Get(f.Name)
 	away := len(m.ReservedIps) == 0 && len(m.DnsRecords) == 0
 	var waiting string
-	switch stuck := blockers(st, nil); {
+	switch stuck := condition.Blockers(st, nil); {
 	case len(stuck) > 0 && (!away || st.Err != nil):
 		m.Conditions = api.ConditionsToProto(stuck)
 		return m, next, nil
@@ -91,21 +95,22 @@ func (f *drainFollower) progress(st *inventory.State, now time.Time) (m *pb.Drai
 		waiting = waitsForAddress(st, m.ReservedIps[0])
 	case len(m.DnsRecords) > 0:
 		r := m.DnsRecords[0]
-		waiting = fmt.Sprintf("DNS record %s of %s is pending removal%s", r.Address, r.Fqdn, because(cmp.Or(r.Error, r.Reason)))
-	case now.Before(f.expire):
-		waiting = "clients may cache its address until " + f.expire.UTC().Format(time.RFC3339)
-		next = f.expire
+		waiting = fmt.Sprintf("DNS record %s of %s is pending removal%s", r.Address, r.Fqdn, phrase.Because(cmp.Or(r.Error, r.Reason)))
+	case now.Before(f.Expire):
+		waiting = "clients may cache its address until " + f.Expire.UTC().Format(time.RFC3339)
+		next = f.Expire
 	case node == nil:
-		waiting = f.name + " is unresponsive: its session count is unknown"
+		waiting = f.Name + " is unresponsive: its session count is unknown"
 	case !node.Drained:
-		waiting = f.name + " has not reported its sessions yet"
+		waiting = f.Name + " has not reported its sessions yet"
 	case node.Sessions > 0:
 		waiting = fmt.Sprintf("%d sessions are open", node.Sessions)
 	default:
 		m.Done = true
 		return m, next, nil
 	}
-	m.Conditions = api.ConditionsToProto([]inventory.Condition{{Key: string(EventDrainWaiting), Type: EventDrainWaiting, Node: f.name,
+	m.Conditions = api.ConditionsToProto([]inventory.Condition{{Key: string(eventtype.DrainWaiting), Type: eventtype.DrainWaiting,
+		Node:    f.Name,
 		Message: waiting}})
 	return m, next, nil
 }

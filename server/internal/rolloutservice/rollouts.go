@@ -1,4 +1,4 @@
-package server
+package rolloutservice
 
 import (
 	"cmp"
@@ -9,70 +9,78 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/scalein"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/apierror"
+	"github.com/doproxy/doproxy/server/internal/eventtype"
+	"github.com/doproxy/doproxy/server/internal/forecast"
+	"github.com/doproxy/doproxy/server/internal/phrase"
+	"github.com/doproxy/doproxy/server/internal/progress"
+	"github.com/doproxy/doproxy/server/internal/scope"
+	"github.com/doproxy/doproxy/server/internal/trail"
+	"github.com/doproxy/doproxy/server/internal/txn"
+	"github.com/doproxy/doproxy/server/internal/view"
 )
 
 // GetRollout implements pb.RolloutServiceServer.
-func (s *Server) GetRollout(_ context.Context, req *pb.GetRolloutRequest) (*pb.Rollout, error) {
+func (s *Service) GetRollout(_ context.Context, req *pb.GetRolloutRequest) (*pb.Rollout, error) {
 	name, err := api.ParseRollout("name", req.GetName())
 	if err != nil {
 		return nil, err
 	}
-	st, err := s.state()
+	st, err := s.Store.State()
 	if err != nil {
 		return nil, err
 	}
-	p, err := s.poolToChange(st, name, "")
+	p, err := s.Store.FindPool(st, name, "")
 	if err != nil {
 		return nil, err
 	}
-	return s.rolloutOf(st, p, inventory.CurrentRollout(st, p), time.Now()), nil
+	return s.Views.Rollout(st, p, inventory.CurrentRollout(st, p), time.Now()), nil
 }
 
 // WatchRollout implements pb.RolloutServiceServer.
-func (s *Server) WatchRollout(req *pb.WatchRolloutRequest, stream grpc.ServerStreamingServer[pb.WatchRolloutResponse]) error {
+func (s *Service) WatchRollout(req *pb.WatchRolloutRequest, stream grpc.ServerStreamingServer[pb.WatchRolloutResponse]) error {
 	name, err := api.ParseRollout("name", req.GetName())
 	if err != nil {
 		return err
 	}
-	f := rolloutFollower{server: s, pool: name, generation: req.GetGeneration()}
+	f := progress.RolloutFollower{Store: s.Store, Views: s.Views, Pool: name, Generation: req.GetGeneration()}
 	var last *pb.WatchRolloutResponse
-	return s.followUntil(stream.Context(), func(*inventory.State) (next time.Time, done bool, err error) {
-		st, err := s.state()
+	return s.Store.FollowUntil(stream.Context(), func(*inventory.State) (next time.Time, done bool, err error) {
+		st, err := s.Store.State()
 		if err != nil {
 			return next, false, err
 		}
-		m, next, err := f.progress(st, time.Now())
+		m, next, err := f.Progress(st, time.Now())
 		if m != nil && !proto.Equal(m, last) {
 			last = m
 			if err := stream.Send(m); err != nil {
 				return next, false, err
 			}
 		}
-		return next, f.isOver(m.GetRollout()), err
+		return next, f.IsOver(m.GetRollout()), err
 	})
 }
 
 // ListGenerations implements pb.RolloutServiceServer.
-func (s *Server) ListGenerations(ctx context.Context, req *pb.ListGenerationsRequest) (*pb.ListGenerationsResponse, error) {
+func (s *Service) ListGenerations(ctx context.Context, req *pb.ListGenerationsRequest) (*pb.ListGenerationsResponse, error) {
 	name, err := api.ParsePool("parent", req.GetParent())
 	if err != nil {
 		return nil, err
 	}
-	if err := checkSecrets(ctx, req.GetSecrets()); err != nil {
+	if err := scope.CheckSecrets(ctx, req.GetSecrets()); err != nil {
 		return nil, err
 	}
-	st, err := s.state()
+	st, err := s.Store.State()
 	if err != nil {
 		return nil, err
 	}
-	p, err := s.poolToChange(st, name, "")
+	p, err := s.Store.FindPool(st, name, "")
 	if err != nil {
 		return nil, err
 	}
@@ -142,19 +150,6 @@ type rolloutRequest interface {
 	GetValidateOnly() bool
 }
 
-// recorded is a message that is kept in a request's record.
-type recorded[T any, M interface {
-	*T
-	proto.Message
-}] struct{ message M }
-
-func (r recorded[T, M]) MarshalJSON() ([]byte, error) { return protojson.Marshal(r.message) }
-
-func (r *recorded[T, M]) UnmarshalJSON(b []byte) error {
-	r.message = new(T)
-	return protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(b, r.message)
-}
-
 // rolloutChange is a pool and its rollout, from which a request decides.
 type rolloutChange struct {
 	st      *inventory.State
@@ -172,7 +167,7 @@ type rolloutChange struct {
 func changeRollout[T any, M interface {
 	*T
 	proto.Message
-}](ctx context.Context, s *Server, req rolloutRequest, target string, decide func(*rolloutChange) (M, error)) (M, error) {
+}](ctx context.Context, s *Service, req rolloutRequest, target string, decide func(*rolloutChange) (M, error)) (M, error) {
 	name, err := api.ParseRollout("name", req.GetName())
 	if err != nil {
 		return nil, err
@@ -180,33 +175,33 @@ func changeRollout[T any, M interface {
 	if req.GetGeneration() != 0 {
 		target += fmt.Sprintf(" generation=%d", req.GetGeneration())
 	}
-	m := mutation{requestID: req.GetRequestId(), target: "rollout " + name + ": " + target, dry: req.GetValidateOnly()}
-	out, err := change(ctx, s, m, func(st *inventory.State) (d decision[recorded[T, M]], err error) {
-		p, err := s.poolToChange(st, name, "")
+	m := txn.Mutation{RequestID: req.GetRequestId(), Target: "rollout " + name + ": " + target, DryRun: req.GetValidateOnly()}
+	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[txn.ProtoResult[T, M]], err error) {
+		p, err := s.Store.FindPool(st, name, "")
 		if err != nil {
 			return d, err
 		}
-		c := &rolloutChange{st: st, pool: p, rollout: inventory.CurrentRollout(st, p), cause: causeOf(ctx),
+		c := &rolloutChange{st: st, pool: p, rollout: inventory.CurrentRollout(st, p), cause: trail.CauseOf(ctx),
 			now: time.Now().UTC().Truncate(time.Millisecond)}
 		if want := req.GetGeneration(); want != 0 && want != c.rollout.Generation {
 			return d, rolloutChanged(c.rollout, want)
 		}
-		if why, bad := st.Unreadable[s.keys.Rollout(name)]; bad {
-			return d, unreadable(s.keys.Rollout(name), why)
+		if why, bad := st.Unreadable[s.Store.Keys.Rollout(name)]; bad {
+			return d, apierror.Unreadable(s.Store.Keys.Rollout(name), why)
 		}
-		d.answer.message, err = decide(c)
+		d.Result.Message, err = decide(c)
 		if err != nil {
 			return d, err
 		}
-		d.txn, d.event = c.txn, c.event
-		return d, s.room(st, d.txn.Ops)
+		d.Txn, d.Event = c.txn, c.event
+		return d, s.Store.CheckCapacity(st, d.Txn.Ops)
 	})
-	return out.answer.message, err
+	return out.Result.Message, err
 }
 
 // PauseRollout implements pb.RolloutServiceServer. A pause that stands stays as it is.
-func (s *Server) PauseRollout(ctx context.Context, req *pb.PauseRolloutRequest) (*pb.Rollout, error) {
-	if err := checkReason(req.GetReason()); err != nil {
+func (s *Service) PauseRollout(ctx context.Context, req *pb.PauseRolloutRequest) (*pb.Rollout, error) {
+	if err := apierror.CheckReason(req.GetReason()); err != nil {
 		return nil, err
 	}
 	return changeRollout(ctx, s, req, "pause", func(c *rolloutChange) (*pb.Rollout, error) {
@@ -216,16 +211,16 @@ func (s *Server) PauseRollout(ctx context.Context, req *pb.PauseRolloutRequest) 
 		next := *c.rollout
 		if next.Paused == nil {
 			next.Paused = &inventory.RolloutPause{Since: c.now, Reason: inventory.PausedByRequest, Message: req.GetReason()}
-			c.txn.Add(inventory.Put(s.keys, &next))
-			c.event = &inventory.Event{Type: EventRolloutPaused, Pool: next.Pool,
-				Message: fmt.Sprintf("the rollout of generation %d is paused, by request%s", next.Generation, because(req.GetReason()))}
+			c.txn.Add(inventory.Put(s.Store.Keys, &next))
+			c.event = &inventory.Event{Type: eventtype.RolloutPaused, Pool: next.Pool,
+				Message: fmt.Sprintf("the rollout of generation %d is paused, by request%s", next.Generation, phrase.Because(req.GetReason()))}
 		}
-		return s.rolloutOf(c.st, c.pool, &next, c.now), nil
+		return s.Views.Rollout(c.st, c.pool, &next, c.now), nil
 	})
 }
 
 // ResumeRollout implements pb.RolloutServiceServer.
-func (s *Server) ResumeRollout(ctx context.Context, req *pb.ResumeRolloutRequest) (*pb.Rollout, error) {
+func (s *Service) ResumeRollout(ctx context.Context, req *pb.ResumeRolloutRequest) (*pb.Rollout, error) {
 	return changeRollout(ctx, s, req, "resume", func(c *rolloutChange) (*pb.Rollout, error) {
 		if c.rollout.Paused == nil {
 			return nil, rolloutNotPaused(c.rollout)
@@ -235,37 +230,37 @@ func (s *Server) ResumeRollout(ctx context.Context, req *pb.ResumeRolloutRequest
 			next.Analysis, next.History = nil, nil // judged anew
 		}
 		next.Paused, next.Since = nil, c.now // the pause counts for no deadline
-		c.txn.Add(inventory.Put(s.keys, &next))
-		c.event = &inventory.Event{Type: EventRolloutResumed, Pool: next.Pool,
+		c.txn.Add(inventory.Put(s.Store.Keys, &next))
+		c.event = &inventory.Event{Type: eventtype.RolloutResumed, Pool: next.Pool,
 			Message: fmt.Sprintf("the rollout of generation %d was resumed, by request", next.Generation)}
-		return s.rolloutOf(c.st, c.pool, &next, c.now), nil
+		return s.Views.Rollout(c.st, c.pool, &next, c.now), nil
 	})
 }
 
 // PromoteRollout implements pb.RolloutServiceServer.
-func (s *Server) PromoteRollout(ctx context.Context, req *pb.PromoteRolloutRequest) (*pb.Rollout, error) {
+func (s *Service) PromoteRollout(ctx context.Context, req *pb.PromoteRolloutRequest) (*pb.Rollout, error) {
 	return changeRollout(ctx, s, req, "promote", func(c *rolloutChange) (*pb.Rollout, error) {
 		if c.rollout.Phase != inventory.RolloutCanary {
 			return nil, noCanary(c.rollout)
 		}
 		next := *c.rollout
 		next.Phase, next.Paused, next.Since = inventory.RolloutProgressing, nil, c.now
-		c.txn.Add(inventory.Put(s.keys, &next))
-		c.event = &inventory.Event{Type: EventRolloutPromoted, Pool: next.Pool,
+		c.txn.Add(inventory.Put(s.Store.Keys, &next))
+		c.event = &inventory.Event{Type: eventtype.RolloutPromoted, Pool: next.Pool,
 			Message: fmt.Sprintf("the canary of generation %d was promoted by request: replacing all droplets", next.Generation)}
-		return s.rolloutOf(c.st, c.pool, &next, c.now), nil
+		return s.Views.Rollout(c.st, c.pool, &next, c.now), nil
 	})
 }
 
 // UndoRollout implements pb.RolloutServiceServer.
-func (s *Server) UndoRollout(ctx context.Context, req *pb.UndoRolloutRequest) (*pb.UndoRolloutResponse, error) {
+func (s *Service) UndoRollout(ctx context.Context, req *pb.UndoRolloutRequest) (*pb.UndoRolloutResponse, error) {
 	target := "undo"
 	if req.GetToGeneration() != 0 {
 		target += fmt.Sprintf(" to=%d", req.GetToGeneration())
 	}
 	rejected := s.checkUndo(ctx, req)
 	return changeRollout(ctx, s, req, target, func(c *rolloutChange) (*pb.UndoRolloutResponse, error) {
-		restored, err := undoTarget(c, req.GetToGeneration())
+		restored, err := view.UndoTarget(c.st, c.pool, c.rollout, req.GetToGeneration())
 		if err != nil {
 			return nil, err
 		}
@@ -281,7 +276,7 @@ func (s *Server) UndoRollout(ctx context.Context, req *pb.UndoRolloutRequest) (*
 			}
 		}
 		m.Rollout, m.Forecast = s.beginRollout(c, &next, inventory.TriggerUndo, restored.Number)
-		c.event = &inventory.Event{Type: EventRolloutUndone, Pool: next.Name, Message: fmt.Sprintf(
+		c.event = &inventory.Event{Type: eventtype.RolloutUndone, Pool: next.Name, Message: fmt.Sprintf(
 			"generation %d rolls back to the template of generation %d, by request", m.Rollout.Generation, restored.Number)}
 		if !req.GetValidateOnly() {
 			m.Forecast = nil
@@ -290,73 +285,16 @@ func (s *Server) UndoRollout(ctx context.Context, req *pb.UndoRolloutRequest) (*
 	})
 }
 
-// undoTarget returns the generation to whose template an undo goes back. to is zero if the request names none.
-func undoTarget(c *rolloutChange, to int64) (*inventory.Generation, error) {
-	history := c.st.PoolGenerations(c.pool.Name)
-	var present, target *inventory.Generation
-	var origin *inventory.Generation // the present one, or the one that it restarted
-	for _, g := range history {      // the newest first
-		if g.Number <= c.rollout.Generation && (origin == nil || origin.Trigger == inventory.TriggerRestart) {
-			origin = g
-		}
-		switch {
-		case g.Number == c.rollout.Generation:
-			present = g
-		case target == nil && (g.Number == to || to == 0 && !g.Completed.IsZero()):
-			target = g
-		}
-	}
-	hasRestart := present != nil && present.Trigger == inventory.TriggerRestart && c.rollout.Phase != inventory.RolloutComplete
-	wentBack := origin != nil && (origin.Trigger == inventory.TriggerUndo || origin.Trigger == inventory.TriggerRevert)
-	switch {
-	case to == 0 && wentBack && hasRestart:
-		return origin, nil // it has the same template: the restart alone is undone
-	case to != 0 && to != c.rollout.Generation && target == nil:
-		return nil, generationNotFound(c.pool.Name, to, history)
-	case to == 0 && wentBack:
-		return nil, nothingToUndo(c.pool, withoutUndone(history, origin), fmt.Sprintf("generation %d is already a rollback",
-			origin.Number))
-	case target == nil && len(history) < 2:
-		return nil, nothingToUndo(c.pool, history, "its template never changed")
-	case target == nil && to == 0:
-		return nil, nothingToUndo(c.pool, history, "the last fully rolled out generation is no longer in the history")
-	case target == nil:
-		return nil, nothingToUndo(c.pool, history, fmt.Sprintf("generation %d is the current one", to))
-	case target.Template.Equals(&c.pool.Template) && !hasRestart:
-		return nil, nothingToUndo(c.pool, history, fmt.Sprintf("it has the template of generation %d", target.Number))
-	}
-	return target, nil
-}
-
-// withoutUndone returns the generations that have another template than the one that an undo took away. history begins with the newest.
-func withoutUndone(history []*inventory.Generation, undo *inventory.Generation) []*inventory.Generation {
-	i := slices.IndexFunc(history, func(g *inventory.Generation) bool { return g.Number < undo.Number })
-	if i < 0 {
-		return history
-	}
-	undone := &history[i].Template
-	return slices.DeleteFunc(slices.Clone(history), func(g *inventory.Generation) bool { return g.Template.Equals(undone) })
-}
-
-// undoGeneration returns the generation to whose template an undo that names none goes back; 0 if it is refused.
-func undoGeneration(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) int64 {
-	target, err := undoTarget(&rolloutChange{st: st, pool: p, rollout: r}, 0)
-	if err != nil {
-		return 0
-	}
-	return target.Number
-}
-
 // RestartRollout implements pb.RolloutServiceServer.
-func (s *Server) RestartRollout(ctx context.Context, req *pb.RestartRolloutRequest) (*pb.RestartRolloutResponse, error) {
+func (s *Service) RestartRollout(ctx context.Context, req *pb.RestartRolloutRequest) (*pb.RestartRolloutResponse, error) {
 	return changeRollout(ctx, s, req, "restart", func(c *rolloutChange) (*pb.RestartRolloutResponse, error) {
 		if r := c.rollout; r.Phase == inventory.RolloutCanary || r.Phase == inventory.RolloutProgressing && r.Paused != nil {
-			return nil, rolloutPending(r, undoGeneration(c.st, c.pool, r) > 0)
+			return nil, rolloutPending(r, view.UndoGeneration(c.st, c.pool, r) > 0)
 		}
 		next := *c.pool
 		m := new(pb.RestartRolloutResponse)
 		m.Rollout, m.Forecast = s.beginRollout(c, &next, inventory.TriggerRestart, 0)
-		c.event = &inventory.Event{Type: EventRolloutRestarted, Pool: next.Name,
+		c.event = &inventory.Event{Type: eventtype.RolloutRestarted, Pool: next.Name,
 			Message: fmt.Sprintf("replacing all droplets with generation %d, by request", m.Rollout.Generation)}
 		if !req.GetValidateOnly() {
 			m.Forecast = nil
@@ -367,7 +305,7 @@ func (s *Server) RestartRollout(ctx context.Context, req *pb.RestartRolloutReque
 
 // beginRollout adds the rollout that follows from next, which takes the pool's place, to the transaction. restored is the generation
 // whose template next has; zero for a restart.
-func (s *Server) beginRollout(c *rolloutChange, next *inventory.Pool, trigger inventory.RolloutTrigger, restored int64) (
+func (s *Service) beginRollout(c *rolloutChange, next *inventory.Pool, trigger inventory.RolloutTrigger, restored int64) (
 	*pb.Rollout, *pb.RolloutForecast,
 ) {
 	next.ClearFailures() // what failed was something else, or somebody wants it tried again
@@ -376,17 +314,17 @@ func (s *Server) beginRollout(c *rolloutChange, next *inventory.Pool, trigger in
 	if next.Desired != c.pool.Desired {
 		scalein.Allow(next, c.st.PoolDroplets(next.Name))
 	}
-	s.putPool(&c.txn, c.pool, next)
-	s.stageBackend(&c.txn, c.st, next, false, c.now)
+	s.Store.PutPool(&c.txn, c.pool, next)
+	s.Editor.StageBackend(&c.txn, c.st, next, false, c.now)
 	start := inventory.BeginRollout(c.st, next, trigger, c.cause, c.now)
 	start.Generations[0].Restored = restored
-	start.AddTo(&c.txn, s.keys)
-	m := s.rolloutOf(c.st, next, start.Rollout, c.now)
+	start.AddTo(&c.txn, s.Store.Keys)
+	m := s.Views.Rollout(c.st, next, start.Rollout, c.now)
 	begun := api.GenerationToProto(start.Generations[0]) // which the state does not have yet
 	m.Trigger, m.Identity, m.UndoGeneration = begun.Trigger, begun.Identity, 0
 	if trigger == inventory.TriggerRestart && start.Rollout.Phase != inventory.RolloutComplete {
 		m.UndoGeneration = start.Rollout.Stable
 	}
-	f, _ := rolloutForecast(c.st, next, start)
+	f, _ := forecast.Rollout(c.st, next, start)
 	return m, f
 }

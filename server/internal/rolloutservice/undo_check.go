@@ -1,4 +1,4 @@
-package server
+package rolloutservice
 
 import (
 	"context"
@@ -10,18 +10,20 @@ import (
 	"github.com/doproxy/doproxy/fleet/preflight"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/apierror"
+	"github.com/doproxy/doproxy/server/internal/view"
 )
 
 // checkUndo returns an error, keyed by the target's generation, if an undo needs new droplets of a template that the cloud would
 // reject. It calls the cloud, so it runs before the transaction, which reports every other error. An unreachable cloud blocks no undo.
-func (s *Server) checkUndo(ctx context.Context, req *pb.UndoRolloutRequest) map[int64]error {
-	st := s.mirror.State()
+func (s *Service) checkUndo(ctx context.Context, req *pb.UndoRolloutRequest) map[int64]error {
+	st := s.Store.Mirror.State()
 	name, _ := api.ParseRollout("name", req.GetName())
 	p := st.Pools.Get(name)
 	if p == nil {
 		return nil
 	}
-	target, err := undoTarget(&rolloutChange{st: st, pool: p, rollout: inventory.CurrentRollout(st, p)}, req.GetToGeneration())
+	target, err := view.UndoTarget(st, p, inventory.CurrentRollout(st, p), req.GetToGeneration())
 	if err != nil || target.Template.IsEquivalent(&p.Template) {
 		return nil
 	}
@@ -37,10 +39,10 @@ func (s *Server) checkUndo(ctx context.Context, req *pb.UndoRolloutRequest) map[
 	if missing <= 0 {
 		return nil
 	}
-	for _, c := range s.foresee(ctx, st, &next) {
+	for _, c := range s.Forecaster.CheckTemplates(ctx, st, &next) {
 		// A temporary fault has no fix, and other variants take the place of a rejected one.
 		if c.Type == preflight.EventTemplateUnusable && c.Fix != "" && !strings.Contains(c.Parameters[preflight.ParameterField], "variants[") {
-			return map[int64]error{target.Number: rolloutError(api.ReasonNothingToUndo, name, fmt.Sprintf(
+			return map[int64]error{target.Number: apierror.RolloutPrecondition(api.ReasonNothingToUndo, name, fmt.Sprintf(
 				"cannot roll back to generation %d: %s; choose another generation with --to, or apply a working template", target.Number, c.Message))}
 		}
 	}

@@ -1,4 +1,4 @@
-package server
+package storeservice
 
 import (
 	"context"
@@ -16,8 +16,8 @@ import (
 
 const joinTokenFolder = "joinTokens/"
 
-func (s *Server) joinTokens(ctx context.Context, admin StoreAdmin) (tokens []inventory.JoinToken, err error) {
-	err = s.call(ctx, func(ctx context.Context) error {
+func (s *Service) joinTokens(ctx context.Context, admin StoreAdmin) (tokens []inventory.JoinToken, err error) {
+	err = s.Store.Call(ctx, func(ctx context.Context) error {
 		tokens, err = admin.Tokens(ctx)
 		return err
 	})
@@ -25,8 +25,8 @@ func (s *Server) joinTokens(ctx context.Context, admin StoreAdmin) (tokens []inv
 }
 
 // ListJoinTokens implements pb.StoreServiceServer.
-func (s *Server) ListJoinTokens(ctx context.Context, _ *pb.ListJoinTokensRequest) (*pb.ListJoinTokensResponse, error) {
-	admin, err := s.admin()
+func (s *Service) ListJoinTokens(ctx context.Context, _ *pb.ListJoinTokensRequest) (*pb.ListJoinTokensResponse, error) {
+	admin, err := s.requireAdmin()
 	if err != nil {
 		return nil, err
 	}
@@ -35,8 +35,8 @@ func (s *Server) ListJoinTokens(ctx context.Context, _ *pb.ListJoinTokensRequest
 }
 
 // RevokeJoinTokens implements pb.StoreServiceServer. An id may be the token itself.
-func (s *Server) RevokeJoinTokens(ctx context.Context, req *pb.RevokeJoinTokensRequest) (*pb.RevokeJoinTokensResponse, error) {
-	admin, err := s.admin()
+func (s *Service) RevokeJoinTokens(ctx context.Context, req *pb.RevokeJoinTokensRequest) (*pb.RevokeJoinTokensResponse, error) {
+	admin, err := s.requireAdmin()
 	if err != nil {
 		return nil, err
 	}

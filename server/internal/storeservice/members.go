@@ -1,4 +1,4 @@
-package server
+package storeservice
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
 // parseMember reads "nodes/{node}", or a member's id, from the request's field.
@@ -26,8 +27,8 @@ func parseMember(field, name string) (string, error) {
 	return member, nil
 }
 
-// without takes the member of a node, or the one with this id, out of m.
-func without(m inventory.Membership, name string) (gone inventory.StoreMember, left inventory.Membership, err error) {
+// withoutMember takes the member of a node, or the one with this id, out of m.
+func withoutMember(m inventory.Membership, name string) (gone inventory.StoreMember, left inventory.Membership, err error) {
 	found := matching(m.Members, func(one inventory.StoreMember) bool { return one.Node == name })
 	if len(found) == 0 {
 		found = matching(m.Members, func(one inventory.StoreMember) bool { return one.ID == name })
@@ -107,17 +108,17 @@ func leaderOf(m inventory.Membership) string {
 // forgetRemovedNode deletes what is on record of a node that was removed from the store which holds the inventory: it can
 // write nothing there any more, though it may still run. left are the members that there are: one may be the same node with
 // a new disk.
-func (s *Server) forgetRemovedNode(ctx context.Context, name string, left inventory.Membership) error {
+func (s *Service) forgetRemovedNode(ctx context.Context, name string, left inventory.Membership) error {
 	isLeft := slices.ContainsFunc(left.Members, func(m inventory.StoreMember) bool { return m.Node == name })
-	if isLeft || s.storeName != "raft" || s.mirror.State().Members.Get(name) == nil {
+	if isLeft || s.StoreName != "raft" || s.Store.Mirror.State().Members.Get(name) == nil {
 		return nil
 	}
-	_, err := change(ctx, s, mutation{target: "forget " + name}, func(st *inventory.State) (d decision[struct{}], err error) {
-		member, err := s.memberToChange(st, name)
+	_, err := txn.Run(ctx, s.Store, txn.Mutation{Target: "forget " + name}, func(st *inventory.State) (d txn.Decision[struct{}], err error) {
+		member, err := s.Store.FindMember(st, name)
 		if err != nil {
 			return d, err
 		}
-		d.txn.Add(inventory.Delete(s.keys, member))
+		d.Txn.Add(inventory.Delete(s.Store.Keys, member))
 		return d, nil
 	})
 	return err

@@ -1,4 +1,4 @@
-package server
+package storeservice
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/apierror"
 )
 
 // Migrator moves the inventory between the stores while it is used.
@@ -39,20 +40,20 @@ type MigrateResult struct {
 }
 
 // MigrateStore implements pb.StoreServiceServer.
-func (s *Server) MigrateStore(req *pb.MigrateStoreRequest, stream grpc.ServerStreamingServer[pb.MigrateStoreResponse]) error {
-	if s.migrator == nil && s.storeAdmin != nil {
-		return storeRefused(s.node, fmt.Sprintf("node %s has only the integrated store configured: set etcd.endpoints in its doproxy.yml "+
-			"and restart its agent, or use a node that has both stores", s.node))
+func (s *Service) MigrateStore(req *pb.MigrateStoreRequest, stream grpc.ServerStreamingServer[pb.MigrateStoreResponse]) error {
+	if s.Migrator == nil && s.StoreAdmin != nil {
+		return storeRefused(s.Store.Node, fmt.Sprintf("node %s has only the integrated store configured: set etcd.endpoints in its doproxy.yml "+
+			"and restart its agent, or use a node that has both stores", s.Store.Node))
 	}
-	if s.migrator == nil {
+	if s.Migrator == nil {
 		return errNoRaft
 	}
 	from, to := req.GetFrom(), req.GetTo()
 	var v api.Violations
-	v.Check(storeKind(from), "from", from, "must be the store that has the inventory: "+storeKinds)
-	v.Check(storeKind(to), "to", to, "must be the other store: "+storeKinds)
+	v.Check(IsKind(from), "from", from, "must be the store that has the inventory: "+Kinds)
+	v.Check(IsKind(to), "to", to, "must be the other store: "+Kinds)
 	v.Check(req.GetAbort() || !req.GetForce(), "force", true, "is only valid with abort: omit it")
-	v.Check(from != to || !storeKind(to), "to", to, "must be the other store: it is the same as from")
+	v.Check(from != to || !IsKind(to), "to", to, "must be the other store: it is the same as from")
 	if err := v.Err(); err != nil {
 		return err
 	}
@@ -63,8 +64,8 @@ func (s *Server) MigrateStore(req *pb.MigrateStoreRequest, stream grpc.ServerStr
 	defer close(ended)
 	go func() {
 		select {
-		case <-s.stopping:
-			cancel(errShuttingDown)
+		case <-s.Store.Stopping:
+			cancel(apierror.ErrShuttingDown)
 		case <-ended:
 		}
 	}()
@@ -80,10 +81,10 @@ func (s *Server) MigrateStore(req *pb.MigrateStoreRequest, stream grpc.ServerStr
 		begin = "aborting the migration from " + from + " to " + to
 	}
 	tell(begin) // at once: who waits for the first answer knows that it began
-	res, err := s.migrator.Migrate(ctx, Migration{From: from, To: to, Abort: req.GetAbort(), Force: req.GetForce()}, tell)
+	res, err := s.Migrator.Migrate(ctx, Migration{From: from, To: to, Abort: req.GetAbort(), Force: req.GetForce()}, tell)
 	switch {
-	case err != nil && errors.Is(context.Cause(ctx), errShuttingDown):
-		return stopped(from, to)
+	case err != nil && errors.Is(context.Cause(ctx), apierror.ErrShuttingDown):
+		return migrationInterrupted(from, to)
 	case err != nil:
 		return adminError("store", err)
 	}
@@ -95,9 +96,9 @@ func (s *Server) MigrateStore(req *pb.MigrateStoreRequest, stream grpc.ServerStr
 	}}})
 }
 
-// stopped is for a migration at a node that ends, which nobody goes on with.
-func stopped(from, to string) error {
-	p := *errShuttingDown
+// migrationInterrupted is for a migration at a node that ends, which nobody goes on with.
+func migrationInterrupted(from, to string) error {
+	p := *apierror.ErrShuttingDown
 	p.Message = "this node is shutting down, and the migration from " + from + " to " + to + " was interrupted: run it again to continue"
 	return &p
 }

@@ -1,4 +1,4 @@
-package server
+package storeservice
 
 import (
 	"bytes"
@@ -14,13 +14,17 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/secret"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/edit"
+	"github.com/doproxy/doproxy/server/internal/eventtype"
+	"github.com/doproxy/doproxy/server/internal/paging"
+	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
 const maxKey = 1024
 
 // recordKey is the whole key of a record.
-func (s *Server) recordKey(field, key string) (string, error) {
-	prefix := s.keys.Prefix()
+func (s *Service) recordKey(field, key string) (string, error) {
+	prefix := s.Store.Keys.Prefix()
 	switch {
 	case key == "" && field == "key":
 		return "", api.Invalid(field, key, "is missing: see doproxy store records")
@@ -35,27 +39,27 @@ func (s *Server) recordKey(field, key string) (string, error) {
 }
 
 // ListRecords implements pb.StoreServiceServer.
-func (s *Server) ListRecords(ctx context.Context, req *pb.ListRecordsRequest) (*pb.ListRecordsResponse, error) {
+func (s *Service) ListRecords(ctx context.Context, req *pb.ListRecordsRequest) (*pb.ListRecordsResponse, error) {
 	prefix, err := s.recordKey("prefix", req.GetPrefix())
 	if err != nil {
 		return nil, err
 	}
 	var l inventory.Listing
-	err = s.call(ctx, func(ctx context.Context) error {
-		l, err = s.store.List(ctx, prefix)
+	err = s.Store.Call(ctx, func(ctx context.Context) error {
+		l, err = s.Store.Backend.List(ctx, prefix)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	aside := s.mirror.State().Unreadable
+	aside := s.Store.Mirror.State().Unreadable
 	show := func(kv inventory.KV) *pb.Record {
 		r := api.RecordToProto(kv, aside[kv.Key])
 		r.Value = nil
 		return r
 	}
-	records, next, err := page(l.KVs, func(kv inventory.KV) string { return kv.Key }, show,
-		paging{within: "records " + prefix, size: req.GetPageSize(), usual: 1000, most: 10_000, token: req.GetPageToken()})
+	records, next, err := paging.Page(l.KVs, func(kv inventory.KV) string { return kv.Key }, show,
+		paging.Request{Listing: "records " + prefix, Size: req.GetPageSize(), DefaultSize: 1000, MaxSize: 10_000, Token: req.GetPageToken()})
 	if err != nil {
 		return nil, err
 	}
@@ -63,15 +67,15 @@ func (s *Server) ListRecords(ctx context.Context, req *pb.ListRecordsRequest) (*
 }
 
 // GetRecord implements pb.StoreServiceServer.
-func (s *Server) GetRecord(ctx context.Context, req *pb.GetRecordRequest) (*pb.Record, error) {
+func (s *Service) GetRecord(ctx context.Context, req *pb.GetRecordRequest) (*pb.Record, error) {
 	kv, err := s.record(ctx, req.GetKey())
 	if err != nil {
 		return nil, err
 	}
 	if !req.GetSecrets() {
-		kv.Value = withoutSecrets(s.mirror.State().Meta, kv)
+		kv.Value = withoutSecrets(s.Store.Mirror.State().Meta, kv)
 	}
-	return api.RecordToProto(kv, s.mirror.State().Unreadable[kv.Key]), nil
+	return api.RecordToProto(kv, s.Store.Mirror.State().Unreadable[kv.Key]), nil
 }
 
 // withoutSecrets returns a record's value with hashes in place of the secrets in it. A value that is no JSON, or has none, stays as it is.
@@ -120,12 +124,12 @@ func hashSecrets(meta *inventory.Meta, value []byte, isWhole bool, isSecret func
 	return hashed
 }
 
-func (s *Server) record(ctx context.Context, key string) (inventory.KV, error) {
+func (s *Service) record(ctx context.Context, key string) (inventory.KV, error) {
 	key, err := s.recordKey("key", key)
 	if err != nil {
 		return inventory.KV{}, err
 	}
-	kv, err := s.get(ctx, key)
+	kv, err := s.Store.Get(ctx, key)
 	if err == nil && kv.Mod == 0 {
 		err = &api.Error{Code: codes.NotFound, Reason: api.ReasonRecordNotFound,
 			Message:  fmt.Sprintf("record %s not found: list records with doproxy store records", key),
@@ -135,13 +139,13 @@ func (s *Server) record(ctx context.Context, key string) (inventory.KV, error) {
 }
 
 // DeleteRecord implements pb.StoreServiceServer.
-func (s *Server) DeleteRecord(ctx context.Context, req *pb.DeleteRecordRequest) (*pb.DeleteRecordResponse, error) {
+func (s *Service) DeleteRecord(ctx context.Context, req *pb.DeleteRecordRequest) (*pb.DeleteRecordResponse, error) {
 	key, err := s.recordKey("key", req.GetKey())
 	if err != nil {
 		return nil, err
 	}
-	m := mutation{target: "delete record " + key, dry: req.GetValidateOnly()}
-	out, err := change(ctx, s, m, func(st *inventory.State) (d decision[*pb.Record], err error) {
+	m := txn.Mutation{Target: "delete record " + key, DryRun: req.GetValidateOnly()}
+	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.Record], err error) {
 		kv, err := s.record(ctx, key)
 		if err != nil {
 			return d, err
@@ -164,29 +168,29 @@ func (s *Server) DeleteRecord(ctx context.Context, req *pb.DeleteRecordRequest) 
 		}
 		if kind, names := inventory.ParseKey(key); kind == inventory.DropletKind && st.Unreadable[key] != "" && st.Pools.Get(names[0]) != nil {
 			pool := *st.Pools.Get(names[0])
-			if ids := withProtection(pool.ImportProtected, st.Droplets.Get(names[1])); len(ids) > len(pool.ImportProtected) {
+			if ids := edit.WithProtection(pool.ImportProtected, st.Droplets.Get(names[1])); len(ids) > len(pool.ImportProtected) {
 				pool.ImportProtected = ids
-				d.txn.Add(inventory.Put(s.keys, &pool))
+				d.Txn.Add(inventory.Put(s.Store.Keys, &pool))
 			}
 		}
-		d.replaces = true
-		d.answer = api.RecordToProto(kv, why)
-		d.txn.Add(inventory.Guard{Key: key, Mod: kv.Mod}, inventory.Op{Key: key, Delete: true})
-		d.event = &inventory.Event{Type: EventRecordDeleted,
+		d.ReplacesUnreadable = true
+		d.Result = api.RecordToProto(kv, why)
+		d.Txn.Add(inventory.Guard{Key: key, Mod: kv.Mod}, inventory.Op{Key: key, Delete: true})
+		d.Event = &inventory.Event{Type: eventtype.RecordDeleted,
 			Message: "record " + key + " was deleted by request; it had been ignored: " + why}
 		return d, nil
 	})
-	return &pb.DeleteRecordResponse{Record: out.answer}, err
+	return &pb.DeleteRecordResponse{Record: out.Result}, err
 }
 
 // foreignDroplet returns the leader's words if the record has the id of a droplet that
 // is not the cluster's, else nothing.
-func (s *Server) foreignDroplet(st *inventory.State, key string) string {
+func (s *Service) foreignDroplet(st *inventory.State, key string) string {
 	if st.Report == nil {
 		return ""
 	}
 	for _, c := range st.Report.Conditions {
-		if c.Type == inventory.EventForeignDroplet && s.keys.Droplet(c.Pool, c.Droplet) == key {
+		if c.Type == inventory.EventForeignDroplet && s.Store.Keys.Droplet(c.Pool, c.Droplet) == key {
 			return c.Message
 		}
 	}

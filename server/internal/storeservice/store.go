@@ -1,4 +1,4 @@
-package server
+package storeservice
 
 import (
 	"cmp"
@@ -13,6 +13,8 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/apierror"
+	"github.com/doproxy/doproxy/server/internal/eventtype"
 )
 
 // StoreAdmin forms the integrated store and changes its members. Errors that
@@ -43,7 +45,7 @@ type StoreAdmin interface {
 }
 
 const (
-	storeKinds = "etcd or raft"
+	Kinds = "etcd or raft"
 	// storeTimeout bounds a change of members; joinTimeout one that copies the store.
 	storeTimeout = 45 * time.Second
 	joinTimeout  = 10 * time.Minute
@@ -52,11 +54,11 @@ const (
 	leadTimeout = 3 * time.Second
 	leadPoll    = 100 * time.Millisecond
 
-	leastTTL, usualTTL, mostTTL = time.Minute, time.Hour, 30 * 24 * time.Hour // of tokens
-	maxToken                    = 4096
+	minTTL, defaultTTL, maxTTL = time.Minute, time.Hour, 30 * 24 * time.Hour // of tokens
+	maxToken                   = 4096
 )
 
-func storeKind(name string) bool { return name == "etcd" || name == "raft" }
+func IsKind(name string) bool { return name == "etcd" || name == "raft" }
 
 var errNoRaft = &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonRaftNotConfigured, Subject: "raft.address",
 	Message: "this node has no integrated store: set raft.address in its doproxy.yml to an address that other members can reach (such as " +
@@ -67,12 +69,12 @@ func storeRefused(node, message string) error {
 		Message: message}
 }
 
-// admin is the part that forms the store, or why there is none.
-func (s *Server) admin() (StoreAdmin, error) {
-	if s.storeAdmin == nil {
+// requireAdmin is the part that forms the store, or why there is none.
+func (s *Service) requireAdmin() (StoreAdmin, error) {
+	if s.StoreAdmin == nil {
 		return nil, errNoRaft
 	}
-	return s.storeAdmin, nil
+	return s.StoreAdmin, nil
 }
 
 // adminError gives an error of StoreAdmin or Migrator its code. Those errors
@@ -113,8 +115,8 @@ func changeStore(ctx context.Context, limit time.Duration, subject, fix string, 
 	return adminError(subject, err)
 }
 
-func (s *Server) members(ctx context.Context, admin StoreAdmin) (m inventory.Membership, err error) {
-	err = s.call(ctx, func(ctx context.Context) error {
+func (s *Service) members(ctx context.Context, admin StoreAdmin) (m inventory.Membership, err error) {
+	err = s.Store.Call(ctx, func(ctx context.Context) error {
 		m, err = admin.Members(ctx)
 		return err
 	})
@@ -122,15 +124,15 @@ func (s *Server) members(ctx context.Context, admin StoreAdmin) (m inventory.Mem
 }
 
 // GetStore implements pb.StoreServiceServer. It answers whatever happens.
-func (s *Server) GetStore(ctx context.Context, _ *pb.GetStoreRequest) (*pb.Store, error) {
-	resp := &pb.Store{Type: s.storeName, Node: api.NodeName(s.node), ReplacementWarning: s.local.ReplacementWarning()}
-	if st := s.mirror.State(); inventory.Untrusted(st.Err) {
+func (s *Service) GetStore(ctx context.Context, _ *pb.GetStoreRequest) (*pb.Store, error) {
+	resp := &pb.Store{Type: s.StoreName, Node: api.NodeName(s.Store.Node), ReplacementWarning: s.ReplacementWarning()}
+	if st := s.Store.Mirror.State(); inventory.Untrusted(st.Err) {
 		resp.UntrustedReason = st.Err.Error()
 	}
-	if s.storeAdmin == nil {
+	if s.StoreAdmin == nil {
 		return resp, nil
 	}
-	m, err := s.members(ctx, s.storeAdmin)
+	m, err := s.members(ctx, s.StoreAdmin)
 	switch {
 	case err == nil:
 		resp.Membership = api.MembershipToProto(m)
@@ -143,12 +145,12 @@ func (s *Server) GetStore(ctx context.Context, _ *pb.GetStoreRequest) (*pb.Store
 }
 
 // InitStore implements pb.StoreServiceServer.
-func (s *Server) InitStore(ctx context.Context, req *pb.InitStoreRequest) (*pb.InitStoreResponse, error) {
-	admin, err := s.admin()
+func (s *Service) InitStore(ctx context.Context, req *pb.InitStoreRequest) (*pb.InitStoreResponse, error) {
+	admin, err := s.requireAdmin()
 	if err != nil {
 		return nil, err
 	}
-	resp := &pb.InitStoreResponse{Node: api.NodeName(s.node)}
+	resp := &pb.InitStoreResponse{Node: api.NodeName(s.Store.Node)}
 	err = changeStore(ctx, storeTimeout, "store", "check doproxy store status before retrying", func(ctx context.Context) (err error) {
 		resp.Cluster, err = admin.Init(ctx, req.GetForce())
 		return err
@@ -156,13 +158,13 @@ func (s *Server) InitStore(ctx context.Context, req *pb.InitStoreRequest) (*pb.I
 	if err != nil {
 		return nil, err
 	}
-	s.recordMember(ctx, EventStoreCreated, s.node, "a new store was initialized on "+s.node+", by request")
+	s.recordMember(ctx, eventtype.StoreCreated, s.Store.Node, "a new store was initialized on "+s.Store.Node+", by request")
 	return resp, nil
 }
 
 // JoinStore implements pb.StoreServiceServer. Its errors do not repeat the token.
-func (s *Server) JoinStore(ctx context.Context, req *pb.JoinStoreRequest) (*pb.JoinStoreResponse, error) {
-	admin, err := s.admin()
+func (s *Service) JoinStore(ctx context.Context, req *pb.JoinStoreRequest) (*pb.JoinStoreResponse, error) {
+	admin, err := s.requireAdmin()
 	if err != nil {
 		return nil, err
 	}
@@ -185,8 +187,8 @@ func (s *Server) JoinStore(ctx context.Context, req *pb.JoinStoreRequest) (*pb.J
 	if err != nil {
 		return nil, err
 	}
-	s.recordMember(ctx, EventStoreJoined, s.node, s.node+" joined the store, by request")
-	resp := &pb.JoinStoreResponse{Node: api.NodeName(s.node)}
+	s.recordMember(ctx, eventtype.StoreJoined, s.Store.Node, s.Store.Node+" joined the store, by request")
+	resp := &pb.JoinStoreResponse{Node: api.NodeName(s.Store.Node)}
 	if m, err := s.members(ctx, admin); err == nil {
 		resp.Membership = api.MembershipToProto(m)
 	}
@@ -198,42 +200,43 @@ func (s *Server) JoinStore(ctx context.Context, req *pb.JoinStoreRequest) (*pb.J
 //
 // An inventory that was moved away, or is not that of the node's cluster, is given up as it is: the latter
 // was begun by mistake on a node that has a cluster.
-func (s *Server) checkAbandon(ctx context.Context, admin StoreAdmin) error {
-	st := s.mirror.State()
+func (s *Service) checkAbandon(ctx context.Context, admin StoreAdmin) error {
+	st := s.Store.Mirror.State()
 	canRead := st.Listed && st.Err == nil
 	switch {
-	case canRead && st.Droplets.Len() == 0, errors.Is(st.Err, inventory.ErrWiped), errors.Is(st.Err, inventory.ErrMoved), !s.alone(ctx, admin):
+	case canRead && st.Droplets.Len() == 0, errors.Is(st.Err, inventory.ErrWiped), errors.Is(st.Err, inventory.ErrMoved),
+		!s.isOnlyMember(ctx, admin):
 		return nil
 	case !canRead:
-		return storeRefused(s.node, fmt.Sprintf("the single-node store on %s cannot be read and may have droplets that would be orphaned: "+
-			"try again", s.node))
+		return storeRefused(s.Store.Node, fmt.Sprintf("the single-node store on %s cannot be read and may have droplets that would be orphaned: "+
+			"try again", s.Store.Node))
 	}
-	return storeRefused(s.node, fmt.Sprintf("the single-node store on %s has %d droplets that would be orphaned: "+
-		"scale its pools to 0 first", s.node, st.Droplets.Len()))
+	return storeRefused(s.Store.Node, fmt.Sprintf("the single-node store on %s has %d droplets that would be orphaned: "+
+		"scale its pools to 0 first", s.Store.Node, st.Droplets.Len()))
 }
 
-// alone says whether this node is its store's only member. One that was admitted and takes no part does not count.
-func (s *Server) alone(ctx context.Context, admin StoreAdmin) bool {
+// isOnlyMember says whether this node is its store's only member. One that was admitted and takes no part does not count.
+func (s *Service) isOnlyMember(ctx context.Context, admin StoreAdmin) bool {
 	m, err := s.members(ctx, admin)
-	others := matching(m.Members, func(one inventory.StoreMember) bool { return one.Node != s.node && !one.Absent })
+	others := matching(m.Members, func(one inventory.StoreMember) bool { return one.Node != s.Store.Node && !one.Absent })
 	return err == nil && len(others) == 0
 }
 
 // CreateJoinToken implements pb.StoreServiceServer. One whose answer is lost is
 // of no use to anybody, and expires.
-func (s *Server) CreateJoinToken(ctx context.Context, req *pb.CreateJoinTokenRequest) (*pb.CreateJoinTokenResponse, error) {
-	admin, err := s.admin()
+func (s *Service) CreateJoinToken(ctx context.Context, req *pb.CreateJoinTokenRequest) (*pb.CreateJoinTokenResponse, error) {
+	admin, err := s.requireAdmin()
 	if err != nil {
 		return nil, err
 	}
 	var v api.Violations
-	v.CheckDuration("ttl", req.GetTtl(), leastTTL, mostTTL)
+	v.CheckDuration("ttl", req.GetTtl(), minTTL, maxTTL)
 	if err := v.Err(); err != nil {
 		return nil, err
 	}
 	resp := &pb.CreateJoinTokenResponse{}
-	err = s.call(ctx, func(ctx context.Context) error {
-		token, expires, err := admin.Token(ctx, cmp.Or(req.GetTtl().AsDuration(), usualTTL))
+	err = s.Store.Call(ctx, func(ctx context.Context) error {
+		token, expires, err := admin.Token(ctx, cmp.Or(req.GetTtl().AsDuration(), defaultTTL))
 		resp.Token, resp.ExpireTime = token, api.Timestamp(expires)
 		return err
 	})
@@ -245,8 +248,8 @@ func (s *Server) CreateJoinToken(ctx context.Context, req *pb.CreateJoinTokenReq
 
 // RemoveMember implements pb.StoreServiceServer. What is left is worked out here,
 // so that it can be shown before; whoever leads the store decides on its own.
-func (s *Server) RemoveMember(ctx context.Context, req *pb.RemoveMemberRequest) (*pb.RemoveMemberResponse, error) {
-	admin, err := s.admin()
+func (s *Service) RemoveMember(ctx context.Context, req *pb.RemoveMemberRequest) (*pb.RemoveMemberResponse, error) {
+	admin, err := s.requireAdmin()
 	if err != nil {
 		return nil, err
 	}
@@ -258,7 +261,7 @@ func (s *Server) RemoveMember(ctx context.Context, req *pb.RemoveMemberRequest) 
 	if err != nil {
 		return nil, err
 	}
-	gone, left, err := without(now, name)
+	gone, left, err := withoutMember(now, name)
 	if err != nil {
 		return nil, err
 	}
@@ -276,12 +279,12 @@ func (s *Server) RemoveMember(ctx context.Context, req *pb.RemoveMemberRequest) 
 	resp.Etag = removalETag(gone, left, stops)
 	switch {
 	case req.GetEtag() != "" && req.GetEtag() != resp.Etag:
-		return nil, answerChanged(resp.Etag)
+		return nil, apierror.PlanChanged(resp.Etag)
 	case req.GetValidateOnly():
 		return resp, nil
 	}
-	if gone.Node == s.node { // it can write nothing into the store afterwards
-		s.recordMember(ctx, EventStoreMemberRemoved, gone.Node, gone.Node+" is leaving the store, by request")
+	if gone.Node == s.Store.Node { // it can write nothing into the store afterwards
+		s.recordMember(ctx, eventtype.StoreMemberRemoved, gone.Node, gone.Node+" is leaving the store, by request")
 	}
 	err = changeStore(ctx, storeTimeout, api.NodeName(gone.Node), "check doproxy cluster members before retrying",
 		func(ctx context.Context) error {
@@ -290,10 +293,10 @@ func (s *Server) RemoveMember(ctx context.Context, req *pb.RemoveMemberRequest) 
 	if err != nil {
 		return nil, err
 	}
-	if gone.Node != s.node {
-		s.recordMember(ctx, EventStoreMemberRemoved, gone.Node, gone.Node+" was removed from the store, by request")
+	if gone.Node != s.Store.Node {
+		s.recordMember(ctx, eventtype.StoreMemberRemoved, gone.Node, gone.Node+" was removed from the store, by request")
 		if err := s.forgetRemovedNode(ctx, gone.Node, left); err != nil {
-			s.logger.Warn("a node that was removed from the store is still in the inventory: see `doproxy node forget`",
+			s.Logger.Warn("a node that was removed from the store is still in the inventory: see `doproxy node forget`",
 				"node", gone.Node, "error", err)
 		}
 	}
@@ -301,8 +304,8 @@ func (s *Server) RemoveMember(ctx context.Context, req *pb.RemoveMemberRequest) 
 }
 
 // StepDown implements pb.StoreServiceServer.
-func (s *Server) StepDown(ctx context.Context, _ *pb.StepDownRequest) (*pb.StepDownResponse, error) {
-	admin, err := s.admin()
+func (s *Service) StepDown(ctx context.Context, _ *pb.StepDownRequest) (*pb.StepDownResponse, error) {
+	admin, err := s.requireAdmin()
 	if err != nil {
 		return nil, err
 	}
@@ -316,13 +319,13 @@ func (s *Server) StepDown(ctx context.Context, _ *pb.StepDownRequest) (*pb.StepD
 	}
 	resp := &pb.StepDownResponse{PreviousLeader: leaderOf(before)}
 	resp.Leader = s.successor(ctx, admin, resp.PreviousLeader)
-	s.recordMember(ctx, EventStoreSteppedDown, s.node, "store leadership was transferred, by request")
+	s.recordMember(ctx, eventtype.StoreSteppedDown, s.Store.Node, "store leadership was transferred, by request")
 	return resp, nil
 }
 
 // RotateKeys implements pb.StoreServiceServer.
-func (s *Server) RotateKeys(ctx context.Context, _ *pb.RotateKeysRequest) (*pb.RotateKeysResponse, error) {
-	admin, err := s.admin()
+func (s *Service) RotateKeys(ctx context.Context, _ *pb.RotateKeysRequest) (*pb.RotateKeysResponse, error) {
+	admin, err := s.requireAdmin()
 	if err != nil {
 		return nil, err
 	}
@@ -330,7 +333,7 @@ func (s *Server) RotateKeys(ctx context.Context, _ *pb.RotateKeysRequest) (*pb.R
 	if err != nil {
 		return nil, err
 	}
-	s.recordMember(ctx, EventStoreKeysRotated, s.node, "the keys of all store members were rotated, by request")
+	s.recordMember(ctx, eventtype.StoreKeysRotated, s.Store.Node, "the keys of all store members were rotated, by request")
 	resp := &pb.RotateKeysResponse{}
 	if m, err := s.members(ctx, admin); err == nil {
 		resp.Membership = api.MembershipToProto(m)
@@ -341,7 +344,7 @@ func (s *Server) RotateKeys(ctx context.Context, _ *pb.RotateKeysRequest) (*pb.R
 // successor is the resource name of the node that leads instead of the former
 // one, which still believes for a moment that it leads. Empty: none is known
 // within leadTimeout.
-func (s *Server) successor(ctx context.Context, admin StoreAdmin, former string) string {
+func (s *Service) successor(ctx context.Context, admin StoreAdmin, former string) string {
 	ctx, cancel := context.WithTimeout(ctx, leadTimeout)
 	defer cancel()
 	for tick := time.Tick(leadPoll); ; {
@@ -358,6 +361,6 @@ func (s *Server) successor(ctx context.Context, admin StoreAdmin, former string)
 	}
 }
 
-func (s *Server) recordMember(ctx context.Context, event inventory.EventType, node, message string) {
-	s.recordEvent(ctx, inventory.Event{Type: event, Node: node, Message: message})
+func (s *Service) recordMember(ctx context.Context, event inventory.EventType, node, message string) {
+	s.Store.RecordEvent(ctx, inventory.Event{Type: event, Node: node, Message: message})
 }

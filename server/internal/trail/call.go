@@ -1,7 +1,8 @@
-package server
+package trail
 
 import (
 	"context"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/secret"
 	"github.com/doproxy/doproxy/server/audit"
 	"github.com/doproxy/doproxy/server/auth"
@@ -32,8 +34,8 @@ type Trail interface {
 	Acknowledge() string
 }
 
-// trailCall is a call as the audit trail has it. Its methods are safe for concurrent use, and those of nil do nothing.
-type trailCall struct {
+// Call is a call as the audit trail has it. Its methods are safe for concurrent use, and those of nil do nothing.
+type Call struct {
 	trail  Trail
 	id     string                   // of this node's making: what a caller chooses could be that of somebody else's call
 	method string                   // PoolService.ScalePool
@@ -48,25 +50,24 @@ type trailCall struct {
 
 type trailKey struct{}
 
-// beginCall gives a call an id, and has the trail follow it.
-func (s *Server) beginCall(ctx context.Context, method string) context.Context {
-	c := &trailCall{trail: s.trail, id: ulid.Make().String(), method: shortMethod(method),
-		hash: func(text string) string { return s.mirror.State().Meta.HashSecret(text) }}
+// Begin returns a context with a new Call. log may be nil, and hash replaces the secrets in requests.
+func Begin(ctx context.Context, log Trail, method string, hash func(string) string) context.Context {
+	c := &Call{trail: log, id: ulid.Make().String(), method: shortMethod(method), hash: hash}
 	c.entry.ClientRequestID = clientRequestID(ctx)
 	c.isRead = isRead(c.method)
 	_ = grpc.SetHeader(ctx, metadata.Pairs(requestIDHeader, c.id)) // it fails for a call that is none of gRPC's
 	return context.WithValue(ctx, trailKey{}, c)
 }
 
-func callOf(ctx context.Context) *trailCall {
-	c, _ := ctx.Value(trailKey{}).(*trailCall)
+func FromContext(ctx context.Context) *Call {
+	c, _ := ctx.Value(trailKey{}).(*Call)
 	return c
 }
 
 // clientRequestID returns the id that the caller gave, or "".
 func clientRequestID(ctx context.Context) string {
 	given, _ := metadata.FromIncomingContext(ctx)
-	if ids := given.Get(requestIDHeader); len(ids) == 1 && requestIDPattern.MatchString(ids[0]) {
+	if ids := given.Get(requestIDHeader); len(ids) == 1 && RequestIDPattern.MatchString(ids[0]) {
 		return ids[0]
 	}
 	return ""
@@ -84,20 +85,20 @@ var revealing = []string{"NodeService.Render", "NodeService.GetTemplateData"}
 
 func isRead(method string) bool { return !auth.Changes(method) && !slices.Contains(revealing, method) }
 
-// unknownCall is what the trail has as the method of calls of methods that there are not. Whoever makes up names could fill it
+// UnknownMethod is what the trail has as the method of calls of methods that there are not. Whoever makes up names could fill it
 // otherwise: calls of one method are summed up.
-const unknownCall = "/API/UnknownMethod"
+const UnknownMethod = "/API/UnknownMethod"
 
-// about says what the call is about if no request does.
-func (c *trailCall) about(target string) { c.entry.Target = target }
+// SetTarget says what the call is about if no request does.
+func (c *Call) SetTarget(target string) { c.entry.Target = target }
 
-// received takes a request of the call, of which there is one but for Apply, and takes out of it secrets that do not belong there.
-func (c *trailCall) received(request any) {
+// AddRequest takes a request of the call, of which there is one but for Apply, and takes out of it secrets that do not belong there.
+func (c *Call) AddRequest(request any) {
 	message, ok := request.(proto.Message)
 	if !ok {
 		return
 	}
-	defer removePasted(message.ProtoReflect())
+	defer redactMisplacedSecrets(message.ProtoReflect())
 	if c == nil {
 		return
 	}
@@ -113,8 +114,8 @@ func (c *trailCall) received(request any) {
 	}
 }
 
-// lastRequest returns the last message that the caller has sent, or nil.
-func (c *trailCall) lastRequest() proto.Message {
+// LastRequest returns the last message that the caller has sent, or nil.
+func (c *Call) LastRequest() proto.Message {
 	if c == nil {
 		return nil
 	}
@@ -123,8 +124,8 @@ func (c *trailCall) lastRequest() proto.Message {
 	return c.request
 }
 
-// changesNothing keeps a call out of the trail that could have changed something, and did not.
-func (c *trailCall) changesNothing() {
+// MarkReadOnly keeps a call out of the trail that could have changed something, and did not.
+func (c *Call) MarkReadOnly() {
 	if c == nil {
 		return
 	}
@@ -133,8 +134,8 @@ func (c *trailCall) changesNothing() {
 	c.isRead = true
 }
 
-// changed takes what the call has changed.
-func (c *trailCall) changed(changes []audit.Change) {
+// AddChanges takes what the call has changed.
+func (c *Call) AddChanges(changes []audit.Change) {
 	if c == nil {
 		return
 	}
@@ -143,9 +144,9 @@ func (c *trailCall) changed(changes []audit.Change) {
 	c.entry.Changes = append(c.entry.Changes, changes...)
 }
 
-// answers is called before the call sends a message of a stream. What it has done until then is put into the trail: streams
+// Flush is called before the call sends a message of a stream. What it has done until then is put into the trail: streams
 // live for long, and their callers may leave.
-func (c *trailCall) answers(ctx context.Context) {
+func (c *Call) Flush(ctx context.Context) {
 	if c == nil {
 		return
 	}
@@ -156,8 +157,8 @@ func (c *trailCall) answers(ctx context.Context) {
 	}
 }
 
-// end puts the call into the trail, unless that has all of it, and returns its error with the call's id.
-func (c *trailCall) end(ctx context.Context, err error) error {
+// End puts the call into the trail, unless that has all of it, and returns its error with the call's id.
+func (c *Call) End(ctx context.Context, err error) error {
 	if c == nil {
 		return err
 	}
@@ -176,7 +177,7 @@ func (c *trailCall) end(ctx context.Context, err error) error {
 }
 
 // record writes an entry of what is not in the trail yet. The caller holds c.mu.
-func (c *trailCall) record(ctx context.Context, err error) {
+func (c *Call) record(ctx context.Context, err error) {
 	e := c.entry
 	e.RequestID, e.Method = c.id, c.method
 	identity := auth.FromContext(ctx)
@@ -200,4 +201,15 @@ func withRequestID(err error, id string) error {
 		return detailed.Err()
 	}
 	return err
+}
+
+var RequestIDPattern = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
+
+// CauseOf returns a call as the cause of what comes of it; nil for what is none.
+func CauseOf(ctx context.Context) *inventory.Cause {
+	c := FromContext(ctx)
+	if c == nil {
+		return nil
+	}
+	return &inventory.Cause{Identity: auth.FromContext(ctx).Name, RequestID: c.id}
 }

@@ -1,11 +1,9 @@
-package server
+package trail
 
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -13,10 +11,8 @@ import (
 
 	"github.com/doproxy/doproxy/inventory/secret"
 	"github.com/doproxy/doproxy/server/audit"
+	"github.com/doproxy/doproxy/server/internal/phrase"
 )
-
-// maxTargets is how many resource names the target of an entry has.
-const maxTargets = 5
 
 // targetFields are those that say what a request is about, the most specific first.
 var targetFields = []protoreflect.Name{"name", "names", "parent", "pool", "node", "key", "certificate", "subject"}
@@ -35,7 +31,7 @@ func targetOf(m proto.Message) string {
 			for i := range r.Get(fd).List().Len() {
 				names = append(names, r.Get(fd).List().Get(i).String())
 			}
-			return listed(names)
+			return phrase.ShortList(names)
 		case fd.Kind() == protoreflect.StringKind:
 			return r.Get(fd).String()
 		case fd.Message() != nil && !fd.IsList() && !fd.IsMap():
@@ -53,14 +49,7 @@ func objectsOf(changes []audit.Change) string {
 			names = append(names, c.Object)
 		}
 	}
-	return listed(names)
-}
-
-func listed(names []string) string {
-	if over := len(names) - maxTargets; over > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxTargets], ", "), over)
-	}
-	return strings.Join(names, ", ")
+	return phrase.ShortList(names)
 }
 
 // isSet says whether a request has a field of this name, and that is true.
@@ -98,9 +87,9 @@ func hideSecrets(m protoreflect.Message, hash func(string) string) {
 // takingTokens are the requests whose names may be tokens: these are revoked.
 var takingTokens = []protoreflect.FullName{"doproxy.v1.RevokeTokenRequest", "doproxy.v1.RevokeJoinTokensRequest"}
 
-// removePasted takes secrets out of a request that somebody put where none belongs, such as a token in place of a pool's name. No method
+// redactMisplacedSecrets takes secrets out of a request that somebody put where none belongs, such as a token in place of a pool's name. No method
 // sees them, so that none can record or repeat them.
-func removePasted(m protoreflect.Message) {
+func redactMisplacedSecrets(m protoreflect.Message) {
 	if slices.Contains(takingTokens, m.Descriptor().FullName()) {
 		return
 	}

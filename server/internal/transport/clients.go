@@ -1,7 +1,8 @@
-package server
+package transport
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"fmt"
 	"log/slog"
@@ -29,7 +30,7 @@ const (
 
 // clients are the connections of one or more listeners, and what they take.
 type clients struct {
-	most   int
+	limit  int
 	logger *slog.Logger
 
 	mu          sync.Mutex // guards the rest, and the figures of each client
@@ -39,12 +40,12 @@ type clients struct {
 }
 
 func newClients(most int, logger *slog.Logger) *clients {
-	return &clients{most: affordable(most), logger: logger, conns: map[*client]struct{}{}}
+	return &clients{limit: scaleToFileLimit(most), logger: logger, conns: map[*client]struct{}{}}
 }
 
-// affordable is most, or less for a process that may open fewer than the usual
+// scaleToFileLimit is most, or less for a process that may open fewer than the usual
 // 1,024 files: HAProxy's sockets, the store and the disk need some too.
-func affordable(most int) int {
+func scaleToFileLimit(most int) int {
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil || files.Cur >= 1024 {
 		return most
@@ -58,41 +59,41 @@ func Limit(l net.Listener, most int, logger *slog.Logger) net.Listener {
 	return newClients(most, logger).listener(l)
 }
 
-func (s *clients) listener(l net.Listener) net.Listener { return &limited{l, s} }
+func (s *clients) listener(l net.Listener) net.Listener { return &limitedListener{l, s} }
 
-type limited struct {
+type limitedListener struct {
 	net.Listener
 	clients *clients
 }
 
-func (l *limited) Accept() (net.Conn, error) {
+func (l *limitedListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	c := &client{Conn: conn, all: l.clients, heard: time.Now()}
+	c := &client{Conn: conn, all: l.clients, lastRead: time.Now()}
 	c.host, _, _ = net.SplitHostPort(conn.RemoteAddr().String())
 	if known, ok := conn.(auth.Peered); ok {
 		peer := known.Peer()
 		c.peer, c.host = &peer, fmt.Sprint("uid ", peer.UID) // users share as hosts do
 	}
-	l.clients.enter(c)
+	l.clients.add(c)
 	return c, nil
 }
 
-func (s *clients) enter(c *client) {
+func (s *clients) add(c *client) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.conns) >= s.most {
-		s.cut("connections", func(*client) int64 { return 1 })
+	if len(s.conns) >= s.limit {
+		s.evict("connections", func(*client) int64 { return 1 })
 	}
 	s.conns[c] = struct{}{}
 }
 
-// cut closes the connection that uses most of what there is too much of.
-func (s *clients) cut(what string, use func(*client) int64) {
+// evict closes the connection that uses most of what there is too much of.
+func (s *clients) evict(what string, use func(*client) int64) {
 	c := heaviest(slices.Collect(maps.Keys(s.conns)), use)
-	s.leave(c)
+	s.remove(c)
 	if time.Since(s.logged) > logEvery {
 		s.logged = time.Now()
 		s.logger.Warn("API clients exceed the resource limit: closed the heaviest connection; more may follow",
@@ -105,8 +106,8 @@ func (s *clients) cut(what string, use func(*client) int64) {
 	_ = raw.Close()
 }
 
-// leave takes a connection out of the sums. What its calls still do is over soon.
-func (s *clients) leave(c *client) {
+// remove takes a connection out of the sums. What its calls still do is over soon.
+func (s *clients) remove(c *client) {
 	if _, there := s.conns[c]; there {
 		delete(s.conns, c)
 		s.calls -= c.calls
@@ -128,7 +129,7 @@ func heaviest(conns []*client, use func(*client) int64) *client {
 			cmp.Compare(a.host, b.host),
 			cmp.Compare(use(a), use(b)),
 			cmp.Compare(min(1, b.calls), min(1, a.calls)),
-			b.heard.Compare(a.heard),
+			b.lastRead.Compare(a.lastRead),
 		)
 	})
 }
@@ -140,15 +141,15 @@ type client struct {
 	host string
 	peer *auth.SocketPeer // on a Unix socket
 
-	first   []byte      // what was read to find out what the client speaks, and is to be read again
-	isGiven atomic.Bool // from gRPC to another server
+	first        []byte      // what was read to find out what the client speaks, and is to be read again
+	isHandedOver atomic.Bool // from gRPC to another server
 
 	// Guarded by all.mu:
-	heard   time.Time // when it sent something last
-	calls   int64     // under way
-	reading int64     // those of them whose request is not whole
-	partial int64     // bytes that came since there was one
-	held    int64     // bytes that it has the agent keep in memory, partial included
+	lastRead time.Time // when it sent something last
+	calls    int64     // under way
+	reading  int64     // those of them whose request is not whole
+	partial  int64     // bytes that came since there was one
+	held     int64     // bytes that it has the agent keep in memory, partial included
 }
 
 func (c *client) Read(b []byte) (int, error) {
@@ -159,8 +160,8 @@ func (c *client) Read(b []byte) (int, error) {
 	}
 	n, err := c.Conn.Read(b)
 	if n > 0 {
-		c.change(func() {
-			c.heard = time.Now()
+		c.updateUsage(func() {
+			c.lastRead = time.Now()
 			if c.reading > 0 {
 				c.partial += int64(n)
 				c.held += int64(n)
@@ -180,7 +181,7 @@ func (c *client) Write(b []byte) (int, error) {
 
 // SetDeadline implements net.Conn. gRPC takes back its own deadline after it has given a connection away, which has another's then.
 func (c *client) SetDeadline(t time.Time) error {
-	if c.isGiven.Load() {
+	if c.isHandedOver.Load() {
 		return nil
 	}
 	return c.Conn.SetDeadline(t)
@@ -188,7 +189,7 @@ func (c *client) SetDeadline(t time.Time) error {
 
 func (c *client) Close() error {
 	c.all.mu.Lock()
-	c.all.leave(c)
+	c.all.remove(c)
 	c.all.mu.Unlock()
 	return c.Conn.Close()
 }
@@ -201,9 +202,9 @@ type clientAddr struct {
 	client *client
 }
 
-// change does what changes the connection's figures, and closes a connection if
+// updateUsage does what changes the connection's figures, and closes a connection if
 // there is too much of something then.
-func (c *client) change(do func()) {
+func (c *client) updateUsage(do func()) {
 	s := c.all
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -215,18 +216,18 @@ func (c *client) change(do func()) {
 	s.calls += c.calls - calls
 	s.held += c.held - held
 	if s.calls > maxCalls {
-		s.cut("calls", func(c *client) int64 { return c.calls })
+		s.evict("calls", func(c *client) int64 { return c.calls })
 	}
 	if s.held > maxHeld {
-		s.cut("memory", func(c *client) int64 { return c.held })
+		s.evict("memory", func(c *client) int64 { return c.held })
 	}
 }
 
-func (c *client) begin() { c.change(func() { c.calls++; c.reading++ }) }
+func (c *client) begin() { c.updateUsage(func() { c.calls++; c.reading++ }) }
 
 // received is for a call whose request is whole.
 func (c *client) received() {
-	c.change(func() {
+	c.updateUsage(func() {
 		if c.reading--; c.reading == 0 {
 			c.held -= c.partial
 			c.partial = 0
@@ -234,7 +235,24 @@ func (c *client) received() {
 	})
 }
 
-func (c *client) end() { c.change(func() { c.calls-- }) }
+func (c *client) end() { c.updateUsage(func() { c.calls-- }) }
 
 // hold counts an answer of so many bytes, or with less than none one that was sent.
-func (c *client) hold(n int) { c.change(func() { c.held += int64(n) }) }
+func (c *client) hold(n int) { c.updateUsage(func() { c.held += int64(n) }) }
+
+// ConnectionOf returns the peer of a call. It is zero for an in-process call.
+func ConnectionOf(ctx context.Context) auth.Connection {
+	c := clientOf(ctx)
+	if c == nil {
+		return auth.Connection{}
+	}
+	known := auth.Connection{Peer: c.peer}
+	if c.peer == nil {
+		known.Address = c.Conn.RemoteAddr().String()
+	}
+	if secure, ok := c.Conn.(*tls.Conn); ok {
+		state := secure.ConnectionState()
+		known.TLS = &state
+	}
+	return known
+}

@@ -1,4 +1,4 @@
-package server
+package transport
 
 import (
 	"context"
@@ -16,14 +16,14 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	reflectionpb "google.golang.org/grpc/reflection/grpc_reflection_v1"
 
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
-	"github.com/doproxy/doproxy/server/quota"
 )
 
 func TestHeaviest(t *testing.T) {
 	now := time.Now()
 	a := func(host string, calls, held int64, silent time.Duration) *client {
-		return &client{host: host, calls: calls, held: held, heard: now.Add(-silent)}
+		return &client{host: host, calls: calls, held: held, lastRead: now.Add(-silent)}
 	}
 	one := func(*client) int64 { return 1 }
 	held := func(c *client) int64 { return c.held }
@@ -63,6 +63,22 @@ func figuresOf(t *testing.T, all *clients) func(what string, want func() bool) {
 	}
 }
 
+// openServer returns a server whose interceptors admit every call.
+func openServer() *Server {
+	return &Server{
+		Logger: slog.New(slog.DiscardHandler),
+		Register: func(r grpc.ServiceRegistrar) {
+			pb.RegisterAccessServiceServer(r, pb.UnimplementedAccessServiceServer{})
+		},
+		Unary: func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, h grpc.UnaryHandler) (any, error) {
+			return h(ctx, req)
+		},
+		Stream: func(srv any, s grpc.ServerStream, _ *grpc.StreamServerInfo, h grpc.StreamHandler) error {
+			return h(srv, s)
+		},
+	}
+}
+
 // TestClientsAreCounted: what a connection has counted against it is gone when its
 // calls are over, however they end, so that a client that lives for months is never
 // taken for one that takes too much.
@@ -72,8 +88,7 @@ func TestClientsAreCounted(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := newClients(maxConnections, slog.New(slog.DiscardHandler))
-	s := &Server{logger: slog.New(slog.DiscardHandler), stopping: make(chan struct{}), authenticator: &auth.Authenticator{},
-		quotas: quota.New(quota.DefaultLimits)}
+	s := openServer()
 	g, _ := s.newGRPC(newHandover())
 	served := make(chan error, 1)
 	go func() { served <- g.Serve(all.listener(auth.AsPeer(l, auth.SocketPeer{}))) }()
@@ -132,8 +147,7 @@ func TestHTTPIsCounted(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := newClients(maxConnections, slog.New(slog.DiscardHandler))
-	s := &Server{logger: slog.New(slog.DiscardHandler), stopping: make(chan struct{}), authenticator: &auth.Authenticator{},
-		quotas: quota.New(quota.DefaultLimits)}
+	s := openServer()
 	web := newHandover()
 	g, _ := s.newGRPC(web)
 	ended := make(chan error, 2)

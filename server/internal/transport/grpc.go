@@ -1,4 +1,4 @@
-package server
+package transport
 
 import (
 	"context"
@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"runtime/debug"
-	"strings"
 	"sync"
 	"time"
 
@@ -19,11 +17,20 @@ import (
 	"google.golang.org/grpc/reflection"
 	"google.golang.org/grpc/status"
 
-	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
-	"github.com/doproxy/doproxy/server/auth"
+	"github.com/doproxy/doproxy/server/internal/txn"
 )
+
+// Server serves the registered services over gRPC and as JSON over HTTP.
+type Server struct {
+	Register        func(grpc.ServiceRegistrar) // called once for each protocol
+	Unary           grpc.UnaryServerInterceptor
+	Stream          grpc.StreamServerInterceptor
+	EndStreams      func() // called when shutdown begins
+	Mirror          txn.Mirror
+	Logger          *slog.Logger
+	ShutdownTimeout time.Duration
+}
 
 // Limits of one connection.
 const (
@@ -43,8 +50,8 @@ const (
 // is in step with the store.
 func (s *Server) newGRPC(web *handover) (*grpc.Server, *health.Server) {
 	g := grpc.NewServer(
-		grpc.ChainUnaryInterceptor(countAnswer, s.unary),
-		grpc.ChainStreamInterceptor(countAnswers, s.stream),
+		grpc.ChainUnaryInterceptor(countUnary, s.Unary),
+		grpc.ChainStreamInterceptor(countStream, s.Stream),
 		grpc.Creds(newProtocols(web)),
 		// Streams live for hours: a client may ask whether the other side still
 		// is there, and so does the server.
@@ -58,7 +65,7 @@ func (s *Server) newGRPC(web *handover) (*grpc.Server, *health.Server) {
 		grpc.StaticStreamWindowSize(streamWindow), // gRPC would widen it up to 16 MB
 		grpc.StatsHandler(callCounter{}),
 		grpc.UnknownServiceHandler(unknownMethod),
-		grpc.ForceServerCodecV2(newAnswerCodec()),
+		grpc.ForceServerCodecV2(newCountingCodec()),
 	)
 	s.Register(g)
 	h := health.NewServer()
@@ -89,7 +96,7 @@ func (s *Server) Serve(ctx context.Context, listeners ...net.Listener) error {
 	var parts sync.WaitGroup
 	errs := make(chan error, len(listeners))
 	// Strangers at the ports take nothing from the Unix socket, which is root's.
-	remote, local := newClients(maxConnections, s.logger), newClients(maxConnections, s.logger)
+	remote, local := newClients(maxConnections, s.Logger), newClients(maxConnections, s.Logger)
 	for _, l := range listeners {
 		if l.Addr().Network() == "unix" {
 			l = local.listener(l)
@@ -106,11 +113,11 @@ func (s *Server) Serve(ctx context.Context, listeners ...net.Listener) error {
 		})
 	}
 	parts.Go(func() { _ = web.Serve(handedOver) })
-	parts.Go(func() { s.tellHealth(ctx, h) })
+	parts.Go(func() { s.updateHealth(ctx, h) })
 	<-ctx.Done()
 	s.EndStreams()
 	h.Shutdown()
-	deadline := time.AfterFunc(s.shutdownTimeout, func() {
+	deadline := time.AfterFunc(s.ShutdownTimeout, func() {
 		_ = web.Close()
 		g.Stop()
 	})
@@ -127,9 +134,9 @@ func (s *Server) Serve(ctx context.Context, listeners ...net.Listener) error {
 	return errors.Join(all...)
 }
 
-// tellHealth keeps the health service in step with the mirror until ctx ends.
-func (s *Server) tellHealth(ctx context.Context, h *health.Server) {
-	wake, cancel := s.mirror.Subscribe()
+// updateHealth keeps the health service in step with the mirror until ctx ends.
+func (s *Server) updateHealth(ctx context.Context, h *health.Server) {
+	wake, cancel := s.Mirror.Subscribe()
 	defer cancel()
 	for _, name := range []string{"", pb.ClusterService_ServiceDesc.ServiceName, pb.NodeService_ServiceDesc.ServiceName,
 		pb.StoreService_ServiceDesc.ServiceName, pb.OperationService_ServiceDesc.ServiceName} {
@@ -137,7 +144,7 @@ func (s *Server) tellHealth(ctx context.Context, h *health.Server) {
 	}
 	for {
 		word := healthpb.HealthCheckResponse_NOT_SERVING
-		if st := s.mirror.State(); st.Listed && st.Err == nil {
+		if st := s.Mirror.State(); st.Listed && st.Err == nil {
 			word = healthpb.HealthCheckResponse_SERVING
 		}
 		h.SetServingStatus(pb.PoolService_ServiceDesc.ServiceName, word)
@@ -149,93 +156,4 @@ func (s *Server) tellHealth(ctx context.Context, h *health.Server) {
 			return
 		}
 	}
-}
-
-func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (resp any, err error) {
-	ctx, refused := s.authorize(s.beginCall(ctx, info.FullMethod), info.FullMethod)
-	callOf(ctx).received(req)
-	err = s.guard(ctx, info.FullMethod, func() (err error) {
-		identity := auth.FromContext(ctx)
-		if refused != nil {
-			return refused
-		}
-		if err := identity.CheckRequest(info.FullMethod, req); err != nil {
-			return err
-		}
-		if resp, err = handler(ctx, req); err == nil {
-			resp = s.limited(ctx, resp)
-		}
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	return resp, nil
-}
-
-func (s *Server) stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-	name := info.FullMethod
-	if srv == nil { // it is for unknownMethod
-		name = unknownCall
-	}
-	ctx := s.beginCall(stream.Context(), name)
-	if srv == nil {
-		callOf(ctx).about(info.FullMethod)
-	}
-	ctx, refused := s.authorize(ctx, info.FullMethod)
-	if refused != nil {
-		return s.guard(ctx, info.FullMethod, func() error { return refused })
-	}
-	ctx, end := s.whileIdentified(ctx)
-	defer end()
-	if !strings.HasPrefix(info.FullMethod, "/doproxy.") {
-		// Our own streams end by themselves at shutdown, once what they write is
-		// written; health's would go on for ever.
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithCancel(ctx)
-		defer cancel()
-		ended := make(chan struct{})
-		defer close(ended)
-		go func() {
-			select {
-			case <-s.stopping:
-				cancel()
-			case <-ended:
-			}
-		}()
-	}
-	stream = &authorizedStream{stream, s, info.FullMethod, ctx}
-	return s.guard(ctx, info.FullMethod, func() error { return refusalOf(ctx, handler(srv, stream)) })
-}
-
-// guard runs a call: it survives a panic, turns the error into a status and
-// tells the log how it went.
-func (s *Server) guard(ctx context.Context, method string, call func() error) (err error) {
-	start := time.Now()
-	defer func() {
-		if p := recover(); p != nil {
-			s.logger.Error("a call panicked", "method", method, "panic", p, "stack", string(debug.Stack()))
-			err = toStatus(&api.Error{Code: codes.Internal, Reason: api.ReasonInternal, Message: "internal error; see the node's log for " +
-				"details"})
-		}
-		err = s.limitedError(ctx, callOf(ctx).end(ctx, err))
-		s.log(ctx, method, time.Since(start), err)
-	}()
-	err = s.withinQuota(ctx, method, call)
-	if cause := err; cause != nil {
-		err = toStatus(cause)
-		if status.Code(err) == codes.Internal || errors.Is(cause, inventory.ErrUnavailable) {
-			s.logger.Warn("a call failed", "method", method, "error", cause)
-		}
-	}
-	return err
-}
-
-func (s *Server) log(ctx context.Context, method string, took time.Duration, err error) {
-	if !s.logger.Enabled(ctx, slog.LevelDebug) {
-		return
-	}
-	identity := auth.FromContext(ctx)
-	s.logger.Debug("call", "method", method, "code", status.Code(err).String(), "took", took,
-		"identity", identity.Name, "from", identity.Address)
 }

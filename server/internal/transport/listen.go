@@ -1,4 +1,4 @@
-package server
+package transport
 
 import (
 	"context"
@@ -87,8 +87,8 @@ func listenUnix(ctx context.Context, path string) (net.Listener, error) {
 	return auth.IdentifyPeers(l.(*net.UnixListener)), nil
 }
 
-// leaveWithin is how long a process that was killed may take until its sockets are gone.
-const leaveWithin = time.Second
+// socketCloseWait is how long a process that was killed may take until its sockets are gone.
+const socketCloseWait = time.Second
 
 // removeStale removes a socket that nobody answers on.
 func removeStale(ctx context.Context, path string) error {
@@ -106,7 +106,7 @@ func removeStale(ctx context.Context, path string) error {
 		conn, err := dialer.DialContext(ctx, "unix", path)
 		switch {
 		case err == nil:
-			if err := conn.Close(); err != nil || time.Since(began) > leaveWithin {
+			if err := conn.Close(); err != nil || time.Since(began) > socketCloseWait {
 				return errors.Join(fmt.Errorf("another process is listening on %s: is a doproxy agent already running?", path), err)
 			}
 		case errors.Is(err, syscall.ECONNREFUSED):

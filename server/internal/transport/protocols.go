@@ -1,4 +1,4 @@
-package server
+package transport
 
 import (
 	"context"
@@ -69,7 +69,7 @@ func newHandover() *handover {
 }
 
 func (h *handover) give(c *client) {
-	c.isGiven.Store(true)
+	c.isHandedOver.Store(true)
 	select {
 	case h.conns <- c:
 	case <-h.closed:

@@ -1,4 +1,4 @@
-package server
+package transport
 
 import (
 	"context"
@@ -47,7 +47,8 @@ type countedCall struct {
 }
 
 func (callCounter) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context { return ctx }
-func (callCounter) HandleConn(context.Context, stats.ConnStats)                       {}
+
+func (callCounter) HandleConn(context.Context, stats.ConnStats) {}
 
 func (callCounter) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context {
 	if c := clientOf(ctx); c != nil {
@@ -80,45 +81,45 @@ func (callCounter) HandleRPC(ctx context.Context, event stats.RPCStats) {
 	}
 }
 
-// answer is a message whose encoded form counts as held by a connection until the
+// countedResponse is a message whose encoded form counts as held by a connection until the
 // client has taken it.
-type answer struct {
+type countedResponse struct {
 	message any
 	client  *client
 }
 
-// countAnswer and countAnswers are interceptors that have gRPC encode answers.
-func countAnswer(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+// countUnary and countStream are interceptors that have gRPC encode answers.
+func countUnary(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	message, err := handler(ctx, req)
 	if err != nil {
 		return nil, err
 	}
-	return answerOf(ctx, message), nil
+	return counted(ctx, message), nil
 }
 
-func countAnswers(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-	return handler(srv, answerStream{stream})
+func countStream(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
+	return handler(srv, countedStream{stream})
 }
 
-func answerOf(ctx context.Context, message any) any {
+func counted(ctx context.Context, message any) any {
 	if c := clientOf(ctx); c != nil {
-		return &answer{message, c}
+		return &countedResponse{message, c}
 	}
 	return message
 }
 
-// answerStream is a stream whose messages are answers.
-type answerStream struct{ grpc.ServerStream }
+// countedStream is a stream whose messages are answers.
+type countedStream struct{ grpc.ServerStream }
 
-func (s answerStream) SendMsg(m any) error { return s.ServerStream.SendMsg(answerOf(s.Context(), m)) }
+func (s countedStream) SendMsg(m any) error { return s.ServerStream.SendMsg(counted(s.Context(), m)) }
 
-// answerCodec encodes answers, and everything else as gRPC does.
-type answerCodec struct{ encoding.CodecV2 }
+// countingCodec encodes answers, and everything else as gRPC does.
+type countingCodec struct{ encoding.CodecV2 }
 
-func newAnswerCodec() answerCodec { return answerCodec{encoding.GetCodecV2(proto.Name)} }
+func newCountingCodec() countingCodec { return countingCodec{encoding.GetCodecV2(proto.Name)} }
 
-func (c answerCodec) Marshal(v any) (mem.BufferSlice, error) {
-	a, ok := v.(*answer)
+func (c countingCodec) Marshal(v any) (mem.BufferSlice, error) {
+	a, ok := v.(*countedResponse)
 	if !ok {
 		return c.CodecV2.Marshal(v)
 	}

@@ -1,4 +1,4 @@
-package server
+package transport
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 
 // newWeb returns what answers JSON over HTTP on the API's ports. Calls pass what those of gRPC pass.
 func (s *Server) newWeb(g *grpc.Server) *http.Server {
-	methods := gateway.New(gateway.Options{Unary: s.unary, Stream: s.stream, Stats: callCounter{}, MaxRequest: maxRequest})
+	methods := gateway.New(gateway.Options{Unary: s.Unary, Stream: s.Stream, Stats: callCounter{}, MaxRequest: maxRequest})
 	s.Register(methods)
 	mux := http.NewServeMux()
 	mux.Handle("/", sameOrigin(methods))
@@ -42,7 +42,7 @@ func (s *Server) newWeb(g *grpc.Server) *http.Server {
 		HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams: maxStreams, MaxReceiveBufferPerStream: streamWindow, MaxReceiveBufferPerConnection: streamWindow,
 		},
-		ErrorLog: slog.NewLogLogger(s.logger.Handler(), slog.LevelDebug),
+		ErrorLog: slog.NewLogLogger(s.Logger.Handler(), slog.LevelDebug),
 	}
 }
 
@@ -58,7 +58,7 @@ func sameOrigin(next http.Handler) http.Handler {
 // serveDefinition answers with the API's OpenAPI document, to whom gRPC's reflection answers too.
 func (s *Server) serveDefinition(w http.ResponseWriter, r *http.Request) {
 	info := &grpc.UnaryServerInfo{FullMethod: "/API/GetOpenAPI"}
-	if _, err := s.unary(gateway.Context(r), nil, info, func(context.Context, any) (any, error) { return nil, nil }); err != nil {
+	if _, err := s.Unary(gateway.Context(r), nil, info, func(context.Context, any) (any, error) { return nil, nil }); err != nil {
 		gateway.WriteError(w, 0, err)
 		return
 	}

@@ -1,4 +1,4 @@
-package server
+package txn
 
 import (
 	"context"
@@ -8,28 +8,19 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/audit"
-	"github.com/doproxy/doproxy/server/auth"
+	"github.com/doproxy/doproxy/server/internal/trail"
 )
 
-// causeOf returns a call as the cause of what comes of it; nil for what is none.
-func causeOf(ctx context.Context) *inventory.Cause {
-	c := callOf(ctx)
-	if c == nil {
-		return nil
-	}
-	return &inventory.Cause{Identity: auth.FromContext(ctx).Name, RequestID: c.id}
+// RecordEvent records what came of a call, with who made it.
+func (s *Store) RecordEvent(ctx context.Context, event inventory.Event) {
+	trail.CauseOf(ctx).Annotate(&event)
+	s.Journal.Record(event)
 }
 
-// recordEvent records what came of a call, with who made it.
-func (s *Server) recordEvent(ctx context.Context, event inventory.Event) {
-	causeOf(ctx).Annotate(&event)
-	s.journal.Record(event)
-}
-
-// signChanges puts the call as their cause into the pools of which a transaction has the leader create or delete droplets,
+// attributeChanges puts the call as their cause into the pools of which a transaction has the leader create or delete droplets,
 // and returns what the transaction changes in pools and settings.
-func (s *Server) signChanges(ctx context.Context, before *inventory.State, ops []inventory.Op) (changes []audit.Change) {
-	cause := causeOf(ctx)
+func (s *Store) attributeChanges(ctx context.Context, before *inventory.State, ops []inventory.Op) (changes []audit.Change) {
+	cause := trail.CauseOf(ctx)
 	if cause == nil {
 		return nil
 	}
@@ -43,7 +34,7 @@ func (s *Server) signChanges(ctx context.Context, before *inventory.State, ops [
 				changes = append(changes, audit.Change{Object: object, After: "deleted"})
 				continue
 			}
-			next, err := inventory.Decode[inventory.Pool](s.keys, inventory.KV{Key: op.Key, Value: op.Value})
+			next, err := inventory.Decode[inventory.Pool](s.Keys, inventory.KV{Key: op.Key, Value: op.Value})
 			if err != nil {
 				continue
 			}
@@ -53,11 +44,11 @@ func (s *Server) signChanges(ctx context.Context, before *inventory.State, ops [
 			}
 			if old == nil || next.Desired != old.Desired || !slices.Equal(next.Remove, old.Remove) || !slices.Equal(next.Import, old.Import) {
 				next.Cause = cause
-				*op = inventory.Overwrite(s.keys, next, op.Lease)
+				*op = inventory.Overwrite(s.Keys, next, op.Lease)
 			}
 			changes = append(changes, changesOf(object, api.PoolChanges(before.Meta, old, next))...)
 		case inventory.SettingsKind:
-			if next, err := inventory.Decode[inventory.Settings](s.keys, inventory.KV{Key: op.Key, Value: op.Value}); err == nil {
+			if next, err := inventory.Decode[inventory.Settings](s.Keys, inventory.KV{Key: op.Key, Value: op.Value}); err == nil {
 				changes = append(changes, changesOf(api.SettingsName, api.SettingsChanges(before.Meta, before.Settings, next))...)
 			}
 		}

@@ -1,4 +1,4 @@
-package server
+package txn
 
 import (
 	"strings"
@@ -7,11 +7,12 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/server/internal/apierror"
 )
 
-// knownToAll refuses a change that asks for what a live node of an older version ignores: who asked would go by a promise that the
+// CheckVersionSkew refuses a change that asks for what a live node of an older version ignores: who asked would go by a promise that the
 // leader, or that node's HAProxy, does not keep.
-func knownToAll(st *inventory.State, ops []inventory.Op) error {
+func CheckVersionSkew(st *inventory.State, ops []inventory.Op) error {
 	skew := st.SkewOf(ops)
 	if skew == nil {
 		return nil
@@ -25,18 +26,16 @@ func knownToAll(st *inventory.State, ops []inventory.Op) error {
 		Metadata: map[string]string{"node": strings.Join(names, ",")}}
 }
 
-// versionSkew returns the condition that nodes ignore something of the inventory, of which own is what the caller may see.
-func versionSkew(st, own *inventory.State) []inventory.Condition {
-	skew := own.Skew()
-	if skew == nil {
-		return nil
-	}
-	c := inventory.Condition{Type: inventory.EventVersionSkew, Message: skew.Text(st.Leader.Name), Fix: skew.Fix()}
-	c.Key = string(c.Type)
-	for _, n := range skew.Nodes {
-		if n.Started.After(c.Since) {
-			c.Since = n.Started
+// MaxPruned is how many records that are of no use any more go with one change. A transaction has a limit.
+const MaxPruned = 20
+
+// CheckReadable refuses a change to what was set aside: no guard on its last good
+// version can hold.
+func CheckReadable(st *inventory.State, guards []inventory.Guard) error {
+	for _, g := range guards {
+		if why, bad := st.Unreadable[g.Key]; bad {
+			return apierror.Unreadable(g.Key, why)
 		}
 	}
-	return []inventory.Condition{c}
+	return nil
 }

@@ -1,28 +1,29 @@
-package server
+package txn
 
 import (
 	"context"
 	"time"
 
 	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/server/internal/apierror"
 )
 
 // streamPause is the least time between two messages of a stream: what happens
 // meanwhile goes into one.
 const streamPause = 50 * time.Millisecond
 
-// follow calls each with the state as it is and then as it changes, until each
+// Follow calls each with the state as it is and then as it changes, until each
 // says that it is done or fails, ctx ends, or the node shuts down.
-func (s *Server) follow(ctx context.Context, each func(*inventory.State) (done bool, err error)) error {
-	return s.followUntil(ctx, func(st *inventory.State) (time.Time, bool, error) {
+func (s *Store) Follow(ctx context.Context, each func(*inventory.State) (done bool, err error)) error {
+	return s.FollowUntil(ctx, func(st *inventory.State) (time.Time, bool, error) {
 		done, err := each(st)
 		return time.Time{}, done, err
 	})
 }
 
-// followUntil calls each also at the moment that it named last, if it named one.
-func (s *Server) followUntil(ctx context.Context, each func(*inventory.State) (next time.Time, done bool, err error)) error {
-	wake, cancel := s.mirror.Subscribe()
+// FollowUntil calls each also at the moment that it named last, if it named one.
+func (s *Store) FollowUntil(ctx context.Context, each func(*inventory.State) (next time.Time, done bool, err error)) error {
+	wake, cancel := s.Mirror.Subscribe()
 	defer cancel()
 	alarm := time.NewTimer(0)
 	defer alarm.Stop()
@@ -33,10 +34,10 @@ func (s *Server) followUntil(ctx context.Context, each func(*inventory.State) (n
 		case <-alarm.C:
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-s.stopping:
-			return errShuttingDown
+		case <-s.Stopping:
+			return apierror.ErrShuttingDown
 		}
-		next, done, err := each(s.mirror.State())
+		next, done, err := each(s.Mirror.State())
 		if done || err != nil {
 			return err
 		}
@@ -48,17 +49,17 @@ func (s *Server) followUntil(ctx context.Context, each func(*inventory.State) (n
 		select {
 		case <-rest.C:
 		case <-ctx.Done(): // the next round ends
-		case <-s.stopping:
+		case <-s.Stopping:
 		}
 		rest.Stop()
 	}
 }
 
-// await is the state once it has come to a revision that was committed. Where
+// Await is the state once it has come to a revision that was committed. Where
 // that takes long it is the state as it is: what was committed stays so.
-func (s *Server) await(ctx context.Context, rev inventory.Revision) (st *inventory.State, reached bool) {
-	ctx, cancel := context.WithTimeout(ctx, s.callTimeout)
+func (s *Store) Await(ctx context.Context, rev inventory.Revision) (st *inventory.State, reached bool) {
+	ctx, cancel := context.WithTimeout(ctx, s.CallTimeout)
 	defer cancel()
-	st, err := s.mirror.WaitRevision(ctx, rev)
+	st, err := s.Mirror.WaitRevision(ctx, rev)
 	return st, err == nil
 }

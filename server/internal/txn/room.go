@@ -1,4 +1,4 @@
-package server
+package txn
 
 import (
 	"google.golang.org/grpc/codes"
@@ -7,9 +7,9 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// room refuses to write more pools and settings than there can be.
-func (s *Server) room(st *inventory.State, ops []inventory.Op) error {
-	err := st.Room(s.keys, ops)
+// CheckCapacity refuses to write more pools and settings than there can be.
+func (s *Store) CheckCapacity(st *inventory.State, ops []inventory.Op) error {
+	err := st.Room(s.Keys, ops)
 	if err == nil {
 		return nil
 	}

@@ -1,6 +1,7 @@
-package server
+package view
 
 import (
+	"slices"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
@@ -8,7 +9,14 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/warning"
 )
+
+// Builder builds the messages that need cached hashes. The zero value is ready for concurrent use.
+type Builder struct {
+	etags  poolETags
+	hashes templateHashes
+}
 
 // poolETags remembers the etags and the hashed templates of a state's pools: both take a hash of the user data, which every status
 // and list would pay for again.
@@ -37,41 +45,22 @@ func (e *poolETags) of(st *inventory.State, p *inventory.Pool) knownETag {
 	return e.known[p.Name]
 }
 
-// listedPool is a pool as status and lists show it.
-func (s *Server) listedPool(st *inventory.State, p *inventory.Pool) *pb.Pool {
-	known, bare := s.etags.of(st, p), *p
+// ListedPool is a pool as status and lists show it.
+func (b *Builder) ListedPool(st *inventory.State, p *inventory.Pool) *pb.Pool {
+	known, bare := b.etags.of(st, p), *p
 	bare.Template = p.Template.WithUserData(func(string) string { return "" })
 	m := api.PoolSummary(st.Meta, &bare, st.PoolDroplets(p.Name), known.etag)
 	m.Template = proto.CloneOf(known.template)
-	setHeldGeneration(m, st, p)
+	SetHeldGeneration(m, st, p)
 	m.Unhealthy = CountUnhealthy(st, p.Name)
 	api.SetVariantFigures(m, st)
 	m.MaxConnectionsTotal = int64(p.Backend.MaxConn) * int64(st.Nodes.Len())
-	m.ActiveRollout = s.activeRollout(st, p)
-	m.Warnings = warningsOf(st, p)
+	m.ActiveRollout = b.ActiveRollout(st, p)
+	m.Warnings = warning.ForPool(st, p)
 	if p.Autoscaling.IsActive() {
 		m.ScalingDecision = api.LastDecisionToProto(st.Autoscalers.Get(p.Name))
 	}
 	return m
-}
-
-// PoolSizes returns all pools with no more than their name, their desired, serving and unhealthy droplets, and their last scaling decision.
-// It costs a fraction of a status.
-func (s *Server) PoolSizes() (all []*pb.Pool) {
-	st := s.mirror.State()
-	for _, p := range st.SortedPools() {
-		m := &pb.Pool{Name: api.PoolName(p.Name), Desired: new(int32(p.Desired)), Unhealthy: CountUnhealthy(st, p.Name)}
-		for _, d := range st.PoolDroplets(p.Name) {
-			if d.Phase == inventory.Serving {
-				m.Serving++
-			}
-		}
-		if p.Autoscaling.IsActive() {
-			m.ScalingDecision = api.LastDecisionToProto(st.Autoscalers.Get(p.Name))
-		}
-		all = append(all, m)
-	}
-	return all
 }
 
 // CountUnhealthy counts a pool's droplets that are to serve and are down on most of the nodes. Those whose time to be replaced does
@@ -86,17 +75,45 @@ func CountUnhealthy(st *inventory.State, pool string) (count int32) {
 	return count
 }
 
-// summaryOf is a pool as answers to changes show it, which need not be that of the state.
-func summaryOf(st *inventory.State, p *inventory.Pool) *pb.Pool {
+// PoolSummary is a pool as answers to changes show it, which need not be that of the state.
+func PoolSummary(st *inventory.State, p *inventory.Pool) *pb.Pool {
 	m := api.PoolSummary(st.Meta, p, st.PoolDroplets(p.Name), api.PoolETag(st.Meta, p))
-	setHeldGeneration(m, st, p)
+	SetHeldGeneration(m, st, p)
 	return m
 }
 
-// setHeldGeneration has a pool's message name the generation that is held back only if the pool gets as many droplets as it wants all
+// SetHeldGeneration has a pool's message name the generation that is held back only if the pool gets as many droplets as it wants all
 // the same.
-func setHeldGeneration(m *pb.Pool, st *inventory.State, p *inventory.Pool) {
+func SetHeldGeneration(m *pb.Pool, st *inventory.State, p *inventory.Pool) {
 	if m.GetCreateBackoff() != nil && st.HoldsGrowthBack(p) {
 		m.CreateBackoff.Generation = 0
 	}
+}
+
+// LaggingNodes are the live nodes whose HAProxy serves and does not run the pool as it is
+// on record, or does not give it its requests.
+func LaggingNodes(st *inventory.State, p *inventory.Pool) []*pb.LaggingNode {
+	last := p.Mod
+	for _, d := range st.PoolDroplets(p.Name) {
+		if d.Phase == inventory.Serving {
+			last = max(last, d.Mod)
+		}
+	}
+	var out []*pb.LaggingNode
+	for _, name := range slices.Sorted(st.Nodes.Keys()) {
+		n := st.Nodes.Get(name)
+		lost := slices.IndexFunc(n.Conditions, func(c inventory.Condition) bool { return c.Type == inventory.EventRouteLost && c.Pool == p.Name })
+		if n.Applied >= last && !n.RoutesDue && lost < 0 || n.HAProxy != "running" {
+			continue
+		}
+		m := &pb.LaggingNode{Node: api.NodeName(name)}
+		switch {
+		case lost >= 0:
+			m.Error = n.Conditions[lost].Message
+		case n.ServersApplied >= last: // HAProxy was given all of it
+			m.Error = n.Error
+		}
+		out = append(out, m)
+	}
+	return out
 }

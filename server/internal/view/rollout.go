@@ -1,4 +1,4 @@
-package server
+package view
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/condition"
 )
 
 // maxMoving bounds the droplets in one message of WatchRollout.
@@ -39,17 +40,17 @@ func (h *templateHashes) of(p *inventory.Pool) []string {
 	return h.known[p.Name].hashes
 }
 
-// isOutdated says whether a rollout is to replace the droplet, or would be if one began.
-func (h *templateHashes) isOutdated(st *inventory.State, d *inventory.Droplet) bool {
+// IsOutdated says whether a rollout is to replace the droplet, or would be if one began.
+func (b *Builder) IsOutdated(st *inventory.State, d *inventory.Droplet) bool {
 	p, r := st.Pools.Get(d.Pool), cmp.Or(st.Rollouts.Get(d.Pool), new(inventory.Rollout))
-	return p != nil && !d.Phase.Leaving() && r.IsOutdated(d, h.of(p))
+	return p != nil && !d.Phase.Leaving() && r.IsOutdated(d, b.hashes.of(p))
 }
 
-// rolloutOf is a pool's rollout with what follows from the droplets. Neither need be that of the state.
-func (s *Server) rolloutOf(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, now time.Time) *pb.Rollout {
+// Rollout is a pool's rollout with what follows from the droplets. Neither need be that of the state.
+func (b *Builder) Rollout(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, now time.Time) *pb.Rollout {
 	m := api.RolloutToProto(r, st.Generation(p.Name, r.Generation))
-	hashes := s.hashes.of(p)
-	m.Desired, m.UndoGeneration = int32(p.Desired), undoGeneration(st, p, r)
+	hashes := b.hashes.of(p)
+	m.Desired, m.UndoGeneration = int32(p.Desired), UndoGeneration(st, p, r)
 	for _, d := range st.PoolDroplets(p.Name) {
 		switch {
 		case d.Phase.Leaving():
@@ -72,20 +73,21 @@ func (s *Server) rolloutOf(st *inventory.State, p *inventory.Pool, r *inventory.
 	if st.Rollouts.Get(p.Name) == r {
 		m.NextGeneration = fleet.NextGeneration(now, st, p)
 	}
-	if at := s.stallTime(st, p, r); !at.IsZero() && !now.Before(at) {
+	if at := b.StallTime(st, p, r); !at.IsZero() && !now.Before(at) {
 		m.StallTime = api.Timestamp(at)
 	}
 	return m
 }
 
-// stallTime returns when a rollout has gone without progress for too long; zero if it need not make any now.
-func (s *Server) stallTime(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) time.Time {
+// StallTime returns when a rollout has gone without progress for too long; zero if it need not make any now.
+func (b *Builder) StallTime(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) time.Time {
 	if r.Phase != inventory.RolloutProgressing || r.Paused != nil {
 		return time.Time{}
 	}
 	last := slices.MaxFunc([]time.Time{r.Since, r.Progressed}, time.Time.Compare)
-	hashes := s.hashes.of(p)
-	isReported := slices.ContainsFunc(reportedOf(st, p.Name), func(c inventory.Condition) bool { return c.Type == fleet.EventRolloutStalled })
+	hashes := b.hashes.of(p)
+	isReported := slices.ContainsFunc(condition.ReportedFor(st, p.Name),
+		func(c inventory.Condition) bool { return c.Type == fleet.EventRolloutStalled })
 	for _, d := range st.PoolDroplets(p.Name) {
 		at := d.Served
 		switch {
@@ -106,21 +108,21 @@ func (s *Server) stallTime(st *inventory.State, p *inventory.Pool, r *inventory.
 	return last.Add(time.Duration(p.Rollout.WithDefaults().HealthyDeadline))
 }
 
-// activeRollout is a pool's rollout, or nil if none is under way.
-func (s *Server) activeRollout(st *inventory.State, p *inventory.Pool) *pb.Rollout {
+// ActiveRollout is a pool's rollout, or nil if none is under way.
+func (b *Builder) ActiveRollout(st *inventory.State, p *inventory.Pool) *pb.Rollout {
 	r := st.Rollouts.Get(p.Name)
 	if r == nil || r.Phase == inventory.RolloutComplete {
 		return nil
 	}
-	return s.rolloutOf(st, p, r, time.Now())
+	return b.Rollout(st, p, r, time.Now())
 }
 
-func (s *Server) watchedRollout(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, now time.Time) *pb.WatchRolloutResponse {
-	m := &pb.WatchRolloutResponse{Rollout: s.rolloutOf(st, p, r, now)}
+func (b *Builder) WatchedRollout(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, now time.Time) *pb.WatchRolloutResponse {
+	m := &pb.WatchRolloutResponse{Rollout: b.Rollout(st, p, r, now)}
 	if r.Phase != inventory.RolloutComplete {
-		m.Conditions = api.ConditionsToProto(append(blockers(st, p), delayersOf(st, p.Name)...))
+		m.Conditions = api.ConditionsToProto(append(condition.Blockers(st, p), condition.Delaying(st, p.Name)...))
 	}
-	reports, hashes := api.ReportsOf(st, nil), s.hashes.of(p)
+	reports, hashes := api.ReportsOf(st, nil), b.hashes.of(p)
 	for _, d := range st.PoolDroplets(p.Name) {
 		isStarting := d.Phase != inventory.Serving && !r.IsOutdated(d, hashes)
 		if (isStarting || d.Phase.Leaving()) && len(m.Moving) < maxMoving {
@@ -128,121 +130,4 @@ func (s *Server) watchedRollout(st *inventory.State, p *inventory.Pool, r *inven
 		}
 	}
 	return m
-}
-
-// rolloutFollower tells how far a pool's rollout has come.
-type rolloutFollower struct {
-	server     *Server
-	pool       string
-	generation int64 // zero until one was seen, and the present one counts
-}
-
-// progress returns how the rollout stands, and when it has stalled if nothing changes. It is nil on a node that lags behind the one that
-// took the request. The error says why it does not go on.
-func (f *rolloutFollower) progress(st *inventory.State, now time.Time) (m *pb.WatchRolloutResponse, next time.Time, err error) {
-	p, err := f.server.poolToChange(st, f.pool, "")
-	if err != nil {
-		return nil, next, err
-	}
-	r := inventory.CurrentRollout(st, p)
-	switch {
-	case f.generation == 0:
-		f.generation = r.Generation
-	case r.Generation < f.generation:
-		return nil, next, nil
-	case r.Generation > f.generation:
-		return nil, next, superseded(st, p, r, f.generation)
-	}
-	m = f.server.watchedRollout(st, p, r, now)
-	if m.Rollout.Outdated > 0 && r.Paused == nil {
-		pool := api.PoolSummary(st.Meta, p, nil, "")
-		pool.ActiveRollout = m.Rollout
-		if b := pool.GetCreateBackoff(); b.GetGeneration() == r.Generation {
-			b.Generation = 0 // for this rollout that is all
-		}
-		if err := api.CreatesBlocked(pool); err != nil {
-			return m, next, err
-		}
-	}
-	if at := f.server.stallTime(st, p, r); at.After(now) {
-		next = at
-	}
-	return m, next, nil
-}
-
-// isOver says whether a rollout does not go on by itself.
-func (*rolloutFollower) isOver(r *pb.Rollout) bool {
-	return r.GetPhase() == string(inventory.RolloutComplete) || r.GetPause() != nil
-}
-
-// rolloutForecast is what a rollout that begins with next would do, and of which variants the new droplets would be.
-func rolloutForecast(st *inventory.State, next *inventory.Pool, start *inventory.RolloutStart) (
-	*pb.RolloutForecast, []fleet.PlacedVariant,
-) {
-	r, policy := start.Rollout, next.Rollout.WithDefaults()
-	m := &pb.RolloutForecast{Generation: r.Generation}
-	if r.Phase == inventory.RolloutComplete {
-		return m, nil
-	}
-	var before inventory.MicroDollars
-	var staying []*inventory.Droplet
-	hashes := next.Template.Hashes()
-	for _, d := range st.PoolDroplets(next.Name) {
-		switch {
-		case d.Phase.Leaving():
-		case r.IsOutdated(d, hashes) && d.Protected:
-			m.Protected++
-			staying = append(staying, d)
-		case r.IsOutdated(d, hashes):
-			m.Replaces++
-			before += d.PriceHourly
-		default:
-			staying = append(staying, d)
-		}
-	}
-	if most := int32(next.Desired); m.Replaces > most { // the others leave as surplus
-		before = before / inventory.MicroDollars(m.Replaces) * inventory.MicroDollars(most)
-		m.Replaces = most
-	}
-	surge := min(m.Replaces, int32(policy.MaxSurge.Of(next.Desired)))
-	m.AtOnce = min(m.Replaces, surge+int32(policy.MaxUnavailable.Of(next.Desired)))
-	if r.Phase == inventory.RolloutCanary {
-		m.Canaries = int32(policy.Canary.Size(next.Desired))
-		surge = max(surge, m.Canaries)
-	}
-	if r.Paused != nil {
-		m.PauseReason = string(r.Paused.Reason)
-	}
-	placed := fleet.PredictPlacement(time.Now(), st, next, staying, int(m.Replaces))
-	if after, dearest := priceOf(placed); dearest > 0 {
-		m.CostHourlySurgeMicros = int64(surge) * int64(dearest)
-		m.CostHourlyChangeMicros = int64(after) - int64(before)
-	}
-	return m, placed
-}
-
-// priceOf returns what new droplets cost an hour together, and the dearest of them; zero if the price of one is not known.
-func priceOf(placed []fleet.PlacedVariant) (all, dearest inventory.MicroDollars) {
-	for i := range placed {
-		p := &placed[i]
-		if p.Droplets > 0 && p.Price == 0 {
-			return 0, 0
-		}
-		if p.Droplets > 0 {
-			all, dearest = all+p.Price*inventory.MicroDollars(p.Droplets), max(dearest, p.Price)
-		}
-	}
-	return all, dearest
-}
-
-// superseded is for a rollout that is followed and whose place another one took.
-func superseded(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, followed int64) error {
-	history := st.PoolGenerations(p.Name)
-	slices.Reverse(history)
-	for _, g := range history {
-		if g.Number > followed {
-			return overtaken(p.Name, followed, g, st.Generation(p.Name, followed))
-		}
-	}
-	return overtaken(p.Name, followed, &inventory.Generation{Number: r.Generation}, nil)
 }

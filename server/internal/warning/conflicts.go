@@ -1,4 +1,4 @@
-package server
+package warning
 
 import (
 	"context"
@@ -8,20 +8,21 @@ import (
 	"github.com/doproxy/doproxy/internal/conflict"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/scope"
 )
 
-// conflicts are the settings that cannot work after a change.
-type conflicts struct {
+// Conflicts are the settings that cannot work after a change.
+type Conflicts struct {
 	// named are in the pools and settings that the request names, by pool. The key of the settings is empty.
 	named map[string][]conflict.Conflict
 	// elsewhere are those that the change causes in other pools or in the settings.
 	elsewhere []conflict.Conflict
 }
 
-// findConflicts checks a change as a whole. settings is nil if the request has none, and prefix returns what precedes a pool's fields in
+// FindConflicts checks a change as a whole. settings is nil if the request has none, and prefix returns what precedes a pool's fields in
 // errors. A fatal conflict is an error only if the change introduces it, so that a stored pool can still be changed in other ways.
-func findConflicts(ctx context.Context, st *inventory.State, settings *pb.Settings, pools []*inventory.Pool, prefix func(string) string) (
-	*conflicts, error,
+func FindConflicts(ctx context.Context, st *inventory.State, settings *pb.Settings, pools []*inventory.Pool, prefix func(string) string) (
+	*Conflicts, error,
 ) {
 	after := &inventory.State{Pools: st.Pools, Settings: st.Settings, Nodes: st.Nodes}
 	isNamed := map[string]bool{"": settings != nil}
@@ -32,13 +33,13 @@ func findConflicts(ctx context.Context, st *inventory.State, settings *pb.Settin
 		after.Pools.Set(p.Name, p)
 		isNamed[p.Name] = true
 	}
-	found := &conflicts{named: map[string][]conflict.Conflict{}}
+	found := &Conflicts{named: map[string][]conflict.Conflict{}}
 	all := conflict.Find(after)
 	if len(all) == 0 {
 		return found, nil
 	}
 	var v api.Violations
-	before, own := conflict.Find(st), visible(ctx, st)
+	before, own := conflict.Find(st), scope.Visible(ctx, st)
 	for _, c := range all {
 		switch isNew := !slices.Contains(before, c); {
 		case isNew && c.IsFatal && isNamed[c.Pool]:
@@ -56,30 +57,30 @@ func findConflicts(ctx context.Context, st *inventory.State, settings *pb.Settin
 }
 
 // next returns the conflicts to report with a pool, or with the settings. The first call also gets those elsewhere.
-func (c *conflicts) next(pool string) []conflict.Conflict {
+func (c *Conflicts) next(pool string) []conflict.Conflict {
 	all := slices.Concat(c.named[pool], c.elsewhere)
 	c.elsewhere = nil
 	return all
 }
 
-func (c *conflicts) warnPool(m *pb.Pool) {
+func (c *Conflicts) WarnPool(m *pb.Pool) {
 	for _, x := range c.next(api.ID(m.GetName())) {
 		m.Warnings = append(m.Warnings, &pb.PoolWarning{Field: x.Field, Message: x.Text()})
 	}
 }
 
-func (c *conflicts) warnSettings(m *pb.Settings) {
+func (c *Conflicts) WarnSettings(m *pb.Settings) {
 	for _, x := range c.next("") {
 		m.Warnings = append(m.Warnings, &pb.SettingsWarning{Field: x.Field, Message: x.Text()})
 	}
 }
 
-func (c *conflicts) warnAll(responses []*pb.ApplyResponse) {
+func (c *Conflicts) WarnAll(responses []*pb.ApplyResponse) {
 	for _, r := range responses {
 		if settings := r.GetSettings(); settings != nil {
-			c.warnSettings(settings.GetSettings())
+			c.WarnSettings(settings.GetSettings())
 		} else {
-			c.warnPool(r.GetPool().GetPool())
+			c.WarnPool(r.GetPool().GetPool())
 		}
 	}
 }

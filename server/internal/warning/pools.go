@@ -1,4 +1,4 @@
-package server
+package warning
 
 import (
 	"fmt"
@@ -6,14 +6,15 @@ import (
 
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/forecast"
 )
 
-// changeWarnings returns all warnings for the response to a change of a pool. before is nil for a new pool, and settings are those
+// ForPoolChange returns all warnings for the response to a change of a pool. before is nil for a new pool, and settings are those
 // after the change.
-func changeWarnings(st *inventory.State, settings *inventory.Settings, before, next *inventory.Pool) []*pb.PoolWarning {
-	return slices.Concat(warningsOf(st, next), changedUnits(st, before, next), changedLimit(st, before, next), poolLosses(before, next),
+func ForPoolChange(st *inventory.State, settings *inventory.Settings, before, next *inventory.Pool) []*pb.PoolWarning {
+	return slices.Concat(ForPool(st, next), changedUnits(st, before, next), changedLimit(st, before, next), poolLosses(before, next),
 		skippedHosts(st, settings, before, next),
-		missingSSHKey(settings, before, next), emptiedKeeper(st, before, next), failedBefore(st, before, next), maxBelowLoad(st, before, next))
+		missingSSHKey(settings, before, next), ForScaleToZero(st, before, next), failedBefore(st, before, next), maxBelowLoad(st, before, next))
 }
 
 // failedBefore warns when a pool gets a template again whose last rollout was rolled back.
@@ -45,7 +46,7 @@ func maxBelowLoad(st *inventory.State, before, next *inventory.Pool) []*pb.PoolW
 	if before == nil || next.Max >= before.Max {
 		return nil
 	}
-	d := predictScaling(st, next)
+	d := forecast.Scaling(st, next)
 	if d == nil || d.Wanted <= next.Max {
 		return nil
 	}
@@ -76,8 +77,8 @@ func poolLosses(before, next *inventory.Pool) (all []*pb.PoolWarning) {
 	return all
 }
 
-// emptiedKeeper warns when a pool is scaled to zero while it still keeps requests for a pool that does not serve yet.
-func emptiedKeeper(st *inventory.State, before, next *inventory.Pool) (all []*pb.PoolWarning) {
+// ForScaleToZero warns when a pool is scaled to zero while it still keeps requests for a pool that does not serve yet.
+func ForScaleToZero(st *inventory.State, before, next *inventory.Pool) (all []*pb.PoolWarning) {
 	if before == nil || before.Desired == 0 || next.Desired > 0 {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package server
+package warning
 
 import (
 	"cmp"
@@ -9,11 +9,12 @@ import (
 	"github.com/doproxy/doproxy/certificates"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/phrase"
 )
 
-// settingsWarnings names the consequence of everything that a change removes from the settings. A section of a file replaces the whole
+// ForSettings names the consequence of everything that a change removes from the settings. A section of a file replaces the whole
 // section, so a key that was only omitted is removed too.
-func settingsWarnings(st *inventory.State, next *inventory.Settings) []*pb.SettingsWarning {
+func ForSettings(st *inventory.State, next *inventory.Settings) []*pb.SettingsWarning {
 	var w warningList
 	was, is := &st.Settings.Ingress, &next.Ingress
 	w.removed("ingress.reserved_ips", missing(was.ReservedIPs, is.ReservedIPs, netip.Addr.String),
@@ -47,7 +48,7 @@ type warningList []*pb.SettingsWarning
 // removed adds a warning if there are values. The consequence has one %s for them.
 func (w *warningList) removed(field string, values []string, consequence string) {
 	if len(values) > 0 {
-		w.add(field, fmt.Sprintf(consequence, listed(values))+". To prevent this, keep the current value of "+field)
+		w.add(field, fmt.Sprintf(consequence, phrase.ShortList(values))+". To prevent this, keep the current value of "+field)
 	}
 }
 
@@ -68,7 +69,7 @@ func (w *warningList) https(st *inventory.State, next *inventory.Settings) {
 		return slices.Contains(kept, name) || inventory.CoveringName(kept, name) != ""
 	})
 	if is == nil {
-		w.removed("ingress.https", []string{cmp.Or(listed(dropped), "all hosts")},
+		w.removed("ingress.https", []string{cmp.Or(phrase.ShortList(dropped), "all hosts")},
 			"automatic HTTPS is turned off for %s: https:// requests fail unless haproxy.certificate covers them")
 		return
 	}

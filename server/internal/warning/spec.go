@@ -1,4 +1,4 @@
-package server
+package warning
 
 import (
 	"fmt"
@@ -9,9 +9,9 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// warningsOf returns what to know of a pool's specification although it is taken. It goes by what the leader last reported of
+// ForPool returns what to know of a pool's specification although it is taken. It goes by what the leader last reported of
 // DigitalOcean's sizes, and says nothing of them while that is not known.
-func warningsOf(st *inventory.State, p *inventory.Pool) []*pb.PoolWarning {
+func ForPool(st *inventory.State, p *inventory.Pool) []*pb.PoolWarning {
 	var all []*pb.PoolWarning
 	if p.Backend.IsExposed() {
 		all = append(all, &pb.PoolWarning{Field: "backend.plaintext_over_internet", Message: "requests to droplets outside the load " +

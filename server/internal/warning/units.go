@@ -1,4 +1,4 @@
-package server
+package warning
 
 import (
 	"fmt"
@@ -28,9 +28,9 @@ func changedUnits(st *inventory.State, before, next *inventory.Pool) (all []*pb.
 		}
 		oneBefore, _ := autoscale.UnitNames(was)
 		one, _ := autoscale.UnitNames(is)
-		message := fmt.Sprintf("%s now applies per %s instead of per %s", figure(value), one, oneBefore)
+		message := fmt.Sprintf("%s now applies per %s instead of per %s", formatNumber(value), one, oneBefore)
 		if ratio > 0 {
-			message += fmt.Sprintf(": for droplets of size %s, the equivalent value is %s", size, figure(rounded(value*ratio)))
+			message += fmt.Sprintf(": for droplets of size %s, the equivalent value is %s", size, formatNumber(rounded(value*ratio)))
 		}
 		all = append(all, &pb.PoolWarning{Field: "autoscaling." + field, Message: message})
 	}
@@ -73,8 +73,8 @@ func unitsOf(st *inventory.State, t *inventory.Template, size string) int {
 	return st.Report.VCPUs[size]
 }
 
-// figure writes a number without an exponent.
-func figure(x float64) string { return strconv.FormatFloat(x, 'f', -1, 64) }
+// formatNumber writes a number without an exponent.
+func formatNumber(x float64) string { return strconv.FormatFloat(x, 'f', -1, 64) }
 
 // rounded returns a number with four significant digits.
 func rounded(x float64) float64 {

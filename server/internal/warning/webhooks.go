@@ -1,4 +1,4 @@
-package server
+package warning
 
 import (
 	_ "embed"
@@ -16,9 +16,9 @@ import (
 //go:embed eventtypes.txt
 var eventTypeList string
 
-// webhookWarnings warns of filters that match no event. They are not errors: the pool, or a version with the type, may come later.
+// ForWebhooks warns of filters that match no event. They are not errors: the pool, or a version with the type, may come later.
 // applied are the names of the pools in the same request.
-func webhookWarnings(st *inventory.State, settings *pb.Settings, applied []string) (all []*pb.SettingsWarning) {
+func ForWebhooks(st *inventory.State, settings *pb.Settings, applied []string) (all []*pb.SettingsWarning) {
 	types, pools := strings.Fields(eventTypeList), slices.Clone(applied)
 	for p := range st.Pools.Values() {
 		pools = append(pools, p.Name)

@@ -1,0 +1,72 @@
+package apierror
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+func PoolNotFound(pool string) error {
+	return &api.Error{Code: codes.NotFound, Reason: api.ReasonPoolNotFound,
+		Message:  fmt.Sprintf("pool %q not found: list pools with doproxy pools", pool),
+		Metadata: map[string]string{"pool": pool}, Missing: []string{api.PoolName(pool)}}
+}
+
+// OutOfBounds says that a pool cannot want n droplets.
+func OutOfBounds(p *inventory.Pool, n int64) error {
+	bound, fix := fmt.Sprintf("above its max of %d", p.Max), "raise max (doproxy apply)"
+	if n < int64(p.Min) {
+		bound, fix = fmt.Sprintf("below its min of %d", p.Min), "lower min (doproxy apply)"
+	}
+	return &api.Error{Code: codes.OutOfRange, Reason: api.ReasonOutOfBounds,
+		Message: fmt.Sprintf("cannot scale pool %s to %d droplets, %s: use %d to %d, or %s; the desired size is still %d",
+			p.Name, n, bound, p.Min, p.Max, fix,
+			p.Desired),
+		Metadata: map[string]string{"pool": p.Name, "desired": fmt.Sprint(p.Desired), "asked": fmt.Sprint(n),
+			"min": fmt.Sprint(p.Min), "max": fmt.Sprint(p.Max)}}
+}
+
+// RolloutPrecondition is a FAILED_PRECONDITION of a request about a pool's rollout.
+func RolloutPrecondition(reason, pool, message string) error {
+	return &api.Error{Code: codes.FailedPrecondition, Reason: reason, Claim: api.NothingChanged, Subject: api.RolloutName(pool),
+		Message: message, Metadata: map[string]string{"pool": pool}}
+}
+
+// PoolChanged is for a pool that has another etag than it must; have is empty if
+// there is no such pool.
+func PoolChanged(pool, want, have string) error {
+	what := "changed since etag " + api.Quote(want) + " was read"
+	switch {
+	case have == "":
+		what = "was deleted concurrently"
+	case want == api.NoPool:
+		what = "was created concurrently"
+	}
+	return &api.Error{Code: codes.Aborted, Reason: api.ReasonPoolChanged, Claim: api.NothingChanged,
+		Message:  fmt.Sprintf("pool %s %s: read it again and retry", pool, what),
+		Metadata: map[string]string{"pool": pool, "etag": have}}
+}
+
+// PlanChanged is for a request that would do something other than what was shown.
+func PlanChanged(have string) error {
+	return &api.Error{Code: codes.Aborted, Reason: api.ReasonPlanChanged, Claim: api.NothingChanged, Metadata: map[string]string{"etag": have},
+		Message: "the plan changed since it was shown: review it again"}
+}
+
+func NodeNotFound(node string, known []string) error {
+	return &api.Error{Code: codes.NotFound, Reason: api.ReasonNodeNotFound,
+		Message:  fmt.Sprintf("node %q not found; known nodes: %s", node, cmp.Or(strings.Join(known, ", "), "none")),
+		Metadata: map[string]string{"node": node}, Missing: []string{api.NodeName(node)}}
+}
+
+func ReservedIPUnknown(address string, known []string) error {
+	return &api.Error{Code: codes.NotFound, Reason: api.ReasonReservedIPNotFound,
+		Message: fmt.Sprintf("%s is not in ingress.reserved_ips (%s): add it (doproxy apply) so that doproxy can move it",
+			address, cmp.Or(strings.Join(known, ", "), "none")),
+		Metadata: map[string]string{"address": address}, Missing: []string{"reservedIps/" + address}}
+}

@@ -1,0 +1,67 @@
+package apierror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// Unreadable is for a change to a record that was set aside.
+func Unreadable(key, why string) error {
+	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonRecordUnreadable, Subject: key,
+		Message: fmt.Sprintf("record %s cannot be read: %s", key, why),
+		Claim:   api.NothingChanged,
+		Advice: fmt.Sprintf("inspect it (doproxy store get %s), delete it (doproxy store delete %[1]s), or install the newer doproxy that "+
+			"wrote it", key),
+		Metadata: map[string]string{"key": key, "error": why}}
+}
+
+var (
+	ErrShuttingDown = &api.Error{Code: codes.Unavailable, Reason: api.ReasonShuttingDown, Retry: time.Second,
+		Message: "this node is shutting down: the operation continues; follow it on another node"}
+	ErrNotReady = &api.Error{Code: codes.Unavailable, Reason: api.ReasonInventoryNotReady, Retry: time.Second,
+		Message: "this node has no copy of the inventory yet: the store has not responded since the agent started"}
+)
+
+// NodeBehind is for a node whose copy does not come as far as the store has.
+func NodeBehind(cause error) error {
+	return &api.Error{Code: codes.Unavailable, Reason: api.ReasonNodeBehind, Retry: 2 * time.Second, Cause: cause,
+		Message: "this node's copy of the inventory lags behind the store", Claim: api.NothingChanged, Advice: "try again, or use another node"}
+}
+
+// Untrusted is for a store that answers, and whose records are not to be acted on.
+func Untrusted(cause error) error {
+	fix := "if the store was lost, recreate the inventory with `doproxy rebuild`; see docs/disaster-recovery.md#the-store-is-lost"
+	switch {
+	case errors.Is(cause, inventory.ErrSchema):
+		fix = "use a node that runs the newer version"
+	case errors.Is(cause, inventory.ErrMoved):
+		fix = "see docs/storage.md#migrate-between-stores"
+	}
+	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonUntrusted, Cause: cause,
+		Message: cause.Error(), Claim: noHarm, Advice: fix}
+}
+
+// CommitFailed is for an error of Store.Commit other than ErrConflict.
+func CommitFailed(err error, requestID string) error {
+	if !errors.Is(err, inventory.ErrUnavailable) && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, context.Canceled) {
+		return err
+	}
+	if errors.Is(err, inventory.ErrNotMember) || errors.Is(err, inventory.ErrRejected) {
+		return err
+	}
+	fix := "check doproxy status before retrying; retries with a request id are idempotent"
+	if requestID != "" {
+		fix = "retry with the same request id, which is idempotent"
+	}
+	return &api.Error{Code: codes.Unavailable, Reason: api.ReasonOutcomeUnknown, Retry: 2 * time.Second, Cause: err,
+		Message: "the store timed out and may have lost its quorum: the change may or may not have been made; " +
+			"traffic is not affected: " + fix,
+		Metadata: map[string]string{"request_id": requestID}}
+}

@@ -1,0 +1,39 @@
+package condition
+
+import (
+	"slices"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// DelayingFirst returns the conditions of a pool, last those beside which it gets as many droplets as it wants: people see only the first
+// while work comes along. That a rebalance waits delays nothing but that.
+func DelayingFirst(conditions []inventory.Condition, kind string) (sorted []inventory.Condition) {
+	var symptoms, others []inventory.Condition
+	for _, c := range conditions {
+		switch c.Type {
+		case fleet.EventRebalanceWaiting:
+			if kind == api.OperationRebalance {
+				others = append(others, c)
+			}
+		case fleet.EventRegionOutage, fleet.EventRegionBack, fleet.EventVariantRefused:
+			others = append(others, c)
+		case fleet.EventRolloutStalled, fleet.EventCheckFailing: // a limit says more about why droplets are missing
+			symptoms = append(symptoms, c)
+		default:
+			sorted = append(sorted, c)
+		}
+	}
+	return slices.Concat(sorted, symptoms, others)
+}
+
+// TrialBackoffLast moves a pool's backoff to the end of its conditions if that only delays a generation which the pool can do without.
+func TrialBackoffLast(st *inventory.State, p *inventory.Pool, all []inventory.Condition) []inventory.Condition {
+	i := slices.IndexFunc(all, func(c inventory.Condition) bool { return c.Type == inventory.EventPoolBackoff })
+	if i < 0 || st.HoldsGrowthBack(p) {
+		return all
+	}
+	return slices.Concat(all[:i], all[i+1:], all[i:i+1])
+}

@@ -1,0 +1,90 @@
+package nodeservice
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/server/internal/phrase"
+)
+
+func lastNode(node string) error {
+	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonLastNode, Subject: api.NodeName(node),
+		Message: fmt.Sprintf("%s is the only serving node, so draining it would stop all traffic: "+
+			"undrain another node first (doproxy node undrain)", node),
+		Metadata: map[string]string{"node": node}}
+}
+
+func nodeAlive(node string) error {
+	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonNodeAlive, Subject: api.NodeName(node),
+		Message:  fmt.Sprintf("node %s is alive: stop its agent first, or drain it (doproxy node drain %s)", node, node),
+		Metadata: map[string]string{"node": node}}
+}
+
+func nodeUnresponsive(nodes ...string) error {
+	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonNodeSilent, Claim: api.NothingChanged, Subject: api.NodeName(nodes[0]),
+		Message: "the agent is unresponsive on " + phrase.List(nodes),
+		Metadata: map[string]string{"node": strings.Join(nodes, ","), "fix": "start it there (`systemctl start doproxy`), or name the " +
+			"other nodes\n" +
+			"if the node is permanently gone: `doproxy node forget " + nodes[0] + "`"}}
+}
+
+// restartInProgress says whose restart comes first.
+func restartInProgress(m *inventory.Member) error {
+	state := "has not finished its restart"
+	fix := fmt.Sprintf("wait for it (doproxy nodes); if it is permanently gone: doproxy node forget %s", m.Name)
+	if !m.Drained.IsZero() {
+		state = "is drained for its restart"
+		fix = fmt.Sprintf("wait for it; if the restart was abandoned: doproxy node undrain %s", m.Name)
+	}
+	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonRestartUnderWay, Claim: api.NothingChanged,
+		Subject: api.NodeName(m.Name),
+		Message: fmt.Sprintf("node %s %s, requested by %s at %s, and agents restart one at a time: %s",
+			m.Name, state, cmp.Or(m.Restarter, "somebody"), m.RestartSince.Format(time.RFC3339), fix),
+		Metadata: map[string]string{"node": m.Name, "identity": m.Restarter}}
+}
+
+// rollingRestartInProgress refuses a rolling restart, or the restart of one agent, beside the one that is carried out.
+func rollingRestartInProgress(r *inventory.RollingRestart) error {
+	identity := "somebody"
+	if r.Cause != nil {
+		identity = cmp.Or(r.Cause.Identity, identity)
+	}
+	node := r.Current().Node
+	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonRestartUnderWay, Claim: api.NothingChanged,
+		Subject: api.NodeName(node),
+		Message: fmt.Sprintf("a rolling restart is in progress on %s, requested by %s at %s", node, identity,
+			r.Requested.Format(time.RFC3339)),
+		Metadata: map[string]string{"node": node, "identity": identity,
+			"fix": "follow it with `doproxy node restart --follow`, or cancel it with `doproxy node restart --cancel`"}}
+}
+
+// noSupervisor says that the agents of nodes would stay away.
+func noSupervisor(nodes ...string) error {
+	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonNoSupervisor, Claim: api.NothingChanged,
+		Subject: api.NodeName(nodes[0]),
+		Message: "no supervisor was detected that would restart the agent on " + phrase.List(nodes),
+		Metadata: map[string]string{"node": strings.Join(nodes, ","), "fix": "restart it manually, one node at a time: `systemctl restart " +
+			"doproxy`\n" +
+			"to enable remote restarts, install this version's doproxy.service there, which sets DOPROXY_SUPERVISOR"}}
+}
+
+// nodeIneligible says why an address cannot go to a node; node may be empty for any.
+func nodeIneligible(node, why string) error {
+	subject := "nodes"
+	if node != "" {
+		subject = api.NodeName(node)
+	}
+	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonNodeUnfit, Claim: api.NothingChanged, Subject: subject, Message: why,
+		Metadata: map[string]string{"node": node}}
+}
+
+func clusterPaused(p *inventory.Pause) error {
+	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonPaused, Claim: api.NothingChanged, Subject: "pause",
+		Message: phrase.Paused(p, "") + ": resume first (doproxy resume)"}
+}

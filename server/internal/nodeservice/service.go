@@ -1,0 +1,23 @@
+package nodeservice
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/trail"
+	"github.com/doproxy/doproxy/server/internal/txn"
+)
+
+// Service implements pb.NodeServiceServer.
+type Service struct {
+	pb.UnimplementedNodeServiceServer
+
+	Store         *txn.Store
+	Local         Local
+	Trail         trail.Trail // nil without an audit log
+	ReloadTimeout time.Duration
+
+	Target func(*inventory.State, netip.Addr, string) (string, error) // may be nil
+}

@@ -1,0 +1,2 @@
+// Package phrase formats the fragments that errors, events and warnings share.
+package phrase

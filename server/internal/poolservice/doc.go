@@ -1,0 +1,2 @@
+// Package poolservice implements PoolService: it reads, updates, scales and deletes pool records.
+package poolservice

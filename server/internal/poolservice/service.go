@@ -1,0 +1,19 @@
+package poolservice
+
+import (
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/edit"
+	"github.com/doproxy/doproxy/server/internal/forecast"
+	"github.com/doproxy/doproxy/server/internal/txn"
+	"github.com/doproxy/doproxy/server/internal/view"
+)
+
+// Service implements pb.PoolServiceServer.
+type Service struct {
+	pb.UnimplementedPoolServiceServer
+
+	Store      *txn.Store
+	Editor     *edit.Editor
+	Forecaster *forecast.Forecaster
+	Views      *view.Builder
+}

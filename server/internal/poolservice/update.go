@@ -1,0 +1,90 @@
+package poolservice
+
+import (
+	"context"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/edit"
+	"github.com/doproxy/doproxy/server/internal/txn"
+	"github.com/doproxy/doproxy/server/internal/view"
+	"github.com/doproxy/doproxy/server/internal/warning"
+)
+
+// UpdatePool implements pb.PoolServiceServer.
+func (s *Service) UpdatePool(ctx context.Context, req *pb.UpdatePoolRequest) (*pb.Pool, error) {
+	name, err := api.ParsePool("pool.name", req.GetPool().GetName())
+	if err != nil {
+		var v api.Violations
+		v.CheckPool(req.GetPool(), "pool.")
+		return nil, v.Err()
+	}
+	m := txn.Mutation{Target: "update pool " + name, DryRun: req.GetValidateOnly()}
+	var changed *pb.PoolChange
+	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.Pool], err error) {
+		wanted, err := s.mergedPool(st, name, req)
+		if err != nil {
+			return d, err
+		}
+		next, err := s.Editor.PlanPool(ctx, st, wanted, &d.Txn)
+		if err != nil {
+			return d, err
+		}
+		after := edit.ClaimsOf(st.Pools)
+		after.Replace(st.Pools, next.PoolSpec)
+		var v api.Violations
+		edit.CheckClaims(&v, after, next.PoolSpec, wanted.Prefix)
+		if err := v.Err(); err != nil {
+			return d, err
+		}
+		if err := s.Store.CheckCapacity(st, d.Txn.Ops); err != nil {
+			return d, err
+		}
+		d.Result = view.PoolSummary(st, next)
+		d.Result.Warnings = warning.ForPoolChange(st, st.Settings, st.Pools.Get(name), next)
+		s.Editor.WarnOfReroutes([]*pb.Pool{d.Result}, st, next)
+		found, err := warning.FindConflicts(ctx, st, nil, []*inventory.Pool{next}, func(string) string { return wanted.Prefix })
+		if err != nil {
+			return d, err
+		}
+		found.WarnPool(d.Result)
+		changed, d.Event = edit.DescribeChange(st, st.Pools.Get(name), next)
+		if m.DryRun {
+			return d, nil
+		}
+		return d, s.Editor.SerializeClaims(ctx, st, []*inventory.Pool{next}, &d.Txn)
+	})
+	if err == nil && !m.DryRun && edit.ChangesRunningRollout(changed) {
+		s.Editor.RestartDeadlines(ctx, name)
+	}
+	return out.Result, err
+}
+
+// mergedPool is the pool of a request with the fields that its mask leaves as they are.
+func (s *Service) mergedPool(st *inventory.State, name string, req *pb.UpdatePoolRequest) (*edit.PoolRequest, error) {
+	merged := proto.CloneOf(req.GetPool())
+	if p := st.Pools.Get(name); p != nil {
+		now := api.SpecToProto(p.PoolSpec)
+		merged = proto.CloneOf(now)
+		api.DropDefaultNames(merged.Template)
+		if err := api.Merge(merged, req.GetPool(), req.GetUpdateMask(), "update_mask"); err != nil {
+			return nil, err
+		}
+		if len(req.GetUpdateMask().GetPaths()) == 0 && len(req.GetPool().GetTemplate().GetVariants()) > 0 {
+			api.KeepVariantFields(merged.Template, now.Template)
+		}
+	} else if _, err := s.Store.FindPool(st, name, ""); err != nil && !(req.GetAllowMissing() && api.HasReason(err, api.ReasonPoolNotFound)) {
+		return nil, err
+	}
+	var v api.Violations
+	v.CheckPool(merged, "pool.")
+	if err := v.Err(); err != nil {
+		return nil, err
+	}
+	wanted := edit.NewPoolRequest(merged, "pool.")
+	wanted.ETag, wanted.AtOnce = req.GetPool().GetEtag(), req.GetAtOnce()
+	return wanted, nil
+}

@@ -1,0 +1,97 @@
+package progress
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/txn"
+	"github.com/doproxy/doproxy/server/internal/view"
+)
+
+// SupersededBy is for a rollout that is followed and whose place another one took. former may be nil.
+func SupersededBy(pool string, followed int64, by, former *inventory.Generation) error {
+	message := fmt.Sprintf("generation %d superseded generation %d in pool %s", by.Number, followed, pool)
+	template := "an earlier template"
+	if by.Restored > 0 {
+		template = fmt.Sprintf("the template of generation %d", by.Restored)
+	}
+	switch by.Trigger {
+	case inventory.TriggerRevert:
+		message = fmt.Sprintf("the canary of generation %d in pool %s was worse than the other droplets: generation %d rolls back to %s",
+			followed, pool, by.Number, template)
+		if former != nil && former.Analysis == nil && former.Failure != "" {
+			message = fmt.Sprintf("generation %d of pool %s was rolled back to %s: %s", followed, pool, template, former.Failure)
+		}
+		if former != nil && former.Analysis != nil {
+			message += " (doproxy rollout history " + pool + " shows the metrics)"
+		}
+	case inventory.TriggerUndo:
+		message = fmt.Sprintf("generation %d in pool %s was undone: generation %d rolls back to %s", followed, pool, by.Number, template)
+	}
+	return &api.Error{Code: codes.Aborted, Reason: api.ReasonOverridden, Message: message,
+		Metadata: map[string]string{"pool": pool, "generation": fmt.Sprint(by.Number), "trigger": string(by.Trigger)}}
+}
+
+// RolloutFollower tells how far a pool's rollout has come.
+type RolloutFollower struct {
+	Store      *txn.Store
+	Views      *view.Builder
+	Pool       string
+	Generation int64 // zero until one was seen, and the present one counts
+}
+
+// Progress returns how the rollout stands, and when it has stalled if nothing changes. It is nil on a node that lags behind the one that
+// took the request. The error says why it does not go on.
+func (f *RolloutFollower) Progress(st *inventory.State, now time.Time) (m *pb.WatchRolloutResponse, next time.Time, err error) {
+	p, err := f.Store.FindPool(st, f.Pool, "")
+	if err != nil {
+		return nil, next, err
+	}
+	r := inventory.CurrentRollout(st, p)
+	switch {
+	case f.Generation == 0:
+		f.Generation = r.Generation
+	case r.Generation < f.Generation:
+		return nil, next, nil
+	case r.Generation > f.Generation:
+		return nil, next, superseded(st, p, r, f.Generation)
+	}
+	m = f.Views.WatchedRollout(st, p, r, now)
+	if m.Rollout.Outdated > 0 && r.Paused == nil {
+		pool := api.PoolSummary(st.Meta, p, nil, "")
+		pool.ActiveRollout = m.Rollout
+		if b := pool.GetCreateBackoff(); b.GetGeneration() == r.Generation {
+			b.Generation = 0 // for this rollout that is all
+		}
+		if err := api.CreatesBlocked(pool); err != nil {
+			return m, next, err
+		}
+	}
+	if at := f.Views.StallTime(st, p, r); at.After(now) {
+		next = at
+	}
+	return m, next, nil
+}
+
+// IsOver says whether a rollout does not go on by itself.
+func (*RolloutFollower) IsOver(r *pb.Rollout) bool {
+	return r.GetPhase() == string(inventory.RolloutComplete) || r.GetPause() != nil
+}
+
+// superseded is for a rollout that is followed and whose place another one took.
+func superseded(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, followed int64) error {
+	history := st.PoolGenerations(p.Name)
+	slices.Reverse(history)
+	for _, g := range history {
+		if g.Number > followed {
+			return SupersededBy(p.Name, followed, g, st.Generation(p.Name, followed))
+		}
+	}
+	return SupersededBy(p.Name, followed, &inventory.Generation{Number: r.Generation}, nil)
+}

@@ -1,0 +1,2 @@
+// Package storeservice implements StoreService: Raft membership, join tokens, migration between stores, and raw records.
+package storeservice

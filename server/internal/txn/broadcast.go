@@ -1,0 +1,56 @@
+package txn
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/oklog/ulid/v2"
+
+	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/server/internal/apierror"
+)
+
+// Broadcast writes a record with an id that sorts after all before it, so that who
+// reports a later one has seen to this one too. put makes it; before is the one
+// that it replaces.
+func (s *Store) Broadcast(ctx context.Context, key, what string, put func(before inventory.KV, id string, now time.Time) inventory.Op) (
+	id string, rev inventory.Revision, err error) {
+	if st := s.Mirror.State(); inventory.Untrusted(st.Err) {
+		return "", 0, apierror.Untrusted(st.Err)
+	}
+	for range MaxTries {
+		kv, err := s.Get(ctx, key)
+		if err != nil {
+			return "", 0, err
+		}
+		var before struct{ ID string }
+		if kv.Mod != 0 {
+			// One that cannot be read orders nothing: it is replaced.
+			_ = json.Unmarshal(kv.Value, &before)
+		}
+		now := time.Now().UTC().Truncate(time.Millisecond)
+		id := laterID(before.ID, now)
+		var tx inventory.Txn
+		tx.Add(inventory.Guard{Key: kv.Key, Mod: kv.Mod}, put(kv, id, now))
+		rev, err := s.Commit(ctx, tx)
+		if err == nil {
+			return id, rev, nil
+		} else if !errors.Is(err, inventory.ErrConflict) {
+			return "", 0, apierror.CommitFailed(err, "")
+		}
+	}
+	return "", 0, fmt.Errorf("%s: %w", what, inventory.ErrConflict)
+}
+
+// laterID is a ULID of now, or of just after the one before where the clock of
+// whoever wrote that runs ahead.
+func laterID(before string, now time.Time) string {
+	ms := ulid.Timestamp(now)
+	if old, err := ulid.ParseStrict(before); err == nil && old.Time() >= ms {
+		ms = old.Time() + 1
+	}
+	return ulid.MustNew(ms, ulid.DefaultEntropy()).String()
+}

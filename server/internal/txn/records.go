@@ -1,0 +1,46 @@
+package txn
+
+import (
+	"reflect"
+	"slices"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/server/internal/apierror"
+)
+
+// FindMember finds a node that the cluster knows.
+func (s *Store) FindMember(st *inventory.State, name string) (*inventory.Member, error) {
+	if m := st.Members.Get(name); m != nil {
+		return m, nil
+	}
+	if why, bad := st.Unreadable[s.Keys.Member(name)]; bad {
+		return nil, apierror.Unreadable(s.Keys.Member(name), why)
+	}
+	return nil, apierror.NodeNotFound(name, slices.Sorted(st.Members.Keys()))
+}
+
+// FindPool finds the pool, which must still have the etag if one is given.
+func (s *Store) FindPool(st *inventory.State, name, etag string) (*inventory.Pool, error) {
+	p := st.Pools.Get(name)
+	if p == nil {
+		if why, bad := st.Unreadable[s.Keys.Pool(name)]; bad {
+			return nil, apierror.Unreadable(s.Keys.Pool(name), why)
+		}
+		return nil, apierror.PoolNotFound(name)
+	}
+	if have := api.PoolETag(st.Meta, p); etag != "" && etag != have {
+		return nil, apierror.PoolChanged(name, etag, have)
+	}
+	return p, nil
+}
+
+// PutPool writes next in place of p. If nothing differs, it only makes sure that
+// p is still what there is.
+func (s *Store) PutPool(tx *inventory.Txn, p, next *inventory.Pool) {
+	guard, op := inventory.Put(s.Keys, next)
+	tx.Guards = append(tx.Guards, guard)
+	if !reflect.DeepEqual(p, next) {
+		tx.Ops = append(tx.Ops, op)
+	}
+}

@@ -1,0 +1,48 @@
+package view
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/certificates"
+	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/condition"
+)
+
+// SiteCertificate is what the state has of the certificate of a host, which may have no record yet.
+func SiteCertificate(st *inventory.State, name string, wanted []string) *pb.SiteCertificate {
+	c := cmp.Or(st.SiteCertificates.Get(name), &inventory.SiteCertificate{Name: name})
+	directory := c.Directory
+	if https := st.Settings.Ingress.HTTPS; directory == "" && https != nil {
+		directory = https.Directory
+	}
+	m := &pb.SiteCertificate{
+		Host: name, Authority: certificates.AuthorityName(directory), Served: c.IsServed, Ordering: c.Order != nil, Reason: c.Reason,
+		IssueTime: api.Timestamp(c.Issued), ExpireTime: api.Timestamp(c.Ends), RetryTime: api.Timestamp(c.RetryAt),
+		RenewalRequested: c.IsRenewalRequested() && c.Unwanted.IsZero(), RevocationPending: len(c.Revocations) > 0,
+	}
+	if slices.Contains(wanted, name) {
+		m.RenewTime = api.Timestamp(c.RenewAt)
+	}
+	if c.Chain == "" {
+		if star := st.SiteCertificates.Get(inventory.CoveringName(wanted, name)); star != nil && star.Chain != "" {
+			m.CoveredBy = star.Name
+		}
+	}
+	for node := range st.Nodes.Values() {
+		if c.Chain != "" && node.SiteCertificates >= c.Number && node.CertificateErrors[name] == "" {
+			m.Nodes = append(m.Nodes, api.NodeName(node.Name))
+		}
+	}
+	slices.Sort(m.Nodes)
+	// The fallback is no reason: a name is served with it while it only waits for its turn.
+	found := slices.DeleteFunc(condition.OfCertificate(st, name), func(c inventory.Condition) bool {
+		return c.Type == certificates.EventSelfSigned
+	})
+	if m.Reason == "" && len(found) > 0 {
+		m.Reason = found[0].Message
+	}
+	return m
+}

@@ -1,0 +1,45 @@
+package view
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/server/internal/apierror"
+)
+
+// nothingToUndo says why it is not clear to which template a pool would go back, and between which it can choose.
+func nothingToUndo(p *inventory.Pool, history []*inventory.Generation, why string) error {
+	message := fmt.Sprintf("there is nothing to undo in pool %s: %s", p.Name, why)
+	hash := p.Template.Hash()
+	hasRollback := slices.ContainsFunc(history, func(g *inventory.Generation) bool {
+		return g.Trigger == inventory.TriggerUndo || g.Trigger == inventory.TriggerRevert
+	})
+	if others := slices.DeleteFunc(history, func(g *inventory.Generation) bool { return g.Template.Hash() == hash }); len(others) > 0 {
+		message += fmt.Sprintf("; to roll back to another template, name its generation (doproxy rollout undo %[2]s --to N): %[1]s",
+			generationNumbers(others), p.Name)
+	} else if hasRollback {
+		message += fmt.Sprintf("; use --to N to select a generation from `doproxy rollout history %s`", p.Name)
+	}
+	return apierror.RolloutPrecondition(api.ReasonNothingToUndo, p.Name, message)
+}
+
+func generationNotFound(pool string, number int64, history []*inventory.Generation) error {
+	return &api.Error{Code: codes.NotFound, Reason: api.ReasonGenerationNotFound, Claim: api.NothingChanged,
+		Missing: []string{api.GenerationName(pool, number)}, Metadata: map[string]string{"pool": pool},
+		Message: fmt.Sprintf("generation %d is not in the history: pool %s has %s (doproxy rollout history %[2]s)",
+			number, pool, cmp.Or(generationNumbers(history), "only 1"))}
+}
+
+func generationNumbers(history []*inventory.Generation) string {
+	var numbers []string
+	for _, g := range history {
+		numbers = append(numbers, fmt.Sprint(g.Number))
+	}
+	return strings.Join(numbers, ", ")
+}

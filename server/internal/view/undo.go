@@ -1,0 +1,65 @@
+package view
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// UndoTarget returns the generation to whose template an undo goes back. to is zero if the request names none.
+func UndoTarget(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, to int64) (*inventory.Generation, error) {
+	history := st.PoolGenerations(p.Name)
+	var present, target *inventory.Generation
+	var origin *inventory.Generation // the present one, or the one that it restarted
+	for _, g := range history {      // the newest first
+		if g.Number <= r.Generation && (origin == nil || origin.Trigger == inventory.TriggerRestart) {
+			origin = g
+		}
+		switch {
+		case g.Number == r.Generation:
+			present = g
+		case target == nil && (g.Number == to || to == 0 && !g.Completed.IsZero()):
+			target = g
+		}
+	}
+	hasRestart := present != nil && present.Trigger == inventory.TriggerRestart && r.Phase != inventory.RolloutComplete
+	wentBack := origin != nil && (origin.Trigger == inventory.TriggerUndo || origin.Trigger == inventory.TriggerRevert)
+	switch {
+	case to == 0 && wentBack && hasRestart:
+		return origin, nil // it has the same template: the restart alone is undone
+	case to != 0 && to != r.Generation && target == nil:
+		return nil, generationNotFound(p.Name, to, history)
+	case to == 0 && wentBack:
+		return nil, nothingToUndo(p, withoutUndone(history, origin), fmt.Sprintf("generation %d is already a rollback",
+			origin.Number))
+	case target == nil && len(history) < 2:
+		return nil, nothingToUndo(p, history, "its template never changed")
+	case target == nil && to == 0:
+		return nil, nothingToUndo(p, history, "the last fully rolled out generation is no longer in the history")
+	case target == nil:
+		return nil, nothingToUndo(p, history, fmt.Sprintf("generation %d is the current one", to))
+	case target.Template.Equals(&p.Template) && !hasRestart:
+		return nil, nothingToUndo(p, history, fmt.Sprintf("it has the template of generation %d", target.Number))
+	}
+	return target, nil
+}
+
+// withoutUndone returns the generations that have another template than the one that an undo took away. history begins with the newest.
+func withoutUndone(history []*inventory.Generation, undo *inventory.Generation) []*inventory.Generation {
+	i := slices.IndexFunc(history, func(g *inventory.Generation) bool { return g.Number < undo.Number })
+	if i < 0 {
+		return history
+	}
+	undone := &history[i].Template
+	return slices.DeleteFunc(slices.Clone(history), func(g *inventory.Generation) bool { return g.Template.Equals(undone) })
+}
+
+// UndoGeneration returns the generation to whose template an undo that names none goes back; 0 if it is refused.
+func UndoGeneration(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) int64 {
+	target, err := UndoTarget(st, p, r, 0)
+	if err != nil {
+		return 0
+	}
+	return target.Number
+}

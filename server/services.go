@@ -1,0 +1,55 @@
+package server
+
+import (
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/accessservice"
+	"github.com/doproxy/doproxy/server/internal/clusterservice"
+	"github.com/doproxy/doproxy/server/internal/dropletservice"
+	"github.com/doproxy/doproxy/server/internal/edit"
+	"github.com/doproxy/doproxy/server/internal/forecast"
+	"github.com/doproxy/doproxy/server/internal/nodeservice"
+	"github.com/doproxy/doproxy/server/internal/operationservice"
+	"github.com/doproxy/doproxy/server/internal/poolservice"
+	"github.com/doproxy/doproxy/server/internal/rolloutservice"
+	"github.com/doproxy/doproxy/server/internal/storeservice"
+	"github.com/doproxy/doproxy/server/internal/txn"
+	"github.com/doproxy/doproxy/server/internal/view"
+)
+
+// buildServices gives each service its dependencies. A row in s.services serves it over gRPC, over HTTP and to sessions.
+func (s *Server) buildServices(o *Options, store *txn.Store) {
+	views := new(view.Builder)
+	editor := &edit.Editor{Store: store, Logger: o.Logger}
+	forecaster := &forecast.Forecaster{Keys: o.Keys, Logger: o.Logger, Preflight: o.Preflight}
+
+	s.pools = &poolservice.Service{Store: store, Editor: editor, Forecaster: forecaster, Views: views}
+	s.cluster = &clusterservice.Service{
+		Store: store, Editor: editor, Forecaster: forecaster, Views: views, Logger: o.Logger,
+		Cluster: o.Cluster, StoreName: o.StoreName, Account: o.Account, Sealer: o.Sealer, Webhooks: o.Webhooks,
+		Conditions: o.Conditions, VerifyConditions: o.VerifyConditions, VerifyTimeout: o.ReloadTimeout,
+	}
+	s.access = &accessservice.Service{
+		Store: store, Guard: s.guard, Logger: o.Logger, Cluster: o.Cluster, PageURL: o.PageURL,
+		Sealer: o.Sealer, Certificate: o.Certificate, OnAuthorities: o.OnAuthorities,
+	}
+	s.poolRPCs, s.clusterRPCs, s.accessRPCs = s.pools, s.cluster, s.access
+	s.rolloutRPCs = &rolloutservice.Service{Store: store, Editor: editor, Forecaster: forecaster, Views: views}
+	s.dropletRPCs = &dropletservice.Service{Store: store, Forecaster: forecaster, Views: views}
+	s.nodeRPCs = &nodeservice.Service{Store: store, Local: o.Local, Trail: o.Trail, ReloadTimeout: o.ReloadTimeout, Target: o.Target}
+	s.storeRPCs = &storeservice.Service{
+		Store: store, Logger: o.Logger, StoreName: o.StoreName, StoreAdmin: o.StoreAdmin, Migrator: o.Migrator,
+		ReplacementWarning: o.Local.ReplacementWarning,
+	}
+	s.operationRPCs = &operationservice.Service{Store: store, Views: views}
+
+	s.services = []service{
+		{&pb.PoolService_ServiceDesc, s.poolRPCs},
+		{&pb.RolloutService_ServiceDesc, s.rolloutRPCs},
+		{&pb.DropletService_ServiceDesc, s.dropletRPCs},
+		{&pb.ClusterService_ServiceDesc, s.clusterRPCs},
+		{&pb.NodeService_ServiceDesc, s.nodeRPCs},
+		{&pb.StoreService_ServiceDesc, s.storeRPCs},
+		{&pb.AccessService_ServiceDesc, s.accessRPCs},
+		{&pb.OperationService_ServiceDesc, s.operationRPCs},
+	}
+}
