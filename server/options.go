@@ -17,8 +17,7 @@ import (
 	"github.com/doproxy/doproxy/webhook"
 )
 
-// Options are a server's dependencies. All are needed but Target, those of the
-// store's own service and the durations.
+// Options are a server's dependencies. The fields up to Logger are required.
 type Options struct {
 	Cluster string // name of the cluster
 	Node    string // name of this node
@@ -30,29 +29,27 @@ type Options struct {
 	Local   Local
 	Logger  *slog.Logger
 
-	// Target, if not nil, tells which node an address would go to if an operator
-	// asked for it: to, or any other than now if that is inventory.AnyNode. Its
-	// error says for people why none can have it. It does not block.
+	// Target predicts the node that a failover would choose, or returns a user-facing error. to may be inventory.AnyNode. It must not
+	// block.
 	Target func(st *inventory.State, address netip.Addr, to string) (node string, err error)
 
-	// Conditions, if not nil, are what stands at this node and may be missing in the
-	// store.
+	// Conditions returns this node's active conditions, which the store may lack.
 	Conditions func() []inventory.Condition
 
-	// Trail is the node's audit trail; nil keeps none.
+	// Trail is the node's audit log. Nil disables it.
 	Trail Trail
 
-	// Account is nil on a node that has no token of the cloud.
+	// Account is nil on a node without a DigitalOcean token.
 	Account Account
 
-	// Preflight asks the cloud what would keep the next droplets of pools from being made or reached. It is nil on a node that has no
-	// token of the cloud.
+	// Preflight asks the cloud why the pools' next droplets could not be created or reached. It is nil on a node without a DigitalOcean
+	// token.
 	Preflight func(ctx context.Context, st *inventory.State, pools ...*inventory.Pool) ([]inventory.Condition, error)
 
 	// Webhooks sends test events.
 	Webhooks webhook.Sender
 
-	// PageURL is where the node's page is, without a slash at its end; empty if it has none.
+	// PageURL is the web UI's URL without a trailing slash, or empty if it is disabled.
 	PageURL string
 
 	// StoreName is "etcd" or "raft". Empty is "etcd".
@@ -61,32 +58,31 @@ type Options struct {
 	StoreAdmin StoreAdmin
 	Migrator   Migrator
 
-	// Quotas bound what each caller may ask of this node; nil is quota.DefaultLimits.
+	// Quotas limit each caller on this node. Nil means quota.DefaultLimits.
 	Quotas *quota.Quotas
-	// Roles are those of callers whom no token identifies; nil is auth.DefaultRoles.
+	// Roles apply to callers without a token. Nil means auth.DefaultRoles.
 	Roles auth.Roles
-	// Worker is the user of HAProxy's workers, to whom no role is given; empty if they have none of their own.
+	// Worker is the dedicated user of HAProxy's workers, if any. It never gets a role.
 	Worker string
 
-	// Sealer keeps the key of the API's authority; nil is a store that keeps secrets as they are.
+	// Sealer encrypts the API CA's key. Nil stores it unencrypted.
 	Sealer inventory.Sealer
-	// Certificate is what the node shows on its TLS listeners, and trusts there; nil without such listeners.
+	// Certificate has the certificate and trusted CAs of the node's TLS listeners. It is nil without such listeners.
 	Certificate *authority.NodeCertificate
-	// OnAuthorities, if not nil, takes what the node's report has of the API's authorities, whenever that is something else: see
-	// inventory.Node. It does not block.
+	// OnAuthorities is called when the CA status for the node's report changes. It must not block.
 	OnAuthorities func(inventory.NodeAuthorities)
 
 	// CallTimeout bounds each call to the store. Zero is 5 s.
 	CallTimeout time.Duration
-	// ReloadTimeout bounds a reload, also one of all nodes, and a verify. Zero is 60 s.
+	// ReloadTimeout bounds a local or cluster-wide reload, and a verification. Zero is 60 s.
 	ReloadTimeout time.Duration
 	// VerifyConditions are the types of conditions that a verify reports as differences while they are active.
 	VerifyConditions []inventory.EventType
-	// ShutdownTimeout is how long calls may end by themselves. Zero is 10 s.
+	// ShutdownTimeout is how long calls may finish during shutdown. Zero is 10 s.
 	ShutdownTimeout time.Duration
 }
 
-// Validate says which options are missing.
+// Validate reports missing or invalid options.
 func (o *Options) Validate() error {
 	var errs []error
 	need := func(ok bool, what string) {

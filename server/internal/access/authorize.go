@@ -18,8 +18,7 @@ import (
 // checkIdentityEvery is how often a stream checks whether its caller's token has expired.
 const checkIdentityEvery = 10 * time.Second
 
-// authorize finds out who makes a call, and whether that caller may call the method at all. The context it returns has
-// the identity, also with an error.
+// authorize authenticates the caller and checks that it may call the method. The returned context has the identity even on error.
 func (g *Guard) authorize(ctx context.Context, method string) (context.Context, error) {
 	if identity, isSession, err := g.authenticateSession(ctx); isSession {
 		if err == nil {
@@ -38,8 +37,7 @@ func (g *Guard) authorize(ctx context.Context, method string) (context.Context, 
 	return auth.NewContext(ctx, identity), err
 }
 
-// authorizedStream is a stream whose caller is checked with each message: what it asks for, and that its token still is
-// valid.
+// authorizedStream authorizes each received message, and checks that the caller's credential is still valid.
 type authorizedStream struct {
 	grpc.ServerStream
 	guard  *Guard
@@ -68,7 +66,8 @@ func (s *authorizedStream) RecvMsg(m any) error {
 	return identity.CheckRequest(s.method, m)
 }
 
-// whileAuthenticated returns a context that ends with ctx, or when the caller's identity does. end has to be called.
+// whileAuthenticated returns a context that is also cancelled when the caller's credential expires or is revoked. The caller must call
+// end.
 func (g *Guard) whileAuthenticated(ctx context.Context) (_ context.Context, end context.CancelFunc) {
 	identity := auth.FromContext(ctx)
 	if !identity.MayEnd() {
@@ -96,7 +95,7 @@ func (g *Guard) whileAuthenticated(ctx context.Context) (_ context.Context, end 
 	return ctx, func() { cancel(nil) }
 }
 
-// authErrorOr returns the error with which a call ends whose caller's identity ended meanwhile, or err.
+// authErrorOr returns the authentication error that cancelled ctx, or otherwise err.
 func authErrorOr(ctx context.Context, err error) error {
 	if cause, ok := errors.AsType[*api.Error](context.Cause(ctx)); ok && err != nil && cause.Code == codes.Unauthenticated {
 		return cause
@@ -104,7 +103,7 @@ func authErrorOr(ctx context.Context, err error) error {
 	return err
 }
 
-// filterResponse returns what the caller may see of an answer.
+// filterResponse removes what the caller may not see from a response.
 func (g *Guard) filterResponse(ctx context.Context, answer any) any {
 	identity := auth.FromContext(ctx)
 	if len(identity.Pools) == 0 {
@@ -113,7 +112,7 @@ func (g *Guard) filterResponse(ctx context.Context, answer any) any {
 	return identity.Limit(g.Mirror.State(), answer)
 }
 
-// filterError returns what the caller may see of how a call ended.
+// filterError removes what the caller may not see from an error.
 func (g *Guard) filterError(ctx context.Context, err error) error {
 	identity := auth.FromContext(ctx)
 	if err == nil || len(identity.Pools) == 0 {

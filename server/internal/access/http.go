@@ -15,8 +15,7 @@ import (
 	"github.com/doproxy/doproxy/server/internal/trail"
 )
 
-// AuthenticateHTTP finds out who sent a request, as authorize does for a call, and whether check lets that caller pass. The
-// context it returns has the identity.
+// AuthenticateHTTP authenticates a request and authorizes it with check. The returned context has the identity.
 func (g *Guard) AuthenticateHTTP(r *http.Request, check func(*auth.Identity) error) (context.Context, error) {
 	identity, err := g.authenticate(auth.Connection{Address: r.RemoteAddr, TLS: r.TLS}, r.Header.Get("Authorization"))
 	if err == nil {
@@ -30,6 +29,7 @@ func (g *Guard) AuthenticateHTTP(r *http.Request, check func(*auth.Identity) err
 	return ctx, err
 }
 
+// DenyHTTP responds with 401 or 403.
 func DenyHTTP(w http.ResponseWriter, err error) {
 	code := http.StatusForbidden
 	if status.Code(apierror.ToStatus(err)) == codes.Unauthenticated {
@@ -39,7 +39,7 @@ func DenyHTTP(w http.ResponseWriter, err error) {
 	http.Error(w, err.Error(), code)
 }
 
-// MonitoringHandler lets requests pass that come from this machine, or from a caller with the role viewer for all pools.
+// MonitoringHandler admits requests from loopback, and from callers who may view all pools.
 func (g *Guard) MonitoringHandler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !isLoopback(r) {

@@ -34,6 +34,7 @@ type Guard struct {
 	handlers map[string]handler // by full method name
 }
 
+// Unary is the interceptor for unary calls.
 func (g *Guard) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (resp any, err error) {
 	ctx, refused := g.authorize(g.BeginCall(ctx, info.FullMethod), info.FullMethod)
 	trail.FromContext(ctx).AddRequest(req)
@@ -56,9 +57,10 @@ func (g *Guard) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, 
 	return resp, nil
 }
 
+// Stream is the interceptor for streaming calls.
 func (g *Guard) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 	name := info.FullMethod
-	if srv == nil { // it is for unknownMethod
+	if srv == nil { // the handler for unknown methods
 		name = trail.UnknownMethod
 	}
 	ctx := g.BeginCall(stream.Context(), name)
@@ -72,8 +74,7 @@ func (g *Guard) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServe
 	ctx, end := g.whileAuthenticated(ctx)
 	defer end()
 	if !strings.HasPrefix(info.FullMethod, "/doproxy.") {
-		// Our own streams end by themselves at shutdown, once what they write is
-		// written; health's would go on for ever.
+		// The API's streams end at shutdown, after their writes. Health streams have to be cancelled.
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithCancel(ctx)
 		defer cancel()
@@ -91,8 +92,7 @@ func (g *Guard) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServe
 	return g.runCall(ctx, info.FullMethod, func() error { return authErrorOr(ctx, handler(srv, stream)) })
 }
 
-// runCall runs a call: it survives a panic, turns the error into a status and
-// tells the log how it went.
+// runCall runs a call within its quota, recovers from panics, converts the error to a status and logs the result.
 func (g *Guard) runCall(ctx context.Context, method string, call func() error) (err error) {
 	start := time.Now()
 	defer func() {

@@ -16,8 +16,8 @@ import (
 	"github.com/doproxy/doproxy/server/quota"
 )
 
-// withinQuota makes a call unless its caller has too many. One whom nobody knows has none: the call
-// is refused already, and identify bounds such refusals.
+// withinQuota runs a call unless it exceeds the caller's quota. Unauthenticated calls are already denied, and authenticate limits
+// them.
 func (g *Guard) withinQuota(ctx context.Context, method string, call func() error) error {
 	identity := auth.FromContext(ctx)
 	if identity.Name == "" {
@@ -31,12 +31,12 @@ func (g *Guard) withinQuota(ctx context.Context, method string, call func() erro
 	return call()
 }
 
-// isWatch says whether a method goes on until its caller ends it.
+// isWatch reports whether a method streams until the caller cancels it.
 func isWatch(method string) bool {
 	return strings.HasPrefix(method[strings.LastIndexByte(method, '/')+1:], "Watch")
 }
 
-// quotaExceeded is for a caller that asks too much of this node.
+// quotaExceeded converts a quota error to an API error.
 func quotaExceeded(identity string, err error) error {
 	exceeded, ok := errors.AsType[*quota.ExceededError](err)
 	if !ok {
@@ -52,8 +52,8 @@ func quotaExceeded(identity string, err error) error {
 		Metadata: map[string]string{"identity": identity, "limit": string(exceeded.Kind)}}
 }
 
-// authenticate finds out who is at the other end of a connection. An address that keeps failing to say
-// so gets another error; valid credentials are accepted all the same.
+// authenticate identifies the peer of a connection. Repeated failures from one address get a rate limit error, but valid credentials
+// are always accepted.
 func (g *Guard) authenticate(connection auth.Connection, authorization string) (auth.Identity, error) {
 	identity, err := g.Authenticator.Identify(connection, authorization)
 	if status.Code(err) != codes.Unauthenticated {

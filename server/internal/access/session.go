@@ -14,9 +14,8 @@ import (
 	"github.com/doproxy/doproxy/server/auth"
 )
 
-// Session is a caller that has proved who it is, and calls the API from within this process, as a grpc.ClientConnInterface. Its calls
-// pass all that those over the network pass: roles, quotas and the audit trail. They fail with UNAUTHENTICATED once the caller's token
-// or certificate has ended. Its methods may be called from any goroutine.
+// Session is an authenticated in-process grpc.ClientConnInterface. Roles, quotas and the audit log apply as they do over the network.
+// Calls fail with UNAUTHENTICATED once the credential expires or is revoked. It is safe for concurrent use.
 type Session struct {
 	guard    *Guard
 	identity auth.Identity
@@ -27,7 +26,7 @@ type sessionKey struct{}
 // NewSession returns a session for an authenticated caller.
 func (g *Guard) NewSession(identity auth.Identity) *Session { return &Session{g, identity} }
 
-// LogIn returns a session of who sends a token with a request.
+// LogIn returns a session for the holder of a token.
 func (g *Guard) LogIn(r *http.Request, token string) (*Session, error) {
 	r = r.Clone(r.Context())
 	r.Header.Set("Authorization", "Bearer "+token)
@@ -38,10 +37,11 @@ func (g *Guard) LogIn(r *http.Request, token string) (*Session, error) {
 	return &Session{g, auth.FromContext(ctx)}, nil
 }
 
-// Identity is who has the session.
+// Identity returns the session's caller.
 func (c *Session) Identity() auth.Identity { return c.identity }
 
-// Invoke implements grpc.ClientConnInterface. Of a method that streams answers it returns the last one when the stream has ended.
+// Invoke implements grpc.ClientConnInterface. For a server-streaming method, it waits for the stream to end and returns the last
+// response.
 func (c *Session) Invoke(ctx context.Context, method string, request, response any, _ ...grpc.CallOption) error {
 	ctx = context.WithValue(ctx, sessionKey{}, c.identity)
 	h := c.guard.handlers[method]
@@ -64,12 +64,12 @@ func (c *Session) Invoke(ctx context.Context, method string, request, response a
 	return nil
 }
 
-// NewStream implements grpc.ClientConnInterface: a session follows nothing.
+// NewStream implements grpc.ClientConnInterface. Sessions do not support it.
 func (c *Session) NewStream(_ context.Context, _ *grpc.StreamDesc, method string, _ ...grpc.CallOption) (grpc.ClientStream, error) {
 	return nil, status.Errorf(codes.Unimplemented, "a session cannot call %s, which is a stream", method)
 }
 
-// lastResponse is a stream with one request, which keeps the last answer.
+// lastResponse is a stream that supplies one request and keeps the last response.
 type lastResponse struct {
 	grpc.ServerStream
 	ctx               context.Context
@@ -113,7 +113,8 @@ func (g *Guard) RegisterService(desc *grpc.ServiceDesc, service any) {
 	}
 }
 
-// authenticateSession returns who makes a call of a Session, and whether that identity still holds. isSession is false for other calls.
+// authenticateSession returns the identity of a Session's call, and an error if it is no longer valid. isSession is false for other
+// calls.
 func (g *Guard) authenticateSession(ctx context.Context) (identity auth.Identity, isSession bool, err error) {
 	identity, isSession = ctx.Value(sessionKey{}).(auth.Identity)
 	if isSession {

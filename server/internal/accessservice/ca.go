@@ -10,7 +10,7 @@ import (
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
-// ensureCA returns the record of the API's certificate authority, and makes one if there is none yet.
+// ensureCA returns the API CA's record, creating it if necessary.
 func (s *Service) ensureCA(ctx context.Context) (*inventory.Authority, error) {
 	if record := s.Store.Mirror.State().Authority; record != nil {
 		return record, nil
@@ -28,7 +28,7 @@ func (s *Service) ensureCA(ctx context.Context) (*inventory.Authority, error) {
 	return out.Result, err
 }
 
-// openCA returns the authority that signs.
+// openCA unseals the signing CA.
 func (s *Service) openCA(ctx context.Context, record *inventory.Authority) (*authority.Authority, error) {
 	key, err := s.Sealer.Unseal(ctx, record.Key)
 	if err != nil {
@@ -37,8 +37,7 @@ func (s *Service) openCA(ctx context.Context, record *inventory.Authority) (*aut
 	return authority.Parse(record.Signer(), key)
 }
 
-// newCA makes one that joins those that this node trusts already: the inventory may
-// have come from another store, which could not hand its key over.
+// newCA creates a CA and keeps those that this node already trusts, because a migration cannot carry over the previous key.
 func (s *Service) newCA(ctx context.Context, now time.Time) (*inventory.Authority, error) {
 	made, err := authority.New(s.Cluster, now)
 	if err != nil {

@@ -22,10 +22,10 @@ import (
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
-// maxCertificates bounds how many certificates of clients there can be. Every node has all of their records in memory.
+// maxCertificates limits client certificates, because every node keeps their records in memory.
 const maxCertificates = 1000
 
-// maxOfName bounds how many of them can have one name.
+// maxOfName limits the certificates with one subject.
 const maxOfName = 50
 
 var errNoAuthority = &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonCertificateMissing, Subject: "authority",
@@ -40,7 +40,7 @@ func (s *Service) GetAuthority(context.Context, *pb.GetAuthorityRequest) (*pb.Au
 	return authorityToProto(known), nil
 }
 
-// authorityToProto returns the certificates by which clients recognise the nodes.
+// authorityToProto returns the CA bundle that clients use to verify nodes.
 func authorityToProto(record *inventory.Authority) *pb.Authority {
 	m := &pb.Authority{CertificatePem: string(authority.EncodeDER(record.Certificates...))}
 	if bundle, err := authority.ParseBundle(record); err == nil {
@@ -67,7 +67,7 @@ func (s *Service) IssueCertificate(ctx context.Context, req *pb.IssueCertificate
 	return s.issue(ctx, &inventory.Certificate{Name: wanted.GetSubject(), Role: role, Pools: pools}, req.GetRequest())
 }
 
-// issue has the authority sign a certificate, and puts on record what its bearer may do.
+// issue signs a client certificate and stores its permissions.
 func (s *Service) issue(ctx context.Context, record *inventory.Certificate, request []byte) (*pb.IssueCertificateResponse, error) {
 	parsed, err := authority.ParseRequest(request)
 	if err != nil {
@@ -92,7 +92,7 @@ func (s *Service) issue(ctx context.Context, record *inventory.Certificate, requ
 		valid, ofName := 0, 0
 		for _, other := range st.Certificates.All() {
 			switch {
-			case !other.HasExpired(now) && len(other.Successor) > 0: // a renewal counts
+			case !other.HasExpired(now) && len(other.Successor) > 0: // its renewal is counted instead
 			case !other.HasExpired(now) && st.Authority.Trusts(other):
 				valid++
 				if other.Name == record.Name {
@@ -124,8 +124,8 @@ func (s *Service) issue(ctx context.Context, record *inventory.Certificate, requ
 	return out.Result, err
 }
 
-// signClient has the authority sign a client's certificate, and writes into the record which one it is. The transaction fails if the
-// authority is retired meanwhile.
+// signClient signs a client certificate and adds its serial number and hash to the record. The transaction fails if the CA changes
+// concurrently.
 func (s *Service) signClient(ctx context.Context, st *inventory.State, tx *inventory.Txn, record *inventory.Certificate,
 	request *x509.CertificateRequest, now time.Time) (*x509.Certificate, error) {
 	if st.Authority == nil {
@@ -157,7 +157,7 @@ func (s *Service) ListCertificates(context.Context, *pb.ListCertificatesRequest)
 	return &pb.ListCertificatesResponse{Certificates: listCertificates(st, st.Authority.Trusts)}, nil
 }
 
-// listCertificates returns those of clients that fit, by name.
+// listCertificates returns the matching client certificates, sorted by name.
 func listCertificates(st *inventory.State, fits func(*inventory.Certificate) bool) (list []*pb.Certificate) {
 	var all []*inventory.Certificate
 	for _, one := range st.Certificates.All() {
@@ -172,7 +172,7 @@ func listCertificates(st *inventory.State, fits func(*inventory.Certificate) boo
 	return list
 }
 
-// compareCertificates orders them by name, the newest first.
+// compareCertificates orders certificates by name, then newest first.
 func compareCertificates(a, b *inventory.Certificate) int {
 	return cmp.Or(strings.Compare(a.Name, b.Name), b.Created.Compare(a.Created), strings.Compare(a.Serial, b.Serial))
 }

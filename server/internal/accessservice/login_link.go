@@ -19,10 +19,10 @@ import (
 
 const (
 	pageLinkLife = 5 * time.Minute
-	maxPageLinks = 100 // that nobody has opened yet; the oldest goes
+	maxPageLinks = 100 // unused links; the oldest is dropped
 )
 
-// pageLinks are the links that log in to this node's page. They are in memory alone: each is good for one node and one use.
+// pageLinks holds the web UI's single-use login links. They are in memory, so each is valid only on this node.
 type pageLinks struct {
 	mu   sync.Mutex
 	open []pageLink // the oldest first
@@ -41,7 +41,7 @@ func (l *pageLinks) add(link pageLink) {
 	l.open = l.open[max(0, len(l.open)-maxPageLinks):]
 }
 
-// redeem returns whose link has a code, and makes it useless.
+// redeem invalidates a link and returns its creator.
 func (l *pageLinks) redeem(code string, now time.Time) (identity auth.Identity, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -66,7 +66,7 @@ func (s *Service) CreatePageLink(ctx context.Context, _ *pb.CreatePageLinkReques
 	return &pb.CreatePageLinkResponse{Url: s.PageURL + "/login?code=" + link.code, ExpireTime: timestamppb.New(link.expires)}, nil
 }
 
-// OpenPageLink returns a session of who made the link with this code. A code is good once.
+// OpenPageLink redeems a single-use login link, and returns a session for its creator.
 func (s *Service) OpenPageLink(r *http.Request, code string) (*access.Session, error) {
 	identity, ok := s.pageLinks.redeem(code, time.Now())
 	if !ok {

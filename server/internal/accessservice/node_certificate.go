@@ -12,15 +12,14 @@ import (
 )
 
 const (
-	// certificateRetry is how long after a failure the node asks for its certificate again.
+	// certificateRetry is the delay after a failed update.
 	certificateRetry = 5 * time.Second
 	// certificateCheck is how often the node checks whether its certificate is due.
 	certificateCheck = time.Hour
 )
 
-// KeepCertificates keeps the node's own certificate valid for the hosts by which clients reach it, accepts those of the
-// cluster's authority, and on the leader keeps the authority's key sealed for the members of today, until ctx ends. Without
-// hosts the node shows another certificate.
+// KeepCertificates renews the node's certificate for hosts and trusts the cluster's CAs, until ctx ends. On the leader it also keeps
+// the CA key sealed for the current members. Without hosts, the node serves a certificate from elsewhere.
 func (s *Service) KeepCertificates(ctx context.Context, hosts []string) error {
 	wake, unsubscribe := s.Store.Mirror.Subscribe()
 	defer unsubscribe()
@@ -74,7 +73,7 @@ func (s *Service) updateCertificates(ctx context.Context, hosts []string) (err e
 		}
 		return err
 	}
-	// A node whose certificate is of an authority that was retired gets another one before it trusts only the others.
+	// If the node's issuer was retired, renew the certificate before dropping that CA.
 	issuer := s.Certificate.Issuer()
 	if known != nil && known.Has(issuer) {
 		err = errors.Join(err, s.Certificate.Trust(known))
@@ -90,7 +89,7 @@ func (s *Service) updateCertificates(ctx context.Context, hosts []string) (err e
 	return errors.Join(err, failed)
 }
 
-// renewCertificate has the authority that signs issue a certificate for this node.
+// renewCertificate issues this node a certificate from the signing CA.
 func (s *Service) renewCertificate(ctx context.Context, hosts []string) error {
 	record, err := s.ensureCA(ctx)
 	if err != nil {
@@ -107,8 +106,7 @@ func (s *Service) renewCertificate(ctx context.Context, hosts []string) error {
 	return nil
 }
 
-// maintainCA seals the key of the authority for the members that there are now, and removes the oldest authority once nothing
-// that it signed is valid any more.
+// maintainCA reseals the CA key for the current members, and removes the oldest CA once all of its certificates have expired.
 func (s *Service) maintainCA(ctx context.Context, st *inventory.State) error {
 	if !isOldestCAExpired(st) && !s.Sealer.NeedsSealing(st.Authority.Key) {
 		return nil
@@ -158,7 +156,7 @@ func (s *Service) replaceLostCA(ctx context.Context, known *inventory.Authority)
 	return d, nil
 }
 
-// isOldestCAExpired says whether all nodes report that nothing is valid any more that the oldest authority has signed.
+// isOldestCAExpired reports whether all nodes agree that the oldest CA's certificates have expired.
 func isOldestCAExpired(st *inventory.State) bool {
 	if st.Authority == nil || len(st.Authority.Certificates) < 2 || st.Nodes.Len() == 0 {
 		return false
@@ -172,8 +170,7 @@ func isOldestCAExpired(st *inventory.State) bool {
 	return true
 }
 
-// reportAuthorities has the node report which authority issued its certificate, if it has one of the cluster's, and whether the
-// oldest one has ended.
+// reportAuthorities publishes the issuer of the node's certificate, and whether the oldest CA's certificates have expired.
 func (s *Service) reportAuthorities(known *inventory.Authority, hasOwn bool) {
 	var now inventory.NodeAuthorities
 	if hasOwn {

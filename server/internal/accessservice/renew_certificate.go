@@ -20,15 +20,15 @@ import (
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
-// renewalInterval is for how long a certificate is not renewed after its issue, and for how long it stays valid once it is renewed.
-// So there are never more than two of a row of renewals, however often a client asks.
+// renewalInterval is both the minimum age for a renewal and how long the renewed certificate stays valid. A renewal chain therefore
+// has at most two valid certificates.
 const renewalInterval = 24 * time.Hour
 
 var errNothingToRenew = &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonCertificateMissing, Subject: "certificate",
 	Message: "renewal requires a client certificate issued by the cluster's CA: present it (--cert-file, --key-file) and send no token"}
 
-// RenewCertificate implements pb.AccessServiceServer. The certificate that is renewed changes in the same transaction: one that was
-// revoked meanwhile is not renewed, and one that was renewed meanwhile is not revoked without the other.
+// RenewCertificate implements pb.AccessServiceServer. It updates the old certificate in the same transaction, so a concurrent
+// revocation either prevents the renewal or covers both certificates.
 func (s *Service) RenewCertificate(ctx context.Context, req *pb.RenewCertificateRequest) (*pb.IssueCertificateResponse, error) {
 	identity := auth.FromContext(ctx)
 	if identity.Serial == "" {
@@ -89,15 +89,15 @@ func renewalResponse(st *inventory.State, r renewal) *pb.IssueCertificateRespons
 	}
 }
 
-// renewal is the newest of a row of certificates, each of which was renewed to the next.
+// renewal is the newest certificate of a renewal chain.
 type renewal struct {
 	record      *inventory.Certificate
 	certificate *x509.Certificate
-	isDue       bool // to be renewed: a day after its issue, or once another authority signs
+	isDue       bool // a day after issuance, or after a CA rotation
 }
 
-// findRenewal returns what the certificate that a caller shows was renewed to, or that one itself if it was not. A client whose answer
-// was lost asks with the former one.
+// findRenewal returns the latest renewal of the presented certificate, or that certificate. A client that lost the response retries
+// with the old one.
 func findRenewal(st *inventory.State, caller *auth.Identity, shown *x509.Certificate, now time.Time) (renewal, error) {
 	r := renewal{record: st.Certificates.Get(caller.Serial), certificate: shown}
 	if r.record == nil || r.record.IsRevoked() {
@@ -119,7 +119,7 @@ func findRenewal(st *inventory.State, caller *auth.Identity, shown *x509.Certifi
 	return r, nil
 }
 
-// isSignedBy says whether a certificate is of the authority that signs now.
+// isSignedBy reports whether the signing CA issued a certificate.
 func isSignedBy(known *inventory.Authority, certificate *x509.Certificate) bool {
 	if known == nil {
 		return false

@@ -15,12 +15,11 @@ import (
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
-// renewTimeout is how long the nodes have to renew their certificates before former authorities are retired.
+// renewTimeout is how long nodes have to renew their certificates before previous CAs are retired.
 const renewTimeout = 30 * time.Second
 
-// RetireAuthorities implements pb.AccessServiceServer. The record first says that the former authorities are about to be retired,
-// and loses them once no node shows a certificate of theirs. If that is interrupted, all of them are trusted still, and another
-// request goes on.
+// RetireAuthorities implements pb.AccessServiceServer. It marks the previous CAs as retiring, and removes them once no node serves
+// their certificates. After an interruption they remain trusted, and a retry continues.
 func (s *Service) RetireAuthorities(ctx context.Context, req *pb.RetireAuthoritiesRequest) (*pb.RetireAuthoritiesResponse, error) {
 	identity := auth.FromContext(ctx)
 	announce := txn.Mutation{Target: "announce the retirement of CAs", DryRun: req.GetValidateOnly()}
@@ -63,14 +62,14 @@ func (s *Service) RetireAuthorities(ctx context.Context, req *pb.RetireAuthoriti
 	return out.Result, err
 }
 
-// retired returns a record without its former authorities.
+// retired returns the record without previous CAs.
 func retired(known *inventory.Authority) *inventory.Authority {
 	left := *known
 	left.Certificates, left.CrossCertificates, left.Retiring = [][]byte{known.Signer()}, nil, false
 	return &left
 }
 
-// retirement returns what comes of retiring the former authorities now.
+// retirement describes the effect of retiring the previous CAs now.
 func retirement(st *inventory.State) *pb.RetireAuthoritiesResponse {
 	left := retired(st.Authority)
 	return &pb.RetireAuthoritiesResponse{
@@ -80,7 +79,7 @@ func retirement(st *inventory.State) *pb.RetireAuthoritiesResponse {
 	}
 }
 
-// awaitRenewal waits until no node shows a certificate of a former authority.
+// awaitRenewal waits until no node serves a certificate from a previous CA.
 func (s *Service) awaitRenewal(ctx context.Context) error {
 	wake, cancel := s.Store.Mirror.Subscribe()
 	defer cancel()

@@ -17,18 +17,18 @@ import (
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
-// maxRevoked is how many certificates one transaction revokes, which has room for some guards too. Earlier versions let a name have
-// more.
+// maxRevoked limits the revocations in one transaction, leaving room for guards. Earlier versions allowed more certificates per
+// subject.
 const maxRevoked = inventory.MaxOps - 8
 
-// RevokeCertificate implements pb.AccessServiceServer. Certificates of one row of renewals have one key, so all of them end.
+// RevokeCertificate implements pb.AccessServiceServer. It revokes the whole renewal chain, which shares one key.
 func (s *Service) RevokeCertificate(ctx context.Context, req *pb.RevokeCertificateRequest) (*pb.RevokeCertificateResponse, error) {
 	serial, ok := strings.CutPrefix(req.GetName(), "certificates/")
 	if !ok || serial == "" || strings.Contains(serial, "/") {
 		return nil, api.Invalid("name", req.GetName(), `must be "certificates/" and the certificate's serial number, in hex`)
 	}
 	var named *inventory.Certificate
-	// A client of an earlier version revokes one certificate after the other, by a list from before: it finds the records of the rest.
+	// Older clients revoke a list of certificates one by one, so the other records must remain.
 	isDeleted := func(one *inventory.Certificate) bool { return one.Serial == serial }
 	_, err := s.revokeCertificates(ctx, serial, isDeleted, func(st *inventory.State) ([]*inventory.Certificate, error) {
 		if named = st.Certificates.Get(serial); named == nil {
@@ -78,9 +78,9 @@ func (s *Service) RevokeCertificates(ctx context.Context, req *pb.RevokeCertific
 	return response, nil
 }
 
-// revokeCertificates makes those useless that find returns of a state, in one transaction unless there are more than maxRevoked. A renewal
-// that is under way changes the record of the certificate that it renews, so that either it fails, or find is asked again and
-// returns the new one too. The records stay of those that isDeleted does not name.
+// revokeCertificates revokes the certificates that find returns, maxRevoked per transaction. A concurrent renewal causes a conflict:
+// either it fails, or find runs again and returns the new certificate too. Records are deleted if isDeleted says so, and otherwise
+// marked.
 func (s *Service) revokeCertificates(ctx context.Context, target string, isDeleted func(*inventory.Certificate) bool,
 	find func(*inventory.State) ([]*inventory.Certificate, error)) (revoked []*inventory.Certificate, err error) {
 	identity := auth.FromContext(ctx)
@@ -126,8 +126,8 @@ func revocationEvent(revoked []*inventory.Certificate, by string) *inventory.Eve
 	return &inventory.Event{Type: eventtype.CertificateRevoked, Message: message}
 }
 
-// renewalsOf returns the other certificates of the row of renewals that one belongs to, but for those that were revoked. Earlier versions
-// did not write down what they renewed: there it is all that the name has renewed since, or issued to itself.
+// renewalsOf returns the other unrevoked certificates of a renewal chain. Earlier versions did not record chains, so it includes every
+// later certificate that the subject issued to itself.
 func renewalsOf(st *inventory.State, one *inventory.Certificate) (others []*inventory.Certificate) {
 	origins := map[string]bool{one.FirstSerial(): true}
 	for _, other := range st.Certificates.All() {

@@ -17,15 +17,15 @@ import (
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
-// maxAuthorities bounds how many are trusted at a time: nodes show clients a certificate for each of them.
+// maxAuthorities limits the trusted CAs, because nodes present a cross-certificate for each.
 const maxAuthorities = 8
 
 func authorityRefused(message string) error {
 	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonAuthorityRefused, Subject: "authority", Message: message}
 }
 
-// RotateAuthority implements pb.AccessServiceServer. It is one transaction: each node finds the new authority in the inventory, and
-// renews its certificate by itself.
+// RotateAuthority implements pb.AccessServiceServer. It takes one transaction, after which nodes renew their certificates
+// automatically.
 func (s *Service) RotateAuthority(ctx context.Context, _ *pb.RotateAuthorityRequest) (*pb.RotateAuthorityResponse, error) {
 	identity := auth.FromContext(ctx)
 	rotate := txn.Mutation{Target: "rotate the API CA"}
@@ -53,7 +53,7 @@ func (s *Service) RotateAuthority(ctx context.Context, _ *pb.RotateAuthorityRequ
 	return &pb.RotateAuthorityResponse{Authority: authorityToProto(out.Result)}, nil
 }
 
-// nextCA returns the record in which another authority signs, and those before are trusted.
+// nextCA returns the record with a new signing CA. Previous CAs stay trusted.
 func (s *Service) nextCA(ctx context.Context, known *inventory.Authority, now time.Time) (*inventory.Authority, error) {
 	bundle, err := authority.ParseBundle(known)
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
-// maxTokens bounds how many tokens there can be. Every node has all of them in memory.
+// maxTokens limits API tokens, because every node keeps them in memory.
 const maxTokens = 1000
 
 // keepExpired is how long a token's record outlives the token.
@@ -71,8 +71,8 @@ func (s *Service) CreateToken(ctx context.Context, req *pb.CreateTokenRequest) (
 	return &pb.CreateTokenResponse{Token: out.Result, Value: value}, nil
 }
 
-// pruneTokens adds to a transaction what deletes expired tokens, the one with the name of the next aside, and returns how many are valid.
-// One that has just expired stays while there is room: whoever uses it gets that as the error.
+// pruneTokens adds the deletion of expired tokens, except the one named next, and counts the valid ones. Recently expired tokens stay
+// while there is room, so that their users get a precise error.
 func (s *Service) pruneTokens(tx *inventory.Txn, st *inventory.State, next string, now time.Time) (valid int) {
 	isFull := st.Tokens.Len() >= maxTokens
 	for token := range st.Tokens.Values() {
@@ -104,7 +104,7 @@ func newToken(m *pb.Token, now time.Time) (*inventory.Token, error) {
 	return token, v.Err()
 }
 
-// parseGrant checks what somebody is to be allowed, which the request has in the message of this name.
+// parseGrant validates the role and pools of a credential. message is the request's field that holds them.
 func parseGrant(v *api.Violations, message string, m pb.Role, names []string) (role inventory.Role, pools []string, err error) {
 	role = auth.RoleFromProto(m)
 	v.Check(role != inventory.RoleNone && role != inventory.RoleNode, message+".role", m.String(),

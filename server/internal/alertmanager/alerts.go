@@ -32,21 +32,20 @@ type Receiver struct {
 }
 
 const (
-	// maxAlerts bounds a request of Alertmanager's, in bytes.
+	// maxAlerts limits the request body, in bytes.
 	maxAlerts = 1 << 20
-	// alertHold is how long an alert's size holds unless the alert is repeated or says otherwise.
-	// Alertmanager repeats one that goes on every four hours (repeat_interval).
+	// alertHold is the default duration of an alert's override. It exceeds Alertmanager's default repeat_interval of four hours.
 	alertHold = 5 * time.Hour
 )
 
-// Annotations, or labels, of an alert that sets the least size of a pool.
+// Annotations or labels of an alert that sets a pool's minimum size.
 const (
 	alertPool = "doproxy_pool"
 	alertSize = "doproxy_size"
 	alertFor  = "doproxy_for"
 )
 
-// alert is one of Alertmanager's. Source: Prometheus, "Alerting", "Configuration", webhook_config.
+// alert is an entry of the payload that Alertmanager's webhook_config documents.
 type alert struct {
 	Status      string // "firing" or "resolved"
 	Labels      map[string]string
@@ -56,9 +55,8 @@ type alert struct {
 
 func (a *alert) text(name string) string { return cmp.Or(a.Annotations[name], a.Labels[name]) }
 
-// Handler takes what Alertmanager sends to a webhook: an alert that fires sets the least size of a
-// pool, and one that is resolved ends that. The caller must be one that may call SetSizeOverride for the pool. Alerts that
-// name no pool are ignored.
+// Handler sets a pool's minimum size while an alert fires. The caller needs permission to call SetSizeOverride for the pool. Alerts
+// that name no pool are ignored.
 func (rc *Receiver) Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, err := rc.Guard.AuthenticateHTTP(r, func(i *auth.Identity) error {
@@ -86,7 +84,7 @@ func (rc *Receiver) Handler() http.Handler {
 	})
 }
 
-// httpStatus returns 503 if trying again may help, which Alertmanager then does.
+// httpStatus returns 503, which Alertmanager retries, if any error is temporary.
 func httpStatus(failed []error) int {
 	for _, err := range failed {
 		switch status.Code(apierror.ToStatus(err)) {

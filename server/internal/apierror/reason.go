@@ -6,9 +6,10 @@ import (
 	"github.com/doproxy/doproxy/api"
 )
 
-// MaxReason bounds what people write to explain a request.
+// MaxReason limits a request's reason, in bytes.
 const MaxReason = 500
 
+// CheckReason validates a request's reason field.
 func CheckReason(reason string) error {
 	var v api.Violations
 	v.Check(len(reason) <= MaxReason, "reason", reason, fmt.Sprintf("is too long: at most %d bytes", MaxReason))

@@ -11,13 +11,14 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
+// PoolNotFound reports a missing pool.
 func PoolNotFound(pool string) error {
 	return &api.Error{Code: codes.NotFound, Reason: api.ReasonPoolNotFound,
 		Message:  fmt.Sprintf("pool %q not found: list pools with doproxy pools", pool),
 		Metadata: map[string]string{"pool": pool}, Missing: []string{api.PoolName(pool)}}
 }
 
-// OutOfBounds says that a pool cannot want n droplets.
+// OutOfBounds reports that n is outside a pool's min and max.
 func OutOfBounds(p *inventory.Pool, n int64) error {
 	bound, fix := fmt.Sprintf("above its max of %d", p.Max), "raise max (doproxy apply)"
 	if n < int64(p.Min) {
@@ -31,14 +32,13 @@ func OutOfBounds(p *inventory.Pool, n int64) error {
 			"min": fmt.Sprint(p.Min), "max": fmt.Sprint(p.Max)}}
 }
 
-// RolloutPrecondition is a FAILED_PRECONDITION of a request about a pool's rollout.
+// RolloutPrecondition returns a FAILED_PRECONDITION error about a pool's rollout.
 func RolloutPrecondition(reason, pool, message string) error {
 	return &api.Error{Code: codes.FailedPrecondition, Reason: reason, Claim: api.NothingChanged, Subject: api.RolloutName(pool),
 		Message: message, Metadata: map[string]string{"pool": pool}}
 }
 
-// PoolChanged is for a pool that has another etag than it must; have is empty if
-// there is no such pool.
+// PoolChanged reports an etag mismatch. have is empty if the pool does not exist.
 func PoolChanged(pool, want, have string) error {
 	what := "changed since etag " + api.Quote(want) + " was read"
 	switch {
@@ -52,18 +52,20 @@ func PoolChanged(pool, want, have string) error {
 		Metadata: map[string]string{"pool": pool, "etag": have}}
 }
 
-// PlanChanged is for a request that would do something other than what was shown.
+// PlanChanged reports that a request's effect differs from its dry run.
 func PlanChanged(have string) error {
 	return &api.Error{Code: codes.Aborted, Reason: api.ReasonPlanChanged, Claim: api.NothingChanged, Metadata: map[string]string{"etag": have},
 		Message: "the plan changed since it was shown: review it again"}
 }
 
+// NodeNotFound reports a missing node and lists the known ones.
 func NodeNotFound(node string, known []string) error {
 	return &api.Error{Code: codes.NotFound, Reason: api.ReasonNodeNotFound,
 		Message:  fmt.Sprintf("node %q not found; known nodes: %s", node, cmp.Or(strings.Join(known, ", "), "none")),
 		Metadata: map[string]string{"node": node}, Missing: []string{api.NodeName(node)}}
 }
 
+// ReservedIPUnknown reports an address that is not in ingress.reserved_ips.
 func ReservedIPUnknown(address string, known []string) error {
 	return &api.Error{Code: codes.NotFound, Reason: api.ReasonReservedIPNotFound,
 		Message: fmt.Sprintf("%s is not in ingress.reserved_ips (%s): add it (doproxy apply) so that doproxy can move it",

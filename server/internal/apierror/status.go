@@ -15,12 +15,12 @@ import (
 // noHarm is the claim of errors that the store causes.
 const noHarm = "traffic is not affected and " + api.NothingChanged
 
-// From returns the answer that an error becomes; nil if it has a status of its own.
+// From converts an error to an API error. It returns nil for context errors and gRPC statuses.
 func From(err error) *api.Error {
 	if p, ok := errors.AsType[*api.Error](err); ok {
 		return p
 	}
-	if e, ok := errors.AsType[*inventory.NotMemberError](err); ok { // another node may be one
+	if e, ok := errors.AsType[*inventory.NotMemberError](err); ok { // another node may be a member
 		return &api.Error{Code: codes.Unavailable, Reason: api.ReasonStoreUnavailable, Message: e.Text, Claim: noHarm}
 	}
 	switch {
@@ -42,7 +42,7 @@ func From(err error) *api.Error {
 	return &api.Error{Code: codes.Internal, Reason: api.ReasonInternal, Message: "internal error: " + err.Error()}
 }
 
-// ToStatus is the one place that turns errors into what goes over the wire.
+// ToStatus converts an error to the status that the client receives.
 func ToStatus(err error) error {
 	if err == nil {
 		return nil

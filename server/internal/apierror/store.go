@@ -12,7 +12,7 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// Unreadable is for a change to a record that was set aside.
+// Unreadable rejects a change to a quarantined record.
 func Unreadable(key, why string) error {
 	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonRecordUnreadable, Subject: key,
 		Message: fmt.Sprintf("record %s cannot be read: %s", key, why),
@@ -22,6 +22,7 @@ func Unreadable(key, why string) error {
 		Metadata: map[string]string{"key": key, "error": why}}
 }
 
+// Errors of a node that cannot serve the call now. Clients retry on another node.
 var (
 	ErrShuttingDown = &api.Error{Code: codes.Unavailable, Reason: api.ReasonShuttingDown, Retry: time.Second,
 		Message: "this node is shutting down: the operation continues; follow it on another node"}
@@ -29,13 +30,13 @@ var (
 		Message: "this node has no copy of the inventory yet: the store has not responded since the agent started"}
 )
 
-// NodeBehind is for a node whose copy does not come as far as the store has.
+// NodeBehind reports that the node's mirror lags behind the store.
 func NodeBehind(cause error) error {
 	return &api.Error{Code: codes.Unavailable, Reason: api.ReasonNodeBehind, Retry: 2 * time.Second, Cause: cause,
 		Message: "this node's copy of the inventory lags behind the store", Claim: api.NothingChanged, Advice: "try again, or use another node"}
 }
 
-// Untrusted is for a store that answers, and whose records are not to be acted on.
+// Untrusted reports a store that responds, but whose records must not be used.
 func Untrusted(cause error) error {
 	fix := "if the store was lost, recreate the inventory with `doproxy rebuild`; see docs/disaster-recovery.md#the-store-is-lost"
 	switch {
@@ -48,7 +49,7 @@ func Untrusted(cause error) error {
 		Message: cause.Error(), Claim: noHarm, Advice: fix}
 }
 
-// CommitFailed is for an error of Store.Commit other than ErrConflict.
+// CommitFailed converts a commit error other than ErrConflict. After a timeout, the outcome is unknown.
 func CommitFailed(err error, requestID string) error {
 	if !errors.Is(err, inventory.ErrUnavailable) && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, context.Canceled) {
 		return err

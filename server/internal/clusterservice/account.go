@@ -13,11 +13,11 @@ import (
 	"github.com/doproxy/doproxy/api"
 )
 
-// Account reports what the cloud has of clusters, of this one and others.
+// Account counts the droplets of all clusters in the DigitalOcean account.
 type Account interface {
-	// Clusters is how many droplets there are, by the uid of their cluster.
+	// Clusters counts droplets by cluster UID.
 	Clusters(ctx context.Context) (map[string]int, error)
-	// Pools is how many droplets of one cluster there are, by pool.
+	// Pools counts one cluster's droplets by pool.
 	Pools(ctx context.Context, uid string) (map[string]int, error)
 }
 
@@ -26,8 +26,8 @@ func cloudUnavailable(err error) error {
 		Message: fmt.Sprintf("cannot list droplets at DigitalOcean: %v", err), Claim: api.NothingChanged, Advice: "try again"}
 }
 
-// lostDroplets counts those of a cluster that this node does not know, by pool. Without
-// any there is nothing to rebuild: the uid is mistyped, or of another account.
+// lostDroplets counts the droplets of an unknown cluster by pool. Finding none is an error: the UID is mistyped or from another
+// account.
 func (s *Service) lostDroplets(ctx context.Context, uid string) (map[string]int, error) {
 	if s.Account == nil {
 		return nil, api.Invalid("uid", uid, "is unknown to this node, which has no DigitalOcean token to look it up: use a node that has "+
@@ -54,7 +54,7 @@ func (s *Service) lostDroplets(ctx context.Context, uid string) (map[string]int,
 			cmp.Or(strings.Join(have, ", "), "no cluster"))}
 }
 
-// checkReplaceable refuses to give up a cluster that has droplets.
+// checkReplaceable returns an error if the previous cluster still has droplets.
 func (s *Service) checkReplaceable(ctx context.Context, former, uid string) error {
 	if s.Account == nil {
 		return storeNotEmpty("cluster " + former + ", and this node has no DigitalOcean token to check whether that cluster has droplets")

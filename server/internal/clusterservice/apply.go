@@ -21,20 +21,19 @@ import (
 )
 
 const (
-	// maxApply bounds the requests of one Apply, all together: there is no room for
-	// more.
+	// maxApply limits the total size of an Apply to what the inventory can hold.
 	maxApply        = inventory.MaxWritten // bytes
 	maxApplyObjects = 10_000
-	// applyTimeout bounds what is left of an Apply when the caller has gone away.
+	// applyTimeout bounds the transactions after the first, which outlive the caller.
 	applyTimeout = time.Minute
 )
 
-// applyRequest is what one Apply asks for.
+// applyRequest is the content of an Apply stream.
 type applyRequest struct {
 	settings *pb.ApplyRequest // nil: none
 	pools    []*edit.PoolRequest
 	dryRun   bool
-	// poolNames are those of the whole request, also in the part of it that has the settings.
+	// poolNames lists the pools of the whole request, even in the partition that has only the settings.
 	poolNames []string
 }
 
@@ -49,7 +48,7 @@ func (s *Service) Apply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.Appl
 	if err != nil {
 		return err
 	}
-	// All is checked, and its size measured, before the first is changed.
+	// Validate and measure everything before the first change.
 	all, err := s.decideApply(ctx, st, a, true)
 	if err != nil {
 		return err
@@ -74,7 +73,7 @@ func (s *Service) Apply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.Appl
 	}
 	done := 0
 	for i, part := range parts {
-		if i == 1 { // begun, it goes on to its end, whether the caller stays or not
+		if i == 1 { // finish a partial apply even if the caller disconnects
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), applyTimeout) //nolint:fatcontext // once
 			defer cancel()
@@ -88,15 +87,15 @@ func (s *Service) Apply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.Appl
 		done += len(out.Result.responses)
 		s.Editor.RestartChangedDeadlines(ctx, out.Result.responses)
 		found.WarnAll(out.Result.responses)
-		_ = sendAll(stream, out.Result.responses) // fails if the caller has left
+		_ = sendAll(stream, out.Result.responses) // fails if the caller has disconnected
 	}
 	return nil
 }
 
-// applyPlan is what an application comes to.
+// applyPlan is the result of an applyRequest.
 type applyPlan struct {
 	responses []*pb.ApplyResponse
-	pools     []*inventory.Pool // as they will be, in the order of application.pools
+	pools     []*inventory.Pool // after the change, in the order of applyRequest.pools
 }
 
 // receiveApply reads and checks the requests one by one.
@@ -149,8 +148,7 @@ func sendAll(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.ApplyResponse],
 	return nil
 }
 
-// decideApply changes the settings and pools of a together: the pools are
-// checked among each other and the rest as they will be.
+// decideApply changes settings and pools together, and validates the pools against the resulting state.
 func (s *Service) decideApply(ctx context.Context, st *inventory.State, a applyRequest, dryRun bool) (
 	d txn.Decision[applyPlan], err error,
 ) {

@@ -75,7 +75,7 @@ func (s *Service) ConfirmScaleIn(ctx context.Context, req *pb.ConfirmScaleInRequ
 		if !api.HasReason(err, api.ReasonOutcomeUnknown) {
 			return nil, err
 		}
-		lease.Keep() // the records that hang on it may be there
+		lease.Keep() // the commit may have succeeded
 		return nil, err
 	}
 	if !m.DryRun {
@@ -84,8 +84,8 @@ func (s *Service) ConfirmScaleIn(ctx context.Context, req *pb.ConfirmScaleInRequ
 	return out.Result, nil
 }
 
-// selectHeld returns what a confirmation allows to remove: the conditions, reduced to the names
-// that are asked for if any are, and the names by pool, sorted.
+// selectHeld returns the guard's conditions that a confirmation covers, and their sorted droplet names by pool. If asked is not empty,
+// it limits both.
 func selectHeld(ctx context.Context, st *inventory.State, pool string, asked []string) ([]inventory.Condition, map[string][]string, error) {
 	identity := auth.FromContext(ctx)
 	conditions := slices.DeleteFunc(scalein.Held(st, pool), func(c inventory.Condition) bool { return !identity.Covers(c.Pool) })
@@ -122,7 +122,7 @@ func selectHeld(ctx context.Context, st *inventory.State, pool string, asked []s
 	return chosen, names, nil
 }
 
-// stillHeld are those of an earlier confirmation that did not go yet.
+// stillHeld returns the previously confirmed droplets that the guard still holds.
 func stillHeld(st *inventory.State, pool string, names []string) []string {
 	var out []string
 	for _, c := range scalein.Held(st, pool) {
@@ -131,7 +131,7 @@ func stillHeld(st *inventory.State, pool string, names []string) []string {
 	return out
 }
 
-// union is sorted.
+// union returns the distinct names, sorted.
 func union(a, b []string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/doproxy/doproxy/server/internal/phrase"
 )
 
-// partlyApplied says how far an Apply of several transactions came.
+// partlyApplied adds the progress of a multi-transaction Apply to its error.
 func partlyApplied(err error, done, all int) error {
 	if done == 0 {
 		return err

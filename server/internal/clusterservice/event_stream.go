@@ -15,14 +15,13 @@ import (
 	"github.com/doproxy/doproxy/server/internal/paging"
 )
 
-// eventBatch is how many events one message of a stream has at most: a day's
-// would be more than a message may be.
+// eventBatch limits the events in one stream message, to fit gRPC's size limit.
 const eventBatch = 500
 
-// listedEvents is how many events are shown to those who ask for the last ones.
+// listedEvents is how many recent events are returned by default.
 const listedEvents = 200
 
-// ListEvents implements pb.ClusterServiceServer. Pages go from the oldest on.
+// ListEvents implements pb.ClusterServiceServer. Pages start with the oldest event.
 func (s *Service) ListEvents(ctx context.Context, req *pb.ListEventsRequest) (*pb.ListEventsResponse, error) {
 	wanted, err := eventFilter(ctx, req.GetFilter())
 	if err != nil {
@@ -76,7 +75,7 @@ func (s *Service) WatchEvents(req *pb.WatchEventsRequest, stream grpc.ServerStre
 	}
 	identity := auth.FromContext(ctx)
 	isWhole := req.GetAfter() != "" || req.GetFilter().GetStartTime() != nil
-	// The mirror has the last events of all: those that are wanted may be older.
+	// The mirror has only recent events, and those that match may be older.
 	isFiltered := !req.GetOnlyNew() && (req.GetFilter() != nil || len(identity.Pools) > 0)
 	if isWhole || isFiltered {
 		st := s.Store.Mirror.State()
@@ -99,7 +98,7 @@ func (s *Service) WatchEvents(req *pb.WatchEventsRequest, stream grpc.ServerStre
 	return s.Store.Follow(ctx, func(st *inventory.State) (bool, error) { return false, send(at.Next(st)) })
 }
 
-// recordedEvents are all that the store still has, see inventory.RecordedEvents.
+// recordedEvents reads all events from the store.
 func (s *Service) recordedEvents(ctx context.Context) (events []inventory.Event, revision inventory.Revision, err error) {
 	err = s.Store.Call(ctx, func(ctx context.Context) error {
 		events, revision, err = inventory.RecordedEvents(ctx, s.Store.Backend, s.Store.Keys)
@@ -108,14 +107,13 @@ func (s *Service) recordedEvents(ctx context.Context) (events []inventory.Event,
 	return events, revision, err
 }
 
-// withoutAudit returns the events that are shown to those who do not ask for others.
+// withoutAudit removes audit events, which are hidden by default.
 func withoutAudit(events []inventory.Event) []inventory.Event {
 	return slices.DeleteFunc(slices.Clone(events), func(e inventory.Event) bool { return e.Type.IsAudit() })
 }
 
-// lastEvents returns the caller's last events, at most n, the latest last. The mirror has the last of all: the store is asked
-// if those of other pools may have pushed out some. If it does not answer, it is what the mirror has. own is what the caller
-// may see of the mirror's state.
+// lastEvents returns up to n recent events of own, the caller's view of the state, oldest first. If other pools' events may have
+// displaced some from the mirror, it tries the store.
 func (s *Service) lastEvents(ctx context.Context, own *inventory.State, n int) []inventory.Event {
 	events := withoutAudit(own.Events)
 	if identity := auth.FromContext(ctx); len(identity.Pools) > 0 && len(events) < n && own.Err == nil {
@@ -128,8 +126,8 @@ func (s *Service) lastEvents(ctx context.Context, own *inventory.State, n int) [
 	return events[max(0, len(events)-n):]
 }
 
-// eventFilter reads a filter; nil wants all that the caller may see. Those of the audit trail have to be asked for by their
-// type. Events that are of no pool may name any: who is limited to pools does not see them.
+// eventFilter parses a filter. A nil filter matches all that the caller may see, except audit events, which must be requested by type.
+// Pool-scoped callers do not see cluster-wide events, which may mention any pool.
 func eventFilter(ctx context.Context, f *pb.EventFilter) (wanted func(inventory.Event) bool, err error) {
 	var pool, node string
 	var droplet api.DropletRef

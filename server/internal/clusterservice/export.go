@@ -53,7 +53,7 @@ func (s *Service) Export(req *pb.ExportRequest, stream grpc.ServerStreamingServe
 	return nil
 }
 
-// exported returns what a backup has of the records of a kind.
+// exported returns the backup objects for a record kind.
 func exported(kind *inventory.Kind, st *inventory.State, secrets bool) (objects []*pb.ExportResponse, err error) {
 	switch kind {
 	case inventory.SettingsKind:

@@ -13,27 +13,26 @@ import (
 	"github.com/doproxy/doproxy/server/internal/edit"
 )
 
-// What one transaction of an Apply may hold, with room for the records beside
-// those of pools: a store takes 1.5 MiB.
+// Limits of one Apply transaction. They leave room for other records within the store's 1.5 MiB.
 const (
 	maxPartOps   = inventory.MaxOps - 8
 	maxPartBytes = 1 << 20
 )
 
-// load is what pools take of a transaction.
+// load is the size of a transaction.
 type load struct{ ops, bytes int }
 
 func (l load) plus(other load) load { return load{l.ops + other.ops, l.bytes + other.bytes} }
 
 func (l load) fits() bool { return l.ops <= maxPartOps && l.bytes <= maxPartBytes }
 
-// loadOf returns what it takes to write pools, nearly: their records, those of a new pool's ordinals or of a staged backend, and
-// those of a rollout, which has the template twice more. now has the pools as they are.
+// loadOf estimates the size of writing pools, with their ordinals, staged backends and rollouts. A rollout stores the template twice
+// more. now has the current pools.
 func loadOf(now inventory.Pools, next []*inventory.Pool) (sum load) {
 	for _, p := range next {
 		one := load{ops: 2, bytes: jsonSize(p)}
 		old := now.Get(p.Name)
-		if old != nil { // the record of its staged backend is as large as the former one
+		if old != nil { // a staged backend stores the previous one
 			one.bytes += jsonSize(old.Backend)
 		}
 		if old != nil && !old.Template.Equals(&p.Template) {
@@ -52,10 +51,8 @@ func jsonSize(v any) int {
 	return len(data)
 }
 
-// partition splits an application into transactions, the settings first. next has
-// the pools as they will be. Pools that take hosts or paths from each other stay
-// together. If they are too much for one transaction, each comes after those that
-// have what it takes. So each transaction leaves pools that can live side by side.
+// partition splits a request into transactions, settings first. next has the resulting pools. Pools that exchange routes stay together
+// or, if too large, follow the pools whose routes they take. No transaction leaves conflicting pools.
 func partition(pools inventory.Pools, a applyRequest, next []*inventory.Pool) ([]applyRequest, error) {
 	if loadOf(pools, next).fits() {
 		return []applyRequest{a}, nil
@@ -100,8 +97,7 @@ func exchangeTooLarge(pools int) error {
 			pools)}
 }
 
-// related groups pools of which one takes what another has. In a group each comes
-// after those that have what it takes, as far as they do not exchange it.
+// related groups the pools that take claims from each other. Within a group, a pool follows those it takes from, except in a cycle.
 func related(now edit.Claims, next []*inventory.Pool) [][]*inventory.Pool {
 	byName := make(map[string]*inventory.Pool, len(next))
 	for _, p := range next {
@@ -119,7 +115,7 @@ func related(now edit.Claims, next []*inventory.Pool) [][]*inventory.Pool {
 			case rival == nil:
 			case !visited:
 				visit(rival, into)
-			case of != into: // the groups are one
+			case of != into: // merge the groups
 				for _, member := range groups[of] {
 					group[member.Name] = into
 				}

@@ -13,7 +13,7 @@ import (
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
-// Pause implements pb.ClusterServiceServer. A pause that stands stays as it is.
+// Pause implements pb.ClusterServiceServer. An existing pause is unchanged.
 func (s *Service) Pause(ctx context.Context, req *pb.PauseRequest) (*pb.PauseResponse, error) {
 	if err := apierror.CheckReason(req.GetReason()); err != nil {
 		return nil, err
@@ -25,7 +25,7 @@ func (s *Service) Pause(ctx context.Context, req *pb.PauseRequest) (*pb.PauseRes
 	out, err := txn.Run(ctx, s.Store, txn.Mutation{Target: "pause", DryRun: req.GetValidateOnly()},
 		func(st *inventory.State) (d txn.Decision[*pb.PauseResponse], err error) {
 			if _, bad := st.Unreadable[s.Store.Keys.Pause()]; bad {
-				d.Result = &pb.PauseResponse{Pause: api.PauseToProto(st.Pause)} // whatever it says, it stands
+				d.Result = &pb.PauseResponse{Pause: api.PauseToProto(st.Pause)} // an unreadable pause is in effect
 				return d, nil
 			}
 			if st.Pause != nil {
@@ -43,7 +43,7 @@ func (s *Service) Pause(ctx context.Context, req *pb.PauseRequest) (*pb.PauseRes
 	return out.Result, err
 }
 
-// pausePool holds what concerns one pool. A pause that stands stays as it is.
+// pausePool pauses one pool. An existing pause is unchanged.
 func (s *Service) pausePool(ctx context.Context, req *pb.PauseRequest, now time.Time) (*pb.PauseResponse, error) {
 	pool, err := api.ParsePool("pool", req.GetPool())
 	if err != nil {
@@ -89,7 +89,7 @@ func (s *Service) Resume(ctx context.Context, req *pb.ResumeRequest) (*pb.Resume
 	return &pb.ResumeResponse{Resumed: out.Result}, nil
 }
 
-// resume ends a pause. One whose record cannot be read holds too, and ends too.
+// resume ends the cluster's pause, even if its record is unreadable.
 func (s *Service) resume(ctx context.Context) func(*inventory.State) (txn.Decision[bool], error) {
 	return func(st *inventory.State) (d txn.Decision[bool], err error) {
 		if st.Pause == nil {
@@ -111,8 +111,7 @@ func (s *Service) resume(ctx context.Context) func(*inventory.State) (txn.Decisi
 	}
 }
 
-// resumePool ends a pool's pause, and lets it create again if it stopped or waits
-// after failures.
+// resumePool ends a pool's pause and clears its create backoff.
 func (s *Service) resumePool(pool string) func(*inventory.State) (txn.Decision[bool], error) {
 	return func(st *inventory.State) (d txn.Decision[bool], err error) {
 		p, err := s.Store.FindPool(st, pool, "")

@@ -20,11 +20,11 @@ import (
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
-// What DigitalOcean takes in a tag, less the colon that ends doproxy's own.
+// uidPattern allows the characters of a DigitalOcean tag, except the colon separator.
 var uidPattern = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,64}$`)
 
-// Rebuild implements pb.ClusterServiceServer. It asks the store itself: a mirror
-// that knows the cluster that was lost does not follow the one that is there.
+// Rebuild implements pb.ClusterServiceServer. It reads the store directly, because a mirror of the lost cluster does not follow the
+// new store.
 func (s *Service) Rebuild(ctx context.Context, req *pb.RebuildRequest) (*pb.RebuildResponse, error) {
 	uid := req.GetUid()
 	known := s.Store.Mirror.State()
@@ -92,10 +92,10 @@ type rebuilder struct {
 	now    time.Time
 	stored map[string]inventory.KV
 	tagged map[string]int  // droplets by pool, of a cluster that this node does not know
-	hashes *inventory.Meta // has the key of the hashes from now on
+	hashes *inventory.Meta // has the new hash key
 
 	txn    inventory.Txn     // all but the meta record
-	guards []inventory.Guard // pools that stay as they are: who plans droplets writes their pool
+	guards []inventory.Guard // on unchanged pools, which the leader writes when it adds droplets
 	meta   inventory.Op
 }
 
@@ -182,15 +182,15 @@ func (r *rebuilder) onlyMeta(known *inventory.State, droplets int) *pb.RebuildRe
 	return resp
 }
 
-// sizeForAdoption has the pools that are there, which the nodes' configuration defines, want
-// the droplets that are to be adopted into them. The leader makes the others from tags.
+// sizeForAdoption sets each stored pool's desired size to the number of droplets that it will adopt. The leader creates the other
+// pools from tags.
 func (r *rebuilder) sizeForAdoption(pools []string) []*pb.Pool {
 	keys := r.s.Store.Keys
 	var out []*pb.Pool
 	for _, name := range pools {
 		key := keys.Pool(name)
 		p, err := inventory.Decode[inventory.Pool](keys, r.stored[key])
-		if err != nil { // it was set aside, and stays
+		if err != nil { // it stays quarantined
 			r.guards = append(r.guards, inventory.Guard{Key: key, Mod: r.stored[key].Mod})
 			continue
 		}
@@ -202,9 +202,8 @@ func (r *rebuilder) sizeForAdoption(pools []string) []*pb.Pool {
 	return out
 }
 
-// restoreKnown puts down what the node knows of pools, settings and members. Of
-// what was asked of the leader nothing is left to do: names and ids asked for
-// may mean other droplets by now.
+// restoreKnown writes back the pools, settings and members that the node remembers. It drops pending removals and imports, whose names
+// and IDs may now mean other droplets.
 func (r *rebuilder) restoreKnown(known *inventory.State) []*pb.Pool {
 	keys := r.s.Store.Keys
 	var out []*pb.Pool
@@ -232,7 +231,7 @@ func (r *rebuilder) restoreKnown(known *inventory.State) []*pb.Pool {
 		r.txn.Add(inventory.Put(keys, &next))
 	}
 	for _, name := range slices.Sorted(known.Members.Keys()) {
-		if r.stored[keys.Member(name)].Mod == 0 { // otherwise the node is back by itself
+		if r.stored[keys.Member(name)].Mod == 0 { // otherwise the node has registered again
 			next := *known.Members.Get(name)
 			next.Mod = 0
 			r.txn.Add(inventory.Put(keys, &next))
@@ -275,8 +274,8 @@ func (r *rebuilder) deleteRollouts(remembered inventory.Pools) {
 	}
 }
 
-// commit writes the meta record last, so that nobody acts before all is there.
-// All of it is guarded by the meta record that was there before.
+// commit writes the meta record last, so that no node acts on a partial inventory. Every transaction guards on the previous meta
+// record.
 func (r *rebuilder) commit(ctx context.Context) (inventory.Revision, error) {
 	meta := inventory.Guard{Key: r.meta.Key, Mod: r.stored[r.meta.Key].Mod}
 	room := inventory.MaxOps - 1

@@ -126,7 +126,7 @@ func (s *Service) parseRecoveryData(text string) (*recoveryData, error) {
 	return data, err
 }
 
-// decideRecovery writes what the cluster lacks of the data, and the meta record last.
+// decideRecovery writes the missing records, and the meta record last.
 func (s *Service) decideRecovery(st *inventory.State, data *recoveryData) (d txn.Decision[*pb.RestoreRecoveryDataResponse]) {
 	res := &pb.RestoreRecoveryDataResponse{
 		Restored: st.Meta.AwaitsRestore && st.Meta.UID == data.UID && !st.Meta.Rebuilt.Equal(data.Rebuilt),

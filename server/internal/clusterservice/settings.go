@@ -81,8 +81,7 @@ func requestedSettings(st *inventory.State, m *pb.Settings, paths []string) inve
 	return wanted
 }
 
-// putSettings adds wanted settings to a transaction. Limits that wanted does not set stay, and so do secrets of which it has the hash. The
-// event is nil if nothing differs.
+// putSettings adds settings to a transaction. Unset limits and hashed secrets keep their values. The event is nil if nothing changes.
 func (s *Service) putSettings(
 	st *inventory.State, wanted inventory.Settings, tx *inventory.Txn,
 ) (*pb.SettingsChange, *inventory.Event, error) {
@@ -106,7 +105,7 @@ func (s *Service) putSettings(
 		return c, nil, nil
 	}
 	tx.Ops = append(tx.Ops, op)
-	if len(c.Changes) == 0 { // a default was written down
+	if len(c.Changes) == 0 { // a default became explicit
 		return c, nil, nil
 	}
 	return c, &inventory.Event{Type: inventory.EventSettingsChanged, Message: "settings changed: " + phrase.Changes(c.Changes)}, nil

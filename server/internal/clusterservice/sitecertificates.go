@@ -42,8 +42,8 @@ func (s *Service) ListSiteCertificates(ctx context.Context, _ *pb.ListSiteCertif
 	return answer, nil
 }
 
-// addOrders adds to the answers of a dry run of Apply the hosts for which certificates would be ordered: to that of the pool that brings a
-// host, otherwise to that of the settings.
+// addOrders adds to a dry run the hosts that would get certificates. Each goes to the response of the pool that adds it, or otherwise
+// of the settings.
 func addOrders(responses []*pb.ApplyResponse, before *inventory.State, pools []*inventory.Pool) {
 	after := *before
 	for _, response := range responses {

@@ -14,7 +14,7 @@ import (
 	"github.com/doproxy/doproxy/server/internal/scope"
 )
 
-// GetStatus implements pb.ClusterServiceServer. It answers whatever happens.
+// GetStatus implements pb.ClusterServiceServer. It responds even without an inventory.
 func (s *Service) GetStatus(ctx context.Context, req *pb.GetStatusRequest) (*pb.GetStatusResponse, error) {
 	if req.GetEvents() < 0 {
 		return nil, api.Invalid("events", req.GetEvents(), "must not be negative")
@@ -63,8 +63,7 @@ func (s *Service) GetStatus(ctx context.Context, req *pb.GetStatusRequest) (*pb.
 	return resp, nil
 }
 
-// cloudError is of the leader's last call to the cloud. Before it has reported
-// one, it is why creates are held back.
+// cloudError returns the error of the leader's last cloud call or, before its first report, the reason for a create backoff.
 func cloudError(st *inventory.State) string {
 	if st.Report != nil {
 		return st.Report.CloudError
@@ -77,8 +76,7 @@ func cloudError(st *inventory.State) string {
 	return ""
 }
 
-// StandingConditions returns every condition that stands, as far as this node knows: what the leader and all nodes report, and what
-// follows from the inventory.
+// StandingConditions returns every active condition that this node knows of, reported or derived from the inventory.
 func (s *Service) StandingConditions() []inventory.Condition {
 	return slices.Concat(s.Conditions(), condition.Active(s.Store.Mirror.State()))
 }

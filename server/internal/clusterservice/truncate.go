@@ -8,15 +8,14 @@ import (
 	"github.com/doproxy/doproxy/server/internal/phrase"
 )
 
-// What a status is cut to that is too large for clients.
+// Limits of a status that is too large for clients.
 const (
 	maxStatus      = 3 << 20
-	maxStatusItems = 200 // in each list, pools and nodes aside
+	maxStatusItems = 200 // per list, except pools and nodes
 	maxStatusText  = 500 // bytes
 )
 
-// truncateStatus cuts a status down to what clients of gRPC take, and names what is left out.
-// Every list in it can be had whole by pages.
+// truncateStatus shrinks a status to fit gRPC's size limit, and names the omissions. The List methods return everything.
 func truncateStatus(m *pb.GetStatusResponse) {
 	if proto.Size(m) <= maxStatus {
 		return

@@ -19,8 +19,8 @@ import (
 	"github.com/doproxy/doproxy/server/internal/eventtype"
 )
 
-// Verify implements pb.ClusterServiceServer. It waits until the leader and each
-// node that lives now have looked, or are gone, or ReloadTimeout passes.
+// Verify implements pb.ClusterServiceServer. It waits until the leader and each live node have reported or gone, for at most
+// VerifyTimeout.
 func (s *Service) Verify(ctx context.Context, req *pb.VerifyRequest) (*pb.VerifyResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.VerifyTimeout)
 	defer cancel()
@@ -61,7 +61,7 @@ func leaderVerified(st *inventory.State, id string) bool {
 	return st.Report != nil && st.Report.Verified >= id
 }
 
-// verifyResponse gathers what was found, and who did not tell.
+// verifyResponse collects the differences, and the nodes that did not respond.
 func (s *Service) verifyResponse(st *inventory.State, id string, asked []string) *pb.VerifyResponse {
 	resp := &pb.VerifyResponse{Droplets: int32(st.Droplets.Len())}
 	missing := func(node, format string, args ...any) {
@@ -105,8 +105,7 @@ func (s *Service) verifyResponse(st *inventory.State, id string, asked []string)
 	return resp
 }
 
-// cloudErrorSuffix says what keeps the leader from asking the cloud, after a colon; empty
-// if nothing is known to.
+// cloudErrorSuffix returns a colon and the reason why the leader cannot query the cloud, or "".
 func cloudErrorSuffix(st *inventory.State) string {
 	if st.Report == nil {
 		return ""
@@ -123,8 +122,7 @@ func cloudErrorSuffix(st *inventory.State) string {
 	return ""
 }
 
-// broadcastVerify asks the leader and all nodes for a comparison. A repair that was asked
-// for just now and is not answered yet is asked for on.
+// broadcastVerify requests verification by the leader and all nodes. It carries over a recent repair request that is still pending.
 func (s *Service) broadcastVerify(ctx context.Context, repair bool) (id string, rev inventory.Revision, err error) {
 	key := s.Store.Keys.Verify()
 	return s.Store.Broadcast(ctx, key, "requesting verification", func(kv inventory.KV, id string, now time.Time) inventory.Op {

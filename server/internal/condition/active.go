@@ -11,8 +11,7 @@ import (
 	"github.com/doproxy/doproxy/server/internal/eventtype"
 )
 
-// Active returns the conditions that a state has. Of one that is out of touch with the store it returns only that: nobody
-// knows whether the others still stand.
+// Active returns a state's conditions. If the store is unreachable it returns only that, because the others may be stale.
 func Active(st *inventory.State) []inventory.Condition {
 	derived := Blockers(st, nil)
 	if st.Err != nil {
@@ -35,7 +34,7 @@ func Active(st *inventory.State) []inventory.Condition {
 	return append(slices.DeleteFunc(derived, isReported), reported...)
 }
 
-// unresponsiveNodes are the members that do not report.
+// unresponsiveNodes returns a condition for each member that does not report.
 func unresponsiveNodes(st *inventory.State) (out []inventory.Condition) {
 	for _, name := range slices.Sorted(st.Members.Keys()) {
 		if st.Nodes.Get(name) == nil {
@@ -46,7 +45,7 @@ func unresponsiveNodes(st *inventory.State) (out []inventory.Condition) {
 	return out
 }
 
-// drainingNodes are the drained nodes to which clients still come.
+// drainingNodes returns a condition for each drained node that still gets traffic.
 func drainingNodes(st *inventory.State) (out []inventory.Condition) {
 	for _, n := range st.SortedNodes() {
 		member := st.Members.Get(n.Name)
@@ -66,7 +65,7 @@ func drainingNodes(st *inventory.State) (out []inventory.Condition) {
 	return out
 }
 
-// StoreError says why the state may be out of date; it is empty if it is not.
+// StoreError returns why the state may be stale, or "".
 func StoreError(st *inventory.State) string {
 	if st.Err == nil {
 		return ""
@@ -74,7 +73,7 @@ func StoreError(st *inventory.State) string {
 	return st.Err.Error()
 }
 
-// OfCertificate returns what the leader says of the certificate of a host or, without one, of all together.
+// OfCertificate returns the leader's conditions for a host's certificate, or the general HTTPS conditions if host is empty.
 func OfCertificate(st *inventory.State, host string) (all []inventory.Condition) {
 	if st.Report == nil {
 		return nil
@@ -87,7 +86,7 @@ func OfCertificate(st *inventory.State, host string) (all []inventory.Condition)
 	return all
 }
 
-// VersionSkew returns the condition that nodes ignore something of the inventory, of which own is what the caller may see.
+// VersionSkew returns a condition if older nodes ignore part of own, the caller's view of the inventory.
 func VersionSkew(st, own *inventory.State) []inventory.Condition {
 	skew := own.Skew()
 	if skew == nil {

@@ -10,8 +10,7 @@ import (
 	"github.com/doproxy/doproxy/server/internal/phrase"
 )
 
-// Blockers are what keeps all work, or the work on a pool if it is not nil, from being
-// done, the most important first.
+// Blockers returns what blocks the cluster and, unless it is nil, a pool. The most important comes first.
 func Blockers(st *inventory.State, p *inventory.Pool) (out []inventory.Condition) {
 	add := func(c inventory.Condition) {
 		c.Key = string(c.Type)
@@ -34,7 +33,7 @@ func Blockers(st *inventory.State, p *inventory.Pool) (out []inventory.Condition
 	return out
 }
 
-// poolBlockers are what keeps the work on one pool alone from being done.
+// poolBlockers returns what blocks only this pool.
 func poolBlockers(p *inventory.Pool) (out []inventory.Condition) {
 	add := func(c inventory.Condition) {
 		c.Key = string(c.Type)
@@ -57,7 +56,7 @@ func poolBlockers(p *inventory.Pool) (out []inventory.Condition) {
 	return out
 }
 
-// Reported are those of the leader that still hold.
+// Reported returns the leader's conditions that still apply.
 func Reported(st *inventory.State) (out []inventory.Condition) {
 	if st.Report != nil {
 		for _, c := range st.Report.Conditions {
@@ -69,27 +68,25 @@ func Reported(st *inventory.State) (out []inventory.Condition) {
 	return out
 }
 
-// ReportedFor are the conditions of the leader that are about a pool.
+// ReportedFor returns the leader's conditions for a pool.
 func ReportedFor(st *inventory.State, pool string) []inventory.Condition {
 	return slices.DeleteFunc(Reported(st), func(c inventory.Condition) bool { return c.Pool != pool })
 }
 
-// isStaleStall says whether a condition is that a rollout stalls which has ended, or gone on, since. The leader's next report
-// lacks it.
+// isStaleStall reports whether c is the stall of a rollout that has since ended or progressed.
 func isStaleStall(st *inventory.State, c inventory.Condition) bool {
 	r := st.Rollouts.Get(c.Pool)
 	return c.Type == fleet.EventRolloutStalled && r != nil && (c.Since.Before(r.Since) || c.Since.Before(r.Progressed))
 }
 
-// Delaying are the reported conditions of a pool without those that delay nothing: droplets that are replaced or ejected for their
-// health as they should be.
+// Delaying returns a pool's reported conditions, except routine healing and ejection, which delay nothing.
 func Delaying(st *inventory.State, pool string) []inventory.Condition {
 	return slices.DeleteFunc(ReportedFor(st, pool), func(c inventory.Condition) bool {
 		return c.Type == fleet.EventHealing || c.Type == fleet.EventEjected
 	})
 }
 
-// CloudBlockers are what keeps the leader from making droplets of any pool, as it has reported.
+// CloudBlockers returns the reported cloud problems that block creates in every pool.
 func CloudBlockers(st *inventory.State) []inventory.Condition {
 	all := slices.DeleteFunc(Reported(st), func(c inventory.Condition) bool {
 		isOfCloud := c.Type == inventory.EventThrottled || c.Type == fleet.EventBudgetCreate || c.Type == fleet.EventHeld
@@ -98,7 +95,7 @@ func CloudBlockers(st *inventory.State) []inventory.Condition {
 	return append(all, cloudFailure(st)...)
 }
 
-// cloudFailure is that DigitalOcean does not answer the leader, or refuses what it asks; none if it answers.
+// cloudFailure returns a condition if the leader's calls to DigitalOcean fail.
 func cloudFailure(st *inventory.State) []inventory.Condition {
 	if st.Report == nil || st.Report.CloudError == "" {
 		return nil
@@ -107,8 +104,7 @@ func cloudFailure(st *inventory.State) []inventory.Condition {
 		Message: "the leader cannot list resources at DigitalOcean: " + st.Report.CloudError}}
 }
 
-// FailingHAProxies are the nodes that do not run the last changes because their HAProxy has a
-// problem.
+// FailingHAProxies returns a condition for each node whose HAProxy is stopped or has an error.
 func FailingHAProxies(nodes []*inventory.Node) (out []inventory.Condition) {
 	for _, n := range nodes {
 		c := inventory.Condition{Key: "behind " + n.Name, Type: inventory.EventNodeBehind, Node: n.Name}
@@ -125,7 +121,7 @@ func FailingHAProxies(nodes []*inventory.Node) (out []inventory.Condition) {
 	return out
 }
 
-// RejectingNodes are the nodes whose HAProxy has a problem, if that is why droplets of the pool cannot be healthy: none was given them.
+// RejectingNodes returns FailingHAProxies if the pool has an active droplet that no node checks.
 func RejectingNodes(st *inventory.State, p *inventory.Pool) []inventory.Condition {
 	nodes := st.SortedNodes()
 	isUnchecked := func(d *inventory.Droplet) bool {
@@ -140,8 +136,7 @@ func RejectingNodes(st *inventory.State, p *inventory.Pool) []inventory.Conditio
 	return FailingHAProxies(nodes)
 }
 
-// DescribeFirst says what the most important condition is, and what can be done about it;
-// empty if there is none.
+// DescribeFirst describes the most important condition, or returns "".
 func DescribeFirst(conditions []inventory.Condition) string {
 	if len(conditions) == 0 {
 		return ""
@@ -149,7 +144,7 @@ func DescribeFirst(conditions []inventory.Condition) string {
 	return Describe(conditions[0])
 }
 
-// Describe writes a condition where there is room for one text only.
+// Describe joins a condition's message and fix.
 func Describe(c inventory.Condition) string {
 	if c.Fix == "" {
 		return c.Message

@@ -8,8 +8,8 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// DelayingFirst returns the conditions of a pool, last those beside which it gets as many droplets as it wants: people see only the first
-// while work comes along. That a rebalance waits delays nothing but that.
+// DelayingFirst sorts first the conditions that keep a pool from its desired size, because progress views show only one. A waiting
+// rebalance is relevant only to a rebalance operation.
 func DelayingFirst(conditions []inventory.Condition, kind string) (sorted []inventory.Condition) {
 	var symptoms, others []inventory.Condition
 	for _, c := range conditions {

@@ -11,15 +11,13 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// dropletView is how all droplets look in the API. It never changes, and all calls
-// share it: what a call costs that lists or follows droplets does not grow with how
-// many others do.
+// dropletView is an immutable snapshot of all droplet messages. Calls share it, so its cost does not grow with the number of watchers.
 type dropletView struct {
 	sorted []*pb.Droplet // as State.SortedDroplets
 	byName map[string]*pb.Droplet
 }
 
-// dropletViews makes views, and keeps the last.
+// dropletViews builds views and caches the last.
 type dropletViews struct {
 	mu      sync.Mutex
 	state   *inventory.State // of the last view
@@ -28,16 +26,15 @@ type dropletViews struct {
 	made    map[string]madeDroplet // by hostname
 }
 
-// madeDroplet is a message with what it was made from.
+// madeDroplet is a cached message and its inputs.
 type madeDroplet struct {
 	message    *pb.Droplet
 	droplet    *inventory.Droplet
 	isOutdated bool
-	applied    int // nodes that have the droplet's server as it is on record
+	applied    int // nodes that have applied the droplet's record
 }
 
-// of is the view of a state: the last one if nothing looks different. A droplet that
-// looks as it did in the last view is the same message.
+// of returns the view of a state. It reuses unchanged messages, and the whole view if nothing changed.
 func (v *dropletViews) of(st *inventory.State, isOutdated func(*inventory.State, *inventory.Droplet) bool) *dropletView {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -62,7 +59,7 @@ func (v *dropletViews) of(st *inventory.State, isOutdated func(*inventory.State,
 	return v.last
 }
 
-// messageOf returns the message of a droplet, which is that of before if nothing looks different.
+// messageOf returns a droplet's message, reusing that of before if it is unchanged.
 func (v *dropletViews) messageOf(next, before madeDroplet) *pb.Droplet {
 	health := v.reports.Health(next.droplet)
 	if former := before.message; former != nil && isSameList(health, former.Health) &&
@@ -77,12 +74,10 @@ func (v *dropletViews) messageOf(next, before madeDroplet) *pb.Droplet {
 	return m
 }
 
-// isSameList says whether two slices are the same one.
+// isSameList reports whether two slices share their length and backing array.
 func isSameList[T any](a, b []T) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
 
-// since is what is different after an earlier view, or all after nil, among the
-// droplets of the pools that are wanted: those that are new or look different, and
-// the names of those that are gone.
+// since returns the droplets of the selected pools that were added, changed or deleted since a view, which may be nil.
 func (v *dropletView) since(before *dropletView, isWanted func(pool string) bool) (changed []*pb.Droplet, deleted []string) {
 	if v == before {
 		return nil, nil

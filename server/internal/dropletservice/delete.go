@@ -94,9 +94,8 @@ func parseDropletNames(names []string) ([]api.DropletRef, error) {
 	return refs, nil
 }
 
-// decideDelete takes away all that are named, or none. One that leaves already
-// is followed, but what is wanted was lowered for it before, or its place is to
-// be filled again: it does not count a second time.
+// decideDelete removes all named droplets or none. A droplet that is already being removed is followed, but does not lower the desired
+// size.
 func (s *Service) decideDelete(ctx context.Context, st *inventory.State, refs []api.DropletRef, etag string, dryRun bool) (
 	d txn.Decision[progress.Deletion], err error) {
 	own := scope.Visible(ctx, st)

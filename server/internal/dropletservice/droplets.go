@@ -25,7 +25,7 @@ import (
 	"github.com/doproxy/doproxy/server/internal/view"
 )
 
-// dropletsOf are those of "pools/{pool}", or all if parent is empty.
+// dropletsOf returns the droplets of "pools/{pool}", or all if parent is empty.
 func dropletsOf(st *inventory.State, parent string) ([]*inventory.Droplet, error) {
 	if parent == "" {
 		return st.SortedDroplets(), nil
@@ -40,7 +40,7 @@ func dropletsOf(st *inventory.State, parent string) ([]*inventory.Droplet, error
 	return st.PoolDroplets(pool), nil
 }
 
-// printKey orders droplets as strings as `print` does: by pool, then by age.
+// printKey returns a sort key for the order of `print`: by pool, then by age.
 func printKey(d *inventory.Droplet) string {
 	return fmt.Sprintf("%s/%020d/%03d/%s", d.Pool, d.Created.UnixNano(), len(d.Name), d.Name)
 }
@@ -86,7 +86,7 @@ func (s *Service) GetDroplet(ctx context.Context, req *pb.GetDropletRequest) (*p
 	return m, nil
 }
 
-// find is nil if there is no such droplet. A number that is no id may be a hostname.
+// find returns a droplet, or nil. A number that matches no ID is tried as a hostname.
 func find(st *inventory.State, ref api.DropletRef) *inventory.Droplet {
 	if ref.ID != 0 {
 		for d := range st.Droplets.Values() {
@@ -103,7 +103,7 @@ func find(st *inventory.State, ref api.DropletRef) *inventory.Droplet {
 	return d
 }
 
-// resolvePool is the one that parent names, or the only one that the caller may see.
+// resolvePool returns the pool that parent names, or the only one that the caller may see.
 func (s *Service) resolvePool(ctx context.Context, whole *inventory.State, parent string) (*inventory.Pool, error) {
 	if parent != "" {
 		name, err := api.ParsePool("parent", parent)
@@ -158,7 +158,7 @@ func (s *Service) ImportDroplets(ctx context.Context, req *pb.ImportDropletsRequ
 		} else {
 			add := func(to []int64) []int64 { return slices.Sorted(slices.Values(append(slices.Clone(to), adding...))) }
 			next.Import = add(p.Import)
-			if next.UnboundedSize != nil { // they are to stay when the override ends
+			if next.UnboundedSize != nil { // imported droplets outlast the override
 				next.UnboundedSize = new(p.SizeWithoutBounds() + len(adding))
 			}
 			if req.GetUntagged() {
@@ -185,8 +185,7 @@ func (s *Service) ImportDroplets(ctx context.Context, req *pb.ImportDropletsRequ
 	return out.Result, err
 }
 
-// unknownIDs are those that are neither recorded in the pool nor on their way
-// into it, each once. One that another pool has is an error.
+// unknownIDs returns the distinct IDs that the pool neither has nor is importing. An ID in another pool is an error.
 func unknownIDs(st *inventory.State, into *inventory.Pool, ids []int64) ([]int64, error) {
 	where := map[int64]string{}
 	for p := range st.Pools.Values() {

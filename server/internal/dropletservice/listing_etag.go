@@ -12,8 +12,8 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// listingETag returns the etag of what a caller may see of the inventory. It has a part for each pool with droplets, so that a change of
-// one pool does not matter to who deletes droplets of another.
+// listingETag returns the etag of the caller's droplets. It has a part per pool, so that a change in one pool does not fail a delete
+// in another.
 func listingETag(own *inventory.State) string {
 	var parts []string
 	for _, d := range own.SortedDroplets() {
@@ -27,7 +27,7 @@ func listingETag(own *inventory.State) string {
 	return cmp.Or(strings.Join(parts, "."), "none")
 }
 
-// listingPart changes exactly when an index could mean another droplet of the pool than before.
+// listingPart hashes a pool's droplet list. It changes exactly when an index could refer to a different droplet.
 func listingPart(own *inventory.State, pool string) string {
 	name, list := sha256.Sum256([]byte(pool)), sha256.New()
 	for _, d := range own.PoolDroplets(pool) {
@@ -36,8 +36,7 @@ func listingPart(own *inventory.State, pool string) string {
 	return hex.EncodeToString(name[:4]) + hex.EncodeToString(list.Sum(nil)[:8])
 }
 
-// checkListing returns an error if a pool of the named droplets has other droplets than when its etag was read. An etag of an earlier
-// version covers all pools.
+// checkListing returns an error if a named droplet's pool changed since the etag was read. Earlier versions' etags cover all pools.
 func checkListing(st, own *inventory.State, refs []api.DropletRef, etag string) error {
 	if etag == "" || etag == st.ETag() {
 		return nil

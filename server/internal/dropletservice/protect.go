@@ -90,8 +90,7 @@ func (s *Service) decideProtection(ctx context.Context, st *inventory.State, ref
 	return d, nil
 }
 
-// findAll returns the droplets that are meant, each once, or an error that names
-// all that do not exist.
+// findAll returns the distinct droplets, or an error that names all missing ones.
 func findAll(st *inventory.State, refs []api.DropletRef) ([]*inventory.Droplet, error) {
 	var found []*inventory.Droplet
 	var missing []string

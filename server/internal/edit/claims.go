@@ -12,13 +12,13 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// Claims index what only one pool can have: the prefix of its hostnames, and the
-// routes that go to its backend.
+// Claims indexes what must be unique across pools: hostname prefixes and routes.
 type Claims struct {
 	prefixes map[string][]string // names of pools by prefix, in lower case
 	routes   map[Route][]string
 }
 
+// ClaimsOf indexes the claims of all pools.
 func ClaimsOf(pools inventory.Pools) Claims {
 	c := Claims{prefixes: map[string][]string{}, routes: map[Route][]string{}}
 	for p := range pools.Values() {
@@ -44,7 +44,7 @@ func (c Claims) remove(spec inventory.PoolSpec) {
 	}
 }
 
-// Replace has next in place of the pool of that name, if there is one.
+// Replace replaces a pool's claims with those of next.
 func (c Claims) Replace(pools inventory.Pools, next inventory.PoolSpec) {
 	if p := pools.Get(next.Name); p != nil {
 		c.remove(p.PoolSpec)
@@ -52,8 +52,7 @@ func (c Claims) Replace(pools inventory.Pools, next inventory.PoolSpec) {
 	c.add(next)
 }
 
-// Rivals are the other pools that have what spec claims, each with the first of
-// its requests that both claim, or nil if that is the prefix alone.
+// Rivals returns the pools that conflict with spec, each with the first shared route, or nil if only the prefix is shared.
 func (c Claims) Rivals(spec inventory.PoolSpec) map[string]*Route {
 	found := map[string]*Route{}
 	for _, name := range c.prefixes[strings.ToLower(spec.HostnamePrefix)] {
@@ -70,8 +69,8 @@ func (c Claims) Rivals(spec inventory.PoolSpec) map[string]*Route {
 	return found
 }
 
-// CheckClaims adds to v what other pools have and the pool of spec cannot have too. prefix
-// stands before the names of fields. Of many pools that claim the same, one is named: files may have hundreds of pools.
+// CheckClaims adds spec's conflicts to v, with prefix before field names. It names one rival per claim, because a file may have
+// hundreds of pools.
 func CheckClaims(v *api.Violations, c Claims, spec inventory.PoolSpec, prefix string) {
 	rivals := c.Rivals(spec)
 	samePrefix, isNamed := c.prefixes[strings.ToLower(spec.HostnamePrefix)], map[Route]bool{}
@@ -95,10 +94,8 @@ func CheckClaims(v *api.Violations, c Claims, spec inventory.PoolSpec, prefix st
 	}
 }
 
-// SerializeClaims adds to a transaction that changes which requests go to which pool
-// what lets such transactions come one after the other: two that are decided at
-// once could give the same requests to two pools. It also adds the pending routes
-// that follow from the change.
+// SerializeClaims makes transactions that change routes conflict with each other, so that two pools cannot claim a route concurrently.
+// It also adds the resulting pending routes.
 func (e *Editor) SerializeClaims(ctx context.Context, st *inventory.State, next []*inventory.Pool, tx *inventory.Txn) error {
 	same := func(p *inventory.Pool) bool {
 		old := st.Pools.Get(p.Name)
@@ -112,16 +109,15 @@ func (e *Editor) SerializeClaims(ctx context.Context, st *inventory.State, next 
 	if err != nil {
 		return err
 	}
-	// If the state is older than the last such change, the guard fails, and all is
-	// decided anew.
+	// If the state predates the last route change, the guard fails and the transaction is retried.
 	tx.Add(inventory.Guard{Key: kv.Key, Mod: min(kv.Mod, st.Revision)}, inventory.Op{Key: kv.Key, Value: []byte("{}")})
 	return nil
 }
 
-// Route is one way into a backend. An empty field is any.
+// Route matches the requests of a backend. An empty field matches any value.
 type Route struct {
 	host, path string
-	port       uint16 // of a pool that takes connections
+	port       uint16 // of a TCP pool
 }
 
 var catchAll = Route{}

@@ -50,6 +50,7 @@ func (e *Editor) RestartChangedDeadlines(ctx context.Context, responses []*pb.Ap
 	}
 }
 
+// ChangesLimits reports whether a settings change affects a limit.
 func ChangesLimits(c *pb.SettingsChange) bool {
 	return slices.ContainsFunc(c.GetChanges(), func(f *pb.FieldChange) bool { return strings.HasPrefix(f.GetField(), "limits.") })
 }

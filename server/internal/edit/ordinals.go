@@ -15,6 +15,7 @@ type Ordinals struct {
 	Next int64  `json:"next"`
 }
 
+// Op returns the write of the record.
 func (o Ordinals) Op(key string) inventory.Op {
 	value, err := json.Marshal(o)
 	if err != nil {

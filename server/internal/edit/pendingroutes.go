@@ -48,7 +48,7 @@ func (e *Editor) planRoutes(st *inventory.State, next []*inventory.Pool) routePl
 	return plan
 }
 
-// serves says whether a pool has a serving droplet now.
+// serves reports whether a pool has a serving droplet now.
 func (p routePlan) serves(pool string) bool {
 	return slices.ContainsFunc(p.st.PoolDroplets(pool), func(d *inventory.Droplet) bool { return d.Phase == inventory.Serving })
 }

@@ -28,22 +28,21 @@ type Editor struct {
 	Logger *slog.Logger
 }
 
-// PoolRequest is a pool as somebody requests it.
+// PoolRequest is a requested pool specification.
 type PoolRequest struct {
 	Spec    inventory.PoolSpec
-	desired *int // nil: as many as now
-	// IsInitial says that desired does not count for a pool that exists and whose autoscaler
-	// changes its size.
+	desired *int // nil keeps the current size
+	// IsInitial ignores desired if the pool exists and autoscales.
 	IsInitial bool
-	Prefix    string // stands before the names of its fields in errors
-	// ETag is the one that the pool must have; empty is any. With OrSame, a pool
-	// that is as requested already may have another.
+	Prefix    string // precedes field names in errors
+	// ETag must match the pool's, unless it is empty. With OrSame, a mismatch is allowed if the request changes nothing.
 	ETag   string
 	OrSame bool
-	// AtOnce has all nodes get a changed backend at the same time.
+	// AtOnce applies a backend change to all nodes without staging it.
 	AtOnce bool
 }
 
+// NewPoolRequest converts a pool message. prefix precedes field names in errors.
 func NewPoolRequest(m *pb.Pool, prefix string) *PoolRequest {
 	w := &PoolRequest{Spec: api.SpecFromProto(m), Prefix: prefix}
 	if m != nil && m.Desired != nil {
@@ -52,7 +51,7 @@ func NewPoolRequest(m *pb.Pool, prefix string) *PoolRequest {
 	return w
 }
 
-// withSecretsOf returns the pool as wanted, with secrets of p, which may be nil, in place of the hashes of those in the request.
+// withSecretsOf replaces the request's hashes with the secrets of p, which may be nil.
 func (w *PoolRequest) withSecretsOf(meta *inventory.Meta, p *inventory.Pool) (*PoolRequest, error) {
 	var known inventory.PoolSpec
 	if p != nil {
@@ -61,14 +60,13 @@ func (w *PoolRequest) withSecretsOf(meta *inventory.Meta, p *inventory.Pool) (*P
 	var v api.Violations
 	whole := *w
 	whole.Spec = withSecretsOf(meta, known, w.Spec, w.Prefix, &v)
-	if x := whole.Spec.Template.UserDataViolation(); x != nil { // hashes stood for some of it
+	if x := whole.Spec.Template.UserDataViolation(); x != nil { // check again with the secrets in place
 		v.Check(false, w.Prefix+"template."+x.Field, x.Value, x.Fix)
 	}
 	return &whole, v.Err()
 }
 
-// DescribeChange is what differs between a pool, which is nil if there was none, and the one that
-// takes its place, and the event that says so. The event is nil if nothing does.
+// DescribeChange returns the difference between p, which is nil for a new pool, and next. The event is nil if nothing changes.
 func DescribeChange(st *inventory.State, p, next *inventory.Pool) (*pb.PoolChange, *inventory.Event) {
 	c := &pb.PoolChange{Pool: view.PoolSummary(st, next), Created: p == nil, Changes: api.PoolChanges(st.Meta, p, next)}
 	if p != nil && reflect.DeepEqual(p, next) {
@@ -81,7 +79,7 @@ func DescribeChange(st *inventory.State, p, next *inventory.Pool) (*pb.PoolChang
 	switch {
 	case c.Created:
 		message = describeNewPool(next)
-	case len(c.Changes) == 0: // a default was written down, or failures were forgotten
+	case len(c.Changes) == 0: // a default became explicit, or failures were cleared
 		return c, nil
 	}
 	return c, &inventory.Event{Type: eventtype.PoolApplied, Pool: next.Name, Message: message}
@@ -98,8 +96,7 @@ func describeNewPool(p *inventory.Pool) string {
 	return fmt.Sprintf("created pool %s: %d × %s", p.Name, p.Desired, strings.Join(kinds, " or "))
 }
 
-// PlanPool adds a pool to a transaction and returns its record. It leaves the
-// other pools out of account.
+// PlanPool adds a pool to a transaction and returns its record. It does not check claims.
 func (e *Editor) PlanPool(ctx context.Context, st *inventory.State, w *PoolRequest, tx *inventory.Txn) (*inventory.Pool, error) {
 	p := st.Pools.Get(w.Spec.Name)
 	w, err := w.withSecretsOf(st.Meta, p)
@@ -156,7 +153,7 @@ func changedPool(st *inventory.State, p *inventory.Pool, w *PoolRequest) (*inven
 			return nil, api.Invalid(w.Prefix+"desired", *desired, fmt.Sprintf("is set to %d by the pool's autoscaler: override it with "+
 				"ScalePool, or omit desired", p.Desired))
 		}
-		desired = nil // that of a file is for a new pool
+		desired = nil // a file's size applies only to a new pool
 	}
 	if !spec.Autoscaling.ChangesSize() {
 		next.Overrides = nil
@@ -167,8 +164,7 @@ func changedPool(st *inventory.State, p *inventory.Pool, w *PoolRequest) (*inven
 	}
 	setDesired(&next, min(max(size, spec.Min), spec.Max))
 	if next.Desired != p.Desired || !reflect.DeepEqual(spec, p.PoolSpec) {
-		// What failed was something else: this is tried at once. The same again is
-		// not, or what applies a file over and over would undo every stop.
+		// Retry immediately only after a change. Otherwise, applying a file periodically would defeat the backoff.
 		next.ClearFailures()
 	}
 	if desired != nil {
@@ -180,8 +176,8 @@ func changedPool(st *inventory.State, p *inventory.Pool, w *PoolRequest) (*inven
 	return &next, nil
 }
 
-// newPool goes on with the ordinals of an earlier pool of its prefix. The
-// ordinals' record is written too: two pools made at once cannot both get the prefix.
+// newPool continues the ordinals of an earlier pool with the same prefix. Writing their record keeps concurrent creates from sharing
+// the prefix.
 func (e *Editor) newPool(ctx context.Context, st *inventory.State, w *PoolRequest, tx *inventory.Txn) (*inventory.Pool, error) {
 	spec := w.Spec
 	spec.HostnamePrefix = cmp.Or(spec.HostnamePrefix, spec.Name)
@@ -209,13 +205,12 @@ func (e *Editor) newPool(ctx context.Context, st *inventory.State, w *PoolReques
 		}
 	}
 	tx.Add(inventory.Put(e.Store.Keys, next))
-	e.DeleteRollout(st, spec.Name, tx) // of a pool whose record somebody deleted by hand
+	e.DeleteRollout(st, spec.Name, tx) // left over if the pool's record was deleted manually
 	tx.Add(guard, Ordinals{Pool: spec.Name, Next: next.NextOrdinal}.Op(guard.Key))
 	return next, nil
 }
 
-// StageBackend adds what it takes for one node to have the backend of next before the others. With AtOnce, all nodes have it
-// at once, and what is under way as well.
+// StageBackend stages a backend change on one node first. With atOnce, all nodes get it immediately, including a change in progress.
 func (e *Editor) StageBackend(tx *inventory.Txn, st *inventory.State, next *inventory.Pool, atOnce bool, now time.Time) {
 	known := st.StagedBackends.Get(next.Name)
 	var staged *inventory.StagedBackend

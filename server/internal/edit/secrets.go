@@ -14,8 +14,7 @@ type secretHolder[T any] interface {
 	WithSecrets(replace func(field, text string) string) T
 }
 
-// withSecretsOf returns what somebody wants with secrets of what there is in place of the hashes of these. prefix stands before the names
-// of fields in violations.
+// withSecretsOf replaces the hashes in wanted with the matching secrets of known. prefix precedes field names in violations.
 func withSecretsOf[T secretHolder[T]](meta *inventory.Meta, known, wanted T, prefix string, v *api.Violations) T {
 	var secrets []string
 	known.WithSecrets(func(_, text string) string {

@@ -10,14 +10,13 @@ import (
 	"github.com/doproxy/doproxy/server/internal/apierror"
 )
 
-// DefaultHold is how long a size that somebody sets holds against the autoscaler.
+// DefaultHold is how long a requested size overrides the autoscaler.
 const DefaultHold = time.Hour
 
-// SourceRequest is the SizeOverride.Source of requests by people.
+// SourceRequest is the SizeOverride.Source of manual requests.
 const SourceRequest = "request"
 
-// SetOverride sets or replaces the override of one source, and a size that it requires now, so that
-// droplets are created before the autoscaler's next pass. next is not shared.
+// SetOverride replaces a source's override and resizes the pool if necessary, without waiting for the autoscaler. It modifies next.
 func SetOverride(st *inventory.State, next *inventory.Pool, o inventory.SizeOverride) {
 	next.Overrides = append(WithoutOverride(next.Overrides, o.Source), o)
 	if size := min(o.Size, next.Max); o.IsFixed || size > next.Desired {
@@ -27,11 +26,12 @@ func SetOverride(st *inventory.State, next *inventory.Pool, o inventory.SizeOver
 	scalein.Allow(next, st.PoolDroplets(next.Name))
 }
 
+// WithoutOverride returns a copy without a source's override.
 func WithoutOverride(overrides []inventory.SizeOverride, source string) []inventory.SizeOverride {
 	return slices.DeleteFunc(slices.Clone(overrides), func(o inventory.SizeOverride) bool { return o.Source == source })
 }
 
-// WithRequestAtMost lowers the size that people have asked for to n: the autoscaler would replace what they delete.
+// WithRequestAtMost caps the manual override at n, so that the autoscaler does not replace deleted droplets.
 func WithRequestAtMost(overrides []inventory.SizeOverride, n int) []inventory.SizeOverride {
 	overrides = slices.Clone(overrides)
 	for i := range overrides {
@@ -42,20 +42,20 @@ func WithRequestAtMost(overrides []inventory.SizeOverride, n int) []inventory.Si
 	return overrides
 }
 
-// setDesired records that a request set how many droplets a pool is to have, if that differs.
+// setDesired sets the desired size and attributes a change to a request.
 func setDesired(next *inventory.Pool, n int) {
 	if next.Desired != n {
 		next.Desired, next.DesiredBy, next.DesiredAt = n, inventory.DesiredByRequest, time.Now().UTC().Truncate(time.Millisecond)
 	}
 }
 
-// Hold says how a size that somebody requests holds against the autoscaler.
+// Hold describes how a requested size overrides the autoscaler.
 type Hold struct {
 	Duration time.Duration // zero is DefaultHold
 	IsFixed  bool
 }
 
-// Resize is a copy of the pool that wants n droplets.
+// Resize returns a copy of the pool with a desired size of n.
 func Resize(st *inventory.State, p *inventory.Pool, n int64) (*inventory.Pool, error) {
 	if n < int64(p.Min) || n > int64(p.Max) {
 		return nil, apierror.OutOfBounds(p, n)
@@ -67,8 +67,8 @@ func Resize(st *inventory.State, p *inventory.Pool, n int64) (*inventory.Pool, e
 	return &next, nil
 }
 
-// ResizeWithHold is want for a number that holds against the pool's autoscaler, if that changes the size. One
-// that removes droplets does so itself when the load allows it: a lower number removes none at once.
+// ResizeWithHold is Resize plus an override if the pool autoscales. An autoscaler that may scale in does so when the load allows, so a
+// lower minimum removes no droplet immediately.
 func ResizeWithHold(st *inventory.State, p *inventory.Pool, n int64, h Hold) (*inventory.Pool, error) {
 	next, err := Resize(st, p, n)
 	if err != nil || !p.Autoscaling.ChangesSize() {
@@ -76,7 +76,7 @@ func ResizeWithHold(st *inventory.State, p *inventory.Pool, n int64, h Hold) (*i
 	}
 	if p.Autoscaling.Mode == inventory.AutoscalingOn {
 		next.Desired, next.DesiredBy, next.DesiredAt = p.Desired, p.DesiredBy, p.DesiredAt
-		if !p.Autoscaling.HasMeasure() && !h.IsFixed { // no load will ever allow it
+		if !p.Autoscaling.HasMeasure() && !h.IsFixed { // without a metric it would never scale in
 			next.UnboundedSize = new(min(p.SizeWithoutBounds(), int(n)))
 		}
 	}

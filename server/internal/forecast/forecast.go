@@ -22,7 +22,7 @@ type Forecaster struct {
 	Preflight func(context.Context, *inventory.State, ...*inventory.Pool) ([]inventory.Condition, error) // may be nil
 }
 
-// Combined is what the leader would do for some pools after a change: they are as its transaction has them.
+// Combined returns one forecast for all the pools that a transaction changes.
 func (f *Forecaster) Combined(st *inventory.State, tx *inventory.Txn, changed ...*inventory.Pool) *pb.Forecast {
 	after := f.afterChange(st, tx)
 	p := fleet.Predict(time.Now().UTC(), st, after)
@@ -34,7 +34,7 @@ func (f *Forecaster) Combined(st *inventory.State, tx *inventory.Txn, changed ..
 	return m
 }
 
-// PerPool is a forecast for each of the pools that one transaction changes. The cost of each contains that of those before it.
+// PerPool returns a forecast for each pool that a transaction changes. Costs are cumulative.
 func (f *Forecaster) PerPool(st *inventory.State, tx *inventory.Txn, changed []*inventory.Pool) (all []*pb.Forecast) {
 	if len(changed) == 0 {
 		return nil
@@ -57,7 +57,7 @@ func (f *Forecaster) PerPool(st *inventory.State, tx *inventory.Txn, changed []*
 	return all
 }
 
-// afterChange returns the state that a transaction makes of st.
+// afterChange returns the state after a transaction.
 func (f *Forecaster) afterChange(st *inventory.State, tx *inventory.Txn) *inventory.State {
 	batch := inventory.Batch{Revision: st.Revision + 1}
 	for _, op := range tx.Ops {
@@ -65,14 +65,14 @@ func (f *Forecaster) afterChange(st *inventory.State, tx *inventory.Txn) *invent
 		batch.Changes = append(batch.Changes, inventory.Change{KV: kv, Deleted: op.Delete})
 	}
 	next, err := st.AfterBatch(f.Keys, batch)
-	if err != nil { // st is not to be acted upon, and the leader does nothing with it
+	if err != nil { // st is untrusted, so the leader would not act either
 		f.Logger.Debug("cannot forecast the result of a dry run", "error", err)
 		return st
 	}
 	return next.State
 }
 
-// forecastOf is what of a prediction is about some pools. The leader has work for others too, and that may be held up by itself.
+// forecastOf extracts the part of a prediction that concerns some pools.
 func forecastOf(p *fleet.Prediction, pools ...*inventory.Pool) *pb.Forecast {
 	isOf := func(pool string) bool {
 		return slices.ContainsFunc(pools, func(p *inventory.Pool) bool { return p.Name == pool })
@@ -97,14 +97,14 @@ func forecastOf(p *fleet.Prediction, pools ...*inventory.Pool) *pb.Forecast {
 	}
 }
 
-// addPoolForecast adds what is said of one pool alone.
+// addPoolForecast adds the details that apply to a single pool.
 func addPoolForecast(m *pb.Forecast, p *fleet.Prediction, st, after *inventory.State, next *inventory.Pool) {
 	m.Variants = variantForecasts(st, next, p.Creates)
 	m.Autoscaler = autoscalerForecast(st, next)
 	addRolloutForecast(m, st, after, next)
 }
 
-// variantForecasts is what a pool's new droplets would be; nil for a pool without variants.
+// variantForecasts returns a pool's new droplets by variant, or nil if it has no variants.
 func variantForecasts(st *inventory.State, p *inventory.Pool, creates []*inventory.Droplet) (all []*pb.VariantForecast) {
 	if len(p.Template.Variants) == 0 {
 		return nil
@@ -122,7 +122,7 @@ func variantForecasts(st *inventory.State, p *inventory.Pool, creates []*invento
 	return all
 }
 
-// priceOfSize is what a droplet costs an hour; zero is not known.
+// priceOfSize returns the hourly price, or zero if it is unknown.
 func priceOfSize(st *inventory.State, size string) inventory.MicroDollars {
 	if st.Report == nil {
 		return 0
@@ -130,8 +130,7 @@ func priceOfSize(st *inventory.State, size string) inventory.MicroDollars {
 	return st.Report.Prices[size]
 }
 
-// autoscalerForecast is what a pool's autoscaler would do; nil if it has none. Capacities may differ from
-// those with which the load was measured last.
+// autoscalerForecast predicts the autoscaler's decision with the new capacities. It returns nil without an autoscaler.
 func autoscalerForecast(st *inventory.State, p *inventory.Pool) *pb.AutoscalerForecast {
 	a := p.Autoscaling
 	if !a.IsActive() {
@@ -158,7 +157,7 @@ func Scaling(st *inventory.State, p *inventory.Pool) *inventory.ScalingDecision 
 	}
 	var history autoscale.History
 	if err := json.Unmarshal(record.History, &history); err != nil {
-		history = autoscale.History{} // the leader begins anew then, too
+		history = autoscale.History{} // the leader discards it too
 	}
 	d, _ := autoscale.Decide(autoscale.Input{
 		Now: record.Last.Time.Add(autoscale.Interval), Pool: p, Serving: record.Last.Serving, Composition: composition, Loads: loads,
@@ -170,7 +169,7 @@ func Scaling(st *inventory.State, p *inventory.Pool) *inventory.ScalingDecision 
 	return &d
 }
 
-// loadsFor returns the load as it was measured last, by what a droplet is to carry of it.
+// loadsFor recomputes the last measured loads with the policy's capacities.
 func loadsFor(a *inventory.Autoscaling, measured []inventory.ScalingLoad) (loads []inventory.ScalingLoad) {
 	for _, l := range measured {
 		switch l.Metric {
@@ -189,7 +188,7 @@ func loadsFor(a *inventory.Autoscaling, measured []inventory.ScalingLoad) (loads
 	return loads
 }
 
-// highestPrice is that of the dearest variant of a pool; zero if the price of one is not known.
+// highestPrice returns the price of the most expensive variant, or zero if any price is unknown.
 func highestPrice(st *inventory.State, p *inventory.Pool) (highest inventory.MicroDollars) {
 	for _, v := range p.Template.Resolve() {
 		price := priceOfSize(st, v.Size)

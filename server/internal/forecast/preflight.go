@@ -15,8 +15,8 @@ import (
 // preflightTimeout bounds how long a dry run waits for the cloud.
 const preflightTimeout = 5 * time.Second
 
-// CheckTemplates returns what would keep the next droplets of pools from being made or reached: as the cloud says or, if this node cannot ask
-// it, as the leader last reported.
+// CheckTemplates returns why the pools' next droplets could not be created or reached. It asks the cloud, and falls back to the
+// leader's last report.
 func (f *Forecaster) CheckTemplates(ctx context.Context, st *inventory.State, pools ...*inventory.Pool) []inventory.Condition {
 	if f.Preflight != nil {
 		ctx, cancel := context.WithTimeout(ctx, preflightTimeout)
@@ -38,7 +38,7 @@ func (f *Forecaster) CheckTemplates(ctx context.Context, st *inventory.State, po
 	})
 }
 
-// AddConditions adds to the forecast of a dry run what would keep the pool's next droplets from being made or reached.
+// AddConditions adds a pool's results of CheckTemplates to a forecast.
 func AddConditions(f *pb.Forecast, pool string, foreseen []inventory.Condition) {
 	for _, c := range foreseen {
 		if f != nil && c.Pool == pool {

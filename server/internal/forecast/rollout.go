@@ -11,7 +11,7 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// addRolloutForecast adds the rollout that would begin with next, if it would have another template than now.
+// addRolloutForecast adds the rollout that a template change would start.
 func addRolloutForecast(m *pb.Forecast, st, after *inventory.State, next *inventory.Pool) {
 	r := after.Rollouts.Get(next.Name)
 	if before := st.Rollouts.Get(next.Name); r == nil || st.Pools.Get(next.Name) == nil || before != nil && before.Generation == r.Generation {
@@ -43,7 +43,7 @@ func addRolloutForecast(m *pb.Forecast, st, after *inventory.State, next *invent
 	}
 }
 
-// Rollout is what a rollout that begins with next would do, and of which variants the new droplets would be.
+// Rollout predicts the rollout to next, and the variants of its new droplets.
 func Rollout(st *inventory.State, next *inventory.Pool, start *inventory.RolloutStart) (
 	*pb.RolloutForecast, []fleet.PlacedVariant,
 ) {
@@ -68,7 +68,7 @@ func Rollout(st *inventory.State, next *inventory.Pool, start *inventory.Rollout
 			staying = append(staying, d)
 		}
 	}
-	if most := int32(next.Desired); m.Replaces > most { // the others leave as surplus
+	if most := int32(next.Desired); m.Replaces > most { // the others are removed as surplus
 		before = before / inventory.MicroDollars(m.Replaces) * inventory.MicroDollars(most)
 		m.Replaces = most
 	}
@@ -89,7 +89,7 @@ func Rollout(st *inventory.State, next *inventory.Pool, start *inventory.Rollout
 	return m, placed
 }
 
-// priceOf returns what new droplets cost an hour together, and the dearest of them; zero if the price of one is not known.
+// priceOf returns the total and the highest hourly price of new droplets, or zeros if any price is unknown.
 func priceOf(placed []fleet.PlacedVariant) (all, highest inventory.MicroDollars) {
 	for i := range placed {
 		p := &placed[i]

@@ -38,7 +38,7 @@ func (s *Service) DrainNode(req *pb.DrainNodeRequest, stream grpc.ServerStreamin
 	if err := apierror.CheckReason(req.GetReason()); err != nil {
 		return err
 	}
-	now := time.Now() // with its monotonic reading, by which records expire
+	now := time.Now() // DNS expiry needs the monotonic reading
 	f := progress.DrainFollower{Name: name, Records: map[string]time.Duration{}}
 	m := txn.Mutation{Target: "drain " + name, DryRun: req.GetValidateOnly()}
 	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.Node], err error) {
@@ -63,7 +63,7 @@ func (s *Service) DrainNode(req *pb.DrainNodeRequest, stream grpc.ServerStreamin
 				Message: "the node is draining, by request" + phrase.Because(next.Reason)}
 			f.ObserveDNS(st, now)
 		} else {
-			// Its records may have gone before this stream began.
+			// Its DNS records may have been removed before this stream began.
 			longest := st.Settings.Ingress.LongestTTL()
 			f.Expire = now.Add(min(longest, longest-now.Sub(m.Drained)))
 		}

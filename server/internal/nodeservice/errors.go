@@ -34,7 +34,7 @@ func nodeUnresponsive(nodes ...string) error {
 			"if the node is permanently gone: `doproxy node forget " + nodes[0] + "`"}}
 }
 
-// restartInProgress says whose restart comes first.
+// restartInProgress rejects a restart while another node restarts.
 func restartInProgress(m *inventory.Member) error {
 	state := "has not finished its restart"
 	fix := fmt.Sprintf("wait for it (doproxy nodes); if it is permanently gone: doproxy node forget %s", m.Name)
@@ -49,7 +49,7 @@ func restartInProgress(m *inventory.Member) error {
 		Metadata: map[string]string{"node": m.Name, "identity": m.Restarter}}
 }
 
-// rollingRestartInProgress refuses a rolling restart, or the restart of one agent, beside the one that is carried out.
+// rollingRestartInProgress rejects a restart during a rolling restart.
 func rollingRestartInProgress(r *inventory.RollingRestart) error {
 	identity := "somebody"
 	if r.Cause != nil {
@@ -64,7 +64,7 @@ func rollingRestartInProgress(r *inventory.RollingRestart) error {
 			"fix": "follow it with `doproxy node restart --follow`, or cancel it with `doproxy node restart --cancel`"}}
 }
 
-// noSupervisor says that the agents of nodes would stay away.
+// noSupervisor rejects the restart of agents that nothing would start again.
 func noSupervisor(nodes ...string) error {
 	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonNoSupervisor, Claim: api.NothingChanged,
 		Subject: api.NodeName(nodes[0]),
@@ -74,7 +74,7 @@ func noSupervisor(nodes ...string) error {
 			"to enable remote restarts, install this version's doproxy.service there, which sets DOPROXY_SUPERVISOR"}}
 }
 
-// nodeIneligible says why an address cannot go to a node; node may be empty for any.
+// nodeIneligible explains why an address cannot move to a node, or to any if node is empty.
 func nodeIneligible(node, why string) error {
 	subject := "nodes"
 	if node != "" {

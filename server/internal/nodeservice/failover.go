@@ -45,7 +45,7 @@ func (s *Service) Failover(req *pb.FailoverRequest, stream grpc.ServerStreamingS
 		if a := st.Assignments.Get(address); a != nil {
 			next = *a
 		}
-		if next.Node != to || next.Want != "" { // otherwise it is there, or on its way
+		if next.Node != to || next.Want != "" { // otherwise it is already assigned there
 			next.Want = to
 		}
 		d.Result.IP = api.ReservedIPToProto(address, &next)
@@ -94,7 +94,7 @@ func (s *Service) Failover(req *pb.FailoverRequest, stream grpc.ServerStreamingS
 	})
 }
 
-// decideFailover says what keeps an address from going to a node.
+// decideFailover checks that an address can move to a node.
 func decideFailover(st *inventory.State, address netip.Addr, to string) (progress.Failover, error) {
 	f := progress.Failover{Address: address, To: to}
 	if !slices.Contains(st.Settings.Ingress.ReservedIPs, address) {
@@ -137,8 +137,7 @@ func decideFailover(st *inventory.State, address netip.Addr, to string) (progres
 		fmt.Sprintf("no other node is eligible for %s: %s", address, cmp.Or(strings.Join(reasons, "; "), "there is none")))
 }
 
-// ineligibleReason says why a node cannot hold an address; empty if nothing is known to
-// stand against it.
+// ineligibleReason returns why a node cannot hold an address, or "".
 func ineligibleReason(st *inventory.State, address netip.Addr, name string) string {
 	n, m := st.Nodes.Get(name), st.Members.Get(name)
 	switch {
@@ -159,8 +158,7 @@ func ineligibleReason(st *inventory.State, address netip.Addr, name string) stri
 	return ""
 }
 
-// failoverTarget is the node that the leader would choose; empty if that is not
-// known.
+// failoverTarget returns the node that the leader would choose, or "" if that is unknown.
 func (s *Service) failoverTarget(st *inventory.State, f progress.Failover) (string, error) {
 	switch {
 	case f.To != inventory.AnyNode && (s.Target == nil || f.To == f.Before):

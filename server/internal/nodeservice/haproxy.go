@@ -66,8 +66,8 @@ func (s *Service) Reload(ctx context.Context, req *pb.ReloadRequest) (*pb.Reload
 	return &pb.ReloadResponse{Results: []*pb.ReloadResult{result}}, nil
 }
 
-// reloadAll reloads this node's HAProxy and, if that one takes its configuration, those of all others: a mistake in a
-// template that all share reaches one node. It waits until each node that lives now has reported it, or is gone, or ctx ends.
+// reloadAll reloads this node first and the others only if that succeeds, so that a bad shared template reaches one node. It waits
+// until each live node has reported or gone, or ctx ends.
 func (s *Service) reloadAll(ctx context.Context) (*pb.ReloadResponse, error) {
 	var asked []string
 	for _, n := range s.Store.Mirror.State().SortedNodes() {
@@ -114,7 +114,7 @@ func (s *Service) reloadAll(ctx context.Context) (*pb.ReloadResponse, error) {
 	return resp, nil
 }
 
-// reloadStopped returns the results of a reload of all nodes that the first one, this one, refused.
+// reloadStopped returns the results of a cluster-wide reload that failed on this node.
 func (s *Service) reloadStopped(asked []string, refused error) *pb.ReloadResponse {
 	response := &pb.ReloadResponse{}
 	if !slices.Contains(asked, s.Store.Node) { // its report is late
@@ -145,13 +145,12 @@ type Local interface {
 	// Reload renders the configuration, checks it and reloads HAProxy with it.
 	// Its error says why the old worker still serves.
 	Reload(ctx context.Context) error
-	// Render renders the configuration and touches nothing. path is where the
-	// agent keeps it.
+	// Render returns the configuration and its path, without writing it.
 	Render(ctx context.Context) (config []byte, path string, err error)
-	// TemplateData is what Render renders.
+	// TemplateData returns the template's input.
 	TemplateData(ctx context.Context) (haproxy.Config, error)
 	// Reloads counts all reloads that the agent made.
 	Reloads() int64
-	// ReplacementWarning is what a person is to know before doproxy replaces the configuration that serves now; as a rule empty.
+	// ReplacementWarning returns a warning to show before doproxy replaces the running configuration. It is usually empty.
 	ReplacementWarning() string
 }

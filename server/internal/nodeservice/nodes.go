@@ -63,7 +63,7 @@ func (s *Service) DeleteNode(ctx context.Context, req *pb.DeleteNodeRequest) (*e
 			return d, err
 		}
 		d.Txn.Add(inventory.Delete(s.Store.Keys, member))
-		d.Txn.Guards = append(d.Txn.Guards, inventory.Guard{Key: s.Store.Keys.Node(name)}) // it is still silent
+		d.Txn.Guards = append(d.Txn.Guards, inventory.Guard{Key: s.Store.Keys.Node(name)}) // it must still be unresponsive
 		d.Event = &inventory.Event{Type: inventory.EventNodeForgotten, Node: name, Message: "the node was removed from the cluster, by request"}
 		return d, nil
 	})

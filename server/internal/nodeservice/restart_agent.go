@@ -12,7 +12,7 @@ import (
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
-// RestartAgent implements pb.NodeServiceServer. The request names the agent by when it started, so that no later one ends for it.
+// RestartAgent implements pb.NodeServiceServer. The start time identifies the agent, so a retry does not restart its successor.
 func (s *Service) RestartAgent(ctx context.Context, req *pb.RestartAgentRequest) (*pb.Node, error) {
 	name, err := api.ParseNode("name", req.GetName())
 	if err != nil {
@@ -37,7 +37,7 @@ func (s *Service) RestartAgent(ctx context.Context, req *pb.RestartAgentRequest)
 		if t := req.GetStartTime(); t != nil {
 			asked := t.AsTime()
 			if member.Restart.Equal(asked) || n != nil && !n.Started.Equal(asked) {
-				return d, nil // that agent ends, or has ended
+				return d, nil // that agent is exiting or has exited
 			}
 		}
 		switch {

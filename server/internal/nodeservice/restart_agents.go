@@ -16,7 +16,7 @@ import (
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
-// defaultRestartTimeout is how long a node may take by default until it is back from its restart.
+// defaultRestartTimeout is how long a node may take to return.
 const defaultRestartTimeout = 2 * time.Minute
 
 // RestartAgents implements pb.NodeServiceServer.
@@ -75,8 +75,8 @@ func (s *Service) RestartAgents(ctx context.Context, req *pb.RestartAgentsReques
 	return out.Result.Message, err
 }
 
-// restartSteps returns the restarts of agents in their order: first that of a node which an earlier restart left drained, and the leader's
-// last. It refuses agents that would not come back, all of them at once.
+// restartSteps orders the restarts: first a node that an earlier restart left drained, and the leader last. Its error names all agents
+// that would not return.
 func (s *Service) restartSteps(st *inventory.State, names []string, now time.Time) (steps []inventory.RestartStep, err error) {
 	var silent, unsupervised []string
 	rank := map[string]int{st.Leader.Name: 2}

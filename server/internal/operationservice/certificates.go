@@ -14,7 +14,7 @@ import (
 	"github.com/doproxy/doproxy/server/internal/view"
 )
 
-// certificateOperation follows a host's way to a certificate that all nodes have. names returns the SiteNames of a state.
+// certificateOperation waits until all nodes have a host's certificate. names returns the SiteNames of a state.
 func certificateOperation(host string, names func(*inventory.State) []string) operation {
 	return func(st *inventory.State, _ time.Time) (m *pb.Operation, next time.Time, err error) {
 		wanted := names(st)

@@ -27,11 +27,11 @@ import (
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
-// operation returns how one piece of work stands in a state, and when that changes without a change of the state; zero is never. An
-// error says why it does not come to its end. It remembers what it saw, for one who follows the work.
+// operation returns the progress of some work, and when to evaluate it again if the state does not change (zero for never). An error
+// explains why it cannot complete. It is stateful, so each watcher needs its own.
 type operation func(st *inventory.State, now time.Time) (m *pb.Operation, next time.Time, err error)
 
-// at completes what the operation returns. The message is nil if there is no such work.
+// at evaluates the operation and fills in its name and error. The message is nil if the work does not exist.
 func (o operation) at(name string, st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
 	m, next, err := o(st, now)
 	if m != nil {
@@ -50,7 +50,7 @@ func (o operation) at(name string, st *inventory.State, now time.Time) (*pb.Oper
 // WatchOperation implements pb.OperationServiceServer.
 func (s *Service) WatchOperation(req *pb.WatchOperationRequest, stream grpc.ServerStreamingServer[pb.Operation]) error {
 	ctx := stream.Context()
-	// A copy that lags behind the request which began the work would show what was before. Without the store it is the best there is.
+	// A lagging mirror would show the state before the request. If the store is down, use the mirror anyway.
 	_, _ = s.Store.CatchUp(ctx)
 	follow, err := s.operationNamed(ctx, req.GetName())
 	if err != nil {
@@ -73,7 +73,7 @@ func (s *Service) WatchOperation(req *pb.WatchOperationRequest, stream grpc.Serv
 	})
 }
 
-// operationNamed returns the operation of a name, whose forms operation_service.proto has.
+// operationNamed parses a name in one of the forms of operation_service.proto.
 func (s *Service) operationNamed(ctx context.Context, name string) (operation, error) {
 	id, _ := strings.CutPrefix(name, "operations/")
 	collection, rest, _ := strings.Cut(id, ".")
@@ -130,7 +130,7 @@ func (s *Service) ListOperations(ctx context.Context, _ *pb.ListOperationsReques
 	return &pb.ListOperationsResponse{Operations: all}, nil
 }
 
-// operations returns what is under way in a state, by name.
+// operations returns the operations in progress, sorted by name.
 func (s *Service) operations(st *inventory.State, now time.Time) (all []*pb.Operation) {
 	add := func(o operation, parts ...string) bool {
 		m, _, _ := o.at(api.OperationName(parts...), st, now)
@@ -145,7 +145,7 @@ func (s *Service) operations(st *inventory.State, now time.Time) (all []*pb.Oper
 		if r := st.Rollouts.Get(p.Name); r != nil && r.Phase != inventory.RolloutComplete {
 			add(s.rolloutOperation(p.Name, 0), "pools", p.Name, api.OperationRollout)
 		}
-		kinds := []string{api.OperationSize, api.OperationApply} // the second has all of the first
+		kinds := []string{api.OperationSize, api.OperationApply} // the second includes the first
 		if p.Rebalance != nil {
 			kinds = []string{api.OperationRebalance}
 		}
@@ -180,7 +180,7 @@ func (s *Service) operations(st *inventory.State, now time.Time) (all []*pb.Oper
 	return all
 }
 
-// parseMove reads what the name of a reserved IP's operation has after "reservedIps.".
+// parseMove parses the part of an operation name after "reservedIps.".
 func parseMove(text string) (f progress.Failover, ok bool) {
 	address, node, isTo := strings.Cut(text, ".to.")
 	f.To = node
@@ -195,10 +195,10 @@ func parseMove(text string) (f progress.Failover, ok bool) {
 	return f, err == nil && (node == api.Wildcard && isTo || inventory.ValidName(node) == nil)
 }
 
-// adoptionStallTimeout is how long no droplet may come to an inventory that is rebuilt and misses some.
+// adoptionStallTimeout is how long a rebuild may go without progress.
 const adoptionStallTimeout = 2 * time.Minute
 
-// adoptionOperation follows droplets into an inventory that is rebuilt, until so many serve or, with isAdopted, are on record.
+// adoptionOperation waits until count droplets of a rebuilt inventory serve or, with isAdopted, are recorded.
 func adoptionOperation(count int32, isAdopted bool) operation {
 	var last *pb.Operation
 	var since time.Time
@@ -210,7 +210,7 @@ func adoptionOperation(count int32, isAdopted bool) operation {
 			}
 		}
 		isDone := serving >= count || isAdopted && adopted >= count
-		m = api.AdoptionOperation(count, adopted, serving, isDone && st.Err == nil) // what a node knew of the lost inventory is not it
+		m = api.AdoptionOperation(count, adopted, serving, isDone && st.Err == nil) // a copy of the lost inventory does not count
 		if !proto.Equal(m, last) {
 			last, since = proto.CloneOf(m), now
 		}
@@ -226,27 +226,27 @@ func adoptionOperation(count int32, isAdopted bool) operation {
 	}
 }
 
-// drainOperation follows a node's way out of service.
+// drainOperation follows a node's drain.
 func drainOperation(name string) operation {
 	var f *progress.DrainFollower
 	var last *pb.Operation
 	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
 		if f == nil {
 			f = &progress.DrainFollower{Name: name}
-			if member := st.Members.Get(name); member != nil { // its records may have gone before somebody looked
+			if member := st.Members.Get(name); member != nil { // its DNS records may already be removed
 				longest := st.Settings.Ingress.LongestTTL()
 				f.Expire = now.Add(min(longest, longest-now.Sub(member.Drained)))
 			}
 		}
 		m, next, err := f.Progress(st, now)
-		if m != nil && !proto.Equal(m, last.GetDrain()) { // how long clients remember a record is said once
+		if m != nil && !proto.Equal(m, last.GetDrain()) { // report the remaining TTL only once
 			last = api.DrainOperation(m, now)
 		}
 		return last, next, err
 	}
 }
 
-// requestOperation follows the droplets that a request to create or delete some is about.
+// requestOperation follows the droplets of a create or delete request.
 func (s *Service) requestOperation(ctx context.Context, id string) (operation, error) {
 	if !trail.RequestIDPattern.MatchString(id) {
 		return nil, api.Invalid("name", id, "has no request id after requests.")

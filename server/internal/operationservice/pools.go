@@ -13,17 +13,17 @@ import (
 	"github.com/doproxy/doproxy/server/internal/view"
 )
 
-// loadTimeout is how long a HAProxy may take to load a change, with others before it.
+// loadTimeout is how long HAProxy may take to load a change, including queued ones.
 const loadTimeout = 30 * time.Second
 
 // stallReportWait is how long a stalled operation waits for the leader to report the cause.
 const stallReportWait = 10 * time.Second
 
-// poolOperation follows a pool to what it wants: as many droplets, and what else the kind of operation is about.
+// poolOperation waits for a pool's desired size, and for whatever else the kind of operation requires.
 func (s *Service) poolOperation(pool, kind string) operation {
 	hadToWait := false
 	var health healthWait
-	var loading time.Time // since when all is done but for HAProxies that are to take the change
+	var loading time.Time // since when only HAProxy updates are pending
 	return func(st *inventory.State, now time.Time) (m *pb.Operation, next time.Time, err error) {
 		p, err := s.Store.FindPool(st, pool, "")
 		if err != nil {
@@ -78,8 +78,7 @@ func (s *Service) poolOperation(pool, kind string) operation {
 	}
 }
 
-// poolProgress is a pool's way to what it wants, in the form of a create's progress. It names the droplets of which something is
-// waited for.
+// poolProgress returns a pool's progress toward its desired size, and the droplets that it waits for.
 func poolProgress(st *inventory.State, p *inventory.Pool, kind string) *pb.Progress {
 	reports := api.ReportsOf(st, nil)
 	conditions := slices.Concat(condition.Blockers(st, p), condition.ReportedFor(st, p.Name), condition.RejectingNodes(st, p))
@@ -111,7 +110,7 @@ func poolProgress(st *inventory.State, p *inventory.Pool, kind string) *pb.Progr
 	isRegionOut := slices.ContainsFunc(conditions, func(c inventory.Condition) bool {
 		return c.Type == fleet.EventRegionOutage || c.Type == fleet.EventRegionBack
 	})
-	if r != nil && r.Phase != inventory.RolloutComplete || p.Rebalance != nil || isRegionOut { // others come and go
+	if r != nil && r.Phase != inventory.RolloutComplete || p.Rebalance != nil || isRegionOut { // droplets are being replaced
 		m.Done = m.Serving >= m.Total && !isScaleInPaused(st, p, int(m.Requested), conditions)
 	} else {
 		m.Done = !isLeaving && m.Requested == m.Total && m.Serving == m.Total
@@ -135,7 +134,7 @@ func isReplacedButUndeletable(d *inventory.Droplet, conditions []inventory.Condi
 	return d.ReasonType != inventory.ReasonRemoved && d.ReasonType != inventory.ReasonSurplus && slices.ContainsFunc(conditions, isRejection)
 }
 
-// sizeBlocked returns why a pool does not come to the size that it wants until somebody acts; nil if it may.
+// sizeBlocked returns an error if the pool cannot reach its desired size without an operator.
 func (s *Service) sizeBlocked(st *inventory.State, p *inventory.Pool) error {
 	droplets, made := st.PoolDroplets(p.Name), 0
 	isKept := !slices.ContainsFunc(droplets, func(d *inventory.Droplet) bool { return !d.Protected })
@@ -163,7 +162,7 @@ func stagedText(staged *inventory.StagedBackend) string {
 	return staged.Node + " is testing the backend change; the other load balancers follow if it stays healthy"
 }
 
-// rolloutOperation follows a pool's rollout. generation is zero for the present one.
+// rolloutOperation follows a pool's rollout. A zero generation selects the current one.
 func (s *Service) rolloutOperation(pool string, generation int64) operation {
 	f := progress.RolloutFollower{Store: s.Store, Views: s.Views, Pool: pool, Generation: generation}
 	size := s.poolOperation(pool, api.OperationSize)

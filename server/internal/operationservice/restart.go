@@ -54,7 +54,7 @@ func (s *Service) CancelOperation(ctx context.Context, req *pb.CancelOperationRe
 			d.Txn.Add(inventory.Put(s.Store.Keys, &next))
 		}
 		if d.Result, _, err = restartOperation().at(req.GetName(), st, now); d.Result != nil {
-			err = nil // how it ended is in the answer
+			err = nil // the response has the outcome
 		}
 		return d, err
 	})

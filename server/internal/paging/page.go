@@ -11,21 +11,19 @@ import (
 	"github.com/doproxy/doproxy/api"
 )
 
-// maxPage is how many bytes of items an answer has. What it has beside them is
-// small: clients of gRPC take 4 MB, unless they say otherwise.
+// maxPage limits a response's items, in bytes. gRPC clients accept 4 MB by default.
 const maxPage = 2 << 20
 
-// Request is what a request asks of a listing.
+// Request selects a page.
 type Request struct {
-	Listing              string // what is listed: a token of another listing is refused
-	Size                 int32  // items on the page; 0 is usual, and more than most is most
+	Listing              string // identifies the list; tokens of other lists are rejected
+	Size                 int32  // zero means DefaultSize; capped at MaxSize
 	DefaultSize, MaxSize int
-	Token                string // of the page before; empty for the first
+	Token                string // from the previous page; empty for the first
 }
 
-// Page makes one page of all (AIP-158), with less than it was asked for where those
-// would be too many bytes. key orders all and is unique; of what lies beyond the
-// token's key the page takes the first. show makes an item's message.
+// Page returns one page of all (AIP-158), shortened if it would exceed maxPage. all must be sorted by key, which is unique. show
+// converts an item to its message.
 func Page[T any, M proto.Message](all []T, key func(T) string, show func(T) M, p Request) (items []M, next string, err error) {
 	if p.Size < 0 {
 		return nil, "", api.Invalid("page_size", p.Size, "must not be negative")
@@ -53,8 +51,7 @@ func Page[T any, M proto.Message](all []T, key func(T) string, show func(T) M, p
 	return items, "", nil
 }
 
-// Chunks cuts what a stream sends into parts of maxPage bytes, or of one item that is
-// larger. There is always one, which may be empty.
+// Chunks splits items into parts of at most maxPage bytes, or of one larger item. It returns at least one part, which may be empty.
 func Chunks[M proto.Message](all []M) (parts [][]M) {
 	from, size := 0, 0
 	for i, m := range all {

@@ -11,7 +11,7 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// List writes names for people, the first ones if there are many.
+// List joins up to 50 names and counts the rest.
 func List(names []string) string {
 	const most = 50
 	if over := len(names) - most; over > 0 {
@@ -20,6 +20,7 @@ func List(names []string) string {
 	return strings.Join(names, ", ")
 }
 
+// NodeOrAny names the target of a failover.
 func NodeOrAny(to string) string {
 	if to == inventory.AnyNode {
 		return "another node"
@@ -27,8 +28,7 @@ func NodeOrAny(to string) string {
 	return to
 }
 
-// Truncate is s with at most n bytes, and a sign that there was more. It ends
-// between two characters.
+// Truncate cuts s to at most n bytes, at a character boundary, and marks the cut with an ellipsis.
 func Truncate(s string, n int) string {
 	if len(s) <= n {
 		return s
@@ -39,8 +39,7 @@ func Truncate(s string, n int) string {
 	return s[:n] + "…"
 }
 
-// Paused says for people what is paused, since when and why. pool is empty if
-// everything is.
+// Paused describes the pause of a pool, or of the cluster if pool is empty.
 func Paused(p *inventory.Pause, pool string) string {
 	text := "all cloud changes are paused"
 	if pool != "" {
@@ -55,6 +54,7 @@ func Paused(p *inventory.Pause, pool string) string {
 	return text
 }
 
+// Because returns a colon and the reason, or "" if there is none.
 func Because(reason string) string {
 	if reason == "" {
 		return ""
@@ -62,6 +62,7 @@ func Because(reason string) string {
 	return ": " + reason
 }
 
+// Changes summarizes the first field changes on one line.
 func Changes(changes []*pb.FieldChange) string {
 	text := ""
 	for i, c := range changes {
@@ -76,9 +77,10 @@ func Changes(changes []*pb.FieldChange) string {
 	return text
 }
 
-// maxShortList is how many resource names the target of an entry has.
+// maxShortList is how many names ShortList shows.
 const maxShortList = 5
 
+// ShortList joins a few names and counts the rest.
 func ShortList(names []string) string {
 	if over := len(names) - maxShortList; over > 0 {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxShortList], ", "), over)

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// samplesEvery is how often a stream looks for new samples, which wake nobody.
+	// samplesEvery is the polling interval for samples, which do not wake the mirror's subscribers.
 	samplesEvery = 500 * time.Millisecond
 	// sampleLife is how old a node's last sample may be until it counts as missing.
 	sampleLife = 10 * time.Second
@@ -43,7 +43,7 @@ func (s *Service) GetAutoscaler(_ context.Context, req *pb.GetAutoscalerRequest)
 	return m, nil
 }
 
-// autoscaledPool finds a pool whose size is computed.
+// autoscaledPool finds a pool that has an active autoscaler.
 func (s *Service) autoscaledPool(st *inventory.State, name string) (*inventory.Pool, error) {
 	p, err := s.Store.FindPool(st, name, "")
 	if err != nil {
@@ -94,7 +94,7 @@ func (s *Service) WatchSamples(req *pb.WatchSamplesRequest, stream grpc.ServerSt
 	}
 }
 
-// sampleWatch is how far a stream of samples has come.
+// sampleWatch tracks which samples a stream has sent.
 type sampleWatch struct {
 	pool  string
 	begun time.Time
@@ -105,10 +105,10 @@ type sampleWatch struct {
 
 type seenSample struct {
 	time time.Time // the node's clock
-	at   time.Time // this node's, when it came
+	at   time.Time // this node's clock, on arrival
 }
 
-// next is what is new: nil if nothing is.
+// next returns the changes since the last call, or nil.
 func (w *sampleWatch) next(st *inventory.State, now time.Time) *pb.WatchSamplesResponse {
 	m := new(pb.WatchSamplesResponse)
 	missing := map[string]bool{}

@@ -10,7 +10,7 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// noAutoscaler is for a request that is about an autoscaler which does, as it says, what a pool has none for.
+// noAutoscaler rejects a request that needs an autoscaler. does completes "no autoscaler that".
 func noAutoscaler(p *inventory.Pool, does string) error {
 	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonNoAutoscaler, Subject: api.PoolName(p.Name),
 		Message:  fmt.Sprintf("pool %s has no autoscaler that %s: set autoscaling.mode (doproxy apply)", p.Name, does),
@@ -26,7 +26,7 @@ func noVariants(p *inventory.Pool) error {
 
 func poolNotEmpty(p *inventory.Pool, droplets []*inventory.Droplet) error {
 	scale := "scale it to 0"
-	if p.Autoscaling.ChangesSize() { // 0 would be the least size
+	if p.Autoscaling.ChangesSize() { // without --fixed, 0 is only a minimum
 		scale = fmt.Sprintf("doproxy scale %s=0 --fixed", p.Name)
 	}
 	message := fmt.Sprintf("pool %s still has %d droplets (desired: %d): %s (its min is %d) and wait until they are deleted", p.Name,

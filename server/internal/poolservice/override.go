@@ -69,7 +69,7 @@ func (s *Service) SetSizeOverride(ctx context.Context, req *pb.SetSizeOverrideRe
 	return out.Result, err
 }
 
-// describeOverride is "at least 10 droplets until 2026-12-17T14:05:00Z".
+// describeOverride returns a text such as "at least 10 droplets until 2026-12-17T14:05:00Z".
 func describeOverride(o inventory.SizeOverride) string {
 	bound := "at least"
 	if o.IsFixed {

@@ -69,11 +69,10 @@ func (s *Service) ListPools(ctx context.Context, req *pb.ListPoolsRequest) (*pb.
 	return &pb.ListPoolsResponse{Pools: pools, NextPageToken: next}, nil
 }
 
-// maxOrdinals is how many records of ordinals there are for longer than their pools.
+// maxOrdinals limits the ordinal records of deleted pools.
 const maxOrdinals = 1000
 
-// pruneOrdinals adds to a transaction what deletes the oldest ordinals of pools that were deleted, beyond maxOrdinals: some people make a
-// pool for each branch of their code.
+// pruneOrdinals adds the deletion of the oldest ordinal records beyond maxOrdinals. They accumulate where each branch gets a pool.
 func (s *Service) pruneOrdinals(ctx context.Context, st *inventory.State, tx *inventory.Txn) error {
 	var all inventory.Listing
 	err := s.Store.Call(ctx, func(ctx context.Context) (err error) {
@@ -134,8 +133,7 @@ func (s *Service) DeletePool(ctx context.Context, req *pb.DeletePoolRequest) (*e
 	return &emptypb.Empty{}, nil
 }
 
-// PoolSizes returns all pools with no more than their name, their desired, serving and unhealthy droplets, and their last scaling decision.
-// It costs a fraction of a status.
+// PoolSizes returns each pool's name, droplet counts and last scaling decision. It is much cheaper than GetStatus.
 func (s *Service) PoolSizes() (all []*pb.Pool) {
 	st := s.Store.Mirror.State()
 	for _, p := range st.SortedPools() {

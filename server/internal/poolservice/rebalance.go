@@ -30,7 +30,7 @@ func (s *Service) RebalancePool(ctx context.Context, req *pb.RebalancePoolReques
 			return d, noVariants(p)
 		}
 		next := *p
-		next.ClearFailures() // what was refused may be there again
+		next.ClearFailures() // a rejected variant may be available again
 		next.Rebalance = &inventory.Rebalance{Since: time.Now().UTC().Truncate(time.Millisecond), Cause: trail.CauseOf(ctx)}
 		s.Store.PutPool(&d.Txn, p, &next)
 		d.Result.Message = &pb.RebalancePoolResponse{Pool: view.PoolSummary(st, &next)}

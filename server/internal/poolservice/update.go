@@ -63,7 +63,7 @@ func (s *Service) UpdatePool(ctx context.Context, req *pb.UpdatePoolRequest) (*p
 	return out.Result, err
 }
 
-// mergedPool is the pool of a request with the fields that its mask leaves as they are.
+// mergedPool applies a request's update mask to the stored pool.
 func (s *Service) mergedPool(st *inventory.State, name string, req *pb.UpdatePoolRequest) (*edit.PoolRequest, error) {
 	merged := proto.CloneOf(req.GetPool())
 	if p := st.Pools.Get(name); p != nil {

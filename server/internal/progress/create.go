@@ -15,25 +15,22 @@ import (
 	"github.com/doproxy/doproxy/server/internal/view"
 )
 
-// Creation is what a create put on record, and how to know its droplets again.
+// Creation is the stored result of a create request. It identifies the request's droplets.
 type Creation struct {
 	Pool    string `json:"pool"`
 	Prefix  string `json:"prefix"`
 	Count   int    `json:"count"`
-	Desired int    `json:"desired"` // of the pool with this request in it
-	// First is the pool's next ordinal at the request: what is recorded for it
-	// has this ordinal or a later one.
+	Desired int    `json:"desired"` // the pool's size including this request
+	// First is the lowest ordinal that the request's droplets can have.
 	First int64 `json:"first"`
-	// Behind is how many droplets were wanted before and not yet recorded: the
-	// first of those ordinals are theirs.
+	// Behind counts earlier requests' droplets that had no record yet. They take the first ordinals.
 	Behind int `json:"behind"`
 
 	Forecast *pb.Forecast `json:"-"` // of a dry run
 }
 
-// CountTowardDesired counts the droplets that the pool has to what it wants: those that
-// stay, and those on their way in by import. One that is to take the place of
-// another counts once that one leaves, and one on trial once it serves, or its canary is passed.
+// CountTowardDesired counts a pool's remaining droplets and pending imports. A replacement counts once the old droplet is being
+// removed, and a trial droplet once it serves or its canary passes.
 func CountTowardDesired(st *inventory.State, p *inventory.Pool, trial int64) int {
 	n := len(p.Import)
 	stays := func(d *inventory.Droplet) bool {
@@ -54,26 +51,25 @@ func CountTowardDesired(st *inventory.State, p *inventory.Pool, trial int64) int
 	return n
 }
 
-// isOnTrial says whether a droplet does not serve yet and is of the generation on trial, if there is one. Others come if it never serves.
+// isOnTrial reports whether a droplet of the generation on trial does not serve yet. It is replaced if it never does.
 func isOnTrial(d *inventory.Droplet, trial int64) bool {
 	return trial != 0 && d.Generation == trial && (d.Phase == inventory.Requested || d.Phase == inventory.Booting)
 }
 
-// CreateFollower tells how far a creation has come.
+// CreateFollower tracks a Creation.
 type CreateFollower struct {
 	Creation
-	claimed []string // names, once ours they stay so until they leave
+	claimed []string // droplets attributed to this request
 	failed  []*pb.Droplet
 	Last    *pb.Progress
 
 	ActiveRollout func(*inventory.State, *inventory.Pool) *pb.Rollout
 }
 
-// maxFailedShown bounds what a create shows of droplets that did not come to be.
+// maxFailedShown limits the failed droplets in a message.
 const maxFailedShown = 20
 
-// Progress is the picture that the state gives. With it comes an error if the
-// request can no longer be had.
+// Progress returns the progress in a state, and an error if the request can no longer complete.
 func (f *CreateFollower) Progress(st *inventory.State) (*pb.Progress, error) {
 	p := st.Pools.Get(f.Pool)
 	if p == nil {
@@ -119,12 +115,11 @@ func (f *CreateFollower) Progress(st *inventory.State) (*pb.Progress, error) {
 	return m, nil
 }
 
-// blockers are what keeps the creation from its end. full says that the pool has as many
-// droplets as desired, lagging that some do not serve everywhere yet, lacking that there
-// are fewer than were requested.
+// blockers returns what delays the creation. full means that the pool has its desired size, lagging that some droplets do not serve on
+// every node, and lacking that there are fewer than requested.
 func (f *CreateFollower) blockers(st *inventory.State, p *inventory.Pool, full, lagging, lacking bool) []inventory.Condition {
 	all := condition.Blockers(st, p)
-	if !full || lagging { // a droplet may be on record for long before it exists
+	if !full || lagging { // a droplet may be recorded long before it exists
 		delayers := slices.DeleteFunc(condition.Delaying(st, p.Name), func(c inventory.Condition) bool {
 			return c.Droplet != "" && !slices.Contains(f.claimed, c.Droplet)
 		})
@@ -142,9 +137,8 @@ func (f *CreateFollower) blockers(st *inventory.State, p *inventory.Pool, full, 
 	return all
 }
 
-// pick chooses which droplets came of the request, by ordinal, and notes those
-// that were to and fail. Once the pool is full no more will come, and those
-// that were wanted before count too.
+// pick attributes droplets to the request by ordinal, and records failed ones. Once the pool is full, earlier requests' droplets count
+// too.
 func (f *CreateFollower) pick(st *inventory.State, trial int64, full bool) []*inventory.Droplet {
 	type candidate struct {
 		ordinal int64
@@ -190,7 +184,7 @@ func (f *CreateFollower) pick(st *inventory.State, trial int64, full bool) []*in
 func (f *CreateFollower) fail(d *pb.Droplet) {
 	i := slices.IndexFunc(f.failed, func(other *pb.Droplet) bool { return other.Name == d.Name })
 	if i >= 0 {
-		f.failed = slices.Clone(f.failed) // the message before still shows it
+		f.failed = slices.Clone(f.failed) // the previous message shares the slice
 		f.failed[i] = d
 		return
 	}
@@ -200,8 +194,7 @@ func (f *CreateFollower) fail(d *pb.Droplet) {
 	}
 }
 
-// stageOf is 0 for a droplet on record, 1 for one that the cloud knows as
-// active, 2 for one healthy on a quorum, 3 for one that serves on all live nodes.
+// stageOf returns 0 for a recorded droplet, 1 if it is active, 2 if it is healthy on a quorum, and 3 if it serves on all live nodes.
 func stageOf(d *inventory.Droplet, reports *api.Reports) int {
 	switch {
 	case d.Phase == inventory.Serving && len(reports.Nodes) > 0 && reports.CountServing(d) == len(reports.Nodes):

@@ -12,27 +12,29 @@ import (
 	"github.com/doproxy/doproxy/server/internal/view"
 )
 
-// Deletion is what a delete put on record.
+// Deletion is the stored result of a delete request.
 type Deletion struct {
 	Droplets []DeletedDroplet `json:"droplets"`
 
 	Forecast *pb.Forecast `json:"-"` // of a dry run
 }
 
+// DeletedDroplet identifies a droplet of a Deletion.
 type DeletedDroplet struct {
 	Pool string `json:"pool"`
 	Name string `json:"name"`
 	ID   int64  `json:"id,omitempty"`
 }
 
-// DeleteFollower tells how far a deletion has come.
+// DeleteFollower tracks a Deletion.
 type DeleteFollower struct {
 	Deletion
 	known map[string]*pb.Droplet // as last seen
-	gone  []string               // as of the message before
+	gone  []string               // as of the previous message
 	Last  *pb.Progress
 }
 
+// NewDeleteFollower starts tracking a Deletion.
 func NewDeleteFollower(d Deletion) *DeleteFollower {
 	f := &DeleteFollower{Deletion: d, known: map[string]*pb.Droplet{}}
 	for _, d := range f.Droplets {
@@ -41,7 +43,7 @@ func NewDeleteFollower(d Deletion) *DeleteFollower {
 	return f
 }
 
-// CheckRejected is an error if what is left cannot be deleted until somebody acts.
+// CheckRejected returns an error if DigitalOcean rejects the token, which blocks the remaining deletes.
 func (f *DeleteFollower) CheckRejected(st *inventory.State) error {
 	for _, was := range f.Droplets {
 		if p := st.Pools.Get(was.Pool); p != nil && st.Droplets.Get(was.Name) != nil && p.RefusedField == inventory.TokenField {
@@ -51,6 +53,7 @@ func (f *DeleteFollower) CheckRejected(st *inventory.State) error {
 	return nil
 }
 
+// Progress returns the progress in a state.
 func (f *DeleteFollower) Progress(st *inventory.State) *pb.Progress {
 	reports := api.ReportsOf(st, nil)
 	m := &pb.Progress{Total: int32(len(f.Droplets)), NodesLive: int32(len(reports.Nodes))}
@@ -86,7 +89,7 @@ func (f *DeleteFollower) Progress(st *inventory.State) *pb.Progress {
 		all := condition.Blockers(st, nil)
 		if len(all) == 0 && pool != nil {
 			all = condition.Delaying(st, pool.Name)
-			if m.Draining == m.Total { // what keeps others from leaving is over
+			if m.Draining == m.Total { // only the drains can still delay it
 				all = slices.DeleteFunc(all, func(c inventory.Condition) bool { return c.Type != fleet.EventDrainWaiting })
 			}
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/doproxy/doproxy/server/internal/phrase"
 )
 
-// ttl is how long clients may remember a name's addresses.
+// ttl returns how long clients may cache a name's addresses.
 func ttl(st *inventory.State, fqdn string) time.Duration {
 	seconds := inventory.DefaultTTL
 	for _, n := range st.Settings.Ingress.DNS {
@@ -26,17 +26,16 @@ func ttl(st *inventory.State, fqdn string) time.Duration {
 	return time.Duration(seconds) * time.Second
 }
 
-// DrainFollower tells how far the drain of a node has come.
+// DrainFollower tracks a node's drain.
 type DrainFollower struct {
 	Name        string
-	machine     inventory.Identity       // what leads to the node, whatever name it is recorded under
-	IsRequester bool                     // this stream asked for the drain; otherwise it was asked for before
-	Records     map[string]time.Duration // TTL by name, of those that had a record of it when last looked
-	Expire      time.Time                // when the last client may have forgotten the records that are gone; zero is there were none
+	machine     inventory.Identity       // identifies the node's addresses, even under another name
+	IsRequester bool                     // this stream started the drain
+	Records     map[string]time.Duration // TTLs of the names that last resolved to the node
+	Expire      time.Time                // when removed records leave clients' caches; zero if none
 }
 
-// ObserveDNS looks which names have records of the node, and since when others have
-// none any more.
+// ObserveDNS records which names resolve to the node, and extends Expire for those that stopped.
 func (f *DrainFollower) ObserveDNS(st *inventory.State, now time.Time) {
 	f.machine = st.Identity(f.Name)
 	there := map[string]time.Duration{}
@@ -57,7 +56,7 @@ func (f *DrainFollower) ObserveDNS(st *inventory.State, now time.Time) {
 	f.Records = there
 }
 
-// Snapshot is what stands between the node and a restart that disturbs nobody.
+// Snapshot returns the node's remaining addresses, DNS records and sessions.
 func (f *DrainFollower) Snapshot(st *inventory.State, now time.Time) *pb.DrainNodeResponse {
 	f.ObserveDNS(st, now)
 	m := &pb.DrainNodeResponse{Node: api.NodeToProto(st, f.Name, now), DnsRecords: api.DNSRecordsToProto(st, f.machine.IsNamedBy)}
@@ -74,7 +73,7 @@ func (f *DrainFollower) Snapshot(st *inventory.State, now time.Time) *pb.DrainNo
 	return m
 }
 
-// Progress is the picture, and when it changes without a change of the state.
+// Progress returns what the drain waits for, and when to evaluate it again if the state does not change.
 func (f *DrainFollower) Progress(st *inventory.State, now time.Time) (m *pb.DrainNodeResponse, next time.Time, err error) {
 	member := st.Members.Get(f.Name)
 	if member == nil {

@@ -18,7 +18,7 @@ func overridden(pool string, desired int) error {
 		Metadata: map[string]string{"pool": pool, "desired": fmt.Sprint(desired)}}
 }
 
-// tokenRejected is for a deletion that DigitalOcean does not let doproxy carry out.
+// tokenRejected reports a deletion that DigitalOcean denies.
 func tokenRejected(p *inventory.Pool) error {
 	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonCreatesBlocked, Subject: api.PoolName(p.Name),
 		Message: "DigitalOcean rejects requests with doproxy's token: " + p.Reason,
@@ -32,7 +32,7 @@ func drainCancelled(node string) error {
 		Metadata: map[string]string{"node": node}}
 }
 
-// notMoved is for a failover that was given up, or replaced by another.
+// notMoved reports a failover that was abandoned or superseded.
 func notMoved(address, to string, a *inventory.Assignment) error {
 	message := fmt.Sprintf("reserved IP %s did not move to %s: it is assigned to %s", address, to, cmp.Or(a.Node, "no node"))
 	switch {

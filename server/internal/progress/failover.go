@@ -13,16 +13,16 @@ import (
 	"github.com/doproxy/doproxy/server/internal/phrase"
 )
 
-// Failover is what a request put on record.
+// Failover is a requested move of a reserved IP.
 type Failover struct {
 	Address netip.Addr
 	To      string // a node, or inventory.AnyNode
-	Before  string // who held it
+	Before  string // the previous holder
 	IP      *pb.ReservedIp
 	Target  string // of a dry run
 }
 
-// Progress is how far it has come, or why it will not.
+// Progress returns the state of the move, or why it cannot complete.
 func (f Failover) Progress(st *inventory.State) (*pb.FailoverResponse, error) {
 	a := st.Assignments.Get(f.Address)
 	if a == nil {
@@ -43,9 +43,8 @@ func (f Failover) Progress(st *inventory.State) (*pb.FailoverResponse, error) {
 	return m, nil
 }
 
-// addressCondition is what the leader says of an address that is on record; empty
-// for nothing. That it is held by a droplet of somebody else was reported before it was
-// asked for, and no longer keeps it there.
+// addressCondition describes the leader's condition for an address, or returns "". It skips a foreign holder, which no longer blocks a
+// requested move.
 func addressCondition(st *inventory.State, address string) string {
 	if st.Report != nil {
 		for _, c := range st.Report.Conditions {
@@ -57,6 +56,7 @@ func addressCondition(st *inventory.State, address string) string {
 	return ""
 }
 
+// Operation returns the progress as an operation.
 func (f Failover) Operation(st *inventory.State, _ time.Time) (*pb.Operation, time.Time, error) {
 	m, err := f.Progress(st)
 	if a := st.Assignments.Get(f.Address); a == nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/doproxy/doproxy/server/internal/view"
 )
 
-// SupersededBy is for a rollout that is followed and whose place another one took. former may be nil.
+// SupersededBy reports that a generation replaced the followed one. former may be nil.
 func SupersededBy(pool string, followed int64, by, former *inventory.Generation) error {
 	message := fmt.Sprintf("generation %d superseded generation %d in pool %s", by.Number, followed, pool)
 	template := "an earlier template"
@@ -38,16 +38,16 @@ func SupersededBy(pool string, followed int64, by, former *inventory.Generation)
 		Metadata: map[string]string{"pool": pool, "generation": fmt.Sprint(by.Number), "trigger": string(by.Trigger)}}
 }
 
-// RolloutFollower tells how far a pool's rollout has come.
+// RolloutFollower tracks a pool's rollout.
 type RolloutFollower struct {
 	Store      *txn.Store
 	Views      *view.Builder
 	Pool       string
-	Generation int64 // zero until one was seen, and the present one counts
+	Generation int64 // zero selects the current one
 }
 
-// Progress returns how the rollout stands, and when it has stalled if nothing changes. It is nil on a node that lags behind the one that
-// took the request. The error says why it does not go on.
+// Progress returns the rollout's state, and when it stalls if nothing changes. The message is nil while this node lags behind the
+// request. An error explains why the rollout cannot continue.
 func (f *RolloutFollower) Progress(st *inventory.State, now time.Time) (m *pb.WatchRolloutResponse, next time.Time, err error) {
 	p, err := f.Store.FindPool(st, f.Pool, "")
 	if err != nil {
@@ -67,7 +67,7 @@ func (f *RolloutFollower) Progress(st *inventory.State, now time.Time) (m *pb.Wa
 		pool := api.PoolSummary(st.Meta, p, nil, "")
 		pool.ActiveRollout = m.Rollout
 		if b := pool.GetCreateBackoff(); b.GetGeneration() == r.Generation {
-			b.Generation = 0 // for this rollout that is all
+			b.Generation = 0 // this blocks the whole rollout
 		}
 		if err := api.CreatesBlocked(pool); err != nil {
 			return m, next, err
@@ -79,12 +79,12 @@ func (f *RolloutFollower) Progress(st *inventory.State, now time.Time) (m *pb.Wa
 	return m, next, nil
 }
 
-// IsOver says whether a rollout does not go on by itself.
+// IsOver reports whether a rollout is complete or paused.
 func (*RolloutFollower) IsOver(r *pb.Rollout) bool {
 	return r.GetPhase() == string(inventory.RolloutComplete) || r.GetPause() != nil
 }
 
-// superseded is for a rollout that is followed and whose place another one took.
+// superseded returns SupersededBy for the first generation after the followed one.
 func superseded(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, followed int64) error {
 	history := st.PoolGenerations(p.Name)
 	slices.Reverse(history)

@@ -33,7 +33,7 @@ func rolloutNotPaused(r *inventory.Rollout) error {
 			"pool, run `doproxy resume %[1]s`", r.Pool, state))
 }
 
-// rolloutPending refuses a restart that would give all droplets a template of which that is not decided yet.
+// rolloutPending rejects a restart that would roll out a template that is paused or in canary analysis.
 func rolloutPending(r *inventory.Rollout, canUndo bool) error {
 	state, fix := "is paused", fmt.Sprintf("resume it with `doproxy rollout resume %s`", r.Pool)
 	if r.Phase == inventory.RolloutCanary && r.Paused == nil {

@@ -93,7 +93,7 @@ func (s *Service) ListGenerations(ctx context.Context, req *pb.ListGenerationsRe
 	for i, g := range history {
 		m := &pb.GenerationTemplate{Generation: api.GenerationToProto(g), Template: api.TemplateToProto(st.Meta, g.Template, req.GetSecrets())}
 		if g.Number == r.Generation && r.Phase == inventory.RolloutComplete && !r.IsUntried && g.Completed.IsZero() {
-			m.Generation.CompleteTime = api.Timestamp(r.Since) // its record has it once another follows
+			m.Generation.CompleteTime = api.Timestamp(r.Since) // stored only when the next generation begins
 		}
 		m.Generation.Droplets = droplets[g.Number]
 		m.Generation.SameAs = cmp.Or(g.Restored, sameTemplate(history[i+1:], g))
@@ -105,7 +105,7 @@ func (s *Service) ListGenerations(ctx context.Context, req *pb.ListGenerationsRe
 	return resp, nil
 }
 
-// sameTemplate returns the number of the first of some generations that has the template of another; 0 if none has.
+// sameTemplate returns the first of the earlier generations with g's template, or 0.
 func sameTemplate(earlier []*inventory.Generation, g *inventory.Generation) int64 {
 	for _, other := range earlier {
 		if other.Template.Equals(&g.Template) {
@@ -115,8 +115,8 @@ func sameTemplate(earlier []*inventory.Generation, g *inventory.Generation) int6
 	return 0
 }
 
-// countByGeneration returns how many droplets each generation of a pool has. A droplet is of the last one that has its template
-// and did not replace it: after an undo that is another one than it was made for. history begins with the newest.
+// countByGeneration counts each droplet toward the newest generation that has its template and did not replace it. After a rollback,
+// that differs from the one that created it. history is newest first.
 func countByGeneration(droplets []*inventory.Droplet, history []*inventory.Generation, r *inventory.Rollout) map[int64]int32 {
 	hashes := make([][]string, len(history))
 	for i, g := range history {
@@ -141,7 +141,7 @@ func countByGeneration(droplets []*inventory.Droplet, history []*inventory.Gener
 	return counts
 }
 
-// rolloutRequest is what all requests to change a rollout have.
+// rolloutRequest has the fields that all rollout changes share.
 type rolloutRequest interface {
 	proto.Message
 	GetName() string
@@ -150,7 +150,7 @@ type rolloutRequest interface {
 	GetValidateOnly() bool
 }
 
-// rolloutChange is a pool and its rollout, from which a request decides.
+// rolloutChange holds the input and output of a rollout change.
 type rolloutChange struct {
 	st      *inventory.State
 	pool    *inventory.Pool
@@ -162,8 +162,7 @@ type rolloutChange struct {
 	event *inventory.Event
 }
 
-// changeRollout carries out a request that changes a pool's rollout. target says what it does, to tell it from others with the
-// same request id.
+// changeRollout runs a transaction on a pool's rollout. target describes the change, to detect a reused request ID.
 func changeRollout[T any, M interface {
 	*T
 	proto.Message
@@ -199,7 +198,7 @@ func changeRollout[T any, M interface {
 	return out.Result.Message, err
 }
 
-// PauseRollout implements pb.RolloutServiceServer. A pause that stands stays as it is.
+// PauseRollout implements pb.RolloutServiceServer. An existing pause is unchanged.
 func (s *Service) PauseRollout(ctx context.Context, req *pb.PauseRolloutRequest) (*pb.Rollout, error) {
 	if err := apierror.CheckReason(req.GetReason()); err != nil {
 		return nil, err
@@ -227,9 +226,9 @@ func (s *Service) ResumeRollout(ctx context.Context, req *pb.ResumeRolloutReques
 		}
 		next := *c.rollout
 		if next.Paused.Reason == inventory.PausedInconclusive {
-			next.Analysis, next.History = nil, nil // judged anew
+			next.Analysis, next.History = nil, nil // restart the analysis
 		}
-		next.Paused, next.Since = nil, c.now // the pause counts for no deadline
+		next.Paused, next.Since = nil, c.now // paused time does not count toward deadlines
 		c.txn.Add(inventory.Put(s.Store.Keys, &next))
 		c.event = &inventory.Event{Type: eventtype.RolloutResumed, Pool: next.Pool,
 			Message: fmt.Sprintf("the rollout of generation %d was resumed, by request", next.Generation)}
@@ -303,12 +302,12 @@ func (s *Service) RestartRollout(ctx context.Context, req *pb.RestartRolloutRequ
 	})
 }
 
-// beginRollout adds the rollout that follows from next, which takes the pool's place, to the transaction. restored is the generation
-// whose template next has; zero for a restart.
+// beginRollout adds next and its new rollout to the transaction. restored is the generation that a rollback restores, or zero for a
+// restart.
 func (s *Service) beginRollout(c *rolloutChange, next *inventory.Pool, trigger inventory.RolloutTrigger, restored int64) (
 	*pb.Rollout, *pb.RolloutForecast,
 ) {
-	next.ClearFailures() // what failed was something else, or somebody wants it tried again
+	next.ClearFailures() // the template changed, or a retry was requested
 	inventory.KeepEndpoints(c.st, next, c.now)
 	inventory.KeepSizing(c.st, next)
 	if next.Desired != c.pool.Desired {

@@ -8,8 +8,8 @@ import (
 	"github.com/doproxy/doproxy/server/auth"
 )
 
-// Visible returns the state with no more pools than the caller's role extends to. It is for finding what a request names, and
-// for lists: what is decided needs the whole state, since limits count all pools.
+// Visible returns the state with only the caller's pools. Use it for lookups and lists. Decisions need the whole state, because limits
+// count all pools.
 func Visible(ctx context.Context, st *inventory.State) *inventory.State {
 	identity := auth.FromContext(ctx)
 	if len(identity.Pools) == 0 {
@@ -27,7 +27,7 @@ func CheckSecrets(ctx context.Context, isAsked bool) error {
 	return identity.CheckSecrets()
 }
 
-// SeesCertificate says whether the caller's role extends to a pool whose clients get the certificate of a name.
+// SeesCertificate reports whether the caller may access a pool that uses the named certificate.
 func SeesCertificate(ctx context.Context, st *inventory.State, name string) bool {
 	return len(auth.FromContext(ctx).Pools) == 0 ||
 		slices.ContainsFunc(hostsOf(Visible(ctx, st)), func(host string) bool { return inventory.CoversHost(name, host) })

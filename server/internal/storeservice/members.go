@@ -27,7 +27,7 @@ func parseMember(field, name string) (string, error) {
 	return member, nil
 }
 
-// withoutMember takes the member of a node, or the one with this id, out of m.
+// withoutMember removes a member from m, by node name or ID.
 func withoutMember(m inventory.Membership, name string) (gone inventory.StoreMember, left inventory.Membership, err error) {
 	found := matching(m.Members, func(one inventory.StoreMember) bool { return one.Node == name })
 	if len(found) == 0 {
@@ -52,8 +52,7 @@ func withoutMember(m inventory.Membership, name string) (gone inventory.StoreMem
 	return gone, left, nil
 }
 
-// removalETag changes with who is a member, who votes, and whether the store would
-// stop; not with the health of one while it does not matter.
+// removalETag covers the members, their votes and the loss of quorum. Other changes in health do not affect it.
 func removalETag(gone inventory.StoreMember, left inventory.Membership, stops bool) string {
 	m := &pb.RemoveMemberResponse{Removed: &pb.Member{Id: gone.ID, Voter: gone.Voter}, Remaining: &pb.Membership{}, LosesQuorum: stops}
 	for _, one := range api.SortedMembers(left.Members) {
@@ -95,7 +94,7 @@ func votersOf(m inventory.Membership) (voters, healthy int) {
 
 func quorum(voters int) int { return voters/2 + 1 }
 
-// leaderOf is the resource name of the node that leads; empty if none does.
+// leaderOf returns the leader's resource name, or "".
 func leaderOf(m inventory.Membership) string {
 	for _, one := range m.Members {
 		if one.Leader {
@@ -105,9 +104,8 @@ func leaderOf(m inventory.Membership) string {
 	return ""
 }
 
-// forgetRemovedNode deletes what is on record of a node that was removed from the store which holds the inventory: it can
-// write nothing there any more, though it may still run. left are the members that there are: one may be the same node with
-// a new disk.
+// forgetRemovedNode deletes the member record of a node that was removed from the Raft store, and so can no longer write. The record
+// stays if left, the remaining members, includes that node with a new disk.
 func (s *Service) forgetRemovedNode(ctx context.Context, name string, left inventory.Membership) error {
 	isLeft := slices.ContainsFunc(left.Members, func(m inventory.StoreMember) bool { return m.Node == name })
 	if isLeft || s.StoreName != "raft" || s.Store.Mirror.State().Members.Get(name) == nil {

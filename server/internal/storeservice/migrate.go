@@ -17,26 +17,24 @@ import (
 
 // Migrator moves the inventory between the stores while it is used.
 type Migrator interface {
-	// Migrate moves it from one store to the other, and tells for people what it
-	// does. When ctx ends it stops where it is, and from stays whole: called again it
-	// goes on. Errors are as those of StoreAdmin. progress may be called by several
-	// goroutines, and not after the return.
+	// Migrate moves the inventory and reports each step. If ctx ends, the source stays intact and another call resumes. Errors are as for
+	// StoreAdmin. progress may be called concurrently, but not after Migrate returns.
 	Migrate(ctx context.Context, m Migration, progress func(string)) (MigrateResult, error)
 }
 
-// Migration is what is to be done.
+// Migration is a request to a Migrator.
 type Migration struct {
 	From, To string // each "etcd" or "raft"
-	Abort    bool   // give up one that was begun
-	Force    bool   // with Abort: without To, if that does not answer
+	Abort    bool   // abort a migration in progress
+	Force    bool   // abort even if To is unreachable
 }
 
-// MigrateResult is what came of a migration.
+// MigrateResult is the result of a Migration.
 type MigrateResult struct {
-	Records int           // that both stores hold alike
-	Digest  string        // over all of them, the same in both
-	Held    time.Duration // how long changes were held up
-	Next    []string      // what is left to do, a sentence each
+	Records int           // identical in both stores
+	Digest  string        // of all records
+	Held    time.Duration // how long writes were blocked
+	Next    []string      // remaining steps, a sentence each
 }
 
 // MigrateStore implements pb.StoreServiceServer.
@@ -57,7 +55,7 @@ func (s *Service) MigrateStore(req *pb.MigrateStoreRequest, stream grpc.ServerSt
 	if err := v.Err(); err != nil {
 		return err
 	}
-	// A node that ends must not wait for a migration.
+	// Shutdown must not wait for a migration.
 	ctx, cancel := context.WithCancelCause(stream.Context())
 	defer cancel(nil)
 	ended := make(chan struct{})
@@ -73,14 +71,14 @@ func (s *Service) MigrateStore(req *pb.MigrateStoreRequest, stream grpc.ServerSt
 	tell := func(line string) {
 		sending.Lock()
 		defer sending.Unlock()
-		// If the caller is gone, ctx tells.
+		// A disconnect also cancels ctx.
 		_ = stream.Send(&pb.MigrateStoreResponse{Step: &pb.MigrateStoreResponse_Progress{Progress: line}})
 	}
 	begin := "migrating the inventory from " + from + " to " + to
 	if req.GetAbort() {
 		begin = "aborting the migration from " + from + " to " + to
 	}
-	tell(begin) // at once: who waits for the first answer knows that it began
+	tell(begin) // confirm the start immediately
 	res, err := s.Migrator.Migrate(ctx, Migration{From: from, To: to, Abort: req.GetAbort(), Force: req.GetForce()}, tell)
 	switch {
 	case err != nil && errors.Is(context.Cause(ctx), apierror.ErrShuttingDown):
@@ -96,7 +94,7 @@ func (s *Service) MigrateStore(req *pb.MigrateStoreRequest, stream grpc.ServerSt
 	}}})
 }
 
-// migrationInterrupted is for a migration at a node that ends, which nobody goes on with.
+// migrationInterrupted reports a migration that this node's shutdown stopped.
 func migrationInterrupted(from, to string) error {
 	p := *apierror.ErrShuttingDown
 	p.Message = "this node is shutting down, and the migration from " + from + " to " + to + " was interrupted: run it again to continue"

@@ -22,7 +22,7 @@ import (
 
 const maxKey = 1024
 
-// recordKey is the whole key of a record.
+// recordKey returns a record's absolute key.
 func (s *Service) recordKey(field, key string) (string, error) {
 	prefix := s.Store.Keys.Prefix()
 	switch {
@@ -78,7 +78,7 @@ func (s *Service) GetRecord(ctx context.Context, req *pb.GetRecordRequest) (*pb.
 	return api.RecordToProto(kv, s.Store.Mirror.State().Unreadable[kv.Key]), nil
 }
 
-// withoutSecrets returns a record's value with hashes in place of the secrets in it. A value that is no JSON, or has none, stays as it is.
+// withoutSecrets hashes the secrets in a record's value. A value that has none, or is not JSON, is unchanged.
 func withoutSecrets(meta *inventory.Meta, kv inventory.KV) []byte {
 	below, _ := inventory.CutCluster(kv.Key)
 	folder, _, _ := strings.Cut(below, "/")
@@ -87,7 +87,7 @@ func withoutSecrets(meta *inventory.Meta, kv inventory.KV) []byte {
 	return hashSecrets(meta, kv.Value, false, isSecret)
 }
 
-// hashSecrets goes through all members and items of a value. isWhole says that a text is a secret whatever its form.
+// hashSecrets walks a JSON value. With isWhole, every string is treated as a secret.
 func hashSecrets(meta *inventory.Meta, value []byte, isWhole bool, isSecret func(member string) bool) []byte {
 	var text string
 	var items []json.RawMessage
@@ -183,8 +183,7 @@ func (s *Service) DeleteRecord(ctx context.Context, req *pb.DeleteRecordRequest)
 	return &pb.DeleteRecordResponse{Record: out.Result}, err
 }
 
-// foreignDroplet returns the leader's words if the record has the id of a droplet that
-// is not the cluster's, else nothing.
+// foreignDroplet returns the leader's message if the record refers to a droplet outside the cluster, or "".
 func (s *Service) foreignDroplet(st *inventory.State, key string) string {
 	if st.Report == nil {
 		return ""

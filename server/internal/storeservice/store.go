@@ -17,40 +17,35 @@ import (
 	"github.com/doproxy/doproxy/server/internal/eventtype"
 )
 
-// StoreAdmin forms the integrated store and changes its members. Errors that
-// wrap inventory.ErrRefused are for people, and nothing was changed then.
-// inventory.ErrUnavailable: the members do not answer.
+// StoreAdmin initializes the Raft store and changes its members. Errors that wrap inventory.ErrRefused are user-facing, and mean that
+// nothing changed. inventory.ErrUnavailable means that the members do not respond.
 type StoreAdmin interface {
-	// Init begins a new store with this node as its first member. Unless forced, it
-	// is refused if the account has droplets of another cluster than the node knows,
-	// which this one may be a node of.
+	// Init creates a store with this node as its first member. Unless forced, it fails if the account has droplets of an unknown cluster,
+	// to which this node may belong.
 	Init(ctx context.Context, force bool) (cluster string, err error)
-	// Join makes this node a member of the token's store. It returns once the
-	// node keeps up. With abandon, it gives a store up that it alone is.
+	// Join adds this node to the token's store, and returns once it has caught up. With abandon, it discards its own single-node store.
 	Join(ctx context.Context, token string, abandon bool) error
-	// Token makes a token for one node.
+	// Token creates a join token for one node.
 	Token(ctx context.Context, ttl time.Duration) (token string, expires time.Time, err error)
-	// Tokens returns those with which nodes may still join, and RevokeTokens makes some of them useless, or all without
-	// ids. It returns those that there were.
+	// Tokens lists the valid join tokens. RevokeTokens revokes and returns those with the IDs, or all if none is given.
 	Tokens(ctx context.Context) ([]inventory.JoinToken, error)
 	RevokeTokens(ctx context.Context, ids ...string) ([]inventory.JoinToken, error)
 	Members(ctx context.Context) (inventory.Membership, error)
-	// Remove takes out the member of a node, or the one with this id. What would
-	// stop the store is refused unless forced.
+	// Remove removes a member by node name or ID. Unless forced, it fails if the store would lose quorum.
 	Remove(ctx context.Context, node string, force bool) error
-	// StepDown hands the lead of the store to another member.
+	// StepDown transfers leadership to another member.
 	StepDown(ctx context.Context) error
-	// RotateKeys has each member change the key that proves who it is.
+	// RotateKeys replaces each member's key.
 	RotateKeys(ctx context.Context) error
 }
 
 const (
+	// Kinds lists the store types for error messages.
 	Kinds = "etcd or raft"
 	// storeTimeout bounds a change of members; joinTimeout one that copies the store.
 	storeTimeout = 45 * time.Second
 	joinTimeout  = 10 * time.Minute
-	// leadTimeout bounds the wait for who leads after a step-down, which is looked
-	// for each leadPoll: an election takes less than 2 s.
+	// leadTimeout bounds the wait for a new leader after a step-down. An election takes less than 2 s.
 	leadTimeout = 3 * time.Second
 	leadPoll    = 100 * time.Millisecond
 
@@ -58,6 +53,7 @@ const (
 	maxToken                   = 4096
 )
 
+// IsKind reports whether name is a store type.
 func IsKind(name string) bool { return name == "etcd" || name == "raft" }
 
 var errNoRaft = &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonRaftNotConfigured, Subject: "raft.address",
@@ -69,7 +65,7 @@ func storeRefused(node, message string) error {
 		Message: message}
 }
 
-// requireAdmin is the part that forms the store, or why there is none.
+// requireAdmin returns the StoreAdmin, or an error if the node has no Raft store.
 func (s *Service) requireAdmin() (StoreAdmin, error) {
 	if s.StoreAdmin == nil {
 		return nil, errNoRaft
@@ -77,8 +73,7 @@ func (s *Service) requireAdmin() (StoreAdmin, error) {
 	return s.StoreAdmin, nil
 }
 
-// adminError gives an error of StoreAdmin or Migrator its code. Those errors
-// have words for people, which other calls' errors of the store do not.
+// adminError gives an error of StoreAdmin or Migrator its code. Unlike other store errors, these keep their message.
 func adminError(subject string, err error) error {
 	outside, isOutside := errors.AsType[*inventory.NotMemberError](err)
 	switch {
@@ -94,8 +89,7 @@ func adminError(subject string, err error) error {
 	return err
 }
 
-// changeStore bounds a change of the members. One whose answer is missing may
-// have been made: fix says how to find out.
+// changeStore runs a membership change with a timeout. If the outcome is unknown, fix tells the user how to check it.
 func changeStore(ctx context.Context, limit time.Duration, subject, fix string, do func(context.Context) error) error {
 	callCtx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -123,7 +117,7 @@ func (s *Service) members(ctx context.Context, admin StoreAdmin) (m inventory.Me
 	return m, adminError("store", err)
 }
 
-// GetStore implements pb.StoreServiceServer. It answers whatever happens.
+// GetStore implements pb.StoreServiceServer. It responds even if the store is down.
 func (s *Service) GetStore(ctx context.Context, _ *pb.GetStoreRequest) (*pb.Store, error) {
 	resp := &pb.Store{Type: s.StoreName, Node: api.NodeName(s.Store.Node), ReplacementWarning: s.ReplacementWarning()}
 	if st := s.Store.Mirror.State(); inventory.Untrusted(st.Err) {
@@ -195,11 +189,8 @@ func (s *Service) JoinStore(ctx context.Context, req *pb.JoinStoreRequest) (*pb.
 	return resp, nil
 }
 
-// checkAbandon refuses to give up a store with droplets that nobody would look after, and one of which it is
-// not known. The store itself refuses to be given up by one of several members.
-//
-// An inventory that was moved away, or is not that of the node's cluster, is given up as it is: the latter
-// was begun by mistake on a node that has a cluster.
+// checkAbandon returns an error if abandoning the store may orphan droplets. The store itself rejects it if there are other members.
+// An inventory that was migrated away, or initialized by mistake on another cluster's node, may always be abandoned.
 func (s *Service) checkAbandon(ctx context.Context, admin StoreAdmin) error {
 	st := s.Store.Mirror.State()
 	canRead := st.Listed && st.Err == nil
@@ -215,15 +206,14 @@ func (s *Service) checkAbandon(ctx context.Context, admin StoreAdmin) error {
 		"scale its pools to 0 first", s.Store.Node, st.Droplets.Len()))
 }
 
-// isOnlyMember says whether this node is its store's only member. One that was admitted and takes no part does not count.
+// isOnlyMember reports whether this node is the store's only member, ignoring absent ones.
 func (s *Service) isOnlyMember(ctx context.Context, admin StoreAdmin) bool {
 	m, err := s.members(ctx, admin)
 	others := matching(m.Members, func(one inventory.StoreMember) bool { return one.Node != s.Store.Node && !one.Absent })
 	return err == nil && len(others) == 0
 }
 
-// CreateJoinToken implements pb.StoreServiceServer. One whose answer is lost is
-// of no use to anybody, and expires.
+// CreateJoinToken implements pb.StoreServiceServer. If the response is lost, the token expires unused.
 func (s *Service) CreateJoinToken(ctx context.Context, req *pb.CreateJoinTokenRequest) (*pb.CreateJoinTokenResponse, error) {
 	admin, err := s.requireAdmin()
 	if err != nil {
@@ -246,8 +236,8 @@ func (s *Service) CreateJoinToken(ctx context.Context, req *pb.CreateJoinTokenRe
 	return resp, nil
 }
 
-// RemoveMember implements pb.StoreServiceServer. What is left is worked out here,
-// so that it can be shown before; whoever leads the store decides on its own.
+// RemoveMember implements pb.StoreServiceServer. It computes the remaining members for the preview. The store's leader repeats the
+// checks.
 func (s *Service) RemoveMember(ctx context.Context, req *pb.RemoveMemberRequest) (*pb.RemoveMemberResponse, error) {
 	admin, err := s.requireAdmin()
 	if err != nil {
@@ -341,9 +331,7 @@ func (s *Service) RotateKeys(ctx context.Context, _ *pb.RotateKeysRequest) (*pb.
 	return resp, nil
 }
 
-// successor is the resource name of the node that leads instead of the former
-// one, which still believes for a moment that it leads. Empty: none is known
-// within leadTimeout.
+// successor waits for a leader other than the previous one, which briefly still reports itself. It returns "" after leadTimeout.
 func (s *Service) successor(ctx context.Context, admin StoreAdmin, former string) string {
 	ctx, cancel := context.WithTimeout(ctx, leadTimeout)
 	defer cancel()

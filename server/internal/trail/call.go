@@ -23,28 +23,29 @@ import (
 	"github.com/doproxy/doproxy/server/auth"
 )
 
-// requestIDHeader is the metadata in which an answer has the call's id. The caller may have sent an id of its own in it.
+// requestIDHeader carries the call's ID in a response, and optionally the client's own ID in a request.
 const requestIDHeader = "x-request-id"
 
-// Trail takes the entries of the audit trail.
+// Trail is the node's audit log.
 type Trail interface {
-	// Record returns when the entry is safe, and never fails.
+	// Record returns once the entry is durable, and never fails.
 	Record(e audit.Entry)
-	// Acknowledge ends the condition that the trail is not complete, and returns what it said; empty if none stands.
+	// Acknowledge clears the condition that the log is incomplete, and returns its message or "".
 	Acknowledge() string
 }
 
-// Call is a call as the audit trail has it. Its methods are safe for concurrent use, and those of nil do nothing.
+// Call collects the audit log entry of an API call. It is safe for concurrent use. Except for SetTarget, its methods accept a nil
+// receiver.
 type Call struct {
 	trail  Trail
-	id     string                   // of this node's making: what a caller chooses could be that of somebody else's call
+	id     string                   // generated here, because a client could reuse another call's ID
 	method string                   // PoolService.ScalePool
 	hash   func(text string) string // of secrets
 
 	mu         sync.Mutex
 	request    proto.Message // the last one
-	entry      audit.Entry   // without what is known at its end
-	isRead     bool          // it changes nothing, by its method or since it says so
+	entry      audit.Entry   // without the outcome
+	isRead     bool          // a read or a dry run
 	isRecorded bool
 }
 
@@ -55,10 +56,11 @@ func Begin(ctx context.Context, log Trail, method string, hash func(string) stri
 	c := &Call{trail: log, id: ulid.Make().String(), method: shortMethod(method), hash: hash}
 	c.entry.ClientRequestID = clientRequestID(ctx)
 	c.isRead = isRead(c.method)
-	_ = grpc.SetHeader(ctx, metadata.Pairs(requestIDHeader, c.id)) // it fails for a call that is none of gRPC's
+	_ = grpc.SetHeader(ctx, metadata.Pairs(requestIDHeader, c.id)) // fails outside gRPC
 	return context.WithValue(ctx, trailKey{}, c)
 }
 
+// FromContext returns the context's call, or nil.
 func FromContext(ctx context.Context) *Call {
 	c, _ := ctx.Value(trailKey{}).(*Call)
 	return c
@@ -79,20 +81,19 @@ func shortMethod(full string) string {
 	return service[strings.LastIndexByte(service, '.')+1:] + "." + method
 }
 
-// revealing are methods that change nothing and may show secrets: the trail has who saw them. Others do so only if they are asked
-// to, see received.
+// revealing lists the reads that are audited because they may return secrets. Other reads are audited if they request secrets.
 var revealing = []string{"NodeService.Render", "NodeService.GetTemplateData"}
 
 func isRead(method string) bool { return !auth.Changes(method) && !slices.Contains(revealing, method) }
 
-// UnknownMethod is what the trail has as the method of calls of methods that there are not. Whoever makes up names could fill it
-// otherwise: calls of one method are summed up.
+// UnknownMethod is logged for all methods that do not exist. Entries are aggregated by method, so invented names could otherwise flood
+// the log.
 const UnknownMethod = "/API/UnknownMethod"
 
-// SetTarget says what the call is about if no request does.
+// SetTarget sets the target of a call without a request. Call it before sharing the Call.
 func (c *Call) SetTarget(target string) { c.entry.Target = target }
 
-// AddRequest takes a request of the call, of which there is one but for Apply, and takes out of it secrets that do not belong there.
+// AddRequest records a request message, and redacts misplaced secrets in it.
 func (c *Call) AddRequest(request any) {
 	message, ok := request.(proto.Message)
 	if !ok {
@@ -124,7 +125,7 @@ func (c *Call) LastRequest() proto.Message {
 	return c.request
 }
 
-// MarkReadOnly keeps a call out of the trail that could have changed something, and did not.
+// MarkReadOnly keeps a call that changed nothing out of the log.
 func (c *Call) MarkReadOnly() {
 	if c == nil {
 		return
@@ -134,7 +135,7 @@ func (c *Call) MarkReadOnly() {
 	c.isRead = true
 }
 
-// AddChanges takes what the call has changed.
+// AddChanges records the call's changes.
 func (c *Call) AddChanges(changes []audit.Change) {
 	if c == nil {
 		return
@@ -144,8 +145,7 @@ func (c *Call) AddChanges(changes []audit.Change) {
 	c.entry.Changes = append(c.entry.Changes, changes...)
 }
 
-// Flush is called before the call sends a message of a stream. What it has done until then is put into the trail: streams
-// live for long, and their callers may leave.
+// Flush logs the changes so far. Streams call it before each response, because they may run for hours.
 func (c *Call) Flush(ctx context.Context) {
 	if c == nil {
 		return
@@ -157,7 +157,7 @@ func (c *Call) Flush(ctx context.Context) {
 	}
 }
 
-// End puts the call into the trail, unless that has all of it, and returns its error with the call's id.
+// End logs what is not logged yet, and returns err with the call's ID.
 func (c *Call) End(ctx context.Context, err error) error {
 	if c == nil {
 		return err
@@ -171,12 +171,12 @@ func (c *Call) End(ctx context.Context, err error) error {
 	case !c.isRecorded, len(c.entry.Changes) > 0:
 		c.record(ctx, err)
 	case result != codes.OK && result != codes.Canceled && result != codes.Unavailable && result != codes.DeadlineExceeded:
-		c.record(ctx, err) // what was accepted has failed
+		c.record(ctx, err) // it failed after it was accepted
 	}
 	return withRequestID(err, c.id)
 }
 
-// record writes an entry of what is not in the trail yet. The caller holds c.mu.
+// record writes an entry with the pending changes. The caller holds c.mu.
 func (c *Call) record(ctx context.Context, err error) {
 	e := c.entry
 	e.RequestID, e.Method = c.id, c.method
@@ -203,9 +203,10 @@ func withRequestID(err error, id string) error {
 	return err
 }
 
+// RequestIDPattern matches a valid client request ID.
 var RequestIDPattern = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
 
-// CauseOf returns a call as the cause of what comes of it; nil for what is none.
+// CauseOf returns the caller and ID of the context's call, or nil outside a call.
 func CauseOf(ctx context.Context) *inventory.Cause {
 	c := FromContext(ctx)
 	if c == nil {

@@ -14,10 +14,10 @@ import (
 	"github.com/doproxy/doproxy/server/internal/phrase"
 )
 
-// targetFields are those that say what a request is about, the most specific first.
+// targetFields are the fields that name a request's target, most specific first.
 var targetFields = []protoreflect.Name{"name", "names", "parent", "pool", "node", "key", "certificate", "subject"}
 
-// targetOf returns the resource names of what a request is about.
+// targetOf returns the resource names that a request targets.
 func targetOf(m proto.Message) string {
 	r := m.ProtoReflect()
 	for _, name := range targetFields {
@@ -52,14 +52,14 @@ func objectsOf(changes []audit.Change) string {
 	return phrase.ShortList(names)
 }
 
-// isSet says whether a request has a field of this name, and that is true.
+// isSet reports whether a request has this boolean field set.
 func isSet(m proto.Message, field protoreflect.Name) bool {
 	r := m.ProtoReflect()
 	fd := r.Descriptor().Fields().ByName(field)
 	return fd != nil && r.Get(fd).Bool()
 }
 
-// describeRequest writes a request as JSON, without secrets: it has the hashes of those that belong into it.
+// describeRequest encodes a request as JSON, with secrets hashed or redacted.
 func describeRequest(m proto.Message, hash func(string) string) json.RawMessage {
 	m = proto.Clone(m)
 	hideSecrets(m.ProtoReflect(), hash)
@@ -67,14 +67,14 @@ func describeRequest(m proto.Message, hash func(string) string) json.RawMessage 
 	if err != nil {
 		return nil
 	}
-	var compact bytes.Buffer // the spaces of protojson differ from program to program
+	var compact bytes.Buffer // protojson's whitespace varies between builds
 	if err := json.Compact(&compact, text); err != nil || compact.Len() <= len("{}") {
 		return nil
 	}
 	return compact.Bytes()
 }
 
-// hideSecrets also takes out whole pools and settings, of which the trail has the changes.
+// hideSecrets redacts secrets. It also clears pools and settings, which are logged as changes.
 func hideSecrets(m protoreflect.Message, hash func(string) string) {
 	editTexts(m, func(fd protoreflect.FieldDescriptor, text string) string {
 		if secret.IsName(string(fd.Name())) {
@@ -84,11 +84,11 @@ func hideSecrets(m protoreflect.Message, hash func(string) string) {
 	}, m.Clear)
 }
 
-// takingTokens are the requests whose names may be tokens: these are revoked.
+// takingTokens lists the requests that accept a token as the name of what to revoke.
 var takingTokens = []protoreflect.FullName{"doproxy.v1.RevokeTokenRequest", "doproxy.v1.RevokeJoinTokensRequest"}
 
-// redactMisplacedSecrets takes secrets out of a request that somebody put where none belongs, such as a token in place of a pool's name. No method
-// sees them, so that none can record or repeat them.
+// redactMisplacedSecrets removes secrets from fields that should have none, such as a token pasted as a pool name. Handlers then
+// cannot store or echo them.
 func redactMisplacedSecrets(m protoreflect.Message) {
 	if slices.Contains(takingTokens, m.Descriptor().FullName()) {
 		return
@@ -101,7 +101,7 @@ func redactMisplacedSecrets(m protoreflect.Message) {
 	}, func(protoreflect.FieldDescriptor) {})
 }
 
-// editTexts replaces the texts of a message, and of those in it. Pools and settings are left to whole.
+// editTexts replaces a message's strings recursively. For pools and settings, it calls whole instead.
 func editTexts(m protoreflect.Message, edit func(protoreflect.FieldDescriptor, string) string, whole func(protoreflect.FieldDescriptor)) {
 	m.Range(func(fd protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		isText := fd.Kind() == protoreflect.StringKind

@@ -17,34 +17,32 @@ import (
 	"github.com/doproxy/doproxy/server/auth"
 )
 
-// What the clients of a port may take together. Nobody has to prove anything to
-// connect, so this bounds what a stranger can take; who is over it loses a
-// connection, and nobody is refused.
+// Limits for all clients together. Connecting needs no authentication, so at a limit the heaviest connection is closed instead of
+// rejecting a new one.
 const (
-	maxConnections = 256      // of the API's ports, and of its Unix socket
-	maxCalls       = 500      // under way
-	maxHeld        = 32 << 20 // bytes of requests that are not whole and of answers that nobody reads
+	maxConnections = 256      // for the TCP ports, and again for the Unix socket
+	maxCalls       = 500      // in progress
+	maxHeld        = 32 << 20 // bytes of incomplete requests and unread responses
 	writeTimeout   = 30 * time.Second
 	logEvery       = time.Minute
 )
 
-// clients are the connections of one or more listeners, and what they take.
+// clients tracks the connections of one or more listeners, and their usage.
 type clients struct {
 	limit  int
 	logger *slog.Logger
 
-	mu          sync.Mutex // guards the rest, and the figures of each client
+	mu          sync.Mutex // guards the fields below, and each client's usage
 	conns       map[*client]struct{}
-	calls, held int64     // sums of those of conns
-	logged      time.Time // when a cut was logged last
+	calls, held int64     // totals over conns
+	logged      time.Time // when an eviction was last logged
 }
 
 func newClients(most int, logger *slog.Logger) *clients {
 	return &clients{limit: scaleToFileLimit(most), logger: logger, conns: map[*client]struct{}{}}
 }
 
-// scaleToFileLimit is most, or less for a process that may open fewer than the usual
-// 1,024 files: HAProxy's sockets, the store and the disk need some too.
+// scaleToFileLimit lowers a limit if the process may open fewer than 1,024 files, to leave some for HAProxy's sockets and the store.
 func scaleToFileLimit(most int) int {
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil || files.Cur >= 1024 {
@@ -53,8 +51,7 @@ func scaleToFileLimit(most int) int {
 	return max(1, most*int(files.Cur)/1024)
 }
 
-// Limit bounds the connections of a listener. For one more than most it closes
-// another: of the address with the most, the one that was silent for longest.
+// Limit bounds a listener's connections. At the limit it closes the idlest connection of the address that has the most.
 func Limit(l net.Listener, most int, logger *slog.Logger) net.Listener {
 	return newClients(most, logger).listener(l)
 }
@@ -75,7 +72,7 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 	c.host, _, _ = net.SplitHostPort(conn.RemoteAddr().String())
 	if known, ok := conn.(auth.Peered); ok {
 		peer := known.Peer()
-		c.peer, c.host = &peer, fmt.Sprint("uid ", peer.UID) // users share as hosts do
+		c.peer, c.host = &peer, fmt.Sprint("uid ", peer.UID) // each user counts as a host
 	}
 	l.clients.add(c)
 	return c, nil
@@ -90,7 +87,7 @@ func (s *clients) add(c *client) {
 	s.conns[c] = struct{}{}
 }
 
-// evict closes the connection that uses most of what there is too much of.
+// evict closes the heaviest user of a resource.
 func (s *clients) evict(what string, use func(*client) int64) {
 	c := heaviest(slices.Collect(maps.Keys(s.conns)), use)
 	s.remove(c)
@@ -106,7 +103,7 @@ func (s *clients) evict(what string, use func(*client) int64) {
 	_ = raw.Close()
 }
 
-// remove takes a connection out of the sums. What its calls still do is over soon.
+// remove subtracts a connection from the totals. Its calls end shortly afterwards.
 func (s *clients) remove(c *client) {
 	if _, there := s.conns[c]; there {
 		delete(s.conns, c)
@@ -115,9 +112,7 @@ func (s *clients) remove(c *client) {
 	}
 }
 
-// heaviest is the connection to close when there is too much of something: of the
-// address that uses most of it, the one that does. Of several alike it is one
-// without a call under way, and the one that was silent for longest.
+// heaviest returns the heaviest connection of the heaviest address. Ties go to one without calls, then to the idlest.
 func heaviest(conns []*client, use func(*client) int64) *client {
 	hosts := map[string]int64{}
 	for _, c := range conns {
@@ -141,15 +136,15 @@ type client struct {
 	host string
 	peer *auth.SocketPeer // on a Unix socket
 
-	first        []byte      // what was read to find out what the client speaks, and is to be read again
+	first        []byte      // read for protocol detection, and replayed
 	isHandedOver atomic.Bool // from gRPC to another server
 
 	// Guarded by all.mu:
-	lastRead time.Time // when it sent something last
-	calls    int64     // under way
-	reading  int64     // those of them whose request is not whole
-	partial  int64     // bytes that came since there was one
-	held     int64     // bytes that it has the agent keep in memory, partial included
+	lastRead time.Time // when it last sent data
+	calls    int64     // in progress
+	reading  int64     // calls with an incomplete request
+	partial  int64     // bytes of incomplete requests
+	held     int64     // bytes in memory, including partial
 }
 
 func (c *client) Read(b []byte) (int, error) {
@@ -171,7 +166,7 @@ func (c *client) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Write gives up on a client that does not take what it is sent.
+// Write times out if the client does not read.
 func (c *client) Write(b []byte) (int, error) {
 	if err := c.Conn.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
 		return 0, err
@@ -179,7 +174,7 @@ func (c *client) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// SetDeadline implements net.Conn. gRPC takes back its own deadline after it has given a connection away, which has another's then.
+// SetDeadline implements net.Conn. It ignores calls after a handover, when gRPC would clear the HTTP server's deadline.
 func (c *client) SetDeadline(t time.Time) error {
 	if c.isHandedOver.Load() {
 		return nil
@@ -194,7 +189,7 @@ func (c *client) Close() error {
 	return c.Conn.Close()
 }
 
-// RemoteAddr is a clientAddr, by which a call finds the connection it came on.
+// RemoteAddr returns a clientAddr, through which a call finds its connection.
 func (c *client) RemoteAddr() net.Addr { return clientAddr{c.Conn.RemoteAddr(), c} }
 
 type clientAddr struct {
@@ -202,8 +197,7 @@ type clientAddr struct {
 	client *client
 }
 
-// updateUsage does what changes the connection's figures, and closes a connection if
-// there is too much of something then.
+// updateUsage runs do under the lock, then evicts a connection if a limit is exceeded.
 func (c *client) updateUsage(do func()) {
 	s := c.all
 	s.mu.Lock()
@@ -225,7 +219,7 @@ func (c *client) updateUsage(do func()) {
 
 func (c *client) begin() { c.updateUsage(func() { c.calls++; c.reading++ }) }
 
-// received is for a call whose request is whole.
+// received records that a call's request is complete.
 func (c *client) received() {
 	c.updateUsage(func() {
 		if c.reading--; c.reading == 0 {
@@ -237,7 +231,7 @@ func (c *client) received() {
 
 func (c *client) end() { c.updateUsage(func() { c.calls-- }) }
 
-// hold counts an answer of so many bytes, or with less than none one that was sent.
+// hold counts n bytes of an unread response. A negative n releases them.
 func (c *client) hold(n int) { c.updateUsage(func() { c.held += int64(n) }) }
 
 // ConnectionOf returns the peer of a call. It is zero for an in-process call.

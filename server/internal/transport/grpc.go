@@ -35,29 +35,23 @@ type Server struct {
 // Limits of one connection.
 const (
 	handshakeTimeout = 10 * time.Second // until it speaks HTTP/2, TLS included
-	idleTimeout      = 10 * time.Minute // without a call; clients connect anew by themselves
+	idleTimeout      = 10 * time.Minute // without a call; clients reconnect automatically
 	maxHeaders       = 16 << 10         // bytes of a call's metadata
 	maxStreams       = 100              // calls at a time: others wait in the client (RFC 9113, 6.5.2 recommends no fewer)
 	maxRequest       = 4 << 20          // bytes
 	streamWindow     = 64 << 10         // bytes that a client may send ahead
 )
 
-// newGRPC is a grpc.Server with all services, reflection and health.
-//
-// Health: "" and the services that answer from what the node knows
-// (ClusterService, NodeService, OperationService), and StoreService, serve until the node shuts
-// down. PoolService, RolloutService and DropletService, which write, serve only while the mirror
-// is in step with the store.
+// newGRPC returns a grpc.Server with all services, reflection and health.
 func (s *Server) newGRPC(web *handover) (*grpc.Server, *health.Server) {
 	g := grpc.NewServer(
 		grpc.ChainUnaryInterceptor(countUnary, s.Unary),
 		grpc.ChainStreamInterceptor(countStream, s.Stream),
 		grpc.Creds(newProtocols(web)),
-		// Streams live for hours: a client may ask whether the other side still
-		// is there, and so does the server.
+		// Streams last for hours, so both sides may send keepalive pings.
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: idleTimeout, Time: time.Minute, Timeout: 20 * time.Second}),
-		// What one connection may take. What all may take together is in clients.go.
+		// Limits per connection. clients.go has the totals.
 		grpc.ConnectionTimeout(handshakeTimeout),
 		grpc.MaxHeaderListSize(maxHeaders),
 		grpc.MaxConcurrentStreams(maxStreams),
@@ -74,16 +68,14 @@ func (s *Server) newGRPC(web *handover) (*grpc.Server, *health.Server) {
 	return g, h
 }
 
-// unknownMethod answers calls of methods that there are not. It is called as those of others are, so that who is not identified
-// learns nothing.
+// unknownMethod handles methods that do not exist. It runs behind the interceptors, so unauthenticated callers learn nothing.
 func unknownMethod(_ any, stream grpc.ServerStream) error {
 	method, _ := grpc.MethodFromServerStream(stream)
 	return status.Errorf(codes.Unimplemented, "this version of doproxy has no method %s", method)
 }
 
-// Serve answers on the listeners, which it closes, until ctx ends or one fails.
-// At the end calls that follow something end at once with UNAVAILABLE, others
-// have ShutdownTimeout. Call it once.
+// Serve serves until ctx ends or a listener fails, then closes the listeners. At shutdown, streams end immediately with UNAVAILABLE
+// and other calls get ShutdownTimeout. Call it once.
 func (s *Server) Serve(ctx context.Context, listeners ...net.Listener) error {
 	if len(listeners) == 0 {
 		return errors.New("server: no listener")
@@ -95,7 +87,7 @@ func (s *Server) Serve(ctx context.Context, listeners ...net.Listener) error {
 	defer cancel(nil)
 	var parts sync.WaitGroup
 	errs := make(chan error, len(listeners))
-	// Strangers at the ports take nothing from the Unix socket, which is root's.
+	// Separate limits keep remote clients from starving the Unix socket.
 	remote, local := newClients(maxConnections, s.Logger), newClients(maxConnections, s.Logger)
 	for _, l := range listeners {
 		if l.Addr().Network() == "unix" {
@@ -121,7 +113,7 @@ func (s *Server) Serve(ctx context.Context, listeners ...net.Listener) error {
 		_ = web.Close()
 		g.Stop()
 	})
-	// gRPC calls that came over web are over before gRPC's own server ends: it cannot end these.
+	// Stop the HTTP server first, because GracefulStop cannot end the gRPC calls that came through it.
 	_ = web.Shutdown(context.Background())
 	g.GracefulStop()
 	deadline.Stop()
@@ -134,7 +126,8 @@ func (s *Server) Serve(ctx context.Context, listeners ...net.Listener) error {
 	return errors.Join(all...)
 }
 
-// updateHealth keeps the health service in step with the mirror until ctx ends.
+// updateHealth maintains the health service until ctx ends. The pool, rollout and droplet services are healthy only while the mirror
+// follows the store.
 func (s *Server) updateHealth(ctx context.Context, h *health.Server) {
 	wake, cancel := s.Mirror.Subscribe()
 	defer cancel()

@@ -18,8 +18,7 @@ import (
 
 const unixScheme = "unix:"
 
-// CheckListen says whether the API may be served on an address: "unix:/path", or
-// host:port. Beyond loopback it needs TLS, since calls carry tokens.
+// CheckListen validates an API address: "unix:/path" or host:port. Addresses other than loopback need TLS, because calls carry tokens.
 func CheckListen(addr string, tls bool) error {
 	if path, ok := strings.CutPrefix(addr, unixScheme); ok {
 		if !strings.HasPrefix(path, "/") {
@@ -39,7 +38,7 @@ func CheckListen(addr string, tls bool) error {
 		net.JoinHostPort("127.0.0.1", port))
 }
 
-// isLoopback takes no other name than localhost: what a name means can change.
+// isLoopback accepts no name but localhost, because DNS records can change.
 func isLoopback(host string) bool {
 	if host == "localhost" {
 		return true
@@ -48,10 +47,8 @@ func isLoopback(host string) bool {
 	return err == nil && a.Unmap().IsLoopback()
 }
 
-// Listen opens an address that CheckListen accepts; with a TLS configuration the
-// listener speaks TLS, unless it is a Unix socket. Any user may connect to a Unix socket (mode 0666): the
-// kernel says who it is. One left over by a process that ended is replaced; one
-// that somebody answers on is not.
+// Listen opens an address that CheckListen accepts. config may be nil, and does not apply to Unix sockets. Those have mode 0666,
+// because the kernel identifies the peer. A stale socket is replaced.
 func Listen(ctx context.Context, addr string, config *tls.Config) (net.Listener, error) {
 	if err := CheckListen(addr, config != nil); err != nil {
 		return nil, err
@@ -81,16 +78,16 @@ func listenUnix(ctx context.Context, path string) (net.Listener, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listening on %s%s: %w", unixScheme, path, err)
 	}
-	if err := os.Chmod(path, 0o666); err != nil { //nolint:gosec // who connects is known, and needs a role
+	if err := os.Chmod(path, 0o666); err != nil { //nolint:gosec // peers are authenticated and need a role
 		return nil, errors.Join(fmt.Errorf("setting permissions of %s%s: %w", unixScheme, path, err), l.Close())
 	}
 	return auth.IdentifyPeers(l.(*net.UnixListener)), nil
 }
 
-// socketCloseWait is how long a process that was killed may take until its sockets are gone.
+// socketCloseWait is how long a killed process may take to close its sockets.
 const socketCloseWait = time.Second
 
-// removeStale removes a socket that nobody answers on.
+// removeStale removes a socket that no process listens on.
 func removeStale(ctx context.Context, path string) error {
 	info, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -12,10 +12,10 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// A port speaks gRPC and JSON over HTTP. gRPC's own server has every connection first, and gives away those of HTTP/1, and those of
-// HTTP/2 whose client would also speak HTTP/1: that may send either.
+// A port serves both gRPC and JSON over HTTP. The gRPC server accepts every connection, and hands over those that use or offer HTTP/1,
+// because such clients may send either.
 
-// protocols is what gRPC's server asks to begin a connection. TLS is the listener's.
+// protocols detects a connection's protocol during gRPC's handshake. The listener provides TLS.
 type protocols struct {
 	credentials.TransportCredentials
 	web *handover
@@ -23,7 +23,7 @@ type protocols struct {
 
 func newProtocols(web *handover) protocols { return protocols{insecure.NewCredentials(), web} }
 
-// preface is how a connection of HTTP/2 begins (RFC 9113, 3.4), and none of HTTP/1.
+// preface starts every HTTP/2 connection (RFC 9113, 3.4), and no HTTP/1 request.
 const preface = "PRI"
 
 // ServerHandshake implements credentials.TransportCredentials.
@@ -93,5 +93,5 @@ func (h *handover) Close() error {
 	return nil
 }
 
-// Addr implements net.Listener. The connections are of several addresses.
+// Addr implements net.Listener. A handover has no address of its own.
 func (h *handover) Addr() net.Addr { return &net.UnixAddr{} }

@@ -13,21 +13,18 @@ import (
 	"github.com/doproxy/doproxy/server/auth/authority"
 )
 
-// TLSFiles are PEM files. They are read again when one changes: a renewed
-// certificate takes no restart.
+// TLSFiles names PEM files. They are reloaded when they change, so a renewal needs no restart.
 type TLSFiles struct {
 	Cert, Key string
-	// ClientCA has the authorities whose client certificates identify callers. Without it, and for clients that show no
-	// certificate, tokens do.
+	// ClientCA has the CAs for mTLS. Clients without a certificate authenticate with tokens.
 	ClientCA string
-	// Cluster is the certificate to show without Cert and Key. Clients may also show certificates of its authorities.
-	// It may be nil with Cert and Key.
+	// Cluster is served if Cert and Key are empty, and may be nil otherwise. Its CAs are trusted for client certificates too.
 	Cluster *authority.NodeCertificate
-	// HTTP1 is for a port that speaks HTTP/1.1 alone.
+	// HTTP1 limits the port to HTTP/1.1.
 	HTTP1 bool
 }
 
-// protocols are those that the port speaks (RFC 7301).
+// protocols returns the ALPN protocols (RFC 7301).
 func (f *TLSFiles) protocols() []string {
 	if f.HTTP1 {
 		return []string{"http/1.1"}
@@ -35,9 +32,7 @@ func (f *TLSFiles) protocols() []string {
 	return []string{"h2", "http/1.1"}
 }
 
-// LoadTLS reads the files. What it returns reads them again for a handshake once
-// one has changed; files that are then broken are logged, and the
-// last good ones stay.
+// LoadTLS returns a configuration that reloads the files when they change. It logs invalid files and keeps the last valid ones.
 func LoadTLS(f TLSFiles, logger *slog.Logger) (*tls.Config, error) {
 	if f.Cert == "" != (f.Key == "") || f.Cert == "" && f.Cluster == nil {
 		return nil, errors.New("TLS needs a certificate and its key: set both")
@@ -89,7 +84,7 @@ func (r *tlsReloader) stat() (out [3]stamp, err error) {
 	return out, nil
 }
 
-// withCluster returns a configuration with what the cluster's own authority has issued by now.
+// withCluster adds the node's current certificate and the cluster's CAs to a configuration.
 func (f *TLSFiles) withCluster(config *tls.Config) (*tls.Config, error) {
 	if f.Cluster == nil {
 		return config, nil

@@ -14,14 +14,12 @@ import (
 	protobuf "google.golang.org/protobuf/proto"
 )
 
-// This file tells clients.go what the calls of a connection take: gRPC itself
-// bounds neither the answers that a client does not read nor the requests that it
-// does not end.
+// This file measures usage for clients.go, because gRPC limits neither unread responses nor incomplete requests.
 
-// clientKey is the key of the connection in the context of what came over HTTP.
+// clientKey is the context key of an HTTP request's connection.
 type clientKey struct{}
 
-// clientOf is the connection of a call, nil for one that clients did not accept.
+// clientOf returns a call's connection, or nil if it is not tracked.
 func clientOf(ctx context.Context) *client {
 	if c, ok := ctx.Value(clientKey{}).(*client); ok {
 		return c
@@ -34,7 +32,7 @@ func clientOf(ctx context.Context) *client {
 	return nil
 }
 
-// callCounter is a stats.Handler that counts calls and requests that are not whole.
+// callCounter is a stats.Handler that counts calls and incomplete requests.
 type callCounter struct{}
 
 type callKey struct{}
@@ -81,14 +79,13 @@ func (callCounter) HandleRPC(ctx context.Context, event stats.RPCStats) {
 	}
 }
 
-// countedResponse is a message whose encoded form counts as held by a connection until the
-// client has taken it.
+// countedResponse is a message whose encoding counts against a connection until it is sent.
 type countedResponse struct {
 	message any
 	client  *client
 }
 
-// countUnary and countStream are interceptors that have gRPC encode answers.
+// countUnary and countStream are interceptors that wrap each response in a countedResponse.
 func countUnary(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	message, err := handler(ctx, req)
 	if err != nil {
@@ -108,12 +105,12 @@ func counted(ctx context.Context, message any) any {
 	return message
 }
 
-// countedStream is a stream whose messages are answers.
+// countedStream sends countedResponses.
 type countedStream struct{ grpc.ServerStream }
 
 func (s countedStream) SendMsg(m any) error { return s.ServerStream.SendMsg(counted(s.Context(), m)) }
 
-// countingCodec encodes answers, and everything else as gRPC does.
+// countingCodec encodes a countedResponse, and delegates other messages.
 type countingCodec struct{ encoding.CodecV2 }
 
 func newCountingCodec() countingCodec { return countingCodec{encoding.GetCodecV2(proto.Name)} }
@@ -133,12 +130,12 @@ func (c countingCodec) Marshal(v any) (mem.BufferSlice, error) {
 	}
 	size := cap(data)
 	a.client.hold(size)
-	// gRPC does not give back what it had no chance to send.
+	// gRPC does not release buffers that it never sends.
 	lost := runtime.AddCleanup(&data[0], a.client.hold, -size)
 	return mem.BufferSlice{mem.NewBuffer(&data, unread{a.client, lost})}, nil
 }
 
-// unread is a mem.BufferPool that gets one answer back once gRPC has sent it.
+// unread is a mem.BufferPool that releases a response's bytes once gRPC has sent it.
 type unread struct {
 	client *client
 	lost   runtime.Cleanup
@@ -151,7 +148,7 @@ func (u unread) Put(b *[]byte) {
 	u.client.hold(-cap(*b))
 }
 
-// unreadWriter counts what goes over HTTP until the client has taken it.
+// unreadWriter counts an HTTP response until it is sent.
 type unreadWriter struct {
 	http.ResponseWriter
 	client *client

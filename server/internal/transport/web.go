@@ -15,7 +15,7 @@ import (
 	"github.com/doproxy/doproxy/server/gateway"
 )
 
-// newWeb returns what answers JSON over HTTP on the API's ports. Calls pass what those of gRPC pass.
+// newWeb returns the server for JSON over HTTP. It uses the same interceptors as gRPC.
 func (s *Server) newWeb(g *grpc.Server) *http.Server {
 	methods := gateway.New(gateway.Options{Unary: s.Unary, Stream: s.Stream, Stats: callCounter{}, MaxRequest: maxRequest})
 	s.Register(methods)
@@ -24,7 +24,7 @@ func (s *Server) newWeb(g *grpc.Server) *http.Server {
 	mux.HandleFunc("GET /openapi.json", s.serveDefinition)
 	speaks := new(http.Protocols)
 	speaks.SetHTTP1(true)
-	speaks.SetUnencryptedHTTP2(true) // TLS ends before it
+	speaks.SetUnencryptedHTTP2(true) // the listener terminates TLS
 	return &http.Server{
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
@@ -46,7 +46,7 @@ func (s *Server) newWeb(g *grpc.Server) *http.Server {
 	}
 }
 
-// sameOrigin refuses what a browser sends for a page of another site, and may send with the certificate of who looks at it.
+// sameOrigin rejects cross-origin browser requests, which could carry the user's client certificate.
 func sameOrigin(next http.Handler) http.Handler {
 	check := http.NewCrossOriginProtection()
 	check.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -55,7 +55,7 @@ func sameOrigin(next http.Handler) http.Handler {
 	return check.Handler(next)
 }
 
-// serveDefinition answers with the API's OpenAPI document, to whom gRPC's reflection answers too.
+// serveDefinition serves the OpenAPI document to the callers who may use gRPC reflection.
 func (s *Server) serveDefinition(w http.ResponseWriter, r *http.Request) {
 	info := &grpc.UnaryServerInfo{FullMethod: "/API/GetOpenAPI"}
 	if _, err := s.Unary(gateway.Context(r), nil, info, func(context.Context, any) (any, error) { return nil, nil }); err != nil {

@@ -11,14 +11,14 @@ import (
 	"github.com/doproxy/doproxy/server/internal/trail"
 )
 
-// RecordEvent records what came of a call, with who made it.
+// RecordEvent records an event and attributes it to the caller.
 func (s *Store) RecordEvent(ctx context.Context, event inventory.Event) {
 	trail.CauseOf(ctx).Annotate(&event)
 	s.Journal.Record(event)
 }
 
-// attributeChanges puts the call as their cause into the pools of which a transaction has the leader create or delete droplets,
-// and returns what the transaction changes in pools and settings.
+// attributeChanges stores the call as the cause in each pool whose droplets it adds or removes. It returns the changes to pools and
+// settings, for the audit log.
 func (s *Store) attributeChanges(ctx context.Context, before *inventory.State, ops []inventory.Op) (changes []audit.Change) {
 	cause := trail.CauseOf(ctx)
 	if cause == nil {

@@ -13,9 +13,8 @@ import (
 	"github.com/doproxy/doproxy/server/internal/apierror"
 )
 
-// Broadcast writes a record with an id that sorts after all before it, so that who
-// reports a later one has seen to this one too. put makes it; before is the one
-// that it replaces.
+// Broadcast writes a request for all nodes, with an ID that sorts after earlier ones. A node that reports a later ID has thus handled
+// it too. put builds the record from the previous one.
 func (s *Store) Broadcast(ctx context.Context, key, what string, put func(before inventory.KV, id string, now time.Time) inventory.Op) (
 	id string, rev inventory.Revision, err error) {
 	if st := s.Mirror.State(); inventory.Untrusted(st.Err) {
@@ -28,7 +27,7 @@ func (s *Store) Broadcast(ctx context.Context, key, what string, put func(before
 		}
 		var before struct{ ID string }
 		if kv.Mod != 0 {
-			// One that cannot be read orders nothing: it is replaced.
+			// An unreadable record is replaced.
 			_ = json.Unmarshal(kv.Value, &before)
 		}
 		now := time.Now().UTC().Truncate(time.Millisecond)
@@ -45,8 +44,7 @@ func (s *Store) Broadcast(ctx context.Context, key, what string, put func(before
 	return "", 0, fmt.Errorf("%s: %w", what, inventory.ErrConflict)
 }
 
-// laterID is a ULID of now, or of just after the one before where the clock of
-// whoever wrote that runs ahead.
+// laterID returns a ULID that sorts after before, even if that came from a clock that runs ahead.
 func laterID(before string, now time.Time) string {
 	ms := ulid.Timestamp(now)
 	if old, err := ulid.ParseStrict(before); err == nil && old.Time() >= ms {

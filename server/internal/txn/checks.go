@@ -10,8 +10,7 @@ import (
 	"github.com/doproxy/doproxy/server/internal/apierror"
 )
 
-// CheckVersionSkew refuses a change that asks for what a live node of an older version ignores: who asked would go by a promise that the
-// leader, or that node's HAProxy, does not keep.
+// CheckVersionSkew rejects a change that a live node of an older version would ignore.
 func CheckVersionSkew(st *inventory.State, ops []inventory.Op) error {
 	skew := st.SkewOf(ops)
 	if skew == nil {
@@ -26,11 +25,10 @@ func CheckVersionSkew(st *inventory.State, ops []inventory.Op) error {
 		Metadata: map[string]string{"node": strings.Join(names, ",")}}
 }
 
-// MaxPruned is how many records that are of no use any more go with one change. A transaction has a limit.
+// MaxPruned limits the obsolete records that one transaction deletes.
 const MaxPruned = 20
 
-// CheckReadable refuses a change to what was set aside: no guard on its last good
-// version can hold.
+// CheckReadable rejects a change to a quarantined record, whose guard could never hold.
 func CheckReadable(st *inventory.State, guards []inventory.Guard) error {
 	for _, g := range guards {
 		if why, bad := st.Unreadable[g.Key]; bad {

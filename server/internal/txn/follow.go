@@ -8,12 +8,10 @@ import (
 	"github.com/doproxy/doproxy/server/internal/apierror"
 )
 
-// streamPause is the least time between two messages of a stream: what happens
-// meanwhile goes into one.
+// streamPause is the minimum interval between stream messages. Changes within it are coalesced.
 const streamPause = 50 * time.Millisecond
 
-// Follow calls each with the state as it is and then as it changes, until each
-// says that it is done or fails, ctx ends, or the node shuts down.
+// Follow calls each with the current state and after changes, until it is done or fails, ctx ends, or the node shuts down.
 func (s *Store) Follow(ctx context.Context, each func(*inventory.State) (done bool, err error)) error {
 	return s.FollowUntil(ctx, func(st *inventory.State) (time.Time, bool, error) {
 		done, err := each(st)
@@ -21,7 +19,7 @@ func (s *Store) Follow(ctx context.Context, each func(*inventory.State) (done bo
 	})
 }
 
-// FollowUntil calls each also at the moment that it named last, if it named one.
+// FollowUntil is like Follow, but also calls each at the time that it last returned, unless that is zero.
 func (s *Store) FollowUntil(ctx context.Context, each func(*inventory.State) (next time.Time, done bool, err error)) error {
 	wake, cancel := s.Mirror.Subscribe()
 	defer cancel()
@@ -55,8 +53,7 @@ func (s *Store) FollowUntil(ctx context.Context, each func(*inventory.State) (ne
 	}
 }
 
-// Await is the state once it has come to a revision that was committed. Where
-// that takes long it is the state as it is: what was committed stays so.
+// Await waits for the mirror to reach a committed revision. After a timeout it returns the current state and false.
 func (s *Store) Await(ctx context.Context, rev inventory.Revision) (st *inventory.State, reached bool) {
 	ctx, cancel := context.WithTimeout(ctx, s.CallTimeout)
 	defer cancel()

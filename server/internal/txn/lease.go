@@ -7,8 +7,7 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// Lease is the lease of a record that a change writes, revoked unless it came
-// to be used.
+// Lease expires the records of a change. Defer Release, and call Keep if they may have been committed.
 type Lease struct {
 	store *Store
 	life  time.Duration
@@ -18,6 +17,7 @@ type Lease struct {
 // NewLease returns a lease that is not granted yet.
 func (s *Store) NewLease(life time.Duration) *Lease { return &Lease{store: s, life: life} }
 
+// Grant obtains the lease, unless it already has an ID.
 func (l *Lease) Grant(ctx context.Context) error {
 	if l.ID != 0 {
 		return nil
@@ -28,9 +28,10 @@ func (l *Lease) Grant(ctx context.Context) error {
 	})
 }
 
+// Keep prevents Release from revoking the lease. The next Grant obtains a new one.
 func (l *Lease) Keep() { l.ID = 0 }
 
-// Release gives a lease back. It would end by itself within the hour.
+// Release revokes the lease unless it was kept. If that fails, it expires.
 func (l *Lease) Release() {
 	if l.ID == 0 {
 		return

@@ -9,7 +9,7 @@ import (
 	"github.com/doproxy/doproxy/server/internal/apierror"
 )
 
-// FindMember finds a node that the cluster knows.
+// FindMember returns a node's member record.
 func (s *Store) FindMember(st *inventory.State, name string) (*inventory.Member, error) {
 	if m := st.Members.Get(name); m != nil {
 		return m, nil
@@ -20,7 +20,7 @@ func (s *Store) FindMember(st *inventory.State, name string) (*inventory.Member,
 	return nil, apierror.NodeNotFound(name, slices.Sorted(st.Members.Keys()))
 }
 
-// FindPool finds the pool, which must still have the etag if one is given.
+// FindPool returns a pool. etag must match unless it is empty.
 func (s *Store) FindPool(st *inventory.State, name, etag string) (*inventory.Pool, error) {
 	p := st.Pools.Get(name)
 	if p == nil {
@@ -35,8 +35,7 @@ func (s *Store) FindPool(st *inventory.State, name, etag string) (*inventory.Poo
 	return p, nil
 }
 
-// PutPool writes next in place of p. If nothing differs, it only makes sure that
-// p is still what there is.
+// PutPool adds the replacement of p by next to a transaction. If they are equal, it adds only the guard.
 func (s *Store) PutPool(tx *inventory.Txn, p, next *inventory.Pool) {
 	guard, op := inventory.Put(s.Keys, next)
 	tx.Guards = append(tx.Guards, guard)

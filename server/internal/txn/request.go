@@ -17,15 +17,14 @@ import (
 	"github.com/doproxy/doproxy/server/auth"
 )
 
-// Request is the record of a request id. Its Mod is when the mutation was put on record.
+// Request is the stored result of a request ID. Its revision is that of the mutation.
 type Request[A any] struct {
 	Target string `json:"target"`
-	// Identity is who made the request. It is empty in records of earlier versions, which count for everybody.
+	// Identity is the caller. It is empty in earlier versions' records, which match any caller.
 	Identity string    `json:"identity,omitempty"`
 	Node     string    `json:"node"`
 	Time     time.Time `json:"time"`
-	// Pools that the request was about, by name, and when each was created: one that was
-	// deleted and made again is another.
+	// Pools has the creation times of the affected pools, to detect one that was deleted and created again.
 	Pools  map[string]time.Time `json:"pools,omitempty"`
 	Answer A                    `json:"answer"`
 }
@@ -41,7 +40,7 @@ func poolsOf(st *inventory.State, guards []inventory.Guard) map[string]time.Time
 	return pools
 }
 
-// RecreatedPool returns the first pool that is not the one of that time any more, or "".
+// RecreatedPool returns the first pool that has since been deleted or recreated, or "".
 func (s *Store) RecreatedPool(ctx context.Context, pools map[string]time.Time) (string, error) {
 	for _, name := range slices.Sorted(maps.Keys(pools)) {
 		kv, err := s.Get(ctx, s.Keys.Pool(name))
@@ -55,14 +54,14 @@ func (s *Store) RecreatedPool(ctx context.Context, pools map[string]time.Time) (
 	return "", nil
 }
 
-// RequestHead is what a request's record has whatever its answer.
+// RequestHead is the part of a Request that does not depend on its result type.
 type RequestHead struct {
 	Target, Identity string
 	Pools            map[string]time.Time
 }
 
-// FindRequest returns the record of a request id of this caller, whose Mod is zero if there is none. The first caller of an id has it at
-// the id's own key, where nodes of earlier versions look too; others have keys of their own.
+// FindRequest returns the caller's record for a request ID. Mod is zero if there is none. The first caller to use an ID gets the plain
+// key, which earlier versions read too, and other callers get a suffix.
 func (s *Store) FindRequest(ctx context.Context, id string) (kv inventory.KV, head RequestHead, err error) {
 	caller := auth.FromContext(ctx).Name
 	sum := sha256.Sum256([]byte(caller))
@@ -81,13 +80,13 @@ func (s *Store) FindRequest(ctx context.Context, id string) (kv inventory.KV, he
 	return kv, head, nil
 }
 
-// storedOutcome finds the answer that a request id got before. If there is none, free is the key for its record.
+// storedOutcome returns the earlier result of a request ID. If there is none, free is the key for its record.
 func storedOutcome[A any](ctx context.Context, s *Store, m Mutation) (o Outcome[A], free string, err error) {
 	kv, head, err := s.FindRequest(ctx, m.RequestID)
 	if err != nil || kv.Mod == 0 {
 		return o, kv.Key, err
 	}
-	// Somebody who may not see the pools of the first request gets neither its answer nor its words.
+	// A caller who may not see the first request's pools gets neither its result nor its description.
 	identity := auth.FromContext(ctx)
 	for pool := range head.Pools {
 		if !identity.Covers(pool) {
@@ -109,14 +108,16 @@ func storedOutcome[A any](ctx context.Context, s *Store, m Mutation) (o Outcome[
 	return Outcome[A]{first.Answer, kv.Mod}, "", nil
 }
 
-// ProtoResult is a message that is kept in a request's record.
+// ProtoResult lets a protobuf message be stored as a request's result.
 type ProtoResult[T any, M interface {
 	*T
 	proto.Message
 }] struct{ Message M }
 
+// MarshalJSON implements json.Marshaler.
 func (r ProtoResult[T, M]) MarshalJSON() ([]byte, error) { return protojson.Marshal(r.Message) }
 
+// UnmarshalJSON implements json.Unmarshaler.
 func (r *ProtoResult[T, M]) UnmarshalJSON(b []byte) error {
 	r.Message = new(T)
 	return protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(b, r.Message)

@@ -7,7 +7,7 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// CheckCapacity refuses to write more pools and settings than there can be.
+// CheckCapacity rejects a change that exceeds the inventory's limits for pools and settings.
 func (s *Store) CheckCapacity(st *inventory.State, ops []inventory.Op) error {
 	err := st.Room(s.Keys, ops)
 	if err == nil {

@@ -17,40 +17,38 @@ import (
 )
 
 const (
-	// A change is decided anew this often when others get in between.
+	// MaxTries limits the attempts of a transaction that keeps conflicting.
 	MaxTries = 40
-	// requestLife is how long a request id counts once.
+	// requestLife is how long a request ID stays idempotent.
 	requestLife = time.Hour
 )
 
-// Mutation is one request to change something.
+// Mutation describes a write request.
 type Mutation struct {
-	RequestID string // empty: none
-	Target    string // for people, and to compare with: "scale web desired=5"
+	RequestID string // optional
+	Target    string // shown in errors and compared on retries: "scale web desired=5"
 	DryRun    bool   // validate_only
 }
 
-// Decision is what a state makes of a mutation. A transaction with guards and no
-// operations is committed too: it proves that nothing needs doing.
+// Decision is the effect of a mutation on one state. A transaction with only guards is committed too, to prove that no change is
+// needed.
 type Decision[A any] struct {
 	Txn    inventory.Txn
-	Result A // JSON; what a repeated request gets
+	Result A // stored as JSON for retries
 	Event  *inventory.Event
-	Events []*inventory.Event // more of them; nil is none
-	// ReplacesUnreadable says that the transaction may replace records that cannot be read.
+	Events []*inventory.Event // further events; nil entries are skipped
+	// ReplacesUnreadable allows the transaction to overwrite quarantined records.
 	ReplacesUnreadable bool
 }
 
-// Outcome is the answer, and the revision at which the mutation was on record (zero
-// if it was dry).
+// Outcome is a mutation's result and revision. The revision is zero for a dry run.
 type Outcome[A any] struct {
 	Result   A
 	Revision inventory.Revision
 }
 
-// Run puts a mutation on record: decide makes a guarded transaction of the newest
-// state, and is asked again on a newer one when others got in between. An error
-// of decide counts only if the state was no older than the request.
+// Run commits a mutation. decide builds a guarded transaction from the current state, and runs again after a conflict. Its error is
+// returned only once the state is at least as new as the request.
 func Run[A any](ctx context.Context, s *Store, m Mutation, decide func(*inventory.State) (Decision[A], error)) (Outcome[A], error) {
 	var none Outcome[A]
 	if m.RequestID != "" && !trail.RequestIDPattern.MatchString(m.RequestID) {
@@ -93,7 +91,7 @@ func Run[A any](ctx context.Context, s *Store, m Mutation, decide func(*inventor
 		case m.DryRun:
 			return Outcome[A]{Result: d.Result}, nil
 		}
-		// A store that the inventory left takes no mutation, however late this node learns of that.
+		// Guarding on meta prevents writes to a store that was migrated away, even from a lagging node.
 		if _, bad := st.Unreadable[s.Keys.Meta()]; st.Meta != nil && !bad {
 			d.Txn.Guards = append(d.Txn.Guards, inventory.Guard{Key: s.Keys.Meta(), Mod: st.Meta.Mod})
 		}
@@ -126,7 +124,7 @@ func Run[A any](ctx context.Context, s *Store, m Mutation, decide func(*inventor
 		case errors.Is(err, inventory.ErrLeaseLost):
 			lease.Keep() // it is gone
 		default:
-			lease.Keep() // the record that hangs on it may be there
+			lease.Keep() // the commit may have succeeded
 			return none, apierror.CommitFailed(err, m.RequestID)
 		}
 	}

@@ -23,20 +23,19 @@ type Store struct {
 	Stopping    <-chan struct{} // closed when streams must end
 }
 
-// Mirror is what the server asks of *mirror.Mirror.
+// Mirror is the node's watched copy of the inventory, such as *mirror.Mirror.
 type Mirror interface {
 	State() *inventory.State
 	Subscribe() (wake <-chan struct{}, cancel func())
 	WaitRevision(ctx context.Context, rev inventory.Revision) (*inventory.State, error)
 }
 
-// Journal takes events. Record returns at once: an event that cannot be kept is
-// the journal's to tell of. The server leaves ID and Time empty.
+// Journal records events. Record must not block, and reports its own failures. It fills in ID and Time.
 type Journal interface {
 	Record(e inventory.Event)
 }
 
-// State is the picture to answer from: an error if there never was one.
+// State returns the mirror's state, or an error if the node has never had one.
 func (s *Store) State() (*inventory.State, error) {
 	st := s.Mirror.State()
 	if !st.Listed && st.Revision == 0 {
@@ -45,8 +44,7 @@ func (s *Store) State() (*inventory.State, error) {
 	return st, nil
 }
 
-// AwaitVisible waits until this node's copy has a change that is on record, so that who
-// asks next sees it. The change stands whether or not that takes too long.
+// AwaitVisible briefly waits for the mirror to reach a revision, so that callers read their own writes. A timeout is ignored.
 func (s *Store) AwaitVisible(ctx context.Context, rev inventory.Revision) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -82,8 +80,7 @@ func (s *Store) CatchUp(ctx context.Context) (*inventory.State, error) {
 	return st, err
 }
 
-// awaitTrusted waits for the mirror to trust the store again if the meta record says
-// that it may: the store was fixed a moment ago.
+// awaitTrusted waits for the mirror to trust the store again, if the meta record shows that it was just repaired.
 func (s *Store) awaitTrusted(ctx context.Context, before *inventory.State, kv inventory.KV) error {
 	var meta *inventory.Meta
 	if kv.Mod != 0 {
@@ -104,6 +101,7 @@ func (s *Store) awaitTrusted(ctx context.Context, before *inventory.State, kv in
 	return nil
 }
 
+// Commit commits once, without Run's retries, checks or audit.
 func (s *Store) Commit(ctx context.Context, tx inventory.Txn) (rev inventory.Revision, err error) {
 	err = s.Call(ctx, func(ctx context.Context) (err error) {
 		rev, err = s.Backend.Commit(ctx, tx)
@@ -112,6 +110,7 @@ func (s *Store) Commit(ctx context.Context, tx inventory.Txn) (rev inventory.Rev
 	return rev, err
 }
 
+// Get reads a key from the backend. Mod is zero if it does not exist.
 func (s *Store) Get(ctx context.Context, key string) (kv inventory.KV, err error) {
 	err = s.Call(ctx, func(ctx context.Context) (err error) {
 		kv, err = inventory.Get(ctx, s.Backend, key)
@@ -120,8 +119,7 @@ func (s *Store) Get(ctx context.Context, key string) (kv inventory.KV, err error
 	return kv, err
 }
 
-// Call bounds a call to the store. A bound of ours that passes is ErrUnavailable,
-// the end of the caller's own context is not.
+// Call runs a store call with CallTimeout. Exceeding it returns ErrUnavailable, unlike the end of ctx.
 func (s *Store) Call(ctx context.Context, do func(context.Context) error) error {
 	callCtx, cancel := context.WithTimeout(ctx, s.CallTimeout)
 	defer cancel()
@@ -132,6 +130,7 @@ func (s *Store) Call(ctx context.Context, do func(context.Context) error) error 
 	return err
 }
 
+// Sleep waits for d, or returns the error of ctx.
 func Sleep(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()

@@ -11,7 +11,7 @@ import (
 	"github.com/doproxy/doproxy/server/internal/condition"
 )
 
-// SiteCertificate is what the state has of the certificate of a host, which may have no record yet.
+// SiteCertificate describes a host's certificate, which may have no record yet.
 func SiteCertificate(st *inventory.State, name string, wanted []string) *pb.SiteCertificate {
 	c := cmp.Or(st.SiteCertificates.Get(name), &inventory.SiteCertificate{Name: name})
 	directory := c.Directory
@@ -37,7 +37,7 @@ func SiteCertificate(st *inventory.State, name string, wanted []string) *pb.Site
 		}
 	}
 	slices.Sort(m.Nodes)
-	// The fallback is no reason: a name is served with it while it only waits for its turn.
+	// The self-signed fallback is not a failure: it is also served while an order is queued.
 	found := slices.DeleteFunc(condition.OfCertificate(st, name), func(c inventory.Condition) bool {
 		return c.Type == certificates.EventSelfSigned
 	})

@@ -13,7 +13,7 @@ import (
 	"github.com/doproxy/doproxy/server/internal/apierror"
 )
 
-// nothingToUndo says why it is not clear to which template a pool would go back, and between which it can choose.
+// nothingToUndo explains why a rollback has no target, and lists the generations to choose from.
 func nothingToUndo(p *inventory.Pool, history []*inventory.Generation, why string) error {
 	message := fmt.Sprintf("there is nothing to undo in pool %s: %s", p.Name, why)
 	hash := p.Template.Hash()

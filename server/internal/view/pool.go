@@ -18,16 +18,15 @@ type Builder struct {
 	hashes templateHashes
 }
 
-// poolETags remembers the etags and the hashed templates of a state's pools: both take a hash of the user data, which every status
-// and list would pay for again.
+// poolETags caches etags and redacted templates, so that each status and list does not hash the user data again.
 type poolETags struct {
 	mu    sync.Mutex
 	known map[string]knownETag // by pool
 }
 
 type knownETag struct {
-	pool     *inventory.Pool // as it was; it never changes
-	meta     *inventory.Meta // likewise
+	pool     *inventory.Pool // immutable
+	meta     *inventory.Meta // immutable
 	etag     string
 	template *pb.Template // with hashes in place of user data; callers must not change it
 }
@@ -45,7 +44,7 @@ func (e *poolETags) of(st *inventory.State, p *inventory.Pool) knownETag {
 	return e.known[p.Name]
 }
 
-// ListedPool is a pool as status and lists show it.
+// ListedPool returns a pool as status and lists show it.
 func (b *Builder) ListedPool(st *inventory.State, p *inventory.Pool) *pb.Pool {
 	known, bare := b.etags.of(st, p), *p
 	bare.Template = p.Template.WithUserData(func(string) string { return "" })
@@ -63,8 +62,8 @@ func (b *Builder) ListedPool(st *inventory.State, p *inventory.Pool) *pb.Pool {
 	return m
 }
 
-// CountUnhealthy counts a pool's droplets that are to serve and are down on most of the nodes. Those whose time to be replaced does
-// not run, because the whole pool is down, count as well.
+// CountUnhealthy counts a pool's serving droplets that are down on most nodes, even if healing is suspended because the whole pool is
+// down.
 func CountUnhealthy(st *inventory.State, pool string) (count int32) {
 	most := max(st.Nodes.Len(), st.Members.Len()) / 2
 	for _, d := range st.PoolDroplets(pool) {
@@ -75,23 +74,21 @@ func CountUnhealthy(st *inventory.State, pool string) (count int32) {
 	return count
 }
 
-// PoolSummary is a pool as answers to changes show it, which need not be that of the state.
+// PoolSummary returns a pool as responses to changes show it. p need not be in st.
 func PoolSummary(st *inventory.State, p *inventory.Pool) *pb.Pool {
 	m := api.PoolSummary(st.Meta, p, st.PoolDroplets(p.Name), api.PoolETag(st.Meta, p))
 	SetHeldGeneration(m, st, p)
 	return m
 }
 
-// SetHeldGeneration has a pool's message name the generation that is held back only if the pool gets as many droplets as it wants all
-// the same.
+// SetHeldGeneration clears the backoff's generation if the backoff keeps the whole pool from growing.
 func SetHeldGeneration(m *pb.Pool, st *inventory.State, p *inventory.Pool) {
 	if m.GetCreateBackoff() != nil && st.HoldsGrowthBack(p) {
 		m.CreateBackoff.Generation = 0
 	}
 }
 
-// LaggingNodes are the live nodes whose HAProxy serves and does not run the pool as it is
-// on record, or does not give it its requests.
+// LaggingNodes returns the nodes whose running HAProxy lacks the pool's latest change or its routes.
 func LaggingNodes(st *inventory.State, p *inventory.Pool) []*pb.LaggingNode {
 	last := p.Mod
 	for _, d := range st.PoolDroplets(p.Name) {

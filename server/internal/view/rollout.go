@@ -16,14 +16,14 @@ import (
 // maxMoving bounds the droplets in one message of WatchRollout.
 const maxMoving = 20
 
-// templateHashes remembers the hashes of pools' templates, whose user data may be long.
+// templateHashes caches the hashes of templates, whose user data may be large.
 type templateHashes struct {
 	mu    sync.Mutex
 	known map[string]knownHash // by pool
 }
 
 type knownHash struct {
-	pool   *inventory.Pool // as it was; it never changes
+	pool   *inventory.Pool // immutable
 	hashes []string
 }
 
@@ -40,13 +40,13 @@ func (h *templateHashes) of(p *inventory.Pool) []string {
 	return h.known[p.Name].hashes
 }
 
-// IsOutdated says whether a rollout is to replace the droplet, or would be if one began.
+// IsOutdated reports whether a rollout would replace the droplet.
 func (b *Builder) IsOutdated(st *inventory.State, d *inventory.Droplet) bool {
 	p, r := st.Pools.Get(d.Pool), cmp.Or(st.Rollouts.Get(d.Pool), new(inventory.Rollout))
 	return p != nil && !d.Phase.Leaving() && r.IsOutdated(d, b.hashes.of(p))
 }
 
-// Rollout is a pool's rollout with what follows from the droplets. Neither need be that of the state.
+// Rollout returns a rollout with its droplet counts. p and r need not be in st.
 func (b *Builder) Rollout(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, now time.Time) *pb.Rollout {
 	m := api.RolloutToProto(r, st.Generation(p.Name, r.Generation))
 	hashes := b.hashes.of(p)
@@ -79,7 +79,7 @@ func (b *Builder) Rollout(st *inventory.State, p *inventory.Pool, r *inventory.R
 	return m
 }
 
-// StallTime returns when a rollout has gone without progress for too long; zero if it need not make any now.
+// StallTime returns when a rollout counts as stalled, or zero if no deadline applies.
 func (b *Builder) StallTime(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) time.Time {
 	if r.Phase != inventory.RolloutProgressing || r.Paused != nil {
 		return time.Time{}
@@ -108,7 +108,7 @@ func (b *Builder) StallTime(st *inventory.State, p *inventory.Pool, r *inventory
 	return last.Add(time.Duration(p.Rollout.WithDefaults().HealthyDeadline))
 }
 
-// ActiveRollout is a pool's rollout, or nil if none is under way.
+// ActiveRollout returns a pool's rollout in progress, or nil.
 func (b *Builder) ActiveRollout(st *inventory.State, p *inventory.Pool) *pb.Rollout {
 	r := st.Rollouts.Get(p.Name)
 	if r == nil || r.Phase == inventory.RolloutComplete {
@@ -117,6 +117,7 @@ func (b *Builder) ActiveRollout(st *inventory.State, p *inventory.Pool) *pb.Roll
 	return b.Rollout(st, p, r, time.Now())
 }
 
+// WatchedRollout returns a rollout with its conditions and the droplets that are starting or being removed.
 func (b *Builder) WatchedRollout(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, now time.Time) *pb.WatchRolloutResponse {
 	m := &pb.WatchRolloutResponse{Rollout: b.Rollout(st, p, r, now)}
 	if r.Phase != inventory.RolloutComplete {

@@ -7,7 +7,7 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// UndoTarget returns the generation to whose template an undo goes back. to is zero if the request names none.
+// UndoTarget returns the generation that a rollback restores. to is zero if the request names none.
 func UndoTarget(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, to int64) (*inventory.Generation, error) {
 	history := st.PoolGenerations(p.Name)
 	var present, target *inventory.Generation
@@ -45,7 +45,7 @@ func UndoTarget(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, to
 	return target, nil
 }
 
-// withoutUndone returns the generations that have another template than the one that an undo took away. history begins with the newest.
+// withoutUndone omits the generations with the template that a rollback removed. history is newest first.
 func withoutUndone(history []*inventory.Generation, undo *inventory.Generation) []*inventory.Generation {
 	i := slices.IndexFunc(history, func(g *inventory.Generation) bool { return g.Number < undo.Number })
 	if i < 0 {
@@ -55,7 +55,7 @@ func withoutUndone(history []*inventory.Generation, undo *inventory.Generation) 
 	return slices.DeleteFunc(slices.Clone(history), func(g *inventory.Generation) bool { return g.Template.Equals(undone) })
 }
 
-// UndoGeneration returns the generation to whose template an undo that names none goes back; 0 if it is refused.
+// UndoGeneration returns the default target of a rollback, or 0 if there is none.
 func UndoGeneration(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) int64 {
 	target, err := UndoTarget(st, p, r, 0)
 	if err != nil {

@@ -63,18 +63,21 @@ func (c *Conflicts) next(pool string) []conflict.Conflict {
 	return all
 }
 
+// WarnPool adds a pool's conflicts to its message.
 func (c *Conflicts) WarnPool(m *pb.Pool) {
 	for _, x := range c.next(api.ID(m.GetName())) {
 		m.Warnings = append(m.Warnings, &pb.PoolWarning{Field: x.Field, Message: x.Text()})
 	}
 }
 
+// WarnSettings adds the settings' conflicts to their message.
 func (c *Conflicts) WarnSettings(m *pb.Settings) {
 	for _, x := range c.next("") {
 		m.Warnings = append(m.Warnings, &pb.SettingsWarning{Field: x.Field, Message: x.Text()})
 	}
 }
 
+// WarnAll adds the conflicts to the responses of an Apply.
 func (c *Conflicts) WarnAll(responses []*pb.ApplyResponse) {
 	for _, r := range responses {
 		if settings := r.GetSettings(); settings != nil {

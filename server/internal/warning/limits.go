@@ -9,7 +9,7 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// changedLimit says what a changed limit comes to on all load balancers, each of which counts for itself.
+// changedLimit states the cluster-wide effect of a changed rate limit, which each load balancer counts separately.
 func changedLimit(st *inventory.State, before, next *inventory.Pool) []*pb.PoolWarning {
 	nodes, is := st.Nodes.Len(), next.Backend.RateLimit
 	if is == nil || nodes < 2 || before != nil && reflect.DeepEqual(before.Backend.RateLimit, is) {

@@ -9,8 +9,8 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// ForPool returns what to know of a pool's specification although it is taken. It goes by what the leader last reported of
-// DigitalOcean's sizes, and says nothing of them while that is not known.
+// ForPool returns the warnings for a valid specification. It checks sizes and regions against the leader's last report, if there is
+// one.
 func ForPool(st *inventory.State, p *inventory.Pool) []*pb.PoolWarning {
 	var all []*pb.PoolWarning
 	if p.Backend.IsExposed() {
@@ -21,7 +21,7 @@ func ForPool(st *inventory.State, p *inventory.Pool) []*pb.PoolWarning {
 	return append(all, unknownSlugs(st, &p.Template)...)
 }
 
-// unknownSlugs warns of sizes and regions in which DigitalOcean makes no droplets.
+// unknownSlugs warns of sizes and regions that DigitalOcean does not offer.
 func unknownSlugs(st *inventory.State, t *inventory.Template) (all []*pb.PoolWarning) {
 	if st.Report == nil {
 		return nil

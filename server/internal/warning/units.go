@@ -11,8 +11,7 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// changedUnits warns of numbers of the autoscaler that stay as they are while the next template changes what they are said of: one
-// droplet in a pool without variants, otherwise one vCPU or one unit of capacity.
+// changedUnits warns of autoscaling targets that keep their value while the template changes their unit: droplet, vCPU or capacity.
 func changedUnits(st *inventory.State, before, next *inventory.Pool) (all []*pb.PoolWarning) {
 	if before == nil || before.Autoscaling == nil || next.Autoscaling == nil {
 		return nil
@@ -45,7 +44,8 @@ func changedUnits(st *inventory.State, before, next *inventory.Pool) (all []*pb.
 	return all
 }
 
-// unitRatio returns how many units of one template are one of the next, by a size that has both; zero if none has.
+// unitRatio returns the factor from the old unit to the new one, using a size for which both are known. It is zero without such a
+// size.
 func unitRatio(st *inventory.State, before, next *inventory.Template) (size string, ratio float64) {
 	for _, v := range slices.Concat(before.Resolve(), next.Resolve()) {
 		if old, now := unitsOf(st, before, v.Size), unitsOf(st, next, v.Size); old > 0 && now > 0 {
@@ -55,7 +55,7 @@ func unitRatio(st *inventory.State, before, next *inventory.Template) (size stri
 	return "", 0
 }
 
-// unitsOf returns how many units a droplet of a size has in a pool with this template; zero is not known.
+// unitsOf returns the load units of a droplet size under a template, or zero if they are unknown.
 func unitsOf(st *inventory.State, t *inventory.Template, size string) int {
 	switch t.LoadUnit() {
 	case "":
