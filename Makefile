@@ -32,7 +32,7 @@ demo: haproxy build ## a whole cluster on this machine against a simulated Digit
 # waking a second one takes a sixth of their time.
 COMPUTING := ./fleet/... ./ingress ./internal/agent ./test/simulation
 # These have leases and health checks of a second or two, and so run when the end-to-end tests are over.
-TIMED := ./inventory/raft ./haproxy ./server ./inventory/etcd ./inventory/raft/... ./haproxy/... ./election/...
+TIMED := ./inventory/raft ./haproxy ./server ./server/internal/transport ./inventory/etcd ./inventory/raft/... ./haproxy/... ./election/...
 # These end-to-end tests mostly wait, for a name's time to live or a certificate's, and so run beside the others.
 IDLE := ^Test(Surge|RollingRestart|OldSnapshot|OlderCluster|HTTPSByItself|Entry|MigrateStore)$$
 # This one runs nine whole machines and fails on a single lost request, so it runs last.

@@ -8,7 +8,7 @@ import (
 
 // TestEventTypeTable fails when the list against which the server checks webhook filters differs from the constants.
 func TestEventTypeTable(t *testing.T) {
-	const file = "../server/eventtypes.txt"
+	const file = "../server/internal/warning/eventtypes.txt"
 	var want strings.Builder
 	for _, e := range eventTypes(t) {
 		want.WriteString(e.value + "\n")
