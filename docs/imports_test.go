@@ -4,6 +4,7 @@ package docs_test
 import (
 	"os"
 	"os/exec"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,11 +14,12 @@ import (
 const module = "github.com/doproxy/doproxy/"
 
 // row matches a line of the import table, such as | `folder` | owns | `a`, `b` |.
-var row = regexp.MustCompile("(?m)^\\| `([a-z/1]+)` \\|.*\\| ([^|]+) \\|$")
+var row = regexp.MustCompile("(?m)^\\| `([a-z/1*]+)` \\|.*\\| ([^|]+) \\|$")
 
 // TestImportTable fails on an import within this module that the table in architecture.md
 // does not allow. A package without a row has that of the nearest folder above it, and may
-// import its own folder.
+// import its own folder, except for the packages of a pattern such as *service: only their
+// owner, the package above internal, may import those.
 func TestImportTable(t *testing.T) {
 	page, err := os.ReadFile("architecture.md")
 	if err != nil {
@@ -48,6 +50,9 @@ func TestImportTable(t *testing.T) {
 		}
 		for _, imported := range fields[1:] {
 			target, ours := strings.CutPrefix(imported, module)
+			if owner, _, _ := strings.Cut(target, "/internal/"); patternOf(allowed, target) != "" && pkg != owner {
+				t.Errorf("%s imports %s, which only %s may import: move the shared code to its own package", pkg, target, owner)
+			}
 			if !ours || within(target, home) || slices.Contains(may, "all") {
 				continue
 			}
@@ -66,6 +71,9 @@ func rule(allowed map[string][]string, pkg string) (string, []string) {
 		if may, ok := allowed[home]; ok {
 			return home, may
 		}
+		if pattern := patternOf(allowed, home); pattern != "" {
+			return home, allowed[pattern]
+		}
 		i := strings.LastIndexByte(home, '/')
 		if i < 0 {
 			break
@@ -73,6 +81,16 @@ func rule(allowed map[string][]string, pkg string) (string, []string) {
 		home = home[:i]
 	}
 	return "", nil
+}
+
+// patternOf returns the row with a wildcard that matches a package, or "".
+func patternOf(allowed map[string][]string, pkg string) string {
+	for pattern := range allowed {
+		if ok, _ := path.Match(pattern, pkg); ok && pattern != pkg {
+			return pattern
+		}
+	}
+	return ""
 }
 
 func hasRow(allowed map[string][]string, pkg string) bool { _, ok := allowed[pkg]; return ok }
