@@ -1,4 +1,4 @@
-package main
+package app
 
 import (
 	"context"
@@ -17,7 +17,7 @@ func TestSimulatorWithin(t *testing.T) {
 	ready := filepath.Join(t.TempDir(), "ready.json")
 	ended := make(chan int, 1)
 	go func() {
-		ended <- cli.Execute(ctx, command(), []string{"dev", "dosim", "--ready-file", ready, "--limited-token", "t1=droplet:read"})
+		ended <- cli.Execute(ctx, Command(""), []string{"dev", "dosim", "--ready-file", ready, "--limited-token", "t1=droplet:read"})
 	}()
 	for ; ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
 		if _, err := os.Stat(ready); err == nil {

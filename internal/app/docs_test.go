@@ -1,4 +1,4 @@
-package main
+package app
 
 import (
 	"os"
@@ -54,7 +54,7 @@ func problemOf(words []string) string {
 	if words[0] == "COMMAND" {
 		return ""
 	}
-	root := command()
+	root := Command("")
 	root.InitDefaultHelpCmd()
 	cmd, rest, err := root.Find(words)
 	if err != nil {

@@ -1,4 +1,4 @@
-package main
+package app
 
 import (
 	"regexp"
@@ -12,7 +12,7 @@ import (
 func helpOutput(t *testing.T, args ...string) string {
 	t.Helper()
 	var out strings.Builder
-	root := command()
+	root := Command("")
 	root.SetOut(&out)
 	root.SetErr(&out)
 	if code := cli.Execute(t.Context(), root, args); code != cli.ExitOK {
@@ -36,7 +36,7 @@ func TestHelpHasStandardTerms(t *testing.T) {
 
 func TestAliases(t *testing.T) {
 	for alias, name := range map[string]string{"rollout rollback": "rollout undo", "ui": "page", "certs ca": "certs authority"} {
-		if cmd, _, err := command().Find(strings.Fields(alias)); err != nil || cmd.CommandPath() != "doproxy "+name {
+		if cmd, _, err := Command("").Find(strings.Fields(alias)); err != nil || cmd.CommandPath() != "doproxy "+name {
 			t.Errorf("%s runs %s (%v), want %s", alias, cmd.CommandPath(), err, name)
 		}
 	}
@@ -46,7 +46,7 @@ func TestAliases(t *testing.T) {
 func TestHelpTopicExamples(t *testing.T) {
 	yamlBlock := regexp.MustCompile(`(?m)(?:^ {4,}\w+:.*\n)+`)
 	files := 0
-	for _, topic := range command().Commands() {
+	for _, topic := range Command("").Commands() {
 		if !topic.IsAdditionalHelpTopicCommand() {
 			continue
 		}
@@ -75,7 +75,7 @@ func TestHelpTopicExamples(t *testing.T) {
 // TestHelpTopicsRejectArguments checks that a script that mistakes a topic for a command fails.
 func TestHelpTopicsRejectArguments(t *testing.T) {
 	var out strings.Builder
-	root := command()
+	root := Command("")
 	root.SetOut(&out)
 	root.SetErr(&out)
 	if code := cli.Execute(t.Context(), root, []string{"deployments", "rollback", "web"}); code != cli.ExitUsage {

@@ -1,4 +1,4 @@
-package main
+package app
 
 import (
 	"fmt"
@@ -13,7 +13,7 @@ import (
 
 // TestReleasedCommands: the command lines that people and scripts have work on.
 func TestReleasedCommands(t *testing.T) {
-	released.Check(t, "testdata/commands.txt", linesOf(command()))
+	released.Check(t, "testdata/commands.txt", linesOf(Command("")))
 }
 
 // linesOf returns a line for each name of a command and of those below it, for each number of arguments that it takes, and for each

@@ -1,4 +1,4 @@
-package main
+package app
 
 import (
 	"bytes"
@@ -12,7 +12,7 @@ import (
 func TestSchemaCommand(t *testing.T) {
 	for name, want := range map[string]int{"pools": cli.ExitOK, "config": cli.ExitOK, "pool": cli.ExitUsage} {
 		var out bytes.Buffer
-		root := command()
+		root := Command("")
 		root.SetOut(&out)
 		root.SetErr(io.Discard)
 		if code := cli.Execute(t.Context(), root, []string{"schema", name}); code != want || json.Valid(out.Bytes()) != (want == cli.ExitOK) {

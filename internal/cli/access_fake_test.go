@@ -46,11 +46,11 @@ func (f *accessFake) CreateToken(_ context.Context, req *doproxyv1.CreateTokenRe
 	defer f.mu.Unlock()
 	t := req.GetToken()
 	if slices.ContainsFunc(f.tokens, func(o *doproxyv1.Token) bool { return o.GetName() == t.GetName() }) {
-		return nil, status.Errorf(codes.AlreadyExists, "there is a token %s already", tokenID(t.GetName()))
+		return nil, status.Errorf(codes.AlreadyExists, "there is a token %s already", api.ID(t.GetName()))
 	}
 	t.CreateTime, t.Creator = timestamppb.New(epoch), "user:root"
 	f.tokens = append(f.tokens, t)
-	return &doproxyv1.CreateTokenResponse{Token: t, Value: "doproxy_" + tokenID(t.GetName()) + "_SECRET"}, f.answer()
+	return &doproxyv1.CreateTokenResponse{Token: t, Value: "doproxy_" + api.ID(t.GetName()) + "_SECRET"}, f.answer()
 }
 
 func (f *accessFake) ListTokens(context.Context, *doproxyv1.ListTokensRequest) (*doproxyv1.ListTokensResponse, error) {
@@ -64,7 +64,7 @@ func (f *accessFake) RevokeToken(_ context.Context, req *doproxyv1.RevokeTokenRe
 	defer f.mu.Unlock()
 	i := slices.IndexFunc(f.tokens, func(o *doproxyv1.Token) bool { return o.GetName() == req.GetName() })
 	if i < 0 {
-		s, err := status.Newf(codes.NotFound, "there is no token %s", tokenID(req.GetName())).WithDetails(
+		s, err := status.Newf(codes.NotFound, "there is no token %s", api.ID(req.GetName())).WithDetails(
 			&errdetails.ErrorInfo{Reason: api.ReasonTokenNotFound, Domain: api.ErrorDomain})
 		if err != nil {
 			return nil, err

@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/doproxy/doproxy/fleet/autoscale/replay"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/render"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
-
-	"google.golang.org/protobuf/proto"
 )
 
 func past(d time.Duration) *timestamppb.Timestamp { return timestamppb.New(epoch.Add(-d)) }
@@ -83,8 +84,8 @@ func (f *fake) WatchSamples(_ *doproxyv1.WatchSamplesRequest, stream grpc.Server
 func TestAutoscaleExplain(t *testing.T) {
 	for name, st := range styles {
 		if name != "color" {
-			golden(t, "explain-"+name+".txt", explainText(st, epoch, busy()))
-			golden(t, "explain-mixed-"+name+".txt", explainText(st, epoch, mixed()))
+			golden(t, "explain-"+name+".txt", render.ExplainText(st, epoch, busy()))
+			golden(t, "explain-mixed-"+name+".txt", render.ExplainText(st, epoch, mixed()))
 		}
 	}
 	b := newBench(t)
@@ -131,27 +132,12 @@ func TestScaleForSomeTime(t *testing.T) {
 		t.Errorf("no time at all: %+v", got)
 	}
 	res := &doproxyv1.ScalePoolResponse{Pool: &doproxyv1.Pool{Name: "pools/web", Desired: proto.Int32(5)}, PreviousDesired: 3, Override: busy().Overrides[0]}
-	if got, want := scaleText(style{}, res, false), "web: wanted 3 → 5\n  at least 6 until 2026-03-01T13:00:00Z, by request\n"; got != want {
+	if got, want := render.ScaleText(output.Style{}, res, false), "web: wanted 3 → 5\n  at least 6 until 2026-03-01T13:00:00Z, by request\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	b.run("autoscale", "release", "web")
 	if reqs := sent[*doproxyv1.SetSizeOverrideRequest](b.fake); len(reqs) != 1 || reqs[0].Size != nil || reqs[0].Source != "request" {
 		t.Errorf("release sent %v", reqs)
-	}
-}
-
-// The first row that is recorded has the load of all nodes.
-func TestFirstRecordedRow(t *testing.T) {
-	r := recorder{last: map[string]*doproxyv1.LoadSample{}, came: map[string]time.Time{}, rates: map[string]float64{}}
-	var rows []string
-	for i := range 4 {
-		at := epoch.Add(time.Duration(i) * time.Second)
-		node := []string{"nodes/lb1", "nodes/lb2"}[i%2]
-		r.add(&doproxyv1.LoadSample{Node: node, Time: timestamppb.New(at), Requests: int64(100 * (i / 2))}, at)
-		rows = append(rows, r.row(at))
-	}
-	if rows[2] != "" || !strings.Contains(rows[3], ",100.00,") {
-		t.Errorf("%q", rows)
 	}
 }
 

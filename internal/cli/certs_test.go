@@ -126,8 +126,9 @@ func TestCertsAuthorityUpdate(t *testing.T) {
 	if err := os.WriteFile(other, authority.EncodeDER([]byte("another one")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if added, err := addAuthorities(other, b.fake.authorityPEM()); added != 0 || err != nil {
-		t.Errorf("added %d to a file of others, %v", added, err)
+	b.want(0, other+" is already up to date.\n", "", "--ca-file", other, "certs", "authority", "--update")
+	if data, err := os.ReadFile(other); err != nil || string(data) != string(authority.EncodeDER([]byte("another one"))) {
+		t.Errorf("another CA's bundle changed to %s, %v", data, err)
 	}
 	b.want(ExitUsage, "", "doproxy: certs authority: --update: no CA bundle is configured\n  fix: pass --ca-file, or use a context that has one\n",
 		"certs", "authority", "--update")

@@ -5,6 +5,9 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
 )
 
 // Check is what `doproxy agent --check` found of a configuration that can be used.
@@ -38,11 +41,11 @@ func ShowCheck(cmd *cobra.Command, c Check) error {
 	if len(c.Errors) > 0 {
 		verdict, outcome = "is invalid", Exit(ExitUsage)
 	}
-	if flagsOf(cmd).output == "json" {
+	if session.FlagsOf(cmd).Output == "json" {
 		for _, list := range []*[]string{&c.Errors, &c.Warnings, &c.NotChecked} {
 			*list = append([]string{}, *list...) // none is [], not null
 		}
-		return errors.Join(writeJSON(cmd.OutOrStdout(), c), outcome)
+		return errors.Join(output.WriteJSON(cmd.OutOrStdout(), c), outcome)
 	}
 	write := func(kind string, texts []string) {
 		for _, text := range texts {

@@ -3,151 +3,86 @@ package cli
 import (
 	"context"
 	"errors"
-	"io"
-	"net"
 	"os"
+	"os/signal"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/cli/accesscmd"
+	"github.com/doproxy/doproxy/internal/cli/applycmd"
+	"github.com/doproxy/doproxy/internal/cli/autoscalecmd"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/clustercmd"
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/dropletcmd"
+	"github.com/doproxy/doproxy/internal/cli/httpscmd"
+	"github.com/doproxy/doproxy/internal/cli/nodecmd"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/poolcmd"
+	"github.com/doproxy/doproxy/internal/cli/rolloutcmd"
+	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/internal/cli/storecmd"
 )
 
-// Options is what the commands need from outside.
-type Options struct {
-	// Parse reads what a configuration file defines of the cluster. Its errors
-	// are for users: they name file, line, key and the fix. Required.
-	Parse func(path string, data []byte) (*Document, error)
-	// Format writes a document in the form that Parse reads, for `backup` and
-	// `pools get -o yaml`. Required.
-	Format func(Document) ([]byte, error)
-	// Now is the clock, time.Now by default.
-	Now func() time.Time
-	// Getenv is os.Getenv by default.
-	Getenv func(string) string
-	// Terminal tells the size of the terminal behind w, and whether there is
-	// one. By default it asks the file that w is.
-	Terminal func(w io.Writer) (width, height int, ok bool)
-	// Interactive tells whether a person can answer a question at in. By default
-	// it asks whether in is a terminal.
-	Interactive func(in io.Reader) bool
-	// Dial connects to a node, by default over this machine's network.
-	Dial client.Dialer
-
-	terminalID func() string // terminalID by default
+// groups lists the packages that provide commands.
+var groups = []func(*session.CLI) []*cobra.Command{
+	accesscmd.Commands,
+	applycmd.Commands,
+	autoscalecmd.Commands,
+	clustercmd.Commands,
+	dropletcmd.Commands,
+	httpscmd.Commands,
+	nodecmd.Commands,
+	poolcmd.Commands,
+	rolloutcmd.Commands,
+	storecmd.Commands,
 }
-
-func (o *Options) setDefaults() {
-	if o.Now == nil {
-		o.Now = time.Now
-	}
-	if o.Getenv == nil {
-		o.Getenv = os.Getenv
-	}
-	if o.Terminal == nil {
-		o.Terminal = terminalSize
-	}
-	if o.Dial == nil {
-		o.Dial = (&net.Dialer{Timeout: 5 * time.Second}).DialContext
-	}
-	if o.terminalID == nil {
-		o.terminalID = terminalID
-	}
-	if o.Interactive == nil {
-		o.Interactive = isTerminal
-	}
-}
-
-func isTerminal(in io.Reader) bool {
-	f, isFile := in.(*os.File)
-	return isFile && term.IsTerminal(int(f.Fd()))
-}
-
-func terminalSize(w io.Writer) (width, height int, ok bool) {
-	f, isFile := w.(*os.File)
-	if !isFile || !term.IsTerminal(int(f.Fd())) {
-		return 0, 0, false
-	}
-	width, height, err := term.GetSize(int(f.Fd()))
-	if err != nil || width <= 0 {
-		return 80, 24, true
-	}
-	return width, height, true
-}
-
-// flags are those that every client command takes.
-type flags struct {
-	server, context, output   string
-	tls                       bool
-	caFile, certFile, keyFile string
-	tokenFile                 string
-	timeout                   time.Duration
-	noProgress                bool
-}
-
-// commands is what the commands share.
-type commands struct {
-	opts  Options
-	flags flags
-}
-
-const (
-	// GroupDroplets is the id of the help group of commands on droplets.
-	GroupDroplets = "droplets"
-	// GroupCluster is that of commands on nodes and the cluster.
-	GroupCluster = "cluster"
-	groupPools   = "pools"
-	groupAccess  = "access"
-)
 
 // Add puts the client commands and their persistent flags on root. Run root
 // with Execute, which shows errors and gives the exit code.
 func Add(root *cobra.Command, opts Options) {
-	opts.setDefaults()
-	c := &commands{opts: opts}
+	opts.SetDefaults()
+	c := &session.CLI{Options: opts}
 	f := root.PersistentFlags()
-	f.StringVar(&c.flags.server, "server", "", "`ADDRESS` of the node: host:port, unix:///path, or a comma-separated list (default "+
+	f.StringVar(&c.Flags.Server, "server", "", "`ADDRESS` of the node: host:port, unix:///path, or a comma-separated list (default "+
 		"$DOPROXY_SERVER, then the context's servers, then "+client.DefaultServer+")")
-	f.StringVar(&c.flags.context, "context", "", "`NAME` of the context to use, or local for none (default $DOPROXY_CONTEXT, then the "+
+	f.StringVar(&c.Flags.Context, "context", "", "`NAME` of the context to use, or local for none (default $DOPROXY_CONTEXT, then the "+
 		"current context)")
-	f.StringVarP(&c.flags.output, "output", "o", "", "output `FORMAT`: table, plain or json (default table in a terminal, otherwise plain)")
-	f.BoolVar(&c.flags.tls, "tls", false, "connect with TLS")
-	f.StringVar(&c.flags.caFile, "ca-file", "", "PEM `FILE` of CA certificates to trust instead of the system's; implies --tls (default "+
+	f.StringVarP(&c.Flags.Output, "output", "o", "", "output `FORMAT`: table, plain or json (default table in a terminal, otherwise plain)")
+	f.BoolVar(&c.Flags.TLS, "tls", false, "connect with TLS")
+	f.StringVar(&c.Flags.CAFile, "ca-file", "", "PEM `FILE` of CA certificates to trust instead of the system's; implies --tls (default "+
 		"$DOPROXY_CA_FILE)")
-	f.StringVar(&c.flags.certFile, "cert-file", "", "PEM `FILE` of the client certificate; implies --tls (default $DOPROXY_CERT_FILE)")
-	f.StringVar(&c.flags.keyFile, "key-file", "", "PEM `FILE` of the client certificate's key (default $DOPROXY_KEY_FILE)")
-	f.StringVar(&c.flags.tokenFile, "token-file", "", "`FILE` containing the API token (default: the token in $DOPROXY_API_TOKEN, then "+
+	f.StringVar(&c.Flags.CertFile, "cert-file", "", "PEM `FILE` of the client certificate; implies --tls (default $DOPROXY_CERT_FILE)")
+	f.StringVar(&c.Flags.KeyFile, "key-file", "", "PEM `FILE` of the client certificate's key (default $DOPROXY_KEY_FILE)")
+	f.StringVar(&c.Flags.TokenFile, "token-file", "", "`FILE` containing the API token (default: the token in $DOPROXY_API_TOKEN, then "+
 		"$DOPROXY_API_TOKEN_FILE)")
-	durationFlag(f, &c.flags.timeout, "timeout", "time limit, such as 30s or 5m (default depends on the command)")
-	f.BoolVar(&c.flags.noProgress, "no-progress", false, "hide progress and print only the result")
-	completeWith(root, "output", "table", "plain", "json")
-	completeWith(root, "server")
+	command.DurationFlag(f, &c.Flags.Timeout, "timeout", "time limit, such as 30s or 5m (default depends on the command)")
+	f.BoolVar(&c.Flags.NoProgress, "no-progress", false, "hide progress and print only the result")
+	command.CompleteWith(root, "output", "table", "plain", "json")
+	command.CompleteWith(root, "server")
 	_ = root.RegisterFlagCompletionFunc("context", func(_ *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
-		return c.contextWords(prefix), cobra.ShellCompDirectiveNoFileComp
+		return command.ContextCandidates(c, prefix), cobra.ShellCompDirectiveNoFileComp
 	})
 
 	root.SetHelpCommand(helpCommand())
 	root.AddGroup(
-		&cobra.Group{ID: GroupDroplets, Title: "Droplets:"},
-		&cobra.Group{ID: groupPools, Title: "Pools:"},
-		&cobra.Group{ID: GroupCluster, Title: "Nodes and cluster:"},
-		&cobra.Group{ID: groupAccess, Title: "Access:"},
+		&cobra.Group{ID: command.GroupDroplets, Title: "Droplets:"},
+		&cobra.Group{ID: command.GroupPools, Title: "Pools:"},
+		&cobra.Group{ID: command.GroupCluster, Title: "Nodes and cluster:"},
+		&cobra.Group{ID: command.GroupAccess, Title: "Access:"},
 	)
-	root.AddCommand(
-		c.printCommand(), c.createCommand(), c.deleteCommand(), c.protectCommand(), c.unprotectCommand(),
-		c.scaleCommand(), c.rebalanceCommand(), c.autoscaleCommand(), c.rolloutCommand(),
-		c.applyCommand(), c.poolsCommand(), c.backupCommand(), c.restoreCommand(),
-		c.statusCommand(), c.watchCommand(), c.eventsCommand(), c.auditCommand(), c.reloadCommand(), c.generateCommand(),
-		c.nodeCommand(), c.operationsCommand(), c.followCommand(), c.httpsCommand(), c.webhookCommand(), c.failoverCommand(),
-		c.pauseCommand(), c.resumeCommand(),
-		c.confirmCommand(), c.verifyCommand(), c.rebuildCommand(),
-		c.clusterCommand(), c.storeCommand(), c.versionCommand(),
-		c.contextCommand(), c.tokenCommand(), c.certsCommand(), c.whoamiCommand(), c.pageCommand(),
-		completionCommand(),
-	)
+	for _, commands := range groups {
+		root.AddCommand(commands(c)...)
+	}
+	root.AddCommand(completionCommand())
+	if cluster, _, err := root.Find([]string{"cluster"}); err == nil {
+		cluster.AddCommand(accesscmd.JoinTokenCommand(c))
+	}
 	for _, cmd := range root.Commands() {
-		c.declare(cmd)
+		command.ApplyDefaults(c, cmd)
 	}
 	root.AddCommand(helpTopics()...)
 }
@@ -162,7 +97,7 @@ func Execute(ctx context.Context, root *cobra.Command, args []string) int {
 	root.DisableSuggestions = true // explainUsage has them, in one line
 	started := false
 	prepare(root, &started)
-	readStrictly(root)
+	parseStrictly(root)
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil && cmd.IsAdditionalHelpTopicCommand() && cmd.Flags().NArg() > 0 { // cobra ignores the arguments of a topic
 		err = noCommand(cmd, cmd.Flags().Arg(0))
@@ -172,18 +107,18 @@ func Execute(ctx context.Context, root *cobra.Command, args []string) int {
 	}
 	var f *Failure
 	if !errors.As(err, &f) {
-		f = failureOf(err)
+		f = clierr.From(err)
 		if !started {
 			// cobra's own: an unknown command, a bad flag, a missing argument.
 			f.Err, f.Exit, f.Fix = explainUsage(cmd, err), ExitUsage, []string{"see `" + cmd.CommandPath() + " --help`"}
 		}
 	}
-	errs := &output{w: cmd.ErrOrStderr()}
-	if _, _, ok := terminalSize(errs.w); ok {
-		errs.edit = func(text string) string { return localTimes(text, time.Now()) }
+	errs := &output.Writer{W: cmd.ErrOrStderr()}
+	if _, _, ok := session.TerminalSize(errs.W); ok {
+		errs.Filter = func(text string) string { return output.LocalTimes(text, time.Now()) }
 	}
-	f.report(errs, wantsJSON(args))
-	return f.exit()
+	f.Report(errs, wantsJSON(args))
+	return f.ExitCode()
 }
 
 // prepare has a command name the arguments that it misses, and note when its own
@@ -191,7 +126,7 @@ func Execute(ctx context.Context, root *cobra.Command, args []string) int {
 func prepare(c *cobra.Command, started *bool) {
 	if check := c.Args; check != nil {
 		c.Args = func(cmd *cobra.Command, args []string) error {
-			if err := checkFilled(args); err != nil {
+			if err := checkNonEmpty(args); err != nil {
 				return err
 			}
 			err := check(cmd, args)
@@ -216,4 +151,13 @@ func prepare(c *cobra.Command, started *bool) {
 	for _, sub := range c.Commands() {
 		prepare(sub, started)
 	}
+}
+
+// catchBrokenPipe has a write to a pipe without a reader fail, where the signal
+// would end the program in the middle of its work. Programs that are started get
+// the signal as ever.
+func catchBrokenPipe() (restore func()) {
+	caught := make(chan os.Signal, 1)
+	signal.Notify(caught, syscall.SIGPIPE)
+	return func() { signal.Stop(caught) }
 }

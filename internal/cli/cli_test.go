@@ -16,6 +16,8 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/config"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -441,29 +443,32 @@ func TestImport(t *testing.T) {
 	const question = "web: importing 1 droplet\n42: " + untagged + "Import this droplet into web anyway? [y/N] "
 	const refused = "doproxy: import: 42 was not imported into web: " + untagged + "  fix: check the droplets at DigitalOcean, then add --yes or give them the pool's tag\n"
 	for _, c := range []struct {
-		what      ImportOptions
-		answer    string
-		exit      int
-		out, errs string
+		ids, flags string
+		answer     string
+		exit       int
+		out, errs  string
 	}{
-		{ImportOptions{Pool: "pools/web", IDs: []int64{11, 4202645}, NoWait: true}, "", 0, "Requested: import 11 into web.\n1 in the inventory already.\n", ""},
-		{ImportOptions{Pool: "pools/web", IDs: []int64{11}, DryRun: true}, "", 0, "11 would be imported into web.\n", ""},
-		{ImportOptions{IDs: []int64{4202645}}, "", 0, "1 in the inventory already.\n", ""},
-		{ImportOptions{IDs: []int64{11, 404}}, "", ExitNotFound, "Success: 11 imported and added to backend.\n",
+		{"11\n4202645", "--pool pools/web --no-wait", "", 0, "Requested: import 11 into web.\n1 in the inventory already.\n", ""},
+		{"11", "--pool pools/web --dry-run", "", 0, "11 would be imported into web.\n", ""},
+		{"4202645", "", "", 0, "1 in the inventory already.\n", ""},
+		{"11\n404", "", "", ExitNotFound, "Success: 11 imported and added to backend.\n",
 			"web: importing 2 droplets\ndoproxy: import: 404 was not imported into web: DigitalOcean knows no such droplet\n"},
-		{ImportOptions{IDs: []int64{42}}, "", ExitUsage, "", "web: importing 1 droplet\n" + refused},
-		{ImportOptions{IDs: []int64{42}}, "n\n", ExitUsage, "", question + refused},
-		{ImportOptions{IDs: []int64{42}}, "y\n", 0, "Success: 42 imported and added to backend.\n", question + "web: importing 1 droplet\n"},
-		{ImportOptions{IDs: []int64{42}, Yes: true, NoWait: true}, "", 0, "1 in the inventory already.\n", ""},
+		{"42", "", "", ExitUsage, "", "web: importing 1 droplet\n" + refused},
+		{"42", "", "n\n", ExitUsage, "", question + refused},
+		{"42", "", "y\n", 0, "Success: 42 imported and added to backend.\n", question + "web: importing 1 droplet\n"},
+		{"42", "--yes --no-wait", "", 0, "1 in the inventory already.\n", ""},
 	} {
-		root := newRoot(Options{})
+		file := filepath.Join(t.TempDir(), "inventory")
+		if err := os.WriteFile(file, []byte(c.ids), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		root := newRoot(Options{Interactive: func(io.Reader) bool { return c.answer != "" }})
 		root.SetIn(strings.NewReader(c.answer))
-		root.AddCommand(importCommand(Options{Interactive: func(io.Reader) bool { return c.answer != "" }}, c.what))
 		out, errs := &syncBuffer{}, &syncBuffer{}
 		root.SetOut(out)
 		root.SetErr(errs)
-		if code := Execute(t.Context(), root, []string{"import", "--server", "unix://" + b.sock}); code != c.exit || out.String() != c.out || errs.String() != c.errs {
-			t.Errorf("import %v: exit %d, want %d; gave %q, want %q; stderr %q, want %q", c.what, code, c.exit, out, c.out, errs, c.errs)
+		if code := Execute(t.Context(), root, append([]string{"import", file, "--server", "unix://" + b.sock}, strings.Fields(c.flags)...)); code != c.exit || out.String() != c.out || errs.String() != c.errs {
+			t.Errorf("import %v: exit %d, want %d; gave %q, want %q; stderr %q, want %q", c.ids+" "+c.flags, code, c.exit, out, c.out, errs, c.errs)
 		}
 	}
 }
@@ -555,7 +560,7 @@ func TestCompletion(t *testing.T) {
 func TestExitCodes(t *testing.T) {
 	for code := codes.OK; code <= codes.Unauthenticated; code++ {
 		f := &Failure{Op: "x", Err: status.Error(code, "why")}
-		if exit := f.exit(); code != codes.OK && exit == 0 {
+		if exit := f.ExitCode(); code != codes.OK && exit == 0 {
 			t.Errorf("%v gives exit 0", code)
 		}
 	}
@@ -574,7 +579,7 @@ func until(t *testing.T, done func() bool) {
 // Surplus droplets are removed by saying again how many are wanted, and the command says so.
 func TestScaleRemovesSurplus(t *testing.T) {
 	pool := &doproxyv1.Pool{Name: "pools/web", Desired: proto.Int32(5), Serving: 6, Starting: 1}
-	if got := scaleText(style{}, &doproxyv1.ScalePoolResponse{Pool: pool, PreviousDesired: 5}, false); got != "web: wanted 5 already, and 7 are there: the others are removed\n" {
+	if got := render.ScaleText(output.Style{}, &doproxyv1.ScalePoolResponse{Pool: pool, PreviousDesired: 5}, false); got != "web: wanted 5 already, and 7 are there: the others are removed\n" {
 		t.Error(got)
 	}
 }
@@ -592,7 +597,7 @@ func TestWarningsOfPools(t *testing.T) {
 			t.Errorf("%q does not warn: %s%s", args, got.out, got.err)
 		}
 	}
-	text := statusTable(styles["80"], epoch, &doproxyv1.GetStatusResponse{Pools: b.fake.pools})
+	text := render.StatusTable(styles["80"], epoch, &doproxyv1.GetStatusResponse{Pools: b.fake.pools})
 	if !strings.Contains(text, "▲ web: backend.plaintext_over_internet") {
 		t.Errorf("status on a terminal does not warn:\n%s", text)
 	}

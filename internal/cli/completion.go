@@ -6,6 +6,9 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
+
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/output"
 )
 
 // completionCommand stands in for cobra's own, whose script for bash prints errors
@@ -18,9 +21,9 @@ func completionCommand() *cobra.Command {
 		Args: func(_ *cobra.Command, args []string) error {
 			switch {
 			case len(args) == 0:
-				return argumentError("specify a shell: bash, zsh, fish or powershell")
+				return clierr.ArgumentError("specify a shell: bash, zsh, fish or powershell")
 			case len(args) > 1 || !slices.Contains(shells, args[0]):
-				return argumentError("unsupported shell " + named(args) + ": use bash, zsh, fish or powershell")
+				return clierr.ArgumentError("unsupported shell " + output.QuoteArgs(args) + ": use bash, zsh, fish or powershell")
 			}
 			return nil
 		},
@@ -31,7 +34,7 @@ func completionCommand() *cobra.Command {
 				return err
 			}
 			_, err = cmd.OutOrStdout().Write(script)
-			return unwritten(nil, err)
+			return clierr.WithWriteError(nil, err)
 		},
 	}
 }
@@ -55,7 +58,7 @@ func completionScript(root *cobra.Command, shell string) ([]byte, error) {
 	if !bytes.Contains(b.Bytes(), []byte(getWords)) {
 		return nil, errors.New("cobra's bash completion script has an unexpected format")
 	}
-	return bytes.Replace(b.Bytes(), []byte(getWords), []byte(ownWords+getWords+"    fi\n"), 1), nil
+	return bytes.Replace(b.Bytes(), []byte(getWords), []byte(fallbackWords+getWords+"    fi\n"), 1), nil
 }
 
 const (
@@ -63,8 +66,8 @@ const (
 	// package bash-completion.
 	getWords = `    _get_comp_words_by_ref "$@" cur prev words cword
 `
-	// ownWords does so without it. Words end at spaces.
-	ownWords = `    if ! declare -F _get_comp_words_by_ref >/dev/null 2>&1; then
+	// fallbackWords does so without it. Words end at spaces.
+	fallbackWords = `    if ! declare -F _get_comp_words_by_ref >/dev/null 2>&1; then
         local line="${COMP_LINE:0:COMP_POINT}"
         read -ra words <<< "${line}"
         if [[ ${line} == *[[:space:]] ]]; then

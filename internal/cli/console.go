@@ -13,16 +13,21 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/progress"
+	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/internal/view"
 	"github.com/doproxy/doproxy/inventory"
 )
 
 // Console is how a command that asks no server, such as one that makes a cluster, talks with its user: as all others do.
-type Console struct{ s *session }
+type Console struct{ s *session.Session }
 
 // NewConsole returns the console of cmd, a command below a root that Add has set up.
 func NewConsole(cmd *cobra.Command, opts Options) (*Console, error) {
-	opts.setDefaults()
-	s, err := (&commands{opts: opts, flags: flagsOf(cmd)}).openOffline(cmd)
+	opts.SetDefaults()
+	s, err := (&session.CLI{Options: opts, Flags: session.FlagsOf(cmd)}).OpenOffline(cmd)
 	if err != nil {
 		return nil, err
 	}
@@ -30,43 +35,45 @@ func NewConsole(cmd *cobra.Command, opts Options) (*Console, error) {
 }
 
 // IsJSON says whether the command was called with -o json.
-func (c *Console) IsJSON() bool { return c.s.format == "json" }
+func (c *Console) IsJSON() bool { return c.s.Format == "json" }
 
 // JSON writes the command's outcome for a program.
-func (c *Console) JSON(v any) error { return writeJSON(c.s.out, v) }
+func (c *Console) JSON(v any) error { return output.WriteJSON(c.s.Out, v) }
 
 // Printf writes a part of the outcome for people.
-func (c *Console) Printf(format string, args ...any) { fmt.Fprintf(c.s.out, format, args...) }
+func (c *Console) Printf(format string, args ...any) { fmt.Fprintf(c.s.Out, format, args...) }
 
 // Table writes rows in columns, with two spaces before each. The head is for terminals alone, and may be nil.
 func (c *Console) Table(head []string, rows [][]string) {
-	g := grid{st: c.s.style, rows: rows, indent: "  "}
-	if c.s.format == "table" {
-		g.head = head
+	g := output.Grid{Style: c.s.Style, Rows: rows, Indent: "  "}
+	if c.s.Format == "table" {
+		g.Header = head
 	}
-	_, _ = io.WriteString(c.s.out, g.String())
+	_, _ = io.WriteString(c.s.Out, g.String())
 }
 
 // Warnf writes a warning to standard error.
-func (c *Console) Warnf(format string, args ...any) { c.s.warnf(format, args...) }
+func (c *Console) Warnf(format string, args ...any) { c.s.Warnf(format, args...) }
 
 // Noticef writes there what needs no attention.
-func (c *Console) Noticef(format string, args ...any) { c.s.noticef(format, args...) }
+func (c *Console) Noticef(format string, args ...any) { c.s.Noticef(format, args...) }
 
 // Agree asks a question, and is nil when the answer is yes. Where nobody can be asked, fix says how to call the command then.
-func (c *Console) Agree(op, question, fix string) error { return c.s.agree(question, fix) }
+func (c *Console) Agree(op, question, fix string) error { return c.s.Confirm(question, fix) }
 
 // IsInteractive says whether somebody is there who can answer a question.
-func (c *Console) IsInteractive() bool { return c.s.format != "json" && c.s.opts.Interactive(c.s.in) }
+func (c *Console) IsInteractive() bool {
+	return c.s.Format != "json" && c.s.Options.Interactive(c.s.In)
+}
 
 // Secret reads a line of standard input. In a terminal it asks for it, and does not show what is typed.
 func (c *Console) Secret(prompt string) (string, error) {
-	file, isFile := c.s.in.(*os.File)
+	file, isFile := c.s.In.(*os.File)
 	if !isFile || !term.IsTerminal(int(file.Fd())) {
-		return c.s.readLine()
+		return c.s.ReadLine()
 	}
-	fmt.Fprint(c.s.err, prompt)
-	defer fmt.Fprintln(c.s.err)
+	fmt.Fprint(c.s.ErrOut, prompt)
+	defer fmt.Fprintln(c.s.ErrOut)
 	before, err := term.GetState(int(file.Fd()))
 	if err != nil {
 		return "", err
@@ -81,9 +88,9 @@ func (c *Console) Secret(prompt string) (string, error) {
 		read <- answer{line, err}
 	}()
 	select {
-	case <-c.s.ctx.Done():
+	case <-c.s.Ctx.Done():
 		_ = term.Restore(int(file.Fd()), before)
-		return "", context.Cause(c.s.ctx)
+		return "", context.Cause(c.s.Ctx)
 	case a := <-read:
 		if errors.Is(a.err, io.EOF) {
 			a.err = nil
@@ -93,13 +100,13 @@ func (c *Console) Secret(prompt string) (string, error) {
 }
 
 // End returns how the command ends: with err, or with an error if its output was lost.
-func (c *Console) End(err error) error { return unwritten(err, c.s.out.err()) }
+func (c *Console) End(err error) error { return clierr.WithWriteError(err, c.s.Out.Err()) }
 
 // Folder returns the folder beside the file with the contexts where the files of a cluster belong. It need not exist.
 func (c *Console) Folder(cluster string) (string, error) {
-	path := c.s.client().ContextPath()
+	path := c.s.ClientOptions().ContextPath()
 	if path == "" {
-		return "", c.s.fail(usage("cannot locate the configuration directory: neither HOME nor XDG_CONFIG_HOME is set"),
+		return "", c.s.Fail(clierr.Usagef("cannot locate the configuration directory: neither HOME nor XDG_CONFIG_HOME is set"),
 			"set DOPROXY_CLI_CONFIG to a file path")
 	}
 	return filepath.Abs(filepath.Join(filepath.Dir(path), "clusters", cluster))
@@ -107,7 +114,7 @@ func (c *Console) Folder(cluster string) (string, error) {
 
 // Cost writes a price an hour, and what it comes to in a month.
 func Cost(hourly inventory.MicroDollars) string {
-	return fmt.Sprintf("%s an hour, about %s a month", money(int64(hourly)), monthly(int64(hourly)))
+	return fmt.Sprintf("%s an hour, about %s a month", view.Money(int64(hourly)), view.Monthly(int64(hourly)))
 }
 
 // Call runs a client command within this program, with -o json, and returns what it writes.
@@ -121,3 +128,6 @@ func Call(ctx context.Context, opts Options, args ...string) ([]byte, error) {
 	err := root.ExecuteContext(ctx)
 	return out.Bytes(), err
 }
+
+// Steps begins such a display. Places appear in the order in which they are first named.
+func (c *Console) Steps(title string) *Steps { return progress.NewSteps(c.s, title) }

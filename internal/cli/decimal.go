@@ -25,18 +25,18 @@ func (d decimal) Set(text string) error {
 	return d.Value.Set(sign + digits)
 }
 
-// readStrictly has the flags of a command, and of those below it, read whole numbers
+// parseStrictly has the flags of a command, and of those below it, read whole numbers
 // as decimal, and take no empty texts.
-func readStrictly(cmd *cobra.Command) {
+func parseStrictly(cmd *cobra.Command) {
 	read := func(f *pflag.Flag) {
 		if _, done := f.Value.(decimal); !done && strings.HasPrefix(strings.TrimPrefix(f.Value.Type(), "u"), "int") {
 			f.Value = decimal{f.Value}
 		}
-		refuseEmpty(f)
+		rejectEmpty(f)
 	}
 	cmd.Flags().VisitAll(read)
 	cmd.PersistentFlags().VisitAll(read)
 	for _, sub := range cmd.Commands() {
-		readStrictly(sub)
+		parseStrictly(sub)
 	}
 }

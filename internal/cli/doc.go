@@ -1,5 +1,3 @@
-// Package cli is the client side of the doproxy command line: the commands that
-// ask a node something and show its answer.
-//
-// A command is flags, one call, and one view: package client calls, package view shows.
+// Package cli assembles and runs the client commands. Each group of commands is a package below this one, and groups do not import
+// each other. Commands that live elsewhere, such as launch, use Console and Call to behave like the rest.
 package cli

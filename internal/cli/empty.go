@@ -15,26 +15,26 @@ var mayBeEmpty = []string{"reason", "after"}
 
 var errEmpty = errors.New("the value is empty: set one, or omit the flag")
 
-// filled is the value of a flag that takes no empty text. It often comes of a variable that is not set, as in --pool "$POOL",
+// nonEmpty is the value of a flag that takes no empty text. It often comes of a variable that is not set, as in --pool "$POOL",
 // and would mean all pools, for ever, or another cluster.
-type filled struct{ pflag.Value }
+type nonEmpty struct{ pflag.Value }
 
 // Set implements pflag.Value.
-func (f filled) Set(text string) error {
+func (f nonEmpty) Set(text string) error {
 	if strings.TrimSpace(text) == "" {
 		return errEmpty
 	}
 	return f.Value.Set(text)
 }
 
-// filledList is a filled that takes several texts with commas in between.
-type filledList struct {
+// nonEmptyList is a filled that takes several texts with commas in between.
+type nonEmptyList struct {
 	pflag.Value
 	pflag.SliceValue
 }
 
 // Set implements pflag.Value.
-func (f filledList) Set(text string) error {
+func (f nonEmptyList) Set(text string) error {
 	if strings.TrimSpace(text) == "" {
 		return errEmpty
 	}
@@ -44,27 +44,27 @@ func (f filledList) Set(text string) error {
 	return f.Value.Set(text)
 }
 
-// refuseEmpty has a flag take no empty text, if it takes texts.
-func refuseEmpty(f *pflag.Flag) {
+// rejectEmpty has a flag take no empty text, if it takes texts.
+func rejectEmpty(f *pflag.Flag) {
 	if slices.Contains(mayBeEmpty, f.Name) {
 		return
 	}
 	switch f.Value.Type() {
 	case "string":
-		if _, done := f.Value.(filled); !done {
-			f.Value = filled{f.Value}
+		if _, done := f.Value.(nonEmpty); !done {
+			f.Value = nonEmpty{f.Value}
 		}
 	case "stringSlice":
 		if list, ok := f.Value.(pflag.SliceValue); ok {
-			if _, done := f.Value.(filledList); !done {
-				f.Value = filledList{f.Value, list}
+			if _, done := f.Value.(nonEmptyList); !done {
+				f.Value = nonEmptyList{f.Value, list}
 			}
 		}
 	}
 }
 
-// checkFilled returns an error if an argument is empty: `pause "$POOL"` is not about everything.
-func checkFilled(args []string) error {
+// checkNonEmpty returns an error if an argument is empty: `pause "$POOL"` is not about everything.
+func checkNonEmpty(args []string) error {
 	if i := slices.IndexFunc(args, func(arg string) bool { return strings.TrimSpace(arg) == "" }); i >= 0 {
 		return fmt.Errorf("argument %d is empty: set a value, or omit it", i+1)
 	}

@@ -12,13 +12,14 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
-
-	"google.golang.org/protobuf/types/known/emptypb"
 )
 
 // clusterFake is what a fake has beside pools and droplets.
@@ -119,7 +120,7 @@ func (f *fake) node(name string) (*doproxyv1.Node, error) {
 			return n, nil
 		}
 	}
-	return nil, missing(name, "there is no node %q", nodeID(name))
+	return nil, missing(name, "there is no node %q", output.NodeID(name))
 }
 
 func (f *fake) DrainNode(req *doproxyv1.DrainNodeRequest, stream grpc.ServerStreamingServer[doproxyv1.DrainNodeResponse]) error {
@@ -220,7 +221,7 @@ func (f *fake) DeleteNode(_ context.Context, req *doproxyv1.DeleteNodeRequest) (
 	}
 	node, err := f.node(req.GetName())
 	if err == nil && node.GetSilentTime() == nil {
-		err = refusal(codes.FailedPrecondition, "NODE_ALIVE", nodeID(req.GetName())+" is alive", "name", "end its agent first, or drain it")
+		err = refusal(codes.FailedPrecondition, "NODE_ALIVE", output.NodeID(req.GetName())+" is alive", "name", "end its agent first, or drain it")
 	}
 	return &emptypb.Empty{}, err
 }
@@ -363,7 +364,7 @@ func (f *fake) ConfirmScaleIn(_ context.Context, req *doproxyv1.ConfirmScaleInRe
 	if err := f.begin(req); err != nil {
 		return nil, err
 	}
-	held := heldDroplets(f.conditions)
+	held := render.HeldDroplets(f.conditions)
 	for _, name := range req.GetDroplets() {
 		if !slices.Contains(held, name) {
 			return nil, status.Errorf(codes.FailedPrecondition, "%s is not held", path.Base(name))

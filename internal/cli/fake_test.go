@@ -19,14 +19,14 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/cli/output"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
-
-	"google.golang.org/protobuf/types/known/emptypb"
 )
 
 // epoch is the moment at which all tests happen.
@@ -176,7 +176,7 @@ func (f *fake) pool(name string) (*doproxyv1.Pool, error) {
 			return p, nil
 		}
 	}
-	return nil, missing(name, "there is no pool %q", poolID(name))
+	return nil, missing(name, "there is no pool %q", output.PoolID(name))
 }
 
 // count fills the pool's output-only numbers.
@@ -264,7 +264,7 @@ func (f *fake) createDroplets(req *doproxyv1.CreateDropletsRequest, stream grpc.
 	f.mu.Lock()
 	pool, err := f.pool(req.GetParent())
 	if err == nil && pool.GetDesired()+req.GetCount() > pool.GetMax() {
-		err = refusal(codes.OutOfRange, "ABOVE_MAX", fmt.Sprintf("%s would want %d", poolID(pool.GetName()), pool.GetDesired()+req.GetCount()), "count", fmt.Sprintf("at most %d: max is %d", pool.GetMax()-pool.GetDesired(), pool.GetMax()))
+		err = refusal(codes.OutOfRange, "ABOVE_MAX", fmt.Sprintf("%s would want %d", output.PoolID(pool.GetName()), pool.GetDesired()+req.GetCount()), "count", fmt.Sprintf("at most %d: max is %d", pool.GetMax()-pool.GetDesired(), pool.GetMax()))
 	}
 	if err != nil {
 		f.mu.Unlock()
@@ -559,7 +559,7 @@ func (f *fake) applyPool(pool *doproxyv1.Pool, validate bool) *doproxyv1.PoolCha
 		if !validate {
 			f.pools = append(f.pools, pool)
 			if pool.GetHostnamePrefix() == "" {
-				pool.HostnamePrefix = poolID(pool.GetName())
+				pool.HostnamePrefix = output.PoolID(pool.GetName())
 			}
 			for range pool.GetDesired() {
 				go f.raise(f.newDroplet(pool).GetHostname())

@@ -10,6 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/render"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -32,11 +34,11 @@ func TestDisplaysFitTheWindow(t *testing.T) {
 	for range 20 {
 		droplets = append(droplets, f.newDroplet(f.pools[0]))
 	}
-	progress := operationView{api.CreateOperation(&doproxyv1.Progress{Pool: f.pools[0], Droplets: droplets, Total: 20, Requested: 20, NodesLive: 3, Conditions: []*doproxyv1.Condition{{Message: "droplet limit exceeded"}}})}
+	creation := render.OperationView{Operation: api.CreateOperation(&doproxyv1.Progress{Pool: f.pools[0], Droplets: droplets, Total: 20, Requested: 20, NodesLive: 3, Conditions: []*doproxyv1.Condition{{Message: "droplet limit exceeded"}}})}
 	for _, width := range []int{40, 80, 200} {
 		for height := 12; height < 120; height++ {
-			st := style{terminal: true, width: width, height: height}
-			lines := joinedSections(st, statusSections(st, epoch, res), height-1)
+			st := output.Style{Terminal: true, Width: width, Height: height}
+			lines := output.JoinSections(st, render.StatusSections(st, epoch, res), height-1)
 			whole := strings.Join(lines, "\n")
 			if len(lines) > height-1 && height > 40 {
 				t.Errorf("%dx%d: the status has %d lines", width, height, len(lines))
@@ -44,7 +46,7 @@ func TestDisplaysFitTheWindow(t *testing.T) {
 			if strings.Contains(whole, "DNS NAME") && !strings.Contains(whole, "POOL") {
 				t.Errorf("%dx%d: DNS is shown and no pool:\n%s", width, height, whole)
 			}
-			work := progress.lines(st, epoch, time.Second, "")
+			work := creation.Lines(st, epoch, time.Second, "")
 			if len(work) > height-1 || !strings.Contains(strings.Join(work, " "), "blocked") {
 				t.Errorf("%dx%d: the progress has %d lines:\n%s", width, height, len(work), strings.Join(work, "\n"))
 			}
@@ -55,21 +57,9 @@ func TestDisplaysFitTheWindow(t *testing.T) {
 			}
 		}
 	}
-	st := style{terminal: true, width: 80, height: 50}
-	if whole := strings.Join(joinedSections(st, statusSections(st, epoch, res), 49), "\n"); !strings.Contains(whole, "… ") || !strings.Contains(whole, " more\n") {
+	st := output.Style{Terminal: true, Width: 80, Height: 50}
+	if whole := strings.Join(output.JoinSections(st, render.StatusSections(st, epoch, res), 49), "\n"); !strings.Contains(whole, "… ") || !strings.Contains(whole, " more\n") {
 		t.Errorf("nobody says how many are missing:\n%s", whole)
-	}
-}
-
-// A terminal that got narrower has broken the lines drawn before into more rows.
-func TestAreaAfterAResize(t *testing.T) {
-	var out strings.Builder
-	a := &area{w: &out}
-	a.draw(style{width: 80, height: 24}, []string{strings.Repeat("x", 80), "", "short"})
-	out.Reset()
-	a.draw(style{width: 30, height: 24}, []string{"short"})
-	if want := "\x1b[5A"; !strings.Contains(out.String(), want) {
-		t.Errorf("it goes up by %q, want %q", out.String(), want)
 	}
 }
 
@@ -81,7 +71,7 @@ func TestLocalTimes(t *testing.T) {
 		"not before 2026-03-01T22:30:00.5Z":          "not before 2026-03-02 00:30:00",
 		"web-2026-03-01":                             "web-2026-03-01",
 	} {
-		if got := localTimes(in, now); got != want {
+		if got := output.LocalTimes(in, now); got != want {
 			t.Errorf("%q became %q, want %q", in, got, want)
 		}
 	}
@@ -98,9 +88,9 @@ func TestLocalTimes(t *testing.T) {
 }
 
 func TestWatchWraps(t *testing.T) {
-	st := style{terminal: true, width: 60}
+	st := output.Style{Terminal: true, Width: 60}
 	e := &doproxyv1.Event{Type: "pool.applied", Pool: "pools/web", Message: strings.Repeat("word ", 20) + "end"}
-	got := eventLines(st, e)
+	got := render.EventLines(st, e)
 	for line := range strings.SplitSeq(got, "\n") {
 		if len(line) > 60 {
 			t.Errorf("too wide: %s", line)
@@ -115,7 +105,7 @@ func TestWatchWraps(t *testing.T) {
 func TestEventsInANarrowTerminal(t *testing.T) {
 	e := &doproxyv1.Event{Type: "droplet.serving", Droplet: "pools/web/droplets/web-10", Message: "healthy on 2 of 3 nodes"}
 	for width, want := range map[int]string{40: "--:--:--  droplet.serving  web-10  heal…", 80: "--:--:--  droplet.serving            web-10        healthy on 2 of 3 nodes"} {
-		if got := eventLine(style{terminal: true, width: width}, e); got != want {
+		if got := render.EventLine(output.Style{Terminal: true, Width: width}, e); got != want {
 			t.Errorf("%d columns:\n%s\nwant\n%s", width, got, want)
 		}
 	}

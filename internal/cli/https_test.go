@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/doproxy/doproxy/internal/cli/render"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -37,7 +38,7 @@ e.example.org  Let's Encrypt  2026-03-02T12:00:00Z  -                     -     
 b.example.org: it leads elsewhere
 d.example.org: no
 `, "", "https")
-	if got := ordersText([]string{"a.example.com", "b.example.com"}); got != "  certificates to order: a.example.com, b.example.com\n" || ordersText(nil) != "" {
+	if got := render.OrdersText([]string{"a.example.com", "b.example.com"}); got != "  certificates to order: a.example.com, b.example.com\n" || render.OrdersText(nil) != "" {
 		t.Error(got)
 	}
 }

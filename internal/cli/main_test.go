@@ -155,7 +155,7 @@ func (b *bench) runOn(ctx context.Context, out, errs io.Writer, args ...string) 
 			return t.width, 40, true
 		},
 		Interactive: func(io.Reader) bool { return b.answer != "" },
-		terminalID:  func() string { return b.terminal },
+		TerminalID:  func() string { return b.terminal },
 	})
 	root.SetIn(strings.NewReader(b.answer))
 	root.SetOut(out)

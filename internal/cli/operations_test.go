@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/cli/output"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -16,8 +17,8 @@ func (f *fake) ListOperations(_ context.Context, req *doproxyv1.ListOperationsRe
 	defer f.mu.Unlock()
 	res := &doproxyv1.ListOperationsResponse{}
 	for _, p := range f.pools {
-		if op, _ := f.size(poolID(p.GetName())); op.GetState() != doproxyv1.Operation_STATE_SUCCEEDED {
-			op.Name, op.Details = api.OperationName("pools", poolID(p.GetName()), api.OperationSize), nil
+		if op, _ := f.size(output.PoolID(p.GetName())); op.GetState() != doproxyv1.Operation_STATE_SUCCEEDED {
+			op.Name, op.Details = api.OperationName("pools", output.PoolID(p.GetName()), api.OperationSize), nil
 			res.Operations = append(res.Operations, op)
 		}
 	}

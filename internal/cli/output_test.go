@@ -11,6 +11,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/output"
 )
 
 // A process whose reader has gone gets SIGPIPE, and one whose disk is full an
@@ -86,14 +89,14 @@ func TestLostOutputStopsNoChange(t *testing.T) {
 func TestOutputKeepsItsFirstError(t *testing.T) {
 	r, w := io.Pipe()
 	r.Close()
-	o := &output{w: w}
-	if n, err := o.Write([]byte("abc")); n != 3 || err != nil || !errors.Is(o.err(), io.ErrClosedPipe) {
-		t.Errorf("Write gave %d, %v; kept %v", n, err, o.err())
+	o := &output.Writer{W: w}
+	if n, err := o.Write([]byte("abc")); n != 3 || err != nil || !errors.Is(o.Err(), io.ErrClosedPipe) {
+		t.Errorf("Write gave %d, %v; kept %v", n, err, o.Err())
 	}
-	if f, ok := errors.AsType[*Failure](unwritten(nil, o.err())); !ok || f.exit() != ExitUnwritten {
+	if f, ok := errors.AsType[*Failure](clierr.WithWriteError(nil, o.Err())); !ok || f.ExitCode() != ExitUnwritten {
 		t.Error(f)
 	}
-	if failed := errors.New("failed"); !errors.Is(unwritten(failed, o.err()), failed) {
+	if failed := errors.New("failed"); !errors.Is(clierr.WithWriteError(failed, o.Err()), failed) {
 		t.Error("a failure's exit code is lost")
 	}
 }
@@ -120,5 +123,18 @@ func TestEndWithBlockedOutput(t *testing.T) {
 		case <-time.After(time.Minute):
 			t.Fatalf("%v does not end", args)
 		}
+	}
+}
+
+// TestControlsInJSON: what a program writes to a terminal steers nothing.
+func TestControlsInJSON(t *testing.T) {
+	b := newBench(t)
+	b.fake.pools[0].Template.Image = "a\u009b31m\u202eb"
+	got := b.run("pools", "get", "web", "-o", "json")
+	if strings.ContainsAny(got.out, "\u009b\u202e") || !strings.Contains(got.out, `a\u009b31m\u202eb`) {
+		t.Error(got.out)
+	}
+	if got := b.run("pools", "get", "\u009b31m\u202e", "-o", "json"); strings.ContainsAny(got.out+got.err, "\u009b\u202e") {
+		t.Errorf("%+v", got)
 	}
 }

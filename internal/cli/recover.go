@@ -6,6 +6,9 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
 )
 
 // Recovery is what `doproxy cluster recover` found of a member that does not run,
@@ -30,20 +33,11 @@ func (r Recovery) JoinAnew() string {
 	return "rejoin this one: move " + r.Dir + " away, start its agent, then `doproxy cluster join`"
 }
 
-// CheckOutput says what is wrong with -o, for a command that asks no server. cmd
-// is below a root that Add has set up.
-func CheckOutput(cmd *cobra.Command) error {
-	if f := flagsOf(cmd).output; f != "" {
-		return checkFormat(f)
-	}
-	return nil
-}
-
 // ShowRecovery writes r as -o says. cmd is as for CheckOutput.
 func ShowRecovery(cmd *cobra.Command, r Recovery) error {
-	if flagsOf(cmd).output == "json" {
+	if session.FlagsOf(cmd).Output == "json" {
 		r.Others = append([]string{}, r.Others...)
-		return writeJSON(cmd.OutOrStdout(), r)
+		return output.WriteJSON(cmd.OutOrStdout(), r)
 	}
 	_, err := io.WriteString(cmd.OutOrStdout(), recoveryText(r))
 	return err

@@ -100,7 +100,7 @@ func jsonMembers(path string, value any) (lines []string) {
 
 // TestReleasedExitCodes: scripts branch on these numbers.
 func TestReleasedExitCodes(t *testing.T) {
-	source, err := os.ReadFile("failure.go")
+	source, err := os.ReadFile("clierr/failure.go")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -14,9 +16,9 @@ func TestConnectionsOfAllLoadBalancers(t *testing.T) {
 	pools := []*doproxyv1.Pool{{Name: "pools/web", Backend: &doproxyv1.Backend{MaxConnections: 2}, MaxConnectionsTotal: 6}, {Name: "pools/api"}}
 	const want = "web: each droplet gets at most 2 connections per load balancer, 6 in all"
 	for name, got := range map[string]string{
-		"pools":            poolsPlain(time.Now(), pools),
+		"pools":            render.PoolsPlain(time.Now(), pools),
 		"status on a pipe": view.StatusLines(time.Now(), &doproxyv1.GetStatusResponse{Pools: pools}),
-		"status":           statusTable(style{width: 120}, time.Now(), &doproxyv1.GetStatusResponse{Pools: pools}),
+		"status":           render.StatusTable(output.Style{Width: 120}, time.Now(), &doproxyv1.GetStatusResponse{Pools: pools}),
 	} {
 		if strings.Count(got, "connections") != 1 && !strings.Contains(got, "connections: "+want) || !strings.Contains(got, want) {
 			t.Errorf("%s:\n%s", name, got)

@@ -7,28 +7,29 @@ import (
 	"time"
 
 	"github.com/jedib0t/go-pretty/v6/text"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/view"
 	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
-
-	"google.golang.org/protobuf/proto"
 )
 
 // styles are those that the golden files show.
-var styles = map[string]style{
-	"80":    {terminal: true, width: 80, height: 40},
-	"120":   {terminal: true, width: 120, height: 40},
-	"color": {terminal: true, width: 80, height: 40, color: true},
-	"ascii": {terminal: true, width: 80, height: 40, ascii: true},
+var styles = map[string]output.Style{
+	"80":    {Terminal: true, Width: 80, Height: 40},
+	"120":   {Terminal: true, Width: 120, Height: 40},
+	"color": {Terminal: true, Width: 80, Height: 40, Color: true},
+	"ascii": {Terminal: true, Width: 80, Height: 40, ASCII: true},
 }
 
 // membersText is what a terminal shows of the members of a store.
-func membersText(st style, m *doproxyv1.Membership) string {
-	return st.table(epoch, tableOf(m.GetMembers(), view.MemberColumns), true) + st.memberNotes(epoch, m)
+func membersText(st output.Style, m *doproxyv1.Membership) string {
+	return st.Table(epoch, output.TableOf(m.GetMembers(), view.MemberColumns), true) + render.MemberNotes(st, epoch, m)
 }
 
 // trouble is a cluster on a bad day.
@@ -105,7 +106,7 @@ func TestGoldenRenderings(t *testing.T) {
 	leaving.Droplets[0].Phase, leaving.Droplets[1].Phase = doproxyv1.Phase_PHASE_DRAINING, doproxyv1.Phase_PHASE_DELETING
 	leaving.Droplets[0].Health[0].Sessions = 12
 	night := nightmare()
-	drain := operationView{api.DrainOperation(&doproxyv1.DrainNodeResponse{
+	drain := render.OperationView{Operation: api.DrainOperation(&doproxyv1.DrainNodeResponse{
 		Node:          &doproxyv1.Node{Name: "nodes/lb2"},
 		ReservedIps:   []*doproxyv1.ReservedIp{{Address: "45.55.96.47", Error: "422 The droplet is locked by another event"}},
 		DnsExpireTime: timestamppb.New(epoch.Add(43 * time.Second)), Sessions: 12,
@@ -128,44 +129,44 @@ func TestGoldenRenderings(t *testing.T) {
 	}
 	for name, st := range styles {
 		var b strings.Builder
-		show := func(title, text string) { fmt.Fprintf(&b, "=== %s\n%s", title, st.success(text)) }
-		show("print", dropletsTable(st, epoch, good.droplets, nil, ""))
-		show("print on a bad day", dropletsTable(st, epoch, bad.droplets, bad.pools, bad.storeErr))
-		show("print of nothing", dropletsTable(st, epoch, nil, nil, ""))
-		show("status", statusTable(st, epoch, status(good)))
-		show("status on a bad day", statusTable(st, epoch, status(bad)))
-		show("pools", poolsTable(st, epoch, bad.pools))
-		show("pools get", poolText(st, epoch, good.pools[0]))
-		show("create", strings.Join(operationView{api.CreateOperation(progress)}.lines(st, epoch, 75*time.Second, ""), "\n"))
-		show("delete", strings.Join(operationView{api.DeleteOperation(leaving)}.lines(st, epoch.Add(10*time.Second), 5*time.Second, "cannot connect to lb1:7400: connection refused; retrying"), "\n"))
-		show("apply", applyText(st, &doproxyv1.PoolChange{Pool: good.pools[0], Changes: []*doproxyv1.FieldChange{
+		show := func(title, text string) { fmt.Fprintf(&b, "=== %s\n%s", title, st.ColorSuccess(text)) }
+		show("print", render.DropletsTable(st, epoch, good.droplets, nil, ""))
+		show("print on a bad day", render.DropletsTable(st, epoch, bad.droplets, bad.pools, bad.storeErr))
+		show("print of nothing", render.DropletsTable(st, epoch, nil, nil, ""))
+		show("status", render.StatusTable(st, epoch, status(good)))
+		show("status on a bad day", render.StatusTable(st, epoch, status(bad)))
+		show("pools", render.PoolsTable(st, epoch, bad.pools))
+		show("pools get", render.PoolText(st, epoch, good.pools[0]))
+		show("create", strings.Join(render.OperationView{Operation: api.CreateOperation(progress)}.Lines(st, epoch, 75*time.Second, ""), "\n"))
+		show("delete", strings.Join(render.OperationView{Operation: api.DeleteOperation(leaving)}.Lines(st, epoch.Add(10*time.Second), 5*time.Second, "cannot connect to lb1:7400: connection refused; retrying"), "\n"))
+		show("apply", render.ApplyText(st, &doproxyv1.PoolChange{Pool: good.pools[0], Changes: []*doproxyv1.FieldChange{
 			{Field: "desired", Before: "3", After: "5"}, {Field: "template.vpc", After: "u-u-i-d"}, {Field: "template.user_data", Before: "a\nb", After: strings.Repeat("long ", 40)},
 		}}, true))
-		show("status of a bad night", statusTable(st, epoch, status(night)))
-		show("standing", st.findings(epoch, view.Findings(epoch, status(night), nil)))
-		show("forecast", forecastText(st, growth))
-		show("drain", strings.Join(drain.lines(st, epoch, 5*time.Second, ""), "\n"))
-		show("failover", strings.Join(operationView{api.FailoverOperation(&doproxyv1.FailoverResponse{ReservedIp: night.ips[1]})}.lines(st, epoch, 5*time.Second, ""), "\n"))
-		show("rebuild", strings.Join(operationView{api.AdoptionOperation(30, 12, 8, false)}.lines(st, epoch, 5*time.Second, ""), "\n"))
-		show("rebuild of an unknown uid", rebuildText(st, "01JOTHER", &doproxyv1.RebuildResponse{UnknownUid: true}))
-		show("confirm", heldText(st, epoch, night.conditions))
-		show("verify", verifyTable(st, differences))
-		show("verify of no differences", verifyTable(st, &doproxyv1.VerifyResponse{Droplets: 12, Nodes: 3}))
+		show("status of a bad night", render.StatusTable(st, epoch, status(night)))
+		show("standing", st.Findings(epoch, view.Findings(epoch, status(night), nil)))
+		show("forecast", render.ForecastText(st, growth))
+		show("drain", strings.Join(drain.Lines(st, epoch, 5*time.Second, ""), "\n"))
+		show("failover", strings.Join(render.OperationView{Operation: api.FailoverOperation(&doproxyv1.FailoverResponse{ReservedIp: night.ips[1]})}.Lines(st, epoch, 5*time.Second, ""), "\n"))
+		show("rebuild", strings.Join(render.OperationView{Operation: api.AdoptionOperation(30, 12, 8, false)}.Lines(st, epoch, 5*time.Second, ""), "\n"))
+		show("rebuild of an unknown uid", render.RebuildText(st, "01JOTHER", &doproxyv1.RebuildResponse{UnknownUid: true}))
+		show("confirm", render.HeldText(st, epoch, night.conditions))
+		show("verify", render.VerifyTable(st, differences))
+		show("verify of no differences", render.VerifyTable(st, &doproxyv1.VerifyResponse{Droplets: 12, Nodes: 3}))
 		show("members", membersText(st, good.membership))
 		show("members on a bad day", membersText(st, sick.membership))
-		show("removal of the leader", removalText(st, epoch, removal))
-		show("store", st.storeTable(epoch, &doproxyv1.Store{Type: "etcd", Node: "nodes/lb2", Membership: alone.membership}))
-		show("store that does not answer", st.storeTable(epoch, &doproxyv1.Store{Type: "raft", Node: "nodes/lb2", Error: "the members have no leader: are more than half of them up, and do they reach each other?"}))
-		show("migration", migrationText(st, &doproxyv1.Migration{To: "raft", Records: 10042, Digest: "9c1185a5", Delay: durationpb.New(312 * time.Millisecond), NextSteps: []string{"Write `store: raft` into every doproxy.yml."}}))
+		show("removal of the leader", render.RemovalText(st, epoch, removal))
+		show("store", render.StoreTable(st, epoch, &doproxyv1.Store{Type: "etcd", Node: "nodes/lb2", Membership: alone.membership}))
+		show("store that does not answer", render.StoreTable(st, epoch, &doproxyv1.Store{Type: "raft", Node: "nodes/lb2", Error: "the members have no leader: are more than half of them up, and do they reach each other?"}))
+		show("migration", render.MigrationText(st, &doproxyv1.Migration{To: "raft", Records: 10042, Digest: "9c1185a5", Delay: durationpb.New(312 * time.Millisecond), NextSteps: []string{"Write `store: raft` into every doproxy.yml."}}))
 		golden(t, "terminal-"+name+".txt", b.String())
 		for line := range strings.Lines(b.String()) {
-			if w := text.StringWidthWithoutEscSequences(strings.TrimSuffix(line, "\n")); w > st.width {
+			if w := text.StringWidthWithoutEscSequences(strings.TrimSuffix(line, "\n")); w > st.Width {
 				t.Errorf("%s: a line is %d wide: %s", name, w, line)
 			}
-			if !st.color && strings.Contains(line, "\x1b") {
+			if !st.Color && strings.Contains(line, "\x1b") {
 				t.Errorf("%s: colour in %q", name, line)
 			}
-			if st.ascii && strings.ContainsFunc(line, func(r rune) bool { return r > 126 }) {
+			if st.ASCII && strings.ContainsFunc(line, func(r rune) bool { return r > 126 }) {
 				t.Errorf("%s: beyond ASCII: %q", name, line)
 			}
 		}
@@ -189,7 +190,7 @@ func TestATerminalGetsColourUnlessRefused(t *testing.T) {
 }
 
 func TestClean(t *testing.T) {
-	if got := clean("a\x1b[31m\r\nb\u202e\u009bc\x00"); got != "a[31m bc" {
+	if got := output.Sanitize("a\x1b[31m\r\nb\u202e\u009bc\x00"); got != "a[31m bc" {
 		t.Errorf("clean gave %q", got)
 	}
 }
@@ -211,7 +212,7 @@ func TestPrintSaysOnceWhyCreatesAreHeldBack(t *testing.T) {
 		d := f.newDroplet(f.pools[0])
 		d.Generation, d.ReasonType, d.Reason = 2, string(test.reason), "no such size"
 		f.pools[0].CreateBackoff = test.backoff
-		got := dropletsTable(style{}, epoch, f.droplets, f.pools, "")
+		got := render.DropletsTable(output.Style{}, epoch, f.droplets, f.pools, "")
 		if isShown := strings.Contains(got, d.GetHostname()+": no such size"); isShown != test.isShown {
 			t.Errorf("%s, %v:\n%s", test.reason, test.backoff, got)
 		}

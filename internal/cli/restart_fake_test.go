@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -28,7 +29,7 @@ func (f *fake) RestartAgents(_ context.Context, req *doproxyv1.RestartAgentsRequ
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(req.GetNodes()) == 1 {
-		if next := f.restart.Restart.Confirmed(nodeID(req.GetNodes()[0])); next != nil {
+		if next := f.restart.Restart.Confirmed(output.NodeID(req.GetNodes()[0])); next != nil {
 			f.restart.Restart = next
 			return api.RestartToProto(next), nil
 		}
@@ -36,7 +37,7 @@ func (f *fake) RestartAgents(_ context.Context, req *doproxyv1.RestartAgentsRequ
 	next := &inventory.RollingRestart{Drain: req.GetDrain(), Confirm: req.GetConfirm(), Patience: inventory.Duration(req.GetTimeout().AsDuration())}
 	for _, n := range f.nodes {
 		if len(req.GetNodes()) == 0 || slices.Contains(req.GetNodes(), n.GetName()) {
-			next.Steps = append(next.Steps, inventory.RestartStep{Node: nodeID(n.GetName()), Version: n.GetVersion()})
+			next.Steps = append(next.Steps, inventory.RestartStep{Node: output.NodeID(n.GetName()), Version: n.GetVersion()})
 		}
 	}
 	for _, name := range req.GetNodes() {

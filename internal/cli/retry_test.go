@@ -14,7 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spf13/cobra"
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -23,15 +22,11 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/cli/progress"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 	doproxyserver "github.com/doproxy/doproxy/server"
 )
-
-func importCommand(opts Options, what ImportOptions) *cobra.Command {
-	return &cobra.Command{Use: "import", RunE: func(cmd *cobra.Command, _ []string) error {
-		return Import(cmd, opts, what)
-	}}
-}
 
 // Only what the store refused certainly left no trace.
 func TestNothingWasChangedIsSaidOnlyWhenItIsSo(t *testing.T) {
@@ -332,7 +327,7 @@ func TestTLS(t *testing.T) {
 // What the answer to the last attempt says of that request is not said of the work, which goes on.
 func TestLostSight(t *testing.T) {
 	err := &api.Error{Code: codes.Unavailable, Reason: api.ReasonStoreUnavailable, Message: "the store does not answer", Claim: api.NothingChanged}
-	got := (&session{op: "create"}).onRecord(err.GRPCStatus().Err())
+	got := progress.WaitError(&session.Session{Op: "create"}, err.GRPCStatus().Err())
 	if want := "create: lost the connection, but the operation continues: the store does not answer"; got.Error() != want {
 		t.Errorf("%q, want %q", got, want)
 	}

@@ -9,6 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -29,23 +31,23 @@ func TestRolloutText(t *testing.T) {
 		}
 		text := ""
 		for _, m := range []*doproxyv1.WatchRolloutResponse{watched(rollingOut("progressing", 7), held), watched(judged), watched(waiting), watched(kept)} {
-			text += rolloutText(st, epoch, m) + "----\n"
+			text += render.RolloutText(st, epoch, m) + "----\n"
 		}
-		text += st.table(epoch, tableOf(threeGenerations(), view.GenerationColumns), true) + "----\n" + st.text(view.RolloutForecastText(tenReplaced()))
+		text += st.Table(epoch, output.TableOf(threeGenerations(), view.GenerationColumns), true) + "----\n" + st.Text(view.RolloutForecastText(tenReplaced()))
 		golden(t, "rollout-"+name+".txt", text)
 		for line := range strings.Lines(text) {
-			if n := len([]rune(strings.TrimSuffix(line, "\n"))); n > st.width {
+			if n := len([]rune(strings.TrimSuffix(line, "\n"))); n > st.Width {
 				t.Errorf("%s: a line of %d columns: %s", name, n, line)
 			}
 		}
 	}
 	want := "Would not replace any droplets. 2 droplets are protected and would keep their old template.\n"
-	if got := forecastText(style{}, &doproxyv1.Forecast{Rollout: &doproxyv1.RolloutForecast{Protected: 2}}); !strings.HasPrefix(got, want) {
+	if got := render.ForecastText(output.Style{}, &doproxyv1.Forecast{Rollout: &doproxyv1.RolloutForecast{Protected: 2}}); !strings.HasPrefix(got, want) {
 		t.Errorf("the forecast is %swant %s", got, want)
 	}
 	text := ""
 	for _, m := range []*doproxyv1.WatchRolloutResponse{watched(rollingOut("progressing", 7), held), watched(judged), watched(waiting), watched(kept)} {
-		text += rolloutText(style{}, epoch, m) + "----\n"
+		text += render.RolloutText(output.Style{}, epoch, m) + "----\n"
 	}
 	for _, g := range threeGenerations() {
 		text += view.GenerationLine(g)

@@ -4,7 +4,6 @@ import (
 	"io"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/spf13/cobra"
 )
@@ -58,21 +57,6 @@ func TestSteps(t *testing.T) {
 	_, errs, err := runConsoleWith(t, terminal, "", work)
 	if last := errs[strings.LastIndex(errs, "Working"):]; err != nil || strings.Count(last, "lb-1") != 1 || strings.Count(last, "lb-2") != 1 {
 		t.Errorf("last drawn: %q, %v", last, err)
-	}
-}
-
-// TestStepsInTerminal: each place has its own line.
-func TestStepsInTerminal(t *testing.T) {
-	now := epoch
-	v := stepsView{"Working", []step{
-		{"lb-1", "serves", succeeded, now, now.Add(12 * time.Second)},
-		{"lb-2", "booting", underWay, now, now},
-		{"lb-10", "no answer", failed, now, now.Add(3 * time.Second)},
-	}}
-	lines := v.lines(style{ascii: true}, now.Add(20*time.Second), 20*time.Second, "")
-	want := "Working  20s\n\n  * lb-1   12s  serves\n  . lb-2   20s  booting\n  x lb-10  3s   no answer\n"
-	if got := strings.Join(lines, "\n"); got != want {
-		t.Errorf("%s\nwant\n%s", got, want)
 	}
 }
 

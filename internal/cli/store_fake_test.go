@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -114,7 +115,7 @@ func (f *fake) RemoveMember(_ context.Context, req *doproxyv1.RemoveMemberReques
 	remaining := proto.CloneOf(f.membership)
 	i := slices.IndexFunc(remaining.Members, func(m *doproxyv1.Member) bool { return m.GetNode() == req.GetNode() })
 	if i < 0 {
-		return nil, missing(req.GetNode(), "the store has no member %q", nodeID(req.GetNode()))
+		return nil, missing(req.GetNode(), "the store has no member %q", output.NodeID(req.GetNode()))
 	}
 	res := &doproxyv1.RemoveMemberResponse{Removed: remaining.Members[i], Remaining: remaining}
 	remaining.Members = slices.Delete(remaining.Members, i, i+1)

@@ -66,9 +66,9 @@ func TestVersion(t *testing.T) {
 	}
 	var out struct {
 		Client string
-		Nodes  []nodeVersion
+		Nodes  []struct{ Node, Version string }
 	}
-	if err := json.Unmarshal([]byte(b.run("version", "-o", "json").out), &out); err != nil || out.Client != "1.2.3" || len(out.Nodes) != 3 || out.Nodes[0] != (nodeVersion{"lb2", "1.0.0"}) {
+	if err := json.Unmarshal([]byte(b.run("version", "-o", "json").out), &out); err != nil || out.Client != "1.2.3" || len(out.Nodes) != 3 || out.Nodes[0] != (struct{ Node, Version string }{"lb2", "1.0.0"}) {
 		t.Errorf("%v: %+v", err, out)
 	}
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -51,27 +53,27 @@ func TestVariants(t *testing.T) {
 		UnpricedSizes: []string{"s-4vcpu-8gb"}, CostHourlyBeforeMicros: 71_420, CostHourlyAfterMicros: 142_840,
 		Rollout: &doproxyv1.RolloutForecast{Generation: 3},
 	}
-	for name, st := range map[string]style{"variants-80.txt": styles["80"], "variants-plain.txt": {}} {
+	for name, st := range map[string]output.Style{"variants-80.txt": styles["80"], "variants-plain.txt": {}} {
 		status, err := f.GetStatus(t.Context(), &doproxyv1.GetStatusRequest{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		var b strings.Builder
 		show := func(title, text string) { fmt.Fprintf(&b, "=== %s\n%s", title, text) }
-		if st.terminal {
-			show("print", dropletsTable(st, epoch, f.droplets, nil, ""))
-			show("status", statusTable(st, epoch, status))
-			show("pools", poolsTable(st, epoch, f.pools))
+		if st.Terminal {
+			show("print", render.DropletsTable(st, epoch, f.droplets, nil, ""))
+			show("status", render.StatusTable(st, epoch, status))
+			show("pools", render.PoolsTable(st, epoch, f.pools))
 		} else {
-			show("print", dropletsPlain(f.droplets))
+			show("print", render.DropletsPlain(f.droplets))
 			show("status", view.StatusLines(epoch, status))
-			show("pools", poolsPlain(epoch, f.pools))
+			show("pools", render.PoolsPlain(epoch, f.pools))
 		}
-		show("pools get", poolText(st, epoch, f.pools[0]))
-		show("forecast", forecastText(st, dryRun))
+		show("pools get", render.PoolText(st, epoch, f.pools[0]))
+		show("forecast", render.ForecastText(st, dryRun))
 		golden(t, name, b.String())
 		for line := range strings.Lines(b.String()) {
-			if st.terminal && utf8.RuneCountInString(strings.TrimSuffix(line, "\n")) > st.width {
+			if st.Terminal && utf8.RuneCountInString(strings.TrimSuffix(line, "\n")) > st.Width {
 				t.Errorf("a line is too long: %s", line)
 			}
 		}
@@ -88,7 +90,7 @@ func TestStatusShowsARebalance(t *testing.T) {
 			t.Errorf("%q does not say %q:\n%s", args, want, got.out)
 		}
 	}
-	if text := statusTable(styles["120"], epoch, &doproxyv1.GetStatusResponse{Pools: b.fake.pools}); !strings.Contains(text, want) {
+	if text := render.StatusTable(styles["120"], epoch, &doproxyv1.GetStatusResponse{Pools: b.fake.pools}); !strings.Contains(text, want) {
 		t.Errorf("status on a terminal does not say %q:\n%s", want, text)
 	}
 }
@@ -101,13 +103,13 @@ func TestRebalance(t *testing.T) {
 
 // While new droplets serve beside those that they replace, there are more than the pool wants.
 func TestRebalanceProgress(t *testing.T) {
-	v := operationView{api.RebalanceOperation(&doproxyv1.Progress{
+	v := render.OperationView{Operation: api.RebalanceOperation(&doproxyv1.Progress{
 		Pool: &doproxyv1.Pool{Name: "pools/web"}, Total: 10, Requested: 12, Active: 11, Healthy: 10, Serving: 10, NodesLive: 3,
 	})}
-	if got, want := v.plain(), "web: requested 12/12, active 11/12, healthy 10/12, serving 10/12 on 3 nodes"; got != want {
+	if got, want := v.Plain(), "web: requested 12/12, active 11/12, healthy 10/12, serving 10/12 on 3 nodes"; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
-	text := strings.Join(v.lines(styles["80"], epoch, 75*time.Second, ""), "\n")
+	text := strings.Join(v.Lines(styles["80"], epoch, 75*time.Second, ""), "\n")
 	if !strings.HasPrefix(text, "Rebalancing web with 10 droplets  75s\n") || !strings.Contains(text, "10/12") || strings.Contains(text, "/10") {
 		t.Errorf("on a terminal:\n%s", text)
 	}

@@ -122,7 +122,7 @@ func keysOf(t reflect.Type, path string) (keys []string) {
 	return keys
 }
 
-// The manual's node configurations load. TestDocumentedYAML in cmd/doproxy applies its pools and settings.
+// The manual's node configurations load. TestDocumentedYAML in internal/app applies its pools and settings.
 func TestDocsNodeExamples(t *testing.T) {
 	pages, err := filepath.Glob(filepath.Dir(docsPage) + "/*.md")
 	if err != nil {

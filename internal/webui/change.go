@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
-	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/view"
 )
 
@@ -69,7 +69,7 @@ func (p *Page) planChange(r *http.Request, conn grpc.ClientConnInterface) (any, 
 	if err := conn.Invoke(r.Context(), a.method, request, answer); err != nil {
 		return refuse(v, err)
 	}
-	v.Expected = cli.ForecastText(answer)
+	v.Expected = render.DryRunLines(answer)
 	set(request, "validate_only", protoreflect.ValueOfBool(false))
 	set(request, "request_id", protoreflect.ValueOfString(rand.Text()))
 	text, err := protojson.Marshal(request)

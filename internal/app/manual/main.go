@@ -1,5 +1,5 @@
-//go:build manual
-
+// Command manual generates files for the Debian package. `go run ./internal/app/manual MANUAL COMPLETIONS` writes the man pages to
+// the first directory and the shell completion scripts to the second. $SOURCE_DATE_EPOCH sets the date of the pages.
 package main
 
 import (
@@ -11,24 +11,25 @@ import (
 
 	"github.com/spf13/cobra/doc"
 
+	"github.com/doproxy/doproxy/internal/app"
 	"github.com/doproxy/doproxy/internal/cli"
 )
 
-// init makes a generator of the program, which the package is built with: `go run -tags manual ./cmd/doproxy MANUAL COMPLETIONS`
-// writes the manual page of each command into the one folder, and a script for each shell into the other. $SOURCE_DATE_EPOCH is
-// the date of the pages.
-func init() {
+func main() {
+	if len(os.Args) != 3 {
+		fmt.Fprintln(os.Stderr, "usage: manual MANUAL COMPLETIONS")
+		os.Exit(cli.ExitUsage)
+	}
 	if err := generate(os.Args[1], os.Args[2]); err != nil {
 		fmt.Fprintln(os.Stderr, "manual:", err)
 		os.Exit(1)
 	}
-	os.Exit(0)
 }
 
 func generate(manual, completions string) error {
 	for _, shell := range []string{"bash", "zsh", "fish"} {
 		var script bytes.Buffer
-		root := command()
+		root := app.Command("")
 		root.SetOut(&script)
 		if code := cli.Execute(context.Background(), root, []string{"completion", shell}); code != cli.ExitOK {
 			return fmt.Errorf("generating the %s completion failed with exit code %d", shell, code)
@@ -37,7 +38,7 @@ func generate(manual, completions string) error {
 			return err
 		}
 	}
-	root := command()
+	root := app.Command("")
 	root.DisableAutoGenTag = true
 	root.Long = root.Short + "."
 	for _, topic := range root.Commands() {

@@ -1,4 +1,4 @@
-package cli
+package accesscmd
 
 import (
 	"bytes"
@@ -18,30 +18,35 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/internal/view"
 	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-func (c *commands) certsCommand() *cobra.Command {
-	list := c.certsListCommand()
+func certsCommand(c *session.CLI) *cobra.Command {
+	list := certsListCommand(c)
 	cmd := &cobra.Command{
-		Use: "certs", GroupID: groupAccess, Aliases: []string{"cert", "certificates"},
+		Use: "certs", GroupID: command.GroupAccess, Aliases: []string{"cert", "certificates"},
 		Short: "Manage client certificates for the API (mTLS)",
 		Example: "  doproxy certs issue --name alice --role operator --out alice\n  doproxy certs list\n" +
 			"  doproxy certs revoke alice\n  doproxy certs authority > ca.crt",
 		RunE: list.RunE,
 	}
-	cmd.AddCommand(c.certsIssueCommand(), list, c.certsRevokeCommand(), c.certsRenewCommand(), c.certsAuthorityCommand(),
-		c.certsRetireCommand())
+	cmd.AddCommand(certsIssueCommand(c), list, certsRevokeCommand(c), certsRenewCommand(c), certsAuthorityCommand(c),
+		certsRetireCommand(c))
 	return cmd
 }
 
-// newRequest returns a request for a certificate of a key.
-func newRequest(key crypto.Signer) ([]byte, error) {
+// newCSR returns a request for a certificate of a key.
+func newCSR(key crypto.Signer) ([]byte, error) {
 	return x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, key)
 }
 
-func (c *commands) certsIssueCommand() *cobra.Command {
+func certsIssueCommand(c *session.CLI) *cobra.Command {
 	g, dir := grant{}, ""
 	cmd := &cobra.Command{
 		Use: "issue", Short: "Generate a key and issue a client certificate for it",
@@ -51,29 +56,29 @@ and DIR/ca.crt; the first two must not exist yet.`,
 		Example: "  doproxy certs issue --name alice --role operator --out alice\n" +
 			"  doproxy context add prod --server lb1:7475 --ca-file alice/ca.crt --cert-file alice/alice.crt --key-file alice/alice.key",
 	}
-	c.addGrantFlags(cmd, &g)
+	addGrantFlags(c, cmd, &g)
 	cmd.Flags().StringVar(&dir, "out", ".", "`DIR` to write the files to")
 	_ = cmd.MarkFlagDirname("out")
-	cmd.RunE = c.run(func(s *session, _ []string) error {
+	cmd.RunE = c.Run(func(s *session.Session, _ []string) error {
 		wanted := &doproxyv1.Certificate{Subject: g.name}
 		var err error
 		if wanted.Role, wanted.Pools, err = g.check("certs issue"); err != nil {
 			return err
 		}
-		return s.issueCertificate(wanted, dir)
+		return issueCertificate(s, wanted, dir)
 	})
 	return cmd
 }
 
-func (s *session) issueCertificate(wanted *doproxyv1.Certificate, dir string) error {
+func issueCertificate(s *session.Session, wanted *doproxyv1.Certificate, dir string) error {
 	const op = "certs issue"
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return usage("%s: %w", op, err)
+		return clierr.Usagef("%s: %w", op, err)
 	}
 	base := filepath.Join(dir, wanted.GetSubject())
 	certFile, keyFile, caFile := base+".crt", base+".key", filepath.Join(dir, "ca.crt")
 	for _, file := range []string{keyFile, certFile} {
-		if err := checkNothingLost(op, file, "--out"); err != nil {
+		if err := checkOverwrite(op, file, "--out"); err != nil {
 			err.Fix = append(err.Fix, "to renew a certificate: `doproxy certs renew`")
 			return err
 		}
@@ -82,59 +87,59 @@ func (s *session) issueCertificate(wanted *doproxyv1.Certificate, dir string) er
 	if err != nil {
 		return err
 	}
-	request, err := newRequest(key)
+	request, err := newCSR(key)
 	if err != nil {
 		return err
 	}
-	res, err := s.IssueCertificate(s.ctx, &doproxyv1.IssueCertificateRequest{Certificate: wanted, Request: request})
+	res, err := s.IssueCertificate(s.Ctx, &doproxyv1.IssueCertificateRequest{Certificate: wanted, Request: request})
 	if err != nil {
-		return s.notFormed("doproxy certs list", err)
+		return s.FailUncertain("doproxy certs list", err)
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return err
 	}
-	if err = checkAuthority(caFile, res.GetAuthorityPem()); err == nil { // else nothing is written
+	if err = checkCABundle(caFile, res.GetAuthorityPem()); err == nil { // else nothing is written
 		err = cmp.Or(inventory.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})),
 			inventory.WriteFile(certFile, []byte(res.GetCertificatePem())), inventory.WriteFile(caFile, []byte(res.GetAuthorityPem())))
 	}
 	if err != nil {
-		return s.lostSecret(err, func() error {
-			_, err := s.revokeCertificate(res.GetCertificate().GetName())
+		return revokeUnwritten(s, err, func() error {
+			_, err := revokeCertificate(s, res.GetCertificate().GetName())
 			return err
 		})
 	}
-	s.noticeOthers(res.GetCertificate())
+	noteOtherCertificates(s, res.GetCertificate())
 	made := res.GetCertificate()
-	return s.outcome(map[string]any{"certificate": protoJSON(made), "cert_file": certFile, "key_file": keyFile, "ca_file": caFile},
+	return s.Showf(map[string]any{"certificate": output.ProtoJSON(made), "cert_file": certFile, "key_file": keyFile, "ca_file": caFile},
 		"Issued certificate %s: %s, until %s.\nTo use it: --ca-file %s --cert-file %s --key-file %s, or `doproxy context add`\n",
-		made.GetSubject(), grantText(made.GetRole(), made.GetPools()), made.GetExpireTime().AsTime().Format(time.RFC3339),
+		made.GetSubject(), view.Grant(made.GetRole(), made.GetPools()), made.GetExpireTime().AsTime().Format(time.RFC3339),
 		caFile, certFile, keyFile)
 }
 
-// noticeOthers says which other certificates of the same name are valid. A failure says nothing: what was asked for is done.
-func (s *session) noticeOthers(made *doproxyv1.Certificate) {
-	all, err := s.listCertificates()
+// noteOtherCertificates says which other certificates of the same name are valid. A failure says nothing: what was asked for is done.
+func noteOtherCertificates(s *session.Session, made *doproxyv1.Certificate) {
+	all, err := listCertificates(s)
 	if err != nil {
 		return
 	}
 	var others []string
 	for _, one := range all {
-		if one.GetSubject() == made.GetSubject() && one.GetName() != made.GetName() && s.opts.Now().Before(one.GetExpireTime().AsTime()) {
-			others = append(others, clean(serialOf(one.GetName())))
+		if one.GetSubject() == made.GetSubject() && one.GetName() != made.GetName() && s.Options.Now().Before(one.GetExpireTime().AsTime()) {
+			others = append(others, output.Sanitize(serialOf(one.GetName())))
 		}
 	}
 	const most = 3
 	switch {
 	case len(others) == 0:
 	case len(others) <= most:
-		s.noticef("also valid for %s: %s. To revoke one: `doproxy certs revoke SERIAL`", clean(made.GetSubject()), strings.Join(others, ", "))
+		s.Noticef("also valid for %s: %s. To revoke one: `doproxy certs revoke SERIAL`", output.Sanitize(made.GetSubject()), strings.Join(others, ", "))
 	default:
-		s.noticef("%d other certificates of %s stay valid: see `doproxy certs list`", len(others), clean(made.GetSubject()))
+		s.Noticef("%d other certificates of %s stay valid: see `doproxy certs list`", len(others), output.Sanitize(made.GetSubject()))
 	}
 }
 
-func (c *commands) certsRenewCommand() *cobra.Command {
+func certsRenewCommand(c *session.CLI) *cobra.Command {
 	within := ""
 	cmd := &cobra.Command{
 		Use: "renew", Short: "Renew your client certificate in place",
@@ -144,82 +149,82 @@ certificate is also added to the --ca-file bundle.`,
 		Example: "  doproxy certs renew\n  doproxy certs renew --within 30d    # every day, from cron",
 	}
 	cmd.Flags().StringVar(&within, "within", "", "renew only if it expires within this `TIME`, such as 30d")
-	cmd.RunE = c.run(func(s *session, _ []string) error {
+	cmd.RunE = c.Run(func(s *session.Session, _ []string) error {
 		const op = "certs renew"
 		file := s.Via.CertFile.Value
 		if file == "" {
-			return s.fail(usage("%s: no client certificate is configured", op),
+			return s.Fail(clierr.Usagef("%s: no client certificate is configured", op),
 				"pass --cert-file and --key-file, or use a context that has a certificate")
 		}
 		pair, err := tls.LoadX509KeyPair(file, s.Via.KeyFile.Value)
 		if err != nil {
-			return usage("%s: %w", op, err)
+			return clierr.Usagef("%s: %w", op, err)
 		}
 		if within != "" {
-			life, err := lifetime(within)
+			life, err := parseLifetime(within)
 			if err != nil {
-				return usage("%s: --within: %w", op, err)
+				return clierr.Usagef("%s: --within: %w", op, err)
 			}
-			if left := pair.Leaf.NotAfter.Sub(s.opts.Now()); left > life {
-				s.updateAuthorities("")
-				return s.renewed(nil, file, pair.Leaf.NotAfter)
+			if left := pair.Leaf.NotAfter.Sub(s.Options.Now()); left > life {
+				updateCABundle(s, "")
+				return showRenewal(s, nil, file, pair.Leaf.NotAfter)
 			}
 		}
 		key, ok := pair.PrivateKey.(crypto.Signer)
 		if !ok {
-			return usage("%s: the key in %s cannot sign", op, s.Via.KeyFile.Value)
+			return clierr.Usagef("%s: the key in %s cannot sign", op, s.Via.KeyFile.Value)
 		}
-		request, err := newRequest(key)
+		request, err := newCSR(key)
 		if err != nil {
 			return err
 		}
-		res, err := s.RenewCertificate(s.ctx, &doproxyv1.RenewCertificateRequest{Request: request})
+		res, err := s.RenewCertificate(s.Ctx, &doproxyv1.RenewCertificateRequest{Request: request})
 		if err != nil {
 			return err
 		}
 		if block, _ := pem.Decode([]byte(res.GetCertificatePem())); block != nil && bytes.Equal(block.Bytes, pair.Leaf.Raw) {
-			s.updateAuthorities(res.GetAuthorityPem())
-			return s.renewed(nil, file, pair.Leaf.NotAfter) // it was issued a moment ago
+			updateCABundle(s, res.GetAuthorityPem())
+			return showRenewal(s, nil, file, pair.Leaf.NotAfter) // it was issued a moment ago
 		}
 		if err := inventory.WriteFile(file, []byte(res.GetCertificatePem())); err != nil {
 			return fmt.Errorf("the current certificate was kept: %w", err)
 		}
-		s.updateAuthorities(res.GetAuthorityPem())
-		return s.renewed(res.GetCertificate(), file, res.GetCertificate().GetExpireTime().AsTime())
+		updateCABundle(s, res.GetAuthorityPem())
+		return showRenewal(s, res.GetCertificate(), file, res.GetCertificate().GetExpireTime().AsTime())
 	})
 	return cmd
 }
 
-// updateAuthorities adds to the file of --ca-file, if there is one, which authorities of the cluster it lacks. If authorities is
+// updateCABundle adds to the file of --ca-file, if there is one, which authorities of the cluster it lacks. If authorities is
 // empty, they are asked for. A failure is a warning: the certificate is as it should be.
-func (s *session) updateAuthorities(authorities string) {
+func updateCABundle(s *session.Session, authorities string) {
 	file := s.Via.CAFile.Value
 	if file == "" {
 		return
 	}
 	if authorities == "" {
-		res, err := s.GetAuthority(s.ctx, &doproxyv1.GetAuthorityRequest{})
+		res, err := s.GetAuthority(s.Ctx, &doproxyv1.GetAuthorityRequest{})
 		if err != nil {
-			s.warnf("the CA bundle %s may be out of date: %v", file, err)
+			s.Warnf("the CA bundle %s may be out of date: %v", file, err)
 			return
 		}
 		authorities = res.GetCertificatePem()
 	}
-	added, err := addAuthorities(file, authorities)
+	added, err := appendCAs(file, authorities)
 	if err != nil {
-		s.warnf("the CA bundle %s is out of date: %v", file, err)
+		s.Warnf("the CA bundle %s is out of date: %v", file, err)
 		return
 	}
 	s.Via.Updated()
 	if added > 0 {
-		s.noticef("added %s to %s", countedTo(int64(added), "certificate"), file)
+		s.Noticef("added %s to %s", view.Counted(int64(added), "certificate"), file)
 	}
 }
 
-func (s *session) renewed(made *doproxyv1.Certificate, file string, until time.Time) error {
+func showRenewal(s *session.Session, made *doproxyv1.Certificate, file string, until time.Time) error {
 	value, text := map[string]any{"certificate": nil, "cert_file": file}, "%s is valid until %s: not renewed.\n"
 	if made != nil {
-		value["certificate"], text = protoJSON(made), "Renewed %s: valid until %s.\n"
+		value["certificate"], text = output.ProtoJSON(made), "Renewed %s: valid until %s.\n"
 	}
-	return s.outcome(value, text, file, until.Format(time.RFC3339))
+	return s.Showf(value, text, file, until.Format(time.RFC3339))
 }

@@ -1,4 +1,4 @@
-package cli
+package accesscmd
 
 import (
 	"bytes"
@@ -9,10 +9,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/internal/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-func (c *commands) certsAuthorityCommand() *cobra.Command {
+func certsAuthorityCommand(c *session.CLI) *cobra.Command {
 	update := false
 	cmd := &cobra.Command{
 		Use: "authority", Aliases: []string{"ca"}, Short: "Print the cluster's CA certificates, for --ca-file",
@@ -24,47 +27,47 @@ cluster rotate-ca creates a new CA. --update adds it to the CA bundle in use (fr
 		Example: "  ssh root@lb1 doproxy certs authority > ca.crt\n  doproxy certs authority --update",
 	}
 	cmd.Flags().BoolVar(&update, "update", false, "add missing CA certificates to the --ca-file bundle")
-	cmd.RunE = c.run(func(s *session, _ []string) error {
+	cmd.RunE = c.Run(func(s *session.Session, _ []string) error {
 		file := s.Via.CAFile.Value
 		if update && file == "" {
-			return s.fail(usage("%s: --update: no CA bundle is configured", s.op), "pass --ca-file, or use a context that has one")
+			return s.Fail(clierr.Usagef("%s: --update: no CA bundle is configured", s.Op), "pass --ca-file, or use a context that has one")
 		}
-		res, err := s.GetAuthority(s.ctx, &doproxyv1.GetAuthorityRequest{})
+		res, err := s.GetAuthority(s.Ctx, &doproxyv1.GetAuthorityRequest{})
 		if err != nil {
 			return err
 		}
 		added := 0
 		if update {
-			if added, err = addAuthorities(file, res.GetCertificatePem()); err != nil {
+			if added, err = appendCAs(file, res.GetCertificatePem()); err != nil {
 				return err
 			}
 			s.Via.Updated()
 		}
 		switch {
 		case added > 0:
-			return s.outcome(res, "Added %s to %s.\n", countedTo(int64(added), "certificate"), file)
+			return s.Showf(res, "Added %s to %s.\n", view.Counted(int64(added), "certificate"), file)
 		case update:
-			return s.outcome(res, "%s is already up to date.\n", file)
+			return s.Showf(res, "%s is already up to date.\n", file)
 		}
 		if block, _ := pem.Decode([]byte(res.GetCertificatePem())); block == nil {
 			return errors.New("the response is not a certificate")
 		}
-		return s.show(res, res.GetCertificatePem())
+		return s.Show(res, res.GetCertificatePem())
 	})
 	return cmd
 }
 
-// addAuthorities adds to a file of authorities those of the cluster that it lacks, and returns how many these were. A file that has
+// appendCAs adds to a file of authorities those of the cluster that it lacks, and returns how many these were. A file that has
 // none of them is for nodes with certificates of another authority, and stays as it is. Who else may read it does not change.
-func addAuthorities(file, authorities string) (added int, err error) {
+func appendCAs(file, authorities string) (added int, err error) {
 	data, err := os.ReadFile(file)
 	if err != nil {
 		return 0, err
 	}
-	known := blocksOf(data)
+	known := pemBlocks(data)
 	var missing []byte
 	isKnown := false
-	for _, der := range blocksOf([]byte(authorities)) {
+	for _, der := range pemBlocks([]byte(authorities)) {
 		if slices.Contains(known, der) {
 			isKnown = true
 			continue
@@ -86,8 +89,8 @@ func addAuthorities(file, authorities string) (added int, err error) {
 	return added, errors.Join(err, f.Close())
 }
 
-// blocksOf returns the certificates of a file in PEM form.
-func blocksOf(data []byte) (all []string) {
+// pemBlocks returns the certificates of a file in PEM form.
+func pemBlocks(data []byte) (all []string) {
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 		all = append(all, string(block.Bytes))
 	}

@@ -1,4 +1,4 @@
-package cli
+package accesscmd
 
 import (
 	"fmt"
@@ -10,44 +10,48 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/api/suggest"
 	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
 func serialOf(name string) string { return strings.TrimPrefix(name, "certificates/") }
 
-func (s *session) listCertificates() ([]*doproxyv1.Certificate, error) {
-	res, err := s.ListCertificates(s.ctx, &doproxyv1.ListCertificatesRequest{})
+func listCertificates(s *session.Session) ([]*doproxyv1.Certificate, error) {
+	res, err := s.ListCertificates(s.Ctx, &doproxyv1.ListCertificatesRequest{})
 	return res.GetCertificates(), err
 }
 
-func (c *commands) certsListCommand() *cobra.Command {
+func certsListCommand(c *session.CLI) *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the client certificates issued by the cluster's CA",
 		Example: "  doproxy certs list\n  doproxy certs list -o json | jq -r '.certificates[].subject'",
-		RunE: c.run(func(s *session, _ []string) error {
-			certificates, err := s.listCertificates()
+		RunE: c.Run(func(s *session.Session, _ []string) error {
+			certificates, err := listCertificates(s)
 			if err != nil {
 				return err
 			}
-			return list(s, "certificates", certificates, view.ClientCertificateColumns(s.opts.Now()), nil,
+			return session.ShowList(s, "certificates", certificates, view.ClientCertificateColumns(s.Options.Now()), nil,
 				"There are no client certificates. Issue one with `doproxy certs issue`.")
 		}),
 	}
 }
 
-func (s *session) revokeCertificate(name string) (*doproxyv1.RevokeCertificateResponse, error) {
-	res, err := s.RevokeCertificate(s.ctx, &doproxyv1.RevokeCertificateRequest{Name: name})
-	if s.isGone(err) {
+func revokeCertificate(s *session.Session, name string) (*doproxyv1.RevokeCertificateResponse, error) {
+	res, err := s.RevokeCertificate(s.Ctx, &doproxyv1.RevokeCertificateRequest{Name: name})
+	if isAlreadyRevoked(s, err) {
 		return &doproxyv1.RevokeCertificateResponse{Certificate: &doproxyv1.Certificate{Name: name, Subject: serialOf(name)}}, nil
 	}
 	return res, err
 }
 
 // revokeCertificates revokes those of a name, or the one with this serial number.
-func (s *session) revokeCertificates(who string) ([]*doproxyv1.Certificate, error) {
+func revokeCertificates(s *session.Session, who string) ([]*doproxyv1.Certificate, error) {
 	if serialPattern.MatchString(who) {
-		res, err := s.revokeCertificate("certificates/" + who)
+		res, err := revokeCertificate(s, "certificates/"+who)
 		if err == nil {
 			return []*doproxyv1.Certificate{res.GetCertificate()}, nil
 		}
@@ -55,8 +59,8 @@ func (s *session) revokeCertificates(who string) ([]*doproxyv1.Certificate, erro
 			return nil, err
 		}
 	}
-	res, err := s.RevokeCertificates(s.ctx, &doproxyv1.RevokeCertificatesRequest{Subject: who})
-	if s.isGone(err) {
+	res, err := s.RevokeCertificates(s.Ctx, &doproxyv1.RevokeCertificatesRequest{Subject: who})
+	if isAlreadyRevoked(s, err) {
 		return nil, nil
 	}
 	return res.GetCertificates(), err
@@ -65,26 +69,26 @@ func (s *session) revokeCertificates(who string) ([]*doproxyv1.Certificate, erro
 // serialPattern matches serial numbers, and a few names, which are tried next.
 var serialPattern = regexp.MustCompile(`^[0-9a-f]{32}$`)
 
-func (c *commands) certsRevokeCommand() *cobra.Command {
+func certsRevokeCommand(c *session.CLI) *cobra.Command {
 	return &cobra.Command{
 		Use: "revoke NAME", Short: "Revoke client certificates immediately, including for calls in progress",
 		Long: `Revoke all certificates of NAME, including renewals in progress. Given a serial number,
 revoke that certificate and its renewals.`,
 		Example: "  doproxy certs revoke alice",
-		ValidArgsFunction: c.offer(1, func(s *session, _ []string) []string {
-			certificates, _ := s.listCertificates()
-			return wordsOf(certificates, func(one *doproxyv1.Certificate) string {
-				return one.GetSubject() + "\t" + grantText(one.GetRole(), one.GetPools())
+		ValidArgsFunction: command.Complete(c, 1, func(s *session.Session, _ []string) []string {
+			certificates, _ := listCertificates(s)
+			return output.Names(certificates, func(one *doproxyv1.Certificate) string {
+				return one.GetSubject() + "\t" + view.Grant(one.GetRole(), one.GetPools())
 			})
 		}),
-		RunE: c.run(func(s *session, args []string) error {
+		RunE: c.Run(func(s *session.Session, args []string) error {
 			who := serialOf(args[0])
-			revoked, err := s.revokeCertificates(who)
+			revoked, err := revokeCertificates(s, who)
 			switch {
 			case client.ReasonOf(err) == api.ReasonCertificateNotFound:
-				certificates, _ := s.listCertificates()
-				question := suggest.Question(who, wordsOf(certificates, (*doproxyv1.Certificate).GetSubject))
-				return exitWith(ExitNotFound, fmt.Errorf("no certificate has that name or serial number%s", question),
+				certificates, _ := listCertificates(s)
+				question := suggest.Question(who, output.Names(certificates, (*doproxyv1.Certificate).GetSubject))
+				return clierr.New(clierr.ExitNotFound, fmt.Errorf("no certificate has that name or serial number%s", question),
 					"see `doproxy certs list`")
 			case err != nil:
 				return err
@@ -93,8 +97,8 @@ revoke that certificate and its renewals.`,
 			if len(revoked) > 0 {
 				which, who = view.Counted(len(revoked), "certificate"), revoked[0].GetSubject()
 			}
-			return s.outcome(map[string]any{"revoked": protoList(revoked)}, "Revoked %s of %s: calls with %s are now rejected.\n",
-				which, who, either(len(revoked) == 1, "it", "them"))
+			return s.Showf(map[string]any{"revoked": output.ProtoList(revoked)}, "Revoked %s of %s: calls with %s are now rejected.\n",
+				which, who, output.If(len(revoked) == 1, "it", "them"))
 		}),
 	}
 }

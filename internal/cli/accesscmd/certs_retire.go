@@ -1,4 +1,4 @@
-package cli
+package accesscmd
 
 import (
 	"fmt"
@@ -6,10 +6,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/internal/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-func (c *commands) certsRetireCommand() *cobra.Command {
+func certsRetireCommand(c *session.CLI) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "retire", Short: "Stop trusting the cluster's previous CAs",
 		Long: `Stop trusting the cluster's previous CAs, for example after a key has leaked. Run
@@ -18,25 +22,25 @@ from older CAs are then rejected, and their calls in progress are ended. Clients
 not run certs authority since the rotation can no longer verify the nodes.`,
 		Example: "  doproxy cluster rotate-ca --only api\n  doproxy certs retire --dry-run\n  doproxy certs retire",
 	}
-	planning := planningFlags(cmd, "show which certificates would be revoked")
-	cmd.RunE = c.run(func(s *session, _ []string) error {
-		plan, err := s.RetireAuthorities(s.ctx, &doproxyv1.RetireAuthoritiesRequest{ValidateOnly: true})
+	planning := command.PlanFlags(cmd, "show which certificates would be revoked")
+	cmd.RunE = c.Run(func(s *session.Session, _ []string) error {
+		plan, err := s.RetireAuthorities(s.Ctx, &doproxyv1.RetireAuthoritiesRequest{ValidateOnly: true})
 		if err != nil {
 			return err
 		}
 		text, question := retirementText(plan, "will be revoked")+"\n", "Stop trusting the previous CAs?"
-		return s.planned(planning, "retire", plan, text, question, func() error { return s.retireAuthorities(plan.GetEtag()) })
+		return s.ConfirmPlan(planning, "retire", plan, text, question, func() error { return retireAuthorities(s, plan.GetEtag()) })
 	})
 	return cmd
 }
 
 // retireAuthorities does what was shown, or nothing.
-func (s *session) retireAuthorities(etag string) error {
-	done, err := s.RetireAuthorities(s.ctx, &doproxyv1.RetireAuthoritiesRequest{Etag: etag})
+func retireAuthorities(s *session.Session, etag string) error {
+	done, err := s.RetireAuthorities(s.Ctx, &doproxyv1.RetireAuthoritiesRequest{Etag: etag})
 	if err != nil {
-		return s.notFormed("doproxy certs authority", err)
+		return s.FailUncertain("doproxy certs authority", err)
 	}
-	return s.outcome(map[string]any{"dry_run": false, "retire": protoJSON(done)}, "Success: certificates from previous CAs are now "+
+	return s.Showf(map[string]any{"dry_run": false, "retire": output.ProtoJSON(done)}, "Success: certificates from previous CAs are now "+
 		"rejected.\n"+
 		"%s\n"+
 		"Replace each client's --ca-file with the output of `doproxy certs authority`: a client that keeps an old CA\n"+
@@ -47,10 +51,10 @@ func (s *session) retireAuthorities(etag string) error {
 func retirementText(res *doproxyv1.RetireAuthoritiesResponse, verb string) string {
 	var subjects []string
 	for _, one := range res.GetCertificates() {
-		subjects = append(subjects, clean(one.GetSubject())+" ("+serialOf(clean(one.GetName()))+")")
+		subjects = append(subjects, output.Sanitize(one.GetSubject())+" ("+serialOf(output.Sanitize(one.GetName()))+")")
 	}
 	if len(subjects) == 0 {
 		return "No client has a certificate from a previous CA."
 	}
-	return fmt.Sprintf("%s %s: %s.", countedTo(int64(len(subjects)), "client certificate"), verb, strings.Join(subjects, ", "))
+	return fmt.Sprintf("%s %s: %s.", view.Counted(int64(len(subjects)), "client certificate"), verb, strings.Join(subjects, ", "))
 }

@@ -1,20 +1,22 @@
-package cli
+package accesscmd
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
 )
 
-func (c *commands) contextCommand() *cobra.Command {
-	list := c.contextListCommand()
+func contextCommand(c *session.CLI) *cobra.Command {
+	list := contextListCommand(c)
 	cmd := &cobra.Command{
-		Use: "context", GroupID: groupAccess, Aliases: []string{"contexts"},
+		Use: "context", GroupID: command.GroupAccess, Aliases: []string{"contexts"},
 		Short: "Manage connections to clusters and switch between them",
 		Long: `A context stores a cluster's server addresses and the paths of your credentials under a
 name. Its credentials are only sent to its own servers.
@@ -25,11 +27,11 @@ selected with --context overrides environment variables.`,
 			"  doproxy status\n  doproxy --context staging status\n  doproxy context show",
 		RunE: list.RunE,
 	}
-	cmd.AddCommand(c.contextAddCommand(), list, c.contextUseCommand(), c.contextRemoveCommand(), c.contextShowCommand())
+	cmd.AddCommand(contextAddCommand(c), list, contextUseCommand(c), contextRemoveCommand(c), contextShowCommand(c))
 	return cmd
 }
 
-func (c *commands) contextAddCommand() *cobra.Command {
+func contextAddCommand(c *session.CLI) *cobra.Command {
 	var use, replace bool
 	cmd := &cobra.Command{
 		Use: "add NAME", Short: "Save a cluster's servers and credentials as a context",
@@ -39,17 +41,17 @@ context. The files are not copied; they are read on each use.`,
 	}
 	cmd.Flags().BoolVar(&use, "use", false, "make it the current context")
 	cmd.Flags().BoolVar(&replace, "replace", false, "overwrite an existing context with this name")
-	cmd.RunE = c.offline(func(s *session, args []string) error {
+	cmd.RunE = c.RunOffline(func(s *session.Session, args []string) error {
 		name := args[0]
-		x, via, err := c.client().NewContext(name)
+		x, via, err := c.ClientOptions().NewContext(name)
 		if err != nil {
 			return err
 		}
-		s.warnOfExposedFiles(via)
-		err = c.client().ChangeContexts(func(f *client.Contexts) error {
+		s.WarnExposedFiles(via)
+		err = c.ClientOptions().ChangeContexts(func(f *client.Contexts) error {
 			if f.Contexts[name] != nil && !replace {
-				return &Failure{
-					Op: "context add", Err: fmt.Errorf("context %s already exists", name), Exit: ExitRefused,
+				return &clierr.Failure{
+					Op: "context add", Err: fmt.Errorf("context %s already exists", name), Exit: clierr.ExitRefused,
 					Fix: []string{"choose another name, or add --replace"},
 				}
 			}
@@ -63,42 +65,31 @@ context. The files are not copied; they are read on each use.`,
 			return nil
 		})
 		if err == nil && use {
-			c.useContext(name)
+			c.RecordContext(name)
 		}
 		if err != nil {
 			return err
 		}
 		if !use {
-			return s.outcome(contextJSON(x, name, use), "Added context %s. To use it: `doproxy context use %[1]s`, or --context %[1]s.\n", name)
+			return s.Showf(contextJSON(x, name, use), "Added context %s. To use it: `doproxy context use %[1]s`, or --context %[1]s.\n", name)
 		}
-		s.warnOverridden()
-		return s.outcome(contextJSON(x, name, use), "Added context %s and switched to it.\n", name)
+		warnOverridden(s)
+		return s.Showf(contextJSON(x, name, use), "Added context %s and switched to it.\n", name)
 	})
 	return cmd
 }
 
-// offline makes the RunE of a command that asks no server.
-func (c *commands) offline(f func(s *session, args []string) error) func(*cobra.Command, []string) error {
-	return func(cmd *cobra.Command, args []string) error {
-		s, err := c.openOffline(cmd)
-		if err != nil {
-			return err
-		}
-		return unwritten(f(s, args), s.out.err())
-	}
-}
-
-func (c *commands) contextUseCommand() *cobra.Command {
+func contextUseCommand(c *session.CLI) *cobra.Command {
 	return &cobra.Command{
 		Use: "use NAME", Short: "Switch the current context",
 		Long: `Set the current context for all terminals. Use DOPROXY_CONTEXT for one terminal, or
 --context for one command. The context local is this machine's agent.`,
 		Example:           "  doproxy context use prod\n  doproxy context use local",
-		ValidArgsFunction: c.completeContext,
-		RunE: c.offline(func(s *session, args []string) error {
+		ValidArgsFunction: completeContext(c),
+		RunE: c.RunOffline(func(s *session.Session, args []string) error {
 			name := args[0]
 			servers := []string{client.DefaultServer}
-			err := c.client().ChangeContexts(func(f *client.Contexts) error {
+			err := c.ClientOptions().ChangeContexts(func(f *client.Contexts) error {
 				if name == client.Local {
 					f.Current = ""
 					return nil
@@ -112,36 +103,36 @@ func (c *commands) contextUseCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			c.useContext(name)
-			s.warnOverridden()
-			return s.outcome(map[string]any{"current": name}, "Switched to %s (%s).\n", name, strings.Join(servers, ","))
+			c.RecordContext(name)
+			warnOverridden(s)
+			return s.Showf(map[string]any{"current": name}, "Switched to %s (%s).\n", name, strings.Join(servers, ","))
 		}),
 	}
 }
 
 // warnOverridden names the variables that count before the current context.
-func (s *session) warnOverridden() {
-	if s.format == "json" {
+func warnOverridden(s *session.Session) {
+	if s.Format == "json" {
 		return
 	}
 	for _, name := range []string{"DOPROXY_SERVER", "DOPROXY_CONTEXT"} {
-		if s.opts.Getenv(name) != "" {
-			s.warnf("%s is set and overrides the current context: run `unset %[1]s`, or pass --context", name)
+		if s.Options.Getenv(name) != "" {
+			s.Warnf("%s is set and overrides the current context: run `unset %[1]s`, or pass --context", name)
 		}
 	}
 }
 
-func (c *commands) contextRemoveCommand() *cobra.Command {
+func contextRemoveCommand(c *session.CLI) *cobra.Command {
 	return &cobra.Command{
 		Use: "remove NAME", Short: "Remove a context but keep its credential files",
 		Example:           "  doproxy context remove staging",
-		ValidArgsFunction: c.completeContext,
-		RunE: c.offline(func(s *session, args []string) error {
+		ValidArgsFunction: completeContext(c),
+		RunE: c.RunOffline(func(s *session.Session, args []string) error {
 			name, wasCurrent := args[0], false
 			if name == client.Local {
-				return usage("context remove: %s is the built-in context for this machine's agent and cannot be removed", client.Local)
+				return clierr.Usagef("context remove: %s is the built-in context for this machine's agent and cannot be removed", client.Local)
 			}
-			err := c.client().ChangeContexts(func(f *client.Contexts) error {
+			err := c.ClientOptions().ChangeContexts(func(f *client.Contexts) error {
 				if _, err := f.Find(name, ""); err != nil {
 					return err
 				}
@@ -154,33 +145,17 @@ func (c *commands) contextRemoveCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return s.outcome(map[string]any{"removed": name}, "Removed context %s.%s\n", name,
-				either(wasCurrent, " Switched to this machine's agent.", ""))
+			return s.Showf(map[string]any{"removed": name}, "Removed context %s.%s\n", name,
+				output.If(wasCurrent, " Switched to this machine's agent.", ""))
 		}),
 	}
 }
 
-func (c *commands) completeContext(_ *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-	if len(args) > 0 {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	return c.contextWords(prefix), cobra.ShellCompDirectiveNoFileComp
-}
-
-func (c *commands) contextWords(prefix string) (words []string) {
-	f, err := c.client().Contexts()
-	if err != nil {
-		return nil
-	}
-	for _, name := range append(slices.Sorted(maps.Keys(f.Contexts)), client.Local) {
-		if !strings.HasPrefix(name, prefix) {
-			continue
+func completeContext(c *session.CLI) command.Completer {
+	return func(_ *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		if len(args) > 0 {
+			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		about := "this machine's agent"
-		if x := f.Contexts[name]; x != nil {
-			about = clean(strings.Join(x.Servers, ","))
-		}
-		words = append(words, name+"\t"+about)
+		return command.ContextCandidates(c, prefix), cobra.ShellCompDirectiveNoFileComp
 	}
-	return words
 }

@@ -1,4 +1,4 @@
-package cli
+package accesscmd
 
 import (
 	"fmt"
@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
 )
 
 // namedContext is a context in the form of -o json.
@@ -33,11 +35,11 @@ func contextJSON(x *client.Context, name string, current bool) namedContext {
 	return namedContext{name, current, x.Servers, x.TLS, file(x.CAFile), file(x.CertFile), file(x.KeyFile), file(x.TokenFile)}
 }
 
-func (c *commands) contextListCommand() *cobra.Command {
+func contextListCommand(c *session.CLI) *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List contexts", Example: "  doproxy context list\n  doproxy context list -o json | jq -r '.contexts[].name'",
-		RunE: c.offline(func(s *session, _ []string) error {
-			f, err := c.client().Contexts()
+		RunE: c.RunOffline(func(s *session.Session, _ []string) error {
+			f, err := c.ClientOptions().Contexts()
 			if err != nil {
 				return err
 			}
@@ -47,19 +49,19 @@ func (c *commands) contextListCommand() *cobra.Command {
 				all = append(all, contextJSON(f.Contexts[name], name, name == f.Current))
 			}
 			all = append(all, contextJSON(&client.Context{Servers: []string{client.DefaultServer}}, client.Local, f.Current == ""))
-			g := grid{st: s.style}
-			if s.format == "table" {
-				g.head = []string{"", "NAME", "SERVERS", "CREDENTIALS"}
+			g := output.Grid{Style: s.Style}
+			if s.Format == "table" {
+				g.Header = []string{"", "NAME", "SERVERS", "CREDENTIALS"}
 			}
 			for _, x := range all {
 				mark := ""
 				if x.Current {
 					mark = "*"
 				}
-				g.add(mark, x.Name, clean(strings.Join(x.Servers, ",")), dash(clean(x.credentials())))
+				g.Add(mark, x.Name, output.Sanitize(strings.Join(x.Servers, ",")), output.OrDash(output.Sanitize(x.credentials())))
 			}
-			s.warnOverridden()
-			return s.show(map[string]any{"file": c.client().ContextPath(), "contexts": all}, g.String())
+			warnOverridden(s)
+			return s.Show(map[string]any{"file": c.ClientOptions().ContextPath(), "contexts": all}, g.String())
 		}),
 	}
 }
@@ -75,16 +77,16 @@ func (x *namedContext) credentials() string {
 	return strings.Join(files, ", ")
 }
 
-func (c *commands) contextShowCommand() *cobra.Command {
+func contextShowCommand(c *session.CLI) *cobra.Command {
 	return &cobra.Command{
 		Use: "show", Short: "Show the servers and credentials in use, and where they are set",
 		Example: "  doproxy context show\n  doproxy context show -o json | jq -r .servers.value",
-		RunE: c.offline(func(s *session, _ []string) error {
-			via, err := c.client().Connection()
+		RunE: c.RunOffline(func(s *session.Session, _ []string) error {
+			via, err := c.ClientOptions().Connection()
 			if err != nil {
 				return err
 			}
-			return s.showConnection(via)
+			return showConnection(s, via)
 		}),
 	}
 }
@@ -95,7 +97,7 @@ type settingJSON struct {
 	From  string `json:"from"`
 }
 
-func (s *session) showConnection(via *client.Connection) error {
+func showConnection(s *session.Session, via *client.Connection) error {
 	token := via.TokenFile
 	if via.Token.Value != "" {
 		token = client.Setting{From: via.Token.From} // the value is a secret
@@ -110,7 +112,7 @@ func (s *session) showConnection(via *client.Connection) error {
 		{"its key", "key_file", via.KeyFile},
 		{"token", "token", token},
 	}
-	if s.format == "json" {
+	if s.Format == "json" {
 		out := map[string]any{"context": nil, "tls": via.UsesTLS()}
 		if via.Context != "" {
 			out["context"] = via.Context
@@ -121,24 +123,24 @@ func (s *session) showConnection(via *client.Connection) error {
 				out[row.key] = settingJSON{row.Value, row.From}
 			}
 		}
-		return writeJSON(s.out, out)
+		return output.WriteJSON(s.Out, out)
 	}
-	g := grid{st: s.style}
-	if s.format == "table" {
-		g.head = []string{"", "VALUE", "FROM"}
+	g := output.Grid{Style: s.Style}
+	if s.Format == "table" {
+		g.Header = []string{"", "VALUE", "FROM"}
 	}
-	g.add("context", dash(via.Context), "")
+	g.Add("context", output.OrDash(via.Context), "")
 	for _, row := range rows {
 		switch {
 		case row.Value != "":
-			g.add(row.name, clean(row.Value), clean(row.From))
+			g.Add(row.name, output.Sanitize(row.Value), output.Sanitize(row.From))
 		case row.key == "token" && via.TokenSource() != "":
-			g.add(row.name, "(not shown)", row.From)
+			g.Add(row.name, "(not shown)", row.From)
 		}
 	}
-	fmt.Fprint(s.out, g.String())
+	fmt.Fprint(s.Out, g.String())
 	if unused := via.Unused(); unused != "" {
-		s.noticef("%s", unused)
+		s.Noticef("%s", unused)
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package cli
+package accesscmd
 
 import (
 	"errors"
@@ -11,7 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/doproxy/doproxy/api/suggest"
-	"github.com/doproxy/doproxy/internal/view"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -23,50 +26,50 @@ type grant struct {
 	expires    string
 }
 
-// roleUses say what those may do who have a role.
-var roleUses = map[inventory.Role]string{
+// roleDescriptions say what those may do who have a role.
+var roleDescriptions = map[inventory.Role]string{
 	inventory.RoleViewer:   "reads everything except secrets",
 	inventory.RoleOperator: "scales pools, manages droplets and moves traffic",
 	inventory.RoleAdmin:    "has full access",
 }
 
-// roleWords are the roles that people and programs can have, the least first.
-func roleWords() (words []string) {
+// roleNames are the roles that people and programs can have, the least first.
+func roleNames() (words []string) {
 	for _, role := range inventory.GrantedRoles {
 		words = append(words, string(role))
 	}
 	return words
 }
 
-func (c *commands) addGrantFlags(cmd *cobra.Command, g *grant) {
+func addGrantFlags(c *session.CLI, cmd *cobra.Command, g *grant) {
 	f := cmd.Flags()
 	f.StringVar(&g.name, "name", "", "`NAME` of the user or program, such as ci or alice; shown in events and the audit log")
-	roles, uses := roleWords(), []string(nil)
+	roles, uses := roleNames(), []string(nil)
 	for _, role := range inventory.GrantedRoles {
-		uses = append(uses, string(role)+"\t"+roleUses[role])
+		uses = append(uses, string(role)+"\t"+roleDescriptions[role])
 	}
 	f.StringVar(&g.role, "role", "", "`ROLE`: "+strings.Join(roles[:len(roles)-1], ", ")+" or "+roles[len(roles)-1])
 	f.StringSliceVar(&g.pools, "pool", nil, "restrict access to this `POOL`; separate several with commas")
-	completeWith(cmd, "role", uses...)
+	command.CompleteWith(cmd, "role", uses...)
 }
 
 // check returns the role, and the pools by their full names.
 func (g *grant) check(op string) (role doproxyv1.Role, pools []string, err error) {
 	if g.name == "" || g.role == "" {
-		return role, nil, usage("%s: --name and --role are required, as in `doproxy %[1]s --name ci --role operator`", op)
+		return role, nil, clierr.Usagef("%s: --name and --role are required, as in `doproxy %[1]s --name ci --role operator`", op)
 	}
-	if roles := roleWords(); !slices.Contains(roles, g.role) {
-		return role, nil, usage("%s: --role %q: must be %s%s", op, g.role, strings.Join(roles, ", "), suggest.Question(g.role, roles))
+	if roles := roleNames(); !slices.Contains(roles, g.role) {
+		return role, nil, clierr.Usagef("%s: --role %q: must be %s%s", op, g.role, strings.Join(roles, ", "), suggest.Question(g.role, roles))
 	}
 	for _, pool := range g.pools {
-		pools = append(pools, poolName(strings.TrimSpace(pool)))
+		pools = append(pools, output.PoolName(strings.TrimSpace(pool)))
 	}
 	return doproxyv1.Role(doproxyv1.Role_value["ROLE_"+strings.ToUpper(g.role)]), pools, nil
 }
 
-// lifetime reads how long something is to be good for: 90d, or what inventory.ParseDuration
+// parseLifetime reads how long something is to be good for: 90d, or what inventory.ParseDuration
 // reads.
-func lifetime(text string) (time.Duration, error) {
+func parseLifetime(text string) (time.Duration, error) {
 	const most = 36500 // days; a time.Duration has room for three times as many
 	life, err := inventory.ParseDuration(text)
 	if count, ok := strings.CutSuffix(text, "d"); ok && err != nil {
@@ -85,23 +88,9 @@ func lifetime(text string) (time.Duration, error) {
 	return life, nil
 }
 
-func (c *commands) whoamiCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "whoami", GroupID: groupAccess, Short: "Show your identity and role",
-		Example: "  doproxy whoami\n  doproxy whoami -o json | jq -r .role",
-		RunE: c.run(func(s *session, _ []string) error {
-			me, err := s.GetIdentity(s.ctx, &doproxyv1.GetIdentityRequest{})
-			if err != nil {
-				return err
-			}
-			return s.outcome(me, "%s\n", view.Identity(me))
-		}),
-	}
-}
-
-// lostSecret revokes what was made, and says why, because nobody has its secret.
-func (s *session) lostSecret(cause error, revoke func() error) error {
-	f := &Failure{Op: s.op, Err: fmt.Errorf("it could not be written, so it was revoked: %w", cause), Exit: ExitUnwritten}
+// revokeUnwritten revokes what was made, and says why, because nobody has its secret.
+func revokeUnwritten(s *session.Session, cause error, revoke func() error) error {
+	f := &clierr.Failure{Op: s.Op, Err: fmt.Errorf("it could not be written, so it was revoked: %w", cause), Exit: clierr.ExitUnwritten}
 	if err := revoke(); err != nil {
 		f.Err = fmt.Errorf("it could not be written, so it is unusable: %w", errors.Join(cause, err))
 		f.Fix = []string{"revoke it"}

@@ -1,4 +1,4 @@
-package cli
+package accesscmd
 
 import (
 	"fmt"
@@ -11,6 +11,10 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/view"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/secret"
@@ -18,20 +22,20 @@ import (
 	"github.com/doproxy/doproxy/server/auth"
 )
 
-func (c *commands) tokenCommand() *cobra.Command {
-	list := c.tokenListCommand()
+func tokenCommand(c *session.CLI) *cobra.Command {
+	list := tokenListCommand(c)
 	cmd := &cobra.Command{
-		Use: "token", GroupID: groupAccess, Aliases: []string{"tokens"},
+		Use: "token", GroupID: command.GroupAccess, Aliases: []string{"tokens"},
 		Short: "Manage API tokens and their roles (RBAC)",
 		Example: "  doproxy token create --name ci --role operator --pool web --expires 90d --output-file ci.token\n" +
 			"  doproxy token list\n  doproxy token revoke ci",
 		RunE: list.RunE,
 	}
-	cmd.AddCommand(c.tokenCreateCommand(), list, c.tokenRevokeCommand())
+	cmd.AddCommand(tokenCreateCommand(c), list, tokenRevokeCommand(c))
 	return cmd
 }
 
-func (c *commands) tokenCreateCommand() *cobra.Command {
+func tokenCreateCommand(c *session.CLI) *cobra.Command {
 	g, file := grant{}, ""
 	cmd := &cobra.Command{
 		Use: "create", Short: "Create an API token",
@@ -40,145 +44,145 @@ The token is shown only once: the cluster stores only its hash.`,
 		Example: "  doproxy token create --name ci --role operator --pool web --expires 90d --output-file ci.token\n" +
 			"  doproxy token create --name deploy --role operator | vault kv put secret/doproxy token=-",
 	}
-	c.addGrantFlags(cmd, &g)
+	addGrantFlags(c, cmd, &g)
 	cmd.Flags().StringVar(&g.expires, "expires", "", "expire the token after this `TIME`, such as 90d or 12h (default never)")
 	cmd.Flags().StringVar(&file, "output-file", "", "write the token to this `FILE` (mode 0600) instead of standard output")
-	completeWith(cmd, "expires", "12h", "30d", "90d", "365d")
-	cmd.RunE = c.run(func(s *session, _ []string) error {
+	command.CompleteWith(cmd, "expires", "12h", "30d", "90d", "365d")
+	cmd.RunE = c.Run(func(s *session.Session, _ []string) error {
 		token := &doproxyv1.Token{Name: "tokens/" + g.name}
 		var err error
 		if token.Role, token.Pools, err = g.check("token create"); err != nil {
 			return err
 		}
 		if g.expires != "" {
-			life, err := lifetime(g.expires)
+			life, err := parseLifetime(g.expires)
 			if err != nil {
-				return usage("token create: --expires: %w", err)
+				return clierr.Usagef("token create: --expires: %w", err)
 			}
-			token.ExpireTime = timestamppb.New(s.opts.Now().Add(life))
+			token.ExpireTime = timestamppb.New(s.Options.Now().Add(life))
 		}
-		return s.createToken(token, file)
+		return createToken(s, token, file)
 	})
 	return cmd
 }
 
-func (s *session) createToken(token *doproxyv1.Token, file string) error {
+func createToken(s *session.Session, token *doproxyv1.Token, file string) error {
 	const op = "token create"
-	if err := checkNothingLost(op, file, "--output-file"); err != nil {
+	if err := checkOverwrite(op, file, "--output-file"); err != nil {
 		return err
 	}
-	res, err := s.CreateToken(s.ctx, &doproxyv1.CreateTokenRequest{Token: token})
+	res, err := s.CreateToken(s.Ctx, &doproxyv1.CreateTokenRequest{Token: token})
 	if err != nil {
-		return s.notFormed("doproxy token list", err)
+		return s.FailUncertain("doproxy token list", err)
 	}
-	value := clean(res.GetValue()) + "\n"
+	value := output.Sanitize(res.GetValue()) + "\n"
 	if file != "" {
 		err = inventory.WriteFile(file, []byte(value))
 		res.Value = ""
 	}
 	switch {
 	case err != nil:
-	case s.format == "json":
-		err = writeJSON(s.out, protoJSON(res))
+	case s.Format == "json":
+		err = output.WriteJSON(s.Out, output.ProtoJSON(res))
 	case file == "":
-		_, err = fmt.Fprint(s.out, value)
+		_, err = fmt.Fprint(s.Out, value)
 	}
 	if err == nil {
-		err = s.out.err()
+		err = s.Out.Err()
 	}
 	if err != nil {
-		return s.lostSecret(err, func() error {
-			_, err := s.revokeToken(&doproxyv1.RevokeTokenRequest{Name: token.GetName()})
+		return revokeUnwritten(s, err, func() error {
+			_, err := revokeToken(s, &doproxyv1.RevokeTokenRequest{Name: token.GetName()})
 			return err
 		})
 	}
-	if s.format != "json" {
-		s.explainToken(cleaned(res.GetToken()), file)
+	if s.Format != "json" {
+		explainToken(s, output.Sanitized(res.GetToken()), file)
 	}
 	return nil
 }
 
 // explainToken says on standard error what was made, and how to use it.
-func (s *session) explainToken(t *doproxyv1.Token, file string) {
+func explainToken(s *session.Session, t *doproxyv1.Token, file string) {
 	end := "it does not expire"
 	if t.GetExpireTime() != nil {
 		end = "until " + t.GetExpireTime().AsTime().Format(time.RFC3339)
 	}
-	s.noticef("token %s: %s, %s. It is not shown again.", tokenID(t.GetName()), grantText(t.GetRole(), t.GetPools()), end)
+	s.Noticef("token %s: %s, %s. It is not shown again.", tokenID(t.GetName()), view.Grant(t.GetRole(), t.GetPools()), end)
 	switch {
 	case file != "":
-		s.noticef("to use it: --token-file %s, or DOPROXY_API_TOKEN_FILE", file)
-	case s.format == "table":
-		s.noticef("to use it, save it in a file that only its user can read, and pass that with --token-file or DOPROXY_API_TOKEN_FILE")
-	case s.out.isReadableByOthers():
-		s.warnf("other users of this machine can read the token file: run `chmod 600` on it, or create another token with --output-file")
+		s.Noticef("to use it: --token-file %s, or DOPROXY_API_TOKEN_FILE", file)
+	case s.Format == "table":
+		s.Noticef("to use it, save it in a file that only its user can read, and pass that with --token-file or DOPROXY_API_TOKEN_FILE")
+	case s.Out.IsReadableByOthers():
+		s.Warnf("other users of this machine can read the token file: run `chmod 600` on it, or create another token with --output-file")
 	}
 }
 
 func tokenID(name string) string { return strings.TrimPrefix(name, "tokens/") }
 
-func (s *session) listTokens() ([]*doproxyv1.Token, error) {
-	res, err := s.ListTokens(s.ctx, &doproxyv1.ListTokensRequest{})
+func listTokens(s *session.Session) ([]*doproxyv1.Token, error) {
+	res, err := s.ListTokens(s.Ctx, &doproxyv1.ListTokensRequest{})
 	return res.GetTokens(), err
 }
 
-func (c *commands) tokenListCommand() *cobra.Command {
+func tokenListCommand(c *session.CLI) *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List API tokens, without their secrets",
 		Example: "  doproxy token list\n  doproxy token list -o json | jq -r '.tokens[].name'",
-		RunE: c.run(func(s *session, _ []string) error {
-			tokens, err := s.listTokens()
+		RunE: c.Run(func(s *session.Session, _ []string) error {
+			tokens, err := listTokens(s)
 			if err != nil {
 				return err
 			}
-			return list(s, "tokens", tokens, view.TokenColumns(s.opts.Now()), nil, "There are no tokens. Create one with `doproxy token create`.")
+			return session.ShowList(s, "tokens", tokens, view.TokenColumns(s.Options.Now()), nil, "There are no tokens. Create one with `doproxy token create`.")
 		}),
 	}
 }
 
-func (s *session) revokeToken(req *doproxyv1.RevokeTokenRequest) (*doproxyv1.RevokeTokenResponse, error) {
-	res, err := s.RevokeToken(s.ctx, req)
-	if s.isGone(err) {
+func revokeToken(s *session.Session, req *doproxyv1.RevokeTokenRequest) (*doproxyv1.RevokeTokenResponse, error) {
+	res, err := s.RevokeToken(s.Ctx, req)
+	if isAlreadyRevoked(s, err) {
 		return &doproxyv1.RevokeTokenResponse{Token: &doproxyv1.Token{Name: req.GetName()}}, nil
 	}
 	return res, err
 }
 
-// isGone tells whether what a request takes away is not found because an earlier attempt, whose answer was lost, took it away.
-func (s *session) isGone(err error) bool {
+// isAlreadyRevoked tells whether what a request takes away is not found because an earlier attempt, whose answer was lost, took it away.
+func isAlreadyRevoked(s *session.Session, err error) bool {
 	return status.Code(err) == codes.NotFound && client.DoubtOf(err) != nil
 }
 
-func (c *commands) tokenRevokeCommand() *cobra.Command {
+func tokenRevokeCommand(c *session.CLI) *cobra.Command {
 	return &cobra.Command{
 		Use: "revoke NAME|TOKEN", Short: "Revoke a token immediately, including for calls in progress",
 		Long: `Revoke a token immediately, including for calls in progress. Pass its name or the token
 itself. Join tokens are accepted too.`,
 		Example: "  doproxy token revoke ci\n  doproxy token revoke \"$(cat ci.token)\"",
-		ValidArgsFunction: c.offer(1, func(s *session, _ []string) []string {
-			tokens, _ := s.listTokens()
-			return wordsOf(tokens, func(t *doproxyv1.Token) string {
-				return tokenID(t.GetName()) + "\t" + grantText(t.GetRole(), t.GetPools())
+		ValidArgsFunction: command.Complete(c, 1, func(s *session.Session, _ []string) []string {
+			tokens, _ := listTokens(s)
+			return output.Names(tokens, func(t *doproxyv1.Token) string {
+				return tokenID(t.GetName()) + "\t" + view.Grant(t.GetRole(), t.GetPools())
 			})
 		}),
-		RunE: c.run(func(s *session, args []string) error {
+		RunE: c.Run(func(s *session.Session, args []string) error {
 			switch {
 			case secret.IsOfDigitalOcean(args[0]):
-				return s.fail(usage("token revoke: this is a DigitalOcean token, not a doproxy API token"),
+				return s.Fail(clierr.Usagef("token revoke: this is a DigitalOcean token, not a doproxy API token"),
 					"delete it in DigitalOcean's control panel, under API")
 			case strings.HasPrefix(args[0], secret.JoinToken) && secret.Has(args[0]):
-				return s.revokeJoinTokens("token revoke", args, false)
+				return revokeJoinTokens(s, "token revoke", args, false)
 			}
 			name, hash, isToken := auth.ParseToken(args[0]) // the secret itself is sent to nobody
 			if !isToken {
 				name, hash = tokenID(args[0]), ""
 			}
-			s.op += " " + name
-			res, err := s.revokeToken(&doproxyv1.RevokeTokenRequest{Name: "tokens/" + name, SecretHash: hash})
+			s.Op += " " + name
+			res, err := revokeToken(s, &doproxyv1.RevokeTokenRequest{Name: "tokens/" + name, SecretHash: hash})
 			if err != nil {
 				return err
 			}
-			return s.outcome(res, "Revoked token %s: calls with it are now rejected.\n", name)
+			return s.Showf(res, "Revoked token %s: calls with it are now rejected.\n", name)
 		}),
 	}
 }

@@ -1,4 +1,4 @@
-package cli
+package applycmd
 
 import (
 	"context"
@@ -13,17 +13,22 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/status"
 
-	"github.com/doproxy/doproxy/client"
-	"github.com/doproxy/doproxy/internal/config"
-	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
-
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/render"
+	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/view"
+	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-func (c *commands) applyCommand() *cobra.Command {
-	how := applying{question: "Apply", unasked: "omit --ask"}
+func applyCommand(c *session.CLI) *cobra.Command {
+	how := applyOptions{question: "Apply", noTerminalFix: "omit --ask"}
 	cmd := &cobra.Command{
-		Use: "apply -f FILE", GroupID: groupPools,
+		Use: "apply -f FILE", GroupID: command.GroupPools,
 		Short: "Create or update pools and settings from a file",
 		Long: `Create or update the pools and cluster settings (limits:, ingress:) in a YAML file.
 The whole file is validated before anything changes, so pools can swap hosts and paths.
@@ -43,9 +48,9 @@ first, and to the others after 30 s without problems. Otherwise it is rolled bac
 	}
 	how.flags(cmd)
 	cmd.Flags().BoolVar(&how.ask, "ask", false, "show the plan as --dry-run does, ask for confirmation, then apply exactly that plan")
-	yesFlag(cmd, &how.yes)
+	command.YesFlag(cmd, &how.yes)
 	cmd.Flags().BoolVar(&how.atOnce, "at-once", false, "change the backend on all load balancers at the same time")
-	cmd.RunE = c.run(func(s *session, _ []string) error { return s.applyFile(&how) })
+	cmd.RunE = c.Run(func(s *session.Session, _ []string) error { return applyFile(s, &how) })
 	return cmd
 }
 
@@ -68,8 +73,8 @@ func (f *oneFile) Set(name string) error {
 	return nil
 }
 
-func (s *session) readDocument(file string) (*Document, error) {
-	name, in := file, s.in
+func readDocument(s *session.Session, file string) (*session.Document, error) {
+	name, in := file, s.In
 	if file == "-" {
 		name = "<stdin>"
 	} else {
@@ -84,7 +89,7 @@ func (s *session) readDocument(file string) (*Document, error) {
 	if err != nil {
 		return nil, err
 	}
-	doc, err := s.opts.Parse(name, data)
+	doc, err := s.Options.Parse(name, data)
 	if err == nil && len(doc.Pools) == 0 && doc.Settings == nil {
 		err = fmt.Errorf("%s defines no pools or settings: add pools, limits or ingress", name)
 	}
@@ -92,18 +97,18 @@ func (s *session) readDocument(file string) (*Document, error) {
 		return nil, err
 	}
 	for _, warning := range doc.Warnings {
-		s.warnf("%s", clean(warning))
+		s.Warnf("%s", output.Sanitize(warning))
 	}
 	return doc, nil
 }
 
-// applying says how a document is applied.
-type applying struct {
-	question string
-	unasked  string // how to call the command where nobody can answer
-	target   string // of a backup of another cluster: which that is, and where it goes
-	file     string
-	dryRun   bool
+// applyOptions says how a document is applied.
+type applyOptions struct {
+	question      string
+	noTerminalFix string // how to call the command where nobody can answer
+	target        string // of a backup of another cluster: which that is, and where it goes
+	file          string
+	dryRun        bool
 	// ask shows what would change first, and asks unless yes is set. What was shown
 	// is done then, or nothing.
 	ask, yes bool
@@ -111,120 +116,113 @@ type applying struct {
 	atOnce   bool // all nodes get changed backends at the same time
 }
 
-func (a *applying) flags(cmd *cobra.Command) {
+func (a *applyOptions) flags(cmd *cobra.Command) {
 	cmd.Flags().VarP((*oneFile)(&a.file), "file", "f", "`FILE` to read, or - for standard input")
 	_ = cmd.MarkFlagFilename("file", "yml", "yaml", "json")
-	dryRunFlag(cmd, &a.dryRun, "show the diff, its effect and its cost")
-	a.wait = waitFlags(cmd)
+	command.DryRunFlag(cmd, &a.dryRun, "show the diff, its effect and its cost")
+	a.wait = command.WaitFlags(cmd)
 }
 
-func (s *session) applyFile(how *applying) error {
+func applyFile(s *session.Session, how *applyOptions) error {
 	if how.file == "" {
-		return usage("%s requires -f FILE (- for standard input)", s.op)
+		return clierr.Usagef("%s requires -f FILE (- for standard input)", s.Op)
 	}
 	if how.file == "-" && how.ask && !how.yes && !how.dryRun {
-		return usage("%s -f - cannot prompt while it reads the file from standard input: preview with --dry-run, then %s", s.op, how.unasked)
+		return clierr.Usagef("%s -f - cannot prompt while it reads the file from standard input: preview with --dry-run, then %s", s.Op, how.noTerminalFix)
 	}
-	doc, err := s.readDocument(how.file)
+	doc, err := readDocument(s, how.file)
 	if err != nil {
-		return &Failure{Op: s.op, Err: err, Exit: ExitUsage}
+		return &clierr.Failure{Op: s.Op, Err: err, Exit: clierr.ExitUsage}
 	}
-	if err := s.checkOrigin(doc, how); err != nil {
+	if err := checkOrigin(s, doc, how); err != nil {
 		return err
 	}
 	reqs := applyRequests(doc)
 	for _, req := range reqs {
 		req.AtOnce = how.atOnce
 	}
-	if s.op != "restore" {
+	if s.Op != "restore" {
 		if doc.Certificates != nil {
-			s.warnf("%s ignores the certificates in %s: use `doproxy restore` to restore them", s.op, clean(how.file))
+			s.Warnf("%s ignores the certificates in %s: use `doproxy restore` to restore them", s.Op, output.Sanitize(how.file))
 		}
 		doc.Certificates, doc.RecoveryData = nil, ""
 	}
-	done, err := s.preview(reqs, how)
+	done, err := preview(s, reqs, how)
 	if err != nil {
 		return err
 	}
-	hasSecrets, err := s.restoreSecrets(doc, true)
+	hasSecrets, err := restoreSecrets(s, doc, true)
 	switch {
 	case err != nil:
 		return err
 	case how.dryRun:
-	case how.ask && !done.changes() && !hasSecrets:
-		s.tell("Nothing to " + s.op + ": the cluster already matches " + clean(how.file) + ".\n")
+	case how.ask && !done.hasChanges() && !hasSecrets:
+		s.Print("Nothing to " + s.Op + ": the cluster already matches " + output.Sanitize(how.file) + ".\n")
 		if how.wait() {
-			if err := s.awaitApplied(done); err != nil {
+			if err := awaitApplied(s, done); err != nil {
 				return err
 			}
 		}
 	default:
 		if how.ask && !how.yes {
-			if err := s.agree(how.question+" "+parts(doc)+how.target+"?", "preview with --dry-run, then "+how.unasked); err != nil {
+			if err := s.Confirm(how.question+" "+describeContents(doc)+how.target+"?", "preview with --dry-run, then "+how.noTerminalFix); err != nil {
 				return err
 			}
 		}
 		if hasSecrets {
-			if _, err := s.restoreSecrets(doc, false); err != nil {
+			if _, err := restoreSecrets(s, doc, false); err != nil {
 				return err
 			}
 		}
 		if doc.RecoveryData != "" {
 			done.etags = nil // they depend on the cluster's hash key, which was restored
 		}
-		if done, err = s.applyShown(reqs, done.etags, how); err != nil {
+		if done, err = applyPreviewed(s, reqs, done.etags, how); err != nil {
 			return err
 		}
 	}
-	return s.show(done.json(how.dryRun), "")
+	return s.Show(done.json(how.dryRun), "")
 }
 
 // preview shows what the requests would change, if that was asked for. In a terminal it also looks for disruptive changes, and then shows
 // them and sets how.ask.
-func (s *session) preview(reqs []*doproxyv1.ApplyRequest, how *applying) (applied, error) {
-	if !how.dryRun && !how.ask && (how.yes || !s.canAsk(how)) {
-		return applied{}, nil
+func preview(s *session.Session, reqs []*doproxyv1.ApplyRequest, how *applyOptions) (applyResult, error) {
+	if !how.dryRun && !how.ask && (how.yes || !canAsk(s, how)) {
+		return applyResult{}, nil
 	}
 	var text strings.Builder
-	done, err := s.applyAll(reqs, true, func(part string) { text.WriteString(part) })
+	done, err := applyAll(s, reqs, true, func(part string) { text.WriteString(part) })
 	if how.ask = how.ask || done.isDisruptive(); !how.dryRun && !how.ask {
-		return applied{}, err // nothing is shown, so the change does not depend on it
+		return applyResult{}, err // nothing is shown, so the change does not depend on it
 	}
-	s.tell(text.String())
+	s.Print(text.String())
 	if err == nil {
-		s.noteOmittedPools(done)
+		noteOmittedPools(s, done)
 	}
 	return done, err
 }
 
-// applyShown makes the change that was shown for these etags, or none, and follows it.
-func (s *session) applyShown(reqs []*doproxyv1.ApplyRequest, etags map[string]string, how *applying) (applied, error) {
+// applyPreviewed makes the change that was shown for these etags, or none, and follows it.
+func applyPreviewed(s *session.Session, reqs []*doproxyv1.ApplyRequest, etags map[string]string, how *applyOptions) (applyResult, error) {
 	for _, req := range reqs {
 		req.Etag = etags[objectName(req)]
 	}
-	done, err := s.applyAll(reqs, false, s.tell)
+	done, err := applyAll(s, reqs, false, s.Print)
 	if err == nil && !how.ask { // otherwise the preview has named them
-		s.noteOmittedPools(done)
+		noteOmittedPools(s, done)
 	}
 	switch {
-	case how.ask && exitOf(status.Code(err)) == ExitStale:
-		return done, s.fail(err, "run the command again and review the new plan")
+	case how.ask && clierr.ExitOf(status.Code(err)) == clierr.ExitStale:
+		return done, s.Fail(err, "run the command again and review the new plan")
 	case err == nil && how.wait():
-		err = s.awaitApplied(done)
+		err = awaitApplied(s, done)
 	}
 	return done, err
 }
 
 // canAsk reports whether a person can answer a question about the file.
-func (s *session) canAsk(how *applying) bool {
-	return s.format != "json" && how.file != "-" && s.opts.Interactive(s.in)
-}
-
-// tell writes for people.
-func (s *session) tell(text string) {
-	if s.format != "json" {
-		_, _ = io.WriteString(s.out, text)
-	}
+func canAsk(s *session.Session, how *applyOptions) bool {
+	return s.Format != "json" && how.file != "-" && s.Options.Interactive(s.In)
 }
 
 // httpsHint says where to follow certificate orders after a change to ingress.https, because apply does not wait for them.
@@ -236,20 +234,20 @@ func httpsHint(res *doproxyv1.SettingsChange, dryRun bool) string {
 	return "  certificates are ordered in the background: check `doproxy https`\n"
 }
 
-// parts names what a document holds.
-func parts(doc *Document) string {
+// describeContents names what a document holds.
+func describeContents(doc *session.Document) string {
 	var list []string
 	if n := len(doc.Pools); n > 0 {
-		list = append(list, countedAs(n, "pool", "pools"))
+		list = append(list, view.CountedAs(n, "pool", "pools"))
 	}
 	if doc.Settings != nil {
 		list = append(list, "the settings")
 	}
-	return listed(list)
+	return view.List(list)
 }
 
 // applyRequests are what a document asks for, the settings first.
-func applyRequests(doc *Document) []*doproxyv1.ApplyRequest {
+func applyRequests(doc *session.Document) []*doproxyv1.ApplyRequest {
 	var reqs []*doproxyv1.ApplyRequest
 	if doc.Settings != nil {
 		reqs = append(reqs, &doproxyv1.ApplyRequest{Object: &doproxyv1.ApplyRequest_Settings{Settings: doc.Settings}})
@@ -268,8 +266,8 @@ func objectName(req *doproxyv1.ApplyRequest) string {
 	return api.SettingsName
 }
 
-// applied is what an apply changed, or would.
-type applied struct {
+// applyResult is what an apply changed, or would.
+type applyResult struct {
 	settings *doproxyv1.SettingsChange // nil: not asked for
 	pools    []*doproxyv1.PoolChange
 	etags    map[string]string // from before, by objectName
@@ -277,8 +275,8 @@ type applied struct {
 	hasDesired map[string]bool
 }
 
-// changes tells whether anything differs.
-func (a applied) changes() bool {
+// hasChanges tells whether anything differs.
+func (a applyResult) hasChanges() bool {
 	for _, p := range a.pools {
 		if p.GetCreated() || len(p.GetChanges()) > 0 {
 			return true
@@ -288,28 +286,28 @@ func (a applied) changes() bool {
 }
 
 // isDisruptive reports whether a warning deserves a question before the change.
-func (a applied) isDisruptive() bool {
+func (a applyResult) isDisruptive() bool {
 	return slices.ContainsFunc(a.settings.GetSettings().GetWarnings(), (*doproxyv1.SettingsWarning).GetDisruptive) ||
 		slices.ContainsFunc(a.pools, func(p *doproxyv1.PoolChange) bool {
 			return slices.ContainsFunc(p.GetPool().GetWarnings(), (*doproxyv1.PoolWarning).GetDisruptive)
 		})
 }
 
-func (a applied) json(dryRun bool) any {
+func (a applyResult) json(dryRun bool) any {
 	return struct {
 		DryRun   bool `json:"dry_run"`
 		Applied  any  `json:"applied"`
 		Settings any  `json:"settings"`
-	}{dryRun, protoList(a.pools), orNull(a.settings)}
+	}{dryRun, output.ProtoList(a.pools), output.OrNull(a.settings)}
 }
 
 // applyAll has the cluster take all requests together, or only check them, and
 // shows what came of each: also of those that were done before an error.
-func (s *session) applyAll(reqs []*doproxyv1.ApplyRequest, validate bool, tell func(string)) (applied, error) {
+func applyAll(s *session.Session, reqs []*doproxyv1.ApplyRequest, validate bool, tell func(string)) (applyResult, error) {
 	answers := map[string]*doproxyv1.ApplyResponse{}
 	e := client.Changing // a second time, what is as asked already is left as it is
 	e.Attempt += time.Duration(len(reqs)) * client.AnswerTime / 100
-	err := s.Try(s.ctx, e, func(ctx context.Context, _ func()) error {
+	err := s.Try(s.Ctx, e, func(ctx context.Context, _ func()) error {
 		stream, err := s.Apply(ctx)
 		if err != nil {
 			return err
@@ -340,7 +338,7 @@ func (s *session) applyAll(reqs []*doproxyv1.ApplyRequest, validate bool, tell f
 			}
 		}
 	})
-	done := applied{etags: map[string]string{}, hasDesired: map[string]bool{}}
+	done := applyResult{etags: map[string]string{}, hasDesired: map[string]bool{}}
 	for _, req := range reqs { // in the order of the file
 		name := objectName(req)
 		answer := answers[name]
@@ -350,15 +348,15 @@ func (s *session) applyAll(reqs []*doproxyv1.ApplyRequest, validate bool, tell f
 		done.etags[name] = answer.GetPreviousEtag()
 		if res := answer.GetSettings(); res != nil {
 			done.settings = res
-			tell(settingsText(s.style, res, validate) + ordersText(res.GetCertificateHosts()) + httpsHint(res, validate))
+			tell(render.SettingsText(s.Style, res, validate) + render.OrdersText(res.GetCertificateHosts()) + httpsHint(res, validate))
 			continue
 		}
 		res := answer.GetPool()
 		done.pools = append(done.pools, res)
 		done.hasDesired[name] = req.GetPool().Desired != nil
-		text := applyText(s.style, res, validate) + warningsText(s.style, res.GetPool())
+		text := render.ApplyText(s.Style, res, validate) + render.WarningsText(s.Style, res.GetPool())
 		if validate && (res.GetCreated() || len(res.GetChanges()) > 0) {
-			text += forecastText(s.style, res.GetForecast()) + ordersText(res.GetCertificateHosts())
+			text += render.ForecastText(s.Style, res.GetForecast()) + render.OrdersText(res.GetCertificateHosts())
 		}
 		tell(text)
 	}

@@ -1,4 +1,4 @@
-package cli
+package applycmd
 
 import (
 	"context"
@@ -14,16 +14,21 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/view"
 	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-func (c *commands) backupCommand() *cobra.Command {
+func backupCommand(c *session.CLI) *cobra.Command {
 	var file string
 	var secrets bool
 	cmd := &cobra.Command{
-		Use: "backup", GroupID: groupPools,
+		Use: "backup", GroupID: command.GroupPools,
 		Short: "Back up pools and settings as YAML",
 		Long: `Write pools and settings as YAML for restore or apply, to standard output or to a file
 that only its owner can read. The backup records the cluster name, its uid and the time.
@@ -39,27 +44,27 @@ droplets are protected.`,
 	cmd.Flags().StringVarP(&file, "file", "f", "-", "file to write, or - for standard output")
 	cmd.Flags().BoolVar(&secrets, "secrets", false, "include user data and other secrets (requires the admin role)")
 	_ = cmd.MarkFlagFilename("file", "yml", "yaml")
-	cmd.RunE = c.run(func(s *session, _ []string) error { return s.backup(file, secrets) })
+	cmd.RunE = c.Run(func(s *session.Session, _ []string) error { return backup(s, file, secrets) })
 	return cmd
 }
 
-func (s *session) backup(file string, secrets bool) error {
-	doc, st, err := s.export(secrets)
+func backup(s *session.Session, file string, secrets bool) error {
+	doc, st, err := export(s, secrets)
 	if err != nil {
 		return err
 	}
 	if st.GetStoreError() != "" {
-		s.warnf("the store is unreachable; this is the last state that %s saw: %s", dash(nodeID(clean(st.GetNode()))), clean(st.GetStoreError()))
+		s.Warnf("the store is unreachable; this is the last state that %s saw: %s", output.OrDash(output.NodeID(output.Sanitize(st.GetNode()))), output.Sanitize(st.GetStoreError()))
 	}
-	if hashed := withSecrets(doc); !secrets && len(hashed) > 0 {
-		s.warnf("the backup has only hashes of the user data or other secrets of %s: recreating them requires a backup with --secrets",
+	if hashed := secretOwners(doc); !secrets && len(hashed) > 0 {
+		s.Warnf("the backup has only hashes of the user data or other secrets of %s: recreating them requires a backup with --secrets",
 			strings.Join(hashed, ", "))
 	}
 	if secrets && doc.Settings.GetIngress().GetHttps() != nil && doc.Certificates == nil {
-		s.warnf("the backup lacks the certificates of ingress.https: the node cannot decrypt their keys now, or runs an older version; see " +
+		s.Warnf("the backup lacks the certificates of ingress.https: the node cannot decrypt their keys now, or runs an older version; see " +
 			"`doproxy status`, and keep the previous backup")
 	}
-	body, err := s.opts.Format(*doc)
+	body, err := s.Options.Format(*doc)
 	if err != nil {
 		return err
 	}
@@ -67,27 +72,27 @@ func (s *session) backup(file string, secrets bool) error {
 	if err != nil {
 		return err
 	}
-	now := s.opts.Now()
-	data := slices.Concat([]byte(backupHead(now, st)), body, certificates, config.FormatRecoveryData(doc.RecoveryData))
+	now := s.Options.Now()
+	data := slices.Concat([]byte(backupHeader(now, st)), body, certificates, config.FormatRecoveryData(doc.RecoveryData))
 	if file == "/dev/stdout" {
 		file = "-" // with nothing after it
 	}
 	if file != "-" {
 		if err := inventory.WriteFile(file, data); err != nil {
-			return s.fail(err, "choose another file with -f, or omit -f to write to standard output")
+			return s.Fail(err, "choose another file with -f, or omit -f to write to standard output")
 		}
 	}
-	if err := s.backedUp(doc, st, now, file, data); err != nil {
+	if err := showBackup(s, doc, st, now, file, data); err != nil {
 		return err
 	}
-	if _, err := s.opts.Parse(file, data); err != nil {
-		return exitWith(ExitFailed, &wrapped{"the backup was written, but restore would reject it: ", err}, "change the file or the pool")
+	if _, err := s.Options.Parse(file, data); err != nil {
+		return clierr.New(clierr.ExitFailed, clierr.Prefix("the backup was written, but restore would reject it: ", err), "change the file or the pool")
 	}
 	return nil
 }
 
-// withSecrets returns the names of the pools that have user data or other secrets, and "the webhooks" if these have some.
-func withSecrets(doc *Document) (names []string) {
+// secretOwners returns the names of the pools that have user data or other secrets, and "the webhooks" if these have some.
+func secretOwners(doc *session.Document) (names []string) {
 	hasSecret := false
 	see := func(_, text string) string {
 		hasSecret = hasSecret || text != ""
@@ -96,7 +101,7 @@ func withSecrets(doc *Document) (names []string) {
 	for _, p := range doc.Pools {
 		hasSecret = false
 		if api.SpecFromProto(p).WithSecrets(see); hasSecret {
-			names = append(names, clean(poolID(p.GetName())))
+			names = append(names, output.Sanitize(output.PoolID(p.GetName())))
 		}
 	}
 	hasSecret = false
@@ -108,9 +113,9 @@ func withSecrets(doc *Document) (names []string) {
 
 // export reads the settings and pools as they stood at one revision. The last
 // response of the stream has what it says of the cluster.
-func (s *session) export(secrets bool) (doc *Document, last *doproxyv1.ExportResponse, err error) {
-	err = s.Try(s.ctx, client.Retry{Repeat: true, Attempt: 6 * client.AnswerTime}, func(ctx context.Context, _ func()) error {
-		doc = &Document{Settings: &doproxyv1.Settings{}}
+func export(s *session.Session, secrets bool) (doc *session.Document, last *doproxyv1.ExportResponse, err error) {
+	err = s.Try(s.Ctx, client.Retry{Repeat: true, Attempt: 6 * client.AnswerTime}, func(ctx context.Context, _ func()) error {
+		doc = &session.Document{Settings: &doproxyv1.Settings{}}
 		stream, err := s.Export(ctx, &doproxyv1.ExportRequest{Secrets: secrets, SiteCertificates: secrets, RecoveryData: secrets})
 		for err == nil {
 			var m *doproxyv1.ExportResponse
@@ -130,8 +135,8 @@ func (s *session) export(secrets bool) (doc *Document, last *doproxyv1.ExportRes
 			case m.GetSiteCertificate() != nil && doc.Certificates != nil:
 				doc.Certificates.SiteCertificates = append(doc.Certificates.SiteCertificates, m.GetSiteCertificate())
 			default:
-				return s.fail(fmt.Errorf("this version of doproxy does not support objects of kind %q, which %s has", clean(m.GetKind()),
-					clean(nodeID(m.GetNode()))), "use the same doproxy version as that node")
+				return s.Fail(fmt.Errorf("this version of doproxy does not support objects of kind %q, which %s has", output.Sanitize(m.GetKind()),
+					output.Sanitize(output.NodeID(m.GetNode()))), "use the same doproxy version as that node")
 			}
 		}
 		if errors.Is(err, io.EOF) {
@@ -142,10 +147,10 @@ func (s *session) export(secrets bool) (doc *Document, last *doproxyv1.ExportRes
 	return doc, last, err
 }
 
-// backedUp shows the backup, or where it is.
-func (s *session) backedUp(doc *Document, st *doproxyv1.ExportResponse, now time.Time, file string, data []byte) (err error) {
+// showBackup shows the backup, or where it is.
+func showBackup(s *session.Session, doc *session.Document, st *doproxyv1.ExportResponse, now time.Time, file string, data []byte) (err error) {
 	switch {
-	case s.format == "json":
+	case s.Format == "json":
 		out := struct {
 			Cluster  string            `json:"cluster"`
 			UID      string            `json:"uid"`
@@ -153,19 +158,19 @@ func (s *session) backedUp(doc *Document, st *doproxyv1.ExportResponse, now time
 			File     string            `json:"file"`
 			Pools    []json.RawMessage `json:"pools"`
 			Settings json.RawMessage   `json:"settings"`
-		}{st.GetCluster(), st.GetUid(), now.UTC().Format(time.RFC3339), file, protoList(doc.Pools), protoJSON(doc.Settings)}
-		return writeJSON(s.out, out)
+		}{st.GetCluster(), st.GetUid(), now.UTC().Format(time.RFC3339), file, output.ProtoList(doc.Pools), output.ProtoJSON(doc.Settings)}
+		return output.WriteJSON(s.Out, out)
 	case file == "-":
-		_, err = s.out.Write(data)
+		_, err = s.Out.Write(data)
 	default:
-		_, err = fmt.Fprintf(s.out, "Success: saved %s and the settings to %s.\n", countedAs(len(doc.Pools), "pool", "pools"),
-			clean(file))
+		_, err = fmt.Fprintf(s.Out, "Success: saved %s and the settings to %s.\n", view.CountedAs(len(doc.Pools), "pool", "pools"),
+			output.Sanitize(file))
 	}
 	return err
 }
 
-func backupHead(now time.Time, st *doproxyv1.ExportResponse) string {
-	st = cleaned(st)
+func backupHeader(now time.Time, st *doproxyv1.ExportResponse) string {
+	st = output.Sanitized(st)
 	return fmt.Sprintf(`# Backup of doproxy's pools and settings.
 # cluster: %[1]s
 # uid: %[2]s
@@ -176,37 +181,37 @@ backup:
   cluster: %[4]q
   uid: %[5]q
   time: %[3]q
-`, dash(st.GetCluster()), dash(st.GetUid()), now.UTC().Format(time.RFC3339), st.GetCluster(), st.GetUid())
+`, output.OrDash(st.GetCluster()), output.OrDash(st.GetUid()), now.UTC().Format(time.RFC3339), st.GetCluster(), st.GetUid())
 }
 
 // checkOrigin has a backup of another cluster asked about, also by apply: both would have droplets for the same pools. Without a
 // terminal, it only warns.
-func (s *session) checkOrigin(doc *Document, how *applying) error {
+func checkOrigin(s *session.Session, doc *session.Document, how *applyOptions) error {
 	from := doc.Backup
 	if from == nil || from.UID == "" {
 		return nil
 	}
-	here, err := s.getStatus(1)
+	here, err := s.Status(1)
 	if err != nil {
 		return err
 	}
 	if here.GetUid() == "" || here.GetUid() == from.UID {
 		return nil
 	}
-	here = cleaned(here)
-	source := fmt.Sprintf("cluster %s (uid %s)", clean(from.Cluster), clean(from.UID))
+	here = output.Sanitized(here)
+	source := fmt.Sprintf("cluster %s (uid %s)", output.Sanitize(from.Cluster), output.Sanitize(from.UID))
 	target := fmt.Sprintf("cluster %s (uid %s)", here.GetCluster(), here.GetUid())
-	s.warnf("this backup is from %s, not from %s: if the original cluster still runs, it keeps its droplets and this one creates "+
-		"duplicates. If its store was lost, adopt its droplets instead: `doproxy rebuild --from-cloud --uid %s`", source, target, clean(from.UID))
+	s.Warnf("this backup is from %s, not from %s: if the original cluster still runs, it keeps its droplets and this one creates "+
+		"duplicates. If its store was lost, adopt its droplets instead: `doproxy rebuild --from-cloud --uid %s`", source, target, output.Sanitize(from.UID))
 	how.target = fmt.Sprintf(" of %s into %s", source, target)
-	how.ask = how.ask || s.canAsk(how)
+	how.ask = how.ask || canAsk(s, how)
 	return nil
 }
 
-func (c *commands) restoreCommand() *cobra.Command {
-	how := applying{question: "Restore", unasked: "add --yes", ask: true}
+func restoreCommand(c *session.CLI) *cobra.Command {
+	how := applyOptions{question: "Restore", noTerminalFix: "add --yes", ask: true}
 	cmd := &cobra.Command{
-		Use: "restore -f FILE", GroupID: groupPools,
+		Use: "restore -f FILE", GroupID: command.GroupPools,
 		Short: "Restore pools and settings from a backup",
 		Long: `Show what a backup would change, ask for confirmation, and restore its pools and settings,
 including desired sizes. If any of them changes during the prompt, nothing is restored.
@@ -219,7 +224,7 @@ and droplet protection are restored only once, after all load balancers were los
 		Example: "  doproxy restore -f doproxy-backup.yml --dry-run\n  doproxy restore -f doproxy-backup.yml",
 	}
 	how.flags(cmd)
-	yesFlag(cmd, &how.yes)
-	cmd.RunE = c.run(func(s *session, _ []string) error { return s.applyFile(&how) })
+	command.YesFlag(cmd, &how.yes)
+	cmd.RunE = c.Run(func(s *session.Session, _ []string) error { return applyFile(s, &how) })
 	return cmd
 }

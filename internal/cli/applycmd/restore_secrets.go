@@ -1,4 +1,4 @@
-package cli
+package applycmd
 
 import (
 	"context"
@@ -9,6 +9,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/internal/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -17,58 +20,58 @@ const restoreBatch = 50
 
 // restoreSecrets stores what only a backup with secrets has, or only checks it, and says what differs. It runs before the settings and
 // pools are applied: the leader would otherwise order certificates for their names, and might delete a droplet that is to be protected.
-func (s *session) restoreSecrets(doc *Document, validate bool) (hasChanges bool, err error) {
+func restoreSecrets(s *session.Session, doc *session.Document, validate bool) (hasChanges bool, err error) {
 	verb := "Restored "
 	if validate {
 		verb = "Would restore "
 	}
-	for _, send := range []func(*Document, bool) (string, error){s.sendRecoveryData, s.sendCertificates} {
-		what, err := send(doc, validate)
+	for _, send := range []func(*session.Session, *session.Document, bool) (string, error){sendRecoveryData, sendCertificates} {
+		what, err := send(s, doc, validate)
 		switch {
 		case status.Code(err) == codes.Unimplemented:
-			s.warnf("this node's version cannot restore the backup's certificates and tokens: upgrade it, and restore again")
+			s.Warnf("this node's version cannot restore the backup's certificates and tokens: upgrade it, and restore again")
 			return hasChanges, nil
 		case err != nil:
 			return false, err
 		case what != "":
 			hasChanges = true
-			s.tell(verb + what + ".\n")
+			s.Print(verb + what + ".\n")
 		}
 	}
 	return hasChanges, nil
 }
 
 // sendRecoveryData is sendCertificates for tokens, client certificates and protected droplets.
-func (s *session) sendRecoveryData(doc *Document, validate bool) (string, error) {
+func sendRecoveryData(s *session.Session, doc *session.Document, validate bool) (string, error) {
 	var res *doproxyv1.RestoreRecoveryDataResponse
 	if doc.RecoveryData == "" {
 		return "", nil
 	}
-	err := s.Try(s.ctx, client.Changing, func(ctx context.Context, _ func()) (err error) {
+	err := s.Try(s.Ctx, client.Changing, func(ctx context.Context, _ func()) (err error) {
 		res, err = s.RestoreRecoveryData(ctx, &doproxyv1.RestoreRecoveryDataRequest{Secret: doc.RecoveryData, ValidateOnly: validate})
 		return err
 	})
-	if res = cleaned(res); err != nil || !res.GetRestored() {
+	if res = output.Sanitized(res); err != nil || !res.GetRestored() {
 		doc.RecoveryData = "" // the cluster does not take it
 		return "", err
 	}
 	if missing := res.GetMissingDroplets(); len(missing) > 0 && !validate {
-		s.warnf("the cluster does not have these protected droplets: %s. If they appear, run `doproxy protect`", strings.Join(missing, ", "))
+		s.Warnf("the cluster does not have these protected droplets: %s. If they appear, run `doproxy protect`", strings.Join(missing, ", "))
 	}
 	named := func(names []string, one, many string) string {
 		if len(names) == 0 {
 			return "no " + many
 		}
-		return countedAs(len(names), one, many) + " (" + someHosts(names) + ")"
+		return view.CountedAs(len(names), one, many) + " (" + output.ShortList(names) + ")"
 	}
-	return listed([]string{
+	return view.List([]string{
 		named(res.GetTokens(), "API token", "API tokens"), named(res.GetClientCertificates(), "client certificate", "client certificates"),
 		named(res.GetProtectedDroplets(), "protected droplet", "protected droplets"),
 	}), nil
 }
 
 // sendCertificates has the cluster store a backup's certificates, or only check them. It names what differs; empty if nothing does.
-func (s *session) sendCertificates(doc *Document, validate bool) (string, error) {
+func sendCertificates(s *session.Session, doc *session.Document, validate bool) (string, error) {
 	all := doc.Certificates
 	if all == nil {
 		return "", nil
@@ -80,7 +83,7 @@ func (s *session) sendCertificates(doc *Document, validate bool) (string, error)
 	var hosts, what []string
 	for _, batch := range batches {
 		var res *doproxyv1.RestoreSiteCertificatesResponse
-		err := s.Try(s.ctx, client.Changing, func(ctx context.Context, _ func()) (err error) {
+		err := s.Try(s.Ctx, client.Changing, func(ctx context.Context, _ func()) (err error) {
 			res, err = s.RestoreSiteCertificates(ctx,
 				&doproxyv1.RestoreSiteCertificatesRequest{AcmeAccount: all.GetAcmeAccount(), SiteCertificates: batch, ValidateOnly: validate})
 			return err
@@ -93,7 +96,7 @@ func (s *session) sendCertificates(doc *Document, validate bool) (string, error)
 		}
 	}
 	if len(hosts) > 0 {
-		what = append(what, countedAs(len(hosts), "certificate", "certificates")+" ("+someHosts(hosts)+")")
+		what = append(what, view.CountedAs(len(hosts), "certificate", "certificates")+" ("+output.ShortList(hosts)+")")
 	}
 	return strings.Join(what, " and "), nil
 }

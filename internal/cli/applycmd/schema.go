@@ -1,4 +1,4 @@
-package main
+package applycmd
 
 import (
 	"fmt"
@@ -6,7 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/config"
 )
 
@@ -26,13 +27,13 @@ A schema checks keys, types and ranges. ` + "`doproxy apply --dry-run`" + ` chec
 		Args:      cobra.ArbitraryArgs,
 		ValidArgs: []string{"pools", "config"},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := cli.CheckOutput(cmd); err != nil {
+			if err := session.CheckOutput(cmd); err != nil {
 				return err
 			}
 			name := strings.Join(args, " ")
 			data, err := config.JSONSchema(name)
 			if err != nil {
-				return &cli.Failure{Err: fmt.Errorf("unknown schema %q: use pools or config", name), Exit: cli.ExitUsage}
+				return &clierr.Failure{Err: fmt.Errorf("unknown schema %q: use pools or config", name), Exit: clierr.ExitUsage}
 			}
 			_, err = cmd.OutOrStdout().Write(data)
 			return err

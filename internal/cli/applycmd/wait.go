@@ -1,4 +1,4 @@
-package cli
+package applycmd
 
 import (
 	"fmt"
@@ -7,6 +7,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/progress"
+	"github.com/doproxy/doproxy/internal/cli/render"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/view"
 	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -14,45 +18,45 @@ import (
 
 // awaitApplied waits until the cluster serves every pool of a file. That includes unchanged pools: an earlier run may have stored a
 // change that is still in progress, or that failed.
-func (s *session) awaitApplied(done applied) error {
-	verb := s.op
+func awaitApplied(s *session.Session, done applyResult) error {
+	verb := s.Op
 	stored := make([]*doproxyv1.Pool, len(done.pools))
 	for i, res := range done.pools { // before the first wait, during which others may change them
 		var err error
-		if stored[i], err = s.getPool(res.GetPool().GetName(), false); err != nil {
-			return s.onRecord(err, seeWork)
+		if stored[i], err = s.Pool(res.GetPool().GetName(), false); err != nil {
+			return progress.WaitError(s, err, progress.StatusHint)
 		}
 	}
-	hasChanges := done.changes()
+	hasChanges := done.hasChanges()
 	for i, res := range done.pools {
-		s.op = verb + " " + poolID(res.GetPool().GetName())
-		if err := s.awaitPool(res, stored[i], hasChanges, done.hasDesired[res.GetPool().GetName()]); err != nil {
+		s.Op = verb + " " + output.PoolID(res.GetPool().GetName())
+		if err := awaitPool(s, res, stored[i], hasChanges, done.hasDesired[res.GetPool().GetName()]); err != nil {
 			return err
 		}
 	}
-	s.warnOfTemplates()
+	warnIgnoredSettings(s)
 	return nil
 }
 
-// warnOfTemplates names the settings that have no effect with the nodes' custom HAProxy templates.
-func (s *session) warnOfTemplates() {
-	nodes, _ := s.listNodes() // the warning is not worth failing the command for
+// warnIgnoredSettings names the settings that have no effect with the nodes' custom HAProxy templates.
+func warnIgnoredSettings(s *session.Session) {
+	nodes, _ := s.Nodes() // the warning is not worth failing the command for
 	for _, n := range nodes {
 		if warning := n.GetTemplateWarning(); warning != "" {
-			s.warnf("%s: %s", clean(view.ID(n.GetName())), clean(warning))
+			s.Warnf("%s: %s", output.Sanitize(view.ID(n.GetName())), output.Sanitize(warning))
 		}
 	}
 }
 
 // awaitPool waits for one pool of a file, and updates res. stored is the pool right after the apply. hasChanges says that the file
 // changed anything at all, and hasDesired that it sets this pool's size.
-func (s *session) awaitPool(res *doproxyv1.PoolChange, stored *doproxyv1.Pool, hasChanges, hasDesired bool) error {
-	pool, isChanged := poolID(clean(stored.GetName())), res.GetCreated() || len(res.GetChanges()) > 0
+func awaitPool(s *session.Session, res *doproxyv1.PoolChange, stored *doproxyv1.Pool, hasChanges, hasDesired bool) error {
+	pool, isChanged := output.PoolID(output.Sanitize(stored.GetName())), res.GetCreated() || len(res.GetChanges()) > 0
 	pause := pauseOf(stored)
 	if pause != nil {
-		s.tell(pool + ": " + api.ConditionText(cleaned(pause)) + "\n")
+		s.Print(pool + ": " + api.ConditionText(output.Sanitized(pause)) + "\n")
 	}
-	if !isChanged && hasItsDroplets(stored) && hasItsBackend(stored) {
+	if !isChanged && hasDesiredDroplets(stored) && isBackendApplied(stored) {
 		return nil
 	}
 	// A file that changes nothing may be the retry of the very change that a pause holds, so it is never unrelated.
@@ -60,43 +64,43 @@ func (s *session) awaitPool(res *doproxyv1.PoolChange, stored *doproxyv1.Pool, h
 	generation, rollout := res.GetGeneration(), stored.GetActiveRollout()
 	switch {
 	case generation > 0:
-	case isExcused(rollout.GetPause(), isUnrelated, isChanged):
-		s.tell(fmt.Sprintf("%s: the rollout of generation %d is still paused: %s. Continue with `doproxy rollout resume %s`.\n", pool,
-			rollout.GetGeneration(), api.RolloutPauseText(cleaned(rollout.GetPause())), pool))
+	case isPauseAcceptable(rollout.GetPause(), isUnrelated, isChanged):
+		s.Print(fmt.Sprintf("%s: the rollout of generation %d is still paused: %s. Continue with `doproxy rollout resume %s`.\n", pool,
+			rollout.GetGeneration(), api.RolloutPauseText(output.Sanitized(rollout.GetPause())), pool))
 	case rollout.GetPause() != nil || pause == nil || !isUnrelated:
 		generation = rollout.GetGeneration()
 	}
 	isResized := slices.ContainsFunc(res.GetChanges(), func(c *doproxyv1.FieldChange) bool { return c.GetField() == "desired" })
 	if generation > 0 {
-		if err := s.awaitRollout(pool, generation); err != nil {
+		if err := awaitRollout(s, pool, generation); err != nil {
 			return err
 		}
-	} else if pause != nil && isUnrelated && !isResized && !hasItsDroplets(stored) {
-		s.tell(pool + ": its droplets do not match the file yet, and stay as they are until the pause ends.\n")
-		_, err := s.followWith(s.lookAtPool(stored.GetName(), backendOnly), "", nil, seeWork)
+	} else if pause != nil && isUnrelated && !isResized && !hasDesiredDroplets(stored) {
+		s.Print(pool + ": its droplets do not match the file yet, and stay as they are until the pause ends.\n")
+		_, err := progress.FollowWith(s, progress.PollPool(s, stored.GetName(), progress.BackendOnly), "", nil, progress.StatusHint)
 		return err
 	}
 	var err error
-	res.Pool, err = s.followPoolUnless(api.OperationApply, res.GetPool(), func(now *doproxyv1.Pool) string {
+	res.Pool, err = progress.FollowPoolUnless(s, api.OperationApply, res.GetPool(), func(now *doproxyv1.Pool) string {
 		switch {
 		case !proto.Equal(now.GetTemplate(), stored.GetTemplate()):
 			return "template"
 		case !proto.Equal(now.GetBackend(), stored.GetBackend()):
 			return "backend"
-		case hasDesired && !isAutoscaled(now) && now.GetDesired() < stored.GetDesired():
+		case hasDesired && !progress.IsAutoscaled(now) && now.GetDesired() < stored.GetDesired():
 			return "desired"
 		}
 		return ""
 	})
 	if err == nil && rollout == nil && stored.GetServing() == 0 && res.GetPool().GetActiveRollout() != nil {
 		// The pool grew from zero with its previous template, and only now tries the one in the file.
-		return s.awaitPool(res, res.GetPool(), hasChanges, hasDesired)
+		return awaitPool(s, res, res.GetPool(), hasChanges, hasDesired)
 	}
 	return err
 }
 
-// isExcused reports whether apply succeeds although a rollout that it did not begin is paused. It does not if the release failed.
-func isExcused(pause *doproxyv1.RolloutPause, isUnrelated, isPoolChanged bool) bool {
+// isPauseAcceptable reports whether apply succeeds although a rollout that it did not begin is paused. It does not if the release failed.
+func isPauseAcceptable(pause *doproxyv1.RolloutPause, isUnrelated, isPoolChanged bool) bool {
 	switch inventory.PauseReason(pause.GetReason()) {
 	case inventory.PausedManualStart:
 		return true
@@ -118,27 +122,27 @@ func pauseOf(p *doproxyv1.Pool) *doproxyv1.Condition {
 	return nil
 }
 
-// hasItsDroplets reports whether a pool has exactly its desired droplets, all healthy and up to date.
-func hasItsDroplets(p *doproxyv1.Pool) bool {
+// hasDesiredDroplets reports whether a pool has exactly its desired droplets, all healthy and up to date.
+func hasDesiredDroplets(p *doproxyv1.Pool) bool {
 	return p.GetActiveRollout() == nil && p.GetServing() == p.GetDesired() && p.GetUnhealthy()+p.GetStarting()+p.GetLeaving() == 0
 }
 
-// hasItsBackend reports whether every HAProxy runs a pool's stored backend.
-func hasItsBackend(p *doproxyv1.Pool) bool {
+// isBackendApplied reports whether every HAProxy runs a pool's stored backend.
+func isBackendApplied(p *doproxyv1.Pool) bool {
 	staged := p.GetStagedBackend()
 	return (staged == nil || staged.GetRevertTime() != nil) && len(p.GetLaggingNodes()) == 0
 }
 
 // noteOmittedPools names the cluster's pools that a file with pools does not have, since removing one from the file does not delete it.
-func (s *session) noteOmittedPools(done applied) {
+func noteOmittedPools(s *session.Session, done applyResult) {
 	if len(done.pools) == 0 {
 		return
 	}
-	all, _ := s.listPools() // the note is not worth failing the command for
+	all, _ := s.Pools() // the note is not worth failing the command for
 	var names []string
 	for _, p := range all {
 		if !slices.ContainsFunc(done.pools, func(in *doproxyv1.PoolChange) bool { return in.GetPool().GetName() == p.GetName() }) {
-			names = append(names, poolID(p.GetName()))
+			names = append(names, output.PoolID(p.GetName()))
 		}
 	}
 	const most = 10
@@ -146,7 +150,20 @@ func (s *session) noteOmittedPools(done applied) {
 		names = append(names[:most], fmt.Sprintf("%d more", more))
 	}
 	if len(names) > 0 {
-		s.noticef("not in the file: %s. Omitted pools keep running; to remove one, scale it to 0 and run `doproxy pools delete NAME`",
-			listed(names))
+		s.Noticef("not in the file: %s. Omitted pools keep running; to remove one, scale it to 0 and run `doproxy pools delete NAME`",
+			view.List(names))
 	}
+}
+
+// awaitRollout follows the rollout that a changed template began. One that is to be started by hand is left to that.
+func awaitRollout(s *session.Session, pool string, generation int64) error {
+	m, err := progress.FollowRollout(s, pool, generation)
+	if m.GetRollout().GetPause().GetReason() == render.PausedManualStart {
+		s.Print(fmt.Sprintf("%s: its droplets are replaced once you run `doproxy rollout resume %s`.\n", pool, pool))
+		return nil
+	}
+	if r := m.GetRollout(); err == nil && (r.GetUpdated()+r.GetProtected() > 0 || view.IsUntried(r)) {
+		s.Print(render.RolledOutText(s.Style, r))
+	}
+	return err
 }

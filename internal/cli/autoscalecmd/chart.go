@@ -1,4 +1,4 @@
-package cli
+package autoscalecmd
 
 import (
 	"cmp"
@@ -11,25 +11,27 @@ import (
 	"github.com/guptarohit/asciigraph"
 
 	"github.com/doproxy/doproxy/fleet/autoscale/replay"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/view"
 )
 
 // replayText compares the runs; in a terminal the policy's is drawn above.
-func replayText(st style, capacity float64, steps []replay.Step, results []replay.Result) string {
+func replayText(st output.Style, capacity float64, steps []replay.Step, results []replay.Result) string {
 	var b strings.Builder
-	if st.terminal && st.height > 20 {
+	if st.Terminal && st.Height > 20 {
 		b.WriteString(replayChart(st, capacity, steps) + "\n\n")
 	}
-	g := &grid{
-		st:    st,
-		head:  []string{"RUN", "DROPLET-HOURS", "COST", "OVER CAPACITY", "OVER TARGET", "UNSERVED", "CREATES/DAY", "CHANGES/DAY", "MAX"},
-		right: []int{1, 2, 3, 4, 5, 6, 7, 8},
+	g := &output.Grid{
+		Style:  st,
+		Header: []string{"RUN", "DROPLET-HOURS", "COST", "OVER CAPACITY", "OVER TARGET", "UNSERVED", "CREATES/DAY", "CHANGES/DAY", "MAX"},
+		Right:  []int{1, 2, 3, 4, 5, 6, 7, 8},
 	}
 	for _, r := range results {
 		name := r.Name
 		if name == "policy" {
-			name = st.bold(name)
+			name = st.Bold(name)
 		}
-		g.add(name, fixed(r.DropletHours, 0), "$"+fixed(r.CostUSD, 2), fixed(r.OverCapacityPercent, 2)+"%", fixed(r.OverTargetPercent, 1)+"%",
+		g.Add(name, fixed(r.DropletHours, 0), "$"+fixed(r.CostUSD, 2), fixed(r.OverCapacityPercent, 2)+"%", fixed(r.OverTargetPercent, 1)+"%",
 			fixed(r.UnservedPercent, 2)+"%", fixed(r.CreatesPerDay, 0), fixed(r.ChangesPerDay, 0), strconv.Itoa(r.MaxDroplets))
 	}
 	b.WriteString(g.String())
@@ -39,14 +41,14 @@ func replayText(st style, capacity float64, steps []replay.Step, results []repla
 func fixed(v float64, decimals int) string { return strconv.FormatFloat(v, 'f', decimals, 64) }
 
 // replayChart draws load and capacity over time, as wide as the terminal.
-func replayChart(st style, capacity float64, steps []replay.Step) string {
+func replayChart(st output.Style, capacity float64, steps []replay.Step) string {
 	const axis = 12 // columns of the scale and its line
-	load, served, _ := curves(capacity, steps, max(20, st.width-axis))
+	load, served, _ := curves(capacity, steps, max(20, st.Width-axis))
 	options := []asciigraph.Option{
-		asciigraph.Height(min(15, st.height-12)), asciigraph.Precision(0), asciigraph.LowerBound(0),
-		asciigraph.Caption(fmt.Sprintf("requests per second over %s: demand and serving capacity", short(steps[len(steps)-1].Time))),
+		asciigraph.Height(min(15, st.Height-12)), asciigraph.Precision(0), asciigraph.LowerBound(0),
+		asciigraph.Caption(fmt.Sprintf("requests per second over %s: demand and serving capacity", view.Short(steps[len(steps)-1].Time))),
 	}
-	if st.color {
+	if st.Color {
 		options = append(options, asciigraph.SeriesColors(asciigraph.Cyan, asciigraph.Green), asciigraph.SeriesLegends("load", "capacity"))
 	}
 	return asciigraph.PlotMany([][]float64{load, served}, options...)
@@ -79,7 +81,7 @@ func replaySVG(capacity float64, steps []replay.Step) ([]byte, error) {
 	o.LineStrokeWidth = 1.2
 	o.XAxis.Labels = make([]string, len(load))
 	for i := range load {
-		o.XAxis.Labels[i] = short(steps[i*len(steps)/len(load)].Time)
+		o.XAxis.Labels[i] = view.Short(steps[i*len(steps)/len(load)].Time)
 	}
 	o.XAxis.LabelCount = 12
 	p := charts.NewPainter(charts.PainterOptions{OutputFormat: charts.ChartOutputSVG, Width: width, Height: height})

@@ -1,4 +1,4 @@
-package cli
+package autoscalecmd
 
 import (
 	"bytes"
@@ -12,19 +12,12 @@ import (
 
 	"github.com/doproxy/doproxy/fleet/autoscale"
 	"github.com/doproxy/doproxy/fleet/autoscale/replay"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/inventory"
 )
-
-func (c *commands) autoscaleCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "autoscale", GroupID: groupPools,
-		Short: "Inspect autoscaling and test policies",
-	}
-	cmd.AddCommand(c.autoscaleStatusCommand(), c.autoscaleExplainCommand(), c.autoscaleReleaseCommand(), c.autoscaleRecordCommand(),
-		c.replayCommand())
-	return cmd
-}
 
 // replayOptions are the flags of autoscale replay.
 type replayOptions struct {
@@ -39,7 +32,7 @@ type replayOptions struct {
 	isGiven     func(flag string) bool
 }
 
-func (c *commands) replayCommand() *cobra.Command {
+func replayCommand(c *session.CLI) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "replay FILE",
 		Short: "Simulate autoscaling policies on recorded traffic",
@@ -60,7 +53,7 @@ func (c *commands) replayCommand() *cobra.Command {
 	f.IntVar(&o.model.Min, "min", 2, "minimum number of droplets")
 	f.IntVar(&o.model.Max, "max", 400, "maximum number of droplets")
 	o.model.Boot = 90 * time.Second
-	durationFlag(f, &o.model.Boot, "boot", "time from creating a droplet until it serves traffic")
+	command.DurationFlag(f, &o.model.Boot, "boot", "time from creating a droplet until it serves traffic")
 	f.Float64Var(&o.model.HourlyPrice, "price", 0.01786, "hourly price of one droplet in US dollars")
 	f.Float64Var(&o.scale, "scale", 1, "multiply the load by this factor")
 	f.StringVar(&o.interpolate, "interpolate", string(replay.Linear), "`METHOD` of interpolation between rows: linear or hold")
@@ -68,43 +61,43 @@ func (c *commands) replayCommand() *cobra.Command {
 	f.StringVar(&o.svg, "svg", "", "plot load, capacity and decisions to this SVG `FILE`")
 	f.BoolVar(&o.search, "search", false, "try many policies and print the best trade-offs between cost and time over capacity")
 	_ = cmd.MarkFlagFilename("policy", "yml", "yaml")
-	completeWith(cmd, "interpolate", "linear", "hold")
-	cmd.RunE = c.run(func(s *session, args []string) error { return s.replay(args[0], o) })
+	command.CompleteWith(cmd, "interpolate", "linear", "hold")
+	cmd.RunE = c.Run(func(s *session.Session, args []string) error { return runReplay(s, args[0], o) })
 	return cmd
 }
 
-func (s *session) replay(file string, o replayOptions) error {
-	s.op += " " + file
+func runReplay(s *session.Session, file string, o replayOptions) error {
+	s.Op += " " + file
 	policy, err := o.policy()
 	if err != nil {
-		return &Failure{Op: "autoscale replay --policy " + o.policyFile, Err: err, Exit: ExitUsage}
+		return &clierr.Failure{Op: "autoscale replay --policy " + o.policyFile, Err: err, Exit: clierr.ExitUsage}
 	}
 	if err := o.validate(); err != nil {
-		return usage("%w", err)
+		return clierr.Usagef("%w", err)
 	}
 	if len(policy.Metrics) > 0 {
-		s.warnf("the policy's metrics are ignored: a recording contains only requests and concurrency")
+		s.Warnf("the policy's metrics are ignored: a recording contains only requests and concurrency")
 	}
-	load, notes, err := o.readLoad(s.in, file, &policy)
+	load, notes, err := o.readLoad(s.In, file, &policy)
 	if err != nil {
 		return err
 	}
 	for _, note := range notes {
-		s.warnf("%s: %s", file, note)
+		s.Warnf("%s: %s", file, note)
 	}
 	if o.search {
-		trials, err := s.searchPolicies(o.model, policy, load)
+		trials, err := searchPolicies(s, o.model, policy, load)
 		if err != nil {
 			return err
 		}
-		return s.showFrontier(frontierOf(trials))
+		return showFrontier(s, frontierOf(trials))
 	}
 	var steps []replay.Step
 	results := o.model.Compare(policy, load, func(step replay.Step) { steps = append(steps, step) })
 	if err := o.writeFiles(steps); err != nil {
 		return err
 	}
-	return s.show(map[string]any{"runs": results}, replayText(s.style, o.model.Capacity, steps, results))
+	return s.Show(map[string]any{"runs": results}, replayText(s.Style, o.model.Capacity, steps, results))
 }
 
 // policy returns the one to run, and sets what it says of the model, unless a flag does. A policy that

@@ -1,4 +1,4 @@
-package cli
+package autoscalecmd
 
 import (
 	"cmp"
@@ -11,6 +11,10 @@ import (
 
 	"github.com/doproxy/doproxy/fleet/autoscale"
 	"github.com/doproxy/doproxy/fleet/autoscale/replay"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/progress"
+	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/internal/view"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -35,12 +39,12 @@ func trialGrid() (trials []trial) {
 }
 
 // searchPolicies runs a grid of policies, and shows how far it is. It gives up when the session ends.
-func (s *session) searchPolicies(m replay.Model, base inventory.Autoscaling, load []replay.Load) ([]trial, error) {
+func searchPolicies(s *session.Session, m replay.Model, base inventory.Autoscaling, load []replay.Load) ([]trial, error) {
 	trials := trialGrid()
-	d := s.display()
-	defer d.close()
-	view := searchView{policies: len(trials), long: time.Duration(len(load)) * autoscale.Interval}
-	d.show(view)
+	d := progress.NewDisplay(s)
+	defer d.Close()
+	state := searchView{policies: len(trials), duration: time.Duration(len(load)) * autoscale.Interval}
+	d.Show(state)
 
 	next, tried := make(chan *trial, len(trials)), make(chan struct{}, len(trials))
 	for i := range trials {
@@ -52,7 +56,7 @@ func (s *session) searchPolicies(m replay.Model, base inventory.Autoscaling, loa
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
 			for t := range next {
-				if s.ctx.Err() != nil {
+				if s.Ctx.Err() != nil {
 					return
 				}
 				p := base
@@ -66,10 +70,10 @@ func (s *session) searchPolicies(m replay.Model, base inventory.Autoscaling, loa
 	for range trials {
 		select {
 		case <-tried:
-			view.tried++
-			d.show(view)
-		case <-s.ctx.Done():
-			return nil, context.Cause(s.ctx)
+			state.tried++
+			d.Show(state)
+		case <-s.Ctx.Done():
+			return nil, context.Cause(s.Ctx)
 		}
 	}
 	return trials, nil
@@ -88,42 +92,42 @@ func frontierOf(trials []trial) (frontier []trial) {
 	return frontier
 }
 
-func (s *session) showFrontier(trials []trial) error {
-	g := &grid{
-		st:    s.style,
-		head:  []string{"TARGET", "TOLERANCE", "WINDOW", "DROPLET-HOURS", "COST", "OVER CAPACITY", "CREATES/DAY"},
-		right: []int{0, 1, 2, 3, 4, 5, 6},
+func showFrontier(s *session.Session, trials []trial) error {
+	g := &output.Grid{
+		Style:  s.Style,
+		Header: []string{"TARGET", "TOLERANCE", "WINDOW", "DROPLET-HOURS", "COST", "OVER CAPACITY", "CREATES/DAY"},
+		Right:  []int{0, 1, 2, 3, 4, 5, 6},
 	}
 	for _, t := range trials {
-		g.add(fixed(t.TargetUtilization, 2), fixed(t.Tolerance, 2), t.StabilizationWindow.String(),
+		g.Add(fixed(t.TargetUtilization, 2), fixed(t.Tolerance, 2), t.StabilizationWindow.String(),
 			fixed(t.DropletHours, 0), "$"+fixed(t.CostUSD, 2), fixed(t.OverCapacityPercent, 2)+"%", fixed(t.CreatesPerDay, 0))
 	}
-	return s.show(map[string]any{"policies": trials}, g.String())
+	return s.Show(map[string]any{"policies": trials}, g.String())
 }
 
 // searchView is how far a search is.
 type searchView struct {
 	tried, policies int
-	long            time.Duration // of the recorded load
+	duration        time.Duration // of the recorded load
 }
 
-func (v searchView) title() string {
-	return fmt.Sprintf("Trying %d policies on %s of recorded load", v.policies, short(v.long))
+func (v searchView) Subject() string {
+	return fmt.Sprintf("Trying %d policies on %s of recorded load", v.policies, view.Short(v.duration))
 }
 
-// plain begins with what the search does, and changes four times.
-func (v searchView) plain() string {
+// Plain begins with what the search does, and changes four times.
+func (v searchView) Plain() string {
 	quarter := 4 * v.tried / v.policies
 	if quarter == 0 {
-		return v.title()
+		return v.Subject()
 	}
 	return fmt.Sprintf("tried %d/%d policies", quarter*v.policies/4, v.policies)
 }
 
-// reason is empty: nothing but the machine holds a search up.
-func (v searchView) reason() string { return "" }
+// Reason is empty: nothing but the machine holds a search up.
+func (v searchView) Reason() string { return "" }
 
-func (v searchView) lines(st style, _ time.Time, elapsed time.Duration, _ string) []string {
-	bar := st.bar(v.tried, v.policies, min(40, max(10, st.width-36)))
-	return []string{v.title() + st.dim("  "+short(elapsed)), "", fmt.Sprintf("  tried  %s  %d/%d", bar, v.tried, v.policies), ""}
+func (v searchView) Lines(st output.Style, _ time.Time, elapsed time.Duration, _ string) []string {
+	bar := st.Bar(v.tried, v.policies, min(40, max(10, st.Width-36)))
+	return []string{v.Subject() + st.Dim("  "+view.Short(elapsed)), "", fmt.Sprintf("  tried  %s  %d/%d", bar, v.tried, v.policies), ""}
 }

@@ -1,4 +1,4 @@
-package cli
+package clierr
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"syscall"
 
 	"google.golang.org/genproto/googleapis/rpc/code"
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/inventory/secret"
 )
 
@@ -54,7 +56,7 @@ var exitCodes = []struct {
 	{ExitInterrupted, []codes.Code{codes.Canceled}},
 }
 
-func exitOf(c codes.Code) int {
+func ExitOf(c codes.Code) int {
 	for _, e := range exitCodes {
 		if slices.Contains(e.codes, c) {
 			return e.exit
@@ -88,17 +90,17 @@ type Failure struct { //nolint:errname // it is what ends a command, around an e
 
 func (f *Failure) Error() string {
 	if f.Op == "" {
-		return f.why()
+		return f.message()
 	}
-	return f.Op + ": " + f.why()
+	return f.Op + ": " + f.message()
 }
 
 func (f *Failure) Unwrap() error { return f.Err }
 
-func (f *Failure) why() string { return f.whyWith((*status.Status).Message) }
+func (f *Failure) message() string { return f.messageWith((*status.Status).Message) }
 
-// failureOf makes an error that is none into a failure, with what the client advises.
-func failureOf(err error) *Failure {
+// From makes an error that is none into a failure, with what the client advises.
+func From(err error) *Failure {
 	f := &Failure{Err: err}
 	if e, ok := errors.AsType[*client.Error](err); ok {
 		f.Fix = slices.Clone(e.Advice)
@@ -106,8 +108,8 @@ func failureOf(err error) *Failure {
 	return f
 }
 
-// whyWith is why, with the server's answer in the words that say gives it.
-func (f *Failure) whyWith(say func(*status.Status) string) string {
+// messageWith is why, with the server's answer in the words that say gives it.
+func (f *Failure) messageWith(say func(*status.Status) string) string {
 	if s := f.status(); s != nil {
 		// Keep what was wrapped around the status, without gRPC's own prefix.
 		text := strings.Replace(f.Err.Error(), s.Err().Error(), s.Message(), 1)
@@ -141,11 +143,11 @@ func (f *Failure) code() codes.Code {
 	return codes.Unknown
 }
 
-func (f *Failure) exit() int {
+func (f *Failure) ExitCode() int {
 	if f.Exit != 0 {
 		return f.Exit
 	}
-	return exitOf(f.code())
+	return ExitOf(f.code())
 }
 
 // Exit returns an error that ends the command with an exit code and without a word: what is wrong is said.
@@ -153,12 +155,12 @@ func Exit(code int) error {
 	return &Failure{Err: fmt.Errorf("exit code %d", code), Exit: code, silent: true}
 }
 
-// exitWith ends the command with an exit code of its own. fix is what a person can do.
-func exitWith(exit int, err error, fix ...string) *Failure {
+// New ends the command with an exit code of its own. fix is what a person can do.
+func New(exit int, err error, fix ...string) *Failure {
 	return &Failure{Err: err, Exit: exit, Fix: fix}
 }
 
-func usage(format string, args ...any) *Failure {
+func Usagef(format string, args ...any) *Failure {
 	return &Failure{Err: fmt.Errorf(format, args...), Exit: ExitUsage}
 }
 
@@ -184,13 +186,6 @@ func (f *Failure) fixes(name func(field string) string) []string {
 	return lines
 }
 
-func joined(a, b string) string {
-	if a == "" || b == "" {
-		return a + b
-	}
-	return a + ": " + b
-}
-
 func (f *Failure) details() []any {
 	if s := f.status(); s != nil {
 		return s.Details()
@@ -198,8 +193,8 @@ func (f *Failure) details() []any {
 	return nil
 }
 
-// metadata returns what the server's error is about, by the names that api.Error.Metadata has; nil if it says nothing.
-func (f *Failure) metadata() map[string]string {
+// Metadata returns what the server's error is about, by the names that api.Error.Metadata has; nil if it says nothing.
+func (f *Failure) Metadata() map[string]string {
 	for _, detail := range f.details() {
 		if d, ok := detail.(*errdetails.ErrorInfo); ok {
 			return d.GetMetadata()
@@ -208,8 +203,8 @@ func (f *Failure) metadata() map[string]string {
 	return nil
 }
 
-// report writes the error for a reader or, as one JSON object, for a program. It repeats no secret that somebody gave as an argument.
-func (f *Failure) report(w io.Writer, asJSON bool) {
+// Report writes the error for a reader or, as one JSON object, for a program. It repeats no secret that somebody gave as an argument.
+func (f *Failure) Report(w io.Writer, asJSON bool) {
 	if f.silent {
 		return
 	}
@@ -218,11 +213,11 @@ func (f *Failure) report(w io.Writer, asJSON bool) {
 		return
 	}
 	var b strings.Builder
-	for line := range strings.SplitSeq(strings.TrimSpace(f.whyWith(explain)), "\n") { // joined errors have a line each
-		fmt.Fprintf(&b, "doproxy: %s\n", clean(secret.Hide(joined(f.Op, line))))
+	for line := range strings.SplitSeq(strings.TrimSpace(f.messageWith(explain)), "\n") { // joined errors have a line each
+		fmt.Fprintf(&b, "doproxy: %s\n", output.Sanitize(secret.Hide(output.JoinColon(f.Op, line))))
 	}
-	for _, line := range f.fixes(userName) {
-		fmt.Fprintf(&b, "  fix: %s\n", clean(secret.Hide(line)))
+	for _, line := range f.fixes(userFieldPrefix) {
+		fmt.Fprintf(&b, "  fix: %s\n", output.Sanitize(secret.Hide(line)))
 	}
 	_, _ = io.WriteString(w, b.String())
 }
@@ -239,7 +234,7 @@ func explain(s *status.Status) string {
 	for _, detail := range s.Details() {
 		if request, ok := detail.(*errdetails.BadRequest); ok && isAboutFields(s) {
 			for _, v := range request.GetFieldViolations() {
-				wrong = append(wrong, userName(v.GetField())+v.GetDescription())
+				wrong = append(wrong, userFieldPrefix(v.GetField())+v.GetDescription())
 			}
 		}
 	}
@@ -249,16 +244,16 @@ func explain(s *status.Status) string {
 // fieldFlags are the flags that stand for fields of the API's requests.
 var fieldFlags = map[string]string{"parent": "--pool", "request_id": "--request-id", "count": "-n"}
 
-// userName begins a sentence about a field of a request with what the user gave it with: a flag, or a key of a file.
-func userName(field string) string {
+// userFieldPrefix begins a sentence about a field of a request with what the user gave it with: a flag, or a key of a file.
+func userFieldPrefix(field string) string {
 	if flag := fieldFlags[field]; flag != "" {
 		return flag + " "
 	}
-	return fieldName(api.FilePath(field))
+	return fieldPrefix(api.FilePath(field))
 }
 
-// fieldName begins a sentence about a field, if there is one.
-func fieldName(field string) string {
+// fieldPrefix begins a sentence about a field, if there is one.
+func fieldPrefix(field string) string {
 	if field == "" {
 		return ""
 	}
@@ -280,16 +275,16 @@ func (f *Failure) reportJSON(w io.Writer) {
 		Message   string            `json:"message"`
 		Fix       []string          `json:"fix"`
 		Details   []json.RawMessage `json:"details"`
-	}{code.Code(f.code()).String(), f.exit(), client.ReasonOf(f.Err), secret.Hide(f.Op), secret.Hide(f.why()), []string{}, details}
-	for _, line := range f.fixes(fieldName) {
+	}{code.Code(f.code()).String(), f.ExitCode(), client.ReasonOf(f.Err), secret.Hide(f.Op), secret.Hide(f.message()), []string{}, details}
+	for _, line := range f.fixes(fieldPrefix) {
 		out.Fix = append(out.Fix, secret.Hide(line))
 	}
-	_ = writeJSONLine(w, map[string]any{"error": out})
+	_ = output.WriteJSONLine(w, map[string]any{"error": out})
 }
 
 // withType is a detail's JSON with its message's full name under "@type".
 func withType(m proto.Message) json.RawMessage {
-	body := messageJSON(m.ProtoReflect())
+	body := output.MessageJSON(m.ProtoReflect())
 	name, _ := json.Marshal(string(m.ProtoReflect().Descriptor().FullName()))
 	head := `{"@type":` + string(name)
 	if len(body) > 2 {
@@ -297,3 +292,31 @@ func withType(m proto.Message) json.RawMessage {
 	}
 	return json.RawMessage(head + string(body[1:]))
 }
+
+// WithWriteError is how a command ends whose output was lost: as it would have, if it
+// failed, else with ExitUnwritten. A reader that has gone, as grep -q does, wants
+// no words.
+func WithWriteError(failure, lost error) error {
+	if failure != nil || lost == nil {
+		return failure
+	}
+	f := &Failure{Err: fmt.Errorf("the command succeeded, but its output could not be written: %w", lost), Exit: ExitUnwritten}
+	f.silent = errors.Is(lost, syscall.EPIPE) || errors.Is(lost, io.ErrClosedPipe) || errors.Is(lost, output.ErrBlocked)
+	return f
+}
+
+// Prefix returns err with a prefix before its message.
+func Prefix(prefix string, err error) error { return &prefixError{prefix, err} }
+
+type prefixError struct {
+	prefix string
+	err    error
+}
+
+func (w *prefixError) Error() string { return w.prefix + w.err.Error() }
+func (w *prefixError) Unwrap() error { return w.err }
+
+// ArgumentError is a command's own account of what is wrong with its arguments.
+type ArgumentError string
+
+func (e ArgumentError) Error() string { return string(e) }

@@ -1,13 +1,16 @@
-package cli
+package clustercmd
 
 import (
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -22,10 +25,10 @@ type eventsOptions struct {
 	by, pool, node string
 }
 
-func (c *commands) eventsCommand() *cobra.Command {
+func eventsCommand(c *session.CLI) *cobra.Command {
 	o := &eventsOptions{}
 	cmd := &cobra.Command{
-		Use: "events", GroupID: GroupCluster,
+		Use: "events", GroupID: command.GroupCluster,
 		Short: "Show recent events, or the audit log with --audit",
 		Long: `Show recent events, oldest first. Filters search about the last 24 hours.
 
@@ -37,51 +40,46 @@ Each node's own log file has more detail and longer retention.`,
 	f := cmd.Flags()
 	f.BoolVar(&o.audit, "audit", false, "show the audit log (changes and denied calls) instead of events")
 	f.StringVar(&o.by, "by", "", "only calls by this `IDENTITY`, such as token:ci; implies --audit")
-	durationFlag(f, &o.since, "since", "only events newer than this duration, such as 3h (up to about a day)")
+	command.DurationFlag(f, &o.since, "since", "only events newer than this duration, such as 3h (up to about a day)")
 	f.StringVar(&o.pool, "pool", "", "only events about this pool and its droplets")
 	f.StringVar(&o.node, "node", "", "only events from this node")
 	f.StringSliceVar(&o.filter.Types, "type", nil, "only events of this type, such as droplet.serving, or droplet for all droplet events")
 	cmd.MarkFlagsMutuallyExclusive("audit", "type")
 	cmd.MarkFlagsMutuallyExclusive("by", "type")
-	cmd.RunE = c.run(func(s *session, _ []string) error { return s.events(o) })
+	cmd.RunE = c.Run(func(s *session.Session, _ []string) error { return showEvents(s, o) })
 	return cmd
 }
 
-func (s *session) events(o *eventsOptions) error {
+func showEvents(s *session.Session, o *eventsOptions) error {
 	if o.since < 0 {
-		return usage("--since %v is negative", o.since)
+		return clierr.Usagef("--since %v is negative", o.since)
 	}
 	if o.since > 0 {
-		o.filter.StartTime = timestamppb.New(s.opts.Now().Add(-o.since))
+		o.filter.StartTime = timestamppb.New(s.Options.Now().Add(-o.since))
 	}
 	if o.audit || o.by != "" {
 		o.filter.Types = []string{auditTypes}
 	}
-	o.filter.Pool = poolName(o.pool)
+	o.filter.Pool = output.PoolName(o.pool)
 	if o.node != "" {
-		o.filter.Node = nodeName(o.node)
+		o.filter.Node = output.NodeName(o.node)
 	}
 	req := &doproxyv1.ListEventsRequest{}
 	if o.since > 0 || len(o.filter.Types) > 0 || o.pool != "" || o.node != "" {
 		req.Filter = &o.filter
 	}
-	events, err := s.listEvents(req)
+	events, err := s.Events(req)
 	if err != nil {
 		return err
 	}
 	if o.by != "" {
 		events = slices.DeleteFunc(events, func(e *doproxyv1.Event) bool { return e.GetParameters()["identity"] != o.by })
 	}
-	if s.format == "json" {
-		return writeJSON(s.out, map[string]any{"events": protoList(events)})
+	if s.Format == "json" {
+		return output.WriteJSON(s.Out, map[string]any{"events": output.ProtoList(events)})
 	}
 	for _, e := range events {
-		s.showEvent(e)
+		showEvent(s, e)
 	}
 	return nil
-}
-
-// listEvents returns the events of all pages.
-func (s *session) listEvents(req *doproxyv1.ListEventsRequest, options ...grpc.CallOption) ([]*doproxyv1.Event, error) {
-	return pages(s, s.ListEvents, req, &req.PageToken, (*doproxyv1.ListEventsResponse).GetEvents, options...)
 }

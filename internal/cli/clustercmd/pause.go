@@ -1,17 +1,20 @@
-package cli
+package clustercmd
 
 import (
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-func (c *commands) pauseCommand() *cobra.Command {
+func pauseCommand(c *session.CLI) *cobra.Command {
 	req := &doproxyv1.PauseRequest{}
 	cmd := &cobra.Command{
-		Use: "pause [POOL]", GroupID: GroupCluster,
+		Use: "pause [POOL]", GroupID: command.GroupCluster,
 		Short: "Pause all changes at DigitalOcean, or those for one pool",
 		Long: `Pause all changes at DigitalOcean until doproxy resume: no droplet is created, deleted or
 tagged, no reserved IP moves and no DNS record changes. Requests are accepted and queued,
@@ -22,51 +25,51 @@ reserved IPs and DNS records are not affected.`,
 		Example: "  doproxy pause --reason \"incident 4711\"\n  doproxy resume\n  doproxy pause web\n  doproxy resume web",
 	}
 	cmd.Flags().StringVar(&req.Reason, "reason", "", "reason to show in the status")
-	dryRunFlag(cmd, &req.ValidateOnly, "validate the request")
-	cmd.RunE = c.run(func(s *session, args []string) error {
-		req.Pool = poolName(strings.Join(args, ""))
-		res, err := s.Pause(s.ctx, req)
+	command.DryRunFlag(cmd, &req.ValidateOnly, "validate the request")
+	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
+		req.Pool = output.PoolName(strings.Join(args, ""))
+		res, err := s.Pause(s.Ctx, req)
 		if err != nil {
 			return err
 		}
-		return s.outcome(map[string]any{"dry_run": req.GetValidateOnly(), "pause": protoJSON(res.GetPause())}, "%s\n", pausedText(req))
+		return s.Showf(map[string]any{"dry_run": req.GetValidateOnly(), "pause": output.ProtoJSON(res.GetPause())}, "%s\n", pausedText(req))
 	})
 	return cmd
 }
 
 func pausedText(req *doproxyv1.PauseRequest) string {
 	pool, until := "", ""
-	if id := poolID(req.GetPool()); id != "" {
+	if id := output.PoolID(req.GetPool()); id != "" {
 		pool, until = " for "+id, " "+id
 	}
-	return either(req.GetValidateOnly(), "Would pause all changes", "Paused: nothing changes") + " at DigitalOcean" + pool +
+	return output.If(req.GetValidateOnly(), "Would pause all changes", "Paused: nothing changes") + " at DigitalOcean" + pool +
 		" until `doproxy resume" + until + "`."
 }
 
-func (c *commands) resumeCommand() *cobra.Command {
+func resumeCommand(c *session.CLI) *cobra.Command {
 	req := &doproxyv1.ResumeRequest{}
 	cmd := &cobra.Command{
-		Use: "resume [POOL]", GroupID: GroupCluster,
+		Use: "resume [POOL]", GroupID: command.GroupCluster,
 		Short: "Resume a paused cluster or pool",
 		Long: `Resume the cluster, or with POOL one pool. Resuming a pool also lets it create droplets
 again after repeated failures. Individually paused pools must be resumed by name.`,
 		Example: "  doproxy resume\n  doproxy resume web",
 	}
-	dryRunFlag(cmd, &req.ValidateOnly, "validate the request")
-	cmd.RunE = c.run(func(s *session, args []string) error {
-		req.Pool = poolName(strings.Join(args, ""))
-		res, err := s.Resume(s.ctx, req)
+	command.DryRunFlag(cmd, &req.ValidateOnly, "validate the request")
+	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
+		req.Pool = output.PoolName(strings.Join(args, ""))
+		res, err := s.Resume(s.Ctx, req)
 		if err != nil {
 			return err
 		}
-		return s.outcome(map[string]any{"dry_run": req.GetValidateOnly(), "resumed": res.GetResumed()}, "%s\n",
+		return s.Showf(map[string]any{"dry_run": req.GetValidateOnly(), "resumed": res.GetResumed()}, "%s\n",
 			resumeText(req, res.GetResumed()))
 	})
 	return cmd
 }
 
 func resumeText(req *doproxyv1.ResumeRequest, resumed bool) string {
-	pool := poolID(req.GetPool())
+	pool := output.PoolID(req.GetPool())
 	switch {
 	case !resumed && pool == "":
 		return "The cluster was not paused."

@@ -1,4 +1,4 @@
-package cli
+package clustercmd
 
 import (
 	"fmt"
@@ -7,6 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -16,24 +19,24 @@ type nodeVersion struct {
 	Version string `json:"version"`
 }
 
-func (c *commands) versionCommand() *cobra.Command {
+func versionCommand(c *session.CLI) *cobra.Command {
 	var own bool
 	cmd := &cobra.Command{
-		Use: "version", GroupID: GroupCluster,
+		Use: "version", GroupID: command.GroupCluster,
 		Short:   "Show the client and node versions",
 		Example: "  doproxy version\n  doproxy version --client",
 	}
 	cmd.Flags().BoolVar(&own, "client", false, "show only the client version, without contacting a node")
-	cmd.RunE = c.run(func(s *session, _ []string) error {
+	cmd.RunE = c.Run(func(s *session.Session, _ []string) error {
 		version := cmd.Root().Version
-		s.tell("client: " + dash(version) + "\n")
+		s.Print("client: " + output.OrDash(version) + "\n")
 		nodes, failure := []nodeVersion{}, error(nil)
 		if !own {
 			var res *doproxyv1.GetStatusResponse
-			res, failure = s.getStatus(1)
+			res, failure = s.Status(1)
 			nodes = append(nodes, versions(res)...)
 		}
-		if err := s.show(map[string]any{"client": version, "nodes": nodes}, versionsText(nodes)); err != nil {
+		if err := s.Show(map[string]any{"client": version, "nodes": nodes}, versionsText(nodes)); err != nil {
 			return err
 		}
 		return failure
@@ -43,13 +46,13 @@ func (c *commands) versionCommand() *cobra.Command {
 
 // versions are those of the nodes that are alive, the node that answers first.
 func versions(res *doproxyv1.GetStatusResponse) (nodes []nodeVersion) {
-	res = cleaned(res)
+	res = output.Sanitized(res)
 	for _, n := range res.GetNodes() {
 		if n.GetVersion() == "" {
 			continue // it is silent
 		}
-		v := nodeVersion{nodeID(n.GetName()), n.GetVersion()}
-		if v.Node == nodeID(res.GetNode()) {
+		v := nodeVersion{output.NodeID(n.GetName()), n.GetVersion()}
+		if v.Node == output.NodeID(res.GetNode()) {
 			nodes = slices.Insert(nodes, 0, v)
 		} else {
 			nodes = append(nodes, v)

@@ -1,4 +1,4 @@
-package cli
+package clustercmd
 
 import (
 	"errors"
@@ -9,12 +9,16 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-func (c *commands) webhookCommand() *cobra.Command {
+func webhookCommand(c *session.CLI) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "webhook", GroupID: GroupCluster,
+		Use: "webhook", GroupID: command.GroupCluster,
 		Short: "Test webhook notifications",
 		Long:  "Test the webhooks in notifications.webhooks, which receive events from the leader.",
 	}
@@ -24,37 +28,37 @@ func (c *commands) webhookCommand() *cobra.Command {
 		Long: `Send a webhook.test event to a webhook, regardless of its event filter, and show the
 receiver's response. The connected node sends the event once, without retries.`,
 		Example:           "  doproxy webhook test ops",
-		ValidArgsFunction: c.completeWebhook(),
-		RunE:              c.run(func(s *session, args []string) error { return s.testWebhook(args[0]) }),
+		ValidArgsFunction: completeWebhook(c),
+		RunE:              c.Run(func(s *session.Session, args []string) error { return testWebhook(s, args[0]) }),
 	})
 	return cmd
 }
 
-func (s *session) testWebhook(name string) error {
+func testWebhook(s *session.Session, name string) error {
 	// Receivers may take longer than the cluster.
-	res, err := s.TestWebhook(s.ctx, &doproxyv1.TestWebhookRequest{Webhook: name}, client.Retry{Attempt: 3 * client.AnswerTime})
+	res, err := s.TestWebhook(s.Ctx, &doproxyv1.TestWebhookRequest{Webhook: name}, client.Retry{Attempt: 3 * client.AnswerTime})
 	if err != nil {
 		return err
 	}
 	text := ""
 	if res.GetError() == "" {
-		text = fmt.Sprintf("Success: the receiver accepted a test event for %s: status %d after %s: %s", nodeID(res.GetNode()), res.GetStatus(),
+		text = fmt.Sprintf("Success: the receiver accepted a test event for %s: status %d after %s: %s", output.NodeID(res.GetNode()), res.GetStatus(),
 			res.GetDuration().AsDuration().Round(time.Millisecond), res.GetAnswer())
-		text = strings.TrimSuffix(clean(text), ": ") + "\n"
+		text = strings.TrimSuffix(output.Sanitize(text), ": ") + "\n"
 	}
-	if err := s.show(res, text); err != nil {
+	if err := s.Show(res, text); err != nil {
 		return err
 	}
-	if res = cleaned(res); res.GetError() != "" {
-		return exitWith(ExitFailed, errors.New("cannot deliver events to webhook "+nodeID(res.GetNode())+": "+res.GetError()),
+	if res = output.Sanitized(res); res.GetError() != "" {
+		return clierr.New(clierr.ExitFailed, errors.New("cannot deliver events to webhook "+output.NodeID(res.GetNode())+": "+res.GetError()),
 			"fix the receiver, or change notifications.webhooks with `doproxy apply`")
 	}
 	return nil
 }
 
-func (c *commands) completeWebhook() completer {
-	return c.offer(1, func(s *session, _ []string) []string {
-		st, _ := s.getStatus(1)
-		return wordsOf(st.GetSettings().GetNotifications().GetWebhooks(), (*doproxyv1.Webhook).GetName)
+func completeWebhook(c *session.CLI) command.Completer {
+	return command.Complete(c, 1, func(s *session.Session, _ []string) []string {
+		st, _ := s.Status(1)
+		return output.Names(st.GetSettings().GetNotifications().GetWebhooks(), (*doproxyv1.Webhook).GetName)
 	})
 }

@@ -1,48 +1,53 @@
-package cli
+package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
 
+	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/internal/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// completeTime is how long a Tab may take.
-const completeTime = time.Second
+// completionTimeout is how long a Tab may take.
+const completionTimeout = time.Second
 
 // forCompletion runs f on a session that is silent and soon over.
-func (c *commands) forCompletion(cmd *cobra.Command, f func(*session) []string) ([]string, cobra.ShellCompDirective) {
-	s, err := c.open(cmd)
+func forCompletion(c *session.CLI, cmd *cobra.Command, f func(*session.Session) []string) ([]string, cobra.ShellCompDirective) {
+	s, err := c.Open(cmd)
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	defer s.Close()
-	if s.ctx == nil {
-		s.ctx = context.Background()
+	if s.Ctx == nil {
+		s.Ctx = context.Background()
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, completeTime)
+	ctx, cancel := context.WithTimeout(s.Ctx, completionTimeout)
 	defer cancel()
-	s.ctx, s.out, s.err = ctx, &output{w: io.Discard}, io.Discard
+	s.Ctx, s.Out, s.ErrOut = ctx, &output.Writer{W: io.Discard}, io.Discard
 	return f(s), cobra.ShellCompDirectiveNoFileComp
 }
 
-// completer completes an argument or the value of a flag.
-type completer = func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective)
+// Completer completes an argument or the value of a flag.
+type Completer = func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective)
 
-// offer completes up to so many arguments, or any number if most is 0, each with another of the words. What a word is stands behind a tab.
-func (c *commands) offer(most int, words func(s *session, args []string) []string) completer {
+// Complete completes up to so many arguments, or any number if most is 0, each with another of the words. What a word is stands behind a tab.
+func Complete(c *session.CLI, most int, words func(s *session.Session, args []string) []string) Completer {
 	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		if most > 0 && len(args) >= most {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		all, directive := c.forCompletion(cmd, func(s *session) []string { return words(s, args) })
+		all, directive := forCompletion(c, cmd, func(s *session.Session) []string { return words(s, args) })
 		return slices.DeleteFunc(slices.Compact(all), func(line string) bool {
 			word, _, _ := strings.Cut(line, "\t")
 			return !strings.HasPrefix(word, prefix) || slices.Contains(args, word)
@@ -50,42 +55,68 @@ func (c *commands) offer(most int, words func(s *session, args []string) []strin
 	}
 }
 
-// wordsOf are those of messages, without the empty ones.
-func wordsOf[T proto.Message](items []T, word func(T) string) (words []string) {
-	for _, item := range items {
-		if text := word(cleaned(item)); text != "" {
-			words = append(words, text)
+func poolCandidates(s *session.Session, suffix string) []string {
+	pools, _ := s.Pools()
+	return output.Names(pools, func(p *doproxyv1.Pool) string {
+		return fmt.Sprintf("%s%s\tdesired %d, serving %d", output.PoolID(p.GetName()), suffix, p.GetDesired(), p.GetServing())
+	})
+}
+
+// CompletePools is for up to so many pools, or any number if most is 0.
+func CompletePools(c *session.CLI, most int) Completer {
+	return Complete(c, most, func(s *session.Session, _ []string) []string { return poolCandidates(s, "") })
+}
+
+func CompleteScale(c *session.CLI) Completer {
+	return func(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		if strings.Contains(prefix, "=") {
+			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
+		words, directive := Complete(c, 0, func(s *session.Session, _ []string) []string { return poolCandidates(s, "=") })(cmd, nil, prefix)
+		return words, directive | cobra.ShellCompDirectiveNoSpace
+	}
+}
+
+// CompleteDroplets offers hostnames: an index means nothing before a print.
+func CompleteDroplets(c *session.CLI) Completer {
+	return Complete(c, 0, func(s *session.Session, _ []string) []string {
+		list, _ := s.Droplets("")
+		return output.Names(list.GetDroplets(), func(d *doproxyv1.Droplet) string {
+			return fmt.Sprintf("%s\t%s in %s, id %s", d.GetHostname(), view.Word(d.GetPhase()), output.PoolID(d.GetPool()), output.DropletID(d.GetId()))
+		})
+	})
+}
+
+func ContextCandidates(c *session.CLI, prefix string) (words []string) {
+	f, err := c.ClientOptions().Contexts()
+	if err != nil {
+		return nil
+	}
+	for _, name := range append(slices.Sorted(maps.Keys(f.Contexts)), client.Local) {
+		if !strings.HasPrefix(name, prefix) {
+			continue
+		}
+		about := "this machine's agent"
+		if x := f.Contexts[name]; x != nil {
+			about = output.Sanitize(strings.Join(x.Servers, ","))
+		}
+		words = append(words, name+"\t"+about)
 	}
 	return words
 }
 
-func (s *session) poolWords(suffix string) []string {
-	pools, _ := s.listPools()
-	return wordsOf(pools, func(p *doproxyv1.Pool) string {
-		return fmt.Sprintf("%s%s\tdesired %d, serving %d", poolID(p.GetName()), suffix, p.GetDesired(), p.GetServing())
-	})
-}
-
-// completePools is for up to so many pools, or any number if most is 0.
-func (c *commands) completePools(most int) completer {
-	return c.offer(most, func(s *session, _ []string) []string { return s.poolWords("") })
-}
-
-func (c *commands) completeScale(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
-	if strings.Contains(prefix, "=") {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	words, directive := c.offer(0, func(s *session, _ []string) []string { return s.poolWords("=") })(cmd, nil, prefix)
-	return words, directive | cobra.ShellCompDirectiveNoSpace
-}
-
-// completeDroplets offers hostnames: an index means nothing before a print.
-func (c *commands) completeDroplets() completer {
-	return c.offer(0, func(s *session, _ []string) []string {
-		list, _ := s.listDroplets("")
-		return wordsOf(list.GetDroplets(), func(d *doproxyv1.Droplet) string {
-			return fmt.Sprintf("%s\t%s in %s, id %s", d.GetHostname(), phaseWord(d.GetPhase()), poolID(d.GetPool()), idOf(d.GetId()))
+func CompleteNodes(c *session.CLI, most int, silent bool) Completer {
+	return Complete(c, most, func(s *session.Session, _ []string) []string {
+		nodes, _ := s.Nodes()
+		return output.Names(nodes, func(n *doproxyv1.Node) string {
+			if silent && n.GetSilentTime() == nil {
+				return ""
+			}
+			state := view.NodeState(n).Text
+			if since := cmp.Or(n.GetSilentTime(), n.GetDrainTime()); since != nil {
+				state += " for " + view.Since(s.Options.Now(), since)
+			}
+			return output.NodeID(n.GetName()) + "\t" + state
 		})
 	})
 }

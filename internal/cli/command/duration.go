@@ -1,4 +1,4 @@
-package cli
+package command
 
 import (
 	"errors"
@@ -32,7 +32,7 @@ func (d *duration) Set(text string) error {
 	return nil
 }
 
-// durationFlag is f.DurationVar for a time that may be given in days, as in 1d. The default is what d has.
-func durationFlag(f *pflag.FlagSet, d *time.Duration, name, use string) {
+// DurationFlag is f.DurationVar for a time that may be given in days, as in 1d. The default is what d has.
+func DurationFlag(f *pflag.FlagSet, d *time.Duration, name, use string) {
 	f.Var((*duration)(d), name, use)
 }

@@ -1,4 +1,4 @@
-package cli
+package command
 
 import (
 	"strings"
@@ -12,7 +12,7 @@ import (
 func TestDurationFlag(t *testing.T) {
 	d := time.Hour
 	f := pflag.NewFlagSet("", pflag.ContinueOnError)
-	durationFlag(f, &d, "since", "")
+	DurationFlag(f, &d, "since", "")
 	for _, text := range []string{"24", "2026-12-24", "yesterday", "1mo"} {
 		if err := f.Set("since", text); err == nil || !strings.Contains(err.Error(), "must be a duration such as 30s, 5m, 3h or 2d") || d != time.Hour {
 			t.Errorf("%s: %v, %s", text, err, d)

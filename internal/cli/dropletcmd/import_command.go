@@ -1,4 +1,4 @@
-package main
+package dropletcmd
 
 import (
 	"fmt"
@@ -6,13 +6,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/config"
 )
 
 // importCommand takes over what the DOProxy script of 2015 kept in a file.
-func importCommand(opts cli.Options) *cobra.Command {
-	var what cli.ImportOptions
+func importCommand(c *session.CLI) *cobra.Command {
+	var what importOptions
 	cmd := &cobra.Command{
 		Use:   "import FILE",
 		Short: "Import droplets from a DOProxy inventory file into a pool",
@@ -24,15 +26,15 @@ the inventory are skipped, so it is safe to run again.
 Droplets without the tag doproxy-pool:POOL are listed with their name, image and creation
 date, and imported only after confirmation. The cluster's load balancers are never
 imported. Imported droplets are protected from deletion until doproxy unprotect.`,
-		GroupID: cli.GroupDroplets,
+		GroupID: command.GroupDroplets,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ids, err := inventoryFile(args[0])
 			if err != nil {
-				return &cli.Failure{Op: "import", Err: err, Exit: cli.ExitUsage}
+				return &clierr.Failure{Op: "import", Err: err, Exit: clierr.ExitUsage}
 			}
 			what.IDs = ids
-			return cli.Import(cmd, opts, what)
+			return c.Run(func(s *session.Session, _ []string) error { return importDroplets(s, what) })(cmd, nil)
 		},
 	}
 	cmd.Flags().StringVar(&what.Pool, "pool", "", "pool to import into (optional if there is only one)")

@@ -1,16 +1,21 @@
-package cli
+package dropletcmd
 
 import (
 	"fmt"
 
 	"github.com/spf13/cobra"
 
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/render"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-func (c *commands) protectCommand() *cobra.Command {
-	cmd := c.protectionCommand("protect", true)
+func protectCommand(c *session.CLI) *cobra.Command {
+	cmd := protectionCommand(c, "protect", true)
 	cmd.Short = "Protect droplets from deletion"
 	cmd.Long = `Protect droplets from deletion until doproxy unprotect. Scale-in removes other droplets,
 delete requests are rejected, and a droplet that misses its health deadline is kept.
@@ -19,8 +24,8 @@ This does not prevent deleting the droplet directly at DigitalOcean.`
 	return cmd
 }
 
-func (c *commands) unprotectCommand() *cobra.Command {
-	cmd := c.protectionCommand("unprotect", false)
+func unprotectCommand(c *session.CLI) *cobra.Command {
+	cmd := protectionCommand(c, "unprotect", false)
 	cmd.Short = "Remove deletion protection from droplets"
 	cmd.Long = `Remove deletion protection from droplets. If protection kept a pool above its desired
 size, the surplus droplets are removed immediately: preview them with --dry-run.`
@@ -28,44 +33,44 @@ size, the surplus droplets are removed immediately: preview them with --dry-run.
 	return cmd
 }
 
-func (c *commands) protectionCommand(verb string, protected bool) *cobra.Command {
+func protectionCommand(c *session.CLI, verb string, protected bool) *cobra.Command {
 	req := &doproxyv1.SetDropletProtectionRequest{Protected: protected}
 	cmd := &cobra.Command{
-		Use: verb + " INDEX|NAME|ID ...", GroupID: GroupDroplets,
+		Use: verb + " INDEX|NAME|ID ...", GroupID: command.GroupDroplets,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return argumentError("specify the droplets to " + verb + ": INDEX, NAME or ID")
+				return clierr.ArgumentError("specify the droplets to " + verb + ": INDEX, NAME or ID")
 			}
 			return nil
 		},
-		ValidArgsFunction: c.completeDroplets(),
+		ValidArgsFunction: command.CompleteDroplets(c),
 	}
-	dryRunFlag(cmd, &req.ValidateOnly, "show the effect")
-	cmd.RunE = c.run(func(s *session, args []string) error {
-		which, err := s.pickDroplets(args)
+	command.DryRunFlag(cmd, &req.ValidateOnly, "show the effect")
+	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
+		which, err := selectDroplets(s, args)
 		if err != nil {
 			return err
 		}
 		req.Names, req.Etag = which.names, which.etag
-		return s.setProtection(req)
+		return setProtection(s, req)
 	})
 	return cmd
 }
 
-func (s *session) setProtection(req *doproxyv1.SetDropletProtectionRequest) error {
-	res, err := s.SetDropletProtection(s.ctx, req)
+func setProtection(s *session.Session, req *doproxyv1.SetDropletProtectionRequest) error {
+	res, err := s.SetDropletProtection(s.Ctx, req)
 	if err != nil {
 		return err
 	}
 	text := view.Each(res.GetDroplets(), func(d *doproxyv1.Droplet) string {
-		is := either(req.GetValidateOnly(), "could be deleted", "may be deleted")
+		is := output.If(req.GetValidateOnly(), "could be deleted", "may be deleted")
 		if d.GetProtected() {
-			is = either(req.GetValidateOnly(), "would be protected from deletion", "protected from deletion")
+			is = output.If(req.GetValidateOnly(), "would be protected from deletion", "protected from deletion")
 		}
-		return fmt.Sprintf("%s (id: %s): %s.\n", clean(d.GetHostname()), idOf(d.GetId()), is)
+		return fmt.Sprintf("%s (id: %s): %s.\n", output.Sanitize(d.GetHostname()), output.DropletID(d.GetId()), is)
 	})
 	if req.GetValidateOnly() {
-		text += forecastText(s.style, res.GetForecast())
+		text += render.ForecastText(s.Style, res.GetForecast())
 	}
-	return s.show(map[string]any{"dry_run": req.GetValidateOnly(), "droplets": protoList(res.GetDroplets())}, text)
+	return s.Show(map[string]any{"dry_run": req.GetValidateOnly(), "droplets": output.ProtoList(res.GetDroplets())}, text)
 }

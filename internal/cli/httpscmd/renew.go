@@ -1,13 +1,17 @@
-package cli
+package httpscmd
 
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/progress"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-func (c *commands) httpsRenewCommand() *cobra.Command {
-	return c.renewalCommand(false, &cobra.Command{
+func httpsRenewCommand(c *session.CLI) *cobra.Command {
+	return renewalCommand(c, false, &cobra.Command{
 		Use: "renew HOST", Short: "Renew a TLS certificate now, with a new key",
 		Long: `Order a new certificate with a new private key, and wait until all nodes serve it.
 Let's Encrypt issues at most five certificates a week for the same name.`,
@@ -15,8 +19,8 @@ Let's Encrypt issues at most five certificates a week for the same name.`,
 	})
 }
 
-func (c *commands) httpsRevokeCommand() *cobra.Command {
-	return c.renewalCommand(true, &cobra.Command{
+func httpsRevokeCommand(c *session.CLI) *cobra.Command {
+	return renewalCommand(c, true, &cobra.Command{
 		Use: "revoke HOST", Short: "Replace and revoke a TLS certificate whose key has leaked",
 		Long: `Order a new certificate with a new private key, and revoke the current one when all nodes
 serve the new one. If that takes more than five minutes, it is revoked anyway.`,
@@ -25,39 +29,39 @@ serve the new one. If that takes more than five minutes, it is revoked anyway.`,
 }
 
 // renewalCommand adds the flags and the action that renew and revoke share.
-func (c *commands) renewalCommand(revoke bool, cmd *cobra.Command) *cobra.Command {
+func renewalCommand(c *session.CLI, revoke bool, cmd *cobra.Command) *cobra.Command {
 	var yes, dryRun bool
 	what := "renewal"
 	if revoke {
 		what = "revocation"
-		yesFlag(cmd, &yes)
+		command.YesFlag(cmd, &yes)
 	}
-	dryRunFlag(cmd, &dryRun, "check the request")
-	shouldWait := waitFlags(cmd)
-	cmd.RunE = c.run(func(s *session, args []string) error {
+	command.DryRunFlag(cmd, &dryRun, "check the request")
+	shouldWait := command.WaitFlags(cmd)
+	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
 		if revoke && !yes && !dryRun {
-			if err := s.agree("Revoke the certificate of "+clean(args[0])+"?", "a revocation cannot be undone: confirm it with --yes"); err != nil {
+			if err := s.Confirm("Revoke the certificate of "+output.Sanitize(args[0])+"?", "a revocation cannot be undone: confirm it with --yes"); err != nil {
 				return err
 			}
 		}
-		res, err := s.RenewSiteCertificate(s.ctx, &doproxyv1.RenewSiteCertificateRequest{Host: args[0], Revoke: revoke, ValidateOnly: dryRun})
+		res, err := s.RenewSiteCertificate(s.Ctx, &doproxyv1.RenewSiteCertificateRequest{Host: args[0], Revoke: revoke, ValidateOnly: dryRun})
 		if err != nil {
 			return err
 		}
-		host := clean(res.GetCertificate().GetHost())
+		host := output.Sanitize(res.GetCertificate().GetHost())
 		subject := "the " + what + " of the certificate of " + host
 		value := map[string]any{"host": host, "revoke": revoke, "dry_run": dryRun, "done": false}
 		switch {
 		case dryRun:
-			return s.show(value, "Would request "+subject+".\n")
+			return s.Show(value, "Would request "+subject+".\n")
 		case !shouldWait():
-			return s.show(value, "Requested "+subject+". Check it with `doproxy https`.\n")
+			return s.Show(value, "Requested "+subject+". Check it with `doproxy https`.\n")
 		}
-		if _, err := s.follow("siteCertificates."+host, nil, "check it with `doproxy https`"); err != nil {
+		if _, err := progress.Follow(s, "siteCertificates."+host, nil, "check it with `doproxy https`"); err != nil {
 			return err
 		}
 		value["done"] = true
-		return s.show(value, "Success: "+subject+" is complete.\n")
+		return s.Show(value, "Success: "+subject+" is complete.\n")
 	})
 	return cmd
 }

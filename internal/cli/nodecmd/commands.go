@@ -1,32 +1,44 @@
-package cli
+package nodecmd
 
 import (
-	"cmp"
-
 	"github.com/spf13/cobra"
 
 	"github.com/doproxy/doproxy/api"
-
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/progress"
+	"github.com/doproxy/doproxy/internal/cli/render"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-func (c *commands) nodeCommand() *cobra.Command {
-	list := c.run(func(s *session, _ []string) error {
-		nodes, err := s.listNodes()
+// Commands returns the top-level commands of this package.
+func Commands(c *session.CLI) []*cobra.Command {
+	return []*cobra.Command{
+		nodeCommand(c),
+		failoverCommand(c),
+		reloadCommand(c),
+		generateCommand(c),
+	}
+}
+
+func nodeCommand(c *session.CLI) *cobra.Command {
+	list := c.Run(func(s *session.Session, _ []string) error {
+		nodes, err := s.Nodes()
 		if err != nil {
 			return err
 		}
-		now := s.opts.Now()
-		err = list(s, "nodes", nodes, view.NodeColumns(0), func(n *doproxyv1.Node) string { return view.NodeLine(now, n) },
+		now := s.Options.Now()
+		err = session.ShowList(s, "nodes", nodes, view.NodeColumns(0), func(n *doproxyv1.Node) string { return view.NodeLine(now, n) },
 			"There are no live nodes.")
-		if s.format == "table" {
-			s.tell(s.style.findings(now, view.NodeFindings(nodes)))
+		if s.Format == "table" {
+			s.Print(s.Style.Findings(now, view.NodeFindings(nodes)))
 		}
 		return err
 	})
 	cmd := &cobra.Command{
-		Use: "node", Aliases: []string{"nodes"}, GroupID: GroupCluster,
+		Use: "node", Aliases: []string{"nodes"}, GroupID: command.GroupCluster,
 		Short: "List, drain, undrain, restart or forget nodes",
 		Example: "  doproxy nodes\n  doproxy node drain lb-2 --reason \"kernel update\"\n  doproxy node undrain lb-2\n" +
 			"  doproxy node restart --all\n  doproxy node forget lb-3",
@@ -37,24 +49,11 @@ func (c *commands) nodeCommand() *cobra.Command {
 			Use: "list", Short: "List all nodes, including unresponsive ones", Example: "  doproxy node list -o json | jq -r '.nodes[].name'",
 			RunE: list,
 		},
-		c.nodeDrainCommand(), c.nodeUndrainCommand(), c.nodeRestartCommand(), c.nodeUpgradeCommand(), c.nodeForgetCommand())
+		nodeDrainCommand(c), nodeUndrainCommand(c), nodeRestartCommand(c), nodeUpgradeCommand(c), nodeForgetCommand(c))
 	return cmd
 }
 
-func (s *session) listNodes() ([]*doproxyv1.Node, error) {
-	req := &doproxyv1.ListNodesRequest{}
-	return pages(s, s.ListNodes, req, &req.PageToken, (*doproxyv1.ListNodesResponse).GetNodes)
-}
-
-// nodeName makes a resource name of a node's name; both are taken.
-func nodeName(node string) string {
-	if node == "" {
-		return ""
-	}
-	return "nodes/" + nodeID(node)
-}
-
-func (c *commands) nodeDrainCommand() *cobra.Command {
+func nodeDrainCommand(c *session.CLI) *cobra.Command {
 	req := &doproxyv1.DrainNodeRequest{}
 	cmd := &cobra.Command{
 		Use: "drain NODE", Short: "Take a node out of service for maintenance without downtime",
@@ -65,38 +64,38 @@ waiting but does not cancel the drain; use node undrain for that.`,
 	}
 	cmd.Flags().StringVar(&req.Reason, "reason", "", "reason to show in the status")
 	cmd.Flags().BoolVar(&req.NoWait, "no-wait", false, "return as soon as the request is stored")
-	dryRunFlag(cmd, &req.ValidateOnly, "show what would move")
+	command.DryRunFlag(cmd, &req.ValidateOnly, "show what would move")
 	cmd.Flags().BoolVar(&req.Leave, "leave", false, "decommission the node: forget it once it stops responding")
-	cmd.RunE = c.run(func(s *session, args []string) error {
-		req.Name = nodeName(args[0])
-		return s.drain(req)
+	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
+		req.Name = output.NodeName(args[0])
+		return drain(s, req)
 	})
 	return cmd
 }
 
-func (s *session) drain(req *doproxyv1.DrainNodeRequest) error {
-	id := nodeID(req.GetName())
+func drain(s *session.Session, req *doproxyv1.DrainNodeRequest) error {
+	id := output.NodeID(req.GetName())
 	isBrief := req.GetNoWait() || req.GetValidateOnly()
-	m, err := first(s, asked, s.DrainNode, req)
+	m, err := progress.FirstResponse(s, progress.Idempotent, s.DrainNode, req)
 	if err != nil {
 		return err
 	}
 	text := "Requested: drain " + id + ".\n"
 	if req.GetValidateOnly() {
-		text = drainForecast(s.style, id, cleaned(m))
+		text = render.DrainForecast(s.Style, id, output.Sanitized(m))
 	}
 	if !isBrief {
-		last, err := s.follow("nodes."+id+"."+api.OperationDrain, byRequest(s, s.DrainNode, req),
+		last, err := progress.Follow(s, "nodes."+id+"."+api.OperationDrain, progress.FromRequest(s, s.DrainNode, req),
 			"resume waiting with `doproxy node drain "+id+"`, or cancel with `doproxy node undrain "+id+"`")
 		if err != nil {
 			return err
 		}
 		m, text = last.GetDrain(), id+" is drained and safe to restart.\n"
 	}
-	return s.show(map[string]any{"dry_run": req.GetValidateOnly(), "drain": protoJSON(m)}, text)
+	return s.Show(map[string]any{"dry_run": req.GetValidateOnly(), "drain": output.ProtoJSON(m)}, text)
 }
 
-func (c *commands) nodeUndrainCommand() *cobra.Command {
+func nodeUndrainCommand(c *session.CLI) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use: "undrain NODE", Short: "Put a drained node back into service",
@@ -104,59 +103,43 @@ func (c *commands) nodeUndrainCommand() *cobra.Command {
 			"after it has been healthy for ingress.settle_after.",
 		Example: "  doproxy node undrain lb-2",
 	}
-	dryRunFlag(cmd, &dryRun, "validate the request")
-	cmd.RunE = c.run(func(s *session, args []string) error {
-		id := nodeID(args[0])
-		res, err := s.UndrainNode(s.ctx, &doproxyv1.UndrainNodeRequest{Name: nodeName(id), ValidateOnly: dryRun})
+	command.DryRunFlag(cmd, &dryRun, "validate the request")
+	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
+		id := output.NodeID(args[0])
+		res, err := s.UndrainNode(s.Ctx, &doproxyv1.UndrainNodeRequest{Name: output.NodeName(id), ValidateOnly: dryRun})
 		if err != nil {
 			return err
 		}
-		return s.outcome(map[string]any{"dry_run": dryRun, "node": protoJSON(res)},
-			either(dryRun, "Would put %s back into service.\n", "Success: %s is back in service.\n"), id)
+		return s.Showf(map[string]any{"dry_run": dryRun, "node": output.ProtoJSON(res)},
+			output.If(dryRun, "Would put %s back into service.\n", "Success: %s is back in service.\n"), id)
 	})
 	return cmd
 }
 
-func (c *commands) nodeForgetCommand() *cobra.Command {
+func nodeForgetCommand(c *session.CLI) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use: "forget NODE", Short: "Forget a permanently lost node",
 		Long: "Forget an unresponsive node that will not return. A live node cannot be forgotten.\n" +
 			"If the node does return, it registers again.",
 		Example:           "  doproxy node forget lb-3",
-		ValidArgsFunction: c.completeNodes(1, true),
+		ValidArgsFunction: command.CompleteNodes(c, 1, true),
 	}
-	dryRunFlag(cmd, &dryRun, "validate the request")
-	cmd.RunE = c.run(func(s *session, args []string) error {
-		id := nodeID(args[0])
+	command.DryRunFlag(cmd, &dryRun, "validate the request")
+	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
+		id := output.NodeID(args[0])
 		if !dryRun {
-			if err := s.agreeToContext(); err != nil {
+			if err := s.ConfirmContext(); err != nil {
 				return err
 			}
 		}
 		// Sent twice, the second would find no node: it is not repeated.
-		_, err := s.DeleteNode(s.ctx, &doproxyv1.DeleteNodeRequest{Name: nodeName(id), ValidateOnly: dryRun})
+		_, err := s.DeleteNode(s.Ctx, &doproxyv1.DeleteNodeRequest{Name: output.NodeName(id), ValidateOnly: dryRun})
 		if err != nil {
 			return err
 		}
-		return s.outcome(map[string]any{"dry_run": dryRun, "forgotten": nodeName(id)},
-			either(dryRun, "Would forget %s.\n", "Success: %s forgotten.\n"), id)
+		return s.Showf(map[string]any{"dry_run": dryRun, "forgotten": output.NodeName(id)},
+			output.If(dryRun, "Would forget %s.\n", "Success: %s forgotten.\n"), id)
 	})
 	return cmd
-}
-
-func (c *commands) completeNodes(most int, silent bool) completer {
-	return c.offer(most, func(s *session, _ []string) []string {
-		nodes, _ := s.listNodes()
-		return wordsOf(nodes, func(n *doproxyv1.Node) string {
-			if silent && n.GetSilentTime() == nil {
-				return ""
-			}
-			state := view.NodeState(n).Text
-			if since := cmp.Or(n.GetSilentTime(), n.GetDrainTime()); since != nil {
-				state += " for " + ago(s.opts.Now(), since)
-			}
-			return nodeID(n.GetName()) + "\t" + state
-		})
-	})
 }

@@ -1,4 +1,4 @@
-package cli
+package nodecmd
 
 import (
 	"encoding/json"
@@ -11,14 +11,17 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-func (c *commands) generateCommand() *cobra.Command {
+func generateCommand(c *session.CLI) *cobra.Command {
 	var template string
 	var builtIn, noCheck bool
 	cmd := &cobra.Command{
-		Use: "generate", GroupID: GroupCluster,
+		Use: "generate", GroupID: command.GroupCluster,
 		Short: "Print the rendered HAProxy configuration without applying it",
 		Long: "Print the HAProxy configuration that the node would generate now, without applying it.\n\n" +
 			"With --template, your template is rendered locally with the node's data and validated by\n" +
@@ -32,23 +35,23 @@ func (c *commands) generateCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&noCheck, "no-check", false, "with --template, skip validation by haproxy")
 	cmd.Flags().BoolVar(&builtIn, "default-template", false, "print the built-in template as a starting point for your own")
 	cmd.MarkFlagsMutuallyExclusive("template", "default-template")
-	render := c.run(func(s *session, _ []string) error {
+	render := c.Run(func(s *session.Session, _ []string) error {
 		if template != "" {
-			return s.renderTemplate(template, !noCheck)
+			return renderTemplate(s, template, !noCheck)
 		}
-		res, err := s.Render(s.ctx, &doproxyv1.RenderRequest{})
+		res, err := s.Render(s.Ctx, &doproxyv1.RenderRequest{})
 		if err != nil {
 			return err
 		}
-		return s.show(res, res.GetConfig())
+		return s.Show(res, res.GetConfig())
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {
 		case noCheck && template == "":
-			return usage("--no-check requires --template FILE")
+			return clierr.Usagef("--no-check requires --template FILE")
 		case builtIn:
 			_, err := io.WriteString(cmd.OutOrStdout(), haproxy.DefaultTemplate())
-			return unwritten(nil, err)
+			return clierr.WithWriteError(nil, err)
 		}
 		return render(cmd, args)
 	}
@@ -56,13 +59,13 @@ func (c *commands) generateCommand() *cobra.Command {
 }
 
 // renderTemplate prints what a template makes of the node's data.
-func (s *session) renderTemplate(file string, check bool) error {
-	s.op += " --template " + file
+func renderTemplate(s *session.Session, file string, check bool) error {
+	s.Op += " --template " + file
 	t, err := haproxy.TemplateFile(file)()
 	if err != nil {
 		return err
 	}
-	res, err := s.GetTemplateData(s.ctx, &doproxyv1.GetTemplateDataRequest{})
+	res, err := s.GetTemplateData(s.Ctx, &doproxyv1.GetTemplateDataRequest{})
 	if err != nil {
 		return err
 	}
@@ -75,27 +78,27 @@ func (s *session) renderTemplate(file string, check bool) error {
 		return err
 	}
 	if check {
-		if err := s.checkRendering(data, content); err != nil {
+		if err := checkRendering(s, data, content); err != nil {
 			return err
 		}
 	}
 	if warning := haproxy.TemplateWarning(t, data); warning != "" {
-		s.noticef("warning: %s", warning)
+		s.Noticef("warning: %s", warning)
 	}
 	for _, r := range haproxy.ReloadReasons(t, data, content) {
-		s.noticef("adding servers to pool %s would require reloads, at most one every 2 s: %s", r.Backend, r.Reason)
+		s.Noticef("adding servers to pool %s would require reloads, at most one every 2 s: %s", r.Backend, r.Reason)
 	}
-	return s.show(map[string]string{"config": string(content)}, string(content))
+	return s.Show(map[string]string{"config": string(content)}, string(content))
 }
 
 // checkRendering has the haproxy of this machine check a configuration.
-func (s *session) checkRendering(data haproxy.Config, content []byte) error {
+func checkRendering(s *session.Session, data haproxy.Config, content []byte) error {
 	binary := haproxy.FindBinary()
 	if !filepath.IsAbs(binary) {
-		s.noticef("not validated: haproxy is not installed on this machine (apt-get install haproxy)")
+		s.Noticef("not validated: haproxy is not installed on this machine (apt-get install haproxy)")
 		return nil
 	}
-	err := haproxy.CheckRendering(s.ctx, binary, data, content)
+	err := haproxy.CheckRendering(s.Ctx, binary, data, content)
 	if refused, ok := errors.AsType[*haproxy.FileError](err); ok {
 		return fmt.Errorf("haproxy rejects the rendered template: %s", strings.ReplaceAll(refused.Output, refused.File, "rendered configuration"))
 	}

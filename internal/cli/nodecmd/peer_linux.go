@@ -1,4 +1,4 @@
-package cli
+package nodecmd
 
 import (
 	"errors"
@@ -6,8 +6,8 @@ import (
 	"syscall"
 )
 
-// peerOf returns the process that listens at the other end of a Unix socket.
-func peerOf(conn net.Conn) (pid int32, err error) {
+// peerPID returns the process that listens at the other end of a Unix socket.
+func peerPID(conn net.Conn) (pid int32, err error) {
 	unix, isUnix := conn.(*net.UnixConn)
 	if !isUnix {
 		return 0, errors.New("the connection is not to a Unix socket")

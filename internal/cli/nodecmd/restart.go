@@ -1,4 +1,4 @@
-package cli
+package nodecmd
 
 import (
 	"errors"
@@ -13,11 +13,17 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/progress"
+	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/internal/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// restartPatience is how long a node may take by default until it is back.
-const restartPatience = 2 * time.Minute
+// defaultRestartTimeout is how long a node may take by default until it is back.
+const defaultRestartTimeout = 2 * time.Minute
 
 // restartOptions are the flags of `node restart`.
 type restartOptions struct {
@@ -26,7 +32,7 @@ type restartOptions struct {
 	wait time.Duration // for each node
 }
 
-func (c *commands) nodeRestartCommand() *cobra.Command {
+func nodeRestartCommand(c *session.CLI) *cobra.Command {
 	o := restartOptions{}
 	cmd := &cobra.Command{
 		Use: "restart {NODE... | --all | --follow | --cancel}", Short: "Restart agents one at a time (rolling restart or upgrade)",
@@ -41,118 +47,118 @@ The leader coordinates this, so Ctrl-C stops waiting but does not cancel the res
 With --drain, each node is drained first and undrained afterwards. In a terminal, the
 command prompts before each restart, so that you can upgrade HAProxy or reboot the node.`,
 		Example:           "  doproxy node restart --all --dry-run\n  doproxy node restart --all\n  doproxy node restart lb-2 --yes",
-		ValidArgsFunction: c.completeNodes(0, false),
+		ValidArgsFunction: command.CompleteNodes(c, 0, false),
 	}
 	flags := cmd.Flags()
 	flags.BoolVar(&o.all, "all", false, "restart all nodes")
 	flags.BoolVar(&o.follow, "follow", false, "wait for the restarts in progress")
 	flags.BoolVar(&o.cancel, "cancel", false, "cancel the restarts that have not started")
 	flags.BoolVar(&o.drain, "drain", false, "drain each node first and undrain it afterwards")
-	o.wait = restartPatience
-	durationFlag(flags, &o.wait, "wait", "how long to wait for each node to return")
+	o.wait = defaultRestartTimeout
+	command.DurationFlag(flags, &o.wait, "wait", "how long to wait for each node to return")
 	flags.BoolVarP(&o.yes, "yes", "y", false, "skip the confirmation prompt")
 	flags.BoolVar(&o.dryRun, "dry-run", false, "validate the request and show the order without changing anything")
 	cmd.MarkFlagsMutuallyExclusive("all", "follow", "cancel")
-	cmd.RunE = c.run(func(s *session, args []string) error {
+	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
 		switch {
 		case o.all && len(args) > 0:
-			return usage("--all cannot be combined with %s: use one or the other", strings.Join(args, " "))
+			return clierr.Usagef("--all cannot be combined with %s: use one or the other", strings.Join(args, " "))
 		case (o.follow || o.cancel) && len(args) > 0:
-			return usage("%s: --follow and --cancel apply to all restarts in progress and take no node names", strings.Join(args, " "))
+			return clierr.Usagef("%s: --follow and --cancel apply to all restarts in progress and take no node names", strings.Join(args, " "))
 		case o.follow:
-			return s.followRestarts(false)
+			return followRestarts(s, false)
 		case o.cancel:
-			return s.cancelRestarts()
+			return cancelRestarts(s)
 		case !o.all && len(args) == 0:
-			return usage("no node specified: name at least one, or use --all")
+			return clierr.Usagef("no node specified: name at least one, or use --all")
 		case o.wait <= 0:
-			return usage("--wait %v: must be greater than 0s, such as 2m", o.wait)
+			return clierr.Usagef("--wait %v: must be greater than 0s, such as 2m", o.wait)
 		}
-		return s.restartAgents(args, o)
+		return restartAgents(s, args, o)
 	})
 	return cmd
 }
 
-func (s *session) restartAgents(names []string, o restartOptions) error {
-	isAsking := !o.yes && s.opts.Interactive(s.in)
+func restartAgents(s *session.Session, names []string, o restartOptions) error {
+	isAsking := !o.yes && s.Options.Interactive(s.In)
 	req := &doproxyv1.RestartAgentsRequest{Drain: o.drain, Confirm: o.drain && isAsking, Timeout: durationpb.New(o.wait), ValidateOnly: true,
-		RequestId: newRequestID()}
+		RequestId: session.NewRequestID()}
 	for _, name := range names {
-		req.Nodes = append(req.Nodes, nodeName(name))
+		req.Nodes = append(req.Nodes, output.NodeName(name))
 	}
-	plan, err := s.RestartAgents(s.ctx, req)
+	plan, err := s.RestartAgents(s.Ctx, req)
 	isOlder := status.Code(err) == codes.Unimplemented || client.ReasonOf(err) == api.ReasonVersionSkew
 	if isOlder {
-		plan, err = s.planOlderRestarts(req)
+		plan, err = planLegacyRestarts(s, req)
 	}
 	if err != nil {
 		return err
 	}
-	agents := "the agents of " + listed(nodeIDs(plan)) + ", one at a time"
+	agents := "the agents of " + view.List(nodeIDs(plan)) + ", one at a time"
 	if len(plan.GetAgents()) == 1 {
 		agents = "the agent of " + nodeIDs(plan)[0]
 	}
 	if o.dryRun {
-		return s.show(restartsJSON(plan, true), "Would restart "+agents+".\n"+
-			either(o.drain, "Would drain each node first and undrain it afterwards.\n", ""))
+		return s.Show(restartsJSON(plan, true), "Would restart "+agents+".\n"+
+			output.If(o.drain, "Would drain each node first and undrain it afterwards.\n", ""))
 	}
 	if !o.yes {
-		if err := s.agree("Restart "+agents+"?", "preview with --dry-run, then add --yes"); err != nil {
+		if err := s.Confirm("Restart "+agents+"?", "preview with --dry-run, then add --yes"); err != nil {
 			return err
 		}
 	}
 	if isOlder {
-		return s.restartOlder(plan, o.wait)
+		return restartLegacy(s, plan, o.wait)
 	}
 	req.ValidateOnly = false
-	if _, err := s.RestartAgents(s.ctx, req); err != nil {
+	if _, err := s.RestartAgents(s.Ctx, req); err != nil {
 		return err
 	}
-	return s.followRestarts(isAsking)
+	return followRestarts(s, isAsking)
 }
 
 // nodeIDs are the names of the nodes whose agents restart.
 func nodeIDs(plan *doproxyv1.RestartAgentsResponse) (names []string) {
 	for _, a := range plan.GetAgents() {
-		names = append(names, nodeID(clean(a.GetNode())))
+		names = append(names, output.NodeID(output.Sanitize(a.GetNode())))
 	}
 	return names
 }
 
 // followRestarts shows a rolling restart until its end. If it asks, it does so at each node that waits for the person who works on it.
-func (s *session) followRestarts(isAsking bool) error {
+func followRestarts(s *session.Session, isAsking bool) error {
 	for {
-		last, err := s.follow(api.OperationRestart, nil,
+		last, err := progress.Follow(s, api.OperationRestart, nil,
 			"resume waiting with `doproxy node restart --follow`, or cancel with `doproxy node restart --cancel`")
 		if err == nil || !isAsking || last.GetState() != doproxyv1.Operation_STATE_WAITING {
-			return s.showRestarts(last, err)
+			return showRestarts(s, last, err)
 		}
-		fmt.Fprintf(s.err, "%s is drained. If you want to replace HAProxy or reboot, do it now; Enter restarts the agent: ",
-			nodeID(clean(last.GetTarget())))
-		if _, err := s.readLine(); err != nil {
+		fmt.Fprintf(s.ErrOut, "%s is drained. If you want to replace HAProxy or reboot, do it now; Enter restarts the agent: ",
+			output.NodeID(output.Sanitize(last.GetTarget())))
+		if _, err := s.ReadLine(); err != nil {
 			return err
 		}
-		req := &doproxyv1.RestartAgentsRequest{Nodes: []string{last.GetTarget()}, RequestId: newRequestID()}
-		if _, err := s.RestartAgents(s.ctx, req); err != nil {
+		req := &doproxyv1.RestartAgentsRequest{Nodes: []string{last.GetTarget()}, RequestId: session.NewRequestID()}
+		if _, err := s.RestartAgents(s.Ctx, req); err != nil {
 			return err
 		}
 	}
 }
 
 // showRestarts writes which agents have restarted, and returns why not all have.
-func (s *session) showRestarts(last *doproxyv1.Operation, err error) error {
-	if f, ok := errors.AsType[*Failure](err); ok && last.GetState() == doproxyv1.Operation_STATE_FAILED {
-		f.Op, f.Exit = s.op+" "+nodeID(last.GetTarget()), ExitFailed
+func showRestarts(s *session.Session, last *doproxyv1.Operation, err error) error {
+	if f, ok := errors.AsType[*clierr.Failure](err); ok && last.GetState() == doproxyv1.Operation_STATE_FAILED {
+		f.Op, f.Exit = s.Op+" "+output.NodeID(last.GetTarget()), clierr.ExitFailed
 	}
-	if s.format == "json" {
+	if s.Format == "json" {
 		if err != nil {
 			return err
 		}
-		return s.show(restartsJSON(last.GetRestart(), false), "")
+		return s.Show(restartsJSON(last.GetRestart(), false), "")
 	}
 	for _, agent := range last.GetItems() {
 		if agent.GetState() == doproxyv1.Operation_STATE_SUCCEEDED {
-			fmt.Fprintf(s.out, "Success: %s restarted: %s.\n", clean(agent.GetName()), clean(agent.GetMessage()))
+			fmt.Fprintf(s.Out, "Success: %s restarted: %s.\n", output.Sanitize(agent.GetName()), output.Sanitize(agent.GetMessage()))
 		}
 	}
 	return err
@@ -171,10 +177,10 @@ func restartsJSON(m *doproxyv1.RestartAgentsResponse, isDryRun bool) any {
 }
 
 // cancelRestarts returns when the restart of the present node has come to its end.
-func (s *session) cancelRestarts() error {
-	m, err := s.CancelOperation(s.ctx, &doproxyv1.CancelOperationRequest{Name: api.OperationName(api.OperationRestart)})
+func cancelRestarts(s *session.Session) error {
+	m, err := s.CancelOperation(s.Ctx, &doproxyv1.CancelOperationRequest{Name: api.OperationName(api.OperationRestart)})
 	if err != nil {
 		return err
 	}
-	return s.show(restartsJSON(m.GetRestart(), false), "Requested: cancel the remaining restarts.\n")
+	return s.Show(restartsJSON(m.GetRestart(), false), "Requested: cancel the remaining restarts.\n")
 }

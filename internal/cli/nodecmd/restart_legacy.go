@@ -1,4 +1,4 @@
-package cli
+package nodecmd
 
 import (
 	"context"
@@ -10,21 +10,26 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/progress"
+	"github.com/doproxy/doproxy/internal/cli/render"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
 // restartPoll is the time between two looks at a node that restarts.
 const restartPoll = 200 * time.Millisecond
 
-// planOlderRestarts returns which agents restart in a cluster where an older version runs. Its leader knows no rolling restart, so
+// planLegacyRestarts returns which agents restart in a cluster where an older version runs. Its leader knows no rolling restart, so
 // that this program sees to it, for an upgrade to this version.
-func (s *session) planOlderRestarts(req *doproxyv1.RestartAgentsRequest) (*doproxyv1.RestartAgentsResponse, error) {
+func planLegacyRestarts(s *session.Session, req *doproxyv1.RestartAgentsRequest) (*doproxyv1.RestartAgentsResponse, error) {
 	if req.GetDrain() {
-		return nil, exitWith(ExitRefused,
+		return nil, clierr.New(clierr.ExitRefused,
 			errors.New("some nodes run an older version that does not support --drain; nothing was changed"),
 			"upgrade the agents first, with `doproxy node restart --all`")
 	}
-	nodes, err := s.listNodes()
+	nodes, err := s.Nodes()
 	if err != nil {
 		return nil, err
 	}
@@ -39,7 +44,7 @@ func (s *session) planOlderRestarts(req *doproxyv1.RestartAgentsRequest) (*dopro
 	}
 	plan := &doproxyv1.RestartAgentsResponse{}
 	for _, name := range names { // it refuses a node that it does not know, or whose agent would not come back
-		if _, err := s.RestartAgent(s.ctx, &doproxyv1.RestartAgentRequest{Name: name, ValidateOnly: true}); err != nil {
+		if _, err := s.RestartAgent(s.Ctx, &doproxyv1.RestartAgentRequest{Name: name, ValidateOnly: true}); err != nil {
 			return nil, err
 		}
 	}
@@ -51,54 +56,54 @@ func (s *session) planOlderRestarts(req *doproxyv1.RestartAgentsRequest) (*dopro
 	return plan, nil
 }
 
-// restartOlder restarts agents one after the other.
-func (s *session) restartOlder(plan *doproxyv1.RestartAgentsResponse, wait time.Duration) error {
+// restartLegacy restarts agents one after the other.
+func restartLegacy(s *session.Session, plan *doproxyv1.RestartAgentsResponse, wait time.Duration) error {
 	op := &doproxyv1.Operation{Title: "Restarting agents", Details: &doproxyv1.Operation_Restart{Restart: plan}}
 	for _, a := range plan.GetAgents() {
-		op.Items = append(op.Items, &doproxyv1.OperationItem{Name: nodeID(a.GetNode()), Message: "version " + a.GetVersion()})
+		op.Items = append(op.Items, &doproxyv1.OperationItem{Name: output.NodeID(a.GetNode()), Message: "version " + a.GetVersion()})
 	}
-	d := s.display()
-	defer d.close()
+	d := progress.NewDisplay(s)
+	defer d.Close()
 	for i, agent := range plan.GetAgents() {
 		op.Target, op.Message, op.Items[i].State = agent.GetNode(), "restarting", doproxyv1.Operation_STATE_RUNNING
-		d.show(operationView{cleaned(op)})
-		if err := s.restartAgent(agent, wait); err != nil {
-			d.close()
+		d.Show(render.OperationView{Operation: output.Sanitized(op)})
+		if err := restartAgent(s, agent, wait); err != nil {
+			d.Close()
 			op.State = doproxyv1.Operation_STATE_FAILED
-			return s.showRestarts(op, s.fail(err, "once "+nodeID(agent.GetNode())+" is back, continue with `doproxy node restart "+
+			return showRestarts(s, op, s.Fail(err, "once "+output.NodeID(agent.GetNode())+" is back, continue with `doproxy node restart "+
 				strings.Join(nodeIDs(plan)[i:], " ")+"`"))
 		}
 		op.Items[i].State = doproxyv1.Operation_STATE_SUCCEEDED
 		op.Items[i].Message = api.VersionChange(agent.GetVersion(), agent.GetNextVersion())
 		op.Message = "back, " + op.Items[i].GetMessage()
-		d.show(operationView{cleaned(op)})
+		d.Show(render.OperationView{Operation: output.Sanitized(op)})
 	}
-	d.close()
-	return s.showRestarts(op, nil)
+	d.Close()
+	return showRestarts(s, op, nil)
 }
 
 // restartAgent restarts one agent, and returns when its node is back and its member of the store has caught up.
-func (s *session) restartAgent(agent *doproxyv1.AgentRestart, wait time.Duration) error {
-	before, err := s.GetNode(s.ctx, &doproxyv1.GetNodeRequest{Name: agent.GetNode()})
+func restartAgent(s *session.Session, agent *doproxyv1.AgentRestart, wait time.Duration) error {
+	before, err := s.GetNode(s.Ctx, &doproxyv1.GetNodeRequest{Name: agent.GetNode()})
 	if err != nil {
 		return err
 	}
 	deadline := time.After(wait)
 	for isRequested := false; ; {
 		if !isRequested { // another agent may be on its way
-			_, err = s.RestartAgent(s.ctx, &doproxyv1.RestartAgentRequest{Name: agent.GetNode(), StartTime: before.GetStartTime()})
+			_, err = s.RestartAgent(s.Ctx, &doproxyv1.RestartAgentRequest{Name: agent.GetNode(), StartTime: before.GetStartTime()})
 			if isRequested = err == nil; !isRequested && client.ReasonOf(err) != api.ReasonRestartUnderWay {
 				return err
 			}
 		}
 		if isRequested {
-			if agent.NextVersion, err = s.versionAfter(before); err == nil {
+			if agent.NextVersion, err = versionAfter(s, before); err == nil {
 				return nil
 			}
 		}
 		select {
-		case <-s.ctx.Done():
-			return context.Cause(s.ctx)
+		case <-s.Ctx.Done():
+			return context.Cause(s.Ctx)
 		case <-deadline:
 			return fmt.Errorf("it did not return within %v of its restart: %w", wait, err)
 		case <-time.After(restartPoll):
@@ -107,8 +112,8 @@ func (s *session) restartAgent(agent *doproxyv1.AgentRestart, wait time.Duration
 }
 
 // versionAfter returns the version of the agent that came after the one of before. The error says what the node lacks.
-func (s *session) versionAfter(before *doproxyv1.Node) (string, error) {
-	n, err := s.GetNode(s.ctx, &doproxyv1.GetNodeRequest{Name: before.GetName()})
+func versionAfter(s *session.Session, before *doproxyv1.Node) (string, error) {
+	n, err := s.GetNode(s.Ctx, &doproxyv1.GetNodeRequest{Name: before.GetName()})
 	switch {
 	case err != nil:
 		return "", err // it may be the only server
@@ -121,7 +126,7 @@ func (s *session) versionAfter(before *doproxyv1.Node) (string, error) {
 	case before.GetError() == "" && (n.GetError() != "" || n.GetAppliedRevision() < before.GetAppliedRevision()):
 		return "", fmt.Errorf("its HAProxy has not applied the latest change: %s", n.GetError())
 	}
-	store, err := s.GetStore(s.ctx, &doproxyv1.GetStoreRequest{})
+	store, err := s.GetStore(s.Ctx, &doproxyv1.GetStoreRequest{})
 	if err != nil {
 		return "", err
 	}

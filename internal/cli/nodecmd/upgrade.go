@@ -1,4 +1,4 @@
-package cli
+package nodecmd
 
 import (
 	"context"
@@ -15,6 +15,9 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -26,7 +29,7 @@ const (
 )
 
 // nodeUpgradeCommand is what the package runs in the background after it has installed another version.
-func (c *commands) nodeUpgradeCommand() *cobra.Command {
+func nodeUpgradeCommand(c *session.CLI) *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use: "upgrade", Hidden: true, Short: "Restart the local agent when it is safe, if it runs a different binary",
@@ -35,7 +38,7 @@ waits while another node is down, so that two agents never restart together, and
 the agent is unreachable or not in a cluster. It exits when the node is back.`,
 	}
 	cmd.Flags().StringVar(&file, "config", "/etc/doproxy/doproxy.yml", "agent configuration to validate with this binary first")
-	cmd.RunE = c.run(func(s *session, _ []string) error {
+	cmd.RunE = c.Run(func(s *session.Session, _ []string) error {
 		u := upgrade{s: s, config: file}
 		return u.run()
 	})
@@ -44,47 +47,47 @@ the agent is unreachable or not in a cluster. It exits when the node is back.`,
 
 // upgrade brings one agent to the program that is installed.
 type upgrade struct {
-	s      *session
-	config string
-	waits  string // what was said last
+	s       *session.Session
+	config  string
+	blocker string // what was said last
 }
 
 func (u *upgrade) run() error {
 	for {
 		isCurrent, err := u.isCurrent()
 		if isCurrent {
-			_, err = fmt.Fprintln(u.s.out, "The agent runs the installed version.")
+			_, err = fmt.Fprintln(u.s.Out, "The agent runs the installed version.")
 			return err
 		}
 		if err == nil {
 			err = u.restart()
 		}
-		if u.s.ctx.Err() != nil {
-			return context.Cause(u.s.ctx)
+		if u.s.Ctx.Err() != nil {
+			return context.Cause(u.s.Ctx)
 		}
 		if err == nil {
 			continue
 		}
-		u.tell(err)
+		u.reportBlocker(err)
 		select {
-		case <-u.s.ctx.Done():
-			return context.Cause(u.s.ctx)
+		case <-u.s.Ctx.Done():
+			return context.Cause(u.s.Ctx)
 		case <-time.After(upgradePoll):
 		}
 	}
 }
 
-// tell says what the upgrade waits for: here, and by the agent in `doproxy status`.
-func (u *upgrade) tell(reason error) {
-	waits, _, _ := strings.Cut(clean(reason.Error()), "\n")
-	if waits == u.waits {
+// reportBlocker says what the upgrade waits for: here, and by the agent in `doproxy status`.
+func (u *upgrade) reportBlocker(reason error) {
+	waits, _, _ := strings.Cut(output.Sanitize(reason.Error()), "\n")
+	if waits == u.blocker {
 		return
 	}
-	u.waits = waits
-	u.s.noticef("the agent is waiting to restart with the installed version: %s", waits)
+	u.blocker = waits
+	u.s.Noticef("the agent is waiting to restart with the installed version: %s", waits)
 	if folder := os.Getenv("RUNTIME_DIRECTORY"); folder != "" { // systemd made it
 		if err := renameio.WriteFile(filepath.Join(folder, filepath.Base(UpgradeFile)), []byte(waits+"\n"), 0o644); err != nil {
-			u.s.warnf("cannot report this in `doproxy status`: %v", err)
+			u.s.Warnf("cannot report this in `doproxy status`: %v", err)
 		}
 	}
 }
@@ -100,9 +103,9 @@ func (u *upgrade) restart() error {
 	}
 	// From here on it is this node's turn, and what was well before may not be any more.
 	req := &doproxyv1.RestartAgentRequest{Name: own.GetName(), StartTime: own.GetStartTime(), ReserveOnly: true}
-	_, err = u.s.RestartAgent(u.s.ctx, req)
+	_, err = u.s.RestartAgent(u.s.Ctx, req)
 	if client.ReasonOf(err) == api.ReasonRestartUnderWay {
-		return fmt.Errorf("%s is restarting", (&Failure{Err: err}).metadata()["node"])
+		return fmt.Errorf("%s is restarting", (&clierr.Failure{Err: err}).Metadata()["node"])
 	}
 	if err != nil {
 		return err
@@ -110,16 +113,16 @@ func (u *upgrade) restart() error {
 	if _, err = u.upgradable(); err != nil {
 		return err
 	}
-	return u.s.restartAgent(&doproxyv1.AgentRestart{Node: own.GetName()}, restartPatience)
+	return restartAgent(u.s, &doproxyv1.AgentRestart{Node: own.GetName()}, defaultRestartTimeout)
 }
 
 // upgradable returns this machine's node, if its agent may end now.
 func (u *upgrade) upgradable() (*doproxyv1.Node, error) {
-	store, err := u.s.GetStore(u.s.ctx, &doproxyv1.GetStoreRequest{})
+	store, err := u.s.GetStore(u.s.Ctx, &doproxyv1.GetStoreRequest{})
 	if err != nil {
 		return nil, err
 	}
-	nodes, err := u.s.listNodes()
+	nodes, err := u.s.Nodes()
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +136,7 @@ func chooseUpgrade(store *doproxyv1.Store, nodes []*doproxyv1.Node) (own *doprox
 		if n.GetName() == store.GetNode() {
 			own = n
 		} else if n.GetSilentTime() != nil {
-			return nil, fmt.Errorf("the agent on %s is unresponsive: start it, or remove the node with `doproxy node forget`", nodeID(n.GetName()))
+			return nil, fmt.Errorf("the agent on %s is unresponsive: start it, or remove the node with `doproxy node forget`", output.NodeID(n.GetName()))
 		}
 	}
 	if own == nil {
@@ -147,7 +150,7 @@ func chooseUpgrade(store *doproxyv1.Store, nodes []*doproxyv1.Node) (own *doprox
 	}
 	for _, m := range store.GetMembership().GetMembers() {
 		if m.GetNode() != own.GetName() && !m.GetHealthy() {
-			return nil, fmt.Errorf("the store member on %s has not caught up", nodeID(m.GetNode()))
+			return nil, fmt.Errorf("the store member on %s has not caught up", output.NodeID(m.GetNode()))
 		}
 	}
 	return own, nil
@@ -159,8 +162,8 @@ func (u *upgrade) checkConfig() error {
 	if err != nil {
 		return err
 	}
-	out, err := exec.CommandContext(u.s.ctx, self, "agent", "--check", "--config", u.config).CombinedOutput()
-	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) && exit.ExitCode() == ExitUsage {
+	out, err := exec.CommandContext(u.s.Ctx, self, "agent", "--check", "--config", u.config).CombinedOutput()
+	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) && exit.ExitCode() == clierr.ExitUsage {
 		return fmt.Errorf("the installed version rejects %s: %s", u.config, strings.TrimSpace(string(out)))
 	}
 	return nil
@@ -170,14 +173,14 @@ func (u *upgrade) checkConfig() error {
 func (u *upgrade) isCurrent() (bool, error) {
 	socket, isLocal := strings.CutPrefix(strings.Join(u.s.Via.Addresses(), ","), "unix://")
 	if !isLocal || strings.Contains(socket, ",") {
-		return false, usage("--server must be the agent's Unix socket")
+		return false, clierr.Usagef("--server must be the agent's Unix socket")
 	}
-	conn, err := u.s.opts.Dial(u.s.ctx, "unix", socket)
+	conn, err := u.s.Options.Dial(u.s.Ctx, "unix", socket)
 	if err != nil {
 		return false, fmt.Errorf("the agent is not responding: %w", err)
 	}
 	defer conn.Close()
-	pid, err := peerOf(conn)
+	pid, err := peerPID(conn)
 	if err != nil {
 		return false, err
 	}

@@ -1,4 +1,4 @@
-package cli
+package output
 
 import (
 	"bytes"
@@ -23,8 +23,8 @@ import (
 // ("serving"), times are RFC 3339 and durations are seconds ("2s"). An unset
 // message, time or duration is null. Field order is that of the proto files.
 
-// messageJSON writes one message without spaces.
-func messageJSON(m protoreflect.Message) []byte {
+// MessageJSON writes one message without spaces.
+func MessageJSON(m protoreflect.Message) []byte {
 	var b bytes.Buffer
 	b.WriteByte('{')
 	fields := m.Descriptor().Fields()
@@ -34,13 +34,13 @@ func messageJSON(m protoreflect.Message) []byte {
 		}
 		fd := fields.Get(i)
 		b.WriteString(`"` + string(fd.Name()) + `":`)
-		b.Write(fieldJSON(fd, m))
+		b.Write(FieldJSON(fd, m))
 	}
 	b.WriteByte('}')
 	return b.Bytes()
 }
 
-func fieldJSON(fd protoreflect.FieldDescriptor, m protoreflect.Message) []byte {
+func FieldJSON(fd protoreflect.FieldDescriptor, m protoreflect.Message) []byte {
 	switch v := m.Get(fd); {
 	case fd.IsMap():
 		object := map[string]json.RawMessage{}
@@ -71,7 +71,7 @@ func valueJSON(fd protoreflect.FieldDescriptor, v protoreflect.Value) []byte {
 		case *durationpb.Duration:
 			return encodeJSON(seconds(m))
 		default:
-			return messageJSON(v.Message())
+			return MessageJSON(v.Message())
 		}
 	case protoreflect.EnumKind:
 		return encodeJSON(view.EnumWord(fd.Enum(), v.Enum()))
@@ -96,30 +96,30 @@ func encodeJSON(v any) []byte {
 	return inventory.EscapeControls(bytes.TrimSuffix(b.Bytes(), []byte("\n")))
 }
 
-// protoJSON makes a message a value that encoding/json writes in this form.
-func protoJSON(m proto.Message) json.RawMessage {
-	return messageJSON(m.ProtoReflect())
+// ProtoJSON makes a message a value that encoding/json writes in this form.
+func ProtoJSON(m proto.Message) json.RawMessage {
+	return MessageJSON(m.ProtoReflect())
 }
 
-// orNull does so, and makes null of a message that there is not.
-func orNull(m proto.Message) any {
+// OrNull does so, and makes null of a message that there is not.
+func OrNull(m proto.Message) any {
 	if !m.ProtoReflect().IsValid() {
 		return nil
 	}
-	return protoJSON(m)
+	return ProtoJSON(m)
 }
 
-// protoList does so for many; none are [].
-func protoList[M proto.Message](ms []M) []json.RawMessage {
+// ProtoList does so for many; none are [].
+func ProtoList[M proto.Message](ms []M) []json.RawMessage {
 	list := make([]json.RawMessage, len(ms))
 	for i, m := range ms {
-		list[i] = protoJSON(m)
+		list[i] = ProtoJSON(m)
 	}
 	return list
 }
 
-// writeJSON writes v, indented by two spaces, and a newline.
-func writeJSON(w io.Writer, v any) error {
+// WriteJSON writes v, indented by two spaces, and a newline.
+func WriteJSON(w io.Writer, v any) error {
 	var b bytes.Buffer
 	if err := json.Indent(&b, encodeJSON(v), "", "  "); err != nil {
 		return err
@@ -129,8 +129,8 @@ func writeJSON(w io.Writer, v any) error {
 	return err
 }
 
-// writeJSONLine writes v on one line.
-func writeJSONLine(w io.Writer, v any) error {
+// WriteJSONLine writes v on one line.
+func WriteJSONLine(w io.Writer, v any) error {
 	_, err := w.Write(append(encodeJSON(v), '\n'))
 	return err
 }

@@ -1,8 +1,7 @@
-package cli
+package output
 
 import (
 	"encoding/json"
-	"strings"
 	"testing"
 	"time"
 
@@ -21,18 +20,5 @@ func TestDurationsAreReadable(t *testing.T) {
 		if err := protojson.Unmarshal(text, got); err != nil || got.AsDuration() != d {
 			t.Errorf("%s is %s, which is read as %s: %v", d, text, got.AsDuration(), err)
 		}
-	}
-}
-
-// TestControlsInJSON: what a program writes to a terminal steers nothing.
-func TestControlsInJSON(t *testing.T) {
-	b := newBench(t)
-	b.fake.pools[0].Template.Image = "a\u009b31m\u202eb"
-	got := b.run("pools", "get", "web", "-o", "json")
-	if strings.ContainsAny(got.out, "\u009b\u202e") || !strings.Contains(got.out, `a\u009b31m\u202eb`) {
-		t.Error(got.out)
-	}
-	if got := b.run("pools", "get", "\u009b31m\u202e", "-o", "json"); strings.ContainsAny(got.out+got.err, "\u009b\u202e") {
-		t.Errorf("%+v", got)
 	}
 }

@@ -1,94 +1,66 @@
-package cli
+package output
 
 import (
 	"fmt"
-	"io"
 	"regexp"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/jedib0t/go-pretty/v6/text"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/doproxy/doproxy/internal/view"
 )
 
-// style is what an output can show.
-type style struct {
-	terminal bool
-	width    int // columns, 0 when not a terminal
-	height   int
-	color    bool
-	ascii    bool // nothing beyond ASCII
-	// live: lines may be drawn over.
-	live bool
+// Style is what an output can show.
+type Style struct {
+	Terminal bool
+	Width    int // columns, 0 when not a terminal
+	Height   int
+	Color    bool
+	ASCII    bool // nothing beyond ASCII
+	// Live: lines may be drawn over.
+	Live bool
 }
 
-func (c *commands) styleOf(w io.Writer) style {
-	width, height, ok := c.opts.Terminal(w)
-	if !ok {
-		return style{}
-	}
-	dumb := c.opts.Getenv("TERM") == "dumb"
-	return style{
-		terminal: true, width: width, height: height,
-		color: !dumb && c.opts.Getenv("NO_COLOR") == "",
-		ascii: dumb || !utf8Locale(c.opts.Getenv),
-		live:  !dumb && !c.flags.noProgress,
-	}
-}
-
-// utf8Locale is true also when no locale is set: the terminal is the user's
-// own, far from the node whose environment is bare.
-func utf8Locale(getenv func(string) string) bool {
-	for _, name := range []string{"LC_ALL", "LC_CTYPE", "LANG"} {
-		if v := getenv(name); v != "" {
-			v = strings.ToLower(v)
-			return strings.Contains(v, "utf-8") || strings.Contains(v, "utf8")
-		}
-	}
-	return true
-}
-
-func (st style) paint(sgr, s string) string {
-	if !st.color || s == "" {
+func (st Style) paint(sgr, s string) string {
+	if !st.Color || s == "" {
 		return s
 	}
 	return "\x1b[" + sgr + "m" + s + "\x1b[0m"
 }
 
-func (st style) bold(s string) string   { return st.paint("1", s) }
-func (st style) dim(s string) string    { return st.paint("2", s) }
-func (st style) red(s string) string    { return st.paint("31", s) }
-func (st style) green(s string) string  { return st.paint("32", s) }
-func (st style) yellow(s string) string { return st.paint("33", s) }
-func (st style) cyan(s string) string   { return st.paint("36", s) }
+func (st Style) Bold(s string) string   { return st.paint("1", s) }
+func (st Style) Dim(s string) string    { return st.paint("2", s) }
+func (st Style) Red(s string) string    { return st.paint("31", s) }
+func (st Style) Green(s string) string  { return st.paint("32", s) }
+func (st Style) Yellow(s string) string { return st.paint("33", s) }
+func (st Style) Cyan(s string) string   { return st.paint("36", s) }
 
-// sign picks the ASCII form where the output has no other.
-func (st style) sign(full, ascii string) string {
-	if st.ascii {
+// Symbol picks the ASCII form where the output has no other.
+func (st Style) Symbol(full, ascii string) string {
+	if st.ASCII {
 		return ascii
 	}
 	return full
 }
 
-func (st style) arrow() string { return st.sign("→", "->") }
-func (st style) dot() string   { return st.sign("·", "-") }
+func (st Style) Arrow() string { return st.Symbol("→", "->") }
+func (st Style) Dot() string   { return st.Symbol("·", "-") }
 
-// clip cuts a line to the style's width, colours kept whole.
-func (st style) clip(line string) string { return st.clipTo(line, st.width) }
+// Clip cuts a line to the style's width, colours kept whole.
+func (st Style) Clip(line string) string { return st.ClipTo(line, st.Width) }
 
-func (st style) clipTo(line string, width int) string {
+func (st Style) ClipTo(line string, width int) string {
 	if width <= 0 || text.StringWidthWithoutEscSequences(line) <= width {
 		return line
 	}
-	mark := st.sign("…", "~")
+	mark := st.Symbol("…", "~")
 	return text.Trim(line, width-1) + mark
 }
 
-// bar is done of total as a line of width columns.
-func (st style) bar(done, total, width int) string {
+// Bar is done of total as a line of width columns.
+func (st Style) Bar(done, total, width int) string {
 	full := width
 	if total > 0 {
 		full = min(width, max(0, done*width/total))
@@ -96,15 +68,15 @@ func (st style) bar(done, total, width int) string {
 	if total <= 0 && done <= 0 {
 		full = 0
 	}
-	paint := st.cyan
+	paint := st.Cyan
 	if total > 0 && done >= total {
-		paint = st.green
+		paint = st.Green
 	}
-	return paint(strings.Repeat(st.sign("━", "="), full)) + st.dim(strings.Repeat(st.sign("─", "."), width-full))
+	return paint(strings.Repeat(st.Symbol("━", "="), full)) + st.Dim(strings.Repeat(st.Symbol("─", "."), width-full))
 }
 
-// wrap breaks words at width columns, each further line with the indent.
-func wrap(words string, width int, indent string) string {
+// Wrap breaks words at width columns, each further line with the indent.
+func Wrap(words string, width int, indent string) string {
 	if width <= len(indent)+20 {
 		return words
 	}
@@ -115,52 +87,52 @@ func wrap(words string, width int, indent string) string {
 	return strings.Join(lines, "\n"+indent)
 }
 
-// grid lays rows out in columns with two spaces in between and no frame.
-type grid struct {
-	st   style
-	head []string
-	rows [][]string
-	// right names the columns, from 0, that are aligned to the right.
-	right []int
-	// indent goes before each line.
-	indent string
+// Grid lays rows out in columns with two spaces in between and no frame.
+type Grid struct {
+	Style  Style
+	Header []string
+	Rows   [][]string
+	// Right names the columns, from 0, that are aligned to the right.
+	Right []int
+	// Indent goes before each line.
+	Indent string
 }
 
-func (g *grid) add(cells ...string) { g.rows = append(g.rows, cells) }
+func (g *Grid) Add(cells ...string) { g.Rows = append(g.Rows, cells) }
 
 // String gives the last column several lines where the terminal is too narrow for one.
-func (g *grid) String() string {
-	if width, last := g.width(); g.st.width > 0 && width > g.st.width {
-		for _, cells := range g.rows {
-			cells[len(cells)-1] = text.WrapSoft(cells[len(cells)-1], max(leastLast, last-width+g.st.width))
+func (g *Grid) String() string {
+	if width, last := g.width(); g.Style.Width > 0 && width > g.Style.Width {
+		for _, cells := range g.Rows {
+			cells[len(cells)-1] = text.WrapSoft(cells[len(cells)-1], max(lastColumnMin, last-width+g.Style.Width))
 		}
 	}
 	var b strings.Builder
 	for line := range strings.Lines(g.render()) {
-		b.WriteString(g.st.clip(line[:len(line)-1]) + "\n")
+		b.WriteString(g.Style.Clip(line[:len(line)-1]) + "\n")
 	}
 	return b.String()
 }
 
 // The last column may take several lines when it is wider than goodLast, and is never narrower than leastLast.
-const goodLast, leastLast = 25, 20
+const lastColumnWrap, lastColumnMin = 25, 20
 
-func (g *grid) render() string {
+func (g *Grid) render() string {
 	t := table.NewWriter()
 	t.SetStyle(table.Style{Box: table.BoxStyle{PaddingRight: "  "}})
 	var configs []table.ColumnConfig
-	for _, i := range g.right {
+	for _, i := range g.Right {
 		configs = append(configs, table.ColumnConfig{Number: i + 1, Align: text.AlignRight})
 	}
 	t.SetColumnConfigs(configs)
-	if g.head != nil {
+	if g.Header != nil {
 		row := table.Row{}
-		for _, cell := range g.head {
-			row = append(row, g.st.dim(cell))
+		for _, cell := range g.Header {
+			row = append(row, g.Style.Dim(cell))
 		}
 		t.AppendRow(row)
 	}
-	for _, cells := range g.rows {
+	for _, cells := range g.Rows {
 		row := table.Row{}
 		for _, cell := range cells {
 			row = append(row, cell)
@@ -169,14 +141,14 @@ func (g *grid) render() string {
 	}
 	var b strings.Builder
 	for line := range strings.SplitSeq(t.Render(), "\n") {
-		b.WriteString(strings.TrimRight(g.indent+line, " ") + "\n")
+		b.WriteString(strings.TrimRight(g.Indent+line, " ") + "\n")
 	}
 	return b.String()
 }
 
 // width is that of the whole, and that of the last column.
-func (g *grid) width() (all, last int) {
-	for _, cells := range g.rows {
+func (g *Grid) width() (all, last int) {
+	for _, cells := range g.Rows {
 		last = max(last, widest(cells[len(cells)-1]))
 	}
 	return widest(g.render()), last
@@ -190,10 +162,10 @@ func widest(s string) (width int) {
 	return width
 }
 
-// countdown is a time that is left, of which a person watches the seconds.
-func countdown(d time.Duration) string {
+// Countdown is a time that is left, of which a person watches the seconds.
+func Countdown(d time.Duration) string {
 	if d < time.Minute {
-		return short(d)
+		return view.Short(d)
 	}
 	return fmt.Sprintf("%dm%02ds", int(d.Minutes()), int(d.Seconds())%60)
 }
@@ -201,9 +173,9 @@ func countdown(d time.Duration) string {
 // utcTime is how nodes write a moment in their messages.
 var utcTime = regexp.MustCompile(`\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z`)
 
-// localTimes puts the moments in a text into the time of the person at the
+// LocalTimes puts the moments in a text into the time of the person at the
 // terminal, without the date if they are of the same day as now.
-func localTimes(s string, now time.Time) string {
+func LocalTimes(s string, now time.Time) string {
 	return utcTime.ReplaceAllStringFunc(s, func(moment string) string {
 		t, err := time.Parse(time.RFC3339, moment)
 		if err != nil {
@@ -216,44 +188,10 @@ func localTimes(s string, now time.Time) string {
 	})
 }
 
-// clean takes out what could steer a terminal: much of what is shown was
-// written elsewhere.
-func clean(s string) string {
-	return strings.Map(func(r rune) rune {
-		switch {
-		case r == '\n' || r == '\t':
-			return ' '
-		case unicode.IsControl(r), r == '\u2028', r == '\u2029', unicode.Is(unicode.Bidi_Control, r):
-			return -1
-		}
-		return r
-	}, s)
-}
-
-// cleaned is a copy of m with all its strings clean.
-func cleaned[M proto.Message](m M) M {
-	c := proto.Clone(m).(M)
-	cleanMessage(c.ProtoReflect())
-	return c
-}
-
-func cleanMessage(m protoreflect.Message) {
-	m.Range(func(fd protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		switch {
-		case fd.IsMap():
-		case fd.IsList() && fd.Kind() == protoreflect.StringKind:
-			for i := range v.List().Len() {
-				v.List().Set(i, protoreflect.ValueOfString(clean(v.List().Get(i).String())))
-			}
-		case fd.IsList() && fd.Kind() == protoreflect.MessageKind:
-			for i := range v.List().Len() {
-				cleanMessage(v.List().Get(i).Message())
-			}
-		case fd.Kind() == protoreflect.StringKind:
-			m.Set(fd, protoreflect.ValueOfString(clean(v.String())))
-		case fd.Kind() == protoreflect.MessageKind:
-			cleanMessage(v.Message())
-		}
-		return true
-	})
+// Indented is words below the bars, as many lines as they need.
+func (st Style) Indented(paint func(string) string, words string) (lines []string) {
+	for line := range strings.SplitSeq(Wrap(words, st.Width-2, "  "), "\n") {
+		lines = append(lines, paint("  "+line))
+	}
+	return lines
 }

@@ -1,87 +1,98 @@
-package cli
+package poolcmd
 
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/render"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-func (c *commands) poolsCommand() *cobra.Command {
-	list := c.run(func(s *session, _ []string) error {
-		pools, err := s.listPools()
+// Commands returns the top-level commands of this package.
+func Commands(c *session.CLI) []*cobra.Command {
+	return []*cobra.Command{
+		scaleCommand(c),
+		rebalanceCommand(c),
+		poolsCommand(c),
+	}
+}
+
+func poolsCommand(c *session.CLI) *cobra.Command {
+	list := c.Run(func(s *session.Session, _ []string) error {
+		pools, err := s.Pools()
 		if err != nil {
 			return err
 		}
-		return s.show(map[string]any{"pools": protoList(pools)}, s.poolsText(pools))
+		return s.Show(map[string]any{"pools": output.ProtoList(pools)}, poolsText(s, pools))
 	})
 	cmd := &cobra.Command{
-		Use: "pools", GroupID: groupPools, Short: "List, show or delete pools",
+		Use: "pools", GroupID: command.GroupPools, Short: "List, show or delete pools",
 		Example: "  doproxy pools\n  doproxy pools get web -o yaml > web.yml\n  doproxy pools delete web",
 		RunE:    list,
 	}
 	cmd.AddCommand(
 		&cobra.Command{Use: "list", Short: "List pools", RunE: list},
-		c.poolsGetCommand(), c.poolsDeleteCommand())
+		poolsGetCommand(c), poolsDeleteCommand(c))
 	return cmd
 }
 
-func (c *commands) poolsGetCommand() *cobra.Command {
+func poolsGetCommand(c *session.CLI) *cobra.Command {
 	var secrets bool
 	cmd := &cobra.Command{
 		Use: "get NAME", Short: "Show one pool; -o yaml prints a file for apply",
-		ValidArgsFunction: c.completePools(1),
-		RunE: c.run(func(s *session, args []string) error {
-			pool, err := s.getPool(poolName(args[0]), secrets)
+		ValidArgsFunction: command.CompletePools(c, 1),
+		RunE: c.Run(func(s *session.Session, args []string) error {
+			pool, err := s.Pool(output.PoolName(args[0]), secrets)
 			if err != nil {
 				return err
 			}
-			switch s.format {
+			switch s.Format {
 			case "table":
-				s.tell(poolText(s.style, s.opts.Now(), pool))
+				s.Print(render.PoolText(s.Style, s.Options.Now(), pool))
 				return nil
 			case "yaml":
-				text, err := s.opts.Format(Document{Pools: []*doproxyv1.Pool{pool}})
-				s.tell(string(text))
+				text, err := s.Options.Format(session.Document{Pools: []*doproxyv1.Pool{pool}})
+				s.Print(string(text))
 				return err
 			}
-			return s.show(pool, poolsPlain(s.opts.Now(), []*doproxyv1.Pool{pool}))
+			return s.Show(pool, render.PoolsPlain(s.Options.Now(), []*doproxyv1.Pool{pool}))
 		}, "yaml"),
 	}
 	cmd.Flags().BoolVar(&secrets, "secrets", false, "include user data instead of its hash (requires the admin role)")
 	return cmd
 }
 
-func (c *commands) poolsDeleteCommand() *cobra.Command {
+func poolsDeleteCommand(c *session.CLI) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use: "delete NAME", Short: "Delete a pool that has no droplets",
-		ValidArgsFunction: c.completePools(1),
+		ValidArgsFunction: command.CompletePools(c, 1),
 	}
-	dryRunFlag(cmd, &dryRun, "validate the request")
-	cmd.RunE = c.run(func(s *session, args []string) error {
-		name := poolID(args[0])
+	command.DryRunFlag(cmd, &dryRun, "validate the request")
+	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
+		name := output.PoolID(args[0])
 		if !dryRun {
-			if err := s.agreeToContext(); err != nil {
+			if err := s.ConfirmContext(); err != nil {
 				return err
 			}
 		}
 		// Sent twice, the second would find no pool: it is not repeated.
-		_, err := s.DeletePool(s.ctx, &doproxyv1.DeletePoolRequest{Name: poolName(name), ValidateOnly: dryRun})
+		_, err := s.DeletePool(s.Ctx, &doproxyv1.DeletePoolRequest{Name: output.PoolName(name), ValidateOnly: dryRun})
 		if err != nil {
 			return err
 		}
-		return s.outcome(map[string]any{"dry_run": dryRun, "deleted": poolName(name)},
-			either(dryRun, "Would delete pool %s.\n", "Success: pool %s deleted.\n"), name)
+		return s.Showf(map[string]any{"dry_run": dryRun, "deleted": output.PoolName(name)},
+			output.If(dryRun, "Would delete pool %s.\n", "Success: pool %s deleted.\n"), name)
 	})
 	return cmd
 }
 
-func (s *session) getPool(name string, secrets bool) (*doproxyv1.Pool, error) {
-	return s.GetPool(s.ctx, &doproxyv1.GetPoolRequest{Name: name, Secrets: secrets})
-}
-
-// listPools are all pools, without their user data.
-func (s *session) listPools() ([]*doproxyv1.Pool, error) {
-	req := &doproxyv1.ListPoolsRequest{}
-	return pages(s, s.ListPools, req, &req.PageToken, (*doproxyv1.ListPoolsResponse).GetPools)
+// poolsText shows pools, what goes on in them, and what a person should know.
+func poolsText(s *session.Session, pools []*doproxyv1.Pool) string {
+	if s.Format == "table" && len(pools) > 0 {
+		return render.PoolsTable(s.Style, s.Options.Now(), pools)
+	}
+	return render.PoolsPlain(s.Options.Now(), pools)
 }

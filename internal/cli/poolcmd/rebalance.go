@@ -1,4 +1,4 @@
-package cli
+package poolcmd
 
 import (
 	"github.com/spf13/cobra"
@@ -6,13 +6,18 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/progress"
+	"github.com/doproxy/doproxy/internal/cli/render"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-func (c *commands) rebalanceCommand() *cobra.Command {
+func rebalanceCommand(c *session.CLI) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
-		Use: "rebalance POOL", GroupID: groupPools,
+		Use: "rebalance POOL", GroupID: command.GroupPools,
 		Short: "Replace droplets to match the pool's preferred variants",
 		Long: `Replace droplets whose variant the pool's placement would no longer choose, such as small
 droplets created while large ones were sold out. As in a rollout, a few are replaced at a
@@ -20,49 +25,49 @@ time, and new droplets serve before old ones are removed. Variants that are curr
 unavailable are left unchanged. See docs/multi-region.md for examples.`,
 		Example: "  doproxy rebalance web --dry-run\n  doproxy rebalance web",
 	}
-	wait := waitFlags(cmd)
-	dryRunFlag(cmd, &dryRun, "show the effect and its cost")
-	cmd.RunE = c.run(func(s *session, args []string) error {
-		req := &doproxyv1.RebalancePoolRequest{Name: poolName(args[0]), ValidateOnly: dryRun}
+	wait := command.WaitFlags(cmd)
+	command.DryRunFlag(cmd, &dryRun, "show the effect and its cost")
+	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
+		req := &doproxyv1.RebalancePoolRequest{Name: output.PoolName(args[0]), ValidateOnly: dryRun}
 		if !dryRun {
-			req.RequestId = newRequestID()
+			req.RequestId = session.NewRequestID()
 		}
-		return s.rebalance(req, wait())
+		return rebalance(s, req, wait())
 	})
 	return cmd
 }
 
-func (s *session) rebalance(req *doproxyv1.RebalancePoolRequest, wait bool) error {
-	res, err := s.RebalancePool(s.ctx, req)
+func rebalance(s *session.Session, req *doproxyv1.RebalancePoolRequest, wait bool) error {
+	res, err := s.RebalancePool(s.Ctx, req)
 	switch {
 	case err != nil && req.GetValidateOnly():
 		return err
 	case err != nil:
-		return s.inDoubt(req.GetRequestId(), err)
+		return s.FailRequest(req.GetRequestId(), err)
 	case req.GetValidateOnly():
-		s.tell(forecastText(s.style, res.GetForecast()))
+		s.Print(render.ForecastText(s.Style, res.GetForecast()))
 	default:
-		s.tell(poolID(clean(res.GetPool().GetName())) + ": the rebalance has begun\n")
+		s.Print(output.PoolID(output.Sanitize(res.GetPool().GetName())) + ": the rebalance has begun\n")
 		if began := res.GetPool().GetRebalanceTime(); wait {
-			if res.Pool, err = s.followPool(api.OperationRebalance, res.GetPool()); err != nil {
+			if res.Pool, err = progress.FollowPool(s, api.OperationRebalance, res.GetPool()); err != nil {
 				return err
 			}
-			s.tellRebalanced(res.GetPool().GetName(), began)
+			printRebalanceResult(s, res.GetPool().GetName(), began)
 		}
 	}
-	return s.show(res, "")
+	return s.Show(res, "")
 }
 
-// tellRebalanced says how a rebalance ended that began then, since it leaves droplets as they are whose variants cannot be had. The
+// printRebalanceResult says how a rebalance ended that began then, since it leaves droplets as they are whose variants cannot be had. The
 // pool's events have that; without them there is nothing to say.
-func (s *session) tellRebalanced(pool string, began *timestamppb.Timestamp) {
-	if s.format == "json" {
+func printRebalanceResult(s *session.Session, pool string, began *timestamppb.Timestamp) {
+	if s.Format == "json" {
 		return
 	}
-	events, err := s.listEvents(&doproxyv1.ListEventsRequest{Filter: &doproxyv1.EventFilter{
+	events, err := s.Events(&doproxyv1.ListEventsRequest{Filter: &doproxyv1.EventFilter{
 		Pool: pool, Types: []string{string(fleet.EventRebalanced)}, StartTime: began,
 	}})
 	if err == nil && len(events) > 0 {
-		s.tell(poolID(clean(pool)) + ": " + clean(events[len(events)-1].GetMessage()) + "\n")
+		s.Print(output.PoolID(output.Sanitize(pool)) + ": " + output.Sanitize(events[len(events)-1].GetMessage()) + "\n")
 	}
 }

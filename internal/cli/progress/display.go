@@ -1,65 +1,67 @@
-package cli
+package progress
 
 import (
-	"fmt"
 	"io"
-	"strings"
 	"sync"
 	"time"
 
-	"github.com/jedib0t/go-pretty/v6/text"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/render"
+	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/internal/view"
 )
 
-// display shows how work comes along, on stderr: stdout is for its outcome. In
+// Display shows how work comes along, on stderr: stdout is for its outcome. In
 // a terminal it draws over itself; elsewhere it writes a line when something
 // changed. Close it before anything else is written.
-type display struct {
-	s *session
+type Display struct {
+	s *session.Session
 
 	mu      sync.Mutex
-	now     work   // nil before the first answer
+	view    View   // nil before the first answer
 	note    string // what is wrong with following it
 	start   time.Time
-	written string // the last plain line
-	reason  string // the last plain reason
-	remark  string // the last plain remark
-	area    *area  // nil when not live
+	written string       // the last plain line
+	reason  string       // the last plain reason
+	hint    string       // the last plain remark
+	area    *output.Area // nil when not live
 	quiet   bool
 	stop    chan struct{}
 	stopped chan struct{}
 }
 
-// work is a moment of what a display shows. Its strings are clean.
-type work interface {
-	// title names the work, such as its pool.
-	title() string
-	// plain is where it stands, in one line.
-	plain() string
-	// reason is what holds it up, empty if nothing does.
-	reason() string
-	// lines are the live display at a moment, elapsed after it began.
-	lines(st style, now time.Time, elapsed time.Duration, note string) []string
+// View is a moment of what a display shows. Its strings are clean.
+type View interface {
+	// Subject names the work, such as its pool.
+	Subject() string
+	// Plain is where it stands, in one line.
+	Plain() string
+	// Reason is what holds it up, empty if nothing does.
+	Reason() string
+	// Lines are the live display at a moment, elapsed after it began.
+	Lines(st output.Style, now time.Time, elapsed time.Duration, note string) []string
 }
 
-func (s *session) display() *display {
-	d := &display{s: s, start: s.opts.Now()}
-	d.quiet = s.flags.noProgress || s.format == "json"
+func NewDisplay(s *session.Session) *Display {
+	d := &Display{s: s, start: s.Options.Now()}
+	d.quiet = s.Flags.NoProgress || s.Format == "json"
 	if d.quiet {
 		return d
 	}
-	if s.errStyle.live {
-		d.area = &area{w: s.err}
+	if s.ErrStyle.Live {
+		d.area = &output.Area{W: s.ErrOut}
 	}
 	d.stop, d.stopped = make(chan struct{}), make(chan struct{})
 	go d.tick()
 	return d
 }
 
-// slowWork is work that may have a remark once it has taken long, though nothing changes.
-type slowWork interface{ remark(now time.Time) string }
+// hinter is work that may have a remark once it has taken long, though nothing changes.
+type hinter interface{ Hint(now time.Time) string }
 
 // tick keeps the clock of a live display going, and writes the remarks of another.
-func (d *display) tick() {
+func (d *Display) tick() {
 	defer close(d.stopped)
 	t := time.NewTicker(time.Second)
 	defer t.Stop()
@@ -69,12 +71,12 @@ func (d *display) tick() {
 			return
 		case <-t.C:
 			d.mu.Lock()
-			if slow, ok := d.now.(slowWork); d.area != nil {
+			if slow, ok := d.view.(hinter); d.area != nil {
 				d.draw()
 			} else if ok {
-				if remark := slow.remark(d.s.opts.Now()); remark != "" && remark != d.remark {
-					d.line(d.now.title() + ": " + remark)
-					d.remark = remark
+				if remark := slow.Hint(d.s.Options.Now()); remark != "" && remark != d.hint {
+					d.line(d.view.Subject() + ": " + remark)
+					d.hint = remark
 				}
 			}
 			d.mu.Unlock()
@@ -82,10 +84,10 @@ func (d *display) tick() {
 	}
 }
 
-func (d *display) show(w work) {
+func (d *Display) Show(w View) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.now, d.note = w, ""
+	d.view, d.note = w, ""
 	if d.quiet {
 		return
 	}
@@ -93,56 +95,56 @@ func (d *display) show(w work) {
 		d.draw()
 		return
 	}
-	if line := w.plain(); line != d.written {
+	if line := w.Plain(); line != d.written {
 		d.line(line)
 		d.written = line
 	}
-	if reason := w.reason(); reason != d.reason {
+	if reason := w.Reason(); reason != d.reason {
 		if reason != "" {
-			d.line(w.title() + ": held up: " + reason)
+			d.line(w.Subject() + ": held up: " + reason)
 		}
 		d.reason = reason
 	}
 }
 
-// lost says that contact is sought again. It takes part in an effort.
-func (d *display) lost(err error, left time.Duration) {
+// ShowRetry says that contact is sought again. It takes part in an effort.
+func (d *Display) ShowRetry(err error, left time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	first := d.note == ""
-	why := (&Failure{Err: err}).Error()
-	d.note = clean(why) + "; retrying"
+	why := (&clierr.Failure{Err: err}).Error()
+	d.note = output.Sanitize(why) + "; retrying"
 	if d.area != nil {
 		d.draw()
 	} else if first {
-		d.s.noticef("%s; retrying for %s", clean(why), short(left))
+		d.s.Noticef("%s; retrying for %s", output.Sanitize(why), view.Short(left))
 	}
 }
 
-func (d *display) line(line string) { _, _ = io.WriteString(d.s.err, line+"\n") }
+func (d *Display) line(line string) { _, _ = io.WriteString(d.s.ErrOut, line+"\n") }
 
-func (d *display) draw() {
-	if d.now == nil && d.note == "" {
+func (d *Display) draw() {
+	if d.view == nil && d.note == "" {
 		return
 	}
-	st := d.s.errStyle
-	if width, height, ok := d.s.opts.Terminal(d.s.err); ok {
-		st.width, st.height = width, height
+	st := d.s.ErrStyle
+	if width, height, ok := d.s.Options.Terminal(d.s.ErrOut); ok {
+		st.Width, st.Height = width, height
 	}
-	w := d.now
+	w := d.view
 	if w == nil {
-		w = operationView{}
+		w = render.OperationView{}
 	}
-	now := d.s.opts.Now()
-	lines := w.lines(st, now, now.Sub(d.start), d.note)
+	now := d.s.Options.Now()
+	lines := w.Lines(st, now, now.Sub(d.start), d.note)
 	for i := range lines {
-		lines[i] = localTimes(lines[i], now)
+		lines[i] = output.LocalTimes(lines[i], now)
 	}
-	d.area.draw(st, lines)
+	d.area.Draw(st, lines)
 }
 
-// close ends the display; what it last drew stays.
-func (d *display) close() {
+// Close ends the display; what it last drew stays.
+func (d *Display) Close() {
 	if d.stop == nil {
 		return
 	}
@@ -150,84 +152,7 @@ func (d *display) close() {
 	<-d.stopped
 	d.stop = nil
 	if d.area != nil {
-		d.area.end()
+		d.area.End()
 		d.area = nil
-	}
-}
-
-// area is the part of a terminal that is drawn over and over.
-type area struct {
-	w     io.Writer
-	drawn []int // the width of each line that it shows, in columns
-}
-
-// rows is how many rows of a terminal the area takes: when that got narrower, it
-// broke lines that were drawn.
-func (a *area) rows(width int) (n int) {
-	for _, columns := range a.drawn {
-		n++
-		if width > 0 && columns > width {
-			n += (columns - 1) / width
-		}
-	}
-	return n
-}
-
-// draw replaces what the area shows. Lines past the terminal's height or width
-// are cut: they could not be drawn over.
-func (a *area) draw(st style, lines []string) {
-	var b strings.Builder
-	b.WriteString("\x1b[?25l") // no cursor while drawing
-	if rows := a.rows(st.width); rows > 0 {
-		fmt.Fprintf(&b, "\x1b[%dA", rows)
-	}
-	if st.height > 1 && len(lines) > st.height-1 {
-		lines = lines[:st.height-1]
-	}
-	a.drawn = a.drawn[:0]
-	for _, line := range lines {
-		line = st.clip(line)
-		a.drawn = append(a.drawn, text.StringWidthWithoutEscSequences(line))
-		b.WriteString("\r\x1b[2K" + line + "\n")
-	}
-	b.WriteString("\x1b[J\x1b[?25h")
-	_, _ = io.WriteString(a.w, b.String())
-}
-
-// end leaves what was drawn, and takes away what the terminal itself may have
-// put behind it: the ^C of an interrupt.
-func (a *area) end() {
-	a.drawn = nil
-	_, _ = io.WriteString(a.w, "\r\x1b[2K")
-}
-
-// screen is a whole terminal, drawn over and over. What stood there before comes
-// back at its end, with what was drawn last below it.
-type screen struct {
-	w    io.Writer
-	last []string // nil before the first drawing
-}
-
-func (s *screen) draw(st style, lines []string) {
-	var b strings.Builder
-	if s.last == nil {
-		b.WriteString("\x1b[?1049h\x1b[?25l") // the other screen, without a cursor
-	}
-	b.WriteString("\x1b[H")
-	if st.height > 1 && len(lines) > st.height-1 {
-		lines = lines[:st.height-1]
-	}
-	s.last = make([]string, len(lines))
-	for i, line := range lines {
-		s.last[i] = st.clip(line)
-		b.WriteString(s.last[i] + "\x1b[K\r\n")
-	}
-	b.WriteString("\x1b[J")
-	_, _ = io.WriteString(s.w, b.String())
-}
-
-func (s *screen) close() {
-	if s.last != nil {
-		_, _ = io.WriteString(s.w, "\x1b[?25h\x1b[?1049l"+strings.Join(s.last, "\n")+"\n")
 	}
 }

@@ -1,7 +1,6 @@
-package cli
+package progress
 
 import (
-	"crypto/rand"
 	"fmt"
 
 	"google.golang.org/grpc/codes"
@@ -9,61 +8,61 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/doproxy/doproxy/client"
-	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
-
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/render"
+	"github.com/doproxy/doproxy/internal/cli/session"
+	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// seeWork is what else shows how work comes along.
-const seeWork = "check progress with `doproxy status` or `doproxy watch`"
+// StatusHint is what else shows how work comes along.
+const StatusHint = "check progress with `doproxy status` or `doproxy watch`"
 
-// newRequestID is a random one, for requests that must count once.
-func newRequestID() string { return rand.Text() }
-
-// follow shows how work that is on record comes along until it has ended, and returns how it did: also with an error, unless nothing was
+// Follow shows how work that is on record comes along until it has ended, and returns how it did: also with an error, unless nothing was
 // seen of it. name is that of its operation without "operations/", older how nodes are asked that know no operations, nil if
 // they cannot be, fix how to follow on.
-func (s *session) follow(name string, older follower, fix ...string) (*doproxyv1.Operation, error) {
-	return s.followWith(s.WatchOperation, name, older, fix...)
+func Follow(s *session.Session, name string, older Source, fix ...string) (*doproxyv1.Operation, error) {
+	return FollowWith(s, s.WatchOperation, name, older, fix...)
 }
 
-// followWith is follow with another source of progress than WatchOperation.
-func (s *session) followWith(watch follower, name string, older follower, fix ...string) (last *doproxyv1.Operation, err error) {
-	d := s.display()
-	defer d.close()
-	e := asked
-	e.Notify = d.lost
+// FollowWith is follow with another source of progress than WatchOperation.
+func FollowWith(s *session.Session, watch Source, name string, older Source, fix ...string) (last *doproxyv1.Operation, err error) {
+	d := NewDisplay(s)
+	defer d.Close()
+	e := Idempotent
+	e.Notify = d.ShowRetry
 	req := &doproxyv1.WatchOperationRequest{Name: api.OperationName(name)}
 	seen := func(m *doproxyv1.Operation) (over bool) {
 		if last = m; m.GetMessage() != "" {
-			d.show(operationView{cleaned(m)})
+			d.Show(render.OperationView{Operation: output.Sanitized(m)})
 		}
 		return m.GetState() == doproxyv1.Operation_STATE_SUCCEEDED
 	}
-	err = client.Follow(s.ctx, s.Client, e, watch, req, seen)
+	err = client.Follow(s.Ctx, s.Client, e, watch, req, seen)
 	if status.Code(err) == codes.Unimplemented && older != nil {
-		err = client.Follow(s.ctx, s.Client, e, older, req, seen)
+		err = client.Follow(s.Ctx, s.Client, e, older, req, seen)
 	}
-	d.close()
+	d.Close()
 	if err != nil {
-		return last, s.withLastReason(s.onRecord(err, fix...), last)
+		return last, withLastReason(s, WaitError(s, err, fix...), last)
 	}
 	return last, nil
 }
 
 // withLastReason adds what delayed an operation to the error of --timeout, since progress may be hidden. last may be nil.
-func (s *session) withLastReason(err error, last *doproxyv1.Operation) error {
-	f := s.fail(err)
-	if last == nil || f.exit() != ExitTimeout || client.ReasonOf(f.Err) != "" {
+func withLastReason(s *session.Session, err error, last *doproxyv1.Operation) error {
+	f := s.Fail(err)
+	if last == nil || f.ExitCode() != clierr.ExitTimeout || client.ReasonOf(f.Err) != "" {
 		return f
 	}
-	v := operationView{cleaned(last)}
-	reason := v.reason()
+	v := render.OperationView{Operation: output.Sanitized(last)}
+	reason := v.Reason()
 	if r := last.GetRollout().GetRollout(); reason == "" && r != nil {
-		reason = api.RolloutText(cleaned(r))
+		reason = api.RolloutText(output.Sanitized(r))
 	}
-	for _, why := range []string{reason, v.failingCheck(s.opts.Now(), 0)} {
+	for _, why := range []string{reason, v.FailingCheck(s.Options.Now(), 0)} {
 		if why != "" {
 			f.Err = fmt.Errorf("%w; %s", f.Err, why)
 		}
@@ -71,36 +70,36 @@ func (s *session) withLastReason(err error, last *doproxyv1.Operation) error {
 	return f
 }
 
-// asked is the effort for a request whose work is followed apart, and which counts once.
-var asked = client.Retry{Repeat: true, Persist: true}
+// Idempotent is the effort for a request whose work is followed apart, and which counts once.
+var Idempotent = client.Retry{Repeat: true, Persist: true}
 
-// first returns the first answer of a method that could follow what it does.
-func first[Req, Res any](s *session, e client.Retry, open client.Opener[Req, Res], req *Req) (answer *Res, err error) {
+// FirstResponse returns the first answer of a method that could follow what it does.
+func FirstResponse[Req, Res any](s *session.Session, e client.Retry, open client.Opener[Req, Res], req *Req) (answer *Res, err error) {
 	m := proto.Clone(any(req).(proto.Message))
 	if field := m.ProtoReflect().Descriptor().Fields().ByName("no_wait"); field != nil {
 		m.ProtoReflect().Set(field, protoreflect.ValueOfBool(true))
 	}
-	d := s.display()
-	defer d.close()
-	e.Notify = d.lost
-	err = client.Follow(s.ctx, s.Client, e, open, any(m).(*Req), func(m *Res) bool {
+	d := NewDisplay(s)
+	defer d.Close()
+	e.Notify = d.ShowRetry
+	err = client.Follow(s.Ctx, s.Client, e, open, any(m).(*Req), func(m *Res) bool {
 		answer = m
 		return true
 	})
 	return answer, err
 }
 
-// onRecord makes the end of following work that is on record already into an
+// WaitError makes the end of following work that is on record already into an
 // error that says so.
-func (s *session) onRecord(err error, fix ...string) error {
-	f := s.fail(err)
+func WaitError(s *session.Session, err error, fix ...string) error {
+	f := s.Fail(err)
 	switch {
-	case f.exit() == ExitInterrupted || f.exit() == ExitTimeout && client.ReasonOf(f.Err) == "":
-		f.Err = &wrapped{"stopped waiting, but the operation continues: ", f.Err}
+	case f.ExitCode() == clierr.ExitInterrupted || f.ExitCode() == clierr.ExitTimeout && client.ReasonOf(f.Err) == "":
+		f.Err = clierr.Prefix("stopped waiting, but the operation continues: ", f.Err)
 	case client.IsPassing(err):
-		f.Err = &wrapped{"lost the connection, but the operation continues: ", unclaimed(f.Err)}
+		f.Err = clierr.Prefix("lost the connection, but the operation continues: ", withoutUnchangedClaim(f.Err))
 	case status.Code(err) == codes.Unimplemented:
-		f.Err = &wrapped{"the operation continues, but its progress is unavailable: ", f.Err}
+		f.Err = clierr.Prefix("the operation continues, but its progress is unavailable: ", f.Err)
 	default:
 		return f
 	}
@@ -108,27 +107,10 @@ func (s *session) onRecord(err error, fix ...string) error {
 	return f
 }
 
-// inDoubt makes the error of a request with an id into one that says so if it may be on record all the same.
-func (s *session) inDoubt(requestID string, err error) error {
-	f := s.fail(err)
-	isStopped := f.exit() == ExitInterrupted || f.exit() == ExitTimeout
-	if client.DoubtOf(err) == nil || !isStopped && !client.IsPassing(err) {
-		return f
-	}
-	if client.ReasonOf(f.Err) != api.ReasonOutcomeUnknown { // which says it itself
-		f.Err = &wrapped{"the request may or may not have been stored: ", f.Err}
-		if f.exit() != ExitInterrupted {
-			f.Fix = append(f.Fix, "check `doproxy status`: changes need a quorum (a majority of the store's members)")
-		}
-	}
-	f.Fix = append(f.Fix, "retry safely with --request-id "+requestID)
-	return f
-}
-
-// unclaimed is an answer without its claim that nothing was changed, which is
+// withoutUnchangedClaim is an answer without its claim that nothing was changed, which is
 // about the last attempt only. Older servers do not send their words apart.
-func unclaimed(err error) error {
-	problem := (&Failure{Err: err}).metadata()[api.MetadataProblem]
+func withoutUnchangedClaim(err error) error {
+	problem := (&clierr.Failure{Err: err}).Metadata()[api.MetadataProblem]
 	if problem == "" {
 		return err
 	}

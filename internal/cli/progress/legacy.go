@@ -1,4 +1,4 @@
-package cli
+package progress
 
 import (
 	"cmp"
@@ -14,20 +14,22 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// follower is a way to follow work: WatchOperation, or what nodes have in its place that are older than OperationService.
-type follower = client.Opener[doproxyv1.WatchOperationRequest, doproxyv1.Operation]
+// Source is a way to follow work: WatchOperation, or what nodes have in its place that are older than OperationService.
+type Source = client.Opener[doproxyv1.WatchOperationRequest, doproxyv1.Operation]
 
-// standings is a stream of what next returns. Beside an error, that may return where the work stands, which comes first then.
-type standings struct {
+// operationStream is a stream of what next returns. Beside an error, that may return where the work stands, which comes first then.
+type operationStream struct {
 	grpc.ClientStream
 	next func() (*doproxyv1.Operation, error)
 	end  error
 }
 
-func (s *standings) Recv() (m *doproxyv1.Operation, err error) {
+func (s *operationStream) Recv() (m *doproxyv1.Operation, err error) {
 	if s.end != nil {
 		return nil, s.end
 	}
@@ -37,13 +39,13 @@ func (s *standings) Recv() (m *doproxyv1.Operation, err error) {
 	return m, err
 }
 
-// byRequest follows work by the answers to a request that may be sent twice.
-func byRequest[Req, Res any](s *session, open client.Opener[Req, Res], req *Req) follower {
+// FromRequest follows work by the answers to a request that may be sent twice.
+func FromRequest[Req, Res any](s *session.Session, open client.Opener[Req, Res], req *Req) Source {
 	return func(ctx context.Context, _ *doproxyv1.WatchOperationRequest, options ...grpc.CallOption) (
 		grpc.ServerStreamingClient[doproxyv1.Operation], error,
 	) {
 		stream, err := open(ctx, req, options...)
-		return &standings{next: func() (*doproxyv1.Operation, error) {
+		return &operationStream{next: func() (*doproxyv1.Operation, error) {
 			answer, err := stream.Recv()
 			if err != nil {
 				return nil, err
@@ -54,7 +56,7 @@ func byRequest[Req, Res any](s *session, open client.Opener[Req, Res], req *Req)
 			case *doproxyv1.DeleteDropletsResponse:
 				return api.DeleteOperation(m.GetProgress()), nil
 			case *doproxyv1.DrainNodeResponse:
-				return api.DrainOperation(m, s.opts.Now()), nil
+				return api.DrainOperation(m, s.Options.Now()), nil
 			case *doproxyv1.WatchRolloutResponse:
 				return api.RolloutOperation(m), api.RolloutStopped(m)
 			}
@@ -63,13 +65,13 @@ func byRequest[Req, Res any](s *session, open client.Opener[Req, Res], req *Req)
 	}
 }
 
-// byLooking follows work by looking at it each second.
-func byLooking(look func(context.Context) (*doproxyv1.Operation, error)) follower {
+// poll follows work by looking at it each second.
+func poll(look func(context.Context) (*doproxyv1.Operation, error)) Source {
 	return func(ctx context.Context, _ *doproxyv1.WatchOperationRequest, _ ...grpc.CallOption) (
 		grpc.ServerStreamingClient[doproxyv1.Operation], error,
 	) {
 		pause := time.Duration(0)
-		return &standings{next: func() (*doproxyv1.Operation, error) {
+		return &operationStream{next: func() (*doproxyv1.Operation, error) {
 			select {
 			case <-ctx.Done():
 				return nil, ctx.Err()
@@ -84,18 +86,18 @@ func byLooking(look func(context.Context) (*doproxyv1.Operation, error)) followe
 // loadTimeout is how long a HAProxy may take to load a change, with others before it.
 const loadTimeout = 30 * time.Second
 
-// backendOnly is the kind of lookAtPool that waits for the load balancers, but not for droplets.
-const backendOnly = "backend"
+// BackendOnly is the kind of lookAtPool that waits for the load balancers, but not for droplets.
+const BackendOnly = "backend"
 
-// lookAtPool says how a pool comes to what it wants. kind is that of the operation.
-func (s *session) lookAtPool(name, kind string) follower {
+// PollPool says how a pool comes to what it wants. kind is that of the operation.
+func PollPool(s *session.Session, name, kind string) Source {
 	var loading time.Time // since when all is done but for HAProxies that may take the change
-	return byLooking(func(ctx context.Context) (*doproxyv1.Operation, error) {
+	return poll(func(ctx context.Context) (*doproxyv1.Operation, error) {
 		p, err := s.GetPool(ctx, &doproxyv1.GetPoolRequest{Name: name})
 		if err != nil {
 			return nil, err
 		}
-		m := &doproxyv1.Operation{Target: name, Title: "Changing " + poolID(name), Conditions: p.GetConditions(),
+		m := &doproxyv1.Operation{Target: name, Title: "Changing " + output.PoolID(name), Conditions: p.GetConditions(),
 			Message: fmt.Sprintf("serving %d/%d, starting %d, leaving %d", p.GetServing(), p.GetDesired(), p.GetStarting(), p.GetLeaving())}
 		all := p.GetServing() + p.GetStarting() + p.GetLeaving()
 		isDone := p.GetServing() == p.GetDesired() && all == p.GetDesired()
@@ -105,8 +107,8 @@ func (s *session) lookAtPool(name, kind string) follower {
 		if p.GetActiveRollout() != nil || p.GetRebalanceTime() != nil || isRegionOut { // others come and go
 			isDone = p.GetServing() >= p.GetDesired() && (kind != api.OperationRebalance || p.GetRebalanceTime() == nil)
 		}
-		isDone = isDone || kind == backendOnly
-		isApply := kind == api.OperationApply || kind == backendOnly
+		isDone = isDone || kind == BackendOnly
+		isApply := kind == api.OperationApply || kind == BackendOnly
 		staged, behind := p.GetStagedBackend(), p.GetLaggingNodes()
 		switch {
 		case isApply && staged.GetRevertTime() != nil:
@@ -114,9 +116,9 @@ func (s *session) lookAtPool(name, kind string) follower {
 		case isDone && isApply && (staged != nil || len(behind) > 0):
 			m.Message = "the change has not reached every HAProxy yet"
 			if staged != nil || loading.IsZero() { // one HAProxy runs it first for as long as others may take to load it
-				loading = s.opts.Now()
+				loading = s.Options.Now()
 			}
-			return m, api.ChangeRefused(name, behind, &doproxyv1.Progress{Done: true}, s.opts.Now().Sub(loading) >= loadTimeout)
+			return m, api.ChangeRefused(name, behind, &doproxyv1.Progress{Done: true}, s.Options.Now().Sub(loading) >= loadTimeout)
 		case isDone:
 			m.State, m.Message = doproxyv1.Operation_STATE_SUCCEEDED, ""
 		case all > p.GetDesired() && all == p.GetProtected():
@@ -128,9 +130,9 @@ func (s *session) lookAtPool(name, kind string) follower {
 	})
 }
 
-// lookAtMove says how a reserved IP comes to the node that its record had when the move was asked for: asked twice, it could move twice.
-func (s *session) lookAtMove(asked *doproxyv1.ReservedIp) follower {
-	return byLooking(func(ctx context.Context) (*doproxyv1.Operation, error) {
+// PollFailover says how a reserved IP comes to the node that its record had when the move was asked for: asked twice, it could move twice.
+func PollFailover(s *session.Session, asked *doproxyv1.ReservedIp) Source {
+	return poll(func(ctx context.Context) (*doproxyv1.Operation, error) {
 		res, err := s.GetStatus(ctx, &doproxyv1.GetStatusRequest{Events: 1})
 		if err != nil {
 			return nil, err
@@ -142,10 +144,10 @@ func (s *session) lookAtMove(asked *doproxyv1.ReservedIp) follower {
 			}
 		}
 		to, holder := cmp.Or(asked.GetRequestedNode(), asked.GetNode()), m.GetReservedIp().GetNode()
-		switch isThere := holder == to || to == nodeName(api.Wildcard) && holder != asked.GetNode(); {
+		switch isThere := holder == to || to == output.NodeName(api.Wildcard) && holder != asked.GetNode(); {
 		case m.GetReservedIp().GetRequestedNode() != "":
 		case !isThere:
-			return nil, status.Errorf(codes.Aborted, "reserved IP %s did not move: it is assigned to %s", asked.GetAddress(), dash(nodeID(holder)))
+			return nil, status.Errorf(codes.Aborted, "reserved IP %s did not move: it is assigned to %s", asked.GetAddress(), output.OrDash(output.NodeID(holder)))
 		default:
 			m.Done = m.GetReservedIp().GetVerifyTime() != nil
 		}

@@ -1,38 +1,42 @@
-package cli
+package progress
 
 import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/internal/view"
 )
 
 // Steps shows work at several places at once, such as machines: in a terminal each has a line that is drawn over, elsewhere there is a
 // line for each change. It is safe for concurrent use. Close it before anything else is written.
 type Steps struct {
-	d     *display
+	d     *Display
 	title string
 	rows  []step
 }
 
 type step struct {
-	place, state string
-	end          stepEnd
+	name, state  string
+	result       stepResult
 	since, until time.Time
 }
 
-type stepEnd int
+type stepResult int
 
 const (
-	underWay stepEnd = iota
+	running stepResult = iota
 	succeeded
 	failed
 )
 
-// Steps begins such a display. Places appear in the order in which they are first named.
-func (c *Console) Steps(title string) *Steps { return &Steps{d: c.s.display(), title: title} }
+// NewSteps starts a display of steps, which appear in the order in which they are first set.
+func NewSteps(s *session.Session, title string) *Steps { return &Steps{d: NewDisplay(s), title: title} }
 
 // Set says what is done at a place now.
-func (s *Steps) Set(place, state string) { s.set(place, state, underWay) }
+func (s *Steps) Set(place, state string) { s.set(place, state, running) }
 
 // Done says that a place is as it should be.
 func (s *Steps) Done(place, state string) { s.set(place, state, succeeded) }
@@ -41,24 +45,24 @@ func (s *Steps) Done(place, state string) { s.set(place, state, succeeded) }
 func (s *Steps) Failed(place, state string) { s.set(place, state, failed) }
 
 // Close ends the display. What it last drew stays.
-func (s *Steps) Close() { s.d.close() }
+func (s *Steps) Close() { s.d.Close() }
 
-func (s *Steps) set(place, state string, end stepEnd) {
-	d, now := s.d, s.d.s.opts.Now()
-	state = clean(strings.TrimSpace(state))
+func (s *Steps) set(place, state string, end stepResult) {
+	d, now := s.d, s.d.s.Options.Now()
+	state = output.Sanitize(strings.TrimSpace(state))
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	i := slices.IndexFunc(s.rows, func(r step) bool { return r.place == place })
+	i := slices.IndexFunc(s.rows, func(r step) bool { return r.name == place })
 	if i < 0 {
 		i = len(s.rows)
-		s.rows = append(s.rows, step{place: place, since: now})
+		s.rows = append(s.rows, step{name: place, since: now})
 	}
 	row := &s.rows[i]
-	if row.state == state && row.end == end {
+	if row.state == state && row.result == end {
 		return
 	}
 	isNews := row.state != state
-	row.state, row.end, row.until = state, end, now
+	row.state, row.result, row.until = state, end, now
 	if d.quiet {
 		return
 	}
@@ -68,7 +72,7 @@ func (s *Steps) set(place, state string, end stepEnd) {
 		}
 		return
 	}
-	d.now = stepsView{s.title, slices.Clone(s.rows)}
+	d.view = stepsView{s.title, slices.Clone(s.rows)}
 	d.draw()
 }
 
@@ -78,22 +82,22 @@ type stepsView struct {
 	rows []step
 }
 
-func (v stepsView) title() string  { return v.name }
-func (v stepsView) plain() string  { return v.name }
-func (v stepsView) reason() string { return "" }
+func (v stepsView) Subject() string { return v.name }
+func (v stepsView) Plain() string   { return v.name }
+func (v stepsView) Reason() string  { return "" }
 
-func (v stepsView) lines(st style, now time.Time, elapsed time.Duration, _ string) []string {
-	g := &grid{st: st, indent: "  "}
+func (v stepsView) Lines(st output.Style, now time.Time, elapsed time.Duration, _ string) []string {
+	g := &output.Grid{Style: st, Indent: "  "}
 	for _, r := range v.rows {
-		sign, took := st.cyan(st.sign("○", ".")), now.Sub(r.since)
-		switch r.end {
+		sign, took := st.Cyan(st.Symbol("○", ".")), now.Sub(r.since)
+		switch r.result {
 		case succeeded:
-			sign, took = st.green(st.sign("●", "*")), r.until.Sub(r.since)
+			sign, took = st.Green(st.Symbol("●", "*")), r.until.Sub(r.since)
 		case failed:
-			sign, took = st.red(st.sign("✗", "x")), r.until.Sub(r.since)
+			sign, took = st.Red(st.Symbol("✗", "x")), r.until.Sub(r.since)
 		}
-		g.add(sign+" "+st.bold(r.place), st.dim(short(took)), r.state)
+		g.Add(sign+" "+st.Bold(r.name), st.Dim(view.Short(took)), r.state)
 	}
-	lines := []string{v.name + st.dim("  "+short(elapsed)), ""}
+	lines := []string{v.name + st.Dim("  "+view.Short(elapsed)), ""}
 	return append(append(lines, strings.Split(strings.TrimRight(g.String(), "\n"), "\n")...), "")
 }

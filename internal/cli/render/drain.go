@@ -1,18 +1,20 @@
-package cli
+package render
 
 import (
 	"fmt"
 	"strings"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// drainForecast is what a drain would move.
-func drainForecast(st style, node string, m *doproxyv1.DrainNodeResponse) string {
+// DrainForecast is what a drain would move.
+func DrainForecast(st output.Style, node string, m *doproxyv1.DrainNodeResponse) string {
 	var b strings.Builder
 	line := func(format string, args ...any) {
-		b.WriteString(wrap(fmt.Sprintf(format, args...), st.width, "  ") + "\n")
+		b.WriteString(output.Wrap(fmt.Sprintf(format, args...), st.Width, "  ") + "\n")
 	}
 	line("Would drain %s.", node)
 	var moving []*doproxyv1.ReservedIp
@@ -30,9 +32,9 @@ func drainForecast(st style, node string, m *doproxyv1.DrainNodeResponse) string
 		line("Would remove %s.", list)
 	}
 	if n := m.GetSessions(); n > 0 {
-		line("Would wait for %s.", counted(n, "session"))
+		line("Would wait for %s.", view.Counted(n, "session"))
 	}
-	if why := describeFirst(m.GetConditions()); why != "" {
+	if why := view.FirstCondition(m.GetConditions()); why != "" {
 		line("Blocked: %s", why)
 	}
 	return b.String()

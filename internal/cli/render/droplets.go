@@ -1,52 +1,81 @@
-package cli
+package render
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
 const noDroplets = "The inventory is empty. Use the create command.\n"
 
-// dropletsPlain is the inventory in DOProxy's form, one line a droplet.
-func dropletsPlain(droplets []*doproxyv1.Droplet) (text string) {
+// DropletsPlain is the inventory in DOProxy's form, one line a droplet.
+func DropletsPlain(droplets []*doproxyv1.Droplet) (text string) {
 	if len(droplets) == 0 {
 		return noDroplets
 	}
 	for i, d := range droplets {
-		text += fmt.Sprintf("%d) %s", i, view.DropletLine(cleaned(d)))
+		text += fmt.Sprintf("%d) %s", i, view.DropletLine(output.Sanitized(d)))
 	}
 	return text
 }
 
-// dropletsTable is the inventory for a terminal: each droplet with its index, what is wrong, and what they cost.
-func dropletsTable(st style, now time.Time, droplets []*doproxyv1.Droplet, held []*doproxyv1.Pool, stale string) string {
-	findings := st.findings(now, append(view.PoolFindings(now, held, nil), view.DropletFindings(droplets, held)...))
+// DropletsTable is the inventory for a terminal: each droplet with its index, what is wrong, and what they cost.
+func DropletsTable(st output.Style, now time.Time, droplets []*doproxyv1.Droplet, held []*doproxyv1.Pool, stale string) string {
+	findings := st.Findings(now, append(view.PoolFindings(now, held, nil), view.DropletFindings(droplets, held)...))
 	if stale != "" {
-		stale = st.note(view.Bad, "the store is unreachable; showing the last known inventory: "+clean(stale))
+		stale = st.Note(view.Bad, "the store is unreachable; showing the last known inventory: "+output.Sanitize(stale))
 	}
 	if len(droplets) == 0 {
-		return joinedParts(stale, noDroplets, findings)
+		return output.JoinParagraphs(stale, noDroplets, findings)
 	}
-	t := tableOf(droplets, view.DropletColumns(droplets))
+	t := output.TableOf(droplets, view.DropletColumns(droplets))
 	t.Heads = append([]view.Head{{Text: "#", Right: true}}, t.Heads...)
 	for i := range t.Rows {
 		t.Rows[i].Cells = append([]view.Cell{{Text: strconv.Itoa(i)}}, t.Rows[i].Cells...)
 	}
 	cost, unknown := view.CostOf(droplets)
-	text := fmt.Sprintf("%s: %s an hour, about %s a month", view.Counted(len(droplets), "droplet"), money(cost), monthly(cost))
+	text := fmt.Sprintf("%s: %s an hour, about %s a month", view.Counted(len(droplets), "droplet"), view.Money(cost), view.Monthly(cost))
 	if unknown > 0 {
 		text += fmt.Sprintf(", and %d of unknown price", unknown)
 	}
-	return joinedParts(stale, st.table(now, t, true), findings, st.text(text))
+	return output.JoinParagraphs(stale, st.Table(now, t, true), findings, st.Text(text))
 }
 
-func idOf(id int64) string {
-	if id == 0 {
-		return "-"
+// HeldDroplets are the names of the droplets of conditions, each once: several nodes may hold
+// the same.
+func HeldDroplets(conditions []*doproxyv1.Condition) []string {
+	var names []string
+	for _, c := range conditions {
+		names = append(names, c.GetHeldDroplets()...)
 	}
-	return strconv.FormatInt(id, 10)
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// HeldText is what is held, why and since when, with every name.
+func HeldText(st output.Style, now time.Time, conditions []*doproxyv1.Condition) string {
+	var b strings.Builder
+	for _, c := range conditions {
+		c = output.Sanitized(c)
+		if len(c.GetHeldDroplets()) == 0 {
+			continue
+		}
+		where := ""
+		if c.GetNode() != "" {
+			where = output.NodeID(c.GetNode()) + ": "
+		}
+		since := ""
+		if c.GetStartTime() != nil {
+			since = " (for " + view.Since(now, c.GetStartTime()) + ")"
+		}
+		b.WriteString(st.Yellow(output.Wrap(fmt.Sprintf("%s %s%s%s", st.Symbol("▲", "!"), where, c.GetMessage(), since), st.Width, "  ")) + "\n")
+		b.WriteString("  " + output.Wrap(strings.Join(view.IDs(c.GetHeldDroplets()), " "), st.Width, "  ") + "\n")
+	}
+	return b.String()
 }

@@ -1,4 +1,4 @@
-package cli
+package render
 
 import (
 	"strings"
@@ -7,42 +7,43 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// eventLine is one event for a terminal, of which it takes one line.
-func eventLine(st style, e *doproxyv1.Event) string {
-	e = cleaned(e)
-	return st.clip(strings.TrimRight(eventHead(st, e)+joinFix(view.EventMessage(e), e.GetFix()), " "))
+// EventLine is one event for a terminal, of which it takes one line.
+func EventLine(st output.Style, e *doproxyv1.Event) string {
+	e = output.Sanitized(e)
+	return st.Clip(strings.TrimRight(eventHead(st, e)+view.WithFix(view.EventMessage(e), e.GetFix()), " "))
 }
 
-// eventLines is one event for a terminal, on as many lines as its message takes.
+// EventLines is one event for a terminal, on as many lines as its message takes.
 // The further ones stand below the message, or where that leaves little room below
 // the type.
-func eventLines(st style, e *doproxyv1.Event) string {
+func EventLines(st output.Style, e *doproxyv1.Event) string {
 	const least, narrow = 35, 10
-	e = cleaned(e)
-	head, message := eventHead(st, e), joinFix(view.EventMessage(e), e.GetFix())
+	e = output.Sanitized(e)
+	head, message := eventHead(st, e), view.WithFix(view.EventMessage(e), e.GetFix())
 	width := text.StringWidthWithoutEscSequences(head)
-	if width+text.StringWidthWithoutEscSequences(message) <= st.width {
+	if width+text.StringWidthWithoutEscSequences(message) <= st.Width {
 		return strings.TrimRight(head+message, " ")
 	}
-	if st.width-width >= least {
-		return head + wrap(message, st.width, strings.Repeat(" ", width))
+	if st.Width-width >= least {
+		return head + output.Wrap(message, st.Width, strings.Repeat(" ", width))
 	}
 	indent := strings.Repeat(" ", narrow)
-	return st.clip(strings.TrimRight(head, " ")) + "\n" + indent + wrap(message, st.width, indent)
+	return st.Clip(strings.TrimRight(head, " ")) + "\n" + indent + output.Wrap(message, st.Width, indent)
 }
 
 // eventHead is what stands before the message: time, type and subject. These are columns, unless the terminal is too narrow for them.
-func eventHead(st style, e *doproxyv1.Event) string {
+func eventHead(st output.Style, e *doproxyv1.Event) string {
 	const narrow = 60
 	kind, about := pad(e.GetType(), 25), pad(view.EventSubject(e), 12)
-	if st.width > 0 && st.width < narrow {
+	if st.Width > 0 && st.Width < narrow {
 		kind, about = e.GetType(), view.EventSubject(e)
 	}
-	return st.dim(clock(e.GetTime())) + "  " + st.tone(view.EventTone(e.GetType()), kind) + "  " + st.bold(about) + "  "
+	return st.Dim(clock(e.GetTime())) + "  " + st.Tone(view.EventTone(e.GetType()), kind) + "  " + st.Bold(about) + "  "
 }
 
 func pad(s string, width int) string {

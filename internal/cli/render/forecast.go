@@ -1,27 +1,28 @@
-package cli
+package render
 
 import (
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// ForecastText says in sentences what would come of a request, by the answer to its dry run.
-func ForecastText(answer proto.Message) []string {
+// DryRunLines says in sentences what would come of a request, by the answer to its dry run.
+func DryRunLines(answer proto.Message) []string {
 	var text string
 	switch m := answer.(type) {
 	case *doproxyv1.ScalePoolResponse:
-		text = scaleText(style{}, m, true) + forecastText(style{}, m.GetForecast())
+		text = ScaleText(output.Style{}, m, true) + ForecastText(output.Style{}, m.GetForecast())
 	case *doproxyv1.DrainNodeResponse:
-		text = drainForecast(style{}, nodeID(m.GetNode().GetName()), cleaned(m))
+		text = DrainForecast(output.Style{}, output.NodeID(m.GetNode().GetName()), output.Sanitized(m))
 	case *doproxyv1.UndoRolloutResponse:
-		text = changesText(style{}, m.GetChanges()) + view.RolloutForecastText(m.GetForecast())
+		text = ChangesText(output.Style{}, m.GetChanges()) + view.RolloutForecastText(m.GetForecast())
 	case *doproxyv1.ConfirmScaleInResponse:
 		for _, c := range m.GetConditions() {
-			text += c.GetMessage() + ": " + strings.Join(hostnames(c.GetHeldDroplets()), ", ") + "\n"
+			text += c.GetMessage() + ": " + strings.Join(view.IDs(c.GetHeldDroplets()), ", ") + "\n"
 		}
 	}
 	return strings.FieldsFunc(text, func(r rune) bool { return r == '\n' })

@@ -1,18 +1,20 @@
-package cli
+package render
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// applyText is what one apply changes, or would.
-func applyText(st style, res *doproxyv1.PoolChange, dryRun bool) string {
+// ApplyText is what one apply changes, or would.
+func ApplyText(st output.Style, res *doproxyv1.PoolChange, dryRun bool) string {
 	word := changeWord(res.GetChanges(), dryRun)
 	if res.GetCreated() {
 		word = "created"
@@ -20,19 +22,19 @@ func applyText(st style, res *doproxyv1.PoolChange, dryRun bool) string {
 			word = "would be created"
 		}
 	}
-	return st.bold(poolID(clean(res.GetPool().GetName()))) + ": " + word + "\n" + changesText(st, res.GetChanges())
+	return st.Bold(output.PoolID(output.Sanitize(res.GetPool().GetName()))) + ": " + word + "\n" + ChangesText(st, res.GetChanges())
 }
 
-// settingsText is what one apply changes of the settings, or would.
-func settingsText(st style, res *doproxyv1.SettingsChange, dryRun bool) string {
-	warnings := view.Each(cleaned(res).GetSettings().GetWarnings(), func(w *doproxyv1.SettingsWarning) string {
+// SettingsText is what one apply changes of the settings, or would.
+func SettingsText(st output.Style, res *doproxyv1.SettingsChange, dryRun bool) string {
+	warnings := view.Each(output.Sanitized(res).GetSettings().GetWarnings(), func(w *doproxyv1.SettingsWarning) string {
 		return warningText(st, view.Key(w.GetField()), w.GetMessage())
 	})
-	return st.bold("settings") + ": " + changeWord(res.GetChanges(), dryRun) + "\n" + changesText(st, res.GetChanges()) + warnings
+	return st.Bold("settings") + ": " + changeWord(res.GetChanges(), dryRun) + "\n" + ChangesText(st, res.GetChanges()) + warnings
 }
 
-func warningText(st style, subject, message string) string {
-	return st.red(st.text("▲ WARNING: " + subject + ": " + message))
+func warningText(st output.Style, subject, message string) string {
+	return st.Red(st.Text("▲ WARNING: " + subject + ": " + message))
 }
 
 func changeWord(changes []*doproxyv1.FieldChange, dryRun bool) string {
@@ -45,46 +47,46 @@ func changeWord(changes []*doproxyv1.FieldChange, dryRun bool) string {
 	return "changed"
 }
 
-// warningsText is what to know of a pool's specification although it is in force.
-func warningsText(st style, p *doproxyv1.Pool) (text string) {
-	for _, w := range cleaned(p).GetWarnings() {
-		text += warningText(st, poolID(clean(p.GetName()))+": "+view.Key(w.GetField()), w.GetMessage())
+// WarningsText is what to know of a pool's specification although it is in force.
+func WarningsText(st output.Style, p *doproxyv1.Pool) (text string) {
+	for _, w := range output.Sanitized(p).GetWarnings() {
+		text += warningText(st, output.PoolID(output.Sanitize(p.GetName()))+": "+view.Key(w.GetField()), w.GetMessage())
 	}
 	return text
 }
 
-// forecastText is what would come of a request, a sentence a line; empty if the node did not tell.
-func forecastText(st style, f *doproxyv1.Forecast) string {
-	return st.text(view.ForecastText(cleaned(f)))
+// ForecastText is what would come of a request, a sentence a line; empty if the node did not tell.
+func ForecastText(st output.Style, f *doproxyv1.Forecast) string {
+	return st.Text(view.ForecastText(output.Sanitized(f)))
 }
 
-func changesText(st style, changes []*doproxyv1.FieldChange) string {
+func ChangesText(st output.Style, changes []*doproxyv1.FieldChange) string {
 	var b strings.Builder
 	for _, c := range changes {
-		fmt.Fprintf(&b, "  %s: %s %s %s\n", clean(view.Key(c.GetField())), st.red(value(st, c.GetBefore())), st.arrow(),
-			st.green(value(st, c.GetAfter())))
+		fmt.Fprintf(&b, "  %s: %s %s %s\n", output.Sanitize(view.Key(c.GetField())), st.Red(changeValue(st, c.GetBefore())), st.Arrow(),
+			st.Green(changeValue(st, c.GetAfter())))
 	}
 	return b.String()
 }
 
-// value shows one side of a change: empty and long texts in words, so that a
+// changeValue shows one side of a change: empty and long texts in words, so that a
 // change stays on its line.
-func value(st style, s string) string {
-	most := max(20, (st.width-30)/2)
+func changeValue(st output.Style, s string) string {
+	most := max(20, (st.Width-30)/2)
 	switch lines := strings.Count(strings.TrimRight(s, "\n"), "\n") + 1; {
 	case s == "":
 		return "(none)"
 	case lines > 1:
 		return fmt.Sprintf("(%d lines, %d bytes)", lines, len(s))
-	case st.terminal && len(s) > most:
-		return st.clipTo(clean(s), most)
+	case st.Terminal && len(s) > most:
+		return st.ClipTo(output.Sanitize(s), most)
 	}
-	return clean(s)
+	return output.Sanitize(s)
 }
 
-// poolText is all of one pool, a line a field.
-func poolText(st style, now time.Time, p *doproxyv1.Pool) string {
-	g := &grid{st: st}
+// PoolText is all of one pool, a line a field.
+func PoolText(st output.Style, now time.Time, p *doproxyv1.Pool) string {
+	g := &output.Grid{Style: st}
 	var walk func(prefix string, m protoreflect.Message)
 	walk = func(prefix string, m protoreflect.Message) {
 		fields := m.Descriptor().Fields()
@@ -98,23 +100,84 @@ func poolText(st style, now time.Time, p *doproxyv1.Pool) string {
 				walk(name+".", v.Message())
 				continue
 			}
-			shown := strings.Trim(string(fieldJSON(fd, m)), `"`)
+			shown := strings.Trim(string(output.FieldJSON(fd, m)), `"`)
 			if fd.Kind() == protoreflect.StringKind && !fd.IsList() {
-				shown = value(st, v.String())
+				shown = changeValue(st, v.String())
 			}
 			if name == "cost_hourly_micros" {
 				name, shown = "cost_hourly", view.Hourly(p.GetCostHourlyMicros())
 			}
-			g.add(st.dim(name), clean(shown))
+			g.Add(st.Dim(name), output.Sanitize(shown))
 		}
 	}
 	walk("", p.ProtoReflect())
-	p = cleaned(p)
+	p = output.Sanitized(p)
 	variants := ""
 	if len(p.GetVariantStatuses()) > 0 {
-		variants = st.table(now, tableOf(p.GetVariantStatuses(), view.VariantColumns), true) + st.text(view.VariantNotes(now, p))
+		variants = st.Table(now, output.TableOf(p.GetVariantStatuses(), view.VariantColumns), true) + st.Text(view.VariantNotes(now, p))
 		p.VariantStatuses = nil // the table has them
 	}
 	findings := append(view.ConditionFindings(p.GetConditions()), view.PoolFindings(now, []*doproxyv1.Pool{p}, p.GetConditions())...)
-	return joinedParts(g.String(), variants, st.poolNotes(now, []*doproxyv1.Pool{p}, nil), st.findings(now, findings))
+	return output.JoinParagraphs(g.String(), variants, poolNotes(st, now, []*doproxyv1.Pool{p}, nil), st.Findings(now, findings))
+}
+
+// OrdersText says for which hosts a change has certificates ordered.
+func OrdersText(hosts []string) string {
+	if len(hosts) == 0 {
+		return ""
+	}
+	return "  certificates to order: " + output.ShortList(hosts) + "\n"
+}
+
+func PoolsPlain(now time.Time, pools []*doproxyv1.Pool) string {
+	text := view.Each(pools, func(p *doproxyv1.Pool) string { return view.PoolLine(now, output.Sanitized(p)) })
+	return cmp.Or(text+view.Each(pools, func(p *doproxyv1.Pool) string { return view.WarningLines(output.Sanitized(p)) }), noPools)
+}
+
+const noPools = "There are no pools. Define one in a file and run doproxy apply -f FILE.\n"
+
+func PoolsTable(st output.Style, now time.Time, pools []*doproxyv1.Pool) string {
+	return output.JoinParagraphs(st.Table(now, output.TableOf(pools, view.PoolColumns), true)+poolNotes(st, now, pools, nil),
+		st.Findings(now, view.PoolFindings(now, pools, nil)))
+}
+
+func poolNotes(st output.Style, now time.Time, pools []*doproxyv1.Pool, shown []*doproxyv1.Condition) string {
+	return st.Text(view.Each(pools, func(p *doproxyv1.Pool) string { return view.PoolNotes(now, output.Sanitized(p), shown) }))
+}
+
+// ExplainText is one screen with all that the autoscaler knows of a pool.
+func ExplainText(st output.Style, now time.Time, a *doproxyv1.Autoscaler) string {
+	var parts []string
+	for _, part := range view.Explain(now, output.Sanitized(a)) {
+		text := st.Text(part.Text)
+		if len(part.Table.Rows) > 0 {
+			text = st.Table(now, part.Table, true)
+		}
+		parts = append(parts, text)
+	}
+	return output.JoinParagraphs(parts...)
+}
+
+func ScaleText(st output.Style, res *doproxyv1.ScalePoolResponse, dryRun bool) string {
+	text := sizeText(st, res, dryRun)
+	if o := res.GetOverride(); o != nil {
+		text += fmt.Sprintf("  %s\n", view.OverrideText(o))
+	}
+	return text + WarningsText(st, res.GetPool())
+}
+
+func sizeText(st output.Style, res *doproxyv1.ScalePoolResponse, dryRun bool) string {
+	pool, before, after := output.PoolID(output.Sanitize(res.GetPool().GetName())), res.GetPreviousDesired(), res.GetPool().GetDesired()
+	there := res.GetPool().GetServing() + res.GetPool().GetStarting()
+	label := output.If(st.Terminal, "desired", "wanted") // piped output keeps its released labels
+	switch {
+	case before == after && there > after: // as after an old copy of the store: they stayed until somebody said how many
+		return fmt.Sprintf("%s: %s %d already, and %d are there: the others are removed\n", pool, label, after, there)
+	case before == after:
+		return fmt.Sprintf("%s: %s %d already\n", pool, label, after)
+	case dryRun:
+		return fmt.Sprintf("%s: would %s %d %s %d\n", pool, output.If(st.Terminal, "scale", "want"), before, st.Arrow(), after)
+	default:
+		return fmt.Sprintf("%s: %s %d %s %d\n", pool, label, before, st.Arrow(), after)
+	}
 }

@@ -1,49 +1,50 @@
-package cli
+package render
 
 import (
 	"fmt"
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// statusTable is the status for a terminal.
-func statusTable(st style, now time.Time, res *doproxyv1.GetStatusResponse) string {
-	return strings.Join(joinedSections(st, statusSections(st, now, res), 0), "\n") + "\n"
+// StatusTable is the status for a terminal.
+func StatusTable(st output.Style, now time.Time, res *doproxyv1.GetStatusResponse) string {
+	return strings.Join(output.JoinSections(st, StatusSections(st, now, res), 0), "\n") + "\n"
 }
 
-// statusSections begin with what a person must know. On a low screen the events give way first, and what pools are there last.
-func statusSections(st style, now time.Time, res *doproxyv1.GetStatusResponse) []section {
-	res = cleaned(res)
-	head := []string{"cluster " + st.bold(dash(res.GetCluster())), "leader " + st.bold(noneOr(nodeID(res.GetLeader()))),
+// StatusSections begin with what a person must know. On a low screen the events give way first, and what pools are there last.
+func StatusSections(st output.Style, now time.Time, res *doproxyv1.GetStatusResponse) []output.Section {
+	res = output.Sanitized(res)
+	head := []string{"cluster " + st.Bold(output.OrDash(res.GetCluster())), "leader " + st.Bold(output.OrNone(output.NodeID(res.GetLeader()))),
 		fmt.Sprintf("revision %d", res.GetRevision())}
 	if res.GetStore() != "" {
 		head = append(head, "store "+res.GetStore())
 	}
 	pools := noPools
 	if len(res.GetPools()) > 0 {
-		pools = st.table(now, tableOf(res.GetPools(), view.PoolColumns), true)
+		pools = st.Table(now, output.TableOf(res.GetPools(), view.PoolColumns), true)
 	}
-	latest := newSection(view.Each(res.GetEvents(), func(e *doproxyv1.Event) string { return eventLine(st, e) + "\n" }), 8)
-	latest.newest = true
-	notes := newSection(st.poolNotes(now, res.GetPools(), res.GetConditions()), 5)
-	notes.near = true
-	table := func(t view.Table, cut int) section {
+	latest := output.NewSection(view.Each(res.GetEvents(), func(e *doproxyv1.Event) string { return EventLine(st, e) + "\n" }), 8)
+	latest.KeepTail = true
+	notes := output.NewSection(poolNotes(st, now, res.GetPools(), res.GetConditions()), 5)
+	notes.Attached = true
+	table := func(t view.Table, cut int) output.Section {
 		if len(t.Rows) == 0 {
-			return section{}
+			return output.Section{}
 		}
-		return newSection(st.table(now, t, true), cut)
+		return output.NewSection(st.Table(now, t, true), cut)
 	}
-	return []section{
-		newSection(st.text(strings.Join(head, "  ·  ")+"\n"+view.UsageText(res)), 0),
-		newSection(st.findings(now, view.Findings(now, res, nil)), 2),
-		table(tableOf(res.GetNodes(), view.NodeColumns(res.GetInventoryRevision())), 3),
-		newSection(pools, 1), notes,
+	return []output.Section{
+		output.NewSection(st.Text(strings.Join(head, "  ·  ")+"\n"+view.UsageText(res)), 0),
+		output.NewSection(st.Findings(now, view.Findings(now, res, nil)), 2),
+		table(output.TableOf(res.GetNodes(), view.NodeColumns(res.GetInventoryRevision())), 3),
+		output.NewSection(pools, 1), notes,
 		table(view.Regions(res.GetNodes()), 5),
-		table(tableOf(view.ReservedIPs(res), view.AddressColumns), 6),
-		table(tableOf(view.DNSRecords(res), view.RecordColumns(res)), 7),
+		table(output.TableOf(view.ReservedIPs(res), view.AddressColumns), 6),
+		table(output.TableOf(view.DNSRecords(res), view.RecordColumns(res)), 7),
 		latest,
 	}
 }

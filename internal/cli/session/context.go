@@ -1,4 +1,4 @@
-package cli
+package session
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/cli/output"
 )
 
 // usedContext is the context that the commands of a terminal were about.
@@ -18,78 +19,78 @@ type usedContext struct {
 }
 
 // currentContext returns the context that a command is about because `context use` chose it; empty if something else did.
-func (s *session) currentContext() string {
-	if s.flags.context != "" || s.flags.server != "" || s.opts.Getenv("DOPROXY_CONTEXT") != "" || s.opts.Getenv("DOPROXY_SERVER") != "" {
+func (s *Session) currentContext() string {
+	if s.Flags.Context != "" || s.Flags.Server != "" || s.Options.Getenv("DOPROXY_CONTEXT") != "" || s.Options.Getenv("DOPROXY_SERVER") != "" {
 		return ""
 	}
 	return cmp.Or(s.Via.Context, client.Local)
 }
 
-// formerContext returns the context that this terminal was about last, if another terminal has chosen the one of now since.
-func (s *session) formerContext() string {
-	now, terminal := s.currentContext(), s.opts.terminalID()
+// PreviousContext returns the context that this terminal was about last, if another terminal has chosen the one of now since.
+func (s *Session) PreviousContext() string {
+	now, terminal := s.currentContext(), s.Options.TerminalID()
 	if now == "" || terminal == "" {
 		return ""
 	}
-	path, err := s.seenPath()
+	path, err := s.statePath()
 	if err != nil {
 		return ""
 	}
-	f, err := readSeen(path)
+	f, err := readState(path)
 	if used, isKnown := f.Contexts[terminal]; err == nil && isKnown && used.Name != now {
 		return used.Name
 	}
 	return ""
 }
 
-// useContext notes that this terminal knows which context its commands are about. What cannot be written is not asked about later.
-func (c *commands) useContext(name string) {
-	terminal := c.opts.terminalID()
+// RecordContext notes that this terminal knows which context its commands are about. What cannot be written is not asked about later.
+func (c *CLI) RecordContext(name string) {
+	terminal := c.Options.TerminalID()
 	if name == "" || terminal == "" {
 		return
 	}
-	_ = c.changeSeen(func(f *seenFile) {
+	_ = c.updateState(func(f *stateFile) {
 		if f.Contexts == nil {
 			f.Contexts = map[string]usedContext{}
 		}
-		f.Contexts[terminal] = usedContext{c.opts.Now(), name}
+		f.Contexts[terminal] = usedContext{c.Options.Now(), name}
 		keepNewest(f.Contexts, func(u usedContext) time.Time { return u.Time })
 	})
 }
 
-// noteContext notes the first context of a terminal. Another one has to be named to a person before it counts.
-func (s *session) noteContext() {
-	if path, err := s.seenPath(); err == nil {
-		if f, err := readSeen(path); err == nil && f.Contexts[s.opts.terminalID()].Name == "" {
-			s.useContext(s.currentContext())
+// recordFirstContext notes the first context of a terminal. Another one has to be named to a person before it counts.
+func (s *Session) recordFirstContext() {
+	if path, err := s.statePath(); err == nil {
+		if f, err := readState(path); err == nil && f.Contexts[s.Options.TerminalID()].Name == "" {
+			s.RecordContext(s.currentContext())
 		}
 	}
 }
 
-// agreeToContext asks before a deletion if another terminal has switched to another context since this one was about one: the droplets
+// ConfirmContext asks before a deletion if another terminal has switched to another context since this one was about one: the droplets
 // could be those of another cluster. It asks nobody where nobody can answer.
-func (s *session) agreeToContext() error {
-	former := s.formerContext()
-	if former == "" || s.format == "json" || !s.opts.Interactive(s.in) {
+func (s *Session) ConfirmContext() error {
+	former := s.PreviousContext()
+	if former == "" || s.Format == "json" || !s.Options.Interactive(s.In) {
 		return nil
 	}
-	s.warnf("this terminal last used %s, but another terminal has since switched to %s", former, s.currentContext())
-	if err := s.agree(clean(s.op)+"?", "choose one for this command with --context"); err != nil {
+	s.Warnf("this terminal last used %s, but another terminal has since switched to %s", former, s.currentContext())
+	if err := s.Confirm(output.Sanitize(s.Op)+"?", "choose one for this command with --context"); err != nil {
 		return err
 	}
-	s.useContext(s.currentContext())
+	s.RecordContext(s.currentContext())
 	return nil
 }
 
 // announceCall names the context on a terminal before the first request that changes something.
-func (s *session) announceCall(ctx context.Context, method string, request, answer any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker,
+func (s *Session) announceCall(ctx context.Context, method string, request, answer any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker,
 	options ...grpc.CallOption) error {
 	s.announce(method, request)
 	return invoke(ctx, method, request, answer, cc, options...)
 }
 
 // announceStream does so before the first request of a stream.
-func (s *session) announceStream(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer,
+func (s *Session) announceStream(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer,
 	options ...grpc.CallOption) (grpc.ClientStream, error) {
 	stream, err := open(ctx, desc, cc, method, options...)
 	return announcedStream{stream, s, method}, err
@@ -97,7 +98,7 @@ func (s *session) announceStream(ctx context.Context, desc *grpc.StreamDesc, cc 
 
 type announcedStream struct {
 	grpc.ClientStream
-	s      *session
+	s      *Session
 	method string
 }
 
@@ -106,12 +107,12 @@ func (a announcedStream) SendMsg(m any) error {
 	return a.ClientStream.SendMsg(m)
 }
 
-func (s *session) announce(method string, request any) {
-	if s.Via.Context == "" || s.Via.Context == client.Local || !s.errStyle.terminal || !client.Changes(method, request) {
+func (s *Session) announce(method string, request any) {
+	if s.Via.Context == "" || s.Via.Context == client.Local || !s.ErrStyle.Terminal || !client.Changes(method, request) {
 		return
 	}
 	s.announced.Do(func() {
-		s.noticef("context %s (%s)", s.Via.Context, clean(strings.ReplaceAll(s.Via.Servers.Value, ",", ", ")))
-		s.useContext(s.currentContext())
+		s.Noticef("context %s (%s)", s.Via.Context, output.Sanitize(strings.ReplaceAll(s.Via.Servers.Value, ",", ", ")))
+		s.RecordContext(s.currentContext())
 	})
 }

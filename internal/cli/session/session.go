@@ -1,9 +1,10 @@
-package cli
+package session
 
 import (
 	"context"
 	"errors"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -13,61 +14,64 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/output"
 )
 
-// session is one run of one command.
-type session struct {
-	*commands
+// Session is one run of one command.
+type Session struct {
+	*CLI
 	*client.Client        // nil for commands that ask nobody
-	op             string // what errors say was done, such as "pause web"
-	ctx            context.Context
-	in             io.Reader
-	out            *output
-	err            io.Writer
-	format         string // table, plain or json
-	style          style  // of out
-	errStyle       style  // of err
+	Op             string // what errors say was done, such as "pause web"
+	Ctx            context.Context
+	In             io.Reader
+	Out            *output.Writer
+	ErrOut         io.Writer
+	Format         string       // table, plain or json
+	Style          output.Style // of out
+	ErrStyle       output.Style // of err
 	// announced is done when the context of a change was named.
 	announced sync.Once
 }
 
-// run makes a command's RunE: it opens a session and closes it. Formats beside
+// Run makes a command's RunE: it opens a session and closes it. Formats beside
 // table, plain and json are those that this command alone knows.
-func (c *commands) run(f func(s *session, args []string) error, formats ...string) func(*cobra.Command, []string) error {
+func (c *CLI) Run(f func(s *Session, args []string) error, formats ...string) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		s, err := c.open(cmd, formats...)
+		s, err := c.Open(cmd, formats...)
 		if err != nil {
 			return err
 		}
 		defer s.Close()
-		s.op = operation(cmd, args)
-		s.warnOfExposedFiles(s.Via)
-		s.noteContext()
-		ctx, cancel := s.ctx, context.CancelFunc(func() {})
-		if c.flags.timeout > 0 {
-			ctx, cancel = context.WithTimeoutCause(ctx, c.flags.timeout,
-				status.Errorf(codes.DeadlineExceeded, "not finished within --timeout %v", c.flags.timeout))
+		s.Op = OperationName(cmd, args)
+		s.WarnExposedFiles(s.Via)
+		s.recordFirstContext()
+		ctx, cancel := s.Ctx, context.CancelFunc(func() {})
+		if c.Flags.Timeout > 0 {
+			ctx, cancel = context.WithTimeoutCause(ctx, c.Flags.Timeout,
+				status.Errorf(codes.DeadlineExceeded, "not finished within --timeout %v", c.Flags.Timeout))
 		}
 		defer cancel()
-		s.ctx, s.out.ended = ctx, ctx.Done()
+		s.Ctx, s.Out.Done = ctx, ctx.Done()
 		if err = f(s, args); err != nil {
-			err = s.fail(err)
+			err = s.Fail(err)
 		}
 		if warning := s.Via.Outdated(); warning != "" {
-			s.warnf("%s", warning)
+			s.Warnf("%s", warning)
 		}
-		return unwritten(err, s.out.err())
+		return clierr.WithWriteError(err, s.Out.Err())
 	}
 }
 
-// open makes a session that can ask the servers.
-func (c *commands) open(cmd *cobra.Command, formats ...string) (*session, error) {
-	s, err := c.openOffline(cmd, formats...)
+// Open makes a session that can ask the servers.
+func (c *CLI) Open(cmd *cobra.Command, formats ...string) (*Session, error) {
+	s, err := c.OpenOffline(cmd, formats...)
 	if err != nil {
 		return nil, err
 	}
-	o := s.client()
+	o := s.ClientOptions()
 	o.GRPC = []grpc.DialOption{grpc.WithChainUnaryInterceptor(s.announceCall), grpc.WithChainStreamInterceptor(s.announceStream)}
 	if s.Client, err = client.Open(o); err != nil {
 		return nil, err
@@ -75,43 +79,43 @@ func (c *commands) open(cmd *cobra.Command, formats ...string) (*session, error)
 	return s, nil
 }
 
-// client returns what the flags say about the cluster.
-func (c *commands) client() client.Options {
-	f := c.flags
+// ClientOptions returns what the flags say about the cluster.
+func (c *CLI) ClientOptions() client.Options {
+	f := c.Flags
 	return client.Options{
-		Context: f.context, Servers: []string{f.server}, TLS: f.tls, TokenFile: f.tokenFile, CAFile: f.caFile, CertFile: f.certFile,
-		KeyFile: f.keyFile, Getenv: c.opts.Getenv, Dial: c.opts.Dial, Now: c.opts.Now,
+		Context: f.Context, Servers: []string{f.Server}, TLS: f.TLS, TokenFile: f.TokenFile, CAFile: f.CAFile, CertFile: f.CertFile,
+		KeyFile: f.KeyFile, Getenv: c.Options.Getenv, Dial: c.Options.Dial, Now: c.Options.Now,
 	}
 }
 
-// openOffline makes a session without servers.
-func (c *commands) openOffline(cmd *cobra.Command, formats ...string) (*session, error) {
-	s := &session{commands: c, ctx: cmd.Context(), in: cmd.InOrStdin(), out: &output{w: cmd.OutOrStdout()}, err: cmd.ErrOrStderr()}
-	s.style, s.errStyle = c.styleOf(s.out.w), c.styleOf(s.err)
-	switch s.format = c.flags.output; s.format {
+// OpenOffline makes a session without servers.
+func (c *CLI) OpenOffline(cmd *cobra.Command, formats ...string) (*Session, error) {
+	s := &Session{CLI: c, Ctx: cmd.Context(), In: cmd.InOrStdin(), Out: &output.Writer{W: cmd.OutOrStdout()}, ErrOut: cmd.ErrOrStderr()}
+	s.Style, s.ErrStyle = c.styleOf(s.Out.W), c.styleOf(s.ErrOut)
+	switch s.Format = c.Flags.Output; s.Format {
 	case "":
-		s.format = "plain"
-		if s.style.terminal {
-			s.format = "table"
+		s.Format = "plain"
+		if s.Style.Terminal {
+			s.Format = "table"
 		}
 	default:
-		if err := checkFormat(s.format, formats...); err != nil {
+		if err := checkFormat(s.Format, formats...); err != nil {
 			return nil, err
 		}
 	}
-	if s.format == "table" && s.style.terminal {
-		s.out.edit = func(text string) string { return s.style.success(localTimes(text, c.opts.Now())) }
+	if s.Format == "table" && s.Style.Terminal {
+		s.Out.Filter = func(text string) string { return s.Style.ColorSuccess(output.LocalTimes(text, c.Options.Now())) }
 	}
-	if c.flags.timeout < 0 {
-		return nil, usage("--timeout %v is negative", c.flags.timeout)
+	if c.Flags.Timeout < 0 {
+		return nil, clierr.Usagef("--timeout %v is negative", c.Flags.Timeout)
 	}
 	return s, nil
 }
 
-// warnOfExposedFiles says which files of a connection other users of this machine can read or change.
-func (s *session) warnOfExposedFiles(via *client.Connection) {
-	for _, warning := range s.client().Exposed(via) {
-		s.warnf("%s", warning)
+// WarnExposedFiles says which files of a connection other users of this machine can read or change.
+func (s *Session) WarnExposedFiles(via *client.Connection) {
+	for _, warning := range s.ClientOptions().Exposed(via) {
+		s.Warnf("%s", warning)
 	}
 }
 
@@ -119,49 +123,67 @@ func (s *session) warnOfExposedFiles(via *client.Connection) {
 // of those that this command alone knows.
 func checkFormat(format string, more ...string) error {
 	if known := append([]string{"table", "plain", "json"}, more...); !slices.Contains(known, format) {
-		return usage("-o %q: must be %s", format, strings.Join(known, ", "))
+		return clierr.Usagef("-o %q: must be %s", format, strings.Join(known, ", "))
 	}
 	return nil
 }
 
-// fail makes an error the failure of what the command does. fix is what a person can do about it.
-func (s *session) fail(err error, fix ...string) *Failure {
-	f, isFailure := errors.AsType[*Failure](err)
-	if !isFailure {
-		f = failureOf(err)
-		f.Err = s.nameKnown(err)
-		if errors.Is(err, context.Canceled) {
-			f.Err, f.Exit = errors.New("interrupted"), ExitInterrupted
-		}
+// WatchError is no error when the user ended what only ends so.
+func (s *Session) WatchError() error {
+	if err := context.Cause(s.Ctx); !errors.Is(err, context.Canceled) {
+		return err
 	}
-	if f.Op == "" && f.Exit != ExitUsage { // which says what to type
-		f.Op = s.op
-	}
-	f.Fix = append(f.Fix, fix...)
-	return f
+	return nil
 }
 
-// pages returns what a method lists on all pages. token is that of the request.
-func pages[Req any, Res interface{ GetNextPageToken() string }, T any](s *session,
-	list func(context.Context, *Req, ...grpc.CallOption) (Res, error),
-	req *Req, token *string, items func(Res) []T, options ...grpc.CallOption) (all []T, err error) {
-	for {
-		page, err := list(s.ctx, req, options...)
+// RunOffline makes the RunE of a command that asks no server.
+func (c *CLI) RunOffline(f func(s *Session, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		s, err := c.OpenOffline(cmd)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		all = append(all, items(page)...)
-		if *token = page.GetNextPageToken(); *token == "" {
-			return all, nil
-		}
+		return clierr.WithWriteError(f(s, args), s.Out.Err())
 	}
 }
 
-// wrapped puts words before an error.
-type wrapped struct {
-	words string
-	err   error
+var placeholder = regexp.MustCompile(`^[A-Z]+(\|[A-Z]+)*$`)
+
+// Placeholders returns the arguments of a command by its Use, and the flags there that take a value, as in "apply -f FILE".
+func Placeholders(use string) (arguments, flags []string) {
+	words := strings.Fields(use)
+	for i, word := range words[1:] {
+		word = strings.Trim(word, "[]")
+		switch {
+		case !placeholder.MatchString(word):
+		case strings.HasPrefix(words[i], "-"):
+			flags = append(flags, words[i])
+		default:
+			arguments = append(arguments, word)
+		}
+	}
+	return arguments, flags
 }
 
-func (w *wrapped) Error() string { return w.words + w.err.Error() }
-func (w *wrapped) Unwrap() error { return w.err }
+// OperationName names what a command does, with the pool, node or record that it is about.
+func OperationName(cmd *cobra.Command, args []string) string {
+	op := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
+	if len(args) == 0 {
+		return op
+	}
+	switch arguments, _ := Placeholders(cmd.Use); strings.Join(arguments, " ") {
+	case "POOL", "NODE", "NAME":
+		return op + " " + api.ID(args[0])
+	case "KEY":
+		return op + " " + args[0]
+	}
+	return op
+}
+
+// CheckOutput validates -o for a command that opens no session.
+func CheckOutput(cmd *cobra.Command) error {
+	if f := FlagsOf(cmd).Output; f != "" {
+		return checkFormat(f)
+	}
+	return nil
+}

@@ -1,4 +1,4 @@
-package cli
+package session
 
 import (
 	"bytes"
@@ -8,15 +8,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// seen is what `print` showed, so that `delete INDEX` means what the user saw.
-type seen struct {
+// Listing is what `print` showed, so that `delete INDEX` means what the user saw.
+type Listing struct {
 	Time time.Time `json:"time"`
 	// Etag is the inventory's.
 	Etag string `json:"etag"`
@@ -24,24 +23,21 @@ type seen struct {
 	Names []string `json:"names"`
 }
 
-// seenFor is how long a print counts as just seen.
-const seenFor = time.Hour
+// maxStateEntries is how many prints, of different servers and terminals, are kept.
+const maxStateEntries = 20
 
-// seenKept is how many prints, of different servers and terminals, are kept.
-const seenKept = 20
-
-// seenFile is the state file: prints by server and terminal, and contexts by terminal.
-type seenFile struct {
+// stateFile is the state file: prints by server and terminal, and contexts by terminal.
+type stateFile struct {
 	Version  int                    `json:"version"`
-	Prints   map[string]seen        `json:"prints"`
+	Prints   map[string]Listing     `json:"prints"`
 	Contexts map[string]usedContext `json:"contexts,omitempty"`
 }
 
-// seenPath is $XDG_STATE_HOME/doproxy/seen.json.
-func (c *commands) seenPath() (string, error) {
-	dir := c.opts.Getenv("XDG_STATE_HOME")
+// statePath is $XDG_STATE_HOME/doproxy/seen.json.
+func (c *CLI) statePath() (string, error) {
+	dir := c.Options.Getenv("XDG_STATE_HOME")
 	if !filepath.IsAbs(dir) { // the specification says to ignore a relative one
-		home := c.opts.Getenv("HOME")
+		home := c.Options.Getenv("HOME")
 		if home == "" {
 			return "", errors.New("neither XDG_STATE_HOME nor HOME is set")
 		}
@@ -50,9 +46,9 @@ func (c *commands) seenPath() (string, error) {
 	return filepath.Join(dir, "doproxy", "seen.json"), nil
 }
 
-// seenKey tells apart what one terminal showed from what another did: an index
+// listingKey tells apart what one terminal showed from what another did: an index
 // means what stands on the user's own screen.
-func (s *session) seenKey() string {
+func (s *Session) listingKey() string {
 	_, terminal := controllingSession()
 	return strings.Join(s.Via.Addresses(), ",") + " " + terminal
 }
@@ -82,20 +78,20 @@ func controllingSession() (session, terminal string) {
 	return fields[3], fields[4]
 }
 
-// remember keeps a print, privately.
-func (s *session) remember(shown seen) error {
-	return s.changeSeen(func(f *seenFile) {
+// SaveListing keeps a print, privately.
+func (s *Session) SaveListing(shown Listing) error {
+	return s.updateState(func(f *stateFile) {
 		if f.Prints == nil {
-			f.Prints = map[string]seen{}
+			f.Prints = map[string]Listing{}
 		}
-		f.Prints[s.seenKey()] = shown
-		keepNewest(f.Prints, func(p seen) time.Time { return p.Time })
+		f.Prints[s.listingKey()] = shown
+		keepNewest(f.Prints, func(p Listing) time.Time { return p.Time })
 	})
 }
 
 // keepNewest drops the oldest of what there is too much of.
 func keepNewest[V any](all map[string]V, at func(V) time.Time) {
-	for len(all) > seenKept {
+	for len(all) > maxStateEntries {
 		oldest := ""
 		for key, one := range all {
 			if oldest == "" || at(one).Before(at(all[oldest])) {
@@ -106,18 +102,18 @@ func keepNewest[V any](all map[string]V, at func(V) time.Time) {
 	}
 }
 
-// changeSeen changes the state file, which its owner alone can read.
-func (c *commands) changeSeen(change func(*seenFile)) error {
-	path, err := c.seenPath()
+// updateState changes the state file, which its owner alone can read.
+func (c *CLI) updateState(change func(*stateFile)) error {
+	path, err := c.statePath()
 	if err != nil {
 		return err
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	f, err := readSeen(path)
+	f, err := readState(path)
 	if err != nil {
-		f = seenFile{} // what cannot be read is worth no error: it is written anew
+		f = stateFile{} // what cannot be read is worth no error: it is written anew
 	}
 	f.Version = 1
 	change(&f)
@@ -128,8 +124,8 @@ func (c *commands) changeSeen(change func(*seenFile)) error {
 	return inventory.WriteFile(path, append(data, '\n'))
 }
 
-func readSeen(path string) (seenFile, error) {
-	var f seenFile
+func readState(path string) (stateFile, error) {
+	var f stateFile
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return f, nil
@@ -143,73 +139,16 @@ func readSeen(path string) (seenFile, error) {
 	return f, nil
 }
 
-// recall gives the print that this terminal saw last, or false.
-func (s *session) recall() (seen, bool) {
-	path, err := s.seenPath()
+// LastListing gives the print that this terminal saw last, or false.
+func (s *Session) LastListing() (Listing, bool) {
+	path, err := s.statePath()
 	if err != nil {
-		return seen{}, false
+		return Listing{}, false
 	}
-	f, err := readSeen(path)
+	f, err := readState(path)
 	if err != nil {
-		return seen{}, false
+		return Listing{}, false
 	}
-	shown, ok := f.Prints[s.seenKey()]
+	shown, ok := f.Prints[s.listingKey()]
 	return shown, ok
-}
-
-// mostIndexes is more than print ever shows, and less than any id of
-// DigitalOcean's: it tells an INDEX from an ID.
-const mostIndexes = 10_000
-
-// picked is what the arguments of delete name.
-type picked struct {
-	names []string
-	// etag is set when an index is among them.
-	etag string
-}
-
-// pick resolves delete's arguments, all or none. ok tells whether a print was
-// seen.
-func pick(args []string, shown seen, ok bool, now time.Time) (picked, *Failure) {
-	var p picked
-	hosts := map[string]bool{}
-	for _, arg := range args {
-		name := arg
-		index, isIndex := parseIndex(arg, shown)
-		switch {
-		case arg == "":
-			return picked{}, usage("the droplet argument is empty")
-		case isIndex && (!ok || now.Sub(shown.Time) > seenFor || shown.Time.After(now.Add(time.Minute))):
-			return picked{}, exitWith(ExitStale, fmt.Errorf("%s is an index, but this terminal has not listed droplets in the last hour", arg),
-				"run `doproxy print` first")
-		case isIndex && index >= len(shown.Names):
-			return picked{}, exitWith(ExitNotFound, fmt.Errorf("the last listing has no index %s: %s", arg, indexRange(len(shown.Names))),
-				"run `doproxy print` to see the current indexes")
-		case isIndex:
-			name, p.etag = shown.Names[index], shown.Etag
-		}
-		host := name[strings.LastIndexByte(name, '/')+1:]
-		if hosts[host] {
-			return picked{}, usage("%s is specified twice", host)
-		}
-		hosts[host] = true
-		p.names = append(p.names, name)
-	}
-	return p, nil
-}
-
-func indexRange(n int) string {
-	switch n {
-	case 0:
-		return "it was empty"
-	case 1:
-		return "the only index is 0"
-	}
-	return fmt.Sprintf("valid indexes are 0 to %d", n-1)
-}
-
-// parseIndex reads an argument of digits that is too small to be an id.
-func parseIndex(arg string, shown seen) (int, bool) {
-	n, err := strconv.ParseUint(arg, 10, 32) // which takes no sign
-	return int(n), err == nil && len(arg) <= 6 && int(n) < max(len(shown.Names), mostIndexes)
 }

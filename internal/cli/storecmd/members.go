@@ -1,4 +1,4 @@
-package cli
+package storecmd
 
 import (
 	"context"
@@ -9,25 +9,24 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/render"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
-
-	"github.com/doproxy/doproxy/api"
 )
 
-// joining also copies the store.
-var joining = client.Retry{Attempt: 11 * time.Minute}
+// joinRetry also copies the store.
+var joinRetry = client.Retry{Attempt: 11 * time.Minute}
 
-// leastTTL and mostTTL bound a token's life, as the server does.
-const leastTTL, mostTTL = time.Minute, 720 * time.Hour
-
-func (c *commands) clusterCommand() *cobra.Command {
-	members := c.clusterMembersCommand()
+func clusterCommand(c *session.CLI) *cobra.Command {
+	members := clusterMembersCommand(c)
 	cmd := &cobra.Command{
-		Use: "cluster", GroupID: GroupCluster,
+		Use: "cluster", GroupID: command.GroupCluster,
 		Short: "Manage the members of the integrated store (Raft)",
 		Long: `Create the integrated store (Raft) and manage its members. Each member is a node with
 raft.address in its doproxy.yml. Run init on the first node; the others join with a token
@@ -36,39 +35,29 @@ created on a member. High availability requires at least three members.`,
 			"for each other node\n  doproxy cluster join - < token           # on the other node\n  doproxy cluster members",
 		RunE: members.RunE,
 	}
-	cmd.AddCommand(c.clusterInitCommand(), c.clusterJoinCommand(), c.clusterTokenCommand(), members,
-		c.clusterRemoveCommand(), c.clusterStepDownCommand(), c.clusterRotateCommand())
+	cmd.AddCommand(clusterInitCommand(c), clusterJoinCommand(c), members,
+		clusterRemoveCommand(c), clusterStepDownCommand(c), clusterRotateCommand(c))
 	return cmd
 }
 
-// oneServer refuses several servers where the node that is asked makes the
+// requireOneServer refuses several servers where the node that is asked makes the
 // difference.
-func (s *session) oneServer(op string) error {
+func requireOneServer(s *session.Session, op string) error {
 	if len(s.Via.Addresses()) > 1 {
-		return usage("%s acts on one node, but %d servers are configured: choose one with --server", op, len(s.Via.Addresses()))
+		return clierr.Usagef("%s acts on one node, but %d servers are configured: choose one with --server", op, len(s.Via.Addresses()))
 	}
 	return nil
 }
 
-// notFormed makes the end of a change of the members a failure, which says what
-// to do if it is not known whether it was done.
-func (s *session) notFormed(look string, err error) *Failure {
-	isPassing := client.IsPassing(err) || s.ctx.Err() != nil
-	if client.DoubtOf(err) != nil && isPassing && client.ReasonOf(err) != api.ReasonOutcomeUnknown { // which says it itself
-		return s.fail(err, "the request may have succeeded anyway: check with `"+look+"` before you retry")
-	}
-	return s.fail(err)
-}
-
-// warnOfReplacement says which configuration of HAProxy gives way when the node that is asked belongs to a store.
-func (s *session) warnOfReplacement() {
+// warnConfigReplacement says which configuration of HAProxy gives way when the node that is asked belongs to a store.
+func warnConfigReplacement(s *session.Session) {
 	once := client.Retry{Attempt: 5 * time.Second} // what comes next says what is wrong with the node
-	if res, err := s.GetStore(s.ctx, &doproxyv1.GetStoreRequest{}, once); err == nil && res.GetReplacementWarning() != "" {
-		s.warnf("%s", res.GetReplacementWarning())
+	if res, err := s.GetStore(s.Ctx, &doproxyv1.GetStoreRequest{}, once); err == nil && res.GetReplacementWarning() != "" {
+		s.Warnf("%s", res.GetReplacementWarning())
 	}
 }
 
-func (c *commands) clusterInitCommand() *cobra.Command {
+func clusterInitCommand(c *session.CLI) *cobra.Command {
 	req := &doproxyv1.InitStoreRequest{}
 	cmd := &cobra.Command{
 		Use: "init", Short: "Initialize a new store with this node as its first member",
@@ -76,27 +65,27 @@ func (c *commands) clusterInitCommand() *cobra.Command {
 only, and join on the others. It fails if the node is already a member, or if the
 DigitalOcean account has droplets from a cluster that this node does not know.`,
 		Example: "  doproxy cluster init",
-		RunE: c.run(func(s *session, _ []string) error {
-			if err := s.oneServer("cluster init"); err != nil {
+		RunE: c.Run(func(s *session.Session, _ []string) error {
+			if err := requireOneServer(s, "cluster init"); err != nil {
 				return err
 			}
-			s.warnOfReplacement()
-			res, err := s.InitStore(s.ctx, req)
+			warnConfigReplacement(s)
+			res, err := s.InitStore(s.Ctx, req)
 			if err != nil {
-				return s.notFormed("doproxy store status", err)
+				return s.FailUncertain("doproxy store status", err)
 			}
-			return s.outcome(res, `Success: %s is the first member of store %s.
+			return s.Showf(res, `Success: %s is the first member of store %s.
 It is a single point of failure. Add two more nodes, one at a time:
   doproxy cluster token     here, once per node
   doproxy cluster join -    on the new node, then paste the token
-`, nodeID(res.GetNode()), res.GetCluster())
+`, output.NodeID(res.GetNode()), res.GetCluster())
 		}),
 	}
 	cmd.Flags().BoolVar(&req.Force, "force", false, "initialize even if the account has droplets from another cluster")
 	return cmd
 }
 
-func (c *commands) clusterJoinCommand() *cobra.Command {
+func clusterJoinCommand(c *session.CLI) *cobra.Command {
 	var abandon bool
 	cmd := &cobra.Command{
 		Use: "join TOKEN", Short: "Join this node to a cluster with a join token",
@@ -106,97 +95,66 @@ up. It becomes a voter after a stabilization period.
 Use - to read the token from standard input. A token on the command line is visible in
 the process list and the shell history.`,
 		Example: "  doproxy cluster join - < token\n  ssh lb1 doproxy cluster token | doproxy cluster join -",
-		RunE: c.run(func(s *session, args []string) error {
-			if err := s.oneServer("cluster join"); err != nil {
+		RunE: c.Run(func(s *session.Session, args []string) error {
+			if err := requireOneServer(s, "cluster join"); err != nil {
 				return err
 			}
-			s.warnOfReplacement()
+			warnConfigReplacement(s)
 			token := args[0]
 			if token == "-" {
 				var err error
-				if s.opts.Interactive(s.in) {
-					fmt.Fprint(s.err, "Token: ")
+				if s.Options.Interactive(s.In) {
+					fmt.Fprint(s.ErrOut, "Token: ")
 				}
-				if token, err = s.readLine(); err != nil {
+				if token, err = s.ReadLine(); err != nil {
 					return err
 				}
 			}
 			if token = strings.TrimSpace(token); token == "" {
-				return s.fail(usage("cluster join: the token is empty"), "create one on a member with `doproxy cluster token`")
+				return s.Fail(clierr.Usagef("cluster join: the token is empty"), "create one on a member with `doproxy cluster token`")
 			}
-			return s.join(token, abandon)
+			return join(s, token, abandon)
 		}),
 	}
 	cmd.Flags().BoolVar(&abandon, "abandon", false, "discard this node's single-member store, such as one initialized by mistake")
 	return cmd
 }
 
-func (s *session) join(token string, abandon bool) error {
-	res, err := s.JoinStore(s.ctx, &doproxyv1.JoinStoreRequest{Token: token, Abandon: abandon}, joining)
+func join(s *session.Session, token string, abandon bool) error {
+	res, err := s.JoinStore(s.Ctx, &doproxyv1.JoinStoreRequest{Token: token, Abandon: abandon}, joinRetry)
 	if err != nil {
-		return s.notFormed("doproxy cluster members", err)
+		return s.FailUncertain("doproxy cluster members", err)
 	}
-	err = s.outcome(res, "Success: %s joined the store and has caught up.\n", nodeID(res.GetNode()))
+	err = s.Showf(res, "Success: %s joined the store and has caught up.\n", output.NodeID(res.GetNode()))
 	if res.GetMembership() != nil {
-		s.tell(voterText(s.style, res.GetMembership()))
+		s.Print(render.VoterText(s.Style, res.GetMembership()))
 	}
 	return err
 }
 
-func (c *commands) clusterTokenCommand() *cobra.Command {
-	var ttl time.Duration
-	cmd := &cobra.Command{
-		Use: "token", Short: "Create a join token for one node",
-		Long: `Create a secret, single-use join token. When the output is piped, only the token is
-printed. Unused tokens can be listed and revoked.`,
-		Example: "  doproxy cluster token\n  doproxy cluster token --ttl 10m | ssh lb2 doproxy cluster join -\n" +
-			"  doproxy cluster token revoke --all",
-	}
-	cmd.AddCommand(c.joinTokenListCommand(), c.joinTokenRevokeCommand())
-	ttl = time.Hour
-	durationFlag(cmd.Flags(), &ttl, "ttl", "lifetime of the token, 1m to 720h")
-	completeWith(cmd, "ttl", "10m", "1h", "24h")
-	cmd.RunE = c.run(func(s *session, _ []string) error {
-		if ttl < leastTTL || ttl > mostTTL {
-			return usage("--ttl %v: must be 1m to 720h", ttl)
-		}
-		res, err := s.CreateJoinToken(s.ctx, &doproxyv1.CreateJoinTokenRequest{Ttl: durationpb.New(ttl)}, client.Changing)
-		if err != nil {
-			return err
-		}
-		err = s.outcome(res, "%s\n", res.GetToken())
-		if s.format == "table" {
-			left := short(res.GetExpireTime().AsTime().Sub(s.opts.Now()))
-			fmt.Fprintf(s.err, "\nWithin %s, run this on the new node and paste the token:\n  doproxy cluster join -\n", left)
-		}
-		return err
-	})
-	return cmd
-}
-
-func (c *commands) clusterMembersCommand() *cobra.Command {
+func clusterMembersCommand(c *session.CLI) *cobra.Command {
 	return &cobra.Command{
 		Use: "members", Short: "List the store's members and its failure tolerance",
 		Example: "  doproxy cluster members\n  doproxy cluster members -o json | jq .failure_tolerance",
-		RunE: c.run(func(s *session, _ []string) error {
-			m, err := s.members()
+		RunE: c.Run(func(s *session.Session, _ []string) error {
+			m, err := getMembers(s)
 			if err != nil {
 				return err
 			}
-			if s.format == "json" {
-				return s.show(m, "")
+			if s.Format == "json" {
+				return s.Show(m, "")
 			}
-			err = list(s, "members", m.GetMembers(), view.MemberColumns, view.MemberLine, "")
-			s.tell(s.style.memberNotes(s.opts.Now(), m))
+			err = session.ShowList(s, "members", m.GetMembers(), view.MemberColumns, view.MemberLine, "")
+			s.Print(render.MemberNotes(s.Style, s.Options.Now(), m))
 			return err
 		}),
 	}
 }
 
-// members asks one node after the other until one knows them.
-func (s *session) members() (*doproxyv1.Membership, error) {
+// getMembers asks one node after the other until one knows them.
+func getMembers(s *session.Session) (*doproxyv1.Membership, error) {
 	var res *doproxyv1.Store
-	err := s.Try(s.ctx, client.Reading, func(ctx context.Context, _ func()) (err error) {
+	err := s.Try(s.Ctx, client.Reading, func(ctx context.Context, _ func()) (err error) {
 		res, err = s.GetStore(ctx, &doproxyv1.GetStoreRequest{})
 		if err == nil && res.GetError() != "" {
 			err = status.Error(codes.Unavailable, res.GetError())
@@ -207,14 +165,14 @@ func (s *session) members() (*doproxyv1.Membership, error) {
 		return nil, err
 	}
 	if res.GetMembership() == nil {
-		why := fmt.Errorf("%s uses %s, whose members doproxy does not manage", nodeID(clean(res.GetNode())), clean(res.GetType()))
-		return nil, exitWith(ExitRefused, why, "to use the integrated store, set raft.address in the node's doproxy.yml, restart its "+
+		why := fmt.Errorf("%s uses %s, whose members doproxy does not manage", output.NodeID(output.Sanitize(res.GetNode())), output.Sanitize(res.GetType()))
+		return nil, clierr.New(clierr.ExitRefused, why, "to use the integrated store, set raft.address in the node's doproxy.yml, restart its "+
 			"agent, then run `doproxy cluster init` or `doproxy cluster join`")
 	}
 	return res.GetMembership(), nil
 }
 
-func (c *commands) clusterRemoveCommand() *cobra.Command {
+func clusterRemoveCommand(c *session.CLI) *cobra.Command {
 	req := &doproxyv1.RemoveMemberRequest{}
 	cmd := &cobra.Command{
 		Use: "remove NODE", Short: "Permanently remove a member from the store",
@@ -222,58 +180,58 @@ func (c *commands) clusterRemoveCommand() *cobra.Command {
 must join again to return. The request is rejected if too few healthy members would
 remain for a quorum.`,
 		Example:           "  doproxy cluster remove lb3 --dry-run\n  doproxy cluster remove lb3",
-		ValidArgsFunction: c.completeMember(),
+		ValidArgsFunction: completeMember(c),
 	}
 	cmd.Flags().BoolVar(&req.Force, "force", false, "remove it even if the store loses quorum")
-	planning := planningFlags(cmd, "show the remaining members")
-	cmd.RunE = c.run(func(s *session, args []string) error {
-		req.Node = nodeName(args[0])
+	planning := command.PlanFlags(cmd, "show the remaining members")
+	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
+		req.Node = output.NodeName(args[0])
 		if req.Node == "" {
-			return usage("cluster remove: the node name is empty: see `doproxy cluster members`")
+			return clierr.Usagef("cluster remove: the node name is empty: see `doproxy cluster members`")
 		}
-		plan, err := s.RemoveMember(s.ctx, &doproxyv1.RemoveMemberRequest{Node: req.GetNode(), Force: req.GetForce(), ValidateOnly: true})
+		plan, err := s.RemoveMember(s.Ctx, &doproxyv1.RemoveMemberRequest{Node: req.GetNode(), Force: req.GetForce(), ValidateOnly: true})
 		if err != nil {
 			return err
 		}
-		question := "Remove " + clean(nodeID(req.GetNode())) + "?"
-		return s.planned(planning, "remove", plan, removalText(s.style, s.opts.Now(), plan), question, func() error {
+		question := "Remove " + output.Sanitize(output.NodeID(req.GetNode())) + "?"
+		return s.ConfirmPlan(planning, "remove", plan, render.RemovalText(s.Style, s.Options.Now(), plan), question, func() error {
 			req.Etag = plan.GetEtag() // what was shown is done, or nothing
-			done, err := s.RemoveMember(s.ctx, req)
+			done, err := s.RemoveMember(s.Ctx, req)
 			if err != nil {
-				return s.notFormed("doproxy cluster members", err)
+				return s.FailUncertain("doproxy cluster members", err)
 			}
-			err = s.outcome(map[string]any{"dry_run": false, "remove": protoJSON(done)}, "Success: %s was removed from the store.\n",
-				nodeID(done.GetRemoved().GetNode()))
-			s.tell(voterText(s.style, done.GetRemaining()))
+			err = s.Showf(map[string]any{"dry_run": false, "remove": output.ProtoJSON(done)}, "Success: %s was removed from the store.\n",
+				output.NodeID(done.GetRemoved().GetNode()))
+			s.Print(render.VoterText(s.Style, done.GetRemaining()))
 			return err
 		})
 	})
 	return cmd
 }
 
-func (c *commands) clusterStepDownCommand() *cobra.Command {
+func clusterStepDownCommand(c *session.CLI) *cobra.Command {
 	return &cobra.Command{
 		Use: "step-down", Short: "Transfer leadership of the store to another member",
 		Example: "  doproxy cluster step-down",
-		RunE: c.run(func(s *session, _ []string) error {
-			res, err := s.StepDown(s.ctx, &doproxyv1.StepDownRequest{})
-			from, to := dash(nodeID(res.GetPreviousLeader())), nodeID(res.GetLeader())
+		RunE: c.Run(func(s *session.Session, _ []string) error {
+			res, err := s.StepDown(s.Ctx, &doproxyv1.StepDownRequest{})
+			from, to := output.OrDash(output.NodeID(res.GetPreviousLeader())), output.NodeID(res.GetLeader())
 			switch {
 			case err != nil:
-				return s.notFormed("doproxy cluster members", err)
+				return s.FailUncertain("doproxy cluster members", err)
 			case to == "":
-				return s.outcome(res, "Success: %s stepped down. See the new leader with `doproxy cluster members`.\n", from)
+				return s.Showf(res, "Success: %s stepped down. See the new leader with `doproxy cluster members`.\n", from)
 			}
-			return s.outcome(res, "Success: %s is the store's leader (previously %s).\n", to, from)
+			return s.Showf(res, "Success: %s is the store's leader (previously %s).\n", to, from)
 		}),
 	}
 }
 
-func (c *commands) completeMember() completer {
-	return c.offer(1, func(s *session, _ []string) []string {
-		m, _ := s.members()
-		return wordsOf(m.GetMembers(), func(one *doproxyv1.Member) string {
-			return nodeID(one.GetNode()) + "\t" + view.MemberState(s.opts.Now(), one)
+func completeMember(c *session.CLI) command.Completer {
+	return command.Complete(c, 1, func(s *session.Session, _ []string) []string {
+		m, _ := getMembers(s)
+		return output.Names(m.GetMembers(), func(one *doproxyv1.Member) string {
+			return output.NodeID(one.GetNode()) + "\t" + view.MemberState(s.Options.Now(), one)
 		})
 	})
 }

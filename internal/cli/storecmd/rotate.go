@@ -1,4 +1,4 @@
-package cli
+package storecmd
 
 import (
 	"fmt"
@@ -9,6 +9,10 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -18,7 +22,7 @@ const (
 	rotateAPI     = "api"
 )
 
-func (c *commands) clusterRotateCommand() *cobra.Command {
+func clusterRotateCommand(c *session.CLI) *cobra.Command {
 	only := ""
 	cmd := &cobra.Command{
 		Use: "rotate-ca", Short: "Rotate the store members' keys and the API's CA",
@@ -34,52 +38,52 @@ run certs retire. Clients must fetch the new CA with certs authority before then
 		Example: "  doproxy cluster rotate-ca\n  doproxy cluster rotate-ca --only api",
 	}
 	cmd.Flags().StringVar(&only, "only", "", "rotate only this `PART`: members or api")
-	completeWith(cmd, "only", rotateMembers, rotateAPI)
-	cmd.RunE = c.run(func(s *session, _ []string) error {
+	command.CompleteWith(cmd, "only", rotateMembers, rotateAPI)
+	cmd.RunE = c.Run(func(s *session.Session, _ []string) error {
 		if only != "" && only != rotateMembers && only != rotateAPI {
-			return usage("--only %q: must be members or api", only)
+			return clierr.Usagef("--only %q: must be members or api", only)
 		}
-		return s.rotate(only)
+		return rotate(s, only)
 	})
 	return cmd
 }
 
-func (s *session) rotate(only string) error {
+func rotate(s *session.Session, only string) error {
 	done := map[string]any{"membership": nil, "authority": nil}
 	hasMembers := only == rotateMembers
 	if only == "" {
 		var err error
-		if hasMembers, err = s.hasMemberKeys(); err != nil {
+		if hasMembers, err = hasMemberKeys(s); err != nil {
 			return err
 		}
 	}
 	if hasMembers {
-		res, err := s.RotateKeys(s.ctx, &doproxyv1.RotateKeysRequest{})
+		res, err := s.RotateKeys(s.Ctx, &doproxyv1.RotateKeysRequest{})
 		if err != nil {
-			return s.fail(s.notFormed("doproxy cluster members", err), "to rotate only the API's CA: `doproxy cluster rotate-ca --only api`")
+			return s.Fail(s.FailUncertain("doproxy cluster members", err), "to rotate only the API's CA: `doproxy cluster rotate-ca --only api`")
 		}
-		done["membership"] = orNull(res.GetMembership())
-		s.rotated("all members of the store have new keys.")
+		done["membership"] = output.OrNull(res.GetMembership())
+		printSuccess(s, "all members of the store have new keys.")
 	}
 	if only != rotateMembers {
-		res, err := s.RotateAuthority(s.ctx, &doproxyv1.RotateAuthorityRequest{})
+		res, err := s.RotateAuthority(s.Ctx, &doproxyv1.RotateAuthorityRequest{})
 		switch {
 		case err == nil:
-			done["authority"] = protoJSON(res.GetAuthority())
-			s.rotated(authorityText(res.GetAuthority()))
+			done["authority"] = output.ProtoJSON(res.GetAuthority())
+			printSuccess(s, authorityText(res.GetAuthority()))
 		case !hasMembers:
-			return s.notFormed("doproxy certs authority", err)
+			return s.FailUncertain("doproxy certs authority", err)
 		case client.ReasonOf(err) != api.ReasonCertificateMissing: // without an authority nothing is left to rotate
-			return s.fail(s.notFormed("doproxy certs authority", err), "the store's members already have new keys: continue with `doproxy "+
+			return s.Fail(s.FailUncertain("doproxy certs authority", err), "the store's members already have new keys: continue with `doproxy "+
 				"cluster rotate-ca --only api`")
 		}
 	}
-	return s.show(done, "")
+	return s.Show(done, "")
 }
 
-// rotated tells people what is done.
-func (s *session) rotated(text string) {
-	s.tell("Success: " + text + "\n")
+// printSuccess tells people what is done.
+func printSuccess(s *session.Session, text string) {
+	s.Print("Success: " + text + "\n")
 }
 
 func authorityText(authority *doproxyv1.Authority) string {
@@ -90,8 +94,8 @@ If the old key has leaked: `+"`doproxy certs retire`", authority.GetRefreshTime(
 }
 
 // hasMemberKeys says whether there is an integrated store, whose members have keys: they have none if they speak without TLS.
-func (s *session) hasMemberKeys() (bool, error) {
-	res, err := s.GetStore(s.ctx, &doproxyv1.GetStoreRequest{})
+func hasMemberKeys(s *session.Session) (bool, error) {
+	res, err := s.GetStore(s.Ctx, &doproxyv1.GetStoreRequest{})
 	if err != nil {
 		return false, err
 	}

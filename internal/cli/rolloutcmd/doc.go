@@ -1,0 +1,2 @@
+// Package rolloutcmd implements rollout, which inspects and controls deployments through the API.
+package rolloutcmd

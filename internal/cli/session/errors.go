@@ -1,0 +1,129 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	"google.golang.org/grpc/status"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/api/suggest"
+	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/view"
+	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+// FailRequest makes the error of a request with an id into one that says so if it may be on record all the same.
+func (s *Session) FailRequest(requestID string, err error) error {
+	f := s.Fail(err)
+	isStopped := f.ExitCode() == clierr.ExitInterrupted || f.ExitCode() == clierr.ExitTimeout
+	if client.DoubtOf(err) == nil || !isStopped && !client.IsPassing(err) {
+		return f
+	}
+	if client.ReasonOf(f.Err) != api.ReasonOutcomeUnknown { // which says it itself
+		f.Err = clierr.Prefix("the request may or may not have been stored: ", f.Err)
+		if f.ExitCode() != clierr.ExitInterrupted {
+			f.Fix = append(f.Fix, "check `doproxy status`: changes need a quorum (a majority of the store's members)")
+		}
+	}
+	f.Fix = append(f.Fix, "retry safely with --request-id "+requestID)
+	return f
+}
+
+// FailUncertain makes the end of a change of the members a failure, which says what
+// to do if it is not known whether it was done.
+func (s *Session) FailUncertain(look string, err error) *clierr.Failure {
+	isPassing := client.IsPassing(err) || s.Ctx.Err() != nil
+	if client.DoubtOf(err) != nil && isPassing && client.ReasonOf(err) != api.ReasonOutcomeUnknown { // which says it itself
+		return s.Fail(err, "the request may have succeeded anyway: check with `"+look+"` before you retry")
+	}
+	return s.Fail(err)
+}
+
+// Fail makes an error the failure of what the command does. fix is what a person can do about it.
+func (s *Session) Fail(err error, fix ...string) *clierr.Failure {
+	f, isFailure := errors.AsType[*clierr.Failure](err)
+	if !isFailure {
+		f = clierr.From(err)
+		f.Err = s.suggestName(err)
+		if errors.Is(err, context.Canceled) {
+			f.Err, f.Exit = errors.New("interrupted"), clierr.ExitInterrupted
+		}
+	}
+	if f.Op == "" && f.Exit != clierr.ExitUsage { // which says what to type
+		f.Op = s.Op
+	}
+	f.Fix = append(f.Fix, fix...)
+	return f
+}
+
+// suggestName adds to an answer that there is no such pool, droplet or node which
+// was probably meant, or which there are.
+func (s *Session) suggestName(err error) error {
+	answer := status.Convert(err)
+	switch api.ReasonOf(answer) {
+	case api.ReasonPoolNotFound, api.ReasonDropletNotFound, api.ReasonNodeNotFound:
+	default:
+		return err
+	}
+	var missing []string
+	for _, detail := range answer.Details() {
+		if d, ok := detail.(*errdetails.ResourceInfo); ok {
+			missing = append(missing, d.GetResourceName())
+		}
+	}
+	if len(missing) != 1 {
+		return err
+	}
+	kind, name, known := s.siblingNames(missing[0])
+	if len(known) == 0 || slices.Contains(known, name) { // the answer is about something else, such as a node's place in the store
+		return err
+	}
+	// Another number is no typing error: web-9 is not what web-99 means.
+	hint := suggest.Question(name, slices.DeleteFunc(slices.Clone(known), func(k string) bool { return stripDigits(k) == stripDigits(name) }))
+	switch {
+	case hint != "":
+	case len(known) == 1:
+		hint = "; available: " + known[0]
+	case len(known) <= 5:
+		hint = "; available: " + view.List(known)
+	default:
+		return err
+	}
+	p := answer.Proto()
+	p.Message = fmt.Sprintf("there is no %s %q%s", kind, name, hint)
+	return status.FromProto(p).Err()
+}
+
+// stripDigits is a name without its digits.
+func stripDigits(name string) string {
+	return strings.Map(func(r rune) rune {
+		if r >= '0' && r <= '9' {
+			return -1
+		}
+		return r
+	}, name)
+}
+
+// siblingNames are the names of all of the kind of a resource.
+func (s *Session) siblingNames(resource string) (kind, name string, known []string) {
+	name = api.ID(resource)
+	switch { // without an answer there is no hint
+	case strings.Contains(resource, "/droplets/"):
+		list, _ := s.Droplets("")
+		return "droplet", name, output.Names(list.GetDroplets(), (*doproxyv1.Droplet).GetHostname)
+	case strings.HasPrefix(resource, "pools/"):
+		pools, _ := s.Pools()
+		return "pool", name, output.Names(pools, func(p *doproxyv1.Pool) string { return output.PoolID(p.GetName()) })
+	case strings.HasPrefix(resource, "nodes/"):
+		nodes, _ := s.Nodes()
+		return "node", name, output.Names(nodes, func(n *doproxyv1.Node) string { return output.NodeID(n.GetName()) })
+	}
+	return "", name, nil
+}

@@ -1,0 +1,89 @@
+package session
+
+import (
+	"context"
+	"crypto/rand"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+func (s *Session) Status(events int32) (*doproxyv1.GetStatusResponse, error) {
+	return s.GetStatus(s.Ctx, &doproxyv1.GetStatusRequest{Events: events})
+}
+
+// Droplets reads all pages. If the inventory changes in between, it begins
+// anew: indexes must belong to one etag.
+func (s *Session) Droplets(parent string) (*doproxyv1.ListDropletsResponse, error) {
+	const tries = 5
+	for range tries {
+		all, whole, err := s.listDropletsOnce(parent)
+		if err != nil || whole {
+			return all, err
+		}
+	}
+	return nil, status.Errorf(codes.Aborted, "the inventory changed %d times while it was read", tries)
+}
+
+func (s *Session) listDropletsOnce(parent string) (all *doproxyv1.ListDropletsResponse, whole bool, err error) {
+	req := &doproxyv1.ListDropletsRequest{Parent: parent}
+	for {
+		page, err := s.ListDroplets(s.Ctx, req)
+		if err != nil {
+			return nil, false, err
+		}
+		if all == nil {
+			all = page
+		} else {
+			if page.GetEtag() != all.GetEtag() {
+				return nil, false, nil
+			}
+			all.Droplets = append(all.Droplets, page.GetDroplets()...)
+		}
+		if req.PageToken = page.GetNextPageToken(); req.PageToken == "" {
+			return all, true, nil
+		}
+	}
+}
+
+// Events returns the events of all pages.
+func (s *Session) Events(req *doproxyv1.ListEventsRequest, options ...grpc.CallOption) ([]*doproxyv1.Event, error) {
+	return AllPages(s, s.ListEvents, req, &req.PageToken, (*doproxyv1.ListEventsResponse).GetEvents, options...)
+}
+
+// NewRequestID is a random one, for requests that must count once.
+func NewRequestID() string { return rand.Text() }
+
+func (s *Session) Nodes() ([]*doproxyv1.Node, error) {
+	req := &doproxyv1.ListNodesRequest{}
+	return AllPages(s, s.ListNodes, req, &req.PageToken, (*doproxyv1.ListNodesResponse).GetNodes)
+}
+
+func (s *Session) Pool(name string, secrets bool) (*doproxyv1.Pool, error) {
+	return s.GetPool(s.Ctx, &doproxyv1.GetPoolRequest{Name: name, Secrets: secrets})
+}
+
+// Pools are all pools, without their user data.
+func (s *Session) Pools() ([]*doproxyv1.Pool, error) {
+	req := &doproxyv1.ListPoolsRequest{}
+	return AllPages(s, s.ListPools, req, &req.PageToken, (*doproxyv1.ListPoolsResponse).GetPools)
+}
+
+// AllPages returns what a method lists on all pages. token is that of the request.
+func AllPages[Req any, Res interface{ GetNextPageToken() string }, T any](s *Session,
+	list func(context.Context, *Req, ...grpc.CallOption) (Res, error),
+	req *Req, token *string, items func(Res) []T, options ...grpc.CallOption) (all []T, err error) {
+	for {
+		page, err := list(s.Ctx, req, options...)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, items(page)...)
+		if *token = page.GetNextPageToken(); *token == "" {
+			return all, nil
+		}
+	}
+}

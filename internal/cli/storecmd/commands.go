@@ -1,0 +1,16 @@
+package storecmd
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/doproxy/doproxy/internal/cli/session"
+)
+
+// Commands returns the top-level commands of this package.
+func Commands(c *session.CLI) []*cobra.Command {
+	return []*cobra.Command{
+		clusterCommand(c),
+		storeCommand(c),
+		rebuildCommand(c),
+	}
+}
