@@ -10,13 +10,13 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/session"
 )
 
-// Check is what `doproxy agent --check` found of a configuration that can be used.
+// Check is the result of `doproxy agent --check` for a configuration that parses.
 type Check struct {
 	File string `json:"file"`
-	// Errors keep the agent from its work.
+	// Errors prevent the agent from working.
 	Errors   []string `json:"errors"`
 	Warnings []string `json:"warnings"`
-	// NotChecked is what could not be asked, without a network or an agent.
+	// NotChecked lists the checks that were skipped for lack of a network or an agent.
 	NotChecked []string `json:"not_checked"`
 }
 
@@ -30,12 +30,12 @@ func (c *Check) Warnf(format string, args ...any) {
 	c.Warnings = append(c.Warnings, fmt.Sprintf(format, args...))
 }
 
-// Uncheckedf adds what could not be checked, and why.
+// Uncheckedf adds a skipped check and the reason.
 func (c *Check) Uncheckedf(format string, args ...any) {
 	c.NotChecked = append(c.NotChecked, fmt.Sprintf(format, args...))
 }
 
-// ShowCheck writes c as -o says, and returns an error if c has one. cmd is as for CheckOutput.
+// ShowCheck prints c in the format of -o. It returns an error if c has errors.
 func ShowCheck(cmd *cobra.Command, c Check) error {
 	verdict, outcome := "is valid", error(nil)
 	if len(c.Errors) > 0 {
@@ -43,7 +43,7 @@ func ShowCheck(cmd *cobra.Command, c Check) error {
 	}
 	if session.FlagsOf(cmd).Output == "json" {
 		for _, list := range []*[]string{&c.Errors, &c.Warnings, &c.NotChecked} {
-			*list = append([]string{}, *list...) // none is [], not null
+			*list = append([]string{}, *list...) // encode as [], not null
 		}
 		return errors.Join(output.WriteJSON(cmd.OutOrStdout(), c), outcome)
 	}

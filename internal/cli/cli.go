@@ -41,8 +41,7 @@ var groups = []func(*session.CLI) []*cobra.Command{
 	storecmd.Commands,
 }
 
-// Add puts the client commands and their persistent flags on root. Run root
-// with Execute, which shows errors and gives the exit code.
+// Add adds the client commands and the global flags to root. Run root with Execute.
 func Add(root *cobra.Command, opts Options) {
 	opts.SetDefaults()
 	c := &session.CLI{Options: opts}
@@ -87,14 +86,13 @@ func Add(root *cobra.Command, opts Options) {
 	root.AddCommand(helpTopics()...)
 }
 
-// Execute runs root with the arguments of a command line, without the program's
-// name. It shows an error on root's stderr and returns the exit code. The context
-// ends when the user interrupts.
+// Execute runs root with args, which exclude the program name. It prints any error and returns the exit code. The caller cancels ctx
+// on interrupt.
 func Execute(ctx context.Context, root *cobra.Command, args []string) int {
 	root.SetArgs(args)
 	defer catchBrokenPipe()()
 	root.SilenceErrors, root.SilenceUsage = true, true
-	root.DisableSuggestions = true // explainUsage has them, in one line
+	root.DisableSuggestions = true // explainUsage makes its own suggestions
 	started := false
 	prepare(root, &started)
 	parseStrictly(root)
@@ -109,7 +107,7 @@ func Execute(ctx context.Context, root *cobra.Command, args []string) int {
 	if !errors.As(err, &f) {
 		f = clierr.From(err)
 		if !started {
-			// cobra's own: an unknown command, a bad flag, a missing argument.
+			// The error is from cobra: an unknown command, a bad flag or a missing argument.
 			f.Err, f.Exit, f.Fix = explainUsage(cmd, err), ExitUsage, []string{"see `" + cmd.CommandPath() + " --help`"}
 		}
 	}
@@ -121,8 +119,7 @@ func Execute(ctx context.Context, root *cobra.Command, args []string) int {
 	return f.ExitCode()
 }
 
-// prepare has a command name the arguments that it misses, and note when its own
-// code begins: an error before is about how it was called.
+// prepare improves the argument errors of a command tree, and sets started once a command runs. Earlier errors are usage errors.
 func prepare(c *cobra.Command, started *bool) {
 	if check := c.Args; check != nil {
 		c.Args = func(cmd *cobra.Command, args []string) error {
@@ -153,9 +150,8 @@ func prepare(c *cobra.Command, started *bool) {
 	}
 }
 
-// catchBrokenPipe has a write to a pipe without a reader fail, where the signal
-// would end the program in the middle of its work. Programs that are started get
-// the signal as ever.
+// catchBrokenPipe makes writes to a closed pipe fail instead of killing the process partway through a change. Child processes still
+// receive SIGPIPE.
 func catchBrokenPipe() (restore func()) {
 	caught := make(chan os.Signal, 1)
 	signal.Notify(caught, syscall.SIGPIPE)

@@ -11,8 +11,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/output"
 )
 
-// completionCommand stands in for cobra's own, whose script for bash prints errors
-// where the package bash-completion is not installed.
+// completionCommand replaces cobra's command, whose bash script fails without the bash-completion package.
 func completionCommand() *cobra.Command {
 	shells := []string{"bash", "zsh", "fish", "powershell"}
 	return &cobra.Command{
@@ -62,11 +61,10 @@ func completionScript(root *cobra.Command, shell string) ([]byte, error) {
 }
 
 const (
-	// getWords is how cobra's script reads the command line: by a function of the
-	// package bash-completion.
+	// getWords is the line of cobra's script that depends on bash-completion.
 	getWords = `    _get_comp_words_by_ref "$@" cur prev words cword
 `
-	// fallbackWords does so without it. Words end at spaces.
+	// fallbackWords splits the command line at spaces if bash-completion is missing.
 	fallbackWords = `    if ! declare -F _get_comp_words_by_ref >/dev/null 2>&1; then
         local line="${COMP_LINE:0:COMP_POINT}"
         read -ra words <<< "${line}"

@@ -21,7 +21,7 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// Console is how a command that asks no server, such as one that makes a cluster, talks with its user: as all others do.
+// Console provides the standard output formats and prompts to commands without an API connection, such as launch.
 type Console struct{ s *session.Session }
 
 // NewConsole returns the console of cmd, a command below a root that Add has set up.
@@ -34,16 +34,16 @@ func NewConsole(cmd *cobra.Command, opts Options) (*Console, error) {
 	return &Console{s}, nil
 }
 
-// IsJSON says whether the command was called with -o json.
+// IsJSON reports whether -o json is set.
 func (c *Console) IsJSON() bool { return c.s.Format == "json" }
 
-// JSON writes the command's outcome for a program.
+// JSON writes v to standard output.
 func (c *Console) JSON(v any) error { return output.WriteJSON(c.s.Out, v) }
 
-// Printf writes a part of the outcome for people.
+// Printf writes text to standard output.
 func (c *Console) Printf(format string, args ...any) { fmt.Fprintf(c.s.Out, format, args...) }
 
-// Table writes rows in columns, with two spaces before each. The head is for terminals alone, and may be nil.
+// Table writes indented columns. The header may be nil, and appears only in table format.
 func (c *Console) Table(head []string, rows [][]string) {
 	g := output.Grid{Style: c.s.Style, Rows: rows, Indent: "  "}
 	if c.s.Format == "table" {
@@ -55,18 +55,18 @@ func (c *Console) Table(head []string, rows [][]string) {
 // Warnf writes a warning to standard error.
 func (c *Console) Warnf(format string, args ...any) { c.s.Warnf(format, args...) }
 
-// Noticef writes there what needs no attention.
+// Noticef writes a notice to standard error.
 func (c *Console) Noticef(format string, args ...any) { c.s.Noticef(format, args...) }
 
-// Agree asks a question, and is nil when the answer is yes. Where nobody can be asked, fix says how to call the command then.
+// Agree prompts for confirmation and returns nil on yes. fix is suggested if there is no terminal.
 func (c *Console) Agree(op, question, fix string) error { return c.s.Confirm(question, fix) }
 
-// IsInteractive says whether somebody is there who can answer a question.
+// IsInteractive reports whether the command can prompt.
 func (c *Console) IsInteractive() bool {
 	return c.s.Format != "json" && c.s.Options.Interactive(c.s.In)
 }
 
-// Secret reads a line of standard input. In a terminal it asks for it, and does not show what is typed.
+// Secret reads a line from standard input. In a terminal it prompts and disables echo.
 func (c *Console) Secret(prompt string) (string, error) {
 	file, isFile := c.s.In.(*os.File)
 	if !isFile || !term.IsTerminal(int(file.Fd())) {
@@ -83,7 +83,7 @@ func (c *Console) Secret(prompt string) (string, error) {
 		err  error
 	}
 	read := make(chan answer, 1)
-	go func() { // as in readLine, it may outlive an interrupt
+	go func() { // as in ReadLine, it may outlive an interrupt
 		line, err := term.ReadPassword(int(file.Fd()))
 		read <- answer{line, err}
 	}()
@@ -99,10 +99,10 @@ func (c *Console) Secret(prompt string) (string, error) {
 	}
 }
 
-// End returns how the command ends: with err, or with an error if its output was lost.
+// End returns err, or else an error if any output was lost.
 func (c *Console) End(err error) error { return clierr.WithWriteError(err, c.s.Out.Err()) }
 
-// Folder returns the folder beside the file with the contexts where the files of a cluster belong. It need not exist.
+// Folder returns the directory for a cluster's files, next to the contexts file. It may not exist yet.
 func (c *Console) Folder(cluster string) (string, error) {
 	path := c.s.ClientOptions().ContextPath()
 	if path == "" {
@@ -112,12 +112,12 @@ func (c *Console) Folder(cluster string) (string, error) {
 	return filepath.Abs(filepath.Join(filepath.Dir(path), "clusters", cluster))
 }
 
-// Cost writes a price an hour, and what it comes to in a month.
+// Cost formats an hourly price and its monthly equivalent.
 func Cost(hourly inventory.MicroDollars) string {
 	return fmt.Sprintf("%s an hour, about %s a month", view.Money(int64(hourly)), view.Monthly(int64(hourly)))
 }
 
-// Call runs a client command within this program, with -o json, and returns what it writes.
+// Call runs a client command in-process with -o json and returns its output.
 func Call(ctx context.Context, opts Options, args ...string) ([]byte, error) {
 	root, out := &cobra.Command{Use: "doproxy", SilenceErrors: true, SilenceUsage: true}, &bytes.Buffer{}
 	Add(root, opts)
@@ -129,5 +129,5 @@ func Call(ctx context.Context, opts Options, args ...string) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// Steps begins such a display. Places appear in the order in which they are first named.
+// Steps starts a progress display for concurrent tasks.
 func (c *Console) Steps(title string) *Steps { return progress.NewSteps(c.s, title) }

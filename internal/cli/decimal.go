@@ -8,8 +8,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// decimal is the value of a flag that takes a whole number. pflag reads 010 as 8 and
-// takes 0x5; people mean 10, and no command should count otherwise than `scale`.
+// decimal is an integer flag value in base 10, like the sizes of `scale`. pflag would read 010 as 8 and accept 0x5.
 type decimal struct{ pflag.Value }
 
 // Set implements pflag.Value.
@@ -25,8 +24,7 @@ func (d decimal) Set(text string) error {
 	return d.Value.Set(sign + digits)
 }
 
-// parseStrictly has the flags of a command, and of those below it, read whole numbers
-// as decimal, and take no empty texts.
+// parseStrictly makes the flags of a command tree parse integers as decimal and reject empty strings.
 func parseStrictly(cmd *cobra.Command) {
 	read := func(f *pflag.Flag) {
 		if _, done := f.Value.(decimal); !done && strings.HasPrefix(strings.TrimPrefix(f.Value.Type(), "u"), "int") {

@@ -9,14 +9,13 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// mayBeEmpty are the flags for which an empty text means the same as none, and widens nothing that a person would mind: why
-// something is done, and after which event a script goes on.
+// mayBeEmpty lists the flags for which an empty value is harmless and means unset.
 var mayBeEmpty = []string{"reason", "after"}
 
 var errEmpty = errors.New("the value is empty: set one, or omit the flag")
 
-// nonEmpty is the value of a flag that takes no empty text. It often comes of a variable that is not set, as in --pool "$POOL",
-// and would mean all pools, for ever, or another cluster.
+// nonEmpty is a flag value that rejects empty strings. An unset variable, as in --pool "$POOL", could otherwise select all pools, no
+// expiry or another cluster.
 type nonEmpty struct{ pflag.Value }
 
 // Set implements pflag.Value.
@@ -27,7 +26,7 @@ func (f nonEmpty) Set(text string) error {
 	return f.Value.Set(text)
 }
 
-// nonEmptyList is a filled that takes several texts with commas in between.
+// nonEmptyList is nonEmpty for comma-separated lists.
 type nonEmptyList struct {
 	pflag.Value
 	pflag.SliceValue
@@ -44,7 +43,7 @@ func (f nonEmptyList) Set(text string) error {
 	return f.Value.Set(text)
 }
 
-// rejectEmpty has a flag take no empty text, if it takes texts.
+// rejectEmpty makes a string or list flag reject empty values.
 func rejectEmpty(f *pflag.Flag) {
 	if slices.Contains(mayBeEmpty, f.Name) {
 		return
@@ -63,7 +62,7 @@ func rejectEmpty(f *pflag.Flag) {
 	}
 }
 
-// checkNonEmpty returns an error if an argument is empty: `pause "$POOL"` is not about everything.
+// checkNonEmpty rejects empty arguments, so that `pause "$POOL"` never pauses the whole cluster.
 func checkNonEmpty(args []string) error {
 	if i := slices.IndexFunc(args, func(arg string) bool { return strings.TrimSpace(arg) == "" }); i >= 0 {
 		return fmt.Errorf("argument %d is empty: set a value, or omit it", i+1)

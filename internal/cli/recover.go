@@ -11,29 +11,26 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/session"
 )
 
-// Recovery is what `doproxy cluster recover` found of a member that does not run,
-// and whether it changed that.
+// Recovery is the result of `doproxy cluster recover` on a stopped member.
 type Recovery struct {
 	Dir     string `json:"directory"`
-	Cluster string `json:"cluster"` // the store's id
-	ID      string `json:"id"`      // the member's
-	// Term and Index are of the last entry of its log. Without a log, Index is 0:
-	// Others are not known then.
+	Cluster string `json:"cluster"` // store ID
+	ID      string `json:"id"`      // member ID
+	// Term and Index identify the last log entry. Without a log, Index is 0 and Others is unknown.
 	Term  uint64 `json:"term"`
 	Index uint64 `json:"index"`
-	// Others are the addresses of the members that it knows beside itself, as they
-	// were before the recovery.
+	// Others lists the addresses of the other members before the recovery.
 	Others []string `json:"others"`
-	// Changed: the member goes on without the others.
+	// Changed is true if the other members were removed.
 	Changed bool `json:"changed"`
 }
 
-// JoinAnew is what to do with a node that has no log.
+// JoinAnew returns instructions for rejoining a node that has no log.
 func (r Recovery) JoinAnew() string {
 	return "rejoin this one: move " + r.Dir + " away, start its agent, then `doproxy cluster join`"
 }
 
-// ShowRecovery writes r as -o says. cmd is as for CheckOutput.
+// ShowRecovery prints r in the format of -o.
 func ShowRecovery(cmd *cobra.Command, r Recovery) error {
 	if session.FlagsOf(cmd).Output == "json" {
 		r.Others = append([]string{}, r.Others...)

@@ -16,8 +16,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/session"
 )
 
-// wantsJSON tells whether a command line asks for JSON, also one that cannot be
-// parsed.
+// wantsJSON reports whether args request JSON, even if they are otherwise invalid.
 func wantsJSON(args []string) bool {
 	for i, arg := range args {
 		switch {
@@ -35,7 +34,7 @@ func wantsJSON(args []string) bool {
 // unknownCommand matches cobra's error for an unknown command, which has no type.
 var unknownCommand = regexp.MustCompile(`^unknown command "(.*)" for "`)
 
-// explainUsage says in one line what is wrong with how cmd was called.
+// explainUsage rewrites a usage error as one line, with a suggestion.
 func explainUsage(cmd *cobra.Command, err error) error {
 	var flag *pflag.NotExistError
 	switch word := unknownCommand.FindStringSubmatch(err.Error()); {
@@ -73,8 +72,7 @@ func noCommand(cmd *cobra.Command, word string) error {
 		suggest.Question(word, known))
 }
 
-// helpCommand is cobra's, but for a command that there is not: it says so in one
-// line, as the command itself would.
+// helpCommand is like cobra's help command, but fails for unknown commands.
 func helpCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "help [COMMAND ...]", Short: "Help about any command",
@@ -103,8 +101,7 @@ func helpCommand() *cobra.Command {
 	}
 }
 
-// explainArgs says which argument is missing or is one too many, where cobra only
-// counts them. An argumentError comes back as it is.
+// explainArgs names the missing or extra argument, where cobra only counts them. An ArgumentError is returned unchanged.
 func explainArgs(cmd *cobra.Command, args []string, err error) error {
 	if _, explained := errors.AsType[clierr.ArgumentError](err); explained {
 		return err

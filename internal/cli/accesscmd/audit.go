@@ -22,7 +22,7 @@ import (
 	"github.com/doproxy/doproxy/server/audit"
 )
 
-// defaultAuditLog is the file of a node whose configuration names no other.
+// defaultAuditLog is the default of audit.file.
 const defaultAuditLog = "/var/lib/doproxy/audit.log"
 
 func auditCommand(c *session.CLI) *cobra.Command {
@@ -69,10 +69,10 @@ Run it on the node as root. The acknowledgement is logged, and the gap stays vis
 	}
 }
 
-// auditReport is what -o json shows.
+// auditReport is the JSON output of audit verify.
 type auditReport struct {
 	audit.Report
-	// Compared says that the end was compared with the inventory.
+	// Compared is true if the end of the log was compared with the inventory.
 	Compared bool `json:"compared"`
 }
 
@@ -133,8 +133,8 @@ func wereCounted(n int) string {
 	return fmt.Sprintf("%d entries were", n)
 }
 
-// auditHead returns what the inventory has of the end of a node's trail, or why that is not known. The agent behind the Unix
-// socket says which node this is; what the files say of that could be forged.
+// auditHead returns the inventory's record of a node's last log entry, or why it is unavailable. The local agent's node name takes
+// precedence over the one in the log, which could be forged.
 func auditHead(s *session.Session, node, written string) (known *inventory.AuditHead, why string) {
 	if node == "" {
 		node = written

@@ -41,7 +41,7 @@ func certsCommand(c *session.CLI) *cobra.Command {
 	return cmd
 }
 
-// newCSR returns a request for a certificate of a key.
+// newCSR returns a certificate signing request for key.
 func newCSR(key crypto.Signer) ([]byte, error) {
 	return x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, key)
 }
@@ -99,7 +99,7 @@ func issueCertificate(s *session.Session, wanted *doproxyv1.Certificate, dir str
 	if err != nil {
 		return err
 	}
-	if err = checkCABundle(caFile, res.GetAuthorityPem()); err == nil { // else nothing is written
+	if err = checkCABundle(caFile, res.GetAuthorityPem()); err == nil { // otherwise no file is written
 		err = cmp.Or(inventory.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})),
 			inventory.WriteFile(certFile, []byte(res.GetCertificatePem())), inventory.WriteFile(caFile, []byte(res.GetAuthorityPem())))
 	}
@@ -117,7 +117,8 @@ func issueCertificate(s *session.Session, wanted *doproxyv1.Certificate, dir str
 		caFile, certFile, keyFile)
 }
 
-// noteOtherCertificates says which other certificates of the same name are valid. A failure says nothing: what was asked for is done.
+// noteOtherCertificates lists other valid certificates with the same subject. Errors are ignored because the command has already
+// succeeded.
 func noteOtherCertificates(s *session.Session, made *doproxyv1.Certificate) {
 	all, err := listCertificates(s)
 	if err != nil {
@@ -195,8 +196,8 @@ certificate is also added to the --ca-file bundle.`,
 	return cmd
 }
 
-// updateCABundle adds to the file of --ca-file, if there is one, which authorities of the cluster it lacks. If authorities is
-// empty, they are asked for. A failure is a warning: the certificate is as it should be.
+// updateCABundle appends the cluster's missing CAs to --ca-file, if set. It fetches them if authorities is empty. Errors are only
+// warnings because the client certificate is already valid.
 func updateCABundle(s *session.Session, authorities string) {
 	file := s.Via.CAFile.Value
 	if file == "" {

@@ -57,8 +57,8 @@ cluster rotate-ca creates a new CA. --update adds it to the CA bundle in use (fr
 	return cmd
 }
 
-// appendCAs adds to a file of authorities those of the cluster that it lacks, and returns how many these were. A file that has
-// none of them is for nodes with certificates of another authority, and stays as it is. Who else may read it does not change.
+// appendCAs appends the missing CAs to a bundle, keeping its permissions, and returns their number. A bundle with none of them belongs
+// to another CA and is left unchanged.
 func appendCAs(file, authorities string) (added int, err error) {
 	data, err := os.ReadFile(file)
 	if err != nil {
@@ -89,7 +89,7 @@ func appendCAs(file, authorities string) (added int, err error) {
 	return added, errors.Join(err, f.Close())
 }
 
-// pemBlocks returns the certificates of a file in PEM form.
+// pemBlocks returns the DER contents of each PEM block.
 func pemBlocks(data []byte) (all []string) {
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 		all = append(all, string(block.Bytes))

@@ -48,7 +48,7 @@ func revokeCertificate(s *session.Session, name string) (*doproxyv1.RevokeCertif
 	return res, err
 }
 
-// revokeCertificates revokes those of a name, or the one with this serial number.
+// revokeCertificates revokes certificates by serial number or by subject.
 func revokeCertificates(s *session.Session, who string) ([]*doproxyv1.Certificate, error) {
 	if serialPattern.MatchString(who) {
 		res, err := revokeCertificate(s, "certificates/"+who)
@@ -66,7 +66,7 @@ func revokeCertificates(s *session.Session, who string) ([]*doproxyv1.Certificat
 	return res.GetCertificates(), err
 }
 
-// serialPattern matches serial numbers, and a few names, which are tried next.
+// serialPattern matches serial numbers. A subject can match too, so subjects are tried next.
 var serialPattern = regexp.MustCompile(`^[0-9a-f]{32}$`)
 
 func certsRevokeCommand(c *session.CLI) *cobra.Command {
@@ -93,7 +93,7 @@ revoke that certificate and its renewals.`,
 			case err != nil:
 				return err
 			}
-			which := "the certificates" // the answer that has them was lost
+			which := "the certificates" // the response that listed them was lost
 			if len(revoked) > 0 {
 				which, who = view.Counted(len(revoked), "certificate"), revoked[0].GetSubject()
 			}

@@ -34,7 +34,7 @@ not run certs authority since the rotation can no longer verify the nodes.`,
 	return cmd
 }
 
-// retireAuthorities does what was shown, or nothing.
+// retireAuthorities retires the previous CAs if the previewed etag is still current.
 func retireAuthorities(s *session.Session, etag string) error {
 	done, err := s.RetireAuthorities(s.Ctx, &doproxyv1.RetireAuthoritiesRequest{Etag: etag})
 	if err != nil {
@@ -47,7 +47,7 @@ func retireAuthorities(s *session.Session, etag string) error {
 		"still trusts anyone who has its key.\n", retirementText(done, "revoked"))
 }
 
-// retirementText says whose certificates end with the former authorities.
+// retirementText lists the certificates that are revoked with the previous CAs.
 func retirementText(res *doproxyv1.RetireAuthoritiesResponse, verb string) string {
 	var subjects []string
 	for _, one := range res.GetCertificates() {

@@ -110,7 +110,7 @@ func contextUseCommand(c *session.CLI) *cobra.Command {
 	}
 }
 
-// warnOverridden names the variables that count before the current context.
+// warnOverridden warns about environment variables that override the current context.
 func warnOverridden(s *session.Session) {
 	if s.Format == "json" {
 		return

@@ -13,7 +13,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/session"
 )
 
-// namedContext is a context in the form of -o json.
+// namedContext is the JSON form of a context.
 type namedContext struct {
 	Name      string   `json:"name"`
 	Current   bool     `json:"current"`
@@ -43,7 +43,7 @@ func contextListCommand(c *session.CLI) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			// The last one stands for none.
+			// The built-in local context comes last.
 			all := []namedContext{}
 			for _, name := range slices.Sorted(maps.Keys(f.Contexts)) {
 				all = append(all, contextJSON(f.Contexts[name], name, name == f.Current))
@@ -66,7 +66,7 @@ func contextListCommand(c *session.CLI) *cobra.Command {
 	}
 }
 
-// credentials names what proves who calls.
+// credentials lists the context's token and certificate files.
 func (x *namedContext) credentials() string {
 	var files []string
 	for _, file := range []*string{x.TokenFile, x.CertFile} {
@@ -91,7 +91,7 @@ func contextShowCommand(c *session.CLI) *cobra.Command {
 	}
 }
 
-// settingJSON is a setting in the form of -o json.
+// settingJSON is a connection setting and its source.
 type settingJSON struct {
 	Value string `json:"value"`
 	From  string `json:"from"`

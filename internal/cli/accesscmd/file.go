@@ -9,7 +9,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/clierr"
 )
 
-// checkOverwrite refuses to replace a file that has something in it by a new secret. flag is the one that names the file.
+// checkOverwrite fails if a new secret would overwrite a non-empty file. flag is the option that selects the path.
 func checkOverwrite(op, file, flag string) *clierr.Failure {
 	info, err := os.Stat(file)
 	if err != nil || !info.Mode().IsRegular() || info.Size() == 0 {
@@ -20,11 +20,11 @@ func checkOverwrite(op, file, flag string) *clierr.Failure {
 	return f
 }
 
-// checkCABundle refuses to replace a file of authorities that has none of these: it is for the nodes of another cluster.
+// checkCABundle fails if file has none of the given CAs, which means that it belongs to another cluster.
 func checkCABundle(file, authorities string) error {
 	data, err := os.ReadFile(file)
 	if err != nil || len(data) == 0 {
-		return nil // writing the file says what is wrong
+		return nil // the write reports any error
 	}
 	for block, rest := pem.Decode([]byte(authorities)); block != nil; block, rest = pem.Decode(rest) {
 		if bytes.Contains(data, bytes.TrimSpace(pem.EncodeToMemory(block))) {

@@ -19,21 +19,21 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// grant is what a new token or certificate may do, as flags say it.
+// grant holds the flags that set the permissions of a new token or certificate.
 type grant struct {
 	name, role string
 	pools      []string
 	expires    string
 }
 
-// roleDescriptions say what those may do who have a role.
+// roleDescriptions are shown in shell completion.
 var roleDescriptions = map[inventory.Role]string{
 	inventory.RoleViewer:   "reads everything except secrets",
 	inventory.RoleOperator: "scales pools, manages droplets and moves traffic",
 	inventory.RoleAdmin:    "has full access",
 }
 
-// roleNames are the roles that people and programs can have, the least first.
+// roleNames returns the assignable roles, least privileged first.
 func roleNames() (words []string) {
 	for _, role := range inventory.GrantedRoles {
 		words = append(words, string(role))
@@ -53,7 +53,7 @@ func addGrantFlags(c *session.CLI, cmd *cobra.Command, g *grant) {
 	command.CompleteWith(cmd, "role", uses...)
 }
 
-// check returns the role, and the pools by their full names.
+// check validates the flags and returns the role and the pools' resource names.
 func (g *grant) check(op string) (role doproxyv1.Role, pools []string, err error) {
 	if g.name == "" || g.role == "" {
 		return role, nil, clierr.Usagef("%s: --name and --role are required, as in `doproxy %[1]s --name ci --role operator`", op)
@@ -67,10 +67,9 @@ func (g *grant) check(op string) (role doproxyv1.Role, pools []string, err error
 	return doproxyv1.Role(doproxyv1.Role_value["ROLE_"+strings.ToUpper(g.role)]), pools, nil
 }
 
-// parseLifetime reads how long something is to be good for: 90d, or what inventory.ParseDuration
-// reads.
+// parseLifetime parses a positive validity period such as 90d or 12h.
 func parseLifetime(text string) (time.Duration, error) {
-	const most = 36500 // days; a time.Duration has room for three times as many
+	const most = 36500 // days; well within the range of time.Duration
 	life, err := inventory.ParseDuration(text)
 	if count, ok := strings.CutSuffix(text, "d"); ok && err != nil {
 		var days int
@@ -88,7 +87,7 @@ func parseLifetime(text string) (time.Duration, error) {
 	return life, nil
 }
 
-// revokeUnwritten revokes what was made, and says why, because nobody has its secret.
+// revokeUnwritten revokes a credential whose secret could not be written, and returns the error to report.
 func revokeUnwritten(s *session.Session, cause error, revoke func() error) error {
 	f := &clierr.Failure{Op: s.Op, Err: fmt.Errorf("it could not be written, so it was revoked: %w", cause), Exit: clierr.ExitUnwritten}
 	if err := revoke(); err != nil {

@@ -61,7 +61,7 @@ cluster remove for those.`,
 	return cmd
 }
 
-// revokeJoinTokens takes ids of tokens, and tokens themselves, whose secrets are sent to nobody.
+// revokeJoinTokens revokes join tokens given by ID or in full. Only IDs are sent to the server.
 func revokeJoinTokens(s *session.Session, op string, given []string, all bool) error {
 	if all == (len(given) > 0) {
 		return clierr.Usagef("%s: specify token IDs from `doproxy cluster token list`, or use --all", op)
@@ -85,9 +85,10 @@ func revokeJoinTokens(s *session.Session, op string, given []string, all bool) e
 		view.Counted(len(res.GetJoinTokens()), "join token"))
 }
 
-// minTTL and mostTTL bound a token's life, as the server does.
+// minTTL and maxTTL match the server's limits on a join token's lifetime.
 const minTTL, maxTTL = time.Minute, 720 * time.Hour
 
+// JoinTokenCommand returns the token subcommand of `doproxy cluster`.
 func JoinTokenCommand(c *session.CLI) *cobra.Command {
 	var ttl time.Duration
 	cmd := &cobra.Command{

@@ -102,7 +102,7 @@ func createToken(s *session.Session, token *doproxyv1.Token, file string) error 
 	return nil
 }
 
-// explainToken says on standard error what was made, and how to use it.
+// explainToken describes a new token and its use on standard error.
 func explainToken(s *session.Session, t *doproxyv1.Token, file string) {
 	end := "it does not expire"
 	if t.GetExpireTime() != nil {
@@ -148,7 +148,7 @@ func revokeToken(s *session.Session, req *doproxyv1.RevokeTokenRequest) (*doprox
 	return res, err
 }
 
-// isAlreadyRevoked tells whether what a request takes away is not found because an earlier attempt, whose answer was lost, took it away.
+// isAlreadyRevoked reports whether err is NotFound after an earlier attempt whose response was lost.
 func isAlreadyRevoked(s *session.Session, err error) bool {
 	return status.Code(err) == codes.NotFound && client.DoubtOf(err) != nil
 }
@@ -173,7 +173,7 @@ itself. Join tokens are accepted too.`,
 			case strings.HasPrefix(args[0], secret.JoinToken) && secret.Has(args[0]):
 				return revokeJoinTokens(s, "token revoke", args, false)
 			}
-			name, hash, isToken := auth.ParseToken(args[0]) // the secret itself is sent to nobody
+			name, hash, isToken := auth.ParseToken(args[0]) // only the hash is sent
 			if !isToken {
 				name, hash = tokenID(args[0]), ""
 			}

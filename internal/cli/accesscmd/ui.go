@@ -31,7 +31,7 @@ your current identity. It works once and expires after five minutes.`,
 	}
 }
 
-// suggestTunnel says how a browser on another machine opens a link that leads to the node itself.
+// suggestTunnel prints an SSH tunnel command if the link has a loopback address.
 func suggestTunnel(s *session.Session, link string) {
 	to, err := url.Parse(link)
 	if err != nil {

@@ -26,7 +26,7 @@ import (
 )
 
 func applyCommand(c *session.CLI) *cobra.Command {
-	how := applyOptions{question: "Apply", noTerminalFix: "omit --ask"}
+	opts := applyOptions{question: "Apply", noTerminalFix: "omit --ask"}
 	cmd := &cobra.Command{
 		Use: "apply -f FILE", GroupID: command.GroupPools,
 		Short: "Create or update pools and settings from a file",
@@ -46,16 +46,15 @@ A backend change (routing, health checks, sticky sessions) goes to one load bala
 first, and to the others after 30 s without problems. Otherwise it is rolled back.`,
 		Example: "  doproxy apply -f doproxy.yml --dry-run\n  doproxy apply -f - < pools.yml",
 	}
-	how.flags(cmd)
-	cmd.Flags().BoolVar(&how.ask, "ask", false, "show the plan as --dry-run does, ask for confirmation, then apply exactly that plan")
-	command.YesFlag(cmd, &how.yes)
-	cmd.Flags().BoolVar(&how.atOnce, "at-once", false, "change the backend on all load balancers at the same time")
-	cmd.RunE = c.Run(func(s *session.Session, _ []string) error { return applyFile(s, &how) })
+	opts.flags(cmd)
+	cmd.Flags().BoolVar(&opts.ask, "ask", false, "show the plan as --dry-run does, ask for confirmation, then apply exactly that plan")
+	command.YesFlag(cmd, &opts.yes)
+	cmd.Flags().BoolVar(&opts.atOnce, "at-once", false, "change the backend on all load balancers at the same time")
+	cmd.RunE = c.Run(func(s *session.Session, _ []string) error { return applyFile(s, &opts) })
 	return cmd
 }
 
-// oneFile is the value of a flag that names a file. A second one is an error: the last
-// of them alone would count, and the others pass unseen.
+// oneFile is a file flag that rejects a second value instead of silently dropping the first.
 type oneFile string
 
 // String implements pflag.Value.
@@ -102,18 +101,17 @@ func readDocument(s *session.Session, file string) (*session.Document, error) {
 	return doc, nil
 }
 
-// applyOptions says how a document is applied.
+// applyOptions configures apply and restore.
 type applyOptions struct {
 	question      string
-	noTerminalFix string // how to call the command where nobody can answer
-	target        string // of a backup of another cluster: which that is, and where it goes
+	noTerminalFix string // the fix to suggest when prompting is impossible
+	target        string // source and destination, for another cluster's backup
 	file          string
 	dryRun        bool
-	// ask shows what would change first, and asks unless yes is set. What was shown
-	// is done then, or nothing.
+	// ask previews the change and prompts unless yes is set. The change is then conditional on the previewed etags.
 	ask, yes bool
 	wait     func() bool
-	atOnce   bool // all nodes get changed backends at the same time
+	atOnce   bool // skip the staging of backend changes
 }
 
 func (a *applyOptions) flags(cmd *cobra.Command) {
@@ -123,31 +121,31 @@ func (a *applyOptions) flags(cmd *cobra.Command) {
 	a.wait = command.WaitFlags(cmd)
 }
 
-func applyFile(s *session.Session, how *applyOptions) error {
-	if how.file == "" {
+func applyFile(s *session.Session, opts *applyOptions) error {
+	if opts.file == "" {
 		return clierr.Usagef("%s requires -f FILE (- for standard input)", s.Op)
 	}
-	if how.file == "-" && how.ask && !how.yes && !how.dryRun {
-		return clierr.Usagef("%s -f - cannot prompt while it reads the file from standard input: preview with --dry-run, then %s", s.Op, how.noTerminalFix)
+	if opts.file == "-" && opts.ask && !opts.yes && !opts.dryRun {
+		return clierr.Usagef("%s -f - cannot prompt while it reads the file from standard input: preview with --dry-run, then %s", s.Op, opts.noTerminalFix)
 	}
-	doc, err := readDocument(s, how.file)
+	doc, err := readDocument(s, opts.file)
 	if err != nil {
 		return &clierr.Failure{Op: s.Op, Err: err, Exit: clierr.ExitUsage}
 	}
-	if err := checkOrigin(s, doc, how); err != nil {
+	if err := checkOrigin(s, doc, opts); err != nil {
 		return err
 	}
 	reqs := applyRequests(doc)
 	for _, req := range reqs {
-		req.AtOnce = how.atOnce
+		req.AtOnce = opts.atOnce
 	}
 	if s.Op != "restore" {
 		if doc.Certificates != nil {
-			s.Warnf("%s ignores the certificates in %s: use `doproxy restore` to restore them", s.Op, output.Sanitize(how.file))
+			s.Warnf("%s ignores the certificates in %s: use `doproxy restore` to restore them", s.Op, output.Sanitize(opts.file))
 		}
 		doc.Certificates, doc.RecoveryData = nil, ""
 	}
-	done, err := preview(s, reqs, how)
+	done, err := preview(s, reqs, opts)
 	if err != nil {
 		return err
 	}
@@ -155,17 +153,17 @@ func applyFile(s *session.Session, how *applyOptions) error {
 	switch {
 	case err != nil:
 		return err
-	case how.dryRun:
-	case how.ask && !done.hasChanges() && !hasSecrets:
-		s.Print("Nothing to " + s.Op + ": the cluster already matches " + output.Sanitize(how.file) + ".\n")
-		if how.wait() {
+	case opts.dryRun:
+	case opts.ask && !done.hasChanges() && !hasSecrets:
+		s.Print("Nothing to " + s.Op + ": the cluster already matches " + output.Sanitize(opts.file) + ".\n")
+		if opts.wait() {
 			if err := awaitApplied(s, done); err != nil {
 				return err
 			}
 		}
 	default:
-		if how.ask && !how.yes {
-			if err := s.Confirm(how.question+" "+describeContents(doc)+how.target+"?", "preview with --dry-run, then "+how.noTerminalFix); err != nil {
+		if opts.ask && !opts.yes {
+			if err := s.Confirm(opts.question+" "+describeContents(doc)+opts.target+"?", "preview with --dry-run, then "+opts.noTerminalFix); err != nil {
 				return err
 			}
 		}
@@ -177,22 +175,21 @@ func applyFile(s *session.Session, how *applyOptions) error {
 		if doc.RecoveryData != "" {
 			done.etags = nil // they depend on the cluster's hash key, which was restored
 		}
-		if done, err = applyPreviewed(s, reqs, done.etags, how); err != nil {
+		if done, err = applyPreviewed(s, reqs, done.etags, opts); err != nil {
 			return err
 		}
 	}
-	return s.Show(done.json(how.dryRun), "")
+	return s.Show(done.json(opts.dryRun), "")
 }
 
-// preview shows what the requests would change, if that was asked for. In a terminal it also looks for disruptive changes, and then shows
-// them and sets how.ask.
-func preview(s *session.Session, reqs []*doproxyv1.ApplyRequest, how *applyOptions) (applyResult, error) {
-	if !how.dryRun && !how.ask && (how.yes || !canAsk(s, how)) {
+// preview shows a dry run if one was requested. In a terminal it also shows disruptive changes, and then sets opts.ask.
+func preview(s *session.Session, reqs []*doproxyv1.ApplyRequest, opts *applyOptions) (applyResult, error) {
+	if !opts.dryRun && !opts.ask && (opts.yes || !canAsk(s, opts)) {
 		return applyResult{}, nil
 	}
 	var text strings.Builder
 	done, err := applyAll(s, reqs, true, func(part string) { text.WriteString(part) })
-	if how.ask = how.ask || done.isDisruptive(); !how.dryRun && !how.ask {
+	if opts.ask = opts.ask || done.isDisruptive(); !opts.dryRun && !opts.ask {
 		return applyResult{}, err // nothing is shown, so the change does not depend on it
 	}
 	s.Print(text.String())
@@ -202,27 +199,27 @@ func preview(s *session.Session, reqs []*doproxyv1.ApplyRequest, how *applyOptio
 	return done, err
 }
 
-// applyPreviewed makes the change that was shown for these etags, or none, and follows it.
-func applyPreviewed(s *session.Session, reqs []*doproxyv1.ApplyRequest, etags map[string]string, how *applyOptions) (applyResult, error) {
+// applyPreviewed applies the requests, conditional on any previewed etags, and waits unless --no-wait is set.
+func applyPreviewed(s *session.Session, reqs []*doproxyv1.ApplyRequest, etags map[string]string, opts *applyOptions) (applyResult, error) {
 	for _, req := range reqs {
 		req.Etag = etags[objectName(req)]
 	}
 	done, err := applyAll(s, reqs, false, s.Print)
-	if err == nil && !how.ask { // otherwise the preview has named them
+	if err == nil && !opts.ask { // otherwise the preview has named them
 		noteOmittedPools(s, done)
 	}
 	switch {
-	case how.ask && clierr.ExitOf(status.Code(err)) == clierr.ExitStale:
+	case opts.ask && clierr.ExitOf(status.Code(err)) == clierr.ExitStale:
 		return done, s.Fail(err, "run the command again and review the new plan")
-	case err == nil && how.wait():
+	case err == nil && opts.wait():
 		err = awaitApplied(s, done)
 	}
 	return done, err
 }
 
-// canAsk reports whether a person can answer a question about the file.
-func canAsk(s *session.Session, how *applyOptions) bool {
-	return s.Format != "json" && how.file != "-" && s.Options.Interactive(s.In)
+// canAsk reports whether the command can prompt.
+func canAsk(s *session.Session, opts *applyOptions) bool {
+	return s.Format != "json" && opts.file != "-" && s.Options.Interactive(s.In)
 }
 
 // httpsHint says where to follow certificate orders after a change to ingress.https, because apply does not wait for them.
@@ -234,7 +231,7 @@ func httpsHint(res *doproxyv1.SettingsChange, dryRun bool) string {
 	return "  certificates are ordered in the background: check `doproxy https`\n"
 }
 
-// describeContents names what a document holds.
+// describeContents summarizes a document for the confirmation prompt.
 func describeContents(doc *session.Document) string {
 	var list []string
 	if n := len(doc.Pools); n > 0 {
@@ -246,7 +243,7 @@ func describeContents(doc *session.Document) string {
 	return view.List(list)
 }
 
-// applyRequests are what a document asks for, the settings first.
+// applyRequests returns one request per object, settings first.
 func applyRequests(doc *session.Document) []*doproxyv1.ApplyRequest {
 	var reqs []*doproxyv1.ApplyRequest
 	if doc.Settings != nil {
@@ -258,7 +255,7 @@ func applyRequests(doc *session.Document) []*doproxyv1.ApplyRequest {
 	return reqs
 }
 
-// objectName names the object of a request.
+// objectName returns the resource name of a request's object.
 func objectName(req *doproxyv1.ApplyRequest) string {
 	if pool := req.GetPool(); pool != nil {
 		return pool.GetName()
@@ -266,16 +263,16 @@ func objectName(req *doproxyv1.ApplyRequest) string {
 	return api.SettingsName
 }
 
-// applyResult is what an apply changed, or would.
+// applyResult holds the changes of an apply or its dry run.
 type applyResult struct {
-	settings *doproxyv1.SettingsChange // nil: not asked for
+	settings *doproxyv1.SettingsChange // nil if the file has no settings
 	pools    []*doproxyv1.PoolChange
-	etags    map[string]string // from before, by objectName
-	// hasDesired says by name whether the file sets a pool's size.
+	etags    map[string]string // before the change, by objectName
+	// hasDesired records, by pool name, whether the file sets the size.
 	hasDesired map[string]bool
 }
 
-// hasChanges tells whether anything differs.
+// hasChanges reports whether any pool or setting changed.
 func (a applyResult) hasChanges() bool {
 	for _, p := range a.pools {
 		if p.GetCreated() || len(p.GetChanges()) > 0 {
@@ -285,7 +282,7 @@ func (a applyResult) hasChanges() bool {
 	return len(a.settings.GetChanges()) > 0
 }
 
-// isDisruptive reports whether a warning deserves a question before the change.
+// isDisruptive reports whether any warning requires confirmation.
 func (a applyResult) isDisruptive() bool {
 	return slices.ContainsFunc(a.settings.GetSettings().GetWarnings(), (*doproxyv1.SettingsWarning).GetDisruptive) ||
 		slices.ContainsFunc(a.pools, func(p *doproxyv1.PoolChange) bool {
@@ -301,11 +298,10 @@ func (a applyResult) json(dryRun bool) any {
 	}{dryRun, output.ProtoList(a.pools), output.OrNull(a.settings)}
 }
 
-// applyAll has the cluster take all requests together, or only check them, and
-// shows what came of each: also of those that were done before an error.
-func applyAll(s *session.Session, reqs []*doproxyv1.ApplyRequest, validate bool, tell func(string)) (applyResult, error) {
+// applyAll applies or validates all requests in one call. It prints each result, including those received before an error.
+func applyAll(s *session.Session, reqs []*doproxyv1.ApplyRequest, validate bool, report func(string)) (applyResult, error) {
 	answers := map[string]*doproxyv1.ApplyResponse{}
-	e := client.Changing // a second time, what is as asked already is left as it is
+	e := client.Changing // Apply is idempotent
 	e.Attempt += time.Duration(len(reqs)) * client.AnswerTime / 100
 	err := s.Try(s.Ctx, e, func(ctx context.Context, _ func()) error {
 		stream, err := s.Apply(ctx)
@@ -315,9 +311,9 @@ func applyAll(s *session.Session, reqs []*doproxyv1.ApplyRequest, validate bool,
 		for _, req := range reqs {
 			req.ValidateOnly = validate
 			if err := stream.Send(req); errors.Is(err, io.EOF) {
-				break // Recv says why
+				break // Recv returns the cause
 			} else if err != nil {
-				return err // what was sent is not to be applied without the rest
+				return err // CloseSend would apply a partial file
 			}
 		}
 		_ = stream.CloseSend()
@@ -333,7 +329,7 @@ func applyAll(s *session.Session, reqs []*doproxyv1.ApplyRequest, validate bool,
 			if answer.GetPool() != nil {
 				name = answer.GetPool().GetPool().GetName()
 			}
-			if answers[name] == nil { // the first one tells what changed
+			if answers[name] == nil { // a retry would report no changes
 				answers[name] = answer
 			}
 		}
@@ -348,7 +344,7 @@ func applyAll(s *session.Session, reqs []*doproxyv1.ApplyRequest, validate bool,
 		done.etags[name] = answer.GetPreviousEtag()
 		if res := answer.GetSettings(); res != nil {
 			done.settings = res
-			tell(render.SettingsText(s.Style, res, validate) + render.OrdersText(res.GetCertificateHosts()) + httpsHint(res, validate))
+			report(render.SettingsText(s.Style, res, validate) + render.OrdersText(res.GetCertificateHosts()) + httpsHint(res, validate))
 			continue
 		}
 		res := answer.GetPool()
@@ -358,7 +354,7 @@ func applyAll(s *session.Session, reqs []*doproxyv1.ApplyRequest, validate bool,
 		if validate && (res.GetCreated() || len(res.GetChanges()) > 0) {
 			text += render.ForecastText(s.Style, res.GetForecast()) + render.OrdersText(res.GetCertificateHosts())
 		}
-		tell(text)
+		report(text)
 	}
 	return done, err
 }

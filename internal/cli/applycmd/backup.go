@@ -75,7 +75,7 @@ func backup(s *session.Session, file string, secrets bool) error {
 	now := s.Options.Now()
 	data := slices.Concat([]byte(backupHeader(now, st)), body, certificates, config.FormatRecoveryData(doc.RecoveryData))
 	if file == "/dev/stdout" {
-		file = "-" // with nothing after it
+		file = "-" // suppresses the success message
 	}
 	if file != "-" {
 		if err := inventory.WriteFile(file, data); err != nil {
@@ -91,7 +91,7 @@ func backup(s *session.Session, file string, secrets bool) error {
 	return nil
 }
 
-// secretOwners returns the names of the pools that have user data or other secrets, and "the webhooks" if these have some.
+// secretOwners lists the pools that have secrets, plus "the webhooks" if any webhook has one.
 func secretOwners(doc *session.Document) (names []string) {
 	hasSecret := false
 	see := func(_, text string) string {
@@ -111,8 +111,7 @@ func secretOwners(doc *session.Document) (names []string) {
 	return names
 }
 
-// export reads the settings and pools as they stood at one revision. The last
-// response of the stream has what it says of the cluster.
+// export reads the settings and pools at one revision. The last response carries the cluster's metadata.
 func export(s *session.Session, secrets bool) (doc *session.Document, last *doproxyv1.ExportResponse, err error) {
 	err = s.Try(s.Ctx, client.Retry{Repeat: true, Attempt: 6 * client.AnswerTime}, func(ctx context.Context, _ func()) error {
 		doc = &session.Document{Settings: &doproxyv1.Settings{}}
@@ -147,7 +146,7 @@ func export(s *session.Session, secrets bool) (doc *session.Document, last *dopr
 	return doc, last, err
 }
 
-// showBackup shows the backup, or where it is.
+// showBackup prints the backup or its location.
 func showBackup(s *session.Session, doc *session.Document, st *doproxyv1.ExportResponse, now time.Time, file string, data []byte) (err error) {
 	switch {
 	case s.Format == "json":
@@ -184,9 +183,9 @@ backup:
 `, output.OrDash(st.GetCluster()), output.OrDash(st.GetUid()), now.UTC().Format(time.RFC3339), st.GetCluster(), st.GetUid())
 }
 
-// checkOrigin has a backup of another cluster asked about, also by apply: both would have droplets for the same pools. Without a
-// terminal, it only warns.
-func checkOrigin(s *session.Session, doc *session.Document, how *applyOptions) error {
+// checkOrigin warns about a backup from another cluster, which would duplicate that cluster's droplets. In a terminal it also requires
+// confirmation.
+func checkOrigin(s *session.Session, doc *session.Document, opts *applyOptions) error {
 	from := doc.Backup
 	if from == nil || from.UID == "" {
 		return nil
@@ -203,13 +202,13 @@ func checkOrigin(s *session.Session, doc *session.Document, how *applyOptions) e
 	target := fmt.Sprintf("cluster %s (uid %s)", here.GetCluster(), here.GetUid())
 	s.Warnf("this backup is from %s, not from %s: if the original cluster still runs, it keeps its droplets and this one creates "+
 		"duplicates. If its store was lost, adopt its droplets instead: `doproxy rebuild --from-cloud --uid %s`", source, target, output.Sanitize(from.UID))
-	how.target = fmt.Sprintf(" of %s into %s", source, target)
-	how.ask = how.ask || canAsk(s, how)
+	opts.target = fmt.Sprintf(" of %s into %s", source, target)
+	opts.ask = opts.ask || canAsk(s, opts)
 	return nil
 }
 
 func restoreCommand(c *session.CLI) *cobra.Command {
-	how := applyOptions{question: "Restore", noTerminalFix: "add --yes", ask: true}
+	opts := applyOptions{question: "Restore", noTerminalFix: "add --yes", ask: true}
 	cmd := &cobra.Command{
 		Use: "restore -f FILE", GroupID: command.GroupPools,
 		Short: "Restore pools and settings from a backup",
@@ -223,8 +222,8 @@ These are restored first; newer certificates are kept. API tokens, client certif
 and droplet protection are restored only once, after all load balancers were lost.`,
 		Example: "  doproxy restore -f doproxy-backup.yml --dry-run\n  doproxy restore -f doproxy-backup.yml",
 	}
-	how.flags(cmd)
-	command.YesFlag(cmd, &how.yes)
-	cmd.RunE = c.Run(func(s *session.Session, _ []string) error { return applyFile(s, &how) })
+	opts.flags(cmd)
+	command.YesFlag(cmd, &opts.yes)
+	cmd.RunE = c.Run(func(s *session.Session, _ []string) error { return applyFile(s, &opts) })
 	return cmd
 }

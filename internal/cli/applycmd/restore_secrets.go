@@ -15,11 +15,11 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// restoreBatch is how many certificates RestoreSiteCertificates takes in one request.
+// restoreBatch is the maximum number of certificates per RestoreSiteCertificates request.
 const restoreBatch = 50
 
-// restoreSecrets stores what only a backup with secrets has, or only checks it, and says what differs. It runs before the settings and
-// pools are applied: the leader would otherwise order certificates for their names, and might delete a droplet that is to be protected.
+// restoreSecrets restores or validates a backup's secrets and prints the changes. It must run before settings and pools are applied,
+// or the leader would order new certificates and might delete a protected droplet.
 func restoreSecrets(s *session.Session, doc *session.Document, validate bool) (hasChanges bool, err error) {
 	verb := "Restored "
 	if validate {
@@ -52,7 +52,7 @@ func sendRecoveryData(s *session.Session, doc *session.Document, validate bool) 
 		return err
 	})
 	if res = output.Sanitized(res); err != nil || !res.GetRestored() {
-		doc.RecoveryData = "" // the cluster does not take it
+		doc.RecoveryData = "" // it was not restored
 		return "", err
 	}
 	if missing := res.GetMissingDroplets(); len(missing) > 0 && !validate {
@@ -70,7 +70,7 @@ func sendRecoveryData(s *session.Session, doc *session.Document, validate bool) 
 	}), nil
 }
 
-// sendCertificates has the cluster store a backup's certificates, or only check them. It names what differs; empty if nothing does.
+// sendCertificates restores or validates a backup's certificates, and describes the changes, if any.
 func sendCertificates(s *session.Session, doc *session.Document, validate bool) (string, error) {
 	all := doc.Certificates
 	if all == nil {

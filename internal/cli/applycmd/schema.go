@@ -11,7 +11,7 @@ import (
 	"github.com/doproxy/doproxy/internal/config"
 )
 
-// schemaCommand is `doproxy schema`.
+// schemaCommand returns `doproxy schema`.
 func schemaCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "schema {pools | config}",

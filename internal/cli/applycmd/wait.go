@@ -112,7 +112,7 @@ func isPauseAcceptable(pause *doproxyv1.RolloutPause, isUnrelated, isPoolChanged
 	return false
 }
 
-// pauseOf returns the condition that says that a pool or the whole cluster is paused, or nil.
+// pauseOf returns the pause condition of the pool or the cluster, or nil.
 func pauseOf(p *doproxyv1.Pool) *doproxyv1.Condition {
 	for _, c := range p.GetConditions() {
 		if t := inventory.EventType(c.GetType()); t == inventory.EventPoolPaused || t == inventory.EventClusterPaused {
@@ -155,7 +155,7 @@ func noteOmittedPools(s *session.Session, done applyResult) {
 	}
 }
 
-// awaitRollout follows the rollout that a changed template began. One that is to be started by hand is left to that.
+// awaitRollout waits for the rollout of a template change, unless it requires a manual start.
 func awaitRollout(s *session.Session, pool string, generation int64) error {
 	m, err := progress.FollowRollout(s, pool, generation)
 	if m.GetRollout().GetPause().GetReason() == render.PausedManualStart {

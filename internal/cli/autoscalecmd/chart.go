@@ -15,7 +15,7 @@ import (
 	"github.com/doproxy/doproxy/internal/view"
 )
 
-// replayText compares the runs; in a terminal the policy's is drawn above.
+// replayText formats a comparison of the runs. In a terminal it adds a chart of the policy's run.
 func replayText(st output.Style, capacity float64, steps []replay.Step, results []replay.Result) string {
 	var b strings.Builder
 	if st.Terminal && st.Height > 20 {
@@ -42,7 +42,7 @@ func fixed(v float64, decimals int) string { return strconv.FormatFloat(v, 'f', 
 
 // replayChart draws load and capacity over time, as wide as the terminal.
 func replayChart(st output.Style, capacity float64, steps []replay.Step) string {
-	const axis = 12 // columns of the scale and its line
+	const axis = 12 // width of the y axis
 	load, served, _ := curves(capacity, steps, max(20, st.Width-axis))
 	options := []asciigraph.Option{
 		asciigraph.Height(min(15, st.Height-12)), asciigraph.Precision(0), asciigraph.LowerBound(0),
@@ -54,8 +54,8 @@ func replayChart(st output.Style, capacity float64, steps []replay.Step) string 
 	return asciigraph.PlotMany([][]float64{load, served}, options...)
 }
 
-// curves are load, serving and wanted capacity in n equal parts of a run: each at the moment of the part that
-// left the least of the capacity, so that a moment over capacity is seen at any size.
+// curves downsamples a run to n points of load, serving capacity and desired capacity. Each point is the step with the least headroom,
+// so overloads stay visible.
 func curves(capacity float64, steps []replay.Step, n int) (load, served, wanted []float64) {
 	n = min(n, len(steps))
 	for i := range n {

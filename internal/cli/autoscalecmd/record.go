@@ -33,7 +33,7 @@ func autoscaleRecordCommand(c *session.CLI) *cobra.Command {
 	return cmd
 }
 
-// record writes a row about every 2 s. With -o json it writes the nodes' samples, one a line.
+// record writes a CSV row about every 2 s, or one sample per line with -o json.
 func record(s *session.Session, pool string, duration time.Duration) error {
 	outer := s.Ctx
 	if duration > 0 {
@@ -61,12 +61,12 @@ func record(s *session.Session, pool string, duration time.Duration) error {
 	return err
 }
 
-// recorder joins the samples of all nodes. One that has sent none for sampleLife does not count.
+// recorder aggregates the samples of all nodes, ignoring those older than sampleTTL.
 type recorder struct {
 	written  time.Time
 	last     map[string]*doproxyv1.LoadSample // by node
-	received map[string]time.Time             // when that was
-	rates    map[string]float64               // requests a second
+	received map[string]time.Time             // arrival time of the last sample
+	rates    map[string]float64               // requests per second
 }
 
 const sampleTTL = 10 * time.Second
@@ -80,7 +80,7 @@ func (r *recorder) add(s *doproxyv1.LoadSample, now time.Time) {
 	}
 }
 
-// row is the load now; empty if one was written less than about 2 s ago, or before the rates of all nodes are known.
+// row returns the current load as CSV. It is empty within about 2 s of the last row, and until every node's rate is known.
 func (r *recorder) row(now time.Time) string {
 	if len(r.rates) == 0 || r.written.IsZero() && len(r.rates) < len(r.last) || now.Sub(r.written) < 1900*time.Millisecond {
 		return ""

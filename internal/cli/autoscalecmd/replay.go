@@ -100,8 +100,7 @@ func runReplay(s *session.Session, file string, o replayOptions) error {
 	return s.Show(map[string]any{"runs": results}, replayText(s.Style, o.model.Capacity, steps, results))
 }
 
-// policy returns the one to run, and sets what it says of the model, unless a flag does. A policy that
-// measures nothing is for requests.
+// policy returns the policy to replay, and uses it for the defaults of unset flags. A policy without a metric scales on requests.
 func (o *replayOptions) policy() (inventory.Autoscaling, error) {
 	policy := autoscale.DefaultPolicy()
 	if o.policyFile != "" {
@@ -133,7 +132,7 @@ func setDefault[T int | float64](o *replayOptions, flag string, value *T, standa
 	}
 }
 
-// validate names the flag that cannot be.
+// validate returns an error for the first invalid flag.
 func (o replayOptions) validate() error {
 	switch m := o.model; {
 	case !(m.Capacity > 0):
@@ -154,8 +153,8 @@ func (o replayOptions) validate() error {
 	return nil
 }
 
-// readLoad returns the load at each evaluation, which must have what the policy counts, and sets when it began.
-// file - is standard input. Notes are for people.
+// readLoad reads a trace from file, or from in for "-", and sets the model's start time. It returns the load at each evaluation and
+// any warnings, and fails if the trace lacks the policy's metric.
 func (o *replayOptions) readLoad(in io.Reader, file string, policy *inventory.Autoscaling) (load []replay.Load, notes []string, err error) {
 	if file != "-" {
 		f, err := os.Open(file)
@@ -181,7 +180,7 @@ func (o *replayOptions) readLoad(in io.Reader, file string, policy *inventory.Au
 	return load, trace.Notes, nil
 }
 
-// writeFiles writes what the flags ask for of the policy's run.
+// writeFiles writes the files for --decisions and --svg.
 func (o replayOptions) writeFiles(steps []replay.Step) error {
 	if o.decisions != "" {
 		if err := inventory.WriteFile(o.decisions, decisionsCSV(steps)); err != nil {

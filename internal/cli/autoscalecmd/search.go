@@ -38,7 +38,7 @@ func trialGrid() (trials []trial) {
 	return trials
 }
 
-// searchPolicies runs a grid of policies, and shows how far it is. It gives up when the session ends.
+// searchPolicies replays a grid of policies in parallel and shows progress, until done or canceled.
 func searchPolicies(s *session.Session, m replay.Model, base inventory.Autoscaling, load []replay.Load) ([]trial, error) {
 	trials := trialGrid()
 	d := progress.NewDisplay(s)
@@ -79,7 +79,7 @@ func searchPolicies(s *session.Session, m replay.Model, base inventory.Autoscali
 	return trials, nil
 }
 
-// frontierOf returns the trials that no other one beats in both cost and time over capacity, the cheapest first.
+// frontierOf returns the Pareto frontier of cost and time over capacity, cheapest first.
 func frontierOf(trials []trial) (frontier []trial) {
 	trials = slices.SortedFunc(slices.Values(trials), func(a, b trial) int {
 		return cmp.Or(cmp.Compare(a.DropletHours, b.DropletHours), cmp.Compare(a.OverCapacityPercent, b.OverCapacityPercent))
@@ -105,7 +105,7 @@ func showFrontier(s *session.Session, trials []trial) error {
 	return s.Show(map[string]any{"policies": trials}, g.String())
 }
 
-// searchView is how far a search is.
+// searchView is the progress of a policy search.
 type searchView struct {
 	tried, policies int
 	duration        time.Duration // of the recorded load
@@ -115,7 +115,7 @@ func (v searchView) Subject() string {
 	return fmt.Sprintf("Trying %d policies on %s of recorded load", v.policies, view.Short(v.duration))
 }
 
-// Plain begins with what the search does, and changes four times.
+// Plain starts with the title and changes once per quarter of the search.
 func (v searchView) Plain() string {
 	quarter := 4 * v.tried / v.policies
 	if quarter == 0 {
@@ -124,7 +124,7 @@ func (v searchView) Plain() string {
 	return fmt.Sprintf("tried %d/%d policies", quarter*v.policies/4, v.policies)
 }
 
-// Reason is empty: nothing but the machine holds a search up.
+// Reason is empty because nothing blocks a search.
 func (v searchView) Reason() string { return "" }
 
 func (v searchView) Lines(st output.Style, _ time.Time, elapsed time.Duration, _ string) []string {

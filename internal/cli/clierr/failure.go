@@ -34,13 +34,13 @@ const (
 	ExitUnavailable = 6
 	ExitTimeout     = 7
 	ExitDenied      = 8
-	ExitDiffers     = 9 // verify alone
+	ExitDiffers     = 9 // a verification found differences
 	ExitUnwritten   = 10
-	ExitRestart     = 11 // the agent alone, which is to be started again
+	ExitRestart     = 11 // the agent asks to be restarted
 	ExitInterrupted = 130
 )
 
-// exitCodes are the exit codes that gRPC codes become. The first of each names the exit for -o json.
+// exitCodes maps gRPC codes to exit codes. JSON errors use the first code of each entry.
 var exitCodes = []struct {
 	exit  int
 	codes []codes.Code
@@ -56,6 +56,7 @@ var exitCodes = []struct {
 	{ExitInterrupted, []codes.Code{codes.Canceled}},
 }
 
+// ExitOf returns the exit code for a gRPC code.
 func ExitOf(c codes.Code) int {
 	for _, e := range exitCodes {
 		if slices.Contains(e.codes, c) {
@@ -74,18 +75,18 @@ func codeOf(exit int) codes.Code {
 	return codes.Unknown
 }
 
-// Failure is an error as the user sees it.
+// Failure is an error with an exit code and suggested fixes.
 type Failure struct { //nolint:errname // it is what ends a command, around an error
-	// Op says what failed, such as "delete web-3".
+	// Op names the failed operation, such as "delete web-3".
 	Op string
-	// Err says why. A gRPC status in it gives code and details.
+	// Err is the cause. A wrapped gRPC status provides the code and details.
 	Err error
-	// Exit overrides the exit code that Err's status gives.
+	// Exit overrides the exit code derived from Err.
 	Exit int
-	// Fix is what the user can do, a line each, beside what the details say.
+	// Fix lists suggestions, one per line, which are shown before the server's.
 	Fix []string
 
-	silent bool // the exit code says enough
+	silent bool // print no message
 }
 
 func (f *Failure) Error() string {
@@ -99,7 +100,7 @@ func (f *Failure) Unwrap() error { return f.Err }
 
 func (f *Failure) message() string { return f.messageWith((*status.Status).Message) }
 
-// From makes an error that is none into a failure, with what the client advises.
+// From wraps err in a Failure, with the client's advice as fixes.
 func From(err error) *Failure {
 	f := &Failure{Err: err}
 	if e, ok := errors.AsType[*client.Error](err); ok {
@@ -108,13 +109,13 @@ func From(err error) *Failure {
 	return f
 }
 
-// messageWith is why, with the server's answer in the words that say gives it.
-func (f *Failure) messageWith(say func(*status.Status) string) string {
+// messageWith returns the error message, using format to format any gRPC status in it.
+func (f *Failure) messageWith(format func(*status.Status) string) string {
 	if s := f.status(); s != nil {
 		// Keep what was wrapped around the status, without gRPC's own prefix.
 		text := strings.Replace(f.Err.Error(), s.Err().Error(), s.Message(), 1)
 		if before, after, has := strings.Cut(text, s.Message()); has {
-			return before + say(s) + after
+			return before + format(s) + after
 		}
 		return text
 	}
@@ -143,6 +144,7 @@ func (f *Failure) code() codes.Code {
 	return codes.Unknown
 }
 
+// ExitCode returns the process exit code.
 func (f *Failure) ExitCode() int {
 	if f.Exit != 0 {
 		return f.Exit
@@ -150,22 +152,22 @@ func (f *Failure) ExitCode() int {
 	return ExitOf(f.code())
 }
 
-// Exit returns an error that ends the command with an exit code and without a word: what is wrong is said.
+// Exit returns an error that ends a command with an exit code and no message.
 func Exit(code int) error {
 	return &Failure{Err: fmt.Errorf("exit code %d", code), Exit: code, silent: true}
 }
 
-// New ends the command with an exit code of its own. fix is what a person can do.
+// New returns a Failure with an exit code and suggested fixes.
 func New(exit int, err error, fix ...string) *Failure {
 	return &Failure{Err: err, Exit: exit, Fix: fix}
 }
 
+// Usagef returns a usage error.
 func Usagef(format string, args ...any) *Failure {
 	return &Failure{Err: fmt.Errorf(format, args...), Exit: ExitUsage}
 }
 
-// fixes is what the user can do: the command's own advice, then the server's. name gives the fields of the request the names that the
-// reader knows.
+// fixes returns the command's suggestions, then the server's. name formats the request's field names.
 func (f *Failure) fixes(name func(field string) string) []string {
 	lines := slices.Clone(f.Fix)
 	add := func(line string) {
@@ -174,7 +176,7 @@ func (f *Failure) fixes(name func(field string) string) []string {
 		}
 	}
 	for _, detail := range f.details() {
-		if d, ok := detail.(*errdetails.BadRequest); ok && !isAboutFields(f.status()) { // the message says it otherwise
+		if d, ok := detail.(*errdetails.BadRequest); ok && !isAboutFields(f.status()) { // otherwise they are in the message
 			for _, v := range d.GetFieldViolations() {
 				add(name(v.GetField()) + v.GetDescription())
 			}
@@ -193,7 +195,7 @@ func (f *Failure) details() []any {
 	return nil
 }
 
-// Metadata returns what the server's error is about, by the names that api.Error.Metadata has; nil if it says nothing.
+// Metadata returns the server's api.Error.Metadata, or nil.
 func (f *Failure) Metadata() map[string]string {
 	for _, detail := range f.details() {
 		if d, ok := detail.(*errdetails.ErrorInfo); ok {
@@ -203,7 +205,7 @@ func (f *Failure) Metadata() map[string]string {
 	return nil
 }
 
-// Report writes the error for a reader or, as one JSON object, for a program. It repeats no secret that somebody gave as an argument.
+// Report writes the error as text or as one JSON object, with secrets redacted.
 func (f *Failure) Report(w io.Writer, asJSON bool) {
 	if f.silent {
 		return
@@ -222,13 +224,13 @@ func (f *Failure) Report(w io.Writer, asJSON bool) {
 	_, _ = io.WriteString(w, b.String())
 }
 
-// isAboutFields says that a server's message has the violations of the request's fields and nothing else.
+// isAboutFields reports whether a status message consists only of field violations.
 func isAboutFields(s *status.Status) bool {
 	reason := api.ReasonOf(s)
 	return reason == api.ReasonInvalid || reason == api.ReasonRequestIDReused
 }
 
-// explain returns a server's message for a user. One of an agent that sends no details stays as it is.
+// explain returns a status message with fields named as the user entered them. A status without details is unchanged.
 func explain(s *status.Status) string {
 	var wrong []string
 	for _, detail := range s.Details() {
@@ -241,10 +243,10 @@ func explain(s *status.Status) string {
 	return cmp.Or(api.JoinFirst(wrong), s.Message())
 }
 
-// fieldFlags are the flags that stand for fields of the API's requests.
+// fieldFlags maps request fields to flags.
 var fieldFlags = map[string]string{"parent": "--pool", "request_id": "--request-id", "count": "-n"}
 
-// userFieldPrefix begins a sentence about a field of a request with what the user gave it with: a flag, or a key of a file.
+// userFieldPrefix returns the flag or file key for a request field, as a message prefix.
 func userFieldPrefix(field string) string {
 	if flag := fieldFlags[field]; flag != "" {
 		return flag + " "
@@ -252,7 +254,7 @@ func userFieldPrefix(field string) string {
 	return fieldPrefix(api.FilePath(field))
 }
 
-// fieldPrefix begins a sentence about a field, if there is one.
+// fieldPrefix returns "field: ", or nothing for an empty field.
 func fieldPrefix(field string) string {
 	if field == "" {
 		return ""
@@ -282,7 +284,7 @@ func (f *Failure) reportJSON(w io.Writer) {
 	_ = output.WriteJSONLine(w, map[string]any{"error": out})
 }
 
-// withType is a detail's JSON with its message's full name under "@type".
+// withType encodes an error detail with its full message name in "@type".
 func withType(m proto.Message) json.RawMessage {
 	body := output.MessageJSON(m.ProtoReflect())
 	name, _ := json.Marshal(string(m.ProtoReflect().Descriptor().FullName()))
@@ -293,9 +295,8 @@ func withType(m proto.Message) json.RawMessage {
 	return json.RawMessage(head + string(body[1:]))
 }
 
-// WithWriteError is how a command ends whose output was lost: as it would have, if it
-// failed, else with ExitUnwritten. A reader that has gone, as grep -q does, wants
-// no words.
+// WithWriteError returns failure if it is set, or else ExitUnwritten if output was lost. A closed pipe, as with grep -q, produces no
+// message.
 func WithWriteError(failure, lost error) error {
 	if failure != nil || lost == nil {
 		return failure
@@ -316,7 +317,7 @@ type prefixError struct {
 func (w *prefixError) Error() string { return w.prefix + w.err.Error() }
 func (w *prefixError) Unwrap() error { return w.err }
 
-// ArgumentError is a command's own account of what is wrong with its arguments.
+// ArgumentError is a command's own message about invalid arguments, which is shown unchanged.
 type ArgumentError string
 
 func (e ArgumentError) Error() string { return string(e) }

@@ -71,8 +71,7 @@ func confirm(s *session.Session, pool string, yes, dryRun bool) error {
 	return s.Show(value, "Confirmed: "+view.Few(view.IDs(names))+" will be removed. Follow progress with `doproxy watch`.\n")
 }
 
-// requestConfirmation gives an empty answer where the server refuses because nothing is
-// held.
+// requestConfirmation calls ConfirmScaleIn. It returns an empty response if no removal is blocked.
 func requestConfirmation(s *session.Session, req *doproxyv1.ConfirmScaleInRequest) (*doproxyv1.ConfirmScaleInResponse, error) {
 	res, err := s.ConfirmScaleIn(s.Ctx, req)
 	if client.ReasonOf(err) == api.ReasonNothingHeld && len(req.GetDroplets()) == 0 {

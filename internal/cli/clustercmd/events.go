@@ -14,7 +14,7 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// auditTypes is what all events of the audit trail begin with.
+// auditTypes is the prefix of all audit event types.
 const auditTypes = "audit"
 
 // eventsOptions are the flags of `events`.

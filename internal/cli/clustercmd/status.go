@@ -48,8 +48,7 @@ func statusText(s *session.Session, res *doproxyv1.GetStatusResponse) string {
 	return view.StatusLines(s.Options.Now(), output.Sanitized(res))
 }
 
-// watchStatus shows the status again and again; a node that does not answer is
-// shown as such, once one has.
+// watchStatus refreshes the status every second. Errors after the first response are shown but do not end it.
 func watchStatus(s *session.Session, events int32) error {
 	screen := &output.Screen{W: s.Out}
 	defer screen.Close()
@@ -82,7 +81,7 @@ func watchStatus(s *session.Session, events int32) error {
 	}
 }
 
-// drawStatus fits the status, or why there is none, into the terminal as it is now.
+// drawStatus draws the status or the error at the terminal's current size.
 func drawStatus(s *session.Session, screen *output.Screen, res *doproxyv1.GetStatusResponse, err error) {
 	st := s.Style
 	if width, height, ok := s.Options.Terminal(s.Out.W); ok {
@@ -96,8 +95,7 @@ func drawStatus(s *session.Session, screen *output.Screen, res *doproxyv1.GetSta
 	screen.Draw(st, output.JoinSections(st, render.StatusSections(st, s.Options.Now(), res), st.Height-1))
 }
 
-// busyFirst puts pools at which something happens before others, and those without
-// droplets last: a screen may not have room for all.
+// busyFirst sorts changing pools first and empty pools last, because the screen may not fit all.
 func busyFirst(pools []*doproxyv1.Pool) {
 	rank := func(p *doproxyv1.Pool) int {
 		switch {

@@ -54,7 +54,7 @@ func verify(s *session.Session, req *doproxyv1.VerifyRequest) error {
 	return verifyFailure(res, req.GetRepair())
 }
 
-// verifyFailure is nil when all answered and nothing differs.
+// verifyFailure returns an error if there are differences or a node did not respond.
 func verifyFailure(res *doproxyv1.VerifyResponse, repair bool) error {
 	n, silent := len(res.GetDifferences()), res.GetUnanswered()
 	var why, fix []string

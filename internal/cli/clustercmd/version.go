@@ -13,7 +13,7 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// nodeVersion is what one node runs.
+// nodeVersion is the JSON form of a node's version.
 type nodeVersion struct {
 	Node    string `json:"node"`
 	Version string `json:"version"`
@@ -44,12 +44,12 @@ func versionCommand(c *session.CLI) *cobra.Command {
 	return cmd
 }
 
-// versions are those of the nodes that are alive, the node that answers first.
+// versions returns the versions of the live nodes, the connected node first.
 func versions(res *doproxyv1.GetStatusResponse) (nodes []nodeVersion) {
 	res = output.Sanitized(res)
 	for _, n := range res.GetNodes() {
 		if n.GetVersion() == "" {
-			continue // it is silent
+			continue // unresponsive
 		}
 		v := nodeVersion{output.NodeID(n.GetName()), n.GetVersion()}
 		if v.Node == output.NodeID(res.GetNode()) {
@@ -61,7 +61,7 @@ func versions(res *doproxyv1.GetStatusResponse) (nodes []nodeVersion) {
 	return nodes
 }
 
-// versionsText has a line for each version: in the middle of an upgrade there are two.
+// versionsText groups the nodes by version, one line each.
 func versionsText(nodes []nodeVersion) string {
 	var order []string
 	on := map[string][]string{}

@@ -51,12 +51,11 @@ func watchCommand(c *session.CLI) *cobra.Command {
 	return cmd
 }
 
-// watchEvents shows events as req asks. Each new call begins after the event shown last.
+// watchEvents streams events, resuming after the last one on each reconnect.
 func watchEvents(s *session.Session, req *doproxyv1.WatchEventsRequest, onlyNew bool) error {
 	shown := session.NewRecentIDs(10_000)
 	if onlyNew {
-		// Those that are kept now count as shown, so that a new connection can
-		// ask for all that were missed.
+		// Mark the stored events as shown, so that a reconnect can request everything it missed.
 		if err := s.MarkStoredEvents(shown); err != nil {
 			return err
 		}
@@ -87,7 +86,7 @@ func watchEvents(s *session.Session, req *doproxyv1.WatchEventsRequest, onlyNew 
 			switch {
 			case res.GetMissed() > 0 && req.GetAfter() != "":
 				return errEventsDropped
-			case res.GetMissed() > 0: // there is no event to begin after
+			case res.GetMissed() > 0: // there is no event to resume from
 				s.Warnf("%s dropped: the output is being read too slowly", view.Counted(res.GetMissed(), "event"))
 			}
 			for _, event := range res.GetEvents() {
@@ -116,7 +115,7 @@ func watchEvents(s *session.Session, req *doproxyv1.WatchEventsRequest, onlyNew 
 	}
 }
 
-// errEventsDropped says that a watch was too slow for what happened.
+// errEventsDropped means that the watch fell behind.
 var errEventsDropped = errors.New("events were dropped")
 
 func showEvent(s *session.Session, e *doproxyv1.Event) {
@@ -134,8 +133,7 @@ func showEvent(s *session.Session, e *doproxyv1.Event) {
 	}
 }
 
-// showConditions tells above the events what holds work up now: events tell of
-// when it began only. The watch reports a node that does not answer.
+// showConditions prints the active conditions, because events only record their start. Errors are left for the watch to report.
 func showConditions(s *session.Session) {
 	if s.Format == "json" {
 		return

@@ -9,16 +9,18 @@ import (
 )
 
 const (
-	// GroupDroplets is the id of the help group of commands on droplets.
+	// GroupDroplets is the help group of droplet commands.
 	GroupDroplets = "droplets"
-	// GroupCluster is that of commands on nodes and the cluster.
+	// GroupCluster is the help group of node and cluster commands.
 	GroupCluster = "cluster"
-	GroupPools   = "pools"
-	GroupAccess  = "access"
+	// GroupPools is the help group of pool commands.
+	GroupPools = "pools"
+	// GroupAccess is the help group of credential commands.
+	GroupAccess = "access"
 )
 
-// ApplyDefaults has a command, and those below it, take the arguments that its Use names, and completes these and the flags that several
-// commands have. What a command says itself stays.
+// ApplyDefaults derives argument checks and completion from Use for a command tree, and adds completion for common flags. Explicit
+// settings are kept.
 func ApplyDefaults(c *session.CLI, cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		ApplyDefaults(c, sub)

@@ -19,10 +19,10 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// completionTimeout is how long a Tab may take.
+// completionTimeout limits the API calls of one completion.
 const completionTimeout = time.Second
 
-// forCompletion runs f on a session that is silent and soon over.
+// forCompletion runs f in a session with no output and a short timeout.
 func forCompletion(c *session.CLI, cmd *cobra.Command, f func(*session.Session) []string) ([]string, cobra.ShellCompDirective) {
 	s, err := c.Open(cmd)
 	if err != nil {
@@ -41,7 +41,8 @@ func forCompletion(c *session.CLI, cmd *cobra.Command, f func(*session.Session) 
 // Completer completes an argument or the value of a flag.
 type Completer = func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective)
 
-// Complete completes up to so many arguments, or any number if most is 0, each with another of the words. What a word is stands behind a tab.
+// Complete returns a Completer for up to most distinct arguments, or any number if most is 0. A candidate may have a description after
+// a tab.
 func Complete(c *session.CLI, most int, words func(s *session.Session, args []string) []string) Completer {
 	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		if most > 0 && len(args) >= most {
@@ -62,11 +63,12 @@ func poolCandidates(s *session.Session, suffix string) []string {
 	})
 }
 
-// CompletePools is for up to so many pools, or any number if most is 0.
+// CompletePools completes up to most pool names, or any number if most is 0.
 func CompletePools(c *session.CLI, most int) Completer {
 	return Complete(c, most, func(s *session.Session, _ []string) []string { return poolCandidates(s, "") })
 }
 
+// CompleteScale completes the POOL= part of scale's arguments.
 func CompleteScale(c *session.CLI) Completer {
 	return func(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		if strings.Contains(prefix, "=") {
@@ -77,7 +79,7 @@ func CompleteScale(c *session.CLI) Completer {
 	}
 }
 
-// CompleteDroplets offers hostnames: an index means nothing before a print.
+// CompleteDroplets completes hostnames. Indexes are not offered because they depend on a listing.
 func CompleteDroplets(c *session.CLI) Completer {
 	return Complete(c, 0, func(s *session.Session, _ []string) []string {
 		list, _ := s.Droplets("")
@@ -87,6 +89,7 @@ func CompleteDroplets(c *session.CLI) Completer {
 	})
 }
 
+// ContextCandidates returns the completions for a context name.
 func ContextCandidates(c *session.CLI, prefix string) (words []string) {
 	f, err := c.ClientOptions().Contexts()
 	if err != nil {
@@ -105,11 +108,12 @@ func ContextCandidates(c *session.CLI, prefix string) (words []string) {
 	return words
 }
 
-func CompleteNodes(c *session.CLI, most int, silent bool) Completer {
+// CompleteNodes completes up to most node names, or any number if most is 0. If onlyDown is set, it offers only unresponsive nodes.
+func CompleteNodes(c *session.CLI, most int, onlyDown bool) Completer {
 	return Complete(c, most, func(s *session.Session, _ []string) []string {
 		nodes, _ := s.Nodes()
 		return output.Names(nodes, func(n *doproxyv1.Node) string {
-			if silent && n.GetSilentTime() == nil {
+			if onlyDown && n.GetSilentTime() == nil {
 				return ""
 			}
 			state := view.NodeState(n).Text

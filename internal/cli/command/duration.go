@@ -9,7 +9,7 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// duration is the value of a flag that takes days and weeks, too.
+// duration is a flag value that also accepts days and weeks.
 type duration time.Duration
 
 // String returns nothing for zero, so that help shows no default.
@@ -32,7 +32,7 @@ func (d *duration) Set(text string) error {
 	return nil
 }
 
-// DurationFlag is f.DurationVar for a time that may be given in days, as in 1d. The default is what d has.
+// DurationFlag is like f.DurationVar but also accepts days and weeks. The default is the value of d.
 func DurationFlag(f *pflag.FlagSet, d *time.Duration, name, use string) {
 	f.Var((*duration)(d), name, use)
 }

@@ -6,27 +6,27 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/session"
 )
 
-// DryRunFlag has a command do what is said, and change nothing.
+// DryRunFlag adds --dry-run. what begins its help text.
 func DryRunFlag(cmd *cobra.Command, dryRun *bool, what string) {
 	cmd.Flags().BoolVar(dryRun, "dry-run", false, what+" without changing anything")
 }
 
+// YesFlag adds --yes.
 func YesFlag(cmd *cobra.Command, yes *bool) {
 	cmd.Flags().BoolVarP(yes, "yes", "y", false, "skip the confirmation prompt")
 }
 
-// RequestIDFlag is for requests that the client gives a random id if they have none.
+// RequestIDFlag adds --request-id.
 func RequestIDFlag(cmd *cobra.Command, id *string) {
 	cmd.Flags().StringVar(id, "request-id", "", "idempotency key: requests with the same ID run once within an hour (default random)")
 }
 
-// CompleteWith offers words for the value of a flag, and no files.
+// CompleteWith completes a flag with fixed words instead of file names.
 func CompleteWith(cmd *cobra.Command, flag string, words ...string) {
 	_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
 }
 
-// WaitFlags gives a command that changes pools the flag --no-wait. The function
-// says whether to wait. --wait, once needed, is still taken.
+// WaitFlags adds --no-wait and, for compatibility, a hidden --wait. The returned function reports whether to wait.
 func WaitFlags(cmd *cobra.Command) func() bool {
 	noWait := cmd.Flags().Bool("no-wait", false, "return as soon as the request is stored")
 	wait := cmd.Flags().Bool("wait", true, "wait for the operation to finish")
@@ -34,6 +34,7 @@ func WaitFlags(cmd *cobra.Command) func() bool {
 	return func() bool { return *wait && !*noWait }
 }
 
+// PlanFlags adds --yes and --dry-run for Session.ConfirmPlan.
 func PlanFlags(cmd *cobra.Command, what string) *session.PlanFlags {
 	p := &session.PlanFlags{}
 	YesFlag(cmd, &p.Yes)

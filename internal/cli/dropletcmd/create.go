@@ -61,7 +61,7 @@ func createDroplets(s *session.Session, req *doproxyv1.CreateDropletsRequest) er
 	p, err := followRequest(s, req.GetRequestId(), isBrief, progress.FromRequest(s, s.CreateDroplets, req), res.GetProgress(), err)
 	made := servingDroplets(p)
 	if err != nil {
-		if status.Code(err) == codes.Aborted { // others changed what is wanted: some may serve all the same
+		if status.Code(err) == codes.Aborted { // the desired size changed, but some may be serving
 			s.Print(successLines(made, createdVerb))
 		}
 		return err
@@ -81,7 +81,7 @@ func createDroplets(s *session.Session, req *doproxyv1.CreateDropletsRequest) er
 	return nil
 }
 
-// followRequest follows the droplets of a request to their end, unless it is brief. p is the first answer to it, err its error.
+// followRequest waits for a create or delete request unless isBrief is set. p and err are its first response.
 func followRequest(s *session.Session, id string, isBrief bool, older progress.Source, p *doproxyv1.Progress, err error) (*doproxyv1.Progress, error) {
 	if err != nil {
 		return nil, s.FailRequest(id, err)
@@ -93,7 +93,7 @@ func followRequest(s *session.Session, id string, isBrief bool, older progress.S
 	return last.GetProgress(), err
 }
 
-// servingDroplets are the droplets of a create that came to serve.
+// servingDroplets returns the request's droplets that are serving.
 func servingDroplets(p *doproxyv1.Progress) (made []*doproxyv1.Droplet) {
 	for _, d := range p.GetDroplets() {
 		if d.GetPhase() == doproxyv1.Phase_PHASE_SERVING {
@@ -103,7 +103,7 @@ func servingDroplets(p *doproxyv1.Progress) (made []*doproxyv1.Droplet) {
 	return made
 }
 
-// showProgress shows what create and delete have done.
+// showProgress prints the result of create or delete.
 func showProgress(s *session.Session, requestID string, dryRun bool, p *doproxyv1.Progress, forecast *doproxyv1.Forecast, text string) error {
 	return s.Show(struct {
 		RequestID string          `json:"request_id"`
@@ -113,7 +113,7 @@ func showProgress(s *session.Session, requestID string, dryRun bool, p *doproxyv
 	}{requestID, dryRun, output.ProtoJSON(p), output.OrNull(forecast)}, text)
 }
 
-// successLines are DOProxy's: one a droplet.
+// successLines returns one line per droplet, in DOProxy's format.
 func successLines(droplets []*doproxyv1.Droplet, verb string) string {
 	var b strings.Builder
 	for _, d := range droplets {

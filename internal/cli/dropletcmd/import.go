@@ -20,36 +20,36 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// importPoll is how often an import that is followed is looked at.
+// importPoll is the polling interval of an import.
 const importPoll = 500 * time.Millisecond
 
-// importOptions is what `doproxy import` is asked for.
+// importOptions holds the arguments of `doproxy import`.
 type importOptions struct {
-	// Pool takes the droplets; it may be empty while there is one only.
+	// Pool is the destination, optional if there is only one pool.
 	Pool string
-	// IDs are DigitalOcean's, at least one.
+	// IDs holds at least one DigitalOcean droplet ID.
 	IDs []int64
 	// DryRun checks the request and changes nothing.
 	DryRun bool
-	// NoWait returns when the request is on record.
+	// NoWait returns once the request is stored.
 	NoWait bool
-	// Yes takes also droplets that do not have the pool's tag, without asking.
+	// Yes imports droplets without the pool's tag, without prompting.
 	Yes bool
-	// Unprotected leaves the droplets open to deletion.
+	// Unprotected disables deletion protection.
 	Unprotected bool
 }
 
-func importDroplets(s *session.Session, what importOptions) error {
-	brief := what.DryRun || what.NoWait
+func importDroplets(s *session.Session, opts importOptions) error {
+	brief := opts.DryRun || opts.NoWait
 	reported := session.NewRecentIDs(10_000)
 	if !brief {
-		// What was reported before is not about this import.
+		// Earlier events do not belong to this import.
 		if err := s.MarkStoredEvents(reported); err != nil {
 			return err
 		}
 	}
 	req := &doproxyv1.ImportDropletsRequest{
-		Parent: output.PoolName(what.Pool), Ids: what.IDs, ValidateOnly: what.DryRun, Untagged: what.Yes, Unprotected: what.Unprotected,
+		Parent: output.PoolName(opts.Pool), Ids: opts.IDs, ValidateOnly: opts.DryRun, Untagged: opts.Yes, Unprotected: opts.Unprotected,
 	}
 	res, err := requestImport(s, req)
 	if err != nil {
@@ -58,16 +58,16 @@ func importDroplets(s *session.Session, what importOptions) error {
 	pool := output.PoolID(output.Sanitize(res.GetPool().GetName()))
 	for _, id := range res.GetImporting() {
 		switch {
-		case what.DryRun:
+		case opts.DryRun:
 			s.Print(fmt.Sprintf("%d would be imported into %s.\n", id, pool))
-		case what.NoWait:
+		case opts.NoWait:
 			s.Print(fmt.Sprintf("Requested: import %d into %s.\n", id, pool))
 		}
 	}
-	if known := len(what.IDs) - len(res.GetImporting()); known > 0 {
+	if known := len(opts.IDs) - len(res.GetImporting()); known > 0 {
 		s.Print(fmt.Sprintf("%d in the inventory already.\n", known))
 	}
-	if what.DryRun {
+	if opts.DryRun {
 		s.Print(render.ForecastText(s.Style, res.GetForecast()))
 	}
 	f := &importer{Session: s, reported: reported, pool: pool, waiting: slices.Clone(res.GetImporting()), imported: []int64{},
@@ -80,7 +80,7 @@ func importDroplets(s *session.Session, what importOptions) error {
 			return err
 		}
 	}
-	out := map[string]any{"dry_run": what.DryRun, "requested": output.ProtoJSON(res), "imported": f.imported, "refused": f.refused}
+	out := map[string]any{"dry_run": opts.DryRun, "requested": output.ProtoJSON(res), "imported": f.imported, "refused": f.refused}
 	if err := s.Show(out, ""); err != nil {
 		return err
 	}
@@ -88,13 +88,12 @@ func importDroplets(s *session.Session, what importOptions) error {
 }
 
 func requestImport(s *session.Session, req *doproxyv1.ImportDropletsRequest) (*doproxyv1.ImportDropletsResponse, error) {
-	// Those in the inventory already are left alone: it may be sent twice.
+	// Retrying is safe because known droplets are skipped.
 	e := client.Retry{Repeat: true, Persist: true, Attempt: 6 * client.AnswerTime}
 	return s.ImportDroplets(s.Ctx, req, e)
 }
 
-// confirm shows the droplets that do not have the pool's tag, asks, and imports them.
-// Where nobody can be asked they are refused.
+// confirm prompts for the droplets that lack the pool's tag and imports them. Without a terminal they are rejected.
 func (f *importer) confirm(req *doproxyv1.ImportDropletsRequest) error {
 	if len(f.unconfirmed) == 0 {
 		return nil
@@ -123,16 +122,16 @@ func (f *importer) confirm(req *doproxyv1.ImportDropletsRequest) error {
 
 const importYes = "check the droplets at DigitalOcean, then add --yes or give them the pool's tag"
 
-// importer is an import that is followed.
+// importer tracks an import in progress.
 type importer struct {
 	*session.Session
 	pool     string
-	reported *session.RecentIDs // events
-	waiting  []int64            // neither serving nor refused yet
-	seen     map[int64]bool     // those that were in the inventory
-	imported []int64            // those that serve
-	refused  []rejectedImport   // those that never will
-	// unconfirmed are those that need an operator's word first.
+	reported *session.RecentIDs // events already handled
+	waiting  []int64            // neither serving nor rejected yet
+	seen     map[int64]bool     // seen in the inventory
+	imported []int64            // serving
+	refused  []rejectedImport   // rejected
+	// unconfirmed lists the droplets that need confirmation.
 	unconfirmed []rejectedImport
 }
 
@@ -142,7 +141,7 @@ type rejectedImport struct {
 	exit   int
 }
 
-// follow looks again and again until nothing is awaited any more.
+// follow polls until no droplet is pending.
 func (f *importer) follow() error {
 	if len(f.waiting) > 0 && !f.Flags.NoProgress && f.Format != "json" {
 		fmt.Fprintf(f.ErrOut, "%s: importing %s\n", f.pool, view.Counted(int32(len(f.waiting)), "droplet"))
@@ -169,7 +168,7 @@ func (f *importer) follow() error {
 	return nil
 }
 
-// poll sorts out those that serve by now and those that were refused.
+// poll records which pending droplets are now serving or rejected.
 func (f *importer) poll() error {
 	e := client.Reading
 	e.Persist = true
@@ -206,7 +205,7 @@ func (f *importer) poll() error {
 	return nil
 }
 
-// handleEvent takes in an event that came after the import was requested.
+// handleEvent processes an event that occurred after the request.
 func (f *importer) handleEvent(e *doproxyv1.Event) {
 	if output.PoolID(e.GetPool()) != f.pool {
 		return
@@ -237,7 +236,7 @@ func (f *importer) reject(id int64, reason string, exit int) {
 	}
 }
 
-// drop is false when the id is not awaited.
+// drop removes id from the pending droplets and reports whether it was pending.
 func (f *importer) drop(id int64) bool {
 	i := slices.Index(f.waiting, id)
 	if i >= 0 {
@@ -246,7 +245,7 @@ func (f *importer) drop(id int64) bool {
 	return i >= 0
 }
 
-// failure has a line for each droplet that was refused.
+// failure returns an error with one line per rejected droplet, or nil.
 func (f *importer) failure() error {
 	if len(f.refused) == 0 {
 		return nil

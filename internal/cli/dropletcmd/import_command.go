@@ -12,9 +12,9 @@ import (
 	"github.com/doproxy/doproxy/internal/config"
 )
 
-// importCommand takes over what the DOProxy script of 2015 kept in a file.
+// importCommand imports the inventory file of the 2015 DOProxy script.
 func importCommand(c *session.CLI) *cobra.Command {
-	var what importOptions
+	var opts importOptions
 	cmd := &cobra.Command{
 		Use:   "import FILE",
 		Short: "Import droplets from a DOProxy inventory file into a pool",
@@ -33,19 +33,19 @@ imported. Imported droplets are protected from deletion until doproxy unprotect.
 			if err != nil {
 				return &clierr.Failure{Op: "import", Err: err, Exit: clierr.ExitUsage}
 			}
-			what.IDs = ids
-			return c.Run(func(s *session.Session, _ []string) error { return importDroplets(s, what) })(cmd, nil)
+			opts.IDs = ids
+			return c.Run(func(s *session.Session, _ []string) error { return importDroplets(s, opts) })(cmd, nil)
 		},
 	}
-	cmd.Flags().StringVar(&what.Pool, "pool", "", "pool to import into (optional if there is only one)")
-	cmd.Flags().BoolVar(&what.DryRun, "dry-run", false, "show what would be imported without changing anything")
-	cmd.Flags().BoolVar(&what.NoWait, "no-wait", false, "return as soon as the request is stored")
-	cmd.Flags().BoolVarP(&what.Yes, "yes", "y", false, "import droplets that lack the pool's tag without confirmation")
-	cmd.Flags().BoolVar(&what.Unprotected, "no-protect", false, "do not protect the droplets from deletion")
+	cmd.Flags().StringVar(&opts.Pool, "pool", "", "pool to import into (optional if there is only one)")
+	cmd.Flags().BoolVar(&opts.DryRun, "dry-run", false, "show what would be imported without changing anything")
+	cmd.Flags().BoolVar(&opts.NoWait, "no-wait", false, "return as soon as the request is stored")
+	cmd.Flags().BoolVarP(&opts.Yes, "yes", "y", false, "import droplets that lack the pool's tag without confirmation")
+	cmd.Flags().BoolVar(&opts.Unprotected, "no-protect", false, "do not protect the droplets from deletion")
 	return cmd
 }
 
-// inventoryFile reads the ids of an old inventory, at least one.
+// inventoryFile reads the droplet IDs in a DOProxy inventory, which must not be empty.
 func inventoryFile(name string) ([]int64, error) {
 	data, err := os.ReadFile(name)
 	if err != nil {

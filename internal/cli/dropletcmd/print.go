@@ -62,8 +62,7 @@ func printDroplets(s *session.Session, pool string) error {
 	return nil
 }
 
-// heldPools are those whose creates are held back. An inventory without them is
-// worth printing: an error is an empty list.
+// heldPools returns the pools whose creates are blocked. Errors are ignored because the listing is useful without them.
 func heldPools(s *session.Session, pool string) (held []*doproxyv1.Pool) {
 	pools, err := s.Pools()
 	if err != nil {
@@ -77,7 +76,7 @@ func heldPools(s *session.Session, pool string) (held []*doproxyv1.Pool) {
 	return held
 }
 
-// dropletsJSON is `print -o json`: each droplet with its index.
+// dropletsJSON returns the JSON output of print, with an index for each droplet.
 func dropletsJSON(list *doproxyv1.ListDropletsResponse) any {
 	droplets := make([]json.RawMessage, len(list.GetDroplets()))
 	for i, d := range list.GetDroplets() {

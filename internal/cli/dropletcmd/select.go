@@ -13,8 +13,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/session"
 )
 
-// selectDroplets resolves the arguments of a command by the print that this terminal
-// saw last.
+// selectDroplets resolves droplet arguments, using this terminal's last listing for indexes.
 func selectDroplets(s *session.Session, args []string) (selection, error) {
 	verb := s.Op
 	s.Op += " " + output.QuoteArgs(args)
@@ -25,14 +24,13 @@ func selectDroplets(s *session.Session, args []string) (selection, error) {
 	}
 	err.Op = verb
 	if ok && err.Exit != clierr.ExitStale && isListingStale(s, args, shown) {
-		// The indexes may be wrong only because the print is old.
+		// The stale listing may be the real cause.
 		err = clierr.New(clierr.ExitStale, errors.New("the inventory has changed since it was listed: run doproxy print again; nothing was changed"))
 	}
 	return selection{}, err
 }
 
-// isListingStale tells whether there is an index among the arguments and the inventory
-// is known to have changed since the print that it is of.
+// isListingStale reports whether args contain an index and the inventory has changed since the listing.
 func isListingStale(s *session.Session, args []string, shown session.Listing) bool {
 	if !slices.ContainsFunc(args, func(arg string) bool { _, is := parseIndex(arg, shown); return is }) {
 		return false
@@ -41,22 +39,20 @@ func isListingStale(s *session.Session, args []string, shown session.Listing) bo
 	return err == nil && list.GetEtag() != shown.Etag
 }
 
-// listingTTL is how long a print counts as just seen.
+// listingTTL is how long a listing's indexes stay valid.
 const listingTTL = time.Hour
 
-// maxIndex is more than print ever shows, and less than any id of
-// DigitalOcean's: it tells an INDEX from an ID.
+// maxIndex separates indexes from DigitalOcean IDs, which are all larger.
 const maxIndex = 10_000
 
-// selection is what the arguments of delete name.
+// selection holds the droplets that a command's arguments identify.
 type selection struct {
 	names []string
-	// etag is set when an index is among them.
+	// etag is set if any argument was an index.
 	etag string
 }
 
-// resolveArgs resolves delete's arguments, all or none. ok tells whether a print was
-// seen.
+// resolveArgs resolves all droplet arguments or fails. ok is false if there is no listing.
 func resolveArgs(args []string, shown session.Listing, ok bool, now time.Time) (selection, *clierr.Failure) {
 	var p selection
 	hosts := map[string]bool{}
@@ -95,8 +91,8 @@ func indexRange(n int) string {
 	return fmt.Sprintf("valid indexes are 0 to %d", n-1)
 }
 
-// parseIndex reads an argument of digits that is too small to be an id.
+// parseIndex parses a number that is too small to be an ID.
 func parseIndex(arg string, shown session.Listing) (int, bool) {
-	n, err := strconv.ParseUint(arg, 10, 32) // which takes no sign
+	n, err := strconv.ParseUint(arg, 10, 32) // rejects signs
 	return int(n), err == nil && len(arg) <= 6 && int(n) < max(len(shown.Names), maxIndex)
 }

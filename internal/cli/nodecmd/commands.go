@@ -133,7 +133,7 @@ func nodeForgetCommand(c *session.CLI) *cobra.Command {
 				return err
 			}
 		}
-		// Sent twice, the second would find no node: it is not repeated.
+		// This call is not retried, because a retry would fail with NotFound.
 		_, err := s.DeleteNode(s.Ctx, &doproxyv1.DeleteNodeRequest{Name: output.NodeName(id), ValidateOnly: dryRun})
 		if err != nil {
 			return err

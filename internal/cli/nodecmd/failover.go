@@ -49,7 +49,7 @@ confirm. Ctrl-C stops waiting but does not cancel the move.`,
 func failover(s *session.Session, address string, req *doproxyv1.FailoverRequest) error {
 	s.Op = "failover " + address
 	isBrief := req.GetNoWait() || req.GetValidateOnly()
-	// Sent twice, a move to any other node could become two moves.
+	// Without a target node, a retry could move the address twice.
 	m, err := progress.FirstResponse(s, client.Retry{Repeat: req.GetNode() != "" || req.GetValidateOnly(), Persist: true}, s.Failover, req)
 	if err != nil {
 		if client.IsPassing(err) && client.DoubtOf(err) != nil {

@@ -58,7 +58,7 @@ func generateCommand(c *session.CLI) *cobra.Command {
 	return cmd
 }
 
-// renderTemplate prints what a template makes of the node's data.
+// renderTemplate renders a template with the node's data and prints it.
 func renderTemplate(s *session.Session, file string, check bool) error {
 	s.Op += " --template " + file
 	t, err := haproxy.TemplateFile(file)()
@@ -91,7 +91,7 @@ func renderTemplate(s *session.Session, file string, check bool) error {
 	return s.Show(map[string]string{"config": string(content)}, string(content))
 }
 
-// checkRendering has the haproxy of this machine check a configuration.
+// checkRendering validates a configuration with the local haproxy.
 func checkRendering(s *session.Session, data haproxy.Config, content []byte) error {
 	binary := haproxy.FindBinary()
 	if !filepath.IsAbs(binary) {

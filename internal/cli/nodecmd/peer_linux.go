@@ -6,7 +6,7 @@ import (
 	"syscall"
 )
 
-// peerPID returns the process that listens at the other end of a Unix socket.
+// peerPID returns the ID of the process at the other end of a Unix socket.
 func peerPID(conn net.Conn) (pid int32, err error) {
 	unix, isUnix := conn.(*net.UnixConn)
 	if !isUnix {

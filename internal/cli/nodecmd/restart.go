@@ -22,7 +22,7 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// defaultRestartTimeout is how long a node may take by default until it is back.
+// defaultRestartTimeout is how long a node may take to return.
 const defaultRestartTimeout = 2 * time.Minute
 
 // restartOptions are the flags of `node restart`.
@@ -117,7 +117,7 @@ func restartAgents(s *session.Session, names []string, o restartOptions) error {
 	return followRestarts(s, isAsking)
 }
 
-// nodeIDs are the names of the nodes whose agents restart.
+// nodeIDs returns the names of the nodes in a restart plan.
 func nodeIDs(plan *doproxyv1.RestartAgentsResponse) (names []string) {
 	for _, a := range plan.GetAgents() {
 		names = append(names, output.NodeID(output.Sanitize(a.GetNode())))
@@ -125,7 +125,7 @@ func nodeIDs(plan *doproxyv1.RestartAgentsResponse) (names []string) {
 	return names
 }
 
-// followRestarts shows a rolling restart until its end. If it asks, it does so at each node that waits for the person who works on it.
+// followRestarts waits for a rolling restart. If isAsking is set, it prompts at each drained node.
 func followRestarts(s *session.Session, isAsking bool) error {
 	for {
 		last, err := progress.Follow(s, api.OperationRestart, nil,
@@ -145,7 +145,7 @@ func followRestarts(s *session.Session, isAsking bool) error {
 	}
 }
 
-// showRestarts writes which agents have restarted, and returns why not all have.
+// showRestarts prints the restarted agents and returns err, attributed to the failed node.
 func showRestarts(s *session.Session, last *doproxyv1.Operation, err error) error {
 	if f, ok := errors.AsType[*clierr.Failure](err); ok && last.GetState() == doproxyv1.Operation_STATE_FAILED {
 		f.Op, f.Exit = s.Op+" "+output.NodeID(last.GetTarget()), clierr.ExitFailed
@@ -164,7 +164,7 @@ func showRestarts(s *session.Session, last *doproxyv1.Operation, err error) erro
 	return err
 }
 
-// restartsJSON is what the command gives with -o json.
+// restartsJSON returns the JSON output of node restart.
 func restartsJSON(m *doproxyv1.RestartAgentsResponse, isDryRun bool) any {
 	list := make([]map[string]any, len(m.GetAgents()))
 	for i, a := range m.GetAgents() {
@@ -176,7 +176,7 @@ func restartsJSON(m *doproxyv1.RestartAgentsResponse, isDryRun bool) any {
 	return map[string]any{"dry_run": isDryRun, "restarted": list}
 }
 
-// cancelRestarts returns when the restart of the present node has come to its end.
+// cancelRestarts cancels the remaining restarts and waits for the current one.
 func cancelRestarts(s *session.Session) error {
 	m, err := s.CancelOperation(s.Ctx, &doproxyv1.CancelOperationRequest{Name: api.OperationName(api.OperationRestart)})
 	if err != nil {

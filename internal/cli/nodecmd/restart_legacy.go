@@ -18,11 +18,10 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// restartPoll is the time between two looks at a node that restarts.
+// restartPoll is the polling interval for a restarting node.
 const restartPoll = 200 * time.Millisecond
 
-// planLegacyRestarts returns which agents restart in a cluster where an older version runs. Its leader knows no rolling restart, so
-// that this program sees to it, for an upgrade to this version.
+// planLegacyRestarts plans a rolling restart that the client coordinates, for clusters whose version does not support it.
 func planLegacyRestarts(s *session.Session, req *doproxyv1.RestartAgentsRequest) (*doproxyv1.RestartAgentsResponse, error) {
 	if req.GetDrain() {
 		return nil, clierr.New(clierr.ExitRefused,
@@ -43,7 +42,7 @@ func planLegacyRestarts(s *session.Session, req *doproxyv1.RestartAgentsRequest)
 		}
 	}
 	plan := &doproxyv1.RestartAgentsResponse{}
-	for _, name := range names { // it refuses a node that it does not know, or whose agent would not come back
+	for _, name := range names { // rejects unknown nodes, and agents that would not return
 		if _, err := s.RestartAgent(s.Ctx, &doproxyv1.RestartAgentRequest{Name: name, ValidateOnly: true}); err != nil {
 			return nil, err
 		}
@@ -90,7 +89,7 @@ func restartAgent(s *session.Session, agent *doproxyv1.AgentRestart, wait time.D
 	}
 	deadline := time.After(wait)
 	for isRequested := false; ; {
-		if !isRequested { // another agent may be on its way
+		if !isRequested { // another agent may be restarting
 			_, err = s.RestartAgent(s.Ctx, &doproxyv1.RestartAgentRequest{Name: agent.GetNode(), StartTime: before.GetStartTime()})
 			if isRequested = err == nil; !isRequested && client.ReasonOf(err) != api.ReasonRestartUnderWay {
 				return err
@@ -111,7 +110,7 @@ func restartAgent(s *session.Session, agent *doproxyv1.AgentRestart, wait time.D
 	}
 }
 
-// versionAfter returns the version of the agent that came after the one of before. The error says what the node lacks.
+// versionAfter returns the restarted agent's version, or why the node is not ready yet.
 func versionAfter(s *session.Session, before *doproxyv1.Node) (string, error) {
 	n, err := s.GetNode(s.Ctx, &doproxyv1.GetNodeRequest{Name: before.GetName()})
 	switch {

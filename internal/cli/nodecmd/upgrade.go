@@ -22,13 +22,13 @@ import (
 )
 
 const (
-	// upgradePoll is the time between two attempts to upgrade an agent.
+	// upgradePoll is the interval between upgrade attempts.
 	upgradePoll = 2 * time.Second
-	// UpgradeFile is where an agent reads what its upgrade waits for. The folder is the unit's that runs `node upgrade`.
+	// UpgradeFile tells the agent what blocks its upgrade. It is in the runtime directory of the unit that runs `node upgrade`.
 	UpgradeFile = "/run/doproxy-upgrade/waits"
 )
 
-// nodeUpgradeCommand is what the package runs in the background after it has installed another version.
+// nodeUpgradeCommand is run in the background by the Debian package after an upgrade.
 func nodeUpgradeCommand(c *session.CLI) *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
@@ -45,11 +45,11 @@ the agent is unreachable or not in a cluster. It exits when the node is back.`,
 	return cmd
 }
 
-// upgrade brings one agent to the program that is installed.
+// upgrade restarts the local agent with the installed binary.
 type upgrade struct {
 	s       *session.Session
 	config  string
-	blocker string // what was said last
+	blocker string // the last reason reported
 }
 
 func (u *upgrade) run() error {
@@ -77,7 +77,7 @@ func (u *upgrade) run() error {
 	}
 }
 
-// reportBlocker says what the upgrade waits for: here, and by the agent in `doproxy status`.
+// reportBlocker prints what blocks the upgrade and publishes it for `doproxy status`.
 func (u *upgrade) reportBlocker(reason error) {
 	waits, _, _ := strings.Cut(output.Sanitize(reason.Error()), "\n")
 	if waits == u.blocker {
@@ -85,14 +85,14 @@ func (u *upgrade) reportBlocker(reason error) {
 	}
 	u.blocker = waits
 	u.s.Noticef("the agent is waiting to restart with the installed version: %s", waits)
-	if folder := os.Getenv("RUNTIME_DIRECTORY"); folder != "" { // systemd made it
+	if folder := os.Getenv("RUNTIME_DIRECTORY"); folder != "" { // created by systemd
 		if err := renameio.WriteFile(filepath.Join(folder, filepath.Base(UpgradeFile)), []byte(waits+"\n"), 0o644); err != nil {
 			u.s.Warnf("cannot report this in `doproxy status`: %v", err)
 		}
 	}
 }
 
-// restart restarts the agent if nothing is against it. The error says what is.
+// restart restarts the agent, or returns what prevents that.
 func (u *upgrade) restart() error {
 	own, err := u.upgradable()
 	if err != nil {
@@ -101,7 +101,7 @@ func (u *upgrade) restart() error {
 	if err := u.checkConfig(); err != nil {
 		return err
 	}
-	// From here on it is this node's turn, and what was well before may not be any more.
+	// Reserve this node's turn, then check again: the cluster may have changed.
 	req := &doproxyv1.RestartAgentRequest{Name: own.GetName(), StartTime: own.GetStartTime(), ReserveOnly: true}
 	_, err = u.s.RestartAgent(u.s.Ctx, req)
 	if client.ReasonOf(err) == api.ReasonRestartUnderWay {
@@ -116,7 +116,7 @@ func (u *upgrade) restart() error {
 	return restartAgent(u.s, &doproxyv1.AgentRestart{Node: own.GetName()}, defaultRestartTimeout)
 }
 
-// upgradable returns this machine's node, if its agent may end now.
+// upgradable returns the local node if its agent can restart now.
 func (u *upgrade) upgradable() (*doproxyv1.Node, error) {
 	store, err := u.s.GetStore(u.s.Ctx, &doproxyv1.GetStoreRequest{})
 	if err != nil {
@@ -129,8 +129,7 @@ func (u *upgrade) upgradable() (*doproxyv1.Node, error) {
 	return chooseUpgrade(store, nodes)
 }
 
-// chooseUpgrade returns the node that answers. The error says why its agent may not end now: each other node must be well. One that
-// silent may have failed over the same version.
+// chooseUpgrade returns the connected node if all other nodes are healthy. An unresponsive node may have failed on the same version.
 func chooseUpgrade(store *doproxyv1.Store, nodes []*doproxyv1.Node) (own *doproxyv1.Node, err error) {
 	for _, n := range nodes {
 		if n.GetName() == store.GetNode() {
@@ -156,7 +155,7 @@ func chooseUpgrade(store *doproxyv1.Store, nodes []*doproxyv1.Node) (own *doprox
 	return own, nil
 }
 
-// checkConfig has this program check the configuration, since an agent that cannot read it would stay away.
+// checkConfig validates the configuration with this binary, because an agent that rejects it would not start.
 func (u *upgrade) checkConfig() error {
 	self, err := os.Executable()
 	if err != nil {
@@ -169,7 +168,7 @@ func (u *upgrade) checkConfig() error {
 	return nil
 }
 
-// isCurrent says whether the agent behind the socket runs the program that this process does.
+// isCurrent reports whether the agent runs the same binary as this process.
 func (u *upgrade) isCurrent() (bool, error) {
 	socket, isLocal := strings.CutPrefix(strings.Join(u.s.Via.Addresses(), ","), "unix://")
 	if !isLocal || strings.Contains(socket, ",") {
@@ -184,7 +183,7 @@ func (u *upgrade) isCurrent() (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	agent, err := os.Stat(fmt.Sprintf("/proc/%d/exe", pid)) // the file that it was started from, also if that is deleted
+	agent, err := os.Stat(fmt.Sprintf("/proc/%d/exe", pid)) // works even if the binary was deleted
 	if err != nil {
 		return false, err
 	}

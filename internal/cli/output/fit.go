@@ -6,33 +6,33 @@ import (
 	"strings"
 )
 
-// Section is a part of a screen. Between two sections is an empty line.
+// Section is a block of lines on a screen. Blank lines separate sections.
 type Section struct {
 	lines []string
-	// trimOrder says when the section is shortened where a screen is too low: the highest
-	// first, 0 never.
+	// trimOrder ranks the section for shortening on a small screen: highest first, 0 never.
 	trimOrder int
-	// KeepTail: the last lines say most, and stay. Otherwise it begins with a head.
+	// KeepTail keeps the last lines when shortening, instead of the header and first rows.
 	KeepTail bool
-	// Attached: there is no empty line before it.
+	// Attached omits the blank line before the section.
 	Attached bool
 }
 
-func NewSection(text string, cut int) Section {
+// NewSection returns a section of text. Sections with a higher trimOrder are shortened first, and those with 0 never.
+func NewSection(text string, trimOrder int) Section {
 	text = strings.Trim(text, "\n")
 	if text == "" {
 		return Section{}
 	}
-	return Section{lines: strings.Split(text, "\n"), trimOrder: cut}
+	return Section{lines: strings.Split(text, "\n"), trimOrder: trimOrder}
 }
 
-// shorten leaves n lines of a section, of which one may say how many are missing.
+// shorten reduces a section to n lines, including any count of omitted rows.
 func (s *Section) shorten(st Style, n int) {
 	switch {
 	case n >= len(s.lines):
 	case s.KeepTail:
 		s.lines = s.lines[len(s.lines)-n:]
-	case n < 3: // a head and how many more, without a row, says nothing
+	case n < 3: // no room for a header, a row and a count
 		s.lines = nil
 	default:
 		more := len(s.lines) - (n - 1)
@@ -40,12 +40,11 @@ func (s *Section) shorten(st Style, n int) {
 	}
 }
 
-// minRows is what is left of a section that others need room of: its head, two
-// rows, and how many more there are.
+// minRows is the size of a shortened section: a header, two rows and a count of the rest.
 const minRows = 4
 
-// joined are the lines of all sections, shortened to height; 0 is no limit. Where
-// shortening does not do, whole sections go, in the same order.
+// JoinSections returns the lines of all sections within height, where 0 is unlimited. It shortens sections first, then drops them in
+// the same order.
 func JoinSections(st Style, sections []Section, height int) []string {
 	size := func() (n int) {
 		for _, s := range sections {

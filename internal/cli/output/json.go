@@ -23,7 +23,7 @@ import (
 // ("serving"), times are RFC 3339 and durations are seconds ("2s"). An unset
 // message, time or duration is null. Field order is that of the proto files.
 
-// MessageJSON writes one message without spaces.
+// MessageJSON encodes a message as compact JSON.
 func MessageJSON(m protoreflect.Message) []byte {
 	var b bytes.Buffer
 	b.WriteByte('{')
@@ -40,6 +40,7 @@ func MessageJSON(m protoreflect.Message) []byte {
 	return b.Bytes()
 }
 
+// FieldJSON encodes one field of a message.
 func FieldJSON(fd protoreflect.FieldDescriptor, m protoreflect.Message) []byte {
 	switch v := m.Get(fd); {
 	case fd.IsMap():
@@ -96,12 +97,12 @@ func encodeJSON(v any) []byte {
 	return inventory.EscapeControls(bytes.TrimSuffix(b.Bytes(), []byte("\n")))
 }
 
-// ProtoJSON makes a message a value that encoding/json writes in this form.
+// ProtoJSON encodes a message for embedding in other JSON.
 func ProtoJSON(m proto.Message) json.RawMessage {
 	return MessageJSON(m.ProtoReflect())
 }
 
-// OrNull does so, and makes null of a message that there is not.
+// OrNull is like ProtoJSON but returns nil for a nil message.
 func OrNull(m proto.Message) any {
 	if !m.ProtoReflect().IsValid() {
 		return nil
@@ -109,7 +110,7 @@ func OrNull(m proto.Message) any {
 	return ProtoJSON(m)
 }
 
-// ProtoList does so for many; none are [].
+// ProtoList encodes a list of messages. An empty list becomes [].
 func ProtoList[M proto.Message](ms []M) []json.RawMessage {
 	list := make([]json.RawMessage, len(ms))
 	for i, m := range ms {

@@ -10,17 +10,19 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// OrDash stands for a value that is not known yet.
+// OrDash returns s, or "-" if it is empty.
 func OrDash(s string) string { return cmp.Or(s, "-") }
 
+// OrNone returns s, or "none" if it is empty.
 func OrNone(s string) string { return cmp.Or(s, "none") }
 
-// PoolID is the last part of "pools/{pool}".
+// PoolID strips the "pools/" prefix.
 func PoolID(name string) string { return strings.TrimPrefix(name, "pools/") }
 
+// NodeID strips the "nodes/" prefix.
 func NodeID(name string) string { return strings.TrimPrefix(name, "nodes/") }
 
-// Names are those of messages, without the empty ones.
+// Names applies word to each sanitized item and returns the non-empty results.
 func Names[T proto.Message](items []T, word func(T) string) (words []string) {
 	for _, item := range items {
 		if text := word(Sanitized(item)); text != "" {
@@ -30,6 +32,7 @@ func Names[T proto.Message](items []T, word func(T) string) (words []string) {
 	return words
 }
 
+// TheseDroplets returns "this droplet" or "these n droplets".
 func TheseDroplets(n int) string {
 	if n == 1 {
 		return "this droplet"
@@ -37,7 +40,7 @@ func TheseDroplets(n int) string {
 	return fmt.Sprintf("these %d droplets", n)
 }
 
-// PoolName makes a resource name of a pool's name; both are taken.
+// PoolName returns the resource name for a pool's ID or resource name. Empty stays empty.
 func PoolName(pool string) string {
 	if pool == "" {
 		return ""
@@ -45,8 +48,7 @@ func PoolName(pool string) string {
 	return "pools/" + PoolID(pool)
 }
 
-// QuoteArgs are the arguments as an error shows them: quoted where they hold what
-// no terminal should be given.
+// QuoteArgs joins arguments for an error message, quoting those with control characters.
 func QuoteArgs(args []string) string {
 	shown := slices.Clone(args)
 	for i, arg := range shown {
@@ -57,6 +59,7 @@ func QuoteArgs(args []string) string {
 	return strings.Join(shown, " ")
 }
 
+// JoinColon joins the non-empty arguments with a colon.
 func JoinColon(a, b string) string {
 	if a == "" || b == "" {
 		return a + b
@@ -64,17 +67,17 @@ func JoinColon(a, b string) string {
 	return a + ": " + b
 }
 
-// ShortList lists the first of many hosts.
-func ShortList(hosts []string) string {
+// ShortList lists the first ten names and counts the rest.
+func ShortList(names []string) string {
 	const most = 10
-	text := strings.Join(hosts[:min(len(hosts), most)], ", ")
-	if more := len(hosts) - most; more > 0 {
+	text := strings.Join(names[:min(len(names), most)], ", ")
+	if more := len(names) - most; more > 0 {
 		text += fmt.Sprintf(", and %d more", more)
 	}
 	return Sanitize(text)
 }
 
-// NodeName makes a resource name of a node's name; both are taken.
+// NodeName returns the resource name for a node's ID or resource name. Empty stays empty.
 func NodeName(node string) string {
 	if node == "" {
 		return ""
@@ -82,7 +85,7 @@ func NodeName(node string) string {
 	return "nodes/" + NodeID(node)
 }
 
-// If picks the words for what would be done, or for what is done.
+// If returns yes if the condition holds, and no otherwise.
 func If[T any](is bool, yes, no T) T {
 	if is {
 		return yes
@@ -90,6 +93,7 @@ func If[T any](is bool, yes, no T) T {
 	return no
 }
 
+// DropletID formats a DigitalOcean ID, or "-" if there is none yet.
 func DropletID(id int64) string {
 	if id == 0 {
 		return "-"

@@ -8,8 +8,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// Sanitize takes out what could steer a terminal: much of what is shown was
-// written elsewhere.
+// Sanitize removes control characters, so that untrusted text cannot manipulate the terminal.
 func Sanitize(s string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
@@ -22,7 +21,7 @@ func Sanitize(s string) string {
 	}, s)
 }
 
-// Sanitized is a copy of m with all its strings clean.
+// Sanitized returns a copy of m with its strings sanitized, except those in maps.
 func Sanitized[M proto.Message](m M) M {
 	c := proto.Clone(m).(M)
 	sanitizeMessage(c.ProtoReflect())

@@ -8,14 +8,13 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 )
 
-// Area is the part of a terminal that is drawn over and over.
+// Area is a part of a terminal that is redrawn in place.
 type Area struct {
 	W     io.Writer
 	drawn []int // the width of each line that it shows, in columns
 }
 
-// rows is how many rows of a terminal the area takes: when that got narrower, it
-// broke lines that were drawn.
+// rows returns the area's height, including lines that wrapped when the terminal shrank.
 func (a *Area) rows(width int) (n int) {
 	for _, columns := range a.drawn {
 		n++
@@ -26,8 +25,7 @@ func (a *Area) rows(width int) (n int) {
 	return n
 }
 
-// Draw replaces what the area shows. Lines past the terminal's height or width
-// are cut: they could not be drawn over.
+// Draw replaces the area's contents. Lines are clipped to the terminal, because overflow cannot be redrawn.
 func (a *Area) Draw(st Style, lines []string) {
 	var b strings.Builder
 	b.WriteString("\x1b[?25l") // no cursor while drawing
@@ -47,24 +45,23 @@ func (a *Area) Draw(st Style, lines []string) {
 	_, _ = io.WriteString(a.W, b.String())
 }
 
-// End leaves what was drawn, and takes away what the terminal itself may have
-// put behind it: the ^C of an interrupt.
+// End keeps the last frame and erases any ^C that the terminal echoed.
 func (a *Area) End() {
 	a.drawn = nil
 	_, _ = io.WriteString(a.W, "\r\x1b[2K")
 }
 
-// Screen is a whole terminal, drawn over and over. What stood there before comes
-// back at its end, with what was drawn last below it.
+// Screen is a full-screen display in the terminal's alternate buffer.
 type Screen struct {
 	W    io.Writer
-	last []string // nil before the first drawing
+	last []string // nil before the first frame
 }
 
+// Draw replaces the screen's contents.
 func (s *Screen) Draw(st Style, lines []string) {
 	var b strings.Builder
 	if s.last == nil {
-		b.WriteString("\x1b[?1049h\x1b[?25l") // the other screen, without a cursor
+		b.WriteString("\x1b[?1049h\x1b[?25l") // alternate buffer, hidden cursor
 	}
 	b.WriteString("\x1b[H")
 	if st.Height > 1 && len(lines) > st.Height-1 {
@@ -79,6 +76,7 @@ func (s *Screen) Draw(st Style, lines []string) {
 	_, _ = io.WriteString(s.W, b.String())
 }
 
+// Close restores the terminal and prints the last frame.
 func (s *Screen) Close() {
 	if s.last != nil {
 		_, _ = io.WriteString(s.W, "\x1b[?25h\x1b[?1049l"+strings.Join(s.last, "\n")+"\n")

@@ -12,14 +12,14 @@ import (
 	"github.com/doproxy/doproxy/internal/view"
 )
 
-// Style is what an output can show.
+// Style describes the capabilities of an output stream. The zero value is a pipe.
 type Style struct {
 	Terminal bool
 	Width    int // columns, 0 when not a terminal
 	Height   int
 	Color    bool
-	ASCII    bool // nothing beyond ASCII
-	// Live: lines may be drawn over.
+	ASCII    bool // Unicode is not supported
+	// Live allows redrawing lines.
 	Live bool
 }
 
@@ -30,14 +30,25 @@ func (st Style) paint(sgr, s string) string {
 	return "\x1b[" + sgr + "m" + s + "\x1b[0m"
 }
 
-func (st Style) Bold(s string) string   { return st.paint("1", s) }
-func (st Style) Dim(s string) string    { return st.paint("2", s) }
-func (st Style) Red(s string) string    { return st.paint("31", s) }
-func (st Style) Green(s string) string  { return st.paint("32", s) }
-func (st Style) Yellow(s string) string { return st.paint("33", s) }
-func (st Style) Cyan(s string) string   { return st.paint("36", s) }
+// Bold returns s in bold.
+func (st Style) Bold(s string) string { return st.paint("1", s) }
 
-// Symbol picks the ASCII form where the output has no other.
+// Dim returns s dimmed.
+func (st Style) Dim(s string) string { return st.paint("2", s) }
+
+// Red returns s in red.
+func (st Style) Red(s string) string { return st.paint("31", s) }
+
+// Green returns s in green.
+func (st Style) Green(s string) string { return st.paint("32", s) }
+
+// Yellow returns s in yellow.
+func (st Style) Yellow(s string) string { return st.paint("33", s) }
+
+// Cyan returns s in cyan.
+func (st Style) Cyan(s string) string { return st.paint("36", s) }
+
+// Symbol returns full, or ascii if the output does not support Unicode.
 func (st Style) Symbol(full, ascii string) string {
 	if st.ASCII {
 		return ascii
@@ -45,12 +56,16 @@ func (st Style) Symbol(full, ascii string) string {
 	return full
 }
 
+// Arrow returns a right arrow.
 func (st Style) Arrow() string { return st.Symbol("→", "->") }
-func (st Style) Dot() string   { return st.Symbol("·", "-") }
 
-// Clip cuts a line to the style's width, colours kept whole.
+// Dot returns a separator.
+func (st Style) Dot() string { return st.Symbol("·", "-") }
+
+// Clip truncates a line to the terminal's width, preserving escape sequences.
 func (st Style) Clip(line string) string { return st.ClipTo(line, st.Width) }
 
+// ClipTo is like Clip with an explicit width.
 func (st Style) ClipTo(line string, width int) string {
 	if width <= 0 || text.StringWidthWithoutEscSequences(line) <= width {
 		return line
@@ -59,7 +74,7 @@ func (st Style) ClipTo(line string, width int) string {
 	return text.Trim(line, width-1) + mark
 }
 
-// Bar is done of total as a line of width columns.
+// Bar returns a progress bar of the given width.
 func (st Style) Bar(done, total, width int) string {
 	full := width
 	if total > 0 {
@@ -75,7 +90,7 @@ func (st Style) Bar(done, total, width int) string {
 	return paint(strings.Repeat(st.Symbol("━", "="), full)) + st.Dim(strings.Repeat(st.Symbol("─", "."), width-full))
 }
 
-// Wrap breaks words at width columns, each further line with the indent.
+// Wrap wraps text at width and indents continuation lines.
 func Wrap(words string, width int, indent string) string {
 	if width <= len(indent)+20 {
 		return words
@@ -87,20 +102,21 @@ func Wrap(words string, width int, indent string) string {
 	return strings.Join(lines, "\n"+indent)
 }
 
-// Grid lays rows out in columns with two spaces in between and no frame.
+// Grid is a borderless table with two spaces between columns.
 type Grid struct {
 	Style  Style
 	Header []string
 	Rows   [][]string
-	// Right names the columns, from 0, that are aligned to the right.
+	// Right lists the zero-based indexes of right-aligned columns.
 	Right []int
 	// Indent goes before each line.
 	Indent string
 }
 
+// Add appends a row.
 func (g *Grid) Add(cells ...string) { g.Rows = append(g.Rows, cells) }
 
-// String gives the last column several lines where the terminal is too narrow for one.
+// String renders the grid, wrapping the last column to fit the terminal.
 func (g *Grid) String() string {
 	if width, last := g.width(); g.Style.Width > 0 && width > g.Style.Width {
 		for _, cells := range g.Rows {
@@ -114,7 +130,7 @@ func (g *Grid) String() string {
 	return b.String()
 }
 
-// The last column may take several lines when it is wider than goodLast, and is never narrower than leastLast.
+// The last column may wrap if it is wider than lastColumnWrap, but never to less than lastColumnMin.
 const lastColumnWrap, lastColumnMin = 25, 20
 
 func (g *Grid) render() string {
@@ -146,7 +162,7 @@ func (g *Grid) render() string {
 	return b.String()
 }
 
-// width is that of the whole, and that of the last column.
+// width returns the widths of the grid and of its last column.
 func (g *Grid) width() (all, last int) {
 	for _, cells := range g.Rows {
 		last = max(last, widest(cells[len(cells)-1]))
@@ -154,7 +170,7 @@ func (g *Grid) width() (all, last int) {
 	return widest(g.render()), last
 }
 
-// widest is how many columns the widest line of a text takes.
+// widest returns the display width of the longest line.
 func widest(s string) (width int) {
 	for line := range strings.SplitSeq(s, "\n") {
 		width = max(width, text.StringWidthWithoutEscSequences(line))
@@ -162,7 +178,7 @@ func widest(s string) (width int) {
 	return width
 }
 
-// Countdown is a time that is left, of which a person watches the seconds.
+// Countdown formats a remaining time to the second.
 func Countdown(d time.Duration) string {
 	if d < time.Minute {
 		return view.Short(d)
@@ -170,11 +186,10 @@ func Countdown(d time.Duration) string {
 	return fmt.Sprintf("%dm%02ds", int(d.Minutes()), int(d.Seconds())%60)
 }
 
-// utcTime is how nodes write a moment in their messages.
+// utcTime matches the timestamps in server messages.
 var utcTime = regexp.MustCompile(`\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z`)
 
-// LocalTimes puts the moments in a text into the time of the person at the
-// terminal, without the date if they are of the same day as now.
+// LocalTimes converts the timestamps in s to the time zone of now, omitting today's date.
 func LocalTimes(s string, now time.Time) string {
 	return utcTime.ReplaceAllStringFunc(s, func(moment string) string {
 		t, err := time.Parse(time.RFC3339, moment)
@@ -188,7 +203,7 @@ func LocalTimes(s string, now time.Time) string {
 	})
 }
 
-// Indented is words below the bars, as many lines as they need.
+// Indented returns text as wrapped, indented and colored lines.
 func (st Style) Indented(paint func(string) string, words string) (lines []string) {
 	for line := range strings.SplitSeq(Wrap(words, st.Width-2, "  "), "\n") {
 		lines = append(lines, paint("  "+line))

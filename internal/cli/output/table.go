@@ -10,13 +10,12 @@ import (
 	"github.com/doproxy/doproxy/internal/view"
 )
 
-// TableOf is a table whose rows need no ids.
+// TableOf builds a table without row IDs.
 func TableOf[T any](items []T, columns []view.Column[T]) view.Table {
 	return view.NewTable(items, func(T) string { return "" }, columns)
 }
 
-// Table lays out a table. In a terminal it leaves out the spare columns that say nothing, and where there is too little room the others,
-// the last ones first.
+// Table renders a table. In a terminal it drops empty optional columns, then other optional columns from the right until it fits.
 func (st Style) Table(now time.Time, t view.Table, hasHead bool) string {
 	if st.Terminal {
 		t = t.Compact()
@@ -52,7 +51,7 @@ func (st Style) Table(now time.Time, t view.Table, hasHead bool) string {
 	}
 }
 
-// cell writes one value. A moment is written as how long ago it is, or where that matters, and if it is to come, as it is.
+// cell formats one value. Times appear as ages unless they are exact or in the future.
 func (st Style) cell(now time.Time, head view.Head, c view.Cell) string {
 	text := Sanitize(If(st.Terminal, c.Text, c.PipedText()))
 	switch {
@@ -72,6 +71,7 @@ func (st Style) cell(now time.Time, head view.Head, c view.Cell) string {
 	return st.Tone(c.Tone, st.Fold(text))
 }
 
+// Tone colors text by severity.
 func (st Style) Tone(t view.Tone, text string) string {
 	codes := map[view.Tone]string{view.Good: "32", view.Busy: "36", view.Warn: "33", view.Bad: "31", view.Quiet: "2"}
 	if codes[t] == "" {
@@ -80,7 +80,7 @@ func (st Style) Tone(t view.Tone, text string) string {
 	return st.paint(codes[t], text)
 }
 
-// Findings are what a person should know, and what to type.
+// Findings formats problems and their fixes.
 func (st Style) Findings(now time.Time, all []view.Finding) string {
 	var b strings.Builder
 	for _, f := range all {
@@ -98,7 +98,7 @@ func (st Style) Findings(now time.Time, all []view.Finding) string {
 	return b.String()
 }
 
-// Text fits each line of a text into the terminal: what is too long goes on below, with an indent.
+// Text wraps each line to the terminal's width, with a hanging indent.
 func (st Style) Text(s string) string {
 	var b strings.Builder
 	for line := range strings.Lines(st.Fold(s)) {
@@ -109,14 +109,14 @@ func (st Style) Text(s string) string {
 	return b.String()
 }
 
-// ColorSuccess colours the word that begins an outcome.
+// ColorSuccess colors "Success:" at the start of lines.
 func (st Style) ColorSuccess(text string) string {
 	return successPrefix.ReplaceAllStringFunc(text, st.Green)
 }
 
 var successPrefix = regexp.MustCompile(`(?m)^Success:`)
 
-// Fold writes what is beyond ASCII in other ways where the terminal has nothing else.
+// Fold replaces symbols with ASCII if the output does not support Unicode.
 func (st Style) Fold(text string) string {
 	if !st.ASCII {
 		return text
@@ -127,12 +127,12 @@ func (st Style) Fold(text string) string {
 var ascii = strings.NewReplacer("→", "->", "–", "-", "·", "-", "×", "x", "÷", "/", "…", "...", "✗", "x", "▲", "!", "●", "+", "○", ".",
 	"✓", "+")
 
-// Note is something that a person should know.
+// Note formats a single finding.
 func (st Style) Note(tone view.Tone, words string) string {
 	return st.Findings(time.Time{}, []view.Finding{{Tone: tone, Message: words}})
 }
 
-// JoinParagraphs puts an empty line between the parts of a text that there are.
+// JoinParagraphs joins the non-empty parts with blank lines.
 func JoinParagraphs(parts ...string) string {
 	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "\n")
 }

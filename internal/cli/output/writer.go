@@ -8,21 +8,20 @@ import (
 	"time"
 )
 
-// Writer is where a command's answer goes. A write never fails, so that a change
-// of many parts is not left half made because its reader has gone or a disk is
-// full; the first error is kept, and is reported when the work is done.
+// Writer wraps a command's output. Writes never fail, so that a closed pipe or a full disk cannot interrupt a multi-step change. Err
+// returns the first error.
 type Writer struct {
 	W io.Writer
-	// Filter changes what is written, if it is not nil.
+	// Filter transforms the text before it is written. It may be nil.
 	Filter func(string) string
-	// Done is closed when the command is to end. A write that waits for its reader is given up soon after. Nil never is.
+	// Done is closed on cancellation, after which a blocked write is abandoned. It may be nil.
 	Done <-chan struct{}
 
 	mu       sync.Mutex
 	firstErr error
 }
 
-// IsReadableByOthers says whether what is written goes to a file that other users of this machine can read.
+// IsReadableByOthers reports whether the output is a file that other users can read.
 func (o *Writer) IsReadableByOthers() bool {
 	file, isFile := o.W.(*os.File)
 	if !isFile {
@@ -32,6 +31,7 @@ func (o *Writer) IsReadableByOthers() bool {
 	return err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o044 != 0
 }
 
+// Write implements io.Writer and always succeeds.
 func (o *Writer) Write(p []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -45,10 +45,10 @@ func (o *Writer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// writeGracePeriod is how long a write may take once the command is to end.
+// writeGracePeriod is how long a write may block after cancellation.
 const writeGracePeriod = 500 * time.Millisecond
 
-// ErrBlocked says that nobody read the output when the command was to end.
+// ErrBlocked means that a write was still blocked after cancellation.
 var ErrBlocked = errors.New("the reader closed the pipe")
 
 func (o *Writer) write(text string) error {
@@ -57,7 +57,7 @@ func (o *Writer) write(text string) error {
 		return err
 	}
 	written := make(chan error, 1)
-	go func() { // it may never end: then the program does
+	go func() { // may block until the process exits
 		_, err := io.WriteString(o.W, text)
 		written <- err
 	}()
@@ -74,8 +74,7 @@ func (o *Writer) write(text string) error {
 	}
 }
 
-// Err is why a part of the output was lost; nil if all of it was written. What
-// only shows, and would go on for ever, ends then.
+// Err returns the first write error. Streaming commands stop once it is set.
 func (o *Writer) Err() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -78,7 +78,7 @@ func poolsDeleteCommand(c *session.CLI) *cobra.Command {
 				return err
 			}
 		}
-		// Sent twice, the second would find no pool: it is not repeated.
+		// This call is not retried, because a retry would fail with NotFound.
 		_, err := s.DeletePool(s.Ctx, &doproxyv1.DeletePoolRequest{Name: output.PoolName(name), ValidateOnly: dryRun})
 		if err != nil {
 			return err
@@ -89,7 +89,7 @@ func poolsDeleteCommand(c *session.CLI) *cobra.Command {
 	return cmd
 }
 
-// poolsText shows pools, what goes on in them, and what a person should know.
+// poolsText formats pools in the session's output format.
 func poolsText(s *session.Session, pools []*doproxyv1.Pool) string {
 	if s.Format == "table" && len(pools) > 0 {
 		return render.PoolsTable(s.Style, s.Options.Now(), pools)

@@ -58,8 +58,8 @@ func rebalance(s *session.Session, req *doproxyv1.RebalancePoolRequest, wait boo
 	return s.Show(res, "")
 }
 
-// printRebalanceResult says how a rebalance ended that began then, since it leaves droplets as they are whose variants cannot be had. The
-// pool's events have that; without them there is nothing to say.
+// printRebalanceResult prints the event that ended a rebalance, if any. It explains droplets that were kept because their variants
+// were unavailable.
 func printRebalanceResult(s *session.Session, pool string, began *timestamppb.Timestamp) {
 	if s.Format == "json" {
 		return

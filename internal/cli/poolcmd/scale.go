@@ -107,7 +107,7 @@ func scale(s *session.Session, reqs []*doproxyv1.ScalePoolRequest, dryRun, wait 
 	isSwitched := !dryRun && s.PreviousContext() != ""
 	if dryRun || len(reqs) > 1 || isSwitched {
 		for _, req := range reqs {
-			// A check has no id: it must not use up the one that counts.
+			// Validation must not consume the request ID.
 			s.Op = "scale " + output.PoolID(req.GetName())
 			check := &doproxyv1.ScalePoolRequest{Name: req.GetName(), Target: req.GetTarget(), ValidateOnly: true,
 				Hold: req.GetHold(), Fixed: req.GetFixed()}

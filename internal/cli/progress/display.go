@@ -12,37 +12,37 @@ import (
 	"github.com/doproxy/doproxy/internal/view"
 )
 
-// Display shows how work comes along, on stderr: stdout is for its outcome. In
-// a terminal it draws over itself; elsewhere it writes a line when something
-// changed. Close it before anything else is written.
+// Display shows progress on standard error. It redraws in a terminal, and otherwise prints a line per change. Close it before writing
+// other output.
 type Display struct {
 	s *session.Session
 
 	mu      sync.Mutex
-	view    View   // nil before the first answer
-	note    string // what is wrong with following it
+	view    View   // nil before the first response
+	note    string // the current connection error
 	start   time.Time
 	written string       // the last plain line
 	reason  string       // the last plain reason
-	hint    string       // the last plain remark
+	hint    string       // the last plain hint
 	area    *output.Area // nil when not live
 	quiet   bool
 	stop    chan struct{}
 	stopped chan struct{}
 }
 
-// View is a moment of what a display shows. Its strings are clean.
+// View is a snapshot of progress. Its strings must be sanitized.
 type View interface {
-	// Subject names the work, such as its pool.
+	// Subject names the target, such as a pool.
 	Subject() string
-	// Plain is where it stands, in one line.
+	// Plain returns the progress in one line.
 	Plain() string
-	// Reason is what holds it up, empty if nothing does.
+	// Reason returns what blocks progress, if anything.
 	Reason() string
-	// Lines are the live display at a moment, elapsed after it began.
+	// Lines renders a frame of the live display. note is a connection error, if any.
 	Lines(st output.Style, now time.Time, elapsed time.Duration, note string) []string
 }
 
+// NewDisplay starts a display, which hides progress with --no-progress or -o json.
 func NewDisplay(s *session.Session) *Display {
 	d := &Display{s: s, start: s.Options.Now()}
 	d.quiet = s.Flags.NoProgress || s.Format == "json"
@@ -57,10 +57,10 @@ func NewDisplay(s *session.Session) *Display {
 	return d
 }
 
-// hinter is work that may have a remark once it has taken long, though nothing changes.
+// hinter is a View that can explain a long wait.
 type hinter interface{ Hint(now time.Time) string }
 
-// tick keeps the clock of a live display going, and writes the remarks of another.
+// tick redraws a live display every second, or prints new hints for a plain one.
 func (d *Display) tick() {
 	defer close(d.stopped)
 	t := time.NewTicker(time.Second)
@@ -74,9 +74,9 @@ func (d *Display) tick() {
 			if slow, ok := d.view.(hinter); d.area != nil {
 				d.draw()
 			} else if ok {
-				if remark := slow.Hint(d.s.Options.Now()); remark != "" && remark != d.hint {
-					d.line(d.view.Subject() + ": " + remark)
-					d.hint = remark
+				if hint := slow.Hint(d.s.Options.Now()); hint != "" && hint != d.hint {
+					d.line(d.view.Subject() + ": " + hint)
+					d.hint = hint
 				}
 			}
 			d.mu.Unlock()
@@ -84,6 +84,7 @@ func (d *Display) tick() {
 	}
 }
 
+// Show updates the display.
 func (d *Display) Show(w View) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -107,7 +108,7 @@ func (d *Display) Show(w View) {
 	}
 }
 
-// ShowRetry says that contact is sought again. It takes part in an effort.
+// ShowRetry reports a reconnection attempt. It is a client.Retry Notify function.
 func (d *Display) ShowRetry(err error, left time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -143,7 +144,7 @@ func (d *Display) draw() {
 	d.area.Draw(st, lines)
 }
 
-// Close ends the display; what it last drew stays.
+// Close stops the display and keeps its last frame.
 func (d *Display) Close() {
 	if d.stop == nil {
 		return

@@ -17,17 +17,16 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// StatusHint is what else shows how work comes along.
+// StatusHint suggests other ways to check progress.
 const StatusHint = "check progress with `doproxy status` or `doproxy watch`"
 
-// Follow shows how work that is on record comes along until it has ended, and returns how it did: also with an error, unless nothing was
-// seen of it. name is that of its operation without "operations/", older how nodes are asked that know no operations, nil if
-// they cannot be, fix how to follow on.
+// Follow shows an operation's progress until it ends, and returns its last known state, even with an error. name omits "operations/".
+// older is the fallback for nodes without OperationService, and may be nil. fix says how to resume waiting.
 func Follow(s *session.Session, name string, older Source, fix ...string) (*doproxyv1.Operation, error) {
 	return FollowWith(s, s.WatchOperation, name, older, fix...)
 }
 
-// FollowWith is follow with another source of progress than WatchOperation.
+// FollowWith is like Follow with a source other than WatchOperation.
 func FollowWith(s *session.Session, watch Source, name string, older Source, fix ...string) (last *doproxyv1.Operation, err error) {
 	d := NewDisplay(s)
 	defer d.Close()
@@ -70,10 +69,10 @@ func withLastReason(s *session.Session, err error, last *doproxyv1.Operation) er
 	return f
 }
 
-// Idempotent is the effort for a request whose work is followed apart, and which counts once.
+// Idempotent is the retry policy for requests that are safe to repeat.
 var Idempotent = client.Retry{Repeat: true, Persist: true}
 
-// FirstResponse returns the first answer of a method that could follow what it does.
+// FirstResponse calls a streaming method with no_wait set and returns its first response.
 func FirstResponse[Req, Res any](s *session.Session, e client.Retry, open client.Opener[Req, Res], req *Req) (answer *Res, err error) {
 	m := proto.Clone(any(req).(proto.Message))
 	if field := m.ProtoReflect().Descriptor().Fields().ByName("no_wait"); field != nil {
@@ -89,8 +88,7 @@ func FirstResponse[Req, Res any](s *session.Session, e client.Retry, open client
 	return answer, err
 }
 
-// WaitError makes the end of following work that is on record already into an
-// error that says so.
+// WaitError converts an error from waiting into a failure that says whether the operation continues.
 func WaitError(s *session.Session, err error, fix ...string) error {
 	f := s.Fail(err)
 	switch {
@@ -107,8 +105,8 @@ func WaitError(s *session.Session, err error, fix ...string) error {
 	return f
 }
 
-// withoutUnchangedClaim is an answer without its claim that nothing was changed, which is
-// about the last attempt only. Older servers do not send their words apart.
+// withoutUnchangedClaim removes the claim that nothing was changed, which only applies to the last attempt. Errors from older servers
+// lack the metadata for this and are returned as they are.
 func withoutUnchangedClaim(err error) error {
 	problem := (&clierr.Failure{Err: err}).Metadata()[api.MetadataProblem]
 	if problem == "" {

@@ -19,10 +19,10 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// Source is a way to follow work: WatchOperation, or what nodes have in its place that are older than OperationService.
+// Source opens a stream of progress: WatchOperation, or a substitute for nodes without OperationService.
 type Source = client.Opener[doproxyv1.WatchOperationRequest, doproxyv1.Operation]
 
-// operationStream is a stream of what next returns. Beside an error, that may return where the work stands, which comes first then.
+// operationStream adapts next to a stream. If next returns both a state and an error, the state is delivered first.
 type operationStream struct {
 	grpc.ClientStream
 	next func() (*doproxyv1.Operation, error)
@@ -39,7 +39,7 @@ func (s *operationStream) Recv() (m *doproxyv1.Operation, err error) {
 	return m, err
 }
 
-// FromRequest follows work by the answers to a request that may be sent twice.
+// FromRequest returns a Source that repeats an idempotent streaming request.
 func FromRequest[Req, Res any](s *session.Session, open client.Opener[Req, Res], req *Req) Source {
 	return func(ctx context.Context, _ *doproxyv1.WatchOperationRequest, options ...grpc.CallOption) (
 		grpc.ServerStreamingClient[doproxyv1.Operation], error,
@@ -65,7 +65,7 @@ func FromRequest[Req, Res any](s *session.Session, open client.Opener[Req, Res],
 	}
 }
 
-// poll follows work by looking at it each second.
+// poll returns a Source that calls look every second.
 func poll(look func(context.Context) (*doproxyv1.Operation, error)) Source {
 	return func(ctx context.Context, _ *doproxyv1.WatchOperationRequest, _ ...grpc.CallOption) (
 		grpc.ServerStreamingClient[doproxyv1.Operation], error,
@@ -83,15 +83,15 @@ func poll(look func(context.Context) (*doproxyv1.Operation, error)) Source {
 	}
 }
 
-// loadTimeout is how long a HAProxy may take to load a change, with others before it.
+// loadTimeout is how long HAProxy may take to load a change, including queued ones.
 const loadTimeout = 30 * time.Second
 
-// BackendOnly is the kind of lookAtPool that waits for the load balancers, but not for droplets.
+// BackendOnly makes PollPool wait for the load balancers but not for droplets.
 const BackendOnly = "backend"
 
-// PollPool says how a pool comes to what it wants. kind is that of the operation.
+// PollPool returns a Source that polls a pool until it reaches its desired state. kind is the operation's kind.
 func PollPool(s *session.Session, name, kind string) Source {
-	var loading time.Time // since when all is done but for HAProxies that may take the change
+	var loading time.Time // when only HAProxy updates remained
 	return poll(func(ctx context.Context) (*doproxyv1.Operation, error) {
 		p, err := s.GetPool(ctx, &doproxyv1.GetPoolRequest{Name: name})
 		if err != nil {
@@ -104,7 +104,7 @@ func PollPool(s *session.Session, name, kind string) Source {
 		isRegionOut := slices.ContainsFunc(p.GetConditions(), func(c *doproxyv1.Condition) bool {
 			return c.GetType() == string(fleet.EventRegionOutage) || c.GetType() == string(fleet.EventRegionBack)
 		})
-		if p.GetActiveRollout() != nil || p.GetRebalanceTime() != nil || isRegionOut { // others come and go
+		if p.GetActiveRollout() != nil || p.GetRebalanceTime() != nil || isRegionOut { // extra droplets are expected
 			isDone = p.GetServing() >= p.GetDesired() && (kind != api.OperationRebalance || p.GetRebalanceTime() == nil)
 		}
 		isDone = isDone || kind == BackendOnly
@@ -115,7 +115,7 @@ func PollPool(s *session.Session, name, kind string) Source {
 			return m, api.BackendReverted(name, staged.GetReason())
 		case isDone && isApply && (staged != nil || len(behind) > 0):
 			m.Message = "the change has not reached every HAProxy yet"
-			if staged != nil || loading.IsZero() { // one HAProxy runs it first for as long as others may take to load it
+			if staged != nil || loading.IsZero() { // the timeout starts after staging
 				loading = s.Options.Now()
 			}
 			return m, api.ChangeRefused(name, behind, &doproxyv1.Progress{Done: true}, s.Options.Now().Sub(loading) >= loadTimeout)
@@ -130,7 +130,7 @@ func PollPool(s *session.Session, name, kind string) Source {
 	})
 }
 
-// PollFailover says how a reserved IP comes to the node that its record had when the move was asked for: asked twice, it could move twice.
+// PollFailover returns a Source that polls a reserved IP until it has moved. Repeating the request instead could move it twice.
 func PollFailover(s *session.Session, asked *doproxyv1.ReservedIp) Source {
 	return poll(func(ctx context.Context) (*doproxyv1.Operation, error) {
 		res, err := s.GetStatus(ctx, &doproxyv1.GetStatusRequest{Events: 1})

@@ -13,8 +13,7 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// poolReadyText is the last line about a pool that was followed, and that wanted so many droplets when
-// that began.
+// poolReadyText returns the final message for a pool. wanted is its desired size at the start of the wait.
 func poolReadyText(pool *doproxyv1.Pool, wanted int32) string {
 	name, has := output.PoolID(output.Sanitize(pool.GetName())), "has "+view.Counted(pool.GetDesired(), "droplet")+", all serving"
 	if pool.GetActiveRollout() != nil && pool.GetServing() != pool.GetDesired() {
@@ -33,12 +32,12 @@ func poolReadyText(pool *doproxyv1.Pool, wanted int32) string {
 	return fmt.Sprintf("Success: %s %s.\n", name, has)
 }
 
-// FollowPool follows a pool to what it wants, and returns it as it is then. kind is that of the operation.
+// FollowPool waits until a pool reaches its desired state, and returns it. kind is the operation's kind.
 func FollowPool(s *session.Session, kind string, pool *doproxyv1.Pool) (*doproxyv1.Pool, error) {
 	return FollowPoolUnless(s, kind, pool, func(*doproxyv1.Pool) string { return "" })
 }
 
-// FollowPoolUnless is followPool, but fails if overridden names a field in which the pool ends up other than requested.
+// FollowPoolUnless is like FollowPool, but fails if overridden names a field that another change has replaced.
 func FollowPoolUnless(s *session.Session, kind string, pool *doproxyv1.Pool, overridden func(*doproxyv1.Pool) string) (*doproxyv1.Pool, error) {
 	id := output.PoolID(pool.GetName())
 	if _, err := Follow(s, "pools."+id+"."+kind, PollPool(s, pool.GetName(), kind), StatusHint); err != nil {
@@ -57,9 +56,10 @@ func FollowPoolUnless(s *session.Session, kind string, pool *doproxyv1.Pool, ove
 	return now, nil
 }
 
+// IsAutoscaled reports whether the autoscaler sets a pool's size.
 func IsAutoscaled(p *doproxyv1.Pool) bool { return api.SpecFromProto(p).Autoscaling.ChangesSize() }
 
-// FollowRollout shows how the rollout of a generation comes along, the present one if that is 0, and returns its end.
+// FollowRollout waits for the rollout of a generation, or the current one for 0, and returns its last state.
 func FollowRollout(s *session.Session, pool string, generation int64) (*doproxyv1.WatchRolloutResponse, error) {
 	name := "pools." + pool + "." + api.OperationRollout
 	if generation > 0 {

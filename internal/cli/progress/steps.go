@@ -10,8 +10,8 @@ import (
 	"github.com/doproxy/doproxy/internal/view"
 )
 
-// Steps shows work at several places at once, such as machines: in a terminal each has a line that is drawn over, elsewhere there is a
-// line for each change. It is safe for concurrent use. Close it before anything else is written.
+// Steps shows concurrent tasks: one redrawn line each in a terminal, otherwise a line per change. It is safe for concurrent use. Close
+// it before writing other output.
 type Steps struct {
 	d     *Display
 	title string
@@ -35,27 +35,27 @@ const (
 // NewSteps starts a display of steps, which appear in the order in which they are first set.
 func NewSteps(s *session.Session, title string) *Steps { return &Steps{d: NewDisplay(s), title: title} }
 
-// Set says what is done at a place now.
-func (s *Steps) Set(place, state string) { s.set(place, state, running) }
+// Set updates the state of a running task.
+func (s *Steps) Set(name, state string) { s.set(name, state, running) }
 
-// Done says that a place is as it should be.
-func (s *Steps) Done(place, state string) { s.set(place, state, succeeded) }
+// Done marks a task as successful.
+func (s *Steps) Done(name, state string) { s.set(name, state, succeeded) }
 
-// Failed says that the work at a place has ended with an error.
-func (s *Steps) Failed(place, state string) { s.set(place, state, failed) }
+// Failed marks a task as failed.
+func (s *Steps) Failed(name, state string) { s.set(name, state, failed) }
 
-// Close ends the display. What it last drew stays.
+// Close stops the display and keeps its last frame.
 func (s *Steps) Close() { s.d.Close() }
 
-func (s *Steps) set(place, state string, end stepResult) {
+func (s *Steps) set(name, state string, end stepResult) {
 	d, now := s.d, s.d.s.Options.Now()
 	state = output.Sanitize(strings.TrimSpace(state))
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	i := slices.IndexFunc(s.rows, func(r step) bool { return r.name == place })
+	i := slices.IndexFunc(s.rows, func(r step) bool { return r.name == name })
 	if i < 0 {
 		i = len(s.rows)
-		s.rows = append(s.rows, step{name: place, since: now})
+		s.rows = append(s.rows, step{name: name, since: now})
 	}
 	row := &s.rows[i]
 	if row.state == state && row.result == end {
@@ -68,7 +68,7 @@ func (s *Steps) set(place, state string, end stepResult) {
 	}
 	if d.area == nil {
 		if isNews {
-			d.line(place + ": " + state)
+			d.line(name + ": " + state)
 		}
 		return
 	}
@@ -76,7 +76,7 @@ func (s *Steps) set(place, state string, end stepResult) {
 	d.draw()
 }
 
-// stepsView is a moment of Steps.
+// stepsView is a snapshot of Steps.
 type stepsView struct {
 	name string
 	rows []step

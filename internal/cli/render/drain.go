@@ -10,7 +10,7 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// DrainForecast is what a drain would move.
+// DrainForecast describes the dry run of a drain.
 func DrainForecast(st output.Style, node string, m *doproxyv1.DrainNodeResponse) string {
 	var b strings.Builder
 	line := func(format string, args ...any) {

@@ -14,7 +14,7 @@ import (
 
 const noDroplets = "The inventory is empty. Use the create command.\n"
 
-// DropletsPlain is the inventory in DOProxy's form, one line a droplet.
+// DropletsPlain lists droplets in DOProxy's format, one per line.
 func DropletsPlain(droplets []*doproxyv1.Droplet) (text string) {
 	if len(droplets) == 0 {
 		return noDroplets
@@ -25,7 +25,7 @@ func DropletsPlain(droplets []*doproxyv1.Droplet) (text string) {
 	return text
 }
 
-// DropletsTable is the inventory for a terminal: each droplet with its index, what is wrong, and what they cost.
+// DropletsTable lists droplets for a terminal, with indexes, problems and cost.
 func DropletsTable(st output.Style, now time.Time, droplets []*doproxyv1.Droplet, held []*doproxyv1.Pool, stale string) string {
 	findings := st.Findings(now, append(view.PoolFindings(now, held, nil), view.DropletFindings(droplets, held)...))
 	if stale != "" {
@@ -47,8 +47,7 @@ func DropletsTable(st output.Style, now time.Time, droplets []*doproxyv1.Droplet
 	return output.JoinParagraphs(stale, st.Table(now, t, true), findings, st.Text(text))
 }
 
-// HeldDroplets are the names of the droplets of conditions, each once: several nodes may hold
-// the same.
+// HeldDroplets returns the distinct names of the droplets whose removal is blocked.
 func HeldDroplets(conditions []*doproxyv1.Condition) []string {
 	var names []string
 	for _, c := range conditions {
@@ -58,7 +57,7 @@ func HeldDroplets(conditions []*doproxyv1.Condition) []string {
 	return slices.Compact(names)
 }
 
-// HeldText is what is held, why and since when, with every name.
+// HeldText describes blocked removals: the reason, the duration and every droplet.
 func HeldText(st output.Style, now time.Time, conditions []*doproxyv1.Condition) string {
 	var b strings.Builder
 	for _, c := range conditions {

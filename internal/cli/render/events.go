@@ -12,15 +12,13 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// EventLine is one event for a terminal, of which it takes one line.
+// EventLine formats an event as one clipped line.
 func EventLine(st output.Style, e *doproxyv1.Event) string {
 	e = output.Sanitized(e)
 	return st.Clip(strings.TrimRight(eventHead(st, e)+view.WithFix(view.EventMessage(e), e.GetFix()), " "))
 }
 
-// EventLines is one event for a terminal, on as many lines as its message takes.
-// The further ones stand below the message, or where that leaves little room below
-// the type.
+// EventLines formats an event with its message wrapped, below the type if the terminal is narrow.
 func EventLines(st output.Style, e *doproxyv1.Event) string {
 	const least, narrow = 35, 10
 	e = output.Sanitized(e)
@@ -36,7 +34,7 @@ func EventLines(st output.Style, e *doproxyv1.Event) string {
 	return st.Clip(strings.TrimRight(head, " ")) + "\n" + indent + output.Wrap(message, st.Width, indent)
 }
 
-// eventHead is what stands before the message: time, type and subject. These are columns, unless the terminal is too narrow for them.
+// eventHead formats an event's time, type and subject, in columns if they fit.
 func eventHead(st output.Style, e *doproxyv1.Event) string {
 	const narrow = 60
 	kind, about := pad(e.GetType(), 25), pad(view.EventSubject(e), 12)

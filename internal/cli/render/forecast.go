@@ -10,7 +10,7 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// DryRunLines says in sentences what would come of a request, by the answer to its dry run.
+// DryRunLines describes a dry run's response in plain sentences, for the web UI.
 func DryRunLines(answer proto.Message) []string {
 	var text string
 	switch m := answer.(type) {

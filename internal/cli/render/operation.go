@@ -14,22 +14,26 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// SlowBoot is how long a droplet may boot before a display of work says why its health check fails: until its app is up, every
-// droplet's does.
+// SlowBoot is how long a droplet may boot before its failing health check is shown. All checks fail until the application starts.
 const SlowBoot = 10 * time.Second
 
-// OperationView is how a display shows an operation, whose strings are clean. It is nil before the first answer.
+// OperationView renders the progress of a sanitized operation, which is nil before the first response.
 type OperationView struct{ *doproxyv1.Operation }
 
+// Subject returns the ID of the operation's target.
 func (v OperationView) Subject() string { return api.ID(v.GetTarget()) }
-func (v OperationView) Plain() string   { return output.JoinColon(v.Subject(), v.GetMessage()) }
-func (v OperationView) Reason() string  { return view.FirstCondition(v.GetConditions()) }
 
-// Hint is why droplets that have booted for a while are not healthy.
+// Plain returns the progress in one line.
+func (v OperationView) Plain() string { return output.JoinColon(v.Subject(), v.GetMessage()) }
+
+// Reason returns what blocks the operation, if anything.
+func (v OperationView) Reason() string { return view.FirstCondition(v.GetConditions()) }
+
+// Hint explains why slowly booting droplets are unhealthy.
 func (v OperationView) Hint(now time.Time) string { return v.FailingCheck(now, SlowBoot) }
 
-// FailingCheck says why droplets that have been in their phase for at least that long fail their health check. It is empty if none does,
-// or if reason already says it.
+// FailingCheck explains the failing health check of droplets that have been in their phase for at least the given time. It is empty if
+// there are none, or if Reason covers it.
 func (v OperationView) FailingCheck(now time.Time, least time.Duration) string {
 	if all := v.GetConditions(); len(all) > 0 && all[0].GetType() == string(fleet.EventCheckFailing) {
 		return ""
@@ -40,7 +44,7 @@ func (v OperationView) FailingCheck(now time.Time, least time.Duration) string {
 	return ""
 }
 
-// Lines are the live display: a bar a stage, then what is not there yet, then what holds the work up.
+// Lines renders a frame: a bar per stage, pending items, and what blocks them.
 func (v OperationView) Lines(st output.Style, now time.Time, elapsed time.Duration, note string) []string {
 	if v.Operation == nil {
 		return append(appendNote(st, nil, note), "")
@@ -50,7 +54,7 @@ func (v OperationView) Lines(st output.Style, now time.Time, elapsed time.Durati
 	if len(v.GetStages())+len(v.GetItems()) == 0 {
 		lines = append(lines, "  "+v.GetMessage())
 	}
-	var below []string // which says more than the names of droplets
+	var below []string // takes priority over droplet rows
 	if v.Reason() != "" {
 		below = append([]string{""}, blockedLines(st, v.Reason())...)
 	}
@@ -60,7 +64,7 @@ func (v OperationView) Lines(st output.Style, now time.Time, elapsed time.Durati
 	below = append(appendNote(st, below, note), "")
 	most := maxRows
 	if st.Height > 0 {
-		most = min(most, st.Height-1-len(lines)-len(below)-2) // an empty line, and how many more
+		most = min(most, st.Height-1-len(lines)-len(below)-2) // a blank line and the count of omitted rows
 	}
 	if rows := v.rows(st, now, most); len(rows) > 0 {
 		if len(v.GetStages()) > 0 {
@@ -71,11 +75,11 @@ func (v OperationView) Lines(st output.Style, now time.Time, elapsed time.Durati
 	return append(lines, below...)
 }
 
-// bars are the stages, a line each. What has no total stands beside the last one.
+// bars renders one line per stage. A stage without a total is appended to the previous line.
 func (v OperationView) bars(st output.Style) (lines []string) {
 	width, digits := min(40, max(10, st.Width-36)), len(strconv.Itoa(int(v.GetProgress().GetTotal())))
 	if v.GetRollout() != nil {
-		width = min(40, max(10, st.Width-48)) // more stands beside it
+		width = min(40, max(10, st.Width-48)) // leave room for the message
 	}
 	for _, s := range v.GetStages() {
 		if s.Total == nil {
@@ -95,10 +99,10 @@ func (v OperationView) bars(st output.Style) (lines []string) {
 	return lines
 }
 
-// maxRows is how many droplets a display names.
+// maxRows limits the droplets in a frame.
 const maxRows = 8
 
-// rows are the items, most of them at most. Beside stages these are droplets, otherwise steps with a sign.
+// rows renders the items: up to most droplets if the operation has stages, otherwise a checklist.
 func (v OperationView) rows(st output.Style, now time.Time, most int) (rows []string) {
 	g := &output.Grid{Style: st, Indent: "  "}
 	for i, item := range v.GetItems() {
@@ -149,7 +153,7 @@ func boldWord(st output.Style, text, word string) string {
 	return strings.Join(words, " ")
 }
 
-// appendNote adds what is wrong with following the work.
+// appendNote appends a connection error, if any.
 func appendNote(st output.Style, lines []string, note string) []string {
 	if note == "" {
 		return lines

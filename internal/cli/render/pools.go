@@ -13,7 +13,7 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// ApplyText is what one apply changes, or would.
+// ApplyText describes the changes to a pool.
 func ApplyText(st output.Style, res *doproxyv1.PoolChange, dryRun bool) string {
 	word := changeWord(res.GetChanges(), dryRun)
 	if res.GetCreated() {
@@ -25,7 +25,7 @@ func ApplyText(st output.Style, res *doproxyv1.PoolChange, dryRun bool) string {
 	return st.Bold(output.PoolID(output.Sanitize(res.GetPool().GetName()))) + ": " + word + "\n" + ChangesText(st, res.GetChanges())
 }
 
-// SettingsText is what one apply changes of the settings, or would.
+// SettingsText describes the changes to the cluster settings.
 func SettingsText(st output.Style, res *doproxyv1.SettingsChange, dryRun bool) string {
 	warnings := view.Each(output.Sanitized(res).GetSettings().GetWarnings(), func(w *doproxyv1.SettingsWarning) string {
 		return warningText(st, view.Key(w.GetField()), w.GetMessage())
@@ -47,7 +47,7 @@ func changeWord(changes []*doproxyv1.FieldChange, dryRun bool) string {
 	return "changed"
 }
 
-// WarningsText is what to know of a pool's specification although it is in force.
+// WarningsText formats the warnings about a pool's specification.
 func WarningsText(st output.Style, p *doproxyv1.Pool) (text string) {
 	for _, w := range output.Sanitized(p).GetWarnings() {
 		text += warningText(st, output.PoolID(output.Sanitize(p.GetName()))+": "+view.Key(w.GetField()), w.GetMessage())
@@ -55,11 +55,12 @@ func WarningsText(st output.Style, p *doproxyv1.Pool) (text string) {
 	return text
 }
 
-// ForecastText is what would come of a request, a sentence a line; empty if the node did not tell.
+// ForecastText describes the expected effect of a request, one sentence per line. It is empty without a forecast.
 func ForecastText(st output.Style, f *doproxyv1.Forecast) string {
 	return st.Text(view.ForecastText(output.Sanitized(f)))
 }
 
+// ChangesText lists changed fields with their old and new values.
 func ChangesText(st output.Style, changes []*doproxyv1.FieldChange) string {
 	var b strings.Builder
 	for _, c := range changes {
@@ -69,8 +70,7 @@ func ChangesText(st output.Style, changes []*doproxyv1.FieldChange) string {
 	return b.String()
 }
 
-// changeValue shows one side of a change: empty and long texts in words, so that a
-// change stays on its line.
+// changeValue formats one side of a change, abbreviated to fit on a line.
 func changeValue(st output.Style, s string) string {
 	most := max(20, (st.Width-30)/2)
 	switch lines := strings.Count(strings.TrimRight(s, "\n"), "\n") + 1; {
@@ -84,7 +84,7 @@ func changeValue(st output.Style, s string) string {
 	return output.Sanitize(s)
 }
 
-// PoolText is all of one pool, a line a field.
+// PoolText describes a pool in full, one field per line.
 func PoolText(st output.Style, now time.Time, p *doproxyv1.Pool) string {
 	g := &output.Grid{Style: st}
 	var walk func(prefix string, m protoreflect.Message)
@@ -121,7 +121,7 @@ func PoolText(st output.Style, now time.Time, p *doproxyv1.Pool) string {
 	return output.JoinParagraphs(g.String(), variants, poolNotes(st, now, []*doproxyv1.Pool{p}, nil), st.Findings(now, findings))
 }
 
-// OrdersText says for which hosts a change has certificates ordered.
+// OrdersText lists the hosts for which certificates will be ordered.
 func OrdersText(hosts []string) string {
 	if len(hosts) == 0 {
 		return ""
@@ -129,6 +129,7 @@ func OrdersText(hosts []string) string {
 	return "  certificates to order: " + output.ShortList(hosts) + "\n"
 }
 
+// PoolsPlain lists pools for a pipe.
 func PoolsPlain(now time.Time, pools []*doproxyv1.Pool) string {
 	text := view.Each(pools, func(p *doproxyv1.Pool) string { return view.PoolLine(now, output.Sanitized(p)) })
 	return cmp.Or(text+view.Each(pools, func(p *doproxyv1.Pool) string { return view.WarningLines(output.Sanitized(p)) }), noPools)
@@ -136,6 +137,7 @@ func PoolsPlain(now time.Time, pools []*doproxyv1.Pool) string {
 
 const noPools = "There are no pools. Define one in a file and run doproxy apply -f FILE.\n"
 
+// PoolsTable lists pools and their problems for a terminal.
 func PoolsTable(st output.Style, now time.Time, pools []*doproxyv1.Pool) string {
 	return output.JoinParagraphs(st.Table(now, output.TableOf(pools, view.PoolColumns), true)+poolNotes(st, now, pools, nil),
 		st.Findings(now, view.PoolFindings(now, pools, nil)))
@@ -145,7 +147,7 @@ func poolNotes(st output.Style, now time.Time, pools []*doproxyv1.Pool, shown []
 	return st.Text(view.Each(pools, func(p *doproxyv1.Pool) string { return view.PoolNotes(now, output.Sanitized(p), shown) }))
 }
 
-// ExplainText is one screen with all that the autoscaler knows of a pool.
+// ExplainText explains a pool's latest autoscaling decision.
 func ExplainText(st output.Style, now time.Time, a *doproxyv1.Autoscaler) string {
 	var parts []string
 	for _, part := range view.Explain(now, output.Sanitized(a)) {
@@ -158,6 +160,7 @@ func ExplainText(st output.Style, now time.Time, a *doproxyv1.Autoscaler) string
 	return output.JoinParagraphs(parts...)
 }
 
+// ScaleText describes the result of a scale request.
 func ScaleText(st output.Style, res *doproxyv1.ScalePoolResponse, dryRun bool) string {
 	text := sizeText(st, res, dryRun)
 	if o := res.GetOverride(); o != nil {
@@ -171,7 +174,7 @@ func sizeText(st output.Style, res *doproxyv1.ScalePoolResponse, dryRun bool) st
 	there := res.GetPool().GetServing() + res.GetPool().GetStarting()
 	label := output.If(st.Terminal, "desired", "wanted") // piped output keeps its released labels
 	switch {
-	case before == after && there > after: // as after an old copy of the store: they stayed until somebody said how many
+	case before == after && there > after: // for example, surplus kept after restoring an old store
 		return fmt.Sprintf("%s: %s %d already, and %d are there: the others are removed\n", pool, label, after, there)
 	case before == after:
 		return fmt.Sprintf("%s: %s %d already\n", pool, label, after)

@@ -18,7 +18,7 @@ const (
 	PausedManualStart = "manual-start"
 )
 
-// canaryMetrics are the figures of a canary beside those of the other droplets.
+// canaryMetrics compares a canary's metrics with those of the other droplets.
 func canaryMetrics(st output.Style, a *doproxyv1.CanaryAnalysis) []string {
 	if len(a.GetMeasures()) == 0 {
 		return nil
@@ -27,7 +27,7 @@ func canaryMetrics(st output.Style, a *doproxyv1.CanaryAnalysis) []string {
 	return append([]string{""}, strings.Split("  "+strings.ReplaceAll(table, "\n", "\n  "), "\n")...)
 }
 
-// RolloutText is where a rollout stands, for `doproxy rollout status`.
+// RolloutText formats the output of `doproxy rollout status`.
 func RolloutText(st output.Style, now time.Time, m *doproxyv1.WatchRolloutResponse) string {
 	m = output.Sanitized(m)
 	r, v := m.GetRollout(), OperationView{api.RolloutOperation(m)}
@@ -68,7 +68,7 @@ func RolloutText(st output.Style, now time.Time, m *doproxyv1.WatchRolloutRespon
 	return b.String()
 }
 
-// RolledOutText is the last line about a rollout that is complete.
+// RolledOutText returns the final message for a complete rollout.
 func RolledOutText(st output.Style, r *doproxyv1.Rollout) string {
 	r = output.Sanitized(r)
 	if view.IsUntried(r) {

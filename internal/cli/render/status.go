@@ -10,12 +10,12 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// StatusTable is the status for a terminal.
+// StatusTable formats the cluster status for a terminal.
 func StatusTable(st output.Style, now time.Time, res *doproxyv1.GetStatusResponse) string {
 	return strings.Join(output.JoinSections(st, StatusSections(st, now, res), 0), "\n") + "\n"
 }
 
-// StatusSections begin with what a person must know. On a low screen the events give way first, and what pools are there last.
+// StatusSections returns the sections of the status, problems first. On a small screen, events are trimmed first and pools last.
 func StatusSections(st output.Style, now time.Time, res *doproxyv1.GetStatusResponse) []output.Section {
 	res = output.Sanitized(res)
 	head := []string{"cluster " + st.Bold(output.OrDash(res.GetCluster())), "leader " + st.Bold(output.OrNone(output.NodeID(res.GetLeader()))),

@@ -36,18 +36,18 @@ func RebuildText(st output.Style, uid string, plan *doproxyv1.RebuildResponse) s
 	return b.String()
 }
 
-// MemberNotes are what is wrong with the members of the store, and what it can lose.
+// MemberNotes describes the members' problems and the store's failure tolerance.
 func MemberNotes(st output.Style, now time.Time, m *doproxyv1.Membership) string {
 	m = output.Sanitized(m)
 	return st.Findings(now, view.MemberFindings(now, m)) + VoterText(st, m)
 }
 
-// VoterText is what the store can lose, and what to do about it.
+// VoterText describes the store's failure tolerance and how to improve it.
 func VoterText(st output.Style, m *doproxyv1.Membership) string {
 	return st.Findings(time.Time{}, view.VoterFindings(output.Sanitized(m))) + st.Text(view.VoterSummary(m))
 }
 
-// RemovalText is what the removal of a member leaves.
+// RemovalText describes the effect of removing a member.
 func RemovalText(st output.Style, now time.Time, plan *doproxyv1.RemoveMemberResponse) string {
 	plan = output.Sanitized(plan)
 	gone, names := plan.GetRemoved(), []string(nil)
@@ -69,6 +69,7 @@ func RemovalText(st output.Style, now time.Time, plan *doproxyv1.RemoveMemberRes
 	return text + VoterText(st, plan.GetRemaining())
 }
 
+// StorePlain formats the store's status for a pipe.
 func StorePlain(now time.Time, res *doproxyv1.Store) string {
 	res = output.Sanitized(res)
 	var b strings.Builder
@@ -81,6 +82,7 @@ func StorePlain(now time.Time, res *doproxyv1.Store) string {
 	return b.String() + storeNotes(output.Style{}, now, res)
 }
 
+// StoreTable formats the store's status for a terminal.
 func StoreTable(st output.Style, now time.Time, res *doproxyv1.Store) string {
 	res = output.Sanitized(res)
 	head := []string{"store " + st.Bold(output.OrDash(res.GetType())), "asked " + output.OrDash(output.NodeID(res.GetNode()))}
@@ -90,7 +92,7 @@ func StoreTable(st output.Style, now time.Time, res *doproxyv1.Store) string {
 	return st.Clip(strings.Join(head, st.Dim("  "+st.Dot()+"  "))) + "\n" + storeNotes(st, now, res)
 }
 
-// storeNotes is what the integrated store can lose, and what is wrong with it.
+// storeNotes describes the integrated store's problems and failure tolerance.
 func storeNotes(st output.Style, now time.Time, res *doproxyv1.Store) string {
 	m, text := res.GetMembership(), ""
 	switch why := res.GetUntrustedReason(); {
@@ -110,6 +112,7 @@ func storeNotes(st output.Style, now time.Time, res *doproxyv1.Store) string {
 	return text
 }
 
+// MigrationText describes the result of a store migration.
 func MigrationText(st output.Style, res *doproxyv1.Migration) string {
 	res = output.Sanitized(res)
 	text := fmt.Sprintf("Success: %s holds the inventory. Both stores are verified as identical: %s, digest %s.\n", res.GetTo(),

@@ -10,7 +10,7 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// UnansweredName names whose comparison is missing.
+// UnansweredName returns the node that did not respond, or "leader".
 func UnansweredName(u *doproxyv1.Unanswered) string {
 	if u.GetNode() == "" {
 		return "leader"
@@ -18,11 +18,12 @@ func UnansweredName(u *doproxyv1.Unanswered) string {
 	return output.NodeID(u.GetNode())
 }
 
-// noDifferencesText is what a verify without differences says.
+// noDifferencesText summarizes a verification that found no drift.
 func noDifferencesText(res *doproxyv1.VerifyResponse) string {
 	return fmt.Sprintf("no differences: %s, %s\n", view.Counted(res.GetDroplets(), "droplet"), view.Counted(res.GetNodes(), "node"))
 }
 
+// VerifyPlain formats a verification for a pipe.
 func VerifyPlain(res *doproxyv1.VerifyResponse) string {
 	res = output.Sanitized(res)
 	return cmp.Or(view.Each(res.GetDifferences(), view.DifferenceLine)+view.Each(res.GetUnanswered(), func(u *doproxyv1.Unanswered) string {
@@ -30,6 +31,7 @@ func VerifyPlain(res *doproxyv1.VerifyResponse) string {
 	}), noDifferencesText(res))
 }
 
+// VerifyTable formats a verification for a terminal.
 func VerifyTable(st output.Style, res *doproxyv1.VerifyResponse) string {
 	res = output.Sanitized(res)
 	if len(res.GetDifferences())+len(res.GetUnanswered()) == 0 {

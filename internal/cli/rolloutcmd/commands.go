@@ -195,10 +195,10 @@ the nodes, or to replace adopted droplets.`,
 	return cmd
 }
 
-// changeFlags are those of all commands that change a rollout.
+// changeFlags holds the flags shared by commands that change a rollout.
 type changeFlags struct {
 	dryRun *bool
-	wait   func() bool // nil: there is nothing to wait for
+	wait   func() bool // nil if the command never waits
 }
 
 func addChangeFlags(cmd *cobra.Command, dryRun *bool, wait func() bool) changeFlags {
@@ -206,7 +206,7 @@ func addChangeFlags(cmd *cobra.Command, dryRun *bool, wait func() bool) changeFl
 	return changeFlags{dryRun: dryRun, wait: wait}
 }
 
-// rolloutChange is the answer to a request that changes a rollout.
+// rolloutChange is the response to a request that changes a rollout.
 type rolloutChange struct {
 	rollout  *doproxyv1.Rollout
 	restored int64
@@ -214,7 +214,7 @@ type rolloutChange struct {
 	forecast *doproxyv1.RolloutForecast
 }
 
-// finishChange shows what came of a request, and follows the rollout to its end.
+// finishChange prints the result of a request and, if required, waits for the rollout.
 func finishChange(s *session.Session, flags changeFlags, verb string, done rolloutChange, err error) error {
 	if err != nil {
 		return err
@@ -233,7 +233,7 @@ func finishChange(s *session.Session, flags changeFlags, verb string, done rollo
 	return s.Show(out, "")
 }
 
-// checkGeneration refuses a flag that was given and cannot be the number of a generation: zero would pass for none given.
+// checkGeneration rejects an explicit generation below 1, because 0 would mean unset.
 func checkGeneration(cmd *cobra.Command, flag, pool string) error {
 	number, err := cmd.Flags().GetInt64(flag)
 	if err == nil && number <= 0 && cmd.Flags().Changed(flag) {
@@ -258,7 +258,7 @@ func completeGenerations(c *session.CLI) command.Completer {
 	})
 }
 
-// changeText says what a request did to a rollout, or would do.
+// changeText describes a request's effect on a rollout.
 func changeText(st output.Style, verb, pool string, done rolloutChange, dryRun bool) string {
 	generation := done.rollout.GetGeneration()
 	var text string

@@ -12,13 +12,13 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/output"
 )
 
-// usedContext is the context that the commands of a terminal were about.
+// usedContext is the context that a terminal last used.
 type usedContext struct {
 	Time time.Time `json:"time"`
 	Name string    `json:"name"`
 }
 
-// currentContext returns the context that a command is about because `context use` chose it; empty if something else did.
+// currentContext returns the context selected by `context use`, or "" if a flag or variable overrides it.
 func (s *Session) currentContext() string {
 	if s.Flags.Context != "" || s.Flags.Server != "" || s.Options.Getenv("DOPROXY_CONTEXT") != "" || s.Options.Getenv("DOPROXY_SERVER") != "" {
 		return ""
@@ -26,7 +26,7 @@ func (s *Session) currentContext() string {
 	return cmp.Or(s.Via.Context, client.Local)
 }
 
-// PreviousContext returns the context that this terminal was about last, if another terminal has chosen the one of now since.
+// PreviousContext returns this terminal's last context if another terminal has switched contexts since.
 func (s *Session) PreviousContext() string {
 	now, terminal := s.currentContext(), s.Options.TerminalID()
 	if now == "" || terminal == "" {
@@ -43,7 +43,7 @@ func (s *Session) PreviousContext() string {
 	return ""
 }
 
-// RecordContext notes that this terminal knows which context its commands are about. What cannot be written is not asked about later.
+// RecordContext records the context that this terminal uses. Write errors are ignored.
 func (c *CLI) RecordContext(name string) {
 	terminal := c.Options.TerminalID()
 	if name == "" || terminal == "" {
@@ -58,7 +58,7 @@ func (c *CLI) RecordContext(name string) {
 	})
 }
 
-// recordFirstContext notes the first context of a terminal. Another one has to be named to a person before it counts.
+// recordFirstContext records a terminal's first context. Later ones are recorded only once the user has seen them.
 func (s *Session) recordFirstContext() {
 	if path, err := s.statePath(); err == nil {
 		if f, err := readState(path); err == nil && f.Contexts[s.Options.TerminalID()].Name == "" {
@@ -67,8 +67,8 @@ func (s *Session) recordFirstContext() {
 	}
 }
 
-// ConfirmContext asks before a deletion if another terminal has switched to another context since this one was about one: the droplets
-// could be those of another cluster. It asks nobody where nobody can answer.
+// ConfirmContext prompts before a deletion if another terminal has switched contexts, because it could affect the wrong cluster.
+// Non-interactive commands proceed.
 func (s *Session) ConfirmContext() error {
 	former := s.PreviousContext()
 	if former == "" || s.Format == "json" || !s.Options.Interactive(s.In) {
@@ -82,14 +82,14 @@ func (s *Session) ConfirmContext() error {
 	return nil
 }
 
-// announceCall names the context on a terminal before the first request that changes something.
+// announceCall prints the context in a terminal before the first mutating request.
 func (s *Session) announceCall(ctx context.Context, method string, request, answer any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker,
 	options ...grpc.CallOption) error {
 	s.announce(method, request)
 	return invoke(ctx, method, request, answer, cc, options...)
 }
 
-// announceStream does so before the first request of a stream.
+// announceStream is announceCall for streams.
 func (s *Session) announceStream(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer,
 	options ...grpc.CallOption) (grpc.ClientStream, error) {
 	stream, err := open(ctx, desc, cc, method, options...)

@@ -19,14 +19,14 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// FailRequest makes the error of a request with an id into one that says so if it may be on record all the same.
+// FailRequest is like Fail, but suggests retrying with the request ID if the request may have been stored.
 func (s *Session) FailRequest(requestID string, err error) error {
 	f := s.Fail(err)
 	isStopped := f.ExitCode() == clierr.ExitInterrupted || f.ExitCode() == clierr.ExitTimeout
 	if client.DoubtOf(err) == nil || !isStopped && !client.IsPassing(err) {
 		return f
 	}
-	if client.ReasonOf(f.Err) != api.ReasonOutcomeUnknown { // which says it itself
+	if client.ReasonOf(f.Err) != api.ReasonOutcomeUnknown { // that message already says so
 		f.Err = clierr.Prefix("the request may or may not have been stored: ", f.Err)
 		if f.ExitCode() != clierr.ExitInterrupted {
 			f.Fix = append(f.Fix, "check `doproxy status`: changes need a quorum (a majority of the store's members)")
@@ -36,17 +36,16 @@ func (s *Session) FailRequest(requestID string, err error) error {
 	return f
 }
 
-// FailUncertain makes the end of a change of the members a failure, which says what
-// to do if it is not known whether it was done.
-func (s *Session) FailUncertain(look string, err error) *clierr.Failure {
+// FailUncertain is like Fail, but suggests the command checkWith if the request may have succeeded.
+func (s *Session) FailUncertain(checkWith string, err error) *clierr.Failure {
 	isPassing := client.IsPassing(err) || s.Ctx.Err() != nil
-	if client.DoubtOf(err) != nil && isPassing && client.ReasonOf(err) != api.ReasonOutcomeUnknown { // which says it itself
-		return s.Fail(err, "the request may have succeeded anyway: check with `"+look+"` before you retry")
+	if client.DoubtOf(err) != nil && isPassing && client.ReasonOf(err) != api.ReasonOutcomeUnknown { // that message already says so
+		return s.Fail(err, "the request may have succeeded anyway: check with `"+checkWith+"` before you retry")
 	}
 	return s.Fail(err)
 }
 
-// Fail makes an error the failure of what the command does. fix is what a person can do about it.
+// Fail converts err to a Failure of the current operation and adds suggested fixes.
 func (s *Session) Fail(err error, fix ...string) *clierr.Failure {
 	f, isFailure := errors.AsType[*clierr.Failure](err)
 	if !isFailure {
@@ -56,15 +55,14 @@ func (s *Session) Fail(err error, fix ...string) *clierr.Failure {
 			f.Err, f.Exit = errors.New("interrupted"), clierr.ExitInterrupted
 		}
 	}
-	if f.Op == "" && f.Exit != clierr.ExitUsage { // which says what to type
+	if f.Op == "" && f.Exit != clierr.ExitUsage { // usage errors need no prefix
 		f.Op = s.Op
 	}
 	f.Fix = append(f.Fix, fix...)
 	return f
 }
 
-// suggestName adds to an answer that there is no such pool, droplet or node which
-// was probably meant, or which there are.
+// suggestName adds a similar name, or the available names, to a NotFound error for a pool, droplet or node.
 func (s *Session) suggestName(err error) error {
 	answer := status.Convert(err)
 	switch api.ReasonOf(answer) {
@@ -82,10 +80,10 @@ func (s *Session) suggestName(err error) error {
 		return err
 	}
 	kind, name, known := s.siblingNames(missing[0])
-	if len(known) == 0 || slices.Contains(known, name) { // the answer is about something else, such as a node's place in the store
+	if len(known) == 0 || slices.Contains(known, name) { // something else is missing, such as a store member
 		return err
 	}
-	// Another number is no typing error: web-9 is not what web-99 means.
+	// A different number is not a typo: do not suggest web-9 for web-99.
 	hint := suggest.Question(name, slices.DeleteFunc(slices.Clone(known), func(k string) bool { return stripDigits(k) == stripDigits(name) }))
 	switch {
 	case hint != "":
@@ -101,7 +99,7 @@ func (s *Session) suggestName(err error) error {
 	return status.FromProto(p).Err()
 }
 
-// stripDigits is a name without its digits.
+// stripDigits removes the digits from name.
 func stripDigits(name string) string {
 	return strings.Map(func(r rune) rune {
 		if r >= '0' && r <= '9' {
@@ -111,10 +109,10 @@ func stripDigits(name string) string {
 	}, name)
 }
 
-// siblingNames are the names of all of the kind of a resource.
+// siblingNames returns a resource's kind and ID, and the IDs of all resources of that kind.
 func (s *Session) siblingNames(resource string) (kind, name string, known []string) {
 	name = api.ID(resource)
-	switch { // without an answer there is no hint
+	switch { // an error only means that there is no hint
 	case strings.Contains(resource, "/droplets/"):
 		list, _ := s.Droplets("")
 		return "droplet", name, output.Names(list.GetDroplets(), (*doproxyv1.Droplet).GetHostname)

@@ -15,30 +15,27 @@ import (
 	"github.com/doproxy/doproxy/internal/config"
 )
 
-// Options is what the commands need from outside.
+// Options holds the dependencies of the commands.
 type Options struct {
-	// Parse reads what a configuration file defines of the cluster. Its errors
-	// are for users: they name file, line, key and the fix. Required.
+	// Parse reads the pools and settings in a file. Its errors name the file, line, key and fix. Required.
 	Parse func(path string, data []byte) (*Document, error)
-	// Format writes a document in the form that Parse reads, for `backup` and
-	// `pools get -o yaml`. Required.
+	// Format is the inverse of Parse, for `backup` and `pools get -o yaml`. Required.
 	Format func(Document) ([]byte, error)
 	// Now is the clock, time.Now by default.
 	Now func() time.Time
 	// Getenv is os.Getenv by default.
 	Getenv func(string) string
-	// Terminal tells the size of the terminal behind w, and whether there is
-	// one. By default it asks the file that w is.
+	// Terminal returns the size of w if it is a terminal. The default is TerminalSize.
 	Terminal func(w io.Writer) (width, height int, ok bool)
-	// Interactive tells whether a person can answer a question at in. By default
-	// it asks whether in is a terminal.
+	// Interactive reports whether prompts can be read from in. By default, in must be a terminal.
 	Interactive func(in io.Reader) bool
 	// Dial connects to a node, by default over this machine's network.
 	Dial client.Dialer
 
-	TerminalID func() string // terminalID by default
+	TerminalID func() string // identifies the terminal; by default the controlling one
 }
 
+// SetDefaults fills in the optional fields.
 func (o *Options) SetDefaults() {
 	if o.Now == nil {
 		o.Now = time.Now
@@ -65,6 +62,7 @@ func isTerminal(in io.Reader) bool {
 	return isFile && term.IsTerminal(int(f.Fd()))
 }
 
+// TerminalSize returns the size of w if it is a terminal.
 func TerminalSize(w io.Writer) (width, height int, ok bool) {
 	f, isFile := w.(*os.File)
 	if !isFile || !term.IsTerminal(int(f.Fd())) {
@@ -77,7 +75,7 @@ func TerminalSize(w io.Writer) (width, height int, ok bool) {
 	return width, height, true
 }
 
-// Flags are those that every client command takes.
+// Flags holds the global flags.
 type Flags struct {
 	Server, Context, Output   string
 	TLS                       bool
@@ -87,16 +85,16 @@ type Flags struct {
 	NoProgress                bool
 }
 
-// CLI is what the commands share.
+// CLI holds what all commands share, and opens their sessions.
 type CLI struct {
 	Options Options
 	Flags   Flags
 }
 
-// Document is what a configuration file defines of the cluster.
+// Document holds the pools and settings of a file.
 type Document = config.Objects
 
-// FlagsOf reads the persistent flags that Add has put on cmd's root.
+// FlagsOf reads the global flags that cmd inherits.
 func FlagsOf(cmd *cobra.Command) Flags {
 	text := func(name string) string {
 		if f := cmd.Flag(name); f != nil {
@@ -127,8 +125,7 @@ func (c *CLI) styleOf(w io.Writer) output.Style {
 	}
 }
 
-// utf8Locale is true also when no locale is set: the terminal is the user's
-// own, far from the node whose environment is bare.
+// utf8Locale reports whether the locale supports UTF-8. It assumes so if none is set, as is common over SSH.
 func utf8Locale(getenv func(string) string) bool {
 	for _, name := range []string{"LC_ALL", "LC_CTYPE", "LANG"} {
 		if v := getenv(name); v != "" {

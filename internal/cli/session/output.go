@@ -11,21 +11,20 @@ import (
 	"github.com/doproxy/doproxy/inventory/secret"
 )
 
-// Print writes for people.
+// Print writes text to standard output, except with -o json.
 func (s *Session) Print(text string) {
 	if s.Format != "json" {
 		_, _ = io.WriteString(s.Out, text)
 	}
 }
 
-// Warnf tells on standard error of something that the user should know although
-// the command goes on.
+// Warnf writes a warning to standard error.
 func (s *Session) Warnf(format string, args ...any) { s.logf("warning", format, args...) }
 
-// Noticef tells there of something that needs no attention.
+// Noticef writes a notice to standard error.
 func (s *Session) Noticef(format string, args ...any) { s.logf("notice", format, args...) }
 
-// logf writes a line; with -o json it is an object, as an error is.
+// logf writes a sanitized line to standard error, as an object with -o json.
 func (s *Session) logf(kind, format string, args ...any) {
 	text := output.Sanitize(secret.Hide(fmt.Sprintf(format, args...)))
 	if s.ErrStyle.Terminal {
@@ -41,8 +40,8 @@ func (s *Session) logf(kind, format string, args ...any) {
 	}
 }
 
-// ShowList shows resources. On a pipe each has its line, or without one the texts of the columns; with -o json they are a member of an
-// object. none is said where there are none.
+// ShowList prints items as a table, or under member with -o json. Plain output uses line, or the columns if line is nil. none is the
+// message for an empty list.
 func ShowList[T proto.Message](s *Session, member string, items []T, columns []view.Column[T], line func(T) string, none string) error {
 	switch {
 	case s.Format == "json":
@@ -57,7 +56,7 @@ func ShowList[T proto.Message](s *Session, member string, items []T, columns []v
 	return nil
 }
 
-// Show writes how a command ended: the value with -o json, otherwise the text.
+// Show prints value with -o json, and text otherwise.
 func (s *Session) Show(value any, text string) error {
 	if s.Format != "json" {
 		s.Print(text)
@@ -69,7 +68,7 @@ func (s *Session) Show(value any, text string) error {
 	return output.WriteJSON(s.Out, value)
 }
 
-// Showf is show with a format, whose arguments are cleaned.
+// Showf is like Show with a format. It sanitizes string arguments.
 func (s *Session) Showf(value any, format string, args ...any) error {
 	for i, arg := range args {
 		if text, isText := arg.(string); isText {

@@ -14,16 +14,14 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/output"
 )
 
-// Confirm asks a question on the terminal and is nil when the answer is yes.
-// Without a terminal, and with -o json, only --yes answers: fix says how to
-// call the command then.
+// Confirm prompts for confirmation and returns nil on yes. Without a terminal, or with -o json, it fails and suggests fix.
 func (s *Session) Confirm(question, fix string) error {
 	if s.Format == "json" || !s.Options.Interactive(s.In) {
 		f := clierr.New(clierr.ExitUsage, errors.New("confirmation is required, but there is no terminal; nothing was changed"), fix)
 		f.Op = s.Op
 		return f
 	}
-	if s.Client != nil && s.Via.Context != "" { // the wrong cluster is the worst answer
+	if s.Client != nil && s.Via.Context != "" { // show which cluster is affected
 		question = s.Via.Context + ": " + question
 	}
 	fmt.Fprintf(s.ErrOut, "%s [y/N] ", question)
@@ -38,10 +36,11 @@ func (s *Session) Confirm(question, fix string) error {
 	return s.Fail(errors.New("not confirmed; nothing was changed"))
 }
 
-// PlanFlags are the flags of a command that shows what it would do, asks, and does that.
+// PlanFlags holds the flags of a command that previews its change and asks for confirmation.
 type PlanFlags struct{ Yes, DryRun bool }
 
-// ConfirmPlan shows a plan, asks, and acts. With --dry-run it shows the plan alone, for programs as a member of an object.
+// ConfirmPlan shows a plan and prompts, unless --yes is set, then calls act. With --dry-run it only shows the plan, under member in
+// JSON.
 func (s *Session) ConfirmPlan(p *PlanFlags, member string, plan proto.Message, text, question string, act func() error) error {
 	if p.DryRun {
 		return s.Show(map[string]any{"dry_run": true, member: output.ProtoJSON(plan)}, text)
@@ -55,12 +54,10 @@ func (s *Session) ConfirmPlan(p *PlanFlags, member string, plan proto.Message, t
 	return act()
 }
 
-// ReadLine is the next line of the input, without space around it; empty if
-// there is none. Its error is why the session has ended.
+// ReadLine returns the next input line, trimmed, or "" at the end. It fails only on cancellation.
 func (s *Session) ReadLine() (string, error) {
 	read := make(chan string, 1)
-	// A read of a terminal cannot be ended: after an interrupt it goes with the
-	// process.
+	// A terminal read cannot be canceled, so this goroutine may last until the process exits.
 	go func() {
 		line, err := bufio.NewReader(s.In).ReadString('\n')
 		if err != nil && !errors.Is(err, io.EOF) {

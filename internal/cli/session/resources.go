@@ -11,12 +11,13 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
+// Status returns the cluster status with the given number of recent events.
 func (s *Session) Status(events int32) (*doproxyv1.GetStatusResponse, error) {
 	return s.GetStatus(s.Ctx, &doproxyv1.GetStatusRequest{Events: events})
 }
 
-// Droplets reads all pages. If the inventory changes in between, it begins
-// anew: indexes must belong to one etag.
+// Droplets lists the droplets of a pool, or all if parent is empty. It starts over if the inventory changes between pages, because
+// indexes must belong to one etag.
 func (s *Session) Droplets(parent string) (*doproxyv1.ListDropletsResponse, error) {
 	const tries = 5
 	for range tries {
@@ -54,25 +55,27 @@ func (s *Session) Events(req *doproxyv1.ListEventsRequest, options ...grpc.CallO
 	return AllPages(s, s.ListEvents, req, &req.PageToken, (*doproxyv1.ListEventsResponse).GetEvents, options...)
 }
 
-// NewRequestID is a random one, for requests that must count once.
+// NewRequestID returns a random idempotency key.
 func NewRequestID() string { return rand.Text() }
 
+// Nodes lists all nodes.
 func (s *Session) Nodes() ([]*doproxyv1.Node, error) {
 	req := &doproxyv1.ListNodesRequest{}
 	return AllPages(s, s.ListNodes, req, &req.PageToken, (*doproxyv1.ListNodesResponse).GetNodes)
 }
 
+// Pool returns a pool by resource name.
 func (s *Session) Pool(name string, secrets bool) (*doproxyv1.Pool, error) {
 	return s.GetPool(s.Ctx, &doproxyv1.GetPoolRequest{Name: name, Secrets: secrets})
 }
 
-// Pools are all pools, without their user data.
+// Pools lists all pools, without their secrets.
 func (s *Session) Pools() ([]*doproxyv1.Pool, error) {
 	req := &doproxyv1.ListPoolsRequest{}
 	return AllPages(s, s.ListPools, req, &req.PageToken, (*doproxyv1.ListPoolsResponse).GetPools)
 }
 
-// AllPages returns what a method lists on all pages. token is that of the request.
+// AllPages collects the items of a paginated method. token points to the page token in req.
 func AllPages[Req any, Res interface{ GetNextPageToken() string }, T any](s *Session,
 	list func(context.Context, *Req, ...grpc.CallOption) (Res, error),
 	req *Req, token *string, items func(Res) []T, options ...grpc.CallOption) (all []T, err error) {

@@ -23,21 +23,20 @@ import (
 // Session is one run of one command.
 type Session struct {
 	*CLI
-	*client.Client        // nil for commands that ask nobody
-	Op             string // what errors say was done, such as "pause web"
+	*client.Client        // nil for offline commands
+	Op             string // the prefix of errors, such as "pause web"
 	Ctx            context.Context
 	In             io.Reader
 	Out            *output.Writer
 	ErrOut         io.Writer
 	Format         string       // table, plain or json
-	Style          output.Style // of out
-	ErrStyle       output.Style // of err
-	// announced is done when the context of a change was named.
+	Style          output.Style // of Out
+	ErrStyle       output.Style // of ErrOut
+	// announced ensures that the context is printed only once.
 	announced sync.Once
 }
 
-// Run makes a command's RunE: it opens a session and closes it. Formats beside
-// table, plain and json are those that this command alone knows.
+// Run returns a RunE that calls f in a session with an API client. formats lists extra values of -o.
 func (c *CLI) Run(f func(s *Session, args []string) error, formats ...string) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		s, err := c.Open(cmd, formats...)
@@ -65,7 +64,7 @@ func (c *CLI) Run(f func(s *Session, args []string) error, formats ...string) fu
 	}
 }
 
-// Open makes a session that can ask the servers.
+// Open returns a session with an API client. The caller must close it.
 func (c *CLI) Open(cmd *cobra.Command, formats ...string) (*Session, error) {
 	s, err := c.OpenOffline(cmd, formats...)
 	if err != nil {
@@ -79,7 +78,7 @@ func (c *CLI) Open(cmd *cobra.Command, formats ...string) (*Session, error) {
 	return s, nil
 }
 
-// ClientOptions returns what the flags say about the cluster.
+// ClientOptions returns the connection options from the global flags.
 func (c *CLI) ClientOptions() client.Options {
 	f := c.Flags
 	return client.Options{
@@ -88,7 +87,7 @@ func (c *CLI) ClientOptions() client.Options {
 	}
 }
 
-// OpenOffline makes a session without servers.
+// OpenOffline returns a session without an API client.
 func (c *CLI) OpenOffline(cmd *cobra.Command, formats ...string) (*Session, error) {
 	s := &Session{CLI: c, Ctx: cmd.Context(), In: cmd.InOrStdin(), Out: &output.Writer{W: cmd.OutOrStdout()}, ErrOut: cmd.ErrOrStderr()}
 	s.Style, s.ErrStyle = c.styleOf(s.Out.W), c.styleOf(s.ErrOut)
@@ -112,15 +111,14 @@ func (c *CLI) OpenOffline(cmd *cobra.Command, formats ...string) (*Session, erro
 	return s, nil
 }
 
-// WarnExposedFiles says which files of a connection other users of this machine can read or change.
+// WarnExposedFiles warns about connection files that other users can read or change.
 func (s *Session) WarnExposedFiles(via *client.Connection) {
 	for _, warning := range s.ClientOptions().Exposed(via) {
 		s.Warnf("%s", warning)
 	}
 }
 
-// checkFormat refuses a value of -o that is none of table, plain and json, nor
-// of those that this command alone knows.
+// checkFormat rejects a value of -o other than table, plain, json and those in more.
 func checkFormat(format string, more ...string) error {
 	if known := append([]string{"table", "plain", "json"}, more...); !slices.Contains(known, format) {
 		return clierr.Usagef("-o %q: must be %s", format, strings.Join(known, ", "))
@@ -128,7 +126,7 @@ func checkFormat(format string, more ...string) error {
 	return nil
 }
 
-// WatchError is no error when the user ended what only ends so.
+// WatchError returns why a watch ended, or nil if the user interrupted it.
 func (s *Session) WatchError() error {
 	if err := context.Cause(s.Ctx); !errors.Is(err, context.Canceled) {
 		return err
@@ -136,7 +134,7 @@ func (s *Session) WatchError() error {
 	return nil
 }
 
-// RunOffline makes the RunE of a command that asks no server.
+// RunOffline is like Run for commands that need no API client.
 func (c *CLI) RunOffline(f func(s *Session, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		s, err := c.OpenOffline(cmd)
@@ -149,7 +147,7 @@ func (c *CLI) RunOffline(f func(s *Session, args []string) error) func(*cobra.Co
 
 var placeholder = regexp.MustCompile(`^[A-Z]+(\|[A-Z]+)*$`)
 
-// Placeholders returns the arguments of a command by its Use, and the flags there that take a value, as in "apply -f FILE".
+// Placeholders parses a Use line into its positional arguments and its flags with values, as in "apply -f FILE".
 func Placeholders(use string) (arguments, flags []string) {
 	words := strings.Fields(use)
 	for i, word := range words[1:] {
@@ -165,7 +163,7 @@ func Placeholders(use string) (arguments, flags []string) {
 	return arguments, flags
 }
 
-// OperationName names what a command does, with the pool, node or record that it is about.
+// OperationName returns the command's name and target, for error messages.
 func OperationName(cmd *cobra.Command, args []string) string {
 	op := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
 	if len(args) == 0 {

@@ -14,19 +14,19 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// Listing is what `print` showed, so that `delete INDEX` means what the user saw.
+// Listing records the output of `print`, so that `delete INDEX` refers to what the user saw.
 type Listing struct {
 	Time time.Time `json:"time"`
-	// Etag is the inventory's.
+	// Etag identifies the listed inventory.
 	Etag string `json:"etag"`
 	// Names by index: "pools/{pool}/droplets/{hostname}".
 	Names []string `json:"names"`
 }
 
-// maxStateEntries is how many prints, of different servers and terminals, are kept.
+// maxStateEntries limits the listings and contexts in the state file.
 const maxStateEntries = 20
 
-// stateFile is the state file: prints by server and terminal, and contexts by terminal.
+// stateFile holds listings by server and terminal, and contexts by terminal.
 type stateFile struct {
 	Version  int                    `json:"version"`
 	Prints   map[string]Listing     `json:"prints"`
@@ -46,14 +46,13 @@ func (c *CLI) statePath() (string, error) {
 	return filepath.Join(dir, "doproxy", "seen.json"), nil
 }
 
-// listingKey tells apart what one terminal showed from what another did: an index
-// means what stands on the user's own screen.
+// listingKey identifies the servers and the terminal, because indexes are specific to both.
 func (s *Session) listingKey() string {
 	_, terminal := controllingSession()
 	return strings.Join(s.Via.Addresses(), ",") + " " + terminal
 }
 
-// terminalID tells a terminal from the one that had its number before; empty when there is none.
+// terminalID identifies the controlling terminal, even if its number is reused. It is empty if there is none.
 func terminalID() string {
 	session, terminal := controllingSession()
 	if terminal == "0" {
@@ -78,7 +77,7 @@ func controllingSession() (session, terminal string) {
 	return fields[3], fields[4]
 }
 
-// SaveListing keeps a print, privately.
+// SaveListing stores this terminal's listing.
 func (s *Session) SaveListing(shown Listing) error {
 	return s.updateState(func(f *stateFile) {
 		if f.Prints == nil {
@@ -89,7 +88,7 @@ func (s *Session) SaveListing(shown Listing) error {
 	})
 }
 
-// keepNewest drops the oldest of what there is too much of.
+// keepNewest evicts the oldest entries beyond maxStateEntries.
 func keepNewest[V any](all map[string]V, at func(V) time.Time) {
 	for len(all) > maxStateEntries {
 		oldest := ""
@@ -102,7 +101,7 @@ func keepNewest[V any](all map[string]V, at func(V) time.Time) {
 	}
 }
 
-// updateState changes the state file, which its owner alone can read.
+// updateState modifies the state file, which only its owner can read.
 func (c *CLI) updateState(change func(*stateFile)) error {
 	path, err := c.statePath()
 	if err != nil {
@@ -113,7 +112,7 @@ func (c *CLI) updateState(change func(*stateFile)) error {
 	}
 	f, err := readState(path)
 	if err != nil {
-		f = stateFile{} // what cannot be read is worth no error: it is written anew
+		f = stateFile{} // replace an unreadable file
 	}
 	f.Version = 1
 	change(&f)
@@ -139,7 +138,7 @@ func readState(path string) (stateFile, error) {
 	return f, nil
 }
 
-// LastListing gives the print that this terminal saw last, or false.
+// LastListing returns this terminal's last listing, if any.
 func (s *Session) LastListing() (Listing, bool) {
 	path, err := s.statePath()
 	if err != nil {

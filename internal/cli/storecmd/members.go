@@ -20,7 +20,7 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// joinRetry also copies the store.
+// joinRetry allows time for copying the store.
 var joinRetry = client.Retry{Attempt: 11 * time.Minute}
 
 func clusterCommand(c *session.CLI) *cobra.Command {
@@ -40,8 +40,7 @@ created on a member. High availability requires at least three members.`,
 	return cmd
 }
 
-// requireOneServer refuses several servers where the node that is asked makes the
-// difference.
+// requireOneServer rejects multiple servers for a command that acts on the connected node.
 func requireOneServer(s *session.Session, op string) error {
 	if len(s.Via.Addresses()) > 1 {
 		return clierr.Usagef("%s acts on one node, but %d servers are configured: choose one with --server", op, len(s.Via.Addresses()))
@@ -49,9 +48,9 @@ func requireOneServer(s *session.Session, op string) error {
 	return nil
 }
 
-// warnConfigReplacement says which configuration of HAProxy gives way when the node that is asked belongs to a store.
+// warnConfigReplacement warns if joining a store will replace the node's HAProxy configuration.
 func warnConfigReplacement(s *session.Session) {
-	once := client.Retry{Attempt: 5 * time.Second} // what comes next says what is wrong with the node
+	once := client.Retry{Attempt: 5 * time.Second} // the next call reports any error
 	if res, err := s.GetStore(s.Ctx, &doproxyv1.GetStoreRequest{}, once); err == nil && res.GetReplacementWarning() != "" {
 		s.Warnf("%s", res.GetReplacementWarning())
 	}
@@ -151,7 +150,7 @@ func clusterMembersCommand(c *session.CLI) *cobra.Command {
 	}
 }
 
-// getMembers asks one node after the other until one knows them.
+// getMembers tries each server until one returns the membership.
 func getMembers(s *session.Session) (*doproxyv1.Membership, error) {
 	var res *doproxyv1.Store
 	err := s.Try(s.Ctx, client.Reading, func(ctx context.Context, _ func()) (err error) {
@@ -195,7 +194,7 @@ remain for a quorum.`,
 		}
 		question := "Remove " + output.Sanitize(output.NodeID(req.GetNode())) + "?"
 		return s.ConfirmPlan(planning, "remove", plan, render.RemovalText(s.Style, s.Options.Now(), plan), question, func() error {
-			req.Etag = plan.GetEtag() // what was shown is done, or nothing
+			req.Etag = plan.GetEtag() // fail if the plan has changed
 			done, err := s.RemoveMember(s.Ctx, req)
 			if err != nil {
 				return s.FailUncertain("doproxy cluster members", err)

@@ -46,7 +46,7 @@ every backup and droplet tag. Ctrl-C stops waiting but does not cancel the rebui
 }
 
 func rebuild(s *session.Session, uid string, yes, dryRun bool) error {
-	// Asked without a uid, the node says which it remembers.
+	// Without a uid, the node reports the one that it has cached.
 	plan, err := s.Rebuild(s.Ctx, &doproxyv1.RebuildRequest{Uid: uid, ValidateOnly: true})
 	if err != nil {
 		return err
@@ -63,7 +63,7 @@ func rebuild(s *session.Session, uid string, yes, dryRun bool) error {
 			return err
 		}
 	}
-	// A second one may find droplets in the store, and is refused then.
+	// This call is not retried, because it is rejected once the store has droplets.
 	done, err := s.Rebuild(s.Ctx, &doproxyv1.RebuildRequest{Uid: uid, Etag: plan.GetEtag()})
 	if err != nil {
 		if client.DoubtOf(err) != nil {
@@ -72,7 +72,7 @@ func rebuild(s *session.Session, uid string, yes, dryRun bool) error {
 		return err
 	}
 	until := "serving"
-	if done.GetUnknownUid() { // pools made from tags do not say how their droplets are reached
+	if done.GetUnknownUid() { // pools recreated from tags have no backend settings
 		until = "adopted"
 	}
 	end, err := progress.Follow(s, fmt.Sprintf("droplets.%d.%s", done.GetDroplets(), until), nil, progress.StatusHint)

@@ -37,7 +37,7 @@ func storeRecordsCommand(c *session.CLI) *cobra.Command {
 	}
 }
 
-// listRecords has the records of all pages, and the revision of the last.
+// listRecords returns the records of all pages, with the last page's revision.
 func listRecords(s *session.Session, prefix string) (*doproxyv1.ListRecordsResponse, error) {
 	all := &doproxyv1.ListRecordsResponse{}
 	req := &doproxyv1.ListRecordsRequest{Prefix: prefix}
@@ -68,7 +68,7 @@ func storeGetCommand(c *session.CLI) *cobra.Command {
 				fmt.Fprint(s.ErrOut, s.Style.Note(view.Warn, "the record is quarantined: "+why))
 			}
 			text := string(inventory.EscapeControls(res.GetValue()))
-			if s.Format == "table" { // nobody's record gets at the terminal
+			if s.Format == "table" { // records are untrusted
 				text = output.Sanitize(text)
 			}
 			return s.Show(res, text+"\n")
@@ -97,7 +97,7 @@ doproxy. Other records cannot be deleted this way: change the resource instead.`
 		return s.ConfirmPlan(planning, "record", plan.GetRecord(), text, "Delete it?", func() error {
 			req := &doproxyv1.DeleteRecordRequest{Key: args[0], Revision: plan.GetRecord().GetRevision()}
 			done, err := s.DeleteRecord(s.Ctx, req, client.Changing)
-			if client.ReasonOf(err) == api.ReasonRecordNotFound { // the answer of a first try was lost
+			if client.ReasonOf(err) == api.ReasonRecordNotFound { // the first attempt's response was lost
 				done, err = plan, nil
 			}
 			if err != nil {

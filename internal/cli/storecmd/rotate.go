@@ -16,7 +16,7 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// What --only can name.
+// Values of --only.
 const (
 	rotateMembers = "members"
 	rotateAPI     = "api"
@@ -73,7 +73,7 @@ func rotate(s *session.Session, only string) error {
 			printSuccess(s, authorityText(res.GetAuthority()))
 		case !hasMembers:
 			return s.FailUncertain("doproxy certs authority", err)
-		case client.ReasonOf(err) != api.ReasonCertificateMissing: // without an authority nothing is left to rotate
+		case client.ReasonOf(err) != api.ReasonCertificateMissing: // without a CA there is nothing more to rotate
 			return s.Fail(s.FailUncertain("doproxy certs authority", err), "the store's members already have new keys: continue with `doproxy "+
 				"cluster rotate-ca --only api`")
 		}
@@ -81,7 +81,7 @@ func rotate(s *session.Session, only string) error {
 	return s.Show(done, "")
 }
 
-// printSuccess tells people what is done.
+// printSuccess reports a completed step.
 func printSuccess(s *session.Session, text string) {
 	s.Print("Success: " + text + "\n")
 }
@@ -93,7 +93,7 @@ Clients that trust only the old CA can verify the nodes until %s. Before then, r
 If the old key has leaked: `+"`doproxy certs retire`", authority.GetRefreshTime().AsTime().Format(time.RFC3339))
 }
 
-// hasMemberKeys says whether there is an integrated store, whose members have keys: they have none if they speak without TLS.
+// hasMemberKeys reports whether there is an integrated store that uses TLS.
 func hasMemberKeys(s *session.Session) (bool, error) {
 	res, err := s.GetStore(s.Ctx, &doproxyv1.GetStoreRequest{})
 	if err != nil {

@@ -98,7 +98,7 @@ func migrate(s *session.Session, req *doproxyv1.MigrateStoreRequest, yes bool) e
 	}
 	var res *doproxyv1.Migration
 	begun := false
-	// Asked for twice, it goes on; but after a failure somebody is to look first.
+	// A repeated request resumes the migration, but the operator should inspect a failure first.
 	err := client.Follow(s.Ctx, s.Client, client.Retry{}, s.MigrateStore, req, func(m *doproxyv1.MigrateStoreResponse) (over bool) {
 		begun = true
 		if line := m.GetProgress(); line != "" && s.Format != "json" && !s.Flags.NoProgress {
@@ -108,7 +108,7 @@ func migrate(s *session.Session, req *doproxyv1.MigrateStoreRequest, yes bool) e
 		return res != nil
 	})
 	switch {
-	case err != nil && begun && !req.GetAbort() && status.Code(err) != codes.FailedPrecondition: // which is a refusal
+	case err != nil && begun && !req.GetAbort() && status.Code(err) != codes.FailedPrecondition: // not a rejection
 		same := fmt.Sprintf("doproxy store migrate --from %s --to %s", from, to)
 		return s.Fail(err, "`"+same+"` resumes the migration", "`"+same+" --abort` cancels it")
 	case err != nil:
