@@ -28,17 +28,17 @@ import (
 )
 
 // groups lists the packages that provide commands.
-var groups = []func(*session.CLI) []*cobra.Command{
-	accesscmd.Commands,
-	applycmd.Commands,
-	autoscalecmd.Commands,
-	clustercmd.Commands,
-	dropletcmd.Commands,
-	httpscmd.Commands,
-	nodecmd.Commands,
-	poolcmd.Commands,
-	rolloutcmd.Commands,
-	storecmd.Commands,
+var groups = []func(*session.CLI, *cobra.Command){
+	accesscmd.Add,
+	applycmd.Add,
+	autoscalecmd.Add,
+	clustercmd.Add,
+	dropletcmd.Add,
+	httpscmd.Add,
+	nodecmd.Add,
+	poolcmd.Add,
+	rolloutcmd.Add,
+	storecmd.Add,
 }
 
 // Add adds the client commands and the global flags to root. Run root with Execute.
@@ -73,8 +73,8 @@ func Add(root *cobra.Command, opts Options) {
 		&cobra.Group{ID: command.GroupCluster, Title: "Nodes and cluster:"},
 		&cobra.Group{ID: command.GroupAccess, Title: "Access:"},
 	)
-	for _, commands := range groups {
-		root.AddCommand(commands(c)...)
+	for _, add := range groups {
+		add(c, root)
 	}
 	root.AddCommand(completionCommand())
 	if cluster, _, err := root.Find([]string{"cluster"}); err == nil {

@@ -122,5 +122,6 @@ func explainArgs(cmd *cobra.Command, args []string, err error) error {
 	case len(wanted) == 0:
 		return fmt.Errorf("%s takes no argument: %s", name, output.QuoteArgs(args))
 	}
-	return fmt.Errorf("%s takes only %s: unexpected %s", name, strings.Join(wanted, " and "), output.QuoteArgs(slices.Clone(args[len(wanted):])))
+	return fmt.Errorf("%s takes only %s: unexpected %s", name, strings.Join(wanted, " and "),
+		output.QuoteArgs(slices.Clone(args[len(wanted):])))
 }

@@ -46,27 +46,26 @@ Rotated files in the same directory are checked too.`,
 	verify.RunE = c.Run(func(s *session.Session, args []string) error {
 		return verifyAuditLog(s, append(args, defaultAuditLog)[0], node)
 	})
-	cmd.AddCommand(verify, auditAcknowledgeCommand(c))
-	return cmd
-}
-
-func auditAcknowledgeCommand(c *session.CLI) *cobra.Command {
-	return &cobra.Command{
+	cmd.AddCommand(verify)
+	command.Add(c, cmd, []command.Spec{{
 		Use: "acknowledge", Short: "Acknowledge that this node's audit log is incomplete",
 		Long: `Clear this node's audit.cut condition once you know why its audit log is incomplete.
 Run it on the node as root. The acknowledgement is logged, and the gap stays visible.`,
 		Example: "  sudo doproxy audit acknowledge",
-		RunE: c.Run(func(s *session.Session, _ []string) error {
-			res, err := s.AcknowledgeTrail(s.Ctx, &doproxyv1.AcknowledgeTrailRequest{})
-			switch {
-			case err != nil:
-				return err
-			case res.GetAcknowledged() == "":
-				return s.Showf(res, "The audit log of %s is intact: nothing to acknowledge.\n", output.NodeID(res.GetNode()))
-			}
-			return s.Showf(res, "Acknowledged for %s: %s.\n", output.NodeID(res.GetNode()), res.GetAcknowledged())
-		}),
+		Run:     runAuditAcknowledge,
+	}})
+	return cmd
+}
+
+func runAuditAcknowledge(s *session.Session, _ []string) error {
+	res, err := s.AcknowledgeTrail(s.Ctx, &doproxyv1.AcknowledgeTrailRequest{})
+	switch {
+	case err != nil:
+		return err
+	case res.GetAcknowledged() == "":
+		return s.Showf(res, "The audit log of %s is intact: nothing to acknowledge.\n", output.NodeID(res.GetNode()))
 	}
+	return s.Showf(res, "Acknowledged for %s: %s.\n", output.NodeID(res.GetNode()), res.GetAcknowledged())
 }
 
 // auditReport is the JSON output of audit verify.

@@ -28,16 +28,25 @@ import (
 )
 
 func certsCommand(c *session.CLI) *cobra.Command {
-	list := certsListCommand(c)
 	cmd := &cobra.Command{
 		Use: "certs", GroupID: command.GroupAccess, Aliases: []string{"cert", "certificates"},
 		Short: "Manage client certificates for the API (mTLS)",
 		Example: "  doproxy certs issue --name alice --role operator --out alice\n  doproxy certs list\n" +
 			"  doproxy certs revoke alice\n  doproxy certs authority > ca.crt",
-		RunE: list.RunE,
 	}
-	cmd.AddCommand(certsIssueCommand(c), list, certsRevokeCommand(c), certsRenewCommand(c), certsAuthorityCommand(c),
-		certsRetireCommand(c))
+	cmd.AddCommand(certsIssueCommand(c), certsRenewCommand(c), certsAuthorityCommand(c), certsRetireCommand(c))
+	command.Add(c, cmd, []command.Spec{{
+		Use: "list", Short: "List the client certificates issued by the cluster's CA",
+		Example: "  doproxy certs list\n  doproxy certs list -o json | jq -r '.certificates[].subject'",
+		Run:     runCertsList, Default: true,
+	}, {
+		Use: "revoke NAME", Short: "Revoke client certificates immediately, including for calls in progress",
+		Long: `Revoke all certificates of NAME, including renewals in progress. Given a serial number,
+revoke that certificate and its renewals.`,
+		Example:  "  doproxy certs revoke alice",
+		Complete: command.Complete(c, 1, subjectCandidates),
+		Run:      runCertsRevoke,
+	}})
 	return cmd
 }
 
@@ -134,7 +143,8 @@ func noteOtherCertificates(s *session.Session, made *doproxyv1.Certificate) {
 	switch {
 	case len(others) == 0:
 	case len(others) <= most:
-		s.Noticef("also valid for %s: %s. To revoke one: `doproxy certs revoke SERIAL`", output.Sanitize(made.GetSubject()), strings.Join(others, ", "))
+		s.Noticef("also valid for %s: %s. To revoke one: `doproxy certs revoke SERIAL`", output.Sanitize(made.GetSubject()),
+			strings.Join(others, ", "))
 	default:
 		s.Noticef("%d other certificates of %s stay valid: see `doproxy certs list`", len(others), output.Sanitize(made.GetSubject()))
 	}

@@ -5,13 +5,10 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/spf13/cobra"
-
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/api/suggest"
 	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/internal/cli/clierr"
-	"github.com/doproxy/doproxy/internal/cli/command"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/view"
@@ -25,19 +22,13 @@ func listCertificates(s *session.Session) ([]*doproxyv1.Certificate, error) {
 	return res.GetCertificates(), err
 }
 
-func certsListCommand(c *session.CLI) *cobra.Command {
-	return &cobra.Command{
-		Use: "list", Short: "List the client certificates issued by the cluster's CA",
-		Example: "  doproxy certs list\n  doproxy certs list -o json | jq -r '.certificates[].subject'",
-		RunE: c.Run(func(s *session.Session, _ []string) error {
-			certificates, err := listCertificates(s)
-			if err != nil {
-				return err
-			}
-			return session.ShowList(s, "certificates", certificates, view.ClientCertificateColumns(s.Options.Now()), nil,
-				"There are no client certificates. Issue one with `doproxy certs issue`.")
-		}),
+func runCertsList(s *session.Session, _ []string) error {
+	certificates, err := listCertificates(s)
+	if err != nil {
+		return err
 	}
+	return session.ShowList(s, "certificates", certificates, view.ClientCertificateColumns(s.Options.Now()), nil,
+		"There are no client certificates. Issue one with `doproxy certs issue`.")
 }
 
 func revokeCertificate(s *session.Session, name string) (*doproxyv1.RevokeCertificateResponse, error) {
@@ -69,36 +60,29 @@ func revokeCertificates(s *session.Session, who string) ([]*doproxyv1.Certificat
 // serialPattern matches serial numbers. A subject can match too, so subjects are tried next.
 var serialPattern = regexp.MustCompile(`^[0-9a-f]{32}$`)
 
-func certsRevokeCommand(c *session.CLI) *cobra.Command {
-	return &cobra.Command{
-		Use: "revoke NAME", Short: "Revoke client certificates immediately, including for calls in progress",
-		Long: `Revoke all certificates of NAME, including renewals in progress. Given a serial number,
-revoke that certificate and its renewals.`,
-		Example: "  doproxy certs revoke alice",
-		ValidArgsFunction: command.Complete(c, 1, func(s *session.Session, _ []string) []string {
-			certificates, _ := listCertificates(s)
-			return output.Names(certificates, func(one *doproxyv1.Certificate) string {
-				return one.GetSubject() + "\t" + view.Grant(one.GetRole(), one.GetPools())
-			})
-		}),
-		RunE: c.Run(func(s *session.Session, args []string) error {
-			who := serialOf(args[0])
-			revoked, err := revokeCertificates(s, who)
-			switch {
-			case client.ReasonOf(err) == api.ReasonCertificateNotFound:
-				certificates, _ := listCertificates(s)
-				question := suggest.Question(who, output.Names(certificates, (*doproxyv1.Certificate).GetSubject))
-				return clierr.New(clierr.ExitNotFound, fmt.Errorf("no certificate has that name or serial number%s", question),
-					"see `doproxy certs list`")
-			case err != nil:
-				return err
-			}
-			which := "the certificates" // the response that listed them was lost
-			if len(revoked) > 0 {
-				which, who = view.Counted(len(revoked), "certificate"), revoked[0].GetSubject()
-			}
-			return s.Showf(map[string]any{"revoked": output.ProtoList(revoked)}, "Revoked %s of %s: calls with %s are now rejected.\n",
-				which, who, output.If(len(revoked) == 1, "it", "them"))
-		}),
+func runCertsRevoke(s *session.Session, args []string) error {
+	who := serialOf(args[0])
+	revoked, err := revokeCertificates(s, who)
+	switch {
+	case client.ReasonOf(err) == api.ReasonCertificateNotFound:
+		certificates, _ := listCertificates(s)
+		question := suggest.Question(who, output.Names(certificates, (*doproxyv1.Certificate).GetSubject))
+		return clierr.New(clierr.ExitNotFound, fmt.Errorf("no certificate has that name or serial number%s", question),
+			"see `doproxy certs list`")
+	case err != nil:
+		return err
 	}
+	which := "the certificates" // the response that listed them was lost
+	if len(revoked) > 0 {
+		which, who = view.Counted(len(revoked), "certificate"), revoked[0].GetSubject()
+	}
+	return s.Showf(map[string]any{"revoked": output.ProtoList(revoked)}, "Revoked %s of %s: calls with %s are now rejected.\n",
+		which, who, output.If(len(revoked) == 1, "it", "them"))
+}
+
+func subjectCandidates(s *session.Session, _ []string) []string {
+	certificates, _ := listCertificates(s)
+	return output.Names(certificates, func(one *doproxyv1.Certificate) string {
+		return one.GetSubject() + "\t" + view.Grant(one.GetRole(), one.GetPools())
+	})
 }

@@ -14,7 +14,6 @@ import (
 )
 
 func contextCommand(c *session.CLI) *cobra.Command {
-	list := contextListCommand(c)
 	cmd := &cobra.Command{
 		Use: "context", GroupID: command.GroupAccess, Aliases: []string{"contexts"},
 		Short: "Manage connections to clusters and switch between them",
@@ -25,9 +24,28 @@ Flags override environment variables, which override the current context. A cont
 selected with --context overrides environment variables.`,
 		Example: "  doproxy context add prod --server lb1:7475,lb2:7475 --ca-file ca.pem --token-file ~/.doproxy-prod --use\n" +
 			"  doproxy status\n  doproxy --context staging status\n  doproxy context show",
-		RunE: list.RunE,
 	}
-	cmd.AddCommand(contextAddCommand(c), list, contextUseCommand(c), contextRemoveCommand(c), contextShowCommand(c))
+	cmd.AddCommand(contextAddCommand(c))
+	command.Add(c, cmd, []command.Spec{{
+		Use: "list", Short: "List contexts", Example: "  doproxy context list\n  doproxy context list -o json | jq -r '.contexts[].name'",
+		RunOffline: runContextList, Default: true,
+	}, {
+		Use: "use NAME", Short: "Switch the current context",
+		Long: `Set the current context for all terminals. Use DOPROXY_CONTEXT for one terminal, or
+--context for one command. The context local is this machine's agent.`,
+		Example:    "  doproxy context use prod\n  doproxy context use local",
+		Complete:   completeContext(c),
+		RunOffline: runContextUse,
+	}, {
+		Use: "remove NAME", Short: "Remove a context but keep its credential files",
+		Example:    "  doproxy context remove staging",
+		Complete:   completeContext(c),
+		RunOffline: runContextRemove,
+	}, {
+		Use: "show", Short: "Show the servers and credentials in use, and where they are set",
+		Example:    "  doproxy context show\n  doproxy context show -o json | jq -r .servers.value",
+		RunOffline: runContextShow,
+	}})
 	return cmd
 }
 
@@ -43,12 +61,12 @@ context. The files are not copied; they are read on each use.`,
 	cmd.Flags().BoolVar(&replace, "replace", false, "overwrite an existing context with this name")
 	cmd.RunE = c.RunOffline(func(s *session.Session, args []string) error {
 		name := args[0]
-		x, via, err := c.ClientOptions().NewContext(name)
+		x, via, err := s.ClientOptions().NewContext(name)
 		if err != nil {
 			return err
 		}
 		s.WarnExposedFiles(via)
-		err = c.ClientOptions().ChangeContexts(func(f *client.Contexts) error {
+		err = s.ClientOptions().ChangeContexts(func(f *client.Contexts) error {
 			if f.Contexts[name] != nil && !replace {
 				return &clierr.Failure{
 					Op: "context add", Err: fmt.Errorf("context %s already exists", name), Exit: clierr.ExitRefused,
@@ -65,7 +83,7 @@ context. The files are not copied; they are read on each use.`,
 			return nil
 		})
 		if err == nil && use {
-			c.RecordContext(name)
+			s.RecordContext(name)
 		}
 		if err != nil {
 			return err
@@ -79,35 +97,26 @@ context. The files are not copied; they are read on each use.`,
 	return cmd
 }
 
-func contextUseCommand(c *session.CLI) *cobra.Command {
-	return &cobra.Command{
-		Use: "use NAME", Short: "Switch the current context",
-		Long: `Set the current context for all terminals. Use DOPROXY_CONTEXT for one terminal, or
---context for one command. The context local is this machine's agent.`,
-		Example:           "  doproxy context use prod\n  doproxy context use local",
-		ValidArgsFunction: completeContext(c),
-		RunE: c.RunOffline(func(s *session.Session, args []string) error {
-			name := args[0]
-			servers := []string{client.DefaultServer}
-			err := c.ClientOptions().ChangeContexts(func(f *client.Contexts) error {
-				if name == client.Local {
-					f.Current = ""
-					return nil
-				}
-				x, err := f.Find(name, "")
-				if err == nil {
-					f.Current, servers = name, x.Servers
-				}
-				return err
-			})
-			if err != nil {
-				return err
-			}
-			c.RecordContext(name)
-			warnOverridden(s)
-			return s.Showf(map[string]any{"current": name}, "Switched to %s (%s).\n", name, strings.Join(servers, ","))
-		}),
+func runContextUse(s *session.Session, args []string) error {
+	name := args[0]
+	servers := []string{client.DefaultServer}
+	err := s.ClientOptions().ChangeContexts(func(f *client.Contexts) error {
+		if name == client.Local {
+			f.Current = ""
+			return nil
+		}
+		x, err := f.Find(name, "")
+		if err == nil {
+			f.Current, servers = name, x.Servers
+		}
+		return err
+	})
+	if err != nil {
+		return err
 	}
+	s.RecordContext(name)
+	warnOverridden(s)
+	return s.Showf(map[string]any{"current": name}, "Switched to %s (%s).\n", name, strings.Join(servers, ","))
 }
 
 // warnOverridden warns about environment variables that override the current context.
@@ -122,33 +131,26 @@ func warnOverridden(s *session.Session) {
 	}
 }
 
-func contextRemoveCommand(c *session.CLI) *cobra.Command {
-	return &cobra.Command{
-		Use: "remove NAME", Short: "Remove a context but keep its credential files",
-		Example:           "  doproxy context remove staging",
-		ValidArgsFunction: completeContext(c),
-		RunE: c.RunOffline(func(s *session.Session, args []string) error {
-			name, wasCurrent := args[0], false
-			if name == client.Local {
-				return clierr.Usagef("context remove: %s is the built-in context for this machine's agent and cannot be removed", client.Local)
-			}
-			err := c.ClientOptions().ChangeContexts(func(f *client.Contexts) error {
-				if _, err := f.Find(name, ""); err != nil {
-					return err
-				}
-				delete(f.Contexts, name)
-				if wasCurrent = f.Current == name; wasCurrent {
-					f.Current = ""
-				}
-				return nil
-			})
-			if err != nil {
-				return err
-			}
-			return s.Showf(map[string]any{"removed": name}, "Removed context %s.%s\n", name,
-				output.If(wasCurrent, " Switched to this machine's agent.", ""))
-		}),
+func runContextRemove(s *session.Session, args []string) error {
+	name, wasCurrent := args[0], false
+	if name == client.Local {
+		return clierr.Usagef("context remove: %s is the built-in context for this machine's agent and cannot be removed", client.Local)
 	}
+	err := s.ClientOptions().ChangeContexts(func(f *client.Contexts) error {
+		if _, err := f.Find(name, ""); err != nil {
+			return err
+		}
+		delete(f.Contexts, name)
+		if wasCurrent = f.Current == name; wasCurrent {
+			f.Current = ""
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return s.Showf(map[string]any{"removed": name}, "Removed context %s.%s\n", name,
+		output.If(wasCurrent, " Switched to this machine's agent.", ""))
 }
 
 func completeContext(c *session.CLI) command.Completer {

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/spf13/cobra"
-
 	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/session"
@@ -35,35 +33,30 @@ func contextJSON(x *client.Context, name string, current bool) namedContext {
 	return namedContext{name, current, x.Servers, x.TLS, file(x.CAFile), file(x.CertFile), file(x.KeyFile), file(x.TokenFile)}
 }
 
-func contextListCommand(c *session.CLI) *cobra.Command {
-	return &cobra.Command{
-		Use: "list", Short: "List contexts", Example: "  doproxy context list\n  doproxy context list -o json | jq -r '.contexts[].name'",
-		RunE: c.RunOffline(func(s *session.Session, _ []string) error {
-			f, err := c.ClientOptions().Contexts()
-			if err != nil {
-				return err
-			}
-			// The built-in local context comes last.
-			all := []namedContext{}
-			for _, name := range slices.Sorted(maps.Keys(f.Contexts)) {
-				all = append(all, contextJSON(f.Contexts[name], name, name == f.Current))
-			}
-			all = append(all, contextJSON(&client.Context{Servers: []string{client.DefaultServer}}, client.Local, f.Current == ""))
-			g := output.Grid{Style: s.Style}
-			if s.Format == "table" {
-				g.Header = []string{"", "NAME", "SERVERS", "CREDENTIALS"}
-			}
-			for _, x := range all {
-				mark := ""
-				if x.Current {
-					mark = "*"
-				}
-				g.Add(mark, x.Name, output.Sanitize(strings.Join(x.Servers, ",")), output.OrDash(output.Sanitize(x.credentials())))
-			}
-			warnOverridden(s)
-			return s.Show(map[string]any{"file": c.ClientOptions().ContextPath(), "contexts": all}, g.String())
-		}),
+func runContextList(s *session.Session, _ []string) error {
+	f, err := s.ClientOptions().Contexts()
+	if err != nil {
+		return err
 	}
+	// The built-in local context comes last.
+	all := []namedContext{}
+	for _, name := range slices.Sorted(maps.Keys(f.Contexts)) {
+		all = append(all, contextJSON(f.Contexts[name], name, name == f.Current))
+	}
+	all = append(all, contextJSON(&client.Context{Servers: []string{client.DefaultServer}}, client.Local, f.Current == ""))
+	g := output.Grid{Style: s.Style}
+	if s.Format == "table" {
+		g.Header = []string{"", "NAME", "SERVERS", "CREDENTIALS"}
+	}
+	for _, x := range all {
+		mark := ""
+		if x.Current {
+			mark = "*"
+		}
+		g.Add(mark, x.Name, output.Sanitize(strings.Join(x.Servers, ",")), output.OrDash(output.Sanitize(x.credentials())))
+	}
+	warnOverridden(s)
+	return s.Show(map[string]any{"file": s.ClientOptions().ContextPath(), "contexts": all}, g.String())
 }
 
 // credentials lists the context's token and certificate files.
@@ -77,18 +70,12 @@ func (x *namedContext) credentials() string {
 	return strings.Join(files, ", ")
 }
 
-func contextShowCommand(c *session.CLI) *cobra.Command {
-	return &cobra.Command{
-		Use: "show", Short: "Show the servers and credentials in use, and where they are set",
-		Example: "  doproxy context show\n  doproxy context show -o json | jq -r .servers.value",
-		RunE: c.RunOffline(func(s *session.Session, _ []string) error {
-			via, err := c.ClientOptions().Connection()
-			if err != nil {
-				return err
-			}
-			return showConnection(s, via)
-		}),
+func runContextShow(s *session.Session, _ []string) error {
+	via, err := s.ClientOptions().Connection()
+	if err != nil {
+		return err
 	}
+	return showConnection(s, via)
 }
 
 // settingJSON is a connection setting and its source.

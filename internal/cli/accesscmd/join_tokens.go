@@ -26,18 +26,12 @@ func joinTokens(s *session.Session) ([]*doproxyv1.JoinToken, error) {
 	return res.GetJoinTokens(), err
 }
 
-func joinTokenListCommand(c *session.CLI) *cobra.Command {
-	return &cobra.Command{
-		Use: "list", Short: "List unused join tokens, without their secrets",
-		Example: "  doproxy cluster token list\n  doproxy cluster token list -o json | jq -r '.join_tokens[].name'",
-		RunE: c.Run(func(s *session.Session, _ []string) error {
-			tokens, err := joinTokens(s)
-			if err != nil {
-				return err
-			}
-			return session.ShowList(s, "join_tokens", tokens, view.JoinTokenColumns(s.Options.Now()), nil, "There are no unused join tokens.")
-		}),
+func runJoinTokenList(s *session.Session, _ []string) error {
+	tokens, err := joinTokens(s)
+	if err != nil {
+		return err
 	}
+	return session.ShowList(s, "join_tokens", tokens, view.JoinTokenColumns(s.Options.Now()), nil, "There are no unused join tokens.")
 }
 
 func joinTokenRevokeCommand(c *session.CLI) *cobra.Command {
@@ -98,7 +92,12 @@ printed. Unused tokens can be listed and revoked.`,
 		Example: "  doproxy cluster token\n  doproxy cluster token --ttl 10m | ssh lb2 doproxy cluster join -\n" +
 			"  doproxy cluster token revoke --all",
 	}
-	cmd.AddCommand(joinTokenListCommand(c), joinTokenRevokeCommand(c))
+	cmd.AddCommand(joinTokenRevokeCommand(c))
+	command.Add(c, cmd, []command.Spec{{
+		Use: "list", Short: "List unused join tokens, without their secrets",
+		Example: "  doproxy cluster token list\n  doproxy cluster token list -o json | jq -r '.join_tokens[].name'",
+		Run:     runJoinTokenList,
+	}})
 	ttl = time.Hour
 	command.DurationFlag(cmd.Flags(), &ttl, "ttl", "lifetime of the token, 1m to 720h")
 	command.CompleteWith(cmd, "ttl", "10m", "1h", "24h")

@@ -23,15 +23,25 @@ import (
 )
 
 func tokenCommand(c *session.CLI) *cobra.Command {
-	list := tokenListCommand(c)
 	cmd := &cobra.Command{
 		Use: "token", GroupID: command.GroupAccess, Aliases: []string{"tokens"},
 		Short: "Manage API tokens and their roles (RBAC)",
 		Example: "  doproxy token create --name ci --role operator --pool web --expires 90d --output-file ci.token\n" +
 			"  doproxy token list\n  doproxy token revoke ci",
-		RunE: list.RunE,
 	}
-	cmd.AddCommand(tokenCreateCommand(c), list, tokenRevokeCommand(c))
+	cmd.AddCommand(tokenCreateCommand(c))
+	command.Add(c, cmd, []command.Spec{{
+		Use: "list", Short: "List API tokens, without their secrets",
+		Example: "  doproxy token list\n  doproxy token list -o json | jq -r '.tokens[].name'",
+		Run:     runTokenList, Default: true,
+	}, {
+		Use: "revoke NAME|TOKEN", Short: "Revoke a token immediately, including for calls in progress",
+		Long: `Revoke a token immediately, including for calls in progress. Pass its name or the token
+itself. Join tokens are accepted too.`,
+		Example:  "  doproxy token revoke ci\n  doproxy token revoke \"$(cat ci.token)\"",
+		Complete: command.Complete(c, 1, tokenCandidates),
+		Run:      runTokenRevoke,
+	}})
 	return cmd
 }
 
@@ -126,18 +136,13 @@ func listTokens(s *session.Session) ([]*doproxyv1.Token, error) {
 	return res.GetTokens(), err
 }
 
-func tokenListCommand(c *session.CLI) *cobra.Command {
-	return &cobra.Command{
-		Use: "list", Short: "List API tokens, without their secrets",
-		Example: "  doproxy token list\n  doproxy token list -o json | jq -r '.tokens[].name'",
-		RunE: c.Run(func(s *session.Session, _ []string) error {
-			tokens, err := listTokens(s)
-			if err != nil {
-				return err
-			}
-			return session.ShowList(s, "tokens", tokens, view.TokenColumns(s.Options.Now()), nil, "There are no tokens. Create one with `doproxy token create`.")
-		}),
+func runTokenList(s *session.Session, _ []string) error {
+	tokens, err := listTokens(s)
+	if err != nil {
+		return err
 	}
+	return session.ShowList(s, "tokens", tokens, view.TokenColumns(s.Options.Now()), nil,
+		"There are no tokens. Create one with `doproxy token create`.")
 }
 
 func revokeToken(s *session.Session, req *doproxyv1.RevokeTokenRequest) (*doproxyv1.RevokeTokenResponse, error) {
@@ -153,36 +158,29 @@ func isAlreadyRevoked(s *session.Session, err error) bool {
 	return status.Code(err) == codes.NotFound && client.DoubtOf(err) != nil
 }
 
-func tokenRevokeCommand(c *session.CLI) *cobra.Command {
-	return &cobra.Command{
-		Use: "revoke NAME|TOKEN", Short: "Revoke a token immediately, including for calls in progress",
-		Long: `Revoke a token immediately, including for calls in progress. Pass its name or the token
-itself. Join tokens are accepted too.`,
-		Example: "  doproxy token revoke ci\n  doproxy token revoke \"$(cat ci.token)\"",
-		ValidArgsFunction: command.Complete(c, 1, func(s *session.Session, _ []string) []string {
-			tokens, _ := listTokens(s)
-			return output.Names(tokens, func(t *doproxyv1.Token) string {
-				return tokenID(t.GetName()) + "\t" + view.Grant(t.GetRole(), t.GetPools())
-			})
-		}),
-		RunE: c.Run(func(s *session.Session, args []string) error {
-			switch {
-			case secret.IsOfDigitalOcean(args[0]):
-				return s.Fail(clierr.Usagef("token revoke: this is a DigitalOcean token, not a doproxy API token"),
-					"delete it in DigitalOcean's control panel, under API")
-			case strings.HasPrefix(args[0], secret.JoinToken) && secret.Has(args[0]):
-				return revokeJoinTokens(s, "token revoke", args, false)
-			}
-			name, hash, isToken := auth.ParseToken(args[0]) // only the hash is sent
-			if !isToken {
-				name, hash = tokenID(args[0]), ""
-			}
-			s.Op += " " + name
-			res, err := revokeToken(s, &doproxyv1.RevokeTokenRequest{Name: "tokens/" + name, SecretHash: hash})
-			if err != nil {
-				return err
-			}
-			return s.Showf(res, "Revoked token %s: calls with it are now rejected.\n", name)
-		}),
+func runTokenRevoke(s *session.Session, args []string) error {
+	switch {
+	case secret.IsOfDigitalOcean(args[0]):
+		return s.Fail(clierr.Usagef("token revoke: this is a DigitalOcean token, not a doproxy API token"),
+			"delete it in DigitalOcean's control panel, under API")
+	case strings.HasPrefix(args[0], secret.JoinToken) && secret.Has(args[0]):
+		return revokeJoinTokens(s, "token revoke", args, false)
 	}
+	name, hash, isToken := auth.ParseToken(args[0]) // only the hash is sent
+	if !isToken {
+		name, hash = tokenID(args[0]), ""
+	}
+	s.Op += " " + name
+	res, err := revokeToken(s, &doproxyv1.RevokeTokenRequest{Name: "tokens/" + name, SecretHash: hash})
+	if err != nil {
+		return err
+	}
+	return s.Showf(res, "Revoked token %s: calls with it are now rejected.\n", name)
+}
+
+func tokenCandidates(s *session.Session, _ []string) []string {
+	tokens, _ := listTokens(s)
+	return output.Names(tokens, func(t *doproxyv1.Token) string {
+		return tokenID(t.GetName()) + "\t" + view.Grant(t.GetRole(), t.GetPools())
+	})
 }

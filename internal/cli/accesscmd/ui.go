@@ -4,31 +4,20 @@ import (
 	"net/netip"
 	"net/url"
 
-	"github.com/spf13/cobra"
-
-	"github.com/doproxy/doproxy/internal/cli/command"
 	"github.com/doproxy/doproxy/internal/cli/session"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-func pageCommand(c *session.CLI) *cobra.Command {
-	return &cobra.Command{
-		Use: "page", Aliases: []string{"ui"}, GroupID: command.GroupAccess, Short: "Print a login link for the web UI",
-		Long: `Print a link to the web UI (dashboard) of the connected node. The link logs you in with
-your current identity. It works once and expires after five minutes.`,
-		Example: "  doproxy page\n  xdg-open \"$(doproxy page)\"",
-		RunE: c.Run(func(s *session.Session, _ []string) error {
-			link, err := s.CreatePageLink(s.Ctx, &doproxyv1.CreatePageLinkRequest{})
-			if err != nil {
-				return err
-			}
-			err = s.Showf(link, "%s\n", link.GetUrl())
-			if s.Format != "json" && s.ErrStyle.Terminal {
-				suggestTunnel(s, link.GetUrl())
-			}
-			return err
-		}),
+func runPage(s *session.Session, _ []string) error {
+	link, err := s.CreatePageLink(s.Ctx, &doproxyv1.CreatePageLinkRequest{})
+	if err != nil {
+		return err
 	}
+	err = s.Showf(link, "%s\n", link.GetUrl())
+	if s.Format != "json" && s.ErrStyle.Terminal {
+		suggestTunnel(s, link.GetUrl())
+	}
+	return err
 }
 
 // suggestTunnel prints an SSH tunnel command if the link has a loopback address.

@@ -126,7 +126,8 @@ func applyFile(s *session.Session, opts *applyOptions) error {
 		return clierr.Usagef("%s requires -f FILE (- for standard input)", s.Op)
 	}
 	if opts.file == "-" && opts.ask && !opts.yes && !opts.dryRun {
-		return clierr.Usagef("%s -f - cannot prompt while it reads the file from standard input: preview with --dry-run, then %s", s.Op, opts.noTerminalFix)
+		return clierr.Usagef("%s -f - cannot prompt while it reads the file from standard input: preview with --dry-run, then %s", s.Op,
+			opts.noTerminalFix)
 	}
 	doc, err := readDocument(s, opts.file)
 	if err != nil {
@@ -163,7 +164,8 @@ func applyFile(s *session.Session, opts *applyOptions) error {
 		}
 	default:
 		if opts.ask && !opts.yes {
-			if err := s.Confirm(opts.question+" "+describeContents(doc)+opts.target+"?", "preview with --dry-run, then "+opts.noTerminalFix); err != nil {
+			if err := s.Confirm(opts.question+" "+describeContents(doc)+opts.target+"?",
+				"preview with --dry-run, then "+opts.noTerminalFix); err != nil {
 				return err
 			}
 		}

@@ -54,7 +54,8 @@ func backup(s *session.Session, file string, secrets bool) error {
 		return err
 	}
 	if st.GetStoreError() != "" {
-		s.Warnf("the store is unreachable; this is the last state that %s saw: %s", output.OrDash(output.NodeID(output.Sanitize(st.GetNode()))), output.Sanitize(st.GetStoreError()))
+		s.Warnf("the store is unreachable; this is the last state that %s saw: %s",
+			output.OrDash(output.NodeID(output.Sanitize(st.GetNode()))), output.Sanitize(st.GetStoreError()))
 	}
 	if hashed := secretOwners(doc); !secrets && len(hashed) > 0 {
 		s.Warnf("the backup has only hashes of the user data or other secrets of %s: recreating them requires a backup with --secrets",
@@ -86,7 +87,8 @@ func backup(s *session.Session, file string, secrets bool) error {
 		return err
 	}
 	if _, err := s.Options.Parse(file, data); err != nil {
-		return clierr.New(clierr.ExitFailed, clierr.Prefix("the backup was written, but restore would reject it: ", err), "change the file or the pool")
+		return clierr.New(clierr.ExitFailed, clierr.Prefix("the backup was written, but restore would reject it: ", err),
+			"change the file or the pool")
 	}
 	return nil
 }
@@ -147,7 +149,9 @@ func export(s *session.Session, secrets bool) (doc *session.Document, last *dopr
 }
 
 // showBackup prints the backup or its location.
-func showBackup(s *session.Session, doc *session.Document, st *doproxyv1.ExportResponse, now time.Time, file string, data []byte) (err error) {
+func showBackup(
+	s *session.Session, doc *session.Document, st *doproxyv1.ExportResponse, now time.Time, file string, data []byte,
+) (err error) {
 	switch {
 	case s.Format == "json":
 		out := struct {
@@ -201,7 +205,8 @@ func checkOrigin(s *session.Session, doc *session.Document, opts *applyOptions) 
 	source := fmt.Sprintf("cluster %s (uid %s)", output.Sanitize(from.Cluster), output.Sanitize(from.UID))
 	target := fmt.Sprintf("cluster %s (uid %s)", here.GetCluster(), here.GetUid())
 	s.Warnf("this backup is from %s, not from %s: if the original cluster still runs, it keeps its droplets and this one creates "+
-		"duplicates. If its store was lost, adopt its droplets instead: `doproxy rebuild --from-cloud --uid %s`", source, target, output.Sanitize(from.UID))
+		"duplicates. If its store was lost, adopt its droplets instead: `doproxy rebuild --from-cloud --uid %s`", source, target,
+		output.Sanitize(from.UID))
 	opts.target = fmt.Sprintf(" of %s into %s", source, target)
 	opts.ask = opts.ask || canAsk(s, opts)
 	return nil

@@ -6,12 +6,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/session"
 )
 
-// Commands returns the top-level commands of this package.
-func Commands(c *session.CLI) []*cobra.Command {
-	return []*cobra.Command{
-		applyCommand(c),
-		backupCommand(c),
-		restoreCommand(c),
-		schemaCommand(),
-	}
+// Add adds this package's commands to root.
+func Add(c *session.CLI, root *cobra.Command) {
+	root.AddCommand(applyCommand(c), backupCommand(c), restoreCommand(c), schemaCommand())
 }

@@ -14,63 +14,46 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// Commands returns the top-level commands of this package.
-func Commands(c *session.CLI) []*cobra.Command {
-	return []*cobra.Command{
-		autoscaleCommand(c),
-	}
+// Add adds this package's commands to root.
+func Add(c *session.CLI, root *cobra.Command) {
+	root.AddCommand(autoscaleCommand(c))
 }
 
-func autoscaleStatusCommand(c *session.CLI) *cobra.Command {
-	return &cobra.Command{
-		Use: "status [POOL]", Short: "Show the autoscaler's desired size for each pool, and why",
-		RunE: c.Run(func(s *session.Session, args []string) error {
-			pools, err := s.Pools()
-			if err != nil {
-				return err
-			}
-			var shown []*doproxyv1.Pool
-			for _, p := range pools {
-				if p.GetAutoscaling() != nil && (len(args) == 0 || p.GetName() == output.PoolName(args[0])) {
-					shown = append(shown, p)
-				}
-			}
-			if len(args) > 0 && len(shown) == 0 {
-				if _, err := s.Pool(output.PoolName(args[0]), false); err != nil {
-					return err
-				}
-			}
-			text := view.Each(shown, func(p *doproxyv1.Pool) string { return s.Style.Text(view.AutoscalerLine(output.Sanitized(p)) + "\n") })
-			return s.Show(map[string]any{"pools": output.ProtoList(shown)},
-				cmp.Or(text, "No pool uses autoscaling. Add an autoscaling: block to a pool and run doproxy apply -f FILE.\n"))
-		}),
+func runAutoscaleStatus(s *session.Session, args []string) error {
+	pools, err := s.Pools()
+	if err != nil {
+		return err
 	}
+	var shown []*doproxyv1.Pool
+	for _, p := range pools {
+		if p.GetAutoscaling() != nil && (len(args) == 0 || p.GetName() == output.PoolName(args[0])) {
+			shown = append(shown, p)
+		}
+	}
+	if len(args) > 0 && len(shown) == 0 {
+		if _, err := s.Pool(output.PoolName(args[0]), false); err != nil {
+			return err
+		}
+	}
+	text := view.Each(shown, func(p *doproxyv1.Pool) string { return s.Style.Text(view.AutoscalerLine(output.Sanitized(p)) + "\n") })
+	return s.Show(map[string]any{"pools": output.ProtoList(shown)},
+		cmp.Or(text, "No pool uses autoscaling. Add an autoscaling: block to a pool and run doproxy apply -f FILE.\n"))
 }
 
-func autoscaleExplainCommand(c *session.CLI) *cobra.Command {
-	return &cobra.Command{
-		Use: "explain POOL", Short: "Explain a pool's latest autoscaling decision",
-		RunE: c.Run(func(s *session.Session, args []string) error {
-			a, err := s.GetAutoscaler(s.Ctx, &doproxyv1.GetAutoscalerRequest{Name: api.AutoscalerName(output.PoolID(args[0]))})
-			if err != nil {
-				return err
-			}
-			return s.Show(a, render.ExplainText(s.Style, s.Options.Now(), a))
-		}),
+func runAutoscaleExplain(s *session.Session, args []string) error {
+	a, err := s.GetAutoscaler(s.Ctx, &doproxyv1.GetAutoscalerRequest{Name: api.AutoscalerName(output.PoolID(args[0]))})
+	if err != nil {
+		return err
 	}
+	return s.Show(a, render.ExplainText(s.Style, s.Options.Now(), a))
 }
 
-func autoscaleReleaseCommand(c *session.CLI) *cobra.Command {
-	return &cobra.Command{
-		Use: "release POOL", Short: "End a `doproxy scale` override and return control to the autoscaler",
-		RunE: c.Run(func(s *session.Session, args []string) error {
-			p, err := s.SetSizeOverride(s.Ctx, &doproxyv1.SetSizeOverrideRequest{Name: output.PoolName(args[0]), Source: "request"})
-			if err != nil {
-				return err
-			}
-			return s.Showf(p, "%s: the autoscaler sets the size again\n", output.PoolID(p.GetName()))
-		}),
+func runAutoscaleRelease(s *session.Session, args []string) error {
+	p, err := s.SetSizeOverride(s.Ctx, &doproxyv1.SetSizeOverrideRequest{Name: output.PoolName(args[0]), Source: "request"})
+	if err != nil {
+		return err
 	}
+	return s.Showf(p, "%s: the autoscaler sets the size again\n", output.PoolID(p.GetName()))
 }
 
 func autoscaleCommand(c *session.CLI) *cobra.Command {
@@ -78,7 +61,16 @@ func autoscaleCommand(c *session.CLI) *cobra.Command {
 		Use: "autoscale", GroupID: command.GroupPools,
 		Short: "Inspect autoscaling and test policies",
 	}
-	cmd.AddCommand(autoscaleStatusCommand(c), autoscaleExplainCommand(c), autoscaleReleaseCommand(c), autoscaleRecordCommand(c),
-		replayCommand(c))
+	cmd.AddCommand(autoscaleRecordCommand(c), replayCommand(c))
+	command.Add(c, cmd, []command.Spec{{
+		Use: "status [POOL]", Short: "Show the autoscaler's desired size for each pool, and why",
+		Run: runAutoscaleStatus,
+	}, {
+		Use: "explain POOL", Short: "Explain a pool's latest autoscaling decision",
+		Run: runAutoscaleExplain,
+	}, {
+		Use: "release POOL", Short: "End a `doproxy scale` override and return control to the autoscaler",
+		Run: runAutoscaleRelease,
+	}})
 	return cmd
 }

@@ -46,26 +46,14 @@ func pausedText(req *doproxyv1.PauseRequest) string {
 		" until `doproxy resume" + until + "`."
 }
 
-func resumeCommand(c *session.CLI) *cobra.Command {
-	req := &doproxyv1.ResumeRequest{}
-	cmd := &cobra.Command{
-		Use: "resume [POOL]", GroupID: command.GroupCluster,
-		Short: "Resume a paused cluster or pool",
-		Long: `Resume the cluster, or with POOL one pool. Resuming a pool also lets it create droplets
-again after repeated failures. Individually paused pools must be resumed by name.`,
-		Example: "  doproxy resume\n  doproxy resume web",
+func runResume(s *session.Session, args []string, dryRun bool) error {
+	req := &doproxyv1.ResumeRequest{Pool: output.PoolName(strings.Join(args, "")), ValidateOnly: dryRun}
+	res, err := s.Resume(s.Ctx, req)
+	if err != nil {
+		return err
 	}
-	command.DryRunFlag(cmd, &req.ValidateOnly, "validate the request")
-	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
-		req.Pool = output.PoolName(strings.Join(args, ""))
-		res, err := s.Resume(s.Ctx, req)
-		if err != nil {
-			return err
-		}
-		return s.Showf(map[string]any{"dry_run": req.GetValidateOnly(), "resumed": res.GetResumed()}, "%s\n",
-			resumeText(req, res.GetResumed()))
-	})
-	return cmd
+	return s.Showf(map[string]any{"dry_run": req.GetValidateOnly(), "resumed": res.GetResumed()}, "%s\n",
+		resumeText(req, res.GetResumed()))
 }
 
 func resumeText(req *doproxyv1.ResumeRequest, resumed bool) string {

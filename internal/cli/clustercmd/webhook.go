@@ -22,27 +22,28 @@ func webhookCommand(c *session.CLI) *cobra.Command {
 		Short: "Test webhook notifications",
 		Long:  "Test the webhooks in notifications.webhooks, which receive events from the leader.",
 	}
-	cmd.AddCommand(&cobra.Command{
+	command.Add(c, cmd, []command.Spec{{
 		Use:   "test NAME",
 		Short: "Send a test event and show the response",
 		Long: `Send a webhook.test event to a webhook, regardless of its event filter, and show the
 receiver's response. The connected node sends the event once, without retries.`,
-		Example:           "  doproxy webhook test ops",
-		ValidArgsFunction: completeWebhook(c),
-		RunE:              c.Run(func(s *session.Session, args []string) error { return testWebhook(s, args[0]) }),
-	})
+		Example:  "  doproxy webhook test ops",
+		Complete: completeWebhook(c),
+		Run:      testWebhook,
+	}})
 	return cmd
 }
 
-func testWebhook(s *session.Session, name string) error {
+func testWebhook(s *session.Session, args []string) error {
 	// Receivers may take longer than the cluster.
-	res, err := s.TestWebhook(s.Ctx, &doproxyv1.TestWebhookRequest{Webhook: name}, client.Retry{Attempt: 3 * client.AnswerTime})
+	res, err := s.TestWebhook(s.Ctx, &doproxyv1.TestWebhookRequest{Webhook: args[0]}, client.Retry{Attempt: 3 * client.AnswerTime})
 	if err != nil {
 		return err
 	}
 	text := ""
 	if res.GetError() == "" {
-		text = fmt.Sprintf("Success: the receiver accepted a test event for %s: status %d after %s: %s", output.NodeID(res.GetNode()), res.GetStatus(),
+		text = fmt.Sprintf("Success: the receiver accepted a test event for %s: status %d after %s: %s", output.NodeID(res.GetNode()),
+			res.GetStatus(),
 			res.GetDuration().AsDuration().Round(time.Millisecond), res.GetAnswer())
 		text = strings.TrimSuffix(output.Sanitize(text), ": ") + "\n"
 	}

@@ -84,7 +84,8 @@ func CompleteDroplets(c *session.CLI) Completer {
 	return Complete(c, 0, func(s *session.Session, _ []string) []string {
 		list, _ := s.Droplets("")
 		return output.Names(list.GetDroplets(), func(d *doproxyv1.Droplet) string {
-			return fmt.Sprintf("%s\t%s in %s, id %s", d.GetHostname(), view.Word(d.GetPhase()), output.PoolID(d.GetPool()), output.DropletID(d.GetId()))
+			return fmt.Sprintf("%s\t%s in %s, id %s", d.GetHostname(), view.Word(d.GetPhase()), output.PoolID(d.GetPool()),
+				output.DropletID(d.GetId()))
 		})
 	})
 }

@@ -6,14 +6,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/session"
 )
 
-// Commands returns the top-level commands of this package.
-func Commands(c *session.CLI) []*cobra.Command {
-	return []*cobra.Command{
-		printCommand(c),
-		createCommand(c),
-		deleteCommand(c),
-		protectCommand(c),
-		unprotectCommand(c),
-		importCommand(c),
-	}
+// Add adds this package's commands to root.
+func Add(c *session.CLI, root *cobra.Command) {
+	root.AddCommand(printCommand(c), createCommand(c), deleteCommand(c), protectCommand(c), unprotectCommand(c), importCommand(c))
 }

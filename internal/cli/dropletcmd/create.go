@@ -69,7 +69,8 @@ func createDroplets(s *session.Session, req *doproxyv1.CreateDropletsRequest) er
 	text := successLines(made, createdVerb)
 	if isBrief {
 		text = fmt.Sprintf("%s %s in %s, desired %d.\n", output.If(req.GetValidateOnly(), "Would request", "Requested"),
-			view.Counted(p.GetTotal(), "droplet"), output.PoolID(p.GetPool().GetName()), p.GetPool().GetDesired()) + render.ForecastText(s.Style, res.GetForecast())
+			view.Counted(p.GetTotal(), "droplet"), output.PoolID(p.GetPool().GetName()), p.GetPool().GetDesired()) +
+			render.ForecastText(s.Style, res.GetForecast())
 	}
 	if err := showProgress(s, req.GetRequestId(), req.GetValidateOnly(), p, res.GetForecast(), text); err != nil {
 		return err
@@ -82,7 +83,9 @@ func createDroplets(s *session.Session, req *doproxyv1.CreateDropletsRequest) er
 }
 
 // followRequest waits for a create or delete request unless isBrief is set. p and err are its first response.
-func followRequest(s *session.Session, id string, isBrief bool, older progress.Source, p *doproxyv1.Progress, err error) (*doproxyv1.Progress, error) {
+func followRequest(
+	s *session.Session, id string, isBrief bool, older progress.Source, p *doproxyv1.Progress, err error,
+) (*doproxyv1.Progress, error) {
 	if err != nil {
 		return nil, s.FailRequest(id, err)
 	}
@@ -104,7 +107,9 @@ func servingDroplets(p *doproxyv1.Progress) (made []*doproxyv1.Droplet) {
 }
 
 // showProgress prints the result of create or delete.
-func showProgress(s *session.Session, requestID string, dryRun bool, p *doproxyv1.Progress, forecast *doproxyv1.Forecast, text string) error {
+func showProgress(
+	s *session.Session, requestID string, dryRun bool, p *doproxyv1.Progress, forecast *doproxyv1.Forecast, text string,
+) error {
 	return s.Show(struct {
 		RequestID string          `json:"request_id"`
 		DryRun    bool            `json:"dry_run"`

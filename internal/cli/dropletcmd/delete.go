@@ -72,7 +72,8 @@ func deleteDroplets(s *session.Session, req *doproxyv1.DeleteDropletsRequest) er
 	if isBrief {
 		verb := output.If(req.GetValidateOnly(), "Would delete", "Requested: delete")
 		text = view.Each(p.GetDroplets(), func(d *doproxyv1.Droplet) string {
-			return fmt.Sprintf("%s %s (pvt ip: %s, id: %s) from %s.\n", verb, output.Sanitize(d.GetHostname()), output.OrDash(output.Sanitize(d.GetPrivateIpv4())),
+			return fmt.Sprintf("%s %s (pvt ip: %s, id: %s) from %s.\n", verb, output.Sanitize(d.GetHostname()),
+				output.OrDash(output.Sanitize(d.GetPrivateIpv4())),
 				output.DropletID(d.GetId()), output.PoolID(output.Sanitize(d.GetPool())))
 		}) + render.ForecastText(s.Style, res.GetForecast())
 	}

@@ -10,11 +10,9 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// Commands returns the top-level commands of this package.
-func Commands(c *session.CLI) []*cobra.Command {
-	return []*cobra.Command{
-		httpsCommand(c),
-	}
+// Add adds this package's commands to root.
+func Add(c *session.CLI, root *cobra.Command) {
+	root.AddCommand(httpsCommand(c))
 }
 
 func httpsCommand(c *session.CLI) *cobra.Command {

@@ -40,7 +40,8 @@ func renewalCommand(c *session.CLI, revoke bool, cmd *cobra.Command) *cobra.Comm
 	shouldWait := command.WaitFlags(cmd)
 	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
 		if revoke && !yes && !dryRun {
-			if err := s.Confirm("Revoke the certificate of "+output.Sanitize(args[0])+"?", "a revocation cannot be undone: confirm it with --yes"); err != nil {
+			if err := s.Confirm("Revoke the certificate of "+output.Sanitize(args[0])+"?",
+				"a revocation cannot be undone: confirm it with --yes"); err != nil {
 				return err
 			}
 		}

@@ -13,44 +13,51 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// Commands returns the top-level commands of this package.
-func Commands(c *session.CLI) []*cobra.Command {
-	return []*cobra.Command{
-		nodeCommand(c),
-		failoverCommand(c),
-		reloadCommand(c),
-		generateCommand(c),
-	}
+// Add adds this package's commands to root.
+func Add(c *session.CLI, root *cobra.Command) {
+	root.AddCommand(nodeCommand(c), failoverCommand(c), reloadCommand(c), generateCommand(c))
 }
 
 func nodeCommand(c *session.CLI) *cobra.Command {
-	list := c.Run(func(s *session.Session, _ []string) error {
-		nodes, err := s.Nodes()
-		if err != nil {
-			return err
-		}
-		now := s.Options.Now()
-		err = session.ShowList(s, "nodes", nodes, view.NodeColumns(0), func(n *doproxyv1.Node) string { return view.NodeLine(now, n) },
-			"There are no live nodes.")
-		if s.Format == "table" {
-			s.Print(s.Style.Findings(now, view.NodeFindings(nodes)))
-		}
-		return err
-	})
 	cmd := &cobra.Command{
 		Use: "node", Aliases: []string{"nodes"}, GroupID: command.GroupCluster,
 		Short: "List, drain, undrain, restart or forget nodes",
 		Example: "  doproxy nodes\n  doproxy node drain lb-2 --reason \"kernel update\"\n  doproxy node undrain lb-2\n" +
 			"  doproxy node restart --all\n  doproxy node forget lb-3",
-		RunE: list,
 	}
-	cmd.AddCommand(
-		&cobra.Command{
-			Use: "list", Short: "List all nodes, including unresponsive ones", Example: "  doproxy node list -o json | jq -r '.nodes[].name'",
-			RunE: list,
-		},
-		nodeDrainCommand(c), nodeUndrainCommand(c), nodeRestartCommand(c), nodeUpgradeCommand(c), nodeForgetCommand(c))
+	cmd.AddCommand(nodeDrainCommand(c), nodeRestartCommand(c), nodeUpgradeCommand(c))
+	command.Add(c, cmd, []command.Spec{{
+		Use: "list", Short: "List all nodes, including unresponsive ones", Example: "  doproxy node list -o json | jq -r '.nodes[].name'",
+		Run: runNodeList, Default: true,
+	}, {
+		Use: "undrain NODE", Short: "Put a drained node back into service",
+		Long: "Put a drained node back into service. It receives reserved IPs and DNS records again\n" +
+			"after it has been healthy for ingress.settle_after.",
+		Example: "  doproxy node undrain lb-2",
+		Change:  runNodeUndrain,
+	}, {
+		Use: "forget NODE", Short: "Forget a permanently lost node",
+		Long: "Forget an unresponsive node that will not return. A live node cannot be forgotten.\n" +
+			"If the node does return, it registers again.",
+		Example:  "  doproxy node forget lb-3",
+		Complete: command.CompleteNodes(c, 1, true),
+		Change:   runNodeForget,
+	}})
 	return cmd
+}
+
+func runNodeList(s *session.Session, _ []string) error {
+	nodes, err := s.Nodes()
+	if err != nil {
+		return err
+	}
+	now := s.Options.Now()
+	err = session.ShowList(s, "nodes", nodes, view.NodeColumns(0), func(n *doproxyv1.Node) string { return view.NodeLine(now, n) },
+		"There are no live nodes.")
+	if s.Format == "table" {
+		s.Print(s.Style.Findings(now, view.NodeFindings(nodes)))
+	}
+	return err
 }
 
 func nodeDrainCommand(c *session.CLI) *cobra.Command {
@@ -95,51 +102,28 @@ func drain(s *session.Session, req *doproxyv1.DrainNodeRequest) error {
 	return s.Show(map[string]any{"dry_run": req.GetValidateOnly(), "drain": output.ProtoJSON(m)}, text)
 }
 
-func nodeUndrainCommand(c *session.CLI) *cobra.Command {
-	var dryRun bool
-	cmd := &cobra.Command{
-		Use: "undrain NODE", Short: "Put a drained node back into service",
-		Long: "Put a drained node back into service. It receives reserved IPs and DNS records again\n" +
-			"after it has been healthy for ingress.settle_after.",
-		Example: "  doproxy node undrain lb-2",
+func runNodeUndrain(s *session.Session, args []string, dryRun bool) error {
+	id := output.NodeID(args[0])
+	res, err := s.UndrainNode(s.Ctx, &doproxyv1.UndrainNodeRequest{Name: output.NodeName(id), ValidateOnly: dryRun})
+	if err != nil {
+		return err
 	}
-	command.DryRunFlag(cmd, &dryRun, "validate the request")
-	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
-		id := output.NodeID(args[0])
-		res, err := s.UndrainNode(s.Ctx, &doproxyv1.UndrainNodeRequest{Name: output.NodeName(id), ValidateOnly: dryRun})
-		if err != nil {
-			return err
-		}
-		return s.Showf(map[string]any{"dry_run": dryRun, "node": output.ProtoJSON(res)},
-			output.If(dryRun, "Would put %s back into service.\n", "Success: %s is back in service.\n"), id)
-	})
-	return cmd
+	return s.Showf(map[string]any{"dry_run": dryRun, "node": output.ProtoJSON(res)},
+		output.If(dryRun, "Would put %s back into service.\n", "Success: %s is back in service.\n"), id)
 }
 
-func nodeForgetCommand(c *session.CLI) *cobra.Command {
-	var dryRun bool
-	cmd := &cobra.Command{
-		Use: "forget NODE", Short: "Forget a permanently lost node",
-		Long: "Forget an unresponsive node that will not return. A live node cannot be forgotten.\n" +
-			"If the node does return, it registers again.",
-		Example:           "  doproxy node forget lb-3",
-		ValidArgsFunction: command.CompleteNodes(c, 1, true),
-	}
-	command.DryRunFlag(cmd, &dryRun, "validate the request")
-	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
-		id := output.NodeID(args[0])
-		if !dryRun {
-			if err := s.ConfirmContext(); err != nil {
-				return err
-			}
-		}
-		// This call is not retried, because a retry would fail with NotFound.
-		_, err := s.DeleteNode(s.Ctx, &doproxyv1.DeleteNodeRequest{Name: output.NodeName(id), ValidateOnly: dryRun})
-		if err != nil {
+func runNodeForget(s *session.Session, args []string, dryRun bool) error {
+	id := output.NodeID(args[0])
+	if !dryRun {
+		if err := s.ConfirmContext(); err != nil {
 			return err
 		}
-		return s.Showf(map[string]any{"dry_run": dryRun, "forgotten": output.NodeName(id)},
-			output.If(dryRun, "Would forget %s.\n", "Success: %s forgotten.\n"), id)
-	})
-	return cmd
+	}
+	// This call is not retried, because a retry would fail with NotFound.
+	_, err := s.DeleteNode(s.Ctx, &doproxyv1.DeleteNodeRequest{Name: output.NodeName(id), ValidateOnly: dryRun})
+	if err != nil {
+		return err
+	}
+	return s.Showf(map[string]any{"dry_run": dryRun, "forgotten": output.NodeName(id)},
+		output.If(dryRun, "Would forget %s.\n", "Success: %s forgotten.\n"), id)
 }

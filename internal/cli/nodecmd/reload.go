@@ -48,7 +48,8 @@ func showReload(s *session.Session, res *doproxyv1.ReloadResponse) error {
 		if r.GetError() != "" {
 			failed = append(failed, output.NodeID(r.GetNode())+": "+r.GetError())
 		} else {
-			reloaded = append(reloaded, fmt.Sprintf("Success: %s reloaded (%s so far).\n", output.NodeID(r.GetNode()), view.Counted(r.GetReloads(), "reload")))
+			reloaded = append(reloaded, fmt.Sprintf("Success: %s reloaded (%s so far).\n", output.NodeID(r.GetNode()),
+				view.Counted(r.GetReloads(), "reload")))
 		}
 	}
 	if err := s.Show(res, strings.Join(reloaded, "")); err != nil {

@@ -135,7 +135,8 @@ func chooseUpgrade(store *doproxyv1.Store, nodes []*doproxyv1.Node) (own *doprox
 		if n.GetName() == store.GetNode() {
 			own = n
 		} else if n.GetSilentTime() != nil {
-			return nil, fmt.Errorf("the agent on %s is unresponsive: start it, or remove the node with `doproxy node forget`", output.NodeID(n.GetName()))
+			return nil, fmt.Errorf("the agent on %s is unresponsive: start it, or remove the node with `doproxy node forget`",
+				output.NodeID(n.GetName()))
 		}
 	}
 	if own == nil {

@@ -10,32 +10,34 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// Commands returns the top-level commands of this package.
-func Commands(c *session.CLI) []*cobra.Command {
-	return []*cobra.Command{
-		scaleCommand(c),
-		rebalanceCommand(c),
-		poolsCommand(c),
-	}
+// Add adds this package's commands to root.
+func Add(c *session.CLI, root *cobra.Command) {
+	root.AddCommand(scaleCommand(c), rebalanceCommand(c), poolsCommand(c))
 }
 
 func poolsCommand(c *session.CLI) *cobra.Command {
-	list := c.Run(func(s *session.Session, _ []string) error {
-		pools, err := s.Pools()
-		if err != nil {
-			return err
-		}
-		return s.Show(map[string]any{"pools": output.ProtoList(pools)}, poolsText(s, pools))
-	})
 	cmd := &cobra.Command{
 		Use: "pools", GroupID: command.GroupPools, Short: "List, show or delete pools",
 		Example: "  doproxy pools\n  doproxy pools get web -o yaml > web.yml\n  doproxy pools delete web",
-		RunE:    list,
 	}
-	cmd.AddCommand(
-		&cobra.Command{Use: "list", Short: "List pools", RunE: list},
-		poolsGetCommand(c), poolsDeleteCommand(c))
+	cmd.AddCommand(poolsGetCommand(c))
+	command.Add(c, cmd, []command.Spec{{
+		Use: "list", Short: "List pools",
+		Run: runPoolsList, Default: true,
+	}, {
+		Use: "delete NAME", Short: "Delete a pool that has no droplets",
+		Complete: command.CompletePools(c, 1),
+		Change:   runPoolsDelete,
+	}})
 	return cmd
+}
+
+func runPoolsList(s *session.Session, _ []string) error {
+	pools, err := s.Pools()
+	if err != nil {
+		return err
+	}
+	return s.Show(map[string]any{"pools": output.ProtoList(pools)}, poolsText(s, pools))
 }
 
 func poolsGetCommand(c *session.CLI) *cobra.Command {
@@ -64,29 +66,20 @@ func poolsGetCommand(c *session.CLI) *cobra.Command {
 	return cmd
 }
 
-func poolsDeleteCommand(c *session.CLI) *cobra.Command {
-	var dryRun bool
-	cmd := &cobra.Command{
-		Use: "delete NAME", Short: "Delete a pool that has no droplets",
-		ValidArgsFunction: command.CompletePools(c, 1),
-	}
-	command.DryRunFlag(cmd, &dryRun, "validate the request")
-	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
-		name := output.PoolID(args[0])
-		if !dryRun {
-			if err := s.ConfirmContext(); err != nil {
-				return err
-			}
-		}
-		// This call is not retried, because a retry would fail with NotFound.
-		_, err := s.DeletePool(s.Ctx, &doproxyv1.DeletePoolRequest{Name: output.PoolName(name), ValidateOnly: dryRun})
-		if err != nil {
+func runPoolsDelete(s *session.Session, args []string, dryRun bool) error {
+	name := output.PoolID(args[0])
+	if !dryRun {
+		if err := s.ConfirmContext(); err != nil {
 			return err
 		}
-		return s.Showf(map[string]any{"dry_run": dryRun, "deleted": output.PoolName(name)},
-			output.If(dryRun, "Would delete pool %s.\n", "Success: pool %s deleted.\n"), name)
-	})
-	return cmd
+	}
+	// This call is not retried, because a retry would fail with NotFound.
+	_, err := s.DeletePool(s.Ctx, &doproxyv1.DeletePoolRequest{Name: output.PoolName(name), ValidateOnly: dryRun})
+	if err != nil {
+		return err
+	}
+	return s.Showf(map[string]any{"dry_run": dryRun, "deleted": output.PoolName(name)},
+		output.If(dryRun, "Would delete pool %s.\n", "Success: pool %s deleted.\n"), name)
 }
 
 // poolsText formats pools in the session's output format.

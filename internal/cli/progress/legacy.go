@@ -147,7 +147,8 @@ func PollFailover(s *session.Session, asked *doproxyv1.ReservedIp) Source {
 		switch isThere := holder == to || to == output.NodeName(api.Wildcard) && holder != asked.GetNode(); {
 		case m.GetReservedIp().GetRequestedNode() != "":
 		case !isThere:
-			return nil, status.Errorf(codes.Aborted, "reserved IP %s did not move: it is assigned to %s", asked.GetAddress(), output.OrDash(output.NodeID(holder)))
+			return nil, status.Errorf(codes.Aborted, "reserved IP %s did not move: it is assigned to %s", asked.GetAddress(),
+				output.OrDash(output.NodeID(holder)))
 		default:
 			m.Done = m.GetReservedIp().GetVerifyTime() != nil
 		}

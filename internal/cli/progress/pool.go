@@ -38,7 +38,9 @@ func FollowPool(s *session.Session, kind string, pool *doproxyv1.Pool) (*doproxy
 }
 
 // FollowPoolUnless is like FollowPool, but fails if overridden names a field that another change has replaced.
-func FollowPoolUnless(s *session.Session, kind string, pool *doproxyv1.Pool, overridden func(*doproxyv1.Pool) string) (*doproxyv1.Pool, error) {
+func FollowPoolUnless(
+	s *session.Session, kind string, pool *doproxyv1.Pool, overridden func(*doproxyv1.Pool) string,
+) (*doproxyv1.Pool, error) {
 	id := output.PoolID(pool.GetName())
 	if _, err := Follow(s, "pools."+id+"."+kind, PollPool(s, pool.GetName(), kind), StatusHint); err != nil {
 		return nil, err

@@ -17,11 +17,9 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// Commands returns the top-level commands of this package.
-func Commands(c *session.CLI) []*cobra.Command {
-	return []*cobra.Command{
-		rolloutCommand(c),
-	}
+// Add adds this package's commands to root.
+func Add(c *session.CLI, root *cobra.Command) {
+	root.AddCommand(rolloutCommand(c))
 }
 
 func rolloutCommand(c *session.CLI) *cobra.Command {

@@ -24,7 +24,6 @@ import (
 var joinRetry = client.Retry{Attempt: 11 * time.Minute}
 
 func clusterCommand(c *session.CLI) *cobra.Command {
-	members := clusterMembersCommand(c)
 	cmd := &cobra.Command{
 		Use: "cluster", GroupID: command.GroupCluster,
 		Short: "Manage the members of the integrated store (Raft)",
@@ -33,10 +32,17 @@ raft.address in its doproxy.yml. Run init on the first node; the others join wit
 created on a member. High availability requires at least three members.`,
 		Example: "  doproxy cluster init                     # on the first node\n  doproxy cluster token                    # on a member, " +
 			"for each other node\n  doproxy cluster join - < token           # on the other node\n  doproxy cluster members",
-		RunE: members.RunE,
 	}
-	cmd.AddCommand(clusterInitCommand(c), clusterJoinCommand(c), members,
-		clusterRemoveCommand(c), clusterStepDownCommand(c), clusterRotateCommand(c))
+	cmd.AddCommand(clusterInitCommand(c), clusterJoinCommand(c), clusterRemoveCommand(c), clusterRotateCommand(c))
+	command.Add(c, cmd, []command.Spec{{
+		Use: "members", Short: "List the store's members and its failure tolerance",
+		Example: "  doproxy cluster members\n  doproxy cluster members -o json | jq .failure_tolerance",
+		Run:     runClusterMembers, Default: true,
+	}, {
+		Use: "step-down", Short: "Transfer leadership of the store to another member",
+		Example: "  doproxy cluster step-down",
+		Run:     runClusterStepDown,
+	}})
 	return cmd
 }
 
@@ -131,23 +137,17 @@ func join(s *session.Session, token string, abandon bool) error {
 	return err
 }
 
-func clusterMembersCommand(c *session.CLI) *cobra.Command {
-	return &cobra.Command{
-		Use: "members", Short: "List the store's members and its failure tolerance",
-		Example: "  doproxy cluster members\n  doproxy cluster members -o json | jq .failure_tolerance",
-		RunE: c.Run(func(s *session.Session, _ []string) error {
-			m, err := getMembers(s)
-			if err != nil {
-				return err
-			}
-			if s.Format == "json" {
-				return s.Show(m, "")
-			}
-			err = session.ShowList(s, "members", m.GetMembers(), view.MemberColumns, view.MemberLine, "")
-			s.Print(render.MemberNotes(s.Style, s.Options.Now(), m))
-			return err
-		}),
+func runClusterMembers(s *session.Session, _ []string) error {
+	m, err := getMembers(s)
+	if err != nil {
+		return err
 	}
+	if s.Format == "json" {
+		return s.Show(m, "")
+	}
+	err = session.ShowList(s, "members", m.GetMembers(), view.MemberColumns, view.MemberLine, "")
+	s.Print(render.MemberNotes(s.Style, s.Options.Now(), m))
+	return err
 }
 
 // getMembers tries each server until one returns the membership.
@@ -164,7 +164,8 @@ func getMembers(s *session.Session) (*doproxyv1.Membership, error) {
 		return nil, err
 	}
 	if res.GetMembership() == nil {
-		why := fmt.Errorf("%s uses %s, whose members doproxy does not manage", output.NodeID(output.Sanitize(res.GetNode())), output.Sanitize(res.GetType()))
+		why := fmt.Errorf("%s uses %s, whose members doproxy does not manage", output.NodeID(output.Sanitize(res.GetNode())),
+			output.Sanitize(res.GetType()))
 		return nil, clierr.New(clierr.ExitRefused, why, "to use the integrated store, set raft.address in the node's doproxy.yml, restart its "+
 			"agent, then run `doproxy cluster init` or `doproxy cluster join`")
 	}
@@ -208,22 +209,16 @@ remain for a quorum.`,
 	return cmd
 }
 
-func clusterStepDownCommand(c *session.CLI) *cobra.Command {
-	return &cobra.Command{
-		Use: "step-down", Short: "Transfer leadership of the store to another member",
-		Example: "  doproxy cluster step-down",
-		RunE: c.Run(func(s *session.Session, _ []string) error {
-			res, err := s.StepDown(s.Ctx, &doproxyv1.StepDownRequest{})
-			from, to := output.OrDash(output.NodeID(res.GetPreviousLeader())), output.NodeID(res.GetLeader())
-			switch {
-			case err != nil:
-				return s.FailUncertain("doproxy cluster members", err)
-			case to == "":
-				return s.Showf(res, "Success: %s stepped down. See the new leader with `doproxy cluster members`.\n", from)
-			}
-			return s.Showf(res, "Success: %s is the store's leader (previously %s).\n", to, from)
-		}),
+func runClusterStepDown(s *session.Session, _ []string) error {
+	res, err := s.StepDown(s.Ctx, &doproxyv1.StepDownRequest{})
+	from, to := output.OrDash(output.NodeID(res.GetPreviousLeader())), output.NodeID(res.GetLeader())
+	switch {
+	case err != nil:
+		return s.FailUncertain("doproxy cluster members", err)
+	case to == "":
+		return s.Showf(res, "Success: %s stepped down. See the new leader with `doproxy cluster members`.\n", from)
 	}
+	return s.Showf(res, "Success: %s is the store's leader (previously %s).\n", to, from)
 }
 
 func completeMember(c *session.CLI) command.Completer {

@@ -16,25 +16,19 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-func storeRecordsCommand(c *session.CLI) *cobra.Command {
-	return &cobra.Command{
-		Use: "records [PREFIX]", Short: "List the raw inventory records in the store",
-		Example: "  doproxy store records\n  doproxy store records droplets/web/",
-		RunE: c.Run(func(s *session.Session, args []string) error {
-			res, err := listRecords(s, strings.Join(args, ""))
-			if err != nil {
-				return err
-			}
-			if s.Format == "json" {
-				return s.Show(res, "")
-			}
-			err = session.ShowList(s, "records", res.GetRecords(), view.StoreColumns, view.RecordLine, "")
-			if s.Format == "table" {
-				s.Print("\n" + view.Counted(int64(len(res.GetRecords())), "record") + "\n")
-			}
-			return err
-		}),
+func runStoreRecords(s *session.Session, args []string) error {
+	res, err := listRecords(s, strings.Join(args, ""))
+	if err != nil {
+		return err
 	}
+	if s.Format == "json" {
+		return s.Show(res, "")
+	}
+	err = session.ShowList(s, "records", res.GetRecords(), view.StoreColumns, view.RecordLine, "")
+	if s.Format == "table" {
+		s.Print("\n" + view.Counted(int64(len(res.GetRecords())), "record") + "\n")
+	}
+	return err
 }
 
 // listRecords returns the records of all pages, with the last page's revision.

@@ -19,32 +19,33 @@ import (
 )
 
 func storeCommand(c *session.CLI) *cobra.Command {
-	status := storeStatusCommand(c)
 	cmd := &cobra.Command{
 		Use: "store", GroupID: command.GroupCluster,
 		Short:   "Inspect or migrate the inventory store",
 		Example: "  doproxy store status\n  doproxy store migrate --from etcd --to raft\n  doproxy store get pools/web",
-		RunE:    status.RunE,
 	}
-	cmd.AddCommand(status, storeMigrateCommand(c), storeRecordsCommand(c), storeGetCommand(c), storeDeleteCommand(c))
+	cmd.AddCommand(storeMigrateCommand(c), storeGetCommand(c), storeDeleteCommand(c))
+	command.Add(c, cmd, []command.Spec{{
+		Use: "status", Short: "Show which store a node uses, and the state of the integrated store",
+		Example: "  doproxy store status\n  doproxy store status -o json | jq -r .store",
+		Run:     runStoreStatus, Default: true,
+	}, {
+		Use: "records [PREFIX]", Short: "List the raw inventory records in the store",
+		Example: "  doproxy store records\n  doproxy store records droplets/web/",
+		Run:     runStoreRecords,
+	}})
 	return cmd
 }
 
-func storeStatusCommand(c *session.CLI) *cobra.Command {
-	return &cobra.Command{
-		Use: "status", Short: "Show which store a node uses, and the state of the integrated store",
-		Example: "  doproxy store status\n  doproxy store status -o json | jq -r .store",
-		RunE: c.Run(func(s *session.Session, _ []string) error {
-			res, err := s.GetStore(s.Ctx, &doproxyv1.GetStoreRequest{})
-			switch {
-			case err != nil:
-				return err
-			case s.Format == "table":
-				return s.Show(res, render.StoreTable(s.Style, s.Options.Now(), res))
-			}
-			return s.Show(res, render.StorePlain(s.Options.Now(), res))
-		}),
+func runStoreStatus(s *session.Session, _ []string) error {
+	res, err := s.GetStore(s.Ctx, &doproxyv1.GetStoreRequest{})
+	switch {
+	case err != nil:
+		return err
+	case s.Format == "table":
+		return s.Show(res, render.StoreTable(s.Style, s.Options.Now(), res))
 	}
+	return s.Show(res, render.StorePlain(s.Options.Now(), res))
 }
 
 func storeMigrateCommand(c *session.CLI) *cobra.Command {
