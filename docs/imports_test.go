@@ -19,7 +19,7 @@ var row = regexp.MustCompile("(?m)^\\| `([a-z/1*]+)` \\|.*\\| ([^|]+) \\|$")
 // TestImportTable fails on an import within this module that the table in architecture.md
 // does not allow. A package without a row has that of the nearest folder above it, and may
 // import its own folder, except for the packages of a pattern such as *service: only their
-// owner, the package above internal, may import those.
+// owner, the nearest package above, may import those.
 func TestImportTable(t *testing.T) {
 	page, err := os.ReadFile("architecture.md")
 	if err != nil {
@@ -50,7 +50,7 @@ func TestImportTable(t *testing.T) {
 		}
 		for _, imported := range fields[1:] {
 			target, ours := strings.CutPrefix(imported, module)
-			if owner, _, _ := strings.Cut(target, "/internal/"); patternOf(allowed, target) != "" && pkg != owner {
+			if owner := strings.TrimSuffix(path.Dir(target), "/internal"); patternOf(allowed, target) != "" && pkg != owner {
 				t.Errorf("%s imports %s, which only %s may import: move the shared code to its own package", pkg, target, owner)
 			}
 			if !ours || within(target, home) || slices.Contains(may, "all") {

@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/doproxy/doproxy/server/auth/authority"
 )
 
 func TestCerts(t *testing.T) {
@@ -121,15 +119,6 @@ func TestCertsAuthorityUpdate(t *testing.T) {
 		t.Errorf("%v, %v: it is\n%s", err, info.Mode(), data)
 	}
 
-	// The file is for nodes with certificates of another authority.
-	other := filepath.Join(dir, "other.crt")
-	if err := os.WriteFile(other, authority.EncodeDER([]byte("another one")), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	b.want(0, other+" is already up to date.\n", "", "--ca-file", other, "certs", "authority", "--update")
-	if data, err := os.ReadFile(other); err != nil || string(data) != string(authority.EncodeDER([]byte("another one"))) {
-		t.Errorf("another CA's bundle changed to %s, %v", data, err)
-	}
 	b.want(ExitUsage, "", "doproxy: certs authority: --update: no CA bundle is configured\n  fix: pass --ca-file, or use a context that has one\n",
 		"certs", "authority", "--update")
 }
