@@ -66,7 +66,7 @@ func restartMessage(st *inventory.State, now time.Time) (step *inventory.Restart
 	step = st.Restart.Current()
 	if step != nil && step.Phase == inventory.RestartPending {
 		if other := st.OtherRestarting(step.Node, now); other != nil {
-			return step, fmt.Sprintf("waiting for the restart of %s, requested by %s", other.Name, cmp.Or(other.Restarter, "somebody"))
+			return step, fmt.Sprintf("waiting for the restart of %s, requested by %s", other.Name, cmp.Or(other.Restarter, "an unknown caller"))
 		}
 	}
 	if step == nil || step.Phase == inventory.RestartPending && st.Restart.IsUnderWay() {

@@ -103,7 +103,7 @@ func (p *planner) begin() {
 		p.Next = next
 	case other != nil:
 		p.waitFor("its restart could not begin within %v: %s", fmt.Sprintf("%s has not finished the restart that %s requested", other.Name,
-			cmp.Or(other.Restarter, "somebody")))
+			cmp.Or(other.Restarter, "an unknown caller")))
 	case p.node == nil:
 		p.waitFor("its restart could not begin within %v: %s", "its agent is unresponsive")
 	case (!p.work.Drain || p.step.Phase == inventory.RestartConfirmed) && !p.node.Started.Equal(p.step.Agent):

@@ -60,7 +60,7 @@ func isRefusal(outcome string) bool {
 func describe(e Entry) string {
 	who := e.Identity
 	if who == "" {
-		who = "somebody"
+		who = "an unknown caller"
 	}
 	if e.Credential != "" {
 		who += " with " + e.Credential + ", which is not valid,"

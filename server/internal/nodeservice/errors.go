@@ -45,20 +45,20 @@ func restartInProgress(m *inventory.Member) error {
 	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonRestartUnderWay, Claim: api.NothingChanged,
 		Subject: api.NodeName(m.Name),
 		Message: fmt.Sprintf("node %s %s, requested by %s at %s, and agents restart one at a time: %s",
-			m.Name, state, cmp.Or(m.Restarter, "somebody"), m.RestartSince.Format(time.RFC3339), fix),
+			m.Name, state, cmp.Or(m.Restarter, "an unknown caller"), m.RestartSince.Format(time.RFC3339), fix),
 		Metadata: map[string]string{"node": m.Name, "identity": m.Restarter}}
 }
 
 // rollingRestartInProgress rejects a restart during a rolling restart.
 func rollingRestartInProgress(r *inventory.RollingRestart) error {
-	identity := "somebody"
+	identity := ""
 	if r.Cause != nil {
-		identity = cmp.Or(r.Cause.Identity, identity)
+		identity = r.Cause.Identity
 	}
 	node := r.Current().Node
 	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonRestartUnderWay, Claim: api.NothingChanged,
 		Subject: api.NodeName(node),
-		Message: fmt.Sprintf("a rolling restart is in progress on %s, requested by %s at %s", node, identity,
+		Message: fmt.Sprintf("a rolling restart is in progress on %s, requested by %s at %s", node, cmp.Or(identity, "an unknown caller"),
 			r.Requested.Format(time.RFC3339)),
 		Metadata: map[string]string{"node": node, "identity": identity,
 			"fix": "follow it with `doproxy node restart --follow`, or cancel it with `doproxy node restart --cancel`"}}
