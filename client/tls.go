@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/doproxy/doproxy/server/auth/authority"
+	"github.com/doproxy/doproxy/internal/pki"
 )
 
 // tlsConfig is nil when TLS is not asked for.
@@ -55,7 +55,7 @@ func (c *Connection) tlsConfig() (*tls.Config, error) {
 
 // isOfSuccessor says whether a node is recognised only because a former authority of its cluster vouches for the one of today.
 func isOfSuccessor(chains [][]*x509.Certificate) bool {
-	isDirect := func(chain []*x509.Certificate) bool { return len(chain) < 3 || !authority.IsOwn(chain) }
+	isDirect := func(chain []*x509.Certificate) bool { return len(chain) < 3 || !pki.IsAPIChain(chain) }
 	return len(chains) > 0 && !slices.ContainsFunc(chains, isDirect)
 }
 

@@ -2,9 +2,6 @@ package pki
 
 import (
 	"bytes"
-	"crypto"
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/tls"
@@ -16,12 +13,14 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/doproxy/doproxy/internal/pki"
 )
 
 // NewRequest makes a member's key, and a request that names the member's id and proves
 // that whoever sends it has the key.
 func NewRequest(id string) (keyPEM, csrPEM []byte, err error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	key, err := pki.NewKey()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -29,7 +28,7 @@ func NewRequest(id string) (keyPEM, csrPEM []byte, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	return encodeKey(key), encode("CERTIFICATE REQUEST", csr), nil
+	return pki.EncodeKey(key), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: csr}), nil
 }
 
 // RequestedKey returns the public key of a request, which has to name that id.
@@ -48,7 +47,7 @@ func CheckKey(der []byte) error {
 	if err != nil {
 		return err
 	}
-	if public, ok := key.(*ecdsa.PublicKey); !ok || public.Curve != elliptic.P256() {
+	if !pki.IsP256(key) {
 		return fmt.Errorf("the member's key is a %T, not an ECDSA P-256 key", key)
 	}
 	return nil
@@ -59,10 +58,7 @@ func parseRequest(csrPEM []byte, id string) (*x509.CertificateRequest, error) {
 	if block == nil {
 		return nil, errors.New("the certificate request is not PEM")
 	}
-	csr, err := x509.ParseCertificateRequest(block.Bytes)
-	if err == nil {
-		err = csr.CheckSignature()
-	}
+	csr, err := pki.ParseRequest(block.Bytes)
 	if err != nil {
 		return nil, fmt.Errorf("the certificate request: %w", err)
 	}
@@ -89,42 +85,36 @@ type Pair struct {
 // if there is one, and otherwise made here: members look at the id and the key in it, and
 // at nothing else.
 func NewPair(id string, keyPEM, certPEM, caPEM []byte, now time.Time) (*Pair, error) {
-	block, _ := pem.Decode(keyPEM)
-	if block == nil {
-		return nil, errors.New("the member's key is not PEM")
-	}
-	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
+	key, err := pki.DecodeKey(keyPEM)
 	if err != nil {
 		return nil, fmt.Errorf("the member's key: %w", err)
-	}
-	key, ok := parsed.(*ecdsa.PrivateKey)
-	if !ok {
-		return nil, fmt.Errorf("the member's key is a %T", parsed)
 	}
 	p := &Pair{CA: caPEM}
 	if p.Public, err = x509.MarshalPKIXPublicKey(key.Public()); err != nil {
 		return nil, err
 	}
-	if cert, err := parseCert(certPEM); err == nil && bytes.Equal(cert.RawSubjectPublicKeyInfo, p.Public) {
+	if cert, err := pki.DecodeCertificate(certPEM); err == nil && bytes.Equal(cert.RawSubjectPublicKeyInfo, p.Public) {
 		p.certificate = tls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: key}
-		if ca, err := parseCert(caPEM); err == nil {
+		if ca, err := pki.DecodeCertificate(caPEM); err == nil {
 			p.certificate.Certificate = append(p.certificate.Certificate, ca.Raw) // for nodes that join
 		}
 		return p, nil
 	}
-	der, err := selfSign(id, key, now)
-	p.certificate = tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
-	return p, err
+	cert, err := pki.SelfSign(memberTemplate(id, now), key)
+	if err != nil {
+		return nil, err
+	}
+	p.certificate = tls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: key}
+	return p, nil
 }
 
-func selfSign(id string, key crypto.Signer, now time.Time) ([]byte, error) {
-	template := &x509.Certificate{
-		SerialNumber: serial(), Subject: pkix.Name{CommonName: id},
+func memberTemplate(id string, now time.Time) *x509.Certificate {
+	return &x509.Certificate{
+		Subject:   pkix.Name{CommonName: id},
 		NotBefore: now.Add(-backdated), NotAfter: now.AddDate(memberYears, 0, 0),
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
-	return x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 }
 
 // TLS returns the configurations with which a member listens and dials, with the pair that
@@ -163,7 +153,7 @@ func PeerOf(state tls.ConnectionState) (p Peer, ok bool) {
 
 // IsSignedBy says whether the peer has a certificate of a store's authority.
 func (p Peer) IsSignedBy(caPEM []byte, cluster string) bool {
-	ca, err := parseCert(caPEM)
+	ca, err := pki.DecodeCertificate(caPEM)
 	return err == nil && p.certificate != nil && verify(p.certificate, ca, cluster) == nil
 }
 

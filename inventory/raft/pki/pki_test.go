@@ -39,7 +39,7 @@ func newSide(t *testing.T, a *Authority, id string, now time.Time) side {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return pairSide(t, a.cluster, id, key, cert, a.CertPEM())
+	return pairSide(t, a.ca.Cert.Subject.CommonName, id, key, cert, a.CertPEM())
 }
 
 // newOwnSide returns the TLS of a member that no authority has signed.
@@ -75,10 +75,10 @@ func formerSide(t *testing.T, a *Authority, id string) side {
 		t.Fatal(err)
 	}
 	pool := x509.NewCertPool()
-	pool.AddCert(a.cert)
+	pool.AddCert(a.ca.Cert)
 	return side{
 		server: &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*certificate}, ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: pool},
-		client: &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*certificate}, RootCAs: pool, ServerName: ServerName(a.cluster)},
+		client: &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*certificate}, RootCAs: pool, ServerName: ServerName(a.ca.Cert.Subject.CommonName)},
 	}
 }
 
@@ -202,7 +202,7 @@ func TestImpostor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pair.Certificate = [][]byte{pair.Certificate[0], ours.cert.Raw}
+	pair.Certificate = [][]byte{pair.Certificate[0], ours.ca.Cert.Raw}
 	server := &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*pair}}
 	if _, _, err := handshake(t, server, JoiningTLS(Token{Cluster: "c1", Fingerprint: ours.Fingerprint()})); err == nil {
 		t.Error("a node that joins trusts an impostor")

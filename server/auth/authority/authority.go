@@ -1,20 +1,18 @@
-// Package authority is a cluster's own certificate authority for its API. It issues the
-// certificates by which clients recognise the nodes, and those by which the nodes
-// recognise clients. The members of the integrated store have another one.
+// Package authority is a cluster's API CA. It issues the server certificates of nodes and the client certificates for mTLS. The Raft
+// store has a separate CA.
 package authority
 
 import (
 	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"math/big"
 	"strings"
 	"time"
+
+	"github.com/doproxy/doproxy/internal/pki"
 )
 
 const (
@@ -22,36 +20,26 @@ const (
 	Lifetime = 90 * 24 * time.Hour
 
 	authorityYears = 20
-	// backdated is how long before now certificates are valid, for clocks that differ.
+	// backdated allows for clock skew.
 	backdated = time.Hour
-	// unit marks, in the subject of an authority, that it is a cluster's own.
-	unit = "doproxy API"
 )
 
 // Authority signs certificates.
-type Authority struct {
-	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
-}
+type Authority struct{ ca pki.CA }
 
-// New makes the authority of a cluster.
+// New creates a cluster's CA.
 func New(cluster string, now time.Time) (*Authority, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	ca, err := pki.NewCA(&x509.Certificate{
+		Subject:   pkix.Name{CommonName: cluster, OrganizationalUnit: []string{pki.APIUnit}},
+		NotBefore: now.Add(-backdated), NotAfter: now.AddDate(authorityYears, 0, 0),
+	})
 	if err != nil {
 		return nil, err
 	}
-	template := &x509.Certificate{
-		SerialNumber: newSerial(), Subject: pkix.Name{CommonName: cluster, OrganizationalUnit: []string{unit}},
-		NotBefore: now.Add(-backdated), NotAfter: now.AddDate(authorityYears, 0, 0),
-		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-	}
-	a := &Authority{cert: template, key: key}
-	a.cert, err = a.sign(template, key.Public())
-	return a, err
+	return &Authority{ca}, nil
 }
 
-// Parse returns the authority that has a certificate and a key, as Certificate and Key
-// returned them.
+// Parse loads a CA from its certificate and key in DER.
 func Parse(certificate, key []byte) (*Authority, error) {
 	cert, err := x509.ParseCertificate(certificate)
 	if err != nil {
@@ -61,100 +49,73 @@ func Parse(certificate, key []byte) (*Authority, error) {
 	if err != nil {
 		return nil, fmt.Errorf("CA key: %w", err)
 	}
-	if !private.PublicKey.Equal(cert.PublicKey) {
-		return nil, errors.New("the CA key does not match the CA certificate")
+	ca, err := pki.LoadCA(cert, private)
+	if err != nil {
+		return nil, fmt.Errorf("the API %w", err)
 	}
-	return &Authority{cert, private}, nil
+	return &Authority{ca}, nil
 }
 
-// Certificate returns the authority's own certificate.
-func (a *Authority) Certificate() *x509.Certificate { return a.cert }
+// Certificate returns the CA certificate.
+func (a *Authority) Certificate() *x509.Certificate { return a.ca.Cert }
 
 // Key returns the secret key in DER (SEC 1).
 func (a *Authority) Key() []byte {
-	der, err := x509.MarshalECPrivateKey(a.key)
+	der, err := x509.MarshalECPrivateKey(a.ca.Key)
 	if err != nil {
 		panic(err) // a P-256 key can be marshalled
 	}
 	return der
 }
 
-// canCrossSign says whether clients that trust this authority accept others that it has signed. Those of earlier versions say
-// in their certificates that there are none.
-func (a *Authority) canCrossSign() bool { return !a.cert.MaxPathLenZero }
+// canCrossSign reports whether the CA may sign another CA. Those of earlier versions have a path length of zero.
+func (a *Authority) canCrossSign() bool { return !a.ca.Cert.MaxPathLenZero }
 
-// crossSign returns a certificate for the key of the next authority. Clients that know only this one recognise by it what the
-// next one signs.
+// crossSign signs the next CA's key, so that clients that trust only this CA accept its certificates.
 func (a *Authority) crossSign(next *Authority) (*x509.Certificate, error) {
-	return a.sign(&x509.Certificate{
-		SerialNumber: newSerial(), Subject: next.cert.Subject, NotBefore: next.cert.NotBefore, NotAfter: next.cert.NotAfter,
+	return a.ca.Sign(&x509.Certificate{
+		Subject: next.ca.Cert.Subject, NotBefore: next.ca.Cert.NotBefore, NotAfter: next.ca.Cert.NotAfter,
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-		SubjectKeyId: next.cert.SubjectKeyId, AuthorityKeyId: a.cert.SubjectKeyId,
-	}, next.key.Public())
+		SubjectKeyId: next.ca.Cert.SubjectKeyId, AuthorityKeyId: a.ca.Cert.SubjectKeyId,
+	}, next.ca.Key.Public())
 }
 
 // IssueServer returns a certificate for a node that clients reach by these names and
 // addresses.
 func (a *Authority) IssueServer(node string, hosts []string, public *ecdsa.PublicKey, now time.Time) (*x509.Certificate, error) {
 	names, addresses := sortHosts(hosts)
-	return a.sign(&x509.Certificate{
-		SerialNumber: newSerial(), Subject: pkix.Name{CommonName: node}, DNSNames: names, IPAddresses: addresses,
+	return a.ca.Sign(&x509.Certificate{
+		Subject: pkix.Name{CommonName: node}, DNSNames: names, IPAddresses: addresses,
 		NotBefore: now.Add(-backdated), NotAfter: now.Add(Lifetime),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}, public)
 }
 
-// IssueClient returns a certificate by which somebody calls the API. What they may do is
-// not in it: whoever checks it looks its serial number up.
+// IssueClient issues a client certificate. Its permissions are stored separately, by serial number.
 func (a *Authority) IssueClient(name string, request *x509.CertificateRequest, now time.Time) (*x509.Certificate, error) {
-	return a.sign(&x509.Certificate{
-		SerialNumber: newSerial(), Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-backdated), NotAfter: now.Add(Lifetime),
+	return a.ca.Sign(&x509.Certificate{
+		Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-backdated), NotAfter: now.Add(Lifetime),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}, request.PublicKey)
 }
 
-func (a *Authority) sign(template *x509.Certificate, public any) (*x509.Certificate, error) {
-	if a.cert.NotAfter.Before(template.NotAfter) {
-		template.NotAfter = a.cert.NotAfter
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, public, a.key)
-	if err != nil {
-		return nil, err
-	}
-	return x509.ParseCertificate(der)
-}
-
-// IsOwn says whether a certificate was issued by a cluster's own authority, as its
-// verified chain says. Only a record can say what its bearer may do.
+// IsOwn reports whether a verified chain ends at a cluster's API CA.
 func IsOwn(chain []*x509.Certificate) bool {
-	root := chain[len(chain)-1]
-	return len(root.Subject.OrganizationalUnit) == 1 && root.Subject.OrganizationalUnit[0] == unit
+	return pki.IsAPIChain(chain)
 }
 
-// Serial returns the serial number of a certificate as its record has it.
+// Serial returns a certificate's serial number in the format of its record.
 func Serial(c *x509.Certificate) string {
-	return hex.EncodeToString(c.SerialNumber.FillBytes(make([]byte, serialSize)))
+	return hex.EncodeToString(c.SerialNumber.FillBytes(make([]byte, pki.SerialSize)))
 }
 
-const serialSize = 16 // bytes; RFC 5280, 4.1.2.2 allows 20
-
-func newSerial() *big.Int {
-	var b [serialSize]byte
-	rand.Read(b[:])
-	b[0] &= 0x7f
-	return new(big.Int).SetBytes(b[:])
-}
-
-// ParseRequest checks a request for a certificate, in DER. Its subject does not count.
+// ParseRequest validates a certificate signing request in DER. Its subject is ignored.
 func ParseRequest(der []byte) (*x509.CertificateRequest, error) {
-	request, err := x509.ParseCertificateRequest(der)
-	if err == nil {
-		err = request.CheckSignature()
-	}
+	request, err := pki.ParseRequest(der)
 	if err != nil {
 		return nil, fmt.Errorf("certificate signing request: %s", strings.TrimPrefix(err.Error(), "x509: "))
 	}
-	if key, ok := request.PublicKey.(*ecdsa.PublicKey); !ok || key.Curve != elliptic.P256() {
+	if !pki.IsP256(request.PublicKey) {
 		return nil, errors.New("the certificate signing request must use an ECDSA P-256 key")
 	}
 	return request, nil

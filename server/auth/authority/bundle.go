@@ -123,7 +123,7 @@ func rawOf(certificates []*x509.Certificate) (all [][]byte) {
 // Rotate returns the bundle in which another authority follows the one that signs, which is former. That is nil if its key is not
 // known: it cannot vouch for the next one then.
 func (b Bundle) Rotate(former, next *Authority) (Bundle, error) {
-	rotated := Bundle{append(slices.Clone(b.authorities), next.cert), b.cross}
+	rotated := Bundle{append(slices.Clone(b.authorities), next.ca.Cert), b.cross}
 	if former != nil && former.canCrossSign() {
 		cross, err := former.crossSign(next)
 		if err != nil {

@@ -2,12 +2,8 @@ package authority
 
 import (
 	"bytes"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -19,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/pki"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -141,7 +138,7 @@ func (n *NodeCertificate) Renew(a *Authority, record *inventory.Authority, node 
 	if err != nil {
 		return err
 	}
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	key, err := pki.NewKey()
 	if err != nil {
 		return err
 	}
@@ -158,11 +155,7 @@ func (n *NodeCertificate) set(known *nodeCertificate) error {
 	if known.pair == nil {
 		return nil
 	}
-	key, err := x509.MarshalPKCS8PrivateKey(known.pair.PrivateKey)
-	if err != nil {
-		return err
-	}
-	data := append(EncodeDER(known.pair.Leaf.Raw), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	data := append(EncodeDER(known.pair.Leaf.Raw), pki.EncodeKey(known.pair.PrivateKey)...)
 	data = append(data, EncodeDER(rawOf(known.bundle.authorities)...)...)
 	data = append(data, EncodeDER(rawOf(known.bundle.cross)...)...)
 	if err := inventory.WritePrivate(n.file, data); err != nil {
@@ -171,12 +164,9 @@ func (n *NodeCertificate) set(known *nodeCertificate) error {
 	return nil
 }
 
-// EncodeDER returns certificates in DER as files have them, which is PEM.
+// EncodeDER converts certificates from DER to PEM.
 func EncodeDER(certificates ...[]byte) (data []byte) {
-	for _, der := range certificates {
-		data = append(data, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
-	}
-	return data
+	return pki.EncodeCertificates(certificates...)
 }
 
 // sortHosts tells names from addresses, and leaves out what is empty, double or no address
