@@ -193,9 +193,10 @@ func problemsInGo(t *testing.T, path, text string) (found []string) {
 	if ast.IsGenerated(file) {
 		return nil
 	}
+	folder, _, _ := strings.Cut(filepath.Dir(path), "/internal/") // a package's internal packages share its list
 	declare := func(ids ...*ast.Ident) {
 		for _, id := range ids {
-			if instead, ok := retiredNames[filepath.Dir(path)][id.Name]; ok {
+			if instead, ok := retiredNames[folder][id.Name]; ok {
 				found = append(found, fmt.Sprintf("%s:%d: %s is %s now", path, files.Position(id.Pos()).Line, id.Name, instead))
 			}
 		}
