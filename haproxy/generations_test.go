@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/haproxy/runtime"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -107,7 +106,7 @@ func TestServerWithoutAnswers(t *testing.T) {
 // requests count all the same.
 func TestResponsesWithLogFormats(t *testing.T) {
 	t.Parallel()
-	const own = "    log ring@doproxy_responses len 250 local0\n"
+	const own = "    log ring@doproxy_responses len 1024 format rfc5424 local0\n"
 	for name, test := range map[string]struct {
 		log     string
 		changes []string
@@ -118,7 +117,7 @@ func TestResponsesWithLogFormats(t *testing.T) {
 		"format with it": {"stderr", []string{"    option httplog", `    log-format "%HM %b/%s %TR/%Tw/%Tc/%Tr/%Ta %ST %HU"`}, true},
 		"another format": {"stderr", []string{"    option httplog", `    log-format "%HM %HU"`}, false},
 		"structured data": {"stderr", []string{
-			"    option httplog", "    log-format \"%HM %HU\"\n    log-format-sd \"%b/%s %TR/%Tw/%Tc/%Tr/%Ta %ST\"", "    format timed", "    format rfc5424",
+			"    option httplog", "    log-format \"%HM %HU\"", "log-format-sd %[var(txn.pool)]", `log-format-sd "%b/%s %TR/%Tw/%Tc/%Tr/%Ta %ST"`,
 		}, true},
 		"no line for it": {"", []string{own, ""}, false},
 	} {
@@ -208,6 +207,10 @@ func TestBusyPoolLogsAShare(t *testing.T) {
 	r.start()
 	r.apply()
 	r.answers("www-1")
+	unsampled, err := r.sync.SampleLog(t.Context(), map[string]int{"web": 8, "other": 8})
+	if err != nil || len(unsampled) != 1 || unsampled[0] != "other" {
+		t.Fatalf("backends without a sampling rule: %v, %v", unsampled, err)
+	}
 	stop := r.load(16)
 	s := r.counted("2,000 requests", func(s inventory.PoolSample) bool { return total(s).Requests > 2000 })
 	if _, failed := stop(); len(failed) > 0 {
@@ -216,7 +219,19 @@ func TestBusyPoolLogsAShare(t *testing.T) {
 	if n, all := total(s).ResponseTimes.Count(), total(s).Requests; n < all/40 || n > all*3/4 {
 		t.Errorf("%d of %d requests have a response time", n, all)
 	}
-	if cfg, err := haproxy.Render(nil, r.cfg); err != nil || !strings.Contains(string(cfg), "rand(8)") {
-		t.Errorf("%v: %s", err, cfg)
+	if _, err := r.sync.SampleLog(t.Context(), map[string]int{"web": 1}); err != nil {
+		t.Fatal(err)
 	}
+	for range 20 {
+		if _, err := r.get("/unsampled"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.eventually("every request in the log", func() error {
+		logs, err := r.sync.ReadLogs(t.Context())
+		if n := strings.Count(logs[r.sync.Status().PID], "GET /unsampled "); n != 20 {
+			return fmt.Errorf("%d of 20 are logged: %v", n, err)
+		}
+		return nil
+	})
 }

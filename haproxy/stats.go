@@ -23,5 +23,11 @@ type ServerHealth = stats.ServerHealth
 // ServerFigures is how a server has answered lately, in all workers.
 type ServerFigures = stats.ServerFigures
 
+// Traffic is a snapshot of the counters of all workers.
+type Traffic = stats.Traffic
+
+// TrafficCounts are the counters of a pool or server.
+type TrafficCounts = stats.TrafficCounts
+
 // MinCompared is how many servers a pool must have to be compared with each other.
 const MinCompared = stats.MinCompared

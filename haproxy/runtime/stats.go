@@ -45,6 +45,8 @@ type Totals struct {
 	// Requests are counted when they come ("stot"), not when they are answered as in "req_tot": a backend that cannot keep
 	// up has them all the same. A server has one for each try, so that no error is more than all.
 	Requests int64
+	// ClientErrors are 4xx responses. Those that HAProxy generates do not count for a server.
+	ClientErrors int64
 	// ServerErrors are answers of 500 and above. Those that HAProxy gives itself count for the backend alone.
 	ServerErrors int64
 	// ConnectErrors are tries that did not reach a server. Those after which another try was made count for the server alone.
@@ -121,6 +123,7 @@ const (
 	columnBackup
 	columnMode
 	columnRequests
+	columnClientErrors
 	columnServerErrors
 	columnConnectErrors
 	columnResponseErrors
@@ -136,6 +139,7 @@ var columnsByName = map[string]column{
 	"check_code": columnCheckCode, "act": columnActive, "bck": columnBackup, "mode": columnMode,
 	"stot": columnRequests, "hrsp_5xx": columnServerErrors, "econ": columnConnectErrors, "eresp": columnResponseErrors,
 	"wretr": columnRetries, "wredis": columnRedispatches, "rtime": columnResponseTime, "last_chk": columnCheckText,
+	"hrsp_4xx": columnClientErrors,
 }
 
 // Read gives each row of an answer to f, which must not keep it.
@@ -173,11 +177,11 @@ func (r *StatsReader) Read(answer []byte, f func(*Row)) error {
 // readHeader notes where the columns are, up to the last one that is read.
 func (r *StatsReader) readHeader(header []byte) error {
 	r.columns = r.columns[:0]
-	left := len(columnsByName) - 1 // columnCheckText is optional
+	left := len(columnsByName) - 2 // columnCheckText and columnClientErrors are optional
 	for name := range bytes.SplitSeq(header, []byte(",")) {
 		c, isRead := columnsByName[string(name)]
 		r.columns = append(r.columns, c)
-		if isRead && c != columnCheckText {
+		if isRead && c != columnCheckText && c != columnClientErrors {
 			left--
 		}
 		if left == 0 {
@@ -209,6 +213,7 @@ func (r *StatsReader) readRow(row *Row) {
 	}
 	if row.Kind == ServerRow || string(r.fields[columnMode]) == "http" {
 		row.Requests, row.ServerErrors = int64(figure(columnRequests)), int64(figure(columnServerErrors))
+		row.ClientErrors = int64(figure(columnClientErrors))
 		row.ResponseTime = time.Duration(figure(columnResponseTime)) * time.Millisecond
 	}
 }

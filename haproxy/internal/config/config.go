@@ -182,7 +182,7 @@ type Backend struct {
 	RetryAfter time.Duration `option:"autoscaling.idle_timeout"`
 	// LogResponses has HAProxy log how long the servers take to answer, which Canaries need. It is set for as long as the
 	// pool may have a canary: a change takes a reload.
-	LogResponses bool `option:"rollout.canary"`
+	LogResponses bool `option:"rollout.canary" needs:"ring@doproxy"`
 	// RequestHeaders are set on what servers get, and ResponseHeaders on what clients get. An empty value removes the header.
 	RequestHeaders  map[string]string `option:"backend.request_headers" ignored:"error"`
 	ResponseHeaders map[string]string `option:"backend.response_headers" ignored:"error"`

@@ -128,6 +128,7 @@ func newView(cfg *Config) *view {
 	if cfg.HTTPS != nil {
 		v.HTTPSMap = cfg.httpsMap().Path
 	}
+	v.setLogSampling()
 	v.setRoutes(cfg)
 	return v
 }
@@ -203,6 +204,7 @@ type backendView struct {
 	HealthCheckRequest       string   // of "http-check send"
 	GRPCCheckRules           []string // replace the HTTP check if there are any
 	ExactHosts, HostSuffixes []string
+	LogSamplingRule          string // empty if every request must be logged
 }
 
 // ServerOptions are the keywords that every server of the backend has beside

@@ -63,7 +63,9 @@ func (q *round) run(ctx context.Context) roundResult {
 	}
 	for pid, worker := range a.workers {
 		if worker != nil && q.responses != nil {
-			q.readResponses(ctx, pid)
+			if log, err := readLog(ctx, q.process.AskWorker, pid); err == nil {
+				q.responses.Read(pid, log)
+			}
 		}
 	}
 	return a
@@ -90,17 +92,6 @@ func (q *round) queryOldWorkers(ctx context.Context, a *roundResult) {
 		worker := &stats.Reading{At: q.now(), HasAllServers: q.oldWorkerQuery == runtime.StatsOfAll}
 		if err == nil && q.reader.Read([]byte(answer), worker.Add) == nil {
 			a.workers[pid] = worker
-		}
-	}
-}
-
-// readResponses reads what is new in a worker's log of response times. Not by the newest worker's own connection: that would keep a
-// buffer of the log's size.
-func (q *round) readResponses(ctx context.Context, pid int) {
-	for _, name := range runtime.ResponseLogs {
-		if log, err := q.process.AskWorker(ctx, pid, runtime.ShowResponseLog(name)); err == nil && runtime.HasResponseLog(log) {
-			q.responses.Read(pid, log)
-			return
 		}
 	}
 }

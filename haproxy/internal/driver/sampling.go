@@ -303,6 +303,7 @@ func (w *reconciler) count(a *roundResult) {
 	}
 	s.counters.Update(workers)
 	if a.isComplete {
+		s.last.Traffic = s.counters.Traffic(s.last.At)
 		s.last.Figured, s.last.Figures = s.last.At, s.counters.Servers(s.last.At, w.o.FiguresWindow)
 	}
 	var pools []string

@@ -3,6 +3,7 @@ package stats
 import (
 	"maps"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy/runtime"
@@ -14,6 +15,7 @@ type WorkerCounts struct {
 	// Servers are by pool/server; nil: it was not asked for them. Unless HasAllServers, those that are missing are as they were.
 	Servers       map[string]runtime.Totals
 	HasAllServers bool
+	ClientErrors  int64 // the 4xx responses of all frontends
 }
 
 // PoolCounts is what one worker says of one pool.
@@ -33,6 +35,8 @@ type Counters struct {
 	workers map[int]*WorkerCounts // what each said last, by pid; nil: nothing yet
 	// pools and servers have the totals of all workers that there were, by the keys of WorkerCounts.
 	pools, servers map[string]total
+	apps           map[string]total // of all servers that a pool ever had
+	clientErrors   int64            // see WorkerCounts
 
 	histories   map[string]*poolHistory      // see Pools
 	generations map[string]*generationTotals // see countGenerations
@@ -56,6 +60,7 @@ type total struct {
 func (c *Counters) Update(workers map[int]*WorkerCounts) {
 	if c.workers == nil {
 		c.workers, c.pools, c.servers = map[int]*WorkerCounts{}, map[string]total{}, map[string]total{}
+		c.apps = map[string]total{}
 	}
 	c.updates++
 	maps.DeleteFunc(c.workers, func(pid int, _ *WorkerCounts) bool { _, isListed := workers[pid]; return !isListed })
@@ -70,12 +75,15 @@ func (c *Counters) Update(workers map[int]*WorkerCounts) {
 		case last == nil:
 			last = now
 		}
+		c.clientErrors += max(0, now.ClientErrors-last.ClientErrors)
 		for name, counts := range now.Pools {
 			c.pools[name] = c.pools[name].add(last.Pools[name], counts, c.updates)
 		}
 		for key, counts := range now.Servers {
 			if before := last.Servers[key]; counts != before && (last.Servers != nil || !isKnown) {
 				c.servers[key] = c.servers[key].add(PoolCounts{Totals: before}, PoolCounts{Totals: counts}, c.updates)
+				pool, _, _ := strings.Cut(key, "/")
+				c.apps[pool] = c.apps[pool].add(PoolCounts{Totals: before}, PoolCounts{Totals: counts}, c.updates)
 			}
 		}
 		if !now.HasAllServers && last != now && last.Servers != nil {
@@ -93,6 +101,7 @@ func (t total) add(last, now PoolCounts, update int) total {
 	}
 	requests := now.Requests - last.Requests
 	t.Requests += requests
+	t.ClientErrors += max(0, now.ClientErrors-last.ClientErrors)
 	t.ServerErrors += now.ServerErrors - last.ServerErrors
 	t.ConnectErrors += now.ConnectErrors - last.ConnectErrors
 	t.ResponseErrors += now.ResponseErrors - last.ResponseErrors

@@ -68,6 +68,7 @@ func (r *Reading) Counts(layout *config.Layout) *WorkerCounts {
 	for i := range r.Proxies {
 		if p := &r.Proxies[i]; p.Kind == runtime.FrontendRow {
 			c.addClients(p, layout)
+			c.ClientErrors += p.ClientErrors
 		}
 	}
 	for i := range r.Servers {

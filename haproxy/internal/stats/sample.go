@@ -27,6 +27,8 @@ type Sample struct {
 	// Figures has how the servers that got requests have answered lately, by backend/server, as of Figured.
 	Figured time.Time
 	Figures map[string]ServerFigures
+	// Traffic has the counters of all pools and servers as of Complete. It is nil before the first such sample.
+	Traffic *Traffic
 	// Unseen counts the workers that reloads have replaced and that have not yet answered
 	// what they serve: it may be anything.
 	Unseen int
