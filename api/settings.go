@@ -38,7 +38,8 @@ func SettingsETag(meta *inventory.Meta, s *inventory.Settings) string {
 	return hashJSON(struct {
 		Limits        inventory.Limits
 		Ingress       inventory.Ingress
-		Notifications *inventory.Notifications `json:",omitempty"` // so that versions without it have the same etag
-		Defaults      *inventory.Defaults      `json:",omitempty"`
-	}{s.Limits, s.Ingress, s.Notifications, s.Defaults})
+		Notifications *inventory.Notifications    `json:",omitempty"` // so that versions without it have the same etag
+		Defaults      *inventory.Defaults         `json:",omitempty"`
+		Firewalls     *inventory.FirewallSettings `json:",omitempty"`
+	}{s.Limits, s.Ingress, s.Notifications, s.Defaults, s.Firewalls})
 }

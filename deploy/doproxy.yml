@@ -221,6 +221,12 @@ token_file: /etc/doproxy/token
 #defaults:
 #  # SSH keys for new droplets of pools without template.ssh_keys: ids or fingerprints.
 #  ssh_keys: ["4711"]
+#  # DigitalOcean project for load balancers, reserved IPs and pools: a name or an ID.
+#  project: shop
+
+# Keep cloud firewall rules in sync with the pools: docs/firewalls.md.
+#firewalls:
+#  managed: true
 
 # Pools are created if the cluster does not have them yet. To change them later,
 # use `doproxy scale` and `doproxy apply`.
@@ -246,6 +252,7 @@ pools:
       #ipv6: false
       #monitoring: false
       #backups: false
+      #project: ""
       #tags: []
       # Mixed droplet sizes or regions in one pool: docs/configuration.md. Variants inherit omitted
       # keys from the template. These are examples, not defaults.
@@ -370,6 +377,12 @@ pools:
     #    duration: 2m
     #    min_requests: 100
     #    deadline: 30m
+    # With firewalls.managed, droplets admit only the load balancers and these sources (an example).
+    #firewall:
+    #  inbound:
+    #    - protocol: tcp
+    #      ports: 9100
+    #      from: ["tag:monitoring"]
     # Self-healing: how to handle serving droplets that fail.
     #healing:
     #  off: false

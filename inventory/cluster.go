@@ -16,6 +16,8 @@ type Settings struct {
 	Notifications *Notifications `json:"notifications,omitempty"`
 	// Defaults are nil if none are set.
 	Defaults *Defaults `json:"defaults,omitempty"`
+	// Firewalls is nil if it was never set.
+	Firewalls *FirewallSettings `json:"firewalls,omitempty"`
 
 	Mod Revision `json:"-"`
 
@@ -26,6 +28,8 @@ type Settings struct {
 type Defaults struct {
 	// SSHKeys are for new droplets whose template has none. They are not part of the template, so a change replaces no droplet.
 	SSHKeys []string `json:"ssh_keys,omitempty" none:"none" check:"ssh_key"`
+	// Project is for load balancers, reserved IPs, and pools whose template has none.
+	Project string `json:"project,omitempty" none:"none" check:"project"`
 }
 
 // DefaultSSHKeys returns the SSH keys for droplets whose template has none.

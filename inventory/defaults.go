@@ -63,6 +63,9 @@ func (s *PoolSpec) Normalize() {
 	if s.Healing != nil && *s.Healing == (Healing{}) {
 		s.Healing = nil
 	}
+	if s.Firewall != nil && len(s.Firewall.Inbound) == 0 {
+		s.Firewall = nil
+	}
 	if s.Rollout != nil && *s.Rollout == (RolloutPolicy{}) {
 		s.Rollout = nil
 	}

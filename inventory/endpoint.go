@@ -68,7 +68,9 @@ func (p *Pool) RestoreTemplate(g *Generation) {
 		*p = *p.sizedFor(g.Number)
 	}
 	p.Backend = p.BackendOf(&Droplet{TemplateHash: g.Template.Hashes()[0]})
+	project := p.Template.Project // it belongs to no generation
 	p.Template = g.Template
+	p.Template.Project = project
 }
 
 // KeepEndpoints has next, which is to take the place of the pool of its name in the state, remember the endpoints of former templates. A

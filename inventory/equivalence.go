@@ -11,7 +11,9 @@ import (
 
 // Hash tells templates apart: equal ones hash alike. It is stored with each droplet, and nodes of different versions must agree on it.
 func (t *Template) Hash() string {
-	data, err := json.Marshal(t)
+	hashed := *t
+	hashed.Project = ""
+	data, err := json.Marshal(&hashed)
 	if err != nil {
 		panic(err) // strings and booleans always marshal
 	}

@@ -24,6 +24,8 @@ type Template struct {
 	Monitoring     bool           `json:"monitoring,omitempty"`
 	Backups        bool           `json:"backups,omitempty"`
 	Tags           []string       `json:"tags,omitempty" none:"" check:"tag"`
+	// Project is a name or an ID. Droplets can move between projects, so it is not part of Hash.
+	Project string `json:"project,omitempty" none:"defaults.project" check:"project" changes:"nothing"`
 	// Variants are the kinds of droplets that the pool may have. None is one kind, of the fields above.
 	Variants []Variant `json:"variants,omitempty" none:"" most:"20"`
 }
@@ -122,6 +124,8 @@ type PoolSpec struct {
 	// Healing and Rollout are nil for a pool with their defaults.
 	Healing *Healing       `json:"healing,omitempty"`
 	Rollout *RolloutPolicy `json:"rollout,omitempty"`
+	// Firewall is nil for a pool that admits only the load balancers.
+	Firewall *PoolFirewall `json:"firewall,omitempty"`
 }
 
 // Pool is what is wanted of one tier of droplets, and how far that has come.

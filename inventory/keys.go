@@ -30,6 +30,7 @@ const (
 	ordinalFolder         = "ordinals/"
 	backendsKey           = "backends"
 	reloadKey             = "reload"
+	firewallsKey          = "firewalls"
 	restartKey            = "rolling-restart"
 	samplesFolder         = "samples/"
 	autoscalerFolder      = "autoscalers/"

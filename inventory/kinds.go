@@ -213,6 +213,13 @@ var (
 		Lifetime: Kept, IsSaved: true,
 		field: many(name, func(s *State) *Map[string, *StagedBackend] { return &s.StagedBackends }),
 	}
+	firewallsKind = &Kind{
+		Layout:   firewallsKey,
+		Value:    "the cloud firewall rules that doproxy added, and whether each pool's ports are open",
+		Writer:   "the leader, fenced",
+		Lifetime: Kept,
+		field:    one(func(s *State) **FirewallStatus { return &s.Firewalls }),
+	}
 	deleteBatchKind = &Kind{
 		Layout:   deleteBatchFolder + "<name>",
 		Value:    "the droplets of a bulk deletion, and their temporary tag",
@@ -282,7 +289,7 @@ var kinds = []*Kind{
 	metaKind, migrationKind, SettingsKind, PoolKind, DropletKind, nodeKind, memberKind,
 	AssignmentKind, DNSKind, pauseKind, confirmKind, verifyKind, reportKind, leaderKind, eventKind,
 	requestKind, ordinalKind, backendsKind, reloadKind, RestartKind, samplesKind, autoscalerKind, RolloutKind, GenerationKind,
-	StagedBackendKind, deleteBatchKind,
+	StagedBackendKind, deleteBatchKind, firewallsKind,
 	tokenKind, authorityKind, certificateKind, auditHeadKind, acmeKind, siteCertificateKind, webhookKind,
 }
 

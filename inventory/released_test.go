@@ -31,7 +31,7 @@ var recordTypes = map[*Kind]Record{
 	autoscalerKind: new(Autoscaler), RolloutKind: new(Rollout), GenerationKind: new(Generation), StagedBackendKind: new(StagedBackend),
 	deleteBatchKind: new(DeleteBatch), tokenKind: new(Token), authorityKind: new(Authority), certificateKind: new(Certificate),
 	auditHeadKind: new(AuditHead), RestartKind: new(RollingRestart), acmeKind: new(ACMEAccount), siteCertificateKind: new(SiteCertificate),
-	webhookKind: new(WebhookProgress),
+	webhookKind: new(WebhookProgress), firewallsKind: new(FirewallStatus),
 }
 
 // TestReleasedRecords: what released versions stored is read whole, and written as they read it.

@@ -25,6 +25,9 @@ var Checks = schema.Checks{
 	"ssh_key":      matches(sshKeyPattern, "must be the decimal id of an SSH key at DigitalOcean, or its fingerprint such as 3b:16:bf:…"),
 	"uuid":         matches(uuidPattern, "must be the UUID of a VPC, or omitted for the region's default"),
 	"tag":          checkTag,
+	"ports":        checkPorts,
+	"source":       checkSource,
+	"project":      matches(projectPattern, "must be the name or ID of a DigitalOcean project, at most 175 characters"),
 	"user_data_source": func(s string) string {
 		_, _, err := UserDataSource(s).Parse()
 		return errorText(err)
@@ -85,6 +88,7 @@ var (
 	uuidPattern      = regexp.MustCompile(`^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$`)
 	statusPattern    = regexp.MustCompile(`^[1-5][0-9]{2}(-[1-5][0-9]{2})?(,[1-5][0-9]{2}(-[1-5][0-9]{2})?){0,15}$`)
 	eventTypePattern = regexp.MustCompile(`^[a-z_]+(\.[a-z_]+)?$`)
+	projectPattern   = regexp.MustCompile(`^\P{Cc}{1,175}$`)
 	cookiePattern    = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,64}$`)
 	tagPattern       = regexp.MustCompile(`^[a-zA-Z0-9:_-]{1,255}$`) // DigitalOcean API v2, tags
 )

@@ -69,7 +69,11 @@ func StageBackend(st *State, next *Pool, now time.Time) *StagedBackend {
 	if before := st.Pools.Get(next.Name); !isSameEndpoint(before.Backend, next.Backend) && !next.Template.IsEquivalent(&before.Template) {
 		staged.Former = staged.Former.WithEndpoint(next.Backend.Endpoint()) // it is that of the new droplets, on all nodes
 	}
-	if !canStage(st) || isSameBackend(staged.Former, next.Backend) {
+	awaitsFirewall := st.AwaitsFirewall(next)
+	if awaitsFirewall {
+		staged.Node = "" // all nodes keep the former backend until its new ports are open
+	}
+	if !canStage(st) && !awaitsFirewall || isSameBackend(staged.Former, next.Backend) {
 		return nil
 	}
 	return &staged

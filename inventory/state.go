@@ -56,6 +56,9 @@ type State struct {
 	// StagedBackends are changes that not all nodes have yet, by pool. See PoolsOf.
 	StagedBackends Map[string, *StagedBackend]
 
+	// Firewalls is nil until firewalls are managed or a pool has a TCP port.
+	Firewalls *FirewallStatus
+
 	DeleteBatches Map[string, *DeleteBatch]
 
 	// Tokens with which the API may be called, by name. The secret of none is in them.

@@ -125,6 +125,9 @@ func (d *Document) addSettings(r *resolver, said map[string]int) {
 	if r.has("notifications") {
 		d.Settings.Notifications = s.Notifications
 	}
+	if r.has("firewalls") {
+		d.Settings.Firewalls = s.Firewalls
+	}
 	if r.has("defaults") {
 		d.Settings.Defaults = s.Defaults
 	}

@@ -57,7 +57,9 @@ type File struct {
 	Notifications *inventory.Notifications `json:"notifications,omitempty"`
 	// Defaults are nil if the file does not have the key.
 	Defaults *inventory.Defaults `json:"defaults,omitempty"`
-	Pools    []PoolFile          `json:"pools,omitzero"`
+	// Firewalls is nil if the file does not have the key.
+	Firewalls *inventory.FirewallSettings `json:"firewalls,omitempty"`
+	Pools     []PoolFile                  `json:"pools,omitzero"`
 
 	// The keys of DOProxy's own doproxy.yml.
 

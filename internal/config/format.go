@@ -10,11 +10,12 @@ import (
 
 // documentFile is a file of `doproxy apply -f` as it is written.
 type documentFile struct {
-	Limits        *inventory.Limits        `json:"limits,omitzero"`
-	Ingress       *inventory.Ingress       `json:"ingress,omitzero"`
-	Notifications *inventory.Notifications `json:"notifications,omitempty"`
-	Defaults      *inventory.Defaults      `json:"defaults,omitempty"`
-	Pools         []PoolFile               `json:"pools,omitzero"`
+	Limits        *inventory.Limits           `json:"limits,omitzero"`
+	Ingress       *inventory.Ingress          `json:"ingress,omitzero"`
+	Notifications *inventory.Notifications    `json:"notifications,omitempty"`
+	Defaults      *inventory.Defaults         `json:"defaults,omitempty"`
+	Firewalls     *inventory.FirewallSettings `json:"firewalls,omitempty"`
+	Pools         []PoolFile                  `json:"pools,omitzero"`
 }
 
 // FormatDocument writes pools, and settings unless they are nil, as YAML that
@@ -25,6 +26,7 @@ func FormatDocument(pools []Pool, settings *inventory.Settings, header string) (
 	var f documentFile
 	if settings != nil {
 		f.Limits, f.Ingress, f.Notifications, f.Defaults = &settings.Limits, &settings.Ingress, settings.Notifications, settings.Defaults
+		f.Firewalls = settings.Firewalls
 	}
 	for i := range pools {
 		f.Pools = append(f.Pools, poolFile(&pools[i]))

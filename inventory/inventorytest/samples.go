@@ -35,6 +35,7 @@ func Samples(keys inventory.Keys) map[string]inventory.Op {
 		"ordinals/<prefix>": {Key: keys.Ordinal("web"), Value: []byte(`{"pool":"web","next":9}`)},
 		"backends":          {Key: keys.Backends()},
 		"reload":            inventory.PutReload(keys, "01JGJT0000000000000000000C", "lb-1", at),
+		"firewalls":         write(&inventory.FirewallStatus{Checks: []inventory.FirewallCheck{{Pool: "db", Digest: "5432"}}}),
 		"rolling-restart": write(&inventory.RollingRestart{Requested: at, Patience: inventory.Duration(time.Minute),
 			Steps: []inventory.RestartStep{{Node: "lb-1", Agent: at, Version: "1.0.0"}}}),
 		"samples/<node>": write(&inventory.Samples{Node: "lb-1", Pools: map[string]inventory.PoolSample{

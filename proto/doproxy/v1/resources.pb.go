@@ -244,8 +244,10 @@ type Pool struct {
 	// Connection limit per droplet across the cluster: backend.max_connections summed over all load
 	// balancers. 0 means no limit. Set by GetPool, ListPools and GetStatus.
 	MaxConnectionsTotal int64 `protobuf:"varint,35,opt,name=max_connections_total,json=maxConnectionsTotal,proto3" json:"max_connections_total,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// Additional traffic that the droplets accept if firewalls.managed is set.
+	Firewall      *PoolFirewall `protobuf:"bytes,40,opt,name=firewall,proto3" json:"firewall,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Pool) Reset() {
@@ -521,6 +523,13 @@ func (x *Pool) GetMaxConnectionsTotal() int64 {
 		return x.MaxConnectionsTotal
 	}
 	return 0
+}
+
+func (x *Pool) GetFirewall() *PoolFirewall {
+	if x != nil {
+		return x.Firewall
+	}
+	return nil
 }
 
 // A warning about a pool field whose value is accepted but may be unintended.
@@ -944,7 +953,10 @@ type Template struct {
 	// template's fields.
 	Variants []*Variant `protobuf:"bytes,11,rep,name=variants,proto3" json:"variants,omitempty"`
 	// Enable DigitalOcean backups. Limits and forecasts exclude their 20% surcharge.
-	Backups       bool `protobuf:"varint,12,opt,name=backups,proto3" json:"backups,omitempty"`
+	Backups bool `protobuf:"varint,12,opt,name=backups,proto3" json:"backups,omitempty"`
+	// Name or ID of a DigitalOcean project. A change moves the droplets without replacing them.
+	// Default: defaults.project.
+	Project       string `protobuf:"bytes,13,opt,name=project,proto3" json:"project,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1061,6 +1073,13 @@ func (x *Template) GetBackups() bool {
 		return x.Backups
 	}
 	return false
+}
+
+func (x *Template) GetProject() string {
+	if x != nil {
+		return x.Project
+	}
+	return ""
 }
 
 // One kind of droplet in a pool. Unset fields inherit from the template unless stated otherwise.
@@ -3136,6 +3155,8 @@ type Settings struct {
 	Notifications *Notifications `protobuf:"bytes,5,opt,name=notifications,proto3" json:"notifications,omitempty"`
 	// Values for pools that do not set their own.
 	Defaults *Defaults `protobuf:"bytes,6,opt,name=defaults,proto3" json:"defaults,omitempty"`
+	// Cloud firewall management.
+	Firewalls *FirewallSettings `protobuf:"bytes,8,opt,name=firewalls,proto3" json:"firewalls,omitempty"`
 	// The consequences of a change. Set only in the responses of UpdateSettings and Apply, dry runs included.
 	Warnings      []*SettingsWarning `protobuf:"bytes,7,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3210,6 +3231,13 @@ func (x *Settings) GetNotifications() *Notifications {
 func (x *Settings) GetDefaults() *Defaults {
 	if x != nil {
 		return x.Defaults
+	}
+	return nil
+}
+
+func (x *Settings) GetFirewalls() *FirewallSettings {
+	if x != nil {
+		return x.Firewalls
 	}
 	return nil
 }
@@ -3291,7 +3319,11 @@ type Defaults struct {
 	// SSH key IDs or fingerprints for pools without template.ssh_keys. Changes affect only new
 	// droplets. `doproxy launch` sets this to the load balancers' keys.
 	// Default: none.
-	SshKeys       []string `protobuf:"bytes,1,rep,name=ssh_keys,json=sshKeys,proto3" json:"ssh_keys,omitempty"`
+	SshKeys []string `protobuf:"bytes,1,rep,name=ssh_keys,json=sshKeys,proto3" json:"ssh_keys,omitempty"`
+	// Name or ID of the DigitalOcean project for load balancers, reserved IPs, and pools without
+	// template.project.
+	// Default: none.
+	Project       string `protobuf:"bytes,2,opt,name=project,proto3" json:"project,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3333,6 +3365,171 @@ func (x *Defaults) GetSshKeys() []string {
 	return nil
 }
 
+func (x *Defaults) GetProject() string {
+	if x != nil {
+		return x.Project
+	}
+	return ""
+}
+
+// Cloud firewall management.
+type FirewallSettings struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Keep cloud firewall rules in sync with the pools. `doproxy launch` enables it for new clusters.
+	// Omitting it keeps the current value. false also silences the warning about exposed droplets.
+	Managed       *bool `protobuf:"varint,1,opt,name=managed,proto3,oneof" json:"managed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FirewallSettings) Reset() {
+	*x = FirewallSettings{}
+	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FirewallSettings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FirewallSettings) ProtoMessage() {}
+
+func (x *FirewallSettings) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FirewallSettings.ProtoReflect.Descriptor instead.
+func (*FirewallSettings) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *FirewallSettings) GetManaged() bool {
+	if x != nil && x.Managed != nil {
+		return *x.Managed
+	}
+	return false
+}
+
+// Traffic that a pool's droplets accept in addition to that of the load balancers.
+type PoolFirewall struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Up to 20 additional inbound rules, with up to 10 tag and pool sources in total.
+	Inbound       []*InboundRule `protobuf:"bytes,1,rep,name=inbound,proto3" json:"inbound,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PoolFirewall) Reset() {
+	*x = PoolFirewall{}
+	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PoolFirewall) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PoolFirewall) ProtoMessage() {}
+
+func (x *PoolFirewall) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PoolFirewall.ProtoReflect.Descriptor instead.
+func (*PoolFirewall) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *PoolFirewall) GetInbound() []*InboundRule {
+	if x != nil {
+		return x.Inbound
+	}
+	return nil
+}
+
+// A cloud firewall rule that admits traffic to a pool's droplets.
+type InboundRule struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The IP protocol.
+	// Values: tcp, udp or icmp. Default: tcp.
+	Protocol string `protobuf:"bytes,1,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	// A port, a range such as 8000-9000, or "all". Required except for icmp.
+	Ports string `protobuf:"bytes,2,opt,name=ports,proto3" json:"ports,omitempty"`
+	// Addresses, networks, "tag:NAME" for tagged droplets, or "pool:NAME" for a pool of this cluster.
+	From          []string `protobuf:"bytes,3,rep,name=from,proto3" json:"from,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InboundRule) Reset() {
+	*x = InboundRule{}
+	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InboundRule) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InboundRule) ProtoMessage() {}
+
+func (x *InboundRule) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InboundRule.ProtoReflect.Descriptor instead.
+func (*InboundRule) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *InboundRule) GetProtocol() string {
+	if x != nil {
+		return x.Protocol
+	}
+	return ""
+}
+
+func (x *InboundRule) GetPorts() string {
+	if x != nil {
+		return x.Ports
+	}
+	return ""
+}
+
+func (x *InboundRule) GetFrom() []string {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
 // Cluster-wide limits, in addition to each pool's max. 0 means no limit.
 type Limits struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3358,7 +3555,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3370,7 +3567,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3383,7 +3580,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{24}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Limits) GetDroplets() int32 {
@@ -3473,7 +3670,7 @@ type Ingress struct {
 
 func (x *Ingress) Reset() {
 	*x = Ingress{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3485,7 +3682,7 @@ func (x *Ingress) String() string {
 func (*Ingress) ProtoMessage() {}
 
 func (x *Ingress) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3498,7 +3695,7 @@ func (x *Ingress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ingress.ProtoReflect.Descriptor instead.
 func (*Ingress) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{25}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Ingress) GetReservedIps() []string {
@@ -3627,7 +3824,7 @@ type Https struct {
 
 func (x *Https) Reset() {
 	*x = Https{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3639,7 +3836,7 @@ func (x *Https) String() string {
 func (*Https) ProtoMessage() {}
 
 func (x *Https) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3652,7 +3849,7 @@ func (x *Https) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Https.ProtoReflect.Descriptor instead.
 func (*Https) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{26}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Https) GetEmail() string {
@@ -3722,7 +3919,7 @@ type Notifications struct {
 
 func (x *Notifications) Reset() {
 	*x = Notifications{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3734,7 +3931,7 @@ func (x *Notifications) String() string {
 func (*Notifications) ProtoMessage() {}
 
 func (x *Notifications) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3747,7 +3944,7 @@ func (x *Notifications) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notifications.ProtoReflect.Descriptor instead.
 func (*Notifications) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{27}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Notifications) GetWebhooks() []*Webhook {
@@ -3789,7 +3986,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3801,7 +3998,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3814,7 +4011,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{28}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Webhook) GetName() string {
@@ -3907,7 +4104,7 @@ type SiteCertificate struct {
 
 func (x *SiteCertificate) Reset() {
 	*x = SiteCertificate{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3919,7 +4116,7 @@ func (x *SiteCertificate) String() string {
 func (*SiteCertificate) ProtoMessage() {}
 
 func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3932,7 +4129,7 @@ func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteCertificate.ProtoReflect.Descriptor instead.
 func (*SiteCertificate) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{29}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SiteCertificate) GetHost() string {
@@ -4058,7 +4255,7 @@ type DnsName struct {
 
 func (x *DnsName) Reset() {
 	*x = DnsName{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4070,7 +4267,7 @@ func (x *DnsName) String() string {
 func (*DnsName) ProtoMessage() {}
 
 func (x *DnsName) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4083,7 +4280,7 @@ func (x *DnsName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsName.ProtoReflect.Descriptor instead.
 func (*DnsName) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{30}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *DnsName) GetDomain() string {
@@ -4138,7 +4335,7 @@ type ReservedIp struct {
 
 func (x *ReservedIp) Reset() {
 	*x = ReservedIp{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4150,7 +4347,7 @@ func (x *ReservedIp) String() string {
 func (*ReservedIp) ProtoMessage() {}
 
 func (x *ReservedIp) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4163,7 +4360,7 @@ func (x *ReservedIp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReservedIp.ProtoReflect.Descriptor instead.
 func (*ReservedIp) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{31}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ReservedIp) GetName() string {
@@ -4261,7 +4458,7 @@ type DnsRecord struct {
 
 func (x *DnsRecord) Reset() {
 	*x = DnsRecord{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4273,7 +4470,7 @@ func (x *DnsRecord) String() string {
 func (*DnsRecord) ProtoMessage() {}
 
 func (x *DnsRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4286,7 +4483,7 @@ func (x *DnsRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsRecord.ProtoReflect.Descriptor instead.
 func (*DnsRecord) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{32}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *DnsRecord) GetFqdn() string {
@@ -4368,7 +4565,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4380,7 +4577,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4393,7 +4590,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{33}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Usage) GetDroplets() int32 {
@@ -4464,7 +4661,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4476,7 +4673,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4489,7 +4686,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{34}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Difference) GetType() string {
@@ -4556,7 +4753,7 @@ type Forecast struct {
 
 func (x *Forecast) Reset() {
 	*x = Forecast{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4568,7 +4765,7 @@ func (x *Forecast) String() string {
 func (*Forecast) ProtoMessage() {}
 
 func (x *Forecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4581,7 +4778,7 @@ func (x *Forecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forecast.ProtoReflect.Descriptor instead.
 func (*Forecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{35}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Forecast) GetCreates() []string {
@@ -4677,7 +4874,7 @@ type VariantForecast struct {
 
 func (x *VariantForecast) Reset() {
 	*x = VariantForecast{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4689,7 +4886,7 @@ func (x *VariantForecast) String() string {
 func (*VariantForecast) ProtoMessage() {}
 
 func (x *VariantForecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4702,7 +4899,7 @@ func (x *VariantForecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VariantForecast.ProtoReflect.Descriptor instead.
 func (*VariantForecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{36}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *VariantForecast) GetName() string {
@@ -4769,7 +4966,7 @@ type Pause struct {
 
 func (x *Pause) Reset() {
 	*x = Pause{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4781,7 +4978,7 @@ func (x *Pause) String() string {
 func (*Pause) ProtoMessage() {}
 
 func (x *Pause) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4794,7 +4991,7 @@ func (x *Pause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pause.ProtoReflect.Descriptor instead.
 func (*Pause) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{37}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Pause) GetStartTime() *timestamppb.Timestamp {
@@ -4833,7 +5030,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4845,7 +5042,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4858,7 +5055,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{38}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *FieldChange) GetField() string {
@@ -4887,7 +5084,7 @@ var File_doproxy_v1_resources_proto protoreflect.FileDescriptor
 const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\n" +
 	"\x1adoproxy/v1/resources.proto\x12\n" +
-	"doproxy.v1\x1a\x1cdoproxy/v1/autoscaling.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb0\x0e\n" +
+	"doproxy.v1\x1a\x1cdoproxy/v1/autoscaling.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xeb\x0e\n" +
 	"\x04Pool\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12/\n" +
 	"\x0fhostname_prefix\x18\x02 \x01(\tB\x06\xe0A\x01\xe0A\x05R\x0ehostnamePrefix\x12\"\n" +
@@ -4928,7 +5125,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x10variant_statuses\x18  \x03(\v2\x19.doproxy.v1.VariantStatusB\x03\xe0A\x03R\x0fvariantStatuses\x12F\n" +
 	"\x0erebalance_time\x18! \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x03R\rrebalanceTime\x128\n" +
 	"\bwarnings\x18\" \x03(\v2\x17.doproxy.v1.PoolWarningB\x03\xe0A\x03R\bwarnings\x127\n" +
-	"\x15max_connections_total\x18# \x01(\x03B\x03\xe0A\x03R\x13maxConnectionsTotal:,\xeaA)\n" +
+	"\x15max_connections_total\x18# \x01(\x03B\x03\xe0A\x03R\x13maxConnectionsTotal\x129\n" +
+	"\bfirewall\x18( \x01(\v2\x18.doproxy.v1.PoolFirewallB\x03\xe0A\x01R\bfirewall:,\xeaA)\n" +
 	"\fdoproxy/Pool\x12\fpools/{pool}*\x05pools2\x04poolB\n" +
 	"\n" +
 	"\b_desired\"\xef\x01\n" +
@@ -4971,7 +5169,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"apply_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x03R\tapplyTime\x12@\n" +
 	"\vrevert_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x03R\n" +
 	"revertTime\x12\x1b\n" +
-	"\x06reason\x18\x04 \x01(\tB\x03\xe0A\x03R\x06reason\"\x8f\x03\n" +
+	"\x06reason\x18\x04 \x01(\tB\x03\xe0A\x03R\x06reason\"\xae\x03\n" +
 	"\bTemplate\x12\x1b\n" +
 	"\x06region\x18\x01 \x01(\tB\x03\xe0A\x01R\x06region\x12\x17\n" +
 	"\x04size\x18\x02 \x01(\tB\x03\xe0A\x01R\x04size\x12\x19\n" +
@@ -4987,7 +5185,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x10user_data_source\x18\n" +
 	" \x01(\tB\x03\xe0A\x01R\x0euserDataSource\x124\n" +
 	"\bvariants\x18\v \x03(\v2\x13.doproxy.v1.VariantB\x03\xe0A\x01R\bvariants\x12\x1d\n" +
-	"\abackups\x18\f \x01(\bB\x03\xe0A\x01R\abackups\"\xd5\x02\n" +
+	"\abackups\x18\f \x01(\bB\x03\xe0A\x01R\abackups\x12\x1d\n" +
+	"\aproject\x18\r \x01(\tB\x03\xe0A\x01R\aproject\"\xd5\x02\n" +
 	"\aVariant\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\x01R\x04name\x12\x1b\n" +
 	"\x06region\x18\x02 \x01(\tB\x03\xe0A\x01R\x06region\x12\x17\n" +
@@ -5236,14 +5435,15 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"parameters\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x91\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd2\x03\n" +
 	"\bSettings\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12/\n" +
 	"\x06limits\x18\x02 \x01(\v2\x12.doproxy.v1.LimitsB\x03\xe0A\x01R\x06limits\x122\n" +
 	"\aingress\x18\x03 \x01(\v2\x13.doproxy.v1.IngressB\x03\xe0A\x01R\aingress\x12\x17\n" +
 	"\x04etag\x18\x04 \x01(\tB\x03\xe0A\x01R\x04etag\x12D\n" +
 	"\rnotifications\x18\x05 \x01(\v2\x19.doproxy.v1.NotificationsB\x03\xe0A\x01R\rnotifications\x125\n" +
-	"\bdefaults\x18\x06 \x01(\v2\x14.doproxy.v1.DefaultsB\x03\xe0A\x01R\bdefaults\x12<\n" +
+	"\bdefaults\x18\x06 \x01(\v2\x14.doproxy.v1.DefaultsB\x03\xe0A\x01R\bdefaults\x12?\n" +
+	"\tfirewalls\x18\b \x01(\v2\x1c.doproxy.v1.FirewallSettingsB\x03\xe0A\x01R\tfirewalls\x12<\n" +
 	"\bwarnings\x18\a \x03(\v2\x1b.doproxy.v1.SettingsWarningB\x03\xe0A\x03R\bwarnings:3\xeaA0\n" +
 	"\x10doproxy/Settings\x12\bsettings*\bsettings2\bsettings\"p\n" +
 	"\x0fSettingsWarning\x12\x19\n" +
@@ -5251,9 +5451,20 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\amessage\x18\x02 \x01(\tB\x03\xe0A\x03R\amessage\x12#\n" +
 	"\n" +
 	"disruptive\x18\x03 \x01(\bB\x03\xe0A\x03R\n" +
-	"disruptive\"*\n" +
+	"disruptive\"I\n" +
 	"\bDefaults\x12\x1e\n" +
-	"\bssh_keys\x18\x01 \x03(\tB\x03\xe0A\x01R\asshKeys\"\xdc\x01\n" +
+	"\bssh_keys\x18\x01 \x03(\tB\x03\xe0A\x01R\asshKeys\x12\x1d\n" +
+	"\aproject\x18\x02 \x01(\tB\x03\xe0A\x01R\aproject\"B\n" +
+	"\x10FirewallSettings\x12\"\n" +
+	"\amanaged\x18\x01 \x01(\bB\x03\xe0A\x01H\x00R\amanaged\x88\x01\x01B\n" +
+	"\n" +
+	"\b_managed\"F\n" +
+	"\fPoolFirewall\x126\n" +
+	"\ainbound\x18\x01 \x03(\v2\x17.doproxy.v1.InboundRuleB\x03\xe0A\x01R\ainbound\"b\n" +
+	"\vInboundRule\x12\x1f\n" +
+	"\bprotocol\x18\x01 \x01(\tB\x03\xe0A\x01R\bprotocol\x12\x19\n" +
+	"\x05ports\x18\x02 \x01(\tB\x03\xe0A\x01R\x05ports\x12\x17\n" +
+	"\x04from\x18\x03 \x03(\tB\x03\xe0A\x01R\x04from\"\xdc\x01\n" +
 	"\x06Limits\x12$\n" +
 	"\bdroplets\x18\x01 \x01(\x05B\x03\xe0A\x01H\x00R\bdroplets\x88\x01\x01\x121\n" +
 	"\x12cost_hourly_micros\x18\x02 \x01(\x03B\x03\xe0A\x01R\x10costHourlyMicros\x12/\n" +
@@ -5438,7 +5649,7 @@ func file_doproxy_v1_resources_proto_rawDescGZIP() []byte {
 }
 
 var file_doproxy_v1_resources_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_doproxy_v1_resources_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
+var file_doproxy_v1_resources_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
 var file_doproxy_v1_resources_proto_goTypes = []any{
 	(Phase)(0),                    // 0: doproxy.v1.Phase
 	(WebhookFormat)(0),            // 1: doproxy.v1.WebhookFormat
@@ -5466,133 +5677,139 @@ var file_doproxy_v1_resources_proto_goTypes = []any{
 	(*Settings)(nil),              // 23: doproxy.v1.Settings
 	(*SettingsWarning)(nil),       // 24: doproxy.v1.SettingsWarning
 	(*Defaults)(nil),              // 25: doproxy.v1.Defaults
-	(*Limits)(nil),                // 26: doproxy.v1.Limits
-	(*Ingress)(nil),               // 27: doproxy.v1.Ingress
-	(*Https)(nil),                 // 28: doproxy.v1.Https
-	(*Notifications)(nil),         // 29: doproxy.v1.Notifications
-	(*Webhook)(nil),               // 30: doproxy.v1.Webhook
-	(*SiteCertificate)(nil),       // 31: doproxy.v1.SiteCertificate
-	(*DnsName)(nil),               // 32: doproxy.v1.DnsName
-	(*ReservedIp)(nil),            // 33: doproxy.v1.ReservedIp
-	(*DnsRecord)(nil),             // 34: doproxy.v1.DnsRecord
-	(*Usage)(nil),                 // 35: doproxy.v1.Usage
-	(*Difference)(nil),            // 36: doproxy.v1.Difference
-	(*Forecast)(nil),              // 37: doproxy.v1.Forecast
-	(*VariantForecast)(nil),       // 38: doproxy.v1.VariantForecast
-	(*Pause)(nil),                 // 39: doproxy.v1.Pause
-	(*FieldChange)(nil),           // 40: doproxy.v1.FieldChange
-	nil,                           // 41: doproxy.v1.Backend.VariablesEntry
-	nil,                           // 42: doproxy.v1.Backend.RequestHeadersEntry
-	nil,                           // 43: doproxy.v1.Backend.ResponseHeadersEntry
-	nil,                           // 44: doproxy.v1.Condition.ParametersEntry
-	nil,                           // 45: doproxy.v1.Event.ParametersEntry
-	(*timestamppb.Timestamp)(nil), // 46: google.protobuf.Timestamp
-	(*Autoscaling)(nil),           // 47: doproxy.v1.Autoscaling
-	(*SizeOverride)(nil),          // 48: doproxy.v1.SizeOverride
-	(*ScalingDecision)(nil),       // 49: doproxy.v1.ScalingDecision
-	(*Healing)(nil),               // 50: doproxy.v1.Healing
-	(*RolloutPolicy)(nil),         // 51: doproxy.v1.RolloutPolicy
-	(*Rollout)(nil),               // 52: doproxy.v1.Rollout
-	(*durationpb.Duration)(nil),   // 53: google.protobuf.Duration
-	(*AutoscalerForecast)(nil),    // 54: doproxy.v1.AutoscalerForecast
-	(*RolloutForecast)(nil),       // 55: doproxy.v1.RolloutForecast
+	(*FirewallSettings)(nil),      // 26: doproxy.v1.FirewallSettings
+	(*PoolFirewall)(nil),          // 27: doproxy.v1.PoolFirewall
+	(*InboundRule)(nil),           // 28: doproxy.v1.InboundRule
+	(*Limits)(nil),                // 29: doproxy.v1.Limits
+	(*Ingress)(nil),               // 30: doproxy.v1.Ingress
+	(*Https)(nil),                 // 31: doproxy.v1.Https
+	(*Notifications)(nil),         // 32: doproxy.v1.Notifications
+	(*Webhook)(nil),               // 33: doproxy.v1.Webhook
+	(*SiteCertificate)(nil),       // 34: doproxy.v1.SiteCertificate
+	(*DnsName)(nil),               // 35: doproxy.v1.DnsName
+	(*ReservedIp)(nil),            // 36: doproxy.v1.ReservedIp
+	(*DnsRecord)(nil),             // 37: doproxy.v1.DnsRecord
+	(*Usage)(nil),                 // 38: doproxy.v1.Usage
+	(*Difference)(nil),            // 39: doproxy.v1.Difference
+	(*Forecast)(nil),              // 40: doproxy.v1.Forecast
+	(*VariantForecast)(nil),       // 41: doproxy.v1.VariantForecast
+	(*Pause)(nil),                 // 42: doproxy.v1.Pause
+	(*FieldChange)(nil),           // 43: doproxy.v1.FieldChange
+	nil,                           // 44: doproxy.v1.Backend.VariablesEntry
+	nil,                           // 45: doproxy.v1.Backend.RequestHeadersEntry
+	nil,                           // 46: doproxy.v1.Backend.ResponseHeadersEntry
+	nil,                           // 47: doproxy.v1.Condition.ParametersEntry
+	nil,                           // 48: doproxy.v1.Event.ParametersEntry
+	(*timestamppb.Timestamp)(nil), // 49: google.protobuf.Timestamp
+	(*Autoscaling)(nil),           // 50: doproxy.v1.Autoscaling
+	(*SizeOverride)(nil),          // 51: doproxy.v1.SizeOverride
+	(*ScalingDecision)(nil),       // 52: doproxy.v1.ScalingDecision
+	(*Healing)(nil),               // 53: doproxy.v1.Healing
+	(*RolloutPolicy)(nil),         // 54: doproxy.v1.RolloutPolicy
+	(*Rollout)(nil),               // 55: doproxy.v1.Rollout
+	(*durationpb.Duration)(nil),   // 56: google.protobuf.Duration
+	(*AutoscalerForecast)(nil),    // 57: doproxy.v1.AutoscalerForecast
+	(*RolloutForecast)(nil),       // 58: doproxy.v1.RolloutForecast
 }
 var file_doproxy_v1_resources_proto_depIdxs = []int32{
 	7,  // 0: doproxy.v1.Pool.template:type_name -> doproxy.v1.Template
 	9,  // 1: doproxy.v1.Pool.backend:type_name -> doproxy.v1.Backend
 	13, // 2: doproxy.v1.Pool.policy:type_name -> doproxy.v1.Policy
-	46, // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
+	49, // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
 	14, // 4: doproxy.v1.Pool.create_backoff:type_name -> doproxy.v1.CreateBackoff
-	39, // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
-	46, // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
+	42, // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
+	49, // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
 	21, // 7: doproxy.v1.Pool.conditions:type_name -> doproxy.v1.Condition
 	15, // 8: doproxy.v1.Pool.lagging_nodes:type_name -> doproxy.v1.LaggingNode
-	47, // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
-	48, // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
-	46, // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
-	49, // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
-	50, // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
-	51, // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
-	52, // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
+	50, // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
+	51, // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
+	49, // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
+	52, // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
+	53, // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
+	54, // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
+	55, // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
 	6,  // 16: doproxy.v1.Pool.staged_backend:type_name -> doproxy.v1.StagedBackend
 	4,  // 17: doproxy.v1.Pool.variant_statuses:type_name -> doproxy.v1.VariantStatus
-	46, // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
+	49, // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
 	3,  // 19: doproxy.v1.Pool.warnings:type_name -> doproxy.v1.PoolWarning
-	5,  // 20: doproxy.v1.VariantStatus.refusal:type_name -> doproxy.v1.VariantRefusal
-	53, // 21: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
-	46, // 22: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
-	46, // 23: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
-	46, // 24: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
-	46, // 25: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
-	8,  // 26: doproxy.v1.Template.variants:type_name -> doproxy.v1.Variant
-	53, // 27: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
-	41, // 28: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
-	12, // 29: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
-	53, // 30: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
-	53, // 31: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
-	42, // 32: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
-	43, // 33: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
-	11, // 34: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
-	10, // 35: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
-	53, // 36: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
-	53, // 37: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
-	53, // 38: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
-	53, // 39: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
-	46, // 40: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
-	46, // 41: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
-	0,  // 42: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
-	46, // 43: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
-	46, // 44: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
-	46, // 45: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
-	18, // 46: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
-	46, // 47: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
-	17, // 48: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
-	46, // 49: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
-	46, // 50: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
-	46, // 51: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
-	46, // 52: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
-	46, // 53: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
-	46, // 54: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
-	21, // 55: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
-	20, // 56: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
-	53, // 57: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
-	44, // 58: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
-	46, // 59: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
-	46, // 60: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
-	45, // 61: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
-	26, // 62: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
-	27, // 63: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
-	29, // 64: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
-	25, // 65: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
-	24, // 66: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
-	32, // 67: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
-	53, // 68: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
-	53, // 69: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
-	53, // 70: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
-	53, // 71: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
-	28, // 72: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
-	53, // 73: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
-	30, // 74: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
-	1,  // 75: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
-	46, // 76: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
-	46, // 77: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
-	46, // 78: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
-	46, // 79: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
-	53, // 80: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
-	46, // 81: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
-	46, // 82: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
-	46, // 83: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
-	46, // 84: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
-	21, // 85: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
-	54, // 86: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
-	55, // 87: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
-	38, // 88: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
-	46, // 89: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
-	90, // [90:90] is the sub-list for method output_type
-	90, // [90:90] is the sub-list for method input_type
-	90, // [90:90] is the sub-list for extension type_name
-	90, // [90:90] is the sub-list for extension extendee
-	0,  // [0:90] is the sub-list for field type_name
+	27, // 20: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
+	5,  // 21: doproxy.v1.VariantStatus.refusal:type_name -> doproxy.v1.VariantRefusal
+	56, // 22: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
+	49, // 23: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
+	49, // 24: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
+	49, // 25: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
+	49, // 26: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
+	8,  // 27: doproxy.v1.Template.variants:type_name -> doproxy.v1.Variant
+	56, // 28: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
+	44, // 29: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
+	12, // 30: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
+	56, // 31: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
+	56, // 32: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
+	45, // 33: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
+	46, // 34: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
+	11, // 35: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
+	10, // 36: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
+	56, // 37: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
+	56, // 38: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	56, // 39: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
+	56, // 40: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
+	49, // 41: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
+	49, // 42: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
+	0,  // 43: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
+	49, // 44: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
+	49, // 45: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
+	49, // 46: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
+	18, // 47: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
+	49, // 48: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
+	17, // 49: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
+	49, // 50: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
+	49, // 51: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
+	49, // 52: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
+	49, // 53: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
+	49, // 54: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
+	49, // 55: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
+	21, // 56: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
+	20, // 57: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
+	56, // 58: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
+	47, // 59: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
+	49, // 60: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
+	49, // 61: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
+	48, // 62: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
+	29, // 63: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
+	30, // 64: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
+	32, // 65: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
+	25, // 66: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
+	26, // 67: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
+	24, // 68: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
+	28, // 69: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
+	35, // 70: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
+	56, // 71: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
+	56, // 72: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
+	56, // 73: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
+	56, // 74: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
+	31, // 75: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
+	56, // 76: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
+	33, // 77: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
+	1,  // 78: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
+	49, // 79: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
+	49, // 80: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
+	49, // 81: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
+	49, // 82: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
+	56, // 83: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
+	49, // 84: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
+	49, // 85: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
+	49, // 86: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
+	49, // 87: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
+	21, // 88: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
+	57, // 89: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
+	58, // 90: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
+	41, // 91: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
+	49, // 92: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
+	93, // [93:93] is the sub-list for method output_type
+	93, // [93:93] is the sub-list for method input_type
+	93, // [93:93] is the sub-list for extension type_name
+	93, // [93:93] is the sub-list for extension extendee
+	0,  // [0:93] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_resources_proto_init() }
@@ -5604,13 +5821,14 @@ func file_doproxy_v1_resources_proto_init() {
 	file_doproxy_v1_rollout_proto_init()
 	file_doproxy_v1_resources_proto_msgTypes[0].OneofWrappers = []any{}
 	file_doproxy_v1_resources_proto_msgTypes[24].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[27].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doproxy_v1_resources_proto_rawDesc), len(file_doproxy_v1_resources_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   44,
+			NumMessages:   47,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
