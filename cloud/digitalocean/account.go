@@ -112,6 +112,21 @@ func (a *Account) CreateTag(ctx context.Context, name string) error {
 	return a.c.createTag(ctx, name)
 }
 
+// TagDroplets adds an existing tag to droplets.
+func (a *Account) TagDroplets(ctx context.Context, tag string, ids []int64) error {
+	return a.c.tagDroplets(ctx, tag, ids)
+}
+
+// UntagDroplets removes a tag from droplets.
+func (a *Account) UntagDroplets(ctx context.Context, tag string, ids []int64) error {
+	for page := range slices.Chunk(ids, cloud.BatchPage) {
+		if _, err := a.c.api.Tags.UntagResources(ctx, tag, &godo.UntagResourcesRequest{Resources: dropletResources(page)}); err != nil {
+			return translate(err, false, "removing the tag %s from %d droplets", tag, len(page))
+		}
+	}
+	return nil
+}
+
 // Tags returns how many resources have each of the account's tags.
 func (a *Account) Tags(ctx context.Context) (map[string]int, error) {
 	all, err := listAll(ctx, "tags", false, a.c.api.Tags.List, func(t *godo.Tag) string { return t.Name })
@@ -206,6 +221,9 @@ var launchOperations = []operation{
 	{method: http.MethodPost, path: "/v2/firewalls/{firewall_id}/rules", scopes: []string{"firewall:update"}},
 	{method: http.MethodDelete, path: "/v2/firewalls/{firewall_id}/rules", scopes: []string{"firewall:update"}},
 	{method: http.MethodDelete, path: "/v2/firewalls/{firewall_id}", scopes: []string{"firewall:delete"}},
+	{method: http.MethodDelete, path: "/v2/tags/{tag_id}/resources", scopes: []string{"droplet:update", "tag:delete"}},
+	{method: http.MethodGet, path: "/v2/projects", scopes: []string{"project:read"}},
+	{method: http.MethodPost, path: "/v2/projects/{project_id}/resources", scopes: []string{"project:assign_resource"}},
 	{method: http.MethodPost, path: "/v2/account/keys", scopes: []string{"ssh_key:create"}},
 	{method: http.MethodDelete, path: "/v2/account/keys/{ssh_key_identifier}", scopes: []string{"ssh_key:delete"}},
 	{method: http.MethodPost, path: "/v2/reserved_ips", scopes: []string{"reserved_ip:create"}},

@@ -40,12 +40,19 @@ func (c *Client) TagBatch(ctx context.Context, name string, ids []int64) error {
 	if err := c.createTag(ctx, tag); err != nil {
 		return err
 	}
+	return c.tagDroplets(ctx, tag, ids)
+}
+
+func dropletResources(ids []int64) (all []godo.Resource) {
+	for _, id := range ids {
+		all = append(all, godo.Resource{ID: strconv.FormatInt(id, 10), Type: godo.DropletResourceType})
+	}
+	return all
+}
+
+func (c *Client) tagDroplets(ctx context.Context, tag string, ids []int64) error {
 	for page := range slices.Chunk(ids, cloud.BatchPage) {
-		req := &godo.TagResourcesRequest{}
-		for _, id := range page {
-			req.Resources = append(req.Resources, godo.Resource{ID: strconv.FormatInt(id, 10), Type: godo.DropletResourceType})
-		}
-		if err := c.applyNewTag(ctx, tag, req); err != nil {
+		if err := c.applyNewTag(ctx, tag, &godo.TagResourcesRequest{Resources: dropletResources(page)}); err != nil {
 			return translate(err, false, "tagging %d droplets with %s", len(page), tag)
 		}
 	}

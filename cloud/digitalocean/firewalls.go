@@ -24,6 +24,19 @@ type FirewallRule struct {
 // HasOnlyAddresses reports whether From has all sources of the rule.
 func (r FirewallRule) HasOnlyAddresses() bool { return r.FromTag == "" && r.others == nil }
 
+// Sources returns all sources of the rule.
+func (r FirewallRule) Sources() godo.Sources {
+	var sources godo.Sources
+	if r.others != nil {
+		sources = *r.others
+	}
+	sources.Addresses = r.From
+	if r.FromTag != "" {
+		sources.Tags = slices.Concat(sources.Tags, []string{r.FromTag})
+	}
+	return sources
+}
+
 // Firewall is a firewall for the droplets with a tag.
 type Firewall struct {
 	ID    string // DigitalOcean's
@@ -33,6 +46,8 @@ type Firewall struct {
 	// Tags are its tags if it has several, and Droplets are those that it applies to by id.
 	Tags     []string
 	Droplets []int
+	// IsPending and HasFailed say that its last change has not reached all droplets yet, or could not.
+	IsPending, HasFailed bool
 }
 
 // Firewalls returns the account's firewalls, without their outbound rules.
@@ -44,6 +59,7 @@ func (a *Account) Firewalls(ctx context.Context) ([]Firewall, error) {
 	all := make([]Firewall, len(answer))
 	for i, f := range answer {
 		all[i] = Firewall{ID: f.ID, Name: f.Name, Droplets: append([]int(nil), f.DropletIDs...)}
+		all[i].IsPending, all[i].HasFailed = f.Status == "waiting" || len(f.PendingChanges) > 0, f.Status == "failed"
 		if len(f.Tags) == 1 {
 			all[i].Tag = f.Tags[0]
 		} else {
@@ -86,15 +102,7 @@ func ruleOf(r godo.InboundRule) FirewallRule {
 func inboundRules(rules []FirewallRule) []godo.InboundRule {
 	all := make([]godo.InboundRule, len(rules))
 	for i, r := range rules {
-		var sources godo.Sources
-		if r.others != nil {
-			sources = *r.others
-		}
-		sources.Addresses = r.From
-		if r.FromTag != "" {
-			sources.Tags = slices.Concat(sources.Tags, []string{r.FromTag})
-		}
-		all[i] = godo.InboundRule{Protocol: r.Protocol, PortRange: r.Ports, Sources: &sources}
+		all[i] = godo.InboundRule{Protocol: r.Protocol, PortRange: r.Ports, Sources: new(r.Sources())}
 		if r.Protocol == icmp {
 			all[i].PortRange = noPorts
 		}

@@ -46,6 +46,8 @@ type droplet struct {
 
 	app     *app
 	machine *machineState // nil if it is no machine
+
+	Project string `json:",omitempty"` // empty for the default project
 }
 
 // shouldServe reports whether the droplet's application should answer.

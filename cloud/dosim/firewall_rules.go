@@ -129,6 +129,11 @@ func (s *Sim) changeRules(r *request, change func(have, given []firewallRule) []
 	if refusal := s.acceptRules(r.now, given.InboundRules, given.OutboundRules); refusal != nil {
 		return *refusal
 	}
-	f.InboundRules, f.OutboundRules = change(f.InboundRules, given.InboundRules), change(f.OutboundRules, given.OutboundRules)
+	next := *f
+	next.InboundRules = change(slices.Clone(f.InboundRules), given.InboundRules)
+	next.OutboundRules = change(slices.Clone(f.OutboundRules), given.OutboundRules)
+	if refusal := s.replaceFirewall(r.now, f, next); refusal != nil {
+		return *refusal
+	}
 	return noContent
 }

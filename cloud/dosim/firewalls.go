@@ -11,15 +11,19 @@ var firewallName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9.-]+$`)
 
 // firewall is a cloud firewall, in the API's own form. It filters only the traffic of machines.
 type firewall struct {
-	ID            string         `json:"id"`
-	Status        string         `json:"status"`
-	CreatedAt     time.Time      `json:"created_at"`
-	Pending       []struct{}     `json:"pending_changes"`
-	Name          string         `json:"name"`
-	InboundRules  []firewallRule `json:"inbound_rules"`
-	OutboundRules []firewallRule `json:"outbound_rules"`
-	DropletIDs    []int          `json:"droplet_ids"`
-	Tags          []string       `json:"tags"`
+	ID            string          `json:"id"`
+	Status        string          `json:"status"`
+	CreatedAt     time.Time       `json:"created_at"`
+	Pending       []pendingChange `json:"pending_changes"`
+	Name          string          `json:"name"`
+	InboundRules  []firewallRule  `json:"inbound_rules"`
+	OutboundRules []firewallRule  `json:"outbound_rules"`
+	DropletIDs    []int           `json:"droplet_ids"`
+	Tags          []string        `json:"tags"`
+
+	// previous is the version that droplets have until due, or nil.
+	previous *firewall
+	due      time.Time
 }
 
 func (s *Sim) firewall(r *request) *firewall {
@@ -30,11 +34,13 @@ func (s *Sim) firewall(r *request) *firewall {
 	return s.state.Firewalls[i]
 }
 
-func (s *Sim) listFirewalls(r *request) answer { return page(r, "firewalls", s.state.Firewalls) }
+func (s *Sim) listFirewalls(r *request) answer {
+	return pageOf(r, "firewalls", s.state.Firewalls, s.firewallBody)
+}
 
 func (s *Sim) getFirewall(r *request) answer {
 	if f := s.firewall(r); f != nil {
-		return ok(map[string]any{"firewall": f})
+		return ok(map[string]any{"firewall": s.firewallBody(f)})
 	}
 	return notFound
 }
@@ -45,7 +51,7 @@ func (s *Sim) define(r *request, f *firewall) (refusal *answer) {
 	if err := r.decode(&given); err != nil {
 		return new(badRequest("unable to decode request body: " + err.Error()))
 	}
-	given.ID, given.Status, given.CreatedAt, given.Pending = f.ID, "succeeded", f.CreatedAt, []struct{}{}
+	given.ID, given.Status, given.CreatedAt, given.Pending = f.ID, "succeeded", f.CreatedAt, []pendingChange{}
 	isTaken := slices.ContainsFunc(s.state.Firewalls, func(other *firewall) bool { return other.ID != f.ID && other.Name == given.Name })
 	switch {
 	case !firewallName.MatchString(given.Name):
@@ -60,8 +66,7 @@ func (s *Sim) define(r *request, f *firewall) (refusal *answer) {
 	if refusal := cmp.Or(s.checkTagsExist(r.now, given.Tags), s.acceptRules(r.now, given.InboundRules, given.OutboundRules)); refusal != nil {
 		return refusal
 	}
-	*f = given // as at DigitalOcean, whatever a PUT omits is reset
-	return nil
+	return s.replaceFirewall(r.now, f, given) // as at DigitalOcean, whatever a PUT omits is reset
 }
 
 func (s *Sim) createFirewall(r *request) answer {
@@ -71,7 +76,7 @@ func (s *Sim) createFirewall(r *request) answer {
 	}
 	s.state.Firewalls = append(s.state.Firewalls, f)
 	s.startLag(r.now, varFirewall, f.ID)
-	return accepted(map[string]any{"firewall": f})
+	return accepted(map[string]any{"firewall": s.firewallBody(f)})
 }
 
 func (s *Sim) updateFirewall(r *request) answer {
@@ -82,7 +87,7 @@ func (s *Sim) updateFirewall(r *request) answer {
 	if refusal := s.define(r, f); refusal != nil {
 		return *refusal
 	}
-	return ok(map[string]any{"firewall": f})
+	return ok(map[string]any{"firewall": s.firewallBody(f)})
 }
 
 func (s *Sim) deleteFirewall(r *request) answer {

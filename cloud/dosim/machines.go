@@ -151,7 +151,7 @@ func (d *droplet) anchor() netip.Addr {
 // filter gives a machine the rules of all firewalls that its droplet has.
 func (s *Sim) filter(d *droplet, m *Machine) {
 	for _, f := range s.state.Firewalls {
-		if slices.Contains(f.DropletIDs, d.ID) || slices.ContainsFunc(f.Tags, func(t string) bool { return d.hasTag(s.state.canonicalTag(t)) }) {
+		if f = f.effective(); s.appliesTo(f, d) {
 			m.IsFiltered = true
 			m.Inbound = append(m.Inbound, s.machineRules(f.InboundRules)...)
 			m.Outbound = append(m.Outbound, s.machineRules(f.OutboundRules)...)

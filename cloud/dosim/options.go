@@ -41,6 +41,8 @@ type Options struct {
 	// GetLag is how long a created droplet, action, firewall, SSH key, tag, reserved IP or DNS record is unknown to requests that name it:
 	// they get 404 if it is in the path, and 422 if the body refers to it. Lists are not affected.
 	GetLag time.Duration
+	// FirewallDelay is how long the change of a firewall is pending before it reaches the droplets.
+	FirewallDelay time.Duration
 	// DeleteLag is how long lists and gets still show a droplet that is gone.
 	DeleteLag time.Duration
 
@@ -109,7 +111,7 @@ func (o Options) Validate() error {
 	}{
 		{"BootDelay", o.BootDelay}, {"AppDelay", o.AppDelay}, {"DeleteDelay", o.DeleteDelay},
 		{"ActionDelay", o.ActionDelay}, {"ListLag", o.ListLag}, {"DeleteLag", o.DeleteLag},
-		{"MoveDelay", o.MoveDelay}, {"TagLag", o.TagLag}, {"GetLag", o.GetLag},
+		{"MoveDelay", o.MoveDelay}, {"TagLag", o.TagLag}, {"GetLag", o.GetLag}, {"FirewallDelay", o.FirewallDelay},
 	} {
 		if d.value < 0 {
 			errs = append(errs, fmt.Errorf("%s is %s: give a duration of 0 or more", d.name, d.value))

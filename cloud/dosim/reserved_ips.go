@@ -16,6 +16,8 @@ type reservedIP struct {
 	Region  string
 	Droplet int // 0 when it is not assigned
 	Action  int // the last one's id; 0 before there was one
+
+	Project string `json:",omitempty"` // empty for the default project
 }
 
 // reservedSpelling is one of the API's two names for reserved IPs.
@@ -39,7 +41,7 @@ type reservedIPBody struct {
 
 func (s *Sim) reservedIPBody(ip *reservedIP) reservedIPBody {
 	b := reservedIPBody{
-		IP: ip.IP.String(), Region: s.state.region(ip.Region), ProjectID: accountUUID, Locked: s.underWay(ip.Action, time.Now()),
+		IP: ip.IP.String(), Region: s.state.region(ip.Region), ProjectID: s.state.projectOf(ip), Locked: s.underWay(ip.Action, time.Now()),
 	}
 	if d := s.state.droplet(ip.Droplet); d != nil {
 		body := s.dropletBody(d)

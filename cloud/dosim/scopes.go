@@ -21,6 +21,7 @@ var scopeResources = []struct{ path, resource string }{
 	{"/v2/floating_ips", "reserved_ip"},
 	{"/v2/images", "image"},
 	{"/v2/monitoring", "monitoring"},
+	{"/v2/projects", "project"},
 	{"/v2/regions", "regions"},
 	{"/v2/reserved_ip", "reserved_ip"},
 	{"/v2/sizes", "sizes"},
@@ -48,6 +49,8 @@ func scopesOf(method, template string) [][]string {
 	switch {
 	case resource == "":
 		return nil
+	case template == "/v2/projects/{project_id}/resources" && method == http.MethodPost:
+		return [][]string{{"project:assign_resource"}}
 	case template == "/v2/sizes":
 		return [][]string{{scope, "regions:read"}}
 	case strings.Contains(template, "/records") && (verb == "create" || verb == "delete"):

@@ -34,6 +34,7 @@ type state struct {
 	Keys         []*sshKey
 	VPCs         []*vpc
 	Firewalls    []*firewall `json:",omitempty"`
+	Projects     []project   `json:",omitempty"` // without the default project
 	ReservedIPs  []*reservedIP
 	ReservedIPv6 []*reservedIPv6
 	Domains      []*domain

@@ -102,6 +102,7 @@ system containers with systemd, cloud-init and SSH, on a separate network.
 	f.DurationVar(&s.sim.DeleteDelay, "delete-delay", 500*time.Millisecond, "how long a deleted droplet still exists and responds")
 	f.DurationVar(&s.sim.ActionDelay, "action-delay", 500*time.Millisecond, "how long droplet and reserved IP actions take")
 	f.DurationVar(&s.sim.ListLag, "list-lag", 200*time.Millisecond, "how long a created droplet is missing from lists")
+	f.DurationVar(&s.sim.FirewallDelay, "firewall-delay", 0, "how long a firewall change takes to reach its droplets")
 	f.DurationVar(&s.sim.GetLag, "get-lag", 0, "how long requests that name a new droplet, key, tag or other resource get 404")
 	f.DurationVar(&s.sim.DeleteLag, "delete-lag", 0, "how long the API still returns a deleted droplet")
 	f.DurationVar(&s.sim.TagLag, "tag-lag", 0, "how long a newly tagged droplet is missing from lists filtered by that tag")
