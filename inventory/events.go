@@ -36,6 +36,8 @@ const (
 	EventForeignDroplet EventType = "droplet.foreign"
 	// EventPoolCreated is recorded when a pool is created.
 	EventPoolCreated EventType = "pool.created"
+	// EventFirewallPending is a condition of a pool: the leader has not confirmed yet that the cloud firewalls admit its traffic.
+	EventFirewallPending EventType = "firewall.pending"
 	// EventPoolBackoff is a condition: creates are delayed or stopped after failures. See the pool's create_backoff.
 	EventPoolBackoff EventType = "pool.backoff"
 	// EventPoolPaused is an event and a condition: a pool's cloud changes are paused. Run doproxy resume pools/NAME.

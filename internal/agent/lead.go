@@ -18,6 +18,8 @@ import (
 	"github.com/doproxy/doproxy/ingress"
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/failover"
+	"github.com/doproxy/doproxy/internal/firewall"
+	"github.com/doproxy/doproxy/internal/project"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/node"
 	"github.com/doproxy/doproxy/restart"
@@ -104,7 +106,8 @@ func (a *agent) lead(ctx context.Context, term election.Term) error {
 		a.budget.RestoreLimit(r.Usage.APILimit, r.Usage.APIRemaining, r.Usage.APIReset, time.Now())
 	}
 	droplets, err := fleet.New(fleet.Options{
-		Keys: a.keys, UID: state.Meta.UID, Cloud: defaultKeyCloud{cloud, a.mirror, a.logger}, Batches: cloud, Sizes: cloud, SSHKeys: cloud,
+		Keys: a.keys, UID: state.Meta.UID, Batches: cloud, Sizes: cloud, SSHKeys: cloud,
+		Cloud:    firewalledCloud{defaultKeyCloud{cloud, a.mirror, a.logger}, a.mirror, state.Meta.UID},
 		Floor:    func() map[string]int64 { return a.mirror.State().Floor },
 		Settings: a.cfg.Fleet,
 	})
@@ -150,10 +153,15 @@ func (a *agent) lead(ctx context.Context, term election.Term) error {
 	if err != nil {
 		return err
 	}
+	account, err := digitalocean.NewAccount(a.cloudOptions("")) // its scopes are optional, so watchScopes does not see its calls
+	if err != nil {
+		return err
+	}
 	return control.Run(ctx, term, term.Created, control.Options{
 		Node: a.cfg.Node, Keys: a.keys, Mirror: a.mirror, Budget: &a.budget, Journal: a.journal,
 		Logger: a.logger, Metrics: a.metrics.control, Wall: a.o.Now,
-	}, droplets, entry, sizes, templates, sites, restarts, webhooks, failover.New(cloud, members.Members))
+	}, droplets, entry, sizes, templates, sites, restarts, webhooks, failover.New(cloud, members.Members),
+		firewall.New(a.keys, account), project.New(account))
 }
 
 // defaultAuthority returns the directory of the authority that issues certificates if the settings name none. With a simulated
@@ -167,9 +175,13 @@ func (a *agent) defaultAuthority() string {
 
 // digitalOcean is the API for a cluster, by its uid.
 func (a *agent) digitalOcean(uid string) (*digitalocean.Client, error) {
-	return digitalocean.New(digitalocean.Options{
+	return digitalocean.New(a.cloudOptions(uid))
+}
+
+func (a *agent) cloudOptions(uid string) digitalocean.Options {
+	return digitalocean.Options{
 		Token: digitalocean.StaticToken(string(a.cfg.Token)), BaseURL: a.cfg.DigitalOcean.URL, Allow: a.cfg.DigitalOcean.Allow,
 		Cluster: uid, UserAgent: "doproxy/" + a.version, Budget: &a.budget, Transport: a.o.Cloud,
 		UserData: userDataReader(a.cfg), OnRequest: a.metrics.observeRequest,
-	})
+	}
 }

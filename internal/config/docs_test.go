@@ -85,7 +85,8 @@ func TestExample(t *testing.T) {
 			FailAfter:      inventory.Duration(300 * time.Millisecond), SettleAfter: inventory.Duration(30 * time.Second),
 			StaleAfter: inventory.Duration(15 * time.Second), HoldDown: inventory.Duration(5 * time.Second),
 		},
-		Defaults: &inventory.Defaults{SSHKeys: []string{"4711"}},
+		Defaults:  &inventory.Defaults{SSHKeys: []string{"4711"}, Project: "shop"},
+		Firewalls: &inventory.FirewallSettings{Managed: new(true)},
 		Notifications: &inventory.Notifications{Webhooks: []inventory.Webhook{{
 			Name: "chat", URL: "https://example.com/doproxy", Secret: "whsec_YW4gZXhhbXBsZTogbWFrZSB5b3VyIG93biE=", Format: "standard",
 			Types: []string{"healing", "droplet.died"}, Pools: []string{"web"},

@@ -160,8 +160,9 @@ func keyRows(t *testing.T) []row {
 // messages stand for the types of keys that the API has too.
 var messages = map[reflect.Type]proto.Message{
 	reflect.TypeFor[inventory.Limits](): new(pb.Limits), reflect.TypeFor[inventory.Ingress](): new(pb.Ingress), reflect.TypeFor[PoolFile](): new(pb.Pool),
-	reflect.TypeFor[inventory.Notifications](): new(pb.Notifications),
-	reflect.TypeFor[inventory.Defaults]():      new(pb.Defaults),
+	reflect.TypeFor[inventory.Notifications]():    new(pb.Notifications),
+	reflect.TypeFor[inventory.Defaults]():         new(pb.Defaults),
+	reflect.TypeFor[inventory.FirewallSettings](): new(pb.FirewallSettings),
 }
 
 type rowWriter struct {

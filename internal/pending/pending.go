@@ -23,7 +23,8 @@ type Item struct {
 
 // sections has the function that finds the items of each section of the settings.
 var sections = map[string]func(*inventory.State) []Item{
-	"ingress": ingressItems,
+	"ingress":   ingressItems,
+	"firewalls": firewallItems,
 }
 
 // blockerGrace is how long a blocker must last. A report may predate the change that fixes it, and failed calls are retried.
@@ -32,6 +33,7 @@ const blockerGrace = 20 * time.Second
 // Watcher follows one section of the settings.
 type Watcher struct {
 	section string
+	items   func(*inventory.State) []Item
 	timers  map[string]timers // by Item.Text
 }
 
@@ -42,7 +44,7 @@ func Watch(section string) *Watcher {
 	if sections[section] == nil {
 		return nil
 	}
-	return &Watcher{section: section}
+	return &Watcher{section: section, items: sections[section]}
 }
 
 // Progress returns the operation, and when to call again if the state does not change. The error is why the section does not take effect.
@@ -52,7 +54,7 @@ func (w *Watcher) Progress(st *inventory.State, now time.Time) (op *pb.Operation
 	w.timers = map[string]timers{}
 	var texts []string
 	var blockers []inventory.Condition
-	for _, item := range sections[w.section](st) {
+	for _, item := range w.items(st) {
 		t, isKnown := previous[item.Text]
 		if !isKnown {
 			t.waiting = now

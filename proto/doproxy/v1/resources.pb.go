@@ -3377,6 +3377,7 @@ type FirewallSettings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Keep cloud firewall rules in sync with the pools. `doproxy launch` enables it for new clusters.
 	// Omitting it keeps the current value. false also silences the warning about exposed droplets.
+	// Default: not set.
 	Managed       *bool `protobuf:"varint,1,opt,name=managed,proto3,oneof" json:"managed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -93,6 +93,9 @@ func (s *Service) putSettings(
 	next := *st.Settings
 	next.Limits, next.Ingress, next.Notifications = wanted.Limits.Or(st.Settings.Limits), wanted.Ingress, wanted.Notifications
 	next.Defaults = wanted.Defaults
+	if f := wanted.Firewalls; f != nil && f.Managed != nil { // only an explicit value changes it
+		next.Firewalls = f
+	}
 	guard, op := inventory.Put(s.Store.Keys, &next)
 	tx.Guards = append(tx.Guards, guard)
 	stored := st.Settings
