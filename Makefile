@@ -40,7 +40,7 @@ RUNBOOKS := ^TestRunbooks$$
 
 .PHONY: test-programs
 test-programs: ARCHITECTURES = $(shell $(GO) env GOARCH)
-test-programs: haproxy build package bin/etcd bin/etcdctl bin/etcdutl bin/etcd-debian bin/promtool bin/pebble bin/pebble-challtestsrv bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openapiv2 bin/grpcurl bin/apidiff released
+test-programs: haproxy build package bin/etcd bin/etcdctl bin/etcdutl bin/etcd-debian bin/promtool bin/pebble bin/pebble-challtestsrv bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openapiv2 bin/grpcurl bin/apicheck released
 
 # The end-to-end tests take longest, and so begin first.
 .PHONY: test
@@ -118,13 +118,13 @@ RELEASED := $(shell cat internal/released/commits.txt)
 # 1a135a5 offered no Go package for import.
 GO_RELEASED = $(filter-out 1a135a5%,$(RELEASED))
 .PHONY: breaking
-breaking: bin/buf bin/apidiff ## fail if the gRPC API or an importable Go package breaks clients of a released version
+breaking: bin/buf bin/apicheck ## fail if the gRPC API or an importable Go package breaks clients of a released version
 	@set -o pipefail; status=0; \
 	for commit in $(RELEASED); do \
 	  echo "gRPC API against $$commit"; git archive $$commit buf.yaml proto | bin/buf breaking --against -#format=tar || status=1; \
 	done; \
 	for commit in $(GO_RELEASED); do \
-	  echo "Go API against $$commit"; tools/apidiff/check.sh bin/apidiff $$commit || status=1; \
+	  echo "Go API against $$commit"; tools/apidiff/check.sh bin/apicheck $$commit || status=1; \
 	done; \
 	exit $$status
 
@@ -205,7 +205,6 @@ clean: ## remove what was built
 	rm -rf bin
 
 # Each tool has a module of its own, so that go.mod holds only what doproxy needs.
-bin/apidiff: PACKAGE = golang.org/x/exp/cmd/apidiff
 bin/buf: PACKAGE = github.com/bufbuild/buf/cmd/buf
 bin/etcd: PACKAGE = go.etcd.io/etcd/server/v3
 bin/etcdctl bin/etcdutl: PACKAGE = go.etcd.io/etcd/$(@F)/v3
@@ -235,6 +234,8 @@ bin/pebble bin/pebble-challtestsrv: tools/pebble/go.sum
 	cd tools/pebble && $(GO) build -trimpath -ldflags '-s -w' -o ../../$@ $(PACKAGE)
 bin/etcdctl bin/etcdutl: tools/etcd/go.sum
 	cd tools/etcd && $(GO) build -trimpath -ldflags '-s -w' -o ../../$@ $(PACKAGE)
+bin/apicheck: tools/apidiff/main.go tools/apidiff/go.sum
+	cd tools/apidiff && $(GO) build -trimpath -ldflags '-s -w' -o ../../$@ .
 bin/sbom: tools/sbom/main.go tools/sbom/go.sum
 	cd tools/sbom && $(GO) build -trimpath -ldflags '-s -w' -o ../../$@ .
 bin/%: tools/%/go.sum

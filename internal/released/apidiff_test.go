@@ -11,6 +11,9 @@ import (
 const (
 	clientFile  = "client/client.go"
 	serviceFile = "proto/doproxy/v1/service_grpc.pb.go"
+	movedFile   = "moved/moved.go"
+
+	aliasOf = "package moved\nimport \"example.com/m/internal/impl\"\ntype T = impl."
 )
 
 // module is a released module in miniature.
@@ -19,15 +22,19 @@ var module = map[string]string{
 	clientFile: "package client\nconst Limit = 1\nfunc Dial(string) {}\ntype Options struct{ A int }\ntype PoolServiceClient interface{ Get() }\n",
 	serviceFile: "package v1\ntype PoolServiceClient interface{ GetPool(int) }\ntype PoolServiceServer interface{ GetPool(int) }\n" +
 		"type Other interface{ Do() }\n",
+	movedFile:      "package moved\ntype T struct{ A int }\nfunc (T) Do() {}\n",
+	"user/user.go": "package user\nimport \"example.com/m/moved\"\nfunc Use(moved.T) {}\n",
+	"internal/impl/impl.go": "package impl\ntype Same struct{ A int }\nfunc (Same) Do() {}\n" +
+		"type NoField struct{}\nfunc (NoField) Do() {}\ntype NoMethod struct{ A int }\n",
 	"fleet/fleet.go":      "package fleet\nfunc Plan() {}\n",
 	"fleet/internal/x.go": "package internal\nfunc Hidden() {}\n",
 }
 
 // TestGoAPICheck runs the check of `make breaking` on changes of each kind.
 func TestGoAPICheck(t *testing.T) {
-	apidiff := filepath.Join(os.Getenv("DOPROXY_BIN"), "apidiff")
+	apidiff := filepath.Join(os.Getenv("DOPROXY_BIN"), "apicheck")
 	if _, err := os.Stat(apidiff); err != nil {
-		t.Skip("it needs `make bin/apidiff`, and the folder bin in DOPROXY_BIN: ", err)
+		t.Skip("it needs `make bin/apicheck`, and the folder bin in DOPROXY_BIN: ", err)
 	}
 	script, err := filepath.Abs("../../tools/apidiff/check.sh")
 	if err != nil {
@@ -40,6 +47,9 @@ func TestGoAPICheck(t *testing.T) {
 		"new name":                {clientFile, "func Dial", "func Close() {}\nfunc Dial", ""},
 		"new RPC":                 {serviceFile, "GetPool(int)", "GetPool(int); DrainPool()", ""},
 		"internal package":        {"fleet/internal/x.go", "", "", ""},
+		"moved type":              {movedFile, module[movedFile], aliasOf + "Same", ""},
+		"moved without a field":   {movedFile, module[movedFile], aliasOf + "NoField", "T.A: removed"},
+		"moved without a method":  {movedFile, module[movedFile], aliasOf + "NoMethod", "T.Do: removed"},
 		"removed name":            {clientFile, "func Dial(string) {}", "", "client.Dial: removed"},
 		"changed signature":       {clientFile, "Dial(string)", "Dial(string, ...int)", "client.Dial: changed"},
 		"changed constant":        {clientFile, "Limit = 1", "Limit = 2", "client.Limit: value changed"},
