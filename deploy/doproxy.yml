@@ -309,6 +309,9 @@ pools:
     #  sticky_cookie: ""
     #  hosts: []
     #  paths: []
+    #  routes:
+    #    - host: www.example.com
+    #      path: /api
     #  redirect_hosts: []
     #  https_only: false
     #  variables: {}

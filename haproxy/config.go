@@ -5,6 +5,7 @@ import (
 	"text/template"
 
 	"github.com/doproxy/doproxy/haproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/routing"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -84,7 +85,7 @@ type Maintenance = config.Maintenance
 // PendingRoutes returns, by backend, the pending routes with which requests stay where they are when the backends change from before to
 // after. keeps says whether one backend is to keep the requests that move to another. The backends of after have no pending routes.
 func PendingRoutes(before, after []Backend, keeps func(from, to string) bool) map[string][]inventory.PendingRoute {
-	return config.PendingRoutes(before, after, keeps)
+	return routing.PendingRoutes(config.Routing(before), config.Routing(after), keeps)
 }
 
 // RateLimit is how many requests of one client a backend takes.
@@ -114,28 +115,30 @@ func Render(tmpl *template.Template, cfg Config) ([]byte, error) { return config
 func RoutedBackends(pools inventory.Pools) (all []Backend) { return config.RoutedBackends(pools) }
 
 // Reroute is what one backend takes from another by a change.
-type Reroute = config.Reroute
+type Reroute = routing.Reroute
 
 // Reroutes returns which requests go to another backend after a change than before it, of backends that stay. It goes by Routes, as
 // HAProxy does.
-func Reroutes(before, after []Backend) (all []Reroute) { return config.Reroutes(before, after) }
+func Reroutes(before, after []Backend) (all []Reroute) {
+	return routing.Reroutes(config.Routing(before), config.Routing(after))
+}
 
 // Route says which backend takes the requests for a host and a path.
-type Route = config.Route
+type Route = routing.Route
 
 // Routes returns the ways into backends, the most specific first: an exact host comes before one with a star, the longer
 // of two of those before the shorter, and any host last; for one host the longer path comes first. The first route that
 // matches a request is the one that counts. Where two backends have the same route, it is that of the first by name; one
 // that has the path "/" comes before one that has no path. The requests of a backend's pending routes go to the backends that keep them.
 // Nothing else decides where a request goes.
-func Routes(backends []Backend) []Route { return config.Routes(backends) }
+func Routes(backends []Backend) []Route { return routing.Routes(config.Routing(backends)) }
 
 // RouteHeader is the header with which the agent asks HAProxy for the backend that takes a request: a request from a loopback address
 // has Sync.RouteSecret in it, and the answer the backend's name. Droplets do not get it.
 const RouteHeader = config.RouteHeader
 
 // RouteExample is a request that one route takes.
-type RouteExample = config.RouteExample
+type RouteExample = routing.RouteExample
 
 // Tracker is Wanted for one inventory after the other: its cost follows what
 // changed in between. Records must be immutable, each change a new one, as a

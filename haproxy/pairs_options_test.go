@@ -52,6 +52,9 @@ var pairOptions = []pairOption{
 	{"backend.paths", func(p *scenePool) { p.Paths = []string{"/caf%C3%A9/" + p.pool.Name} }, func(p *scenePool) {
 		p.ok(pairRequest{path: "/../other/../" + p.pool.Name + "//x"})
 	}},
+	{"backend.routes", func(p *scenePool) { p.Routes = append(p.Routes, inventory.Route{Host: p.pool.Name + ".routed.test"}) }, func(p *scenePool) {
+		p.ok(pairRequest{host: p.pool.Name + ".routed.test"})
+	}},
 	{"backend.redirect_hosts", func(p *scenePool) { p.RedirectHosts = []string{"www.a.test"} }, func(p *scenePool) {
 		p.checkRedirect("www.a.test")
 	}},

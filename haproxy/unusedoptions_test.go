@@ -1,6 +1,7 @@
 package haproxy_test
 
 import (
+	"encoding/json"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -12,7 +13,7 @@ import (
 	"github.com/doproxy/doproxy/inventory/schema"
 )
 
-// TestEveryOptionIsDeclared: a new backend option needs an option tag, or custom templates would ignore it silently.
+// TestEveryOptionIsDeclared: an option reaches templates through a tagged field or through Options, and never through both.
 func TestEveryOptionIsDeclared(t *testing.T) {
 	// These only decide the addresses and weights of servers, or exist for custom templates.
 	declared := []string{"port", "slow_start", "remote_address", "plaintext_over_internet", "variables"}
@@ -23,9 +24,28 @@ func TestEveryOptionIsDeclared(t *testing.T) {
 		}
 	}
 	for _, f := range schema.Of(reflect.TypeFor[inventory.Backend]()) {
-		if !slices.Contains(declared, f.Name) {
-			t.Errorf(`no field of haproxy.Backend has the tag option:"backend.%s"`, f.Name)
+		var pool inventory.Pool
+		for _, value := range []string{`true`, `1`, `"1s"`, `[]`, `{}`} { // one of them fits the field
+			_ = json.Unmarshal([]byte(value), reflect.ValueOf(&pool.Backend).Elem().FieldByIndex(f.Index).Addr().Interface())
 		}
+		b := haproxy.Wanted(haproxy.Config{}, inventory.MapOf(map[string]*inventory.Pool{"": &pool}), inventory.Droplets{}).Backends[0]
+		if inOptions := !reflect.ValueOf(b.Options).IsZero(); inOptions == slices.Contains(declared, f.Name) {
+			t.Errorf("backend.%s: in Options and in a tagged field: %t", f.Name, inOptions)
+		}
+	}
+}
+
+// TestOptionsAreChecked: an option without a field of its own is validated, and a custom template must not ignore it.
+func TestOptionsAreChecked(t *testing.T) {
+	cfg := newRig(t).cfg
+	cfg.Backends[0].Options.Routes = []inventory.Route{{Host: "a.test"}}
+	ignoring := must(haproxy.ParseTemplate("global\n stats socket {{ .Global.AdminSocket }} level admin\nbackend web"))
+	if _, err := haproxy.Render(ignoring, cfg); err == nil || !strings.Contains(err.Error(), "ignores backend.routes of pool web") {
+		t.Errorf("a template without routes: %v", err)
+	}
+	cfg.Backends[0].Options.Routes[0].Path = "/a\nb"
+	if err := cfg.Validate(); err == nil || !strings.Contains(err.Error(), "routes[0].path") {
+		t.Errorf("a path with a line break: %v", err)
 	}
 }
 

@@ -46,6 +46,8 @@ type Backend struct {
 	MaxConn       int      `json:"maxconn,omitempty" none:"no limit" zero:"no limit" min:"1" max:"10000000"`
 	Hosts         []string `json:"hosts,omitempty" none:"any" check:"host" fold:"lower"`
 	Paths         []string `json:"paths,omitempty" none:"any" check:"path"`
+	// Routes are further pairs of host and path. Hosts and Paths are shorthand for all of their combinations.
+	Routes []Route `json:"routes,omitempty" none:"none"`
 	// RedirectHosts are other names, whose clients are sent to the first of Hosts.
 	RedirectHosts []string `json:"redirect_hosts,omitempty" none:"none" check:"server_host" fold:"lower" like:"www.example.com"`
 	// HTTPSOnly sends clients to HTTPS that come without.

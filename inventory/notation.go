@@ -50,10 +50,23 @@ func (b *Backend) normalizeRoutes() {
 	}
 	b.Hosts, b.Paths = each(b.Hosts, sentHost), each(b.Paths, PathWithoutStar)
 	b.RedirectHosts = each(b.RedirectHosts, sentHost)
+	b.Routes = slices.Clone(b.Routes)
+	for i := range b.Routes {
+		r := &b.Routes[i]
+		r.Host, r.Path = sentHost(r.Host), PathWithoutStar(r.Path)
+	}
 }
 
-// ClientHosts returns the hosts by which clients come to the backend; none are all.
-func (b *Backend) ClientHosts() []string { return slices.Concat(b.Hosts, b.RedirectHosts) }
+// ClientHosts returns every host that the backend names.
+func (b *Backend) ClientHosts() []string {
+	hosts := slices.Concat(b.Hosts, b.RedirectHosts)
+	for i := range b.Routes {
+		if host := b.Routes[i].Host; host != "" && !slices.Contains(hosts, host) {
+			hosts = append(hosts, host)
+		}
+	}
+	return hosts
+}
 
 // each returns what a function makes of texts, without repetitions.
 func each(texts []string, form func(string) string) (all []string) {

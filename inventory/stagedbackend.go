@@ -37,7 +37,7 @@ func (s *StagedBackend) IsPending() bool { return s != nil && s.Reverted.IsZero(
 // withRequestsOf returns the backend with the hosts, paths and maintenance of another one.
 func (b Backend) withRequestsOf(other Backend) Backend {
 	b.Hosts, b.Paths, b.Maintenance = other.Hosts, other.Paths, other.Maintenance
-	b.RedirectHosts, b.HTTPSOnly = other.RedirectHosts, other.HTTPSOnly
+	b.Routes, b.RedirectHosts, b.HTTPSOnly = other.Routes, other.RedirectHosts, other.HTTPSOnly
 	return b
 }
 

@@ -52,6 +52,7 @@ func (all *violations) checkTCPPool(s *PoolSpec) {
 	b := &s.Backend
 	all.check(len(b.Hosts) == 0, "backend.hosts", strings.Join(b.Hosts, ", "), fix)
 	all.check(len(b.Paths) == 0, "backend.paths", strings.Join(b.Paths, ", "), fix)
+	all.check(len(b.Routes) == 0, "backend.routes", "", fix)
 	all.check(!b.HTTPSOnly, "backend.https_only", b.HTTPSOnly, fix)
 	all.check(b.StickyCookie == "", "backend.sticky_cookie", b.StickyCookie, fix+"; for sticky sessions over TCP, use balance: source")
 	all.check(b.Protocol != HTTP2, "backend.protocol", b.Protocol, fix)
@@ -177,6 +178,7 @@ func (b *Backend) Violations() []Violation {
 		"needs a port without TLS: set health_port")
 	i := slices.Index(b.Hosts, "*")
 	all.check(i < 0 || len(b.Hosts) == 1, fmt.Sprintf("hosts[%d]", i), "*", "matches every host: remove the other entries, or omit hosts")
+	all.checkRoutes(b.Routes)
 	return all
 }
 

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/routing"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -49,9 +50,9 @@ type RouteCheck struct {
 
 	mu     sync.Mutex
 	worker int // that was asked, by its pid
-	found  map[haproxy.RouteExample]routeResult
+	found  map[routing.RouteExample]routeResult
 	pools  inventory.Pools
-	routes []haproxy.RouteExample // of pools
+	routes []routing.RouteExample // of pools
 
 	droplets inventory.Droplets
 	serves   map[string]bool // what isServing has found of these droplets, by pool
@@ -76,7 +77,7 @@ const (
 
 // NewRouteCheck returns a RouteCheck that does nothing until Run.
 func NewRouteCheck(o RouteCheckOptions) *RouteCheck {
-	c := &RouteCheck{o: o, found: map[haproxy.RouteExample]routeResult{}, serves: map[string]bool{}}
+	c := &RouteCheck{o: o, found: map[routing.RouteExample]routeResult{}, serves: map[string]bool{}}
 	if len(o.Binds) == 0 {
 		return c
 	}
@@ -113,18 +114,17 @@ func (c *RouteCheck) IsDue(state *inventory.State) bool {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.ContainsFunc(c.examples(state), func(e haproxy.RouteExample) bool {
+	return slices.ContainsFunc(c.examples(state), func(e routing.RouteExample) bool {
 		result, isKnown := c.found[e]
 		return !isKnown || c.worker != status.PID || result.lost != "" && result.attempts < routeAttempts
 	})
 }
 
 // examples returns a request for each route that is to be tried. c.mu is held.
-func (c *RouteCheck) examples(state *inventory.State) []haproxy.RouteExample {
+func (c *RouteCheck) examples(state *inventory.State) []routing.RouteExample {
 	pools := state.PoolsOf(c.o.Node)
 	if !inventory.IsServedAlike(c.pools, pools) {
-		routed := haproxy.Config{Backends: haproxy.RoutedBackends(pools)}
-		c.routes, c.serves = routed.RouteExamples(), map[string]bool{}
+		c.routes, c.serves = routing.Examples(routing.Routes(routing.PoolsOf(pools))), map[string]bool{}
 	}
 	c.pools = pools
 	for name := range state.Droplets.Changed(c.droplets) {
@@ -135,7 +135,7 @@ func (c *RouteCheck) examples(state *inventory.State) []haproxy.RouteExample {
 		}
 	}
 	c.droplets = state.Droplets
-	return slices.DeleteFunc(slices.Clone(c.routes), func(e haproxy.RouteExample) bool {
+	return slices.DeleteFunc(slices.Clone(c.routes), func(e routing.RouteExample) bool {
 		p := pools.Get(e.Backend)
 		return p == nil || p.StartsOnDemand() || !c.isServing(state, p.Name)
 	})
@@ -216,11 +216,11 @@ func (c *RouteCheck) check(ctx context.Context, state *inventory.State, worker i
 }
 
 // begin forgets what is no route any more, or was tried with another worker, and returns the routes that are due.
-func (c *RouteCheck) begin(state *inventory.State, worker int) (due []haproxy.RouteExample) {
+func (c *RouteCheck) begin(state *inventory.State, worker int) (due []routing.RouteExample) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	before, now := c.found, c.o.Now()
-	c.found = make(map[haproxy.RouteExample]routeResult, len(before))
+	c.found = make(map[routing.RouteExample]routeResult, len(before))
 	for _, e := range c.examples(state) {
 		result, isKnown := before[e]
 		if isKnown {
@@ -235,7 +235,7 @@ func (c *RouteCheck) begin(state *inventory.State, worker int) (due []haproxy.Ro
 }
 
 // send returns what became of one request; empty: it got to its pool.
-func (c *RouteCheck) send(ctx context.Context, e haproxy.RouteExample) string {
+func (c *RouteCheck) send(ctx context.Context, e routing.RouteExample) string {
 	ctx, cancel := context.WithTimeout(ctx, routeTimeout)
 	defer cancel()
 	scheme := "http://"
@@ -269,7 +269,7 @@ func (c *RouteCheck) send(ctx context.Context, e haproxy.RouteExample) string {
 	return ""
 }
 
-func (c *RouteCheck) note(e haproxy.RouteExample, lost string) {
+func (c *RouteCheck) note(e routing.RouteExample, lost string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	before, now := c.found[e], c.o.Now()
@@ -290,7 +290,7 @@ func (c *RouteCheck) report(isNew bool) <-chan time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var next time.Time
-	lost := map[string][]haproxy.RouteExample{}
+	lost := map[string][]routing.RouteExample{}
 	for e, r := range c.found {
 		if r.attempts >= routeAttempts {
 			lost[e.Backend] = append(lost[e.Backend], e)
@@ -301,7 +301,7 @@ func (c *RouteCheck) report(isNew bool) <-chan time.Time {
 	}
 	var conditions []inventory.Condition
 	for pool, examples := range lost {
-		slices.SortFunc(examples, func(a, b haproxy.RouteExample) int { return strings.Compare(a.Host+a.Path, b.Host+b.Path) })
+		slices.SortFunc(examples, func(a, b routing.RouteExample) int { return strings.Compare(a.Host+a.Path, b.Host+b.Path) })
 		conditions = append(conditions, c.condition(pool, examples))
 	}
 	slices.SortFunc(conditions, func(a, b inventory.Condition) int { return strings.Compare(a.Pool, b.Pool) })
@@ -314,7 +314,7 @@ func (c *RouteCheck) report(isNew bool) <-chan time.Time {
 	return time.After(next.Sub(c.o.Now()))
 }
 
-func (c *RouteCheck) condition(pool string, lost []haproxy.RouteExample) inventory.Condition {
+func (c *RouteCheck) condition(pool string, lost []routing.RouteExample) inventory.Condition {
 	first, more := lost[0], ""
 	if len(lost) > 1 {
 		more = fmt.Sprintf(" and %d more", len(lost)-1)

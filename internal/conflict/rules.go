@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/routing"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -64,7 +65,8 @@ func (f *finder) checkHTTPSOnly(p *inventory.Pool) {
 			"haproxy.certificate, or ingress.trusted_proxies if TLS ends at a proxy")
 		return
 	}
-	uncovered := slices.DeleteFunc(canonical(p.Backend.Hosts), func(host string) bool {
+	served := inventory.Backend{Hosts: p.Backend.Hosts, Routes: p.Backend.Routes}
+	uncovered := slices.DeleteFunc(canonical(served.ClientHosts()), func(host string) bool {
 		return host == "*" || slices.Contains(f.certified, host) || inventory.CoveringName(f.certified, host) != ""
 	})
 	if len(uncovered) == 0 && len(f.certified) == 0 {
@@ -90,7 +92,7 @@ func (f *finder) checkStickyCookie(p *inventory.Pool) {
 		}
 	}
 	for _, other := range f.cookies[b.StickyCookie] {
-		if other != p && (sharesHost(b, &other.Backend) || sharesHost(&other.Backend, b)) {
+		if other != p && (sharesHost(p, other) || sharesHost(other, p)) {
 			f.warnf(p.Name, field, b.StickyCookie, "is also the cookie of pool %s on the same host, so each overwrites the other: "+
 				"use different names", other.Name)
 			return
@@ -99,17 +101,15 @@ func (f *finder) checkStickyCookie(p *inventory.Pool) {
 }
 
 // sharesHost reports whether a serves only some paths of a host whose other paths may go to b.
-func sharesHost(a, b *inventory.Backend) bool {
-	if len(a.Paths) == 0 {
-		return false
+func sharesHost(a, b *inventory.Pool) bool {
+	hosts := map[string]bool{}
+	for _, m := range routing.Claims(&a.PoolSpec) {
+		if m.Path != "" {
+			hosts[m.Host] = true
+		}
 	}
-	if len(b.Hosts) == 0 || b.Hosts[0] == "*" {
-		return true
-	}
-	hosts := canonical(a.Hosts)
-	return slices.ContainsFunc(canonical(b.Hosts), func(pattern string) bool {
-		suffix, isWildcard := strings.CutPrefix(pattern, "*")
-		return slices.ContainsFunc(hosts, func(host string) bool { return host == pattern || isWildcard && strings.HasSuffix(host, suffix) })
+	return slices.ContainsFunc(routing.Claims(&b.PoolSpec), func(m routing.Match) bool {
+		return slices.ContainsFunc(slices.Collect(maps.Keys(hosts)), m.CoversHost)
 	})
 }
 

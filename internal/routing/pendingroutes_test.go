@@ -1,4 +1,4 @@
-package config
+package routing
 
 import (
 	"fmt"
@@ -8,11 +8,11 @@ import (
 )
 
 // withPending returns after with the pending routes that a change from before needs.
-func withPending(before, after []Backend, keeps func(from, to string) bool) []Backend {
+func withPending(before, after []Pool, keeps func(from, to string) bool) []Pool {
 	pending := PendingRoutes(before, after, keeps)
 	after = slices.Clone(after)
 	for i := range after {
-		after[i].pendingRoutes = pending[after[i].Name]
+		after[i].Pending = pending[after[i].Name]
 	}
 	return after
 }
@@ -23,9 +23,9 @@ func TestPendingRoutesKeepRequests(t *testing.T) {
 	hosts, paths := []string{"a.test", "*.a.test", "b.a.test", "any.test", "*.test", "c"}, []string{"/", "/x", "/x/y", "/z"}
 	for seed := range uint64(500) {
 		r := rand.New(rand.NewPCG(seed, 3))
-		draw := func() (all []Backend) {
+		draw := func() (all []Pool) {
 			for i := range 4 {
-				all = append(all, Backend{Name: fmt.Sprint("p", i), Hosts: pick(r, 2, hosts...), Paths: pick(r, 2, paths...)})
+				all = append(all, Pool{Name: fmt.Sprint("p", i), Hosts: pick(r, 2, hosts...), Paths: pick(r, 2, paths...)})
 			}
 			return all
 		}
@@ -35,9 +35,9 @@ func TestPendingRoutesKeepRequests(t *testing.T) {
 			declared := draw()
 			after := withPending(before, declared, keeps)
 			ready := slices.Clone(after)
-			ready[2].pendingRoutes = nil
-			was, claims := newRouteTable(Routes(before)), newRouteTable(Routes(declared))
-			is, later := newRouteTable(Routes(after)), newRouteTable(Routes(ready))
+			ready[2].Pending = nil
+			was, claims := NewTable(Routes(before)), NewTable(Routes(declared))
+			is, later := NewTable(Routes(after)), NewTable(Routes(ready))
 			for _, host := range []string{"a.test", "b.a.test", "z.a.test", "any.test", "z.test", "c", "d"} {
 				for _, path := range []string{"/", "/x", "/x/y", "/x/q", "/z", "/q"} {
 					from, to := was.find(host, path), claims.find(host, path)
@@ -60,18 +60,18 @@ func TestPendingRoutesKeepRequests(t *testing.T) {
 }
 
 func TestPendingRoutesOfRedirects(t *testing.T) {
-	site := func(name, host string, redirects ...string) Backend {
-		return Backend{Name: name, Hosts: append([]string{host}, redirects...), RedirectHosts: redirects}
+	site := func(name, host string, redirects ...string) Pool {
+		return Pool{Name: name, Hosts: append([]string{host}, redirects...), RedirectHosts: redirects}
 	}
-	before := []Backend{site("old", "a.test", "www.a.test")}
+	before := []Pool{site("old", "a.test", "www.a.test")}
 	for name, test := range map[string]struct {
-		next Backend
+		next Pool
 		want string
 	}{
 		"a redirect to a kept host moves":       {site("new", "a.test", "www.a.test"), "[{a.test  old} {www.a.test  new} {z.test  old}]"},
 		"a redirect to a host that fails waits": {site("new", "b.test", "a.test"), "[{a.test  old} {b.test  new} {z.test  old}]"},
 	} {
-		after := withPending(before, []Backend{test.next, site("old", "z.test")}, func(string, string) bool { return true })
+		after := withPending(before, []Pool{test.next, site("old", "z.test")}, func(string, string) bool { return true })
 		if got := fmt.Sprint(Routes(after)); got != test.want {
 			t.Errorf("%s: %s, want %s", name, got, test.want)
 		}

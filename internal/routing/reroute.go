@@ -1,35 +1,22 @@
-package config
+package routing
 
 import (
 	"cmp"
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/doproxy/doproxy/inventory"
 )
 
-// RoutedBackends returns of the pools what decides where requests go.
-func RoutedBackends(pools inventory.Pools) (all []Backend) {
-	for p := range pools.Values() {
-		all = append(all, Backend{
-			Name: p.Name, Hosts: p.Backend.ClientHosts(), RedirectHosts: p.Backend.RedirectHosts, Paths: p.Backend.Paths,
-			pendingRoutes: p.PendingRoutes, TCPPort: p.Backend.TCPPort,
-		})
-	}
-	return all
-}
-
-// Reroute is what one backend takes from another by a change.
+// Reroute is what one pool takes from another by a change.
 type Reroute struct {
 	From, To string
 	// Requests are hosts and paths, such as "*.example.com/shop", "/shop" for any host, and "/" for all.
 	Requests []string
 }
 
-// Reroutes returns which requests go to another backend after a change than before it, of backends that stay. It goes by Routes, as
+// Reroutes returns which requests go to another pool after a change than before it, of pools that stay. It goes by Routes, as
 // HAProxy does.
-func Reroutes(before, after []Backend) (all []Reroute) {
+func Reroutes(before, after []Pool) (all []Reroute) {
 	was, is := Routes(before), Routes(after)
 	if slices.Equal(was, is) {
 		return nil
@@ -38,8 +25,8 @@ func Reroutes(before, after []Backend) (all []Reroute) {
 	for i := range after {
 		stays[after[i].Name] = true
 	}
-	now, next := newRouteTable(was), newRouteTable(is)
-	found := map[[2]string]routeTable{} // by from and to; a request that is below one in there goes without saying
+	now, next := NewTable(was), NewTable(is)
+	found := map[[2]string]Table{} // by from and to; a request that is below one in there goes without saying
 	for _, c := range casesOf(slices.Concat(was, is)) {
 		from, to := now.find(c.host, c.Path), next.find(c.host, c.Path)
 		pair := [2]string{from, to}
@@ -47,17 +34,17 @@ func Reroutes(before, after []Backend) (all []Reroute) {
 			continue
 		}
 		if found[pair] == nil {
-			found[pair] = routeTable{}
+			found[pair] = Table{}
 			all = append(all, Reroute{From: from, To: to})
 		}
-		found[pair][c.key()] = to
+		found[pair][c.Key()] = to
 		i := slices.IndexFunc(all, func(r Reroute) bool { return r.From == from && r.To == to })
 		all[i].Requests = append(all[i].Requests, cmp.Or(c.Host+c.Path, "/"))
 	}
 	return all
 }
 
-// routeCase is a kind of request that routes may treat in its own way. Its route has no backend.
+// routeCase is a kind of request that routes may treat in its own way. Its route has no pool.
 type routeCase struct {
 	Route
 	host string // one of the route's
@@ -66,7 +53,7 @@ type routeCase struct {
 // casesOf returns each host of routes with each path that a route for it has, the least specific first.
 func casesOf(routes []Route) (cases []routeCase) {
 	hosts, paths := map[string]string{}, map[string][]string{}
-	for i, example := range examplesOf(routes) {
+	for i, example := range Examples(routes) {
 		hosts[routes[i].Host] = example.Host
 		paths[routes[i].Host] = append(paths[routes[i].Host], routes[i].Path)
 	}

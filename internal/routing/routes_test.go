@@ -1,4 +1,4 @@
-package config
+package routing
 
 import (
 	"fmt"
@@ -10,7 +10,7 @@ import (
 
 func TestRoutesAreSpecificFirst(t *testing.T) {
 	var got []string
-	for _, r := range Routes([]Backend{
+	for _, r := range Routes([]Pool{
 		{Name: "a", Paths: []string{"/x", "/x/long/"}}, {Name: "b", Hosts: []string{"H."}}, {Name: "every", Paths: []string{"/*"}}, {Name: "d"},
 		{Name: "c", Hosts: []string{"h"}, Paths: []string{"/y/**"}}, {Name: "star", Hosts: []string{"*.h", "*.g.h"}, Paths: []string{"/long/path"}},
 		{Name: "second", Hosts: []string{"h"}},
@@ -36,17 +36,17 @@ func TestTableFindsTheFirstRoute(t *testing.T) {
 	hosts := []string{"a.test", "*.a.test", "b.a.test", "*.b.a.test", "any.a.test", "*.test", "any", "c.test"}
 	paths := []string{"/", "/x", "/x/y", "/xy", "/x/y/z"}
 	matches := func(r *Route, host, path string) bool {
-		domain, isStar := strings.CutPrefix(r.Host, "*")
-		return (r.Host == "" || r.Host == host || isStar && strings.HasSuffix(host, domain)) && strings.HasPrefix(path+"/", r.Path+"/")
+		domain, isWildcard := strings.CutPrefix(r.Host, "*")
+		return (r.Host == "" || r.Host == host || isWildcard && strings.HasSuffix(host, domain)) && strings.HasPrefix(path+"/", r.Path+"/")
 	}
 	for seed := range uint64(2000) {
 		r := rand.New(rand.NewPCG(seed, 1))
-		var c Config
+		var pools []Pool
 		for i := range 1 + r.IntN(4) {
-			c.Backends = append(c.Backends, Backend{Name: fmt.Sprint("p", i), Hosts: pick(r, 3, hosts...), Paths: pick(r, 2, paths...)})
+			pools = append(pools, Pool{Name: fmt.Sprint("p", i), Hosts: pick(r, 3, hosts...), Paths: pick(r, 2, paths...)})
 		}
-		routes := Routes(c.Backends)
-		table := newRouteTable(routes)
+		routes := Routes(pools)
+		table := NewTable(routes)
 		for _, host := range []string{"", "a.test", "b.a.test", "z.b.a.test", "y.z.b.a.test", "any.a.test", "c.test", "other"} {
 			for _, path := range append(paths, "/x/yy", "//x", "/x//y", "") {
 				want := ""
@@ -54,11 +54,11 @@ func TestTableFindsTheFirstRoute(t *testing.T) {
 					want = routes[i].Backend
 				}
 				if got := table.find(host, path); got != want {
-					t.Fatalf("seed %d: %s%s goes to %q, and the first route that matches to %q\n%+v", seed, host, path, got, want, c.Backends)
+					t.Fatalf("seed %d: %s%s goes to %q, and the first route that matches to %q\n%+v", seed, host, path, got, want, pools)
 				}
 			}
 		}
-		for i, e := range c.RouteExamples() {
+		for i, e := range Examples(routes) {
 			if !matches(&routes[i], e.Host, e.Path) || table.find(e.Host, e.Path) != e.Backend {
 				t.Fatalf("seed %d: %+v is no example of %+v", seed, e, routes[i])
 			}
@@ -67,25 +67,25 @@ func TestTableFindsTheFirstRoute(t *testing.T) {
 }
 
 func TestReroutes(t *testing.T) {
-	web, one := Backend{Name: "web"}, Backend{Name: "one", Hosts: []string{"a.test"}}
-	star := Backend{Name: "star", Hosts: []string{"*.test"}}
+	web, one := Pool{Name: "web"}, Pool{Name: "one", Hosts: []string{"a.test"}}
+	star := Pool{Name: "star", Hosts: []string{"*.test"}}
 	for _, c := range []struct {
 		name          string
-		before, after []Backend
+		before, after []Pool
 		want          string
 	}{
-		{"nothing changes", []Backend{web, one}, []Backend{one, web}, ""},
-		{"a star takes nothing from an exact host", []Backend{one}, []Backend{one, star}, ""},
-		{"but from the pool for the rest", []Backend{web, one}, []Backend{web, one, star}, "web>star *.test"},
-		{"a path", []Backend{web, one}, []Backend{web, one, {Name: "shop", Paths: []string{"/shop", "/shop/x"}}}, "web>shop /shop"},
-		{"a path of a host", []Backend{web, one}, []Backend{web, one, {Name: "shop", Hosts: []string{"A.test"}, Paths: []string{"/shop/*"}}}, "one>shop a.test/shop"},
-		{"all", []Backend{web}, []Backend{web, {Name: "all", Paths: []string{"/"}}}, "web>all /"},
-		{"a host moves", []Backend{one, star}, []Backend{{Name: "one", Hosts: []string{"b.test"}}, {Name: "star", Hosts: []string{"a.test"}}}, "one>star a.test, star>one b.test"},
-		{"a host is given up", []Backend{one, star}, []Backend{{Name: "one", Hosts: []string{"other"}}, star}, "one>star a.test"},
-		{"a part of it that another has below", []Backend{one, {Name: "x", Hosts: []string{"*.test"}, Paths: []string{"/x"}}, web}, []Backend{{Name: "one", Hosts: []string{"b.test"}}, {Name: "x", Hosts: []string{"*.test"}, Paths: []string{"/x"}}, web},
+		{"nothing changes", []Pool{web, one}, []Pool{one, web}, ""},
+		{"a star takes nothing from an exact host", []Pool{one}, []Pool{one, star}, ""},
+		{"but from the pool for the rest", []Pool{web, one}, []Pool{web, one, star}, "web>star *.test"},
+		{"a path", []Pool{web, one}, []Pool{web, one, {Name: "shop", Paths: []string{"/shop", "/shop/x"}}}, "web>shop /shop"},
+		{"a path of a host", []Pool{web, one}, []Pool{web, one, {Name: "shop", Hosts: []string{"A.test"}, Paths: []string{"/shop/*"}}}, "one>shop a.test/shop"},
+		{"all", []Pool{web}, []Pool{web, {Name: "all", Paths: []string{"/"}}}, "web>all /"},
+		{"a host moves", []Pool{one, star}, []Pool{{Name: "one", Hosts: []string{"b.test"}}, {Name: "star", Hosts: []string{"a.test"}}}, "one>star a.test, star>one b.test"},
+		{"a host is given up", []Pool{one, star}, []Pool{{Name: "one", Hosts: []string{"other"}}, star}, "one>star a.test"},
+		{"a part of it that another has below", []Pool{one, {Name: "x", Hosts: []string{"*.test"}, Paths: []string{"/x"}}, web}, []Pool{{Name: "one", Hosts: []string{"b.test"}}, {Name: "x", Hosts: []string{"*.test"}, Paths: []string{"/x"}}, web},
 			"one>web a.test, one>x a.test/x, web>one b.test, x>one b.test/x"},
-		{"to nobody", []Backend{one}, []Backend{{Name: "one", Hosts: []string{"b.test"}}}, ""},
-		{"from one that goes", []Backend{one}, []Backend{star}, ""},
+		{"to nobody", []Pool{one}, []Pool{{Name: "one", Hosts: []string{"b.test"}}}, ""},
+		{"from one that goes", []Pool{one}, []Pool{star}, ""},
 	} {
 		var got []string
 		for _, r := range Reroutes(c.before, c.after) {
@@ -98,20 +98,20 @@ func TestReroutes(t *testing.T) {
 	}
 }
 
-// TestReroutesAreComplete: whatever changes, each request that another backend takes is among those that Reroutes names, and no other is.
+// TestReroutesAreComplete: whatever changes, each request that another pool takes is among those that Reroutes names, and no other is.
 func TestReroutesAreComplete(t *testing.T) {
 	hosts := []string{"a.test", "*.a.test", "b.a.test", "*.test", "c"}
 	paths := []string{"/", "/x", "/x/y"}
 	for seed := range uint64(2000) {
 		r := rand.New(rand.NewPCG(seed, 2))
-		draw := func() (all []Backend) {
+		draw := func() (all []Pool) {
 			for i := range 1 + r.IntN(3) {
-				all = append(all, Backend{Name: fmt.Sprint("p", i), Hosts: pick(r, 2, hosts...), Paths: pick(r, 2, paths...)})
+				all = append(all, Pool{Name: fmt.Sprint("p", i), Hosts: pick(r, 2, hosts...), Paths: pick(r, 2, paths...)})
 			}
 			return all
 		}
 		before, after := draw(), draw()
-		was, is := newRouteTable(Routes(before)), newRouteTable(Routes(after))
+		was, is := NewTable(Routes(before)), NewTable(Routes(after))
 		named := map[string]bool{}
 		for _, reroute := range Reroutes(before, after) {
 			for _, request := range reroute.Requests {
@@ -119,7 +119,7 @@ func TestReroutesAreComplete(t *testing.T) {
 				route := Route{Host: request[:i], Path: strings.TrimSuffix(request[i:], "/")}
 				for _, host := range []string{"a.test", "b.a.test", "z.a.test", "z.test", "c", "d"} {
 					for _, path := range []string{"/", "/x", "/x/y", "/z"} {
-						if newRouteTable([]Route{{route.Host, route.Path, "x"}}).find(host, path) != "" && was.find(host, path) == reroute.From && is.find(host, path) == reroute.To {
+						if NewTable([]Route{{route.Host, route.Path, "x"}}).find(host, path) != "" && was.find(host, path) == reroute.From && is.find(host, path) == reroute.To {
 							named[host+path] = true
 						}
 					}
@@ -129,7 +129,7 @@ func TestReroutesAreComplete(t *testing.T) {
 		for _, host := range []string{"a.test", "b.a.test", "z.a.test", "z.test", "c", "d"} {
 			for _, path := range []string{"/", "/x", "/x/y", "/z"} {
 				from, to := was.find(host, path), is.find(host, path)
-				isLost := from != "" && to != "" && from != to && slices.ContainsFunc(after, func(b Backend) bool { return b.Name == from })
+				isLost := from != "" && to != "" && from != to && slices.ContainsFunc(after, func(b Pool) bool { return b.Name == from })
 				if isLost != named[host+path] {
 					t.Fatalf("seed %d: %s%s goes from %q to %q, named: %v\n%+v\n%+v\n%+v", seed, host, path, from, to, named[host+path], before, after, Reroutes(before, after))
 				}

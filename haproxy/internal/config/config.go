@@ -206,6 +206,8 @@ type Backend struct {
 	// that of the node.
 	Locality string `option:"backend.locality"`
 	Region   string
+	// Options has the pool's settings that have no field above, such as Routes. The others are zero in it. New options need no field here.
+	Options inventory.Backend
 	// Servers must be sorted by name.
 	Servers []Server
 }
@@ -276,6 +278,7 @@ func (b Backend) withDefaults() Backend {
 	b.CheckInter = cmp.Or(b.CheckInter, time.Duration(usual.CheckInterval))
 	b.CheckFall = cmp.Or(b.CheckFall, usual.Fall)
 	b.CheckRise = cmp.Or(b.CheckRise, usual.Rise)
+	b.Options = otherOptions(b.Options.WithDefaults())
 	return b
 }
 

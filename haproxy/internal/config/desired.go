@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/routing"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -45,7 +46,8 @@ func desiredConfig(base Config, state *inventory.State) Config {
 			CheckInter:      time.Duration(with.CheckInterval),
 			CheckFall:       with.Fall,
 			CheckRise:       with.Rise,
-			Hosts:           p.Backend.ClientHosts(),
+			Hosts:           routing.PoolOf(&p.PoolSpec).Hosts,
+			Options:         otherOptions(p.Backend),
 			RedirectHosts:   p.Backend.RedirectHosts,
 			HTTPSOnly:       p.Backend.HTTPSOnly,
 			Paths:           p.Backend.Paths,

@@ -48,7 +48,9 @@ func HTTPSEntries(c *Config) map[string]string {
 		table[name] = header
 	}
 	for i := range c.Backends {
-		if b := &c.Backends[i]; slices.ContainsFunc(b.Paths, isForChallenge) {
+		b := &c.Backends[i]
+		if slices.ContainsFunc(b.Paths, isForChallenge) ||
+			slices.ContainsFunc(b.Options.Routes, func(r inventory.Route) bool { return isForChallenge(r.Path) }) {
 			table[b.Name+"/challenge"] = "own"
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/doproxy/doproxy/internal/routing"
 )
 
 // routeView is what a template sees of the routes of one backend that are equally specific.
@@ -29,15 +31,15 @@ const (
 // the order in which they count.
 func (v *view) setRoutes(cfg *Config) {
 	v.RouteMap = cfg.routeMap().Path
-	routes := Routes(cfg.Backends)
+	routes := cfg.routes()
 	v.DomainLabels = domainLabels(routes)
-	slices.SortStableFunc(routes, func(a, b Route) int { // so that hosts which can share a condition stand together
-		return cmp.Or(compareSpecificity(a.Host, b.Host), len(b.Path)-len(a.Path), strings.Compare(a.Path, b.Path),
+	slices.SortStableFunc(routes, func(a, b routing.Route) int { // so that hosts which can share a condition stand together
+		return cmp.Or(routing.CompareSpecificity(a.Host, b.Host), len(b.Path)-len(a.Path), strings.Compare(a.Path, b.Path),
 			strings.Compare(a.Backend, b.Backend))
 	})
 	for len(routes) > 0 {
 		first, n := routes[0], 1
-		for n < min(len(routes), maxHosts) && compareSpecificity(routes[n].Host, first.Host) == 0 && routes[n].Path == first.Path &&
+		for n < min(len(routes), maxHosts) && routing.CompareSpecificity(routes[n].Host, first.Host) == 0 && routes[n].Path == first.Path &&
 			routes[n].Backend == first.Backend {
 			n++
 		}
@@ -52,7 +54,7 @@ func (v *view) setRoutes(cfg *Config) {
 }
 
 // domainLabels returns how many labels the domains of wildcard hosts have, the most first.
-func domainLabels(routes []Route) []int {
+func domainLabels(routes []routing.Route) []int {
 	var labels []int
 	for n := range minDomainLabels {
 		labels = append(labels, n+1)
@@ -67,7 +69,7 @@ func domainLabels(routes []Route) []int {
 }
 
 // hostCondition returns an anonymous ACL for the hosts of routes that are equally specific; empty for any host.
-func hostCondition(routes []Route) string {
+func hostCondition(routes []routing.Route) string {
 	if routes[0].Host == "" {
 		return ""
 	}

@@ -3,21 +3,23 @@ package config
 import (
 	"strconv"
 
+	"github.com/doproxy/doproxy/internal/routing"
 	"github.com/doproxy/doproxy/inventory"
 )
 
 // SettingsEntries returns what HAProxy looks up in its map of settings, so that a change of it needs no reload.
 func SettingsEntries(backends []Backend) map[string]string {
 	settings := map[string]string{}
-	if mode := pathMode(backends); mode != "" {
-		settings["/paths"] = mode
+	if mode := routing.PathModeOf(Routing(backends)); mode != routing.RawPaths {
+		settings["/paths"] = string(mode)
 	}
 	for i := range backends {
 		if l := backends[i].RateLimit; l != nil {
 			settings[backends[i].Name+"/rate_limit"] = strconv.Itoa(l.Requests)
 		}
 		for _, host := range backends[i].RedirectHosts {
-			if host, home := inventory.CanonicalHost(host), inventory.CanonicalHost(orAny(backends[i].Hosts)[0]); host != home {
+			host = inventory.CanonicalHost(host)
+			if home := backends[i].routing().RedirectHost(host); home != "" {
 				settings[backends[i].Name+"/home/"+host] = home
 			}
 		}

@@ -38,8 +38,8 @@ var mapName = regexp.MustCompile(`\.(routes|settings|https)-[0-9a-f]{16}\.map`)
 func (c *Config) routeMap() SideFile {
 	var text strings.Builder
 	text.WriteString("# Written by doproxy: host and path, and the pool that takes the requests.\n")
-	for _, r := range Routes(c.Backends) {
-		text.WriteString(r.key() + " " + r.Backend + "\n")
+	for _, r := range c.routes() {
+		text.WriteString(r.Key() + " " + r.Backend + "\n")
 	}
 	return newSideFile(c.File, "routes", ".map", text.String())
 }

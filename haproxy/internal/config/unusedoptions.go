@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"text/template"
+
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // A custom template ignores an option if clearing it changes the output of the built-in template, but not its own. The fields of Config
@@ -78,6 +80,9 @@ func (p *optionProbe) collect(v reflect.Value, pool string) {
 		if !f.IsExported() || value.IsZero() || (value.Kind() == reflect.Slice || value.Kind() == reflect.Map) && value.Len() == 0 {
 			continue
 		}
+		if v.Type() == reflect.TypeFor[inventory.Backend]() {
+			f.Tag = optionTag(&f)
+		}
 		if f.Tag.Get("option") != "" {
 			i := slices.IndexFunc(p.options, func(o *option) bool { return o.tag == f.Tag })
 			if i < 0 {
@@ -111,7 +116,8 @@ func checkOptions(t *template.Template, cfg *Config) error {
 	p := newOptionProbe(t, cfg)
 	var all []error
 	for _, o := range p.options {
-		if o.tag.Get("ignored") == "error" && bytes.Equal(p.without(t), p.without(t, o.fields...)) {
+		if o.tag.Get("ignored") == "error" && bytes.Equal(p.without(t), p.without(t, o.fields...)) &&
+			!bytes.Equal(p.without(Builtin), p.without(Builtin, o.fields...)) {
 			all = append(all, fmt.Errorf("the template ignores %s: %s", o, templateFix))
 		}
 	}

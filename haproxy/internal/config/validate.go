@@ -119,6 +119,7 @@ func (v *Validation) backend(b *Backend) {
 	v.check(b.CheckFall >= 0 && b.CheckFall <= 1000, at("check_fall"), b.CheckFall, "must be 0 to 1000")
 	v.check(b.CheckRise >= 0 && b.CheckRise <= 1000, at("check_rise"), b.CheckRise, "must be 0 to 1000")
 	v.check(b.MaxConn >= 0 && b.MaxConn <= 10_000_000, at("maxconn"), b.MaxConn, "must be 0 to 10000000")
+	v.options(b, at)
 	v.duration(at("check_inter"), b.CheckInter)
 	v.duration(at("slow_start"), b.SlowStart)
 	v.duration(at("timeout_connect"), b.TimeoutConnect)

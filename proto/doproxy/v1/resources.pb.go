@@ -1269,6 +1269,9 @@ type Backend struct {
 	// application receives the path as sent.
 	// Default: any.
 	Paths []string `protobuf:"bytes,9,rep,name=paths,proto3" json:"paths,omitempty"`
+	// Further routes to this pool, at most 100. hosts and paths are shorthand for a route for each of
+	// their combinations. A pool that has only routes receives no other requests.
+	Routes []*Route `protobuf:"bytes,45,rep,name=routes,proto3" json:"routes,omitempty"`
 	// Custom HAProxy template values, available as the backend's .Variables. Names allow a-z, 0-9 and
 	// _; values allow letters, digits and ._-+@/:,=*?&~!^|.
 	// Default: none.
@@ -1439,6 +1442,13 @@ func (x *Backend) GetPaths() []string {
 	return nil
 }
 
+func (x *Backend) GetRoutes() []*Route {
+	if x != nil {
+		return x.Routes
+	}
+	return nil
+}
+
 func (x *Backend) GetVariables() map[string]string {
 	if x != nil {
 		return x.Variables
@@ -1593,6 +1603,63 @@ func (x *Backend) GetErrorPage() string {
 	return ""
 }
 
+// A host and path whose requests a pool receives.
+type Route struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The host or wildcard to match.
+	// Default: backend.hosts, or any.
+	Host string `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
+	// The path prefix to match.
+	// Default: any.
+	Path          string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Route) Reset() {
+	*x = Route{}
+	mi := &file_doproxy_v1_resources_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Route) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Route) ProtoMessage() {}
+
+func (x *Route) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_resources_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Route.ProtoReflect.Descriptor instead.
+func (*Route) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Route) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *Route) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
 // Maintenance mode: every load balancer serves a page with status 503 instead of the application.
 type Maintenance struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1613,7 +1680,7 @@ type Maintenance struct {
 
 func (x *Maintenance) Reset() {
 	*x = Maintenance{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[8]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1625,7 +1692,7 @@ func (x *Maintenance) String() string {
 func (*Maintenance) ProtoMessage() {}
 
 func (x *Maintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[8]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1638,7 +1705,7 @@ func (x *Maintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Maintenance.ProtoReflect.Descriptor instead.
 func (*Maintenance) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{8}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Maintenance) GetEnabled() bool {
@@ -1689,7 +1756,7 @@ type RateLimit struct {
 
 func (x *RateLimit) Reset() {
 	*x = RateLimit{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[9]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1701,7 +1768,7 @@ func (x *RateLimit) String() string {
 func (*RateLimit) ProtoMessage() {}
 
 func (x *RateLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[9]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1714,7 +1781,7 @@ func (x *RateLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RateLimit.ProtoReflect.Descriptor instead.
 func (*RateLimit) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{9}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RateLimit) GetRequests() int32 {
@@ -1755,7 +1822,7 @@ type BackendTls struct {
 
 func (x *BackendTls) Reset() {
 	*x = BackendTls{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1767,7 +1834,7 @@ func (x *BackendTls) String() string {
 func (*BackendTls) ProtoMessage() {}
 
 func (x *BackendTls) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1780,7 +1847,7 @@ func (x *BackendTls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackendTls.ProtoReflect.Descriptor instead.
 func (*BackendTls) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{10}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *BackendTls) GetCa() string {
@@ -1828,7 +1895,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1840,7 +1907,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1853,7 +1920,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{11}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Policy) GetBootDeadline() *durationpb.Duration {
@@ -1911,7 +1978,7 @@ type CreateBackoff struct {
 
 func (x *CreateBackoff) Reset() {
 	*x = CreateBackoff{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1923,7 +1990,7 @@ func (x *CreateBackoff) String() string {
 func (*CreateBackoff) ProtoMessage() {}
 
 func (x *CreateBackoff) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1936,7 +2003,7 @@ func (x *CreateBackoff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBackoff.ProtoReflect.Descriptor instead.
 func (*CreateBackoff) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{12}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CreateBackoff) GetMessage() string {
@@ -2001,7 +2068,7 @@ type LaggingNode struct {
 
 func (x *LaggingNode) Reset() {
 	*x = LaggingNode{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2013,7 +2080,7 @@ func (x *LaggingNode) String() string {
 func (*LaggingNode) ProtoMessage() {}
 
 func (x *LaggingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2026,7 +2093,7 @@ func (x *LaggingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaggingNode.ProtoReflect.Descriptor instead.
 func (*LaggingNode) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{13}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *LaggingNode) GetNode() string {
@@ -2120,7 +2187,7 @@ type Droplet struct {
 
 func (x *Droplet) Reset() {
 	*x = Droplet{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2132,7 +2199,7 @@ func (x *Droplet) String() string {
 func (*Droplet) ProtoMessage() {}
 
 func (x *Droplet) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2145,7 +2212,7 @@ func (x *Droplet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Droplet.ProtoReflect.Descriptor instead.
 func (*Droplet) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{14}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Droplet) GetName() string {
@@ -2390,7 +2457,7 @@ type Ejection struct {
 
 func (x *Ejection) Reset() {
 	*x = Ejection{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2402,7 +2469,7 @@ func (x *Ejection) String() string {
 func (*Ejection) ProtoMessage() {}
 
 func (x *Ejection) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2415,7 +2482,7 @@ func (x *Ejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ejection.ProtoReflect.Descriptor instead.
 func (*Ejection) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{15}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Ejection) GetStartTime() *timestamppb.Timestamp {
@@ -2467,7 +2534,7 @@ type ServerHealth struct {
 
 func (x *ServerHealth) Reset() {
 	*x = ServerHealth{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2479,7 +2546,7 @@ func (x *ServerHealth) String() string {
 func (*ServerHealth) ProtoMessage() {}
 
 func (x *ServerHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2492,7 +2559,7 @@ func (x *ServerHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerHealth.ProtoReflect.Descriptor instead.
 func (*ServerHealth) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{16}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ServerHealth) GetNode() string {
@@ -2596,7 +2663,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2608,7 +2675,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2621,7 +2688,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{17}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Node) GetName() string {
@@ -2832,7 +2899,7 @@ type RegionHealth struct {
 
 func (x *RegionHealth) Reset() {
 	*x = RegionHealth{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2844,7 +2911,7 @@ func (x *RegionHealth) String() string {
 func (*RegionHealth) ProtoMessage() {}
 
 func (x *RegionHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2857,7 +2924,7 @@ func (x *RegionHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionHealth.ProtoReflect.Descriptor instead.
 func (*RegionHealth) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{18}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RegionHealth) GetPool() string {
@@ -2924,7 +2991,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2936,7 +3003,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2949,7 +3016,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{19}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Condition) GetKey() string {
@@ -3049,7 +3116,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3061,7 +3128,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3074,7 +3141,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{20}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Event) GetId() string {
@@ -3165,7 +3232,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3177,7 +3244,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3190,7 +3257,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{21}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Settings) GetName() string {
@@ -3264,7 +3331,7 @@ type SettingsWarning struct {
 
 func (x *SettingsWarning) Reset() {
 	*x = SettingsWarning{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3276,7 +3343,7 @@ func (x *SettingsWarning) String() string {
 func (*SettingsWarning) ProtoMessage() {}
 
 func (x *SettingsWarning) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3289,7 +3356,7 @@ func (x *SettingsWarning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsWarning.ProtoReflect.Descriptor instead.
 func (*SettingsWarning) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{22}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SettingsWarning) GetField() string {
@@ -3330,7 +3397,7 @@ type Defaults struct {
 
 func (x *Defaults) Reset() {
 	*x = Defaults{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3342,7 +3409,7 @@ func (x *Defaults) String() string {
 func (*Defaults) ProtoMessage() {}
 
 func (x *Defaults) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3355,7 +3422,7 @@ func (x *Defaults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Defaults.ProtoReflect.Descriptor instead.
 func (*Defaults) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{23}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Defaults) GetSshKeys() []string {
@@ -3385,7 +3452,7 @@ type FirewallSettings struct {
 
 func (x *FirewallSettings) Reset() {
 	*x = FirewallSettings{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3397,7 +3464,7 @@ func (x *FirewallSettings) String() string {
 func (*FirewallSettings) ProtoMessage() {}
 
 func (x *FirewallSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3410,7 +3477,7 @@ func (x *FirewallSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirewallSettings.ProtoReflect.Descriptor instead.
 func (*FirewallSettings) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{24}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *FirewallSettings) GetManaged() bool {
@@ -3431,7 +3498,7 @@ type PoolFirewall struct {
 
 func (x *PoolFirewall) Reset() {
 	*x = PoolFirewall{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3443,7 +3510,7 @@ func (x *PoolFirewall) String() string {
 func (*PoolFirewall) ProtoMessage() {}
 
 func (x *PoolFirewall) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3456,7 +3523,7 @@ func (x *PoolFirewall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolFirewall.ProtoReflect.Descriptor instead.
 func (*PoolFirewall) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{25}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *PoolFirewall) GetInbound() []*InboundRule {
@@ -3482,7 +3549,7 @@ type InboundRule struct {
 
 func (x *InboundRule) Reset() {
 	*x = InboundRule{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3494,7 +3561,7 @@ func (x *InboundRule) String() string {
 func (*InboundRule) ProtoMessage() {}
 
 func (x *InboundRule) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3507,7 +3574,7 @@ func (x *InboundRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboundRule.ProtoReflect.Descriptor instead.
 func (*InboundRule) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{26}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *InboundRule) GetProtocol() string {
@@ -3556,7 +3623,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3568,7 +3635,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3581,7 +3648,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{27}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Limits) GetDroplets() int32 {
@@ -3671,7 +3738,7 @@ type Ingress struct {
 
 func (x *Ingress) Reset() {
 	*x = Ingress{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3683,7 +3750,7 @@ func (x *Ingress) String() string {
 func (*Ingress) ProtoMessage() {}
 
 func (x *Ingress) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3696,7 +3763,7 @@ func (x *Ingress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ingress.ProtoReflect.Descriptor instead.
 func (*Ingress) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{28}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Ingress) GetReservedIps() []string {
@@ -3825,7 +3892,7 @@ type Https struct {
 
 func (x *Https) Reset() {
 	*x = Https{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3837,7 +3904,7 @@ func (x *Https) String() string {
 func (*Https) ProtoMessage() {}
 
 func (x *Https) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3850,7 +3917,7 @@ func (x *Https) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Https.ProtoReflect.Descriptor instead.
 func (*Https) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{29}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Https) GetEmail() string {
@@ -3920,7 +3987,7 @@ type Notifications struct {
 
 func (x *Notifications) Reset() {
 	*x = Notifications{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3932,7 +3999,7 @@ func (x *Notifications) String() string {
 func (*Notifications) ProtoMessage() {}
 
 func (x *Notifications) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3945,7 +4012,7 @@ func (x *Notifications) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notifications.ProtoReflect.Descriptor instead.
 func (*Notifications) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{30}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Notifications) GetWebhooks() []*Webhook {
@@ -3987,7 +4054,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3999,7 +4066,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4012,7 +4079,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{31}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Webhook) GetName() string {
@@ -4105,7 +4172,7 @@ type SiteCertificate struct {
 
 func (x *SiteCertificate) Reset() {
 	*x = SiteCertificate{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4117,7 +4184,7 @@ func (x *SiteCertificate) String() string {
 func (*SiteCertificate) ProtoMessage() {}
 
 func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4130,7 +4197,7 @@ func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteCertificate.ProtoReflect.Descriptor instead.
 func (*SiteCertificate) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{32}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SiteCertificate) GetHost() string {
@@ -4256,7 +4323,7 @@ type DnsName struct {
 
 func (x *DnsName) Reset() {
 	*x = DnsName{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4268,7 +4335,7 @@ func (x *DnsName) String() string {
 func (*DnsName) ProtoMessage() {}
 
 func (x *DnsName) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4281,7 +4348,7 @@ func (x *DnsName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsName.ProtoReflect.Descriptor instead.
 func (*DnsName) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{33}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *DnsName) GetDomain() string {
@@ -4336,7 +4403,7 @@ type ReservedIp struct {
 
 func (x *ReservedIp) Reset() {
 	*x = ReservedIp{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4348,7 +4415,7 @@ func (x *ReservedIp) String() string {
 func (*ReservedIp) ProtoMessage() {}
 
 func (x *ReservedIp) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4361,7 +4428,7 @@ func (x *ReservedIp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReservedIp.ProtoReflect.Descriptor instead.
 func (*ReservedIp) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{34}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ReservedIp) GetName() string {
@@ -4459,7 +4526,7 @@ type DnsRecord struct {
 
 func (x *DnsRecord) Reset() {
 	*x = DnsRecord{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4471,7 +4538,7 @@ func (x *DnsRecord) String() string {
 func (*DnsRecord) ProtoMessage() {}
 
 func (x *DnsRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4484,7 +4551,7 @@ func (x *DnsRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsRecord.ProtoReflect.Descriptor instead.
 func (*DnsRecord) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{35}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *DnsRecord) GetFqdn() string {
@@ -4566,7 +4633,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4578,7 +4645,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4591,7 +4658,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{36}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Usage) GetDroplets() int32 {
@@ -4662,7 +4729,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4674,7 +4741,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4687,7 +4754,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{37}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Difference) GetType() string {
@@ -4754,7 +4821,7 @@ type Forecast struct {
 
 func (x *Forecast) Reset() {
 	*x = Forecast{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4766,7 +4833,7 @@ func (x *Forecast) String() string {
 func (*Forecast) ProtoMessage() {}
 
 func (x *Forecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4779,7 +4846,7 @@ func (x *Forecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forecast.ProtoReflect.Descriptor instead.
 func (*Forecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{38}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Forecast) GetCreates() []string {
@@ -4875,7 +4942,7 @@ type VariantForecast struct {
 
 func (x *VariantForecast) Reset() {
 	*x = VariantForecast{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4887,7 +4954,7 @@ func (x *VariantForecast) String() string {
 func (*VariantForecast) ProtoMessage() {}
 
 func (x *VariantForecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4900,7 +4967,7 @@ func (x *VariantForecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VariantForecast.ProtoReflect.Descriptor instead.
 func (*VariantForecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{39}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *VariantForecast) GetName() string {
@@ -4967,7 +5034,7 @@ type Pause struct {
 
 func (x *Pause) Reset() {
 	*x = Pause{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4979,7 +5046,7 @@ func (x *Pause) String() string {
 func (*Pause) ProtoMessage() {}
 
 func (x *Pause) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4992,7 +5059,7 @@ func (x *Pause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pause.ProtoReflect.Descriptor instead.
 func (*Pause) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{40}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Pause) GetStartTime() *timestamppb.Timestamp {
@@ -5031,7 +5098,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5043,7 +5110,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5056,7 +5123,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{41}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *FieldChange) GetField() string {
@@ -5200,7 +5267,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x06weight\x18\t \x01(\x05B\x03\xe0A\x01R\x06weight\x12\x19\n" +
 	"\x05share\x18\n" +
 	" \x01(\x05B\x03\xe0A\x01R\x05share\x12\x1f\n" +
-	"\bpriority\x18\v \x01(\x05B\x03\xe0A\x01R\bpriority\"\xe1\f\n" +
+	"\bpriority\x18\v \x01(\x05B\x03\xe0A\x01R\bpriority\"\x91\r\n" +
 	"\aBackend\x12\x17\n" +
 	"\x04port\x18\x01 \x01(\rB\x03\xe0A\x01R\x04port\x12\x1d\n" +
 	"\abalance\x18\x02 \x01(\tB\x03\xe0A\x01R\abalance\x12$\n" +
@@ -5211,7 +5278,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x04rise\x18\x06 \x01(\x05B\x03\xe0A\x01R\x04rise\x12,\n" +
 	"\x0fmax_connections\x18\a \x01(\x05B\x03\xe0A\x01R\x0emaxConnections\x12\x19\n" +
 	"\x05hosts\x18\b \x03(\tB\x03\xe0A\x01R\x05hosts\x12\x19\n" +
-	"\x05paths\x18\t \x03(\tB\x03\xe0A\x01R\x05paths\x12E\n" +
+	"\x05paths\x18\t \x03(\tB\x03\xe0A\x01R\x05paths\x12.\n" +
+	"\x06routes\x18- \x03(\v2\x11.doproxy.v1.RouteB\x03\xe0A\x01R\x06routes\x12E\n" +
 	"\tvariables\x18\n" +
 	" \x03(\v2\".doproxy.v1.Backend.VariablesEntryB\x03\xe0A\x01R\tvariables\x12*\n" +
 	"\x0eremote_address\x18\v \x01(\tB\x03\xe0A\x01R\rremoteAddress\x12-\n" +
@@ -5249,7 +5317,10 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aB\n" +
 	"\x14ResponseHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa1\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"9\n" +
+	"\x05Route\x12\x17\n" +
+	"\x04host\x18\x01 \x01(\tB\x03\xe0A\x01R\x04host\x12\x17\n" +
+	"\x04path\x18\x02 \x01(\tB\x03\xe0A\x01R\x04path\"\xa1\x01\n" +
 	"\vMaintenance\x12\x1d\n" +
 	"\aenabled\x18\x01 \x01(\bB\x03\xe0A\x01R\aenabled\x12\x17\n" +
 	"\x04page\x18\x02 \x01(\tB\x03\xe0A\x01R\x04page\x12?\n" +
@@ -5650,7 +5721,7 @@ func file_doproxy_v1_resources_proto_rawDescGZIP() []byte {
 }
 
 var file_doproxy_v1_resources_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_doproxy_v1_resources_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
+var file_doproxy_v1_resources_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
 var file_doproxy_v1_resources_proto_goTypes = []any{
 	(Phase)(0),                    // 0: doproxy.v1.Phase
 	(WebhookFormat)(0),            // 1: doproxy.v1.WebhookFormat
@@ -5662,155 +5733,157 @@ var file_doproxy_v1_resources_proto_goTypes = []any{
 	(*Template)(nil),              // 7: doproxy.v1.Template
 	(*Variant)(nil),               // 8: doproxy.v1.Variant
 	(*Backend)(nil),               // 9: doproxy.v1.Backend
-	(*Maintenance)(nil),           // 10: doproxy.v1.Maintenance
-	(*RateLimit)(nil),             // 11: doproxy.v1.RateLimit
-	(*BackendTls)(nil),            // 12: doproxy.v1.BackendTls
-	(*Policy)(nil),                // 13: doproxy.v1.Policy
-	(*CreateBackoff)(nil),         // 14: doproxy.v1.CreateBackoff
-	(*LaggingNode)(nil),           // 15: doproxy.v1.LaggingNode
-	(*Droplet)(nil),               // 16: doproxy.v1.Droplet
-	(*Ejection)(nil),              // 17: doproxy.v1.Ejection
-	(*ServerHealth)(nil),          // 18: doproxy.v1.ServerHealth
-	(*Node)(nil),                  // 19: doproxy.v1.Node
-	(*RegionHealth)(nil),          // 20: doproxy.v1.RegionHealth
-	(*Condition)(nil),             // 21: doproxy.v1.Condition
-	(*Event)(nil),                 // 22: doproxy.v1.Event
-	(*Settings)(nil),              // 23: doproxy.v1.Settings
-	(*SettingsWarning)(nil),       // 24: doproxy.v1.SettingsWarning
-	(*Defaults)(nil),              // 25: doproxy.v1.Defaults
-	(*FirewallSettings)(nil),      // 26: doproxy.v1.FirewallSettings
-	(*PoolFirewall)(nil),          // 27: doproxy.v1.PoolFirewall
-	(*InboundRule)(nil),           // 28: doproxy.v1.InboundRule
-	(*Limits)(nil),                // 29: doproxy.v1.Limits
-	(*Ingress)(nil),               // 30: doproxy.v1.Ingress
-	(*Https)(nil),                 // 31: doproxy.v1.Https
-	(*Notifications)(nil),         // 32: doproxy.v1.Notifications
-	(*Webhook)(nil),               // 33: doproxy.v1.Webhook
-	(*SiteCertificate)(nil),       // 34: doproxy.v1.SiteCertificate
-	(*DnsName)(nil),               // 35: doproxy.v1.DnsName
-	(*ReservedIp)(nil),            // 36: doproxy.v1.ReservedIp
-	(*DnsRecord)(nil),             // 37: doproxy.v1.DnsRecord
-	(*Usage)(nil),                 // 38: doproxy.v1.Usage
-	(*Difference)(nil),            // 39: doproxy.v1.Difference
-	(*Forecast)(nil),              // 40: doproxy.v1.Forecast
-	(*VariantForecast)(nil),       // 41: doproxy.v1.VariantForecast
-	(*Pause)(nil),                 // 42: doproxy.v1.Pause
-	(*FieldChange)(nil),           // 43: doproxy.v1.FieldChange
-	nil,                           // 44: doproxy.v1.Backend.VariablesEntry
-	nil,                           // 45: doproxy.v1.Backend.RequestHeadersEntry
-	nil,                           // 46: doproxy.v1.Backend.ResponseHeadersEntry
-	nil,                           // 47: doproxy.v1.Condition.ParametersEntry
-	nil,                           // 48: doproxy.v1.Event.ParametersEntry
-	(*timestamppb.Timestamp)(nil), // 49: google.protobuf.Timestamp
-	(*Autoscaling)(nil),           // 50: doproxy.v1.Autoscaling
-	(*SizeOverride)(nil),          // 51: doproxy.v1.SizeOverride
-	(*ScalingDecision)(nil),       // 52: doproxy.v1.ScalingDecision
-	(*Healing)(nil),               // 53: doproxy.v1.Healing
-	(*RolloutPolicy)(nil),         // 54: doproxy.v1.RolloutPolicy
-	(*Rollout)(nil),               // 55: doproxy.v1.Rollout
-	(*durationpb.Duration)(nil),   // 56: google.protobuf.Duration
-	(*AutoscalerForecast)(nil),    // 57: doproxy.v1.AutoscalerForecast
-	(*RolloutForecast)(nil),       // 58: doproxy.v1.RolloutForecast
+	(*Route)(nil),                 // 10: doproxy.v1.Route
+	(*Maintenance)(nil),           // 11: doproxy.v1.Maintenance
+	(*RateLimit)(nil),             // 12: doproxy.v1.RateLimit
+	(*BackendTls)(nil),            // 13: doproxy.v1.BackendTls
+	(*Policy)(nil),                // 14: doproxy.v1.Policy
+	(*CreateBackoff)(nil),         // 15: doproxy.v1.CreateBackoff
+	(*LaggingNode)(nil),           // 16: doproxy.v1.LaggingNode
+	(*Droplet)(nil),               // 17: doproxy.v1.Droplet
+	(*Ejection)(nil),              // 18: doproxy.v1.Ejection
+	(*ServerHealth)(nil),          // 19: doproxy.v1.ServerHealth
+	(*Node)(nil),                  // 20: doproxy.v1.Node
+	(*RegionHealth)(nil),          // 21: doproxy.v1.RegionHealth
+	(*Condition)(nil),             // 22: doproxy.v1.Condition
+	(*Event)(nil),                 // 23: doproxy.v1.Event
+	(*Settings)(nil),              // 24: doproxy.v1.Settings
+	(*SettingsWarning)(nil),       // 25: doproxy.v1.SettingsWarning
+	(*Defaults)(nil),              // 26: doproxy.v1.Defaults
+	(*FirewallSettings)(nil),      // 27: doproxy.v1.FirewallSettings
+	(*PoolFirewall)(nil),          // 28: doproxy.v1.PoolFirewall
+	(*InboundRule)(nil),           // 29: doproxy.v1.InboundRule
+	(*Limits)(nil),                // 30: doproxy.v1.Limits
+	(*Ingress)(nil),               // 31: doproxy.v1.Ingress
+	(*Https)(nil),                 // 32: doproxy.v1.Https
+	(*Notifications)(nil),         // 33: doproxy.v1.Notifications
+	(*Webhook)(nil),               // 34: doproxy.v1.Webhook
+	(*SiteCertificate)(nil),       // 35: doproxy.v1.SiteCertificate
+	(*DnsName)(nil),               // 36: doproxy.v1.DnsName
+	(*ReservedIp)(nil),            // 37: doproxy.v1.ReservedIp
+	(*DnsRecord)(nil),             // 38: doproxy.v1.DnsRecord
+	(*Usage)(nil),                 // 39: doproxy.v1.Usage
+	(*Difference)(nil),            // 40: doproxy.v1.Difference
+	(*Forecast)(nil),              // 41: doproxy.v1.Forecast
+	(*VariantForecast)(nil),       // 42: doproxy.v1.VariantForecast
+	(*Pause)(nil),                 // 43: doproxy.v1.Pause
+	(*FieldChange)(nil),           // 44: doproxy.v1.FieldChange
+	nil,                           // 45: doproxy.v1.Backend.VariablesEntry
+	nil,                           // 46: doproxy.v1.Backend.RequestHeadersEntry
+	nil,                           // 47: doproxy.v1.Backend.ResponseHeadersEntry
+	nil,                           // 48: doproxy.v1.Condition.ParametersEntry
+	nil,                           // 49: doproxy.v1.Event.ParametersEntry
+	(*timestamppb.Timestamp)(nil), // 50: google.protobuf.Timestamp
+	(*Autoscaling)(nil),           // 51: doproxy.v1.Autoscaling
+	(*SizeOverride)(nil),          // 52: doproxy.v1.SizeOverride
+	(*ScalingDecision)(nil),       // 53: doproxy.v1.ScalingDecision
+	(*Healing)(nil),               // 54: doproxy.v1.Healing
+	(*RolloutPolicy)(nil),         // 55: doproxy.v1.RolloutPolicy
+	(*Rollout)(nil),               // 56: doproxy.v1.Rollout
+	(*durationpb.Duration)(nil),   // 57: google.protobuf.Duration
+	(*AutoscalerForecast)(nil),    // 58: doproxy.v1.AutoscalerForecast
+	(*RolloutForecast)(nil),       // 59: doproxy.v1.RolloutForecast
 }
 var file_doproxy_v1_resources_proto_depIdxs = []int32{
 	7,  // 0: doproxy.v1.Pool.template:type_name -> doproxy.v1.Template
 	9,  // 1: doproxy.v1.Pool.backend:type_name -> doproxy.v1.Backend
-	13, // 2: doproxy.v1.Pool.policy:type_name -> doproxy.v1.Policy
-	49, // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
-	14, // 4: doproxy.v1.Pool.create_backoff:type_name -> doproxy.v1.CreateBackoff
-	42, // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
-	49, // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
-	21, // 7: doproxy.v1.Pool.conditions:type_name -> doproxy.v1.Condition
-	15, // 8: doproxy.v1.Pool.lagging_nodes:type_name -> doproxy.v1.LaggingNode
-	50, // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
-	51, // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
-	49, // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
-	52, // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
-	53, // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
-	54, // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
-	55, // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
+	14, // 2: doproxy.v1.Pool.policy:type_name -> doproxy.v1.Policy
+	50, // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
+	15, // 4: doproxy.v1.Pool.create_backoff:type_name -> doproxy.v1.CreateBackoff
+	43, // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
+	50, // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
+	22, // 7: doproxy.v1.Pool.conditions:type_name -> doproxy.v1.Condition
+	16, // 8: doproxy.v1.Pool.lagging_nodes:type_name -> doproxy.v1.LaggingNode
+	51, // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
+	52, // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
+	50, // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
+	53, // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
+	54, // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
+	55, // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
+	56, // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
 	6,  // 16: doproxy.v1.Pool.staged_backend:type_name -> doproxy.v1.StagedBackend
 	4,  // 17: doproxy.v1.Pool.variant_statuses:type_name -> doproxy.v1.VariantStatus
-	49, // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
+	50, // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
 	3,  // 19: doproxy.v1.Pool.warnings:type_name -> doproxy.v1.PoolWarning
-	27, // 20: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
+	28, // 20: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
 	5,  // 21: doproxy.v1.VariantStatus.refusal:type_name -> doproxy.v1.VariantRefusal
-	56, // 22: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
-	49, // 23: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
-	49, // 24: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
-	49, // 25: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
-	49, // 26: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
+	57, // 22: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
+	50, // 23: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
+	50, // 24: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
+	50, // 25: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
+	50, // 26: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
 	8,  // 27: doproxy.v1.Template.variants:type_name -> doproxy.v1.Variant
-	56, // 28: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
-	44, // 29: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
-	12, // 30: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
-	56, // 31: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
-	56, // 32: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
-	45, // 33: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
-	46, // 34: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
-	11, // 35: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
-	10, // 36: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
-	56, // 37: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
-	56, // 38: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
-	56, // 39: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
-	56, // 40: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
-	49, // 41: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
-	49, // 42: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
-	0,  // 43: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
-	49, // 44: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
-	49, // 45: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
-	49, // 46: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
-	18, // 47: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
-	49, // 48: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
-	17, // 49: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
-	49, // 50: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
-	49, // 51: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
-	49, // 52: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
-	49, // 53: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
-	49, // 54: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
-	49, // 55: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
-	21, // 56: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
-	20, // 57: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
-	56, // 58: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
-	47, // 59: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
-	49, // 60: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
-	49, // 61: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
-	48, // 62: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
-	29, // 63: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
-	30, // 64: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
-	32, // 65: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
-	25, // 66: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
-	26, // 67: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
-	24, // 68: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
-	28, // 69: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
-	35, // 70: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
-	56, // 71: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
-	56, // 72: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
-	56, // 73: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
-	56, // 74: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
-	31, // 75: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
-	56, // 76: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
-	33, // 77: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
-	1,  // 78: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
-	49, // 79: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
-	49, // 80: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
-	49, // 81: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
-	49, // 82: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
-	56, // 83: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
-	49, // 84: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
-	49, // 85: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
-	49, // 86: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
-	49, // 87: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
-	21, // 88: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
-	57, // 89: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
-	58, // 90: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
-	41, // 91: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
-	49, // 92: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
-	93, // [93:93] is the sub-list for method output_type
-	93, // [93:93] is the sub-list for method input_type
-	93, // [93:93] is the sub-list for extension type_name
-	93, // [93:93] is the sub-list for extension extendee
-	0,  // [0:93] is the sub-list for field type_name
+	57, // 28: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
+	10, // 29: doproxy.v1.Backend.routes:type_name -> doproxy.v1.Route
+	45, // 30: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
+	13, // 31: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
+	57, // 32: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
+	57, // 33: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
+	46, // 34: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
+	47, // 35: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
+	12, // 36: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
+	11, // 37: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
+	57, // 38: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
+	57, // 39: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	57, // 40: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
+	57, // 41: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
+	50, // 42: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
+	50, // 43: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
+	0,  // 44: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
+	50, // 45: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
+	50, // 46: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
+	50, // 47: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
+	19, // 48: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
+	50, // 49: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
+	18, // 50: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
+	50, // 51: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
+	50, // 52: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
+	50, // 53: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
+	50, // 54: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
+	50, // 55: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
+	50, // 56: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
+	22, // 57: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
+	21, // 58: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
+	57, // 59: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
+	48, // 60: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
+	50, // 61: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
+	50, // 62: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
+	49, // 63: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
+	30, // 64: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
+	31, // 65: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
+	33, // 66: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
+	26, // 67: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
+	27, // 68: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
+	25, // 69: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
+	29, // 70: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
+	36, // 71: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
+	57, // 72: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
+	57, // 73: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
+	57, // 74: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
+	57, // 75: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
+	32, // 76: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
+	57, // 77: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
+	34, // 78: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
+	1,  // 79: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
+	50, // 80: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
+	50, // 81: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
+	50, // 82: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
+	50, // 83: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
+	57, // 84: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
+	50, // 85: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
+	50, // 86: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
+	50, // 87: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
+	50, // 88: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
+	22, // 89: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
+	58, // 90: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
+	59, // 91: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
+	42, // 92: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
+	50, // 93: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
+	94, // [94:94] is the sub-list for method output_type
+	94, // [94:94] is the sub-list for method input_type
+	94, // [94:94] is the sub-list for extension type_name
+	94, // [94:94] is the sub-list for extension extendee
+	0,  // [0:94] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_resources_proto_init() }
@@ -5821,15 +5894,15 @@ func file_doproxy_v1_resources_proto_init() {
 	file_doproxy_v1_autoscaling_proto_init()
 	file_doproxy_v1_rollout_proto_init()
 	file_doproxy_v1_resources_proto_msgTypes[0].OneofWrappers = []any{}
-	file_doproxy_v1_resources_proto_msgTypes[24].OneofWrappers = []any{}
-	file_doproxy_v1_resources_proto_msgTypes[27].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[25].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[28].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doproxy_v1_resources_proto_rawDesc), len(file_doproxy_v1_resources_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   47,
+			NumMessages:   48,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,7 +1,6 @@
 package edit
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -9,18 +8,19 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/routing"
 	"github.com/doproxy/doproxy/inventory"
 )
 
 // Claims indexes what must be unique across pools: hostname prefixes and routes.
 type Claims struct {
 	prefixes map[string][]string // names of pools by prefix, in lower case
-	routes   map[Route][]string
+	routes   map[routing.Match][]string
 }
 
 // ClaimsOf indexes the claims of all pools.
 func ClaimsOf(pools inventory.Pools) Claims {
-	c := Claims{prefixes: map[string][]string{}, routes: map[Route][]string{}}
+	c := Claims{prefixes: map[string][]string{}, routes: map[routing.Match][]string{}}
 	for p := range pools.Values() {
 		c.add(p.PoolSpec)
 	}
@@ -30,7 +30,7 @@ func ClaimsOf(pools inventory.Pools) Claims {
 func (c Claims) add(spec inventory.PoolSpec) {
 	prefix := strings.ToLower(spec.HostnamePrefix)
 	c.prefixes[prefix] = append(c.prefixes[prefix], spec.Name)
-	for _, r := range routesOf(spec.Backend) {
+	for _, r := range routing.Claims(&spec) {
 		c.routes[r] = append(c.routes[r], spec.Name)
 	}
 }
@@ -39,7 +39,7 @@ func (c Claims) remove(spec inventory.PoolSpec) {
 	is := func(name string) bool { return name == spec.Name }
 	prefix := strings.ToLower(spec.HostnamePrefix)
 	c.prefixes[prefix] = slices.DeleteFunc(c.prefixes[prefix], is)
-	for _, r := range routesOf(spec.Backend) {
+	for _, r := range routing.Claims(&spec) {
 		c.routes[r] = slices.DeleteFunc(c.routes[r], is)
 	}
 }
@@ -53,12 +53,12 @@ func (c Claims) Replace(pools inventory.Pools, next inventory.PoolSpec) {
 }
 
 // Rivals returns the pools that conflict with spec, each with the first shared route, or nil if only the prefix is shared.
-func (c Claims) Rivals(spec inventory.PoolSpec) map[string]*Route {
-	found := map[string]*Route{}
+func (c Claims) Rivals(spec inventory.PoolSpec) map[string]*routing.Match {
+	found := map[string]*routing.Match{}
 	for _, name := range c.prefixes[strings.ToLower(spec.HostnamePrefix)] {
 		found[name] = nil
 	}
-	for _, r := range routesOf(spec.Backend) {
+	for _, r := range routing.Claims(&spec) {
 		for _, name := range c.routes[r] {
 			if found[name] == nil {
 				found[name] = &r
@@ -73,7 +73,7 @@ func (c Claims) Rivals(spec inventory.PoolSpec) map[string]*Route {
 // hundreds of pools.
 func CheckClaims(v *api.Violations, c Claims, spec inventory.PoolSpec, prefix string) {
 	rivals := c.Rivals(spec)
-	samePrefix, isNamed := c.prefixes[strings.ToLower(spec.HostnamePrefix)], map[Route]bool{}
+	samePrefix, isNamed := c.prefixes[strings.ToLower(spec.HostnamePrefix)], map[routing.Match]bool{}
 	for _, name := range slices.Sorted(maps.Keys(rivals)) {
 		if slices.Contains(samePrefix, name) {
 			v.Check(false, prefix+"hostname_prefix", spec.HostnamePrefix, fmt.Sprintf("is already used by pool %s: choose another", name))
@@ -99,7 +99,7 @@ func CheckClaims(v *api.Violations, c Claims, spec inventory.PoolSpec, prefix st
 func (e *Editor) SerializeClaims(ctx context.Context, st *inventory.State, next []*inventory.Pool, tx *inventory.Txn) error {
 	same := func(p *inventory.Pool) bool {
 		old := st.Pools.Get(p.Name)
-		return old != nil && slices.Equal(routesOf(old.Backend), routesOf(p.Backend))
+		return old != nil && slices.Equal(routing.Claims(&old.PoolSpec), routing.Claims(&p.PoolSpec))
 	}
 	if !slices.ContainsFunc(next, func(p *inventory.Pool) bool { return !same(p) }) {
 		return nil
@@ -114,37 +114,4 @@ func (e *Editor) SerializeClaims(ctx context.Context, st *inventory.State, next 
 	return nil
 }
 
-// Route matches the requests of a backend. An empty field matches any value.
-type Route struct {
-	host, path string
-	port       uint16 // of a TCP pool
-}
-
-var catchAll = Route{}
-
-func (r Route) String() string {
-	if r.port != 0 {
-		return fmt.Sprintf("port %d", r.port)
-	}
-	return r.host + cmp.Or(r.path, "/")
-}
-
-func routesOf(b inventory.Backend) []Route {
-	if b.TCPPort != 0 {
-		return []Route{{port: b.TCPPort}}
-	}
-	hosts, paths := b.ClientHosts(), b.Paths
-	if len(hosts) == 0 {
-		hosts = []string{""}
-	}
-	if len(paths) == 0 {
-		paths = []string{""}
-	}
-	var out []Route
-	for _, h := range hosts {
-		for _, p := range paths {
-			out = append(out, Route{host: inventory.CanonicalHost(h), path: strings.TrimSuffix(inventory.CanonicalPath(p), "/")})
-		}
-	}
-	return out
-}
+var catchAll = routing.Match{}

@@ -3,7 +3,7 @@ package edit
 import (
 	"slices"
 
-	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/routing"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -15,7 +15,7 @@ type routePlan struct {
 	st    *inventory.State
 	pools inventory.Pools // after the change
 	// before has the routes that are in effect, and after those that the pools declare after the change.
-	before, after []haproxy.Backend
+	before, after []routing.Pool
 	pending       map[string][]inventory.PendingRoute // by the pool that takes the requests
 	hasOlderAgent bool                                // so that no route is pending
 }
@@ -23,7 +23,7 @@ type routePlan struct {
 // planRoutes decides which requests stay with their pool until the pool that takes them serves. None do while an older agent runs: its
 // HAProxy would move them regardless, and as the leader it would never complete the move.
 func (e *Editor) planRoutes(st *inventory.State, next []*inventory.Pool) routePlan {
-	plan := routePlan{st: st, pools: st.Pools, before: haproxy.RoutedBackends(st.Pools)}
+	plan := routePlan{st: st, pools: st.Pools, before: routing.PoolsOf(st.Pools)}
 	for _, p := range next {
 		plan.pools.Set(p.Name, p)
 	}
@@ -31,8 +31,8 @@ func (e *Editor) planRoutes(st *inventory.State, next []*inventory.Pool) routePl
 	for name := range plan.pools.Keys() {
 		declared.Set(name, plan.record(name)) // none is pending yet
 	}
-	plan.after = haproxy.RoutedBackends(declared)
-	plan.pending = haproxy.PendingRoutes(plan.before, plan.after, func(from, to string) bool {
+	plan.after = routing.PoolsOf(declared)
+	plan.pending = routing.PendingRoutes(plan.before, plan.after, func(from, to string) bool {
 		taker := plan.pools.Get(to)
 		isStarting := len(taker.PendingRoutes) > 0 || !plan.serves(to)
 		return isStarting && !taker.AcceptsRequestsEmpty() && plan.serves(from) && plan.pools.Get(from).Backend.TCPPort == 0

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/routing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -21,7 +21,7 @@ const noPool = "~"
 // serves the requests meanwhile, or that they fail.
 func (e *Editor) WarnOfReroutes(changed []*pb.Pool, st *inventory.State, next ...*inventory.Pool) {
 	plan := e.planRoutes(st, next)
-	for _, r := range slices.Concat(haproxy.Reroutes(plan.before, append(plan.after, haproxy.Backend{Name: noPool})), plan.movedPorts()) {
+	for _, r := range slices.Concat(routing.Reroutes(plan.before, append(plan.after, routing.Pool{Name: noPool})), plan.movedPorts()) {
 		said := strings.Join(r.Requests[:min(maxRoutesShown, len(r.Requests))], ", ")
 		if more := len(r.Requests) - maxRoutesShown; more > 0 {
 			said += fmt.Sprintf(" and %d more", more)
@@ -48,22 +48,22 @@ func (e *Editor) WarnOfReroutes(changed []*pb.Pool, st *inventory.State, next ..
 }
 
 // movedPorts returns the TCP ports that go from one pool to another. A port belongs to one frontend, so it cannot be pending.
-func (p routePlan) movedPorts() (all []haproxy.Reroute) {
+func (p routePlan) movedPorts() (all []routing.Reroute) {
 	for i := range p.after {
 		to := &p.after[i]
-		if j := slices.IndexFunc(p.before, func(b haproxy.Backend) bool { return b.TCPPort == to.TCPPort }); to.TCPPort != 0 && j >= 0 &&
+		if j := slices.IndexFunc(p.before, func(b routing.Pool) bool { return b.TCPPort == to.TCPPort }); to.TCPPort != 0 && j >= 0 &&
 			p.before[j].Name != to.Name {
-			all = append(all, haproxy.Reroute{From: p.before[j].Name, To: to.Name, Requests: []string{Route{port: to.TCPPort}.String()}})
+			all = append(all, routing.Reroute{From: p.before[j].Name, To: to.Name, Requests: []string{routing.Match{Port: to.TCPPort}.String()}})
 		}
 	}
 	return all
 }
 
-func (p routePlan) isKept(r haproxy.Reroute) bool {
+func (p routePlan) isKept(r routing.Reroute) bool {
 	return slices.ContainsFunc(p.pending[r.To], func(route inventory.PendingRoute) bool { return route.From == r.From })
 }
 
-func (p routePlan) describeKept(r haproxy.Reroute) string {
+func (p routePlan) describeKept(r routing.Reroute) string {
 	text := fmt.Sprintf("pool %s keeps them until pool %s serves", r.From, r.To)
 	if p.pools.Get(r.To).Desired == 0 {
 		text += fmt.Sprintf(", which is scaled to 0: add droplets with `doproxy scale %s=N`", r.To)
@@ -72,7 +72,7 @@ func (p routePlan) describeKept(r haproxy.Reroute) string {
 }
 
 // failure says how the requests of a reroute fail after the change; empty if they do not.
-func (p routePlan) failure(r haproxy.Reroute) string {
+func (p routePlan) failure(r routing.Reroute) string {
 	if r.To == noPool {
 		return "they will fail with 404. To move them, add them to the new pool in the same apply"
 	}

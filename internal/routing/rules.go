@@ -1,0 +1,128 @@
+package routing
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// Pool is the part of a pool that decides which requests it receives.
+type Pool struct {
+	Name string
+	// Hosts include RedirectHosts, which redirect to the first of them.
+	Hosts, RedirectHosts, Paths []string
+	Routes                      []inventory.Route
+	TCPPort                     uint16
+	// Pending are the requests that other pools keep until this one serves.
+	Pending []inventory.PendingRoute
+}
+
+// PoolOf returns the routing that a pool declares.
+func PoolOf(spec *inventory.PoolSpec) Pool {
+	b := &spec.Backend
+	return Pool{
+		Name: spec.Name, Hosts: slices.Concat(b.Hosts, b.RedirectHosts), RedirectHosts: b.RedirectHosts, Paths: b.Paths,
+		Routes: b.Routes, TCPPort: b.TCPPort,
+	}
+}
+
+// PoolsOf returns the routing of stored pools, including their pending routes.
+func PoolsOf(pools inventory.Pools) (all []Pool) {
+	for p := range pools.Values() {
+		pool := PoolOf(&p.PoolSpec)
+		pool.Pending = p.PendingRoutes
+		all = append(all, pool)
+	}
+	return all
+}
+
+// Match is a set of requests, or a TCP port, that only one pool can claim. The zero value matches every HTTP request.
+type Match struct {
+	Host, Path string // as in Route
+	Port       uint16
+}
+
+func (m Match) String() string {
+	if m.Port != 0 {
+		return fmt.Sprintf("port %d", m.Port)
+	}
+	return m.Host + cmp.Or(m.Path, "/")
+}
+
+// Rule is one match that a pool declares.
+type Rule struct {
+	Match
+	// Entry is its index in backend.routes, or -1 if it comes from other keys.
+	Entry int
+
+	declaredPath string // distinguishes "/" from no path
+}
+
+// Rules expands what a pool declares. An entry of routes replaces the rule that hosts and paths give for the same match.
+func (p *Pool) Rules() (rules []Rule) {
+	if p.TCPPort != 0 {
+		return []Rule{{Match: Match{Port: p.TCPPort}, Entry: -1}}
+	}
+	seen := map[Match]bool{}
+	add := func(entry int, hosts []string, paths ...string) {
+		for _, host := range orAny(hosts) {
+			for _, path := range orAny(paths) {
+				path = inventory.CanonicalPath(path)
+				if m := (Match{Host: inventory.CanonicalHost(host), Path: strings.TrimSuffix(path, "/")}); !seen[m] {
+					seen[m], rules = true, append(rules, Rule{m, entry, path})
+				}
+			}
+		}
+	}
+	for i := range p.Routes {
+		if r := &p.Routes[i]; r.Host != "" {
+			add(i, []string{r.Host}, r.Path)
+		}
+	}
+	for i := range p.Routes {
+		if r := &p.Routes[i]; r.Host == "" {
+			add(i, p.Hosts, r.Path)
+		}
+	}
+	if len(p.Routes) == 0 || len(p.Hosts)+len(p.Paths) > 0 {
+		add(-1, p.Hosts, p.Paths...)
+	}
+	return rules
+}
+
+// Claims returns the matches of a pool's rules.
+func Claims(spec *inventory.PoolSpec) (all []Match) {
+	pool := PoolOf(spec)
+	for _, rule := range pool.Rules() {
+		all = append(all, rule.Match)
+	}
+	return all
+}
+
+// RedirectHost returns the host to which the pool redirects a canonical host, or an empty string.
+func (p *Pool) RedirectHost(host string) string {
+	if target := inventory.CanonicalHost(orAny(p.Hosts)[0]); target != host && p.redirects(host) {
+		return target
+	}
+	return ""
+}
+
+func (p *Pool) redirects(host string) bool {
+	return slices.ContainsFunc(p.RedirectHosts, func(h string) bool { return inventory.CanonicalHost(h) == host })
+}
+
+// findPool returns a pool that is known to be in the list.
+func findPool(pools []Pool, name string) *Pool {
+	return &pools[slices.IndexFunc(pools, func(p Pool) bool { return p.Name == name })]
+}
+
+// orAny returns one empty pattern in place of none.
+func orAny(patterns []string) []string {
+	if len(patterns) == 0 {
+		return []string{""}
+	}
+	return patterns
+}

@@ -1,0 +1,25 @@
+package inventory
+
+import (
+	"cmp"
+	"fmt"
+)
+
+// Route is an entry of Backend.Routes. Package internal/routing expands it.
+type Route struct {
+	Host string `json:"host,omitempty" none:"backend.hosts, or any" check:"host" fold:"lower"`
+	Path string `json:"path,omitempty" none:"any" check:"path"`
+}
+
+// checkRoutes rejects entries that match nothing of their own.
+func (all *violations) checkRoutes(routes []Route) {
+	seen := map[string]bool{}
+	for i := range routes {
+		r, field := &routes[i], fmt.Sprintf("routes[%d]", i)
+		key := sentHost(r.Host) + cmp.Or(CanonicalPath(r.Path), "/")
+		all.check(r.Host+r.Path != "", field, "", "needs a host or a path: for all requests, set path to /")
+		all.check(r.Host != "*", field+".host", r.Host, "is not a host name: omit it to match the pool's hosts, or any host")
+		all.check(!seen[key], field, key, "is a duplicate: remove one")
+		seen[key] = true
+	}
+}
