@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/provision"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -36,7 +37,7 @@ func subject() string {
 }
 
 // keepAccess makes a certificate for this machine, unless it has one, and a context with it. The certificate's key is made here, and stays.
-func (l *launcher) keepAccess(ctx context.Context, member *remote) error {
+func (l *launcher) keepAccess(ctx context.Context, member *provision.Remote) error {
 	name := subject()
 	certificate, key := l.folder.file(name+".crt"), l.folder.file(name+".key")
 	if l.rebuilds || !isValidFor(certificate, renewTime) { // a rebuilt store does not know the old one

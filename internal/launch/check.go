@@ -10,6 +10,7 @@ import (
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/cloud/digitalocean"
 	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/provision"
 )
 
 // checkNotExisting rejects a launch that would begin a cluster although the account has one of this name, which the folder at path does
@@ -21,7 +22,7 @@ func checkNotExisting(name, path string, r *record, s *observed) error {
 	const otherName = "for a second cluster, choose another --name"
 	var unknown []string
 	for _, d := range s.tagged {
-		if m := r.Machines[d.Name]; isMachine(name, d.Name) && (m == nil || m.FirstKey == "" && m.HostKey == "") {
+		if m := r.Machines[d.Name]; provision.IsMachine(name, d.Name) && (m == nil || m.FirstKey == "" && m.HostKey == "") {
 			unknown = append(unknown, d.Name)
 		}
 	}
@@ -84,23 +85,15 @@ func (l *launcher) checkPlan(ctx context.Context, q *request, p *plan, s *observ
 	return l.checkDropletLimit(ctx, len(p.create)-len(p.twins), pooled)
 }
 
-// replaceWithdrawnImage switches from a Debian that DigitalOcean no longer offers to the default image, or to the newest Debian
-// if that is withdrawn too.
+// replaceWithdrawnImage switches to another image if DigitalOcean no longer offers the recorded one.
 func (l *launcher) replaceWithdrawnImage(ctx context.Context) error {
 	t := &l.spec.template
-	if !strings.HasPrefix(t.Image, "debian-") {
-		return nil
+	image, err := provision.AvailableImage(ctx, l.account, *t)
+	if image != t.Image {
+		l.console.Noticef("DigitalOcean no longer offers %s: new load balancers get %s", t.Image, image)
+		t.Image = image
 	}
-	current, err := l.account.CurrentImages(ctx, "debian", t.Region)
-	if err != nil || len(current) == 0 || slices.Contains(current, t.Image) {
-		return err
-	}
-	withdrawn := t.Image
-	if t.Image = defaultImage; !slices.Contains(current, defaultImage) {
-		t.Image = current[0]
-	}
-	l.console.Noticef("DigitalOcean no longer offers %s: new load balancers get %s", withdrawn, t.Image)
-	return nil
+	return err
 }
 
 func (l *launcher) checkMachineTemplate(ctx context.Context) error {

@@ -11,27 +11,42 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc"
+
+	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/provision"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// status is what a node says of its cluster, in the form of `doproxy status -o json`.
-type status struct {
-	UID        string       `json:"uid"`
-	StoreError string       `json:"store_error"`
-	Pools      []poolStatus `json:"pools"`
-	Conditions []condition  `json:"conditions"`
-	Nodes      []struct {
-		Name string `json:"name"`
-	} `json:"nodes"`
-	DNSRecords []struct {
-		Name string `json:"fqdn"`
-	} `json:"dns_records"`
+// method is a unary method of the API, such as (*client.Client).GetStatus.
+type method[Req, Res any] func(*client.Client, context.Context, *Req, ...grpc.CallOption) (*Res, error)
+
+// openAPI returns a client of a node's Unix socket, where it is root. This machine's contexts and environment do not apply.
+func openAPI(r *provision.Remote) (*client.Client, error) {
+	return client.Open(client.Options{Context: client.Local, Dial: r.Dial, Getenv: func(string) string { return "" }})
 }
 
-// ask runs a client command of this program at a node, as root there, through its Unix socket.
-func (l *launcher) ask(ctx context.Context, r *remote, answer any, args ...string) error {
+// call calls one method on a node.
+func call[Req, Res any](ctx context.Context, r *provision.Remote, m method[Req, Res], request *Req, options ...grpc.CallOption) (*Res, error) {
+	c, err := openAPI(r)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	return m(c, ctx, request, options...)
+}
+
+// membershipOf returns the members of a node's store, or nil if that has no leader.
+func membershipOf(ctx context.Context, r *provision.Remote) *pb.Membership {
+	store, _ := call(ctx, r, (*client.Client).GetStore, &pb.GetStoreRequest{}) // no response is no known leader
+	return store.GetMembership()
+}
+
+// ask runs a command of this program against a node's Unix socket. It is for commands that do more than call one method.
+func (l *launcher) ask(ctx context.Context, r *provision.Remote, answer any, args ...string) error {
 	opts := l.cli
-	opts.Dial = r.dial
+	opts.Dial = r.Dial
 	getenv := opts.Getenv
 	opts.Getenv = func(name string) string { // what is set for other clusters does not count
 		if strings.HasPrefix(name, "DOPROXY_") && name != "DOPROXY_CLI_CONFIG" {
@@ -46,20 +61,14 @@ func (l *launcher) ask(ctx context.Context, r *remote, answer any, args ...strin
 	return json.Unmarshal(data, answer)
 }
 
-// askTime is how long a node may take to say what it belongs to.
-const askTime = "10s"
-
 // statusOf returns what a node says of its cluster, or nil if it belongs to none yet.
-func (l *launcher) statusOf(ctx context.Context, r *remote) *status {
-	var s status
-	if err := l.ask(ctx, r, &s, "status", "--events", "1", "--timeout", askTime); err != nil || s.UID == "" {
+func (l *launcher) statusOf(ctx context.Context, r *provision.Remote) *pb.GetStatusResponse {
+	s, err := call(ctx, r, (*client.Client).GetStatus, &pb.GetStatusRequest{Events: 1})
+	if err != nil || s.GetUid() == "" {
 		return nil
 	}
-	return &s
+	return s
 }
-
-// setupCommand is how `doproxy setup` runs on a machine. What an interrupted run left behind there ends first.
-const setupCommand = "flock /run/lock/doproxy-launch /usr/bin/doproxy setup --yes --node "
 
 const joinFlag = " --join"
 
@@ -68,36 +77,30 @@ const joinFlag = " --join"
 const foundFlags = " $(/usr/bin/doproxy setup --help | grep -q -e --no-wait && echo --force --no-wait)"
 
 // join has another machine join the cluster of a member.
-func (l *launcher) join(ctx context.Context, r, member *remote) error {
-	var made struct {
-		Token string `json:"token"`
+func (l *launcher) join(ctx context.Context, r, member *provision.Remote) error {
+	made, err := call(ctx, member, (*client.Client).CreateJoinToken, &pb.CreateJoinTokenRequest{}, client.Changing)
+	if err != nil {
+		return fmt.Errorf("cannot get a join token from %s: %w", member.Name, err)
 	}
-	if err := l.ask(ctx, member, &made, "cluster", "token"); err != nil {
-		return fmt.Errorf("cannot get a join token from %s: %w", member.name, err)
-	}
-	if !l.folder.machine(r.name).MustRejoin {
+	if !l.folder.machine(r.Name).MustRejoin {
 		return l.setUp(ctx, r, made.Token, joinFlag)
 	}
-	l.steps.Set(r.name, "joining the recovered store")
-	if err := l.ask(ctx, r, &struct{}{}, "cluster", "join", made.Token); err != nil {
+	l.steps.Set(r.Name, "joining the recovered store")
+	if _, err := call(ctx, r, (*client.Client).JoinStore, &pb.JoinStoreRequest{Token: made.Token}); err != nil {
 		return err
 	}
-	return l.folder.changeMachine(r.name, func(m *machineRecord) { m.MustRejoin = false })
+	return l.folder.changeMachine(r.Name, func(m *machineRecord) { m.MustRejoin = false })
 }
 
 // setUp runs `doproxy setup` on a machine, with a secret that nobody but it reads.
-func (l *launcher) setUp(ctx context.Context, r *remote, secret, args string) error {
-	l.steps.Set(r.name, "doproxy setup")
+func (l *launcher) setUp(ctx context.Context, r *provision.Remote, secret, args string) error {
 	if args != joinFlag {
 		args = foundFlags + args
 	}
-	_, err := r.run(ctx, setupCommand+r.name+args, strings.NewReader(secret+"\n"), func(line string) {
-		l.steps.Set(r.name, strings.TrimPrefix(line, r.name+": "))
-	})
-	if err != nil {
+	if err := r.Setup(ctx, args, secret, l.progressOf(r.Name)); err != nil {
 		return err
 	}
-	return l.folder.changeMachine(r.name, func(m *machineRecord) { m.IsReady = true })
+	return l.folder.changeMachine(r.Name, func(m *machineRecord) { m.IsReady = true })
 }
 
 // reserveIP gets the cluster's entry point, once: a droplet has at most one reserved IP, so that one whose answer was lost is found there.
@@ -139,23 +142,21 @@ func (l *launcher) heldBy(ctx context.Context, droplets ...int64) (netip.Addr, e
 }
 
 // awaitVotes waits until the store survives the loss of as many load balancers as it can: a new member votes only after a while.
-func (l *launcher) awaitVotes(ctx context.Context, member *remote) error {
+func (l *launcher) awaitVotes(ctx context.Context, member *provision.Remote) error {
 	const place = "store"
 	want := (min(len(l.machineNames()), maxVoters) - 1) / 2
 	for deadline := time.Now().Add(answerTime); ; {
-		var store struct {
-			Tolerates int `json:"failure_tolerance"`
-		}
-		err := l.ask(ctx, member, &store, "cluster", "members")
-		state := counted(store.Tolerates, "load balancer") + " may fail"
+		store := membershipOf(ctx, member)
+		tolerates := int(store.GetFailureTolerance())
+		state := counted(tolerates, "load balancer") + " may fail"
 		switch {
-		case err == nil && store.Tolerates >= want:
+		case store != nil && tolerates >= want:
 			l.steps.Done(place, state)
 			return nil
 		case time.Now().After(deadline):
 			l.steps.Failed(place, state)
 			return errors.New("not all load balancers are voters yet: see `doproxy cluster members`")
-		case err == nil:
+		case store != nil:
 			l.steps.Set(place, state+" so far")
 		}
 		if err := l.pause(ctx); err != nil {
@@ -170,7 +171,7 @@ const answerTime = time.Minute
 // awaitAnswer waits until HAProxy answers at an address, whatever it says.
 func (l *launcher) awaitAnswer(ctx context.Context, url string) error {
 	transport := &http.Transport{DialContext: l.dial, DisableKeepAlives: true}
-	client := &http.Client{
+	web := &http.Client{
 		Transport: transport, Timeout: connectTime,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
@@ -179,7 +180,7 @@ func (l *launcher) awaitAnswer(ctx context.Context, url string) error {
 		if err != nil {
 			return err
 		}
-		answer, err := client.Do(request)
+		answer, err := web.Do(request)
 		if err == nil {
 			answer.Body.Close()
 			return nil

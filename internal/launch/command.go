@@ -21,6 +21,7 @@ import (
 	"github.com/doproxy/doproxy/cloud/digitalocean"
 	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/provision"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/secret"
 )
@@ -28,7 +29,7 @@ import (
 const (
 	defaultName  = "doproxy"
 	defaultSize  = "s-1vcpu-1gb"
-	defaultImage = "debian-13-x64"
+	defaultImage = provision.DefaultImage
 	tokenName    = "DIGITALOCEAN_ACCESS_TOKEN"
 )
 
@@ -117,7 +118,7 @@ func run(cmd *cobra.Command, opts cli.Options, times timing, q *request) error {
 		console: console, cli: opts, folder: f, dial: (&net.Dialer{Timeout: connectTime}).DialContext, timing: times,
 	}
 	if opts.Dial != nil {
-		l.dial = dialer(opts.Dial)
+		l.dial = provision.Dialer(opts.Dial)
 	}
 	defer func() {
 		if l.agent != nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/cloud/digitalocean"
 	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/provision"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -34,10 +35,10 @@ func failure(err error) *cli.Failure {
 		return f
 	}
 	f := &cli.Failure{Op: op, Err: err, Exit: cli.ExitFailed}
-	if cause, ok := errors.AsType[*remoteError](err); ok {
-		f.Fix = cause.fixes()
+	if cause, ok := errors.AsType[*provision.RemoteError](err); ok {
+		f.Fix = cause.Fixes()
 	}
-	if isHostKeyError(err) {
+	if provision.IsHostKeyError(err) {
 		f.Fix = append(f.Fix, rebuiltFix)
 	} else if _, isOut := errors.AsType[*unreachableError](err); isOut {
 		f.Fix = append(f.Fix, "check that this machine's firewall and --admin-from allow connections to the droplet's TCP port 22")

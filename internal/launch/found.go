@@ -8,16 +8,18 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/doproxy/doproxy/internal/provision"
 )
 
 // found has the first machine begin the cluster.
-func (l *launcher) found(ctx context.Context, r *remote) error {
+func (l *launcher) found(ctx context.Context, r *provision.Remote) error {
 	var addresses []netip.Addr
 	if address := l.folder.read().ReservedIP; address.IsValid() {
 		addresses = append(addresses, address)
 	}
 	text, err := l.shared.YAML(l.spec.template.SSHKeys, addresses...)
-	if out, _ := r.run(ctx, "/usr/bin/doproxy apply --help | grep -q -e --yes || echo older", nil, nil); strings.Contains(out, "older") {
+	if out, _ := r.Run(ctx, "/usr/bin/doproxy apply --help | grep -q -e --yes || echo older", nil, nil); strings.Contains(out, "older") {
 		older := *l.shared // an older --program rejects pinned_ips and defaults
 		older.Settings.Ingress.ReservedIPs = slices.Concat(older.Settings.Ingress.ReservedIPs, addresses)
 		text, err = older.YAML(nil)
@@ -26,7 +28,7 @@ func (l *launcher) found(ctx context.Context, r *remote) error {
 		return err
 	}
 	file := "/run/doproxy-launch-" + rand.Text() // of this run alone: what another one left behind may still be at work
-	if _, err := r.run(ctx, "umask 077 && cat >"+file, bytes.NewReader(text), nil); err != nil {
+	if _, err := r.Run(ctx, "umask 077 && cat >"+file, bytes.NewReader(text), nil); err != nil {
 		return fmt.Errorf("copying the configuration: %w", err)
 	}
 	return l.setUp(ctx, r, l.token, " --api "+file+"; code=$?; rm -f "+file+"; exit $code")

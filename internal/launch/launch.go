@@ -17,6 +17,8 @@ import (
 	"github.com/doproxy/doproxy/cloud/digitalocean"
 	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/provision"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
 // timing is how long a launch waits.
@@ -42,12 +44,12 @@ type launcher struct {
 	cli     cli.Options
 	account *digitalocean.Account
 	folder  *folder
-	dial    dialer
+	dial    provision.Dialer
 
 	spec    spec
 	shared  *config.Shared
 	token   string // DigitalOcean's
-	program *program
+	program *provision.Program
 	login   []ssh.AuthMethod
 	agent   net.Conn // to the user's ssh-agent; nil if it is not needed
 
@@ -60,6 +62,11 @@ type launcher struct {
 	steps    progress
 	rebuilds bool // see plan
 	hasPools bool // the cluster, once it is there
+}
+
+// progressOf returns the function that shows the progress of a place.
+func (l *launcher) progressOf(place string) func(string) {
+	return func(state string) { l.steps.Set(place, state) }
 }
 
 // look asks the account what it has.
@@ -122,7 +129,7 @@ func (l *launcher) carryOut(ctx context.Context, p *plan) (*outcome, error) {
 	remotes := l.prepareMachines(ctx, p)
 	defer func() {
 		for _, r := range remotes.ready {
-			r.close()
+			r.Close()
 		}
 	}()
 	if i := slices.IndexFunc(remotes.errs, isDropletLimit); i >= 0 {
@@ -187,7 +194,7 @@ func (l *launcher) addLoginKey(ctx context.Context) error {
 		return err
 	}
 	err = l.repeat(ctx, func() error {
-		return l.account.AddSSHKey(ctx, firewallOf(l.spec.name), authorizedKey(signer.PublicKey()))
+		return l.account.AddSSHKey(ctx, firewallOf(l.spec.name), provision.AuthorizedKey(signer.PublicKey()))
 	})
 	if digitalocean.IsRefused(err, http.StatusUnprocessableEntity) { // a lost answer was about this one
 		err = nil
@@ -197,8 +204,8 @@ func (l *launcher) addLoginKey(ctx context.Context) error {
 
 // remotes are the machines of a run.
 type remotes struct {
-	ready    []*remote // connected, in the order of names
-	statuses map[string]*status
+	ready    []*provision.Remote // connected, in the order of names
+	statuses map[string]*pb.GetStatusResponse
 	errs     []error // of machines that are not ready, each with its name
 }
 
@@ -215,8 +222,8 @@ func (l *launcher) prepareMachines(ctx context.Context, p *plan) *remotes {
 	for _, name := range p.create {
 		jobs = append(jobs, job{name, 0})
 	}
-	found := make([]*remote, len(jobs))
-	statuses, errs := make([]*status, len(jobs)), make([]error, len(jobs))
+	found := make([]*provision.Remote, len(jobs))
+	statuses, errs := make([]*pb.GetStatusResponse, len(jobs)), make([]error, len(jobs))
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var all sync.WaitGroup
@@ -232,10 +239,10 @@ func (l *launcher) prepareMachines(ctx context.Context, p *plan) *remotes {
 		})
 	}
 	all.Wait()
-	out := &remotes{statuses: map[string]*status{}}
+	out := &remotes{statuses: map[string]*pb.GetStatusResponse{}}
 	for i, r := range found {
 		if r != nil {
-			out.ready, out.statuses[r.name] = append(out.ready, r), statuses[i]
+			out.ready, out.statuses[r.Name] = append(out.ready, r), statuses[i]
 		}
 		if errs[i] != nil {
 			out.errs = append(out.errs, errs[i])
@@ -245,7 +252,7 @@ func (l *launcher) prepareMachines(ctx context.Context, p *plan) *remotes {
 }
 
 // prepareMachine creates a machine, unless it has an id, and connects to it. One that belongs to no cluster yet gets the program.
-func (l *launcher) prepareMachine(ctx context.Context, name string, id int64) (*remote, *status, error) {
+func (l *launcher) prepareMachine(ctx context.Context, name string, id int64) (*provision.Remote, *pb.GetStatusResponse, error) {
 	if id == 0 {
 		d, err := l.createMachine(ctx, name)
 		if err != nil {
@@ -263,8 +270,8 @@ func (l *launcher) prepareMachine(ctx context.Context, name string, id int64) (*
 	if s := l.statusOf(ctx, r); s != nil || l.folder.machine(name).MustRejoin {
 		return r, s, nil
 	}
-	if err := l.install(ctx, r); err != nil {
-		r.close()
+	if err := r.Install(ctx, l.program, l.progressOf(name)); err != nil {
+		r.Close()
 		return nil, nil, err
 	}
 	l.steps.Set(name, "ready to be set up")
@@ -273,15 +280,15 @@ func (l *launcher) prepareMachine(ctx context.Context, name string, id int64) (*
 
 // form returns a machine that belongs to the cluster. If there is none, it has one begin the cluster: always the same, whatever
 // interrupts, so that there are never two clusters.
-func (l *launcher) form(ctx context.Context, all *remotes) (*remote, error) {
+func (l *launcher) form(ctx context.Context, all *remotes) (*provision.Remote, error) {
 	known := l.folder.read()
 	for _, r := range all.ready {
-		if s := all.statuses[r.name]; s != nil && (known.UID == "" || s.UID == known.UID) && !l.folder.machine(r.name).MustRejoin {
-			if known.UID == "" && l.folder.machine(r.name).IsReady {
-				known.UID = s.UID
+		if s := all.statuses[r.Name]; s != nil && (known.UID == "" || s.Uid == known.UID) && !l.folder.machine(r.Name).MustRejoin {
+			if known.UID == "" && l.folder.machine(r.Name).IsReady {
+				known.UID = s.Uid
 			}
 			if known.UID != "" {
-				return r, l.folder.change(func(k *record) { k.UID = s.UID })
+				return r, l.folder.change(func(k *record) { k.UID = s.Uid })
 			}
 		}
 	}
@@ -294,17 +301,17 @@ func (l *launcher) form(ctx context.Context, all *remotes) (*remote, error) {
 	}
 	founder := all.ready[0]
 	if known.Founder != "" {
-		i := slices.IndexFunc(all.ready, func(r *remote) bool { return r.name == known.Founder })
+		i := slices.IndexFunc(all.ready, func(r *provision.Remote) bool { return r.Name == known.Founder })
 		if i < 0 && l.folder.machine(known.Founder).Droplet != 0 {
 			return nil, fmt.Errorf("%s is unreachable and may already have initialized the cluster", known.Founder)
 		}
 		founder = all.ready[max(i, 0)]
 	}
-	if err := l.folder.change(func(k *record) { k.Founder = founder.name }); err != nil {
+	if err := l.folder.change(func(k *record) { k.Founder = founder.Name }); err != nil {
 		return nil, err
 	}
 	if l.spec.reserves && !known.ReservedIP.IsValid() {
-		if err := l.reserveIP(ctx, l.folder.machine(founder.name).Droplet); err != nil {
+		if err := l.reserveIP(ctx, l.folder.machine(founder.Name).Droplet); err != nil {
 			return nil, err
 		}
 	}
@@ -312,8 +319,8 @@ func (l *launcher) form(ctx context.Context, all *remotes) (*remote, error) {
 		return nil, err
 	}
 	if err := l.found(ctx, founder); err != nil {
-		l.steps.Failed(founder.name, explain(err))
-		return nil, fmt.Errorf("%s: %w", founder.name, err)
+		l.steps.Failed(founder.Name, explain(err))
+		return nil, fmt.Errorf("%s: %w", founder.Name, err)
 	}
 	if known.IsRebuilding {
 		if err := l.rebuild(ctx, founder, known.UID); err != nil {
@@ -321,29 +328,29 @@ func (l *launcher) form(ctx context.Context, all *remotes) (*remote, error) {
 		}
 	}
 	s := l.statusOf(ctx, founder)
-	if s == nil || known.IsRebuilding && s.UID != known.UID {
-		return nil, fmt.Errorf("%s is set up but does not report its cluster", founder.name)
+	if s == nil || known.IsRebuilding && s.Uid != known.UID {
+		return nil, fmt.Errorf("%s is set up but does not report its cluster", founder.Name)
 	}
-	all.statuses[founder.name] = s
-	return founder, l.folder.change(func(k *record) { k.UID = s.UID })
+	all.statuses[founder.Name] = s
+	return founder, l.folder.change(func(k *record) { k.UID = s.Uid })
 }
 
 // joinAll has the other machines join the cluster, side by side.
-func (l *launcher) joinAll(ctx context.Context, all *remotes, member *remote) error {
+func (l *launcher) joinAll(ctx context.Context, all *remotes, member *provision.Remote) error {
 	errs := make([]error, len(all.ready))
 	var joining sync.WaitGroup
 	for i, r := range all.ready {
-		if m := l.folder.machine(r.name); r == member || all.statuses[r.name] != nil && m.IsReady && !m.MustRejoin {
-			l.steps.Done(r.name, "serves")
+		if m := l.folder.machine(r.Name); r == member || all.statuses[r.Name] != nil && m.IsReady && !m.MustRejoin {
+			l.steps.Done(r.Name, "serves")
 			continue
 		}
 		joining.Go(func() {
 			if err := l.join(ctx, r, member); err != nil {
-				l.steps.Failed(r.name, explain(err))
-				errs[i] = fmt.Errorf("%s: %w", r.name, err)
+				l.steps.Failed(r.Name, explain(err))
+				errs[i] = fmt.Errorf("%s: %w", r.Name, err)
 				return
 			}
-			l.steps.Done(r.name, "serves")
+			l.steps.Done(r.Name, "serves")
 		})
 	}
 	joining.Wait()
@@ -367,14 +374,14 @@ type nodeOutcome struct {
 }
 
 // finish waits until the cluster serves.
-func (l *launcher) finish(ctx context.Context, member *remote) (*outcome, error) {
+func (l *launcher) finish(ctx context.Context, member *provision.Remote) (*outcome, error) {
 	known := l.folder.read()
 	out := &outcome{Name: l.spec.name, UID: known.UID, Context: l.spec.name, Folder: l.folder.path}
 	for _, name := range l.machineNames() {
 		m := known.Machines[name]
 		out.Nodes = append(out.Nodes, nodeOutcome{name, m.Droplet, m.Address})
 	}
-	address := known.Machines[member.name].Address
+	address := known.Machines[member.Name].Address
 	switch {
 	case known.ReservedIP.IsValid():
 		address = known.ReservedIP.String()
@@ -408,8 +415,8 @@ func (l *launcher) finish(ctx context.Context, member *remote) (*outcome, error)
 func (l *launcher) machineNames() []string {
 	var names []string
 	for n, known := 1, l.folder.read().Machines; n <= maxNodes; n++ {
-		if m := known[machineName(l.spec.name, n)]; m != nil && m.Droplet != 0 {
-			names = append(names, machineName(l.spec.name, n))
+		if m := known[provision.MachineName(l.spec.name, n)]; m != nil && m.Droplet != 0 {
+			names = append(names, provision.MachineName(l.spec.name, n))
 		}
 	}
 	return names

@@ -22,6 +22,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/provision"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -109,7 +110,7 @@ func TestOwnKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.call(http.MethodPost, "account/keys", map[string]string{"name": "mine", "public_key": authorizedKey(signer.PublicKey())})
+	w.call(http.MethodPost, "account/keys", map[string]string{"name": "mine", "public_key": provision.AuthorizedKey(signer.PublicKey())})
 	before := w.account()
 	args := []string{"--region", "nyc3", "--yes", "--ssh-key", ssh.FingerprintLegacyMD5(signer.PublicKey()), w.file("")}
 	if _, errs, code := w.run(t.Context(), args...); code != cli.ExitUsage || !strings.Contains(errs, "no ssh-agent is running") {

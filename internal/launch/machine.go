@@ -1,18 +1,19 @@
 package launch
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
-	"github.com/doproxy/doproxy/deploy"
+	"github.com/doproxy/doproxy/internal/provision"
 )
+
+// connectTime limits one connection attempt.
+const connectTime = 10 * time.Second
 
 // bootTime is how long a droplet may take to boot, or to be gone.
 const bootTime = 10 * time.Minute
@@ -46,16 +47,16 @@ func (l *launcher) requestMachine(ctx context.Context, name string) (d cloud.Dro
 	if ctx.Err() != nil {
 		return d, ctx.Err()
 	}
-	host, err := newKeyPair()
+	host, err := provision.NewKeyPair()
 	if err != nil {
 		return d, err
 	}
 	template := l.spec.template
-	if template.UserData, err = userData(host); err != nil {
+	if template.UserData, err = provision.UserData(host, ""); err != nil {
 		return d, err
 	}
 	if err := l.folder.changeMachine(name, func(m *machineRecord) {
-		*m = machineRecord{Requested: time.Now(), FirstKey: host.public}
+		*m = machineRecord{Requested: time.Now(), FirstKey: host.Public}
 	}); err != nil {
 		return d, err
 	}
@@ -137,7 +138,7 @@ func (l *launcher) pollMachine(ctx context.Context, id int64, due time.Time) (cl
 var errUnknownHost = errors.New("this machine does not know its SSH host key")
 
 // connectMachine logs in to a machine, and has it replace the host key that came with its user data.
-func (l *launcher) connectMachine(ctx context.Context, name string) (*remote, error) {
+func (l *launcher) connectMachine(ctx context.Context, name string) (*provision.Remote, error) {
 	known := l.folder.machine(name)
 	if known.FirstKey == "" && known.HostKey == "" {
 		return nil, errUnknownHost
@@ -146,10 +147,10 @@ func (l *launcher) connectMachine(ctx context.Context, name string) (*remote, er
 	if err != nil || known.FirstKey == "" {
 		return r, err
 	}
-	if r.hostKey == known.FirstKey {
+	if r.HostKey == known.FirstKey {
 		l.steps.Set(name, "replacing its initial host key")
 		err = l.replaceHostKey(ctx, r)
-		r.close()
+		r.Close()
 		if err != nil {
 			return nil, fmt.Errorf("its host key cannot be replaced: %w", err)
 		}
@@ -159,7 +160,7 @@ func (l *launcher) connectMachine(ctx context.Context, name string) (*remote, er
 	}
 	// From now on the first key proves nothing.
 	if err := l.folder.changeMachine(name, func(m *machineRecord) { m.FirstKey = "" }); err != nil {
-		r.close()
+		r.Close()
 		return nil, err
 	}
 	return r, nil
@@ -172,9 +173,9 @@ func (e *unreachableError) Error() string { return "no SSH connection: " + e.cau
 func (e *unreachableError) Unwrap() error { return e.cause }
 
 // enter connects to a machine that may still boot.
-func (l *launcher) enter(ctx context.Context, name, address string, hostKeys ...string) (*remote, error) {
+func (l *launcher) enter(ctx context.Context, name, address string, hostKeys ...string) (*provision.Remote, error) {
 	for deadline := time.Now().Add(l.reach); ; {
-		r, err := connect(ctx, l.dial, name, address, l.login, hostKeys...)
+		r, err := provision.Connect(ctx, l.dial, name, address, l.login, hostKeys...)
 		if err == nil {
 			return r, nil
 		}
@@ -182,7 +183,7 @@ func (l *launcher) enter(ctx context.Context, name, address string, hostKeys ...
 			return nil, ctx.Err()
 		}
 		isSetUp := l.folder.machine(name).IsReady
-		if isSetUp && (isHostKeyError(err) || isLoginDenied(err)) { // only the first boot installs keys
+		if isSetUp && (provision.IsHostKeyError(err) || provision.IsLoginDenied(err)) { // only the first boot installs keys
 			return nil, err
 		}
 		if time.Now().After(deadline) {
@@ -199,77 +200,14 @@ func (l *launcher) enter(ctx context.Context, name, address string, hostKeys ...
 	}
 }
 
-const (
-	makeHostKey = `cd /etc/ssh && rm -f doproxy_new_key* && ssh-keygen -q -t ed25519 -N '' -C '' -f doproxy_new_key && cat doproxy_new_key.pub`
-	useHostKey  = `cd /etc/ssh && mv doproxy_new_key.pub ssh_host_ed25519_key.pub && mv doproxy_new_key ssh_host_ed25519_key && ` +
-		`systemctl reload-or-restart ssh`
-)
-
 // replaceHostKey has a machine make another host key, and writes that down before it counts there.
-func (l *launcher) replaceHostKey(ctx context.Context, r *remote) error {
-	made, err := r.run(ctx, makeHostKey, nil, nil)
+func (l *launcher) replaceHostKey(ctx context.Context, r *provision.Remote) error {
+	key, err := r.PrepareHostKey(ctx)
 	if err != nil {
 		return err
 	}
-	key := strings.Join(strings.Fields(made)[:min(2, len(strings.Fields(made)))], " ")
-	if !strings.HasPrefix(key, "ssh-ed25519 ") {
-		return fmt.Errorf("expected a key from ssh-keygen, got %.80q", made)
-	}
-	if err := l.folder.changeMachine(r.name, func(m *machineRecord) { m.HostKey = key }); err != nil {
+	if err := l.folder.changeMachine(r.Name, func(m *machineRecord) { m.HostKey = key }); err != nil {
 		return err
 	}
-	_, err = r.run(ctx, useHostKey, nil, nil)
-	return err
-}
-
-// installPackages installs what a load balancer needs of its distribution, with the script on its standard input.
-const installPackages = `script=$(cat); command -v haproxy >/dev/null && command -v curl >/dev/null || sh -c "$script" sh haproxy curl`
-
-func (l *launcher) installPackages(ctx context.Context, r *remote) error {
-	script, err := deploy.Files.ReadFile("install-packages")
-	if err == nil {
-		_, err = r.run(ctx, installPackages, bytes.NewReader(script), func(line string) { l.steps.Set(r.name, line) })
-	}
-	return err
-}
-
-// programSum prints the checksum of the installed program, if there is one.
-const programSum = "sha256sum </usr/bin/doproxy 2>/dev/null || true"
-
-// installProgram replaces the program if the whole of it has come.
-const installProgram = `set -e
-new=$(mktemp /usr/bin/.doproxy-XXXXXX)
-trap 'rm -f "$new"' EXIT
-cat >"$new"
-[ "$(sha256sum <"$new" | cut -d ' ' -f 1)" = %s ] || { echo 'the program did not arrive whole'; exit 1; }
-chmod 755 "$new"
-mv "$new" /usr/bin/doproxy`
-
-// install brings the program and what it needs to a machine that has no agent yet.
-func (l *launcher) install(ctx context.Context, r *remote) error {
-	arch, err := r.run(ctx, "uname -m", nil, nil)
-	if err != nil {
-		return err
-	}
-	if arch = strings.TrimSpace(arch); arch != l.program.machine {
-		return fmt.Errorf("the machine is %s, but the binary is built for %s: pass another with --program", arch, l.program.machine)
-	}
-	have, err := r.run(ctx, programSum, nil, nil)
-	if err != nil {
-		return err
-	}
-	l.steps.Set(r.name, "installing HAProxy and doproxy")
-	packages := make(chan error, 1) // beside the copy
-	go func() {
-		packages <- l.installPackages(ctx, r)
-	}()
-	if !strings.HasPrefix(have, l.program.sum) {
-		if _, err = r.run(ctx, fmt.Sprintf(installProgram, l.program.sum), l.program.reader(), nil); err != nil {
-			err = fmt.Errorf("copying the binary: %w", err)
-		}
-	}
-	if missing := <-packages; missing != nil {
-		err = errors.Join(err, fmt.Errorf("installing haproxy and curl: %w", missing))
-	}
-	return err
+	return r.ActivateHostKey(ctx)
 }

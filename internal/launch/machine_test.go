@@ -1,7 +1,6 @@
 package launch
 
 import (
-	"errors"
 	"os"
 	"strings"
 	"testing"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud/dosim/machine"
 	"github.com/doproxy/doproxy/cloud/dosim/machine/machinetest"
+	"github.com/doproxy/doproxy/internal/provision"
 )
 
 // stepLog is progress in a test's log.
@@ -36,11 +36,11 @@ func TestHostKeys(t *testing.T) {
 		t.Skip("it boots a machine")
 	}
 	hub := machinetest.Start(t)
-	first, err := newKeyPair()
+	first, err := provision.NewKeyPair()
 	if err != nil {
 		t.Fatal(err)
 	}
-	data, err := userData(first)
+	data, err := provision.UserData(first, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,7 +54,7 @@ func TestHostKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	m, err := hub.Hub.Boot(t.Context(), machine.Spec{
-		Name: "lb-1", Suite: machine.Debian13, UserData: data + busyFirstBoot, Keys: []string{authorizedKey(login.PublicKey())},
+		Name: "lb-1", Suite: machine.Debian13, UserData: data + busyFirstBoot, Keys: []string{provision.AuthorizedKey(login.PublicKey())},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -62,32 +62,32 @@ func TestHostKeys(t *testing.T) {
 
 	l := &launcher{steps: stepLog{t}, folder: f, dial: hub.Dial, login: []ssh.AuthMethod{ssh.PublicKeys(login)}, timing: timing{time.Second, 0, time.Minute}}
 	address := m.Addresses[0].String()
-	if err := f.changeMachine(m.Name, func(m *machineRecord) { m.Address, m.FirstKey = address, first.public }); err != nil {
+	if err := f.changeMachine(m.Name, func(m *machineRecord) { m.Address, m.FirstKey = address, first.Public }); err != nil {
 		t.Fatal(err)
 	}
 	r, err := l.connectMachine(t.Context(), m.Name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer r.close()
-	if out, err := r.run(t.Context(), "hostname; cat", strings.NewReader("secret\n"), nil); err != nil || out != "lb-1\nsecret\n" {
+	defer r.Close()
+	if out, err := r.Run(t.Context(), "hostname; cat", strings.NewReader("secret\n"), nil); err != nil || out != "lb-1\nsecret\n" {
 		t.Errorf("%q, %v", out, err)
 	}
-	_, err = connect(t.Context(), hub.Dial, m.Name, address, l.login, first.public)
-	if _, ok := errors.AsType[*hostKeyError](err); !ok {
+	_, err = provision.Connect(t.Context(), hub.Dial, m.Name, address, l.login, first.Public)
+	if !provision.IsHostKeyError(err) {
 		t.Errorf("with the first host key: %v", err)
 	}
-	if known := f.machine(m.Name); known.FirstKey != "" || known.HostKey != r.hostKey {
+	if known := f.machine(m.Name); known.FirstKey != "" || known.HostKey != r.HostKey {
 		t.Errorf("%+v", known)
 	}
 
 	if err := os.WriteFile(m.Path("/root/connected"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := l.installPackages(t.Context(), r); err != nil {
+	if err := r.InstallPackages(t.Context(), l.progressOf(m.Name)); err != nil {
 		t.Error(err)
 	}
-	if out, err := r.run(t.Context(), "ls /root/finished /usr/sbin/haproxy && test /root/finished -ot /etc/haproxy", nil, nil); err != nil {
+	if out, err := r.Run(t.Context(), "ls /root/finished /usr/sbin/haproxy && test /root/finished -ot /etc/haproxy", nil, nil); err != nil {
 		t.Errorf("HAProxy must be installed after cloud-init has finished: %s, %v", out, err)
 	}
 }

@@ -6,10 +6,10 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/cloud/digitalocean"
+	"github.com/doproxy/doproxy/internal/provision"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -21,21 +21,11 @@ const (
 	sshPort      = 22
 )
 
-// tagOf returns the tag of a cluster's load balancers. No droplet of a pool has it.
-func tagOf(cluster string) string { return "doproxy-lb:" + cluster }
+// tagOf returns the tag of a cluster's load balancers.
+func tagOf(cluster string) string { return provision.Tag(cluster) }
 
 // firewallOf returns the name of their firewall.
 func firewallOf(cluster string) string { return cluster + "-lb" }
-
-// machineName returns the name of a cluster's load balancer, as droplet and as node.
-func machineName(cluster string, n int) string { return cluster + "-lb-" + strconv.Itoa(n) }
-
-// isMachine says whether a droplet has the name of one of the cluster's load balancers.
-func isMachine(cluster, name string) bool {
-	digits, ok := strings.CutPrefix(name, machineName(cluster, 0)[:len(cluster)+len("-lb-")])
-	n, err := strconv.Atoi(digits)
-	return ok && err == nil && n > 0 && machineName(cluster, n) == name
-}
 
 // spec is what a launch is to come to.
 type spec struct {
@@ -100,7 +90,7 @@ func makePlan(w *spec, r *record, s *observed) (*plan, error) {
 			"to remove one, run `doproxy leave` on it and delete its droplet; then launch with --nodes "+strconv.Itoa(nodes))
 	}
 	for n := 1; len(p.keep)+len(p.create) < nodes; n++ {
-		name := machineName(w.name, n)
+		name := provision.MachineName(w.name, n)
 		if !slices.ContainsFunc(p.keep, func(d cloud.Droplet) bool { return d.Name == name }) {
 			p.create = append(p.create, name)
 		}
@@ -127,7 +117,7 @@ func makePlan(w *spec, r *record, s *observed) (*plan, error) {
 func (p *plan) sortDroplets(cluster string, r *record, tagged []cloud.Droplet) {
 	byName := map[string][]cloud.Droplet{}
 	for _, d := range tagged {
-		if !isMachine(cluster, d.Name) {
+		if !provision.IsMachine(cluster, d.Name) {
 			p.strangers = append(p.strangers, d)
 			continue
 		}

@@ -7,61 +7,42 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/cloud/digitalocean"
+	"github.com/doproxy/doproxy/internal/provision"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// poolStatus is a pool in the form of `doproxy status -o json`.
-type poolStatus struct {
-	Name      string    `json:"name"`
-	Desired   int       `json:"desired"`
-	Serving   int       `json:"serving"`
-	Unhealthy int       `json:"unhealthy"`
-	Starting  int       `json:"starting"`
-	Pause     *struct{} `json:"pause"`
-	Backoff   struct {
-		Message      string `json:"message"`
-		RefusedField string `json:"refused_field"`
-		StopTime     string `json:"stop_time"`
-		Fix          string `json:"fix"`
-	} `json:"create_backoff"`
-}
-
-// condition is a condition in the form of `doproxy status -o json`.
-type condition struct {
-	Pool    string `json:"pool"`
-	Message string `json:"message"`
-}
-
-// delay returns why the pool does not have its droplets yet, such as a failing health check. It is empty if status knows no reason.
-func (p *poolStatus) delay(conditions []condition) string {
+// poolDelay returns why the pool does not have its droplets yet, such as a failing health check. It is empty if status knows no reason.
+func poolDelay(p *pb.Pool, conditions []*pb.Condition) string {
 	for _, c := range conditions {
-		if c.Pool == p.Name && p.Backoff.Message == "" {
-			return strings.TrimPrefix(c.Message, "pool "+p.id()+": ")
+		if c.Pool == p.Name && p.CreateBackoff.GetMessage() == "" {
+			return strings.TrimPrefix(c.Message, "pool "+poolID(p)+": ")
 		}
 	}
-	return p.Backoff.Message
+	return p.CreateBackoff.GetMessage()
 }
 
-func (p *poolStatus) id() string { return strings.TrimPrefix(p.Name, "pools/") }
+func poolID(p *pb.Pool) string { return strings.TrimPrefix(p.Name, "pools/") }
 
-// obstacle returns why the pool will not get its droplets without the user's help, or nil.
-func (p *poolStatus) obstacle() error {
-	why := fmt.Sprintf("pool %s has %d of %d droplets: %s", p.id(), p.Serving, p.Desired, p.Backoff.Message)
+// poolObstacle returns why the pool will not get its droplets without the user's help, or nil.
+func poolObstacle(p *pb.Pool) error {
+	why := fmt.Sprintf("pool %s has %d of %d droplets: %s", poolID(p), p.Serving, p.GetDesired(), p.CreateBackoff.GetMessage())
 	var fix []string
 	switch {
-	case digitalocean.IsDropletLimit(p.Backoff.Message):
+	case digitalocean.IsDropletLimit(p.CreateBackoff.GetMessage()):
 		why = strings.TrimSuffix(why, " ("+digitalocean.DropletLimitFix+")")
 		fix = []string{digitalocean.DropletLimitFix}
-	case p.Backoff.RefusedField == "" && p.Backoff.StopTime == "":
+	case p.CreateBackoff.GetRefusedField() == "" && p.CreateBackoff.GetStopTime() == nil:
 		return nil
-	case p.Backoff.Fix != "":
-		fix = []string{p.Backoff.Fix}
+	case p.CreateBackoff.GetFix() != "":
+		fix = []string{p.CreateBackoff.GetFix()}
 	}
 	return refused(why, fix...)
 }
 
 // awaitPools waits until the pools have their desired droplets, or until DigitalOcean rejects one for a reason that will not pass.
-func (l *launcher) awaitPools(ctx context.Context, member *remote) error {
+func (l *launcher) awaitPools(ctx context.Context, member *provision.Remote) error {
 	if !l.isNew {
 		l.retryLimitedPools(ctx, member)
 	}
@@ -69,21 +50,21 @@ func (l *launcher) awaitPools(ctx context.Context, member *remote) error {
 		s, missing := l.statusOf(ctx, member), []string(nil)
 		for i := 0; s != nil && i < len(s.Pools); i++ {
 			l.hasPools = true
-			p := &s.Pools[i]
+			p := s.Pools[i]
 			p.Serving -= p.Unhealthy
-			place, state := "pool "+p.id(), fmt.Sprintf("%d of %d droplets serving", p.Serving, p.Desired)
-			if p.Serving >= p.Desired {
+			place, state := "pool "+poolID(p), fmt.Sprintf("%d of %d droplets serving", p.Serving, p.GetDesired())
+			if p.Serving >= p.GetDesired() {
 				l.steps.Done(place, state)
 				continue
 			}
-			if err := p.obstacle(); err != nil {
+			if err := poolObstacle(p); err != nil {
 				l.steps.Failed(place, state)
 				return err
 			}
-			if why := p.delay(s.Conditions); why != "" {
+			if why := poolDelay(p, s.Conditions); why != "" {
 				state += ": " + why
 			}
-			if p.Backoff.Message == "" && p.Starting > 0 { // the pool's own boot deadline bounds this
+			if p.CreateBackoff.GetMessage() == "" && p.Starting > 0 { // the pool's own boot deadline bounds this
 				deadline = time.Now().Add(bootTime)
 			}
 			missing = append(missing, place+": "+state)
@@ -102,11 +83,11 @@ func (l *launcher) awaitPools(ctx context.Context, member *remote) error {
 }
 
 // retryLimitedPools ends the backoff of pools that ran into the droplet limit before this run: the user may have raised it since.
-func (l *launcher) retryLimitedPools(ctx context.Context, member *remote) {
+func (l *launcher) retryLimitedPools(ctx context.Context, member *provision.Remote) {
 	s := l.statusOf(ctx, member)
 	for i := 0; s != nil && i < len(s.Pools); i++ {
-		if p := &s.Pools[i]; p.Pause == nil && digitalocean.IsDropletLimit(p.Backoff.Message) {
-			_ = l.ask(ctx, member, &struct{}{}, "resume", p.id()) // if this fails, the earlier rejection is reported
+		if p := s.Pools[i]; p.Pause == nil && digitalocean.IsDropletLimit(p.CreateBackoff.GetMessage()) {
+			_, _ = call(ctx, member, (*client.Client).Resume, &pb.ResumeRequest{Pool: p.Name}) // else the earlier rejection is reported
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/doproxy/doproxy/cloud/digitalocean"
+	"github.com/doproxy/doproxy/internal/provision"
 )
 
 // planRebuild plans new load balancers for a cluster that has lost all of them. The pools' droplets prove that the token is of the
@@ -23,10 +24,10 @@ func (l *launcher) planRebuild(ctx context.Context, p *plan, known *record) erro
 }
 
 // rebuild gives the new store of the first machine the lost cluster's uid, so that it adopts the pools' droplets.
-func (l *launcher) rebuild(ctx context.Context, founder *remote, uid string) error {
-	l.steps.Set(founder.name, "adopting the droplets of cluster "+uid)
+func (l *launcher) rebuild(ctx context.Context, founder *provision.Remote, uid string) error {
+	l.steps.Set(founder.Name, "adopting the droplets of cluster "+uid)
 	if err := l.ask(ctx, founder, &struct{}{}, "rebuild", "--from-cloud", "--uid", uid, "--yes"); err != nil {
-		return fmt.Errorf("%s: rebuild the inventory: %w", founder.name, err)
+		return fmt.Errorf("%s: rebuild the inventory: %w", founder.Name, err)
 	}
 	return nil
 }

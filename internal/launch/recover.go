@@ -13,6 +13,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/provision"
 )
 
 // What a user can do about a cluster that launch cannot repair. None of it releases the site's address.
@@ -39,13 +40,13 @@ func (l *launcher) surveyStore(ctx context.Context, machines []cloud.Droplet) *s
 		if m.FirstKey != "" && !m.IsReady { // it was never set up
 			continue
 		}
-		r, err := connect(ctx, l.dial, d.Name, m.Address, l.login, m.HostKey)
+		r, err := provision.Connect(ctx, l.dial, d.Name, m.Address, l.login, m.HostKey)
 		if err != nil {
 			found.silent = append(found.silent, d.Name)
 			continue
 		}
 		switch s := l.statusOf(ctx, r); {
-		case s != nil && s.UID == uid:
+		case s != nil && s.Uid == uid:
 			found.members = append(found.members, d.Name)
 			found.hasLeader = !m.MustRejoin && l.hasLeader(ctx, r)
 			for _, node := range s.Nodes {
@@ -54,7 +55,7 @@ func (l *launcher) surveyStore(ctx context.Context, machines []cloud.Droplet) *s
 		case m.IsReady && !m.MustRejoin:
 			found.silent = append(found.silent, d.Name)
 		}
-		r.close()
+		r.Close()
 		if found.hasLeader {
 			break
 		}
@@ -65,8 +66,8 @@ func (l *launcher) surveyStore(ctx context.Context, machines []cloud.Droplet) *s
 }
 
 // hasLeader reports whether a member's store has a leader, which is the one that lists the members.
-func (l *launcher) hasLeader(ctx context.Context, r *remote) bool {
-	return l.ask(ctx, r, &struct{}{}, "cluster", "members", "--timeout", askTime) == nil
+func (l *launcher) hasLeader(ctx context.Context, r *provision.Remote) bool {
+	return membershipOf(ctx, r) != nil
 }
 
 // lost returns the cluster's nodes that are no members any more.
@@ -115,7 +116,7 @@ func (l *launcher) checkStore(ctx context.Context, p *plan, mayDefer bool) error
 	case s.mayElect():
 		return refused("the store has no leader, although most load balancers respond; nothing was created", noLeaderFix)
 	}
-	if others := slices.DeleteFunc(s.lost(), func(node string) bool { return isMachine(l.spec.name, node) }); len(others) > 0 {
+	if others := slices.DeleteFunc(s.lost(), func(node string) bool { return provision.IsMachine(l.spec.name, node) }); len(others) > 0 {
 		return refused(fmt.Sprintf("the store has no leader, and launch cannot tell whether %s still run; nothing was created",
 			strings.Join(others, ", ")), noLeaderFix,
 			"if they are permanently lost, run on "+s.members[0]+": `systemctl stop doproxy`, `doproxy cluster recover --yes`, "+
@@ -182,7 +183,7 @@ func whileStopped(command string) string {
 // recoverStore makes the survivor with the latest log the only member of the store, and returns its name. The others join again later.
 func (l *launcher) recoverStore(ctx context.Context, survivors []string) (string, error) {
 	var (
-		best *remote
+		best *provision.Remote
 		log  cli.Recovery
 	)
 	for _, name := range survivors {
@@ -190,9 +191,9 @@ func (l *launcher) recoverStore(ctx context.Context, survivors []string) (string
 		if err != nil {
 			return "", fmt.Errorf("%s: %w", name, err)
 		}
-		defer r.close()
+		defer r.Close()
 		var has cli.Recovery
-		out, err := r.run(ctx, whileStopped("doproxy cluster recover -o json"), nil, nil)
+		out, err := r.Run(ctx, whileStopped("doproxy cluster recover -o json"), nil, nil)
 		if err == nil {
 			err = json.Unmarshal([]byte(out), &has)
 		}
@@ -205,23 +206,23 @@ func (l *launcher) recoverStore(ctx context.Context, survivors []string) (string
 	}
 	if err := l.folder.change(func(k *record) {
 		for _, name := range survivors {
-			k.Machines[name].MustRejoin = name != best.name
+			k.Machines[name].MustRejoin = name != best.Name
 		}
 	}); err != nil {
 		return "", err
 	}
 	// The node's own program recovers, and older versions leave the files that they write to root.
 	dir := "'" + strings.ReplaceAll(log.Dir, "'", `'\''`) + "'"
-	if _, err := best.run(ctx, whileStopped("doproxy cluster recover --yes && chown -R --reference="+dir+" "+dir), nil, nil); err != nil {
-		return "", fmt.Errorf("%s: %w", best.name, err)
+	if _, err := best.Run(ctx, whileStopped("doproxy cluster recover --yes && chown -R --reference="+dir+" "+dir), nil, nil); err != nil {
+		return "", fmt.Errorf("%s: %w", best.Name, err)
 	}
 	for deadline := time.Now().Add(answerTime); !l.hasLeader(ctx, best); {
 		if time.Now().After(deadline) {
-			return "", errors.New(best.name + " did not become leader of the recovered store: see `journalctl -u doproxy` on that node")
+			return "", errors.New(best.Name + " did not become leader of the recovered store: see `journalctl -u doproxy` on that node")
 		}
 		if err := l.pause(ctx); err != nil {
 			return "", err
 		}
 	}
-	return best.name, nil
+	return best.Name, nil
 }

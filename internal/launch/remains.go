@@ -10,8 +10,11 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/cloud/digitalocean"
+	"github.com/doproxy/doproxy/internal/provision"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
 // remains is what an undo removes, and what it leaves.
@@ -37,7 +40,7 @@ func (r *remains) isEmpty() bool {
 
 // findRemains finds what launch has made, from the record and from the account alone. member is a load balancer that answers for the
 // cluster, or nil.
-func (l *launcher) findRemains(ctx context.Context, deletesPools bool) (*remains, *remote, error) {
+func (l *launcher) findRemains(ctx context.Context, deletesPools bool) (*remains, *provision.Remote, error) {
 	r, known := &remains{}, l.folder.read()
 	for name, m := range known.Machines {
 		if !m.Requested.IsZero() && m.Droplet == 0 {
@@ -52,7 +55,7 @@ func (l *launcher) findRemains(ctx context.Context, deletesPools bool) (*remains
 		return nil, nil, err
 	}
 	for _, d := range s.tagged {
-		if isMachine(l.spec.name, d.Name) {
+		if provision.IsMachine(l.spec.name, d.Name) {
 			r.machines = append(r.machines, d)
 		}
 	}
@@ -65,9 +68,9 @@ func (l *launcher) findRemains(ctx context.Context, deletesPools bool) (*remains
 	member, now := l.anyMember(ctx, r.machines)
 	r.uid = cmp.Or(known.UID, s.markedUID(l.spec.name))
 	if now != nil {
-		r.uid = now.UID
-		for _, record := range now.DNSRecords {
-			r.dns = append(r.dns, record.Name)
+		r.uid = now.Uid
+		for _, record := range now.DnsRecords {
+			r.dns = append(r.dns, record.Fqdn)
 		}
 	}
 	if r.uid != "" {
@@ -139,44 +142,37 @@ func (l *launcher) findLoginKeys(ctx context.Context, r *remains, s *observed) (
 }
 
 // anyMember connects to a load balancer that belongs to the cluster, if there is one.
-func (l *launcher) anyMember(ctx context.Context, machines []cloud.Droplet) (*remote, *status) {
+func (l *launcher) anyMember(ctx context.Context, machines []cloud.Droplet) (*provision.Remote, *pb.GetStatusResponse) {
 	for _, d := range machines {
 		m := l.folder.machine(d.Name)
 		if m.Address == "" || len(l.login) == 0 {
 			continue
 		}
-		r, err := connect(ctx, l.dial, d.Name, m.Address, l.login, m.HostKey, m.FirstKey)
+		r, err := provision.Connect(ctx, l.dial, d.Name, m.Address, l.login, m.HostKey, m.FirstKey)
 		if err != nil {
 			continue
 		}
 		if s := l.statusOf(ctx, r); s != nil {
 			return r, s
 		}
-		r.close()
+		r.Close()
 	}
 	return nil, nil
 }
 
 // findPooled finds the droplets of the cluster's pools, and tells those apart that are not to go.
-func (l *launcher) findPooled(ctx context.Context, r *remains, known *record, member *remote, deletesPools bool) error {
+func (l *launcher) findPooled(ctx context.Context, r *remains, known *record, member *provision.Remote, deletesPools bool) error {
 	all, err := l.account.Tagged(ctx, digitalocean.ClusterTag(r.uid))
 	if err != nil || len(all) == 0 {
 		return err
 	}
-	var inventory struct {
-		Droplets []struct {
-			ID        int64 `json:"id"`
-			Protected bool  `json:"protected"`
-		} `json:"droplets"`
-	}
-	if !known.IsUndone && (member == nil || l.ask(ctx, member, &inventory, "print") != nil) && !deletesPools {
-		r.isUnclear, r.staying = true, all
-		return nil
-	}
-	for _, d := range inventory.Droplets {
-		if d.Protected {
-			known.Kept = append(known.Kept, d.ID)
+	if !known.IsUndone {
+		protected, isKnown := protectedDroplets(ctx, member)
+		if !isKnown && !deletesPools {
+			r.isUnclear, r.staying = true, all
+			return nil
 		}
+		known.Kept = append(known.Kept, protected...)
 	}
 	for _, d := range all {
 		if slices.Contains(known.Kept, d.ID) || d.Created.Before(known.Began) {
@@ -186,6 +182,25 @@ func (l *launcher) findPooled(ctx context.Context, r *remains, known *record, me
 		}
 	}
 	return nil
+}
+
+// protectedDroplets asks a member, which may be nil, for the IDs of the protected droplets.
+func protectedDroplets(ctx context.Context, member *provision.Remote) (protected []int64, isKnown bool) {
+	for request := new(pb.ListDropletsRequest); member != nil; {
+		page, err := call(ctx, member, (*client.Client).ListDroplets, request)
+		if err != nil {
+			break
+		}
+		for _, d := range page.GetDroplets() {
+			if d.GetProtected() {
+				protected = append(protected, d.GetId())
+			}
+		}
+		if request.PageToken = page.GetNextPageToken(); request.PageToken == "" {
+			return protected, true
+		}
+	}
+	return protected, false
 }
 
 // findTags finds the tags that nothing has any more afterwards. While it is unclear what becomes of the pools' droplets, the marker that

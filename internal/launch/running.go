@@ -2,7 +2,6 @@ package launch
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -11,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/doproxy/doproxy/cloud/digitalocean"
+	"github.com/doproxy/doproxy/internal/provision"
 )
 
 const rebuiltFix = "if the droplet was rebuilt, delete it and run this command again: launch replaces it and keeps the site's address"
@@ -33,14 +33,14 @@ func (l *launcher) probeMachines(ctx context.Context, q *request, p *plan) (all 
 		result := &probe{name: d.Name}
 		all = append(all, result)
 		probing.Go(func() {
-			r, err := connect(ctx, l.dial, d.Name, m.Address, l.login, m.HostKey)
+			r, err := provision.Connect(ctx, l.dial, d.Name, m.Address, l.login, m.HostKey)
 			if result.err = err; err != nil {
 				return
 			}
-			defer r.close()
+			defer r.Close()
 			if q.program != "" {
-				sum, err := r.run(ctx, programSum, nil, nil)
-				result.hasOtherProgram = err == nil && !strings.HasPrefix(sum, l.program.sum)
+				isSame, err := r.HasProgram(ctx, l.program)
+				result.hasOtherProgram = err == nil && !isSame
 			}
 		})
 	}
@@ -55,11 +55,11 @@ func (l *launcher) checkRunning(ctx context.Context, q *request, p *plan, s *obs
 	probes := l.probeMachines(ctx, q, p)
 	for _, result := range probes {
 		switch {
-		case isHostKeyError(result.err):
+		case provision.IsHostKeyError(result.err):
 			rebuilt = append(rebuilt, result.name)
 		case os.IsTimeout(result.err):
 			timedOut = append(timedOut, result.name)
-		case isLoginDenied(result.err):
+		case provision.IsLoginDenied(result.err):
 			denied = append(denied, result.name)
 		case result.hasOtherProgram:
 			outdated = append(outdated, result.name)
@@ -126,14 +126,4 @@ func (l *launcher) warnOfCreateOnlyFlags(q *request, p *plan) {
 		}
 		l.console.Warnf("%s applies only to new load balancers: launch does not change %s. %s", flag, strings.Join(ignoring[flag], ", "), fix)
 	}
-}
-
-func isHostKeyError(err error) bool {
-	_, ok := errors.AsType[*hostKeyError](err)
-	return ok
-}
-
-// isLoginDenied reports whether sshd accepted none of the keys. Package ssh has no error type for it.
-func isLoginDenied(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "unable to authenticate")
 }

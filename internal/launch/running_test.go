@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/provision"
 )
 
 func TestFlagsOnRunningCluster(t *testing.T) {
@@ -26,11 +27,11 @@ func TestFlagsOnRunningCluster(t *testing.T) {
 func TestRebuiltLoadBalancer(t *testing.T) {
 	w, _ := launched(t)
 	w.times.reach = time.Hour // it must not wait
-	key, err := newKeyPair()
+	key, err := provision.NewKeyPair()
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.editRecord(func(r *record) { r.Machines["doproxy-lb-2"].HostKey = key.public })
+	w.editRecord(func(r *record) { r.Machines["doproxy-lb-2"].HostKey = key.Public })
 	w.refuses(cli.ExitRefused, []string{"--yes"}, "doproxy-lb-2", "host key", rebuiltFix)
 	if errs := w.refuses(cli.ExitFailed, []string{"--yes", "--admin-from", "198.51.100.7"}, rebuiltFix); strings.Contains(errs, "port 22") {
 		t.Errorf("it blames the firewall: %s", errs)

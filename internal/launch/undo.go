@@ -9,16 +9,19 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/cloud/digitalocean"
 	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/provision"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
 // undo lists what launch has made, asks, and removes exactly that.
 func (l *launcher) undo(ctx context.Context, q *request) error {
 	r, member, err := l.findRemains(ctx, q.deletesPools)
 	if member != nil {
-		defer member.close()
+		defer member.Close()
 	}
 	if err != nil {
 		return failure(err)
@@ -58,11 +61,10 @@ func (l *launcher) undo(ctx context.Context, q *request) error {
 }
 
 // removeAll removes first the load balancers, so that none of them makes droplets anew.
-func (l *launcher) removeAll(ctx context.Context, r *remains, member *remote) error {
+func (l *launcher) removeAll(ctx context.Context, r *remains, member *provision.Remote) error {
 	if member != nil {
 		l.steps.Set("cluster", "pausing")
-		var paused struct{}
-		if err := l.ask(ctx, member, &paused, "pause", "--reason", "doproxy launch --undo"); err != nil {
+		if _, err := call(ctx, member, (*client.Client).Pause, &pb.PauseRequest{Reason: "doproxy launch --undo"}, client.Changing); err != nil {
 			l.steps.Failed("cluster", "not paused: "+explain(err))
 		} else {
 			l.steps.Done("cluster", "paused")

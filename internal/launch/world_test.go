@@ -37,6 +37,7 @@ import (
 	"github.com/doproxy/doproxy/cloud/dosim/openapitest"
 	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/provision"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth/authority"
 )
@@ -358,7 +359,7 @@ type shell struct {
 
 type fakeMachine struct {
 	name             string
-	hostKey, nextKey *keyPair
+	hostKey, nextKey *provision.KeyPair
 	sum              string // of its program
 	isMember         bool
 	index            int // of the last entry of its log
@@ -400,7 +401,7 @@ func (s *shell) machine(d *dosim.DropletView) (*fakeMachine, error) {
 	if err := yaml.Unmarshal([]byte(d.UserData), &data); err != nil {
 		return nil, err
 	}
-	m := &fakeMachine{name: d.Name, hostKey: &keyPair{data.Keys["ed25519_private"], data.Keys["ed25519_public"]}}
+	m := &fakeMachine{name: d.Name, hostKey: &provision.KeyPair{Private: data.Keys["ed25519_private"], Public: data.Keys["ed25519_public"]}}
 	s.machines[d.ID] = m
 	return m, nil
 }
@@ -414,7 +415,7 @@ func (s *shell) serve(conn net.Conn, d *dosim.DropletView) {
 		return
 	}
 	s.mu.Lock()
-	signer, err := ssh.ParsePrivateKey([]byte(m.hostKey.private))
+	signer, err := ssh.ParsePrivateKey([]byte(m.hostKey.Private))
 	s.mu.Unlock()
 	if err != nil {
 		s.w.t.Errorf("%s: host key: %v", d.Name, err)
@@ -502,14 +503,14 @@ func (s *shell) execute(m *fakeMachine, command string, in []byte) (string, erro
 		return "x86_64\n", nil
 	case strings.HasPrefix(command, "sha256sum"):
 		return m.sum + "  -\n", nil
-	case command == makeHostKey:
-		key, err := newKeyPair()
+	case strings.Contains(command, "ssh-keygen"):
+		key, err := provision.NewKeyPair()
 		m.nextKey = &key
-		return key.public + " \n", err
-	case command == useHostKey:
+		return key.Public + " \n", err
+	case strings.Contains(command, "reload-or-restart ssh"):
 		m.hostKey = m.nextKey
 		return "", nil
-	case command == installPackages:
+	case strings.HasSuffix(command, "haproxy curl"):
 		return "", nil
 	case strings.HasPrefix(command, "set -e\nnew="):
 		sum := sha256.Sum256(in)
@@ -525,7 +526,7 @@ func (s *shell) execute(m *fakeMachine, command string, in []byte) (string, erro
 		return "", nil
 	case strings.Contains(command, "cluster recover"):
 		return fmt.Sprintf(`{"directory": "/var/lib/doproxy/raft", "term": 2, "index": %d}`, m.index+1), nil
-	case strings.HasPrefix(command, setupCommand+m.name+" "):
+	case strings.Contains(command, "doproxy setup --yes --node "+m.name+" "):
 		return s.setup(m, strings.Fields(command), strings.TrimSpace(string(in)))
 	}
 	return "", fmt.Errorf("sh: %s: not found", command)

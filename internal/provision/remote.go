@@ -1,4 +1,4 @@
-package launch
+package provision
 
 import (
 	"bufio"
@@ -16,17 +16,18 @@ import (
 )
 
 const (
+	sshPort       = 22
 	connectTime   = 10 * time.Second // of one attempt
 	aliveInterval = 15 * time.Second // a machine that is silent for two of them is lost
 )
 
-// dialer opens a connection, as (*net.Dialer).DialContext does.
-type dialer func(ctx context.Context, network, address string) (net.Conn, error)
+// Dialer opens a connection, as (*net.Dialer).DialContext does.
+type Dialer func(ctx context.Context, network, address string) (net.Conn, error)
 
-// remote is a machine that is connected over SSH, as root.
-type remote struct {
-	name    string
-	hostKey string // by which it was recognised, as a line of authorized_keys
+// Remote is a machine that is connected over SSH, as root.
+type Remote struct {
+	Name    string
+	HostKey string // by which it was recognised, as a line of authorized_keys
 	client  *ssh.Client
 	watch   sync.WaitGroup
 	stop    chan struct{}
@@ -39,11 +40,11 @@ func (e *hostKeyError) Error() string {
 	return "SSH host key mismatch: the server at " + e.address + " did not present the expected host key"
 }
 
-// connect opens an SSH connection to a machine that has one of the host keys.
-func connect(ctx context.Context, dial dialer, name, address string, login []ssh.AuthMethod, hostKeys ...string) (*remote, error) {
+// Connect opens an SSH connection to a machine that has one of the host keys.
+func Connect(ctx context.Context, dial Dialer, name, address string, login []ssh.AuthMethod, hostKeys ...string) (*Remote, error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTime)
 	defer cancel()
-	r := &remote{name: name, stop: make(chan struct{})}
+	r := &Remote{Name: name, stop: make(chan struct{})}
 	target := net.JoinHostPort(address, fmt.Sprint(sshPort))
 	conn, err := dial(ctx, "tcp", target)
 	if err != nil {
@@ -53,10 +54,10 @@ func connect(ctx context.Context, dial dialer, name, address string, login []ssh
 	config := &ssh.ClientConfig{
 		User: "root", Auth: login, HostKeyAlgorithms: []string{ssh.KeyAlgoED25519},
 		HostKeyCallback: func(_ string, _ net.Addr, key ssh.PublicKey) error {
-			shown := authorizedKey(key)
+			shown := AuthorizedKey(key)
 			for _, known := range hostKeys {
 				if known != "" && known == shown {
-					r.hostKey = shown
+					r.HostKey = shown
 					return nil
 				}
 			}
@@ -77,7 +78,7 @@ func connect(ctx context.Context, dial dialer, name, address string, login []ssh
 }
 
 // keepAlive ends the connection if the machine does not answer any more.
-func (r *remote) keepAlive() {
+func (r *Remote) keepAlive() {
 	tick := time.NewTicker(aliveInterval)
 	defer tick.Stop()
 	for {
@@ -95,25 +96,26 @@ func (r *remote) keepAlive() {
 	}
 }
 
-func (r *remote) close() {
+// Close ends the connection.
+func (r *Remote) Close() {
 	close(r.stop)
 	r.client.Close()
 	r.watch.Wait()
 }
 
-// dial connects to a Unix socket of the machine, such as that of the API. It is a dialer.
-func (r *remote) dial(ctx context.Context, network, address string) (net.Conn, error) {
+// Dial connects to a Unix socket of the machine, such as that of the API. It is a Dialer.
+func (r *Remote) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	return r.client.DialContext(ctx, network, address)
 }
 
-// remoteError is how a command on a machine failed.
-type remoteError struct {
+// RemoteError is how a command on a machine failed.
+type RemoteError struct {
 	status int      // 0 if the connection ended before the command
 	lines  []string // the last that it wrote
 	cause  error
 }
 
-func (e *remoteError) Error() string {
+func (e *RemoteError) Error() string {
 	for _, line := range e.lines {
 		if why, ok := strings.CutPrefix(line, "doproxy: "); ok && !strings.HasPrefix(why, "warning: ") {
 			return why
@@ -125,10 +127,10 @@ func (e *remoteError) Error() string {
 	return e.cause.Error()
 }
 
-func (e *remoteError) Unwrap() error { return e.cause }
+func (e *RemoteError) Unwrap() error { return e.cause }
 
-// fixes is what the command said that a user can do.
-func (e *remoteError) fixes() (all []string) {
+// Fixes is what the command said that a user can do.
+func (e *RemoteError) Fixes() (all []string) {
 	for _, line := range e.lines {
 		if fix, ok := strings.CutPrefix(strings.TrimSpace(line), "fix: "); ok {
 			all = append(all, fix)
@@ -139,9 +141,9 @@ func (e *remoteError) fixes() (all []string) {
 
 const keptLines = 20
 
-// run runs a command and returns what it writes to standard output. progress, which may be nil, gets each line of standard error.
+// Run runs a command and returns what it writes to standard output. progress, which may be nil, gets each line of standard error.
 // It returns as soon as ctx ends, although OpenSSH keeps a closed session open until its command exits.
-func (r *remote) run(ctx context.Context, command string, in io.Reader, progress func(line string)) (string, error) {
+func (r *Remote) Run(ctx context.Context, command string, in io.Reader, progress func(line string)) (string, error) {
 	if err := ctx.Err(); err != nil {
 		return "", err
 	}
@@ -175,10 +177,10 @@ func (r *remote) run(ctx context.Context, command string, in io.Reader, progress
 }
 
 // runSession is run, but returns only when the machine has closed the session, or the connection has ended.
-func (r *remote) runSession(ctx context.Context, command string, in io.Reader, progress func(line string)) (string, error) {
+func (r *Remote) runSession(ctx context.Context, command string, in io.Reader, progress func(line string)) (string, error) {
 	session, err := r.client.NewSession()
 	if err != nil {
-		return "", &remoteError{cause: err}
+		return "", &RemoteError{cause: err}
 	}
 	defer session.Close()
 	defer context.AfterFunc(ctx, func() { session.Close() })()
@@ -207,7 +209,7 @@ func (r *remote) runSession(ctx context.Context, command string, in io.Reader, p
 		return "", err
 	}
 	if err := session.Start(command); err != nil {
-		return "", &remoteError{cause: err}
+		return "", &RemoteError{cause: err}
 	}
 	var readers sync.WaitGroup
 	readers.Go(func() { eachLine(io.TeeReader(stdout, &out), func(line string) { note(line, nil) }) })
@@ -220,7 +222,7 @@ func (r *remote) runSession(ctx context.Context, command string, in io.Reader, p
 	case ctx.Err() != nil:
 		return "", ctx.Err()
 	}
-	failure := &remoteError{lines: last, cause: err}
+	failure := &RemoteError{lines: last, cause: err}
 	if exit, ok := errors.AsType[*ssh.ExitError](err); ok {
 		failure.status = exit.ExitStatus()
 	}
@@ -237,4 +239,15 @@ func eachLine(r io.Reader, f func(string)) {
 			return
 		}
 	}
+}
+
+// IsHostKeyError reports whether a machine presented an unexpected host key.
+func IsHostKeyError(err error) bool {
+	_, ok := errors.AsType[*hostKeyError](err)
+	return ok
+}
+
+// IsLoginDenied reports whether sshd accepted none of the keys. Package ssh has no error type for it.
+func IsLoginDenied(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "unable to authenticate")
 }

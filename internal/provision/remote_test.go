@@ -1,4 +1,4 @@
-package launch
+package provision
 
 import (
 	"context"
@@ -70,25 +70,17 @@ func TestInterruptEndsRemoteCommand(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &remote{client: ssh.NewClient(secured, channels, requests), stop: make(chan struct{})}
-	defer r.close()
+	r := &Remote{client: ssh.NewClient(secured, channels, requests), stop: make(chan struct{})}
+	defer r.Close()
 
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	rescue := time.AfterFunc(time.Minute, func() { conn.Close() })
-	_, err = r.run(ctx, "sleep infinity", nil, func(string) {
+	_, err = r.Run(ctx, "sleep infinity", nil, func(string) {
 		isMuted.Store(true)
 		interrupt()
 	})
 	if inTime := rescue.Stop(); !inTime || !errors.Is(err, context.Canceled) {
 		t.Errorf("ended before the connection: %t, error: %v", inTime, err)
-	}
-}
-
-func TestPoolDelayNamesItsCondition(t *testing.T) {
-	const why = "new droplet web-0 fails its health check: connection refused on port 80"
-	p := &poolStatus{Name: "pools/web"}
-	if got := p.delay([]condition{{Pool: "pools/api", Message: "other"}, {Pool: "pools/web", Message: "pool web: " + why}}); got != why {
-		t.Errorf("got %q, want %q", got, why)
 	}
 }

@@ -1,0 +1,106 @@
+package provision
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"debug/elf"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/doproxy/doproxy/deploy"
+)
+
+// Program is a doproxy binary for load balancers.
+type Program struct {
+	Machine string // as uname -m prints it; empty for an unsupported processor
+	data    []byte
+	sum     string // SHA-256, in hexadecimal
+}
+
+// machines are the names that uname -m has for processors.
+var machines = map[elf.Machine]string{elf.EM_X86_64: "x86_64", elf.EM_AARCH64: "aarch64"}
+
+// ParseProgram fails unless data is a Linux executable.
+func ParseProgram(data []byte) (*Program, error) {
+	binary, err := elf.NewFile(bytes.NewReader(data))
+	if err != nil {
+		return nil, err
+	}
+	sum := sha256.Sum256(data)
+	return &Program{data: data, sum: hex.EncodeToString(sum[:]), Machine: machines[binary.Machine]}, nil
+}
+
+// installPackages installs what a load balancer needs of its distribution, with the script on its standard input.
+const installPackages = `script=$(cat); command -v haproxy >/dev/null && command -v curl >/dev/null || sh -c "$script" sh haproxy curl`
+
+// InstallPackages installs HAProxy and curl once cloud-init has finished.
+func (r *Remote) InstallPackages(ctx context.Context, progress func(string)) error {
+	script, err := deploy.Files.ReadFile("install-packages")
+	if err == nil {
+		_, err = r.Run(ctx, installPackages, bytes.NewReader(script), progress)
+	}
+	return err
+}
+
+// programSum prints the checksum of the installed program, if there is one.
+const programSum = "sha256sum </usr/bin/doproxy 2>/dev/null || true"
+
+// installProgram replaces the program if the whole of it has come.
+const installProgram = `set -e
+new=$(mktemp /usr/bin/.doproxy-XXXXXX)
+trap 'rm -f "$new"' EXIT
+cat >"$new"
+[ "$(sha256sum <"$new" | cut -d ' ' -f 1)" = %s ] || { echo 'the program did not arrive whole'; exit 1; }
+chmod 755 "$new"
+mv "$new" /usr/bin/doproxy`
+
+// Install brings the program and what it needs to a machine that has no agent yet.
+func (r *Remote) Install(ctx context.Context, p *Program, progress func(string)) error {
+	arch, err := r.Run(ctx, "uname -m", nil, nil)
+	if err != nil {
+		return err
+	}
+	if arch = strings.TrimSpace(arch); arch != p.Machine {
+		return fmt.Errorf("the machine is %s, but the binary is built for %s: pass another with --program", arch, p.Machine)
+	}
+	isInstalled, err := r.HasProgram(ctx, p)
+	if err != nil {
+		return err
+	}
+	progress("installing HAProxy and doproxy")
+	packages := make(chan error, 1) // beside the copy
+	go func() {
+		packages <- r.InstallPackages(ctx, progress)
+	}()
+	if !isInstalled {
+		if _, err = r.Run(ctx, fmt.Sprintf(installProgram, p.sum), bytes.NewReader(p.data), nil); err != nil {
+			err = fmt.Errorf("copying the binary: %w", err)
+		}
+	}
+	if missing := <-packages; missing != nil {
+		err = errors.Join(err, fmt.Errorf("installing haproxy and curl: %w", missing))
+	}
+	return err
+}
+
+// HasProgram reports whether the machine has exactly this program installed.
+func (r *Remote) HasProgram(ctx context.Context, p *Program) (bool, error) {
+	sum, err := r.Run(ctx, programSum, nil, nil)
+	return strings.HasPrefix(sum, p.sum), err
+}
+
+// setupCommand is how `doproxy setup` runs on a machine. What an interrupted run left behind there ends first.
+const setupCommand = "flock /run/lock/doproxy-launch /usr/bin/doproxy setup --yes --node "
+
+// Setup runs `doproxy setup`. args is shell text that starts with a space. The secret goes to standard input, where other users cannot
+// see it.
+func (r *Remote) Setup(ctx context.Context, args, secret string, progress func(string)) error {
+	progress("doproxy setup")
+	_, err := r.Run(ctx, setupCommand+r.Name+args, strings.NewReader(secret+"\n"), func(line string) {
+		progress(strings.TrimPrefix(line, r.Name+": "))
+	})
+	return err
+}
