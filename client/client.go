@@ -65,6 +65,7 @@ type Client struct {
 	doproxyv1.OperationServiceClient
 	doproxyv1.PoolServiceClient
 	doproxyv1.RolloutServiceClient
+	doproxyv1.StatisticsServiceClient
 	doproxyv1.StoreServiceClient
 
 	// Via is which servers are asked, and as whom.
@@ -100,6 +101,7 @@ func Open(options Options) (*Client, error) {
 	c.DropletServiceClient, c.NodeServiceClient = doproxyv1.NewDropletServiceClient(c), doproxyv1.NewNodeServiceClient(c)
 	c.OperationServiceClient, c.PoolServiceClient = doproxyv1.NewOperationServiceClient(c), doproxyv1.NewPoolServiceClient(c)
 	c.RolloutServiceClient, c.StoreServiceClient = doproxyv1.NewRolloutServiceClient(c), doproxyv1.NewStoreServiceClient(c)
+	c.StatisticsServiceClient = doproxyv1.NewStatisticsServiceClient(c)
 	return c, nil
 }
 

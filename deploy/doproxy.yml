@@ -59,6 +59,8 @@ token_file: /etc/doproxy/token
 #    client_ca_file: ""
 #  # Web UI, /healthz and /metrics.
 #  http: 127.0.0.1:7476
+#  # Where other nodes query traffic statistics and access logs. The default is port 7478 of the private address.
+#  peer: ""
 #  # Roles (RBAC) for callers without a token: local users and groups on the socket, and client
 #  # certificates. Root always has full access.
 #  roles:

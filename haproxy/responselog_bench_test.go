@@ -29,13 +29,13 @@ const (
 	benchConns  = 16
 )
 
-// BenchmarkResponseLog measures what a canary costs a load balancer: two HAProxys, one of which logs response times that an
-// agent reads, get the same load in turns. The answers are tiny and there is no TLS, so that a request costs HAProxy as
+// BenchmarkResponseLog measures what traffic statistics cost a load balancer: two HAProxys, one of which logs to its ring
+// buffer, get the same load in turns. The answers are tiny and there is no TLS, so that a request costs HAProxy as
 // little as it can. What other work on the machine takes away from one of a pair it takes from the other, too; the ratios
 // are medians over several pairs of processes.
 func BenchmarkResponseLog(b *testing.B) {
-	for _, log := range []bool{false, true} {
-		b.Run(fmt.Sprintf("log=%t", log), func(b *testing.B) {
+	for _, log := range []string{"none", "notice", "info"} {
+		b.Run(fmt.Sprintf("log=%s", log), func(b *testing.B) {
 			server := startFastServer(b)
 			var all [4][]float64
 			for b.Loop() {
@@ -55,7 +55,7 @@ func BenchmarkResponseLog(b *testing.B) {
 
 // comparePair starts two HAProxys and returns the requests a second and the CPU time of a request without the log, and by how
 // many percent both differ with it.
-func comparePair(b *testing.B, server netip.AddrPort, log bool) [4]float64 {
+func comparePair(b *testing.B, server netip.AddrPort, log string) [4]float64 {
 	without, with := newBenchRig(b, server, log, false), newBenchRig(b, server, log, true)
 	defer without.stop()
 	defer with.stop()
@@ -70,8 +70,8 @@ func comparePair(b *testing.B, server netip.AddrPort, log bool) [4]float64 {
 		rates, costs = append(rates, off[0]), append(costs, off[1])
 		rateRatios, costRatios = append(rateRatios, on[0]/off[0]), append(costRatios, on[1]/off[1])
 	}
-	if with.sync.Sample().Pools["web"].Generations[0].ResponseTimes.Count() == 0 {
-		b.Error("no response time was read")
+	if logs, err := with.sync.ReadLogs(b.Context()); !strings.Contains(logs[with.sync.Status().PID], "/some/path") {
+		b.Errorf("no request was logged: %v", err)
 	}
 	return [4]float64{median(rates), median(costs), 100 * (median(rateRatios) - 1), 100 * (median(costRatios) - 1)}
 }
@@ -82,20 +82,27 @@ func median(values []float64) float64 {
 }
 
 // newBenchRig runs a HAProxy in front of the server.
-func newBenchRig(b *testing.B, server netip.AddrPort, log, hasCanary bool) *rig {
+func newBenchRig(b *testing.B, server netip.AddrPort, log string, hasRing bool) *rig {
 	r := newRig(b)
-	if log {
-		r.cfg.Global.Log = startSyslog(b, r.dir)
+	if log != "none" {
+		r.cfg.Global.Log, r.cfg.Global.LogLevel = startSyslog(b, r.dir), log
 	}
 	backend := &r.cfg.Backends[0]
 	backend.CheckInter = time.Minute
 	backend.Servers = []haproxy.Server{{Name: "www-1", Address: server.Addr(), Port: server.Port(), Weight: 100, ServerID: 1, ID: 1}}
-	if hasCanary {
-		backend.LogResponses, r.cfg.Counted, r.cfg.Canaries = true, []string{"web"}, []string{"web"}
+	if !hasRing {
+		changes := []string{"log ring@", "# ", "log-format-sd", "# ", "with .LogSamplingRule", "with false"}
+		if log == "none" {
+			changes = append(changes, "option httplog", "")
+		}
+		r.template(edited(changes...))
 	}
 	r.start()
 	r.apply()
 	r.eventually("an answer", func() error { _, err := r.get("/"); return err })
+	if _, err := r.sync.SampleLog(b.Context(), map[string]int{"web": 64}); err != nil { // as the agent does at 12,800 requests/s
+		b.Fatal(err)
+	}
 	return r
 }
 

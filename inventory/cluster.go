@@ -228,6 +228,10 @@ type Member struct {
 	Droplet int64 `json:"droplet,omitempty"`
 	// Region is where the node is; empty is not known.
 	Region string `json:"region,omitempty"`
+	// PeerAddress is the host:port for queries from other nodes, or empty. PeerKey is the Ed25519 public key, in base64, with which the
+	// node authenticates to them.
+	PeerAddress string `json:"peer_address,omitempty"`
+	PeerKey     string `json:"peer_key,omitempty"`
 
 	Mod Revision `json:"-"`
 

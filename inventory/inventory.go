@@ -329,6 +329,9 @@ type Node struct {
 	// VariantFigures is how a droplet of each variant answers this node's requests, by pool and variant, for pools with more than
 	// one. Variants that get few requests are left out. It is written anew when it has changed by much.
 	VariantFigures map[string]map[string]VariantFigures `json:"variant_figures,omitempty"`
+	// PoolErrors has this node's rates over about 10 seconds, for the pools of which any node fails more than 1% of the requests. The sum
+	// over the nodes is the pool's error rate. A rate is rewritten when it changes by a quarter.
+	PoolErrors map[string]ErrorRate `json:"pool_errors,omitempty"`
 
 	// SiteCertificates is the highest SiteCertificate.Number up to which the node's HAProxy has a certificate of each name.
 	// CertificateErrors says by name why it has not the newest one.
@@ -352,6 +355,13 @@ type Node struct {
 	Mod Revision `json:"-"`
 
 	unknown unknown
+}
+
+// ErrorRate is a pool's requests and 5xx responses per second on one node.
+type ErrorRate struct {
+	Requests    float64 `json:"requests"`
+	AppErrors   float64 `json:"app_errors,omitempty"`
+	ProxyErrors float64 `json:"proxy_errors,omitempty"`
 }
 
 // Health of a droplet as this node sees it: that of its report, or up for a

@@ -16,6 +16,22 @@ const responseTimesGrowth = 1.1
 // Add counts a request.
 func (r ResponseTimes) Add(t time.Duration) { r[bucketOf(t)]++ }
 
+// AddMany counts n requests that took the same time.
+func (r ResponseTimes) AddMany(t time.Duration, n int64) { r[bucketOf(t)] += n }
+
+// TotalSeconds returns the sum of all times, to the precision of a bucket.
+func (r ResponseTimes) TotalSeconds() float64 {
+	var microseconds int64 // an integer, so that the map's order does not change the result
+	for bucket, n := range r {
+		microseconds += n * middleOf(bucket).Microseconds()
+	}
+	return float64(microseconds) / 1e6
+}
+
+func middleOf(bucket int) time.Duration {
+	return time.Duration(math.Pow(responseTimesGrowth, float64(bucket)-0.5) * float64(time.Millisecond))
+}
+
 func bucketOf(t time.Duration) int {
 	ms := float64(t) / float64(time.Millisecond)
 	if ms <= 1 {
@@ -50,7 +66,7 @@ func (r ResponseTimes) Quantile(q float64) time.Duration {
 	var seen int64
 	for _, bucket := range buckets {
 		if seen += r[bucket]; seen >= rank {
-			return time.Duration(math.Pow(responseTimesGrowth, float64(bucket)-0.5) * float64(time.Millisecond))
+			return middleOf(bucket)
 		}
 	}
 	return 0

@@ -25,6 +25,7 @@ type Identity struct {
 	Droplet                             int64    // the node's own id at the cloud; zero is not known
 	Region                              string   // where the node is; empty is not known
 	URLs                                []string // at which its HAProxy takes clients
+	PeerAddress, PeerKey                string   // see inventory.Member
 }
 
 // Mirror is the node's copy of the inventory; *mirror.Mirror is one.

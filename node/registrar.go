@@ -126,6 +126,7 @@ func (r *Registrar) member(state *inventory.State) (self inventory.Member, isNew
 	if r.o.Self.Droplet != 0 {
 		self.Droplet = r.o.Self.Droplet
 	}
+	self.PeerAddress, self.PeerKey = r.o.Self.PeerAddress, r.o.Self.PeerKey
 	self.Region = cmp.Or(r.region, self.Region)
 	return self, known == nil || self != *known
 }

@@ -88,6 +88,7 @@ type facts struct {
 	conditions  [sourceCount][]inventory.Condition
 	held        []*inventory.Droplet
 	authorities inventory.NodeAuthorities
+	poolErrors  map[string]inventory.ErrorRate
 	// certificates is nil until HAProxy has tried those of the cluster.
 	certificates *certificateReport
 	isLeaving    bool // HAProxy is about to stop
@@ -116,6 +117,11 @@ func (r *Reporter) SetSample(s haproxy.Sample) {
 // SetConditions replaces the conditions that one source has found.
 func (r *Reporter) SetConditions(from Source, conditions ...inventory.Condition) {
 	r.set(func(f *facts) { f.conditions[from] = conditions })
+}
+
+// SetPoolErrors replaces inventory.Node.PoolErrors.
+func (r *Reporter) SetPoolErrors(rates map[string]inventory.ErrorRate) {
+	r.set(func(f *facts) { f.poolErrors = rates })
 }
 
 // SetAuthorities takes what the node has to say of the API's authorities.
@@ -318,6 +324,7 @@ func (r *Reporter) report(state *inventory.State, f *facts, droplets *dropletRep
 		Differences: f.audit.differences,
 		Authorities: f.authorities,
 		Held:        f.held,
+		PoolErrors:  f.poolErrors,
 
 		TemplateWarning: status.TemplateWarning,
 		Servers:         droplets.servers.update(state, f.sample),

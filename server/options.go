@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
 	"github.com/doproxy/doproxy/server/auth/authority"
 	"github.com/doproxy/doproxy/server/internal/storeservice"
@@ -45,6 +46,9 @@ type Options struct {
 	// Preflight asks the cloud why the pools' next droplets could not be created or reached. It is nil on a node without a DigitalOcean
 	// token.
 	Preflight func(ctx context.Context, st *inventory.State, pools ...*inventory.Pool) ([]inventory.Condition, error)
+
+	// Statistics serves traffic statistics and the access log. If it is nil, those methods return UNIMPLEMENTED.
+	Statistics pb.StatisticsServiceServer
 
 	// Webhooks sends test events.
 	Webhooks webhook.Sender

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"cmp"
+
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/accessservice"
 	"github.com/doproxy/doproxy/server/internal/clusterservice"
@@ -51,5 +53,6 @@ func (s *Server) buildServices(o *Options, store *txn.Store) {
 		{&pb.StoreService_ServiceDesc, s.storeRPCs},
 		{&pb.AccessService_ServiceDesc, s.accessRPCs},
 		{&pb.OperationService_ServiceDesc, s.operationRPCs},
+		{&pb.StatisticsService_ServiceDesc, cmp.Or[pb.StatisticsServiceServer](o.Statistics, pb.UnimplementedStatisticsServiceServer{})},
 	}
 }

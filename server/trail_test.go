@@ -244,6 +244,7 @@ func TestTrailHasAllMethods(t *testing.T) {
 		"OperationService.ListOperations", "OperationService.WatchOperation",
 		"PoolService.GetAutoscaler", "PoolService.GetPool", "PoolService.ListPools", "PoolService.WatchSamples",
 		"RolloutService.GetRollout", "RolloutService.ListGenerations", "RolloutService.WatchRollout",
+		"StatisticsService.GetAccessLog", "StatisticsService.GetTraffic", "StatisticsService.GetTrafficHistory",
 		"StoreService.GetRecord", "StoreService.GetStore", "StoreService.ListJoinTokens", "StoreService.ListRecords",
 	}
 	methods(func(m protoreflect.MethodDescriptor) {

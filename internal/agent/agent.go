@@ -25,6 +25,9 @@ import (
 	"github.com/doproxy/doproxy/ingress"
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/failover"
+	"github.com/doproxy/doproxy/internal/peer"
+	"github.com/doproxy/doproxy/internal/traffic"
+	"github.com/doproxy/doproxy/internal/traffic/service"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/migrate"
 	"github.com/doproxy/doproxy/inventory/mirror"
@@ -45,6 +48,7 @@ type Store interface {
 // HAProxy is the driver of this node's HAProxy; *haproxy.Sync is one.
 type HAProxy interface {
 	node.HAProxy
+	traffic.HAProxy
 	Run(ctx context.Context) error
 	Status() haproxy.Status
 	Reload(ctx context.Context) error
@@ -68,6 +72,10 @@ type Options struct {
 	// and /metrics; nil: they are off. Run closes them.
 	API  []net.Listener
 	HTTP net.Listener
+	// Peer accepts queries from other nodes, which reach it at PeerAddress; nil: none. DialPeer connects to theirs; nil: over the network.
+	Peer        net.Listener
+	PeerAddress string
+	DialPeer    peer.Dialer
 	// Certificate is what the TLS listeners among them show; nil without such listeners.
 	Certificate *authority.NodeCertificate
 	// Cloud sends the requests to DigitalOcean's API; nil: over the network.
@@ -165,6 +173,8 @@ type agent struct {
 	metrics    *metrics
 	budget     cloud.Budget // of calls that this process made
 	webhooks   *webhook.Client
+	peers      *peer.Network
+	statistics *service.Service
 }
 
 // newAgent gives the mirror the inventory of the last run, so that this node serves
@@ -228,6 +238,8 @@ func (a *agent) parts() ([]part, error) {
 		{"requests", after(n.balancer.Ready(), n.requests.Run)},
 		{"routes", after(n.balancer.Ready(), n.routes.Run)},
 		{"site certificates", after(n.balancer.Ready(), n.certificates.Run)},
+		{"traffic", n.traffic.Run},
+		{"peers", a.servePeers},
 		{"journal", a.journal.Run},
 		{"bootstrap", a.bootstrap.run},
 		{"configuration", func(ctx context.Context) error { return a.watchConfig(ctx, n.reporter) }},
@@ -327,7 +339,7 @@ func (a *agent) newServer(local server.Local, trail *audit.Trail) (*server.Serve
 		Cluster: a.cfg.Cluster, Node: a.cfg.Node, Store: a.store, Leaser: a.store, Keys: a.keys,
 		Mirror: a.mirror, Journal: a.journal, Local: local, Logger: a.logger, Target: ingress.Target,
 		StoreName: a.cfg.Store, Conditions: a.conditions, Webhooks: a.webhooks, Trail: trail, Quotas: a.metrics.quotas,
-		Roles: a.cfg.API.Roles, Worker: a.cfg.HAProxy.Global.User,
+		Roles: a.cfg.API.Roles, Worker: a.cfg.HAProxy.Global.User, Statistics: a.statistics,
 		PageURL: a.pageURL(), Certificate: a.o.Certificate, OnAuthorities: a.reporter.SetAuthorities, Sealer: a.sealer(),
 		VerifyConditions: append([]inventory.EventType{failover.EventUnavailable, EventTokenMissingScopes}, certificates.VerifyConditions...),
 	}

@@ -68,7 +68,7 @@ func TestDashboard(t *testing.T) {
 		known[name] = true
 	}
 	for _, name := range regexp.MustCompile(`"?\b(?:haproxy|doproxy)_\w+`).FindAllString(string(data)+string(alerts), -1) {
-		if !strings.HasPrefix(name, `"`) && !known[name] && !known[strings.TrimSuffix(name, "_count")] {
+		if !strings.HasPrefix(name, `"`) && !known[name] && !known[strings.TrimSuffix(name, "_count")] && !known[strings.TrimSuffix(name, "_bucket")] {
 			t.Errorf("there is no metric %s", name)
 		}
 	}

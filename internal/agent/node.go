@@ -10,6 +10,7 @@ import (
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/traffic"
 	"github.com/doproxy/doproxy/node"
 )
 
@@ -21,6 +22,7 @@ type nodeParts struct {
 	requests  *node.Requests
 	registrar *node.Registrar
 	local     *node.Local
+	traffic   *traffic.Collector
 	routes    *node.RouteCheck // nil where HAProxy is none
 	// certificates are nil where HAProxy is none.
 	certificates *node.Certificates
@@ -28,6 +30,9 @@ type nodeParts struct {
 
 func (a *agent) newNode() (*nodeParts, error) {
 	cfg, self := a.cfg.HAProxy, identity(a.cfg, a.version)
+	if err := a.joinPeers(&self); err != nil {
+		return nil, err
+	}
 	if cfg.Mode == config.Systemd {
 		cfg.Global.SocketUID = os.Geteuid() // HAProxy's master is root, this agent need not be
 	}
@@ -39,10 +44,19 @@ func (a *agent) newNode() (*nodeParts, error) {
 		Self: self, Keys: a.keys, Mirror: a.mirror, Store: a.store, Leaser: a.store, TTL: a.cfg.NodeTTL,
 		Journal: a.journal, Logger: a.logger, Now: a.o.Now,
 	})}
+	sampled := make(chan struct{}, 1)
+	onSample := func(s haproxy.Sample) {
+		n.reporter.SetSample(s)
+		select {
+		case sampled <- struct{}{}:
+		default:
+		}
+	}
 	var err error
-	if n.haproxy, err = a.o.HAProxy(n.reporter.SetStatus, n.reporter.SetSample); err != nil {
+	if n.haproxy, err = a.o.HAProxy(n.reporter.SetStatus, onSample); err != nil {
 		return nil, err
 	}
+	n.traffic = a.newTraffic(n, sampled)
 	former, err := node.FindFormer(node.FormerOptions{
 		Node: self.Name, Droplets: a.cfg.Inventory, InventoryFile: a.cfg.InventoryFile, SettingsFile: a.cfg.File,
 		Base: base, ConfigFile: cfg.ConfigFile, OwnTemplate: cfg.Template != "",

@@ -45,6 +45,7 @@ func Open(ctx context.Context, cfg *config.Config, version string, logger *slog.
 	if err := o.listen(ctx); err != nil {
 		return nil, err
 	}
+	o.listenForPeers()
 	return o, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/doproxy/doproxy/internal/released"
+	"github.com/doproxy/doproxy/internal/traffic"
 	"github.com/doproxy/doproxy/server/audit"
 )
 
@@ -20,6 +21,7 @@ func registeredMetrics() (lines []string) {
 	m := newMetrics()
 	m.register(nil, nil, nil, nil)
 	audit.New(audit.Options{Registerer: m.registry})
+	m.registry.MustRegister(traffic.New(traffic.Options{}))
 	all := make(chan *prometheus.Desc)
 	go func() {
 		m.registry.Describe(all)

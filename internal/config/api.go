@@ -1,6 +1,7 @@
 package config
 
 import (
+	"net/netip"
 	"strings"
 )
 
@@ -47,6 +48,10 @@ func (r *resolver) api() API {
 		}
 	}
 	a.Roles, a.RoleNames = r.roles(a.RoleNames), nil
+	if peer, err := netip.ParseAddrPort(a.Peer); a.Peer != "" && a.Peer != off && (err != nil || peer.Addr().IsUnspecified()) {
+		r.addf("api.peer", "%s is not an IP address and port that other nodes can reach: use a value such as 10.132.0.2:7478, or off",
+			show(a.Peer))
+	}
 	if a.HTTP == off {
 		a.HTTP = ""
 		return a

@@ -136,6 +136,9 @@ type API struct {
 	//
 	// Once it is loaded, off is empty.
 	HTTP string `json:"http,omitzero" default:"127.0.0.1:7476"`
+	// Peer is the address at which other nodes query this one for traffic statistics and access logs, or `off`. It always
+	// uses mutual TLS.
+	Peer string `json:"peer,omitzero" none:"port 7478 of raft.address, otherwise of advertise.private_ipv4"`
 	// TLS is for the addresses, not for the socket. It is nil for none.
 	TLS *TLS `json:"tls,omitzero"`
 	// RoleNames are the roles of callers without a token: `user:NAME` and `group:NAME` on the socket, `certificate:NAME`

@@ -22,8 +22,9 @@ type driver struct {
 	sample   haproxy.Sample
 	sampled  int64 // the revision that was in effect at the last sample
 	counters haproxy.Counters
-	changed  chan struct{} // closed and replaced when status changes
-	applying chan struct{} // has room for one: something is to be applied
+	traffic  haproxy.Counters // see countTraffic
+	changed  chan struct{}    // closed and replaced when status changes
+	applying chan struct{}    // has room for one: something is to be applied
 }
 
 // The times of a real HAProxy and its driver.
@@ -108,6 +109,7 @@ func (d *driver) takeSample() {
 		sample.Pools = d.counters.Pools(now, pools, nil)
 		d.counters.AddGenerations(sample.Pools, &d.wanted, times)
 	}
+	d.countTraffic(&sample)
 	d.haproxy.addFigures(&sample)
 	d.sample, d.sampled = sample, d.status.ServersApplied
 	d.mu.Unlock()

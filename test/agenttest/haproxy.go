@@ -37,6 +37,7 @@ type HAProxy struct {
 	isBad   func(haproxy.Backend) bool
 	stopped bool
 	delay   time.Duration // of changes
+	log     []string      // see logRequest
 
 	sampled     map[string]haproxy.ServerHealth // the last sample; nil since the servers were changed
 	errorShares map[string]float64              // see SetErrorShare; nil: nobody called it
@@ -48,6 +49,7 @@ type HAProxy struct {
 type server struct {
 	pool      string // never changed, as is the address
 	address   string // with the port
+	name      string
 	hostname  string
 	healthURL string
 	health    haproxy.ServerHealth
@@ -177,7 +179,11 @@ func (h *HAProxy) RefuseBackends(isBad func(haproxy.Backend) bool) {
 // it. A server that takes no connection is passed over, as HAProxy's redispatch does.
 func (h *HAProxy) Get(ctx context.Context, pool, path string) (answer string, err error) {
 	done := h.countRequest(pool)
-	defer func() { done(err) }()
+	began, chosen := time.Now(), "<NOSRV>"
+	defer func() {
+		done(err)
+		h.logRequest(pool, chosen, path, time.Since(began), err)
+	}()
 	h.mu.Lock()
 	serving, stopped := h.serving(pool), h.stopped
 	h.turn++
@@ -188,7 +194,9 @@ func (h *HAProxy) Get(ctx context.Context, pool, path string) (answer string, er
 	}
 	err = fmt.Errorf("503: pool %s has no healthy server", pool)
 	for i := range serving {
-		answer, err = h.forward(ctx, serving[(turn+i)%len(serving)], path)
+		s := serving[(turn+i)%len(serving)]
+		chosen = s.name
+		answer, err = h.forward(ctx, s, path)
 		if !errors.Is(err, syscall.ECONNREFUSED) {
 			return answer, err
 		}
@@ -252,7 +260,7 @@ func (h *HAProxy) apply(cfg haproxy.Config) error {
 			key, address := b.Name+"/"+s.Name, netip.AddrPortFrom(s.Address, s.Port).String()
 			known := cmp.Or(h.servers[key], h.busy[key])
 			if known == nil || known.address != address {
-				known = &server{pool: b.Name, address: address, isNew: true}
+				known = &server{pool: b.Name, name: s.Name, address: address, isNew: true}
 			}
 			known.hostname, known.healthURL = s.Hostname, "http://"+address+b.For(&s).HealthCheckPath
 			known.health.Weight, known.interval = int(s.Weight), cmp.Or(b.CheckInter, checkInterval)

@@ -63,7 +63,9 @@ func (h *HAProxy) countRequest(pool string) (done func(error)) {
 		counts.InFlight--
 		counts.Clients--
 		counts.ResponseTime = time.Since(began)
-		if err != nil {
+		if status, _ := statusOf(err); status/100 == 4 {
+			counts.ClientErrors++
+		} else if err != nil {
 			counts.ServerErrors++
 		}
 	}

@@ -129,6 +129,11 @@ func (n *Node) Start() {
 	if err != nil {
 		c.t.Fatal(err)
 	}
+	peerAddress := n.address.String() + ":7478"
+	peers, err := c.network.Listen(peerAddress)
+	if err != nil {
+		c.t.Fatal(err)
+	}
 	n.Store = c.Store.Connect()
 	n.SetStoreDelay(0)
 	ctx, cancel := context.WithCancel(c.ctx)
@@ -139,6 +144,7 @@ func (n *Node) Start() {
 			Config: n.config, Version: version, Logger: c.logger.With("node", n.Name),
 			Store: connection{n.Store, &n.held}, Cloud: observed{n, c.client}, Authority: authority{}, Locator: authority{},
 			API: []net.Listener{auth.AsPeer(api, auth.SocketPeer{})}, HTTP: localListener{health},
+			Peer: peers, PeerAddress: peerAddress, DialPeer: c.network.Dial,
 			Webhooks:       &http.Transport{DialContext: c.network.Dial, DisableKeepAlives: true},
 			Now:            func() time.Time { return time.Now().Add(time.Duration(n.clockOffset.Load())) },
 			IsShuttingDown: func(context.Context) bool { return n.isShuttingDown.Load() },

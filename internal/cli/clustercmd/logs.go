@@ -1,0 +1,179 @@
+package clustercmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
+	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+const (
+	logPollInterval = 500 * time.Millisecond
+	maxLogLines     = 10_000
+)
+
+func logsCommand(c *session.CLI) *cobra.Command {
+	var pool string
+	var statuses []string
+	var lines int
+	req := &doproxyv1.GetAccessLogRequest{}
+	cmd := &cobra.Command{
+		Use: "logs", GroupID: command.GroupCluster,
+		Short: "Show or follow the access log of all load balancers",
+		Long: `Show recent requests from all load balancers, oldest first. Each keeps about 3,000 in memory.
+Busy pools log every 5xx response and a sample of the rest, or everything while you follow them.
+
+Columns: time, load balancer, client, pool, droplet, status, duration, method, path, and why
+the request ended early. Requires the operator role.`,
+		Example: "  doproxy logs -f\n  doproxy logs --pool web --status 5xx\n  doproxy logs -f --client 203.0.113.0/24 --path /api -o json",
+	}
+	flags := cmd.Flags()
+	flags.BoolVarP(&req.Follow, "follow", "f", false, "stream new requests until Ctrl-C")
+	flags.IntVarP(&lines, "lines", "n", 100, "number of recent requests to show")
+	flags.StringVar(&pool, "pool", "", "only requests to this pool")
+	flags.StringVar(&req.Droplet, "droplet", "", "only requests to the droplet with this hostname")
+	flags.StringSliceVar(&statuses, "status", nil, "only these status codes or classes, such as 404,5xx")
+	flags.StringVar(&req.Path, "path", "", "only paths with this prefix")
+	flags.StringVar(&req.Client, "client", "", "only requests from this IP address or network")
+	_ = cmd.RegisterFlagCompletionFunc("droplet", command.CompleteDroplets(c))
+	cmd.RunE = c.Run(func(s *session.Session, _ []string) error {
+		if lines < 0 || lines > maxLogLines {
+			return clierr.Usagef("--lines %d is out of range: use 0 to %d", lines, maxLogLines)
+		}
+		req.Pool, req.Status, req.Limit = output.PoolName(pool), strings.Join(statuses, ","), int32(lines)
+		return runLogs(s, req)
+	})
+	return cmd
+}
+
+func runLogs(s *session.Session, req *doproxyv1.GetAccessLogRequest) error {
+	res, err := s.GetAccessLog(s.Ctx, req)
+	if err != nil {
+		return s.Fail(err)
+	}
+	if res.GetCoverage().GetNodes() == 0 {
+		return s.Fail(fmt.Errorf("no access log is available: %s", res.GetCoverage().GetMessage()))
+	}
+	if req.Limit == 0 {
+		res.Entries = nil
+	}
+	p := &logPrinter{s: s}
+	p.print(res)
+	switch {
+	case req.Follow:
+		req.Cursor, req.Limit = res.GetCursor(), maxLogLines
+		return followLogs(p, req)
+	case res.GetSampled():
+		s.Noticef("busy pools log only a sample of their responses below 500: use --follow to see all")
+	case len(res.GetEntries()) == 0:
+		s.Noticef("no recent request matches")
+	}
+	return nil
+}
+
+// followLogs polls for new entries. The cursor is valid on every node, so a reconnect neither skips nor repeats any.
+func followLogs(p *logPrinter, req *doproxyv1.GetAccessLogRequest) error {
+	s, isRetrying := p.s, false
+	retry := client.Retry{Repeat: true, Persist: true, Forever: true, Notify: func(err error, _ time.Duration) {
+		if !isRetrying {
+			s.Noticef("logs: %s; retrying", (&clierr.Failure{Err: err}).Error())
+		}
+		isRetrying = true
+	}}
+	err := s.Try(s.Ctx, retry, func(ctx context.Context, contact func()) error {
+		for tick := time.Tick(logPollInterval); s.Out.Err() == nil; {
+			res, err := s.GetAccessLog(ctx, req)
+			if err != nil {
+				return err
+			}
+			contact()
+			req.Cursor, isRetrying = res.GetCursor(), false
+			p.print(res)
+			select {
+			case <-ctx.Done():
+				return ctx.Err()
+			case <-tick:
+			}
+		}
+		return nil
+	})
+	if s.Ctx.Err() != nil {
+		return s.WatchError()
+	}
+	return err
+}
+
+// logPrinter prints entries, and warns when the log becomes incomplete.
+type logPrinter struct {
+	s          *session.Session
+	coverage   *doproxyv1.Coverage
+	isSkipping bool
+	widths     [4]int // the widest node, client, pool and droplet so far
+}
+
+func (p *logPrinter) print(res *doproxyv1.GetAccessLogResponse) {
+	switch now := res.GetCoverage(); {
+	case now.GetPartial() && (!p.coverage.GetPartial() || now.GetNodes() != p.coverage.GetNodes()):
+		p.s.Warnf("%s", now.GetMessage())
+	case !now.GetPartial() && p.coverage.GetPartial():
+		p.s.Noticef("all nodes are included again")
+	}
+	if res.GetSkipped() && !p.isSkipping {
+		p.s.Warnf("some requests were skipped: they arrive faster than the log is read")
+	}
+	p.coverage, p.isSkipping = res.GetCoverage(), res.GetSkipped()
+	for _, e := range res.GetEntries() {
+		for i, name := range logNames(e) {
+			p.widths[i] = max(p.widths[i], len(name))
+		}
+	}
+	for _, e := range res.GetEntries() {
+		if p.s.Format == "json" {
+			_ = output.WriteJSONLine(p.s.Out, output.ProtoJSON(e))
+		} else {
+			p.s.Print(p.line(output.Sanitized(e)) + "\n")
+		}
+	}
+}
+
+func logNames(e *doproxyv1.AccessLogEntry) []string {
+	return []string{api.ID(e.GetNode()), cmp.Or(e.GetClient(), "-"), cmp.Or(api.ID(e.GetPool()), "-"), cmp.Or(e.GetDroplet(), "-")}
+}
+
+func (p *logPrinter) line(e *doproxyv1.AccessLogEntry) string {
+	names, at, status, ending := logNames(e), e.GetTime().AsTime(), "-", ""
+	if e.GetStatus() > 0 {
+		status = strconv.Itoa(int(e.GetStatus()))
+	}
+	if e.GetTerminationCode() != "" {
+		ending = fmt.Sprintf(" (%s: %s)", e.GetTerminationCode(), e.GetTermination())
+	}
+	request, took := cmp.Or(e.GetMethod(), "-")+" "+cmp.Or(e.GetPath(), "-"), e.GetDuration().AsDuration().Milliseconds()
+	if p.s.Format != "table" {
+		return fmt.Sprintf("%s %s %s %dms %s%s", at.Format("2006-01-02T15:04:05.000Z"), strings.Join(names, " "), status, took, request, ending)
+	}
+	st := p.s.Style
+	for i, name := range names {
+		names[i] = fmt.Sprintf("%-*s", p.widths[i], name)
+	}
+	switch e.GetStatus() / 100 {
+	case 4:
+		status = st.Yellow(status)
+	case 5:
+		status = st.Red(status)
+	}
+	clock := at.In(p.s.Options.Now().Location()).Format("15:04:05.000")
+	return fmt.Sprintf("%s %s %3s %5dms %s%s", st.Dim(clock), strings.Join(names, " "), status, took, request, st.Dim(ending))
+}

@@ -1,0 +1,46 @@
+package accesslog
+
+import (
+	"hash/fnv"
+	"slices"
+	"strings"
+)
+
+// Cursor is a position in the log buffers of one node: a hash of the last line read, by the worker's pid. Lines start with a time in
+// microseconds, which makes them distinct.
+type Cursor map[int]uint64
+
+// Read returns the entries after the cursor, oldest first, and the position after them. hasGap means that lines were overwritten before
+// they were read.
+func (c Cursor) Read(logs map[int]string) (entries []Entry, next Cursor, hasGap bool) {
+	next = Cursor{}
+	for pid, log := range logs {
+		last, isKnown := c[pid]
+		if log = strings.Trim(log, "\n"); log == "" {
+			if isKnown {
+				next[pid] = last
+			}
+			continue
+		}
+		lines := strings.Split(log, "\n")
+		first := len(lines)
+		next[pid] = hashLine(lines[first-1])
+		for first > 0 && hashLine(lines[first-1]) != last {
+			first--
+		}
+		hasGap = hasGap || isKnown && first == 0
+		for _, line := range lines[first:] {
+			if e, ok := Parse(line); ok {
+				entries = append(entries, e)
+			}
+		}
+	}
+	slices.SortStableFunc(entries, func(a, b Entry) int { return a.Time.Compare(b.Time) })
+	return entries, next, hasGap
+}
+
+func hashLine(line string) uint64 {
+	h := fnv.New64a()
+	h.Write([]byte(line))
+	return h.Sum64()
+}

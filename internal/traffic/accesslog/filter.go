@@ -1,0 +1,28 @@
+package accesslog
+
+import (
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Filter selects the entries that match all of its non-empty fields.
+type Filter struct {
+	Pools  []string `json:"pools,omitempty"`
+	Server string   `json:"server,omitempty"`
+	// Statuses are prefixes of status codes, such as "404" or "5".
+	Statuses   []string     `json:"statuses,omitempty"`
+	PathPrefix string       `json:"path_prefix,omitempty"`
+	Client     netip.Prefix `json:"client,omitzero"`
+}
+
+// Matches reports whether the filter selects an entry.
+func (f *Filter) Matches(e *Entry) bool {
+	hasStatus := func(prefix string) bool { return strings.HasPrefix(strconv.Itoa(e.Status), prefix) }
+	return (len(f.Pools) == 0 || slices.Contains(f.Pools, e.Pool)) &&
+		(f.Server == "" || f.Server == e.Server) &&
+		(len(f.Statuses) == 0 || slices.ContainsFunc(f.Statuses, hasStatus)) &&
+		(!f.Client.IsValid() || f.Client.Contains(e.Client)) &&
+		strings.HasPrefix(e.Path, escape(f.PathPrefix))
+}

@@ -1,0 +1,95 @@
+package service
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/peer"
+	"github.com/doproxy/doproxy/internal/traffic"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+// GetTrafficHistory implements pb.StatisticsServiceServer.
+func (s *Service) GetTrafficHistory(ctx context.Context, req *pb.GetTrafficHistoryRequest) (*pb.GetTrafficHistoryResponse, error) {
+	state := s.state()
+	pools, err := selectPools(ctx, state, req.GetPool())
+	if err != nil {
+		return nil, err
+	}
+	duration, step := time.Hour, time.Minute
+	if req.GetDuration() != nil {
+		duration = req.GetDuration().AsDuration()
+	}
+	switch {
+	case duration <= 0 || duration > traffic.Retention:
+		return nil, api.Invalid("duration", api.FormatDuration(duration), "use a positive duration of up to 24h")
+	case duration > time.Hour && req.GetPool() == "":
+		return nil, api.Invalid("duration", api.FormatDuration(duration), "select a pool, or use up to 1h")
+	case duration <= traffic.Recent:
+		step = 10 * time.Second
+	case duration > 6*time.Hour:
+		step = 5 * time.Minute
+	}
+	since := time.Now().Add(-duration).Truncate(step)
+	nodes, coverage := splitResults(state, s.history(ctx, traffic.HistoryRequest{Pools: pools, Since: since, Step: step}))
+	resp := &pb.GetTrafficHistoryResponse{Step: durationpb.New(step), Coverage: coverage}
+	for _, pool := range pools {
+		resp.Pools = append(resp.Pools, &pb.PoolTrafficHistory{
+			Pool: api.PoolName(pool), Points: mergePoints(pool, nodes), Markers: mergeMarkers(pool, nodes),
+		})
+	}
+	return resp, nil
+}
+
+func mergePoints(pool string, nodes []peer.Result[[]traffic.Period]) (points []*pb.TrafficPoint) {
+	steps := map[int64]sum{}
+	for _, n := range nodes {
+		for _, p := range n.Value {
+			step := steps[p.Start.Unix()]
+			step.add(p.Pools[pool], p.Seconds)
+			steps[p.Start.Unix()] = step
+		}
+	}
+	for _, start := range slices.Sorted(maps.Keys(steps)) {
+		step := steps[start]
+		points = append(points, &pb.TrafficPoint{Time: &timestamppb.Timestamp{Seconds: start}, Statistics: step.statistics(), Nodes: step.parts})
+	}
+	// Nodes sample at different moments, and a step that only some have begun would look like a drop.
+	if n := len(points); n > 1 && points[n-1].Nodes < points[n-2].Nodes {
+		return points[:n-1]
+	}
+	return points
+}
+
+// markerSpread is how far apart nodes may observe the same change.
+const markerSpread = 15 * time.Second
+
+func mergeMarkers(pool string, nodes []peer.Result[[]traffic.Period]) (merged []*pb.TrafficMarker) {
+	var all []traffic.Marker
+	for _, n := range nodes {
+		for _, p := range n.Value {
+			all = append(all, p.Pools[pool].Markers...)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b traffic.Marker) int { return a.Time.Compare(b.Time) })
+	seen := map[traffic.Marker]time.Time{}
+	for _, m := range all {
+		change := traffic.Marker{IsDeploy: m.IsDeploy, To: m.To}
+		if m.Time.Sub(seen[change]) < markerSpread {
+			continue
+		}
+		seen[change] = m.Time
+		kind := pb.TrafficMarker_KIND_SCALE
+		if m.IsDeploy {
+			kind = pb.TrafficMarker_KIND_DEPLOY
+		}
+		merged = append(merged, &pb.TrafficMarker{Time: timestamppb.New(m.Time), Kind: kind, Previous: m.From, Current: m.To})
+	}
+	return merged
+}

@@ -1,0 +1,84 @@
+// Package service implements StatisticsService: it queries the traffic collectors of all nodes and merges their results.
+package service
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/peer"
+	"github.com/doproxy/doproxy/internal/traffic"
+	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/auth"
+)
+
+// Service implements pb.StatisticsServiceServer.
+type Service struct {
+	pb.UnimplementedStatisticsServiceServer
+
+	state   func() *inventory.State
+	current peer.Query[traffic.CurrentRequest, traffic.Period]
+	history peer.Query[traffic.HistoryRequest, []traffic.Period]
+	log     peer.Query[traffic.LogRequest, traffic.Log]
+}
+
+// New returns the service, and makes this node's collector available to the other nodes.
+func New(peers *peer.Network, local *traffic.Collector, state func() *inventory.State) *Service {
+	return &Service{
+		state:   state,
+		current: peer.Register(peers, "traffic", local.Current),
+		history: peer.Register(peers, "traffic-history", local.History),
+		log:     peer.Register(peers, "access-log", local.Log),
+	}
+}
+
+// selectPools returns the pool that a request names, or all that the caller may access, sorted by name.
+func selectPools(ctx context.Context, state *inventory.State, name string) (pools []string, err error) {
+	caller := auth.FromContext(ctx)
+	if name == "" {
+		for _, p := range state.SortedPools() {
+			if caller.Covers(p.Name) {
+				pools = append(pools, p.Name)
+			}
+		}
+		return pools, nil
+	}
+	pool, err := api.ParsePool("pool", name)
+	if err != nil {
+		return nil, err
+	}
+	if state.Pools.Get(pool) == nil || !caller.Covers(pool) {
+		return nil, &api.Error{
+			Code: codes.NotFound, Reason: api.ReasonPoolNotFound, Missing: []string{name},
+			Message: fmt.Sprintf("pool %q does not exist", pool), Advice: "`doproxy status` lists the pools",
+		}
+	}
+	return []string{pool}, nil
+}
+
+// splitResults returns the successful results, and describes what they lack.
+func splitResults[T any](state *inventory.State, all []peer.Result[T]) (successful []peer.Result[T], coverage *pb.Coverage) {
+	coverage = &pb.Coverage{StoreUnreachable: state.Err != nil}
+	var problems []string
+	for _, r := range all {
+		if r.Err == nil {
+			successful = append(successful, r)
+			continue
+		}
+		reason := strings.ToValidUTF8(r.Err.Error(), "?")
+		coverage.Missing = append(coverage.Missing, &pb.MissingNode{Node: api.NodeName(r.Node), Reason: reason})
+		problems = append(problems, fmt.Sprintf("%s is missing (%s)", r.Node, reason))
+	}
+	if coverage.StoreUnreachable {
+		problems = append(problems, "the store is unreachable, so the list of nodes may be outdated")
+	}
+	coverage.Nodes, coverage.Partial = int32(len(successful)), len(problems) > 0
+	if coverage.Partial {
+		coverage.Message = fmt.Sprintf("data from %d of %d nodes: %s", len(successful), len(all), api.JoinFirst(problems))
+	}
+	return successful, coverage
+}
