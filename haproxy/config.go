@@ -100,7 +100,7 @@ func DefaultTemplate() string { return config.DefaultTemplate() }
 // there has the fields of Backend, ServerOptions and ServerLines: all its
 // server lines, ready made. (A template may range over .Servers instead, but
 // servers added at run time get ServerOptions alone.) The function
-// ms writes a duration.
+// ms writes a duration. A text that only defines named blocks extends the built-in template.
 func ParseTemplate(text string) (*template.Template, error) { return config.ParseTemplate(text) }
 
 // TemplateFile returns a function that reads and parses the file at each call,

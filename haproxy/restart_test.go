@@ -96,7 +96,7 @@ func TestOnlyRequestsRightAfterStartWait(t *testing.T) {
 		return time.Since(sent)
 	}
 	post("inspect-delay 300ms", "inspect-delay 1h")
-	if waited := post("int 0:300", "int 0:3600000"); waited < startDelay/2 {
+	if waited := post("int gt 300", "int gt 3600000"); waited < startDelay/2 {
 		t.Errorf("a request right after the start waited only %s", waited)
 	}
 }

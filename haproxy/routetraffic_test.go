@@ -191,12 +191,9 @@ func TestRoutesChangeWithoutReload(t *testing.T) {
 		return nil
 	})
 	r.stop()
-	listed, _, hasMap := strings.Cut(r.command("show map")[0], " ("+r.managed.ConfigFile+".routes-")
-	if !hasMap {
-		t.Fatalf("no map: %s", listed)
-	}
-	id := "#" + listed[strings.LastIndexByte(listed, '\n')+1:]
+	id := r.mapID("routes")
 	r.command("set map "+id+" b.test/ two", "del map "+id+" /x/")
+	r.command("set map " + r.mapID("fast") + " b.test/ two")
 	r.leadsTo(map[string]string{"b.test/": "two", "a.test/x": "404 Not Found"})
 	r.start() // another agent
 	r.apply()

@@ -210,7 +210,7 @@ func startNode(o Options, programs programs, s *supervisor, sim simulator, acc a
 
 // templateWithSource returns the default template for an HAProxy that connects to droplets from an address of its own.
 func templateWithSource(address string) string {
-	return strings.Replace(haproxy.DefaultTemplate(), "\ndefaults\n", "\ndefaults\n    source "+address+"\n", 1)
+	return `{{ define "defaults" }}    source ` + address + "\n{{ end }}\n"
 }
 
 // wait returns when the node is ready: in touch with the store, HAProxy running.

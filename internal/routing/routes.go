@@ -133,3 +133,19 @@ func Examples(routes []Route) []RouteExample {
 	}
 	return examples
 }
+
+// WholeHosts returns the exact hosts whose requests go to one pool whatever their path, with that pool.
+func (t Table) WholeHosts() map[string]string {
+	hosts := map[string]string{}
+	for key, pool := range t {
+		if host, path, _ := strings.Cut(key, "/"); path == "" && host != "" && !strings.HasSuffix(host, "*") {
+			hosts[host] = pool
+		}
+	}
+	for key := range t {
+		if host, path, _ := strings.Cut(key, "/"); path != "" {
+			delete(hosts, host)
+		}
+	}
+	return hosts
+}

@@ -2,7 +2,6 @@ package config
 
 import (
 	"cmp"
-	"maps"
 	"net"
 	"path/filepath"
 	"slices"
@@ -23,6 +22,9 @@ type HTTPS struct {
 	HSTS time.Duration `option:"ingress.https.hsts" needs:"strict-transport-security"`
 }
 
+// hstsKey is the entry of the HTTPS map with the Strict-Transport-Security header for the fast path.
+const hstsKey = "/hsts"
+
 // challengePath is where a CA asks for a token (RFC 8555, 8.3).
 const challengePath = "/.well-known/acme-challenge"
 
@@ -39,6 +41,7 @@ func HTTPSEntries(c *Config) map[string]string {
 	header := "none"
 	if c.HTTPS.HSTS > 0 {
 		header = "max-age=" + strconv.FormatInt(int64(c.HTTPS.HSTS/time.Second), 10)
+		table[hstsKey] = header
 	}
 	for _, name := range c.HTTPS.Names {
 		name = inventory.CanonicalHost(name)
@@ -68,13 +71,7 @@ func HTTPSMapPrefix(configFile string) string { return configFile + ".https-" }
 
 // httpsMap returns the file with the HTTPSEntries.
 func (c *Config) httpsMap() SideFile {
-	var text strings.Builder
-	text.WriteString("# Written by doproxy: names whose clients are sent to HTTPS, and what else HAProxy needs for it.\n")
-	table := HTTPSEntries(c)
-	for _, key := range slices.Sorted(maps.Keys(table)) {
-		text.WriteString(key + " " + table[key] + "\n")
-	}
-	return newSideFile(c.File, "https", ".map", text.String())
+	return newMapFile(c.File, "https", "names whose clients are sent to HTTPS, and what else HAProxy needs for it", HTTPSEntries(c))
 }
 
 // clientBinds returns where HAProxy takes clients. For a template a list of certificates is a part of Certificate, so that those that were

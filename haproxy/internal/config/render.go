@@ -29,9 +29,16 @@ var Builtin = template.Must(ParseTemplate(defaultTemplate))
 // there has the fields of Backend, ServerOptions and ServerLines: all its
 // server lines, ready made. (A template may range over .Servers instead, but
 // servers added at run time get ServerOptions alone.) The function
-// ms writes a duration.
+// ms writes a duration. A text that only defines named blocks extends the built-in template.
 func ParseTemplate(text string) (*template.Template, error) {
-	t, err := template.New("haproxy.cfg").Option("missingkey=error").Funcs(template.FuncMap{"ms": duration}).Parse(text)
+	t, err := parseText(text)
+	switch {
+	case err != nil:
+	case text == defaultTemplate:
+		err = allowFastPath(t)
+	case hasOnlyBlocks(t):
+		t, err = extendBuiltin(t, text)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("template of haproxy.cfg: %w", err)
 	}
@@ -129,6 +136,9 @@ func newView(cfg *Config) *view {
 		v.HTTPSMap = cfg.httpsMap().Path
 	}
 	v.setLogSampling()
+	if len(cfg.Backends) > 0 && !cfg.Closing {
+		v.FastMap = cfg.fastMap().Path
+	}
 	v.setRoutes(cfg)
 	return v
 }
@@ -148,6 +158,9 @@ func BindHosts(binds []Bind) (hosts []string) {
 func (v *view) execute(tmpl *template.Template) ([]byte, error) {
 	if tmpl == nil {
 		tmpl = Builtin
+	}
+	if tmpl.Lookup(fastPathMarker) == nil {
+		v.FastMap = ""
 	}
 	size := 4096
 	for i := range v.Backends {
@@ -186,6 +199,7 @@ type view struct {
 	Routes            []routeView
 	DefaultBackend    string
 	RouteMap          string // the file with the map of routes
+	FastMap           string // see fastpath.go; empty without a fast path
 	SettingsMap       string // the file with the map of settings
 	MaxRewrite        int    // see headerReserve
 	BufferSize        int    // of each buffer, the reserve included

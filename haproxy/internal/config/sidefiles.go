@@ -32,7 +32,7 @@ func RouteMapPrefix(configFile string) string { return configFile + ".routes-" }
 func SettingsMapPrefix(configFile string) string { return configFile + ".settings-" }
 
 // mapName is what distinguishes maps of one kind by their names. HAProxy can be given another one's content at run time.
-var mapName = regexp.MustCompile(`\.(routes|settings|https)-[0-9a-f]{16}\.map`)
+var mapName = regexp.MustCompile(`\.(routes|fast|settings|https)-[0-9a-f]{16}\.map`)
 
 // routeMap returns the file with the map that says which backend takes a request.
 func (c *Config) routeMap() SideFile {
@@ -46,18 +46,21 @@ func (c *Config) routeMap() SideFile {
 
 // settingsMap returns the file with the map of the settings that HAProxy looks up for each request.
 func (c *Config) settingsMap() SideFile {
+	return newMapFile(c.File, "settings", "settings of pools that change without a reload", SettingsEntries(c.Backends))
+}
+
+func newMapFile(configFile, kind, description string, entries map[string]string) SideFile {
 	var text strings.Builder
-	text.WriteString("# Written by doproxy: settings of pools that change without a reload.\n")
-	settings := SettingsEntries(c.Backends)
-	for _, key := range slices.Sorted(maps.Keys(settings)) {
-		text.WriteString(key + " " + settings[key] + "\n")
+	text.WriteString("# Written by doproxy: " + description + ".\n")
+	for _, key := range slices.Sorted(maps.Keys(entries)) {
+		text.WriteString(key + " " + entries[key] + "\n")
 	}
-	return newSideFile(c.File, "settings", ".map", text.String())
+	return newSideFile(configFile, kind, ".map", text.String())
 }
 
 // SideFiles returns the files that HAProxy needs beside the configuration file.
 func SideFiles(c *Config) []SideFile {
-	files := []SideFile{c.routeMap(), c.settingsMap()}
+	files := []SideFile{c.routeMap(), c.fastMap(), c.settingsMap()}
 	if c.HTTPS != nil {
 		files = append(files, c.httpsMap())
 	}
@@ -87,4 +90,4 @@ func SideFilesOf(c *Config, content []byte) []SideFile {
 }
 
 // SideFilePatterns match all side files, when appended to the name of the configuration file.
-var SideFilePatterns = []string{".ca-*.pem", ".routes-*.map", ".settings-*.map", ".https-*.map", ".page-*.txt"}
+var SideFilePatterns = []string{".ca-*.pem", ".routes-*.map", ".fast-*.map", ".settings-*.map", ".https-*.map", ".page-*.txt"}

@@ -98,7 +98,7 @@ func (p *optionProbe) collect(v reflect.Value, pool string) {
 }
 
 // sharedMapName matches the names of the maps that options share. A changed name does not show that a template uses the option.
-var sharedMapName = regexp.MustCompile(`\.(settings|https)-[0-9a-f]{16}\.map`)
+var sharedMapName = regexp.MustCompile(`\.(fast|settings|https)-[0-9a-f]{16}\.map`)
 
 // without renders a template with an option cleared. A template that fails then gives nil, which differs from any output.
 func (p *optionProbe) without(t *template.Template, fields ...reflect.Value) []byte {
@@ -116,8 +116,14 @@ func checkOptions(t *template.Template, cfg *Config) error {
 	p := newOptionProbe(t, cfg)
 	var all []error
 	for _, o := range p.options {
-		if o.tag.Get("ignored") == "error" && bytes.Equal(p.without(t), p.without(t, o.fields...)) &&
-			!bytes.Equal(p.without(Builtin), p.without(Builtin, o.fields...)) {
+		if o.tag.Get("ignored") != "error" {
+			continue
+		}
+		isIgnored := bytes.Equal(p.without(t), p.without(t, o.fields...))
+		if o.tag.Get("json") != "" { // one of Backend.Options: no released template has to keep passing, so the test is exact
+			isIgnored = p.ignores(t, o, p.rules(t), p.rules(Builtin))
+		}
+		if isIgnored {
 			all = append(all, fmt.Errorf("the template ignores %s: %s", o, templateFix))
 		}
 	}
@@ -131,16 +137,12 @@ func TemplateWarning(t *template.Template, cfg Config) string {
 	if len(p.options) == 0 {
 		return ""
 	}
-	rules := func(t *template.Template, cleared ...reflect.Value) string {
-		return strings.ToLower(string(sharedMapName.ReplaceAll(p.without(t, cleared...), nil)))
-	}
-	custom, standard := rules(t), rules(Builtin)
-	lacks := func(text string) bool { return strings.Contains(standard, text) && !strings.Contains(custom, text) }
+	custom, standard := p.rules(t), p.rules(Builtin)
 	var problems []string
 	for _, o := range p.options {
-		if rules(t, o.fields...) == custom && (lacks(o.tag.Get("needs")) || rules(Builtin, o.fields...) != standard) {
+		if p.ignores(t, o, custom, standard) {
 			problems = append(problems, "ignores "+o.String())
-		} else if lacks(o.tag.Get("fix")) {
+		} else if lacks(custom, standard, o.tag.Get("fix")) {
 			problems = append(problems, "lets clients bypass "+o.String())
 		}
 	}
@@ -148,4 +150,18 @@ func TemplateWarning(t *template.Template, cfg Config) string {
 		return ""
 	}
 	return "the custom HAProxy template " + strings.Join(problems, ", ") + ": " + templateFix
+}
+
+// rules is like without, in a form that only differs if the rules do.
+func (p *optionProbe) rules(t *template.Template, cleared ...reflect.Value) string {
+	return strings.ToLower(string(sharedMapName.ReplaceAll(p.without(t, cleared...), nil)))
+}
+
+// ignores reports whether t ignores an option that the built-in template uses. custom and standard are the rules of the two.
+func (p *optionProbe) ignores(t *template.Template, o *option, custom, standard string) bool {
+	return p.rules(t, o.fields...) == custom && (lacks(custom, standard, o.tag.Get("needs")) || p.rules(Builtin, o.fields...) != standard)
+}
+
+func lacks(custom, standard, text string) bool {
+	return strings.Contains(standard, text) && !strings.Contains(custom, text)
 }

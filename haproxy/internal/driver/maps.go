@@ -18,8 +18,8 @@ type runtimeMaps struct {
 	secretKey string
 	hasSecret bool
 
-	routes, settings, https runtimeMap
-	cache                   config.RouteCache
+	routes, fast, settings, https runtimeMap
+	cache                         config.RouteCache
 }
 
 // runtimeMap is the last known state of one map.
@@ -51,6 +51,9 @@ func (m *runtimeMaps) audit(ctx context.Context, worker int, hasHTTPS bool) (dri
 		if expected, err = m.read(ctx, state, prefix, worker); err == nil && !maps.Equal(expected, state.entries) {
 			drift = append(drift, config.Drift{Subject: subject, Message: "they were changed in HAProxy's memory"})
 		}
+	}
+	if compare(&m.fast, config.FastMapPrefix(m.file.path), "fast path hosts"); err != nil {
+		return nil, err
 	}
 	if compare(&m.settings, config.SettingsMapPrefix(m.file.path), "pool settings"); err == nil && hasHTTPS {
 		compare(&m.https, config.HTTPSMapPrefix(m.file.path), "HTTPS hosts")
@@ -85,7 +88,12 @@ func (m *runtimeMaps) converge(ctx context.Context, target *config.Config, isKno
 	if !isKnown {
 		return nil
 	}
-	if err := m.replace(ctx, &m.routes, m.cache.Entries(target.Backends)); err != nil {
+	// A host leaves the fast path before the rules that it needs take effect.
+	routes := m.cache.Entries(target.Backends)
+	if err := m.replace(ctx, &m.fast, config.FastEntries(target, routes)); err != nil {
+		return err
+	}
+	if err := m.replace(ctx, &m.routes, routes); err != nil {
 		return err
 	}
 	if err := m.replace(ctx, &m.settings, config.SettingsEntries(target.Backends)); err != nil || target.HTTPS == nil {

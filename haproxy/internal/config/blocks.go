@@ -1,0 +1,50 @@
+package config
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"text/template"
+)
+
+// blockNames are the empty blocks of the built-in template, which an operator can define.
+var blockNames = []string{"global", "defaults", "frontend", "tcp_frontend", "backend", "sections"}
+
+// notComment finds a line that is neither blank nor a comment.
+var notComment = regexp.MustCompile(`(?m)^\s*[^#\s]`)
+
+func parseText(text string) (*template.Template, error) {
+	return template.New("haproxy.cfg").Option("missingkey=error").Funcs(template.FuncMap{"ms": duration}).Parse(text)
+}
+
+// hasOnlyBlocks reports whether a template consists of definitions and comments.
+func hasOnlyBlocks(t *template.Template) bool {
+	return len(t.Templates()) > 1 && !notComment.MatchString(t.Root.String())
+}
+
+// extendBuiltin returns the built-in template with the definitions of blocks, which was parsed from text.
+func extendBuiltin(blocks *template.Template, text string) (*template.Template, error) {
+	t, err := parseText(defaultTemplate)
+	if err != nil {
+		return nil, err
+	}
+	for _, block := range blocks.Templates() {
+		name := block.Name()
+		if name == blocks.Name() {
+			continue
+		}
+		if !slices.Contains(blockNames, name) && !strings.Contains(text, "template "+strconv.Quote(name)) {
+			return nil, fmt.Errorf("line %d: unknown block %q: use one of %s", 1+strings.Count(text[:block.Root.Pos], "\n"), name,
+				strings.Join(blockNames, ", "))
+		}
+		if _, err := t.AddParseTree(name, block.Tree); err != nil {
+			return nil, err
+		}
+	}
+	if blocks.Lookup("frontend") != nil || blocks.Lookup("backend") != nil {
+		return t, nil // these must see every request, with all of its variables
+	}
+	return t, allowFastPath(t)
+}

@@ -1,0 +1,79 @@
+package config
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"text/template"
+
+	"github.com/doproxy/doproxy/internal/routing"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// Most rules of the frontend are there so that an option can be turned on without a reload. Requests for a host that uses none of them
+// skip those rules after one lookup in the fast map. A host that is not in that map is routed alike, only at a higher cost.
+//
+// The keys of the map are:
+//
+//	example.com    every request for the host
+//	example.com/   those whose path needs no normalization, while some other host is routed by path
+//	/              every request, if a catch-all pool is the only route
+
+// fastPathMarker names an empty template that is associated with those that may use the fast path. A modified copy of the built-in
+// template must not: requests would bypass the operator's own rules.
+const fastPathMarker = "doproxy.fast_path"
+
+func allowFastPath(t *template.Template) error {
+	_, err := t.New(fastPathMarker).Parse("")
+	return err
+}
+
+// FastMapPrefix begins the name of each fast map of a configuration file.
+func FastMapPrefix(configFile string) string { return configFile + ".fast-" }
+
+func (c *Config) fastMap() SideFile {
+	return newMapFile(c.File, "fast", "hosts that need no further rules, and their pools", FastEntries(c, routing.NewTable(c.routes())))
+}
+
+// FastEntries returns the content of the fast map for a configuration with these routes.
+func FastEntries(c *Config, routes routing.Table) map[string]string {
+	plain := map[string]*routing.Pool{}
+	for i := range c.Backends {
+		if b := &c.Backends[i]; b.isPlain() && (!b.HTTPSOnly || c.HTTPS != nil) { // with HTTPS, only TLS takes the fast path
+			plain[b.Name] = b.routing()
+		}
+	}
+	entries, hosts, https, suffix := map[string]string{}, routes.WholeHosts(), HTTPSEntries(c), ""
+	if routing.PathModeOf(Routing(c.Backends)) != routing.RawPaths {
+		suffix = "/"
+	}
+	hasHSTS := https[hstsKey] != ""
+	if pool := routes["/"]; len(routes) == 1 && plain[pool] != nil && suffix == "" {
+		if !hasHSTS {
+			return map[string]string{"/": pool}
+		}
+		for _, name := range c.HTTPS.Names {
+			hosts[inventory.CanonicalHost(name)] = pool
+		}
+	}
+	for host, pool := range hosts {
+		_, domain, _ := strings.Cut(host, ".")
+		// With HSTS, every response on the fast path gets the header.
+		if p := plain[pool]; p != nil && p.RedirectHost(host) == "" && (!hasHSTS || https[host]+https[domain+"*/"] != "") {
+			entries[host+suffix] = pool
+		}
+	}
+	return entries
+}
+
+// isPlain reports whether the backend needs nothing of the frontend but routing. Any of Options counts as needing more unless it is
+// cleared here, so that requests cannot bypass a new option.
+func (b *Backend) isPlain() bool {
+	options := b.Options
+	options.Routes = nil
+	hasRules := func(r inventory.Route) bool {
+		return !reflect.DeepEqual(r, inventory.Route{Host: r.Host, Path: r.Path})
+	}
+	return b.RateLimit == nil && b.StickyCookie == "" && len(b.ResponseHeaders) == 0 &&
+		reflect.ValueOf(options).IsZero() && !slices.ContainsFunc(b.Options.Routes, hasRules)
+}
