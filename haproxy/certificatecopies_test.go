@@ -144,6 +144,7 @@ func TestLastGoodCertificate(t *testing.T) {
 	for cause, content := range map[string]string{
 		"is encrypted": encrypted, "truncated": key + leaf + issuer[:100], "no private key": leaf + issuer, "does not match": leaf + otherKey,
 		"no certificate": "", "not valid before": r.issueUntil(good.Name, time.Now().Add(9*time.Hour)).Content, "no such file": "",
+		"wrong order": issuer + leaf + key,
 	} {
 		if r.put("site.pem", content); cause == "no such file" {
 			os.Remove(file)

@@ -53,8 +53,9 @@ func TestPinnedIP(t *testing.T) {
 			t.Errorf("the status does not report it:\n%s", c.Doproxy("status"))
 		}
 
-		c.Doproxy("restore", "--yes", "-f", backup)
-		c.Doproxy("apply", "-f", writeFile(t, "ingress: {}\n"))
+		// The holder may be the node that was stopped, in which case a waiting command fails.
+		c.Doproxy("restore", "--yes", "--no-wait", "-f", backup)
+		c.Doproxy("apply", "--no-wait", "-f", writeFile(t, "ingress: {}\n"))
 		time.Sleep(time.Minute)
 		if isReported() {
 			t.Errorf("a restore does not pin the address again:\n%s", c.Doproxy("status"))

@@ -46,6 +46,8 @@ func (f *fake) WatchOperation(req *doproxyv1.WatchOperationRequest, stream grpc.
 	switch last := parts[len(parts)-1]; {
 	case last == api.OperationRestart:
 		return f.watchRestart(stream)
+	case parts[0] == api.SettingsName:
+		return stream.Send(&doproxyv1.Operation{State: doproxyv1.Operation_STATE_SUCCEEDED})
 	case parts[0] == "requests":
 		if m := requested(f, func(m *doproxyv1.CreateDropletsRequest) bool { return m.GetRequestId() == last }); m != nil {
 			m.NoWait = false

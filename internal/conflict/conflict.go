@@ -24,8 +24,11 @@ type Conflict struct {
 func (c Conflict) Text() string { return c.Value + " " + c.Message }
 
 // Find returns the conflicts in the pools and settings of a state. It reads only Pools, Settings and Nodes.
-func Find(st *inventory.State) []Conflict {
-	f := &finder{st: st, siteNames: st.SiteNames(), cookies: map[string][]*inventory.Pool{}}
+func Find(st *inventory.State) []Conflict { return FindAfter(st, st) }
+
+// FindAfter is Find for a state that is about to replace the current one, which the nodes' reports describe.
+func FindAfter(current, st *inventory.State) []Conflict {
+	f := &finder{st: st, otherPorts: otherPorts(current), siteNames: st.SiteNames(), cookies: map[string][]*inventory.Pool{}}
 	if st.Settings != nil {
 		f.ingress = st.Settings.Ingress
 	}
@@ -54,8 +57,8 @@ type finder struct {
 	ingress   inventory.Ingress
 	siteNames []string
 	cookies   map[string][]*inventory.Pool // by sticky cookie
-	// httpPorts and apiPorts name a node that listens on each port.
-	httpPorts, apiPorts map[string]string
+	// httpPorts, apiPorts and otherPorts name a node that listens on each port.
+	httpPorts, apiPorts, otherPorts map[string]string
 	// certified has the sorted names of all certificates. hasUnknownCertificate says that a node serves one whose names it does not report.
 	certified             []string
 	hasUnknownCertificate bool

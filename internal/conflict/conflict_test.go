@@ -1,6 +1,7 @@
 package conflict
 
 import (
+	"net/netip"
 	"testing"
 
 	"github.com/doproxy/doproxy/inventory"
@@ -23,6 +24,23 @@ func TestHTTPSOnlyWithCertificateFiles(t *testing.T) {
 		})
 		if len(got) != test.want {
 			t.Errorf("%s: got %+v, want %d conflicts", name, got, test.want)
+		}
+	}
+}
+
+func TestPortThatHAProxyAlreadyUses(t *testing.T) {
+	state := func(pool string, port uint16) *inventory.State {
+		p := &inventory.Pool{}
+		p.Name, p.Backend.TCPPort = pool, port
+		binds := []netip.AddrPort{netip.MustParseAddrPort("0.0.0.0:7000"), netip.MustParseAddrPort("0.0.0.0:8443")}
+		return &inventory.State{
+			Pools: inventory.MapOf(map[string]*inventory.Pool{pool: p}),
+			Nodes: inventory.MapOf(map[string]*inventory.Node{"lb-1": {Binds: binds}}),
+		}
+	}
+	for port, want := range map[uint16]int{8443: 1, 7000: 0, 7001: 0} {
+		if got := FindAfter(state("old", 7000), state("new", port)); len(got) != want {
+			t.Errorf("port %d: got %+v, want %d conflicts", port, got, want)
 		}
 	}
 }

@@ -32,6 +32,20 @@ func (f *finder) readNodes() {
 	slices.Sort(f.certified)
 }
 
+// otherPorts returns a node for each port that HAProxy listens on and that belongs to no pool.
+func otherPorts(st *inventory.State) map[string]string {
+	ports := map[string]string{}
+	for _, name := range slices.Backward(slices.Sorted(st.Nodes.Keys())) {
+		for _, bind := range st.Nodes.Get(name).Binds {
+			ports[strconv.Itoa(int(bind.Port()))] = name
+		}
+	}
+	for p := range st.Pools.Values() {
+		delete(ports, strconv.Itoa(int(p.Backend.TCPPort)))
+	}
+	return ports
+}
+
 func (f *finder) checkSiteNames() {
 	if f.ingress.HTTPS != nil && len(f.siteNames) == 0 {
 		f.warnf("", "ingress.https", "automatic HTTPS", "orders no TLS certificate, because it has no public domain name: add one to "+
@@ -124,6 +138,8 @@ func (f *finder) checkTCP(p *inventory.Pool) {
 		f.rejectf(p.Name, "backend.tcp_port", port, "is a port of haproxy.bind or haproxy.bind_tls on %s: choose another port", node)
 	} else if node := f.apiPorts[port]; node != "" {
 		f.warnf(p.Name, "backend.tcp_port", port, "is the API port of %s, so HAProxy may fail to bind it: choose another port", node)
+	} else if node := f.otherPorts[port]; node != "" {
+		f.warnf(p.Name, "backend.tcp_port", port, "is already in use by HAProxy on %s, as for TLS or statistics: choose another port", node)
 	}
 	if b.HealthPath != "" || b.HealthProtocol != "" {
 		return

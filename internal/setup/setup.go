@@ -247,7 +247,8 @@ func (s *setup) enter(ctx context.Context) error {
 		err = doproxy(ctx, cfg, nil, io.Discard, errs, "cluster", "init", "--force="+strconv.FormatBool(s.force))
 	}
 	if err == nil && s.document != "" {
-		err = doproxy(ctx, cfg, nil, out, errs, "apply", "--at-once", "--no-wait="+strconv.FormatBool(s.noWait), "-f", s.document)
+		err = doproxy(ctx, cfg, nil, out, errs, "apply", "--at-once", "--wait-pools-only",
+			"--no-wait="+strconv.FormatBool(s.noWait), "-f", s.document)
 	}
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"crypto/tls"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -145,10 +146,20 @@ func (s Store) validate(file string, e entry, now time.Time) error {
 		return fmt.Errorf("copy %s: %w", file, err)
 	}
 	if err := s.Check(trial); err != nil {
-		_, cause := tls.X509KeyPair([]byte(e.next[""]), []byte(e.next[""])) // it is more precise than HAProxy
-		return fmt.Errorf("the certificate in %s cannot be used: %w", file, cmp.Or(cause, err))
+		return fmt.Errorf("the certificate in %s cannot be used: %w", file, cmp.Or(checkPair([]byte(e.next[""])), err))
 	}
 	return nil
+}
+
+// checkPair says why a PEM file is not a chain with its key, more precisely than HAProxy does.
+func checkPair(content []byte) error {
+	_, cause := tls.X509KeyPair(content, content)
+	for block, rest := pem.Decode(content); cause != nil && block != nil; block, rest = pem.Decode(rest) {
+		if _, err := tls.X509KeyPair(rest, content); err == nil {
+			return errors.New("the chain is in the wrong order: put the site's certificate first, then its issuers")
+		}
+	}
+	return cause
 }
 
 // write replaces the files of a bundle, each atomically. A nil bundle removes them.

@@ -33,7 +33,7 @@ func applyCommand(c *session.CLI) *cobra.Command {
 		Long: `Create or update the pools and cluster settings (limits:, ingress:) in a YAML file.
 The whole file is validated before anything changes, so pools can swap hosts and paths.
 Anything that is not in the file is left unchanged. The command waits until the pools
-and every HAProxy match the file; Ctrl-C stops waiting but does not cancel the change.
+and settings are in effect; Ctrl-C stops waiting but does not cancel the change.
 
 The exit code is 0 only when the cluster serves what the file specifies, even if an
 earlier run made the change. The exceptions, which apply reports, are a rollout with a
@@ -50,6 +50,8 @@ first, and to the others after 30 s without problems. Otherwise it is rolled bac
 	cmd.Flags().BoolVar(&opts.ask, "ask", false, "show the plan as --dry-run does, ask for confirmation, then apply exactly that plan")
 	command.YesFlag(cmd, &opts.yes)
 	cmd.Flags().BoolVar(&opts.atOnce, "at-once", false, "change the backend on all load balancers at the same time")
+	cmd.Flags().BoolVar(&opts.poolsOnly, "wait-pools-only", false, "do not wait for cluster settings")
+	_ = cmd.Flags().MarkHidden("wait-pools-only")
 	cmd.RunE = c.Run(func(s *session.Session, _ []string) error { return applyFile(s, &opts) })
 	return cmd
 }
@@ -112,6 +114,8 @@ type applyOptions struct {
 	ask, yes bool
 	wait     func() bool
 	atOnce   bool // skip the staging of backend changes
+	// poolsOnly skips the wait for settings, which may need nodes that `doproxy setup` has yet to add.
+	poolsOnly bool
 }
 
 func (a *applyOptions) flags(cmd *cobra.Command) {
@@ -158,7 +162,7 @@ func applyFile(s *session.Session, opts *applyOptions) error {
 	case opts.ask && !done.hasChanges() && !hasSecrets:
 		s.Print("Nothing to " + s.Op + ": the cluster already matches " + output.Sanitize(opts.file) + ".\n")
 		if opts.wait() {
-			if err := awaitApplied(s, done); err != nil {
+			if err := awaitFile(s, done, opts); err != nil {
 				return err
 			}
 		}
@@ -214,7 +218,7 @@ func applyPreviewed(s *session.Session, reqs []*doproxyv1.ApplyRequest, etags ma
 	case opts.ask && clierr.ExitOf(status.Code(err)) == clierr.ExitStale:
 		return done, s.Fail(err, "run the command again and review the new plan")
 	case err == nil && opts.wait():
-		err = awaitApplied(s, done)
+		err = awaitFile(s, done, opts)
 	}
 	return done, err
 }
@@ -272,6 +276,7 @@ type applyResult struct {
 	etags    map[string]string // before the change, by objectName
 	// hasDesired records, by pool name, whether the file sets the size.
 	hasDesired map[string]bool
+	requested  *doproxyv1.Settings // as in the file
 }
 
 // hasChanges reports whether any pool or setting changed.
@@ -345,7 +350,7 @@ func applyAll(s *session.Session, reqs []*doproxyv1.ApplyRequest, validate bool,
 		}
 		done.etags[name] = answer.GetPreviousEtag()
 		if res := answer.GetSettings(); res != nil {
-			done.settings = res
+			done.settings, done.requested = res, req.GetSettings()
 			report(render.SettingsText(s.Style, res, validate) + render.OrdersText(res.GetCertificateHosts()) + httpsHint(res, validate))
 			continue
 		}

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/pending"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
@@ -83,6 +84,10 @@ func (s *Service) operationNamed(ctx context.Context, name string) (operation, e
 		return s.requestOperation(ctx, rest)
 	case id == api.OperationRestart:
 		return restartOperation(), nil
+	case collection == api.SettingsName:
+		if w := pending.Watch(rest); w != nil {
+			return w.Progress, nil
+		}
 	case collection == "reservedIps":
 		if f, ok := parseMove(rest); ok {
 			return f.Operation, nil

@@ -34,7 +34,7 @@ func FindConflicts(ctx context.Context, st *inventory.State, settings *pb.Settin
 		isNamed[p.Name] = true
 	}
 	found := &Conflicts{named: map[string][]conflict.Conflict{}}
-	all := conflict.Find(after)
+	all := conflict.FindAfter(st, after)
 	if len(all) == 0 {
 		return found, nil
 	}

@@ -1,0 +1,50 @@
+package applycmd
+
+import (
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/cli/progress"
+	"github.com/doproxy/doproxy/internal/cli/session"
+)
+
+// awaitFile waits until the cluster serves the pools and the settings of a file, whether or not this run changed them.
+func awaitFile(s *session.Session, done applyResult, opts *applyOptions) error {
+	verb := s.Op
+	if err := awaitApplied(s, done); err != nil || opts.poolsOnly {
+		return err
+	}
+	s.Op = verb
+	if done.requested.GetIngress() != nil {
+		return awaitIngress(s, done)
+	}
+	return nil
+}
+
+func awaitIngress(s *session.Session, done applyResult) error {
+	if err := awaitSettings(s, "ingress"); err != nil {
+		return err
+	}
+	now, err := s.Status(0)
+	if err != nil {
+		return progress.WaitError(s, err, progress.StatusHint)
+	}
+	if proto.Equal(now.GetSettings().GetIngress(), done.settings.GetSettings().GetIngress()) {
+		return nil
+	}
+	cause := &api.Error{Code: codes.Aborted, Reason: api.ReasonOverridden, Metadata: map[string]string{"field": "ingress"},
+		Message: "another change replaced ingress while this command was waiting"}
+	return s.Fail(cause.GRPCStatus().Err(), "`doproxy events` shows who made it; run this command again to override it")
+}
+
+// awaitSettings waits until a section of the settings is in effect.
+func awaitSettings(s *session.Session, section string) error {
+	_, err := progress.Follow(s, api.SettingsName+"."+section, nil, progress.StatusHint)
+	if code := status.Code(err); code == codes.Unimplemented || code == codes.InvalidArgument { // an older node has no such operation
+		s.Noticef("this node's version cannot report whether %s is in effect: check `doproxy status`", section)
+		return nil
+	}
+	return err
+}
