@@ -41,5 +41,6 @@ func SettingsETag(meta *inventory.Meta, s *inventory.Settings) string {
 		Notifications *inventory.Notifications    `json:",omitempty"` // so that versions without it have the same etag
 		Defaults      *inventory.Defaults         `json:",omitempty"`
 		Firewalls     *inventory.FirewallSettings `json:",omitempty"`
-	}{s.Limits, s.Ingress, s.Notifications, s.Defaults, s.Firewalls})
+		LoadBalancers *inventory.LoadBalancers    `json:",omitempty"`
+	}{s.Limits, s.Ingress, s.Notifications, s.Defaults, s.Firewalls, s.LoadBalancers})
 }

@@ -93,6 +93,7 @@ func (e *ThrottledError) Is(target error) bool { return target == ErrThrottled }
 type Droplet struct {
 	inventory.Droplet // Name, Pool (from the tag; empty without), ID, Status, addresses, Region, Size, Image, PriceHourly, Created
 	Tags              []string
+	VPC               string
 	// Problem names the impossible values of the answer, for people; it is empty if there
 	// are none. They are left out of the other fields. A droplet with a problem exists, and
 	// nothing more may be concluded from it.

@@ -219,6 +219,18 @@ token_file: /etc/doproxy/token
 #      pools: [web]
 #      needs_action: false
 
+# The leader replaces lost load balancers, and rolls out a changed count, size or
+# image. `doproxy launch` sets this. Omitted keys keep their values.
+#load_balancers:
+#  count: 3
+#  region: nyc3
+#  size: s-1vcpu-1gb
+#  image: debian-13-x64
+#  ssh_keys: ["4711"]
+#  replace_after: 5m
+#  drain_timeout: 5m
+#  disabled: false
+
 # Values for pools that do not set their own.
 #defaults:
 #  # SSH keys for new droplets of pools without template.ssh_keys: ids or fingerprints.

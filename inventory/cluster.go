@@ -16,6 +16,8 @@ type Settings struct {
 	Notifications *Notifications `json:"notifications,omitempty"`
 	// Defaults are nil if none are set.
 	Defaults *Defaults `json:"defaults,omitempty"`
+	// LoadBalancers is nil if the cluster has never managed its own nodes.
+	LoadBalancers *LoadBalancers `json:"load_balancers,omitempty"`
 	// Firewalls is nil if it was never set.
 	Firewalls *FirewallSettings `json:"firewalls,omitempty"`
 

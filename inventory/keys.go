@@ -32,6 +32,7 @@ const (
 	reloadKey             = "reload"
 	firewallsKey          = "firewalls"
 	restartKey            = "rolling-restart"
+	machinesKey           = "load-balancers"
 	samplesFolder         = "samples/"
 	autoscalerFolder      = "autoscalers/"
 	rolloutFolder         = "rollouts/"

@@ -185,6 +185,13 @@ var (
 		Lifetime: Kept,
 		field:    one(func(s *State) **RollingRestart { return &s.Restart }),
 	}
+	machinesKind = &Kind{
+		Layout:   machinesKey,
+		Value:    "the load balancers' droplets, and the progress of a replacement",
+		Writer:   "the leader, fenced",
+		Lifetime: Kept,
+		field:    one(func(s *State) **Machines { return &s.Machines }),
+	}
 	samplesKind = &Kind{
 		Layout:   samplesFolder + "<node>",
 		Value:    "a node's HAProxy load samples for autoscaled pools",
@@ -289,6 +296,7 @@ var kinds = []*Kind{
 	metaKind, migrationKind, SettingsKind, PoolKind, DropletKind, nodeKind, memberKind,
 	AssignmentKind, DNSKind, pauseKind, confirmKind, verifyKind, reportKind, leaderKind, eventKind,
 	requestKind, ordinalKind, backendsKind, reloadKind, RestartKind, samplesKind, autoscalerKind, RolloutKind, GenerationKind,
+	machinesKind,
 	StagedBackendKind, deleteBatchKind, firewallsKind,
 	tokenKind, authorityKind, certificateKind, auditHeadKind, acmeKind, siteCertificateKind, webhookKind,
 }

@@ -30,6 +30,7 @@ var recordTypes = map[*Kind]Record{
 	verifyKind: new(Verify), reportKind: new(Report), eventKind: new(Event), reloadKind: new(reload), samplesKind: new(Samples),
 	autoscalerKind: new(Autoscaler), RolloutKind: new(Rollout), GenerationKind: new(Generation), StagedBackendKind: new(StagedBackend),
 	deleteBatchKind: new(DeleteBatch), tokenKind: new(Token), authorityKind: new(Authority), certificateKind: new(Certificate),
+	machinesKind:  new(Machines),
 	auditHeadKind: new(AuditHead), RestartKind: new(RollingRestart), acmeKind: new(ACMEAccount), siteCertificateKind: new(SiteCertificate),
 	webhookKind: new(WebhookProgress), firewallsKind: new(FirewallStatus),
 }

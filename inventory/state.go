@@ -43,6 +43,8 @@ type State struct {
 
 	// Restart is the last rolling restart of agents, or nil.
 	Restart *RollingRestart
+	// Machines are the load balancers that the leader manages, or nil.
+	Machines *Machines
 
 	Assignments Map[netip.Addr, *Assignment]
 	DNS         Map[string, *DNSRecords] // by FQDN

@@ -31,6 +31,9 @@ func NewAccount(o Options) (*Account, error) {
 	return &Account{c}, nil
 }
 
+// Account returns the Account that shares the client's token and budget.
+func (c *Client) Account() *Account { return &Account{c} }
+
 // Sizes returns what is known of all sizes.
 func (a *Account) Sizes(ctx context.Context) (inventory.Sizes, error) { return a.c.Sizes(ctx) }
 
@@ -125,6 +128,11 @@ func (a *Account) UntagDroplets(ctx context.Context, tag string, ids []int64) er
 		}
 	}
 	return nil
+}
+
+// TagDroplet tags a droplet, and creates the tag if necessary.
+func (a *Account) TagDroplet(ctx context.Context, id int64, tag string) error {
+	return a.c.tag(ctx, id, tag)
 }
 
 // Tags returns how many resources have each of the account's tags.

@@ -53,6 +53,7 @@ func (c *Client) dropletOf(g *droplet, wrong error) cloud.Droplet {
 	d := cloud.Droplet{
 		Droplet: inventory.Droplet{Pool: pool, ID: g.ID, Region: g.Region.Slug, Size: g.SizeSlug, Image: g.Image.Slug},
 		Tags:    g.Tags,
+		VPC:     g.VPC,
 	}
 	addProblem := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
 	if d.ID <= 0 || d.ID > maxID {

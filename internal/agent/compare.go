@@ -43,6 +43,7 @@ func compareFile(cfg *config.Config, state *inventory.State) (parts []filePart) 
 		want.Limits = want.Limits.Or(settings.Limits) // an apply keeps what the file leaves out
 		want.Notifications = cmp.Or(want.Notifications, settings.Notifications)
 		want.Firewalls = cmp.Or(want.Firewalls, settings.Firewalls)
+		want.LoadBalancers = want.LoadBalancers.Or(settings.LoadBalancers)
 		want.Defaults = cmp.Or(want.Defaults, settings.Defaults)
 		want.Ingress = want.Ingress.WithPinnedIPs(settings.Ingress.PinnedIPs...)
 		changes := api.DescribeChanges(api.SettingsChanges(state.Meta, settings, &want))

@@ -160,7 +160,8 @@ func (a *agent) lead(ctx context.Context, term election.Term) error {
 	return control.Run(ctx, term, term.Created, control.Options{
 		Node: a.cfg.Node, Keys: a.keys, Mirror: a.mirror, Budget: &a.budget, Journal: a.journal,
 		Logger: a.logger, Metrics: a.metrics.control, Wall: a.o.Now,
-	}, droplets, entry, sizes, templates, sites, restarts, webhooks, failover.New(cloud, members.Members),
+	}, droplets, entry, sizes, templates, sites, restarts, webhooks, a.balancers(cloud),
+		failover.New(cloud, members.Members),
 		firewall.New(a.keys, account), project.New(account))
 }
 

@@ -85,6 +85,10 @@ func TestExample(t *testing.T) {
 			FailAfter:      inventory.Duration(300 * time.Millisecond), SettleAfter: inventory.Duration(30 * time.Second),
 			StaleAfter: inventory.Duration(15 * time.Second), HoldDown: inventory.Duration(5 * time.Second),
 		},
+		LoadBalancers: &inventory.LoadBalancers{
+			Count: 3, Region: "nyc3", Size: "s-1vcpu-1gb", Image: "debian-13-x64", SSHKeys: []string{"4711"},
+			ReplaceAfter: inventory.Duration(5 * time.Minute), DrainTimeout: inventory.Duration(5 * time.Minute),
+		},
 		Defaults:  &inventory.Defaults{SSHKeys: []string{"4711"}, Project: "shop"},
 		Firewalls: &inventory.FirewallSettings{Managed: new(true)},
 		Notifications: &inventory.Notifications{Webhooks: []inventory.Webhook{{

@@ -128,6 +128,9 @@ func (d *Document) addSettings(r *resolver, said map[string]int) {
 	if r.has("firewalls") {
 		d.Settings.Firewalls = s.Firewalls
 	}
+	if r.has("load_balancers") {
+		d.Settings.LoadBalancers = s.LoadBalancers
+	}
 	if r.has("defaults") {
 		d.Settings.Defaults = s.Defaults
 	}

@@ -57,6 +57,8 @@ type File struct {
 	Notifications *inventory.Notifications `json:"notifications,omitempty"`
 	// Defaults are nil if the file does not have the key.
 	Defaults *inventory.Defaults `json:"defaults,omitempty"`
+	// LoadBalancers is nil if the file does not have the key.
+	LoadBalancers *inventory.LoadBalancers `json:"load_balancers,omitempty"`
 	// Firewalls is nil if the file does not have the key.
 	Firewalls *inventory.FirewallSettings `json:"firewalls,omitempty"`
 	Pools     []PoolFile                  `json:"pools,omitzero"`

@@ -14,6 +14,7 @@ type documentFile struct {
 	Ingress       *inventory.Ingress          `json:"ingress,omitzero"`
 	Notifications *inventory.Notifications    `json:"notifications,omitempty"`
 	Defaults      *inventory.Defaults         `json:"defaults,omitempty"`
+	LoadBalancers *inventory.LoadBalancers    `json:"load_balancers,omitempty"`
 	Firewalls     *inventory.FirewallSettings `json:"firewalls,omitempty"`
 	Pools         []PoolFile                  `json:"pools,omitzero"`
 }
@@ -25,6 +26,7 @@ type documentFile struct {
 func FormatDocument(pools []Pool, settings *inventory.Settings, header string) ([]byte, error) {
 	var f documentFile
 	if settings != nil {
+		f.LoadBalancers = settings.LoadBalancers
 		f.Limits, f.Ingress, f.Notifications, f.Defaults = &settings.Limits, &settings.Ingress, settings.Notifications, settings.Defaults
 		f.Firewalls = settings.Firewalls
 	}

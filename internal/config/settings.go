@@ -8,7 +8,7 @@ import (
 )
 
 // settingsKeys are those of the cluster's settings.
-var settingsKeys = []string{"limits", "ingress", "notifications", "defaults", "firewalls"}
+var settingsKeys = []string{"limits", "ingress", "notifications", "defaults", "load_balancers", "firewalls"}
 
 // settings are those of the file, checked by the API's rules; nil if it has none of settingsKeys.
 func (r *resolver) settings() *inventory.Settings {
@@ -17,6 +17,7 @@ func (r *resolver) settings() *inventory.Settings {
 	}
 	s := &inventory.Settings{Limits: r.file.Limits, Ingress: r.file.Ingress, Notifications: r.file.Notifications, Defaults: r.file.Defaults}
 	s.Firewalls = r.file.Firewalls
+	s.LoadBalancers = r.file.LoadBalancers
 	s.Ingress.Normalize()
 	for _, v := range api.SettingsViolations(s, r.has) {
 		r.violation(v.Field, v)

@@ -97,6 +97,7 @@ func (s *Shared) YAML(sshKeys []string, reservedIPs ...netip.Addr) ([]byte, erro
 	var settings *inventory.Settings
 	if s.hasSettings || len(reservedIPs)+len(sshKeys)+len(s.Settings.Ingress.ReservedIPs) > 0 {
 		settings = new(s.Settings)
+		settings.LoadBalancers = nil // launch sets it once all nodes have joined
 		settings.Ingress = settings.Ingress.WithPinnedIPs(reservedIPs...)
 		if settings.Defaults == nil && len(sshKeys) > 0 {
 			settings.Defaults = &inventory.Defaults{SSHKeys: sshKeys}

@@ -162,6 +162,7 @@ var messages = map[reflect.Type]proto.Message{
 	reflect.TypeFor[inventory.Limits](): new(pb.Limits), reflect.TypeFor[inventory.Ingress](): new(pb.Ingress), reflect.TypeFor[PoolFile](): new(pb.Pool),
 	reflect.TypeFor[inventory.Notifications]():    new(pb.Notifications),
 	reflect.TypeFor[inventory.Defaults]():         new(pb.Defaults),
+	reflect.TypeFor[inventory.LoadBalancers]():    new(pb.LoadBalancers),
 	reflect.TypeFor[inventory.FirewallSettings](): new(pb.FirewallSettings),
 }
 

@@ -144,7 +144,7 @@ func (l *launcher) heldBy(ctx context.Context, droplets ...int64) (netip.Addr, e
 // awaitVotes waits until the store survives the loss of as many load balancers as it can: a new member votes only after a while.
 func (l *launcher) awaitVotes(ctx context.Context, member *provision.Remote) error {
 	const place = "store"
-	want := (min(len(l.machineNames()), maxVoters) - 1) / 2
+	want := (min(l.folder.read().Nodes, maxVoters) - 1) / 2
 	for deadline := time.Now().Add(answerTime); ; {
 		store := membershipOf(ctx, member)
 		tolerates := int(store.GetFailureTolerance())

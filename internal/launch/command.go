@@ -58,9 +58,9 @@ plan and its price are shown first. FILE is a doproxy.yml with pools, limits and
 
 The DigitalOcean token comes from DIGITALOCEAN_ACCESS_TOKEN, --token-file or a prompt.
 
-The command is idempotent: after an interrupt or error, run it again to resume. Running it
-again also replaces lost load balancers, recovers the store if most of them are lost, and
-adds load balancers with --nodes.`,
+The command is idempotent: after an interrupt or error, run it again to resume. The cluster
+replaces a lost load balancer automatically. Run the command again to recover the store if
+most of them are lost, or to change --nodes, --size or --image.`,
 		Example: "  doproxy launch --region nyc3\n  doproxy launch --region fra1 --name shop --nodes 5 shop.yml\n" +
 			"  doproxy launch --region nyc3 --dry-run\n  doproxy launch --undo",
 		Args: cobra.MaximumNArgs(1),
@@ -170,6 +170,10 @@ func (l *launcher) prepare(q *request) error {
 		l.console.Warnf("%s", warning)
 	}
 	known := l.folder.read()
+	if fromFile := l.shared.Settings.LoadBalancers; fromFile != nil && known.UID == "" {
+		q.nodes, q.region = cmp.Or(q.nodes, fromFile.Count), cmp.Or(q.region, fromFile.Region)
+		q.size, q.image = cmp.Or(q.size, fromFile.Size), cmp.Or(q.image, fromFile.Image)
+	}
 	w := &l.spec
 	w.name, w.nodes, w.adminFrom, w.ports = q.name, q.nodes, q.adminFrom, l.shared.Ports()
 	w.template = inventory.Template{Tags: []string{tagOf(q.name)}, IPv6: true}
@@ -308,6 +312,15 @@ func (l *launcher) planLaunch(ctx context.Context, q *request) (*plan, error) {
 	if l.spec.template.Region == "" {
 		return nil, misused("--region is missing", "choose the region closest to your clients, such as --region nyc3, fra1 or sgp1")
 	}
+	if !l.isNew {
+		if err := l.prepareLogin(ctx, q); err != nil {
+			return nil, err
+		}
+		l.readSettings(ctx, q, s.tagged)
+	}
+	if l.spec.stored != nil && q.vpc != "" && q.vpc != known.VPC {
+		return nil, misused("--vpc "+q.vpc+": new load balancers join the VPC of the existing ones", "omit --vpc")
+	}
 	p, err := makePlan(&l.spec, &known, s)
 	if err != nil {
 		return nil, err
@@ -315,25 +328,26 @@ func (l *launcher) planLaunch(ctx context.Context, q *request) (*plan, error) {
 	if err := l.checkPlan(ctx, q, p, s); err != nil {
 		return nil, err
 	}
-	if len(q.sshKeys) > 0 {
-		if err := l.useAgent(ctx); err != nil {
-			return nil, err
-		}
-	}
 	if l.isNew {
-		return p, nil
-	}
-	if l.login == nil {
-		signer, err := l.folder.loginKey()
-		if err != nil {
-			return nil, err
-		}
-		l.login = []ssh.AuthMethod{ssh.PublicKeys(signer)}
+		return p, l.prepareLogin(ctx, q)
 	}
 	if err := l.checkRunning(ctx, q, p, s); err != nil {
 		return nil, err
 	}
 	return p, l.checkStore(ctx, p, p.firewall != nil)
+}
+
+// prepareLogin chooses the keys that log in. A new cluster's own key is generated later, once the plan is accepted.
+func (l *launcher) prepareLogin(ctx context.Context, q *request) error {
+	if len(q.sshKeys) > 0 {
+		return l.useAgent(ctx)
+	}
+	if l.isNew {
+		return nil
+	}
+	signer, err := l.folder.loginKey()
+	l.login = []ssh.AuthMethod{ssh.PublicKeys(signer)}
+	return err
 }
 
 // begin makes the folder, and writes down what was asked for.
@@ -344,7 +358,12 @@ func (l *launcher) begin(p *plan, q *request) error {
 	return l.folder.change(func(r *record) {
 		t := &l.spec.template
 		r.Region, r.Size, r.Image, r.VPC, r.SSHKeys = t.Region, t.Size, t.Image, t.VPC, q.sshKeys
-		r.Nodes = len(p.keep) + len(p.create)
+		r.Nodes = cmp.Or(l.spec.nodes, len(p.keep)+len(p.create))
+		if l.isNew {
+			r.LoadBalancers = cmp.Or(l.shared.Settings.LoadBalancers, &inventory.LoadBalancers{})
+		} else if l.spec.stored != nil {
+			r.LoadBalancers, r.IsManaged = l.spec.stored, true
+		}
 		r.ReservedIP = cmp.Or(r.ReservedIP, p.address)
 		if p.rebuilds && !r.IsRebuilding {
 			r.IsRebuilding, r.Founder = true, ""

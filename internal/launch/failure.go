@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/cloud/digitalocean"
 	"github.com/doproxy/doproxy/internal/cli"
@@ -37,6 +38,9 @@ func failure(err error) *cli.Failure {
 	f := &cli.Failure{Op: op, Err: err, Exit: cli.ExitFailed}
 	if cause, ok := errors.AsType[*provision.RemoteError](err); ok {
 		f.Fix = cause.Fixes()
+	}
+	if cause, ok := errors.AsType[*client.Error](err); ok {
+		f.Fix = cause.Fix()
 	}
 	if provision.IsHostKeyError(err) {
 		f.Fix = append(f.Fix, rebuiltFix)

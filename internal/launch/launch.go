@@ -115,7 +115,7 @@ func (l *launcher) machines(ctx context.Context) ([]cloud.Droplet, error) {
 			all = append(all, d)
 		}
 	}
-	return all, nil
+	return all, l.learnMachines(all)
 }
 
 // carryOut does what a plan says, and returns a member of the cluster. The caller closes all remotes.
@@ -125,6 +125,9 @@ func (l *launcher) carryOut(ctx context.Context, p *plan) (*outcome, error) {
 	}
 	if err := l.restoreStore(ctx, p); err != nil {
 		return nil, err
+	}
+	if l.spec.stored != nil {
+		return l.carryOutManaged(ctx)
 	}
 	remotes := l.prepareMachines(ctx, p)
 	defer func() {
@@ -143,6 +146,9 @@ func (l *launcher) carryOut(ctx context.Context, p *plan) (*outcome, error) {
 		return nil, err
 	}
 	if err := l.joinAll(ctx, remotes, member); err != nil {
+		return nil, err
+	}
+	if err := l.handOver(ctx, member); err != nil {
 		return nil, err
 	}
 	const place = "access"
@@ -414,11 +420,12 @@ func (l *launcher) finish(ctx context.Context, member *provision.Remote) (*outco
 // machineNames returns the names of all machines on record, in order.
 func (l *launcher) machineNames() []string {
 	var names []string
-	for n, known := 1, l.folder.read().Machines; n <= maxNodes; n++ {
-		if m := known[provision.MachineName(l.spec.name, n)]; m != nil && m.Droplet != 0 {
-			names = append(names, provision.MachineName(l.spec.name, n))
+	for name, m := range l.folder.read().Machines {
+		if m.Droplet != 0 {
+			names = append(names, name)
 		}
 	}
+	slices.SortFunc(names, func(a, b string) int { return provision.Ordinal(l.spec.name, a) - provision.Ordinal(l.spec.name, b) })
 	return names
 }
 

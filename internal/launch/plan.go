@@ -38,6 +38,9 @@ type spec struct {
 	adminFrom []string
 	// reserves says that the cluster has an entry point of launch's own: a reserved IP.
 	reserves bool
+	// stored is the setting of a managed cluster, and nil for any other. flags are the fields that this run sets in it.
+	stored *inventory.LoadBalancers
+	flags  inventory.LoadBalancers
 }
 
 // observed is what the account has.
@@ -54,6 +57,8 @@ type plan struct {
 	// keep are the load balancers that are there, create the names of new ones. Both are in the order of names.
 	keep   []cloud.Droplet
 	create []string
+	// settings describes the changes to a managed cluster's load_balancers.
+	settings string
 	// twins are droplets that another has the name of: a create whose answer was lost took effect late. They were never used.
 	twins []cloud.Droplet
 	// strangers have the tag and another name. They are left alone.
@@ -85,11 +90,11 @@ func makePlan(w *spec, r *record, s *observed) (*plan, error) {
 	if nodes == 0 {
 		nodes = max(defaultNodes, r.Nodes, len(p.keep))
 	}
-	if nodes < len(p.keep) {
+	if w.stored == nil && nodes < len(p.keep) {
 		return nil, refused(fmt.Sprintf("%s has %d load balancers, and launch cannot reduce that number", w.name, len(p.keep)),
 			"to remove one, run `doproxy leave` on it and delete its droplet; then launch with --nodes "+strconv.Itoa(nodes))
 	}
-	for n := 1; len(p.keep)+len(p.create) < nodes; n++ {
+	for n := 1; w.stored == nil && len(p.keep)+len(p.create) < nodes; n++ {
 		name := provision.MachineName(w.name, n)
 		if !slices.ContainsFunc(p.keep, func(d cloud.Droplet) bool { return d.Name == name }) {
 			p.create = append(p.create, name)
@@ -110,6 +115,9 @@ func makePlan(w *spec, r *record, s *observed) (*plan, error) {
 	price := s.sizes.Prices[w.template.Size]
 	p.isPriced = price > 0 || len(p.create) == 0
 	p.after = p.before + price*inventory.MicroDollars(len(p.create))
+	if w.stored != nil {
+		p.settings, p.isPriced, p.after = w.settingsChanges(), price > 0, price*inventory.MicroDollars(nodes)
+	}
 	return p, nil
 }
 
@@ -143,5 +151,5 @@ func (p *plan) sortDroplets(cluster string, r *record, tagged []cloud.Droplet) {
 
 // changesAccount says whether the plan has something that costs money, opens a port or may lose data.
 func (p *plan) changesAccount() bool {
-	return len(p.create) > 0 || len(p.twins) > 0 || p.firewall != nil || p.reserve || len(p.recoverFrom) > 0
+	return len(p.create) > 0 || len(p.twins) > 0 || p.firewall != nil || p.reserve || len(p.recoverFrom) > 0 || p.settings != ""
 }

@@ -32,6 +32,9 @@ type record struct {
 	SSHKeys []string `json:"ssh_keys,omitempty"`
 	// AdminFrom are the networks that launch's own firewall rules for SSH and the API admit; nil if that was never recorded.
 	AdminFrom []string `json:"admin_from,omitempty"`
+	// LoadBalancers is the setting that the cluster is to get or, with IsManaged, had at the last run. It is nil for older clusters.
+	LoadBalancers *inventory.LoadBalancers `json:"load_balancers,omitempty"`
+	IsManaged     bool                     `json:"managed,omitempty"`
 
 	// Founder is the machine that begins the store, from before it does so. UID is the cluster's, once it is there.
 	Founder string `json:"founder,omitempty"`

@@ -37,7 +37,11 @@ func (l *launcher) surveyStore(ctx context.Context, machines []cloud.Droplet) *s
 	found, uid := &survey{}, l.folder.read().UID
 	for _, d := range machines {
 		m := l.folder.machine(d.Name)
-		if m.FirstKey != "" && !m.IsReady { // it was never set up
+		if m.FirstKey != "" && !m.IsReady || m.Address == "" && l.spec.stored != nil { // it was never set up
+			continue
+		}
+		if m.Address == "" {
+			found.silent = append(found.silent, d.Name)
 			continue
 		}
 		r, err := provision.Connect(ctx, l.dial, d.Name, m.Address, l.login, m.HostKey)
@@ -111,6 +115,9 @@ func (l *launcher) checkStore(ctx context.Context, p *plan, mayDefer bool) error
 		return refused(fmt.Sprintf("no leader of the store was found, and there is no response from %s; nothing was created",
 			strings.Join(s.silent, ", ")), silentFix,
 			"if one is permanently lost, delete its droplet and run this command again to replace it and, if necessary, recover the store")
+	case len(s.members) == 0 && l.spec.stored != nil:
+		return refused("all load balancers are lost, except for an unfinished replacement; nothing was created",
+			"delete the droplet "+strings.Join(names(p.keep), ", ")+", and run this command again")
 	case len(s.members) == 0:
 		return l.planRebuild(ctx, p, &known)
 	case s.mayElect():

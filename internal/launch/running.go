@@ -109,8 +109,8 @@ func (l *launcher) warnOfCreateOnlyFlags(q *request, p *plan) {
 	ignoring := map[string][]string{}
 	for _, d := range p.keep {
 		for flag, differs := range map[string]bool{
-			"--size":    q.size != "" && q.size != d.Size,
-			"--image":   q.image != "" && q.image != d.Image,
+			"--size":    l.spec.stored == nil && q.size != "" && q.size != d.Size,
+			"--image":   l.spec.stored == nil && q.image != "" && q.image != d.Image,
 			"--vpc":     q.vpc != "" && q.vpc != known.VPC,
 			"--ssh-key": !slices.Equal(q.sshKeys, known.SSHKeys),
 		} {
@@ -121,6 +121,9 @@ func (l *launcher) warnOfCreateOnlyFlags(q *request, p *plan) {
 	}
 	for _, flag := range slices.Sorted(maps.Keys(ignoring)) {
 		fix := "To replace them, one at a time: run `doproxy leave` on it, delete its droplet, and run launch again"
+		if l.spec.stored != nil {
+			fix = "To replace one, delete its droplet"
+		}
 		if flag == "--vpc" {
 			fix = "Load balancers in different VPCs reach each other only if the VPCs are peered"
 		}

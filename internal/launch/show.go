@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -21,6 +22,12 @@ func (l *launcher) showPlan(p *plan) {
 	}
 	if n := len(p.create); n > 0 {
 		rows = append(rows, []string{counted(n, "droplet"), fmt.Sprintf("%s (%s, %s)", strings.Join(p.create, ", "), t.Size, t.Image)})
+	}
+	if p.settings != "" {
+		rows = append(rows, []string{"settings", p.settings})
+	}
+	if n := l.spec.nodes - len(p.keep); l.spec.stored != nil && n > 0 {
+		rows = append(rows, []string{counted(n, "droplet"), fmt.Sprintf("by the cluster's leader (%s, %s)", t.Size, t.Image)})
 	}
 	if p.firewall != nil {
 		rows = append(rows, []string{"firewall", firewallText(p)})
@@ -60,7 +67,7 @@ func (l *launcher) showPlan(p *plan) {
 	for _, d := range p.strangers {
 		l.console.Warnf("droplet %s has the tag %s but was not created by launch: ignoring it", d.Name, tagOf(l.spec.name))
 	}
-	if n := len(p.keep) + len(p.create); n%2 == 0 {
+	if n := cmp.Or(l.spec.nodes, len(p.keep)+len(p.create)); n%2 == 0 {
 		l.console.Warnf("%d load balancers tolerate the loss of only %d: use 3 or 5", n, (n-1)/2)
 	}
 }
@@ -117,6 +124,7 @@ type planOutcome struct {
 	Image      string   `json:"image"`
 	Keep       []string `json:"keep"`
 	Create     []string `json:"create"`
+	Settings   string   `json:"settings_changes,omitempty"`
 	Firewall   bool     `json:"changes_firewall"`
 	ReservedIP bool     `json:"reserves_ip"`
 	Recovers   bool     `json:"recovers_store"`
@@ -127,7 +135,7 @@ type planOutcome struct {
 func (l *launcher) planJSON(p *plan) planOutcome {
 	t := &l.spec.template
 	return planOutcome{
-		DryRun: true, Name: l.spec.name, Region: t.Region, Size: t.Size, Image: t.Image,
+		DryRun: true, Name: l.spec.name, Region: t.Region, Size: t.Size, Image: t.Image, Settings: p.settings,
 		Keep: names(p.keep), Create: append([]string{}, p.create...), Firewall: p.firewall != nil, ReservedIP: p.reserve,
 		Recovers: len(p.recoverFrom) > 0 || p.rebuilds, Before: int64(p.before), After: int64(p.after),
 	}

@@ -62,6 +62,7 @@ func (l *launcher) undo(ctx context.Context, q *request) error {
 
 // removeAll removes first the load balancers, so that none of them makes droplets anew.
 func (l *launcher) removeAll(ctx context.Context, r *remains, member *provision.Remote) error {
+	wasChanging := false
 	if member != nil {
 		l.steps.Set("cluster", "pausing")
 		if _, err := call(ctx, member, (*client.Client).Pause, &pb.PauseRequest{Reason: "doproxy launch --undo"}, client.Changing); err != nil {
@@ -69,6 +70,7 @@ func (l *launcher) removeAll(ctx context.Context, r *remains, member *provision.
 		} else {
 			l.steps.Done("cluster", "paused")
 		}
+		wasChanging = isChanging(l.statusOf(ctx, member))
 	}
 	if r.isUnclear { // so that a later run finds the droplets that stay
 		if err := l.repeat(ctx, func() error { return l.account.CreateTag(ctx, uidMarker(l.spec.name, r.uid)) }); err != nil {
@@ -76,6 +78,9 @@ func (l *launcher) removeAll(ctx context.Context, r *remains, member *provision.
 		}
 	}
 	if err := l.deleteDroplets(ctx, "load balancers", tagOf(l.spec.name), r.machines); err != nil {
+		return err
+	}
+	if err := l.deleteLateMachines(ctx, r, wasChanging); err != nil {
 		return err
 	}
 	if !r.isUnclear {

@@ -595,6 +595,11 @@ func (f *fakeCluster) GetStatus(context.Context, *doproxyv1.GetStatusRequest) (*
 	return status, nil
 }
 
+// UpdateSettings responds as a version without load_balancers does, so that launch itself replaces the load balancers.
+func (*fakeCluster) UpdateSettings(context.Context, *doproxyv1.UpdateSettingsRequest) (*doproxyv1.Settings, error) {
+	return nil, grpcstatus.Error(codes.InvalidArgument, "update_mask: unknown field")
+}
+
 // Rebuild gives a new cluster the uid of the lost one.
 func (f *fakeCluster) Rebuild(_ context.Context, req *doproxyv1.RebuildRequest) (*doproxyv1.RebuildResponse, error) {
 	f.s.mu.Lock()

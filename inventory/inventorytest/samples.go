@@ -38,6 +38,9 @@ func Samples(keys inventory.Keys) map[string]inventory.Op {
 		"firewalls":         write(&inventory.FirewallStatus{Checks: []inventory.FirewallCheck{{Pool: "db", Digest: "5432"}}}),
 		"rolling-restart": write(&inventory.RollingRestart{Requested: at, Patience: inventory.Duration(time.Minute),
 			Steps: []inventory.RestartStep{{Node: "lb-1", Agent: at, Version: "1.0.0"}}}),
+		"load-balancers": write(&inventory.Machines{Cluster: "shop", ByName: map[string]inventory.Machine{
+			"lb-1": {Name: "lb-1", Phase: inventory.MachineActive, Since: at, Droplet: 7, Size: "s-1vcpu-1gb", Image: "debian-13-x64"},
+		}}),
 		"samples/<node>": write(&inventory.Samples{Node: "lb-1", Pools: map[string]inventory.PoolSample{
 			"web": {Time: at, Epoch: "1", Requests: 1200, Rate10: 40, Rate60: 38, InFlight: 3},
 		}}),

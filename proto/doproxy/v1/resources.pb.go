@@ -3222,6 +3222,8 @@ type Settings struct {
 	Notifications *Notifications `protobuf:"bytes,5,opt,name=notifications,proto3" json:"notifications,omitempty"`
 	// Values for pools that do not set their own.
 	Defaults *Defaults `protobuf:"bytes,6,opt,name=defaults,proto3" json:"defaults,omitempty"`
+	// How the leader creates and replaces the cluster's own nodes.
+	LoadBalancers *LoadBalancers `protobuf:"bytes,10,opt,name=load_balancers,json=loadBalancers,proto3" json:"load_balancers,omitempty"`
 	// Cloud firewall management.
 	Firewalls *FirewallSettings `protobuf:"bytes,8,opt,name=firewalls,proto3" json:"firewalls,omitempty"`
 	// The consequences of a change. Set only in the responses of UpdateSettings and Apply, dry runs included.
@@ -3298,6 +3300,13 @@ func (x *Settings) GetNotifications() *Notifications {
 func (x *Settings) GetDefaults() *Defaults {
 	if x != nil {
 		return x.Defaults
+	}
+	return nil
+}
+
+func (x *Settings) GetLoadBalancers() *LoadBalancers {
+	if x != nil {
+		return x.LoadBalancers
 	}
 	return nil
 }
@@ -3380,6 +3389,123 @@ func (x *SettingsWarning) GetDisruptive() bool {
 	return false
 }
 
+// How the leader creates and replaces the cluster's own nodes. Omitted fields keep their values,
+// except disabled.
+type LoadBalancers struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Number of load balancers. Setting it turns automatic replacement on.
+	// Values: 1 to 20. Default: not set.
+	Count int32 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	// Their region, which cannot change.
+	// Default: as existing nodes.
+	Region string `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
+	// Droplet size. A change replaces the nodes, one at a time.
+	// Default: as existing nodes.
+	Size string `protobuf:"bytes,3,opt,name=size,proto3" json:"size,omitempty"`
+	// Debian or Ubuntu image. A change replaces the nodes, one at a time.
+	// Default: as existing nodes.
+	Image string `protobuf:"bytes,4,opt,name=image,proto3" json:"image,omitempty"`
+	// IDs or fingerprints of the SSH keys that log in to new nodes.
+	// Default: defaults.ssh_keys.
+	SshKeys []string `protobuf:"bytes,5,rep,name=ssh_keys,json=sshKeys,proto3" json:"ssh_keys,omitempty"`
+	// How long a node may be down before it is replaced. A deleted one is replaced immediately.
+	// Values: 10s to 720h. Default: 5m.
+	ReplaceAfter *durationpb.Duration `protobuf:"bytes,6,opt,name=replace_after,json=replaceAfter,proto3" json:"replace_after,omitempty"`
+	// How long a node that is being removed may keep its open connections.
+	// Values: 1s to 24h. Default: 5m.
+	DrainTimeout *durationpb.Duration `protobuf:"bytes,7,opt,name=drain_timeout,json=drainTimeout,proto3" json:"drain_timeout,omitempty"`
+	// Stops adding and removing nodes. A node that is already being added still joins.
+	Disabled      bool `protobuf:"varint,8,opt,name=disabled,proto3" json:"disabled,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LoadBalancers) Reset() {
+	*x = LoadBalancers{}
+	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LoadBalancers) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LoadBalancers) ProtoMessage() {}
+
+func (x *LoadBalancers) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LoadBalancers.ProtoReflect.Descriptor instead.
+func (*LoadBalancers) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *LoadBalancers) GetCount() int32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *LoadBalancers) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *LoadBalancers) GetSize() string {
+	if x != nil {
+		return x.Size
+	}
+	return ""
+}
+
+func (x *LoadBalancers) GetImage() string {
+	if x != nil {
+		return x.Image
+	}
+	return ""
+}
+
+func (x *LoadBalancers) GetSshKeys() []string {
+	if x != nil {
+		return x.SshKeys
+	}
+	return nil
+}
+
+func (x *LoadBalancers) GetReplaceAfter() *durationpb.Duration {
+	if x != nil {
+		return x.ReplaceAfter
+	}
+	return nil
+}
+
+func (x *LoadBalancers) GetDrainTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.DrainTimeout
+	}
+	return nil
+}
+
+func (x *LoadBalancers) GetDisabled() bool {
+	if x != nil {
+		return x.Disabled
+	}
+	return false
+}
+
 // Values for pools that do not set their own.
 type Defaults struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3397,7 +3523,7 @@ type Defaults struct {
 
 func (x *Defaults) Reset() {
 	*x = Defaults{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3409,7 +3535,7 @@ func (x *Defaults) String() string {
 func (*Defaults) ProtoMessage() {}
 
 func (x *Defaults) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3422,7 +3548,7 @@ func (x *Defaults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Defaults.ProtoReflect.Descriptor instead.
 func (*Defaults) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{24}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Defaults) GetSshKeys() []string {
@@ -3452,7 +3578,7 @@ type FirewallSettings struct {
 
 func (x *FirewallSettings) Reset() {
 	*x = FirewallSettings{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3464,7 +3590,7 @@ func (x *FirewallSettings) String() string {
 func (*FirewallSettings) ProtoMessage() {}
 
 func (x *FirewallSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3477,7 +3603,7 @@ func (x *FirewallSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirewallSettings.ProtoReflect.Descriptor instead.
 func (*FirewallSettings) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{25}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *FirewallSettings) GetManaged() bool {
@@ -3498,7 +3624,7 @@ type PoolFirewall struct {
 
 func (x *PoolFirewall) Reset() {
 	*x = PoolFirewall{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3510,7 +3636,7 @@ func (x *PoolFirewall) String() string {
 func (*PoolFirewall) ProtoMessage() {}
 
 func (x *PoolFirewall) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3523,7 +3649,7 @@ func (x *PoolFirewall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolFirewall.ProtoReflect.Descriptor instead.
 func (*PoolFirewall) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{26}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *PoolFirewall) GetInbound() []*InboundRule {
@@ -3549,7 +3675,7 @@ type InboundRule struct {
 
 func (x *InboundRule) Reset() {
 	*x = InboundRule{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3561,7 +3687,7 @@ func (x *InboundRule) String() string {
 func (*InboundRule) ProtoMessage() {}
 
 func (x *InboundRule) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3574,7 +3700,7 @@ func (x *InboundRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboundRule.ProtoReflect.Descriptor instead.
 func (*InboundRule) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{27}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *InboundRule) GetProtocol() string {
@@ -3623,7 +3749,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3635,7 +3761,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3648,7 +3774,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{28}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Limits) GetDroplets() int32 {
@@ -3738,7 +3864,7 @@ type Ingress struct {
 
 func (x *Ingress) Reset() {
 	*x = Ingress{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3750,7 +3876,7 @@ func (x *Ingress) String() string {
 func (*Ingress) ProtoMessage() {}
 
 func (x *Ingress) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3763,7 +3889,7 @@ func (x *Ingress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ingress.ProtoReflect.Descriptor instead.
 func (*Ingress) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{29}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Ingress) GetReservedIps() []string {
@@ -3892,7 +4018,7 @@ type Https struct {
 
 func (x *Https) Reset() {
 	*x = Https{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3904,7 +4030,7 @@ func (x *Https) String() string {
 func (*Https) ProtoMessage() {}
 
 func (x *Https) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3917,7 +4043,7 @@ func (x *Https) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Https.ProtoReflect.Descriptor instead.
 func (*Https) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{30}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Https) GetEmail() string {
@@ -3987,7 +4113,7 @@ type Notifications struct {
 
 func (x *Notifications) Reset() {
 	*x = Notifications{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3999,7 +4125,7 @@ func (x *Notifications) String() string {
 func (*Notifications) ProtoMessage() {}
 
 func (x *Notifications) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4012,7 +4138,7 @@ func (x *Notifications) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notifications.ProtoReflect.Descriptor instead.
 func (*Notifications) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{31}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Notifications) GetWebhooks() []*Webhook {
@@ -4054,7 +4180,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4066,7 +4192,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4079,7 +4205,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{32}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Webhook) GetName() string {
@@ -4172,7 +4298,7 @@ type SiteCertificate struct {
 
 func (x *SiteCertificate) Reset() {
 	*x = SiteCertificate{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4184,7 +4310,7 @@ func (x *SiteCertificate) String() string {
 func (*SiteCertificate) ProtoMessage() {}
 
 func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4197,7 +4323,7 @@ func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteCertificate.ProtoReflect.Descriptor instead.
 func (*SiteCertificate) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{33}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *SiteCertificate) GetHost() string {
@@ -4323,7 +4449,7 @@ type DnsName struct {
 
 func (x *DnsName) Reset() {
 	*x = DnsName{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4335,7 +4461,7 @@ func (x *DnsName) String() string {
 func (*DnsName) ProtoMessage() {}
 
 func (x *DnsName) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4348,7 +4474,7 @@ func (x *DnsName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsName.ProtoReflect.Descriptor instead.
 func (*DnsName) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{34}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *DnsName) GetDomain() string {
@@ -4403,7 +4529,7 @@ type ReservedIp struct {
 
 func (x *ReservedIp) Reset() {
 	*x = ReservedIp{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4415,7 +4541,7 @@ func (x *ReservedIp) String() string {
 func (*ReservedIp) ProtoMessage() {}
 
 func (x *ReservedIp) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4428,7 +4554,7 @@ func (x *ReservedIp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReservedIp.ProtoReflect.Descriptor instead.
 func (*ReservedIp) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{35}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ReservedIp) GetName() string {
@@ -4526,7 +4652,7 @@ type DnsRecord struct {
 
 func (x *DnsRecord) Reset() {
 	*x = DnsRecord{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4538,7 +4664,7 @@ func (x *DnsRecord) String() string {
 func (*DnsRecord) ProtoMessage() {}
 
 func (x *DnsRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4551,7 +4677,7 @@ func (x *DnsRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsRecord.ProtoReflect.Descriptor instead.
 func (*DnsRecord) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{36}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *DnsRecord) GetFqdn() string {
@@ -4633,7 +4759,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4645,7 +4771,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4658,7 +4784,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{37}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Usage) GetDroplets() int32 {
@@ -4729,7 +4855,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4741,7 +4867,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4754,7 +4880,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{38}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Difference) GetType() string {
@@ -4821,7 +4947,7 @@ type Forecast struct {
 
 func (x *Forecast) Reset() {
 	*x = Forecast{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4833,7 +4959,7 @@ func (x *Forecast) String() string {
 func (*Forecast) ProtoMessage() {}
 
 func (x *Forecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4846,7 +4972,7 @@ func (x *Forecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forecast.ProtoReflect.Descriptor instead.
 func (*Forecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{39}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Forecast) GetCreates() []string {
@@ -4942,7 +5068,7 @@ type VariantForecast struct {
 
 func (x *VariantForecast) Reset() {
 	*x = VariantForecast{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4954,7 +5080,7 @@ func (x *VariantForecast) String() string {
 func (*VariantForecast) ProtoMessage() {}
 
 func (x *VariantForecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4967,7 +5093,7 @@ func (x *VariantForecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VariantForecast.ProtoReflect.Descriptor instead.
 func (*VariantForecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{40}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *VariantForecast) GetName() string {
@@ -5034,7 +5160,7 @@ type Pause struct {
 
 func (x *Pause) Reset() {
 	*x = Pause{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5046,7 +5172,7 @@ func (x *Pause) String() string {
 func (*Pause) ProtoMessage() {}
 
 func (x *Pause) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5059,7 +5185,7 @@ func (x *Pause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pause.ProtoReflect.Descriptor instead.
 func (*Pause) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{41}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Pause) GetStartTime() *timestamppb.Timestamp {
@@ -5098,7 +5224,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5110,7 +5236,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5123,7 +5249,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{42}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *FieldChange) GetField() string {
@@ -5507,14 +5633,16 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"parameters\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd2\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x99\x04\n" +
 	"\bSettings\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12/\n" +
 	"\x06limits\x18\x02 \x01(\v2\x12.doproxy.v1.LimitsB\x03\xe0A\x01R\x06limits\x122\n" +
 	"\aingress\x18\x03 \x01(\v2\x13.doproxy.v1.IngressB\x03\xe0A\x01R\aingress\x12\x17\n" +
 	"\x04etag\x18\x04 \x01(\tB\x03\xe0A\x01R\x04etag\x12D\n" +
 	"\rnotifications\x18\x05 \x01(\v2\x19.doproxy.v1.NotificationsB\x03\xe0A\x01R\rnotifications\x125\n" +
-	"\bdefaults\x18\x06 \x01(\v2\x14.doproxy.v1.DefaultsB\x03\xe0A\x01R\bdefaults\x12?\n" +
+	"\bdefaults\x18\x06 \x01(\v2\x14.doproxy.v1.DefaultsB\x03\xe0A\x01R\bdefaults\x12E\n" +
+	"\x0eload_balancers\x18\n" +
+	" \x01(\v2\x19.doproxy.v1.LoadBalancersB\x03\xe0A\x01R\rloadBalancers\x12?\n" +
 	"\tfirewalls\x18\b \x01(\v2\x1c.doproxy.v1.FirewallSettingsB\x03\xe0A\x01R\tfirewalls\x12<\n" +
 	"\bwarnings\x18\a \x03(\v2\x1b.doproxy.v1.SettingsWarningB\x03\xe0A\x03R\bwarnings:3\xeaA0\n" +
 	"\x10doproxy/Settings\x12\bsettings*\bsettings2\bsettings\"p\n" +
@@ -5523,7 +5651,16 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\amessage\x18\x02 \x01(\tB\x03\xe0A\x03R\amessage\x12#\n" +
 	"\n" +
 	"disruptive\x18\x03 \x01(\bB\x03\xe0A\x03R\n" +
-	"disruptive\"I\n" +
+	"disruptive\"\xc6\x02\n" +
+	"\rLoadBalancers\x12\x19\n" +
+	"\x05count\x18\x01 \x01(\x05B\x03\xe0A\x01R\x05count\x12\x1b\n" +
+	"\x06region\x18\x02 \x01(\tB\x03\xe0A\x01R\x06region\x12\x17\n" +
+	"\x04size\x18\x03 \x01(\tB\x03\xe0A\x01R\x04size\x12\x19\n" +
+	"\x05image\x18\x04 \x01(\tB\x03\xe0A\x01R\x05image\x12\x1e\n" +
+	"\bssh_keys\x18\x05 \x03(\tB\x03\xe0A\x01R\asshKeys\x12C\n" +
+	"\rreplace_after\x18\x06 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\freplaceAfter\x12C\n" +
+	"\rdrain_timeout\x18\a \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\fdrainTimeout\x12\x1f\n" +
+	"\bdisabled\x18\b \x01(\bB\x03\xe0A\x01R\bdisabled\"I\n" +
 	"\bDefaults\x12\x1e\n" +
 	"\bssh_keys\x18\x01 \x03(\tB\x03\xe0A\x01R\asshKeys\x12\x1d\n" +
 	"\aproject\x18\x02 \x01(\tB\x03\xe0A\x01R\aproject\"B\n" +
@@ -5721,7 +5858,7 @@ func file_doproxy_v1_resources_proto_rawDescGZIP() []byte {
 }
 
 var file_doproxy_v1_resources_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_doproxy_v1_resources_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
+var file_doproxy_v1_resources_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
 var file_doproxy_v1_resources_proto_goTypes = []any{
 	(Phase)(0),                    // 0: doproxy.v1.Phase
 	(WebhookFormat)(0),            // 1: doproxy.v1.WebhookFormat
@@ -5749,141 +5886,145 @@ var file_doproxy_v1_resources_proto_goTypes = []any{
 	(*Event)(nil),                 // 23: doproxy.v1.Event
 	(*Settings)(nil),              // 24: doproxy.v1.Settings
 	(*SettingsWarning)(nil),       // 25: doproxy.v1.SettingsWarning
-	(*Defaults)(nil),              // 26: doproxy.v1.Defaults
-	(*FirewallSettings)(nil),      // 27: doproxy.v1.FirewallSettings
-	(*PoolFirewall)(nil),          // 28: doproxy.v1.PoolFirewall
-	(*InboundRule)(nil),           // 29: doproxy.v1.InboundRule
-	(*Limits)(nil),                // 30: doproxy.v1.Limits
-	(*Ingress)(nil),               // 31: doproxy.v1.Ingress
-	(*Https)(nil),                 // 32: doproxy.v1.Https
-	(*Notifications)(nil),         // 33: doproxy.v1.Notifications
-	(*Webhook)(nil),               // 34: doproxy.v1.Webhook
-	(*SiteCertificate)(nil),       // 35: doproxy.v1.SiteCertificate
-	(*DnsName)(nil),               // 36: doproxy.v1.DnsName
-	(*ReservedIp)(nil),            // 37: doproxy.v1.ReservedIp
-	(*DnsRecord)(nil),             // 38: doproxy.v1.DnsRecord
-	(*Usage)(nil),                 // 39: doproxy.v1.Usage
-	(*Difference)(nil),            // 40: doproxy.v1.Difference
-	(*Forecast)(nil),              // 41: doproxy.v1.Forecast
-	(*VariantForecast)(nil),       // 42: doproxy.v1.VariantForecast
-	(*Pause)(nil),                 // 43: doproxy.v1.Pause
-	(*FieldChange)(nil),           // 44: doproxy.v1.FieldChange
-	nil,                           // 45: doproxy.v1.Backend.VariablesEntry
-	nil,                           // 46: doproxy.v1.Backend.RequestHeadersEntry
-	nil,                           // 47: doproxy.v1.Backend.ResponseHeadersEntry
-	nil,                           // 48: doproxy.v1.Condition.ParametersEntry
-	nil,                           // 49: doproxy.v1.Event.ParametersEntry
-	(*timestamppb.Timestamp)(nil), // 50: google.protobuf.Timestamp
-	(*Autoscaling)(nil),           // 51: doproxy.v1.Autoscaling
-	(*SizeOverride)(nil),          // 52: doproxy.v1.SizeOverride
-	(*ScalingDecision)(nil),       // 53: doproxy.v1.ScalingDecision
-	(*Healing)(nil),               // 54: doproxy.v1.Healing
-	(*RolloutPolicy)(nil),         // 55: doproxy.v1.RolloutPolicy
-	(*Rollout)(nil),               // 56: doproxy.v1.Rollout
-	(*durationpb.Duration)(nil),   // 57: google.protobuf.Duration
-	(*AutoscalerForecast)(nil),    // 58: doproxy.v1.AutoscalerForecast
-	(*RolloutForecast)(nil),       // 59: doproxy.v1.RolloutForecast
+	(*LoadBalancers)(nil),         // 26: doproxy.v1.LoadBalancers
+	(*Defaults)(nil),              // 27: doproxy.v1.Defaults
+	(*FirewallSettings)(nil),      // 28: doproxy.v1.FirewallSettings
+	(*PoolFirewall)(nil),          // 29: doproxy.v1.PoolFirewall
+	(*InboundRule)(nil),           // 30: doproxy.v1.InboundRule
+	(*Limits)(nil),                // 31: doproxy.v1.Limits
+	(*Ingress)(nil),               // 32: doproxy.v1.Ingress
+	(*Https)(nil),                 // 33: doproxy.v1.Https
+	(*Notifications)(nil),         // 34: doproxy.v1.Notifications
+	(*Webhook)(nil),               // 35: doproxy.v1.Webhook
+	(*SiteCertificate)(nil),       // 36: doproxy.v1.SiteCertificate
+	(*DnsName)(nil),               // 37: doproxy.v1.DnsName
+	(*ReservedIp)(nil),            // 38: doproxy.v1.ReservedIp
+	(*DnsRecord)(nil),             // 39: doproxy.v1.DnsRecord
+	(*Usage)(nil),                 // 40: doproxy.v1.Usage
+	(*Difference)(nil),            // 41: doproxy.v1.Difference
+	(*Forecast)(nil),              // 42: doproxy.v1.Forecast
+	(*VariantForecast)(nil),       // 43: doproxy.v1.VariantForecast
+	(*Pause)(nil),                 // 44: doproxy.v1.Pause
+	(*FieldChange)(nil),           // 45: doproxy.v1.FieldChange
+	nil,                           // 46: doproxy.v1.Backend.VariablesEntry
+	nil,                           // 47: doproxy.v1.Backend.RequestHeadersEntry
+	nil,                           // 48: doproxy.v1.Backend.ResponseHeadersEntry
+	nil,                           // 49: doproxy.v1.Condition.ParametersEntry
+	nil,                           // 50: doproxy.v1.Event.ParametersEntry
+	(*timestamppb.Timestamp)(nil), // 51: google.protobuf.Timestamp
+	(*Autoscaling)(nil),           // 52: doproxy.v1.Autoscaling
+	(*SizeOverride)(nil),          // 53: doproxy.v1.SizeOverride
+	(*ScalingDecision)(nil),       // 54: doproxy.v1.ScalingDecision
+	(*Healing)(nil),               // 55: doproxy.v1.Healing
+	(*RolloutPolicy)(nil),         // 56: doproxy.v1.RolloutPolicy
+	(*Rollout)(nil),               // 57: doproxy.v1.Rollout
+	(*durationpb.Duration)(nil),   // 58: google.protobuf.Duration
+	(*AutoscalerForecast)(nil),    // 59: doproxy.v1.AutoscalerForecast
+	(*RolloutForecast)(nil),       // 60: doproxy.v1.RolloutForecast
 }
 var file_doproxy_v1_resources_proto_depIdxs = []int32{
 	7,  // 0: doproxy.v1.Pool.template:type_name -> doproxy.v1.Template
 	9,  // 1: doproxy.v1.Pool.backend:type_name -> doproxy.v1.Backend
 	14, // 2: doproxy.v1.Pool.policy:type_name -> doproxy.v1.Policy
-	50, // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
+	51, // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
 	15, // 4: doproxy.v1.Pool.create_backoff:type_name -> doproxy.v1.CreateBackoff
-	43, // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
-	50, // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
+	44, // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
+	51, // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
 	22, // 7: doproxy.v1.Pool.conditions:type_name -> doproxy.v1.Condition
 	16, // 8: doproxy.v1.Pool.lagging_nodes:type_name -> doproxy.v1.LaggingNode
-	51, // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
-	52, // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
-	50, // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
-	53, // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
-	54, // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
-	55, // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
-	56, // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
+	52, // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
+	53, // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
+	51, // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
+	54, // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
+	55, // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
+	56, // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
+	57, // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
 	6,  // 16: doproxy.v1.Pool.staged_backend:type_name -> doproxy.v1.StagedBackend
 	4,  // 17: doproxy.v1.Pool.variant_statuses:type_name -> doproxy.v1.VariantStatus
-	50, // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
+	51, // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
 	3,  // 19: doproxy.v1.Pool.warnings:type_name -> doproxy.v1.PoolWarning
-	28, // 20: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
+	29, // 20: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
 	5,  // 21: doproxy.v1.VariantStatus.refusal:type_name -> doproxy.v1.VariantRefusal
-	57, // 22: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
-	50, // 23: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
-	50, // 24: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
-	50, // 25: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
-	50, // 26: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
+	58, // 22: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
+	51, // 23: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
+	51, // 24: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
+	51, // 25: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
+	51, // 26: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
 	8,  // 27: doproxy.v1.Template.variants:type_name -> doproxy.v1.Variant
-	57, // 28: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
+	58, // 28: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
 	10, // 29: doproxy.v1.Backend.routes:type_name -> doproxy.v1.Route
-	45, // 30: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
+	46, // 30: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
 	13, // 31: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
-	57, // 32: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
-	57, // 33: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
-	46, // 34: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
-	47, // 35: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
+	58, // 32: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
+	58, // 33: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
+	47, // 34: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
+	48, // 35: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
 	12, // 36: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
 	11, // 37: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
-	57, // 38: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
-	57, // 39: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
-	57, // 40: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
-	57, // 41: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
-	50, // 42: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
-	50, // 43: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
+	58, // 38: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
+	58, // 39: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	58, // 40: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
+	58, // 41: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
+	51, // 42: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
+	51, // 43: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
 	0,  // 44: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
-	50, // 45: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
-	50, // 46: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
-	50, // 47: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
+	51, // 45: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
+	51, // 46: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
+	51, // 47: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
 	19, // 48: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
-	50, // 49: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
+	51, // 49: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
 	18, // 50: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
-	50, // 51: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
-	50, // 52: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
-	50, // 53: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
-	50, // 54: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
-	50, // 55: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
-	50, // 56: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
+	51, // 51: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
+	51, // 52: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
+	51, // 53: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
+	51, // 54: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
+	51, // 55: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
+	51, // 56: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
 	22, // 57: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
 	21, // 58: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
-	57, // 59: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
-	48, // 60: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
-	50, // 61: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
-	50, // 62: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
-	49, // 63: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
-	30, // 64: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
-	31, // 65: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
-	33, // 66: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
-	26, // 67: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
-	27, // 68: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
-	25, // 69: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
-	29, // 70: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
-	36, // 71: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
-	57, // 72: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
-	57, // 73: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
-	57, // 74: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
-	57, // 75: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
-	32, // 76: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
-	57, // 77: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
-	34, // 78: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
-	1,  // 79: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
-	50, // 80: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
-	50, // 81: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
-	50, // 82: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
-	50, // 83: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
-	57, // 84: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
-	50, // 85: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
-	50, // 86: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
-	50, // 87: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
-	50, // 88: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
-	22, // 89: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
-	58, // 90: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
-	59, // 91: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
-	42, // 92: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
-	50, // 93: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
-	94, // [94:94] is the sub-list for method output_type
-	94, // [94:94] is the sub-list for method input_type
-	94, // [94:94] is the sub-list for extension type_name
-	94, // [94:94] is the sub-list for extension extendee
-	0,  // [0:94] is the sub-list for field type_name
+	58, // 59: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
+	49, // 60: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
+	51, // 61: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
+	51, // 62: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
+	50, // 63: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
+	31, // 64: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
+	32, // 65: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
+	34, // 66: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
+	27, // 67: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
+	26, // 68: doproxy.v1.Settings.load_balancers:type_name -> doproxy.v1.LoadBalancers
+	28, // 69: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
+	25, // 70: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
+	58, // 71: doproxy.v1.LoadBalancers.replace_after:type_name -> google.protobuf.Duration
+	58, // 72: doproxy.v1.LoadBalancers.drain_timeout:type_name -> google.protobuf.Duration
+	30, // 73: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
+	37, // 74: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
+	58, // 75: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
+	58, // 76: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
+	58, // 77: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
+	58, // 78: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
+	33, // 79: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
+	58, // 80: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
+	35, // 81: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
+	1,  // 82: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
+	51, // 83: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
+	51, // 84: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
+	51, // 85: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
+	51, // 86: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
+	58, // 87: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
+	51, // 88: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
+	51, // 89: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
+	51, // 90: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
+	51, // 91: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
+	22, // 92: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
+	59, // 93: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
+	60, // 94: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
+	43, // 95: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
+	51, // 96: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
+	97, // [97:97] is the sub-list for method output_type
+	97, // [97:97] is the sub-list for method input_type
+	97, // [97:97] is the sub-list for extension type_name
+	97, // [97:97] is the sub-list for extension extendee
+	0,  // [0:97] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_resources_proto_init() }
@@ -5894,15 +6035,15 @@ func file_doproxy_v1_resources_proto_init() {
 	file_doproxy_v1_autoscaling_proto_init()
 	file_doproxy_v1_rollout_proto_init()
 	file_doproxy_v1_resources_proto_msgTypes[0].OneofWrappers = []any{}
-	file_doproxy_v1_resources_proto_msgTypes[25].OneofWrappers = []any{}
-	file_doproxy_v1_resources_proto_msgTypes[28].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[26].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[29].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doproxy_v1_resources_proto_rawDesc), len(file_doproxy_v1_resources_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   48,
+			NumMessages:   49,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

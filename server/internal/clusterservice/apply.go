@@ -54,6 +54,9 @@ func (s *Service) Apply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.Appl
 		return err
 	}
 	settings := all.Result.responses[0].GetSettings().GetSettings()
+	if err := s.checkLoadBalancers(ctx, st, settings); err != nil {
+		return err
+	}
 	found, err := warning.FindConflicts(ctx, st, settings, all.Result.pools, func(pool string) string { return api.PoolName(pool) + "." })
 	if err != nil {
 		return err

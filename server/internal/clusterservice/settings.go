@@ -47,6 +47,9 @@ func (s *Service) UpdateSettings(ctx context.Context, req *pb.UpdateSettingsRequ
 		if err != nil {
 			return d, err
 		}
+		if err := s.checkLoadBalancers(ctx, st, changed.Settings); err != nil {
+			return d, err
+		}
 		found, err := warning.FindConflicts(ctx, st, changed.Settings, nil, func(string) string { return "settings." })
 		if err != nil {
 			return d, err
@@ -96,6 +99,7 @@ func (s *Service) putSettings(
 	if f := wanted.Firewalls; f != nil && f.Managed != nil { // only an explicit value changes it
 		next.Firewalls = f
 	}
+	next.LoadBalancers = wanted.LoadBalancers.Or(st.Settings.LoadBalancers)
 	guard, op := inventory.Put(s.Store.Keys, &next)
 	tx.Guards = append(tx.Guards, guard)
 	stored := st.Settings

@@ -26,6 +26,7 @@ func ForSettings(st *inventory.State, next *inventory.Settings) []*pb.SettingsWa
 	w.removed("ingress.proxy_protocol", uncovered(was.ProxyProtocol, is.ProxyProtocol),
 		"connections from %s that start with a PROXY protocol header will fail")
 	w.https(st, next)
+	w.loadBalancers(st, next.LoadBalancers)
 	w.skippedNames(st, next)
 	hookName := func(h inventory.Webhook) string { return h.Name }
 	w.removed("notifications.webhooks", missing(st.Settings.Webhooks(), next.Webhooks(), hookName),
@@ -54,6 +55,24 @@ func (w *warningList) removed(field string, values []string, consequence string)
 
 func (w *warningList) add(field, message string) {
 	*w = append(*w, &pb.SettingsWarning{Field: field, Message: message, Disruptive: true})
+}
+
+// loadBalancers adds the warnings about nodes that a change removes.
+func (w *warningList) loadBalancers(st *inventory.State, is *inventory.LoadBalancers) {
+	was := cmp.Or(st.Settings.LoadBalancers, &inventory.LoadBalancers{Count: st.Members.Len(), Disabled: true})
+	if !is.IsEnabled() {
+		if was.IsEnabled() {
+			w.add("load_balancers.disabled", "lost load balancers are no longer replaced")
+		}
+		return
+	}
+	if is.Count < was.Count {
+		w.add("load_balancers.count", fmt.Sprintf("%d of %d load balancers will be deleted; the cluster then survives the loss of %d",
+			was.Count-is.Count, was.Count, min((is.Count-1)/2, 2)))
+	}
+	if is.Count == 1 && (was.Count > 1 || was.IsEnabled() && (is.Size != was.Size || is.Image != was.Image)) {
+		w.add("load_balancers.count", "going from two nodes to one replaces the API CA: run `doproxy launch` again afterwards")
+	}
 }
 
 // https adds the warnings about certificates.

@@ -1,0 +1,166 @@
+package balancers
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/internal/provision"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// adopt records the members that the leader did not create, and droplets that an unconfirmed create has produced after all.
+func (p *planner) adopt() {
+	for member := range p.state.Members.Values() {
+		isOwn := p.isTagged(member.Droplet) || p.seen.deleted[member.Droplet] && provision.IsMachine(p.record.Cluster, member.Name)
+		isRecorded := slices.ContainsFunc(p.record.All(), func(m inventory.Machine) bool { return m.Droplet == member.Droplet })
+		if !isOwn || isRecorded {
+			continue
+		}
+		d := p.seen.droplets[member.Droplet]
+		if _, err := strconv.Atoi(d.Image); err == nil { // an ID cannot be compared with a slug, and is no reason for a replacement
+			d.Image = cmp.Or(p.settings.Image, provision.DefaultImage)
+		}
+		p.enter(inventory.Machine{Name: member.Name, Droplet: member.Droplet, Size: d.Size, Image: d.Image, HostKey: provision.HostKeyOf(d)},
+			inventory.MachineActive)
+	}
+	for _, d := range p.strays() {
+		if slices.Contains(p.record.Unconfirmed, d.Name) && p.state.Members.Get(d.Name) == nil {
+			p.record.Unconfirmed = slices.DeleteFunc(slices.Clone(p.record.Unconfirmed), func(name string) bool { return name == d.Name })
+			p.enter(inventory.Machine{Name: d.Name, Droplet: d.ID, Reason: "its create took effect too late"}, inventory.MachineDeleting)
+			return
+		}
+	}
+}
+
+// strays returns the droplets that have a load balancer's tag and name, but no record.
+func (p *planner) strays() (all []cloud.Droplet) {
+	for _, id := range slices.Sorted(maps.Keys(p.seen.droplets)) {
+		isRecorded := slices.ContainsFunc(p.record.All(), func(m inventory.Machine) bool { return m.Droplet == id })
+		if d := p.seen.droplets[id]; !isRecorded && p.isTagged(id) && provision.IsMachine(p.record.Cluster, d.Name) {
+			all = append(all, d)
+		}
+	}
+	return all
+}
+
+// choose begins the next addition or removal, if one is needed. Lost machines come before changed settings.
+func (p *planner) choose() {
+	var alive, lost, removable []inventory.Machine
+	for _, m := range p.record.All() {
+		if p.lossOf(m) == "" {
+			alive = append(alive, m)
+			p.reportDown(m)
+			continue
+		}
+		lost = append(lost, m)
+		if why := p.reasonToKeep(m); why != "" {
+			p.report(EventKept, m.Name, fmt.Sprintf("load balancer %s is down, but is not deleted because %s", m.Name, why), repairFix(m.Droplet))
+		} else {
+			removable = append(removable, m)
+		}
+	}
+	for _, d := range p.strays() {
+		p.report(EventKept, d.Name, "droplet "+d.Name+" is tagged as a load balancer, but has not joined the cluster", repairFix(d.ID))
+	}
+	count := p.settings.Count
+	outdated := slices.IndexFunc(alive, func(m inventory.Machine) bool { return !p.settings.Matches(m) })
+	switch {
+	case len(alive) == count && len(removable) == 0 && outdated < 0:
+	case p.state.Pause != nil:
+		p.blockByPause()
+	case restartBlocker(p.state, p.now, lost) != "":
+		p.report(EventChanging, "", "changes to the load balancers are waiting for "+restartBlocker(p.state, p.now, lost), "")
+	case len(removable) > 0 && len(alive)+len(removable) > count:
+		p.remove(removable[0], "it was lost", inventory.MachineDeleting)
+	case len(alive) < count && len(lost) > 0:
+		p.add(p.lossOf(slices.Concat(removable, lost)[0]), lost)
+	case len(alive) < count:
+		p.add(fmt.Sprintf("load_balancers.count is %d", count), nil)
+	default:
+		p.rollOut(alive)
+	}
+}
+
+func repairFix(droplet int64) string {
+	return fmt.Sprintf("see `journalctl -u doproxy` on it, or delete it: `doctl compute droplet delete %d`", droplet)
+}
+
+// reportDown announces the replacement of a machine that has not been down for long enough yet.
+func (p *planner) reportDown(m inventory.Machine) {
+	since, isDown := p.down[m.Name]
+	if !isDown {
+		return
+	}
+	p.pollWithin(waitingPoll)
+	if min(p.now.Sub(since), p.now.Sub(p.resumed)) < time.Minute { // DigitalOcean lists a deleted droplet for a little longer
+		p.pollWithin(busyPoll)
+	}
+	if p.now.Sub(since) >= reportGrace && !p.isDrained(m) {
+		due := since.Add(time.Duration(p.settings.ReplaceAfter)).UTC().Format(time.DateTime)
+		p.report(EventChanging, m.Name, fmt.Sprintf("load balancer %s is down, and will be replaced at %s UTC", m.Name, due), "")
+	}
+}
+
+// restartBlocker names the restart in progress, or returns "". A node that is added meanwhile could get the previous version or token.
+func restartBlocker(s *inventory.State, now time.Time, lost []inventory.Machine) string {
+	isLost := func(node string) bool {
+		return slices.ContainsFunc(lost, func(m inventory.Machine) bool { return m.Name == node })
+	}
+	if s.Restart.IsUnderWay() {
+		return "the rolling restart, which is at " + s.Restart.Current().Node
+	}
+	if m := s.OtherRestarting("", now); m != nil && !isLost(m.Name) {
+		return "the restart of " + m.Name
+	}
+	return ""
+}
+
+// rollOut removes a surplus machine, or adds the successor of an outdated one.
+func (p *planner) rollOut(alive []inventory.Machine) {
+	next := slices.MinFunc(alive, func(a, b inventory.Machine) int { return cmp.Compare(p.removalRank(a), p.removalRank(b)) })
+	ingress := &p.state.Settings.Ingress
+	if len(ingress.ReservedIPs)+len(ingress.DNS) == 0 {
+		p.block("clients could not follow, because the cluster manages no reserved IP or DNS name", "set ingress.reserved_ips or ingress.dns")
+		return
+	}
+	if address := p.unmanagedAddress(next); address.IsValid() {
+		p.block(fmt.Sprintf("%s holds the reserved IP %s, which would not move", next.Name, address), "add it to ingress.reserved_ips")
+		return
+	}
+	for _, m := range alive {
+		switch why := p.unready(m); {
+		case m.Name == next.Name && isServing(p.state, m.Name):
+		case p.isDrained(m):
+			p.block(m.Name+" is drained", "run `doproxy node undrain "+m.Name+"`")
+			return
+		case why != "":
+			p.pollWithin(reportGrace)
+			p.report(EventChanging, "", fmt.Sprintf("changes to the load balancers are waiting for %s: %s", m.Name, why), "")
+			return
+		}
+	}
+	switch {
+	case len(alive) == p.settings.Count:
+		p.add("the size or image has changed", nil)
+	case p.settings.Matches(next):
+		p.remove(next, fmt.Sprintf("load_balancers.count is %d", p.settings.Count), inventory.MachineDraining)
+	default:
+		p.remove(next, "it has the previous size or image", inventory.MachineDraining)
+	}
+}
+
+// removalRank orders machines for removal, lowest first: outdated ones, then drained ones, then those without clients, then followers.
+// A rollout therefore moves a reserved IP only once.
+func (p *planner) removalRank(m inventory.Machine) (rank int) {
+	for _, isKept := range []bool{p.settings.Matches(m), !p.isDrained(m), isRouted(p.state, m.Name), m.Name == p.state.Leader.Name} {
+		if rank *= 2; isKept {
+			rank++
+		}
+	}
+	return rank
+}

@@ -1,0 +1,202 @@
+package balancers
+
+import (
+	"errors"
+	"net/http"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/internal/provision"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+func (w *world) resize() { w.configure(func(s *inventory.Settings) { s.LoadBalancers.Size = large }) }
+
+func (w *world) scale(count int) {
+	w.configure(func(s *inventory.Settings) { s.LoadBalancers.Count = count })
+}
+
+func (w *world) setDown(name string, isDown bool) {
+	w.edit(func() { w.nodes[name].isDown = isDown })
+	time.Sleep(2 * time.Second)
+}
+
+// TestLeaderKilledAtEveryStep repeats each change with the leader killed before and after each of its writes and calls in turn.
+func TestLeaderKilledAtEveryStep(t *testing.T) {
+	for name, c := range map[string]struct {
+		change         func(*world)
+		size           string
+		count, creates int
+	}{
+		"deleted": {func(w *world) { w.destroy("shop-lb-1") }, small, 3, 1},
+		"dead":    {func(w *world) { w.setDown("shop-lb-2", true) }, small, 3, 1},
+		"resized": {(*world).resize, large, 3, 3},
+		"grown":   {func(w *world) { w.scale(5) }, small, 5, 2},
+		"shrunk":  {func(w *world) { w.scale(2) }, small, 2, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			step := 0
+			for wasKilled := true; wasKilled && !t.Failed(); {
+				step++
+				run(t, func(w *world) {
+					w.edit(func() { w.steps, w.killAt = 0, step })
+					c.change(w)
+					w.awaitFull(c.count, c.size)
+					w.edit(func() {
+						if wasKilled = w.steps >= step; len(w.created) != c.creates {
+							w.t.Errorf("killed at step %d: created %v, want %d", step, w.created, c.creates)
+						}
+					})
+				})
+			}
+			t.Logf("%d steps", step-1)
+		})
+	}
+}
+
+func TestNodeThatReturnsInTimeStays(t *testing.T) {
+	run(t, func(w *world) {
+		w.setDown("shop-lb-2", true)
+		w.awaitCondition("shop-lb-2 is down, and will be replaced at")
+		time.Sleep(4 * time.Minute)
+		w.setDown("shop-lb-2", false)
+		w.expectDroplets(10*time.Minute, "1 2 3")
+	})
+}
+
+func TestUnreachableNodeThatServesIsKept(t *testing.T) {
+	run(t, func(w *world) {
+		w.edit(func() { w.nodes["shop-lb-2"].isDown, w.nodes["shop-lb-2"].isListening = true, true })
+		w.expectDroplets(time.Hour, "1 2 3 4")
+		w.awaitCondition("still accepts client connections")
+		w.edit(func() { w.nodes["shop-lb-2"].isListening = false })
+		w.expectDroplets(2*time.Minute, "1 3 4")
+	})
+}
+
+func TestBlockers(t *testing.T) {
+	limits := func(l inventory.Limits) func(*world) {
+		return func(w *world) { w.configure(func(s *inventory.Settings) { s.Limits = l }) }
+	}
+	const restart = "rolling-restart"
+	for message, c := range map[string]struct {
+		set, lift func(*world)
+		droplets  string
+	}{
+		"the cluster is paused": {
+			func(w *world) { w.Put(w.Keys.Pause(), inventory.Pause{}) }, func(w *world) { w.Delete(w.Keys.Pause()) }, "1 2 3",
+		},
+		"waiting for the rolling restart": {
+			func(w *world) {
+				w.Put(w.Keys.Prefix()+restart, inventory.RollingRestart{Steps: []inventory.RestartStep{{Node: "shop-lb-1"}}})
+			},
+			func(w *world) { w.Delete(w.Keys.Prefix() + restart) }, "1 2 3",
+		},
+		"limits.creates_hourly (1)": {limits(inventory.Limits{CreatesHourly: new(1)}), limits(inventory.Limits{}), "1 3 4"},
+		"manages no reserved IP": {
+			func(w *world) { w.configure(func(s *inventory.Settings) { s.Ingress.ReservedIPs = nil }) },
+			func(w *world) {
+				w.configure(func(s *inventory.Settings) { s.Ingress.ReservedIPs = []netip.Addr{siteAddress} })
+			}, "1 2 3",
+		},
+	} {
+		t.Run(message, func(t *testing.T) {
+			run(t, func(w *world) {
+				c.set(w)
+				w.resize()
+				w.awaitCondition(message)
+				w.expectDroplets(20*time.Minute, c.droplets)
+				c.lift(w)
+				w.awaitFull(3, large)
+			})
+		})
+	}
+}
+
+func TestLimitsSpareTheReplacementOfADeletedNode(t *testing.T) {
+	report := &inventory.Report{Usage: inventory.Usage{Droplets: 5, CostHourly: 95}}
+	report.Prices = map[string]inventory.MicroDollars{small: 10}
+	for field, limits := range map[string]inventory.Limits{"limits.droplets": {Droplets: new(5)}, "limits.cost_hourly": {CostHourly: 100}} {
+		p := planner{settings: inventory.LoadBalancers{Count: 3}}
+		p.state = &inventory.State{Report: report, Settings: &inventory.Settings{Limits: limits}}
+		extra, _ := p.createBlocker(inventory.Template{Size: small}, false)
+		if replacement, _ := p.createBlocker(inventory.Template{Size: small}, true); !strings.Contains(extra, field) || replacement != "" {
+			t.Errorf("%s blocks an extra droplet with %q, and a replacement with %q", field, extra, replacement)
+		}
+	}
+}
+
+func TestDisabled(t *testing.T) {
+	run(t, func(w *world) {
+		w.configure(func(s *inventory.Settings) { s.LoadBalancers.Disabled = true })
+		w.destroy("shop-lb-2")
+		w.expectDroplets(time.Hour, "1 3")
+	})
+}
+
+func TestDeletedTagChangesNothing(t *testing.T) {
+	run(t, func(w *world) {
+		w.check(w.account.DeleteTag(w.t.Context(), provision.Tag("shop")))
+		w.setDown("shop-lb-2", true)
+		w.awaitCondition("no running node's droplet has the tag")
+		w.expectDroplets(time.Hour, "1 2 3")
+	})
+}
+
+func TestBadSettingsDoNotPreventRepair(t *testing.T) {
+	run(t, func(w *world) {
+		w.check(w.admin.Retire(w.t.Context(), "debian-12-x64"))
+		w.configure(func(s *inventory.Settings) {
+			s.LoadBalancers.Size, s.LoadBalancers.SSHKeys = "s-none", []string{"4711"}
+		})
+		w.awaitCondition("the last attempt failed")
+		w.expectDroplets(time.Hour, "1 2 3")
+		w.destroy("shop-lb-2")
+		time.Sleep(5 * time.Minute)
+		if len(w.Events(EventAdded)) != 1 || len(w.droplets()) != 3 {
+			w.t.Errorf("droplets %v: %+v", w.droplets(), w.Report().Conditions)
+		}
+	})
+}
+
+func TestFailedSetupIsDeletedAndRetried(t *testing.T) {
+	run(t, func(w *world) {
+		w.edit(func() { w.installErr = errors.New("apt is broken") })
+		w.resize()
+		w.awaitCondition("the last attempt failed: gave up installing HAProxy and doproxy (last error: apt is broken)")
+		w.expectDroplets(0, "1 2 3")
+		w.edit(func() { w.installErr = nil })
+		w.awaitFull(3, large)
+	})
+}
+
+func TestLateCreateIsDeleted(t *testing.T) {
+	run(t, func(w *world) {
+		_, err := w.admin.SetFault(w.t.Context(), dosim.Fault{Method: http.MethodPost, Path: "/v2/droplets", Kind: dosim.FaultError})
+		w.check(err)
+		w.destroy("shop-lb-2")
+		w.awaitCondition("the last attempt failed")
+		w.check(w.admin.ClearFaults(w.t.Context()))
+		w.awaitFull(3, small)
+		w.create("shop-lb-4")
+		w.expectDroplets(15*time.Minute, "1 3 5")
+	})
+}
+
+func TestDrainWaitsAndYieldsToALoss(t *testing.T) {
+	run(t, func(w *world) {
+		time.Sleep(time.Hour)
+		w.edit(func() { w.nodes["shop-lb-2"].sessions = 1 })
+		w.scale(2)
+		w.expectDroplets(4*time.Minute, "1 2 3")
+		w.awaitCondition("waiting for its connections to close")
+		w.destroy("shop-lb-3")
+		w.awaitFull(2, small)
+		w.expectDroplets(0, "1 2")
+		w.scale(1)
+		w.expectDroplets(6*time.Minute, "1")
+	})
+}

@@ -1,0 +1,111 @@
+package balancers
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/internal/provision"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// driver observes, and carries out actions.
+type driver struct{ Options }
+
+func (d driver) do(ctx context.Context, s *inventory.State, a action) (r result, err error) {
+	switch a.step {
+	case stepKeys:
+		r.bootstrap, err = d.newBootstrap(ctx)
+	case stepCreate:
+		r.droplet, err = d.create(ctx, a)
+	case stepConnect, stepInstall, stepRevoke:
+		r.hostKey, err = d.setUp(ctx, s, a)
+	case stepTransfer:
+		err = d.Store.StepDown(ctx)
+	case stepExpel:
+		err = d.Store.Remove(ctx, a.machine.Name, false)
+	case stepDelete:
+		err = d.delete(ctx, s.Machines.Cluster, a.machine)
+	}
+	return r, err
+}
+
+// newBootstrap returns a new Bootstrap, sealed for the record.
+func (d driver) newBootstrap(ctx context.Context) ([]byte, error) {
+	host, hostErr := provision.NewKeyPair()
+	login, loginErr := provision.NewKeyPair()
+	data, err := json.Marshal(Bootstrap{Host: host, Login: login})
+	if err := errors.Join(hostErr, loginErr, err); err != nil {
+		return nil, err
+	}
+	return d.Store.Seal(ctx, data)
+}
+
+func (d driver) openBootstrap(ctx context.Context, m inventory.Machine) (keys Bootstrap, err error) {
+	data, err := d.Store.Unseal(ctx, m.Bootstrap)
+	if err == nil {
+		err = json.Unmarshal(data, &keys)
+	}
+	return keys, err
+}
+
+// create creates a machine's droplet. Neither a withdrawn image nor a deleted SSH key stops it. A rejected request has no effect, so the
+// second one creates nothing twice.
+func (d driver) create(ctx context.Context, a action) (int64, error) {
+	t := a.template
+	keys, err := d.openBootstrap(ctx, a.machine)
+	if err != nil {
+		return 0, err
+	}
+	if t.UserData, err = provision.UserData(keys.Host, keys.Login.Public); err != nil {
+		return 0, err
+	}
+	if a.isImageInUse {
+		t.Image, _ = provision.AvailableImage(ctx, d.Account, t) // after an error it is unchanged
+	}
+	droplet, err := d.Account.CreateDroplet(ctx, a.machine.Name, t)
+	if rejected, ok := errors.AsType[*cloud.RefusedError](err); ok && rejected.Field == "template.ssh_keys" {
+		known, listErr := d.Account.SSHKeys(ctx)
+		if listErr != nil {
+			return 0, err
+		}
+		ids := slices.Collect(maps.Values(known))
+		t.SSHKeys = slices.DeleteFunc(slices.Clone(t.SSHKeys), func(key string) bool { return known[key] == "" && !slices.Contains(ids, key) })
+		droplet, err = d.Account.CreateDroplet(ctx, a.machine.Name, t)
+	}
+	return droplet.ID, err
+}
+
+// setUp runs one of the steps that log in to a machine.
+func (d driver) setUp(ctx context.Context, s *inventory.State, a action) (hostKey string, err error) {
+	m := a.machine
+	target := Target{Name: m.Name, Address: a.address, HostKey: m.HostKey}
+	if target.Bootstrap, err = d.openBootstrap(ctx, m); err != nil {
+		return "", err
+	}
+	switch a.step {
+	case stepConnect:
+		return d.Installer.PrepareHostKey(ctx, target)
+	case stepRevoke:
+		return "", d.Installer.Revoke(ctx, target)
+	default:
+		if err := d.Account.TagDroplet(ctx, m.Droplet, provision.HostKeyTag(s.Machines.Cluster, m.HostKey)); err != nil {
+			return "", err
+		}
+		return "", d.Installer.Install(ctx, target, s.Settings.Ingress.ReservedIPs)
+	}
+}
+
+// delete deletes a machine's droplet and the tag with its host key.
+func (d driver) delete(ctx context.Context, cluster string, m inventory.Machine) error {
+	if err := d.Account.DeleteDroplet(ctx, m.Droplet); err != nil && !errors.Is(err, cloud.ErrNotFound) {
+		return err
+	}
+	if m.HostKey != "" {
+		_ = d.Account.DeleteTag(ctx, provision.HostKeyTag(cluster, m.HostKey)) // an unused tag is harmless, and `launch --undo` removes it
+	}
+	return nil
+}

@@ -1,0 +1,126 @@
+package balancers
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"net/http"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/cloud/digitalocean"
+	"github.com/doproxy/doproxy/internal/provision"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// probeTimeout limits a connection attempt to a node that is down.
+const probeTimeout = 3 * time.Second
+
+// observation is what DigitalOcean, the store and the network say about the load balancers. It is complete, or there is none.
+type observation struct {
+	cluster string // the name in their tag; empty if no member has one
+	// droplets are those with the tag, and those of members and machines. deleted are the ones that are neither listed nor found by ID.
+	droplets map[int64]cloud.Droplet
+	deleted  map[int64]bool
+	reserved []cloud.ReservedIP // only while no machine is changing
+	// listening are the nodes that are down, but accept client connections.
+	listening    map[string]bool
+	store        inventory.Membership
+	needsSealing bool
+}
+
+func (d driver) observe(ctx context.Context, s *inventory.State) (o *observation, err error) {
+	o = &observation{droplets: map[int64]cloud.Droplet{}, deleted: map[int64]bool{}, listening: map[string]bool{}}
+	if err := d.observeDroplets(ctx, s, o); err != nil {
+		return nil, err
+	}
+	if s.Machines.Changing() == "" {
+		if o.reserved, err = d.Account.ReservedIPs(ctx); err != nil && !digitalocean.IsRefused(err, http.StatusForbidden) {
+			return nil, err
+		}
+		for _, m := range s.Machines.All() {
+			if droplet, exists := o.droplets[m.Droplet]; exists && droplet.Status != "off" && !isServing(s, m.Name) {
+				o.listening[m.Name] = d.isListening(ctx, droplet, clientPorts(s))
+			}
+		}
+	}
+	o.needsSealing = s.Authority != nil && d.Store.NeedsSealing(s.Authority.Key) ||
+		s.ACMEAccount != nil && d.Store.NeedsSealing(s.ACMEAccount.Secret)
+	o.store, err = d.Store.Members(ctx)
+	return o, cmp.Or(err, ctx.Err())
+}
+
+func (d driver) observeDroplets(ctx context.Context, s *inventory.State, o *observation) error {
+	if s.Machines != nil {
+		o.cluster = s.Machines.Cluster
+		tagged, err := d.Account.Tagged(ctx, provision.Tag(o.cluster))
+		if err != nil {
+			return err
+		}
+		for _, droplet := range tagged {
+			o.droplets[droplet.ID] = droplet
+		}
+	}
+	known := map[int64]bool{}
+	for _, m := range s.Machines.All() {
+		known[m.Droplet] = true
+	}
+	for m := range s.Members.Values() {
+		known[m.Droplet] = true
+	}
+	for _, id := range slices.Sorted(maps.Keys(known)) {
+		if _, isListed := o.droplets[id]; isListed || id == 0 {
+			continue
+		}
+		switch droplet, err := d.Account.Droplet(ctx, id); {
+		case errors.Is(err, cloud.ErrNotFound):
+			o.deleted[id] = true
+		case err != nil:
+			return err
+		default:
+			o.droplets[id], o.cluster = droplet, cmp.Or(o.cluster, provision.ClusterOf(droplet))
+		}
+	}
+	return nil
+}
+
+// clientPorts returns the ports on which the live nodes accept clients.
+func clientPorts(s *inventory.State) map[uint16]bool {
+	ports := map[uint16]bool{}
+	for n := range s.Nodes.Values() {
+		for _, bind := range n.Binds {
+			ports[bind.Port()] = true
+		}
+	}
+	return ports
+}
+
+// isListening reports whether a droplet accepts a connection on any of the ports, from the internet or the VPC. Without ports it cannot
+// tell, and assumes so.
+func (d driver) isListening(ctx context.Context, droplet cloud.Droplet, ports map[uint16]bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	var accepted atomic.Bool
+	var probes sync.WaitGroup
+	for _, address := range []netip.Addr{droplet.PublicIPv4, droplet.PrivateIPv4} {
+		if !address.IsValid() {
+			continue
+		}
+		for port := range ports {
+			probes.Go(func() {
+				if conn, err := d.Dial(ctx, "tcp", netip.AddrPortFrom(address, port).String()); err == nil {
+					conn.Close()
+					accepted.Store(true)
+					cancel()
+				}
+			})
+		}
+	}
+	probes.Wait()
+	return accepted.Load() || len(ports) == 0
+}

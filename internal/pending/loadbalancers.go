@@ -1,0 +1,44 @@
+package pending
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/balancers"
+	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/inventory/schema"
+)
+
+// loadBalancerStep is how long one step of adding or removing a load balancer may take, apart from the configured waits.
+const loadBalancerStep = 15 * time.Minute
+
+// loadBalancerItems waits until exactly the configured load balancers serve, and the leader has nothing left to do.
+func loadBalancerItems(st *inventory.State) []Item {
+	if !st.Settings.LoadBalancers.IsEnabled() {
+		return nil
+	}
+	settings, serving, current := schema.WithDefaults(*st.Settings.LoadBalancers), 0, 0
+	isSettled := st.Machines.Changing() == ""
+	for _, m := range st.Machines.All() {
+		if n := st.Nodes.Get(m.Name); n == nil || n.HAProxy != "running" || m.Phase != inventory.MachineActive {
+			isKept := func(c inventory.Condition) bool {
+				return c.Type == balancers.EventKept && c.Parameters["name"] == m.Name
+			}
+			isSettled = isSettled && reported(st, isKept) != nil
+		} else if serving++; settings.Matches(m) {
+			current++
+		}
+	}
+	if isSettled && serving == settings.Count && current == serving {
+		return nil
+	}
+	item := Item{
+		Text:    fmt.Sprintf("the load balancers (%d of %d up to date)", min(current, settings.Count), settings.Count),
+		Blocker: reported(st, func(c inventory.Condition) bool { return c.Type == balancers.EventBlocked }),
+		Timeout: loadBalancerStep + time.Duration(settings.DrainTimeout) + st.Settings.Ingress.LongestTTL(),
+	}
+	if c := reported(st, func(c inventory.Condition) bool { return c.Type == balancers.EventChanging }); c != nil {
+		item.Text += ": " + c.Message
+	}
+	return []Item{item}
+}
