@@ -65,6 +65,7 @@ type Client struct {
 	doproxyv1.OperationServiceClient
 	doproxyv1.PoolServiceClient
 	doproxyv1.RolloutServiceClient
+	doproxyv1.RouteServiceClient
 	doproxyv1.StatisticsServiceClient
 	doproxyv1.StoreServiceClient
 
@@ -100,6 +101,7 @@ func Open(options Options) (*Client, error) {
 	c.AccessServiceClient, c.ClusterServiceClient = doproxyv1.NewAccessServiceClient(c), doproxyv1.NewClusterServiceClient(c)
 	c.DropletServiceClient, c.NodeServiceClient = doproxyv1.NewDropletServiceClient(c), doproxyv1.NewNodeServiceClient(c)
 	c.OperationServiceClient, c.PoolServiceClient = doproxyv1.NewOperationServiceClient(c), doproxyv1.NewPoolServiceClient(c)
+	c.RouteServiceClient = doproxyv1.NewRouteServiceClient(c)
 	c.RolloutServiceClient, c.StoreServiceClient = doproxyv1.NewRolloutServiceClient(c), doproxyv1.NewStoreServiceClient(c)
 	c.StatisticsServiceClient = doproxyv1.NewStatisticsServiceClient(c)
 	return c, nil

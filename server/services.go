@@ -13,6 +13,7 @@ import (
 	"github.com/doproxy/doproxy/server/internal/operationservice"
 	"github.com/doproxy/doproxy/server/internal/poolservice"
 	"github.com/doproxy/doproxy/server/internal/rolloutservice"
+	"github.com/doproxy/doproxy/server/internal/routeservice"
 	"github.com/doproxy/doproxy/server/internal/storeservice"
 	"github.com/doproxy/doproxy/server/internal/txn"
 	"github.com/doproxy/doproxy/server/internal/view"
@@ -47,6 +48,7 @@ func (s *Server) buildServices(o *Options, store *txn.Store) {
 	s.services = []service{
 		{&pb.PoolService_ServiceDesc, s.poolRPCs},
 		{&pb.RolloutService_ServiceDesc, s.rolloutRPCs},
+		{&pb.RouteService_ServiceDesc, &routeservice.Service{Store: store}},
 		{&pb.DropletService_ServiceDesc, s.dropletRPCs},
 		{&pb.ClusterService_ServiceDesc, s.clusterRPCs},
 		{&pb.NodeService_ServiceDesc, s.nodeRPCs},

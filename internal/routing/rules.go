@@ -126,3 +126,13 @@ func orAny(patterns []string) []string {
 	}
 	return patterns
 }
+
+// challengePath is where a CA asks for a token (RFC 8555, 8.3).
+const challengePath = "/.well-known/acme-challenge"
+
+// HandlesChallenges reports whether the pool claims the path of ACME challenges, so that the load balancer leaves them to it.
+func (p *Pool) HandlesChallenges() bool {
+	isChallenge := func(path string) bool { return strings.HasPrefix(inventory.CanonicalPath(path)+"/", challengePath+"/") }
+	return slices.ContainsFunc(p.Paths, isChallenge) ||
+		slices.ContainsFunc(p.Routes, func(r inventory.Route) bool { return isChallenge(r.Path) })
+}

@@ -25,9 +25,6 @@ type HTTPS struct {
 // hstsKey is the entry of the HTTPS map with the Strict-Transport-Security header for the fast path.
 const hstsKey = "/hsts"
 
-// challengePath is where a CA asks for a token (RFC 8555, 8.3).
-const challengePath = "/.well-known/acme-challenge"
-
 // HTTPSEntries returns what HAProxy looks up for HTTPS: for names whose clients are sent there the header Strict-Transport-Security, or
 // another word if they get none. No host has a slash, as the other keys do.
 func HTTPSEntries(c *Config) map[string]string {
@@ -51,19 +48,11 @@ func HTTPSEntries(c *Config) map[string]string {
 		table[name] = header
 	}
 	for i := range c.Backends {
-		b := &c.Backends[i]
-		if slices.ContainsFunc(b.Paths, isForChallenge) ||
-			slices.ContainsFunc(b.Options.Routes, func(r inventory.Route) bool { return isForChallenge(r.Path) }) {
+		if b := &c.Backends[i]; b.routing().HandlesChallenges() {
 			table[b.Name+"/challenge"] = "own"
 		}
 	}
 	return table
-}
-
-// isForChallenge reports whether a pool with this path answers CAs itself.
-func isForChallenge(path string) bool {
-	path = inventory.CanonicalPath(path)
-	return path == challengePath || strings.HasPrefix(path, challengePath+"/")
 }
 
 // HTTPSMapPrefix begins the name of each map for HTTPS of a configuration file.

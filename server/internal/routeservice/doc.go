@@ -1,0 +1,2 @@
+// Package routeservice implements RouteService, which explains where a request goes.
+package routeservice

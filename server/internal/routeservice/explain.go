@@ -1,0 +1,134 @@
+package routeservice
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+
+	"golang.org/x/net/idna"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/routing"
+	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+// explanation builds a response step by step, in the order of the built-in template's rules.
+type explanation struct {
+	st  *inventory.State
+	url *url.URL
+	res *pb.CheckRouteResponse
+}
+
+func (e *explanation) notef(format string, args ...any) {
+	e.res.Reasons = append(e.res.Reasons, fmt.Sprintf(format, args...))
+}
+
+func (e *explanation) respondf(status int32, format string, args ...any) {
+	e.res.Status = status
+	e.notef(format, args...)
+}
+
+func explain(st *inventory.State, u *url.URL) *pb.CheckRouteResponse {
+	e := &explanation{st, u, new(pb.CheckRouteResponse)}
+	for p := range st.Pools.Values() {
+		if port := p.Backend.TCPPort; port != 0 && strconv.Itoa(int(port)) == u.Port() {
+			e.res.Pool = api.PoolName(p.Name)
+			e.addMatch(routing.Candidate{Rule: routing.Rule{Match: routing.Match{Port: port}}, Pool: p.Name})
+			return e.res
+		}
+	}
+	if u.Scheme == "tcp" {
+		e.notef("no pool has backend.tcp_port %s", u.Port())
+	} else {
+		e.routeHTTP()
+	}
+	return e.res
+}
+
+func (e *explanation) routeHTTP() {
+	host, sent := e.url.Hostname(), cmp.Or(e.url.RawPath, e.url.EscapedPath(), "/")
+	if ascii, err := idna.Lookup.ToASCII(host); err == nil {
+		host = ascii
+	}
+	d := routing.Resolve(routing.PoolsOf(e.st.Pools), host, sent)
+	e.res.Host, e.res.Path = d.Host, sent
+	if d.IsAmbiguous {
+		e.respondf(http.StatusBadRequest, "the path has ambiguous dot segments")
+		return
+	}
+	if d.Path != sent {
+		e.res.Path = (&url.URL{Path: d.Path}).EscapedPath()
+		e.notef("the path is matched as %s", e.res.GetPath())
+	}
+	for _, c := range d.Candidates {
+		e.addMatch(c)
+	}
+	p := e.st.Pools.Get(d.Pool)
+	if p == nil {
+		e.notef("no pool matches this host and path: add them to a pool's backend.hosts, backend.paths or backend.routes")
+	} else if e.res.Pool = api.PoolName(p.Name); len(d.Candidates) > 0 && d.Candidates[0].Pool != p.Name {
+		e.notef("pool %s keeps the route until pool %s serves", p.Name, d.Candidates[0].Pool)
+	}
+	e.addOutcome(p, &d)
+}
+
+func (e *explanation) addMatch(c routing.Candidate) {
+	m := &pb.RouteMatch{Pool: api.PoolName(c.Pool), Route: c.String(), Source: "catch-all"}
+	switch {
+	case c.Port != 0:
+		m.Source = "backend.tcp_port"
+	case c.Entry >= 0:
+		m.Source = fmt.Sprintf("backend.routes[%d]", c.Entry)
+	case slices.Contains(e.st.Pools.Get(c.Pool).Backend.RedirectHosts, c.Host):
+		m.Source = "backend.redirect_hosts"
+	case c.Host != "" && c.Path != "":
+		m.Source = "backend.hosts and backend.paths"
+	case c.Host != "":
+		m.Source = "backend.hosts"
+	case c.Path != "":
+		m.Source = "backend.paths"
+	}
+	verb := "matches"
+	if e.res.Matches = append(e.res.Matches, m); len(e.res.GetMatches()) > 1 {
+		verb = "takes precedence over the less specific"
+	}
+	e.notef("%s %s of pool %s (%s)", verb, m.GetRoute(), c.Pool, m.GetSource())
+}
+
+// addOutcome adds what happens to a request after routing. p is nil if no pool matches.
+func (e *explanation) addOutcome(p *inventory.Pool, d *routing.Decision) {
+	host, isChallenge := cmp.Or(d.RedirectHost, d.Host), challenge.MatchString(e.url.EscapedPath())
+	hasHTTPS := e.st.Settings != nil && e.st.Settings.Ingress.HTTPS != nil
+	switch {
+	case isChallenge && hasHTTPS && e.st.ACMEAccount != nil && (p == nil || !new(routing.PoolOf(&p.PoolSpec)).HandlesChallenges()):
+		e.respondf(http.StatusOK, "the load balancer responds to this ACME challenge itself (ingress.https)")
+	case !isChallenge && e.url.Scheme == "http" && (p != nil && p.Backend.HTTPSOnly || hasHTTPS && e.servesCertificate(host)):
+		e.respondf(http.StatusPermanentRedirect, "redirects to HTTPS on %s", host)
+	case !isChallenge && d.RedirectHost != "":
+		e.respondf(http.StatusPermanentRedirect, "redirects to %s", host)
+	case e.st.Pools.Len() == 0:
+		e.res.Status = http.StatusServiceUnavailable
+	case p == nil:
+		e.res.Status = http.StatusNotFound
+	case p.Backend.Maintenance != nil && p.Backend.Maintenance.Enabled:
+		e.respondf(http.StatusServiceUnavailable, "the pool is in maintenance, except for clients in backend.maintenance.allow")
+	case !slices.ContainsFunc(e.st.PoolDroplets(p.Name), func(d *inventory.Droplet) bool { return d.Phase == inventory.Serving }):
+		e.respondf(http.StatusServiceUnavailable, "the pool has no serving droplet")
+	}
+}
+
+var challenge = regexp.MustCompile(`^/\.well-known/acme-challenge/[\w-]+$`)
+
+func (e *explanation) servesCertificate(host string) bool {
+	for name, c := range e.st.SiteCertificates.All() {
+		if c.IsServed && inventory.CoversHost(name, host) {
+			return true
+		}
+	}
+	return false
+}
