@@ -12,7 +12,7 @@ import (
 // Drift is one thing in which a HAProxy is not as its Sync had left it.
 type Drift = config.Drift
 
-// Config is the whole wanted state of one HAProxy. The zero values of its
+// Config is the whole desired state of one HAProxy. The zero values of its
 // options mean the defaults named beside them. unusedoptions.go explains the option tags.
 type Config = config.Config
 
@@ -59,10 +59,10 @@ func ReloadReasons(t *template.Template, cfg Config, file []byte) []ReloadReason
 // HTTPS is what HAProxy has to know for the certificates that the cluster gets. Beside whether it is set at all, it changes at run time.
 type HTTPS = config.HTTPS
 
-// IsOwnFile says whether doproxy wrote this configuration file.
+// IsOwnFile reports whether doproxy wrote this configuration file.
 func IsOwnFile(content []byte) bool { return config.IsOwnFile(content) }
 
-// TakesClients says whether a configuration file has a section that takes connections.
+// TakesClients reports whether a configuration file has a section that takes connections.
 func TakesClients(content []byte) bool { return config.TakesClients(content) }
 
 // DropletIDs are those of the droplets that a configuration file balances over, by its
@@ -76,14 +76,14 @@ func ClientPorts(file []byte) (ports []string) { return config.ClientPorts(file)
 // check is the backend's, and names the servers that are asked for another path.
 type OwnSettings = config.OwnSettings
 
-// Page is a text that HAProxy sends by itself.
+// Page is a text that HAProxy serves itself.
 type Page = config.Page
 
 // Maintenance is a page that clients get in place of a backend's servers.
 type Maintenance = config.Maintenance
 
 // PendingRoutes returns, by backend, the pending routes with which requests stay where they are when the backends change from before to
-// after. keeps says whether one backend is to keep the requests that move to another. The backends of after have no pending routes.
+// after. keeps reports whether one backend is to keep the requests that move to another. The backends of after have no pending routes.
 func PendingRoutes(before, after []Backend, keeps func(from, to string) bool) map[string][]inventory.PendingRoute {
 	return routing.PendingRoutes(config.Routing(before), config.Routing(after), keeps)
 }
@@ -134,7 +134,7 @@ type Route = routing.Route
 func Routes(backends []Backend) []Route { return routing.Routes(config.Routing(backends)) }
 
 // RouteHeader is the header with which the agent asks HAProxy for the backend that takes a request: a request from a loopback address
-// has Sync.RouteSecret in it, and the answer the backend's name. Droplets do not get it.
+// has Sync.RouteSecret in it, and the response the backend's name. Droplets do not get it.
 const RouteHeader = config.RouteHeader
 
 // RouteExample is a request that one route takes.
@@ -152,7 +152,7 @@ func NewTracker(base Config) *Tracker { return config.NewTracker(base) }
 // are none.
 func TemplateWarning(t *template.Template, cfg Config) string { return config.TemplateWarning(t, cfg) }
 
-// CheckSocketPath says whether a Unix socket can have this path.
+// CheckSocketPath reports whether a Unix socket can have this path.
 func CheckSocketPath(path string) error { return config.CheckSocketPath(path) }
 
 // ServingWeight is the weight of a server that gets new sessions, unless its droplet's record has another.

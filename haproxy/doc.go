@@ -1,4 +1,4 @@
-// Package haproxy brings one HAProxy to a wanted state and keeps it there.
+// Package haproxy brings one HAProxy to a desired state and keeps it there.
 //
 // Deciding is pure: Render turns a Config into a configuration file, Diff turns
 // what HAProxy has and what it should have into changes. Executing is Sync: it
@@ -8,7 +8,7 @@
 //
 // One mechanism keeps new sessions from a server, in the file and at run time
 // alike: weight 0. A booting droplet has it and so has a draining one; HAProxy
-// goes on checking the server's health, and a reload forgets nothing.
+// keeps checking the server's health, and a reload forgets nothing.
 //
 // This package is the public API of the packages below internal: config, driver, process, stats and tls.
 package haproxy

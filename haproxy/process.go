@@ -39,7 +39,7 @@ func NewExternal(masterSocket, adminSocket string) *External {
 	return process.NewExternal(masterSocket, adminSocket)
 }
 
-// FileError is HAProxy's refusal of a configuration file.
+// FileError is HAProxy's rejection of a configuration file.
 type FileError = process.FileError
 
 // CheckFile has the program check a configuration file, with others that HAProxy loads after

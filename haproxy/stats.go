@@ -10,7 +10,7 @@ type WorkerCounts = stats.WorkerCounts
 // PoolCounts is what one worker says of one pool.
 type PoolCounts = stats.PoolCounts
 
-// Counters adds up what the workers of one HAProxy have counted. All figures of pools, generations and servers are made from
+// Counters adds up what the workers of one HAProxy have counted. All statistics of pools, generations and servers are made from
 // that. Its zero value is ready.
 type Counters = stats.Counters
 
@@ -20,7 +20,7 @@ type Sample = stats.Sample
 // ServerHealth is what HAProxy sees of one server.
 type ServerHealth = stats.ServerHealth
 
-// ServerFigures is how a server has answered lately, in all workers.
+// ServerFigures is how a server has responded lately, in all workers.
 type ServerFigures = stats.ServerFigures
 
 // Traffic is a snapshot of the counters of all workers.

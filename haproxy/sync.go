@@ -7,9 +7,9 @@ import (
 	"github.com/doproxy/doproxy/haproxy/runtime"
 )
 
-// CanBindIPv6 says whether HAProxy can listen on [::] at the ports beside its IPv4 binds. It cannot on a machine without IPv6, and need not
-// if the template binds IPv6 itself. The error names a port that another program holds: binding it would keep HAProxy from starting.
-// read reads a file of this machine, and templateFile is empty for the built-in template.
+// CanBindIPv6 reports whether HAProxy can listen on [::] at the ports beside its IPv4 binds. It cannot on a machine without IPv6, and
+// need not if the template binds IPv6 itself. The error names a port that another program holds: binding it would keep HAProxy from
+// starting. read reads a file of this machine, and templateFile is empty for the built-in template.
 func CanBindIPv6(read func(string) ([]byte, error), configFile, templateFile string, ports ...uint16) (bool, error) {
 	return driver.CanBindIPv6(read, configFile, templateFile, ports...)
 }
@@ -28,7 +28,7 @@ type Change = driver.Change
 //
 // The result is in the order in which it is to be executed: a server that moved to
 // another address is removed and then added; what brings servers into service goes before
-// weights of 0, and what is not wanted goes last, so that a backend is never emptier than
+// weights of 0, and what is not desired goes last, so that a backend is never emptier than
 // before and after.
 func Diff(have, want []runtime.ServerState) []Change { return driver.Diff(have, want) }
 
@@ -49,13 +49,13 @@ func CheckRendering(ctx context.Context, binary string, cfg Config, content []by
 	return driver.CheckRendering(ctx, binary, cfg, content)
 }
 
-// State says whether a HAProxy serves.
+// State reports whether a HAProxy serves.
 type State = driver.State
 
-// Status is how a HAProxy is, compared with what is wanted.
+// Status is how a HAProxy is, compared with what is desired.
 type Status = driver.Status
 
-// Sync keeps one HAProxy in a wanted state. All that touches HAProxy happens
+// Sync keeps one HAProxy in a desired state. All that touches HAProxy happens
 // in the goroutine of Run, so an apply and a reload never interleave.
 type Sync = driver.Sync
 

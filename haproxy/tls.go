@@ -7,10 +7,10 @@ import (
 	"github.com/doproxy/doproxy/haproxy/internal/tls"
 )
 
-// Certificate is what clients of a name are shown.
+// Certificate is what clients of a name are served.
 type Certificate = tls.Certificate
 
-// NewCertificate returns a certificate for a name that HAProxy can be given. chain has the certificate and those of its authorities, and
+// NewCertificate returns a certificate for a name that HAProxy can be given. chain has the certificate and those of its CAs, and
 // key its key, both as PEM.
 func NewCertificate(name, chain string, key []byte) (*Certificate, error) {
 	return tls.NewCertificate(name, chain, key)

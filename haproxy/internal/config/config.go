@@ -10,7 +10,7 @@ import (
 	"github.com/doproxy/doproxy/inventory/schema"
 )
 
-// Config is the whole wanted state of one HAProxy. The zero values of its
+// Config is the whole desired state of one HAProxy. The zero values of its
 // options mean the defaults named beside them. unusedoptions.go explains the option tags.
 type Config struct {
 	Global   Global
@@ -18,7 +18,7 @@ type Config struct {
 	Timeouts Timeouts
 	// Backends are rendered in the given order. Routes says which of them takes a request.
 	Backends []Backend
-	// Closing ends each client's connection with its next answer, so that clients
+	// Closing ends each client's connection with its next response, so that clients
 	// that kept one open find their way elsewhere: the node is being drained.
 	// HTTP/2 connections are asked to end by the reload that begins this.
 	Closing bool
@@ -28,7 +28,7 @@ type Config struct {
 	// ComparesSessions has HAProxy be asked for the sessions of all servers at each sample: droplets with the fewest leave first.
 	// HAProxy's own configuration does not depend on it.
 	ComparesSessions bool
-	// Canaries are those of Counted whose samples are to have the figures of each generation of droplets.
+	// Canaries are those of Counted whose samples are to have the statistics of each generation of droplets.
 	Canaries []string
 
 	// TLSAddresses are where HAProxy takes clients by TLS as soon as HTTPS is set, beside those of Binds that have a certificate.
@@ -42,7 +42,7 @@ type Config struct {
 	StripProxyHeaders bool `option:"ingress.strip_proxy_headers"`
 	// ProxyProtocol are networks whose connections begin with a header of the PROXY protocol, which names the client.
 	ProxyProtocol []netip.Prefix `option:"ingress.proxy_protocol" ignored:"error"`
-	// MaxHeader is how many bytes the headers of one request or answer may have, all together. 0: 15 KiB.
+	// MaxHeader is how many bytes the headers of one request or response may have, all together. 0: 15 KiB.
 	MaxHeader int `option:"ingress.max_header_kib" ignored:"error"`
 
 	// Node is this load balancer's name and Nodes all that belong to the cluster,
@@ -150,7 +150,7 @@ type Backend struct {
 	// HealthCheckProtocol is http/1.1, h2 or grpc; empty means the protocol of requests. HealthCheckPlaintext turns TLS off for checks.
 	HealthCheckProtocol  string `option:"backend.health_protocol"`
 	HealthCheckPlaintext bool   `option:"backend.health_plaintext"`
-	// HealthyStatus are the codes of healthy answers, as "http-check expect status" has them. Empty: 200-399.
+	// HealthyStatus are the codes of healthy responses, as "http-check expect status" has them. Empty: 200-399.
 	HealthyStatus string `option:"backend.health_status"`
 	// CheckInter is the interval of checks. 0: 2 s.
 	CheckInter time.Duration `option:"backend.check_interval"`
@@ -170,7 +170,7 @@ type Backend struct {
 	// the queue. 0: no limit.
 	MaxConn int `option:"backend.maxconn"`
 	// SlowStart is the time over which a server that came back up gets its
-	// whole weight. 0: at once.
+	// whole weight. 0: immediately.
 	SlowStart time.Duration
 	// TimeoutConnect and the like override Timeouts if set.
 	TimeoutConnect time.Duration
@@ -180,7 +180,7 @@ type Backend struct {
 	// RetryAfter is the time that the header of this name gives a client that comes while no
 	// server can take its request: the backend starts on demand. 0: it does not.
 	RetryAfter time.Duration `option:"autoscaling.idle_timeout"`
-	// LogResponses has HAProxy log how long the servers take to answer, which Canaries need. It is set for as long as the
+	// LogResponses has HAProxy log how long the servers take to respond, which Canaries need. It is set for as long as the
 	// pool may have a canary: a change takes a reload.
 	LogResponses bool `option:"rollout.canary" needs:"ring@doproxy"`
 	// RequestHeaders are set on what servers get, and ResponseHeaders on what clients get. An empty value removes the header.
@@ -214,7 +214,7 @@ type Backend struct {
 
 // TLS says how the certificates of a backend's servers are verified.
 type TLS struct {
-	// CA has the authorities' certificates as PEM. A Sync writes them to CAFile before HAProxy needs it. If both are empty, every
+	// CA has the CAs' certificates as PEM. A Sync writes them to CAFile before HAProxy needs it. If both are empty, every
 	// certificate is taken.
 	CA, CAFile string
 	// ServerName must be in each server's certificate. It may be empty if every certificate is taken.
@@ -238,10 +238,10 @@ type Server struct {
 	// IsFaulty means that the server is known to be bad, so sticky cookies that name it are ignored.
 	IsFaulty bool
 	// Ramp is the time over which the weight grows to Weight after the server began to serve.
-	// Served is when the first node saw it do so. 0: it has all of it at once.
+	// Served is when the first node saw it do so. 0: it has all of it immediately.
 	Ramp   time.Duration
 	Served time.Time
-	// Own are settings in place of the backend's: the droplet is of a former template of its pool, whose application is reached in another
+	// Own are settings in place of the backend's: the droplet is of a previous template of its pool, whose application is reached in another
 	// way. Nil: it has none.
 	Own *OwnSettings
 	// ServerID is HAProxy's numeric id of the server (keyword "id"), 1 to MaxServerID

@@ -96,8 +96,8 @@ func desiredConfig(base Config, state *inventory.State) Config {
 	return base
 }
 
-// healthyStatus returns the codes of healthy answers of a pool's droplets. HAProxy has one list for a backend, so that of former templates
-// counts as long as they have droplets.
+// healthyStatus returns the codes of healthy responses of a pool's droplets. HAProxy has one list for a backend, so that of previous
+// templates counts as long as they have droplets.
 func healthyStatus(p *inventory.Pool) string {
 	lists := []string{p.Backend.WithDefaults().HealthStatus}
 	for _, e := range p.FormerEndpoints {

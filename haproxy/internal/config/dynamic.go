@@ -162,7 +162,7 @@ func (s *serverLine) options() []string {
 	return out
 }
 
-// probeAddress is one that nobody has (RFC 5737).
+// probeAddress is reserved for documentation (RFC 5737).
 var probeAddress = netip.AddrFrom4([4]byte{192, 0, 2, 1})
 
 // withProbes is the configuration with two servers in each backend that do not

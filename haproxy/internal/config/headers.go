@@ -43,7 +43,7 @@ func quoteFormat(text string) string {
 const defaultMaxHeader = 15 << 10
 
 // headerReserve is how much of each buffer HAProxy keeps free for changes of headers (configuration manual, "tune.maxrewrite"). Where a
-// body fills the rest, it answers with an error in place of a header that does not fit.
+// body fills the rest, it responds with an error in place of a header that does not fit.
 func headerReserve(backends []Backend) int {
 	const (
 		byDefault = 1024

@@ -18,7 +18,7 @@ type HTTPS struct {
 	Thumbprint string `option:"the ACME challenges of ingress.https" needs:"/thumbprint"`
 	// Names are those whose clients are sent to HTTPS. One may begin with "*.", and is then each name right below that domain.
 	Names []string
-	// HSTS is how long browsers are to come to these names by HTTPS alone. 0: nobody tells them.
+	// HSTS is how long browsers are to come to these names by HTTPS alone. 0: no HSTS.
 	HSTS time.Duration `option:"ingress.https.hsts" needs:"strict-transport-security"`
 }
 

@@ -233,7 +233,7 @@ func (l *Layout) checkSocket(g Global) error {
 }
 
 // checkComplete says what of the configuration the file lacks: HAProxy would take
-// such a file, and clients would meet nobody.
+// such a file, and clients would reach no server.
 func (l *Layout) checkComplete(cfg *Config) error {
 	for i := range cfg.Backends {
 		b := &cfg.Backends[i]
@@ -316,7 +316,7 @@ func (b *backendLayout) static() bool {
 }
 
 // ServesClients says that the connections of a frontend are those of clients: it
-// can lead to a pool. Others, such as one for statistics, are the operator's own.
+// can route to a pool. Others, such as one for statistics, are the operator's own.
 // What is not known serves clients.
 func (l *Layout) ServesClients(frontend string) bool {
 	if l == nil {
@@ -332,7 +332,7 @@ func (l *Layout) ServesClients(frontend string) bool {
 	})
 }
 
-// RoutesTo reports whether a frontend can lead to a backend. What is not known does.
+// RoutesTo reports whether a frontend can route to a backend. What is not known does.
 func (l *Layout) RoutesTo(frontend, backend string) bool {
 	if l == nil || l.frontends[frontend] == nil {
 		return true

@@ -11,7 +11,7 @@ import (
 	"github.com/doproxy/doproxy/inventory/schema"
 )
 
-// Page is a text that HAProxy sends by itself.
+// Page is a text that HAProxy serves itself.
 type Page struct{ Text, File string }
 
 func newPage(text, configFile string) *Page {

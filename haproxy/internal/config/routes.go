@@ -8,7 +8,7 @@ import (
 )
 
 // RouteHeader is the header with which the agent asks HAProxy for the backend that takes a request: a request from a loopback address
-// has Sync.RouteSecret in it, and the answer the backend's name. Droplets do not get it.
+// has Sync.RouteSecret in it, and the response the backend's name. Droplets do not get it.
 const RouteHeader = "X-Doproxy-Route"
 
 // pendingRoutes are requests for a backend's hosts and paths that other backends keep for now. Templates see them only in the routes.

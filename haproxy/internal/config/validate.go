@@ -21,7 +21,7 @@ const maxSocketPath = 107 - len(".4194304.tmp")
 // logLevels are syslog's, as HAProxy writes them.
 var logLevels = []string{"emerg", "alert", "crit", "err", "warning", "notice", "info", "debug"}
 
-// Validate says what in the configuration HAProxy would refuse, or would take
+// Validate says what in the configuration HAProxy would reject, or would take
 // for something else: every value is limited to characters that can end
 // neither a word nor a line of the file. Each error names field and value.
 func (c Config) Validate() error {

@@ -14,7 +14,7 @@ import (
 
 // HAProxy finds out that an address is taken only by a reload, for which it refuses connections at all of its addresses for a moment, again
 // with each attempt. Two HAProxys, or two lines of one file, even share an address without a word. So doproxy looks before it has HAProxy
-// listen for HTTPS, which may begin on all load balancers at once.
+// listen for HTTPS, which may begin on all load balancers concurrently.
 
 // checkAddresses says which of the addresses for HTTPS and for pools with a port of their own a draft takes twice, or another program has.
 func (f *configFile) checkAddresses(want *config.Config, content []byte) error {

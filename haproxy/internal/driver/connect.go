@@ -30,7 +30,7 @@ type link struct {
 
 func (l *link) isUp() bool { return l.dead != nil }
 
-// connect makes sure that HAProxy runs and answers on its runtime socket.
+// connect makes sure that HAProxy runs and responds on its runtime socket.
 func (w *reconciler) connect(ctx context.Context) bool {
 	if w.link.isUp() {
 		select {
@@ -199,7 +199,7 @@ func (w *reconciler) checkedDraft(ctx context.Context) (*draft, error) {
 // triesWithFile is how many tries in a row to find HAProxy running leave its supervisor the same file.
 const triesWithFile = 4
 
-// awaitSupervisor puts on disk what HAProxy's supervisor is to start it with, and returns ErrNotRunning. Nobody can tell
+// awaitSupervisor puts on disk what HAProxy's supervisor is to start it with, and returns ErrNotRunning. It is not visible
 // from here why a start fails, so that the file with which HAProxy last ran comes first: the desired one is loaded when it
 // runs. While it does not, the two take turns.
 func (w *reconciler) awaitSupervisor(ctx context.Context) error {
@@ -256,7 +256,7 @@ func (w *reconciler) startWith(ctx context.Context, former []byte, why error) er
 	return w.attach(ctx)
 }
 
-// attachTimeout is how long a worker that has begun may take to answer.
+// attachTimeout is how long a worker that has begun may take to respond.
 const attachTimeout = time.Second
 
 // attach connects to the newest worker's runtime socket.
@@ -333,7 +333,7 @@ func (w *reconciler) isReady(ctx context.Context, pid int) bool {
 	return err == nil && answer != ""
 }
 
-// errNotAdmin means that the socket answers, and takes no changes.
+// errNotAdmin means that the socket responds, and takes no changes.
 var errNotAdmin = errors.New("haproxy's socket does not have level admin")
 
 // otherWorkerError says that the socket at doproxy's path belongs to another worker

@@ -93,7 +93,7 @@ func (f *configFile) markChanged() {
 }
 
 const (
-	// maxQuiet is how many quiet times the file may be behind while changes go on.
+	// maxQuiet is how many quiet times the file may be behind while changes continue.
 	maxQuiet = 5
 	// quietBytes are some thousand servers. The quiet time counts once for each, so that writing takes the same share of the time for
 	// any file.

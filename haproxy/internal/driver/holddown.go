@@ -14,7 +14,7 @@ import (
 // has ended. This holds for templates of operators too, and on all versions.
 
 // holdDown begins that. Before a reload HAProxy is asked which servers are down; when another has begun a worker, the last
-// sample of the one before it says so. Servers that nobody had checked yet are not held unless they were already: after a
+// sample of the one before it says so. Servers that were not checked yet are not held unless they were already: after a
 // start that may be all of them.
 func (w *reconciler) holdDown(ctx context.Context) {
 	last := maps.Clone(w.sampling.last.Servers)

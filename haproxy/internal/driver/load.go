@@ -98,7 +98,7 @@ func (w *reconciler) markFile(d *draft) {
 }
 
 // recordFailure notes why HAProxy does not run the desired configuration, and when it is tried again. It names that time only where it
-// is kept: while HAProxy does not run, each search for it is an attempt, and a file over which it ended waits for a person.
+// is kept: while HAProxy does not run, each search for it is an attempt, and a file over which it ended waits for an operator.
 func (w *reconciler) recordFailure(err error) {
 	pause := w.loading.fail(err, w.desired, w.o)
 	attributes := []any{"error", err}

@@ -11,7 +11,7 @@ import (
 )
 
 // oldWorkers are those that reloads have replaced. They take no connections,
-// no changes and no part in health checks any more; clients that they have may go on,
+// no changes and no part in health checks any more; clients that they have may continue,
 // and one that is idle may still send a request, which goes to any server that its
 // worker knows.
 type oldWorkers struct {
@@ -37,7 +37,7 @@ func (r *oldWorkers) update(processes runtime.Processes, began time.Time, layout
 	}
 }
 
-// oldWorkerQuery returns what the replaced workers are to be asked in a round; empty: nothing. Somebody may wait for a server
+// oldWorkerQuery returns what the replaced workers are to be asked in a round; empty: nothing. A drain may wait for a server
 // to be free, or for clients to go.
 func (w *reconciler) oldWorkerQuery(isComplete bool) string {
 	now := w.o.Now()

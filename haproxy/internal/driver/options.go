@@ -45,7 +45,7 @@ type Options struct {
 	StatsInterval     time.Duration // of samples at rest; 2 s
 	FastStatsInterval time.Duration // of samples while a server boots or drains; 250 ms
 	// FlushInterval is how long servers must not have changed before the file is written, for each thousand of them; 1 s. HAProxy
-	// needs it only when it starts again, and the agent writes it before it starts or reloads HAProxy. While changes go on, the file is
+	// needs it only when it starts again, and the agent writes it before it starts or reloads HAProxy. While changes continue, the file is
 	// behind for at most five times that.
 	FlushInterval time.Duration
 	// FiguresWindow is the time that Sample.Figures are about; they are renewed six times in it; 30 s.
@@ -57,7 +57,7 @@ type Options struct {
 	// a reload, may be kept at weight 0 after its first check should have begun; 15 s.
 	HoldDeadline  time.Duration
 	ReloadTimeout time.Duration // of one reload; 30 s
-	// MaxReplaced is how many workers that reloads have replaced may go on for the clients that
+	// MaxReplaced is how many workers that reloads have replaced may continue for the clients that
 	// they have; 10. FinishTime is how long each may finish ordinary requests, however many there
 	// are; 1 min.
 	MaxReplaced int

@@ -15,7 +15,7 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// reconciler is the state of the goroutine that owns HAProxy. Nobody else reads it.
+// reconciler is the state of the goroutine that owns HAProxy. No other goroutine reads it.
 type reconciler struct {
 	o      Options
 	sync   *Sync
@@ -178,7 +178,7 @@ func (w *reconciler) acceptPending() {
 	w.file.markChanged()
 }
 
-// reconcile does what is due while HAProxy answers.
+// reconcile does what is due while HAProxy responds.
 func (w *reconciler) reconcile(ctx context.Context) {
 	// Twice at most: when a change is rejected, HAProxy is asked what it has,
 	// and the change is worked out again.
@@ -319,7 +319,7 @@ func (w *reconciler) publish() {
 }
 
 // crashedConfig is a file over which HAProxy ended, and why. It is not tried again before
-// somebody asks for a reload. A copy on disk keeps the next agent from trying it.
+// an operator requests a reload. A copy on disk keeps the next agent from trying it.
 type crashedConfig struct {
 	path    string
 	content []byte

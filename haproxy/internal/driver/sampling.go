@@ -172,7 +172,7 @@ func (w *reconciler) serverQueries() []string {
 	for key := range w.servers.unchecked {
 		asked[key] = true
 	}
-	// One by one they cost as much as some eight in an answer about all.
+	// One by one they cost as much as some eight in a response about all.
 	if w.desired == nil || w.servers.lastKnown == nil || len(asked) > max(32, len(s.last.Servers)/8) {
 		return nil
 	}

@@ -39,7 +39,7 @@ type servers struct {
 	toCompare    map[string]bool
 }
 
-// compare has the next converge, which is due at once, find out whether HAProxy has these servers as it should.
+// compare has the next converge, which is due immediately, find out whether HAProxy has these servers as it should.
 func (s *servers) compare(keys ...string) {
 	s.nextConverge = time.Time{}
 	for _, key := range keys {

@@ -13,7 +13,7 @@ type State string
 const (
 	// Starting means that HAProxy has not been seen yet.
 	Starting State = "starting"
-	// Running means that HAProxy runs and answers. Whether it has taken everything that was
+	// Running means that HAProxy runs and responds. Whether it has taken everything that was
 	// applied is another matter: Status.Error says what it has not.
 	Running State = "running"
 	// Failed means that HAProxy does not run, or does not respond; Status.Error says why.
@@ -26,14 +26,14 @@ type Status struct {
 	Since time.Time // of State
 	// Wanted is the revision last given to Apply, Applied the last one that took
 	// effect as a whole. ServersApplied is the last one as of which the servers are as
-	// desired: it goes on while the rest is rejected. (If another reloads HAProxy, it
+	// desired: it advances while the rest is rejected. (If another reloads HAProxy, it
 	// takes up to StatsInterval until that is noticed; a Sample's Revision is never
 	// ahead of what the worker that takes connections has.) Held counts the servers
 	// that are kept at weight 0 until their first check has ended, though they should
 	// serve.
 	Wanted, Applied, ServersApplied int64
 	Held                            int
-	// Connected reports whether HAProxy answers on its runtime socket.
+	// Connected reports whether HAProxy responds on its runtime socket.
 	Connected bool
 	Version   string
 	PID       int // of the worker

@@ -70,7 +70,7 @@ func (s *Sync) Apply(cfg config.Config, revision int64) {
 	}
 }
 
-// RouteSecret returns the word that a request has in RouteHeader for the answer to name the backend that takes it. HAProxy knows it once
+// RouteSecret returns the word that a request has in RouteHeader for the response to name the backend that takes it. HAProxy knows it once
 // Status.Applied has the revision.
 func (s *Sync) RouteSecret() string { return s.secret }
 
@@ -131,7 +131,7 @@ func (s *Sync) Sample() stats.Sample {
 	return s.sample
 }
 
-// reloadRequest is a caller who waits for a reload: it has room for one answer.
+// reloadRequest is a caller who waits for a reload: it has room for one result.
 type reloadRequest chan error
 
 // Reload reads the template again, renders, checks and reloads, even if
@@ -145,7 +145,7 @@ func (s *Sync) Reload(ctx context.Context) error {
 	return nil
 }
 
-// auditRequest is a caller who waits for an audit: it has room for one answer.
+// auditRequest is a caller who waits for an audit: it has room for one result.
 type auditRequest chan auditResult
 
 type auditResult struct {
@@ -154,7 +154,7 @@ type auditResult struct {
 }
 
 // Audit compares what HAProxy has with what Sync left it with, now, and returns what
-// differs. That is repaired at once, as in every audit. The error says that HAProxy
+// differs. That is repaired immediately, as in every audit. The error says that HAProxy
 // does not respond.
 func (s *Sync) Audit(ctx context.Context) ([]config.Drift, error) {
 	result, err := request(ctx, s, s.audits)
@@ -164,7 +164,7 @@ func (s *Sync) Audit(ctx context.Context) ([]config.Drift, error) {
 	return result.drift, nil
 }
 
-// request gives the reconciler a channel for one answer, and waits for that.
+// request gives the reconciler a channel for one result, and waits for that.
 func request[T any, C ~chan T](ctx context.Context, s *Sync, requests chan C) (answer T, err error) {
 	r := make(C, 1)
 	select {
@@ -211,8 +211,8 @@ func (s *Sync) updateStatus(f func(*Status)) {
 	s.o.OnStatus(after)
 }
 
-// SetCertificates makes these what clients are shown while Config.HTTPS is set, and returns at once. HAProxy gets them without a reload. A
-// name that is not among them has none any more. Before the first call HAProxy keeps what an earlier agent left it with.
+// SetCertificates makes these what clients are served while Config.HTTPS is set, and returns immediately. HAProxy gets them without a
+// reload. A name that is not among them has none any more. Before the first call HAProxy keeps what an earlier agent left it with.
 //
 // When all have been tried, and whenever that changes, report gets what is wrong, by name. It must not block. The caller must not change
 // the certificates afterwards.

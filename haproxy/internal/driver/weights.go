@@ -42,7 +42,7 @@ func (r ramp) shareAt(now time.Time) (share int, next time.Time) {
 }
 
 // beginRamp returns the ramp of a server that is to have a weight now. isNew says that it had none until now; otherwise
-// nobody knows, because the agent has just started, and the time on record decides.
+// that is unknown, because the agent has just started, and the time on record decides.
 func beginRamp(s *config.Server, isNew bool, now time.Time) (r ramp, hasRamp bool) {
 	served := now.Sub(s.Served)
 	switch {

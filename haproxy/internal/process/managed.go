@@ -271,7 +271,7 @@ func reapIfEnded(pid int, isChild bool) bool {
 	return !runtime.IsAlive(pid)
 }
 
-// awaitMaster waits until the master answers and has a worker.
+// awaitMaster waits until the master responds and has a worker.
 func (m *Managed) awaitMaster(ctx context.Context, pid int, exited <-chan struct{}) error {
 	for {
 		p, err := m.master.Processes(ctx)

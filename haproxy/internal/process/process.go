@@ -25,7 +25,7 @@ type Process interface {
 	// IsSupervised reports whether starting HAProxy is another's business.
 	IsSupervised() bool
 	// Start makes sure that HAProxy runs: it finds one that does, or starts
-	// one with the configuration file. It returns when the master answers.
+	// one with the configuration file. It returns when the master responds.
 	// ErrNotRunning means that none runs and that it is supervised.
 	Start(ctx context.Context) error
 	// Reload makes HAProxy read its file again and returns when the new worker
@@ -52,7 +52,7 @@ type Liveness uint8
 // The values of Liveness.
 const (
 	// LivenessUnknown means that HAProxy may run: its master does not respond, as while it reloads, and nothing says that it
-	// has gone. What is on disk must not be changed then, and nobody knows what HAProxy has loaded.
+	// has gone. What is on disk must not be changed then, and it is unknown what HAProxy has loaded.
 	LivenessUnknown Liveness = iota
 	Runs
 	DoesNotRun
@@ -73,8 +73,8 @@ func NewExternal(masterSocket, adminSocket string) *External {
 	return &External{runtime.NewMaster(masterSocket), adminSocket}
 }
 
-// Liveness implements Process. HAProxy has gone when nobody listens on either socket: a master rejects connections while
-// it reloads, and its worker goes on answering then.
+// Liveness implements Process. HAProxy has gone when no process listens on either socket: a master rejects connections while
+// it reloads, and its worker keeps responding then.
 func (e *External) Liveness(ctx context.Context) Liveness {
 	_, err := e.master.Processes(ctx)
 	switch {

@@ -23,7 +23,7 @@ type PoolCounts struct {
 	runtime.Totals
 	// InFlight, Queued and Clients are now; see inventory.PoolSample.
 	InFlight, Queued, Clients int
-	// OtherRequests and OtherInFlight are those of the other backends that the pool's frontends lead to.
+	// OtherRequests and OtherInFlight are those of the other backends that the pool's frontends route to.
 	OtherRequests int64
 	OtherInFlight int
 }
@@ -46,7 +46,7 @@ type Counters struct {
 // total is what all workers have counted for a pool or server. It never goes back.
 type total struct {
 	runtime.Totals // ResponseTime is that of the last requests
-	// waited is how long these Requests waited for their answers, together.
+	// waited is how long these Requests waited for their responses, together.
 	waited        time.Duration
 	otherRequests int64
 
@@ -56,7 +56,7 @@ type total struct {
 
 // Update takes in what each worker says now, by its pid. One that does not respond is in there with nil: what it said last
 // stands. One that is missing has ended: what it has counted stays. What a worker had counted before it was first listed
-// counts, too, if it answered then.
+// counts, too, if it responded then.
 func (c *Counters) Update(workers map[int]*WorkerCounts) {
 	if c.workers == nil {
 		c.workers, c.pools, c.servers = map[int]*WorkerCounts{}, map[string]total{}, map[string]total{}
@@ -94,7 +94,7 @@ func (c *Counters) Update(workers map[int]*WorkerCounts) {
 	}
 }
 
-// add returns the total with what one worker has counted between two answers.
+// add returns the total with what one worker has counted between two readings.
 func (t total) add(last, now PoolCounts, update int) total {
 	if now.Requests < last.Requests || now.ServerErrors < last.ServerErrors || now.ConnectErrors < last.ConnectErrors { // "clear counters"
 		last = PoolCounts{}

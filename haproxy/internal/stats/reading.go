@@ -26,7 +26,7 @@ func (r *Reading) Add(row *runtime.Row) {
 	}
 }
 
-// Clients returns the connections of frontends that can lead to a pool.
+// Clients returns the connections of frontends that can route to a pool.
 func (r *Reading) Clients(layout *config.Layout) (clients int) {
 	for i := range r.Proxies {
 		if p := &r.Proxies[i]; p.Kind == runtime.FrontendRow && layout.ServesClients(p.Proxy) {
@@ -36,7 +36,7 @@ func (r *Reading) Clients(layout *config.Layout) (clients int) {
 	return clients
 }
 
-// IsIdle reports whether the worker serves nobody, so that what it has counted is final if it is a replaced one.
+// IsIdle reports whether the worker has no sessions, so that what it has counted is final if it is a replaced one.
 func (r *Reading) IsIdle() bool {
 	return !slices.ContainsFunc(r.Proxies, func(p runtime.Row) bool { return p.Sessions > 0 })
 }
@@ -77,7 +77,7 @@ func (r *Reading) Counts(layout *config.Layout) *WorkerCounts {
 	return c
 }
 
-// addClients counts the clients of a frontend for each backend that it leads to. Nobody can say whose they are before they send a
+// addClients counts the clients of a frontend for each backend that it routes to. It is unknown whose they are before they send a
 // request, so each backend gets what the others had, too.
 func (c *WorkerCounts) addClients(frontend *runtime.Row, layout *config.Layout) {
 	var reached []string

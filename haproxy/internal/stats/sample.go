@@ -18,18 +18,18 @@ type Sample struct {
 	Complete        time.Time
 	Servers, Moving map[string]ServerHealth
 	// Sessions are the clients' connections now, in all workers; those of frontends
-	// that cannot lead to a pool do not count.
+	// that cannot route to a pool do not count.
 	Sessions int
 	// Pools has the statistics of the pools in Config.Counted, in all workers, as they were at
 	// Counted. HAProxy is asked for them every StatsInterval while there are such pools.
 	Counted time.Time
 	Pools   map[string]inventory.PoolSample
-	// Figures has how the servers that got requests have answered lately, by backend/server, as of Figured.
+	// Figures has how the servers that got requests have responded lately, by backend/server, as of Figured.
 	Figured time.Time
 	Figures map[string]ServerFigures
 	// Traffic has the counters of all pools and servers as of Complete. It is nil before the first such sample.
 	Traffic *Traffic
-	// Unseen counts the workers that reloads have replaced and that have not yet answered
+	// Unseen counts the workers that reloads have replaced and that have not yet reported
 	// what they serve: it may be anything.
 	Unseen int
 }

@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// ServerFigures is how a server has answered lately, in all workers.
+// ServerFigures is how a server has responded lately, in all workers.
 type ServerFigures struct {
-	// Requests were sent to the server in Options.FiguresWindow; Errors are those of them that got an answer of 500 or
+	// Requests were sent to the server in Options.FiguresWindow; Errors are those of them that got a response of 500 or
 	// above, or none.
 	Requests, Errors int64
 	// RequestsPerSecond is the rate of Requests.
 	RequestsPerSecond float64
-	// ResponseTime is the mean time until an answer to these requests began. HAProxy has moving averages only, from which it
+	// ResponseTime is the mean time until a response to these requests began. HAProxy has moving averages only, from which it
 	// is estimated, to a few milliseconds for 100 requests.
 	ResponseTime time.Duration
 	// LongResponseTime is the same of the last 500 requests or more, however old.

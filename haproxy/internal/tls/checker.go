@@ -84,7 +84,7 @@ func (c Checker) stamp(files []string) map[string]FileStamp {
 	return stamps
 }
 
-// isAbsent reports whether nobody serves the socket.
+// isAbsent reports whether no process serves the socket.
 func isAbsent(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, fs.ErrPermission)
 }

@@ -80,7 +80,7 @@ func Saved(configFile string) (all []*Certificate) {
 	return all
 }
 
-// PrepareDir makes sure that HAProxy can start with a configuration that names the list: it and the stand-in exist, and so do the files
+// PrepareDir makes sure that HAProxy can start with a configuration that names the list: it and the fallback exist, and so do the files
 // that are listed.
 func PrepareDir(configFile string) error {
 	if err := os.MkdirAll(config.HTTPSDir(configFile), 0o700); err != nil {
@@ -117,7 +117,7 @@ func PrepareDir(configFile string) error {
 	return nil
 }
 
-// writeSecret replaces a file at once and whole.
+// writeSecret replaces a file atomically.
 func writeSecret(file string, content []byte) error {
 	return renameio.WriteFile(file, content, 0o600, renameio.WithTempDir(filepath.Dir(file)))
 }

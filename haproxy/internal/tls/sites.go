@@ -128,7 +128,7 @@ func (c *Sites) Audit(ctx context.Context, worker int) (drift []config.Drift, er
 	return drift, nil
 }
 
-// Converge gives HAProxy certificates that it lacks, and takes away those that are not desired any more, as many as it can
+// Converge gives HAProxy certificates that it lacks, and removes those that are not desired any more, as many as it can
 // before others have their turn. isCurrent means that the worker runs the desired configuration. An error means that it does not respond.
 func (c *Sites) Converge(ctx context.Context, worker int, isCurrent bool) error {
 	now := c.host.Now()
@@ -395,7 +395,7 @@ func (c *Sites) listCertificates() error {
 	return nil
 }
 
-// removeCertificates takes away what is not wanted: from HAProxy, and then from the disk, whose list has not had it since listCertificates.
+// removeCertificates removes what is not desired: from HAProxy, and then from the disk, whose list has not had it since listCertificates.
 func (c *Sites) removeCertificates(ctx context.Context, isCurrent bool) error {
 	list := config.CertificateList(c.host.ConfigFile)
 	isWanted := map[string]bool{list: true, config.DefaultCertificateFile(c.host.ConfigFile): true}

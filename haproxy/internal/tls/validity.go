@@ -19,7 +19,7 @@ type Validity struct {
 	Ends   time.Time `json:"ends"`
 }
 
-// maxNotice is the longest time before the end of a certificate at which somebody has to hear of it.
+// maxNotice is the longest time before a certificate expires at which operators are warned.
 const maxNotice = 6 * 7 * 24 * time.Hour
 
 // Notice returns how long before its end a certificate should have been renewed: a fifth of its life. Automatic renewal begins
