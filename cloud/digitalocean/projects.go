@@ -27,10 +27,20 @@ func (c *Client) projectID(ctx context.Context, project string) (string, error) 
 	return "", fmt.Errorf("%w %q: see `doctl projects list`", errNoProject, project)
 }
 
-// CheckProject returns an error unless the account has a project with this name or ID.
-func (a *Account) CheckProject(ctx context.Context, project string) error {
-	_, err := a.c.projectID(ctx, project)
-	return err
+// CheckProject returns why a project, given by name or ID, cannot be used, or "". The error is why it could not be checked.
+func (c *Client) CheckProject(ctx context.Context, project string) (fault string, err error) {
+	switch _, err = c.projectID(ctx, project); {
+	case errors.Is(err, errNoProject):
+		return "is not a project of the account: see `doctl projects list`", nil
+	case IsRefused(err, http.StatusForbidden):
+		return "needs a DigitalOcean token with the scopes project:read and project:assign_resource", nil
+	}
+	return "", err
+}
+
+// CheckProject is Client.CheckProject.
+func (a *Account) CheckProject(ctx context.Context, project string) (fault string, err error) {
+	return a.c.CheckProject(ctx, project)
 }
 
 // MoveToProject moves droplets into a project, given by name or ID. Their reserved IPs follow them: DigitalOcean rejects moving an
@@ -51,20 +61,4 @@ func (a *Account) MoveToProject(ctx context.Context, project string, droplets []
 		}
 	}
 	return translate(err, false, "moving droplets to project %q", project)
-}
-
-func (c *templateCheck) checkProject(ctx context.Context) error {
-	project := c.template.Project
-	if project == "" || slices.Contains(c.projects, project) {
-		return nil
-	}
-	switch _, err := c.client.projectID(ctx, project); {
-	case errors.Is(err, errNoProject) || IsRefused(err, http.StatusForbidden):
-		c.addFaultf("project", "%v", err)
-	case err != nil:
-		return err
-	default:
-		c.projects = append(c.projects, project)
-	}
-	return nil
 }

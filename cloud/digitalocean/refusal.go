@@ -24,7 +24,6 @@ func (c *Client) explainRefusal(ctx context.Context, t inventory.Template, err e
 		refused.Message = strings.TrimRight(refused.Message, ".") + " (" + DropletLimitFix + ")"
 		return err
 	}
-	t.Project = ""                       // it has no part in a create
 	faults, _ := c.CheckTemplate(ctx, t) // what it could not look at it may find next time
 	refused.Capacity = len(faults) == 0
 	var reasons []string

@@ -96,8 +96,6 @@ type templateCheck struct {
 	keys    map[string]*godo.Key
 	public  []godo.Image // of distributions; nil until they are needed
 	private []godo.Image // of the account; nil before they were listed
-	// projects are those that are known to exist.
-	projects []string
 	// errs are why something could not be checked. After one that concerns all requests no more are sent.
 	errs      []error
 	isStopped bool
@@ -118,7 +116,6 @@ func (c *templateCheck) all(ctx context.Context, t inventory.Template) []cloud.T
 	}
 	c.template, c.faults = t, mergeFaults(&t, byVariant)
 	c.checkTags()
-	c.run(ctx, c.checkProject)
 	for _, key := range t.SSHKeys {
 		c.run(ctx, func(ctx context.Context) error { return c.checkSSHKey(ctx, key) })
 	}

@@ -22,6 +22,15 @@ func (a account) Clusters(ctx context.Context) (map[string]int, error) {
 	return a.others(ctx, noCluster)
 }
 
+// CheckProject lets the server reject a project that cannot be used.
+func (a account) CheckProject(ctx context.Context, project string) (fault string, err error) {
+	api, err := a.cloud(noCluster)
+	if err != nil {
+		return "", err
+	}
+	return api.CheckProject(ctx, project)
+}
+
 // others counts the droplets of each cluster but the one with this uid.
 func (a account) others(ctx context.Context, uid string) (map[string]int, error) {
 	api, err := a.cloud(uid)

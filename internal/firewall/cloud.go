@@ -20,15 +20,17 @@ type observed struct {
 	unused []digitalocean.Firewall
 }
 
-// observe reads the account. It does not read the load balancers in known again.
-func observe(ctx context.Context, account *digitalocean.Account, d *desired, known []cloud.Droplet) (*observed, error) {
-	o := &observed{balancers: slices.Clone(known)}
+// observe reads the account. It does not read the droplets in known again.
+func observe(ctx context.Context, account *digitalocean.Account, d *desired, known observed) (*observed, error) {
+	o := &observed{balancers: slices.Clone(known.balancers), droplets: known.droplets}
 	var err error
 	if o.firewalls, err = account.Firewalls(ctx); err != nil {
 		return nil, err
 	}
-	if o.droplets, err = account.Tagged(ctx, digitalocean.ClusterTag(d.uid)); err != nil {
-		return nil, err
+	if o.droplets == nil {
+		if o.droplets, err = account.Tagged(ctx, digitalocean.ClusterTag(d.uid)); err != nil {
+			return nil, err
+		}
 	}
 	for _, n := range d.nodes {
 		if n.droplet == 0 || o.balancer(n) != nil {

@@ -17,7 +17,9 @@ import (
 const (
 	// readInterval is how soon a change by someone else is noticed.
 	readInterval = 5 * time.Minute
-	// recheckInterval applies while there is a problem, or a droplet that the last read lacked.
+	// retryInterval applies while a problem holds up `doproxy apply`.
+	retryInterval = 30 * time.Second
+	// recheckInterval applies after a change that no command waits for.
 	recheckInterval = time.Minute
 	// deniedInterval applies if the token may not read firewalls and does not need to.
 	deniedInterval = time.Hour
@@ -53,6 +55,7 @@ type controller struct {
 	calls    int       // in flight
 	observed *observed // nil before the first read
 	read     time.Time // when the last read ended
+	readAll  time.Time // when the last periodic read of all droplets began
 	// isFresh says that nothing was changed since the last read. Only then is anything decided.
 	isFresh bool
 	// rounds counts the reads since the firewalls were last in sync, for the backoff.
@@ -96,7 +99,7 @@ func (c *controller) plan(v control.View) (out control.Plan) {
 		return out
 	}
 	if out.Next = c.nextRead(v); !v.Now.Before(out.Next) {
-		out.Calls, out.Next = []control.Call{c.readCall()}, time.Time{}
+		out.Calls, out.Next = []control.Call{c.readCall(v.Now)}, time.Time{}
 	}
 	return out
 }
@@ -179,7 +182,7 @@ func (c *controller) nextRead(v control.View) time.Time {
 	case !c.isFresh && !isAwaited:
 		due = c.read.Add(recheckInterval)
 	case !c.isFresh || c.rounds > 0:
-		due = c.read.Add(control.Backoff(c.rounds-2, time.Second, recheckInterval/2))
+		due = c.read.Add(control.Backoff(c.rounds-2, time.Second, retryInterval))
 	case slices.ContainsFunc(c.result.checks, func(check inventory.FirewallCheck) bool { return check.Problem != "" }):
 		due = c.read.Add(recheckInterval / 4) // an apply that follows the fix waits only so long
 	case c.hasUnseenDroplet(v.State):
@@ -205,11 +208,16 @@ func (c *controller) hasUnseenDroplet(s *inventory.State) bool {
 	return false
 }
 
-func (c *controller) readCall() control.Call {
+func (c *controller) readCall(now time.Time) control.Call {
 	d := c.desired
-	var known []cloud.Droplet
-	if c.observed != nil && c.readFailure.count == 0 && (c.rounds > 0 || c.isFresh && len(c.result.conditions) > 0) {
-		known = c.observed.balancers // frequent reads leave them out
+	var known observed // frequent reads leave out what is unlikely to have changed
+	switch {
+	case c.observed == nil || now.Sub(c.readAll) >= recheckInterval:
+		c.readAll = now
+	case c.isFresh:
+		known.balancers, known.droplets = c.observed.balancers, c.observed.droplets
+	case c.rounds > 0:
+		known.balancers = c.observed.balancers
 	}
 	var denied error
 	return control.NewCall("read firewalls", func(time.Time) { c.calls++ },
@@ -257,6 +265,9 @@ func (c *controller) endChange(done change, a control.Answer[control.None]) {
 	if a.Err != nil {
 		c.failures[done.firewall] = failure{c.failures[done.firewall].count + 1, a.Err}
 		return
+	}
+	if done.action == createFirewall || c.failures[done.firewall].count > 0 { // progress ends the backoff
+		c.rounds = 1
 	}
 	delete(c.failures, done.firewall)
 	c.events = append(c.events, inventory.Event{Type: EventChanged, Message: done.String()})

@@ -91,7 +91,7 @@ func plan(in *input) (out result) {
 			out.add(own, p.isPaused, p.name)
 		}
 		steps := []progress{own}
-		if p.tcpPort != 0 && (front.next == nil || front.next.action == addRules && HasPortRule(front.next.rules, p.tcpPort)) {
+		if p.tcpPort != 0 && (front.next == nil || front.next.action == addRules && hasPortRule(front.next.rules, p.tcpPort)) {
 			steps = append(steps, front)
 		}
 		out.check(in, p, steps)
@@ -172,7 +172,7 @@ func (in *input) planBalancers() progress {
 		for _, port := range p.tcpPorts {
 			rule := portRule(port, Anywhere(), "")
 			isOwn := in.owned(f.Name, rule) != nil && len(Missing([]Rule{rule}, f.Rules)) == 0
-			if isOwn || !HasPortRule(existing, port) {
+			if isOwn || !hasPortRule(existing, port) {
 				want = append(want, rule)
 			}
 		}

@@ -81,9 +81,9 @@ func covers(r Rule, port uint16) bool {
 	return r.Protocol == tcp && first <= port && port <= last
 }
 
-// HasPortRule reports whether a rule is about a TCP port. Such a port is not opened further, since a user may have narrowed it. A rule
+// hasPortRule reports whether a rule is about a TCP port. Such a port is not opened further, since a user may have narrowed it. A rule
 // for all ports does not count.
-func HasPortRule(rules []Rule, port uint16) bool {
+func hasPortRule(rules []Rule, port uint16) bool {
 	return slices.ContainsFunc(rules, func(r Rule) bool { return !r.Deny && r.Ports != allPorts && covers(r, port) })
 }
 

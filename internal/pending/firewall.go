@@ -6,7 +6,10 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-const firewallTimeout = 5 * time.Minute
+const (
+firewallTimeout = 5 * time.Minute
+firewallRetry = 30 * time.Second // as in package firewall
+)
 
 // WatchFirewall returns a Watcher for the firewall rules of one pool.
 func WatchFirewall(pool string) *Watcher {
@@ -23,7 +26,7 @@ func firewallItems(st *inventory.State) (items []Item) {
 }
 
 func poolFirewallItems(st *inventory.State, p *inventory.Pool) []Item {
-	item := Item{Text: "the firewall rules of pool " + p.Name, Timeout: firewallTimeout}
+	item := Item{Text: "the firewall rules of pool " + p.Name, Timeout: firewallTimeout, RetryInterval: firewallRetry}
 	if check := st.FirewallCheckOf(p); check != nil {
 		if check.Problem == "" {
 			return nil

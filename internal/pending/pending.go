@@ -19,6 +19,8 @@ type Item struct {
 	Blocker *inventory.Condition
 	// Timeout is how long the item may take without a blocker.
 	Timeout time.Duration
+	// RetryInterval is how long the leader may take to notice that the blocker was fixed.
+	RetryInterval time.Duration
 }
 
 // sections has the function that finds the items of each section of the settings.
@@ -66,7 +68,7 @@ func (w *Watcher) Progress(st *inventory.State, now time.Time) (op *pb.Operation
 			if t.blocked.IsZero() {
 				t.blocked = now
 			}
-			deadline, blockers = t.blocked.Add(blockerGrace), append(blockers, *item.Blocker)
+			deadline, blockers = t.blocked.Add(blockerGrace+item.RetryInterval), append(blockers, *item.Blocker)
 		}
 		w.timers[item.Text], texts = t, append(texts, item.Text)
 		if err == nil && !now.Before(deadline) {

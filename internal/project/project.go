@@ -51,17 +51,13 @@ type failure struct {
 	err   error
 }
 
-func defaultProject(s *inventory.State) string {
-	return cmp.Or(s.Settings.Defaults, &inventory.Defaults{}).Project
-}
-
 func isUnused(s *inventory.State) bool {
 	for p := range s.Pools.Values() {
 		if p.Template.Project != "" {
 			return false
 		}
 	}
-	return defaultProject(s) == ""
+	return s.Settings.DefaultProject() == ""
 }
 
 // desired returns the project of each droplet that has one and may be moved now.
@@ -71,11 +67,11 @@ func desired(s *inventory.State) map[int64]string {
 		return all
 	}
 	for n := range s.Nodes.Values() {
-		all[n.Droplet] = defaultProject(s)
+		all[n.Droplet] = s.Settings.DefaultProject()
 	}
 	for d := range s.Droplets.Values() {
 		if p := s.Pools.Get(d.Pool); p != nil && p.Paused == nil && d.Status == "active" && !d.Phase.Leaving() {
-			all[d.ID] = cmp.Or(p.Template.Project, defaultProject(s))
+			all[d.ID] = cmp.Or(p.Template.Project, s.Settings.DefaultProject())
 		}
 	}
 	maps.DeleteFunc(all, func(id int64, project string) bool { return id == 0 || project == "" })

@@ -56,7 +56,7 @@ func awaitPool(s *session.Session, res *doproxyv1.PoolChange, stored *doproxyv1.
 	if pause != nil {
 		s.Print(pool + ": " + api.ConditionText(output.Sanitized(pause)) + "\n")
 	}
-	if !isChanged && hasDesiredDroplets(stored) && isBackendApplied(stored) {
+	if !isChanged && hasDesiredDroplets(stored) && isBackendApplied(stored) && !awaitsFirewall(stored) {
 		return nil
 	}
 	// A file that changes nothing may be the retry of the very change that a pause holds, so it is never unrelated.
@@ -125,6 +125,12 @@ func pauseOf(p *doproxyv1.Pool) *doproxyv1.Condition {
 // hasDesiredDroplets reports whether a pool has exactly its desired droplets, all healthy and up to date.
 func hasDesiredDroplets(p *doproxyv1.Pool) bool {
 	return p.GetActiveRollout() == nil && p.GetServing() == p.GetDesired() && p.GetUnhealthy()+p.GetStarting()+p.GetLeaving() == 0
+}
+
+func awaitsFirewall(p *doproxyv1.Pool) bool {
+	return slices.ContainsFunc(p.GetConditions(), func(c *doproxyv1.Condition) bool {
+		return inventory.EventType(c.GetType()) == inventory.EventFirewallPending
+	})
 }
 
 // isBackendApplied reports whether every HAProxy runs a pool's stored backend.

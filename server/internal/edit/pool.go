@@ -214,7 +214,7 @@ func (e *Editor) newPool(ctx context.Context, st *inventory.State, w *PoolReques
 func (e *Editor) StageBackend(tx *inventory.Txn, st *inventory.State, next *inventory.Pool, atOnce bool, now time.Time) {
 	known := st.StagedBackends.Get(next.Name)
 	var staged *inventory.StagedBackend
-	if !atOnce {
+	if !atOnce || st.AwaitsFirewall(next) {
 		staged = inventory.StageBackend(st, next, now)
 	}
 	switch {

@@ -24,7 +24,7 @@ func (s *Service) poolOperation(pool, kind string) operation {
 	hadToWait := false
 	var health healthWait
 	var loading time.Time // since when only HAProxy updates are pending
-	return func(st *inventory.State, now time.Time) (m *pb.Operation, next time.Time, err error) {
+	op := func(st *inventory.State, now time.Time) (m *pb.Operation, next time.Time, err error) {
 		p, err := s.Store.FindPool(st, pool, "")
 		if err != nil {
 			return nil, next, err
@@ -76,6 +76,10 @@ func (s *Service) poolOperation(pool, kind string) operation {
 		next, err = health.check(st, p, progress, now)
 		return m, next, err
 	}
+	if kind == api.OperationApply {
+		return withFirewall(pool, op)
+	}
+	return op
 }
 
 // poolProgress returns a pool's progress toward its desired size, and the droplets that it waits for.

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/pending"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
@@ -40,7 +41,8 @@ func (s *Service) GetPool(ctx context.Context, req *pb.GetPoolRequest) (*pb.Pool
 	m := api.PoolToProto(st.Meta, p, st.PoolDroplets(name), req.GetSecrets())
 	view.SetHeldGeneration(m, st, p)
 	m.Conditions = api.ConditionsToProto(
-		slices.Concat(condition.Blockers(st, p), condition.ReportedFor(st, name), condition.RejectingNodes(st, p)))
+		slices.Concat(condition.Blockers(st, p), condition.ReportedFor(st, name), condition.RejectingNodes(st, p),
+			pending.FirewallConditions(st, p)))
 	m.Unhealthy = view.CountUnhealthy(st, name)
 	api.SetVariantFigures(m, st)
 	m.MaxConnectionsTotal = int64(p.Backend.MaxConn) * int64(st.Nodes.Len())

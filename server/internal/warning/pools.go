@@ -13,7 +13,7 @@ import (
 // after the change.
 func ForPoolChange(st *inventory.State, settings *inventory.Settings, before, next *inventory.Pool) []*pb.PoolWarning {
 	return slices.Concat(ForPool(st, next), changedUnits(st, before, next), changedLimit(st, before, next), poolLosses(before, next),
-		skippedHosts(st, settings, before, next),
+		skippedHosts(st, settings, before, next), unusedFirewall(settings, next),
 		missingSSHKey(settings, before, next), ForScaleToZero(st, before, next), failedBefore(st, before, next), maxBelowLoad(st, before, next))
 }
 
@@ -94,6 +94,14 @@ func ForScaleToZero(st *inventory.State, before, next *inventory.Pool) (all []*p
 func hasUserData(t *inventory.Template) bool {
 	return t.UserDataSize() > 0 || t.UserDataSource != "" ||
 		slices.ContainsFunc(t.Variants, func(v inventory.Variant) bool { return v.UserDataSource != "" })
+}
+
+// unusedFirewall warns of inbound rules that no firewall gets.
+func unusedFirewall(settings *inventory.Settings, p *inventory.Pool) []*pb.PoolWarning {
+	if p.Firewall == nil || settings.ManagesFirewalls() {
+		return nil
+	}
+	return []*pb.PoolWarning{{Field: "firewall.inbound", Message: "has no effect until firewalls.managed is true"}}
 }
 
 // missingSSHKey warns of a new template whose droplets get no SSH key.
