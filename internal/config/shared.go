@@ -99,8 +99,8 @@ func (s *Shared) YAML(sshKeys []string, reservedIPs ...netip.Addr) ([]byte, erro
 		settings = new(s.Settings)
 		settings.LoadBalancers = nil // launch sets it once all nodes have joined
 		settings.Ingress = settings.Ingress.WithPinnedIPs(reservedIPs...)
-		if settings.Defaults == nil && len(sshKeys) > 0 {
-			settings.Defaults = &inventory.Defaults{SSHKeys: sshKeys}
+		if len(sshKeys) > 0 {
+			settings.Defaults = settings.Defaults.Or(&inventory.Defaults{SSHKeys: sshKeys})
 		}
 	}
 	cluster, err := FormatDocument(s.Pools, settings, "")

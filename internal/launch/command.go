@@ -39,7 +39,7 @@ type request struct {
 	name, region, size, image, vpc string
 	nodes                          int
 	adminFrom, sshKeys             []string
-	tokenFile, program             string
+	tokenFile, program, project    string
 	isDryRun, isUndo, isAgreed     bool
 	deletesPools                   bool
 }
@@ -78,6 +78,7 @@ most of them are lost, or to change --nodes, --size or --image.`,
 	f.StringVar(&q.image, "image", "", "Debian or Ubuntu `IMAGE` for the load balancers (default "+defaultImage+
 		", or the newest Debian if DigitalOcean has withdrawn that)")
 	f.StringVar(&q.vpc, "vpc", "", "`VPC` ID (default: the VPC of FILE's pools, then the region's default)")
+	f.StringVar(&q.project, "project", "", "name or ID of the DigitalOcean `PROJECT` for the cluster's droplets and reserved IP")
 	f.IntVar(&q.nodes, "nodes", 0, "number of load balancers: 3 or 5 for high availability, 1 for a trial (default: the current number, or "+
 		"3 for a new cluster)")
 	f.StringSliceVar(&q.adminFrom, "admin-from", nil, "`NETWORK` allowed to reach SSH and the API, such as 198.51.100.0/24 (default all); "+
@@ -175,7 +176,8 @@ func (l *launcher) prepare(q *request) error {
 		q.size, q.image = cmp.Or(q.size, fromFile.Size), cmp.Or(q.image, fromFile.Image)
 	}
 	w := &l.spec
-	w.name, w.nodes, w.adminFrom, w.ports = q.name, q.nodes, q.adminFrom, l.shared.Ports()
+	w.name, w.nodes, w.adminFrom, w.ports = q.name, q.nodes, q.adminFrom, l.clientPorts(q)
+	w.project = q.project
 	w.template = inventory.Template{Tags: []string{tagOf(q.name)}, IPv6: true}
 	pools := l.shared.Template()
 	w.template.Region = cmp.Or(q.region, known.Region, pools.Region)
@@ -323,6 +325,9 @@ func (l *launcher) planLaunch(ctx context.Context, q *request) (*plan, error) {
 	}
 	p, err := makePlan(&l.spec, &known, s)
 	if err != nil {
+		return nil, err
+	}
+	if err := l.checkProjects(ctx); err != nil {
 		return nil, err
 	}
 	if err := l.checkPlan(ctx, q, p, s); err != nil {

@@ -7,21 +7,21 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
-	"reflect"
 	"slices"
 	"strconv"
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/cloud/digitalocean"
+	"github.com/doproxy/doproxy/internal/firewall"
 )
 
 type firewallRule = digitalocean.FirewallRule
 
-var anywhere = []string{"0.0.0.0/0", "::/0"}
+var anywhere = firewall.Anywhere()
 
 // isFirewallOf reports whether launch created a firewall for a cluster. Users may have applied it to more droplets since.
 func isFirewallOf(cluster string, f *digitalocean.Firewall) bool {
-	return f.Name == firewallOf(cluster) && (f.Tag == tagOf(cluster) || slices.Contains(f.Tags, tagOf(cluster)))
+	return firewall.IsOfBalancers(f, tagOf(cluster))
 }
 
 // firewall returns the cluster's firewall, or nil.
@@ -73,7 +73,7 @@ func (p *plan) planFirewall(w *spec, ownAdmins []string, all []digitalocean.Fire
 			want = append(want, rule)
 		}
 	}
-	p.addRules, p.removeRules = missingRules(want, have.Rules), missingRules(have.Rules, want)
+	p.addRules, p.removeRules = firewall.Missing(want, have.Rules), firewall.Missing(have.Rules, want)
 	if len(p.addRules)+len(p.removeRules) > 0 {
 		have.Rules = want
 		p.firewall = &have
@@ -140,17 +140,6 @@ func without(a, b []string) []string {
 }
 
 func isSameNetworks(a, b []string) bool { return len(without(a, b))+len(without(b, a)) == 0 }
-
-// missingRules returns the rules of a that b lacks.
-func missingRules(a, b []firewallRule) []firewallRule {
-	return slices.DeleteFunc(slices.Clone(a), func(x firewallRule) bool {
-		return slices.ContainsFunc(b, func(y firewallRule) bool {
-			isSameFrom := isSameNetworks(x.From, y.From)
-			y.From = x.From
-			return isSameFrom && reflect.DeepEqual(x, y)
-		})
-	})
-}
 
 // errRulesChanged asks for another check of a firewall whose rules were just changed.
 var errRulesChanged = fmt.Errorf("the firewall does not have the requested rules: %w", cloud.ErrAmbiguous)

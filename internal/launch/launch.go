@@ -398,11 +398,17 @@ func (l *launcher) finish(ctx context.Context, member *provision.Remote) (*outco
 	if strings.Contains(address, ":") {
 		out.URL = "http://[" + address + "]/"
 	}
+	if err := l.applyProject(ctx, member); err != nil {
+		return out, err
+	}
 	if l.rebuilds { // its pools serve only after a restore
 		if err := l.folder.change(func(r *record) { r.IsRebuilding = false }); err != nil {
 			return out, err
 		}
 	} else if err := l.awaitPools(ctx, member); err != nil {
+		return out, err
+	}
+	if err := l.awaitFirewalls(ctx, member); err != nil {
 		return out, err
 	}
 	if err := l.awaitVotes(ctx, member); err != nil {

@@ -36,6 +36,8 @@ type spec struct {
 	// as they are, and begins with all.
 	ports     []int
 	adminFrom []string
+	// project is the value of --project.
+	project string
 	// reserves says that the cluster has an entry point of launch's own: a reserved IP.
 	reserves bool
 	// stored is the setting of a managed cluster, and nil for any other. flags are the fields that this run sets in it.

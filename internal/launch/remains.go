@@ -30,12 +30,14 @@ type remains struct {
 	fingerprints []string // of login keys
 	tags         []string
 	dns          []string // names whose records stay
+	// poolFirewalls are those that the leader created.
+	poolFirewalls []digitalocean.Firewall
 	// others are the remaining resources that stay, each with the reason and what to do.
 	others []string
 }
 
 func (r *remains) isEmpty() bool {
-	return len(r.machines)+len(r.pooled)+len(r.addresses)+len(r.fingerprints)+len(r.tags) == 0 && r.firewall == nil
+	return len(r.machines)+len(r.pooled)+len(r.addresses)+len(r.fingerprints)+len(r.tags)+len(r.firewalls()) == 0
 }
 
 // findRemains finds what launch has made, from the record and from the account alone. member is a load balancer that answers for the
@@ -82,6 +84,7 @@ func (l *launcher) findRemains(ctx context.Context, deletesPools bool) (*remains
 		}
 	}
 	r.findTags(l.spec.name, &known, s)
+	r.findPoolFirewalls(l.spec.name, s)
 	return r, member, err
 }
 

@@ -32,6 +32,12 @@ func (l *launcher) showPlan(p *plan) {
 	if p.firewall != nil {
 		rows = append(rows, []string{"firewall", firewallText(p)})
 	}
+	if l.isNew && len(l.shared.Pools) > 0 && *l.firewallSettings().Managed {
+		rows = append(rows, []string{"pool firewalls", "droplets admit only the load balancers and firewall.inbound; each tcp_port is public"})
+	}
+	if l.spec.project != "" {
+		rows = append(rows, []string{"project", l.spec.project + " (existing)"})
+	}
 	if p.address.IsValid() {
 		rows = append(rows, []string{"reserved IP", p.address.String() + ", left over from an earlier cluster with this name"})
 	}

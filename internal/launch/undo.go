@@ -120,7 +120,7 @@ func (l *launcher) partsOf(ctx context.Context, r *remains) (parts []part) {
 			return slices.ContainsFunc(all, func(ip cloud.ReservedIP) bool { return ip.Address == address }), err
 		}})
 	}
-	if f := r.firewall; f != nil {
+	for _, f := range r.firewalls() {
 		parts = append(parts, part{"firewall", f.Name, func() error { return l.account.DeleteFirewall(ctx, f.ID) }, func() (bool, error) {
 			all, err := l.account.Firewalls(ctx)
 			return slices.ContainsFunc(all, func(other digitalocean.Firewall) bool { return other.ID == f.ID }), err
@@ -226,8 +226,8 @@ func (l *launcher) showRemains(r *remains) {
 	for _, address := range r.addresses {
 		rows = append(rows, []string{"reserved IP", address.String()})
 	}
-	if r.firewall != nil {
-		rows = append(rows, []string{"firewall", r.firewall.Name})
+	for _, f := range r.firewalls() {
+		rows = append(rows, []string{"firewall", f.Name})
 	}
 	for _, fingerprint := range r.fingerprints {
 		rows = append(rows, []string{"SSH key", fingerprint})

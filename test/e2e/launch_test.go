@@ -53,7 +53,7 @@ func newLaptop(t *testing.T) *laptop {
 	}
 	hub := machinetest.Start(t)
 	return &laptop{t: t, hub: hub, home: t.TempDir(), cloud: hub.StartCloud(dosim.Options{
-		DropletPort: 80, BootDelay: time.Second, ListLag: time.Second, GetLag: 2 * time.Second,
+		DropletPort: 80, BootDelay: time.Second, ListLag: time.Second, GetLag: 2 * time.Second, FirewallDelay: 4 * time.Second,
 		RateLimitMinute: 250, RateLimitHour: 5000, WithdrawnImages: []string{"debian-12-x64"},
 		LimitedTokens: map[string][]string{launchToken: strings.Fields(documented(t, "docs/configuration.md", launchScopes))},
 	})}
@@ -172,7 +172,7 @@ func (l *laptop) checkServing() {
 	if want := []string{"doproxy-lb-1", "doproxy-lb-2", "doproxy-lb-3", "web-0", "web-1"}; !slices.Equal(have["droplets"], want) {
 		l.t.Errorf("droplets %v, want %v", have["droplets"], want)
 	}
-	if len(have["addresses"]) != 1 || len(have["firewalls"]) != 1 || len(have["keys"]) != 1 {
+	if len(have["addresses"]) != 1 || len(have["firewalls"]) != 2 || len(have["keys"]) != 1 {
 		l.t.Fatalf("the account has %v", have)
 	}
 	if out := l.hub.Run("curl", "-sS", "-f", "--max-time", "10", "http://"+have["addresses"][0]+"/"); !strings.Contains(out, "web-") {
@@ -267,7 +267,8 @@ func TestLaunch(t *testing.T) {
 	l := newLaptop(t)
 	before := l.account()
 	file := simulatorAddress + documented(t, "README.md", yamlBlock)
-	args := []string{"launch", "--yes", l.write("web.yml", file)}
+	project := l.createProject()
+	args := []string{"launch", "--yes", "--project", "shop", l.write("web.yml", file)}
 	l.interrupt(": booting", args...)
 	droplets, err := l.cloud.Admin.Droplets(t.Context())
 	if err != nil {
@@ -286,6 +287,8 @@ func TestLaunch(t *testing.T) {
 	if out := l.must("status"); strings.Count(out, "\nnode: ") != 3 {
 		t.Errorf("the context's status:\n%s", out)
 	}
+
+	l.checkFirewalls(address)
 
 	ca := startHubCA(t, l.hub, address, 90*24*time.Hour)
 	for _, d := range l.balancers() {
@@ -315,6 +318,7 @@ func TestLaunch(t *testing.T) {
 		t.Error("it does not recover the store")
 	}
 
+	l.awaitProject(project)
 	l.launchBeside(file)
 	l.awaitHTTPS(address, ca.roots)
 	l.must("launch", "--undo", "--yes")

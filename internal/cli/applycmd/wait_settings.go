@@ -17,6 +17,11 @@ func awaitFile(s *session.Session, done applyResult, opts *applyOptions) error {
 		return err
 	}
 	s.Op = verb
+	if done.requested.GetFirewalls().GetManaged() {
+		if err := awaitSettings(s, "firewalls"); err != nil {
+			return err
+		}
+	}
 	if done.requested.GetIngress() != nil {
 		return awaitIngress(s, done)
 	}

@@ -41,6 +41,13 @@ func ForSettings(st *inventory.State, next *inventory.Settings) []*pb.SettingsWa
 	if len(next.DefaultSSHKeys()) == 0 {
 		w.removed("defaults.ssh_keys", st.Settings.DefaultSSHKeys(), "new droplets of pools without template.ssh_keys no longer get the key %s")
 	}
+	switch was, is := st.Settings.ManagesFirewalls(), next.ManagesFirewalls(); {
+	case is && !was && st.Droplets.Len() > 0:
+		w.add("firewalls.managed", "droplets will accept SSH, app and health ports from the load balancers only. "+
+			"List all other inbound traffic, also within the VPC, in each pool's firewall.inbound")
+	case was && !is:
+		w.add("firewalls.managed", "new droplets get no firewall, and the existing firewalls no longer follow changed ports")
+	}
 	return w
 }
 

@@ -1,0 +1,96 @@
+package launch
+
+import (
+	"context"
+	"slices"
+
+	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/cloud/digitalocean"
+	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/firewall"
+	"github.com/doproxy/doproxy/internal/provision"
+	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+// firewallSettings returns those of a new cluster. Its firewalls are managed unless the file says otherwise.
+func (l *launcher) firewallSettings() *inventory.FirewallSettings {
+	if f := l.shared.Settings.Firewalls; f != nil && f.Managed != nil {
+		return f
+	}
+	return &inventory.FirewallSettings{Managed: new(true)}
+}
+
+// clientPorts returns the ports that launch opens. A new cluster's leader opens those of TCP pools, so that it may also close them.
+func (l *launcher) clientPorts(q *request) []int {
+	if l.folder.read().UID != "" || !*l.firewallSettings().Managed || q.program != "" { // another program may be too old for that
+		return l.shared.Ports()
+	}
+	return slices.DeleteFunc(l.shared.Ports(), func(port int) bool {
+		return slices.ContainsFunc(l.shared.Pools, func(p config.Pool) bool { return int(p.Backend.TCPPort) == port })
+	})
+}
+
+// awaitFirewalls waits until the leader's firewall rules are in effect.
+func (l *launcher) awaitFirewalls(ctx context.Context, member *provision.Remote) error {
+	const place = "pool firewalls"
+	if !l.hasPools || !l.statusOf(ctx, member).GetSettings().GetFirewalls().GetManaged() {
+		return nil
+	}
+	c, err := openAPI(member)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	request := &pb.WatchOperationRequest{Name: "operations/settings.firewalls"}
+	err = client.Follow(ctx, c, client.Retry{Repeat: true}, c.WatchOperation, request, func(op *pb.Operation) bool {
+		if op.GetMessage() != "" {
+			l.steps.Set(place, op.GetMessage())
+		}
+		return op.GetState() == pb.Operation_STATE_SUCCEEDED
+	})
+	if err != nil {
+		l.steps.Failed(place, explain(err))
+		return err
+	}
+	l.steps.Done(place, "in effect")
+	return nil
+}
+
+// findPoolFirewalls finds the firewalls that the leader created, and their tags. One that protects a remaining droplet stays.
+func (r *remains) findPoolFirewalls(cluster string, s *observed) {
+	var own, needed []string
+	if r.uid != "" {
+		for _, pool := range s.tagsAfter(firewall.PoolTag(r.uid, "")) {
+			own = append(own, firewall.PoolTag(r.uid, pool))
+		}
+	}
+	isInUse := func(tag string) bool {
+		return s.tags[tag] > len(slices.DeleteFunc(slices.Clone(r.pooled), func(d cloud.Droplet) bool { return !slices.Contains(d.Tags, tag) }))
+	}
+	for _, f := range s.firewalls {
+		switch tag := firewall.OwnTag(&f, tagOf(cluster), r.uid); {
+		case tag == "":
+		case firewall.IsShared(&f) || isInUse(tag):
+			r.others = append(r.others, "firewall "+f.Name+": it protects droplets that stay. Add a rule or delete it to reach them")
+			needed = append(needed, tag)
+			for _, rule := range f.Rules {
+				needed = append(needed, rule.FromTag)
+			}
+		default:
+			r.poolFirewalls, own = append(r.poolFirewalls, f), append(own, tag)
+		}
+	}
+	r.tags = slices.DeleteFunc(append(r.tags, slices.DeleteFunc(own, isInUse)...), func(tag string) bool { return slices.Contains(needed, tag) })
+	slices.Sort(r.tags)
+	r.tags = slices.Compact(r.tags)
+}
+
+// firewalls returns all firewalls to delete.
+func (r *remains) firewalls() []digitalocean.Firewall {
+	if r.firewall == nil {
+		return r.poolFirewalls
+	}
+	return append(slices.Clip(r.poolFirewalls), *r.firewall)
+}
