@@ -621,6 +621,34 @@ func TestMovedServerIsReplacedWithoutAReload(t *testing.T) {
 	}
 }
 
+func TestChangedPortFailsNoRequest(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	a, b := newApp(t, "www-1"), newApp(t, "www-2")
+	web := &r.cfg.Backends[0]
+	web.Servers = []haproxy.Server{a.server(100)}
+	r.start()
+	r.apply()
+	r.answers("www-1")
+	stop := r.load(2)
+	for range 3 {
+		for _, next := range []*app{b, a} {
+			web.Servers[0].Port = next.addr.Port()
+			r.apply()
+			r.answers(next.server(100).Name)
+		}
+	}
+	if _, errs := stop(); len(errs) > 0 {
+		t.Errorf("%d requests failed: %v", len(errs), errs[0])
+	}
+	web.Servers[0].Port = pairPort(t) // nothing listens there, and health checks must follow
+	r.apply()
+	r.awaitCheck("www-1", "L4CON")
+	if s := r.sync.Status(); s.Reloads != 0 || s.Repairs != 0 {
+		t.Errorf("%+v", s)
+	}
+}
+
 func TestCallsAfterTheEndReturn(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

@@ -19,6 +19,7 @@ type Command struct {
 func (c Command) String() string { return c.line }
 
 func (c Command) check(answer string) error {
+	answer = strings.TrimPrefix(answer, "no need to change the addr, ") // HAProxy 2.6 begins its response to SetPort with this
 	if answer == c.success || c.success != "" && strings.HasPrefix(answer, c.success) {
 		return nil
 	}
@@ -111,6 +112,11 @@ func DisableAgent(backend, server string) Command {
 // SetWeight sets a server's weight, 0 to 256.
 func SetWeight(backend, server string, weight uint16) Command {
 	return Command{line: "set server " + backend + "/" + server + " weight " + strconv.Itoa(int(weight))}
+}
+
+// SetPort changes a server's port. The address must be the one that it has. Open connections stay.
+func SetPort(backend, server string, to netip.AddrPort) Command {
+	return Command{fmt.Sprintf("set server %s/%s addr %s port %d", backend, server, to.Addr(), to.Port()), "port changed from"}
 }
 
 // SetHealth marks a server up or down until its health checks say otherwise.

@@ -90,7 +90,7 @@ func (w *reconciler) execute(ctx context.Context, b *batch) error {
 type batch struct {
 	commands  []runtime.Command
 	steps     []step
-	isPartial bool // a server is to be added once its namesake has gone
+	isPartial bool // further changes of a server depend on this batch
 }
 
 // step is one change and its commands.
@@ -113,6 +113,7 @@ func (w *reconciler) plan(b *batch, backend *config.Backend, changes []Change) {
 	}
 	options := backend.ServerOptions()
 	isLeft := w.leaveToReload(backend, changes)
+	w.planPorts(b, backend.Name, changes, isLeft)
 	isBlocked := map[string]bool{} // added in this batch, or cannot be yet
 	for _, c := range changes {
 		pool, name := backend.Name, c.Server.Name
@@ -152,6 +153,21 @@ func (w *reconciler) plan(b *batch, backend *config.Backend, changes []Change) {
 			b.add(pool, c, runtime.DisableAgent(pool, name))
 		case EnableAgent:
 			b.add(pool, c, runtime.EnableAgent(pool, name))
+		}
+	}
+}
+
+// planPorts changes the ports of servers in place, and adds those servers to skip. A port changes for a whole backend, so removing and
+// adding its servers would leave it empty until their connections had closed and their first checks had passed.
+func (w *reconciler) planPorts(b *batch, backend string, changes []Change, skip map[string]bool) {
+	for _, c := range changes {
+		want := c.Server
+		if c.Kind != Add || skip[want.Name] {
+			continue
+		}
+		if have := w.servers.find(backend + "/" + want.Name); have != nil && have.Address == want.Address && have.Port != want.Port {
+			b.add(backend, Change{setPort, want}, runtime.SetPort(backend, want.Name, netip.AddrPortFrom(want.Address, want.Port)))
+			skip[want.Name], b.isPartial = true, true
 		}
 	}
 }
@@ -222,6 +238,8 @@ func (w *reconciler) recordOutcome(s step, refusals []error) error {
 		delete(w.servers.leaving, key)
 	case SetWeight:
 		server.Weight = s.change.Server.Weight
+	case setPort:
+		server.Port = s.change.Server.Port
 	case DisableAgent:
 		server.Agent = runtime.AgentOff
 	case EnableAgent:

@@ -32,11 +32,14 @@ const (
 	SetInitialWeight
 	// Renumber gives the server another id, which only a reload can.
 	Renumber
+	// setPort replaces a Remove and an Add that differ in the port. Diff does not return it.
+	setPort
 )
 
 func (k ChangeKind) String() string {
 	return [...]string{
 		"remove", "add", "enable checks", "ready", "set weight", "disable agent", "enable agent", "set initial weight", "renumber",
+		"set port",
 	}[k]
 }
 
