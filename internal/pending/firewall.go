@@ -7,8 +7,8 @@ import (
 )
 
 const (
-firewallTimeout = 5 * time.Minute
-firewallRetry = 30 * time.Second // as in package firewall
+	firewallTimeout = 5 * time.Minute
+	firewallRetry   = 30 * time.Second // as in package firewall
 )
 
 // WatchFirewall returns a Watcher for the firewall rules of one pool.

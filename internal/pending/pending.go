@@ -25,8 +25,9 @@ type Item struct {
 
 // sections has the function that finds the items of each section of the settings.
 var sections = map[string]func(*inventory.State) []Item{
-	"ingress":   ingressItems,
-	"firewalls": firewallItems,
+	"ingress":        ingressItems,
+	"firewalls":      firewallItems,
+	"load_balancers": loadBalancerItems,
 }
 
 // blockerGrace is how long a blocker must last. A report may predate the change that fixes it, and failed calls are retried.
