@@ -177,3 +177,42 @@ func TestFirewallFailuresStopApply(t *testing.T) {
 		}
 	})
 }
+
+func TestProjects(t *testing.T) {
+	runLaunched(t, 1, func(c launched) {
+		ids := map[string]string{}
+		for _, name := range []string{"Edge", "My shop"} {
+			p, _, err := c.API.Projects.Create(c.Context(), &godo.CreateProjectRequest{Name: name, Purpose: "Web Application"})
+			c.must(err)
+			ids[name] = p.ID
+		}
+		want := func(project string, n int) {
+			t.Helper()
+			time.Sleep(30 * time.Second)
+			if all, _, err := c.API.Projects.ListResources(c.Context(), ids[project], nil); len(all) != n {
+				t.Errorf("%s has %v (%v), want %d resources", project, all, err, n)
+			}
+		}
+		c.apply("defaults: {project: "+ids["Edge"]+"}\n---\n"+launchedPool("web", "", ""), "")
+		want("Edge", 3) // with the load balancer and its reserved IP
+		c.apply(launchedPool("web", "project: My shop", ""), "")
+		c.Doproxy("scale", "web=2")
+		want("My shop", 2)
+		if got := c.Droplets("web"); !slices.Equal(got, []string{"web-0", "web-1"}) {
+			t.Errorf("a changed project has replaced droplets: %v", got)
+		}
+		c.apply(launchedPool("web", "project: Typo", ""), "is not a project")
+		c.apply("defaults: {project: Typo}", "is not a project")
+		_, err := c.Cloud.SetFault(c.Context(), dosim.Fault{Method: "POST", Path: "/v2/projects/**", Kind: dosim.FaultError, Status: 403})
+		c.must(err)
+		c.apply("defaults: {project: My shop}", "")
+		c.apply("defaults: {ssh_keys: ['4711']}", "") // keeps the project
+		want("Edge", 2)
+		if status := c.Doproxy("status"); !strings.Contains(status, "project:assign_resource") {
+			t.Errorf("no warning in the status:\n%s", status)
+		}
+		c.must(c.Cloud.ClearFaults(c.Context()))
+		time.Sleep(time.Minute)
+		want("My shop", 4)
+	})
+}

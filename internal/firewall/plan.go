@@ -195,7 +195,8 @@ func (in *input) planPool(p pool) progress {
 	case f == nil:
 		out.next.action, out.next.tag = createFirewall, tag
 	case !slices.Contains(tagsOf(f), tag):
-		out.problem, out.fix = fmt.Sprintf("firewall %s no longer applies to the tag %s", name, tag), "delete the firewall: the leader recreates it"
+		out.problem = fmt.Sprintf("firewall %s no longer applies to the tag %s", name, tag)
+		out.fix = "delete the firewall: the leader recreates it"
 	case out.next == nil:
 		out.next = in.planTags(p, name, tag, out.isPending)
 	}

@@ -82,7 +82,8 @@ func (r *remains) findPoolFirewalls(cluster string, s *observed) {
 			r.poolFirewalls, own = append(r.poolFirewalls, f), append(own, tag)
 		}
 	}
-	r.tags = slices.DeleteFunc(append(r.tags, slices.DeleteFunc(own, isInUse)...), func(tag string) bool { return slices.Contains(needed, tag) })
+	r.tags = append(r.tags, slices.DeleteFunc(own, isInUse)...)
+	r.tags = slices.DeleteFunc(r.tags, func(tag string) bool { return slices.Contains(needed, tag) })
 	slices.Sort(r.tags)
 	r.tags = slices.Compact(r.tags)
 }

@@ -39,7 +39,9 @@ func poolFirewallItems(st *inventory.State, p *inventory.Pool) []Item {
 // FirewallConditions returns a condition if the firewalls are not known to admit a pool's traffic.
 func FirewallConditions(st *inventory.State, p *inventory.Pool) (all []inventory.Condition) {
 	for _, item := range poolFirewallItems(st, p) {
-		all = append(all, inventory.Condition{Key: item.Text, Type: inventory.EventFirewallPending, Pool: p.Name, Message: "waiting for " + item.Text})
+		all = append(all, inventory.Condition{
+			Key: item.Text, Type: inventory.EventFirewallPending, Pool: p.Name, Message: "waiting for " + item.Text,
+		})
 	}
 	return all
 }

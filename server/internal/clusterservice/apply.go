@@ -61,6 +61,9 @@ func (s *Service) Apply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.Appl
 	if err != nil {
 		return err
 	}
+	if err := s.checkProjects(ctx, st, settings, all.Result.pools); err != nil {
+		return err
+	}
 	if a.dryRun {
 		found.WarnAll(all.Result.responses)
 		foreseen := s.Forecaster.CheckTemplates(ctx, st, all.Result.pools...)
@@ -225,10 +228,9 @@ func (s *Service) planSettings(st *inventory.State, req *pb.ApplyRequest, tx *in
 	if wanted.GetNotifications() == nil {
 		wanted.Notifications = before.Notifications
 	}
-	if wanted.GetDefaults() == nil {
-		wanted.Defaults = before.Defaults
-	}
-	response, event, err := s.putSettings(st, requestedSettings(st, wanted, nil), tx)
+	next := requestedSettings(st, wanted, nil)
+	next.Defaults = next.Defaults.Or(st.Settings.Defaults)
+	response, event, err := s.putSettings(st, next, tx)
 	if err != nil {
 		return nil, nil, err
 	}
