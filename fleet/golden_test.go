@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"bytes"
 	"cmp"
 	"compress/gzip"
 	"encoding/json"
@@ -21,21 +20,28 @@ import (
 	"github.com/doproxy/doproxy/inventory/inventorytest"
 )
 
-var updateGolden = flag.Bool("update", false, "write what Plan decides now into testdata/golden.json.gz")
+var updateGolden = flag.Bool("update", false, "write Plan's current decisions to "+decisionsFile)
 
-const goldenFile = "testdata/golden.json.gz"
+const (
+	goldenFile    = "testdata/inputs.json.gz"
+	decisionsFile = "testdata/decisions.txt"
+)
 
-// TestGolden plans a few hundred inputs, taken from the histories of the property
-// tests and chosen so that they reach all of Plan's code, and compares what is
-// decided with what was decided when they were recorded. Texts may differ, and so
-// may the way in which money is written; the type of each reason may not.
-//
-// `go test ./fleet -run TestGolden -update` accepts a change that is meant.
+// TestGolden plans a few hundred fixed inputs from the property tests' histories, and compares the decisions with decisionsFile. Messages
+// are omitted, but the type of each reason is not. To accept a change, run `go test ./fleet -run TestGolden -update` and review the diff.
 func TestGolden(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes long under the race detector, where the other tests of its world run")
 	}
 	corpus := readGolden(t)
+	stored, err := os.ReadFile(decisionsFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want, got := strings.Split(strings.TrimSpace(string(stored)), "\n\n"), make([]string, len(corpus.Cases))
+	if len(want) != len(got) && !*updateGolden {
+		t.Fatalf("%d decisions for %d inputs", len(want), len(got))
+	}
 	for i := range corpus.Cases {
 		c := &corpus.Cases[i]
 		t.Run(c.Name, func(t *testing.T) {
@@ -45,19 +51,19 @@ func TestGolden(t *testing.T) {
 			}
 			decision := Plan(in)
 			checkMessages(t, in.State, decision)
-			got, err := json.Marshal(neutralDecision(in, decision))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if *updateGolden {
-				c.Decision = got
-			} else if !bytes.Equal(got, c.Decision) {
-				t.Errorf("the decision differs:\n%s", differingMembers("", c.Decision, got))
+			got[i] = fmt.Sprintf("# %s at %s", c.Name, c.Now.UTC().Format(time.RFC3339Nano)) + describeDecision(in, decision)
+			if !*updateGolden && got[i] != want[i] {
+				t.Errorf("got\n%s\nwant\n%s", got[i], want[i])
 			}
 		})
 	}
 	if *updateGolden {
-		corpus.write(t)
+		if slices.Contains(got, "") {
+			t.Fatal("-update needs all cases")
+		}
+		if err := os.WriteFile(decisionsFile, []byte(strings.Join(got, "\n\n")+"\n"), 0o644); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 
@@ -99,7 +105,6 @@ type goldenCase struct {
 	Facts    goldenFacts
 	Budget   *cloud.Allowances `json:",omitempty"`
 	Floor    map[string]int64  `json:",omitempty"`
-	Decision json.RawMessage
 }
 
 // goldenState is an inventory as a store has it.
@@ -210,14 +215,6 @@ func readGolden(t *testing.T) *goldenCorpus {
 		t.Fatal(err)
 	}
 	return corpus
-}
-
-func (g *goldenCorpus) write(t *testing.T) {
-	var out bytes.Buffer
-	zipped, _ := gzip.NewWriterLevel(&out, gzip.BestCompression)
-	if err := errors.Join(json.NewEncoder(zipped).Encode(g), zipped.Close(), os.WriteFile(goldenFile, out.Bytes(), 0o644)); err != nil {
-		t.Fatal(err)
-	}
 }
 
 func (g *goldenCorpus) droplet(i int) cloud.Droplet {
@@ -346,97 +343,48 @@ func (g *goldenCorpus) facts(from *goldenFacts) *Facts {
 	return f
 }
 
-// goldenDecision is a Decision without its texts.
-type goldenDecision struct {
-	Groups      []goldenGroup          `json:",omitempty"`
-	Deletes     []int64                `json:",omitempty"`
-	Gets        []int64                `json:",omitempty"`
-	Adopts      []cloud.AdoptRequest   `json:",omitempty"`
-	List        bool                   `json:",omitempty"`
-	Prices      bool                   `json:",omitempty"`
-	Next        time.Time              `json:",omitzero"`
-	Conditions  []goldenCondition      `json:",omitempty"`
-	Usage       *goldenUsage           `json:",omitempty"` // nil if nothing was counted
-	Verified    string                 `json:",omitempty"`
-	Differences []inventory.Difference `json:",omitempty"`
-}
-
-type goldenGroup struct {
-	Writes  []goldenWrite  `json:",omitempty"`
-	Creates []goldenCreate `json:",omitempty"`
-	Events  []goldenEvent  `json:",omitempty"`
-}
-
-// goldenWrite is what a write changes of the record as it was read.
-type goldenWrite struct {
-	Key    string
-	Mod    inventory.Revision `json:",omitempty"` // its guard
-	Delete bool               `json:",omitempty"`
-	Set    map[string]any     `json:",omitempty"` // members, null for those taken away
-}
-
-type goldenCreate struct {
-	Pool     string
-	Names    []string
-	Asked    time.Time
-	Template string // its hash
-}
-
-type goldenEvent struct {
-	Type    string
-	Pool    string `json:",omitempty"`
-	Droplet string `json:",omitempty"`
-	Node    string `json:",omitempty"`
-}
-
-type goldenCondition struct {
-	Key string
-	goldenEvent
-	Names    []string `json:",omitempty"`
-	Recorded bool     `json:",omitempty"` // its event came with a record's change
-}
-
-type goldenUsage struct {
-	Droplets   int   `json:",omitempty"`
-	CostHourly int64 `json:",omitempty"` // millionths of a US dollar
-	Creates    int   `json:",omitempty"`
-}
-
-func neutralDecision(in Input, d Decision) goldenDecision {
-	out := goldenDecision{
-		Deletes: d.Deletes, Gets: d.Gets, Adopts: d.Adopts, List: d.List, Prices: d.Prices, Next: d.Next.Round(0).UTC(),
-		Verified: d.Verified, Differences: slices.Clone(d.Differences),
+// describeDecision returns a line for each action of a decision.
+func describeDecision(in Input, d Decision) string {
+	var out strings.Builder
+	line := func(isPresent bool, format string, args ...any) {
+		if isPresent {
+			out.WriteString("\n" + strings.TrimRight(fmt.Sprintf(format, args...), " "))
+		}
 	}
-	for i := range out.Differences {
-		out.Differences[i].Message = ""
-	}
-	if d.counted {
-		out.Usage = &goldenUsage{d.Usage.Droplets, int64(d.Usage.CostHourly), d.Usage.Creates}
-	}
+	subject := func(names ...string) string { return strings.Join(strings.Fields(strings.Join(names, " ")), "/") }
 	for _, g := range d.Groups {
-		var group goldenGroup
+		line(true, "transaction")
 		for _, w := range g.Writes {
-			group.Writes = append(group.Writes, neutralWrite(in.State, w))
+			line(true, "  %s", describeWrite(in.State, w))
 		}
 		for _, c := range g.Creates {
-			group.Creates = append(group.Creates, goldenCreate{c.Pool, c.Names, c.Asked, c.Template.Hash()})
+			line(true, "  create %v in %s from %s at %s", c.Names, c.Pool, c.Template.Hash(), jsonText(c.Asked))
 		}
 		for _, e := range g.Events {
-			group.Events = append(group.Events, neutralEvent(e))
+			line(true, "  event %s %s", e.Type, subject(e.Pool, e.Droplet, e.Node))
 		}
-		out.Groups = append(out.Groups, group)
 	}
-	for _, n := range d.Conditions {
-		out.Conditions = append(out.Conditions, goldenCondition{n.Key, goldenEvent{string(n.Type), n.Pool, n.Droplet, n.Node}, n.Names, n.Recorded})
+	line(len(d.Deletes) > 0, "delete %v", d.Deletes)
+	line(len(d.Gets) > 0, "get %v", d.Gets)
+	line(len(d.Adopts) > 0, "tag %+v", d.Adopts)
+	line(d.List, "list droplets")
+	line(d.Prices, "list prices")
+	for _, c := range d.Conditions {
+		line(true, "condition %q %s %s", c.Key, c.Type, subject(c.Pool, c.Droplet, c.Node))
+		line(len(c.Names) > 0, "  holds %v", c.Names)
+		line(c.Recorded, "  without an event")
 	}
-	return out
+	line(d.Verified != "", "verified %s", d.Verified)
+	for _, difference := range d.Differences {
+		line(true, "  %s %s", difference.Kind, difference.Subject)
+	}
+	line(d.counted, "usage droplets=%d cost=%d creates=%d", d.Usage.Droplets, int64(d.Usage.CostHourly), d.Usage.Creates)
+	line(!d.Next.IsZero(), "wake in %s", d.Next.Sub(in.Now))
+	return strings.ReplaceAll(out.String(), jsonText(in.Now.UTC()), "now")
 }
 
-func neutralEvent(e inventory.Event) goldenEvent {
-	return goldenEvent{string(e.Type), e.Pool, e.Droplet, e.Node}
-}
-
-func neutralWrite(s *inventory.State, w Write) goldenWrite {
+// describeWrite returns a write's key, its guard, and the members that it changes.
+func describeWrite(s *inventory.State, w Write) string {
 	var guard inventory.Guard
 	var op inventory.Op
 	var before, after map[string]any
@@ -459,15 +407,15 @@ func neutralWrite(s *inventory.State, w Write) goldenWrite {
 			before = members(was, dropletReason(was))
 		}
 	}
-	out := goldenWrite{Key: strings.TrimPrefix(op.Key, goldenKeys.Prefix()), Mod: guard.Mod, Delete: op.Delete, Set: map[string]any{}}
-	for name, value := range after {
-		if !reflect.DeepEqual(value, before[name]) {
-			out.Set[name] = value
-		}
+	key := fmt.Sprintf("%s@%d", strings.TrimPrefix(op.Key, goldenKeys.Prefix()), guard.Mod)
+	if op.Delete {
+		return "remove " + key
 	}
-	for name := range before {
-		if _, ok := after[name]; !ok && !op.Delete {
-			out.Set[name] = nil
+	out, all := "put "+key, maps.Clone(after)
+	maps.Copy(all, before)
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if !reflect.DeepEqual(before[name], after[name]) {
+			out += " " + name + "=" + jsonText(after[name])
 		}
 	}
 	return out
