@@ -12,6 +12,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/control/controltest"
+	"github.com/doproxy/doproxy/fleet/internal/calls"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -40,7 +41,7 @@ func (w *world) batchCall(kind string, do func()) error {
 		do()
 		return cloud.ErrAmbiguous
 	case doneLate:
-		w.After(w.Delay(batchTimeout), do)
+		w.After(w.Delay(calls.BatchTimeout), do)
 		return cloud.ErrAmbiguous
 	case refusedCall:
 		refused := &cloud.RefusedError{Status: 403, ID: "forbidden", Message: "the token needs tag:delete"}

@@ -39,7 +39,7 @@ func BenchmarkPlan(b *testing.B) {
 	for _, n := range []int{10, 1000, 10000} {
 		b.Run(fmt.Sprintf("resting-%d", n), func(b *testing.B) {
 			in := resting(n)
-			in.Facts.observeResting(in.State, in.Now)
+			in.Facts.UpdateIndex(in.State, in.Now)
 			b.ReportAllocs()
 			for b.Loop() {
 				Plan(in)
@@ -53,7 +53,7 @@ func BenchmarkPlan(b *testing.B) {
 			for node := range in.State.Nodes.Values() {
 				node.Servers = map[string]inventory.ServerState{"web-7": {Health: inventory.Up}}
 			}
-			in.Facts.observeResting(in.State, in.Now)
+			in.Facts.UpdateIndex(in.State, in.Now)
 			b.ReportAllocs()
 			for b.Loop() {
 				if d := Plan(in); len(d.Groups) != 1 {

@@ -7,30 +7,31 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/fleet/internal/calls"
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// calls are those of a decision that depend on no write.
+// calls returns the calls of a decision that depend on no write.
 func (c *controller) calls(s *inventory.State, d Decision) (all []control.Call) {
 	f := c.facts
 	causes := c.deleteCauses(s, d.Deletes)
 	for _, id := range d.Deletes {
-		call := control.NewCallFor("delete droplet", id, f.StartDelete, c.sendDelete, doubtNotFound(c, itself, f.EndDelete), "id", id)
-		call.Cause, call.Share = causes[id], shareDeletes
+		call := control.NewCallFor("delete droplet", id, f.StartDelete, c.sendDelete, retryEarlyNotFound(c, itself, f.EndDelete), "id", id)
+		call.Cause, call.Share = causes[id], calls.ShareDeletes
 		all = append(all, call)
 	}
 	for _, step := range d.BatchSteps {
 		all = append(all, c.batchStep(s, step))
 	}
 	for _, id := range d.Gets {
-		call := control.NewCallFor("get droplet", id, f.StartGet, c.Cloud.Get, doubtNotFound(c, itself, f.EndGet), "id", id)
-		call.Share = shareGets
+		call := control.NewCallFor("get droplet", id, f.StartGet, c.Cloud.Get, retryEarlyNotFound(c, itself, f.EndGet), "id", id)
+		call.Share = calls.ShareGets
 		all = append(all, call)
 	}
 	for _, a := range d.Adopts {
-		call := control.NewCallFor("tag droplet", a, f.StartAdopt, c.sendAdopt, doubtNotFound(c, taggedID, f.EndAdopt),
+		call := control.NewCallFor("tag droplet", a, f.StartAdopt, c.sendAdopt, retryEarlyNotFound(c, taggedID, f.EndAdopt),
 			"id", a.ID, "pool", a.Pool)
-		call.Share, call.Requests = shareTags, requestsPerTag
+		call.Share, call.Requests = calls.ShareTags, calls.RequestsPerTag
 		all = append(all, call)
 	}
 	for _, id := range d.PowerOns {
@@ -48,11 +49,15 @@ func (c *controller) calls(s *inventory.State, d Decision) (all []control.Call) 
 	return all
 }
 
-// create is the call that makes droplets whose names are on record. The next leader
-// would have to wait until it is sure what became of it.
+// create returns the call that creates recorded droplets. It outlives the term, because cancelling it would leave the next leader with
+// an unknown outcome.
 func (c *controller) create(g Group, x Create) control.Call {
 	begin := func(x Create, now time.Time) {
-		c.facts.noteAsked(g.Writes)
+		for _, w := range g.Writes {
+			if w.Droplet != nil && !w.Delete && !w.Droplet.Asked.IsZero() {
+				c.facts.ExpectRecord(w.Droplet)
+			}
+		}
 		c.facts.StartCreate(x, now)
 	}
 	call := control.NewCallFor("create droplets", x, begin, c.sendCreate, c.facts.EndCreate, "pool", x.Pool, "names", x.Names)
@@ -61,8 +66,7 @@ func (c *controller) create(g Group, x Create) control.Call {
 	return call
 }
 
-// createCause returns the cause that all droplets of a call have in common, by the records that are written before it; nil if they
-// have none, or several.
+// createCause returns the cause that all droplets of a call share, or nil.
 func createCause(writes []Write, x Create) (cause *inventory.Cause) {
 	for _, w := range writes {
 		switch d := w.Droplet; {
@@ -76,11 +80,14 @@ func createCause(writes []Write, x Create) (cause *inventory.Cause) {
 	return cause
 }
 
-// deleteCauses returns for whom droplets are deleted, by their ids.
+// deleteCauses returns the requests that caused deletions, by droplet ID.
 func (c *controller) deleteCauses(s *inventory.State, ids []int64) map[int64]*inventory.Cause {
-	causes := map[int64]*inventory.Cause{}
+	if len(ids) == 0 {
+		return nil
+	}
+	causes, view := map[int64]*inventory.Cause{}, c.view(time.Time{})
 	for _, id := range ids {
-		d := s.Droplets.Get(c.facts.resting.names[id])
+		d := s.Droplets.Get(view.RecordOf(id))
 		if d != nil && (d.ReasonType == inventory.ReasonRemoved || d.ReasonType == inventory.ReasonSurplus) {
 			causes[id] = d.Cause
 		}
@@ -88,15 +95,15 @@ func (c *controller) deleteCauses(s *inventory.State, ids []int64) map[int64]*in
 	return causes
 }
 
-// tagBatch is the call that tags the droplets of a batch whose record is written.
+// tagBatch returns the call that tags the droplets of a recorded batch.
 func (c *controller) tagBatch(s *inventory.State, b *inventory.DeleteBatch) control.Call {
 	call := control.NewCallFor("tag droplets to delete", b, c.facts.StartTagBatch, c.sendTagBatch, c.facts.EndTagBatch,
 		"batch", b.Name, "droplets", len(b.IDs))
-	call.Asked, call.Timeout, call.Cause = b.Requested, batchTimeout, c.batchCause(s, b)
+	call.Asked, call.Timeout, call.Cause = b.Requested, calls.BatchTimeout, c.batchCause(s, b)
 	return call
 }
 
-// batchStep is the call that deletes the droplets of a batch, or its tag.
+// batchStep returns the call that deletes a batch's droplets or its tag.
 func (c *controller) batchStep(s *inventory.State, step BatchStep) control.Call {
 	b, f := step.Batch, c.facts
 	call := control.NewCallFor("delete tag", b, f.StartUntagBatch, c.sendUntagBatch, f.EndUntagBatch, "batch", b.Name)
@@ -104,12 +111,12 @@ func (c *controller) batchStep(s *inventory.State, step BatchStep) control.Call 
 		start := func(b *inventory.DeleteBatch, now time.Time) { f.StartDeleteBatch(b, c.Settings.ListLag, now) }
 		call = control.NewCallFor("delete droplets", b, start, c.sendDeleteBatch, f.EndDeleteBatch,
 			"batch", b.Name, "ids", b.IDs)
-		call.Timeout, call.Cause = batchTimeout, c.batchCause(s, b)
+		call.Timeout, call.Cause = calls.BatchTimeout, c.batchCause(s, b)
 	}
 	return call
 }
 
-// batchCause returns for whom the droplets of a batch are deleted, if that is one request for all.
+// batchCause returns the cause that all droplets of a batch share, or nil.
 func (c *controller) batchCause(s *inventory.State, b *inventory.DeleteBatch) (cause *inventory.Cause) {
 	causes := c.deleteCauses(s, b.IDs)
 	for _, id := range b.IDs {
@@ -158,3 +165,6 @@ func (c *controller) sendAdopt(ctx context.Context, a cloud.AdoptRequest) (contr
 func (c *controller) sendCreate(ctx context.Context, x Create) ([]cloud.Droplet, error) {
 	return c.Cloud.Create(ctx, cloud.CreateRequest{Names: x.Names, Pool: x.Pool, Template: x.Template})
 }
+
+func itself(id int64) int64               { return id }
+func taggedID(a cloud.AdoptRequest) int64 { return a.ID }

@@ -213,11 +213,12 @@ func TestCanaryOfAnotherVariant(t *testing.T) {
 				},
 			}}})
 			s.Facts.Observe(s.State, noon.Add(time.Duration(seconds)*time.Second))
-			s.Facts.observeCanaries(s.State, noon.Add(time.Duration(seconds)*time.Second))
+			s.evidence.Observe(s.State, noon.Add(time.Duration(seconds)*time.Second))
 		}
 		policy := s.pool.Rollout.WithDefaults().Canary
 		want := map[bool]inventory.Verdict{false: inventory.VerdictFailed, true: inventory.VerdictPassed}[isMixed]
-		if got := s.Facts.canaries["web"].Judge(*policy, noon.Add(5*time.Minute)); got.Verdict != want {
+		history, _ := s.evidence.Canary("web")
+		if got := history.Judge(*policy, noon.Add(5*time.Minute)); got.Verdict != want {
 			t.Errorf("several variants %t: %+v", isMixed, got)
 		}
 	}

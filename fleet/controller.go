@@ -8,26 +8,28 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/fleet/internal/rollout"
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// Options are what the controller needs. Batches, Sizes and Floor may be left out.
+// Options configure the controller.
 type Options struct {
 	Keys     inventory.Keys
-	UID      string // of the cluster, as the agent knows it
+	UID      string // the cluster's UID
 	Cloud    cloud.Droplets
 	Settings Settings
-	// Batches may be nil: every droplet is deleted with a call of its own.
+	// Batches may be nil, in which case droplets are deleted individually.
 	Batches cloud.Batches
-	// Sizes may be nil: no cost limit can be kept then.
+	// Sizes may be nil, in which case no cost limit can be enforced.
 	Sizes cloud.Sizes
-	// SSHKeys may be nil: an SSH key by its id and by its fingerprint are two then.
+	// SSHKeys may be nil, in which case a key's ID and its fingerprint count as different keys.
 	SSHKeys cloud.SSHKeys
 	// Floor may be nil; see Input.Floor. It is called before each decision.
 	Floor func() map[string]int64
 }
 
-// Validate names what is missing or cannot be.
+// Validate reports the first missing or invalid option.
 func (o Options) Validate() error {
 	switch {
 	case o.Keys == inventory.Keys{}:
@@ -40,7 +42,7 @@ func (o Options) Validate() error {
 	return o.Settings.Validate()
 }
 
-// New returns the controller of droplets for one term.
+// New returns the droplet controller for one term.
 func New(o Options) (control.Controller, error) {
 	if err := o.Validate(); err != nil {
 		return control.Controller{}, err
@@ -60,32 +62,33 @@ func newController(o Options, decide func(Input) Decision) control.Controller {
 	}
 }
 
-// controller turns what is decided into a control.Plan.
+// controller turns each Decision into a control.Plan.
 type controller struct {
 	Options
-	decide    func(Input) Decision // Plan, which tests look at
+	decide    func(Input) Decision // Plan, or a test's wrapper
 	facts     *Facts               // nil before the first plan
-	listError string               // of the last list; empty when it went well
+	state     *inventory.State     // of the last plan
+	evidence  rollout.Evidence
+	listError string // of the last list, or ""
 }
 
 func (c *controller) plan(v control.View) control.Plan {
 	if c.facts == nil {
 		c.facts = NewFacts(v.Began)
-		c.facts.inheritUnrecorded(v.State.Report)
+		c.facts.Inherit(v.State.Report)
 	}
-	c.facts.observeResting(v.State, v.Now)
+	c.facts.UpdateIndex(v.State, v.Now)
 	c.facts.Observe(v.State, v.Now)
 	c.facts.Prune(v.State)
-	c.facts.observeCanaries(v.State, v.Now)
-	c.facts.observeStagedBackends(v.State, v.Now)
+	c.evidence.Observe(v.State, v.Now)
+	c.state = v.State
 	in := Input{Now: v.Now, Ahead: v.WallAhead, Settings: c.Settings, UID: c.UID, State: v.State, Facts: c.facts, Budget: v.Budget}
-	in.shares = v.Shares
+	in.shares, in.evidence = v.Shares, c.evidence
 	if c.Floor != nil {
 		in.Floor = c.Floor()
 	}
 	d := c.decide(in)
-	c.facts.noteDeletions(d.Groups)
-	c.facts.noteListTrust(d.listTrust)
+	c.facts.RecordListTrust(d.listTrust)
 	plan := control.Plan{Calls: c.calls(v.State, d), Next: d.Next, Report: c.report(d)}
 	for _, g := range d.Groups {
 		group := control.Group{Events: g.Events}
@@ -94,7 +97,10 @@ func (c *controller) plan(v control.View) control.Plan {
 			group.Calls = append(group.Calls, c.tagBatch(v.State, g.Batch))
 		}
 		for _, w := range g.Writes {
-			group.Writes.Add(w.op(c.Keys))
+			group.Writes.Add(operation(c.Keys, w))
+			if w.Droplet != nil && w.Delete {
+				c.facts.ExpectDeletion(w.Droplet.Name)
+			}
 		}
 		for _, create := range g.Creates {
 			group.Calls = append(group.Calls, c.create(g, create))
@@ -107,7 +113,7 @@ func (c *controller) plan(v control.View) control.Plan {
 func (c *controller) report(d Decision) *control.Report {
 	r := &control.Report{
 		CloudError: c.listError, Incomplete: c.facts.List == nil && c.listError == "",
-		Conditions: d.Conditions, Sizes: c.facts.reportedSizes(), Verified: d.Verified, Differences: d.Differences,
+		Conditions: d.Conditions, Sizes: c.facts.ReportedSizes(), Verified: d.Verified, Differences: d.Differences,
 	}
 	if d.counted {
 		r.Usage, r.Unrecorded = &d.Usage, d.unrecorded
@@ -118,7 +124,7 @@ func (c *controller) report(d Decision) *control.Report {
 	return r
 }
 
-func (w Write) op(keys inventory.Keys) (inventory.Guard, inventory.Op) {
+func operation(keys inventory.Keys, w Write) (inventory.Guard, inventory.Op) {
 	switch {
 	case w.Member != nil && w.Delete:
 		return inventory.Delete(keys, w.Member)
@@ -145,4 +151,9 @@ func (w Write) op(keys inventory.Keys) (inventory.Guard, inventory.Op) {
 	default:
 		return inventory.Put(keys, w.Droplet)
 	}
+}
+
+// view returns the current facts with the state of the last plan.
+func (c *controller) view(now time.Time) *observe.View {
+	return observe.NewView(observe.Input{Now: now, Settings: c.Settings, State: c.state}, c.facts)
 }

@@ -1,23 +1,14 @@
-// Package fleet is the controller of droplets. Plan is a pure function from what is
-// wanted and what is known to what is to be done; it says in which passes it decides.
-// New returns the controller that package control runs for the length of a leader's
-// term: it commits the writes, makes the calls to the cloud, and feeds back the answers.
+// Package fleet is the droplet controller. Plan is a pure function from the desired and observed state to the next actions. New returns the
+// controller that package control runs during a leader's term: it commits the writes, calls the cloud, and feeds the responses back.
 //
-// What keeps a crash, a timeout or a lagging list from costing a droplet:
+// These rules keep a crash, a timeout or a lagging list from losing or duplicating a droplet:
 //
-//   - A name is on record, with the moment it was asked for, before the call that
-//     asks for it is sent. A call whose outcome is unknown is not sent again: its
-//     names are searched in the cloud's list, and only a list sent after the call
-//     must have taken effect frees the names that it lacks.
-//   - What the list shows and no record has is adopted, what a record has and the
-//     list lacks is asked for by id, and only the cloud's "no such droplet" is
-//     believed.
-//   - A droplet is deleted only when its record says Deleting, or when it duplicates
-//     a recorded name. Deletes go by ID, or in bulk by a tag that a list has just
-//     shown on exactly those droplets.
-//   - A record goes only when the cloud says that its droplet is gone.
+//   - A name is recorded before its create call is sent. A call with an unknown outcome is repeated only after a list that must show its
+//     effect omits the name.
+//   - A listed droplet without a record is adopted. A recorded droplet that the list omits is looked up by ID.
+//   - A droplet is deleted only if its record says Deleting or it duplicates a recorded name. Deletes go by ID, or in bulk by a tag that a
+//     list has just shown on exactly those droplets.
+//   - A record is deleted only when the cloud confirms that its droplet is gone.
 //
-// What the operator's limits, a pause, a stop after failures or the account's
-// budget of calls hold up is reported as a condition. Limits are counted from the
-// records and the cloud's list alone, so that they hold whoever leads.
+// Whatever a limit, a pause, a backoff or the API budget delays is reported as a condition.
 package fleet

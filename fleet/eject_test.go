@@ -10,6 +10,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/doproxy/doproxy/fleet/internal/health"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -33,7 +35,7 @@ func TestEjections(t *testing.T) {
 	const gone, noted = "web-1 ejected for 30s", "; ejected web"
 	ejection := func(in Input, since time.Duration, count int) *inventory.Ejection {
 		e := &inventory.Ejection{Since: in.Now.Add(-since), Count: count, Reason: "errors"}
-		e.Until = e.Since.Add(ejectionTimeOf(count))
+		e.Until = e.Since.Add(health.EjectionDuration(count))
 		in.State.Droplets.Get("web-1").Ejection = e
 		return e
 	}
@@ -99,7 +101,7 @@ func TestEjections(t *testing.T) {
 			ejection(in, time.Minute, 2).Until = time.Time{}
 			vote(in, "lb-1", isOutlier, "web-1")
 		}, "web-1 ejected for 1m30s" + noted},
-		{"it was ejected long ago", 5, func(in Input) { ejection(in, quietTime+30*time.Second, 1).Until = time.Time{} }, "web-1 forgiven"},
+		{"it was ejected long ago", 5, func(in Input) { ejection(in, 10*time.Minute+30*time.Second, 1).Until = time.Time{} }, "web-1 forgiven"},
 		{"most are down", 5, func(in Input) {
 			ejection(in, 20*time.Second, 1)
 			for n := range in.State.Nodes.Values() {
@@ -257,7 +259,7 @@ func (w *world) checkEjections(in Input, d Decision) {
 	if isNew == "" {
 		return
 	}
-	nodes := observeNodes(in.State)
+	nodes := observe.NewNodes(in.State)
 	serving, ejected, down := 0, 0, 0
 	for n := range next.Values() {
 		switch {
@@ -265,13 +267,13 @@ func (w *world) checkEjections(in Input, d Decision) {
 			continue
 		case n.IsEjected():
 			ejected++
-		case nodes.hasQuorum(n, inventory.Down):
+		case nodes.HasQuorum(n, inventory.Down):
 			down++
 		}
 		serving++
 	}
 	desired := in.State.Pools.Get("web").Desired
-	if serving < minServingToEject || ejected > max(1, serving/10) || serving-ejected-down < desired-max(1, desired/10) {
+	if serving < 5 || ejected > max(1, serving/10) || serving-ejected-down < desired-max(1, desired/10) {
 		w.T.Fatalf("%s is ejected: of %d droplets %d are, %d are down, and %d are wanted", isNew, serving, ejected, down, desired)
 	}
 }

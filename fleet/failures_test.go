@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -58,20 +59,20 @@ func (r *row) droplet(phase inventory.Phase) *inventory.Droplet {
 		d.Served = r.now
 	}
 	r.in.State.Droplets.Set(d.Name, d)
-	r.in.Facts.List = newList(r.now, nil)
+	r.in.Facts.List = observe.NewList(r.now, nil)
 	return d
 }
 
 // dies: the cloud says that the droplet is gone.
 func (r *row) dies(d *inventory.Droplet) Decision {
-	r.in.Facts.known[d.ID] = knownDroplet{sentAt: r.now, state: stateGone}
+	lookedUp(r.in.Facts, d.ID, observe.Lookup{SentAt: r.now, Result: observe.NotFound})
 	var others []cloud.Droplet
 	for other := range r.in.State.Droplets.Values() {
 		if other.ID != d.ID {
 			others = append(others, cloud.Droplet{Droplet: *other})
 		}
 	}
-	r.in.Facts.List = newList(r.now.Add(time.Hour), others) // no lag to wait for
+	r.in.Facts.List = observe.NewList(r.now.Add(time.Hour), others) // no lag to wait for
 	d2 := *r.in.State.Droplets.Get(d.Name)
 	d2.Since = d2.Since.Add(-time.Minute)
 	r.in.State.Droplets.Set(d.Name, &d2)
@@ -96,10 +97,10 @@ func (r *row) healthy(d *inventory.Droplet) {
 }
 
 func (r *row) refused() Decision {
-	r.now = later(r.now, r.pool().RetryAt)
+	r.now = observe.Later(r.now, r.pool().RetryAt)
 	d := r.droplet(inventory.Requested)
 	d.ID, d.Asked = 0, r.now
-	r.in.Facts.outcomes[d.Name] = outcome{asked: d.Asked, refused: "no capacity"}
+	createEnded(r.in.Facts, d.Name, observe.CreateResult{Asked: d.Asked, Rejection: "no capacity"})
 	decision := r.plan()
 	r.in.State.Droplets.Delete(d.Name)
 	return decision
@@ -108,7 +109,7 @@ func (r *row) refused() Decision {
 // dieYoung is a droplet that becomes healthy and dies.
 func (r *row) dieYoung() Decision {
 	r.t.Helper()
-	r.now = later(r.now, r.pool().RetryAt)
+	r.now = observe.Later(r.now, r.pool().RetryAt)
 	d := r.droplet(inventory.Booting)
 	r.healthy(d)
 	r.now = r.now.Add(2 * time.Minute)
@@ -165,7 +166,7 @@ func TestStopAfterRefusals(t *testing.T) {
 		t.Errorf("a stopped pool goes on: %s", story(d))
 	}
 	r.pool().Stopped, r.pool().Failures, r.pool().RetryAt, r.pool().Reason = time.Time{}, 0, time.Time{}, ""
-	r.in.Facts.List = newList(r.now, nil)
+	r.in.Facts.List = observe.NewList(r.now, nil)
 	if d := r.plan(); asks(d) == 0 {
 		t.Errorf("a resumed pool does not create: %s", story(d))
 	}

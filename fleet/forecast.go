@@ -9,37 +9,31 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/fleet/internal/draft"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// Prediction is what a leader would make of a change, as far as can be seen
-// from the inventory alone.
+// Prediction is the expected effect of a change, based on the inventory alone.
 type Prediction struct {
-	// Creates, Drains and Deletes are droplets sorted by age. A droplet that is drained
-	// is deleted afterwards: Deletes has it too. Droplets that are on record and were
-	// never created are in none of them, nor are those that are leaving already, nor those that a rollout
-	// replaces or makes in their places.
+	// Creates, Drains and Deletes are sorted by age, and Deletes includes Drains. They omit droplets that were never created, are already
+	// being removed, or are exchanged by a rollout.
 	Creates, Drains, Deletes []*inventory.Droplet
-	// CostBefore and CostAfter are what all droplets cost an hour, now and when all is done.
+	// CostBefore and CostAfter are the hourly cost of all droplets.
 	CostBefore, CostAfter inventory.MicroDollars
-	// PoolCosts is by how much more the droplets of each pool cost an hour then.
+	// PoolCosts is the change in each pool's hourly cost.
 	PoolCosts map[string]inventory.MicroDollars
 	Unpriced  []string // sizes whose price is not known
 	// Conditions are what would delay or prevent the change.
 	Conditions []inventory.Condition
 }
 
-// forecastRounds bounds a forecast that does not come to an end, and rolloutRounds that of a rollout, of which the first
-// droplets say enough.
+// forecastRounds bounds a forecast that does not converge. A rollout gets only rolloutRounds, since its first steps are representative.
 const forecastRounds, rolloutRounds = 1000, 30
 
-// Predict returns what would become of the inventory if it were as in after, which
-// has the records that a change would write. Neither is changed.
-//
-// It lets Plan decide again and again, and the cloud and the nodes do at once
-// what is asked of them. What only takes time, such as a pause, a delay after a
-// failure, or a limit on how many come or go at once, is reported in Conditions and then
-// set aside; what stops a change for good is not. Of a rollout, only as much is carried out as shows how the size of its pool changes.
+// Predict returns the effect of changing the inventory from before to after, and modifies neither. It runs Plan repeatedly against a
+// cloud and nodes that respond instantly. Mere delays, such as a pause, a backoff or a rate limit, are reported in Conditions and then
+// skipped. A rollout runs only far enough to show how its pool's size changes.
 func Predict(now time.Time, before, after *inventory.State) Prediction {
 	f, rounds := newForecast(now, after), forecastRounds
 	if len(f.rolling) > 0 {
@@ -51,8 +45,8 @@ func Predict(now time.Time, before, after *inventory.State) Prediction {
 	return f.run(rounds).result(before)
 }
 
-// PredictRollout returns what would delay or prevent a rollout in the inventory, which has the rollout's pool with its new
-// template. The rollout is taken to have begun, without a canary.
+// PredictRollout returns what would delay or prevent a rollout, assuming that it has started without a canary. after must have the pool's
+// new template.
 func PredictRollout(now time.Time, after *inventory.State, rollout *inventory.Rollout) []inventory.Condition {
 	s, r := *after, *rollout
 	r.Phase, r.Paused = inventory.RolloutProgressing, nil
@@ -60,27 +54,27 @@ func PredictRollout(now time.Time, after *inventory.State, rollout *inventory.Ro
 	return newForecast(now, &s).run(rolloutRounds).result(after).Conditions
 }
 
-// forecast is an inventory in memory that a leader works on.
+// forecast runs the planner on an in-memory inventory.
 type forecast struct {
 	in      Input
-	state   *inventory.State // own, but for the records
+	state   *inventory.State // a private copy that shares the records
 	sizes   inventory.Sizes
 	nextID  int64
 	created map[string]*inventory.Droplet
 	drained map[string]*inventory.Droplet
 	deleted map[string]*inventory.Droplet
-	left    []*inventory.Droplet // that left, the first of each pool first
+	left    []*inventory.Droplet // removed droplets, in order
 	rolling []*inventory.Pool    // whose rollout is not complete
 
 	conditions []inventory.Condition
-	full       []inventory.Condition // limits that leave no room now; droplets that leave may make some
+	full       []inventory.Condition // exhausted limits, which removals may free
 	reported   map[string]bool       // keys in conditions
 }
 
 func newForecast(now time.Time, after *inventory.State) *forecast {
 	s := *after
 	s.Listed, s.ListedAt, s.Err, s.Verify, s.Members = true, 0, nil, nil, inventory.Map[string, *inventory.Member]{}
-	s.StagedBackends = inventory.Map[string, *inventory.StagedBackend]{} // what becomes of them takes no droplet
+	s.StagedBackends = inventory.Map[string, *inventory.StagedBackend]{} // they do not affect droplets
 	if s.Settings == nil {
 		s.Settings = new(inventory.Settings)
 	}
@@ -119,7 +113,7 @@ func newForecast(now time.Time, after *inventory.State) *forecast {
 	return f
 }
 
-// observeNodes has the nodes report what is down now, and that all else is well.
+// observeNodes makes the nodes report everything as healthy that is not down now.
 func (f *forecast) observeNodes() {
 	isRunning := false
 	for name, n := range f.state.Nodes.All() {
@@ -131,28 +125,28 @@ func (f *forecast) observeNodes() {
 			}
 		}
 		f.state.Nodes.Set(name, &next)
-		isRunning = isRunning || n.HAProxy == haproxyRunning
+		isRunning = isRunning || n.HAProxy == observe.HAProxyRunning
 	}
 	if !isRunning {
-		f.state.Nodes.Set("", &inventory.Node{HAProxy: haproxyRunning, Applied: math.MaxInt64})
+		f.state.Nodes.Set("", &inventory.Node{HAProxy: observe.HAProxyRunning, Applied: math.MaxInt64})
 	}
 }
 
-// run carries out decisions until there is none left, at most so many rounds.
+// run executes decisions until none is left, for at most the given rounds.
 func (f *forecast) run(rounds int) *forecast {
 	for range rounds {
 		if !f.round() {
 			return f
 		}
 	}
-	f.full = nil // it goes on all the same
+	f.full = nil // the limits did not stop it
 	return f
 }
 
-// steady is when droplets began to serve that have served for long enough to count.
+// steady returns a Served time that is old enough for a droplet to be available.
 func (f *forecast) steady() time.Time { return f.in.Now.Add(-time.Hour) }
 
-// list makes the cloud's list of what is on record.
+// list derives the cloud's list from the records.
 func (f *forecast) list() {
 	all := make([]cloud.Droplet, 0, f.state.Droplets.Len())
 	for d := range f.state.Droplets.Values() {
@@ -160,10 +154,10 @@ func (f *forecast) list() {
 			all = append(all, cloud.Droplet{Droplet: *d})
 		}
 	}
-	f.in.Facts.List = newList(f.in.Now, all)
+	f.in.Facts.List = observe.NewList(f.in.Now, all)
 }
 
-// round is one decision carried out. It returns whether there is more to decide.
+// round executes one decision, and reports whether anything changed.
 func (f *forecast) round() bool {
 	f.in.Facts.Prune(f.state)
 	d := Plan(f.in)
@@ -191,7 +185,7 @@ func (f *forecast) round() bool {
 	return f.advance() || changed
 }
 
-// isHoldup says whether a condition is worth showing before a change.
+// isHoldup reports whether a condition is worth showing before a change.
 func isHoldup(c *inventory.Condition) bool {
 	switch c.Type {
 	case EventVariantsRefused, EventHeld, EventPaused, inventory.EventPoolPaused, EventPoolStopped,
@@ -237,7 +231,7 @@ func (f *forecast) write(w Write) {
 	}
 }
 
-// forget ends a droplet. One that never was leaves no trace.
+// forget removes a record, and counts a deletion if the droplet existed.
 func (f *forecast) forget(d *inventory.Droplet) {
 	if d.ID != 0 {
 		f.deleted[d.Name] = d
@@ -245,8 +239,7 @@ func (f *forecast) forget(d *inventory.Droplet) {
 	f.state.Droplets.Delete(d.Name)
 }
 
-// advance lets the cloud and the nodes do what the plan asks of them, and clears what only
-// takes time.
+// advance simulates the cloud and the nodes, and skips delays.
 func (f *forecast) advance() bool {
 	changed := false
 	for d := range f.state.Droplets.Values() {
@@ -277,7 +270,7 @@ func (f *forecast) clearDelays() bool {
 	changed := f.state.Pause != nil
 	f.state.Pause = nil
 	l := f.state.Settings.Limits
-	if valueOf(l.CreatesHourly) > 0 && f.isReported(EventLimitCreatesHourly) {
+	if l.CreatesHourly != nil && f.isReported(EventLimitCreatesHourly) {
 		l.CreatesHourly, changed = nil, true
 	}
 	if l.LeavePercent > 0 && f.isReported(EventLimitLeavePercent) {
@@ -331,7 +324,7 @@ func (f *forecast) result(before *inventory.State) Prediction {
 	return p
 }
 
-// forgetPassing takes out the droplets that would be created and deleted again: they are not there before, and not afterwards.
+// forgetPassing omits droplets that would be both created and deleted.
 func (f *forecast) forgetPassing(before *inventory.State) {
 	for name := range f.created {
 		if was := before.Droplets.Get(name); f.deleted[name] != nil && (was == nil || was.ID == 0) {
@@ -342,8 +335,7 @@ func (f *forecast) forgetPassing(before *inventory.State) {
 	}
 }
 
-// forgetReplaced takes out the droplets that the rollout of a pool replaces, and those that it makes in their places. What is left is how
-// the pool grows or shrinks: the droplets that come, or leave, first.
+// forgetReplaced omits the droplets that a rollout exchanges, leaving the pool's net growth or shrinkage.
 func (f *forecast) forgetReplaced(before *inventory.State, pool *inventory.Pool) {
 	missing := pool.Desired
 	isStaying := func(d *inventory.Droplet) bool {
@@ -369,7 +361,7 @@ func (f *forecast) forgetReplaced(before *inventory.State, pool *inventory.Pool)
 			made = append(made, d)
 		}
 	}
-	slices.SortFunc(made, compareNames)
+	slices.SortFunc(made, draft.CompareNames)
 	for _, d := range made[min(len(made), max(0, missing)):] {
 		delete(f.created, d.Name)
 		f.state.Droplets.Delete(d.Name)
@@ -381,7 +373,7 @@ func (f *forecast) forgetReplaced(before *inventory.State, pool *inventory.Pool)
 	}
 }
 
-// cost of all that are or may be at the cloud. add gets that of each.
+// cost sums the prices of the droplets that may exist, and passes each to add.
 func (f *forecast) cost(droplets inventory.Droplets, unpriced map[string]bool, add func(pool string, cost inventory.MicroDollars),
 ) (sum inventory.MicroDollars) {
 	for d := range droplets.Values() {
@@ -401,7 +393,7 @@ func (f *forecast) cost(droplets inventory.Droplets, unpriced map[string]bool, a
 	return sum
 }
 
-// byAge returns the droplets without those that were leaving before.
+// byAge sorts droplets by age, omitting those that were already being removed.
 func byAge(droplets map[string]*inventory.Droplet, before inventory.Droplets) []*inventory.Droplet {
 	var all []*inventory.Droplet
 	for name, d := range droplets {
@@ -409,6 +401,6 @@ func byAge(droplets map[string]*inventory.Droplet, before inventory.Droplets) []
 			all = append(all, d)
 		}
 	}
-	slices.SortFunc(all, func(a, b *inventory.Droplet) int { return newestFirst(b, a) })
+	slices.SortFunc(all, func(a, b *inventory.Droplet) int { return draft.NewestFirst(b, a) })
 	return all
 }

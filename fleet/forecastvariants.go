@@ -4,24 +4,24 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/doproxy/doproxy/fleet/internal/capacity"
 	"github.com/doproxy/doproxy/fleet/placement"
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// PlacedVariant is how many droplets of a variant of a pool's template a change would create.
+// PlacedVariant is the number of droplets that a change would create of one variant.
 type PlacedVariant struct {
 	inventory.Variant
-	// Price of one droplet an hour; zero is not known.
+	// Price is the hourly price of one droplet, or 0 if unknown.
 	Price inventory.MicroDollars
 	// Droplets that would be created.
 	Droplets int
-	// Reason is why the first of them would be of this variant, for people.
+	// Reason explains why this variant was first chosen.
 	Reason string
 }
 
-// PredictPlacement returns of which variants the pool's next n droplets would be, with an entry for each variant of its template.
-// A template without variants has one entry, without a name. staying are the pool's droplets that are neither leaving nor being
-// replaced. The limit of cost and what DigitalOcean refuses first thereafter may change the result.
+// PredictPlacement distributes a pool's next n droplets over its variants. A plain template has one unnamed entry. staying are the
+// droplets that are not being removed or replaced. The cost limit and later rejections may change the result.
 func PredictPlacement(now time.Time, st *inventory.State, pool *inventory.Pool, staying []*inventory.Droplet, n int) []PlacedVariant {
 	var sizes inventory.Sizes
 	if st.Report != nil {
@@ -39,7 +39,7 @@ func PredictPlacement(now time.Time, st *inventory.State, pool *inventory.Pool, 
 		o.Capacity = sizes.CapacityOf(&v)
 		for j := range pool.RefusedVariants {
 			if r := &pool.RefusedVariants[j]; r.TemplateHash == hashes[i] {
-				o.Unavailable = explainRefusal(r, pool.Template.FieldOf(i, r.Field), now)
+				o.Unavailable = capacity.ExplainRejection(r, pool.Template.FieldOf(i, r.Field), now)
 			}
 		}
 		options = append(options, o)

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/inventorytest"
 )
@@ -193,8 +195,8 @@ type goldenAdopt struct {
 	Unconfirmed bool      `json:",omitempty"`
 }
 
-var goldenGotStates = map[string]knownState{"": stateUnknown, "exists": stateExists, "untagged": stateUntagged, "tagged": stateRetagged,
-	"gone": stateGone}
+var goldenGotStates = map[string]observe.LookupResult{"": observe.NoResponse, "exists": observe.Found, "untagged": observe.Untagged, "tagged": observe.Retagged,
+	"gone": observe.NotFound}
 
 var goldenKeys = inventory.KeysOf("golden")
 
@@ -290,57 +292,109 @@ func putRecord(s *inventory.State, kv inventory.KV) (err error) {
 	return err
 }
 
+// facts replays the calls from which a leader learned the recorded facts.
 func (g *goldenCorpus) facts(from *goldenFacts) *Facts {
 	f := NewFacts(from.Term)
+	for name, at := range from.NodesSeen {
+		lastSeen(f, name, at)
+	}
+	for prefix, next := range from.NextOrdinals {
+		pool := &inventory.Pool{PoolSpec: inventory.PoolSpec{HostnamePrefix: prefix}, NextOrdinal: next}
+		f.Observe(&inventory.State{Pools: inventory.MapOf(map[string]*inventory.Pool{"": pool})}, from.Term)
+	}
+	requestVerify(f, inventory.Verify{ID: "repair", Repair: true}, from.RepairAsked)
+	if requestVerify(f, inventory.Verify{ID: from.VerifyID}, from.VerifySeen); from.VerifyDone {
+		f.EndVerify(from.VerifyID)
+	}
+	g.replayPolls(f, from)
+	g.replayCreates(f, from)
+	g.replayDropletCalls(f, from)
 	f.ThrottledUntil = from.Hold
-	f.hasSeenWholeList = true // the corpus is from before new leaders waited for that
-	if !from.ListSent.IsZero() {
-		all := make([]cloud.Droplet, 0, len(from.Listed))
+	return f
+}
+
+func (g *goldenCorpus) replayPolls(f *Facts, from *goldenFacts) {
+	if f.StartList(from.ListTried); !from.ListSent.IsZero() {
+		var all []cloud.Droplet
 		for _, i := range from.Listed {
 			all = append(all, g.droplet(i))
 		}
-		f.List = newList(from.ListSent, all)
+		f.EndList(answer(from.ListSent, from.ListSent, all, nil))
+		f.RecordListTrust(observe.ListComplete) // the corpus predates the wait for a complete list
+	} else {
+		f.EndList(control.Answer[[]cloud.Droplet]{})
+		f.List = nil
 	}
-	f.listing, f.listTried, f.listFailures, f.tokenRefused = from.Listing, from.ListTried, from.ListFailures, from.TokenRefused
-	if from.PricesKnown {
-		f.Prices = map[string]inventory.MicroDollars{}
-		maps.Copy(f.Prices, from.Prices)
+	for range from.ListFailures {
+		f.EndList(control.Answer[[]cloud.Droplet]{Err: &cloud.RefusedError{Field: inventory.TokenField, Message: from.TokenRefused}})
 	}
-	f.pricing, f.pricesTried, f.pricesFailures = from.Pricing, from.PricesTried, from.PricesFailures
-	maps.Copy(f.nodes, from.NodesSeen)
-	maps.Copy(f.ordinals, from.NextOrdinals)
-	f.verify = verifyRequest{id: from.VerifyID, seen: from.VerifySeen, done: from.VerifyDone}
-	f.repair = from.RepairAsked
-	maps.Copy(f.creating, from.Creating)
-	maps.Copy(f.creates, from.CreateCalls)
-	f.gets = len(from.Getting)
-	for kind, ids := range map[callKind][]int64{callGet: from.Getting, callDelete: from.Deleting, callAdopt: from.Adopting} {
-		for _, id := range ids {
-			f.calling[id] = kind
+	if from.Listing {
+		f.StartList(from.ListTried)
+	}
+
+	f.StartPrices(from.PricesTried)
+	if f.EndPrices(control.Answer[inventory.Sizes]{Value: inventory.Sizes{Prices: from.Prices}}); !from.PricesKnown {
+		f.Prices = nil
+	}
+	for range from.PricesFailures {
+		f.EndPrices(control.Answer[inventory.Sizes]{Err: cloud.ErrAmbiguous})
+	}
+	if from.Pricing {
+		f.StartPrices(from.PricesTried)
+	}
+}
+
+func (g *goldenCorpus) replayCreates(f *Facts, from *goldenFacts) {
+	f.StartCreate(Create{Names: slices.Collect(maps.Keys(from.Creating))}, from.Term)
+	for pool, n := range from.CreateCalls {
+		for range n {
+			f.StartCreate(Create{Pool: pool}, from.Term)
 		}
 	}
 	for name, c := range from.Created {
-		o := outcome{asked: c.Asked, refused: c.Refused, field: c.RefusedField, until: c.Until, unsent: c.Unsent}
+		result := observe.CreateResult{Asked: c.Asked, Rejection: c.Refused, Field: c.RefusedField, ThrottledUntil: c.Until, IsUnsent: c.Unsent}
 		if c.Made != nil {
-			made := g.droplet(*c.Made)
-			o.made = &made
+			result.Created = new(g.droplet(*c.Made))
 		}
-		f.outcomes[name] = o
+		createEnded(f, name, result)
 	}
-	for id, c := range from.Got {
-		known := knownDroplet{sentAt: c.Sent, state: goldenGotStates[c.State], failures: c.Failures}
-		if c.Droplet != nil {
-			known.droplet = g.droplet(*c.Droplet)
-		}
-		f.known[id] = known
-	}
+}
+
+func (g *goldenCorpus) replayDropletCalls(f *Facts, from *goldenFacts) {
 	for id, c := range from.Deletes {
-		f.deletes[id] = deleteAttempt{count: c.Count, sent: c.Sent, done: c.Taken, message: c.Refused}
+		for range c.Count {
+			f.StartDelete(id, c.Sent)
+		}
+		if f.EndDelete(id, control.Answer[control.None]{Ended: c.Taken}); c.Refused != "" {
+			f.EndDelete(id, control.Answer[control.None]{Err: &cloud.RefusedError{Message: c.Refused}})
+		}
 	}
 	for id, c := range from.Adopts {
-		f.tagged[id] = tagAttempt{at: c.Tried, count: c.Count, done: c.Done, refused: c.Refused, unconfirmed: c.Unconfirmed}
+		req, rejection := cloud.AdoptRequest{ID: id}, &cloud.RefusedError{Message: c.Refused}
+		for range c.Count {
+			f.StartAdopt(req, c.Tried)
+		}
+		if c.Done {
+			f.EndAdopt(req, control.Answer[control.None]{})
+		}
+		if c.Unconfirmed {
+			rejection.ID = cloud.NotOptedIn
+		}
+		f.EndAdopt(req, control.Answer[control.None]{Err: rejection})
 	}
-	return f
+	for id, c := range from.Got {
+		lookup := observe.Lookup{SentAt: c.Sent, Result: goldenGotStates[c.State], Failures: c.Failures}
+		if c.Droplet != nil {
+			lookup.Droplet = g.droplet(*c.Droplet)
+		}
+		lookedUp(f, id, lookup)
+	}
+	for _, id := range from.Getting {
+		f.StartGet(id, from.Term)
+	}
+	for _, id := range slices.Concat(from.Deleting, from.Adopting) {
+		f.StartPowerOn(id, time.Time{}) // marks it busy; the attempt is already counted
+	}
 }
 
 // describeDecision returns a line for each action of a decision.

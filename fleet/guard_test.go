@@ -14,15 +14,17 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/fleet/internal/draft"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/inventory"
 )
 
 // vanish takes droplets off the list, and the cloud says that they are gone.
 func (s *scene) vanish(ids ...int64) {
 	s.Facts.List.All = slices.DeleteFunc(s.Facts.List.All, func(d cloud.Droplet) bool { return slices.Contains(ids, d.ID) })
-	s.Facts.List = newList(s.Facts.List.Sent, s.Facts.List.All)
+	s.Facts.List = observe.NewList(s.Facts.List.Sent, s.Facts.List.All)
 	for _, id := range ids {
-		s.Facts.known[id] = knownDroplet{sentAt: noon, state: stateGone}
+		lookedUp(s.Facts, id, observe.Lookup{SentAt: noon, Result: observe.NotFound})
 		s.State.Droplets.Get(fmt.Sprintf("web-%d", id-1000)).Since = noon.Add(-time.Hour)
 	}
 }
@@ -116,7 +118,7 @@ func TestScaleInGuard(t *testing.T) {
 		{"gone and up: asked for again", serve, func(s *scene) {
 			s.vanish(1001, 1002)
 			for _, id := range []int64{1001, 1002} {
-				s.Facts.known[id] = knownDroplet{sentAt: ago(2 * time.Minute), state: stateGone}
+				lookedUp(s.Facts, id, observe.Lookup{SentAt: ago(2 * time.Minute), Result: observe.NotFound})
 			}
 		}, "get 1001; get 1002; note gone web", "web-1 web-2"},
 		{"all missing, but the list has another of the cluster", serve, func(s *scene) {
@@ -167,7 +169,7 @@ func TestReleaseIsCountedDown(t *testing.T) {
 			}
 			before, left := pool.ScaleInAllowance, 0
 			for _, g := range Plan(in).Groups {
-				if len(g.Writes) > maxWrites {
+				if len(g.Writes) > draft.MaxWrites {
 					t.Errorf("%d writes in one transaction", len(g.Writes))
 				}
 				for _, w := range g.Writes {
@@ -231,7 +233,7 @@ func TestOldCopy(t *testing.T) {
 		{"a name beyond the next", inventory.Serving, func(s *scene) {
 			s.pool.Desired, s.pool.ScaleInAllowance = 2, 2
 			s.list(ago(time.Second), 1000, 1001, 1002, 1007)
-			s.Facts.known[1007] = knownDroplet{sentAt: noon, state: stateExists}
+			lookedUp(s.Facts, 1007, observe.Lookup{SentAt: noon, Result: observe.Found})
 		}, "pool(next 8, failures 0, desired 2, remove [], import []); web-7 booting id 1007; note surplus web"},
 		{"an import beyond the next", inventory.Serving, func(s *scene) {
 			s.pool.Desired, s.pool.Import = 4, []int64{1007}

@@ -5,91 +5,86 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/fleet/internal/calls"
+	"github.com/doproxy/doproxy/fleet/internal/draft"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/fleet/internal/rollout"
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// Input is all that Plan reads. Plan changes none of it.
+// Input is everything that Plan reads.
 type Input struct {
 	Now      time.Time
-	Ahead    time.Duration // of the wall clock, if it was set during the term
-	Settings Settings      // as WithDefaults leaves them
-	// UID is the cluster's as it was when the term began.
+	Ahead    time.Duration // the wall clock's offset from the term's clock
+	Settings Settings      // zero fields get their defaults
+	// UID is the cluster's UID at the start of the term.
 	UID   string
 	State *inventory.State
 	Facts *Facts
-	// Budget is what the account lets each class of calls do now; nil is no bound.
+	// Budget is the remaining API allowance for each class of calls. Nil means unlimited.
 	Budget *cloud.Allowances
-	// Floor is, by hostname prefix, an ordinal below which names may have been
-	// used though the pool's record says otherwise: the store may have been
-	// restored from an older copy.
+	// Floor is, by hostname prefix, the ordinal below which names may have been used. It exceeds the pool's own after a restore.
 	Floor map[string]int64
 
-	shares  *control.Shares
-	isWhole bool // no droplet rests, which changes no decision; see resting.go
+	shares     *control.Shares
+	evidence   rollout.Evidence
+	inspectAll bool // treat no droplet as steady, which must not change the decision
 }
 
-// Decision is what to do next, in this order: commit each group's writes, then
-// make its creates; meanwhile the other calls. All of it is safe to do in part.
+// Decision is the result of Plan. Each group's writes are committed before its calls are sent; the other calls are independent.
+// Executing only a part is safe.
 type Decision struct {
 	Groups  []Group
-	Deletes []int64 // ids to delete at the cloud
-	// BatchSteps are calls about groups of droplets that are deleted together.
+	Deletes []int64 // IDs to delete at the cloud
+	// BatchSteps are the calls for bulk deletions.
 	BatchSteps []BatchStep
-	Gets       []int64 // ids to ask for
+	Gets       []int64 // IDs to look up
 	Adopts     []cloud.AdoptRequest
-	// PowerOns are ids of droplets to power on.
+	// PowerOns are IDs of droplets to power on.
 	PowerOns []int64
-	List     bool // ask for the list now
-	// Next is when to plan again though nothing was heard; zero is never.
+	List     bool // fetch the droplet list
+	// Next is when to plan again even if nothing changes, or zero.
 	Next time.Time
-	// Conditions are what stands, for people. Each has its own Key.
+	// Conditions are the active conditions, with unique keys.
 	Conditions []inventory.Condition
-	// Usage is what of the limits is used, without that of the API.
+	// Usage is the consumption of the cluster's limits, except API calls.
 	Usage inventory.Usage
-	// Prices says that the list of prices is wanted.
+	// Prices requests the list of sizes.
 	Prices bool
-	// SSHKeys says that the list of the account's SSH keys is wanted.
+	// SSHKeys requests the account's SSH keys.
 	SSHKeys bool
-	// Verified is the id of an inventory.Verify that is done with this, and Differences
-	// what it found.
+	// Verified is the ID of the inventory.Verify that this decision completes, and Differences is its result.
 	Verified    string
 	Differences []inventory.Difference
 
-	counted   bool // Usage is: the inventory was fit to be read
-	listTrust listTrust
+	counted   bool // Usage is valid
+	listTrust observe.ListTrust
 	// unrecorded are the droplets that may exist and have no record.
 	unrecorded []inventory.UnrecordedDroplet
 }
 
-// Group is one transaction, and what may be done once it is committed.
-type Group struct {
-	Writes  []Write
-	Creates []Create
-	// Batch has droplets that are tagged then, to be deleted together; nil is none. It is the one in Writes, and has no
-	// name yet, since a name is random.
-	Batch  *inventory.DeleteBatch
-	Events []inventory.Event
+func (in *Input) view() *observe.View {
+	return observe.NewView(observe.Input{
+		Now: in.Now, Ahead: in.Ahead, Settings: in.Settings.WithDefaults(), State: in.State, Floor: in.Floor,
+	}, in.Facts)
 }
 
-// Write replaces or deletes one record, guarded by the revision at which it was
-// read: that in the value's Mod, where zero asks that there is none yet.
-// Exactly one of the pointers is set.
-type Write struct {
-	Pool          *inventory.Pool
-	Droplet       *inventory.Droplet
-	Member        *inventory.Member
-	Rollout       *inventory.Rollout
-	Generation    *inventory.Generation
-	Batch         *inventory.DeleteBatch
-	StagedBackend *inventory.StagedBackend
-	Delete        bool
-}
+type (
+	// Settings are the leader's timeouts and bounds for all pools. A zero field means its default.
+	Settings = observe.Settings
+	// Facts is what the leader has learned from the cloud in this term. Its Start and End methods record each call.
+	Facts = observe.Facts
+	// List is the response to one list call.
+	List = observe.List
+	// Group is one transaction and the calls that may follow its commit.
+	Group = draft.Group
+	// Write replaces or deletes one record, guarded by its revision.
+	Write = draft.Write
+	// Create is a call that creates recorded droplets.
+	Create = observe.Create
+	// BatchStep is a call for a recorded delete batch.
+	BatchStep = calls.BatchStep
+)
 
-// Create asks for droplets whose records bear Asked by then. The call must be
-// over at Asked plus Settings.CreateTimeout.
-type Create struct {
-	Pool     string
-	Names    []string
-	Template inventory.Template
-	Asked    time.Time
-}
+// NewFacts returns empty facts for a term that begins now.
+func NewFacts(now time.Time) *Facts { return observe.NewFacts(now) }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/control/controltest"
+	"github.com/doproxy/doproxy/fleet/internal/draft"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -245,13 +247,13 @@ func TestLeavePercent(t *testing.T) {
 			p.Desired, p.ScaleInAllowance = 2, 8
 			d := in.State.Droplets.Get("web-3")
 			d.Phase, d.ID = inventory.Requested, 0
-			in.Facts.List = newList(in.Facts.List.Sent, append(in.Facts.List.All[:3:3], in.Facts.List.All[4:]...))
+			in.Facts.List = observe.NewList(in.Facts.List.Sent, append(in.Facts.List.All[:3:3], in.Facts.List.All[4:]...))
 		}, 1},
 		{"gone by id while an empty list is doubted", 50, func(in Input, p *inventory.Pool) {
 			p.Desired, p.Remove = 5, []string{"web-1", "web-2", "web-3", "web-4", "web-5"}
-			in.Facts.List = newList(in.Facts.List.Sent, nil)
+			in.Facts.List = observe.NewList(in.Facts.List.Sent, nil)
 			for _, id := range []int64{1008, 1009} {
-				in.Facts.known[id] = knownDroplet{sentAt: in.Now, state: stateGone}
+				lookedUp(in.Facts, id, observe.Lookup{SentAt: in.Now, Result: observe.NotFound})
 			}
 		}, 4},
 	} {
@@ -330,7 +332,7 @@ func TestLimitsHold(t *testing.T) {
 func leavePercentHolds(t *rapid.T, in Input, d Decision, pool string, percent int) {
 	after := map[string]*inventory.Droplet{}
 	for name, d := range in.State.Droplets.All() {
-		if d.Pool == pool && (d.ID != 0 || !d.Asked.IsZero()) && in.Facts.known[d.ID].state != stateGone {
+		if d.Pool == pool && (d.ID != 0 || !d.Asked.IsZero()) && in.view().Lookup(d.ID).Result != observe.NotFound {
 			after[name] = d
 		}
 	}
@@ -345,7 +347,7 @@ func leavePercentHolds(t *rapid.T, in Input, d Decision, pool string, percent in
 				delete(after, d.Name)
 				continue
 			}
-			if (d.ReasonType == inventory.ReasonRemoved || d.ReasonType == inventory.ReasonSurplus || isReplacedFor(d.ReasonType)) && !after[d.Name].Phase.Leaving() {
+			if (d.ReasonType == inventory.ReasonRemoved || d.ReasonType == inventory.ReasonSurplus || draft.IsReplacement(d.ReasonType)) && !after[d.Name].Phase.Leaving() {
 				started++
 			}
 			after[d.Name] = d

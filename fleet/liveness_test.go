@@ -21,8 +21,8 @@ func TestDrainNamesSilentNode(t *testing.T) {
 	silent := *s.State.Members.Get("lb-4")
 	silent.Silent = noon.Add(-time.Minute)
 	s.State.Members.Set("lb-4", &silent)
+	lastSeen(s.Facts, "lb-4", silent.Silent)
 	s.Facts.Observe(s.State, noon.Add(-time.Minute))
-	s.Facts.nodes["lb-4"] = silent.Silent
 
 	d := Plan(s.Input)
 	if len(d.Conditions) != 1 {
@@ -50,8 +50,8 @@ func TestLostMembersAreNotForgotten(t *testing.T) {
 	s.sees(3, inventory.ServerState{})
 	s.State.Members.Set("lb-1", &inventory.Member{Name: "lb-1"})
 	s.State.Members.Set("lb-4", &inventory.Member{Name: "lb-4"})
+	lastSeen(s.Facts, "lb-4", noon)
 	s.Facts.Observe(s.State, noon)
-	s.Facts.nodes["lb-4"] = noon
 	s.State.Members = inventory.Map[string, *inventory.Member]{}
 	s.Facts.Observe(s.State, noon)
 	s.State.Members.Set("lb-1", &inventory.Member{Name: "lb-1"}) // a node that lives writes its own again
@@ -70,7 +70,7 @@ func TestSilentSinceLastHeard(t *testing.T) {
 	s.State.Nodes.Delete("lb-9")
 	s.Facts.Observe(s.State, noon)
 	s.Facts.Observe(s.State, noon.Add(time.Minute))
-	if since := s.Facts.nodes["lb-9"]; !since.Equal(noon) {
+	if since := s.view().LastSeen("lb-9"); !since.Equal(noon) {
 		t.Errorf("silent since %s, want %s", since, noon)
 	}
 }
@@ -84,7 +84,8 @@ func TestNodeThatLeavesIsForgotten(t *testing.T) {
 	}
 	s.State.Members.Get("lb-1").Leaving = noon.Add(-time.Minute) // its agent still runs
 	s.State.Members.Get("lb-4").Leaving = noon.Add(-time.Minute)
-	s.Facts.nodes["lb-4"], s.Facts.nodes["lb-5"] = noon.Add(-time.Second), noon.Add(-time.Second)
+	lastSeen(s.Facts, "lb-4", noon.Add(-time.Second))
+	lastSeen(s.Facts, "lb-5", noon.Add(-time.Second))
 	changed := map[string]bool{}
 	for _, g := range Plan(s.Input).Groups {
 		for _, w := range g.Writes {

@@ -10,20 +10,21 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/inventory"
 )
 
 // listed changes what the list has of each droplet with one of these ids.
 func (s *scene) listed(change func(*cloud.Droplet), ids ...int64) {
 	for _, id := range ids {
-		change(s.Facts.List.byID[id])
+		change(s.Facts.List.Find(id))
 	}
 }
 
 // answers has a get, sent after the list, say the same as the list.
 func (s *scene) answers(ids ...int64) {
 	for _, id := range ids {
-		s.Facts.known[id] = knownDroplet{sentAt: noon, state: stateExists, droplet: *s.Facts.List.byID[id]}
+		lookedUp(s.Facts, id, observe.Lookup{SentAt: noon, Result: observe.Found, Droplet: *s.Facts.List.Find(id)})
 	}
 }
 
@@ -55,16 +56,16 @@ func TestWhatAnAnswerLacksIsNoNews(t *testing.T) {
 		{"another address, and a get from before the list", serve, func(s *scene) {
 			s.listed(elsewhere, 1001)
 			s.answers(1001)
-			g := s.Facts.known[1001]
-			g.sentAt = ago(time.Minute)
-			s.Facts.known[1001] = g
+			g := *s.view().Lookup(1001)
+			g.SentAt = ago(time.Minute)
+			lookedUp(s.Facts, 1001, g)
 		}, "get 1001", "10.0.0.1 active"},
 		{"other addresses for two of three", serve, func(s *scene) { s.listed(elsewhere, 1000, 1001); s.answers(1000, 1001) },
 			"note changed web", "10.0.0.1 active"},
 		{"other addresses for two of three, to be repaired", serve, func(s *scene) {
 			s.listed(elsewhere, 1000, 1001)
 			s.answers(1000, 1001)
-			s.Facts.repair = ago(time.Minute)
+			requestVerify(s.Facts, inventory.Verify{ID: "1", Repair: true}, ago(time.Minute))
 		}, "web-0 serving id 1000; web-1 serving id 1001", "10.9.9.233 active"},
 		{"powered off", serve, func(s *scene) { s.listed(func(c *cloud.Droplet) { c.Status = "off" }, 1001) },
 			"get 1001; note droplet.off web-1", "10.0.0.1 active"},
@@ -106,8 +107,8 @@ func TestWhatAnAnswerLacksIsNoNews(t *testing.T) {
 		{"without a record, and a get from before it had an address", serve, func(s *scene) {
 			s.listed(elsewhere, 1001)
 			s.State.Droplets.Delete("web-1")
-			s.Facts.known[1001] = knownDroplet{sentAt: ago(30 * time.Second), state: stateExists, droplet: cloud.Droplet{
-				Droplet: inventory.Droplet{ID: 1001, Name: "web-1", Pool: "web", Status: "new"}}}
+			lookedUp(s.Facts, 1001, observe.Lookup{SentAt: ago(30 * time.Second), Result: observe.Found, Droplet: cloud.Droplet{
+				Droplet: inventory.Droplet{ID: 1001, Name: "web-1", Pool: "web", Status: "new"}}})
 		}, "get 1001", "10.0.0.1 active"},
 
 		{"a stranger with a problem", serve, func(s *scene) {
@@ -156,9 +157,9 @@ func TestWhatAnAnswerLacksIsNoNews(t *testing.T) {
 // TestEmptyList: one get by id tells a deleted tag from a token of another account.
 func TestEmptyList(t *testing.T) {
 	all := []int64{1000, 1001, 1002}
-	say := func(s *scene, state knownState, ids ...int64) {
+	say := func(s *scene, state observe.LookupResult, ids ...int64) {
 		for _, id := range ids {
-			s.Facts.known[id] = knownDroplet{sentAt: noon, state: state}
+			lookedUp(s.Facts, id, observe.Lookup{SentAt: noon, Result: state})
 		}
 	}
 	for _, test := range []struct {
@@ -169,16 +170,16 @@ func TestEmptyList(t *testing.T) {
 		says string // a part of the first condition
 	}{
 		{"not asked yet", func(s *scene) {}, "get 1000; note vanished web", "", "looked up by id"},
-		{"the tag is lost", func(s *scene) { say(s, stateUntagged, 1000) }, "get 1001; get 1002; adopt 1000; note tag; note untagged web-0", "",
+		{"the tag is lost", func(s *scene) { say(s, observe.Untagged, 1000) }, "get 1001; get 1002; adopt 1000; note tag; note untagged web-0", "",
 			"tag was deleted"},
-		{"the tag is lost, all are asked", func(s *scene) { say(s, stateUntagged, all...) },
+		{"the tag is lost, all are asked", func(s *scene) { say(s, observe.Untagged, all...) },
 			"adopt 1000; adopt 1001; adopt 1002; note tag; note untagged web-0; note untagged web-1; note untagged web-2", "", "restoring it on"},
-		{"the list is wrong", func(s *scene) { say(s, stateExists, 1000) }, "note vanished web", "", "lookups by id find them"},
-		{"one is gone", func(s *scene) { say(s, stateGone, 1000) }, "get 1001; note vanished web", "web-0 web-1 web-2", "right account"},
-		{"another account", func(s *scene) { say(s, stateGone, all...) }, "note vanished web", "web-0 web-1 web-2", "right account"},
-		{"another account, one asked away", func(s *scene) { say(s, stateGone, all...); s.pool.Desired, s.pool.ScaleInAllowance = 2, 1 },
+		{"the list is wrong", func(s *scene) { say(s, observe.Found, 1000) }, "note vanished web", "", "lookups by id find them"},
+		{"one is gone", func(s *scene) { say(s, observe.NotFound, 1000) }, "get 1001; note vanished web", "web-0 web-1 web-2", "right account"},
+		{"another account", func(s *scene) { say(s, observe.NotFound, all...) }, "note vanished web", "web-0 web-1 web-2", "right account"},
+		{"another account, one asked away", func(s *scene) { say(s, observe.NotFound, all...); s.pool.Desired, s.pool.ScaleInAllowance = 2, 1 },
 			"web-2 draining id 1002; note vanished web", "web-0 web-1 web-2", "right account"},
-		{"destroyed, and confirmed", func(s *scene) { say(s, stateGone, all...); s.confirm("web-0", "web-1", "web-2") },
+		{"destroyed, and confirmed", func(s *scene) { say(s, observe.NotFound, all...); s.confirm("web-0", "web-1", "web-2") },
 			"web-0 deleting id 1000; web-1 deleting id 1001; web-2 deleting id 1002", "", ""},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -208,7 +209,7 @@ func TestEmptyList(t *testing.T) {
 func TestGoneAndStillListed(t *testing.T) {
 	s := newScene(inventory.Serving)
 	s.list(noon.Add(-time.Second), 1000, 1001, 1002, 1007)
-	s.Facts.known[1007] = knownDroplet{sentAt: noon.Add(-time.Hour), state: stateGone}
+	lookedUp(s.Facts, 1007, observe.Lookup{SentAt: noon.Add(-time.Hour), Result: observe.NotFound})
 	if got := story(Plan(s.Input)); got != "get 1007" {
 		t.Fatal(got)
 	}
@@ -218,7 +219,7 @@ func TestGoneAndStillListed(t *testing.T) {
 		t.Errorf("after the same answer: %s", got)
 	}
 	s.Facts.StartGet(1007, noon)
-	s.Facts.EndGet(1007, answer(noon.Add(time.Second), noon, *s.Facts.List.byID[1007], nil))
+	s.Facts.EndGet(1007, answer(noon.Add(time.Second), noon, *s.Facts.List.Find(1007), nil))
 	if got := story(Plan(s.Input)); got != "pool(next 8, failures 0, desired 3, remove [], import []); web-7 booting id 1007" {
 		t.Errorf("it exists: %s", got)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/control/controltest"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/inventorytest"
 )
@@ -272,8 +273,8 @@ func TestOutageIsNoFailure(t *testing.T) {
 	for name, set := range map[string]func(in Input, pool *inventory.Pool, d *inventory.Droplet){
 		"one is gone soon after it first served": func(in Input, _ *inventory.Pool, d *inventory.Droplet) {
 			d.Served = in.Now.Add(-2 * time.Minute)
-			in.Facts.known[d.ID] = knownDroplet{sentAt: in.Now, state: stateGone}
-			in.Facts.List = newList(in.Now, slices.DeleteFunc(in.Facts.List.All, func(c cloud.Droplet) bool { return c.ID == d.ID }))
+			lookedUp(in.Facts, d.ID, observe.Lookup{SentAt: in.Now, Result: observe.NotFound})
+			in.Facts.List = observe.NewList(in.Now, slices.DeleteFunc(in.Facts.List.All, func(c cloud.Droplet) bool { return c.ID == d.ID }))
 		},
 		"one never became healthy": func(in Input, pool *inventory.Pool, d *inventory.Droplet) {
 			pool.Outages[0].BackSince, pool.Outages[0].EndedAt = in.Now.Add(-10*time.Minute), in.Now

@@ -1,197 +1,128 @@
 package fleet
 
 import (
-	"fmt"
 	"slices"
 
-	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/fleet/internal/calls"
+	"github.com/doproxy/doproxy/fleet/internal/capacity"
+	"github.com/doproxy/doproxy/fleet/internal/disrupt"
+	"github.com/doproxy/doproxy/fleet/internal/draft"
+	"github.com/doproxy/doproxy/fleet/internal/health"
+	"github.com/doproxy/doproxy/fleet/internal/lifecycle"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/fleet/internal/rollout"
 )
 
-// Plan decides what to do next about every droplet. It is pure: the same input gives the
-// same decision, and the input is left as it was.
+// Plan decides the next actions for all droplets. It is pure: equal inputs give equal decisions, and the input is not modified.
 //
-// It makes a draft of what the records are to be, in passes. Each pass reads the view,
-// which holds what is known, and the draft as the passes before have left it:
-//
-//	pass       reads also            writes
-//	observe    node reports          the view; which nodes are silent, to the output
-//	lifecycle  the cloud's answers   each droplet's next phase and values, failures, orphans
-//	health     node reports          since when droplets are down or ejected, and regions out of reach
-//	replace    the snapshot          which droplets others are to replace, and the surge for that
-//	stage      the first node        which nodes get a changed backend; when pending routes move
-//	disrupt    the snapshot          which droplets leave, after protection, guard and limits
-//	limit      usage, API budget     what is created within the limits; what waits for them
-//	emit       the whole draft       transactions, calls, the next wake-up, conditions
-//
-// Why droplets leave or are replaced is said by reasons: methods of snapshot that propose and change nothing, each in a file of its own.
-// disrupt.go and replace.go list them.
+// Each stage is a package below internal. A stage reads a version of a pool and returns its findings and a proposal, which becomes the next
+// version. Conditions and wake-up times go to the notes, and cloud calls to the queue.
 func Plan(in Input) Decision {
-	in.Settings = in.Settings.WithDefaults()
-	p := &planner{shared: shared{view: newView(in)}}
-	p.out.now = p.now
-	if !p.isTrusted() {
-		p.reportDistrust()
-		return p.out.decision()
+	view := in.view()
+	notes := draft.NewNotes(view.Now)
+	if !isTrusted(in.State, in.UID) {
+		reportUntrusted(in.State, in.UID, notes)
+		return Decision{Conditions: notes.SortedConditions()}
 	}
-	p.observe()
-	p.runLifecycles()
-	p.countUsage()
-	p.countVanished()
-	p.countHeld()
-	p.reportUnrecorded()
-	for _, pp := range p.pools {
-		pp.includeResting()
-		if !pp.unreadable {
-			pp.reopenUntried()
-			pp.updateVariants()
-			pp.updateHealth()
-			pp.updateOutages()
-			pp.updateResize()
-			pp.updateEjections()
-			pp.judgeCrashes()
-			pp.countCanaries()
-			pp.judgeCanary()
-			pp.updateTrial()
-			pp.planReplacements()
-			pp.advanceRollout()
-			pp.advanceStagedBackend()
-			pp.advancePendingRoutes()
-			pp.returnLast()
+	queue := calls.NewQueue(view, notes, in.Budget, in.shares)
+
+	observed := observe.Survey(view, in.inspectAll)
+	members := health.UpdateMembers(view, notes)
+	reconciled := lifecycle.Reconcile(view, observed, notes, queue)
+	pools := reconciled.Pools
+	usage := capacity.Measure(view, pools, observed.Strays)
+
+	// All pools shrink before any grows, because deletes have the first claim on the API budget.
+	plans := make([]poolPlan, len(pools))
+	for i := range pools {
+		pool, plan := assess(pools[i].Expand(), &in.evidence, usage, queue)
+		plan.removals = plan.demand.ProposeRemovals(pool, plan.health, usage, pools)
+		deferred, evictions := disrupt.Admit(pool, plan.removals.Candidates)
+		plan.obstacles = rollout.Obstacles{DeferredRemovals: deferred, UnresponsiveNodes: reconciled.DrainBlockers[pool.Name()]}
+		pools[i], plans[i] = pool.With(evictions), plan
+	}
+	queue.AdmitWrites(pools)
+	for _, i := range growthOrder(pools, plans) {
+		pools[i] = grow(pools[i], plans[i], usage, queue)
+	}
+	queue.AdmitReads(pools)
+
+	verified, differences := verify(view, notes, reconciled.IsInvestigating)
+	reportQuarantine(view, notes)
+	reportPauses(view, notes)
+	reportClock(view, notes)
+	return Decision{
+		Groups: slices.Concat(members, reconciled.Rebuilt, queue.Groups, draft.Transactions(pools)),
+
+		Deletes: queue.Deletes, BatchSteps: queue.BatchSteps, Adopts: queue.Adopts, PowerOns: queue.PowerOns,
+		Gets: queue.Gets, List: queue.List, Prices: queue.Prices, SSHKeys: queue.SSHKeys,
+
+		Next: notes.Next, Conditions: notes.SortedConditions(), Verified: verified, Differences: differences,
+		Usage: usage.Usage, counted: true, listTrust: view.ListTrust, unrecorded: observed.Unrecorded,
+	}
+}
+
+// poolPlan carries the results of a pool's stages until it is the pool's turn to grow.
+type poolPlan struct {
+	health    health.Status
+	progress  rollout.Progress
+	demand    capacity.Demand
+	removals  capacity.Removals
+	obstacles rollout.Obstacles
+}
+
+// assess runs the stages that determine which droplets a pool needs.
+func assess(pool *draft.Pool, evidence *rollout.Evidence, usage *capacity.Usage, queue *calls.Queue) (*draft.Pool, poolPlan) {
+	if pool.IsQuarantined() {
+		return pool, poolPlan{}
+	}
+	pool = pool.With(rollout.Reopen(pool))
+	pool = pool.With(capacity.UpdateVariants(pool, usage))
+
+	status, proposal := health.Assess(pool)
+	pool = pool.With(proposal)
+	target := rollout.NewTarget(pool)
+	pool = pool.With(health.Eject(pool, status, target.Desired(pool)))
+
+	target, proposal = rollout.Evaluate(pool, target, evidence)
+	pool = pool.With(proposal)
+
+	demand := capacity.NewDemand(target)
+	if capacity.CanReplace(pool) {
+		repairs := health.ProposeRepairs(pool, status)
+		queue.PowerOn(repairs.PowerOn)
+		demand, proposal = demand.Replace(pool, slices.Concat(repairs.Replace, target.ProposeOutdated(pool)), status, usage)
+		pool = pool.With(proposal)
+	}
+
+	progress, proposal := rollout.Advance(pool, target, evidence)
+	pool = pool.With(proposal)
+	return pool.With(capacity.ReuseLast(pool)), poolPlan{health: status, progress: progress, demand: demand}
+}
+
+// growthOrder returns the order in which pools use the shared limits. Those below their size go first, so that no surge takes the place of
+// a droplet that died.
+func growthOrder(pools []*draft.Pool, plans []poolPlan) []int {
+	var short, others []int
+	for i, pool := range pools {
+		if plans[i].demand.IsShort(pool) {
+			short = append(short, i)
+		} else {
+			others = append(others, i)
 		}
-		p.disrupt(pp)
-		pp.reportUnhealthy()
 	}
-	p.createWithinLimits()
-	p.emit()
-	return p.out.decision()
+	return append(short, others...)
 }
 
-// planner is one run of Plan.
-type planner struct {
-	shared
-	draft
-}
+// grow creates what a pool lacks, and reports what it still waits for.
+func grow(pool *draft.Pool, plan poolPlan, usage *capacity.Usage, queue *calls.Queue) *draft.Pool {
+	limit, proposal := plan.demand.Grow(pool, plan.removals, usage, queue)
+	pool = pool.With(proposal)
 
-// shared is what the drafts of all pools have in common: what is known, what has been decided, and what of the limits that takes.
-type shared struct {
-	view
-	out   output
-	usage usage
-
-	allRegions    map[string]*regionHealth // by the droplets of all pools; nil while no pool is in several
-	reservedCalls int                      // calls that start with this plan
-	freeCalls     int                      // that CallParallel still lets start
-}
-
-// observe takes in what the nodes report and which records cannot be read. It completes
-// the view and begins the draft.
-func (p *planner) observe() {
-	p.nodes = observeNodes(p.State)
-	p.draft = p.newDraft()
-	p.updateNodeLiveness()
-	p.setUnreadableAside()
-	p.observeRegions()
-}
-
-// runLifecycles moves each droplet on as far as it can go without regard to the others, and
-// then takes in what the cloud's list has otherwise than the records.
-func (p *planner) runLifecycles() {
-	concerned := p.concerned()
-	p.listTrust = p.judgeList(concerned)
-	p.out.listTrust = p.listTrust
-	for _, d := range concerned {
-		switch pp := p.byName[d.Pool]; {
-		case pp == nil:
-			p.poolMissing = true
-			p.out.addCondition("pool "+d.Pool, EventPoolMissing, d.Pool, "",
-				fmt.Sprintf("pool %q has droplets but no record: ignoring them", d.Pool))
-		case !p.unreadableDroplets[d.Name]:
-			pp.advance(d)
-		}
-	}
-	for _, pp := range p.pools {
-		pp.applyChanges()
-	}
-	p.reviewMissing()
-	p.reviewOrphans()
-	p.reportInvalidAnswers()
-	p.rebuildPools()
-	for _, pp := range p.pools {
-		if pp.unreadable {
-			continue
-		}
-		pp.correctTimes()
-		pp.updateFailures()
-		pp.importDroplets()
-		pp.pruneRemovals()
-		pp.applyKnownOrdinals()
-	}
-}
-
-// createWithinLimits creates what pools lack. They share the limits, and what deletes leave of the account's API calls: those
-// first that have fewer droplets than they want, so that no rollout takes the room of a droplet that died, and then in the
-// order of their names.
-func (p *planner) createWithinLimits() {
-	p.budgetDeletes()
-	pools := slices.Clone(p.pools)
-	slices.SortStableFunc(pools, func(a, b *poolDraft) int { return a.needRank() - b.needRank() })
-	for _, pp := range pools {
-		if !pp.unreadable {
-			pp.growPool()
-			pp.clearScaleInAllowance()
-			pp.requestCreates()
-			pp.assignServerIDs()
-		}
-		pp.reportStalled()
-		pp.reportFailedRelease()
-		pp.reportSilentDrains()
-		pp.reportLimits()
-		pp.reportFailingChecks()
-	}
-}
-
-// needRank orders pools that lack droplets before the others.
-func (s *snapshot) needRank() int {
-	if s.counts().staying < s.desired() {
-		return 0
-	}
-	return 1
-}
-
-// emit turns the draft into transactions, and plans the calls that only read.
-func (p *planner) emit() {
-	p.emitGroups()
-	p.finishVerify()
-	p.pollAwaited()
-	p.scheduleList()
-	p.schedulePrices()
-	p.scheduleSSHKeys()
-	p.budgetReads()
-	p.reportPauses()
-	p.reportClock()
-	p.out.Usage, p.out.counted = p.usage.Usage, true
-}
-
-// isTrusted says whether the inventory may be acted upon: it was read, and is that of the
-// cluster that it was.
-func (v *view) isTrusted() bool {
-	s := v.State
-	return s.Listed && s.Err == nil && s.Meta != nil && s.Meta.UID == v.UID && s.Meta.Schema <= inventory.Schema
-}
-
-func (p *shared) reportDistrust() {
-	switch meta := p.State.Meta; {
-	case !p.State.Listed:
-		p.out.addCondition("mirror", EventHeld, "", "", "the inventory is not loaded yet: reconciliation is suspended")
-	case p.State.Err != nil:
-		// Out of touch: the lease will end, or the mirror will be back in step.
-	case meta == nil:
-		p.out.addCondition("meta", EventHeld, "", "", "the inventory's meta record is missing: reconciliation is suspended until it is restored")
-	case meta.UID != p.UID:
-		p.out.addCondition("meta", EventHeld, "", "", fmt.Sprintf("the inventory now belongs to cluster %s instead of %s: reconciliation "+
-			"is suspended", meta.UID, p.UID))
-	default:
-		p.out.addCondition("meta", EventHeld, "", "", fmt.Sprintf(
-			"the inventory has schema %d, but this version supports up to %d: reconciliation is suspended", meta.Schema, inventory.Schema))
-	}
+	plan.obstacles.Limit, plan.obstacles.LimitFix = limit.Reason, limit.Fix
+	rollout.ReportStalled(pool, plan.progress, plan.obstacles)
+	rollout.ReportFailedRelease(pool)
+	disrupt.ReportDeferred(pool, plan.obstacles.DeferredRemovals)
+	health.ReportFailingChecks(pool)
+	return pool
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -55,7 +56,7 @@ func (s *scene) list(sent time.Time, ids ...int64) {
 
 // also adds one to the last list.
 func (s *scene) also(d cloud.Droplet) {
-	s.Facts.List = newList(s.Facts.List.Sent, append(s.Facts.List.All, d))
+	s.Facts.List = observe.NewList(s.Facts.List.Sent, append(s.Facts.List.All, d))
 }
 
 // sees is what this many nodes report of the droplet.
@@ -206,7 +207,7 @@ func TestPlan(t *testing.T) {
 		{"requested, and another one is gone", req, func(s *scene) {
 			s.unmade(ago(time.Hour))
 			s.list(ago(time.Second), 1002)
-			s.Facts.known[1000] = knownDroplet{sentAt: noon, state: stateGone}
+			lookedUp(s.Facts, 1000, observe.Lookup{SentAt: noon, Result: observe.NotFound})
 			s.pool.Desired = 2
 		}, "web-0 deleting id 1000; web-1 requested id 0 asked; create web-1"},
 		{"found in the list", req, func(s *scene) { s.unmade(ago(5 * time.Second)); s.list(ago(time.Second), 1000, 1001, 1002) },
@@ -222,19 +223,19 @@ func TestPlan(t *testing.T) {
 		}, "web-1 booting id 8"},
 		{"made", req, func(s *scene) {
 			s.unmade(ago(time.Second))
-			s.Facts.outcomes["web-1"] = outcome{asked: s.d.Asked, made: &cloud.Droplet{Droplet: inventory.Droplet{Name: "web-1", ID: 77}}}
+			createEnded(s.Facts, "web-1", observe.CreateResult{Asked: s.d.Asked, Created: &cloud.Droplet{Droplet: inventory.Droplet{Name: "web-1", ID: 77}}})
 		}, "web-1 booting id 77"},
 		{"an outcome of an earlier call", req, func(s *scene) {
 			s.unmade(ago(time.Second))
-			s.Facts.outcomes["web-1"] = outcome{asked: ago(time.Hour), refused: "no"}
+			createEnded(s.Facts, "web-1", observe.CreateResult{Asked: ago(time.Hour), Rejection: "no"})
 		}, ""},
 		{"refused", req, func(s *scene) {
 			s.unmade(ago(time.Second))
-			s.Facts.outcomes["web-1"] = outcome{asked: s.d.Asked, refused: "no"}
+			createEnded(s.Facts, "web-1", observe.CreateResult{Asked: s.d.Asked, Rejection: "no"})
 		}, "pool(next 3, failures 1, desired 3, remove [], import []); web-1 requested id 0"},
 		{"throttled", req, func(s *scene) {
 			s.unmade(ago(time.Second))
-			s.Facts.outcomes["web-1"] = outcome{asked: s.d.Asked, until: noon.Add(time.Minute)}
+			createEnded(s.Facts, "web-1", observe.CreateResult{Asked: s.d.Asked, ThrottledUntil: noon.Add(time.Minute)})
 		}, "pool(next 3, failures 0, desired 3, remove [], import []); web-1 requested id 0"},
 
 		// Booting.
@@ -354,18 +355,18 @@ func TestPlan(t *testing.T) {
 		{"missing, and new only in its phase", serve, func(s *scene) { s.list(ago(time.Second), 1000, 1002) }, "get 1001"},
 		{"missing and gone", serve, func(s *scene) {
 			s.list(ago(time.Second), 1000, 1002)
-			s.Facts.known[1001] = knownDroplet{sentAt: noon, state: stateGone}
+			lookedUp(s.Facts, 1001, observe.Lookup{SentAt: noon, Result: observe.NotFound})
 			s.pool.Max = 3
 		}, "web-1 deleting id 1001; pool(next 4, failures 0, desired 3, remove [], import []); web-3 requested id 0 asked; create web-3"},
 		{"missing and there", serve, func(s *scene) {
 			s.d.Since = ago(time.Hour)
 			s.list(ago(time.Second), 1000, 1002)
-			s.Facts.known[1001] = knownDroplet{sentAt: noon, state: stateExists}
+			lookedUp(s.Facts, 1001, observe.Lookup{SentAt: noon, Result: observe.Found})
 		}, ""},
 		{"missing and untagged", serve, func(s *scene) {
 			s.d.Since = ago(time.Hour)
 			s.list(ago(time.Second), 1000, 1002)
-			s.Facts.known[1001] = knownDroplet{sentAt: noon, state: stateUntagged}
+			lookedUp(s.Facts, 1001, observe.Lookup{SentAt: noon, Result: observe.Untagged})
 		}, "adopt 1001; note untagged web-1"},
 		{"all missing: held", serve, func(s *scene) { s.d.Since = ago(time.Hour); s.pool.Desired = 5; s.list(ago(time.Second)) },
 			"get 1000; note vanished web"},
@@ -376,33 +377,33 @@ func TestPlan(t *testing.T) {
 		{"stranger, confirmed", serve, func(s *scene) {
 			s.pool.Desired = 4
 			s.list(ago(time.Second), 1000, 1001, 1002, 1007)
-			s.Facts.known[1007] = knownDroplet{sentAt: noon, state: stateExists}
+			lookedUp(s.Facts, 1007, observe.Lookup{SentAt: noon, Result: observe.Found})
 		}, "pool(next 8, failures 0, desired 4, remove [], import []); web-7 booting id 1007"},
 		{"stranger of another name, confirmed: the pool is written all the same, as a guard", serve, func(s *scene) {
 			s.pool.Desired = 4
 			s.also(cloud.Droplet{Droplet: inventory.Droplet{Name: "old-box", Pool: "web", ID: 9}})
-			s.Facts.known[9] = knownDroplet{sentAt: noon, state: stateExists}
+			lookedUp(s.Facts, 9, observe.Lookup{SentAt: noon, Result: observe.Found})
 		}, "pool(next 3, failures 0, desired 4, remove [], import []); old-box booting id 9"},
 		{"strangers in surplus cost no droplet on record", serve, func(s *scene) {
 			s.list(ago(time.Second), 1000, 1001, 1002, 1007)
 		}, "pool(next 8, failures 0, desired 3, remove [], import []); get 1007"},
 		{"strangers in surplus, confirmed: taken up first", serve, func(s *scene) {
 			s.list(ago(time.Second), 1000, 1001, 1002, 1007)
-			s.Facts.known[1007] = knownDroplet{sentAt: noon, state: stateExists}
+			lookedUp(s.Facts, 1007, observe.Lookup{SentAt: noon, Result: observe.Found})
 		}, "pool(next 8, failures 0, desired 3, remove [], import []); web-7 booting id 1007"},
 		{"drained, but a node went silent during it", drain, func(s *scene) {
 			s.pool.Desired = 2
 			s.sees(3, inventory.ServerState{})
-			s.Facts.nodes["lb-9"] = ago(time.Minute)
+			lastSeen(s.Facts, "lb-9", ago(time.Minute))
 		}, "note drain web"},
 		{"drained, and the silent node is long gone", drain, func(s *scene) {
 			s.pool.Desired = 2
 			s.sees(3, inventory.ServerState{})
-			s.Facts.nodes["lb-9"] = ago(time.Hour)
+			lastSeen(s.Facts, "lb-9", ago(time.Hour))
 		}, "web-1 deleting id 1001"},
 		{"stranger, just deleted", serve, func(s *scene) {
 			s.list(ago(time.Second), 1000, 1001, 1002, 1007)
-			s.Facts.known[1007] = knownDroplet{sentAt: ago(time.Minute), state: stateGone}
+			lookedUp(s.Facts, 1007, observe.Lookup{SentAt: ago(time.Minute), Result: observe.NotFound})
 		}, ""},
 		{"duplicate", serve, func(s *scene) { s.also(cloud.Droplet{Droplet: inventory.Droplet{Name: "web-1", Pool: "web", ID: 9}}) },
 			"delete 9; note duplicate 9"},
@@ -489,7 +490,7 @@ func TestBackoff(t *testing.T) {
 	s := Settings{}.WithDefaults()
 	for failures, want := range map[int]time.Duration{1: 5 * time.Second, 2: 10 * time.Second, 3: 20 * time.Second, 7: 5 * time.Minute,
 		1000: 5 * time.Minute} {
-		if got := s.backoff(failures); got != want {
+		if got := (&observe.View{Input: observe.Input{Settings: s}}).Backoff(failures); got != want {
 			t.Errorf("after %d failures %s, want %s", failures, got, want)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/fleet/internal/draft"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -64,7 +66,7 @@ func TestRebuildAdoptsAThousandWithoutAsking(t *testing.T) {
 			t.Fatalf("gets %v, deletes %v", d.Gets, d.Deletes)
 		}
 		for _, g := range d.Groups {
-			if len(g.Writes) > maxWrites || len(g.Creates) > 0 {
+			if len(g.Writes) > draft.MaxWrites || len(g.Creates) > 0 {
 				t.Fatalf("%d writes, creates %v", len(g.Writes), g.Creates)
 			}
 		}
@@ -93,7 +95,7 @@ func TestRebuildMakesPoolsFromTags(t *testing.T) {
 	in := rebuilt(5)
 	in.State.Pools = inventory.Pools{}
 	stray := func(id int64, name, pool, size string) {
-		in.Facts.List = newList(in.Facts.List.Sent, append(in.Facts.List.All, cloud.Droplet{Droplet: inventory.Droplet{
+		in.Facts.List = observe.NewList(in.Facts.List.Sent, append(in.Facts.List.All, cloud.Droplet{Droplet: inventory.Droplet{
 			Name: name, Pool: pool, ID: id, Region: "ams3", Size: size, Image: "debian-12-x64",
 			PrivateIPv4: netip.AddrFrom4([4]byte{10, 2, 0, byte(id)}),
 		}}))
@@ -107,7 +109,7 @@ func TestRebuildMakesPoolsFromTags(t *testing.T) {
 		t.Fatalf("%v: %s", events, story(d))
 	}
 	p := *in.State.Pools.Get("web")
-	if p.HostnamePrefix != "web" || p.Desired != 6 || p.Min != 0 || p.Max != rebuiltMax || p.NextOrdinal != 5 ||
+	if p.HostnamePrefix != "web" || p.Desired != 6 || p.Min != 0 || p.Max != 20 || p.NextOrdinal != 5 ||
 		p.Template.Region != "fra1" || p.Template.Size != "s-1vcpu-1gb" || p.Template.Image != "ubuntu-24-04-x64" || p.Stopped.IsZero() ||
 		p.Reason == "" {
 		t.Errorf("%s", dump(p))
@@ -132,7 +134,7 @@ func TestRebuildMakesPoolsFromTags(t *testing.T) {
 func TestRebuildOnlyWhenAsked(t *testing.T) {
 	for what, set := range map[string]func(in *Input){
 		"not rebuilt":                       func(in *Input) { in.State.Meta.Rebuilt = time.Time{} },
-		"rebuilt long ago":                  func(in *Input) { in.State.Meta.Rebuilt = in.Now.Add(-rebuildFor) },
+		"rebuilt long ago":                  func(in *Input) { in.State.Meta.Rebuilt = in.Now.Add(-time.Hour) },
 		"with a list of an earlier term":    func(in *Input) { in.Facts.Term = in.Now },
 		"with a pool's record set aside":    func(in *Input) { in.State.Unreadable = map[string]string{"/doproxy/c/pools/web": "bad"} },
 		"of another cluster, which is none": func(in *Input) { in.State.Meta.UID = "u2" },
@@ -154,7 +156,7 @@ func TestMembers(t *testing.T) {
 		want string
 	}{
 		{"all are there", func(s *scene) {}, ""},
-		{"silent", func(s *scene) { s.Facts.nodes["lb-3"] = at(-time.Second); s.State.Nodes.Delete("lb-3") }, "node.silent lb-3 12:00:00 -1s"},
+		{"silent", func(s *scene) { lastSeen(s.Facts, "lb-3", at(-time.Second)); s.State.Nodes.Delete("lb-3") }, "node.silent lb-3 12:00:00 -1s"},
 		{"silent, never seen", func(s *scene) { s.State.Nodes.Delete("lb-3") }, "node.silent lb-3 12:00:00 -1h0m0s"},
 		{"silent, never seen, the term is young", func(s *scene) { s.State.Nodes.Delete("lb-3"); s.Facts.Term = at(-time.Second) }, ""},
 		{"silent, just joined", func(s *scene) { s.State.Nodes.Delete("lb-3"); s.State.Members.Get("lb-3").Joined = at(-time.Second) }, ""},

@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/inventory"
 )
 
 // refusedCreate is a pool of which one droplet was asked for, with what came of it.
 func refusedCreate(t *testing.T, err error) *row {
 	r := newRow(t)
-	r.in.Facts.List = newList(r.now, nil)
+	r.in.Facts.List = observe.NewList(r.now, nil)
 	r.pool().Desired, r.pool().Template.Image = 1, "debian-12-x64"
 	var c Create
 	for _, g := range r.plan().Groups {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/control/controltest"
+	"github.com/doproxy/doproxy/fleet/internal/draft"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -131,11 +133,11 @@ func TestPoweredOff(t *testing.T) {
 	}
 	s.Facts.StartPowerOn(1001, noon)
 	s.Facts.EndPowerOn(1001, answer(noon, noon, control.None{}, nil))
-	s.Now = noon.Add(powerOnTime - time.Second)
+	s.Now = noon.Add(3*time.Minute - time.Second)
 	if d := Plan(s.Input); len(d.PowerOns)+len(d.Groups) > 0 {
 		t.Errorf("it has no time to boot: %s", dump(d))
 	}
-	s.Now = noon.Add(powerOnTime)
+	s.Now = noon.Add(3 * time.Minute)
 	if got := story(Plan(s.Input)); !strings.Contains(got, "create web-3") {
 		t.Errorf("it is not replaced: %s", got)
 	}
@@ -159,7 +161,7 @@ func TestWordsOfPoweredOff(t *testing.T) {
 		"protected":  {nil, true, "web-1 is powered off at DigitalOcean; power it on, or replace it with"},
 	} {
 		s := newScene(inventory.Serving)
-		s.pool.Healing, s.d.Protected, s.Facts.List.byID[1001].Status = test.healing, test.isProtected, "off"
+		s.pool.Healing, s.d.Protected, s.Facts.List.Find(1001).Status = test.healing, test.isProtected, "off"
 		if got := noteOf(Plan(s.Input), "droplet.off web-1"); !strings.HasPrefix(got, test.want) || len(got) > len(test.want) && !strings.HasSuffix(test.want, "with") {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)
 		}
@@ -263,7 +265,7 @@ func (w *world) checkReplacements(in Input, d Decision) {
 				continue
 			}
 			was := next.Get(write.Droplet.Name)
-			if was != nil && was.Phase == inventory.Serving && isReplacedFor(write.Droplet.ReasonType) {
+			if was != nil && was.Phase == inventory.Serving && draft.IsReplacement(write.Droplet.ReasonType) {
 				leaving = true
 				if was.Protected {
 					w.T.Fatalf("%s is protected and leaves", was.Name)
@@ -284,12 +286,12 @@ func (w *world) checkReplacements(in Input, d Decision) {
 	if !leaving {
 		return
 	}
-	nodes := observeNodes(in.State)
+	nodes := observe.NewNodes(in.State)
 	healthy, unhealthy := 0, 0
 	for n := range next.Values() {
 		switch {
 		case n.Pool != "web" || n.Phase != inventory.Serving:
-		case nodes.hasQuorum(n, inventory.Down):
+		case nodes.HasQuorum(n, inventory.Down):
 			unhealthy++
 		default:
 			healthy++

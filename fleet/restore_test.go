@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/scalein"
 )
@@ -67,7 +68,7 @@ func TestDeniedDropletsAreNotAskedForWithEachList(t *testing.T) {
 	s := newScene(inventory.Serving)
 	s.d.Since = noon.Add(-time.Hour)
 	for id := int64(1000); id < 1003; id++ {
-		s.Facts.known[id] = knownDroplet{state: stateGone, sentAt: noon.Add(-10 * time.Second)}
+		lookedUp(s.Facts, id, observe.Lookup{Result: observe.NotFound, SentAt: noon.Add(-10 * time.Second)})
 	}
 	s.list(noon)
 	if got := story(Plan(s.Input)); got != "note vanished web" {
@@ -152,7 +153,7 @@ func TestCopiedRecordWithoutIDDrains(t *testing.T) {
 
 // TestRestoreAwaitsWholeList: a list that lacks a droplet on record may also lack those that a restored store has forgotten.
 func TestRestoreAwaitsWholeList(t *testing.T) {
-	for ago, mayCreate := range map[time.Duration]bool{listDoubt / 2: false, 2 * listDoubt: true} {
+	for ago, mayCreate := range map[time.Duration]bool{observe.MaxListWait / 2: false, 2 * observe.MaxListWait: true} {
 		s := newScene(inventory.Serving)
 		s.Settings.VanishGuard, s.pool.Desired, s.pool.RestoredAt, s.d.Since = 4, 5, noon.Add(-ago), noon.Add(-time.Hour)
 		s.list(noon)
@@ -216,7 +217,7 @@ func TestHeldServerWithoutAddressServes(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			s := newScene(test.phase)
-			s.d.PrivateIPv4, s.Facts.List.byID[1001].PrivateIPv4 = netip.Addr{}, netip.Addr{}
+			s.d.PrivateIPv4, s.Facts.List.Find(1001).PrivateIPv4 = netip.Addr{}, netip.Addr{}
 			test.set(s)
 			if got := story(Plan(s.Input)); !strings.Contains(got, test.unheld) {
 				t.Errorf("while no node holds it: %s", got)

@@ -52,9 +52,9 @@ func TestStagedBackendOutcome(t *testing.T) {
 				s.State.Droplets.Set(name, &booting)
 			}
 		}},
-		"a droplet is down there alone": {applied: 20 * time.Second, want: "taken back: 1 droplet is down on lb-2", set: func(s *scene, staged *inventory.StagedBackend) {
+		"a droplet is down there alone": {applied: 20 * time.Second, want: "taken back: 1 droplet is down on lb-2", set: func(s *scene, _ *inventory.StagedBackend) {
 			s.State.Nodes.Get("lb-2").Servers["web-1"] = inventory.ServerState{Health: inventory.Down}
-			s.Facts.staged["web"] = stagedFacts{applied: staged.Applied, downSince: noon.Add(-15 * time.Second)}
+			s.evidence.Observe(s.State, noon.Add(-15*time.Second))
 		}},
 		"a droplet is down there since a moment": {applied: time.Minute, set: func(s *scene, _ *inventory.StagedBackend) {
 			s.State.Nodes.Get("lb-2").Servers["web-1"] = inventory.ServerState{Health: inventory.Down}
@@ -85,7 +85,7 @@ func TestStagedBackendOutcome(t *testing.T) {
 			if test.set != nil {
 				test.set(s, staged)
 			}
-			s.Facts.observeStagedBackends(s.State, noon)
+			s.evidence.Observe(s.State, noon)
 			if got := stagedOutcome(Plan(s.Input)); !strings.HasPrefix(got, test.want) || test.want == "" && got != "" {
 				t.Errorf("%q, want %q", got, test.want)
 			}
@@ -107,7 +107,7 @@ func TestStagedBackendErrors(t *testing.T) {
 					s.State.Samples.Set(node, &inventory.Samples{Node: node, Pools: map[string]inventory.PoolSample{
 						"web": {Time: s.Now, Epoch: "1", Requests: 100 * n, ServerErrors: errors * n}}})
 				}
-				s.Facts.observeStagedBackends(s.State, s.Now)
+				s.evidence.Observe(s.State, s.Now)
 				got = stagedOutcome(Plan(s.Input))
 			}
 			want := "confirmed"

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -100,7 +101,7 @@ func TestEmptyListSparesCalls(t *testing.T) {
 // TestLoopEmptyListsOutlastTheirDisproof: a create gets no answer while lists are wrongly empty, and then all droplets leave by which that
 // showed. The record of the create stays until lists are right, or have been empty for long.
 func TestLoopEmptyListsOutlastTheirDisproof(t *testing.T) {
-	for _, wrongFor := range []time.Duration{listDoubt / 2, 2 * listDoubt} {
+	for _, wrongFor := range []time.Duration{observe.MaxListWait / 2, 2 * observe.MaxListWait} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t, pool("web", 30))
 			defer r.cluster.Stop()
@@ -115,10 +116,10 @@ func TestLoopEmptyListsOutlastTheirDisproof(t *testing.T) {
 			time.Sleep(2 * time.Minute)
 			r.scale("web", 0)
 			time.Sleep(wrongFor)
-			if records := r.cluster.State().Droplets.Len(); r.cloud.has() != 1 || (records == 1) != (wrongFor < listDoubt) {
+			if records := r.cluster.State().Droplets.Len(); r.cloud.has() != 1 || (records == 1) != (wrongFor < observe.MaxListWait) {
 				t.Errorf("after %s: %d droplets, %d records", wrongFor, r.cloud.has(), records)
 			}
-			if lists.isEmpty.Store(false); wrongFor < listDoubt {
+			if lists.isEmpty.Store(false); wrongFor < observe.MaxListWait {
 				r.cluster.Until(2*time.Minute, "deleted", func() bool { return r.cloud.has()+r.cluster.State().Droplets.Len() == 0 })
 			}
 		})
@@ -208,7 +209,7 @@ func TestEmptyListLacksUnidentified(t *testing.T) {
 	s.State.Droplets.Delete("web-2")
 	s.list(noon.Add(-time.Second))
 	s.also(cloud.Droplet{Droplet: inventory.Droplet{Name: "web-1", ID: 77}, Problem: "no tags"})
-	s.Facts.observeResting(s.State, noon)
+	s.Facts.UpdateIndex(s.State, noon)
 	s.list(noon)
 	s.Facts.Observe(s.State, noon)
 	if got := story(Plan(s.Input)); got != "get 77" {
@@ -218,12 +219,12 @@ func TestEmptyListLacksUnidentified(t *testing.T) {
 
 // TestEmptyListAfterPartialOne: the droplets have left that showed lists to be wrong. A create without an answer is not repeated at once.
 func TestEmptyListAfterPartialOne(t *testing.T) {
-	for ago, isRepeated := range map[time.Duration]bool{listDoubt / 2: false, 2 * listDoubt: true} {
+	for ago, isRepeated := range map[time.Duration]bool{observe.MaxListWait / 2: false, 2 * observe.MaxListWait: true} {
 		s := newScene(inventory.Requested)
 		s.unmade(noon.Add(-time.Hour))
 		s.pool.Desired = 1
 		s.list(noon.Add(-ago))
-		s.Facts.noteListTrust(Plan(s.Input).listTrust)
+		s.Facts.RecordListTrust(Plan(s.Input).listTrust)
 		s.State.Droplets.Delete("web-0")
 		s.State.Droplets.Delete("web-2")
 		s.list(noon.Add(-time.Second))
@@ -258,15 +259,15 @@ func TestNewLeaderAwaitsWholeList(t *testing.T) {
 		term             time.Duration
 		hadWhole, awaits bool
 	}{
-		"a new leader":           {term: listDoubt / 2, awaits: true},
-		"after a whole list":     {term: listDoubt / 2, hadWhole: true},
-		"wrong lists for longer": {term: 2 * listDoubt},
+		"a new leader":           {term: observe.MaxListWait / 2, awaits: true},
+		"after a whole list":     {term: observe.MaxListWait / 2, hadWhole: true},
+		"wrong lists for longer": {term: 2 * observe.MaxListWait},
 	} {
 		s := newScene(inventory.Serving)
 		s.Facts.Term, s.pool.Desired = noon.Add(-c.term), 4
 		if c.hadWhole {
 			s.list(s.Facts.Term, 1000, 1001, 1002)
-			s.Facts.noteListTrust(Plan(s.Input).listTrust)
+			s.Facts.RecordListTrust(Plan(s.Input).listTrust)
 		}
 		s.list(noon, 1000, 1001)
 		d := Plan(s.Input)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -33,7 +34,7 @@ func TestDifferences(t *testing.T) {
 		{"untagged", inventory.Serving, func(s *scene) {
 			s.d.Since = ago(time.Hour)
 			s.list(ago(time.Second), 1000, 1002)
-			s.Facts.known[1001] = knownDroplet{sentAt: noon, state: stateUntagged}
+			lookedUp(s.Facts, 1001, observe.Lookup{SentAt: noon, Result: observe.Untagged})
 		}, "droplet.untagged web-1"},
 		{"requested", inventory.Requested, func(s *scene) { s.unmade(time.Time{}) }, ""},
 		{"asked for", inventory.Requested, func(s *scene) { s.unmade(ago(time.Second)) }, ""},
@@ -47,39 +48,39 @@ func TestDifferences(t *testing.T) {
 		}, ""},
 		{"unrecorded, just deleted", inventory.Serving, func(s *scene) {
 			s.also(stray(9, "web-9", "web"))
-			s.Facts.known[9] = knownDroplet{sentAt: noon, state: stateGone}
+			lookedUp(s.Facts, 9, observe.Lookup{SentAt: noon, Result: observe.NotFound})
 		}, ""},
 		{"second of a recorded name", inventory.Serving, func(s *scene) { s.also(stray(9, "web-1", "web")) }, "droplet.duplicate web-1"},
 		{"two of an unrecorded name", inventory.Serving, func(s *scene) { s.also(stray(8, "web-9", "web")); s.also(stray(9, "web-9", "web")) },
 			"droplet.duplicate web-9; droplet.unrecorded web-9"},
-		{"another name", inventory.Serving, func(s *scene) { s.Facts.List.byID[1001].Name = "other" }, "droplet.renamed web-1"},
+		{"another name", inventory.Serving, func(s *scene) { s.Facts.List.Find(1001).Name = "other" }, "droplet.renamed web-1"},
 		{"another pool, size and address", inventory.Serving, func(s *scene) {
-			c := s.Facts.List.byID[1001]
+			c := s.Facts.List.Find(1001)
 			c.Pool, c.Size, c.PrivateIPv4 = "api", "s-8vcpu-16gb", netip.Addr{}
 		}, "droplet.changed web-1"},
 		{"what the answer lacks", inventory.Serving, func(s *scene) {
-			c := s.Facts.List.byID[1001]
+			c := s.Facts.List.Find(1001)
 			*c = cloud.Droplet{Droplet: inventory.Droplet{ID: c.ID, Name: c.Name, Pool: c.Pool}}
 		}, ""},
-		{"another address", inventory.Serving, func(s *scene) { s.Facts.List.byID[1001].PrivateIPv4 = netip.MustParseAddr("10.9.9.9") },
+		{"another address", inventory.Serving, func(s *scene) { s.Facts.List.Find(1001).PrivateIPv4 = netip.MustParseAddr("10.9.9.9") },
 			"droplet.changed web-1"},
-		{"another region", inventory.Serving, func(s *scene) { s.d.Region, s.Facts.List.byID[1001].Region = "nyc3", "ams3" },
+		{"another region", inventory.Serving, func(s *scene) { s.d.Region, s.Facts.List.Find(1001).Region = "nyc3", "ams3" },
 			"droplet.changed web-1"},
-		{"powered off", inventory.Serving, func(s *scene) { s.Facts.List.byID[1001].Status = "off" }, "droplet.off web-1"},
-		{"without its pool's tag", inventory.Serving, func(s *scene) { s.Facts.List.byID[1001].Pool = "" }, "droplet.untagged web-1"},
-		{"with an address that cannot be", inventory.Serving, func(s *scene) { s.Facts.List.byID[1001].Problem = "private address 0.0.0.0" },
+		{"powered off", inventory.Serving, func(s *scene) { s.Facts.List.Find(1001).Status = "off" }, "droplet.off web-1"},
+		{"without its pool's tag", inventory.Serving, func(s *scene) { s.Facts.List.Find(1001).Pool = "" }, "droplet.untagged web-1"},
+		{"with an address that cannot be", inventory.Serving, func(s *scene) { s.Facts.List.Find(1001).Problem = "private address 0.0.0.0" },
 			"droplet.invalid web-1"},
 		{"the cluster's tag deleted", inventory.Serving, func(s *scene) {
 			s.d.Since = ago(time.Hour)
 			s.list(ago(time.Second))
-			s.Facts.known[1000] = knownDroplet{sentAt: noon, state: stateRetagged}
+			lookedUp(s.Facts, 1000, observe.Lookup{SentAt: noon, Result: observe.Retagged})
 		}, "droplet.untagged web-0; droplet.untagged web-1; droplet.untagged web-2"},
 		{"addresses of one that boots", inventory.Booting, func(s *scene) { s.d.PrivateIPv4 = netip.Addr{} }, ""},
 		{"deleting", inventory.Deleting, func(s *scene) {}, ""},
 		{"deleting for long", inventory.Deleting, func(s *scene) { s.d.Since = ago(time.Hour) }, "droplet.deleting web-1"},
 		{"unknown pool", inventory.Serving, func(s *scene) { s.also(stray(9, "api-9", "api")); s.also(stray(8, "box", "")) },
 			"pool.unknown api-9; pool.unknown box"},
-		{"pool without a record", inventory.Serving, func(s *scene) { s.d.Pool = "api"; s.Facts.List.byID[1001].Pool = "api" },
+		{"pool without a record", inventory.Serving, func(s *scene) { s.d.Pool = "api"; s.Facts.List.Find(1001).Pool = "api" },
 			"pool.missing web-1"},
 		{"unreadable", inventory.Serving, func(s *scene) { s.State.Unreadable = map[string]string{"/doproxy/c/x": "bad"} },
 			"record.unreadable /doproxy/c/x"},
@@ -107,11 +108,11 @@ func TestDifferences(t *testing.T) {
 
 func TestDifferencesAreBounded(t *testing.T) {
 	s := newScene(inventory.Serving)
-	for i := range 2 * maxDifferences {
+	for i := range 2 * 500 {
 		s.Facts.List.All = append(s.Facts.List.All, cloud.Droplet{Droplet: inventory.Droplet{Name: fmt.Sprintf("x-%d", i), ID: int64(i + 5000)}})
 	}
-	s.Facts.List = newList(s.Facts.List.Sent, s.Facts.List.All)
-	if all := Differences(s.Input); len(all) != maxDifferences+1 || all[maxDifferences].Subject != strconv.Itoa(maxDifferences) {
+	s.Facts.List = observe.NewList(s.Facts.List.Sent, s.Facts.List.All)
+	if all := Differences(s.Input); len(all) != 500+1 || all[500].Subject != strconv.Itoa(500) {
 		t.Errorf("%d differences, the last %s", len(all), dump(all[len(all)-1]))
 	}
 }
@@ -129,7 +130,7 @@ func TestVerifyLooksAtOnceAndTellsOnce(t *testing.T) {
 	}
 	s.State.Verify.ID, s.State.Verify.Repair = "01A", true
 	s.Facts.Observe(s.State, noon)
-	if s.Facts.deletes[7].count != 0 {
+	if s.view().Deletion(7).Attempts != 0 {
 		t.Error("a repair waits for the delay of a delete")
 	}
 	d := Plan(s.Input)
@@ -161,12 +162,13 @@ func TestHurryKeepsTheCloudsLimit(t *testing.T) {
 	f.EndAdopt(cloud.AdoptRequest{ID: 2}, answer(noon, noon, control.None{}, cloud.ErrAmbiguous))
 	f.StartList(noon)
 	f.EndList(answer[[]cloud.Droplet](noon, noon, nil, &cloud.ThrottledError{Until: noon.Add(time.Minute)}))
-	f.known[3] = knownDroplet{sentAt: noon, state: stateGone}
+	lookedUp(f, 3, observe.Lookup{SentAt: noon, Result: observe.NotFound})
 	f.ResetBackoff()
-	if f.known[1].failures != 0 || f.tagged[2].count != 0 || f.listFailures != 0 {
+	view := observe.NewView(observe.Input{State: new(inventory.State)}, f)
+	if view.Lookup(1).Failures != 0 || view.Tagging(2).Attempts != 0 || view.API.List.Failures != 0 {
 		t.Error("a delay is left")
 	}
-	if f.ThrottledUntil.IsZero() || f.known[3].state != stateGone {
+	if f.ThrottledUntil.IsZero() || view.Lookup(3).Result != observe.NotFound {
 		t.Error("what is known is lost")
 	}
 }

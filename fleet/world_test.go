@@ -13,6 +13,7 @@ import (
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/control/controltest"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -109,15 +110,15 @@ func (w *world) addPool(name string) {
 // plan is Plan, which must be pure.
 func (w *world) plan(in Input) Decision {
 	in.Settings = w.settings
-	state, facts := controltest.Fingerprint(in.State), in.Facts.clone()
+	state, facts := controltest.Fingerprint(in.State), checksum(reflect.ValueOf(in))
 	d := Plan(in)
-	if controltest.Fingerprint(in.State) != state || !reflect.DeepEqual(facts, in.Facts) {
+	if controltest.Fingerprint(in.State) != state || checksum(reflect.ValueOf(in)) != facts {
 		w.T.Fatalf("Plan changed its input")
 	}
 	whole := in
-	whole.isWhole = true
+	whole.inspectAll = true
 	if all := Plan(whole); !reflect.DeepEqual(d, all) {
-		w.T.Fatalf("droplets that rest make a difference:\n%s", differingMembers("", []byte(dump(all)), []byte(dump(d))))
+		w.T.Fatalf("steady droplets make a difference:\n%s", differingMembers("", []byte(dump(all)), []byte(dump(d))))
 	}
 	w.held = nil
 	for _, n := range d.Conditions {
@@ -146,24 +147,15 @@ func (w *world) checkReturns(in Input, d Decision) {
 			}
 		}
 	}
-	nodes := observeNodes(in.State)
+	nodes := observe.NewNodes(in.State)
 	for was := range in.State.Droplets.Values() {
 		n := next.Get(was.Name)
 		if created[was.Pool] != "" && was.Phase == inventory.Draining && was.ReasonType == inventory.ReasonSurplus && n.Phase.Leaving() &&
-			nodes.hasQuorum(was, inventory.Up) && in.Facts.known[was.ID].state != stateGone &&
+			nodes.HasQuorum(was, inventory.Up) && in.view().Lookup(was.ID).Result != observe.NotFound &&
 			!slices.Contains(in.State.Pools.Get(was.Pool).Remove, was.Name) {
 			w.T.Fatalf("%s is created while %s is %s", created[was.Pool], was.Name, n.Phase)
 		}
 	}
-}
-
-func (f *Facts) clone() *Facts {
-	c := *f
-	c.creating, c.creates, c.outcomes = maps.Clone(f.creating), maps.Clone(f.creates), maps.Clone(f.outcomes)
-	c.batches, c.vanished = maps.Clone(f.batches), maps.Clone(f.vanished)
-	c.calling, c.known, c.deletes, c.tagged = maps.Clone(f.calling), maps.Clone(f.known), maps.Clone(f.deletes), maps.Clone(f.tagged)
-	c.poweredOn, c.canaries = maps.Clone(f.poweredOn), maps.Clone(f.canaries)
-	return &c
 }
 
 func dump(v any) string {

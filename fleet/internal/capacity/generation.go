@@ -1,0 +1,49 @@
+package capacity
+
+import "github.com/doproxy/doproxy/fleet/internal/draft"
+
+// nextGeneration returns the generation of the next new droplet, and false if it is in backoff. Missing capacity takes precedence over
+// the trial.
+func (demand Demand) nextGeneration(p *draft.Pool) (generation int64, isOpen bool) {
+	if p.Rollout() == nil {
+		return 0, true
+	}
+	latest := p.Rollout().Generation
+	if p.Fallback() == nil {
+		return latest, true
+	}
+	isTried := p.CountLatest(nil) >= demand.target.MaxLatest
+	if isTried || demand.lacksStable(p) && !isInBackoff(p, p.Fallback().Number) {
+		return p.Fallback().Number, !isInBackoff(p, p.Fallback().Number)
+	}
+	return latest, !isInBackoff(p, latest)
+}
+
+// lacksStable reports whether the pool is short of droplets, not counting those on trial or being healed.
+func (demand Demand) lacksStable(p *draft.Pool) bool {
+	proved := -countStranded(p)
+	for _, m := range p.Droplets() {
+		if m.IsStaying() && !p.IsLatest(m) {
+			proved++
+		}
+	}
+	for _, c := range demand.candidates {
+		if !isVoluntary(c.Reason) && c.IsStaying() && !p.IsLatest(c.Droplet) {
+			proved--
+		}
+	}
+	missing := 0
+	if p.IsRolling() {
+		missing = demand.maxUnavailable
+	}
+	return proved < demand.target.Desired(p)-missing
+}
+
+// isInBackoff reports whether failures delay the creates of one generation.
+func isInBackoff(p *draft.Pool, generation int64) bool {
+	pool := p.Record()
+	if p.IsAbandoned(generation) && pool.IsFailing(p.Rollout().Generation) { // the pool's backoff is the other generation's
+		return true
+	}
+	return !p.IsBackoffPoolWide() && pool.IsFailing(generation) && (!pool.Stopped.IsZero() || p.View.Now.Before(pool.RetryAt))
+}

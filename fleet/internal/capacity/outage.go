@@ -1,0 +1,34 @@
+package capacity
+
+import (
+	"github.com/doproxy/doproxy/fleet/internal/draft"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/fleet/internal/rollout"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// countStranded counts the droplets in failed regions that need a substitute elsewhere. While nothing serves elsewhere it is at most
+// one: if that fails too, the application is the cause.
+func countStranded(p *draft.Pool) (n int) {
+	if len(p.Record().Outages) == 0 || p.Regions.Elsewhere == observe.ElsewhereDown {
+		return 0
+	}
+	for _, m := range p.Droplets() {
+		o := p.OutageOf(m.Region)
+		if o == nil || !o.EndedAt.IsZero() || !p.AwaitsRegion(m) {
+			continue
+		}
+		if o.BackSince.IsZero() || m.Phase != inventory.Serving || !m.UnhealthySince.IsZero() {
+			n++
+		}
+	}
+	if p.Regions.Elsewhere == observe.ElsewhereUnknown {
+		return min(n, 1)
+	}
+	return n
+}
+
+// isSubstituting reports whether the next droplet substitutes for one in a failed region.
+func isSubstituting(p *draft.Pool, target rollout.Target) bool {
+	return countStranded(p) > 0 && p.Count().Staying >= target.Desired(p)
+}

@@ -1,0 +1,99 @@
+package disrupt
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/doproxy/doproxy/fleet/internal/draft"
+	"github.com/doproxy/doproxy/fleet/internal/event"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// reportProtectedSurplus reports that deletion protection keeps a pool above its desired size.
+func reportProtectedSurplus(p *draft.Pool, n int) {
+	var protected []string
+	for _, m := range p.Droplets() {
+		if m.Protected && m.IsStaying() && m.Stored() != nil {
+			protected = append(protected, m.Name)
+		}
+	}
+	slices.Sort(protected)
+	shown := strings.Join(protected[:min(len(protected), 5)], ", ")
+	if more := len(protected) - 5; more > 0 {
+		shown += fmt.Sprintf(" and %d more", more)
+	}
+	p.Notes.AddCondition("protected "+p.Name(), event.Held, p.Name(), "", fmt.Sprintf(
+		"pool %s is %d above its desired size of %d because these droplets are protected: %s",
+		p.Name(), n, p.Record().Desired, shown)).Fix = fmt.Sprintf(
+		"allow deletion with `doproxy unprotect NAME`, or change the desired size with `doproxy scale %s=N`", p.Name())
+}
+
+// exemptProtected drops the candidates that have deletion protection.
+func exemptProtected(p *draft.Pool, candidates []draft.Candidate) []draft.Candidate {
+	surplus := 0
+	candidates = slices.DeleteFunc(candidates, func(c draft.Candidate) bool {
+		switch {
+		case !c.Protected:
+			return false
+		case c.Reason == inventory.ReasonSurplus:
+			surplus++
+		default:
+			p.Notes.ReportProtected(c.Record(), "its deletion was requested")
+		}
+		return true
+	})
+	if surplus > 0 {
+		reportProtectedSurplus(p, surplus)
+	}
+	return candidates
+}
+
+// exemptUnchecked drops candidates that were down but whose health is now unknown. It also drops those that a node holds while their
+// restored record has no address, since their sessions cannot be reported.
+func exemptUnchecked(nodes *observe.Nodes, candidates []draft.Candidate) []draft.Candidate {
+	return slices.DeleteFunc(candidates, func(c draft.Candidate) bool {
+		d := c.Record()
+		return c.Reason == inventory.ReasonDown && nodes.Health(d) == inventory.Unchecked || !observe.HasAddress(d) && nodes.IsHeld(d)
+	})
+}
+
+// keepLastServing keeps one serving droplet until another is known to be up, unless the pool is scaled to zero. It prefers a healthy
+// one.
+func keepLastServing(p *draft.Pool, candidates []draft.Candidate) []draft.Candidate {
+	mayServe := func(m *draft.Droplet) bool {
+		switch {
+		case m.State() != observe.Exists || m.IsDropped():
+			return false
+		case m.Phase == inventory.Booting: // a restored record, whose server a node may hold
+			return p.View.Nodes.IsHeld(m.Droplet)
+		}
+		mayBeUp := !p.View.Nodes.IsDown(m.Droplet) || p.View.Nodes.CountHealth(m.Droplet, inventory.Up) > 0
+		return m.Phase == inventory.Serving && !m.IsEjected() && mayBeUp
+	}
+	isUp := func(m *draft.Droplet) bool { return mayServe(m) && p.View.Nodes.Health(m.Droplet) == inventory.Up }
+	last := -1
+	for i, c := range candidates {
+		if isUp(c.Droplet) || mayServe(c.Droplet) && (last < 0 || !isUp(candidates[last].Droplet)) {
+			last = i
+		}
+	}
+	if last < 0 || p.Record().Desired <= 0 || p.Steady() != nil {
+		return candidates
+	}
+	leaves := map[string]bool{}
+	for _, c := range candidates {
+		leaves[c.Name] = true
+	}
+	for _, m := range p.Droplets() {
+		if !leaves[m.Name] && isUp(m) {
+			return candidates
+		}
+	}
+	name := candidates[last].Droplet.Name
+	p.Notes.AddCondition("last "+p.Name(), event.Held, p.Name(), name, fmt.Sprintf(
+		"%s is kept until another droplet of pool %s is serving", name, p.Name())).Fix = fmt.Sprintf(
+		"to remove all droplets, run `doproxy scale %s=0`", p.Name())
+	return slices.Delete(slices.Clone(candidates), last, last+1)
+}

@@ -1,0 +1,55 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/doproxy/doproxy/fleet/internal/draft"
+	"github.com/doproxy/doproxy/fleet/internal/event"
+	"github.com/doproxy/doproxy/internal/healthcheck"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// The first droplets of a template may fail their health check for this long after their creation before it is reported.
+const (
+	badResponseGrace  = 10 * time.Second
+	connectErrorGrace = 45 * time.Second
+)
+
+// ReportFailingChecks reports why a pool's new droplets do not become healthy, long before their boot deadline. A template that already
+// serves gets half of that deadline, so that an ordinary scale-out raises no condition.
+func ReportFailingChecks(p *draft.Pool) {
+	var first *inventory.Droplet
+	for _, m := range p.Droplets() {
+		d := m.Droplet
+		if m.IsDropped() || d.Phase != inventory.Booting || d.Status != "active" || d.Reason != "" ||
+			!p.View.Nodes.HasQuorum(d, inventory.Down) || p.View.Nodes.FailedCheck(d) == "" {
+			continue
+		}
+		if first == nil || cmp.Or(d.Since.Compare(first.Since), cmp.Compare(d.Name, first.Name)) < 0 {
+			first = d
+		}
+	}
+	if first == nil {
+		return
+	}
+	result, grace := p.View.Nodes.FailedCheck(first), badResponseGrace
+	switch {
+	case slices.ContainsFunc(p.View.State.PoolDroplets(p.Name()), func(d *inventory.Droplet) bool {
+		return d.Phase == inventory.Serving && d.TemplateHash == first.TemplateHash
+	}):
+		grace = time.Duration(p.Policy.BootDeadline) / 2
+	case healthcheck.IsConnectError(result):
+		grace = connectErrorGrace
+	}
+	if due := p.View.RecordedTime(first.Since).Add(grace); p.View.Now.Before(due) {
+		p.Notes.WakeAt(due)
+		return
+	}
+	backend := p.Record().BackendOf(first).WithDefaults()
+	p.Notes.AddCondition("check failing "+p.Name(), event.CheckFailing, p.Name(), "", fmt.Sprintf(
+		"pool %s: new droplet %s fails its health check: %s", p.Name(), first.Name,
+		healthcheck.Describe(result, cmp.Or(backend.HealthPort, backend.Port)))).Fix = healthcheck.Fix(result)
+}

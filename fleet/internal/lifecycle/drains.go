@@ -1,0 +1,47 @@
+package lifecycle
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/doproxy/doproxy/fleet/internal/event"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/fleet/internal/text"
+)
+
+// blockedDrains are a pool's drains that only wait for unresponsive nodes.
+type blockedDrains struct {
+	droplets, nodes []string
+	until           time.Time // when the last wait ends
+}
+
+// addBlockedDrain records that a drain waits for unresponsive nodes, at most until its deadline.
+func (pr *poolReconciler) addBlockedDrain(droplet string, unresponsive []observe.UnresponsiveNode, deadline time.Time) {
+	w := &pr.drains
+	w.droplets, w.nodes = append(w.droplets, droplet), nil
+	for _, n := range unresponsive {
+		w.nodes = append(w.nodes, n.Name)
+	}
+	if last := unresponsive[len(unresponsive)-1].Until; last.Before(deadline) {
+		deadline = last
+	}
+	w.until = observe.Later(w.until, deadline)
+}
+
+// reportBlockedDrains reports the unresponsive nodes that delay deletions.
+func (pr *poolReconciler) reportBlockedDrains() {
+	w := &pr.drains
+	if len(w.droplets) == 0 {
+		return
+	}
+	slices.Sort(w.droplets)
+	slices.Sort(w.nodes)
+	condition := pr.notes.AddCondition("drain "+pr.pool.Name(), event.DrainWaiting, pr.pool.Name(), "", fmt.Sprintf(
+		"%s stopped reporting, and %s HAProxy may still be serving: %s %s until %s at the latest", strings.Join(w.nodes, ", "),
+		text.Plural(len(w.nodes), "its", "their"),
+		text.FirstNames(w.droplets), text.Plural(len(w.droplets), "drains", "drain"), w.until.UTC().Format("15:04:05Z")))
+	condition.Fix = text.UnresponsiveFix(w.nodes)
+	condition.Parameters = map[string]string{event.ParameterNodes: strings.Join(w.nodes, ",")}
+}

@@ -1,0 +1,172 @@
+package observe
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// Losing a record does not delete a droplet. One that a leader has seen, in a record or a list, counts toward its pool until it is
+// recorded again or a GET denies it. Lists are no proof: they omit new droplets and can be wrong.
+
+// maxUnrecorded limits the unrecorded droplets in the leader's report.
+const maxUnrecorded = 1000
+
+// Inherit takes over the unrecorded droplets from the previous leader's report, which may be nil.
+func (f *Facts) Inherit(last *inventory.Report) {
+	if last == nil {
+		return
+	}
+	for _, d := range last.Unrecorded {
+		f.vanished[d.Name] = &inventory.Droplet{Name: d.Name, Pool: d.Pool, ID: d.ID, Size: d.Size, Created: f.Term, Since: f.Term, Asked: f.Term}
+	}
+}
+
+// unrecorded returns the droplets that may exist without a record, for the next leader.
+func (v surveyor) unrecorded() (sorted []inventory.UnrecordedDroplet) {
+	all := map[string]inventory.UnrecordedDroplet{}
+	add := func(d *inventory.Droplet, pool string) {
+		if v.pools[pool] != nil && v.Lookup(d.ID).Result != NotFound {
+			all[d.Name] = inventory.UnrecordedDroplet{Name: d.Name, Pool: pool, ID: d.ID, Size: d.Size}
+		}
+	}
+	for _, d := range v.facts.vanished {
+		if !v.isResolved(d) {
+			add(d, d.Pool)
+		}
+	}
+	if v.List != nil {
+		for _, c := range v.unmatched() {
+			if v.State.Droplets.Get(c.Name) == nil && v.RecordOf(c.ID) == "" {
+				add(&c.Droplet, poolOfEntry(v.State, c))
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(all))[:min(len(all), maxUnrecorded)] {
+		sorted = append(sorted, all[name])
+	}
+	return sorted
+}
+
+// observeVanished tracks records that disappeared since the last state.
+func (f *Facts) observeVanished(s *inventory.State) {
+	for name := range s.Droplets.Changed(f.recorded) {
+		if d := f.recorded.Get(name); d != nil && (d.ID != 0 || !d.Asked.IsZero()) && s.Droplets.Get(name) == nil {
+			f.vanished[name] = d
+		}
+	}
+	f.recorded = s.Droplets
+	for name, d := range f.vanished {
+		o := f.creates[name].result
+		lookup := f.calls(d.ID).lookup
+		isDenied := lookup.Result == NotFound || lookup.Result == Untagged || lookup.Result == Found && lookup.Droplet.Pool != d.Pool
+		record := s.Droplets.Get(name)
+		switch { // a record without an ID does not replace a sighting with one
+		case record != nil && (record.ID != 0 || d.ID == 0), d.ID != 0 && isDenied, d.ID == 0 && o != nil && o.Created == nil:
+			delete(f.vanished, name)
+		case d.ID == 0 && o != nil:
+			made := *d
+			made.ID = o.Created.ID
+			f.vanished[name] = &made
+		}
+	}
+}
+
+// observeUnlisted tracks unrecorded droplets that disappeared since the last list.
+func (f *Facts) observeUnlisted() {
+	for id, c := range f.index.unmatched {
+		if f.List.byID[id] != nil || f.index.names[id] != "" {
+			continue
+		}
+		d := c.Droplet
+		d.Pool = poolOfEntry(f.index.state, c)
+		known := f.vanished[d.Name] // without an ID, empty lists could show that it was never created
+		if f.index.state.Pools.Get(d.Pool) != nil && (known == nil || known.ID == 0 && known.Pool == d.Pool) {
+			f.vanished[d.Name] = &d
+		}
+	}
+}
+
+// heldUnrecorded returns the pool of each droplet that is known only because a node holds its server, by name.
+func (v surveyor) heldUnrecorded() map[string]string {
+	pools := map[string]string{}
+	for _, node := range v.Nodes.Running {
+		for _, held := range node.Conditions {
+			for _, name := range held.Names {
+				if v.State.Pools.Get(held.Pool) != nil && v.State.Droplets.Get(name) == nil && v.facts.vanished[name] == nil {
+					pools[name] = held.Pool
+				}
+			}
+		}
+	}
+	return pools
+}
+
+// countUnlisted counts the unrecorded droplets that the list wrongly omits.
+func (v surveyor) countUnlisted() (n int) {
+	for _, d := range v.facts.vanished {
+		if v.ShouldBeListed(d) && !v.IsListed(d.ID) {
+			n++
+		}
+	}
+	for name := range v.heldUnrecorded() {
+		if v.List.byName[name] == 0 {
+			n++
+		}
+	}
+	return n
+}
+
+// isResolved reports whether the list shows what happened to a vanished droplet.
+func (v surveyor) isResolved(d *inventory.Droplet) bool {
+	if v.List == nil {
+		return false
+	}
+	if d.ID != 0 {
+		c := v.List.Find(d.ID)
+		return c != nil && c.Pool == d.Pool
+	}
+	c := v.List.FindName(d.Name)
+	return c != nil && c.Pool == d.Pool || !v.IsCreating(d) && v.isCreateDisproved(d.Asked)
+}
+
+// CreateVisibleAt returns when lists must show the effect of a create call, if it has any.
+func (v *View) CreateVisibleAt(asked time.Time) time.Time {
+	if asked.Before(v.Term) || asked.After(v.Now) { // another leader's clock
+		asked = v.Term
+	}
+	return asked.Add(v.Settings.CreateTimeout + v.Settings.RecreateDelay)
+}
+
+// vanishedStrays returns the vanished droplets that the list does not explain, sorted by name.
+func (v surveyor) vanishedStrays() (strays []Stray) {
+	for _, name := range slices.Sorted(maps.Keys(v.facts.vanished)) {
+		if d := v.facts.vanished[name]; v.pools[d.Pool] != nil && !v.isResolved(d) {
+			strays = append(strays, Stray{State: Vanished, Droplet: &cloud.Droplet{Droplet: *d}, IsBilled: !v.IsListed(d.ID), pool: d.Pool})
+		}
+	}
+	return strays
+}
+
+// heldStrays returns the held droplets that the list does not show in their pool.
+func (v surveyor) heldStrays() (strays []Stray) {
+	if v.List == nil {
+		return nil
+	}
+	for name, pool := range v.heldUnrecorded() {
+		if entry := v.List.FindName(name); entry == nil || entry.Pool != pool {
+			d := inventory.Droplet{Name: name, Pool: pool, Size: v.pools[pool].Record.Template.Size}
+			strays = append(strays, Stray{State: Held, Droplet: &cloud.Droplet{Droplet: d}, IsBilled: entry == nil, pool: pool})
+		}
+	}
+	return strays
+}
+
+// ExpectRecord remembers a record that was just written, in case it vanishes before the next state.
+func (f *Facts) ExpectRecord(d *inventory.Droplet) { f.recorded.Set(d.Name, d) }
+
+// ExpectDeletion announces that this leader deletes a record, so that it does not count as vanished.
+func (f *Facts) ExpectDeletion(name string) { f.recorded.Delete(name) }

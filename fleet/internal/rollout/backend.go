@@ -1,0 +1,190 @@
+package rollout
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/doproxy/doproxy/fleet/internal/draft"
+	"github.com/doproxy/doproxy/fleet/internal/event"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/fleet/internal/text"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+const (
+	// stagedTime is the minimum time for which one node tests a backend change.
+	stagedTime = 30 * time.Second
+	// rejectionTime is the delay after which an error on the first node is attributed to the change.
+	rejectionTime = 10 * time.Second
+	// stagedDeadline is how long the first node may take to load the change.
+	stagedDeadline = 2 * time.Minute
+	// revertedTime is how long a rollback is reported, unless the pool changes again.
+	revertedTime = 24 * time.Hour
+	// checkMargin is what a failed health check may take beyond its interval.
+	checkMargin = 5 * time.Second
+)
+
+// advanceStagedBackend stages a backend change on one node, and then confirms it or rolls it back.
+func advanceStagedBackend(p *draft.Proposal, evidence *Evidence) {
+	staged := p.View.State.StagedBackends.Get(p.Name())
+	switch {
+	case staged == nil, p.IsRolledBack(): // a rollback has already updated it
+	case !staged.IsPending():
+		reportReverted(p, staged)
+	case !isEligible(p.View, staged.Node):
+		chooseFirstNode(p, staged)
+	default:
+		if why := stagedFault(p.Pool, evidence, staged); why != "" {
+			rollBackBackend(p, staged, why)
+			return
+		}
+		confirmBackend(p, evidence, staged)
+	}
+}
+
+// isEligible reports whether a node reports and is not drained.
+func isEligible(view *observe.View, node string) bool {
+	member := view.State.Members.Get(node)
+	return view.State.Nodes.Get(node) != nil && (member == nil || member.Drained.IsZero())
+}
+
+// chooseFirstNode selects the node that tests a change. If all are drained or already reject their configuration, staging is skipped.
+func chooseFirstNode(p *draft.Proposal, staged *inventory.StagedBackend) {
+	var eligible []string
+	isRunning := false
+	for _, n := range p.View.State.SortedNodes() {
+		isRunning = isRunning || n.HAProxy == observe.HAProxyRunning
+		if n.HAProxy == observe.HAProxyRunning && n.Error == "" && isEligible(p.View, n.Name) {
+			eligible = append(eligible, n.Name)
+		}
+	}
+	if len(eligible) == 0 {
+		if isRunning {
+			endStaged(p, staged, "no node is available for staging")
+		}
+		return // otherwise the report of the next node wakes the leader
+	}
+	next := *staged
+	next.Node = slices.MinFunc(eligible, func(a, b string) int { return compareFirstNodes(p.View, a, b) })
+	next.Since, next.Applied = p.View.Now, time.Time{}
+	p.SetStagedBackend(draft.Write{StagedBackend: &next})
+	message := fmt.Sprintf("%s is testing the backend change of pool %s", next.Node, p.Name())
+	p.AddEvent(event.BackendStaged, message).Node = next.Node
+}
+
+// compareFirstNodes orders nodes by the harm that a bad change would do. It prefers a node that already tests another change, then
+// fewer reserved IPs, then a follower.
+func compareFirstNodes(view *observe.View, a, b string) int {
+	cost := func(node string) (others, addresses, leads int) {
+		for staged := range view.State.StagedBackends.Values() {
+			if staged.IsPending() && staged.Node == node {
+				others--
+			}
+		}
+		for held := range view.State.Assignments.Values() {
+			if held.Node == node {
+				addresses++
+			}
+		}
+		if view.State.Leader.Name == node {
+			leads = 1
+		}
+		return others, addresses, leads
+	}
+	othersA, addressesA, leadsA := cost(a)
+	othersB, addressesB, leadsB := cost(b)
+	return cmp.Or(cmp.Compare(othersA, othersB), cmp.Compare(addressesA, addressesB), cmp.Compare(leadsA, leadsB), cmp.Compare(a, b))
+}
+
+// stagedFault returns why a staged change must be rolled back, or "".
+func stagedFault(p *draft.Pool, evidence *Evidence, staged *inventory.StagedBackend) string {
+	first := p.View.State.Nodes.Get(staged.Node)
+	if staged.Applied.IsZero() {
+		rejected, deadline := p.View.Deadline(staged.Since, rejectionTime), p.View.Deadline(staged.Since, stagedDeadline)
+		p.Notes.WakeAt(rejected)
+		p.Notes.WakeAt(deadline)
+		switch {
+		case first.Applied >= staged.Mod:
+		case first.HAProxy == observe.HAProxyFailed:
+			return fmt.Sprintf("HAProxy on %s has failed: %s", first.Name, first.Error)
+		case first.Error != "" && (first.AppliedServers() >= staged.Mod || !p.View.Now.Before(rejected)): // it got the whole change
+			return fmt.Sprintf("HAProxy on %s rejected it: %s", first.Name, first.Error)
+		case !p.View.Now.Before(deadline):
+			return fmt.Sprintf("HAProxy on %s did not load it within %s", first.Name, stagedDeadline)
+		}
+		return ""
+	}
+	if first.HAProxy == observe.HAProxyFailed {
+		return fmt.Sprintf("HAProxy on %s has failed: %s", first.Name, first.Error)
+	}
+	known := evidence.backends[p.Name()]
+	if !known.downSince.IsZero() {
+		deadline := known.downSince.Add(checkTime(staged.Former)) // until then the others may find them down too
+		p.Notes.WakeAt(deadline)
+		if down := countDownOnFirst(p.View.State, staged); down > 0 && !p.View.Now.Before(deadline) {
+			return fmt.Sprintf("%d %s down on %s and up on the other nodes", down, text.Plural(down, "droplet is", "droplets are"), first.Name)
+		}
+	}
+	result := known.history.Judge(inventory.Canary{Deadline: inventory.Duration(time.Hour)}, p.View.Now)
+	if result.Verdict == inventory.VerdictFailed {
+		return fmt.Sprintf("%s has a higher error rate than the other nodes: %s", first.Name, describeFailure(result))
+	}
+	return ""
+}
+
+// checkTime returns the longest that HAProxy takes to mark a server down.
+func checkTime(b inventory.Backend) time.Duration {
+	b = b.WithDefaults()
+	return time.Duration(b.Fall)*time.Duration(b.CheckInterval) + checkMargin
+}
+
+// confirmBackend confirms a change once the first node has run it long enough, or immediately if no droplet serves.
+func confirmBackend(p *draft.Proposal, evidence *Evidence, staged *inventory.StagedBackend) {
+	if staged.Applied.IsZero() {
+		if p.View.State.Nodes.Get(staged.Node).Applied >= staged.Mod {
+			next := *staged
+			next.Applied = p.View.Now
+			p.SetStagedBackend(draft.Write{StagedBackend: &next})
+		}
+		return
+	}
+	isServing := hasServing(p.View, p.Name())
+	due := p.View.Deadline(staged.Applied, max(stagedTime, checkTime(p.Stored().Backend)))
+	switch {
+	case isServing && p.View.Now.Before(due):
+		p.Notes.WakeAt(p.View.Now.Add(analysisInterval))
+	case evidence.backends[p.Name()].downSince.IsZero():
+		endStaged(p, staged, staged.Node+" tested it successfully")
+	}
+}
+
+// endStaged applies the change to all nodes. It also writes the pool, whose new revision shows which nodes have the change.
+func endStaged(p *draft.Proposal, staged *inventory.StagedBackend, why string) {
+	p.EditPool()
+	p.SetStagedBackend(draft.Write{StagedBackend: staged, Delete: true})
+	p.AddEvent(event.BackendConfirmed, fmt.Sprintf("applying the backend change of pool %s to all nodes: %s", p.Name(), why))
+}
+
+// rollBackBackend restores the previous backend.
+func rollBackBackend(p *draft.Proposal, staged *inventory.StagedBackend, why string) {
+	pool := p.EditPool()
+	pool.Backend = staged.FormerBackend(pool)
+	next := *staged
+	next.Reverted, next.Reason = p.View.Now, why
+	p.SetStagedBackend(draft.Write{StagedBackend: &next})
+	reportReverted(p, &next)
+}
+
+// reportReverted reports a rollback for revertedTime, and then deletes its record.
+func reportReverted(p *draft.Proposal, staged *inventory.StagedBackend) {
+	end := p.View.Deadline(staged.Reverted, revertedTime)
+	if p.Notes.WakeAt(end); !p.View.Now.Before(end) {
+		p.SetStagedBackend(draft.Write{StagedBackend: staged, Delete: true})
+		return
+	}
+	p.Notes.AddCondition("backend "+p.Name(), event.BackendReverted, p.Name(), "", fmt.Sprintf(
+		"the backend change of pool %s was rolled back because it failed on the first node: %s", p.Name(), staged.Reason)).Fix =
+		"correct the backend and apply it again; `doproxy apply --at-once` skips staging and updates all nodes together"
+}

@@ -1,0 +1,154 @@
+package rollout
+
+import (
+	"encoding/json"
+	"maps"
+	"time"
+
+	"github.com/doproxy/doproxy/fleet/analysis"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// Evidence accumulates the nodes' samples for canaries and staged backends during a term. The zero value is empty.
+type Evidence struct {
+	canaries map[string]analysis.History // by pool
+	backends map[string]backendEvidence  // by pool
+}
+
+// Observe adds the samples in a state.
+func (e *Evidence) Observe(s *inventory.State, now time.Time) {
+	if e.canaries == nil {
+		e.canaries, e.backends = map[string]analysis.History{}, map[string]backendEvidence{}
+	}
+	e.observeCanaries(s, now)
+	e.observeStagedBackends(s, now)
+}
+
+// Canary returns the history of a pool's canary, and false if none has served yet.
+func (e *Evidence) Canary(pool string) (analysis.History, bool) {
+	h, ok := e.canaries[pool]
+	return h, ok
+}
+
+// backendEvidence is what was observed since the first node applied a backend change.
+type backendEvidence struct {
+	applied   time.Time        // identifies the change
+	downSince time.Time        // when droplets began to be down on that node alone; zero while none is
+	history   analysis.History // of the errors on that node, compared with those on the others
+}
+
+// firstNodeNumber stands for the first node in a history, in place of a canary's generation.
+const firstNodeNumber = 1
+
+// observeCanaries adds the nodes' samples to the history of each running canary.
+func (e *Evidence) observeCanaries(s *inventory.State, now time.Time) {
+	for pool, r := range s.Rollouts.All() {
+		h, isKnown := e.canaries[pool]
+		switch {
+		case r.Phase != inventory.RolloutCanary || r.Paused != nil:
+			delete(e.canaries, pool)
+			continue
+		case isKnown && h.Generation == r.Generation:
+		case !isCanaryServing(s, r):
+			delete(e.canaries, pool) // it belongs to another generation
+			continue
+		case len(r.History) == 0 || json.Unmarshal(r.History, &h) != nil:
+			h = analysis.Begin(now, r.Generation)
+		}
+		samples := make(map[string]inventory.PoolSample, s.Samples.Len())
+		for node, of := range s.Samples.All() {
+			if sample, ok := of.Pools[pool]; ok {
+				samples[node] = comparableSample(s, pool, sample)
+			}
+		}
+		e.canaries[pool] = h.Observe(now, samples)
+	}
+	for pool := range e.canaries {
+		if s.Rollouts.Get(pool) == nil {
+			delete(e.canaries, pool)
+		}
+	}
+}
+
+// comparableSample drops response times in a pool with several variants, where they reflect sizes and regions rather than the template.
+func comparableSample(s *inventory.State, pool string, sample inventory.PoolSample) inventory.PoolSample {
+	if p := s.Pools.Get(pool); p == nil || len(p.Template.Variants) < 2 {
+		return sample
+	}
+	sample.Generations = maps.Clone(sample.Generations)
+	for number, generation := range sample.Generations {
+		generation.ResponseTimes = nil
+		sample.Generations[number] = generation
+	}
+	return sample
+}
+
+func isCanaryServing(s *inventory.State, r *inventory.Rollout) bool {
+	for _, d := range s.PoolDroplets(r.Pool) {
+		if d.Generation == r.Generation && d.Phase == inventory.Serving {
+			return true
+		}
+	}
+	return false
+}
+
+// observeStagedBackends compares each node that tests a backend change with the other nodes.
+func (e *Evidence) observeStagedBackends(s *inventory.State, now time.Time) {
+	maps.DeleteFunc(e.backends, func(pool string, known backendEvidence) bool {
+		staged := s.StagedBackends.Get(pool)
+		return !staged.IsPending() || !staged.Applied.Equal(known.applied)
+	})
+	for pool, staged := range s.StagedBackends.All() {
+		if !staged.IsPending() || staged.Applied.IsZero() {
+			continue
+		}
+		known, isKnown := e.backends[pool]
+		if !isKnown {
+			known = backendEvidence{applied: staged.Applied, history: analysis.Begin(now, firstNodeNumber)}
+		}
+		known.history = known.history.Observe(now, samplesByNode(s, staged))
+		switch {
+		case countDownOnFirst(s, staged) == 0:
+			known.downSince = time.Time{}
+		case known.downSince.IsZero():
+			known.downSince = now
+		}
+		e.backends[pool] = known
+	}
+}
+
+// samplesByNode converts a pool's samples for canary analysis, with the first node as the canary.
+func samplesByNode(s *inventory.State, staged *inventory.StagedBackend) map[string]inventory.PoolSample {
+	out := map[string]inventory.PoolSample{}
+	for node, of := range s.Samples.All() {
+		sample, isCounted := of.Pools[staged.Pool]
+		if !isCounted {
+			continue
+		}
+		total := inventory.GenerationSample{Requests: sample.Requests, ServerErrors: sample.ServerErrors, ConnectErrors: sample.ConnectErrors}
+		sample.Generations = map[int64]inventory.GenerationSample{0: total}
+		if node == staged.Node {
+			sample.Generations = map[int64]inventory.GenerationSample{0: {}, firstNodeNumber: total}
+		}
+		out[node] = sample
+	}
+	return out
+}
+
+// countDownOnFirst counts the serving droplets that are down on the first node and up on most others.
+func countDownOnFirst(s *inventory.State, staged *inventory.StagedBackend) (down int) {
+	first := s.Nodes.Get(staged.Node)
+	if first == nil || first.HAProxy != observe.HAProxyRunning {
+		return 0
+	}
+	others := *s
+	others.Nodes.Delete(staged.Node)
+	nodes := observe.NewNodes(&others)
+	for _, d := range s.PoolDroplets(staged.Pool) {
+		if d.Phase == inventory.Serving && first.Health(d).Health == inventory.Down && nodes.HasQuorum(d, inventory.Up) {
+			down++
+		}
+	}
+	return down
+}

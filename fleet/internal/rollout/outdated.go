@@ -1,0 +1,32 @@
+package rollout
+
+import (
+	"github.com/doproxy/doproxy/fleet/internal/draft"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// ProposeOutdated returns the droplets that the rollout replaces. A booting droplet is spared if it has the stable template, which is
+// known to work, or was adopted and may already have clients.
+func (t Target) ProposeOutdated(p *draft.Pool) (all []draft.Candidate) {
+	// In a pool that grew from zero, only the new template is known to work once it has proved itself.
+	isOvertaken := p.IsRolling() && !servesOld(p) && hasProved(p)
+	for _, m := range p.Droplets() {
+		if !p.MayBeReplaced(m) || !t.isOutdated(p, m.Droplet) {
+			continue
+		}
+		if m.Phase == inventory.Serving || !m.Adopted && (!isStable(p, m.Droplet) || isOvertaken && p.View.Nodes.IsDown(m.Droplet)) {
+			all = append(all, draft.Candidate{Droplet: m, Reason: inventory.ReasonOutdated, Text: "replaced by a droplet with the current template"})
+		}
+	}
+	return all
+}
+
+// isOutdated reports whether the rollout replaces a droplet now. During canary analysis, that applies only to the canaries of
+// superseded rollouts.
+func (t Target) isOutdated(p *draft.Pool, d *inventory.Droplet) bool {
+	if t.Canaries > 0 && p.Rollout().Paused == nil && d.TemplateHash != "" && d.Generation != p.Rollout().Generation {
+		stable := p.View.State.Generation(p.Name(), p.Rollout().Stable)
+		return stable != nil && !draft.IsOfTemplate(d, p.VariantsOf(stable.Number, &stable.Template))
+	}
+	return p.IsRolling() && p.Rollout().IsOutdated(d, p.TemplateHashes())
+}

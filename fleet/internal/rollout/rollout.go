@@ -1,0 +1,61 @@
+package rollout
+
+import (
+	"github.com/doproxy/doproxy/fleet/internal/draft"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// Reopen proposes to continue a rollout that had no droplet to try its template on, once the pool grows.
+func Reopen(pool *draft.Pool) *draft.Proposal {
+	if r := pool.Rollout(); r == nil || !r.IsUntried || pool.Record().Desired <= 0 {
+		return nil
+	}
+	p := pool.Propose()
+	r := p.EditRollout()
+	r.Phase, r.Since, r.IsUntried = inventory.RolloutProgressing, p.View.Now, false
+	p.WriteRolloutWithPool()
+	return p
+}
+
+// Evaluate proposes to promote, pause or roll back the latest template. It returns the target with the resulting trial.
+func Evaluate(pool *draft.Pool, target Target, evidence *Evidence) (Target, *draft.Proposal) {
+	if pool.Rollout() == nil {
+		return target, nil
+	}
+	p := pool.Propose()
+	failOnCrashes(p)
+	if target.Canaries = target.canarySize(p.Pool); target.Canaries > 0 {
+		analyzeCanary(p, evidence)
+	}
+	if p.IsRolledBack() {
+		p.DropFallback()
+		return Target{}, p
+	}
+	if p.Rollout().Phase != inventory.RolloutCanary {
+		target.Canaries = 0
+	}
+	return target.planTrial(p), p
+}
+
+// Progress is the result of Advance.
+type Progress struct {
+	isStalled bool
+	outdated  int // droplets left to replace
+}
+
+// Advance proposes the next step of a pool's rollout, staged backend and pending routes.
+func Advance(pool *draft.Pool, target Target, evidence *Evidence) (Progress, *draft.Proposal) {
+	p := pool.Propose()
+	progress := target.checkProgress(p)
+	advanceStagedBackend(p, evidence)
+	advancePendingRoutes(p)
+	return progress, p
+}
+
+// NextGeneration returns the generation of new droplets that are not on trial.
+func NextGeneration(pool *draft.Pool) int64 {
+	p := pool.Propose()
+	Target{}.planTrial(p)
+	generation, _ := p.GenerationOf(new(inventory.Droplet))
+	return generation
+}

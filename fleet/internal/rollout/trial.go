@@ -1,0 +1,93 @@
+package rollout
+
+import (
+	"slices"
+
+	"github.com/doproxy/doproxy/fleet/internal/draft"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// planTrial decides how many droplets of the latest template the pool may have, and drops the fallback once that template has proved
+// itself.
+func (t Target) planTrial(p *draft.Proposal) Target {
+	if p.Fallback() == nil {
+		return t
+	}
+	inheritQueued(p)
+	size, policy := t.Desired(p.Pool), p.RolloutPolicy
+	switch r := p.Rollout(); {
+	case r.Paused != nil:
+		t.MaxLatest = p.CountLatest(isRequested)
+	case r.Phase == inventory.RolloutCanary:
+		t.MaxLatest = t.Canaries
+	case hasProved(p.Pool):
+		p.DropFallback()
+		return t
+	default:
+		t.MaxLatest = max(1, policy.MaxSurge.Of(size), policy.MaxUnavailable.Of(size))
+		if p.IsRolling() && !servesOld(p.Pool) {
+			t.Probes = min(1, size, policy.MaxSurge.Of(size))
+		}
+	}
+	t.limitTrial(p)
+	t.fillTrial(p)
+	return t
+}
+
+func isRequested(m *draft.Droplet) bool { return m.State() != observe.Queued }
+
+// fillTrial gives the trial the names that wait for a rejected stable template. They would otherwise hold the surge that it needs.
+func (t Target) fillTrial(p *draft.Proposal) {
+	if !p.Rollout().IsStableRejected {
+		return
+	}
+	missing := t.MaxLatest - p.CountLatest(nil)
+	for _, m := range p.Droplets() {
+		if missing > 0 && m.IsStaying() && m.State() == observe.Queued && !p.IsLatest(m) {
+			p.Edit(m).Generation = p.Rollout().Generation
+			missing--
+		}
+	}
+}
+
+// servesOld reports whether a droplet of an earlier generation serves.
+func servesOld(p *draft.Pool) bool {
+	return slices.ContainsFunc(p.Droplets(), func(m *draft.Droplet) bool {
+		return m.Phase == inventory.Serving && m.Generation != p.Rollout().Generation
+	})
+}
+
+// inheritQueued moves the queued droplets of a superseded rollout to the current one.
+func inheritQueued(p *draft.Proposal) {
+	for _, m := range p.Droplets() {
+		if m.IsStaying() && m.State() == observe.Queued && m.Generation > p.Fallback().Number && !p.IsLatest(m) {
+			p.Edit(m).Generation = p.Rollout().Generation
+		}
+	}
+}
+
+// hasProved reports whether a droplet of the latest template is available and that generation has no failures.
+func hasProved(p *draft.Pool) bool {
+	return !p.Record().IsFailing(p.Rollout().Generation) && p.CountLatest(p.IsAvailable) > 0
+}
+
+// limitTrial moves queued droplets that exceed the trial to the stable generation.
+func (t Target) limitTrial(p *draft.Proposal) {
+	surplus := p.CountLatest(nil) - t.MaxLatest
+	for i := len(p.Droplets()) - 1; i >= 0 && surplus > 0; i-- {
+		if m := p.Droplets()[i]; p.IsLatest(m) && m.State() == observe.Queued {
+			p.Edit(m).Generation = p.Fallback().Number
+			surplus--
+		}
+	}
+}
+
+// isStable reports whether a droplet has the last template that was fully rolled out.
+func isStable(p *draft.Pool, d *inventory.Droplet) bool {
+	if p.Rollout() == nil {
+		return true
+	}
+	g := p.View.State.Generation(p.Name(), p.Rollout().Stable)
+	return g != nil && draft.IsOfTemplate(d, p.VariantsOf(g.Number, &g.Template))
+}

@@ -1,0 +1,46 @@
+// Package text has the phrases that several planning stages use in their messages.
+package text
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Advice for a limit that is reached.
+const (
+	RaiseLimit  = "raise it with `doproxy apply`"
+	RaiseOrFree = RaiseLimit + ", or scale down"
+)
+
+// FirstNames joins the first few names and counts the rest.
+func FirstNames(names []string) string {
+	const few = 3
+	if len(names) <= few {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:few], ", "), len(names)-few)
+}
+
+// Plural returns one if n is 1, and otherwise many.
+func Plural(n int, one, many string) string {
+	if n == 1 {
+		return one
+	}
+	return many
+}
+
+// UnresponsiveFix is the advice for unresponsive nodes.
+func UnresponsiveFix(nodes []string) string {
+	return fmt.Sprintf("start the agent there, or run `doproxy node forget %s` if the node is permanently gone", nodes[0])
+}
+
+// Address formats an IP address, or returns "" for the zero value.
+func Address(a interface {
+	IsValid() bool
+	String() string
+}) string {
+	if !a.IsValid() {
+		return ""
+	}
+	return a.String()
+}
