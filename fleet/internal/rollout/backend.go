@@ -52,6 +52,9 @@ func isEligible(view *observe.View, node string) bool {
 
 // chooseFirstNode selects the node that tests a change. If all are drained or already reject their configuration, staging is skipped.
 func chooseFirstNode(p *draft.Proposal, staged *inventory.StagedBackend) {
+	if p.View.State.AwaitsFirewall(p.Stored()) {
+		return
+	}
 	var eligible []string
 	isRunning := false
 	for _, n := range p.View.State.SortedNodes() {
