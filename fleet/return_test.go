@@ -120,6 +120,11 @@ func TestLastReturns(t *testing.T) {
 		{"most nodes find another one up", func(s *scene) {
 			delete(s.State.Nodes.Get("lb-1").Servers, "web-2")
 			delete(s.State.Nodes.Get("lb-2").Servers, "web-2")
+		}, "web-1 serving id 1001"},
+		{"all nodes find another one up", func(s *scene) {
+			for n := range s.State.Nodes.Values() {
+				delete(n.Servers, "web-2")
+			}
 		}, ""},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -192,5 +197,32 @@ func TestReturnResumesRollout(t *testing.T) {
 		if phase != inventory.RolloutProgressing {
 			t.Errorf("a droplet returns that was %s, and the rollout is %q", reason, phase)
 		}
+	}
+}
+
+// TestNodeKeepsItsLastDroplet: one node finds the remaining droplets down. The other nodes disagree, or their reports are stale.
+func TestNodeKeepsItsLastDroplet(t *testing.T) {
+	const up, down, unchecked = inventory.Up, inventory.Down, inventory.Unchecked
+	for name, test := range map[string]struct {
+		phase             inventory.Phase
+		own, others, want string
+	}{
+		"it returns":                {inventory.Draining, up, down, "web-1 serving id 1001; note last web"},
+		"it is kept":                {inventory.Serving, up, down, "note last web"},
+		"the return is not applied": {inventory.Serving, unchecked, down, "note last web"},
+		"the node is cut off":       {inventory.Serving, down, down, "web-1 draining id 1001"},
+		"the others are unchecked":  {inventory.Draining, up, unchecked, ""},
+		"the others have recovered": {inventory.Serving, up, up, "web-1 draining id 1001"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newScene(test.phase)
+			s.pool.Desired, s.pool.Remove = 2, []string{"web-1"}
+			s.State.Nodes.Get("lb-1").Servers = map[string]inventory.ServerState{
+				"web-0": {Health: test.others}, "web-1": {Health: test.own}, "web-2": {Health: test.others},
+			}
+			if got := story(Plan(s.Input)); got != test.want {
+				t.Errorf("got %q, want %q", got, test.want)
+			}
+		})
 	}
 }

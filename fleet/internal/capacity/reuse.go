@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -23,36 +22,40 @@ func reuseDraining(p *draft.Proposal, lacking int) int {
 	return len(all)
 }
 
-// ReuseLast proposes to return a draining droplet to service, whatever its reason, if no other droplet serves. It drains again once
-// another one does.
-func ReuseLast(p *draft.Pool) *draft.Proposal {
-	isInRotation := func(m *draft.Droplet) bool {
-		return m.Phase == inventory.Serving && m.State() == observe.Exists && !m.IsEjected()
-	}
-	isServing := func(m *draft.Droplet) bool {
-		v := p.View.Nodes.VotesOn(m.Droplet) // half of the nodes that have checked it suffice
-		return isInRotation(m) && v.Down <= v.Up
-	}
-	if p.Record().Desired <= 0 || p.Steady() != nil || slices.ContainsFunc(p.Droplets(), isServing) {
+// ReuseLast proposes to return a draining droplet to service, whatever its reason, if a node has no other for its clients. One node's word
+// is enough, because the other reports may be stale. The droplet drains again once another one serves there.
+func ReuseLast(pool *draft.Pool) *draft.Proposal {
+	if pool.Record().Desired <= 0 || pool.Steady() != nil {
 		return nil
 	}
-	// A droplet is useful if any node has no other for its clients.
-	isUseful := func(p *draft.Pool, m *draft.Droplet) bool {
-		return m.IsDraining() && slices.ContainsFunc(p.View.Nodes.Running, func(node *inventory.Node) bool {
-			isUp := func(other *draft.Droplet) bool {
-				return isInRotation(other) && node.Health(other.Droplet).Health == inventory.Up
-			}
-			return node.Health(m.Droplet).Health == inventory.Up && !slices.ContainsFunc(p.Droplets(), isUp)
-		})
-	}
-	if !slices.ContainsFunc(p.Droplets(), func(m *draft.Droplet) bool { return isUseful(p, m) }) {
+	starved := starvedNodes(pool)
+	if len(starved) == 0 {
 		return nil
 	}
-	proposal := p.Propose()
-	last := reuseOrder(proposal.Pool, isUseful)[0]
-	proposal.ReturnToService(last, "no other droplet of its pool is serving")
-	reopenRollout(proposal, last)
-	return proposal
+	p := pool.Propose()
+	useful := reuseOrder(p.Pool, func(_ *draft.Pool, m *draft.Droplet) bool {
+		return m.IsDraining() && slices.ContainsFunc(starved, func(n *inventory.Node) bool { return n.Health(m.Droplet).Health == inventory.Up })
+	})
+	if len(useful) > 0 {
+		p.ReturnToService(useful[0], "a load balancer has no other healthy droplet of its pool")
+		reopenRollout(p, useful[0])
+	}
+	return p
+}
+
+// starvedNodes returns the nodes that have no healthy droplet in rotation. An unchecked one suffices, unless the whole pool is down.
+func starvedNodes(p *draft.Pool) (starved []*inventory.Node) {
+	isPoolUp := slices.ContainsFunc(p.Droplets(), func(m *draft.Droplet) bool {
+		votes := p.View.Nodes.VotesOn(m.Droplet)
+		return m.IsInRotation() && votes.Down <= votes.Up
+	})
+	for _, node := range p.View.Nodes.Running {
+		isUp := func(m *draft.Droplet) bool { return m.IsInRotation() && node.Health(m.Droplet).Health == inventory.Up }
+		if draft.IsDownOn(node, p.Droplets()) || !isPoolUp && !slices.ContainsFunc(p.Droplets(), isUp) {
+			starved = append(starved, node)
+		}
+	}
+	return starved
 }
 
 // reopenRollout reopens a completed rollout when an outdated droplet returns to service. Both go in one transaction, because no later

@@ -19,6 +19,7 @@ func Admit(pool *draft.Pool, candidates []draft.Candidate) (deferred int, p *dra
 	candidates = limitSurplus(p.Pool, candidates)
 	candidates = exemptUnchecked(p.View.Nodes, candidates)
 	candidates = keepLastServing(p.Pool, candidates)
+	candidates = keepLastReachable(p.Pool, candidates)
 	admitted := limitRemovals(p.Pool, candidates)
 	for _, c := range admitted {
 		remove(p, c)

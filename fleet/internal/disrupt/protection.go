@@ -97,3 +97,29 @@ func keepLastServing(p *draft.Pool, candidates []draft.Candidate) []draft.Candid
 		"to remove all droplets, run `doproxy scale %s=0`", p.Name())
 	return slices.Delete(slices.Clone(candidates), last, last+1)
 }
+
+// keepLastReachable keeps a droplet for each node on which all the remaining ones are down. See capacity.ReuseLast.
+func keepLastReachable(p *draft.Pool, candidates []draft.Candidate) []draft.Candidate {
+	if p.Record().Desired <= 0 || p.Steady() != nil {
+		return candidates
+	}
+	isCandidate := map[*draft.Droplet]bool{}
+	for _, c := range candidates {
+		isCandidate[c.Droplet] = true
+	}
+	remaining := slices.DeleteFunc(slices.Clone(p.Droplets()), func(m *draft.Droplet) bool { return isCandidate[m] })
+	for _, node := range p.View.Nodes.Running {
+		if !draft.IsDownOn(node, remaining) {
+			continue
+		}
+		for i, c := range slices.Backward(candidates) {
+			if c.IsInRotation() && node.Health(c.Record()).Health != inventory.Down {
+				message := fmt.Sprintf("%s is kept because the remaining droplets of pool %s are down on %s", c.Name, p.Name(), node.Name)
+				p.Notes.AddCondition("last "+p.Name(), event.Held, p.Name(), c.Name, message).Fix = "see `doproxy print` for health check results"
+				remaining, candidates = append(remaining, c.Droplet), slices.Delete(candidates, i, i+1)
+				break
+			}
+		}
+	}
+	return candidates
+}

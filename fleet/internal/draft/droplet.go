@@ -2,6 +2,7 @@ package draft
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/internal/observe"
@@ -105,4 +106,15 @@ func (p *Pool) MayServe(m *Droplet) bool {
 		return false
 	}
 	return m.Adopted || !p.View.Nodes.HasQuorum(m.Droplet, inventory.Down) || p.View.Nodes.CountHealth(m.Droplet, inventory.Up) > 0
+}
+
+// IsInRotation reports whether HAProxy sends requests to a droplet while it is up.
+func (m *Droplet) IsInRotation() bool {
+	return m.Phase == inventory.Serving && m.state == observe.Exists && !m.IsEjected()
+}
+
+// IsDownOn reports whether some of the droplets are in rotation, and a node reports all of those as down.
+func IsDownOn(node *inventory.Node, droplets []*Droplet) bool {
+	mayBeUp := func(m *Droplet) bool { return m.IsInRotation() && node.Health(m.Droplet).Health != inventory.Down }
+	return !slices.ContainsFunc(droplets, mayBeUp) && slices.ContainsFunc(droplets, (*Droplet).IsInRotation)
 }
