@@ -210,7 +210,7 @@ func TestOldCopy(t *testing.T) {
 		{"requested, gone", inventory.Requested, func(s *scene) {
 			s.unmade(ago(time.Hour))
 			s.d.Created = ago(time.Hour)
-			s.pool.RestoredAt = ago(time.Minute)
+			s.pool.RestoredAt = ago(70 * time.Second)
 		}, "forget web-1; pool(next 4, failures 0, desired 3, remove [], import []); web-3 requested id 0 asked; create web-3"},
 		{"requested, perhaps gone", inventory.Requested, func(s *scene) {
 			s.unmade(ago(10 * time.Second))
@@ -250,7 +250,7 @@ func TestOldCopy(t *testing.T) {
 		}, "pool(next 9, failures 0, desired 4, remove [], import [])"},
 		{"nothing is made while the list may lag", inventory.Serving,
 			func(s *scene) { s.pool.Desired, s.pool.RestoredAt = 4, ago(20*time.Second) }, ""},
-		{"every droplet is on record", inventory.Serving, func(s *scene) { s.pool.RestoredAt = ago(time.Minute) },
+		{"every droplet is on record", inventory.Serving, func(s *scene) { s.pool.RestoredAt = ago(70 * time.Second) },
 			"pool(next 3, failures 0, desired 3, remove [], import [])"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

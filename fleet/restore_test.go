@@ -229,3 +229,14 @@ func TestHeldServerWithoutAddressServes(t *testing.T) {
 		})
 	}
 }
+
+// TestRestoreAwaitsCreatesInFlight: a create that the restore has erased can take effect until its timeout, and be listed even later.
+func TestRestoreAwaitsCreatesInFlight(t *testing.T) {
+	for age, want := range map[time.Duration]bool{45 * time.Second: false, 65 * time.Second: true} {
+		s := newScene(inventory.Serving)
+		s.pool.Desired, s.pool.AcceptedRestore = 4, noon.Add(-age)
+		if got := story(Plan(s.Input)); strings.Contains(got, "create web-3") != want {
+			t.Errorf("%s after the restore: %q", age, got)
+		}
+	}
+}

@@ -11,10 +11,15 @@ func (v *View) KnownOrdinal(prefix string) int64 {
 	return max(v.Floor[prefix], v.facts.ordinals[prefix])
 }
 
-// IsRestoreRecent reports whether the list may still omit droplets that a restored pool does not know.
+// IsRestoreRecent reports whether the list may still omit droplets that a restored pool does not know. That includes those whose create
+// call was in flight during the restore.
 func (v *View) IsRestoreRecent(pool *inventory.Pool) bool {
 	at := v.RestoredAt(pool)
-	return !at.IsZero() && (v.List == nil || !v.List.Sent.After(at.Add(v.Settings.ListLag)) || v.AwaitsCompleteList(pool))
+	if at.IsZero() {
+		return false
+	}
+	visible := Later(at.Add(v.Settings.ListLag), v.CreateVisibleAt(at))
+	return v.List == nil || !v.List.Sent.After(visible) || v.AwaitsCompleteList(pool)
 }
 
 // RestoredAt returns when a restore of the pool was last detected, even if a request has accepted it since. The result never precedes
