@@ -1,6 +1,8 @@
 package simulation
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -52,7 +54,11 @@ var cloudFaults = []kind{
 		}
 		return fmt.Sprintf("somebody deletes droplet %d at DigitalOcean", id), func() {
 			w.excuse()
-			_ = w.DeleteDroplet(id) // which may get a fault itself
+			if errors.Is(w.DeleteDroplet(id), context.DeadlineExceeded) { // the call may get a fault itself
+				w.mu.Lock()
+				defer w.mu.Unlock()
+				w.foreignDeletes[id] = time.Now()
+			}
 		}
 	}},
 	{3, func(w *world) (string, func()) {
@@ -93,6 +99,20 @@ var cloudFaults = []kind{
 	}},
 }
 
+// noteForeignDeletes gives HAProxy its usual time to notice a deleted droplet, from the moment at which a delayed call takes effect.
+func (w *world) noteForeignDeletes() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for id, timedOut := range w.foreignDeletes {
+		if time.Since(timedOut) > callLife {
+			delete(w.foreignDeletes, id)
+		} else if !slices.ContainsFunc(w.ExistingDroplets(), func(d dosim.DropletView) bool { return d.ID == id }) {
+			delete(w.foreignDeletes, id)
+			w.excusedUntil, w.reached[LateForeignDelete] = time.Now().Add(checkTime), true
+		}
+	}
+}
+
 // isCloudSlow says whether calls to DigitalOcean are yet to be delayed.
 func (w *world) isCloudSlow() bool {
 	faults, err := w.Cloud.Faults(w.Context())
@@ -106,6 +126,9 @@ func (w *world) sicken(id int, d time.Duration) {
 		_, _ = w.Cloud.SetDroplet(w.Context(), id, dosim.DropletChange{Unhealthy: &isUnhealthy}) // it may be gone
 	}
 	w.excuse()
+	w.mu.Lock()
+	w.sickened[id] = time.Now()
+	w.mu.Unlock()
 	set(true)
 	w.endAfter(d, fmt.Sprintf("droplet %d is healthy", id), func() { set(false) })
 }

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -48,6 +49,14 @@ func (w *world) checkLeaving(state *inventory.State) {
 	}
 	if answering <= 0 {
 		fresh = append(fresh, named...)
+	} else if len(fresh) > 0 {
+		last := slices.MaxFunc(fresh, func(a, b *inventory.Droplet) int { return cmp.Compare(a.Mod, b.Mod) })
+		for _, d := range named {
+			if d.Phase == inventory.Draining && d.Mod > last.Mod { // it still served when the others left
+				answering++
+				w.reached[DeleteAfterScaleIn] = true
+			}
+		}
 	}
 	if len(fresh) > 0 && answering < wanted && now.Sub(w.restored) > rereadTime {
 		w.failf("%s leaves (%s), and %d others answer: %d are wanted", fresh[0].Name, fresh[0].Reason, answering, wanted)

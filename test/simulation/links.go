@@ -53,8 +53,15 @@ func (w *world) cut(l link, d time.Duration) {
 func (w *world) reaches(n *agenttest.Node, droplet string) bool {
 	d := w.LastState().Droplets.Get(droplet)
 	isLeaving := d != nil && d.Phase.Leaving()
+	// A slow HAProxy finishes its current change before it applies the return.
+	isReturning := w.delays[n] > 0 && time.Since(w.left[droplet]) < 2*w.delays[n]+lookEvery*requestEvery
 	for l := range w.cuts {
-		if l.node == n && time.Now().Before(w.cuts.end(l).Add(steady)) && (isLeaving || l.droplet == droplet) {
+		switch {
+		case l.node != n || !time.Now().Before(w.cuts.end(l).Add(steady)):
+		case isLeaving || l.droplet == droplet:
+			return false
+		case isReturning:
+			w.reached[SlowReturn] = true
 			return false
 		}
 	}
@@ -84,18 +91,33 @@ func (w *world) nameOf(id int) string {
 	return ""
 }
 
-// checkDown: a droplet leaves for being down only if no more than half of the HAProxies send it requests. w.mu is held.
-func (w *world) checkDown(d *inventory.Droplet) {
-	if d.ReasonType != inventory.ReasonDown {
-		return
-	}
-	users := 0
-	for _, n := range w.Nodes {
-		if _, getsRequests := n.HAProxy.State(pool, d.Name); getsRequests {
-			users++
+// reportTime is how long a node may take to read and report a server that has come up.
+const reportTime = 2 * time.Second
+
+// noteRotation records since when most HAProxies send requests to each droplet. w.mu is held.
+func (w *world) noteRotation(state *inventory.State) {
+	for _, d := range state.PoolDroplets(pool) {
+		users := 0
+		for _, n := range w.Nodes {
+			if _, getsRequests := n.HAProxy.State(pool, d.Name); getsRequests {
+				users++
+			}
+		}
+		if 2*users <= len(w.Nodes) {
+			delete(w.inRotation, d.Name)
+		} else if w.inRotation[d.Name].IsZero() {
+			w.inRotation[d.Name] = time.Now()
 		}
 	}
-	if 2*users > len(w.Nodes) {
-		w.failf("%s leaves (%s), and %d HAProxies of %d send it requests", d.Name, d.Reason, users, len(w.Nodes))
+}
+
+// checkDown: a droplet is not evicted as down once most nodes could have reported that it gets requests. w.mu is held.
+func (w *world) checkDown(d *inventory.Droplet) {
+	switch since := w.inRotation[d.Name]; {
+	case d.ReasonType != inventory.ReasonDown || since.IsZero():
+	case time.Since(since) < reportTime:
+		w.reached[RecoveryAtEviction] = true
+	default:
+		w.failf("%s leaves (%s), and most HAProxies have sent it requests for %s", d.Name, d.Reason, time.Since(since))
 	}
 }

@@ -110,11 +110,14 @@ func (w *world) crash(n *agenttest.Node, d time.Duration) {
 
 // slowDown has each change of a HAProxy take longer for some time.
 func (w *world) slowDown(n *agenttest.Node, delay, d time.Duration) {
-	w.mu.Lock()
-	w.slowest[n] = max(w.slowest[n], delay)
-	w.mu.Unlock()
-	n.HAProxy.SetDelay(delay)
-	w.endAfter(d, "HAProxy of "+n.Name+" is fast", func() { n.HAProxy.SetDelay(0) })
+	set := func(delay time.Duration) {
+		n.HAProxy.SetDelay(delay)
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.slowest[n], w.delays[n] = max(w.slowest[n], delay), delay
+	}
+	set(delay)
+	w.endAfter(d, "HAProxy of "+n.Name+" is fast", func() { set(0) })
 }
 
 // refuse has a HAProxy refuse changes, or take them again.
@@ -122,6 +125,9 @@ func (w *world) refuse(n *agenttest.Node, err error) {
 	n.HAProxy.RefuseChanges(err)
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if err == nil && time.Now().Before(w.away.end(n)) {
+		w.frozen[n], w.reached[RejectionWithoutAgent] = period{since: w.refusing[n], until: time.Now()}, true
+	}
 	if delete(w.refusing, n); err != nil {
 		w.refusing[n] = time.Now()
 		if time.Now().Before(w.away.end(n)) { // it has had no change since then either

@@ -15,6 +15,9 @@ func (w *world) checkReportedDown(state *inventory.State) {
 	now := time.Now()
 	isAiling := func(d *inventory.Droplet) bool {
 		_, answers := w.serving[int(d.ID)]
+		if answers && now.Sub(w.sickened[int(d.ID)]) <= lookEvery*requestEvery {
+			answers, w.reached[BriefSickness] = false, w.reached[BriefSickness] || !d.UnhealthySince.IsZero()
+		}
 		return d.Phase == inventory.Serving && (!answers || !w.isReachedByMost(d.Name))
 	}
 	isAway := func(n *agenttest.Node) bool { return now.Before(w.away.end(n)) }

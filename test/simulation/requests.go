@@ -94,8 +94,7 @@ func (w *world) change(by int, args ...string) {
 	w.request(func(before int) int { return before + by }, args...)
 }
 
-// delete asks for a droplet to leave. If the request takes long and the droplet has begun to leave as surplus meanwhile, the pool wants as
-// many as before.
+// delete requests a droplet's removal. If the request is slow and the removal has begun for another reason, the pool keeps its size.
 func (w *world) delete(name string) {
 	began := time.Now()
 	w.mu.Lock()
@@ -104,10 +103,14 @@ func (w *world) delete(name string) {
 	if w.change(-1, "delete", name, "--no-wait"); time.Since(began) < time.Second {
 		return
 	}
-	if d := w.LastState().Droplets.Get(name); d == nil || d.ReasonType == inventory.ReasonSurplus {
-		w.mu.Lock()
-		defer w.mu.Unlock()
+	state := w.LastState()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch d := state.Droplets.Get(name); {
+	case d == nil || d.ReasonType == inventory.ReasonSurplus:
 		w.mayWant = append(w.mayWant, before...)
+	case d.Phase.Leaving() && !slices.Contains(state.Pools.Get(pool).Remove, name):
+		w.mayWant, w.reached[DeleteOfReplaced] = before, true
 	}
 }
 

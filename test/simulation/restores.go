@@ -20,9 +20,14 @@ var restores = []kind{
 			w.mu.Unlock()
 			w.endAfter(d, "the store has what it had "+d.String()+" ago", func() {
 				backup.BumpRevision(w.State().Revision + 1_000_000) // docs/disaster-recovery.md#restore-an-etcd-snapshot
+				before := w.LeaderOnRecord()
 				w.Store.Restore(backup)
+				after := w.LeaderOnRecord()
 				w.mu.Lock()
 				defer w.mu.Unlock()
+				if before != after { // the last check may have missed a whole term
+					w.leader, w.reached[RestoredLeaderKey] = leadership{after, time.Now()}, true
+				}
 				w.mayWant, w.restored = wanted, time.Now()
 				w.limit.droplets, w.limit.allowed, w.limit.since = limit, max(limit, w.limit.allowed), time.Now()
 			})

@@ -32,8 +32,8 @@ type Options struct {
 }
 
 // Run lives the history of a seed. Each event draws from its own random numbers, so that one which comes out differently changes the others
-// as little as possible.
-func Run(t *testing.T, o Options) {
+// as little as possible. It returns the situations that occurred.
+func Run(t *testing.T, o Options) map[Situation]bool {
 	t.Helper()
 	drawFor := func(event int) *rand.Rand { return rand.New(rand.NewPCG(o.Seed, uint64(event))) }
 	random := drawFor(0)
@@ -47,6 +47,8 @@ func Run(t *testing.T, o Options) {
 		created: map[int]time.Time{}, existed: map[int]time.Time{}, repeats: map[int]repeats{}, addressed: map[string]time.Time{},
 		slowest: map[*agenttest.Node]time.Duration{}, served: map[string]bool{}, left: map[string]time.Time{},
 		away: periods[*agenttest.Node]{}, refusing: map[*agenttest.Node]time.Time{},
+		delays: map[*agenttest.Node]time.Duration{}, frozen: map[*agenttest.Node]period{}, reached: map[Situation]bool{},
+		sickened: map[int]time.Time{}, foreignDeletes: map[int]time.Time{}, inRotation: map[string]time.Time{},
 	}
 	options := agenttest.Options{
 		ReservedIP: random.IntN(2) == 0, StoreLatency: time.Duration(100+random.IntN(400)) * time.Microsecond,
@@ -70,6 +72,7 @@ func Run(t *testing.T, o Options) {
 		}
 		w.recover()
 	})
+	return w.reached
 }
 
 // world is a cluster and what is known of it from outside.
@@ -140,6 +143,15 @@ type world struct {
 	refusing map[*agenttest.Node]time.Time
 	// slowest is the longest that each has taken for one.
 	slowest map[*agenttest.Node]time.Duration
+	// delays is how long each takes now.
+	delays map[*agenttest.Node]time.Duration
+	// frozen is each HAProxy's last rejection of changes that ended while its agent was away.
+	frozen map[*agenttest.Node]period
+	// sickened is when droplets were last made unhealthy, and foreignDeletes when someone else's delete timed out, by ID.
+	sickened, foreignDeletes map[int]time.Time
+	// inRotation is since when most HAProxies send requests to a droplet, by name.
+	inRotation map[string]time.Time
+	reached    map[Situation]bool
 }
 
 func (w *world) must(err error) {

@@ -46,6 +46,7 @@ func (w *world) watch() (stop func()) {
 				waiting.Go(func() { w.requestLong(entry) })
 			}
 			err := w.Request(entry, pool)
+			w.noteForeignDeletes()
 			if err == nil {
 				isReported[entry] = false
 			} else if could := w.canServe(entry); could != 0 && !isReported[entry] {
@@ -98,6 +99,8 @@ func (w *world) lookAtCloud() {
 	maps.DeleteFunc(w.addressed, func(name string, _ time.Time) bool { return !w.served[name] && state.Droplets.Get(name) == nil })
 	w.noteLeader(state.Leader.Name)
 	w.dismiss(state)
+	w.noteSituations(state)
+	w.noteRotation(state)
 	w.checkLeaving(state)
 	w.checkReportedDown(state)
 	w.checkLimit(count)
@@ -132,6 +135,9 @@ func (w *world) canServe(entry *agenttest.Node) int {
 	}
 	if since := w.away[entry].since; time.Now().Before(w.away.end(entry).Add(steady)) && since.Before(now) {
 		now = since
+		if f := w.frozen[entry]; f.until.After(since) && f.since.Before(now) { // only its agent can apply what it rejected
+			now = f.since
+		}
 	}
 	for name, id := range w.names {
 		since, answers := w.serving[id]

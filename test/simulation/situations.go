@@ -1,0 +1,51 @@
+package simulation
+
+import (
+	"slices"
+	"time"
+
+	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/test/agenttest"
+)
+
+// Situation is a rare combination of events. Run reports those that occurred, so that a test can tell whether its seed still reaches one.
+type Situation string
+
+// Situations that once broke doproxy or a check.
+const (
+	BriefSickness         Situation = "HAProxy notices a sickness that falls between two checks"
+	DeleteOfReplaced      Situation = "a delete names a droplet that is already being replaced"
+	RecoveryAtEviction    Situation = "a droplet recovers just as it is evicted for being down"
+	LateForeignDelete     Situation = "a delete by someone else takes effect after its timeout"
+	RestoredLeaderKey     Situation = "a restore brings back the key of a previous leader"
+	SingleVoter           Situation = "droplets boot while one node is unresponsive and another rejects changes"
+	StaleReport           Situation = "the last serving droplet dies while another drains and a node's report is stale"
+	RejectionWithoutAgent Situation = "HAProxy accepts changes again while its agent is away"
+	DeleteAfterScaleIn    Situation = "a delete follows a scale-in between two checks"
+	SlowReturn            Situation = "a slow HAProxy needs a droplet that returns from draining"
+	CreateAfterRestore    Situation = "a create takes effect after a restore has erased its record"
+)
+
+// noteSituations records the situations that no check has to model. w.mu is held.
+func (w *world) noteSituations(state *inventory.State) {
+	now := time.Now()
+	isAway := func(n *agenttest.Node) bool { return now.Before(w.away.end(n)) }
+	isStale := func(n *agenttest.Node) bool { return isAway(n) && state.Nodes.Get(n.Name) != nil }
+	answering := map[inventory.Phase]bool{}
+	for _, d := range state.PoolDroplets(pool) {
+		answering[d.Phase] = answering[d.Phase] || !w.serving[int(d.ID)].IsZero()
+	}
+	_, isBooting := answering[inventory.Booting]
+	if isBooting && len(w.refusing) > 0 && state.Nodes.Len() < len(w.Nodes) {
+		w.reached[SingleVoter] = true
+	}
+	isUp, exists := answering[inventory.Serving]
+	if exists && !isUp && answering[inventory.Draining] && slices.ContainsFunc(w.Nodes, isStale) {
+		w.reached[StaleReport] = true
+	}
+	for name, id := range w.names {
+		if w.created[id].Equal(now) && now.Sub(w.restored) < callLife && state.Droplets.Get(name) == nil {
+			w.reached[CreateAfterRestore] = true
+		}
+	}
+}
