@@ -291,6 +291,42 @@ func TestReleaseOnPoolAtZero(t *testing.T) {
 	}
 }
 
+func TestReleaseOnPoolAtZeroHasCanary(t *testing.T) {
+	for name, test := range map[string]struct {
+		prepare func(releaseRig)
+		image   string
+		verdict inventory.Verdict
+	}{
+		"it passes":                  {func(releaseRig) {}, nextImage, inventory.VerdictPassed},
+		"it returns errors":          {func(c releaseRig) { c.behave(nextImage, dosim.Behaviour{ErrorRate: 1}) }, formerImage, inventory.VerdictFailed},
+		"the old template is broken": {func(c releaseRig) { c.behave(formerImage, dosim.Behaviour{NoApp: true}) }, nextImage, ""},
+		"the old image is deleted":   {func(c releaseRig) { c.check(c.Cloud.Retire(c.Context(), formerImage)) }, nextImage, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runReleases(t, func(c releaseRig) {
+				const keys = "max: 9, rollout: {canary: {duration: 1m, min_requests: 10}}, policy: {boot_deadline: 3m}"
+				c.Doproxy(c.apply(formerImage, keys+", desired: 1")...)
+				c.Doproxy("scale", "web=0")
+				c.Doproxy(c.apply(nextImage, keys)...)
+				generation := c.State().Rollouts.Get("web").Generation
+				test.prepare(c)
+				c.Doproxy("scale", "web=2", "--no-wait")
+				clients := c.StartClients("web")
+				time.Sleep(4 * time.Minute)
+				c.awaitOnly(test.image, 2)
+				clients.Stop()
+				var verdict inventory.Verdict
+				if a := c.State().Generation("web", generation).Analysis; a != nil && a.Verdict != inventory.VerdictPending {
+					verdict = a.Verdict
+				}
+				if verdict != test.verdict {
+					t.Errorf("verdict %q, want %q", verdict, test.verdict)
+				}
+			})
+		})
+	}
+}
+
 func TestReleaseAfterImageWasDeleted(t *testing.T) {
 	grow := func(c releaseRig) { c.Doproxy("scale", "web=4", "--no-wait") }
 	first := func(c releaseRig) int { return int(c.State().Droplets.Get("web-0").ID) }

@@ -3,6 +3,7 @@ package rollout
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -42,6 +43,11 @@ func analyzeCanary(p *draft.Proposal, evidence *Evidence) {
 		rollBack(p, nil, why)
 		return
 	}
+	if lacksBaseline(p.Pool) {
+		r := p.EditRollout()
+		r.Phase, r.Since, r.History = inventory.RolloutProgressing, p.View.Now, nil
+		return
+	}
 	h, isJudged := evidence.Canary(p.Name())
 	if !isJudged {
 		deadline := p.View.Deadline(p.Rollout().Since, time.Duration(policy.Deadline))
@@ -78,6 +84,15 @@ func analyzeCanary(p *draft.Proposal, evidence *Evidence) {
 			r.History = history
 		}
 	}
+}
+
+// lacksBaseline reports whether there is nothing to compare a canary with: no old droplet serves, and the stable template is rejected or
+// fails to boot. The rollout then continues without analysis, like one that begins without a healthy droplet.
+func lacksBaseline(p *draft.Pool) bool {
+	failedToBoot := func(m *draft.Droplet) bool {
+		return m.ReasonType == inventory.ReasonUnhealthy && m.Generation <= p.Rollout().Stable
+	}
+	return !servesOld(p) && (p.Rollout().IsStableRejected || slices.ContainsFunc(p.Droplets(), failedToBoot))
 }
 
 // canaryFault returns why a canary fails regardless of its metrics, or "".

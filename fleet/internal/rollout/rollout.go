@@ -5,7 +5,8 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// Reopen proposes to continue a rollout that had no droplet to try its template on, once the pool grows.
+// Reopen proposes to continue a rollout that had no droplet to try its template on, once the pool grows. A new template starts with
+// its canary, since the pool wakes with stable droplets to compare it with.
 func Reopen(pool *draft.Pool) *draft.Proposal {
 	if r := pool.Rollout(); r == nil || !r.IsUntried || pool.Record().Desired <= 0 {
 		return nil
@@ -13,6 +14,9 @@ func Reopen(pool *draft.Pool) *draft.Proposal {
 	p := pool.Propose()
 	r := p.EditRollout()
 	r.Phase, r.Since, r.IsUntried = inventory.RolloutProgressing, p.View.Now, false
+	if p.RolloutPolicy.Canary != nil && p.Fallback() != nil && !isRollback(p.Pool) {
+		r.Phase = inventory.RolloutCanary
+	}
 	p.WriteRolloutWithPool()
 	return p
 }
@@ -58,4 +62,10 @@ func NextGeneration(pool *draft.Pool) int64 {
 	Target{}.planTrial(p)
 	generation, _ := p.GenerationOf(new(inventory.Droplet))
 	return generation
+}
+
+// isRollback reports whether the rollout restores an earlier template.
+func isRollback(p *draft.Pool) bool {
+	g := p.View.State.Generation(p.Name(), p.Rollout().Generation)
+	return g != nil && (g.Trigger == inventory.TriggerUndo || g.Trigger == inventory.TriggerRevert)
 }

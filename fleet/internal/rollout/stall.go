@@ -20,8 +20,7 @@ type Obstacles struct {
 
 // undoAdvice says how to abandon the rollout. Undoing a rollback requires --to.
 func undoAdvice(p *draft.Pool) string {
-	g := p.View.State.Generation(p.Name(), p.Rollout().Generation)
-	if g != nil && (g.Trigger == inventory.TriggerUndo || g.Trigger == inventory.TriggerRevert) {
+	if isRollback(p) {
 		return "this is already a rollback: `doproxy rollout undo " + p.Name() + " --to N` selects another generation"
 	}
 	return "`doproxy rollout undo " + p.Name() + "` rolls back"
