@@ -67,6 +67,10 @@ func TestUndeletableDropletCountsAgainstMax(t *testing.T) {
 	if d := Plan(s.Input); images(d) != "" || !strings.Contains(noteOf(d, "rollout web"), "web-1 (it is locked)") {
 		t.Errorf("%s: %s", story(d), noteOf(d, "rollout web"))
 	}
+	s.State.Rollouts.Get("web").Since = noon // long before it counts as stalled
+	if got := noteOf(Plan(s.Input), "limit.max web"); !strings.Contains(got, "web-1 is still billed because its deletion fails (it is locked)") {
+		t.Errorf("the limit does not name its cause: %s", got)
+	}
 	s.pool.Max++
 	if d := Plan(s.Input); images(d) != "web-3 from debian-13-x64" {
 		t.Errorf("with room: %s", story(d))

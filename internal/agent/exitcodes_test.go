@@ -209,6 +209,7 @@ func TestExitCodeContract(t *testing.T) {
 				p.t.Fatal(err)
 			}
 			p.expectTwice(cli.ExitTimeout, "max is 2", apply, p.file(nextImage, "max: 50", "max: 2"))
+			p.expect(cli.ExitTimeout, "is still billed", apply, p.file(nextImage, "max: 50", "max: 2"))
 			p.expect(cli.ExitOK, "generation 2", apply, p.file(nextImage))
 		},
 		"a paused cluster": func(p pipeline) {

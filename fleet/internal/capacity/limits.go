@@ -3,6 +3,7 @@ package capacity
 import (
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
@@ -116,8 +117,15 @@ func (gr *grower) reportLimits() {
 				"replacement is created"
 		}
 	}
+	why := gr.blocked.headroom.why
+	stuck := slices.IndexFunc(p.Droplets(), func(m *draft.Droplet) bool { return m.IsBilled() && gr.view.IsUndeletable(m.Droplet) })
+	if stuck >= 0 && gr.blocked.headroom.kind != event.LimitCreatesHourly {
+		m := p.Droplets()[stuck]
+		why += fmt.Sprintf("; %s is still billed because its deletion fails (%s)", m.Name, gr.view.Deletion(m.ID).Failure)
+		fix = text.RaiseLimit + ", or delete " + m.Name + " at DigitalOcean"
+	}
 	gr.notes.AddCondition(string(gr.blocked.headroom.kind)+" "+p.Name(), gr.blocked.headroom.kind, p.Name(), "",
-		fmt.Sprintf("pool %s: %s: %s", p.Name(), what, gr.blocked.headroom.why)).Fix = fix
+		fmt.Sprintf("pool %s: %s: %s", p.Name(), what, why)).Fix = fix
 }
 
 func are(n int) string { return fmt.Sprintf("%d %s", n, text.Plural(n, "is", "are")) }
