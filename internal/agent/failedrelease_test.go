@@ -164,6 +164,10 @@ func TestReleaseDiesAfterRollout(t *testing.T) {
 		if out := c.Doproxy("status"); !strings.Contains(out, "doproxy rollout undo web") {
 			t.Errorf("status does not suggest a rollback: %s", out)
 		}
+		_, errs, exit := c.Try(c.apply(nextImage, keys, "--timeout", "1m")...)
+		if exit == cli.ExitOK || !strings.Contains(errs, "not rolled back") || !strings.Contains(errs, "doproxy rollout undo web") {
+			t.Errorf("second apply: exit code %d\n%s", exit, errs)
+		}
 		before := c.pool().NextOrdinal
 		c.Doproxy("scale", "web=4", "--no-wait")
 		time.Sleep(20 * time.Minute)

@@ -107,6 +107,7 @@ func reportPanic(p *draft.Pool, down []*draft.Droplet, serving int) {
 	if p.IsRolling() {
 		outcome, fix = "none is replaced for that reason alone", "the rollout in progress replaces outdated droplets"
 	} else if failsAfterRelease(p) {
+		outcome += ", and the completed rollout is not rolled back automatically"
 		fix = "if the recent release is at fault, `doproxy rollout undo " + p.Name() + "` rolls it back; " + fix
 	}
 	p.Notes.AddCondition("healing "+p.Name(), event.HealingHeld, p.Name(), "", fmt.Sprintf(
