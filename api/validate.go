@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -68,10 +67,13 @@ func PoolViolations(spec *inventory.PoolSpec, isGiven func(field string) bool) [
 func SettingsViolations(s *inventory.Settings, isGiven func(field string) bool) []inventory.Violation {
 	found := checks.Violations(s, isGiven)
 	hidden := s.WithSecrets(func(_, _ string) string { return "***" })
-	for i, w := range hidden.Webhooks() { // errors reach logs and the audit trail
-		field := fmt.Sprintf("notifications.webhooks[%d].url", i)
-		if at := slices.IndexFunc(found, func(v inventory.Violation) bool { return v.Field == field }); at >= 0 {
-			found[at].Value = w.URL
+	urls := map[string]string{"notifications.heartbeat_url": hidden.HeartbeatURL()}
+	for i, w := range hidden.Webhooks() {
+		urls[fmt.Sprintf("notifications.webhooks[%d].url", i)] = w.URL
+	}
+	for i, v := range found { // errors reach logs and the audit trail
+		if url, isSecret := urls[v.Field]; isSecret {
+			found[i].Value = url
 		}
 	}
 	return found

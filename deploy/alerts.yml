@@ -69,6 +69,26 @@ groups:
         annotations:
           summary: Pool {{ $labels.pool }} has no healthy droplets. Its clients get errors.
           runbook_url: https://github.com/doproxy/doproxy/blob/main/docs/troubleshooting.md#pools-and-droplets
+      - alert: DoproxyHighErrorRate
+        expr: |-
+          (sum by (job, pool) (rate(doproxy_pool_errors_total{class="5xx"}[2m])) >= 0.5)
+            / sum by (job, pool) (rate(doproxy_pool_requests_total[2m])) >= 0.05
+            unless on (job, pool) max_over_time(doproxy_conditions{type=~"pool[.](down|empty|maintenance)"}[2m])
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of the requests to pool {{ $labels.pool }} fail. See `doproxy logs --status 5xx`.'
+          runbook_url: https://github.com/doproxy/doproxy/blob/main/docs/troubleshooting.md#pools-and-droplets
+      # Adjust the threshold of one second to your application.
+      - alert: DoproxyHighLatency
+        expr: |-
+          histogram_quantile(0.95, sum by (job, pool, le) (rate(doproxy_pool_response_duration_seconds_bucket[5m]))) > 1
+            and sum by (job, pool) (rate(doproxy_pool_requests_total[5m])) >= 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The p95 response time of pool {{ $labels.pool }} is {{ $value | humanizeDuration }}.
+          runbook_url: https://github.com/doproxy/doproxy/blob/main/docs/troubleshooting.md#pools-and-droplets
       # Compares with the lowest desired size of the last 15 minutes, because a pool always lags while it scales out.
       - alert: DoproxyPoolShort
         expr: |-

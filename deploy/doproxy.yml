@@ -215,9 +215,13 @@ token_file: /etc/doproxy/token
 #      # Payload: the event as JSON (standard), or a line of text (slack).
 #      format: standard
 #      # Filters: by event type, by pool, or only events that need action.
-#      types: [healing, droplet.died]
+#      types: [healing, pool.down]
 #      pools: [web]
 #      needs_action: false
+#      # Send incidents of at least this severity instead of events: critical, warning or info.
+#      incidents: warning
+#  # A dead man's switch, requested every minute.
+#  heartbeat_url: https://example.com/ping
 
 # The leader replaces lost load balancers, and rolls out a changed count, size or
 # image. `doproxy launch` sets this. Omitted keys keep their values.

@@ -21,6 +21,7 @@ import (
 	"github.com/doproxy/doproxy/fleet/autoscaler"
 	"github.com/doproxy/doproxy/fleet/preflight"
 	"github.com/doproxy/doproxy/ingress"
+	"github.com/doproxy/doproxy/internal/severity"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/server/audit"
 	"github.com/doproxy/doproxy/webhook"
@@ -45,6 +46,9 @@ func TestEventTable(t *testing.T) {
 	}
 	var want bytes.Buffer
 	for _, e := range eventTypes(t) {
+		if level := severity.Of(inventory.EventType(e.value)); level != severity.Warning {
+			e.meaning += " Severity: **" + level.String() + "**."
+		}
 		fmt.Fprintf(&want, "| `%s` | %s | %s |\n", e.value, e.meaning, parametersOf(e.value))
 	}
 	if table == want.String() {

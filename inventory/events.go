@@ -19,7 +19,7 @@ const (
 	EventThrottled EventType = "cloud.throttled"
 	// EventNodeForgotten is recorded when an unresponsive node is removed from the cluster.
 	EventNodeForgotten EventType = "node.forgotten"
-	// EventNodeDrained is recorded when a node is drained.
+	// EventNodeDrained is an event and a condition: a node is drained.
 	EventNodeDrained EventType = "node.drained"
 	// EventNodeUndrained is recorded when a node is put back into service.
 	EventNodeUndrained EventType = "node.undrained"
@@ -42,7 +42,7 @@ const (
 	EventPoolBackoff EventType = "pool.backoff"
 	// EventPoolPaused is an event and a condition: a pool's cloud changes are paused. Run doproxy resume pools/NAME.
 	EventPoolPaused EventType = "pool.paused"
-	// EventPoolRestored is recorded when a pool's record is stale after a store restore. Hostnames continue from the
+	// EventPoolRestored is an event and a condition: a pool's record is stale after a store restore. Hostnames continue from the
 	// highest seen.
 	EventPoolRestored EventType = "pool.rewound"
 	// EventSettingsChanged is recorded when the limits or the ingress are changed.
@@ -63,6 +63,20 @@ const (
 	EventNodeBehind EventType = "node.behind"
 	// EventVersionSkew is a condition: a node's older version ignores a feature in use.
 	EventVersionSkew EventType = "node.version_skew"
+	// EventPoolDown is a condition: a pool has no healthy droplet, so its clients get errors.
+	EventPoolDown EventType = "pool.down"
+	// EventPoolErrors is a condition: at least 5% of a pool's requests, and at least 5 in 10 s, fail with 5xx. See doproxy logs.
+	EventPoolErrors EventType = "pool.errors"
+	// EventPoolDegraded is a condition: some of a pool's droplets fail their health check.
+	EventPoolDegraded EventType = "pool.degraded"
+	// EventPoolEmpty is a condition: a pool waits for its first droplet, or gets requests while it is scaled to zero.
+	EventPoolEmpty EventType = "pool.empty"
+	// EventPoolMaintenance is a condition: a pool's clients get its maintenance page.
+	EventPoolMaintenance EventType = "pool.maintenance"
+	// EventHAProxyDown is a condition: a node's HAProxy is stopped or hung. Restart it.
+	EventHAProxyDown EventType = "haproxy.down"
+	// EventNodeRestarting is a condition: a node is being restarted or upgraded on request.
+	EventNodeRestarting EventType = "node.restarting"
 	// EventCallMade is recorded when an API call makes or attempts a change. See doproxy events --audit.
 	EventCallMade EventType = "audit.call"
 	// EventCallRefused is recorded when an API call is denied. Repeats are aggregated. See doproxy events --audit.

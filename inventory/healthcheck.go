@@ -36,5 +36,8 @@ func featureNumber(member string, value []byte) int {
 	if member == "pools/backend.health_host" && bytes.ContainsRune(value, ':') {
 		member = "pools/backend.health_protocol"
 	}
+	if member == "settings/notifications.webhooks" && bytes.Contains(value, []byte(`"incidents":`)) {
+		member += ".incidents" // an older leader would send every event to the pager
+	}
 	return featureNumbers[member]
 }

@@ -282,6 +282,13 @@ var (
 		Lifetime: Kept, IsWrittenAnew: true,
 		field: many(name, func(s *State) *Map[string, *SiteCertificate] { return &s.SiteCertificates }),
 	}
+	incidentKind = &Kind{
+		Layout:   incidentFolder + "<id>",
+		Value:    "an incident that was announced and has not resolved",
+		Writer:   "the leader, fenced",
+		Lifetime: Kept,
+		field:    many(name, func(s *State) *Map[string, *Incident] { return &s.Incidents }),
+	}
 	webhookKind = &Kind{
 		Layout:   webhookFolder + "<name>",
 		Value:    "the last event delivered to a webhook",
@@ -298,7 +305,7 @@ var kinds = []*Kind{
 	requestKind, ordinalKind, backendsKind, reloadKind, RestartKind, samplesKind, autoscalerKind, RolloutKind, GenerationKind,
 	machinesKind,
 	StagedBackendKind, deleteBatchKind, firewallsKind,
-	tokenKind, authorityKind, certificateKind, auditHeadKind, acmeKind, siteCertificateKind, webhookKind,
+	tokenKind, authorityKind, certificateKind, auditHeadKind, acmeKind, siteCertificateKind, webhookKind, incidentKind,
 }
 
 // Kinds returns all kinds of records.

@@ -15,6 +15,16 @@ import (
 // Notifications say where events are sent.
 type Notifications struct {
 	Webhooks []Webhook `json:"webhooks,omitempty" none:"none" most:"20"`
+	// HeartbeatURL is that of a dead man's switch.
+	HeartbeatURL string `json:"heartbeat_url,omitempty" none:"no heartbeat" check:"webhook_url"`
+}
+
+// HeartbeatURL returns the URL that the leader pings, or "".
+func (s *Settings) HeartbeatURL() string {
+	if s.Notifications == nil {
+		return ""
+	}
+	return s.Notifications.HeartbeatURL
 }
 
 // Webhooks are those of the settings.
@@ -25,7 +35,8 @@ func (s *Settings) Webhooks() []Webhook {
 	return s.Notifications.Webhooks
 }
 
-// Webhook is a URL that the leader sends events to. The list is written as a whole: this type gets no further members.
+// Webhook is a URL that the leader sends events to. Older versions drop members that they do not know, so a new one needs a case in
+// featureNumber.
 type Webhook struct {
 	Name string `json:"name" check:"name"`
 	URL  string `json:"url" check:"webhook_url"`
@@ -36,6 +47,8 @@ type Webhook struct {
 	Types       []string `json:"types,omitempty" none:"all but audit events" check:"event_type"`
 	Pools       []string `json:"pools,omitempty" none:"all pools, plus cluster-wide events" check:"name"`
 	NeedsAction bool     `json:"needs_action,omitempty"`
+	// Incidents is the lowest severity of the incidents that are sent instead of events.
+	Incidents string `json:"incidents,omitempty" oneof:"critical warning info" none:"events"`
 }
 
 // WebhookProgress is how far a webhook has come with the events.
@@ -77,6 +90,7 @@ func (w *Webhook) SigningKey() []byte {
 // Violations implements schema.Checker. What it says of a secret does not have the secret in it.
 func (w *Webhook) Violations() []Violation {
 	var all violations
+	all.check(w.Incidents == "" || !w.NeedsAction, "needs_action", true, "selects events, which incidents replaces: remove one of them")
 	text, hasPrefix := strings.CutPrefix(w.Secret, secretPrefix)
 	size := len(w.SigningKey())
 	switch {
@@ -123,7 +137,9 @@ func (s Settings) WithSecrets(replace func(field, text string) string) Settings 
 		return s
 	}
 	webhooks := slices.Clone(s.Notifications.Webhooks)
-	s.Notifications = &Notifications{Webhooks: webhooks}
+	s.Notifications = &Notifications{Webhooks: webhooks, HeartbeatURL: replaceURLSecrets(s.HeartbeatURL(), func(text string) string {
+		return replace("notifications.heartbeat_url", text)
+	})}
 	for i := range webhooks {
 		w, at := &webhooks[i], fmt.Sprintf("notifications.webhooks[%d].", i)
 		w.URL = replaceURLSecrets(w.URL, func(text string) string { return replace(at+"url", text) })

@@ -32,7 +32,8 @@ var recordTypes = map[*Kind]Record{
 	deleteBatchKind: new(DeleteBatch), tokenKind: new(Token), authorityKind: new(Authority), certificateKind: new(Certificate),
 	machinesKind:  new(Machines),
 	auditHeadKind: new(AuditHead), RestartKind: new(RollingRestart), acmeKind: new(ACMEAccount), siteCertificateKind: new(SiteCertificate),
-	webhookKind: new(WebhookProgress), firewallsKind: new(FirewallStatus),
+	incidentKind: new(Incident),
+	webhookKind:  new(WebhookProgress), firewallsKind: new(FirewallStatus),
 }
 
 // TestReleasedRecords: what released versions stored is read whole, and written as they read it.

@@ -74,7 +74,8 @@ type State struct {
 	ACMEAccount      *ACMEAccount
 	SiteCertificates Map[string, *SiteCertificate]
 
-	Webhooks Map[string, *WebhookProgress] // by name
+	Webhooks  Map[string, *WebhookProgress] // by name
+	Incidents Map[string, *Incident]        // by ID
 
 	Events []Event // the last 200, and the last 50 of the audit trail, oldest first
 	// EventCount grows with each event that is recorded, also with those that are

@@ -140,3 +140,6 @@ func (s *Server) PoolSizes() []*pb.Pool { return s.pools.PoolSizes() }
 
 // StandingConditions returns every active condition that this node knows of.
 func (s *Server) StandingConditions() []inventory.Condition { return s.cluster.StandingConditions() }
+
+// Problems returns the conditions behind the cluster's health, most severe first.
+func (s *Server) Problems() []inventory.Condition { return s.cluster.Problems() }

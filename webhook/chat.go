@@ -24,8 +24,8 @@ const (
 	maxChatPending = 10000
 )
 
-// isUrgent reports whether an event needs an operator.
-func isUrgent(e inventory.Event) bool { return e.Fix != "" }
+// isUrgent reports whether an event needs an operator. Resolutions count too, so that a later start does not overtake one.
+func isUrgent(e inventory.Event) bool { return e.Fix != "" || isIncident(&e) }
 
 // digest returns the next chat message for the waiting events, and the ids of those that it covers. A message for several events is an
 // event without a type, whose Message has their lines.
@@ -84,7 +84,10 @@ func groupEvents(events []inventory.Event) [][]inventory.Event {
 
 // lineOf returns an event as one line, so that its text cannot pose as another event or start a Markdown block.
 func lineOf(e inventory.Event) string {
-	text := strings.TrimSpace(fmt.Sprintf("%s %s", e.Type, cmp.Or(e.Droplet, e.Pool, e.Node))) + ": " + e.Message
+	text := strings.TrimSpace(fmt.Sprintf("%s %s", subjectType(&e), cmp.Or(e.Droplet, e.Pool, e.Node))) + ": " + e.Message
+	if e.Type == EventIncidentStarted {
+		text = strings.ToUpper(e.Parameters[ParameterSeverity]) + " " + text
+	}
 	if e.Fix != "" {
 		text += " (fix: " + e.Fix + ")"
 	}

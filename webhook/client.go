@@ -90,16 +90,30 @@ func (c *Client) Send(ctx context.Context, w *inventory.Webhook, e inventory.Eve
 	if err != nil {
 		return Answer{}, withoutURL(err)
 	}
-	began := time.Now()
 	req.Header.Set("Content-Type", "application/json")
+	sign(req.Header, w.SigningKey(), e.ID, time.Now(), body)
+	return c.do(req)
+}
+
+// Ping requests a heartbeat URL with GET, under the same restrictions as Send.
+func (c *Client) Ping(ctx context.Context, target string) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, http.NoBody)
+	if err != nil {
+		return withoutURL(err)
+	}
+	_, err = c.do(req)
+	return err
+}
+
+func (c *Client) do(req *http.Request) (Answer, error) {
+	began := time.Now()
 	req.Header.Set("User-Agent", c.userAgent)
-	sign(req.Header, w.SigningKey(), e.ID, began, body)
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return Answer{Took: time.Since(began)}, withoutURL(err)
 	}
 	defer resp.Body.Close()
-	body, _ = io.ReadAll(io.LimitReader(resp.Body, maxAnswer)) // the status alone counts
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxAnswer)) // the status alone counts
 	text := strings.Join(strings.Fields(strings.ToValidUTF8(string(body), "")), " ")
 	a := Answer{Status: resp.StatusCode, Text: withoutSecrets(text, req.URL), Took: time.Since(began), RetryAfter: retryAfter(resp.Header)}
 	switch to := resp.Header.Get("Location"); {

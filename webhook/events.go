@@ -9,6 +9,10 @@ const (
 	EventFailing inventory.EventType = "webhook.failing"
 	// EventDropped is recorded when delivery resumes after expired or rejected events were dropped.
 	EventDropped inventory.EventType = "webhook.dropped"
+	// EventIncidentStarted is recorded when a condition has lasted long enough to notify a webhook.
+	EventIncidentStarted inventory.EventType = "incident.started"
+	// EventIncidentResolved is recorded when an incident's condition has cleared. It has the same key.
+	EventIncidentResolved inventory.EventType = "incident.resolved"
 	// EventTest is sent by doproxy webhook test, and not recorded.
 	EventTest inventory.EventType = "webhook.test"
 )
@@ -19,8 +23,19 @@ const (
 	ParameterCount   = "count"
 )
 
+// Parameters of incidents, in addition to those of their conditions.
+const (
+	ParameterKey         = "key"       // pairs the start with the resolution
+	ParameterCondition   = "condition" // the condition's type
+	ParameterSeverity    = "severity"
+	ParameterNeedsAction = "needs_action" // present if webhooks with needs_action get it
+)
+
 // EventParameters has the names of the parameters of each type that has some.
 var EventParameters = map[inventory.EventType][]string{
 	EventFailing: {ParameterWebhook},
 	EventDropped: {ParameterWebhook, ParameterCount},
+
+	EventIncidentStarted:  {ParameterKey, ParameterCondition, ParameterSeverity, ParameterNeedsAction},
+	EventIncidentResolved: {ParameterKey, ParameterCondition, ParameterSeverity},
 }

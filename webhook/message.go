@@ -22,6 +22,9 @@ func bodyOf(cluster string, w *inventory.Webhook, e inventory.Event) ([]byte, er
 	if w.Format == inventory.FormatSlack {
 		return json.Marshal(map[string]string{"text": chatText(cluster, e)})
 	}
+	if w.Incidents == "" { // its receiver knows only plain events
+		e.Type = subjectType(&e)
+	}
 	data, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(api.EventToProto(e))
 	if err != nil {
 		return nil, err

@@ -83,7 +83,7 @@ func (o *outbox) needsReload() bool { return o.isChat() && !o.isWhole && !o.isJu
 
 // isWaiting reports whether a pending event still has to be sent.
 func (o *outbox) isWaiting(e inventory.Event) bool {
-	return !o.delivered[e.ID] && wants(&o.webhook, &e)
+	return !o.delivered[e.ID] && Wants(&o.webhook, &e)
 }
 
 // due returns the earliest time for the next call.
@@ -170,12 +170,6 @@ func (o *outbox) markFailed(id string, now time.Time, response Answer, err error
 		pause = longestSuspension
 	}
 	o.isAtFault, o.retryAt = false, now.Add(pause)
-}
-
-// wants says whether an event is sent to a webhook. Only the others get the event that it fails: it would fail again for its own sake.
-func wants(w *inventory.Webhook, e *inventory.Event) bool {
-	return e.Type.IsAmong(w.Types) && (len(w.Pools) == 0 || slices.Contains(w.Pools, e.Pool)) && (!w.NeedsAction || e.Fix != "") &&
-		(e.Type != EventFailing || e.Parameters[ParameterWebhook] != w.Name)
 }
 
 func (o *outbox) condition() inventory.Condition {

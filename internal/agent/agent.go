@@ -25,6 +25,7 @@ import (
 	"github.com/doproxy/doproxy/ingress"
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/failover"
+	"github.com/doproxy/doproxy/internal/incident"
 	"github.com/doproxy/doproxy/internal/peer"
 	"github.com/doproxy/doproxy/internal/traffic"
 	"github.com/doproxy/doproxy/internal/traffic/service"
@@ -173,6 +174,7 @@ type agent struct {
 	metrics    *metrics
 	budget     cloud.Budget // of calls that this process made
 	webhooks   *webhook.Client
+	health     incident.Sources
 	peers      *peer.Network
 	statistics *service.Service
 }
@@ -228,6 +230,7 @@ func (a *agent) parts() ([]part, error) {
 		return nil, err
 	}
 	a.metrics.register(a.mirror, a.store, n.haproxy, api.StandingConditions)
+	a.health = incident.Sources{Problems: api.Problems, StoreProblem: a.storeProblem}
 	browsers := a.newPage(api)
 	return []part{
 		{"mirror", a.mirror.Run},
@@ -240,6 +243,7 @@ func (a *agent) parts() ([]part, error) {
 		{"site certificates", after(n.balancer.Ready(), n.certificates.Run)},
 		{"traffic", n.traffic.Run},
 		{"peers", a.servePeers},
+		{"watchdog", a.newWatchdog().Run},
 		{"journal", a.journal.Run},
 		{"bootstrap", a.bootstrap.run},
 		{"configuration", func(ctx context.Context) error { return a.watchConfig(ctx, n.reporter) }},

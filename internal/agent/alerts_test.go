@@ -181,6 +181,16 @@ var troubles = []struct {
 		r.record(c, 10*time.Minute)
 		return errors.Join(errs...)
 	}, []string{"DoproxyPoolDown"}},
+	{"an application is slow and fails", agenttest.Options{}, func(c *agenttest.Cluster, r recording) error {
+		defer c.StartClients("web").Stop()
+		var errs []error
+		for _, b := range []dosim.Behaviour{{ErrorRate: 0.5}, {Slow: dosim.Duration(1200 * time.Millisecond)}} {
+			errs = append(errs, c.Cloud.SetBehaviour(c.Context(), dosim.Selector{Image: "debian-12-x64"}, b))
+			r.record(c, 5*time.Minute)
+		}
+		r.record(c, 10*time.Minute)
+		return errors.Join(errs...)
+	}, []string{"DoproxyHighErrorRate", "DoproxyHighLatency"}},
 	{"a size is sold out", agenttest.Options{}, func(c *agenttest.Cluster, r recording) error {
 		err := c.Cloud.SetSoldOut(context.Background(), dosim.SoldOut{Size: "s-1vcpu-1gb"})
 		c.Doproxy("scale", "web=5", "--wait=false")

@@ -19,6 +19,7 @@ import (
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/failover"
 	"github.com/doproxy/doproxy/internal/firewall"
+	"github.com/doproxy/doproxy/internal/incident"
 	"github.com/doproxy/doproxy/internal/project"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/node"
@@ -162,6 +163,7 @@ func (a *agent) lead(ctx context.Context, term election.Term) error {
 		Logger: a.logger, Metrics: a.metrics.control, Wall: a.o.Now,
 	}, droplets, entry, sizes, templates, sites, restarts, webhooks, a.balancers(cloud),
 		failover.New(cloud, members.Members),
+		incident.NewTracker(a.keys, a.health), incident.NewHeartbeat(a.health, a.webhooks.Ping),
 		firewall.New(a.keys, account), project.New(account))
 }
 

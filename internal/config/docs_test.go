@@ -93,8 +93,8 @@ func TestExample(t *testing.T) {
 		Firewalls: &inventory.FirewallSettings{Managed: new(true)},
 		Notifications: &inventory.Notifications{Webhooks: []inventory.Webhook{{
 			Name: "chat", URL: "https://example.com/doproxy", Secret: "whsec_YW4gZXhhbXBsZTogbWFrZSB5b3VyIG93biE=", Format: "standard",
-			Types: []string{"healing", "droplet.died"}, Pools: []string{"web"},
-		}}},
+			Types: []string{"healing", "pool.down"}, Pools: []string{"web"}, Incidents: "warning",
+		}}, HeartbeatURL: "https://example.com/ping"},
 	}
 	if !reflect.DeepEqual(got.Settings, wantSettings) {
 		t.Errorf("settings are %+v", got.Settings)

@@ -150,7 +150,7 @@ func AutoscalerLine(p *pb.Pool) string {
 	if d := p.GetScalingDecision(); d != nil {
 		d = proto.CloneOf(d)
 		d.Serving, d.Size = p.GetServing(), p.GetServing()+p.GetStarting() // since the decision, droplets have come to serve
-		parts = append(parts, wantsText(d, targetOf(a)))
+		parts = append(parts, wantsText(d, targetOf(a))+loadTime(d))
 	}
 	if text := nextDropletText(p.GetScalingDecision()); text != "" {
 		parts = append(parts, "next droplet: "+text)
@@ -159,6 +159,14 @@ func AutoscalerLine(p *pb.Pool) string {
 		parts = append(parts, OverrideText(o))
 	}
 	return ID(p.GetName()) + ": " + strings.Join(parts, "; ")
+}
+
+// loadTime dates a decision's load, which is stored only occasionally and may be far from the current one.
+func loadTime(d *pb.ScalingDecision) string {
+	if d.GetTime() == nil || highest(d.GetLoads()) == nil {
+		return ""
+	}
+	return inBrackets("load at " + d.GetTime().AsTime().Format("15:04:05Z"))
 }
 
 func modeWord(m pb.AutoscalingMode) string { return string(api.ModeFromProto(m)) }
@@ -226,6 +234,9 @@ func AutoscalerText(p *pb.Pool) string {
 		one, _ := autoscale.UnitNames(d.GetUnit())
 		all = append(all, fmt.Sprintf("%s%s at a target of %s per %s needs %s", Amount(d.GetLoad()*top.GetCapacity()),
 			measureUnits[top.GetMetric()], Amount(per*top.GetCapacity()), one, unitAmount(d.GetLoad()/per, d.GetUnit())))
+	}
+	if len(all) > 0 {
+		all[0] += loadTime(d)
 	}
 	if why := reasonText(d); why != "" {
 		all = append(all, why)

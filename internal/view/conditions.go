@@ -53,7 +53,8 @@ func ConditionFindings(conditions []*pb.Condition) (all []Finding) {
 
 // conditionFinding is a condition for people. node is the one that reports it, if any.
 func conditionFinding(c *pb.Condition, node string) Finding {
-	f := Finding{ID: strings.TrimSuffix("condition-"+c.GetKey()+"-"+ID(node), "-"), Tone: Warn, About: cmp.Or(c.GetPool(), c.GetNode(), node),
+	f := Finding{ID: strings.TrimSuffix("condition-"+c.GetKey()+"-"+ID(node), "-"), Tone: severityTone(c),
+		About:   cmp.Or(c.GetPool(), c.GetNode(), node),
 		Message: c.GetMessage(), Fix: c.GetFix(), Since: at(c.GetStartTime()), Names: Few(IDs(c.GetHeldDroplets()))}
 	for _, name := range []string{c.GetDroplet(), cmp.Or(node, c.GetNode())} {
 		if name != "" && name != f.About {

@@ -22,7 +22,7 @@ func DropletState(d *pb.Droplet) Cell {
 	case d.GetPhase() == pb.Phase_PHASE_DELETING:
 		c.Text = "being deleted"
 	case d.GetPhase() != pb.Phase_PHASE_SERVING:
-	case d.GetUnhealthyTime() != nil:
+	case isDown(d):
 		c = Cell{Text: "down", Tone: Bad}
 	case d.GetEjection() != nil:
 		c = Cell{Text: "gets no requests: " + d.GetEjection().GetReason(), Tone: Warn}
@@ -108,7 +108,7 @@ func DropletLine(d *pb.Droplet) string {
 	}
 	return line(d.GetHostname(), "pvt ip", dash(d.GetPrivateIpv4()), "status", dash(d.GetStatus()),
 		"id", dash(fmt.Sprint(positive(d.GetId()))), "phase", phase, "variant", d.GetVariant(), "region", region, "size", size,
-		"", when(d.GetProtected(), "protected"), "", when(d.GetOutdated(), "outdated"), "", when(d.GetUnhealthyTime() != nil, "unhealthy"),
+		"", when(d.GetProtected(), "protected"), "", when(d.GetOutdated(), "outdated"), "", when(isDown(d), "unhealthy"),
 		"", when(d.GetEjection() != nil, "ejected"), "reason", cmp.Or(d.GetReason(), failingCheck(d)))
 }
 

@@ -43,6 +43,10 @@ const endsSoon = 7 * 24 * time.Hour
 
 // Findings returns all that is wrong or waits for a person, what clients may notice first. None says that all is well.
 func Findings(now time.Time, s *pb.GetStatusResponse, certificates []*pb.SiteCertificate) []Finding {
+	if s.GetHealth() != nil {
+		return healthFindings(s)
+	}
+	// Older agents send no verdict.
 	var all []Finding
 	add := func(f Finding) { all = append(all, f) }
 	clusterFindings(s, add)
@@ -144,6 +148,11 @@ func nodeFindings(n *pb.Node, add func(Finding)) {
 	for _, c := range n.GetConditions() {
 		add(conditionFinding(c, n.GetName()))
 	}
+	nodeAdvice(n, add)
+}
+
+func nodeAdvice(n *pb.Node, add func(Finding)) {
+	id := ID(n.GetName())
 	if warning := n.GetTemplateWarning(); warning != "" {
 		add(Finding{ID: "template-" + id, About: n.GetName(), Tone: Warn, Message: warning})
 	}
@@ -170,6 +179,8 @@ func poolFindings(now time.Time, p *pb.Pool, conditions []*pb.Condition, add fun
 		return slices.ContainsFunc(conditions, func(c *pb.Condition) bool { return c.GetPool() == p.GetName() && HasType(types...)(c) })
 	}
 	switch {
+	case p.GetTrafficProblem().GetPool() != "":
+		add(conditionFinding(p.GetTrafficProblem(), ""))
 	case p.GetDesired() > 0 && p.GetServing() <= p.GetUnhealthy() && p.GetServing() > 0:
 		found("down", Bad, nil, "no droplet is healthy: clients get errors", "")
 	case p.GetUnhealthy() > 0:
@@ -189,8 +200,13 @@ func poolFindings(now time.Time, p *pb.Pool, conditions []*pb.Condition, add fun
 	if pause := p.GetActiveRollout().GetPause(); pause != nil {
 		found("rollout", Warn, pause.GetStartTime(), "the rollout is paused: "+api.RolloutPauseText(pause), "`doproxy rollout resume "+id+"`")
 	}
+	poolAdvice(p, add)
+}
+
+func poolAdvice(p *pb.Pool, add func(Finding)) {
 	for _, w := range p.GetWarnings() {
-		found("warning-"+w.GetField(), Warn, nil, Key(w.GetField())+": "+w.GetMessage(), "")
+		add(Finding{ID: "warning-" + w.GetField() + "-" + ID(p.GetName()), Tone: Warn, About: p.GetName(),
+			Message: Key(w.GetField()) + ": " + w.GetMessage()})
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -16,7 +17,10 @@ func PoolState(p *pb.Pool) Cell {
 	if healthy > p.GetDesired() {
 		c.Text = Count(healthy, "droplet") + " serving, " + Number(int64(p.GetDesired())) + " desired"
 	}
-	switch {
+	switch problem := p.GetTrafficProblem(); {
+	case problem != nil:
+		c.Text += trafficNotes[inventory.EventType(problem.GetType())]
+		c.Tone = severityTone(problem)
 	case p.GetUnhealthy() > 0:
 		c.Tone = Bad
 	case healthy < p.GetDesired() || p.GetStarting()+p.GetLeaving() > 0:

@@ -62,6 +62,7 @@ func Samples(keys inventory.Keys) map[string]inventory.Op {
 		"acme": write(&inventory.ACMEAccount{Secret: []byte{1}, Key: []byte{2}, Thumbprint: "ab12", Created: at}),
 		"site-certificates/<host>": write(&inventory.SiteCertificate{Name: "*.example.com", Chain: "PEM", Key: []byte{1}, Number: 1, First: 1,
 			Issued: at, Starts: at, Ends: at.Add(time.Hour)}),
+		"incidents/<id>":  write(&inventory.Incident{ID: "i1", Severity: "critical", Condition: inventory.Condition{Key: "outage/pool/web"}}),
 		"webhooks/<name>": write(&inventory.WebhookProgress{Name: "ops", Last: "01JGJT0000000000000000000B"}),
 	}
 }

@@ -25,6 +25,63 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// The severity of the worst problem.
+type Health_State int32
+
+const (
+	// Not set.
+	Health_STATE_UNSPECIFIED Health_State = 0
+	// No condition is more severe than info.
+	Health_STATE_HEALTHY Health_State = 1
+	// A problem can wait for working hours.
+	Health_STATE_WARNING Health_State = 2
+	// Clients are affected, or redundancy is lost.
+	Health_STATE_CRITICAL Health_State = 3
+)
+
+// Enum value maps for Health_State.
+var (
+	Health_State_name = map[int32]string{
+		0: "STATE_UNSPECIFIED",
+		1: "STATE_HEALTHY",
+		2: "STATE_WARNING",
+		3: "STATE_CRITICAL",
+	}
+	Health_State_value = map[string]int32{
+		"STATE_UNSPECIFIED": 0,
+		"STATE_HEALTHY":     1,
+		"STATE_WARNING":     2,
+		"STATE_CRITICAL":    3,
+	}
+)
+
+func (x Health_State) Enum() *Health_State {
+	p := new(Health_State)
+	*p = x
+	return p
+}
+
+func (x Health_State) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Health_State) Descriptor() protoreflect.EnumDescriptor {
+	return file_doproxy_v1_cluster_service_proto_enumTypes[0].Descriptor()
+}
+
+func (Health_State) Type() protoreflect.EnumType {
+	return &file_doproxy_v1_cluster_service_proto_enumTypes[0]
+}
+
+func (x Health_State) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Health_State.Descriptor instead.
+func (Health_State) EnumDescriptor() ([]byte, []int) {
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{14, 0}
+}
+
 type TestWebhookRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The webhook's name.
@@ -803,7 +860,9 @@ type GetStatusResponse struct {
 	Store string `protobuf:"bytes,21,opt,name=store,proto3" json:"store,omitempty"`
 	// Human-readable note on anything omitted to fit the gRPC message size limit. The List methods
 	// return everything.
-	Omitted       []string `protobuf:"bytes,22,rep,name=omitted,proto3" json:"omitted,omitempty"`
+	Omitted []string `protobuf:"bytes,22,rep,name=omitted,proto3" json:"omitted,omitempty"`
+	// The verdict that the CLI and the web UI show.
+	Health        *Health `protobuf:"bytes,30,opt,name=health,proto3" json:"health,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -992,6 +1051,77 @@ func (x *GetStatusResponse) GetOmitted() []string {
 	return nil
 }
 
+func (x *GetStatusResponse) GetHealth() *Health {
+	if x != nil {
+		return x.Health
+	}
+	return nil
+}
+
+// The cluster's health, judged by the conditions that the caller may see.
+type Health struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The verdict.
+	State Health_State `protobuf:"varint,1,opt,name=state,proto3,enum=doproxy.v1.Health_State" json:"state,omitempty"`
+	// Human-readable description of the worst problem.
+	Summary string `protobuf:"bytes,2,opt,name=summary,proto3" json:"summary,omitempty"`
+	// Active conditions of the cluster, its pools and its nodes, most severe first.
+	Problems      []*Condition `protobuf:"bytes,3,rep,name=problems,proto3" json:"problems,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Health) Reset() {
+	*x = Health{}
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Health) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Health) ProtoMessage() {}
+
+func (x *Health) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Health.ProtoReflect.Descriptor instead.
+func (*Health) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Health) GetState() Health_State {
+	if x != nil {
+		return x.State
+	}
+	return Health_STATE_UNSPECIFIED
+}
+
+func (x *Health) GetSummary() string {
+	if x != nil {
+		return x.Summary
+	}
+	return ""
+}
+
+func (x *Health) GetProblems() []*Condition {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
 // A record that cannot be read.
 type UnreadableRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1005,7 +1135,7 @@ type UnreadableRecord struct {
 
 func (x *UnreadableRecord) Reset() {
 	*x = UnreadableRecord{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[14]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1017,7 +1147,7 @@ func (x *UnreadableRecord) String() string {
 func (*UnreadableRecord) ProtoMessage() {}
 
 func (x *UnreadableRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[14]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1030,7 +1160,7 @@ func (x *UnreadableRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreadableRecord.ProtoReflect.Descriptor instead.
 func (*UnreadableRecord) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{14}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *UnreadableRecord) GetKey() string {
@@ -1061,7 +1191,7 @@ type ListEventsRequest struct {
 
 func (x *ListEventsRequest) Reset() {
 	*x = ListEventsRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[15]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1073,7 +1203,7 @@ func (x *ListEventsRequest) String() string {
 func (*ListEventsRequest) ProtoMessage() {}
 
 func (x *ListEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[15]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1086,7 +1216,7 @@ func (x *ListEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListEventsRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{15}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListEventsRequest) GetPageSize() int32 {
@@ -1130,7 +1260,7 @@ type EventFilter struct {
 
 func (x *EventFilter) Reset() {
 	*x = EventFilter{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[16]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1142,7 +1272,7 @@ func (x *EventFilter) String() string {
 func (*EventFilter) ProtoMessage() {}
 
 func (x *EventFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[16]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1155,7 +1285,7 @@ func (x *EventFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventFilter.ProtoReflect.Descriptor instead.
 func (*EventFilter) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{16}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *EventFilter) GetTypes() []string {
@@ -1205,7 +1335,7 @@ type ListEventsResponse struct {
 
 func (x *ListEventsResponse) Reset() {
 	*x = ListEventsResponse{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[17]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1217,7 +1347,7 @@ func (x *ListEventsResponse) String() string {
 func (*ListEventsResponse) ProtoMessage() {}
 
 func (x *ListEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[17]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1230,7 +1360,7 @@ func (x *ListEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListEventsResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{17}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListEventsResponse) GetEvents() []*Event {
@@ -1262,7 +1392,7 @@ type WatchEventsRequest struct {
 
 func (x *WatchEventsRequest) Reset() {
 	*x = WatchEventsRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[18]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1274,7 +1404,7 @@ func (x *WatchEventsRequest) String() string {
 func (*WatchEventsRequest) ProtoMessage() {}
 
 func (x *WatchEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[18]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1287,7 +1417,7 @@ func (x *WatchEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEventsRequest.ProtoReflect.Descriptor instead.
 func (*WatchEventsRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{18}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *WatchEventsRequest) GetOnlyNew() bool {
@@ -1324,7 +1454,7 @@ type WatchEventsResponse struct {
 
 func (x *WatchEventsResponse) Reset() {
 	*x = WatchEventsResponse{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[19]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1336,7 +1466,7 @@ func (x *WatchEventsResponse) String() string {
 func (*WatchEventsResponse) ProtoMessage() {}
 
 func (x *WatchEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[19]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1349,7 +1479,7 @@ func (x *WatchEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEventsResponse.ProtoReflect.Descriptor instead.
 func (*WatchEventsResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{19}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *WatchEventsResponse) GetEvents() []*Event {
@@ -1390,7 +1520,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[20]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1402,7 +1532,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[20]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1415,7 +1545,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{20}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ApplyRequest) GetObject() isApplyRequest_Object {
@@ -1502,7 +1632,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[21]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1514,7 +1644,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[21]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1527,7 +1657,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{21}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ApplyResponse) GetObject() isApplyResponse_Object {
@@ -1601,7 +1731,7 @@ type PoolChange struct {
 
 func (x *PoolChange) Reset() {
 	*x = PoolChange{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[22]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1613,7 +1743,7 @@ func (x *PoolChange) String() string {
 func (*PoolChange) ProtoMessage() {}
 
 func (x *PoolChange) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[22]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1626,7 +1756,7 @@ func (x *PoolChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolChange.ProtoReflect.Descriptor instead.
 func (*PoolChange) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{22}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PoolChange) GetPool() *Pool {
@@ -1686,7 +1816,7 @@ type SettingsChange struct {
 
 func (x *SettingsChange) Reset() {
 	*x = SettingsChange{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[23]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1698,7 +1828,7 @@ func (x *SettingsChange) String() string {
 func (*SettingsChange) ProtoMessage() {}
 
 func (x *SettingsChange) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[23]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1711,7 +1841,7 @@ func (x *SettingsChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsChange.ProtoReflect.Descriptor instead.
 func (*SettingsChange) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{23}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SettingsChange) GetSettings() *Settings {
@@ -1749,7 +1879,7 @@ type ExportRequest struct {
 
 func (x *ExportRequest) Reset() {
 	*x = ExportRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[24]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1761,7 +1891,7 @@ func (x *ExportRequest) String() string {
 func (*ExportRequest) ProtoMessage() {}
 
 func (x *ExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[24]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1774,7 +1904,7 @@ func (x *ExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportRequest.ProtoReflect.Descriptor instead.
 func (*ExportRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{24}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ExportRequest) GetSecrets() bool {
@@ -1829,7 +1959,7 @@ type ExportResponse struct {
 
 func (x *ExportResponse) Reset() {
 	*x = ExportResponse{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[25]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1841,7 +1971,7 @@ func (x *ExportResponse) String() string {
 func (*ExportResponse) ProtoMessage() {}
 
 func (x *ExportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[25]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1854,7 +1984,7 @@ func (x *ExportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportResponse.ProtoReflect.Descriptor instead.
 func (*ExportResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{25}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ExportResponse) GetObject() isExportResponse_Object {
@@ -1999,7 +2129,7 @@ type GetSettingsRequest struct {
 
 func (x *GetSettingsRequest) Reset() {
 	*x = GetSettingsRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[26]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2011,7 +2141,7 @@ func (x *GetSettingsRequest) String() string {
 func (*GetSettingsRequest) ProtoMessage() {}
 
 func (x *GetSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[26]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2024,7 +2154,7 @@ func (x *GetSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{26}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{27}
 }
 
 type UpdateSettingsRequest struct {
@@ -2042,7 +2172,7 @@ type UpdateSettingsRequest struct {
 
 func (x *UpdateSettingsRequest) Reset() {
 	*x = UpdateSettingsRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[27]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2054,7 +2184,7 @@ func (x *UpdateSettingsRequest) String() string {
 func (*UpdateSettingsRequest) ProtoMessage() {}
 
 func (x *UpdateSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[27]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2067,7 +2197,7 @@ func (x *UpdateSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateSettingsRequest.ProtoReflect.Descriptor instead.
 func (*UpdateSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{27}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *UpdateSettingsRequest) GetSettings() *Settings {
@@ -2105,7 +2235,7 @@ type PauseRequest struct {
 
 func (x *PauseRequest) Reset() {
 	*x = PauseRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[28]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2117,7 +2247,7 @@ func (x *PauseRequest) String() string {
 func (*PauseRequest) ProtoMessage() {}
 
 func (x *PauseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[28]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2130,7 +2260,7 @@ func (x *PauseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
 func (*PauseRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{28}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *PauseRequest) GetReason() string {
@@ -2164,7 +2294,7 @@ type PauseResponse struct {
 
 func (x *PauseResponse) Reset() {
 	*x = PauseResponse{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[29]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2176,7 +2306,7 @@ func (x *PauseResponse) String() string {
 func (*PauseResponse) ProtoMessage() {}
 
 func (x *PauseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[29]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2189,7 +2319,7 @@ func (x *PauseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseResponse.ProtoReflect.Descriptor instead.
 func (*PauseResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{29}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *PauseResponse) GetPause() *Pause {
@@ -2212,7 +2342,7 @@ type ResumeRequest struct {
 
 func (x *ResumeRequest) Reset() {
 	*x = ResumeRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[30]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2224,7 +2354,7 @@ func (x *ResumeRequest) String() string {
 func (*ResumeRequest) ProtoMessage() {}
 
 func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[30]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2237,7 +2367,7 @@ func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeRequest.ProtoReflect.Descriptor instead.
 func (*ResumeRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{30}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ResumeRequest) GetPool() string {
@@ -2264,7 +2394,7 @@ type ResumeResponse struct {
 
 func (x *ResumeResponse) Reset() {
 	*x = ResumeResponse{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[31]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2276,7 +2406,7 @@ func (x *ResumeResponse) String() string {
 func (*ResumeResponse) ProtoMessage() {}
 
 func (x *ResumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[31]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2289,7 +2419,7 @@ func (x *ResumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeResponse.ProtoReflect.Descriptor instead.
 func (*ResumeResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{31}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ResumeResponse) GetResumed() bool {
@@ -2314,7 +2444,7 @@ type ConfirmScaleInRequest struct {
 
 func (x *ConfirmScaleInRequest) Reset() {
 	*x = ConfirmScaleInRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[32]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2326,7 +2456,7 @@ func (x *ConfirmScaleInRequest) String() string {
 func (*ConfirmScaleInRequest) ProtoMessage() {}
 
 func (x *ConfirmScaleInRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[32]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2339,7 +2469,7 @@ func (x *ConfirmScaleInRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmScaleInRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmScaleInRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{32}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ConfirmScaleInRequest) GetPool() string {
@@ -2373,7 +2503,7 @@ type ConfirmScaleInResponse struct {
 
 func (x *ConfirmScaleInResponse) Reset() {
 	*x = ConfirmScaleInResponse{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[33]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2385,7 +2515,7 @@ func (x *ConfirmScaleInResponse) String() string {
 func (*ConfirmScaleInResponse) ProtoMessage() {}
 
 func (x *ConfirmScaleInResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[33]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2398,7 +2528,7 @@ func (x *ConfirmScaleInResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmScaleInResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmScaleInResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{33}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ConfirmScaleInResponse) GetConditions() []*Condition {
@@ -2418,7 +2548,7 @@ type VerifyRequest struct {
 
 func (x *VerifyRequest) Reset() {
 	*x = VerifyRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[34]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2430,7 +2560,7 @@ func (x *VerifyRequest) String() string {
 func (*VerifyRequest) ProtoMessage() {}
 
 func (x *VerifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[34]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2443,7 +2573,7 @@ func (x *VerifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyRequest.ProtoReflect.Descriptor instead.
 func (*VerifyRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{34}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *VerifyRequest) GetRepair() bool {
@@ -2469,7 +2599,7 @@ type VerifyResponse struct {
 
 func (x *VerifyResponse) Reset() {
 	*x = VerifyResponse{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[35]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2481,7 +2611,7 @@ func (x *VerifyResponse) String() string {
 func (*VerifyResponse) ProtoMessage() {}
 
 func (x *VerifyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[35]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2494,7 +2624,7 @@ func (x *VerifyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyResponse.ProtoReflect.Descriptor instead.
 func (*VerifyResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{35}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *VerifyResponse) GetDifferences() []*Difference {
@@ -2539,7 +2669,7 @@ type Unanswered struct {
 
 func (x *Unanswered) Reset() {
 	*x = Unanswered{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[36]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2551,7 +2681,7 @@ func (x *Unanswered) String() string {
 func (*Unanswered) ProtoMessage() {}
 
 func (x *Unanswered) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[36]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2564,7 +2694,7 @@ func (x *Unanswered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unanswered.ProtoReflect.Descriptor instead.
 func (*Unanswered) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{36}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Unanswered) GetNode() string {
@@ -2596,7 +2726,7 @@ type RebuildRequest struct {
 
 func (x *RebuildRequest) Reset() {
 	*x = RebuildRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[37]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2608,7 +2738,7 @@ func (x *RebuildRequest) String() string {
 func (*RebuildRequest) ProtoMessage() {}
 
 func (x *RebuildRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[37]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2621,7 +2751,7 @@ func (x *RebuildRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebuildRequest.ProtoReflect.Descriptor instead.
 func (*RebuildRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{37}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RebuildRequest) GetUid() string {
@@ -2661,7 +2791,7 @@ type RebuildResponse struct {
 
 func (x *RebuildResponse) Reset() {
 	*x = RebuildResponse{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[38]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2673,7 +2803,7 @@ func (x *RebuildResponse) String() string {
 func (*RebuildResponse) ProtoMessage() {}
 
 func (x *RebuildResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[38]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2686,7 +2816,7 @@ func (x *RebuildResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebuildResponse.ProtoReflect.Descriptor instead.
 func (*RebuildResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{38}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RebuildResponse) GetPools() []*Pool {
@@ -2767,7 +2897,7 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\x12protected_droplets\x18\x04 \x03(\tR\x11protectedDroplets\x12)\n" +
 	"\x10missing_droplets\x18\x05 \x03(\tR\x0fmissingDroplets\"/\n" +
 	"\x10GetStatusRequest\x12\x1b\n" +
-	"\x06events\x18\x01 \x01(\x05B\x03\xe0A\x01R\x06events\"\xa9\a\n" +
+	"\x06events\x18\x01 \x01(\x05B\x03\xe0A\x01R\x06events\"\xd5\a\n" +
 	"\x11GetStatusResponse\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x10\n" +
 	"\x03uid\x18\x02 \x01(\tR\x03uid\x12\x1a\n" +
@@ -2800,7 +2930,17 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\vdns_records\x18\x14 \x03(\v2\x15.doproxy.v1.DnsRecordR\n" +
 	"dnsRecords\x12\x14\n" +
 	"\x05store\x18\x15 \x01(\tR\x05store\x12\x18\n" +
-	"\aomitted\x18\x16 \x03(\tR\aomitted\":\n" +
+	"\aomitted\x18\x16 \x03(\tR\aomitted\x12*\n" +
+	"\x06health\x18\x1e \x01(\v2\x12.doproxy.v1.HealthR\x06health\"\xdf\x01\n" +
+	"\x06Health\x12.\n" +
+	"\x05state\x18\x01 \x01(\x0e2\x18.doproxy.v1.Health.StateR\x05state\x12\x18\n" +
+	"\asummary\x18\x02 \x01(\tR\asummary\x121\n" +
+	"\bproblems\x18\x03 \x03(\v2\x15.doproxy.v1.ConditionR\bproblems\"X\n" +
+	"\x05State\x12\x15\n" +
+	"\x11STATE_UNSPECIFIED\x10\x00\x12\x11\n" +
+	"\rSTATE_HEALTHY\x10\x01\x12\x11\n" +
+	"\rSTATE_WARNING\x10\x02\x12\x12\n" +
+	"\x0eSTATE_CRITICAL\x10\x03\":\n" +
 	"\x10UnreadableRecord\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\"\x8f\x01\n" +
@@ -2963,145 +3103,151 @@ func file_doproxy_v1_cluster_service_proto_rawDescGZIP() []byte {
 	return file_doproxy_v1_cluster_service_proto_rawDescData
 }
 
-var file_doproxy_v1_cluster_service_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_doproxy_v1_cluster_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_doproxy_v1_cluster_service_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_doproxy_v1_cluster_service_proto_goTypes = []any{
-	(*TestWebhookRequest)(nil),              // 0: doproxy.v1.TestWebhookRequest
-	(*TestWebhookResponse)(nil),             // 1: doproxy.v1.TestWebhookResponse
-	(*ListSiteCertificatesRequest)(nil),     // 2: doproxy.v1.ListSiteCertificatesRequest
-	(*ListSiteCertificatesResponse)(nil),    // 3: doproxy.v1.ListSiteCertificatesResponse
-	(*SiteCertificateBackup)(nil),           // 4: doproxy.v1.SiteCertificateBackup
-	(*AcmeAccountBackup)(nil),               // 5: doproxy.v1.AcmeAccountBackup
-	(*RestoreSiteCertificatesRequest)(nil),  // 6: doproxy.v1.RestoreSiteCertificatesRequest
-	(*RestoreSiteCertificatesResponse)(nil), // 7: doproxy.v1.RestoreSiteCertificatesResponse
-	(*RenewSiteCertificateRequest)(nil),     // 8: doproxy.v1.RenewSiteCertificateRequest
-	(*RenewSiteCertificateResponse)(nil),    // 9: doproxy.v1.RenewSiteCertificateResponse
-	(*RestoreRecoveryDataRequest)(nil),      // 10: doproxy.v1.RestoreRecoveryDataRequest
-	(*RestoreRecoveryDataResponse)(nil),     // 11: doproxy.v1.RestoreRecoveryDataResponse
-	(*GetStatusRequest)(nil),                // 12: doproxy.v1.GetStatusRequest
-	(*GetStatusResponse)(nil),               // 13: doproxy.v1.GetStatusResponse
-	(*UnreadableRecord)(nil),                // 14: doproxy.v1.UnreadableRecord
-	(*ListEventsRequest)(nil),               // 15: doproxy.v1.ListEventsRequest
-	(*EventFilter)(nil),                     // 16: doproxy.v1.EventFilter
-	(*ListEventsResponse)(nil),              // 17: doproxy.v1.ListEventsResponse
-	(*WatchEventsRequest)(nil),              // 18: doproxy.v1.WatchEventsRequest
-	(*WatchEventsResponse)(nil),             // 19: doproxy.v1.WatchEventsResponse
-	(*ApplyRequest)(nil),                    // 20: doproxy.v1.ApplyRequest
-	(*ApplyResponse)(nil),                   // 21: doproxy.v1.ApplyResponse
-	(*PoolChange)(nil),                      // 22: doproxy.v1.PoolChange
-	(*SettingsChange)(nil),                  // 23: doproxy.v1.SettingsChange
-	(*ExportRequest)(nil),                   // 24: doproxy.v1.ExportRequest
-	(*ExportResponse)(nil),                  // 25: doproxy.v1.ExportResponse
-	(*GetSettingsRequest)(nil),              // 26: doproxy.v1.GetSettingsRequest
-	(*UpdateSettingsRequest)(nil),           // 27: doproxy.v1.UpdateSettingsRequest
-	(*PauseRequest)(nil),                    // 28: doproxy.v1.PauseRequest
-	(*PauseResponse)(nil),                   // 29: doproxy.v1.PauseResponse
-	(*ResumeRequest)(nil),                   // 30: doproxy.v1.ResumeRequest
-	(*ResumeResponse)(nil),                  // 31: doproxy.v1.ResumeResponse
-	(*ConfirmScaleInRequest)(nil),           // 32: doproxy.v1.ConfirmScaleInRequest
-	(*ConfirmScaleInResponse)(nil),          // 33: doproxy.v1.ConfirmScaleInResponse
-	(*VerifyRequest)(nil),                   // 34: doproxy.v1.VerifyRequest
-	(*VerifyResponse)(nil),                  // 35: doproxy.v1.VerifyResponse
-	(*Unanswered)(nil),                      // 36: doproxy.v1.Unanswered
-	(*RebuildRequest)(nil),                  // 37: doproxy.v1.RebuildRequest
-	(*RebuildResponse)(nil),                 // 38: doproxy.v1.RebuildResponse
-	(*durationpb.Duration)(nil),             // 39: google.protobuf.Duration
-	(*SiteCertificate)(nil),                 // 40: doproxy.v1.SiteCertificate
-	(*Node)(nil),                            // 41: doproxy.v1.Node
-	(*Pool)(nil),                            // 42: doproxy.v1.Pool
-	(*Event)(nil),                           // 43: doproxy.v1.Event
-	(*timestamppb.Timestamp)(nil),           // 44: google.protobuf.Timestamp
-	(*Condition)(nil),                       // 45: doproxy.v1.Condition
-	(*Usage)(nil),                           // 46: doproxy.v1.Usage
-	(*Settings)(nil),                        // 47: doproxy.v1.Settings
-	(*Pause)(nil),                           // 48: doproxy.v1.Pause
-	(*ReservedIp)(nil),                      // 49: doproxy.v1.ReservedIp
-	(*DnsRecord)(nil),                       // 50: doproxy.v1.DnsRecord
-	(*FieldChange)(nil),                     // 51: doproxy.v1.FieldChange
-	(*Forecast)(nil),                        // 52: doproxy.v1.Forecast
-	(*fieldmaskpb.FieldMask)(nil),           // 53: google.protobuf.FieldMask
-	(*Difference)(nil),                      // 54: doproxy.v1.Difference
+	(Health_State)(0),                       // 0: doproxy.v1.Health.State
+	(*TestWebhookRequest)(nil),              // 1: doproxy.v1.TestWebhookRequest
+	(*TestWebhookResponse)(nil),             // 2: doproxy.v1.TestWebhookResponse
+	(*ListSiteCertificatesRequest)(nil),     // 3: doproxy.v1.ListSiteCertificatesRequest
+	(*ListSiteCertificatesResponse)(nil),    // 4: doproxy.v1.ListSiteCertificatesResponse
+	(*SiteCertificateBackup)(nil),           // 5: doproxy.v1.SiteCertificateBackup
+	(*AcmeAccountBackup)(nil),               // 6: doproxy.v1.AcmeAccountBackup
+	(*RestoreSiteCertificatesRequest)(nil),  // 7: doproxy.v1.RestoreSiteCertificatesRequest
+	(*RestoreSiteCertificatesResponse)(nil), // 8: doproxy.v1.RestoreSiteCertificatesResponse
+	(*RenewSiteCertificateRequest)(nil),     // 9: doproxy.v1.RenewSiteCertificateRequest
+	(*RenewSiteCertificateResponse)(nil),    // 10: doproxy.v1.RenewSiteCertificateResponse
+	(*RestoreRecoveryDataRequest)(nil),      // 11: doproxy.v1.RestoreRecoveryDataRequest
+	(*RestoreRecoveryDataResponse)(nil),     // 12: doproxy.v1.RestoreRecoveryDataResponse
+	(*GetStatusRequest)(nil),                // 13: doproxy.v1.GetStatusRequest
+	(*GetStatusResponse)(nil),               // 14: doproxy.v1.GetStatusResponse
+	(*Health)(nil),                          // 15: doproxy.v1.Health
+	(*UnreadableRecord)(nil),                // 16: doproxy.v1.UnreadableRecord
+	(*ListEventsRequest)(nil),               // 17: doproxy.v1.ListEventsRequest
+	(*EventFilter)(nil),                     // 18: doproxy.v1.EventFilter
+	(*ListEventsResponse)(nil),              // 19: doproxy.v1.ListEventsResponse
+	(*WatchEventsRequest)(nil),              // 20: doproxy.v1.WatchEventsRequest
+	(*WatchEventsResponse)(nil),             // 21: doproxy.v1.WatchEventsResponse
+	(*ApplyRequest)(nil),                    // 22: doproxy.v1.ApplyRequest
+	(*ApplyResponse)(nil),                   // 23: doproxy.v1.ApplyResponse
+	(*PoolChange)(nil),                      // 24: doproxy.v1.PoolChange
+	(*SettingsChange)(nil),                  // 25: doproxy.v1.SettingsChange
+	(*ExportRequest)(nil),                   // 26: doproxy.v1.ExportRequest
+	(*ExportResponse)(nil),                  // 27: doproxy.v1.ExportResponse
+	(*GetSettingsRequest)(nil),              // 28: doproxy.v1.GetSettingsRequest
+	(*UpdateSettingsRequest)(nil),           // 29: doproxy.v1.UpdateSettingsRequest
+	(*PauseRequest)(nil),                    // 30: doproxy.v1.PauseRequest
+	(*PauseResponse)(nil),                   // 31: doproxy.v1.PauseResponse
+	(*ResumeRequest)(nil),                   // 32: doproxy.v1.ResumeRequest
+	(*ResumeResponse)(nil),                  // 33: doproxy.v1.ResumeResponse
+	(*ConfirmScaleInRequest)(nil),           // 34: doproxy.v1.ConfirmScaleInRequest
+	(*ConfirmScaleInResponse)(nil),          // 35: doproxy.v1.ConfirmScaleInResponse
+	(*VerifyRequest)(nil),                   // 36: doproxy.v1.VerifyRequest
+	(*VerifyResponse)(nil),                  // 37: doproxy.v1.VerifyResponse
+	(*Unanswered)(nil),                      // 38: doproxy.v1.Unanswered
+	(*RebuildRequest)(nil),                  // 39: doproxy.v1.RebuildRequest
+	(*RebuildResponse)(nil),                 // 40: doproxy.v1.RebuildResponse
+	(*durationpb.Duration)(nil),             // 41: google.protobuf.Duration
+	(*SiteCertificate)(nil),                 // 42: doproxy.v1.SiteCertificate
+	(*Node)(nil),                            // 43: doproxy.v1.Node
+	(*Pool)(nil),                            // 44: doproxy.v1.Pool
+	(*Event)(nil),                           // 45: doproxy.v1.Event
+	(*timestamppb.Timestamp)(nil),           // 46: google.protobuf.Timestamp
+	(*Condition)(nil),                       // 47: doproxy.v1.Condition
+	(*Usage)(nil),                           // 48: doproxy.v1.Usage
+	(*Settings)(nil),                        // 49: doproxy.v1.Settings
+	(*Pause)(nil),                           // 50: doproxy.v1.Pause
+	(*ReservedIp)(nil),                      // 51: doproxy.v1.ReservedIp
+	(*DnsRecord)(nil),                       // 52: doproxy.v1.DnsRecord
+	(*FieldChange)(nil),                     // 53: doproxy.v1.FieldChange
+	(*Forecast)(nil),                        // 54: doproxy.v1.Forecast
+	(*fieldmaskpb.FieldMask)(nil),           // 55: google.protobuf.FieldMask
+	(*Difference)(nil),                      // 56: doproxy.v1.Difference
 }
 var file_doproxy_v1_cluster_service_proto_depIdxs = []int32{
-	39, // 0: doproxy.v1.TestWebhookResponse.duration:type_name -> google.protobuf.Duration
-	40, // 1: doproxy.v1.ListSiteCertificatesResponse.certificates:type_name -> doproxy.v1.SiteCertificate
-	5,  // 2: doproxy.v1.RestoreSiteCertificatesRequest.acme_account:type_name -> doproxy.v1.AcmeAccountBackup
-	4,  // 3: doproxy.v1.RestoreSiteCertificatesRequest.site_certificates:type_name -> doproxy.v1.SiteCertificateBackup
-	40, // 4: doproxy.v1.RenewSiteCertificateResponse.certificate:type_name -> doproxy.v1.SiteCertificate
-	41, // 5: doproxy.v1.GetStatusResponse.nodes:type_name -> doproxy.v1.Node
-	42, // 6: doproxy.v1.GetStatusResponse.pools:type_name -> doproxy.v1.Pool
-	43, // 7: doproxy.v1.GetStatusResponse.events:type_name -> doproxy.v1.Event
-	44, // 8: doproxy.v1.GetStatusResponse.store_error_time:type_name -> google.protobuf.Timestamp
-	14, // 9: doproxy.v1.GetStatusResponse.unreadable:type_name -> doproxy.v1.UnreadableRecord
-	45, // 10: doproxy.v1.GetStatusResponse.conditions:type_name -> doproxy.v1.Condition
-	46, // 11: doproxy.v1.GetStatusResponse.usage:type_name -> doproxy.v1.Usage
-	47, // 12: doproxy.v1.GetStatusResponse.settings:type_name -> doproxy.v1.Settings
-	48, // 13: doproxy.v1.GetStatusResponse.pause:type_name -> doproxy.v1.Pause
-	49, // 14: doproxy.v1.GetStatusResponse.reserved_ips:type_name -> doproxy.v1.ReservedIp
-	50, // 15: doproxy.v1.GetStatusResponse.dns_records:type_name -> doproxy.v1.DnsRecord
-	16, // 16: doproxy.v1.ListEventsRequest.filter:type_name -> doproxy.v1.EventFilter
-	44, // 17: doproxy.v1.EventFilter.start_time:type_name -> google.protobuf.Timestamp
-	43, // 18: doproxy.v1.ListEventsResponse.events:type_name -> doproxy.v1.Event
-	16, // 19: doproxy.v1.WatchEventsRequest.filter:type_name -> doproxy.v1.EventFilter
-	43, // 20: doproxy.v1.WatchEventsResponse.events:type_name -> doproxy.v1.Event
-	42, // 21: doproxy.v1.ApplyRequest.pool:type_name -> doproxy.v1.Pool
-	47, // 22: doproxy.v1.ApplyRequest.settings:type_name -> doproxy.v1.Settings
-	22, // 23: doproxy.v1.ApplyResponse.pool:type_name -> doproxy.v1.PoolChange
-	23, // 24: doproxy.v1.ApplyResponse.settings:type_name -> doproxy.v1.SettingsChange
-	42, // 25: doproxy.v1.PoolChange.pool:type_name -> doproxy.v1.Pool
-	51, // 26: doproxy.v1.PoolChange.changes:type_name -> doproxy.v1.FieldChange
-	52, // 27: doproxy.v1.PoolChange.forecast:type_name -> doproxy.v1.Forecast
-	47, // 28: doproxy.v1.SettingsChange.settings:type_name -> doproxy.v1.Settings
-	51, // 29: doproxy.v1.SettingsChange.changes:type_name -> doproxy.v1.FieldChange
-	42, // 30: doproxy.v1.ExportResponse.pool:type_name -> doproxy.v1.Pool
-	47, // 31: doproxy.v1.ExportResponse.settings:type_name -> doproxy.v1.Settings
-	5,  // 32: doproxy.v1.ExportResponse.acme_account:type_name -> doproxy.v1.AcmeAccountBackup
-	4,  // 33: doproxy.v1.ExportResponse.site_certificate:type_name -> doproxy.v1.SiteCertificateBackup
-	47, // 34: doproxy.v1.UpdateSettingsRequest.settings:type_name -> doproxy.v1.Settings
-	53, // 35: doproxy.v1.UpdateSettingsRequest.update_mask:type_name -> google.protobuf.FieldMask
-	48, // 36: doproxy.v1.PauseResponse.pause:type_name -> doproxy.v1.Pause
-	45, // 37: doproxy.v1.ConfirmScaleInResponse.conditions:type_name -> doproxy.v1.Condition
-	54, // 38: doproxy.v1.VerifyResponse.differences:type_name -> doproxy.v1.Difference
-	36, // 39: doproxy.v1.VerifyResponse.unanswered:type_name -> doproxy.v1.Unanswered
-	42, // 40: doproxy.v1.RebuildResponse.pools:type_name -> doproxy.v1.Pool
-	12, // 41: doproxy.v1.ClusterService.GetStatus:input_type -> doproxy.v1.GetStatusRequest
-	15, // 42: doproxy.v1.ClusterService.ListEvents:input_type -> doproxy.v1.ListEventsRequest
-	18, // 43: doproxy.v1.ClusterService.WatchEvents:input_type -> doproxy.v1.WatchEventsRequest
-	20, // 44: doproxy.v1.ClusterService.Apply:input_type -> doproxy.v1.ApplyRequest
-	24, // 45: doproxy.v1.ClusterService.Export:input_type -> doproxy.v1.ExportRequest
-	26, // 46: doproxy.v1.ClusterService.GetSettings:input_type -> doproxy.v1.GetSettingsRequest
-	27, // 47: doproxy.v1.ClusterService.UpdateSettings:input_type -> doproxy.v1.UpdateSettingsRequest
-	2,  // 48: doproxy.v1.ClusterService.ListSiteCertificates:input_type -> doproxy.v1.ListSiteCertificatesRequest
-	6,  // 49: doproxy.v1.ClusterService.RestoreSiteCertificates:input_type -> doproxy.v1.RestoreSiteCertificatesRequest
-	8,  // 50: doproxy.v1.ClusterService.RenewSiteCertificate:input_type -> doproxy.v1.RenewSiteCertificateRequest
-	10, // 51: doproxy.v1.ClusterService.RestoreRecoveryData:input_type -> doproxy.v1.RestoreRecoveryDataRequest
-	28, // 52: doproxy.v1.ClusterService.Pause:input_type -> doproxy.v1.PauseRequest
-	30, // 53: doproxy.v1.ClusterService.Resume:input_type -> doproxy.v1.ResumeRequest
-	32, // 54: doproxy.v1.ClusterService.ConfirmScaleIn:input_type -> doproxy.v1.ConfirmScaleInRequest
-	34, // 55: doproxy.v1.ClusterService.Verify:input_type -> doproxy.v1.VerifyRequest
-	37, // 56: doproxy.v1.ClusterService.Rebuild:input_type -> doproxy.v1.RebuildRequest
-	0,  // 57: doproxy.v1.ClusterService.TestWebhook:input_type -> doproxy.v1.TestWebhookRequest
-	13, // 58: doproxy.v1.ClusterService.GetStatus:output_type -> doproxy.v1.GetStatusResponse
-	17, // 59: doproxy.v1.ClusterService.ListEvents:output_type -> doproxy.v1.ListEventsResponse
-	19, // 60: doproxy.v1.ClusterService.WatchEvents:output_type -> doproxy.v1.WatchEventsResponse
-	21, // 61: doproxy.v1.ClusterService.Apply:output_type -> doproxy.v1.ApplyResponse
-	25, // 62: doproxy.v1.ClusterService.Export:output_type -> doproxy.v1.ExportResponse
-	47, // 63: doproxy.v1.ClusterService.GetSettings:output_type -> doproxy.v1.Settings
-	47, // 64: doproxy.v1.ClusterService.UpdateSettings:output_type -> doproxy.v1.Settings
-	3,  // 65: doproxy.v1.ClusterService.ListSiteCertificates:output_type -> doproxy.v1.ListSiteCertificatesResponse
-	7,  // 66: doproxy.v1.ClusterService.RestoreSiteCertificates:output_type -> doproxy.v1.RestoreSiteCertificatesResponse
-	9,  // 67: doproxy.v1.ClusterService.RenewSiteCertificate:output_type -> doproxy.v1.RenewSiteCertificateResponse
-	11, // 68: doproxy.v1.ClusterService.RestoreRecoveryData:output_type -> doproxy.v1.RestoreRecoveryDataResponse
-	29, // 69: doproxy.v1.ClusterService.Pause:output_type -> doproxy.v1.PauseResponse
-	31, // 70: doproxy.v1.ClusterService.Resume:output_type -> doproxy.v1.ResumeResponse
-	33, // 71: doproxy.v1.ClusterService.ConfirmScaleIn:output_type -> doproxy.v1.ConfirmScaleInResponse
-	35, // 72: doproxy.v1.ClusterService.Verify:output_type -> doproxy.v1.VerifyResponse
-	38, // 73: doproxy.v1.ClusterService.Rebuild:output_type -> doproxy.v1.RebuildResponse
-	1,  // 74: doproxy.v1.ClusterService.TestWebhook:output_type -> doproxy.v1.TestWebhookResponse
-	58, // [58:75] is the sub-list for method output_type
-	41, // [41:58] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	41, // 0: doproxy.v1.TestWebhookResponse.duration:type_name -> google.protobuf.Duration
+	42, // 1: doproxy.v1.ListSiteCertificatesResponse.certificates:type_name -> doproxy.v1.SiteCertificate
+	6,  // 2: doproxy.v1.RestoreSiteCertificatesRequest.acme_account:type_name -> doproxy.v1.AcmeAccountBackup
+	5,  // 3: doproxy.v1.RestoreSiteCertificatesRequest.site_certificates:type_name -> doproxy.v1.SiteCertificateBackup
+	42, // 4: doproxy.v1.RenewSiteCertificateResponse.certificate:type_name -> doproxy.v1.SiteCertificate
+	43, // 5: doproxy.v1.GetStatusResponse.nodes:type_name -> doproxy.v1.Node
+	44, // 6: doproxy.v1.GetStatusResponse.pools:type_name -> doproxy.v1.Pool
+	45, // 7: doproxy.v1.GetStatusResponse.events:type_name -> doproxy.v1.Event
+	46, // 8: doproxy.v1.GetStatusResponse.store_error_time:type_name -> google.protobuf.Timestamp
+	16, // 9: doproxy.v1.GetStatusResponse.unreadable:type_name -> doproxy.v1.UnreadableRecord
+	47, // 10: doproxy.v1.GetStatusResponse.conditions:type_name -> doproxy.v1.Condition
+	48, // 11: doproxy.v1.GetStatusResponse.usage:type_name -> doproxy.v1.Usage
+	49, // 12: doproxy.v1.GetStatusResponse.settings:type_name -> doproxy.v1.Settings
+	50, // 13: doproxy.v1.GetStatusResponse.pause:type_name -> doproxy.v1.Pause
+	51, // 14: doproxy.v1.GetStatusResponse.reserved_ips:type_name -> doproxy.v1.ReservedIp
+	52, // 15: doproxy.v1.GetStatusResponse.dns_records:type_name -> doproxy.v1.DnsRecord
+	15, // 16: doproxy.v1.GetStatusResponse.health:type_name -> doproxy.v1.Health
+	0,  // 17: doproxy.v1.Health.state:type_name -> doproxy.v1.Health.State
+	47, // 18: doproxy.v1.Health.problems:type_name -> doproxy.v1.Condition
+	18, // 19: doproxy.v1.ListEventsRequest.filter:type_name -> doproxy.v1.EventFilter
+	46, // 20: doproxy.v1.EventFilter.start_time:type_name -> google.protobuf.Timestamp
+	45, // 21: doproxy.v1.ListEventsResponse.events:type_name -> doproxy.v1.Event
+	18, // 22: doproxy.v1.WatchEventsRequest.filter:type_name -> doproxy.v1.EventFilter
+	45, // 23: doproxy.v1.WatchEventsResponse.events:type_name -> doproxy.v1.Event
+	44, // 24: doproxy.v1.ApplyRequest.pool:type_name -> doproxy.v1.Pool
+	49, // 25: doproxy.v1.ApplyRequest.settings:type_name -> doproxy.v1.Settings
+	24, // 26: doproxy.v1.ApplyResponse.pool:type_name -> doproxy.v1.PoolChange
+	25, // 27: doproxy.v1.ApplyResponse.settings:type_name -> doproxy.v1.SettingsChange
+	44, // 28: doproxy.v1.PoolChange.pool:type_name -> doproxy.v1.Pool
+	53, // 29: doproxy.v1.PoolChange.changes:type_name -> doproxy.v1.FieldChange
+	54, // 30: doproxy.v1.PoolChange.forecast:type_name -> doproxy.v1.Forecast
+	49, // 31: doproxy.v1.SettingsChange.settings:type_name -> doproxy.v1.Settings
+	53, // 32: doproxy.v1.SettingsChange.changes:type_name -> doproxy.v1.FieldChange
+	44, // 33: doproxy.v1.ExportResponse.pool:type_name -> doproxy.v1.Pool
+	49, // 34: doproxy.v1.ExportResponse.settings:type_name -> doproxy.v1.Settings
+	6,  // 35: doproxy.v1.ExportResponse.acme_account:type_name -> doproxy.v1.AcmeAccountBackup
+	5,  // 36: doproxy.v1.ExportResponse.site_certificate:type_name -> doproxy.v1.SiteCertificateBackup
+	49, // 37: doproxy.v1.UpdateSettingsRequest.settings:type_name -> doproxy.v1.Settings
+	55, // 38: doproxy.v1.UpdateSettingsRequest.update_mask:type_name -> google.protobuf.FieldMask
+	50, // 39: doproxy.v1.PauseResponse.pause:type_name -> doproxy.v1.Pause
+	47, // 40: doproxy.v1.ConfirmScaleInResponse.conditions:type_name -> doproxy.v1.Condition
+	56, // 41: doproxy.v1.VerifyResponse.differences:type_name -> doproxy.v1.Difference
+	38, // 42: doproxy.v1.VerifyResponse.unanswered:type_name -> doproxy.v1.Unanswered
+	44, // 43: doproxy.v1.RebuildResponse.pools:type_name -> doproxy.v1.Pool
+	13, // 44: doproxy.v1.ClusterService.GetStatus:input_type -> doproxy.v1.GetStatusRequest
+	17, // 45: doproxy.v1.ClusterService.ListEvents:input_type -> doproxy.v1.ListEventsRequest
+	20, // 46: doproxy.v1.ClusterService.WatchEvents:input_type -> doproxy.v1.WatchEventsRequest
+	22, // 47: doproxy.v1.ClusterService.Apply:input_type -> doproxy.v1.ApplyRequest
+	26, // 48: doproxy.v1.ClusterService.Export:input_type -> doproxy.v1.ExportRequest
+	28, // 49: doproxy.v1.ClusterService.GetSettings:input_type -> doproxy.v1.GetSettingsRequest
+	29, // 50: doproxy.v1.ClusterService.UpdateSettings:input_type -> doproxy.v1.UpdateSettingsRequest
+	3,  // 51: doproxy.v1.ClusterService.ListSiteCertificates:input_type -> doproxy.v1.ListSiteCertificatesRequest
+	7,  // 52: doproxy.v1.ClusterService.RestoreSiteCertificates:input_type -> doproxy.v1.RestoreSiteCertificatesRequest
+	9,  // 53: doproxy.v1.ClusterService.RenewSiteCertificate:input_type -> doproxy.v1.RenewSiteCertificateRequest
+	11, // 54: doproxy.v1.ClusterService.RestoreRecoveryData:input_type -> doproxy.v1.RestoreRecoveryDataRequest
+	30, // 55: doproxy.v1.ClusterService.Pause:input_type -> doproxy.v1.PauseRequest
+	32, // 56: doproxy.v1.ClusterService.Resume:input_type -> doproxy.v1.ResumeRequest
+	34, // 57: doproxy.v1.ClusterService.ConfirmScaleIn:input_type -> doproxy.v1.ConfirmScaleInRequest
+	36, // 58: doproxy.v1.ClusterService.Verify:input_type -> doproxy.v1.VerifyRequest
+	39, // 59: doproxy.v1.ClusterService.Rebuild:input_type -> doproxy.v1.RebuildRequest
+	1,  // 60: doproxy.v1.ClusterService.TestWebhook:input_type -> doproxy.v1.TestWebhookRequest
+	14, // 61: doproxy.v1.ClusterService.GetStatus:output_type -> doproxy.v1.GetStatusResponse
+	19, // 62: doproxy.v1.ClusterService.ListEvents:output_type -> doproxy.v1.ListEventsResponse
+	21, // 63: doproxy.v1.ClusterService.WatchEvents:output_type -> doproxy.v1.WatchEventsResponse
+	23, // 64: doproxy.v1.ClusterService.Apply:output_type -> doproxy.v1.ApplyResponse
+	27, // 65: doproxy.v1.ClusterService.Export:output_type -> doproxy.v1.ExportResponse
+	49, // 66: doproxy.v1.ClusterService.GetSettings:output_type -> doproxy.v1.Settings
+	49, // 67: doproxy.v1.ClusterService.UpdateSettings:output_type -> doproxy.v1.Settings
+	4,  // 68: doproxy.v1.ClusterService.ListSiteCertificates:output_type -> doproxy.v1.ListSiteCertificatesResponse
+	8,  // 69: doproxy.v1.ClusterService.RestoreSiteCertificates:output_type -> doproxy.v1.RestoreSiteCertificatesResponse
+	10, // 70: doproxy.v1.ClusterService.RenewSiteCertificate:output_type -> doproxy.v1.RenewSiteCertificateResponse
+	12, // 71: doproxy.v1.ClusterService.RestoreRecoveryData:output_type -> doproxy.v1.RestoreRecoveryDataResponse
+	31, // 72: doproxy.v1.ClusterService.Pause:output_type -> doproxy.v1.PauseResponse
+	33, // 73: doproxy.v1.ClusterService.Resume:output_type -> doproxy.v1.ResumeResponse
+	35, // 74: doproxy.v1.ClusterService.ConfirmScaleIn:output_type -> doproxy.v1.ConfirmScaleInResponse
+	37, // 75: doproxy.v1.ClusterService.Verify:output_type -> doproxy.v1.VerifyResponse
+	40, // 76: doproxy.v1.ClusterService.Rebuild:output_type -> doproxy.v1.RebuildResponse
+	2,  // 77: doproxy.v1.ClusterService.TestWebhook:output_type -> doproxy.v1.TestWebhookResponse
+	61, // [61:78] is the sub-list for method output_type
+	44, // [44:61] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_cluster_service_proto_init() }
@@ -3111,15 +3257,15 @@ func file_doproxy_v1_cluster_service_proto_init() {
 	}
 	file_doproxy_v1_access_proto_init()
 	file_doproxy_v1_resources_proto_init()
-	file_doproxy_v1_cluster_service_proto_msgTypes[20].OneofWrappers = []any{
+	file_doproxy_v1_cluster_service_proto_msgTypes[21].OneofWrappers = []any{
 		(*ApplyRequest_Pool)(nil),
 		(*ApplyRequest_Settings)(nil),
 	}
-	file_doproxy_v1_cluster_service_proto_msgTypes[21].OneofWrappers = []any{
+	file_doproxy_v1_cluster_service_proto_msgTypes[22].OneofWrappers = []any{
 		(*ApplyResponse_Pool)(nil),
 		(*ApplyResponse_Settings)(nil),
 	}
-	file_doproxy_v1_cluster_service_proto_msgTypes[25].OneofWrappers = []any{
+	file_doproxy_v1_cluster_service_proto_msgTypes[26].OneofWrappers = []any{
 		(*ExportResponse_Pool)(nil),
 		(*ExportResponse_Settings)(nil),
 		(*ExportResponse_AcmeAccount)(nil),
@@ -3131,13 +3277,14 @@ func file_doproxy_v1_cluster_service_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doproxy_v1_cluster_service_proto_rawDesc), len(file_doproxy_v1_cluster_service_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   39,
+			NumEnums:      1,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_doproxy_v1_cluster_service_proto_goTypes,
 		DependencyIndexes: file_doproxy_v1_cluster_service_proto_depIdxs,
+		EnumInfos:         file_doproxy_v1_cluster_service_proto_enumTypes,
 		MessageInfos:      file_doproxy_v1_cluster_service_proto_msgTypes,
 	}.Build()
 	File_doproxy_v1_cluster_service_proto = out.File

@@ -102,6 +102,63 @@ func (Phase) EnumDescriptor() ([]byte, []int) {
 	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{0}
 }
 
+// How urgent a condition is.
+type Severity int32
+
+const (
+	// Not set.
+	Severity_SEVERITY_UNSPECIFIED Severity = 0
+	// Routine work, which does not affect the cluster's health.
+	Severity_SEVERITY_INFO Severity = 1
+	// Can wait for working hours.
+	Severity_SEVERITY_WARNING Severity = 2
+	// Clients are affected, or redundancy is lost.
+	Severity_SEVERITY_CRITICAL Severity = 3
+)
+
+// Enum value maps for Severity.
+var (
+	Severity_name = map[int32]string{
+		0: "SEVERITY_UNSPECIFIED",
+		1: "SEVERITY_INFO",
+		2: "SEVERITY_WARNING",
+		3: "SEVERITY_CRITICAL",
+	}
+	Severity_value = map[string]int32{
+		"SEVERITY_UNSPECIFIED": 0,
+		"SEVERITY_INFO":        1,
+		"SEVERITY_WARNING":     2,
+		"SEVERITY_CRITICAL":    3,
+	}
+)
+
+func (x Severity) Enum() *Severity {
+	p := new(Severity)
+	*p = x
+	return p
+}
+
+func (x Severity) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Severity) Descriptor() protoreflect.EnumDescriptor {
+	return file_doproxy_v1_resources_proto_enumTypes[1].Descriptor()
+}
+
+func (Severity) Type() protoreflect.EnumType {
+	return &file_doproxy_v1_resources_proto_enumTypes[1]
+}
+
+func (x Severity) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Severity.Descriptor instead.
+func (Severity) EnumDescriptor() ([]byte, []int) {
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{1}
+}
+
 // Payload format of a webhook.
 type WebhookFormat int32
 
@@ -139,11 +196,11 @@ func (x WebhookFormat) String() string {
 }
 
 func (WebhookFormat) Descriptor() protoreflect.EnumDescriptor {
-	return file_doproxy_v1_resources_proto_enumTypes[1].Descriptor()
+	return file_doproxy_v1_resources_proto_enumTypes[2].Descriptor()
 }
 
 func (WebhookFormat) Type() protoreflect.EnumType {
-	return &file_doproxy_v1_resources_proto_enumTypes[1]
+	return &file_doproxy_v1_resources_proto_enumTypes[2]
 }
 
 func (x WebhookFormat) Number() protoreflect.EnumNumber {
@@ -152,7 +209,7 @@ func (x WebhookFormat) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WebhookFormat.Descriptor instead.
 func (WebhookFormat) EnumDescriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{1}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{2}
 }
 
 // A group of interchangeable droplets and the HAProxy backend that load-balances them.
@@ -219,6 +276,8 @@ type Pool struct {
 	// The autoscaler's last decision; unset if there is none. Set by GetPool, ListPools and
 	// GetStatus.
 	ScalingDecision *ScalingDecision `protobuf:"bytes,25,opt,name=scaling_decision,json=scalingDecision,proto3" json:"scaling_decision,omitempty"`
+	// The worst problem that the pool's clients have, if any. Set by GetStatus, GetPool and ListPools.
+	TrafficProblem *Condition `protobuf:"bytes,50,opt,name=traffic_problem,json=trafficProblem,proto3" json:"traffic_problem,omitempty"`
 	// Self-healing of failed droplets. If unset, the defaults apply.
 	Healing *Healing `protobuf:"bytes,26,opt,name=healing,proto3" json:"healing,omitempty"`
 	// Rolling updates after template changes. If unset, the defaults apply.
@@ -451,6 +510,13 @@ func (x *Pool) GetDesiredTime() *timestamppb.Timestamp {
 func (x *Pool) GetScalingDecision() *ScalingDecision {
 	if x != nil {
 		return x.ScalingDecision
+	}
+	return nil
+}
+
+func (x *Pool) GetTrafficProblem() *Condition {
+	if x != nil {
+		return x.TrafficProblem
 	}
 	return nil
 }
@@ -2984,7 +3050,9 @@ type Condition struct {
 	// When the condition became active.
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	// Droplets held by the scale-in guard. ConfirmScaleIn allows their deletion.
-	HeldDroplets  []string `protobuf:"bytes,10,rep,name=held_droplets,json=heldDroplets,proto3" json:"held_droplets,omitempty"`
+	HeldDroplets []string `protobuf:"bytes,10,rep,name=held_droplets,json=heldDroplets,proto3" json:"held_droplets,omitempty"`
+	// How urgent the condition is.
+	Severity      Severity `protobuf:"varint,11,opt,name=severity,proto3,enum=doproxy.v1.Severity" json:"severity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3087,6 +3155,13 @@ func (x *Condition) GetHeldDroplets() []string {
 		return x.HeldDroplets
 	}
 	return nil
+}
+
+func (x *Condition) GetSeverity() Severity {
+	if x != nil {
+		return x.Severity
+	}
+	return Severity_SEVERITY_UNSPECIFIED
 }
 
 // An entry in the cluster's event log.
@@ -4106,7 +4181,11 @@ func (x *Https) GetEabSecret() string {
 type Notifications struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// URLs that the leader sends events to.
-	Webhooks      []*Webhook `protobuf:"bytes,1,rep,name=webhooks,proto3" json:"webhooks,omitempty"`
+	Webhooks []*Webhook `protobuf:"bytes,1,rep,name=webhooks,proto3" json:"webhooks,omitempty"`
+	// A dead man's switch, which the leader requests with GET every minute. The path and query are
+	// treated as secrets.
+	// Default: no heartbeat.
+	HeartbeatUrl  string `protobuf:"bytes,2,opt,name=heartbeat_url,json=heartbeatUrl,proto3" json:"heartbeat_url,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4148,6 +4227,13 @@ func (x *Notifications) GetWebhooks() []*Webhook {
 	return nil
 }
 
+func (x *Notifications) GetHeartbeatUrl() string {
+	if x != nil {
+		return x.HeartbeatUrl
+	}
+	return ""
+}
+
 // An endpoint that the leader sends events to, one at a time. Responses replace its secrets with
 // hashes. Sending a hash back keeps the stored secret.
 type Webhook struct {
@@ -4173,7 +4259,11 @@ type Webhook struct {
 	// Default: all pools, plus cluster-wide events.
 	Pools []string `protobuf:"bytes,6,rep,name=pools,proto3" json:"pools,omitempty"`
 	// Send only events that have a suggested fix.
-	NeedsAction   bool `protobuf:"varint,7,opt,name=needs_action,json=needsAction,proto3" json:"needs_action,omitempty"`
+	NeedsAction bool `protobuf:"varint,7,opt,name=needs_action,json=needsAction,proto3" json:"needs_action,omitempty"`
+	// Send incidents of at least this severity instead of events: one notification when a problem
+	// starts, and one when it resolves.
+	// Values: critical, warning or info. Default: events.
+	Incidents     Severity `protobuf:"varint,8,opt,name=incidents,proto3,enum=doproxy.v1.Severity" json:"incidents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4255,6 +4345,13 @@ func (x *Webhook) GetNeedsAction() bool {
 		return x.NeedsAction
 	}
 	return false
+}
+
+func (x *Webhook) GetIncidents() Severity {
+	if x != nil {
+		return x.Incidents
+	}
+	return Severity_SEVERITY_UNSPECIFIED
 }
 
 // The TLS certificate served for a host. Those of ingress.https are obtained and renewed
@@ -5278,7 +5375,7 @@ var File_doproxy_v1_resources_proto protoreflect.FileDescriptor
 const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\n" +
 	"\x1adoproxy/v1/resources.proto\x12\n" +
-	"doproxy.v1\x1a\x1cdoproxy/v1/autoscaling.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xeb\x0e\n" +
+	"doproxy.v1\x1a\x1cdoproxy/v1/autoscaling.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb0\x0f\n" +
 	"\x04Pool\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12/\n" +
 	"\x0fhostname_prefix\x18\x02 \x01(\tB\x06\xe0A\x01\xe0A\x05R\x0ehostnamePrefix\x12\"\n" +
@@ -5309,7 +5406,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\n" +
 	"desired_by\x18\x17 \x01(\tB\x03\xe0A\x03R\tdesiredBy\x12B\n" +
 	"\fdesired_time\x18\x18 \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x03R\vdesiredTime\x12K\n" +
-	"\x10scaling_decision\x18\x19 \x01(\v2\x1b.doproxy.v1.ScalingDecisionB\x03\xe0A\x03R\x0fscalingDecision\x122\n" +
+	"\x10scaling_decision\x18\x19 \x01(\v2\x1b.doproxy.v1.ScalingDecisionB\x03\xe0A\x03R\x0fscalingDecision\x12C\n" +
+	"\x0ftraffic_problem\x182 \x01(\v2\x15.doproxy.v1.ConditionB\x03\xe0A\x03R\x0etrafficProblem\x122\n" +
 	"\ahealing\x18\x1a \x01(\v2\x13.doproxy.v1.HealingB\x03\xe0A\x01R\ahealing\x128\n" +
 	"\arollout\x18\x1b \x01(\v2\x19.doproxy.v1.RolloutPolicyB\x03\xe0A\x01R\arollout\x12?\n" +
 	"\x0eactive_rollout\x18\x1c \x01(\v2\x13.doproxy.v1.RolloutB\x03\xe0A\x03R\ractiveRollout\x12!\n" +
@@ -5593,7 +5691,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x06region\x18\x02 \x01(\tB\x03\xe0A\x03R\x06region\x12\x1d\n" +
 	"\aserving\x18\x03 \x01(\x05B\x03\xe0A\x03R\aserving\x12\x13\n" +
 	"\x02up\x18\x04 \x01(\x05B\x03\xe0A\x03R\x02up\x128\n" +
-	"\alatency\x18\x05 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x03R\alatency\"\x81\x04\n" +
+	"\alatency\x18\x05 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x03R\alatency\"\xb8\x04\n" +
 	"\tCondition\x12\x15\n" +
 	"\x03key\x18\x01 \x01(\tB\x03\xe0A\x03R\x03key\x12\x17\n" +
 	"\x04type\x18\x02 \x01(\tB\x03\xe0A\x03R\x04type\x12(\n" +
@@ -5612,7 +5710,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"start_time\x18\t \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x03R\tstartTime\x12<\n" +
 	"\rheld_droplets\x18\n" +
 	" \x03(\tB\x17\xe0A\x03\xfaA\x11\n" +
-	"\x0fdoproxy/DropletR\fheldDroplets\x1a=\n" +
+	"\x0fdoproxy/DropletR\fheldDroplets\x125\n" +
+	"\bseverity\x18\v \x01(\x0e2\x14.doproxy.v1.SeverityB\x03\xe0A\x03R\bseverity\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xae\x03\n" +
@@ -5709,9 +5808,10 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\n" +
 	"eab_key_id\x18\a \x01(\tB\x03\xe0A\x01R\beabKeyId\x12\"\n" +
 	"\n" +
-	"eab_secret\x18\b \x01(\tB\x03\xe0A\x01R\teabSecret\"E\n" +
+	"eab_secret\x18\b \x01(\tB\x03\xe0A\x01R\teabSecret\"o\n" +
 	"\rNotifications\x124\n" +
-	"\bwebhooks\x18\x01 \x03(\v2\x13.doproxy.v1.WebhookB\x03\xe0A\x01R\bwebhooks\"\xec\x01\n" +
+	"\bwebhooks\x18\x01 \x03(\v2\x13.doproxy.v1.WebhookB\x03\xe0A\x01R\bwebhooks\x12(\n" +
+	"\rheartbeat_url\x18\x02 \x01(\tB\x03\xe0A\x01R\fheartbeatUrl\"\xa5\x02\n" +
 	"\aWebhook\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\x02R\x04name\x12\x15\n" +
 	"\x03url\x18\x02 \x01(\tB\x03\xe0A\x02R\x03url\x12\x1b\n" +
@@ -5719,7 +5819,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x06format\x18\x04 \x01(\x0e2\x19.doproxy.v1.WebhookFormatB\x03\xe0A\x01R\x06format\x12\x19\n" +
 	"\x05types\x18\x05 \x03(\tB\x03\xe0A\x01R\x05types\x12\x19\n" +
 	"\x05pools\x18\x06 \x03(\tB\x03\xe0A\x01R\x05pools\x12&\n" +
-	"\fneeds_action\x18\a \x01(\bB\x03\xe0A\x01R\vneedsAction\"\xd6\x04\n" +
+	"\fneeds_action\x18\a \x01(\bB\x03\xe0A\x01R\vneedsAction\x127\n" +
+	"\tincidents\x18\b \x01(\x0e2\x14.doproxy.v1.SeverityB\x03\xe0A\x01R\tincidents\"\xd6\x04\n" +
 	"\x0fSiteCertificate\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x1c\n" +
 	"\tauthority\x18\x02 \x01(\tR\tauthority\x129\n" +
@@ -5839,7 +5940,12 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\rPHASE_BOOTING\x10\x02\x12\x11\n" +
 	"\rPHASE_SERVING\x10\x03\x12\x12\n" +
 	"\x0ePHASE_DRAINING\x10\x04\x12\x12\n" +
-	"\x0ePHASE_DELETING\x10\x05*f\n" +
+	"\x0ePHASE_DELETING\x10\x05*d\n" +
+	"\bSeverity\x12\x18\n" +
+	"\x14SEVERITY_UNSPECIFIED\x10\x00\x12\x11\n" +
+	"\rSEVERITY_INFO\x10\x01\x12\x14\n" +
+	"\x10SEVERITY_WARNING\x10\x02\x12\x15\n" +
+	"\x11SEVERITY_CRITICAL\x10\x03*f\n" +
 	"\rWebhookFormat\x12\x1e\n" +
 	"\x1aWEBHOOK_FORMAT_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17WEBHOOK_FORMAT_STANDARD\x10\x01\x12\x18\n" +
@@ -5857,174 +5963,178 @@ func file_doproxy_v1_resources_proto_rawDescGZIP() []byte {
 	return file_doproxy_v1_resources_proto_rawDescData
 }
 
-var file_doproxy_v1_resources_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_doproxy_v1_resources_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
 var file_doproxy_v1_resources_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
 var file_doproxy_v1_resources_proto_goTypes = []any{
 	(Phase)(0),                    // 0: doproxy.v1.Phase
-	(WebhookFormat)(0),            // 1: doproxy.v1.WebhookFormat
-	(*Pool)(nil),                  // 2: doproxy.v1.Pool
-	(*PoolWarning)(nil),           // 3: doproxy.v1.PoolWarning
-	(*VariantStatus)(nil),         // 4: doproxy.v1.VariantStatus
-	(*VariantRefusal)(nil),        // 5: doproxy.v1.VariantRefusal
-	(*StagedBackend)(nil),         // 6: doproxy.v1.StagedBackend
-	(*Template)(nil),              // 7: doproxy.v1.Template
-	(*Variant)(nil),               // 8: doproxy.v1.Variant
-	(*Backend)(nil),               // 9: doproxy.v1.Backend
-	(*Route)(nil),                 // 10: doproxy.v1.Route
-	(*Maintenance)(nil),           // 11: doproxy.v1.Maintenance
-	(*RateLimit)(nil),             // 12: doproxy.v1.RateLimit
-	(*BackendTls)(nil),            // 13: doproxy.v1.BackendTls
-	(*Policy)(nil),                // 14: doproxy.v1.Policy
-	(*CreateBackoff)(nil),         // 15: doproxy.v1.CreateBackoff
-	(*LaggingNode)(nil),           // 16: doproxy.v1.LaggingNode
-	(*Droplet)(nil),               // 17: doproxy.v1.Droplet
-	(*Ejection)(nil),              // 18: doproxy.v1.Ejection
-	(*ServerHealth)(nil),          // 19: doproxy.v1.ServerHealth
-	(*Node)(nil),                  // 20: doproxy.v1.Node
-	(*RegionHealth)(nil),          // 21: doproxy.v1.RegionHealth
-	(*Condition)(nil),             // 22: doproxy.v1.Condition
-	(*Event)(nil),                 // 23: doproxy.v1.Event
-	(*Settings)(nil),              // 24: doproxy.v1.Settings
-	(*SettingsWarning)(nil),       // 25: doproxy.v1.SettingsWarning
-	(*LoadBalancers)(nil),         // 26: doproxy.v1.LoadBalancers
-	(*Defaults)(nil),              // 27: doproxy.v1.Defaults
-	(*FirewallSettings)(nil),      // 28: doproxy.v1.FirewallSettings
-	(*PoolFirewall)(nil),          // 29: doproxy.v1.PoolFirewall
-	(*InboundRule)(nil),           // 30: doproxy.v1.InboundRule
-	(*Limits)(nil),                // 31: doproxy.v1.Limits
-	(*Ingress)(nil),               // 32: doproxy.v1.Ingress
-	(*Https)(nil),                 // 33: doproxy.v1.Https
-	(*Notifications)(nil),         // 34: doproxy.v1.Notifications
-	(*Webhook)(nil),               // 35: doproxy.v1.Webhook
-	(*SiteCertificate)(nil),       // 36: doproxy.v1.SiteCertificate
-	(*DnsName)(nil),               // 37: doproxy.v1.DnsName
-	(*ReservedIp)(nil),            // 38: doproxy.v1.ReservedIp
-	(*DnsRecord)(nil),             // 39: doproxy.v1.DnsRecord
-	(*Usage)(nil),                 // 40: doproxy.v1.Usage
-	(*Difference)(nil),            // 41: doproxy.v1.Difference
-	(*Forecast)(nil),              // 42: doproxy.v1.Forecast
-	(*VariantForecast)(nil),       // 43: doproxy.v1.VariantForecast
-	(*Pause)(nil),                 // 44: doproxy.v1.Pause
-	(*FieldChange)(nil),           // 45: doproxy.v1.FieldChange
-	nil,                           // 46: doproxy.v1.Backend.VariablesEntry
-	nil,                           // 47: doproxy.v1.Backend.RequestHeadersEntry
-	nil,                           // 48: doproxy.v1.Backend.ResponseHeadersEntry
-	nil,                           // 49: doproxy.v1.Condition.ParametersEntry
-	nil,                           // 50: doproxy.v1.Event.ParametersEntry
-	(*timestamppb.Timestamp)(nil), // 51: google.protobuf.Timestamp
-	(*Autoscaling)(nil),           // 52: doproxy.v1.Autoscaling
-	(*SizeOverride)(nil),          // 53: doproxy.v1.SizeOverride
-	(*ScalingDecision)(nil),       // 54: doproxy.v1.ScalingDecision
-	(*Healing)(nil),               // 55: doproxy.v1.Healing
-	(*RolloutPolicy)(nil),         // 56: doproxy.v1.RolloutPolicy
-	(*Rollout)(nil),               // 57: doproxy.v1.Rollout
-	(*durationpb.Duration)(nil),   // 58: google.protobuf.Duration
-	(*AutoscalerForecast)(nil),    // 59: doproxy.v1.AutoscalerForecast
-	(*RolloutForecast)(nil),       // 60: doproxy.v1.RolloutForecast
+	(Severity)(0),                 // 1: doproxy.v1.Severity
+	(WebhookFormat)(0),            // 2: doproxy.v1.WebhookFormat
+	(*Pool)(nil),                  // 3: doproxy.v1.Pool
+	(*PoolWarning)(nil),           // 4: doproxy.v1.PoolWarning
+	(*VariantStatus)(nil),         // 5: doproxy.v1.VariantStatus
+	(*VariantRefusal)(nil),        // 6: doproxy.v1.VariantRefusal
+	(*StagedBackend)(nil),         // 7: doproxy.v1.StagedBackend
+	(*Template)(nil),              // 8: doproxy.v1.Template
+	(*Variant)(nil),               // 9: doproxy.v1.Variant
+	(*Backend)(nil),               // 10: doproxy.v1.Backend
+	(*Route)(nil),                 // 11: doproxy.v1.Route
+	(*Maintenance)(nil),           // 12: doproxy.v1.Maintenance
+	(*RateLimit)(nil),             // 13: doproxy.v1.RateLimit
+	(*BackendTls)(nil),            // 14: doproxy.v1.BackendTls
+	(*Policy)(nil),                // 15: doproxy.v1.Policy
+	(*CreateBackoff)(nil),         // 16: doproxy.v1.CreateBackoff
+	(*LaggingNode)(nil),           // 17: doproxy.v1.LaggingNode
+	(*Droplet)(nil),               // 18: doproxy.v1.Droplet
+	(*Ejection)(nil),              // 19: doproxy.v1.Ejection
+	(*ServerHealth)(nil),          // 20: doproxy.v1.ServerHealth
+	(*Node)(nil),                  // 21: doproxy.v1.Node
+	(*RegionHealth)(nil),          // 22: doproxy.v1.RegionHealth
+	(*Condition)(nil),             // 23: doproxy.v1.Condition
+	(*Event)(nil),                 // 24: doproxy.v1.Event
+	(*Settings)(nil),              // 25: doproxy.v1.Settings
+	(*SettingsWarning)(nil),       // 26: doproxy.v1.SettingsWarning
+	(*LoadBalancers)(nil),         // 27: doproxy.v1.LoadBalancers
+	(*Defaults)(nil),              // 28: doproxy.v1.Defaults
+	(*FirewallSettings)(nil),      // 29: doproxy.v1.FirewallSettings
+	(*PoolFirewall)(nil),          // 30: doproxy.v1.PoolFirewall
+	(*InboundRule)(nil),           // 31: doproxy.v1.InboundRule
+	(*Limits)(nil),                // 32: doproxy.v1.Limits
+	(*Ingress)(nil),               // 33: doproxy.v1.Ingress
+	(*Https)(nil),                 // 34: doproxy.v1.Https
+	(*Notifications)(nil),         // 35: doproxy.v1.Notifications
+	(*Webhook)(nil),               // 36: doproxy.v1.Webhook
+	(*SiteCertificate)(nil),       // 37: doproxy.v1.SiteCertificate
+	(*DnsName)(nil),               // 38: doproxy.v1.DnsName
+	(*ReservedIp)(nil),            // 39: doproxy.v1.ReservedIp
+	(*DnsRecord)(nil),             // 40: doproxy.v1.DnsRecord
+	(*Usage)(nil),                 // 41: doproxy.v1.Usage
+	(*Difference)(nil),            // 42: doproxy.v1.Difference
+	(*Forecast)(nil),              // 43: doproxy.v1.Forecast
+	(*VariantForecast)(nil),       // 44: doproxy.v1.VariantForecast
+	(*Pause)(nil),                 // 45: doproxy.v1.Pause
+	(*FieldChange)(nil),           // 46: doproxy.v1.FieldChange
+	nil,                           // 47: doproxy.v1.Backend.VariablesEntry
+	nil,                           // 48: doproxy.v1.Backend.RequestHeadersEntry
+	nil,                           // 49: doproxy.v1.Backend.ResponseHeadersEntry
+	nil,                           // 50: doproxy.v1.Condition.ParametersEntry
+	nil,                           // 51: doproxy.v1.Event.ParametersEntry
+	(*timestamppb.Timestamp)(nil), // 52: google.protobuf.Timestamp
+	(*Autoscaling)(nil),           // 53: doproxy.v1.Autoscaling
+	(*SizeOverride)(nil),          // 54: doproxy.v1.SizeOverride
+	(*ScalingDecision)(nil),       // 55: doproxy.v1.ScalingDecision
+	(*Healing)(nil),               // 56: doproxy.v1.Healing
+	(*RolloutPolicy)(nil),         // 57: doproxy.v1.RolloutPolicy
+	(*Rollout)(nil),               // 58: doproxy.v1.Rollout
+	(*durationpb.Duration)(nil),   // 59: google.protobuf.Duration
+	(*AutoscalerForecast)(nil),    // 60: doproxy.v1.AutoscalerForecast
+	(*RolloutForecast)(nil),       // 61: doproxy.v1.RolloutForecast
 }
 var file_doproxy_v1_resources_proto_depIdxs = []int32{
-	7,  // 0: doproxy.v1.Pool.template:type_name -> doproxy.v1.Template
-	9,  // 1: doproxy.v1.Pool.backend:type_name -> doproxy.v1.Backend
-	14, // 2: doproxy.v1.Pool.policy:type_name -> doproxy.v1.Policy
-	51, // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
-	15, // 4: doproxy.v1.Pool.create_backoff:type_name -> doproxy.v1.CreateBackoff
-	44, // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
-	51, // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
-	22, // 7: doproxy.v1.Pool.conditions:type_name -> doproxy.v1.Condition
-	16, // 8: doproxy.v1.Pool.lagging_nodes:type_name -> doproxy.v1.LaggingNode
-	52, // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
-	53, // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
-	51, // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
-	54, // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
-	55, // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
-	56, // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
-	57, // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
-	6,  // 16: doproxy.v1.Pool.staged_backend:type_name -> doproxy.v1.StagedBackend
-	4,  // 17: doproxy.v1.Pool.variant_statuses:type_name -> doproxy.v1.VariantStatus
-	51, // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
-	3,  // 19: doproxy.v1.Pool.warnings:type_name -> doproxy.v1.PoolWarning
-	29, // 20: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
-	5,  // 21: doproxy.v1.VariantStatus.refusal:type_name -> doproxy.v1.VariantRefusal
-	58, // 22: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
-	51, // 23: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
-	51, // 24: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
-	51, // 25: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
-	51, // 26: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
-	8,  // 27: doproxy.v1.Template.variants:type_name -> doproxy.v1.Variant
-	58, // 28: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
-	10, // 29: doproxy.v1.Backend.routes:type_name -> doproxy.v1.Route
-	46, // 30: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
-	13, // 31: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
-	58, // 32: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
-	58, // 33: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
-	47, // 34: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
-	48, // 35: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
-	12, // 36: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
-	11, // 37: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
-	58, // 38: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
-	58, // 39: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
-	58, // 40: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
-	58, // 41: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
-	51, // 42: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
-	51, // 43: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
-	0,  // 44: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
-	51, // 45: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
-	51, // 46: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
-	51, // 47: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
-	19, // 48: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
-	51, // 49: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
-	18, // 50: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
-	51, // 51: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
-	51, // 52: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
-	51, // 53: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
-	51, // 54: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
-	51, // 55: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
-	51, // 56: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
-	22, // 57: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
-	21, // 58: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
-	58, // 59: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
-	49, // 60: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
-	51, // 61: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
-	51, // 62: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
-	50, // 63: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
-	31, // 64: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
-	32, // 65: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
-	34, // 66: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
-	27, // 67: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
-	26, // 68: doproxy.v1.Settings.load_balancers:type_name -> doproxy.v1.LoadBalancers
-	28, // 69: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
-	25, // 70: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
-	58, // 71: doproxy.v1.LoadBalancers.replace_after:type_name -> google.protobuf.Duration
-	58, // 72: doproxy.v1.LoadBalancers.drain_timeout:type_name -> google.protobuf.Duration
-	30, // 73: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
-	37, // 74: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
-	58, // 75: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
-	58, // 76: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
-	58, // 77: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
-	58, // 78: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
-	33, // 79: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
-	58, // 80: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
-	35, // 81: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
-	1,  // 82: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
-	51, // 83: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
-	51, // 84: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
-	51, // 85: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
-	51, // 86: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
-	58, // 87: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
-	51, // 88: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
-	51, // 89: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
-	51, // 90: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
-	51, // 91: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
-	22, // 92: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
-	59, // 93: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
-	60, // 94: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
-	43, // 95: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
-	51, // 96: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
-	97, // [97:97] is the sub-list for method output_type
-	97, // [97:97] is the sub-list for method input_type
-	97, // [97:97] is the sub-list for extension type_name
-	97, // [97:97] is the sub-list for extension extendee
-	0,  // [0:97] is the sub-list for field type_name
+	8,   // 0: doproxy.v1.Pool.template:type_name -> doproxy.v1.Template
+	10,  // 1: doproxy.v1.Pool.backend:type_name -> doproxy.v1.Backend
+	15,  // 2: doproxy.v1.Pool.policy:type_name -> doproxy.v1.Policy
+	52,  // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
+	16,  // 4: doproxy.v1.Pool.create_backoff:type_name -> doproxy.v1.CreateBackoff
+	45,  // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
+	52,  // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
+	23,  // 7: doproxy.v1.Pool.conditions:type_name -> doproxy.v1.Condition
+	17,  // 8: doproxy.v1.Pool.lagging_nodes:type_name -> doproxy.v1.LaggingNode
+	53,  // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
+	54,  // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
+	52,  // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
+	55,  // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
+	23,  // 13: doproxy.v1.Pool.traffic_problem:type_name -> doproxy.v1.Condition
+	56,  // 14: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
+	57,  // 15: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
+	58,  // 16: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
+	7,   // 17: doproxy.v1.Pool.staged_backend:type_name -> doproxy.v1.StagedBackend
+	5,   // 18: doproxy.v1.Pool.variant_statuses:type_name -> doproxy.v1.VariantStatus
+	52,  // 19: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
+	4,   // 20: doproxy.v1.Pool.warnings:type_name -> doproxy.v1.PoolWarning
+	30,  // 21: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
+	6,   // 22: doproxy.v1.VariantStatus.refusal:type_name -> doproxy.v1.VariantRefusal
+	59,  // 23: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
+	52,  // 24: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
+	52,  // 25: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
+	52,  // 26: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
+	52,  // 27: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
+	9,   // 28: doproxy.v1.Template.variants:type_name -> doproxy.v1.Variant
+	59,  // 29: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
+	11,  // 30: doproxy.v1.Backend.routes:type_name -> doproxy.v1.Route
+	47,  // 31: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
+	14,  // 32: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
+	59,  // 33: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
+	59,  // 34: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
+	48,  // 35: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
+	49,  // 36: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
+	13,  // 37: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
+	12,  // 38: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
+	59,  // 39: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
+	59,  // 40: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	59,  // 41: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
+	59,  // 42: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
+	52,  // 43: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
+	52,  // 44: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
+	0,   // 45: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
+	52,  // 46: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
+	52,  // 47: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
+	52,  // 48: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
+	20,  // 49: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
+	52,  // 50: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
+	19,  // 51: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
+	52,  // 52: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
+	52,  // 53: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
+	52,  // 54: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
+	52,  // 55: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
+	52,  // 56: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
+	52,  // 57: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
+	23,  // 58: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
+	22,  // 59: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
+	59,  // 60: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
+	50,  // 61: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
+	52,  // 62: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
+	1,   // 63: doproxy.v1.Condition.severity:type_name -> doproxy.v1.Severity
+	52,  // 64: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
+	51,  // 65: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
+	32,  // 66: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
+	33,  // 67: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
+	35,  // 68: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
+	28,  // 69: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
+	27,  // 70: doproxy.v1.Settings.load_balancers:type_name -> doproxy.v1.LoadBalancers
+	29,  // 71: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
+	26,  // 72: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
+	59,  // 73: doproxy.v1.LoadBalancers.replace_after:type_name -> google.protobuf.Duration
+	59,  // 74: doproxy.v1.LoadBalancers.drain_timeout:type_name -> google.protobuf.Duration
+	31,  // 75: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
+	38,  // 76: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
+	59,  // 77: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
+	59,  // 78: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
+	59,  // 79: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
+	59,  // 80: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
+	34,  // 81: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
+	59,  // 82: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
+	36,  // 83: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
+	2,   // 84: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
+	1,   // 85: doproxy.v1.Webhook.incidents:type_name -> doproxy.v1.Severity
+	52,  // 86: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
+	52,  // 87: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
+	52,  // 88: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
+	52,  // 89: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
+	59,  // 90: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
+	52,  // 91: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
+	52,  // 92: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
+	52,  // 93: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
+	52,  // 94: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
+	23,  // 95: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
+	60,  // 96: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
+	61,  // 97: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
+	44,  // 98: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
+	52,  // 99: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
+	100, // [100:100] is the sub-list for method output_type
+	100, // [100:100] is the sub-list for method input_type
+	100, // [100:100] is the sub-list for extension type_name
+	100, // [100:100] is the sub-list for extension extendee
+	0,   // [0:100] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_resources_proto_init() }
@@ -6042,7 +6152,7 @@ func file_doproxy_v1_resources_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doproxy_v1_resources_proto_rawDesc), len(file_doproxy_v1_resources_proto_rawDesc)),
-			NumEnums:      2,
+			NumEnums:      3,
 			NumMessages:   49,
 			NumExtensions: 0,
 			NumServices:   0,

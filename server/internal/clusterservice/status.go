@@ -10,6 +10,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/auth"
 	"github.com/doproxy/doproxy/server/internal/condition"
 	"github.com/doproxy/doproxy/server/internal/scope"
 )
@@ -44,6 +45,7 @@ func (s *Service) GetStatus(ctx context.Context, req *pb.GetStatusRequest) (*pb.
 		resp.StoreErrorTime = api.Timestamp(st.Since)
 	}
 	now := time.Now()
+	resp.Health = s.health(ctx, st, now)
 	for _, id := range api.NodeIDs(st) {
 		resp.Nodes = append(resp.Nodes, api.NodeToProto(st, id, now))
 	}
@@ -78,5 +80,20 @@ func cloudError(st *inventory.State) string {
 
 // StandingConditions returns every active condition that this node knows of, reported or derived from the inventory.
 func (s *Service) StandingConditions() []inventory.Condition {
-	return slices.Concat(s.Conditions(), condition.Active(s.Store.Mirror.State()))
+	st := s.Store.Mirror.State()
+	return slices.Concat(s.Conditions(), condition.Active(st), condition.OfHealth(st, time.Now()))
+}
+
+// Problems returns the conditions behind the cluster's verdict, most severe first.
+func (s *Service) Problems() []inventory.Condition {
+	return condition.Problems(s.Store.Mirror.State(), s.Conditions(), time.Now())
+}
+
+// health judges only what the caller may see, so that the verdict reveals nothing about other pools.
+func (s *Service) health(ctx context.Context, st *inventory.State, now time.Time) *pb.Health {
+	h := &pb.Health{Problems: api.ConditionsToProto(condition.Problems(st, s.Conditions(), now))}
+	if identity := auth.FromContext(ctx); len(identity.Pools) > 0 {
+		h, _ = identity.Limit(st, h).(*pb.Health)
+	}
+	return condition.Verdict(h.GetProblems())
 }

@@ -36,6 +36,9 @@ func truncateStatus(m *pb.GetStatusResponse) {
 	}
 	m.Omitted = append(m.Omitted, "long texts", "list items after the first 200")
 	m.Conditions = m.Conditions[:min(len(m.Conditions), maxStatusItems)]
+	if h := m.Health; h != nil {
+		h.Problems = h.Problems[:min(len(h.Problems), maxStatusItems)]
+	}
 	m.Unreadable = m.Unreadable[:min(len(m.Unreadable), maxStatusItems)]
 	m.Events = m.Events[max(0, len(m.Events)-maxStatusItems):]
 	for _, n := range m.Nodes {

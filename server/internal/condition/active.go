@@ -39,7 +39,8 @@ func unresponsiveNodes(st *inventory.State) (out []inventory.Condition) {
 	for _, name := range slices.Sorted(st.Members.Keys()) {
 		if st.Nodes.Get(name) == nil {
 			out = append(out, inventory.Condition{Key: string(fleet.EventNodeSilent) + " " + name, Type: fleet.EventNodeSilent, Node: name,
-				Since: st.Members.Get(name).Silent, Message: name + " is unresponsive; its HAProxy may still be serving"})
+				Since: st.Members.Get(name).Silent, Message: "this load balancer is unresponsive; its HAProxy may still be serving",
+				Fix: "check its agent with `systemctl status doproxy`; if the node is permanently lost: `doproxy node forget " + name + "`"})
 		}
 	}
 	return out

@@ -18,7 +18,8 @@ func Blockers(st *inventory.State, p *inventory.Pool) (out []inventory.Condition
 	}
 	if st.Err != nil {
 		add(inventory.Condition{Type: inventory.EventStoreUnreachable, Since: st.Since,
-			Message: "this node cannot reach the store and shows its last known state: " + st.Err.Error()})
+			Message: "this node cannot reach the store and shows its last known state: " + st.Err.Error(),
+			Fix:     "restart the store's members; if most are lost, see docs/disaster-recovery.md"})
 	}
 	if st.Leader.Name == "" {
 		add(inventory.Condition{Type: inventory.EventNoLeader, Message: "the cluster has no leader: an election takes a few seconds"})

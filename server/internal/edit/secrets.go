@@ -51,7 +51,7 @@ func (s partlyHashedURLs) WithSecrets(replace func(field, text string) string) p
 		return s
 	}
 	webhooks := slices.Clone(s.Notifications.Webhooks)
-	s.Notifications = &inventory.Notifications{Webhooks: webhooks}
+	s.Notifications = &inventory.Notifications{Webhooks: webhooks, HeartbeatURL: s.Notifications.HeartbeatURL}
 	for i := range webhooks {
 		webhooks[i].URL = secret.Replace(webhooks[i].URL, func(text string) string {
 			return replace(fmt.Sprintf("notifications.webhooks[%d].url", i), text)

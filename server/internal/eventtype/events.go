@@ -16,7 +16,7 @@ const (
 	PoolDeleted inventory.EventType = "pool.deleted"
 	// PoolResumed is recorded when a paused or stopped pool is resumed.
 	PoolResumed inventory.EventType = "pool.resumed"
-	// RolloutPaused is recorded when a request pauses a rollout.
+	// RolloutPaused is an event and a condition: a rollout is paused. Run doproxy rollout resume POOL.
 	RolloutPaused inventory.EventType = "rollout.paused"
 	// RolloutResumed is recorded when a rollout is resumed.
 	RolloutResumed inventory.EventType = "rollout.resumed"

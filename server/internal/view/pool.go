@@ -3,12 +3,14 @@ package view
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/condition"
 	"github.com/doproxy/doproxy/server/internal/warning"
 )
 
@@ -52,6 +54,7 @@ func (b *Builder) ListedPool(st *inventory.State, p *inventory.Pool) *pb.Pool {
 	m.Template = proto.CloneOf(known.template)
 	SetHeldGeneration(m, st, p)
 	m.Unhealthy = CountUnhealthy(st, p.Name)
+	m.TrafficProblem = TrafficProblem(st, p)
 	api.SetVariantFigures(m, st)
 	m.MaxConnectionsTotal = int64(p.Backend.MaxConn) * int64(st.Nodes.Len())
 	m.ActiveRollout = b.ActiveRollout(st, p)
@@ -64,14 +67,17 @@ func (b *Builder) ListedPool(st *inventory.State, p *inventory.Pool) *pb.Pool {
 
 // CountUnhealthy counts a pool's serving droplets that are down on most nodes, even if healing is suspended because the whole pool is
 // down.
-func CountUnhealthy(st *inventory.State, pool string) (count int32) {
-	most := max(st.Nodes.Len(), st.Members.Len()) / 2
-	for _, d := range st.PoolDroplets(pool) {
-		if d.Phase == inventory.Serving && (!d.UnhealthySince.IsZero() || st.CountDown(d) > most) {
-			count++
-		}
+func CountUnhealthy(st *inventory.State, pool string) int32 {
+	_, unhealthy := condition.CountServing(st, pool)
+	return unhealthy
+}
+
+// TrafficProblem returns the worst problem that a pool's clients have, or nil.
+func TrafficProblem(st *inventory.State, p *inventory.Pool) *pb.Condition {
+	if c := condition.OfTraffic(st, p, time.Now()); c != nil {
+		return api.ConditionToProto(*c)
 	}
-	return count
+	return nil
 }
 
 // PoolSummary returns a pool as responses to changes show it. p need not be in st.

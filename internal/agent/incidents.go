@@ -1,0 +1,32 @@
+package agent
+
+import (
+	"path/filepath"
+
+	"github.com/doproxy/doproxy/internal/incident"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+func (a *agent) newWatchdog() *incident.Watchdog {
+	return incident.NewWatchdog(incident.WatchdogOptions{
+		Node: a.cfg.Node, Path: filepath.Join(a.cfg.StateDir, "outage.json"), State: a.mirror.State, StoreProblem: a.storeProblem,
+		Peers: a.peers, Sender: a.webhooks, Logger: a.logger,
+	})
+}
+
+// storeProblem returns why no leader can record an incident, as this node sees it, or nil.
+func (a *agent) storeProblem() *inventory.Condition {
+	const effect = ": traffic is still served, but scaling, healing and failover are suspended"
+	c := &inventory.Condition{Node: a.cfg.Node, Fix: "start the nodes that are down; if most are lost, see docs/disaster-recovery.md"}
+	switch st, readOnly := a.mirror.State(), a.storeConditions(); {
+	case st.Err != nil || !st.Listed:
+		c.Type, c.Message = inventory.EventStoreUnreachable, "the store has lost its quorum or is unreachable"+effect
+	case len(readOnly) > 0:
+		return &readOnly[0]
+	case st.Leader.Name == "":
+		c.Type, c.Message = inventory.EventNoLeader, "the cluster has no leader"+effect
+	default:
+		return nil
+	}
+	return c
+}

@@ -1,0 +1,6 @@
+package incident
+
+import "github.com/doproxy/doproxy/inventory"
+
+// EventHeartbeatFailing is a condition: requests to notifications.heartbeat_url fail. Check the URL.
+const EventHeartbeatFailing inventory.EventType = "heartbeat.failing"

@@ -1,0 +1,131 @@
+package incident
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/oklog/ulid/v2"
+
+	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/webhook"
+)
+
+const (
+	checkInterval = time.Second
+	// maxGap is how long a condition may be absent without restarting its delay.
+	maxGap = 3 * time.Second
+	// rediscoveryTime is how long the controllers of a new leader may take to find a condition again.
+	rediscoveryTime = 2 * time.Minute
+)
+
+// Sources tell what is wrong at the moment.
+type Sources struct {
+	// Problems returns the conditions behind the cluster's verdict.
+	Problems func() []inventory.Condition
+	// StoreProblem returns why no leader can record an incident, or nil.
+	StoreProblem func() *inventory.Condition
+}
+
+// NewTracker returns the controller that opens and resolves incidents for one term.
+func NewTracker(keys inventory.Keys, sources Sources) control.Controller {
+	t := &tracker{keys: keys, sources: sources, seen: map[string]sighting{}}
+	return control.Controller{
+		Name: "incidents", Plan: t.plan, IsUnused: isUnused,
+		CallTimeout: time.Second, MinInterval: checkInterval / 2, RetryMin: checkInterval, RetryMax: 2 * checkInterval,
+	}
+}
+
+func isUnused(st *inventory.State) bool {
+	return st.Incidents.Len() == 0 &&
+		!slices.ContainsFunc(st.Settings.Webhooks(), func(w inventory.Webhook) bool { return w.Incidents != "" || w.NeedsAction })
+}
+
+type tracker struct {
+	keys    inventory.Keys
+	sources Sources
+	seen    map[string]sighting // by incident key
+}
+
+// sighting is when a condition was active, by the term's clock.
+type sighting struct{ first, last time.Time }
+
+func (t *tracker) plan(v control.View) control.Plan {
+	plan := control.Plan{Report: &control.Report{}}
+	if isUnused(v.State) {
+		clear(t.seen)
+		return plan
+	}
+	plan.Next = v.Now.Add(checkInterval)
+	if t.sources.StoreProblem() != nil { // the state is stale, and the Watchdog reports that
+		clear(t.seen)
+		return plan
+	}
+	active := map[string][]inventory.Condition{}
+	for _, c := range t.sources.Problems() {
+		active[keyOf(c)] = append(active[keyOf(c)], c)
+	}
+	open := map[string]bool{}
+	for i := range v.State.Incidents.Values() {
+		key := i.Condition.Key
+		open[key] = true
+		if s, isKnown := t.seen[key]; !isKnown || active[key] != nil || mayPersist(v, i.Condition, active) {
+			t.seen[key] = sighting{v.Now, v.Now}
+		} else if v.Now.Sub(s.last) >= resolveDelay {
+			g := t.record(resolvedEvent(i, ulid.Make().String(), v.Now.Add(v.WallAhead)))
+			g.Writes.Add(inventory.Delete(t.keys, i))
+			plan.Groups = append(plan.Groups, g)
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(active)) {
+		if !open[key] {
+			plan.Groups = append(plan.Groups, t.openIfDue(v, key, active[key])...)
+		}
+	}
+	maps.DeleteFunc(t.seen, func(key string, s sighting) bool { return !open[key] && v.Now.Sub(s.last) > maxGap })
+	return plan
+}
+
+// mayPersist reports whether a condition's absence does not prove a recovery.
+func mayPersist(v control.View, c inventory.Condition, active map[string][]inventory.Condition) bool {
+	switch {
+	case v.State.Members.Get(c.Node) != nil && v.State.Nodes.Get(c.Node) == nil:
+		return true
+	case outages[c.Type] == "":
+		return v.Now.Sub(v.Began) < rediscoveryTime
+	}
+	return active[keyOf(inventory.Condition{Type: inventory.EventPoolEmpty, Pool: c.Pool})] != nil
+}
+
+// openIfDue opens an incident for conditions that have lasted long enough, if any webhook would get it.
+func (t *tracker) openIfDue(v control.View, key string, conditions []inventory.Condition) []control.Group {
+	s, isKnown := t.seen[key]
+	if !isKnown {
+		s.first = v.Now
+	}
+	t.seen[key] = sighting{s.first, v.Now}
+	c := conditions[0]
+	if v.Now.Sub(s.first) < startDelay(c.Type) {
+		return nil
+	}
+	if len(conditions) > 1 {
+		c.Message += fmt.Sprintf(" (and %d more)", len(conditions)-1)
+	}
+	i := newIncident(key, c, s.first.Add(v.WallAhead))
+	e := startedEvent(i, ulid.Make().String(), v.Now.Add(v.WallAhead))
+	if !slices.ContainsFunc(v.State.Settings.Webhooks(), func(w inventory.Webhook) bool {
+		return webhook.Wants(&w, &e) && v.State.Webhooks.Get(w.Name) != nil // delivery has started
+	}) {
+		return nil
+	}
+	g := t.record(e)
+	g.Writes.Add(inventory.Put(t.keys, i))
+	return []control.Group{g}
+}
+
+// record returns a transaction that writes an event. The journal is best effort, so it only prunes these events.
+func (t *tracker) record(e inventory.Event) control.Group {
+	return control.Group{Writes: inventory.Txn{Ops: []inventory.Op{inventory.Overwrite(t.keys, &e, 0)}}}
+}

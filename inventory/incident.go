@@ -1,0 +1,20 @@
+package inventory
+
+const incidentFolder = "incidents/"
+
+// Incident is a problem that was announced to webhooks and has not resolved yet.
+type Incident struct {
+	// ID is a hash of the key, so that a retried write cannot open the incident twice.
+	ID string `json:"id"`
+	// Condition is the problem at that time. Its Key is the incident's.
+	Condition Condition `json:"condition"`
+	Severity  string    `json:"severity"`
+
+	Mod Revision `json:"-"`
+
+	unknown unknown
+}
+
+func (i *Incident) place() (folder, name string)  { return incidentFolder, i.ID }
+func (i *Incident) header() (*Revision, *unknown) { return &i.Mod, &i.unknown }
+func (i *Incident) check() error                  { return ValidName(i.ID) }

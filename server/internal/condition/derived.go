@@ -1,0 +1,95 @@
+package condition
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/server/internal/eventtype"
+)
+
+const (
+	// rollbackNotice is how long an automatic rollback stays a condition, unless another rollout starts.
+	rollbackNotice = time.Hour
+	// restartGrace is how long a requested restart excuses an unresponsive node, and drainedRestartGrace one that was drained for it.
+	restartGrace, drainedRestartGrace = 2 * time.Minute, 10 * time.Minute
+)
+
+// OfHealth returns the conditions that describe health, in addition to Active.
+func OfHealth(st *inventory.State, now time.Time) (all []inventory.Condition) {
+	if st.Err != nil {
+		return nil
+	}
+	for _, p := range st.SortedPools() {
+		if c := OfTraffic(st, p, now); c != nil {
+			all = append(all, *c)
+		}
+		if !p.RestoredAt.IsZero() {
+			all = append(all, ofPool(inventory.EventPoolRestored, p.Name, p.RestoredAt,
+				"the pool's record is older than its droplets, so surplus droplets are not removed",
+				"`doproxy scale "+p.Name+"=N` or `doproxy confirm "+p.Name+"`"))
+		}
+		all = append(all, ofRollout(st, p.Name, now)...)
+	}
+	for _, n := range st.SortedNodes() {
+		if n.HAProxy == "failed" {
+			all = append(all, ofNode(inventory.EventHAProxyDown, n.Name, n.HAProxySince,
+				strings.TrimSuffix("HAProxy is stopped or hung: "+n.Error, ": "), "run `systemctl restart haproxy` on "+n.Name))
+		}
+	}
+	for _, name := range slices.Sorted(st.Members.Keys()) {
+		all = append(all, plannedDowntime(st, st.Members.Get(name), now)...)
+	}
+	for _, key := range slices.Sorted(maps.Keys(st.Unreadable)) {
+		all = append(all, inventory.Condition{Key: "unreadable " + key, Type: fleet.EventRecordUnreadable,
+			Message: "the record " + key + " cannot be read: " + st.Unreadable[key]})
+	}
+	return all
+}
+
+func ofRollout(st *inventory.State, pool string, now time.Time) (all []inventory.Condition) {
+	r := st.Rollouts.Get(pool)
+	if r == nil {
+		return nil
+	}
+	if p := r.Paused; p != nil && p.Reason != inventory.PausedFailed && r.Phase != inventory.RolloutComplete {
+		all = append(all, ofPool(eventtype.RolloutPaused, pool, p.Since, "the rollout is paused: "+cmp.Or(p.Message, string(p.Reason)),
+			"`doproxy rollout resume "+pool+"`"))
+	}
+	current := st.Generations.Get(inventory.GenerationName(pool, r.Generation))
+	failed := st.Generations.Get(inventory.GenerationName(pool, r.Generation-1))
+	if current != nil && failed != nil && current.Trigger == inventory.TriggerRevert && now.Sub(current.Created) < rollbackNotice {
+		all = append(all, ofPool(fleet.EventRolloutReverted, pool, current.Created,
+			fmt.Sprintf("generation %d was rolled back: %s", failed.Number, failed.Failure), "apply a fixed template"))
+	}
+	return all
+}
+
+// plannedDowntime returns a condition if a node was taken out of service on purpose. A drain after a failure is not planned.
+func plannedDowntime(st *inventory.State, m *inventory.Member, now time.Time) []inventory.Condition {
+	grace := restartGrace
+	if m.DrainedForRestart {
+		grace = drainedRestartGrace
+	}
+	switch {
+	case st.IsRestarting(m, now) && now.Sub(m.RestartSince) < grace:
+		return []inventory.Condition{ofNode(inventory.EventNodeRestarting, m.Name, m.RestartSince, "this load balancer is restarting", "")}
+	case !m.Drained.IsZero() && (m.Silent.IsZero() || !m.DrainedForRestart && !m.Drained.After(m.Silent)):
+		return []inventory.Condition{ofNode(inventory.EventNodeDrained, m.Name, m.Drained,
+			strings.TrimSuffix("this load balancer is drained: "+m.Reason, ": "), "`doproxy node undrain "+m.Name+"` returns it to service")}
+	}
+	return nil
+}
+
+func ofPool(kind inventory.EventType, pool string, since time.Time, message, fix string) inventory.Condition {
+	return inventory.Condition{Key: string(kind) + " " + pool, Type: kind, Pool: pool, Since: since, Message: message, Fix: fix}
+}
+
+func ofNode(kind inventory.EventType, node string, since time.Time, message, fix string) inventory.Condition {
+	return inventory.Condition{Key: string(kind) + " " + node, Type: kind, Node: node, Since: since, Message: message, Fix: fix}
+}

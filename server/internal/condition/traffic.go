@@ -1,0 +1,90 @@
+package condition
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/doproxy/doproxy/inventory"
+)
+
+const (
+	// A pool's error rate is high if it reaches both thresholds. The second is five errors in the nodes' 10 s window.
+	minErrorRatio      = 0.05
+	minErrorsPerSecond = 0.5
+	// firstBootTime is how long an idle pool may wait for its first droplet before it is down.
+	firstBootTime = 10 * time.Minute
+)
+
+// OfTraffic returns the worst problem that a pool's clients have, or nil.
+func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory.Condition {
+	if st.Err != nil {
+		return &Blockers(st, nil)[0]
+	}
+	found := func(kind inventory.EventType, message, fix string) *inventory.Condition {
+		return new(ofPool(kind, p.Name, time.Time{}, message, fix))
+	}
+	serving, unhealthy := CountServing(st, p.Name)
+	rate := errorRate(st, p.Name)
+	failed := rate.AppErrors + rate.ProxyErrors
+	isFailing := failed >= minErrorsPerSecond && failed >= minErrorRatio*rate.Requests
+	inspect := "see `doproxy print --pool " + p.Name + "`"
+	switch {
+	case p.Backend.Maintenance != nil && p.Backend.Maintenance.Enabled:
+		return found(inventory.EventPoolMaintenance, "in maintenance: clients get the maintenance page",
+			"set backend.maintenance.enabled to false")
+	case serving == 0 && p.Desired == 0:
+		if isFailing && !p.StartsOnDemand() {
+			return found(inventory.EventPoolEmpty, "scaled to zero, but clients still send requests", "`doproxy scale "+p.Name+"=1`")
+		}
+	case serving == 0 && (!isFailing || p.StartsOnDemand()) && isStarting(st, p, now):
+		return found(inventory.EventPoolEmpty, "no droplet is serving yet", "")
+	case serving == unhealthy:
+		return found(inventory.EventPoolDown, "no droplet is healthy: clients get errors", inspect)
+	case isFailing:
+		source := "application"
+		if rate.ProxyErrors > rate.AppErrors {
+			source = "load balancers"
+		}
+		return found(inventory.EventPoolErrors, fmt.Sprintf("%.0f%% of requests fail with 5xx from the %s",
+			100*failed/max(failed, rate.Requests), source), "see `doproxy logs --pool "+p.Name+" --status 5xx`")
+	case unhealthy > 0:
+		return found(inventory.EventPoolDegraded, fmt.Sprintf("%d of %d droplets are unhealthy and receive no requests", unhealthy, serving), "")
+	}
+	return nil
+}
+
+// isStarting reports whether a pool without serving droplets is new or waking, as opposed to broken.
+func isStarting(st *inventory.State, p *inventory.Pool, now time.Time) bool {
+	if len(p.PendingRoutes) > 0 { // another pool still has its clients
+		return true
+	}
+	return p.Failures == 0 && !slices.ContainsFunc(st.PoolDroplets(p.Name), func(d *inventory.Droplet) bool {
+		return !d.Phase.Leaving() && (d.Replaces != "" || now.Sub(d.Created) > firstBootTime)
+	})
+}
+
+func errorRate(st *inventory.State, pool string) (sum inventory.ErrorRate) {
+	for _, n := range st.SortedNodes() {
+		rate := n.PoolErrors[pool]
+		sum.Requests += rate.Requests
+		sum.AppErrors += rate.AppErrors
+		sum.ProxyErrors += rate.ProxyErrors
+	}
+	return sum
+}
+
+// CountServing counts a pool's serving droplets, and those of them that are down on most nodes or on all that report.
+func CountServing(st *inventory.State, pool string) (serving, unhealthy int32) {
+	enough := max(1, min(st.Nodes.Len(), max(st.Nodes.Len(), st.Members.Len())/2+1))
+	for _, d := range st.PoolDroplets(pool) {
+		if d.Phase != inventory.Serving {
+			continue
+		}
+		serving++
+		if !d.UnhealthySince.IsZero() || st.CountDown(d) >= enough {
+			unhealthy++
+		}
+	}
+	return serving, unhealthy
+}
