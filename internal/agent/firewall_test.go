@@ -216,3 +216,22 @@ func TestProjects(t *testing.T) {
 		want("My shop", 4)
 	})
 }
+
+// TestPortWaitsForFirewall checks that no HAProxy uses a port before it is open, even where nothing else would be staged.
+func TestPortWaitsForFirewall(t *testing.T) {
+	runLaunched(t, 1, func(c launched) {
+		c.apply(manageFirewalls+"---\n"+launchedPool("web", "", ""), "")
+		c.apply(launchedPool("web", "", "health_port: 9000"), "", "--at-once", "--no-wait")
+		c.Await("HAProxy has the new port", func() error {
+			if port := c.State().PoolsOf(c.Nodes[0].Name).Get("web").Backend.HealthPort; port != 9000 {
+				return fmt.Errorf("it has %d", port)
+			}
+			return nil
+		})
+		c.wantFirewall("doproxy-web-", "succeeded 22 8080 9000")
+		c.apply(launchedPool("web", "", ""), "")
+		c.wantFirewall("doproxy-web-", "succeeded 22 8080 9000")
+		time.Sleep(11 * time.Minute)
+		c.wantFirewall("doproxy-web-", "succeeded 22 8080")
+	})
+}
