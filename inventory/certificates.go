@@ -56,6 +56,8 @@ type Certificate struct {
 	Successor []byte `json:"successor,omitempty"`
 	// Authority is the hash of the certificate of the authority that signed this one. Earlier versions left it empty.
 	Authority string `json:"authority,omitempty"`
+	// SSHKey is the holder's public key. It grants nothing until an administrator installs it.
+	SSHKey string `json:"ssh_key,omitempty"`
 
 	Mod Revision `json:"-"`
 

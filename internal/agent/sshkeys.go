@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"slices"
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/cloud/digitalocean"
@@ -26,13 +27,22 @@ func (c defaultKeyCloud) Create(ctx context.Context, r cloud.CreateRequest) ([]c
 	if len(r.Template.SSHKeys) > 0 || len(keys) == 0 {
 		return c.Client.Create(ctx, r)
 	}
-	keyed := r
-	keyed.Template.SSHKeys = keys
-	droplets, err := c.Client.Create(ctx, keyed)
-	rejected, ok := errors.AsType[*cloud.RefusedError](err)
-	if !ok || rejected.Field != "template.ssh_keys" && rejected.Status != http.StatusForbidden {
-		return droplets, err
+	all, err := c.WithGrantedKeys(ctx, keys)
+	if err != nil {
+		c.logger.Warn("cannot list the SSH keys of invited administrators; creating droplets without them", "pool", r.Pool, "error", err)
 	}
-	c.logger.Warn("DigitalOcean rejects defaults.ssh_keys; creating droplets without an SSH key", "pool", r.Pool, "error", err)
+	keyed := r
+	// The granted keys alone are what remains after the key of a lost workstation is deleted.
+	for _, keyed.Template.SSHKeys = range slices.CompactFunc([][]string{all, keys, all[len(keys):]}, slices.Equal) {
+		if len(keyed.Template.SSHKeys) == 0 {
+			break
+		}
+		droplets, err := c.Client.Create(ctx, keyed)
+		rejected, ok := errors.AsType[*cloud.RefusedError](err)
+		if !ok || rejected.Field != "template.ssh_keys" && rejected.Status != http.StatusForbidden {
+			return droplets, err
+		}
+		c.logger.Warn("DigitalOcean rejects an SSH key; creating droplets without it", "pool", r.Pool, "error", err)
+	}
 	return c.Client.Create(ctx, r)
 }

@@ -89,6 +89,7 @@ func crowded() *fake {
 		whole(&doproxyv1.Record{Key: "/doproxy/default/droplets/web/0"})}
 	f.joinTokens = []*doproxyv1.JoinToken{whole(&doproxyv1.JoinToken{Name: "joinTokens/5f"}), {Name: "joinTokens/6f", ExpireTime: timestamppb.New(epoch.Add(time.Hour))}}
 	f.tokens = []*doproxyv1.Token{whole(&doproxyv1.Token{Name: "tokens/ci"}), {Name: "tokens/ops", ExpireTime: timestamppb.New(epoch.Add(50 * time.Hour))}}
+	f.tokens[0].AllowApply, f.tokens[0].Invitation = false, false // an ordinary admin token has neither
 	f.certificates = []*doproxyv1.Certificate{whole(&doproxyv1.Certificate{Name: "certificates/9f3a"}), {Name: "certificates/01", Subject: "alice"}}
 	f.forecast = whole(&doproxyv1.Forecast{})
 	return f

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/provision"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -64,6 +65,12 @@ func (l *launcher) keepAccess(ctx context.Context, member *provision.Remote) err
 		if address := l.folder.machine(name).Address; address != "" {
 			servers = append(servers, net.JoinHostPort(address, strconv.Itoa(apiPort)))
 		}
+	}
+	var me struct {
+		Hosts []string `json:"cluster_hosts"`
+	}
+	if err := l.ask(ctx, member, &me, "whoami"); err == nil { // otherwise the next command adds the reserved IP
+		servers = session.MergeServers(servers, me.Hosts)
 	}
 	args := []string{
 		"context", "add", l.spec.name, "--replace", "--server", strings.Join(servers, ","),

@@ -21,7 +21,7 @@ type granted interface {
 func grantColumns[T granted](now time.Time, name string, get func(T) string) []Column[T] {
 	return []Column[T]{
 		text(name, get),
-		text("Role", func(g T) string { return Word(g.GetRole()) }),
+		text("Role", func(g T) string { return Word(g.GetRole()) + GrantSuffix(g) }),
 		text("Pools", func(g T) string { return List(IDs(g.GetPools())) }),
 		text("Expires", func(g T) string { return Expiry(now, g.GetExpireTime()) }),
 		moment("Age", T.GetCreateTime).spare(),
@@ -32,6 +32,17 @@ func grantColumns[T granted](now time.Time, name string, get func(T) string) []C
 // TokenColumns are those of tokens.
 func TokenColumns(now time.Time) []Column[*pb.Token] {
 	return grantColumns(now, "Name", func(t *pb.Token) string { return ID(t.GetName()) })
+}
+
+// GrantSuffix follows the role of a token or identity whose permissions differ from that role's.
+func GrantSuffix(credential any) string {
+	if c, ok := credential.(interface{ GetAllowApply() bool }); ok && c.GetAllowApply() {
+		return "+apply"
+	}
+	if t, ok := credential.(*pb.Token); ok && t.GetInvitation() {
+		return "(invited)"
+	}
+	return ""
 }
 
 // ClientCertificateColumns are those of the certificates of clients.
@@ -71,7 +82,7 @@ func Grant(role pb.Role, pools []string) string {
 
 // Identity says who somebody is, and what that allows: "token:ci, operator of web".
 func Identity(me *pb.Identity) string {
-	return me.GetName() + ", " + Grant(me.GetRole(), me.GetPools())
+	return me.GetName() + ", " + Grant(me.GetRole(), me.GetPools()) + GrantSuffix(me)
 }
 
 // DifferenceColumns are those of what a verify found.

@@ -19,6 +19,10 @@ type Identity struct {
 	Role inventory.Role
 	// Pools that the role is limited to; none is all.
 	Pools []string
+	// AllowApply lets the caller apply its Pools, as far as CheckPoolChange permits.
+	AllowApply bool
+	// Invitation is the name of the invitation that the caller presents. Such a caller has no role.
+	Invitation string
 	// Serial is that of the certificate of the cluster's own authority that the caller shows; empty without one.
 	Serial string
 	// Invalid is the token or certificate that the caller showed if it is not valid, such as "token:ci". Nobody is identified by

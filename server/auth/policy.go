@@ -84,6 +84,9 @@ func (i *Identity) CheckMethod(method string) error {
 	access, short := policyOf(method), method[strings.LastIndexByte(method, '/')+1:]
 	need := roles[access.GetRole()]
 	switch {
+	case i.Invitation != "" && method == pb.AccessService_IssueCertificate_FullMethodName,
+		i.AllowApply && method == pb.ClusterService_Apply_FullMethodName:
+		return nil
 	case i.Role == inventory.RoleNone:
 		return errNoRole(i)
 	case need == inventory.RoleNone || !i.Role.Includes(need):
@@ -113,6 +116,9 @@ func (i *Identity) CheckRole(what string, need inventory.Role) error {
 // extend to. Where the definition says that names are resolved, the method finds what has no pool in its name among the
 // caller's pools.
 func (i *Identity) CheckRequest(method string, request any) error {
+	if apply, ok := request.(*pb.ApplyRequest); ok && !i.IsAdmin() {
+		return i.checkApply(apply)
+	}
 	access := policyOf(method)
 	message, ok := request.(proto.Message)
 	if len(i.Pools) == 0 || access.GetPool() == "" || !ok {

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -53,7 +54,7 @@ func identifyToken(st *inventory.State, value string, now time.Time) (Identity, 
 		}
 		token, known := st.Tokens.Get(name), noHash
 		if token != nil {
-			known = token.Hash
+			known = cmp.Or(token.InvitationHash, token.Hash)
 		}
 		switch {
 		case token == nil && !st.Listed:
@@ -69,5 +70,8 @@ func identifyToken(st *inventory.State, value string, now time.Time) (Identity, 
 		return Identity{Invalid: "token:" + name}, err
 	}
 	token := st.Tokens.Get(name)
-	return Identity{Name: "token:" + name, Role: token.Role, Pools: token.Pools, check: check}, nil
+	if token.InvitationHash != "" {
+		return Identity{Name: "invitation:" + name, Role: inventory.RoleNone, Invitation: name, check: check}, nil
+	}
+	return Identity{Name: "token:" + name, Role: token.Role, Pools: token.Pools, AllowApply: token.AllowApply, check: check}, nil
 }

@@ -11,17 +11,11 @@ import (
 
 // Add adds this package's commands to root.
 func Add(c *session.CLI, root *cobra.Command) {
-	root.AddCommand(contextCommand(c), tokenCommand(c), certsCommand(c), auditCommand(c))
+	root.AddCommand(contextCommand(c), tokenCommand(c), certsCommand(c), auditCommand(c), pageCommand(c))
 	command.Add(c, root, []command.Spec{{
 		Use: "whoami", GroupID: command.GroupAccess, Short: "Show your identity and role",
 		Example: "  doproxy whoami\n  doproxy whoami -o json | jq -r .role",
 		Run:     runWhoami,
-	}, {
-		Use: "page", Aliases: []string{"ui"}, GroupID: command.GroupAccess, Short: "Print a login link for the web UI",
-		Long: `Print a link to the web UI (dashboard) of the connected node. The link logs you in with
-your current identity. It works once and expires after five minutes.`,
-		Example: "  doproxy page\n  xdg-open \"$(doproxy page)\"",
-		Run:     runPage,
 	}})
 }
 

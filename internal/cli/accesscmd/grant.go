@@ -42,8 +42,12 @@ func roleNames() (words []string) {
 }
 
 func addGrantFlags(c *session.CLI, cmd *cobra.Command, g *grant) {
+	cmd.Flags().StringVar(&g.name, "name", "", "`NAME` of the user or program, such as ci or alice; shown in events and the audit log")
+	addRoleFlags(cmd, g)
+}
+
+func addRoleFlags(cmd *cobra.Command, g *grant) {
 	f := cmd.Flags()
-	f.StringVar(&g.name, "name", "", "`NAME` of the user or program, such as ci or alice; shown in events and the audit log")
 	roles, uses := roleNames(), []string(nil)
 	for _, role := range inventory.GrantedRoles {
 		uses = append(uses, string(role)+"\t"+roleDescriptions[role])

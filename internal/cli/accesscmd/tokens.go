@@ -46,7 +46,7 @@ itself. Join tokens are accepted too.`,
 }
 
 func tokenCreateCommand(c *session.CLI) *cobra.Command {
-	g, file := grant{}, ""
+	g, file, allowApply := grant{}, "", false
 	cmd := &cobra.Command{
 		Use: "create", Short: "Create an API token",
 		Long: `Create an API token and write it to standard output, or to a file that only you can read.
@@ -55,11 +55,12 @@ The token is shown only once: the cluster stores only its hash.`,
 			"  doproxy token create --name deploy --role operator | vault kv put secret/doproxy token=-",
 	}
 	addGrantFlags(c, cmd, &g)
+	cmd.Flags().BoolVar(&allowApply, "allow-apply", false, "let an operator apply its --pool, except routing, tags and user_data_source")
 	cmd.Flags().StringVar(&g.expires, "expires", "", "expire the token after this `TIME`, such as 90d or 12h (default never)")
 	cmd.Flags().StringVar(&file, "output-file", "", "write the token to this `FILE` (mode 0600) instead of standard output")
 	command.CompleteWith(cmd, "expires", "12h", "30d", "90d", "365d")
 	cmd.RunE = c.Run(func(s *session.Session, _ []string) error {
-		token := &doproxyv1.Token{Name: "tokens/" + g.name}
+		token := &doproxyv1.Token{Name: "tokens/" + g.name, AllowApply: allowApply}
 		var err error
 		if token.Role, token.Pools, err = g.check("token create"); err != nil {
 			return err
@@ -118,7 +119,7 @@ func explainToken(s *session.Session, t *doproxyv1.Token, file string) {
 	if t.GetExpireTime() != nil {
 		end = "until " + t.GetExpireTime().AsTime().Format(time.RFC3339)
 	}
-	s.Noticef("token %s: %s, %s. It is not shown again.", tokenID(t.GetName()), view.Grant(t.GetRole(), t.GetPools()), end)
+	s.Noticef("token %s: %s, %s. It is not shown again.", tokenID(t.GetName()), view.Grant(t.GetRole(), t.GetPools())+view.GrantSuffix(t), end)
 	switch {
 	case file != "":
 		s.Noticef("to use it: --token-file %s, or DOPROXY_API_TOKEN_FILE", file)

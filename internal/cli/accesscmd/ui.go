@@ -1,33 +1,83 @@
 package accesscmd
 
 import (
+	"cmp"
+	"net"
 	"net/netip"
 	"net/url"
+	"slices"
+	"strings"
 
+	"github.com/spf13/cobra"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/cli/command"
 	"github.com/doproxy/doproxy/internal/cli/session"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-func runPage(s *session.Session, _ []string) error {
-	link, err := s.CreatePageLink(s.Ctx, &doproxyv1.CreatePageLinkRequest{})
-	if err != nil {
-		return err
+func pageCommand(c *session.CLI) *cobra.Command {
+	listen := ""
+	cmd := &cobra.Command{
+		Use: "page", Aliases: []string{"ui"}, GroupID: command.GroupAccess, Short: "Print a login link for the web UI",
+		Long: `Print a link to the web UI (dashboard). The link logs you in with your current identity.
+It works once and expires after five minutes.
+
+If the node's web UI is not reachable from this machine, the command serves it on
+loopback, over your API connection, until you press Ctrl-C.`,
+		Example: "  doproxy page\n  doproxy page --listen 127.0.0.1:8080",
 	}
-	err = s.Showf(link, "%s\n", link.GetUrl())
-	if s.Format != "json" && s.ErrStyle.Terminal {
-		suggestTunnel(s, link.GetUrl())
-	}
-	return err
+	cmd.Flags().StringVar(&listen, "listen", "", "serve the web UI from this machine, on this loopback `ADDRESS`")
+	cmd.RunE = c.Run(func(s *session.Session, _ []string) error {
+		if listen == "" {
+			link, err := s.CreatePageLink(s.Ctx, &doproxyv1.CreatePageLinkRequest{})
+			isRemote := slices.ContainsFunc(s.Via.Addresses(), isRemoteServer)
+			if err != nil && (!isRemote || client.ReasonOf(err) != api.ReasonNoPage) {
+				return err
+			}
+			if err == nil && (!isRemote || isUsableRemotely(s, link.GetUrl())) {
+				return showLink(s, link)
+			}
+		}
+		return servePage(s, cmp.Or(listen, "127.0.0.1:0"))
+	})
+	return cmd
 }
 
-// suggestTunnel prints an SSH tunnel command if the link has a loopback address.
-func suggestTunnel(s *session.Session, link string) {
+func isRemoteServer(address string) bool {
+	return !strings.HasPrefix(address, "unix:") && !isLoopback(address)
+}
+
+// isLoopback reports whether a host:port is on this machine.
+func isLoopback(address string) bool {
+	host, _, _ := net.SplitHostPort(address)
+	ip, _ := netip.ParseAddr(host)
+	return host == "localhost" || ip.IsLoopback()
+}
+
+// isUsableRemotely reports whether a node's link is not for loopback, or is requested by a script that has a tunnel to it.
+func isUsableRemotely(s *session.Session, link string) bool {
 	to, err := url.Parse(link)
-	if err != nil {
-		return
+	if err != nil || !isLoopback(to.Host) {
+		return err == nil
 	}
-	if address, err := netip.ParseAddr(to.Hostname()); err == nil && address.IsLoopback() {
+	if s.Style.Terminal {
+		return false
+	}
+	conn, err := s.Options.Dial(s.Ctx, "tcp", to.Host)
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil
+}
+
+// showLink prints a node's link, and in a terminal the SSH tunnel that a loopback address needs.
+func showLink(s *session.Session, link *doproxyv1.CreatePageLinkResponse) error {
+	err := s.Showf(link, "%s\n", link.GetUrl())
+	if to, invalid := url.Parse(link.GetUrl()); invalid == nil && isLoopback(to.Host) && s.Format != "json" && s.ErrStyle.Terminal {
 		s.Noticef("the link works once, expires in five minutes, and is only reachable on the load balancer. To open it from your own "+
 			"machine, first run: ssh -L %s:%s HOST", to.Port(), to.Host)
 	}
+	return err
 }

@@ -56,6 +56,8 @@ func (c *CLI) Run(f func(s *Session, args []string) error, formats ...string) fu
 		s.Ctx, s.Out.Done = ctx, ctx.Done()
 		if err = f(s, args); err != nil {
 			err = s.Fail(err)
+		} else {
+			s.refreshServers()
 		}
 		if warning := s.Via.Outdated(); warning != "" {
 			s.Warnf("%s", warning)

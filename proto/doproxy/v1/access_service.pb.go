@@ -67,7 +67,12 @@ type Identity struct {
 	// The caller's role.
 	Role Role `protobuf:"varint,2,opt,name=role,proto3,enum=doproxy.v1.Role" json:"role,omitempty"`
 	// The pools that the role is scoped to. Empty means all.
-	Pools         []string `protobuf:"bytes,3,rep,name=pools,proto3" json:"pools,omitempty"`
+	Pools []string `protobuf:"bytes,3,rep,name=pools,proto3" json:"pools,omitempty"`
+	// See Token.allow_apply.
+	AllowApply bool `protobuf:"varint,4,opt,name=allow_apply,json=allowApply,proto3" json:"allow_apply,omitempty"`
+	// The cluster's public addresses: first the responsive nodes', then the others', then the reserved
+	// IPs and DNS names, which outlive the nodes.
+	ClusterHosts  []string `protobuf:"bytes,5,rep,name=cluster_hosts,json=clusterHosts,proto3" json:"cluster_hosts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -119,6 +124,20 @@ func (x *Identity) GetRole() Role {
 func (x *Identity) GetPools() []string {
 	if x != nil {
 		return x.Pools
+	}
+	return nil
+}
+
+func (x *Identity) GetAllowApply() bool {
+	if x != nil {
+		return x.AllowApply
+	}
+	return false
+}
+
+func (x *Identity) GetClusterHosts() []string {
+	if x != nil {
+		return x.ClusterHosts
 	}
 	return nil
 }
@@ -227,7 +246,13 @@ type Token struct {
 	// Creation time.
 	CreateTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
 	// The creator's Identity.name.
-	Creator       string `protobuf:"bytes,6,opt,name=creator,proto3" json:"creator,omitempty"`
+	Creator string `protobuf:"bytes,6,opt,name=creator,proto3" json:"creator,omitempty"`
+	// Lets a pool-scoped OPERATOR call Apply for its existing pools, except for fields that could take
+	// other pools' traffic or secrets, such as hosts, tags and user_data_source.
+	AllowApply bool `protobuf:"varint,7,opt,name=allow_apply,json=allowApply,proto3" json:"allow_apply,omitempty"`
+	// The token can only call IssueCertificate, once, for a certificate with the token's name, role
+	// and pools. It must expire within 7 days, and replaces an unused invitation of the same name.
+	Invitation    bool `protobuf:"varint,8,opt,name=invitation,proto3" json:"invitation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -302,6 +327,20 @@ func (x *Token) GetCreator() string {
 		return x.Creator
 	}
 	return ""
+}
+
+func (x *Token) GetAllowApply() bool {
+	if x != nil {
+		return x.AllowApply
+	}
+	return false
+}
+
+func (x *Token) GetInvitation() bool {
+	if x != nil {
+		return x.Invitation
+	}
+	return false
 }
 
 type CreateTokenRequest struct {
@@ -602,7 +641,10 @@ type Certificate struct {
 	// Creation time.
 	CreateTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
 	// The creator's Identity.name.
-	Creator       string `protobuf:"bytes,7,opt,name=creator,proto3" json:"creator,omitempty"`
+	Creator string `protobuf:"bytes,7,opt,name=creator,proto3" json:"creator,omitempty"`
+	// The holder's Ed25519 public key, as in authorized_keys. It grants nothing until an
+	// administrator installs it.
+	SshPublicKey  string `protobuf:"bytes,8,opt,name=ssh_public_key,json=sshPublicKey,proto3" json:"ssh_public_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -682,6 +724,13 @@ func (x *Certificate) GetCreateTime() *timestamppb.Timestamp {
 func (x *Certificate) GetCreator() string {
 	if x != nil {
 		return x.Creator
+	}
+	return ""
+}
+
+func (x *Certificate) GetSshPublicKey() string {
+	if x != nil {
+		return x.SshPublicKey
 	}
 	return ""
 }
@@ -1406,17 +1455,20 @@ const file_doproxy_v1_access_service_proto_rawDesc = "" +
 	"\n" +
 	"\x1fdoproxy/v1/access_service.proto\x12\n" +
 	"doproxy.v1\x1a\x17doproxy/v1/access.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x14\n" +
-	"\x12GetIdentityRequest\"m\n" +
+	"\x12GetIdentityRequest\"\xb3\x01\n" +
 	"\bIdentity\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12$\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x10.doproxy.v1.RoleR\x04role\x12'\n" +
 	"\x05pools\x18\x03 \x03(\tB\x11\xfaA\x0e\n" +
-	"\fdoproxy/PoolR\x05pools\"\x17\n" +
+	"\fdoproxy/PoolR\x05pools\x12\x1f\n" +
+	"\vallow_apply\x18\x04 \x01(\bR\n" +
+	"allowApply\x12#\n" +
+	"\rcluster_hosts\x18\x05 \x03(\tR\fclusterHosts\"\x17\n" +
 	"\x15CreatePageLinkRequest\"g\n" +
 	"\x16CreatePageLinkResponse\x12\x10\n" +
 	"\x03url\x18\x01 \x01(\tR\x03url\x12;\n" +
 	"\vexpire_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"expireTime\"\xbe\x02\n" +
+	"expireTime\"\x89\x03\n" +
 	"\x05Token\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12)\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x10.doproxy.v1.RoleB\x03\xe0A\x02R\x04role\x12*\n" +
@@ -1426,7 +1478,12 @@ const file_doproxy_v1_access_service_proto_rawDesc = "" +
 	"expireTime\x12@\n" +
 	"\vcreate_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x03R\n" +
 	"createTime\x12\x1d\n" +
-	"\acreator\x18\x06 \x01(\tB\x03\xe0A\x03R\acreator:\"\xeaA\x1f\n" +
+	"\acreator\x18\x06 \x01(\tB\x03\xe0A\x03R\acreator\x12$\n" +
+	"\vallow_apply\x18\a \x01(\bB\x03\xe0A\x01R\n" +
+	"allowApply\x12#\n" +
+	"\n" +
+	"invitation\x18\b \x01(\bB\x03\xe0A\x01R\n" +
+	"invitation:\"\xeaA\x1f\n" +
 	"\rdoproxy/Token\x12\x0etokens/{token}\"B\n" +
 	"\x12CreateTokenRequest\x12,\n" +
 	"\x05token\x18\x01 \x01(\v2\x11.doproxy.v1.TokenB\x03\xe0A\x02R\x05token\"T\n" +
@@ -1442,7 +1499,7 @@ const file_doproxy_v1_access_service_proto_rawDesc = "" +
 	"\vsecret_hash\x18\x02 \x01(\tB\x03\xe0A\x01R\n" +
 	"secretHash\">\n" +
 	"\x13RevokeTokenResponse\x12'\n" +
-	"\x05token\x18\x01 \x01(\v2\x11.doproxy.v1.TokenR\x05token\"\xf5\x02\n" +
+	"\x05token\x18\x01 \x01(\v2\x11.doproxy.v1.TokenR\x05token\"\xa0\x03\n" +
 	"\vCertificate\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\x03R\x04name\x12\x1d\n" +
 	"\asubject\x18\x02 \x01(\tB\x03\xe0A\x02R\asubject\x12)\n" +
@@ -1453,7 +1510,8 @@ const file_doproxy_v1_access_service_proto_rawDesc = "" +
 	"expireTime\x12@\n" +
 	"\vcreate_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x03R\n" +
 	"createTime\x12\x1d\n" +
-	"\acreator\x18\a \x01(\tB\x03\xe0A\x03R\acreator:4\xeaA1\n" +
+	"\acreator\x18\a \x01(\tB\x03\xe0A\x03R\acreator\x12)\n" +
+	"\x0essh_public_key\x18\b \x01(\tB\x03\xe0A\x01R\fsshPublicKey:4\xeaA1\n" +
 	"\x13doproxy/Certificate\x12\x1acertificates/{certificate}\"x\n" +
 	"\x17IssueCertificateRequest\x12>\n" +
 	"\vcertificate\x18\x01 \x01(\v2\x17.doproxy.v1.CertificateB\x03\xe0A\x02R\vcertificate\x12\x1d\n" +

@@ -173,13 +173,16 @@ func EncodeDER(certificates ...[]byte) (data []byte) {
 // of one machine.
 func sortHosts(hosts []string) (names []string, addresses []net.IP) {
 	hosts = slices.Clone(hosts)
+	for i := range hosts {
+		hosts[i] = strings.ToLower(hosts[i])
+	}
 	slices.Sort(hosts)
 	for _, host := range slices.Compact(hosts) {
 		address, err := netip.ParseAddr(host)
 		switch {
 		case host == "":
 		case err != nil:
-			names = append(names, strings.ToLower(host))
+			names = append(names, host)
 		case !address.IsUnspecified() && !address.IsMulticast():
 			addresses = append(addresses, address.Unmap().AsSlice())
 		}

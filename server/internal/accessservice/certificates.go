@@ -55,6 +55,13 @@ func authorityToProto(record *inventory.Authority) *pb.Authority {
 func (s *Service) IssueCertificate(ctx context.Context, req *pb.IssueCertificateRequest) (*pb.IssueCertificateResponse, error) {
 	var v api.Violations
 	wanted := req.GetCertificate()
+	sshKey := wanted.GetSshPublicKey()
+	if sshKey != "" && !sshKeyPattern.MatchString(sshKey) {
+		return nil, api.Invalid("certificate.ssh_public_key", "", `must be "ssh-ed25519", a space and the key, without a comment`)
+	}
+	if name := auth.FromContext(ctx).Invitation; name != "" {
+		return s.issue(ctx, &inventory.Certificate{Name: name, SSHKey: sshKey}, req.GetRequest())
+	}
 	v.Check(inventory.ValidName(wanted.GetSubject()) == nil, "certificate.subject", wanted.GetSubject(),
 		"must be 1 to 40 of a-z, 0-9 and inner hyphens")
 	role, pools, err := parseGrant(&v, "certificate", wanted.GetRole(), wanted.GetPools())
@@ -64,7 +71,7 @@ func (s *Service) IssueCertificate(ctx context.Context, req *pb.IssueCertificate
 	if err := v.Err(); err != nil {
 		return nil, err
 	}
-	return s.issue(ctx, &inventory.Certificate{Name: wanted.GetSubject(), Role: role, Pools: pools}, req.GetRequest())
+	return s.issue(ctx, &inventory.Certificate{Name: wanted.GetSubject(), Role: role, Pools: pools, SSHKey: sshKey}, req.GetRequest())
 }
 
 // issue signs a client certificate and stores its permissions.
@@ -80,6 +87,9 @@ func (s *Service) issue(ctx context.Context, record *inventory.Certificate, requ
 	now := time.Now().UTC().Truncate(time.Millisecond)
 	issue := txn.Mutation{Target: "issue certificate " + record.Name}
 	out, err := txn.Run(ctx, s.Store, issue, func(st *inventory.State) (d txn.Decision[*pb.IssueCertificateResponse], err error) {
+		if err := s.redeemInvitation(&identity, st, &d.Txn, record); err != nil {
+			return d, err
+		}
 		for _, pool := range record.Pools {
 			if st.Pools.Get(pool) == nil {
 				return d, apierror.PoolNotFound(pool)
@@ -180,6 +190,6 @@ func compareCertificates(a, b *inventory.Certificate) int {
 func certificateToProto(c *inventory.Certificate) *pb.Certificate {
 	return &pb.Certificate{
 		Name: "certificates/" + c.Serial, Subject: c.Name, Role: auth.RoleToProto(c.Role), Pools: poolNames(c.Pools),
-		ExpireTime: timestamppb.New(c.Expires), CreateTime: timestamppb.New(c.Created), Creator: c.Creator,
+		ExpireTime: timestamppb.New(c.Expires), CreateTime: timestamppb.New(c.Created), Creator: c.Creator, SshPublicKey: c.SSHKey,
 	}
 }

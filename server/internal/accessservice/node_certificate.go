@@ -3,6 +3,7 @@ package accessservice
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/inventory"
@@ -79,10 +80,16 @@ func (s *Service) updateCertificates(ctx context.Context, hosts []string) (err e
 		err = errors.Join(err, s.Certificate.Trust(known))
 	}
 	isRetiring := known != nil && (!known.Has(issuer) || known.Retiring && issuer != inventory.CertificateHash(known.Signer()))
-	if !isRetiring && !s.Certificate.IsDue(hosts, time.Now()) {
+	wanted := slices.Concat(hosts, entryHosts(st, true))
+	required := wanted
+	if known == nil || issuer != inventory.CertificateHash(known.Signer()) {
+		// Clients may not trust the next CA yet, as after a rebuild, so a changed ingress is no reason to switch to it.
+		required = slices.Concat(hosts, coveredHosts(s.Certificate.TLS()))
+	}
+	if !isRetiring && !s.Certificate.IsDue(required, time.Now()) {
 		return err
 	}
-	failed := s.renewCertificate(ctx, hosts)
+	failed := s.renewCertificate(ctx, wanted)
 	if failed != nil && known != nil {
 		failed = errors.Join(failed, s.Certificate.Trust(known))
 	}

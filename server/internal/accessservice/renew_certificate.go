@@ -63,7 +63,9 @@ func (s *Service) RenewCertificate(ctx context.Context, req *pb.RenewCertificate
 			return d, nil
 		}
 		former := *latest.record
-		record := &inventory.Certificate{Name: former.Name, Role: former.Role, Pools: former.Pools, Origin: former.FirstSerial()}
+		record := &inventory.Certificate{
+			Name: former.Name, Role: former.Role, Pools: former.Pools, SSHKey: former.SSHKey, Origin: former.FirstSerial(),
+		}
 		issued, err := s.signClient(ctx, st, &d.Txn, record, request, now)
 		if err != nil {
 			return d, err

@@ -1,6 +1,7 @@
 package accessservice
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -28,7 +29,10 @@ const keepExpired = 30 * 24 * time.Hour
 // GetIdentity implements pb.AccessServiceServer.
 func (s *Service) GetIdentity(ctx context.Context, _ *pb.GetIdentityRequest) (*pb.Identity, error) {
 	identity := auth.FromContext(ctx)
-	return &pb.Identity{Name: identity.Name, Role: auth.RoleToProto(identity.Role), Pools: poolNames(identity.Pools)}, nil
+	return &pb.Identity{
+		Name: identity.Name, Role: auth.RoleToProto(identity.Role), Pools: poolNames(identity.Pools), AllowApply: identity.AllowApply,
+		ClusterHosts: clusterHosts(s.Store.Mirror.State(), len(identity.Pools) == 0),
+	}, nil
 }
 
 // CreateToken implements pb.AccessServiceServer.
@@ -41,7 +45,11 @@ func (s *Service) CreateToken(ctx context.Context, req *pb.CreateTokenRequest) (
 	identity := auth.FromContext(ctx)
 	token.Creator = identity.Name
 	value, hash := auth.NewToken(token.Name)
-	token.Hash = hash
+	if req.GetToken().GetInvitation() {
+		token.InvitationHash = hash
+	} else {
+		token.Hash = hash
+	}
 	m := txn.Mutation{Target: "create token " + token.Name}
 	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.Token], err error) {
 		for _, pool := range token.Pools {
@@ -50,8 +58,11 @@ func (s *Service) CreateToken(ctx context.Context, req *pb.CreateTokenRequest) (
 			}
 		}
 		valid := s.pruneTokens(&d.Txn, st, token.Name, now)
-		switch {
-		case st.Tokens.Get(token.Name) != nil:
+		token.Mod = 0
+		switch known := st.Tokens.Get(token.Name); {
+		case known != nil && known.InvitationHash != "" && token.InvitationHash != "":
+			token.Mod = known.Mod
+		case known != nil:
 			return d, &api.Error{Code: codes.AlreadyExists, Reason: api.ReasonTokenExists, Metadata: map[string]string{"token": token.Name},
 				Message: fmt.Sprintf("token %s already exists: use another name, or revoke it first (doproxy token revoke %[1]s)", token.Name)}
 		case valid >= maxTokens:
@@ -62,7 +73,7 @@ func (s *Service) CreateToken(ctx context.Context, req *pb.CreateTokenRequest) (
 		d.Result = tokenToProto(token)
 		d.Event = &inventory.Event{Type: eventtype.TokenCreated,
 			Message: fmt.Sprintf("token %s was created by %s: role %s%s", token.Name, token.Creator,
-				token.Role, limitedTo(token.Pools))}
+				token.Role, limitedTo(token.Pools)+describeUse(token))}
 		return d, nil
 	})
 	if err != nil {
@@ -96,12 +107,26 @@ func newToken(m *pb.Token, now time.Time) (*inventory.Token, error) {
 	if err != nil {
 		return nil, err
 	}
-	token := &inventory.Token{Name: name, Role: role, Pools: pools, Created: now}
+	token := &inventory.Token{Name: name, Role: role, Pools: pools, Created: now, AllowApply: m.GetAllowApply()}
 	if m.GetExpireTime() != nil {
 		token.Expires = m.GetExpireTime().AsTime().Truncate(time.Millisecond)
 		v.Check(token.Expires.After(now), "token.expire_time", token.Expires.Format(time.RFC3339), "must be in the future")
 	}
+	v.Check(!token.AllowApply || role == inventory.RoleOperator && len(pools) > 0 && !m.GetInvitation(), "token.allow_apply", true,
+		"requires an API token with the operator role and a pool: add --role operator --pool NAME")
+	v.Check(!m.GetInvitation() || !token.Expires.IsZero() && token.Expires.Sub(now) <= maxInvitationLife, "token.expire_time",
+		token.Expires.Format(time.RFC3339), "must be within 7 days for an invitation")
 	return token, v.Err()
+}
+
+func describeUse(t *inventory.Token) string {
+	switch {
+	case t.AllowApply:
+		return ", may apply"
+	case t.InvitationHash != "":
+		return ", as an invitation"
+	}
+	return ""
 }
 
 // parseGrant validates the role and pools of a credential. message is the request's field that holds them.
@@ -160,7 +185,7 @@ func (s *Service) RevokeToken(ctx context.Context, req *pb.RevokeTokenRequest) (
 			return d, &api.Error{Code: codes.NotFound, Reason: api.ReasonTokenNotFound, Missing: []string{"tokens/" + name},
 				Message: fmt.Sprintf("token %s not found: list tokens with doproxy token list", name)}
 		}
-		if hash != "" && hash != token.Hash {
+		if hash != "" && hash != cmp.Or(token.InvitationHash, token.Hash) {
 			return d, &api.Error{Code: codes.NotFound, Reason: api.ReasonTokenNotFound, Missing: []string{"tokens/" + name},
 				Message: fmt.Sprintf("this token is no longer valid; a different token is now named %s and was not revoked: revoke it by "+
 					"name (doproxy token revoke %[1]s)", name)}
@@ -175,7 +200,7 @@ func (s *Service) RevokeToken(ctx context.Context, req *pb.RevokeTokenRequest) (
 
 func tokenToProto(t *inventory.Token) *pb.Token {
 	m := &pb.Token{Name: "tokens/" + t.Name, Role: auth.RoleToProto(t.Role), Pools: poolNames(t.Pools),
-		CreateTime: timestamppb.New(t.Created), Creator: t.Creator}
+		CreateTime: timestamppb.New(t.Created), Creator: t.Creator, AllowApply: t.AllowApply, Invitation: t.InvitationHash != ""}
 	if !t.Expires.IsZero() {
 		m.ExpireTime = timestamppb.New(t.Expires)
 	}

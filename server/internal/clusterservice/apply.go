@@ -14,6 +14,8 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/auth"
+	"github.com/doproxy/doproxy/server/internal/apierror"
 	"github.com/doproxy/doproxy/server/internal/edit"
 	"github.com/doproxy/doproxy/server/internal/forecast"
 	"github.com/doproxy/doproxy/server/internal/txn"
@@ -171,7 +173,7 @@ func (s *Service) decideApply(ctx context.Context, st *inventory.State, a applyR
 	}
 	after := edit.ClaimsOf(st.Pools)
 	for _, w := range a.pools {
-		next, err := s.Editor.PlanPool(ctx, st, w, &d.Txn)
+		next, err := s.planPool(ctx, st, w, &d.Txn)
 		if err != nil {
 			return d, err
 		}
@@ -213,6 +215,19 @@ func (s *Service) decideApply(ctx context.Context, st *inventory.State, a applyR
 		return d, err
 	}
 	return d, cmp.Or(txn.CheckReadable(st, d.Txn.Guards), txn.CheckVersionSkew(st, d.Txn.Ops))
+}
+
+// planPool adds a pool to a transaction, if the caller may make that change. Only admins create pools.
+func (s *Service) planPool(ctx context.Context, st *inventory.State, w *edit.PoolRequest, tx *inventory.Txn) (*inventory.Pool, error) {
+	identity, before := auth.FromContext(ctx), st.Pools.Get(w.Spec.Name)
+	if before == nil && identity.AllowApply {
+		return nil, apierror.PoolNotFound(w.Spec.Name)
+	}
+	next, err := s.Editor.PlanPool(ctx, st, w, tx)
+	if err == nil && before != nil {
+		err = identity.CheckPoolChange(&before.PoolSpec, &next.PoolSpec)
+	}
+	return next, err
 }
 
 // planSettings adds the settings that a request asks for to a transaction.

@@ -1,0 +1,105 @@
+package auth
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+// grantedFields lists, by section, the fields of a pool that Identity.AllowApply may change. Every other field is denied, including new
+// ones. Add a field only if it cannot attract another pool's requests, send requests elsewhere, read a secret, or widen network access.
+var grantedFields = map[string]string{
+	"":                  "min max",
+	"template":          "region size image ssh_keys user_data ipv6 monitoring backups",
+	"template.variants": "name region size image user_data capacity weight share priority",
+	"backend": "port balance health_path health_host health_port health_status health_protocol health_plaintext check_interval fall rise " +
+		"maxconn https_only protocol sticky_cookie timeout slow_start request_headers response_headers error_page locality",
+	"backend.rate_limit":  "requests period exempt",
+	"backend.maintenance": "enabled page retry_after allow",
+	"backend.tls":         "ca server_name accept_any",
+	"policy":              "boot_deadline drain_deadline scale_in_order placement",
+	"autoscaling": "mode requests_per_second concurrency target_utilization tolerance stabilization_window scale_in_percent " +
+		"scale_out_percent seasonal idle_timeout",
+	"autoscaling.metrics":   "type target",
+	"autoscaling.steps":     "utilization add add_percent",
+	"autoscaling.schedules": "name cron time_zone duration min max desired",
+	"rollout":               "start max_surge max_unavailable min_healthy_time healthy_deadline weight_ramp",
+	"rollout.canary":        "droplets duration min_requests deadline",
+	"healing":               "off unhealthy_after powered_off outliers",
+}
+
+// checkApply admits only the caller's own pools. Even unchanged settings are denied, because the response would confirm a guessed secret.
+func (i *Identity) checkApply(req *pb.ApplyRequest) error {
+	if req.GetPool() == nil {
+		return errNotGranted(i, "cluster settings", "move them to a separate file for an admin")
+	}
+	if !slices.ContainsFunc(i.Pools, func(pool string) bool { return api.PoolName(pool) == req.GetPool().GetName() }) {
+		return errOtherPool(i, "Apply")
+	}
+	return nil
+}
+
+// CheckPoolChange returns an error if a caller with AllowApply changes a field that the grant does not cover.
+func (i *Identity) CheckPoolChange(before, after *inventory.PoolSpec) error {
+	if !i.AllowApply {
+		return nil
+	}
+	fields, err := deniedChanges(before, after)
+	if err != nil || len(fields) == 0 {
+		return err
+	}
+	return errNotGranted(i, strings.Join(fields, ", ")+" of pool "+before.Name,
+		"keep the values from `doproxy pools get "+before.Name+" -o yaml`, or have an admin apply the file first")
+}
+
+// deniedChanges returns the fields outside grantedFields that differ. It compares the stored form, so no field can be overlooked.
+func deniedChanges(before, after any) ([]string, error) {
+	values := [2]map[string]string{{}, {}}
+	for i, spec := range []any{before, after} {
+		data, err := json.Marshal(spec)
+		if err != nil {
+			return nil, err
+		}
+		var tree any
+		if err := json.Unmarshal(data, &tree); err != nil {
+			return nil, err
+		}
+		collectDenied(values[i], "", tree)
+	}
+	fields := slices.AppendSeq(slices.Collect(maps.Keys(values[0])), maps.Keys(values[1]))
+	slices.Sort(fields)
+	return slices.DeleteFunc(slices.Compact(fields), func(field string) bool { return values[0][field] == values[1][field] }), nil
+}
+
+// collectDenied adds the values that are not granted to a map by field. The values of a list's elements are concatenated.
+func collectDenied(values map[string]string, field string, value any) {
+	granted, isSection := grantedFields[field]
+	list, isList := value.([]any)
+	object, isObject := value.(map[string]any)
+	switch {
+	case isSection && isList:
+		for _, element := range list {
+			collectDenied(values, field, element)
+		}
+	case isSection && isObject:
+		for key, member := range object {
+			if !slices.Contains(strings.Fields(granted), key) {
+				collectDenied(values, strings.TrimPrefix(field+"."+key, "."), member)
+			}
+		}
+	default:
+		values[field] += fmt.Sprintf("%#v\n", value)
+	}
+}
+
+func errNotGranted(i *Identity, what, fix string) error {
+	e := denied(i, api.ReasonRoleMissing, fmt.Sprintf("%s may not change %s: %s", i.Name, what, fix))
+	e.Claim = api.NothingChanged
+	return e
+}
