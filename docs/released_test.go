@@ -57,8 +57,25 @@ func TestReleasedLiterals(t *testing.T) {
 				}
 			}
 		}
+		if file == "members.txt" {
+			lines = append(lines, membersThatLaunchReads(literals)...)
+		}
 		released.Check(t, filepath.Join("testdata", file), lines)
 	}
+}
+
+// membersThatLaunchReads returns the members of API responses for which released versions of launch had their own structs. They are now
+// looked up in the generated messages, which launch uses instead.
+func membersThatLaunchReads(literals map[string][]string) (lines []string) {
+	pattern := regexp.MustCompile(`json:"(desired|dns_records|droplets|failure_tolerance|fqdn|pools|protected|serving|store_error|token),`)
+	for path, texts := range literals {
+		for _, text := range texts {
+			if m := pattern.FindStringSubmatch(text); m != nil && within(path, "proto") {
+				lines = append(lines, "cmd/doproxy/internal/launch: "+m[1])
+			}
+		}
+	}
+	return lines
 }
 
 // releasedPath returns where a file was in the released versions, whose folders the golden files name.
