@@ -59,18 +59,22 @@ func (p *planner) choose() {
 		}
 		lost = append(lost, m)
 		if why := p.reasonToKeep(m); why != "" {
-			p.report(EventKept, m.Name, fmt.Sprintf("load balancer %s is down, but is not deleted because %s", m.Name, why), repairFix(m.Droplet))
+			p.report(EventKept, m.Name, fmt.Sprintf("load balancer %s is down, but is not deleted because %s", m.Name, why), deleteFix(m.Droplet))
 		} else {
 			removable = append(removable, m)
 		}
 	}
 	for _, d := range p.strays() {
-		p.report(EventKept, d.Name, "droplet "+d.Name+" is tagged as a load balancer, but has not joined the cluster", repairFix(d.ID))
+		p.report(EventKept, d.Name, "droplet "+d.Name+" is tagged as a load balancer, but has not joined the cluster", deleteFix(d.ID))
 	}
 	count := p.settings.Count
 	outdated := slices.IndexFunc(alive, func(m inventory.Machine) bool { return !p.settings.Matches(m) })
+	voter := slices.IndexFunc(lost, func(m inventory.Machine) bool {
+		member, _ := p.storeMember(m)
+		return member.Voter && !member.Healthy && !isRouted(p.state, m.Name)
+	})
 	switch {
-	case len(alive) == count && len(removable) == 0 && outdated < 0:
+	case len(alive) == count && len(removable) == 0 && outdated < 0 && voter < 0:
 	case p.state.Pause != nil:
 		p.blockByPause()
 	case restartBlocker(p.state, p.now, lost) != "":
@@ -81,13 +85,15 @@ func (p *planner) choose() {
 		p.add(p.lossOf(slices.Concat(removable, lost)[0]), lost)
 	case len(alive) < count:
 		p.add(fmt.Sprintf("load_balancers.count is %d", count), nil)
+	case voter >= 0: // its droplet is kept, but its vote would make the next failure lose the quorum
+		p.start(stepExpel, lost[voter])
 	default:
 		p.rollOut(alive)
 	}
 }
 
-func repairFix(droplet int64) string {
-	return fmt.Sprintf("see `journalctl -u doproxy` on it, or delete it: `doctl compute droplet delete %d`", droplet)
+func deleteFix(droplet int64) string {
+	return fmt.Sprintf("delete it once no client uses it: `doctl compute droplet delete %d`", droplet)
 }
 
 // reportDown announces the replacement of a machine that has not been down for long enough yet.

@@ -72,6 +72,9 @@ func TestUnreachableNodeThatServesIsKept(t *testing.T) {
 		w.edit(func() { w.nodes["shop-lb-2"].isDown, w.nodes["shop-lb-2"].isListening = true, true })
 		w.expectDroplets(time.Hour, "1 2 3 4")
 		w.awaitCondition("still accepts client connections")
+		if store, _ := w.Members(w.t.Context()); len(store.Members) != 3 {
+			w.t.Errorf("it keeps its vote: %+v", store.Members)
+		}
 		w.edit(func() { w.nodes["shop-lb-2"].isListening = false })
 		w.expectDroplets(2*time.Minute, "1 3 4")
 	})
