@@ -14,10 +14,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/digitalocean/godo"
+	"github.com/doproxy/doproxy/cloud/dosim"
 )
 
 var longReplacement = flag.Bool("replacement.long", false, "TestSelfReplacement also rolls out a size and a count, and stops a node")
+
+// rerouteTime is how long the simulator may take to change the machines' routes after it has moved an address.
+const rerouteTime = 3 * time.Second
 
 // launchedSite is a launched cluster that serves HTTPS.
 type launchedSite struct {
@@ -47,7 +50,7 @@ func TestSelfReplacement(t *testing.T) {
 	for i, d := range first {
 		s.underLoad("destroy "+d.Name, func() {
 			s.destroy(d.ID)
-			s.awaitFull(3, i == 2, func(other godo.Droplet) bool { return other.ID == d.ID })
+			s.awaitFull(3, i == 2, func(other dosim.DropletView) bool { return other.ID == d.ID })
 		})
 	}
 	s.awaitHTTPS(s.address, s.ca.roots)
@@ -80,7 +83,7 @@ func (s *launchedSite) changeAndStop() {
 			}
 		})
 		defer applying.Wait()
-		s.awaitFull(3, true, func(d godo.Droplet) bool { return d.SizeSlug != "s-2vcpu-4gb" })
+		s.awaitFull(3, true, func(d dosim.DropletView) bool { return d.Size != "s-2vcpu-4gb" })
 	})
 	s.underLoad("stop an agent, then its HAProxy", func() {
 		stopped := s.balancers()[1]
@@ -91,7 +94,7 @@ func (s *launchedSite) changeAndStop() {
 			s.t.Error("the node that still serves is not kept")
 		}
 		s.shell(stopped.ID, "systemctl stop haproxy")
-		s.awaitFull(3, false, func(d godo.Droplet) bool { return d.ID == stopped.ID })
+		s.awaitFull(3, false, func(d dosim.DropletView) bool { return d.ID == stopped.ID })
 	})
 	s.underLoad("shrink to one", func() {
 		if s.must("launch", "--nodes", "1", "--yes"); len(s.balancers()) != 1 {
@@ -99,6 +102,11 @@ func (s *launchedSite) changeAndStop() {
 		}
 		s.must("status")
 	})
+}
+
+// balancers returns the load balancers without using up the cluster's API rate limit.
+func (s *launchedSite) balancers() []dosim.DropletView {
+	return slices.DeleteFunc(s.cloud.Droplets(), func(d dosim.DropletView) bool { return !slices.Contains(d.Tags, "doproxy-lb:doproxy") })
 }
 
 // shell runs a command on a droplet, which has to succeed.
@@ -119,7 +127,7 @@ type nodeStatus struct {
 }
 
 // statusAt returns the status from the newest of the droplets that knows a leader, and that droplet.
-func (s *launchedSite) statusAt(droplets []godo.Droplet) (nodeStatus, int) {
+func (s *launchedSite) statusAt(droplets []dosim.DropletView) (nodeStatus, int) {
 	for _, d := range slices.Backward(droplets) {
 		if m := s.cloud.Machine(d.ID); m != nil {
 			var status nodeStatus
@@ -133,7 +141,7 @@ func (s *launchedSite) statusAt(droplets []godo.Droplet) (nodeStatus, int) {
 }
 
 // awaitFull waits until the cluster has count voters and no old droplet. With kills, each step that status shows kills the leader once.
-func (s *launchedSite) awaitFull(count int, kills bool, isOld func(godo.Droplet) bool) {
+func (s *launchedSite) awaitFull(count int, kills bool, isOld func(dosim.DropletView) bool) {
 	s.t.Helper()
 	seen, began := map[string]bool{}, time.Now()
 	for progressed := began; time.Since(progressed) < 5*time.Minute; time.Sleep(time.Second) {
@@ -150,7 +158,7 @@ func (s *launchedSite) awaitFull(count int, kills bool, isOld func(godo.Droplet)
 			isFull = false
 			step, _, _ := strings.Cut(c.Message, " (")
 			step, _, _ = strings.Cut(step, ", until")
-			leader := slices.IndexFunc(droplets, func(d godo.Droplet) bool { return "nodes/"+d.Name == status.Leader })
+			leader := slices.IndexFunc(droplets, func(d dosim.DropletView) bool { return "nodes/"+d.Name == status.Leader })
 			if kills && !seen[step] && leader >= 0 {
 				s.t.Logf("killing the agent of %s", status.Leader)
 				if m := s.cloud.Machine(droplets[leader].ID); m != nil {
@@ -190,9 +198,9 @@ func (s *launchedSite) underLoad(name string, change func()) {
 	var requests sync.WaitGroup
 	var sent, failed atomic.Int64
 	began, firstMove, holder := time.Now(), len(s.cloud.Assigns()), s.holder(s.address)
-	losesHolder := slices.ContainsFunc(s.balancers(), func(d godo.Droplet) bool { return d.ID == holder && name == "destroy "+d.Name })
+	losesHolder := slices.ContainsFunc(s.balancers(), func(d dosim.DropletView) bool { return d.ID == holder && name == "destroy "+d.Name })
 	send := func() {
-		moves := len(s.cloud.Assigns())
+		moves, sentAt := s.cloud.Assigns(), time.Now()
 		sent.Add(1)
 		err := post(web, "https://"+site)
 		if err == nil {
@@ -201,7 +209,8 @@ func (s *launchedSite) underLoad(name string, change func()) {
 		failed.Add(1)
 		_, isInvalid := errors.AsType[*tls.CertificateVerificationError](err)
 		_, isRejected := errors.AsType[refusal](err)
-		isExcused := len(s.cloud.Assigns()) > moves || losesHolder && moves == firstMove
+		isExcused := len(s.cloud.Assigns()) > len(moves) || losesHolder && len(moves) == firstMove ||
+			len(moves) > firstMove && sentAt.Sub(moves[len(moves)-1].At) < rerouteTime
 		if isInvalid || isRejected || !isExcused {
 			s.t.Errorf("%s, after %v: %v", name, time.Since(began), err)
 		}
@@ -214,6 +223,8 @@ func (s *launchedSite) underLoad(name string, change func()) {
 	defer func() {
 		took := time.Since(began).Round(time.Second)
 		stop()
+		calls, _ := s.cloud.Admin.Calls(s.t.Context())
+		s.t.Logf("API calls so far: %+v", calls)
 		requests.Wait()
 		s.t.Logf("%s: full after %v, %d of %d requests failed, %d moves of the reserved IP",
 			name, took, failed.Load(), sent.Load(), len(s.cloud.Assigns())-firstMove)

@@ -3,7 +3,6 @@ package applycmd
 import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/cli/progress"
@@ -22,25 +21,32 @@ func awaitFile(s *session.Session, done applyResult, opts *applyOptions) error {
 			return err
 		}
 	}
+	if done.requested.GetLoadBalancers() != nil { // first, because an address may need one of the new nodes
+		if err := awaitOwnSettings(s, done, "load_balancers"); err != nil {
+			return err
+		}
+	}
 	if done.requested.GetIngress() != nil {
-		return awaitIngress(s, done)
+		return awaitOwnSettings(s, done, "ingress")
 	}
 	return nil
 }
 
-func awaitIngress(s *session.Session, done applyResult) error {
-	if err := awaitSettings(s, "ingress"); err != nil {
+// awaitOwnSettings is awaitSettings, but fails if another change has replaced the section meanwhile.
+func awaitOwnSettings(s *session.Session, done applyResult, section string) error {
+	if err := awaitSettings(s, section); err != nil {
 		return err
 	}
 	now, err := s.Status(0)
 	if err != nil {
 		return progress.WaitError(s, err, progress.StatusHint)
 	}
-	if proto.Equal(now.GetSettings().GetIngress(), done.settings.GetSettings().GetIngress()) {
+	stored, applied := now.GetSettings().ProtoReflect(), done.settings.GetSettings().ProtoReflect()
+	if field := stored.Descriptor().Fields().ByTextName(section); stored.Get(field).Equal(applied.Get(field)) {
 		return nil
 	}
-	cause := &api.Error{Code: codes.Aborted, Reason: api.ReasonOverridden, Metadata: map[string]string{"field": "ingress"},
-		Message: "another change replaced ingress while this command was waiting"}
+	cause := &api.Error{Code: codes.Aborted, Reason: api.ReasonOverridden, Metadata: map[string]string{"field": section},
+		Message: "another change replaced " + section + " while this command was waiting"}
 	return s.Fail(cause.GRPCStatus().Err(), "`doproxy events` shows who made it; run this command again to override it")
 }
 
