@@ -72,6 +72,9 @@ func (l *laptop) checkFirewalls(address string) {
 	}
 	l.must("scale", "tcp=0")
 	l.must("pools", "delete", "tcp")
+	if _, err := l.cloud.API.Tags.Delete(ctx, "doproxy-pool:tcp"); err != nil { // all clusters share it, so it outlives the pool
+		l.t.Fatal(err)
+	}
 	eventually(l.t, "the pool's firewall and port are gone", func() error {
 		time.Sleep(time.Second) // the account has a rate limit
 		all, _, err := l.cloud.API.Firewalls.List(ctx, nil)
