@@ -55,6 +55,13 @@ func TestTrafficShowsProblemsWithin15Seconds(t *testing.T) {
 		if got := currentTraffic(t, c).Coverage; !got.Partial || got.Nodes != 1 || !strings.Contains(got.Message, "HAProxy is not responding") {
 			t.Errorf("one node is down, and another's HAProxy: %v", got)
 		}
+		time.Sleep(time.Minute)
+		c.Nodes[2].HAProxy.SetRunning(true)
+		c.SetLoad("web", 3000, 0)
+		time.Sleep(9 * time.Second)
+		if got := currentTraffic(t, c); math.Abs(got.Nodes[1].Statistics.RequestsPerSecond-1000) > 50 {
+			t.Errorf("the time before and during an outage must not count as current: %v", got)
+		}
 	})
 }
 

@@ -40,6 +40,8 @@ type Options struct {
 const (
 	// minPeriod is a little less than the usual time between two samples of all servers. More frequent ones are skipped.
 	minPeriod = 4 * time.Second
+	// maxPeriod is the longest time between samples that is not a gap in the history.
+	maxPeriod = 30 * time.Second
 	// currentPeriods is how many periods make up the current traffic.
 	currentPeriods = 2
 	// staleAfter is the age at which a period is no longer current.
@@ -88,7 +90,8 @@ func (c *Collector) Run(ctx context.Context) error {
 		}
 		switch sample := c.o.HAProxy.Sample(); {
 		case sample.Traffic == nil:
-		case c.meter.last == nil: // HAProxy outlives the agent, so its counters and log do not start here
+		case c.meter.last == nil || sample.Traffic.At.Sub(c.meter.last.At) > maxPeriod:
+			// HAProxy outlives the agent, so its counters and log start at an unknown time.
 			c.meter.last, c.state = sample.Traffic, c.o.State()
 			c.readLog(ctx)
 		case sample.Traffic.At.Sub(c.meter.last.At) >= minPeriod:
@@ -173,7 +176,11 @@ func (c *Collector) current() ([]*Period, error) {
 	case time.Since(c.updated) > staleAfter:
 		return nil, errors.New("HAProxy is not responding")
 	}
-	return c.recent[max(0, len(c.recent)-currentPeriods):], nil
+	periods := c.recent[max(0, len(c.recent)-currentPeriods):]
+	for periods[len(periods)-1].Start.Sub(periods[0].Start) > staleAfter {
+		periods = periods[1:]
+	}
+	return periods, nil
 }
 
 // HistoryRequest selects pools and a time. Steps below a minute reach back no further than Recent.

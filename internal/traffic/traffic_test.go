@@ -1,15 +1,19 @@
 package traffic
 
 import (
+	"context"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/traffic/accesslog"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // Errors are always logged, so without scaling they would dominate the percentiles of a sampled pool.
@@ -22,6 +26,41 @@ func TestLatencyIsScaledToCounters(t *testing.T) {
 	if got := pools["web"].Latency; got.Count() != 10_050 || got.Above(100*time.Millisecond) != 50 {
 		t.Errorf("latency %v", got)
 	}
+}
+
+type samplingHAProxy struct {
+	HAProxy
+	oneIn map[string]int
+}
+
+func (h samplingHAProxy) SampleLog(_ context.Context, oneIn map[string]int) ([]string, error) {
+	maps.Copy(h.oneIn, oneIn)
+	return nil, nil
+}
+
+func TestSamplingFollowsLoadReloadsAndReaders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := samplingHAProxy{oneIn: map[string]int{}}
+		s := &New(Options{HAProxy: h}).sampler
+		state := &inventory.State{Pools: inventory.MapOf(map[string]*inventory.Pool{"web": {}, "quiet": {}})}
+		expect := func(what string, worker int, rate int64, want int) {
+			t.Helper()
+			p := &Period{Seconds: 1, Pools: Table{"web": {Requests: rate}, "quiet": {Requests: 50}}}
+			if err := s.adjust(t.Context(), p, state, accesslog.Cursor{worker: 0}); err != nil || h.oneIn["web"] != want || h.oneIn["quiet"] != 1 {
+				t.Errorf("%s: %v, %v", what, h.oneIn, err)
+			}
+		}
+		expect("busy", 1, 10_000, 50)
+		clear(h.oneIn)
+		expect("reloaded", 2, 10_000, 50)
+		if wasSampled, _ := s.selectPools(t.Context(), []string{"web"}, true); !wasSampled || h.oneIn["web"] != 1 {
+			t.Errorf("following does not suspend sampling immediately: %v", h.oneIn)
+		}
+		expect("followed", 2, 10_000, 1)
+		time.Sleep(2 * followFor)
+		expect("no longer followed", 2, 10_000, 50)
+		expect("idle", 2, 0, 1)
+	})
 }
 
 func TestErrorInProgressStaysTheApps(t *testing.T) {

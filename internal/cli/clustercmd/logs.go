@@ -131,7 +131,7 @@ func (p *logPrinter) print(res *doproxyv1.GetAccessLogResponse) {
 		p.s.Noticef("all nodes are included again")
 	}
 	if res.GetSkipped() && !p.isSkipping {
-		p.s.Warnf("some requests were skipped: they arrive faster than the log is read")
+		p.s.Warnf("some requests may be missing: HAProxy was reloaded, or they arrive faster than the log is read")
 	}
 	p.coverage, p.isSkipping = res.GetCoverage(), res.GetSkipped()
 	for _, e := range res.GetEntries() {

@@ -55,6 +55,7 @@ func TestCursor(t *testing.T) {
 		{map[int]string{1: lines(4, 8)}, 3, false},
 		{map[int]string{1: "", 2: lines(0, 2)}, 2, false}, // after a reload, the old worker does not respond
 		{map[int]string{1: lines(4, 9), 2: lines(0, 2)}, 1, false},
+		{map[int]string{2: lines(0, 2)}, 0, true},
 		{map[int]string{2: lines(5, 7)}, 2, true},
 	} {
 		entries, next, hasGap := cursor.Read(step.logs)

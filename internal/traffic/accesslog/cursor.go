@@ -11,9 +11,14 @@ import (
 type Cursor map[int]uint64
 
 // Read returns the entries after the cursor, oldest first, and the position after them. hasGap means that lines were overwritten before
-// they were read.
+// they were read, or that a worker exited with its buffer.
 func (c Cursor) Read(logs map[int]string) (entries []Entry, next Cursor, hasGap bool) {
 	next = Cursor{}
+	for pid := range c {
+		if _, isRunning := logs[pid]; !isRunning {
+			hasGap = true
+		}
+	}
 	for pid, log := range logs {
 		last, isKnown := c[pid]
 		if log = strings.Trim(log, "\n"); log == "" {

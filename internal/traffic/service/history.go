@@ -28,9 +28,9 @@ func (s *Service) GetTrafficHistory(ctx context.Context, req *pb.GetTrafficHisto
 	}
 	switch {
 	case duration <= 0 || duration > traffic.Retention:
-		return nil, api.Invalid("duration", api.FormatDuration(duration), "use a positive duration of up to 24h")
+		return nil, api.Invalid("duration", api.FormatDuration(duration), "is out of range: use a positive duration of up to 24h")
 	case duration > time.Hour && req.GetPool() == "":
-		return nil, api.Invalid("duration", api.FormatDuration(duration), "select a pool, or use up to 1h")
+		return nil, api.Invalid("duration", api.FormatDuration(duration), "is too long for all pools: select a pool, or use up to 1h")
 	case duration <= traffic.Recent:
 		step = 10 * time.Second
 	case duration > 6*time.Hour:

@@ -66,13 +66,13 @@ var statusList = regexp.MustCompile(`^[1-5](\d\d|xx)(,[1-5](\d\d|xx)){0,19}$`)
 func parseLogRequest(req *pb.GetAccessLogRequest) (traffic.LogRequest, error) {
 	r := traffic.LogRequest{Limit: uint16(cmp.Or(req.GetLimit(), defaultLogLimit)), Follow: req.GetFollow()}
 	var v api.Violations
-	v.Check(req.GetLimit() >= 0 && req.GetLimit() <= maxLogLimit, "limit", req.GetLimit(), "use 1 to 10000")
+	v.Check(req.GetLimit() >= 0 && req.GetLimit() <= maxLogLimit, "limit", req.GetLimit(), "is out of range: use 1 to 10000")
 	if status := strings.ToLower(req.GetStatus()); status != "" {
-		v.Check(statusList.MatchString(status), "status", req.GetStatus(), "use up to 20 status codes or classes, such as 404,5xx")
+		v.Check(statusList.MatchString(status), "status", req.GetStatus(), "is invalid: use up to 20 codes or classes, such as 404,5xx")
 		r.Filter.Statuses = strings.Split(strings.ReplaceAll(status, "x", ""), ",")
 	}
 	if path := req.GetPath(); path != "" {
-		v.Check(path[0] == '/' && len(path) <= maxPathFilter, "path", path, "use a prefix of up to 800 bytes that starts with /")
+		v.Check(path[0] == '/' && len(path) <= maxPathFilter, "path", path, "must start with / and have at most 800 bytes")
 		r.Filter.PathPrefix = path
 	}
 	if client := req.GetClient(); client != "" {
@@ -80,12 +80,12 @@ func parseLogRequest(req *pb.GetAccessLogRequest) (traffic.LogRequest, error) {
 		if address, err := netip.ParseAddr(client); err == nil {
 			r.Filter.Client = netip.PrefixFrom(address.Unmap(), address.Unmap().BitLen())
 		}
-		v.Check(r.Filter.Client.IsValid(), "client", client, "use an IP address or network, such as 203.0.113.7 or 203.0.113.0/24")
+		v.Check(r.Filter.Client.IsValid(), "client", client, "is not an IP address or a network such as 203.0.113.0/24")
 	}
 	if cursor := req.GetCursor(); cursor != "" {
 		data, err := hex.DecodeString(cursor)
 		v.Check(err == nil && len(cursor) <= maxCursor && json.Unmarshal(data, &r.Cursors) == nil, "cursor", cursor,
-			"use the cursor of a previous response")
+			"is not the cursor of a previous response")
 	}
 	if r.Cursors == nil {
 		r.Cursors = map[string]accesslog.Cursor{}
