@@ -12,7 +12,9 @@ import (
 func (n *Node) Connect() *grpc.ClientConn {
 	c := n.cluster
 	conn, err := grpc.NewClient("passthrough:///"+n.apiAddress(), grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { return c.network.Dial(ctx, "tcp", address) }))
+		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+			return c.network.Dial(ctx, "tcp", address)
+		}))
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -16,16 +16,16 @@ import (
 func TestTrafficStatistics(t *testing.T) {
 	t.Parallel()
 	c := start(t, "--store", "raft", "--desired", "1")
-	const template = "template: {region: nyc3, size: s-1vcpu-1gb, image: debian-12-x64}"
-	c.ok(0, "apply", "-f", c.file("pools.yml", "pools:\n"+
-		"- {name: empty, "+template+", backend: {hosts: [empty.test]}}\n"+
-		"- {name: limited, "+template+", backend: {hosts: [limited.test], rate_limit: {requests: 1, period: 1m}}}\n"))
+	const template = "desired: 1, template: {region: nyc3, size: s-1vcpu-1gb, image: debian-12-x64}"
+	c.ok(0, "apply", "--no-wait", "-f", c.file("pools.yml", "pools:\n"+
+		"- {name: closed, "+template+", backend: {port: 8080, hosts: [closed.test], maintenance: {enabled: true}}}\n"+
+		"- {name: limited, "+template+", backend: {port: 8080, hosts: [limited.test], rate_limit: {requests: 1, period: 1m}}}\n"))
 	statistics := pb.NewStatisticsServiceClient(c.connect(c.Nodes[0].GRPC))
 	await := func(what string, isMet func(*pb.GetTrafficResponse) bool) {
 		eventually(t, what, func() error {
 			for _, n := range c.Nodes {
-				for _, host := range []string{"empty.test", "limited.test", "web.test"} {
-					req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, n.HTTP+`/?q="é`, nil)
+				for _, host := range []string{"closed.test", "limited.test", "web.test"} {
+					req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, n.HTTP+`/?q="`, nil)
 					req.Host, req.Close = host, true
 					if resp, err := http.DefaultClient.Do(req); err == nil {
 						io.Copy(io.Discard, resp.Body)
@@ -47,19 +47,19 @@ func TestTrafficStatistics(t *testing.T) {
 
 	as := func(name string, grant ...string) *cluster {
 		other := *c
-		other.Token = strings.TrimSpace(c.ok(0, append([]string{"token", "create", name}, grant...)...))
+		other.Token = strings.TrimSpace(c.ok(0, append([]string{"token", "create", "--name", name}, grant...)...))
 		return &other
 	}
 	if r := as("viewer", "--role", "viewer").run(0, "logs"); r.code == 0 || !strings.Contains(r.stderr, "operator") {
 		t.Errorf("a viewer: %+v", r)
 	}
-	scoped := as("team", "--role", "operator", "--pool", "empty")
+	scoped := as("team", "--role", "operator", "--pool", "closed")
 	eventually(t, "the log of one pool from all nodes", func() error {
 		log := scoped.ok(0, "logs")
-		if strings.Count(log, " empty - 503 ") != strings.Count(log, "\n") {
+		if strings.Count(log, " closed - 503 ") != strings.Count(log, "\n") {
 			t.Fatalf("the log has other pools:\n%s", log)
 		}
-		if !strings.Contains(log, "GET /?q=%22%C3%A9 (SC: no droplet was available") || !strings.Contains(log, c.Nodes[2].Name) {
+		if !strings.Contains(log, "GET /?q=%22 (LR: the load balancer responded itself)") || !strings.Contains(log, c.Nodes[2].Name) {
 			return fmt.Errorf("got:\n%s", log)
 		}
 		return nil

@@ -94,7 +94,13 @@ func measureUsage(t *testing.T, c *agenttest.Cluster) map[string]int {
 		used["bytes on record"] += len(kv.Key) + len(kv.Value)
 	}
 	for _, n := range c.Nodes {
-		err := filepath.WalkDir(n.Dir(), func(_ string, file fs.DirEntry, err error) error {
+		err := filepath.WalkDir(n.Dir(), func(path string, file fs.DirEntry, err error) error {
+			if filepath.Base(path) == "traffic" { // its size depends on how many minutes the last week's work touched
+				if hours, _ := filepath.Glob(filepath.Join(path, "*")); len(hours) > 2 {
+					t.Errorf("the traffic history of previous weeks is kept: %v", hours)
+				}
+				return filepath.SkipDir
+			}
 			if err != nil || file.IsDir() {
 				return err
 			}

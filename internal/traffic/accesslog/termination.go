@@ -5,7 +5,7 @@ import "cmp"
 // A termination code is a cause and a stage (HAProxy's configuration manual, 8.5). Common ones have their own description.
 var (
 	terminations = map[string]string{
-		"SC": "no droplet was available, or it refused the connection",
+		"SC": "no droplet was available, or the connection to it failed",
 		"sC": "connecting to the droplet timed out",
 		"sH": "the droplet did not respond in time",
 		"sQ": "timed out in the queue",

@@ -676,7 +676,7 @@ type GetTrafficHistoryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "pools/{pool}". Empty selects all pools that the caller may access, for up to an hour.
 	Pool string `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
-	// How far to go back, up to 24 hours. The default is one hour. Up to 5 minutes, points are 10
+	// The time span, up to 24 hours. The default is one hour. Up to 5 minutes, points are 10
 	// seconds apart and start at the agents' last restart. Otherwise they are 1 to 5 minutes apart.
 	Duration      *durationpb.Duration `protobuf:"bytes,2,opt,name=duration,proto3" json:"duration,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1105,7 +1105,7 @@ type GetAccessLogResponse struct {
 	Entries []*AccessLogEntry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
 	// The position after these entries.
 	Cursor string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	// Entries after the request's cursor were overwritten or exceeded the limit.
+	// Entries after the request's cursor may be missing, because of their rate or a reload.
 	Skipped bool `protobuf:"varint,3,opt,name=skipped,proto3" json:"skipped,omitempty"`
 	// A selected pool was busy, and logged only a sample of its responses below 500.
 	Sampled bool `protobuf:"varint,4,opt,name=sampled,proto3" json:"sampled,omitempty"`
