@@ -59,6 +59,7 @@ func (o *Options) setDefaults() {
 // *Error. It may be used by several goroutines at once.
 type Client struct {
 	doproxyv1.AccessServiceClient
+	doproxyv1.CloudTokenServiceClient
 	doproxyv1.ClusterServiceClient
 	doproxyv1.DropletServiceClient
 	doproxyv1.NodeServiceClient
@@ -100,6 +101,7 @@ func Open(options Options) (*Client, error) {
 	}
 	c.AccessServiceClient, c.ClusterServiceClient = doproxyv1.NewAccessServiceClient(c), doproxyv1.NewClusterServiceClient(c)
 	c.DropletServiceClient, c.NodeServiceClient = doproxyv1.NewDropletServiceClient(c), doproxyv1.NewNodeServiceClient(c)
+	c.CloudTokenServiceClient = doproxyv1.NewCloudTokenServiceClient(c)
 	c.OperationServiceClient, c.PoolServiceClient = doproxyv1.NewOperationServiceClient(c), doproxyv1.NewPoolServiceClient(c)
 	c.RouteServiceClient = doproxyv1.NewRouteServiceClient(c)
 	c.RolloutServiceClient, c.StoreServiceClient = doproxyv1.NewRolloutServiceClient(c), doproxyv1.NewStoreServiceClient(c)

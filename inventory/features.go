@@ -77,7 +77,7 @@ func (v *VersionSkew) Fix() string {
 	for i, n := range v.Nodes {
 		names[i] = n.Name
 	}
-	return "upgrade the agent on " + strings.Join(names, ", ") + " first: install this version there, and `systemctl restart doproxy`"
+	return "upgrade the agent on " + strings.Join(names, ", ") + " first: run `doproxy upgrade`"
 }
 
 // olderNodes returns the live nodes that do not know all features, and how many the oldest of them knows.

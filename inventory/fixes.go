@@ -41,8 +41,7 @@ func ResumeFix(pool string) string {
 func (p *Pool) BackoffFix() string {
 	switch {
 	case p.RefusedField == TokenField:
-		return "check whether the account is locked or unpaid; otherwise set another token (token_file in doproxy.yml) and restart the " +
-			"agents"
+		return "check whether the account is locked or unpaid; otherwise replace the token with `doproxy cluster rotate-token`"
 	case p.RefusedField != "":
 		return fmt.Sprintf("change %s in the pool's file and run `doproxy apply -f FILE`", p.RefusedField)
 	case p.Stopped.IsZero() && p.EarlyDeath != "":

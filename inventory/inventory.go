@@ -269,6 +269,10 @@ type Node struct {
 	// Features is how many of the features that people ask for the node's version knows: see KnownFeatures. Up to 1a135a5 it is
 	// not reported.
 	Features int `json:"features,omitempty"`
+	// CloudFingerprint identifies the node's DigitalOcean token. It is empty for versions that do not follow rotations.
+	CloudFingerprint string `json:"cloud_fingerprint,omitempty"`
+	// SSHHostKey is the machine's public host key, if it is known.
+	SSHHostKey string `json:"ssh_host_key,omitempty"`
 	// Supervisor is what starts the agent again when it ends, such as "systemd"; empty is not known.
 	Supervisor string   `json:"supervisor,omitempty"`
 	GRPC       string   `json:"grpc,omitempty"` // address that other machines may call, if any

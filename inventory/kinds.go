@@ -305,7 +305,7 @@ var kinds = []*Kind{
 	requestKind, ordinalKind, backendsKind, reloadKind, RestartKind, samplesKind, autoscalerKind, RolloutKind, GenerationKind,
 	machinesKind,
 	StagedBackendKind, deleteBatchKind, firewallsKind,
-	tokenKind, authorityKind, certificateKind, auditHeadKind, acmeKind, siteCertificateKind, webhookKind, incidentKind,
+	tokenKind, authorityKind, cloudTokenKind, certificateKind, auditHeadKind, acmeKind, siteCertificateKind, webhookKind, incidentKind,
 }
 
 // Kinds returns all kinds of records.

@@ -25,7 +25,8 @@ func releasedFile(v released.Version) string { return "testdata/released/" + v.N
 
 // recordTypes are the types of records, by their kinds. The other kinds are raw values, which those who write them test.
 var recordTypes = map[*Kind]Record{
-	metaKind: new(Meta), SettingsKind: new(Settings), PoolKind: new(Pool), DropletKind: new(Droplet), nodeKind: new(Node),
+	metaKind: new(Meta), cloudTokenKind: new(CloudToken),
+	SettingsKind: new(Settings), PoolKind: new(Pool), DropletKind: new(Droplet), nodeKind: new(Node),
 	memberKind: new(Member), AssignmentKind: new(Assignment), DNSKind: new(DNSRecords), pauseKind: new(Pause), confirmKind: new(Confirm),
 	verifyKind: new(Verify), reportKind: new(Report), eventKind: new(Event), reloadKind: new(reload), samplesKind: new(Samples),
 	autoscalerKind: new(Autoscaler), RolloutKind: new(Rollout), GenerationKind: new(Generation), StagedBackendKind: new(StagedBackend),

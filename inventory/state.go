@@ -43,6 +43,8 @@ type State struct {
 
 	// Restart is the last rolling restart of agents, or nil.
 	Restart *RollingRestart
+	// CloudToken has the rotations of the DigitalOcean token, or is nil.
+	CloudToken *CloudToken
 	// Machines are the load balancers that the leader manages, or nil.
 	Machines *Machines
 

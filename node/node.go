@@ -20,6 +20,8 @@ type Identity struct {
 	Version string // of the agent
 	// Supervisor is what starts the agent again when it ends; empty is not known.
 	Supervisor string
+	// SSHHostKey is the machine's public host key, if it is known.
+	SSHHostKey string
 	// PublicIPv4, PublicIPv6 and PrivateIPv4 are the zero Addr if they are not known.
 	PublicIPv4, PublicIPv6, PrivateIPv4 netip.Addr
 	Droplet                             int64    // the node's own id at the cloud; zero is not known

@@ -88,7 +88,9 @@ type facts struct {
 	conditions  [sourceCount][]inventory.Condition
 	held        []*inventory.Droplet
 	authorities inventory.NodeAuthorities
-	poolErrors  map[string]inventory.ErrorRate
+
+	cloudFingerprint string
+	poolErrors       map[string]inventory.ErrorRate
 	// certificates is nil until HAProxy has tried those of the cluster.
 	certificates *certificateReport
 	isLeaving    bool // HAProxy is about to stop
@@ -122,6 +124,11 @@ func (r *Reporter) SetConditions(from Source, conditions ...inventory.Condition)
 // SetPoolErrors replaces inventory.Node.PoolErrors.
 func (r *Reporter) SetPoolErrors(rates map[string]inventory.ErrorRate) {
 	r.set(func(f *facts) { f.poolErrors = rates })
+}
+
+// SetCloudFingerprint reports which DigitalOcean token the node uses.
+func (r *Reporter) SetCloudFingerprint(fingerprint string) {
+	r.set(func(f *facts) { f.cloudFingerprint = fingerprint })
 }
 
 // SetAuthorities takes what the node has to say of the API's authorities.
@@ -322,9 +329,9 @@ func (r *Reporter) report(state *inventory.State, f *facts, droplets *dropletRep
 		RoutesDue:   r.routes.IsDue(state),
 		Verified:    f.audit.id,
 		Differences: f.audit.differences,
-		Authorities: f.authorities,
-		Held:        f.held,
-		PoolErrors:  f.poolErrors,
+		Authorities: f.authorities, CloudFingerprint: f.cloudFingerprint, SSHHostKey: self.SSHHostKey,
+		Held:       f.held,
+		PoolErrors: f.poolErrors,
 
 		TemplateWarning: status.TemplateWarning,
 		Servers:         droplets.servers.update(state, f.sample),

@@ -8,6 +8,7 @@ import (
 
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/server/internal/access"
+	"github.com/doproxy/doproxy/server/internal/cloudtokenservice"
 	"github.com/doproxy/doproxy/server/internal/clusterservice"
 	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/nodeservice"
@@ -29,6 +30,8 @@ type (
 	Trail = trail.Trail
 	// Account counts the droplets of the clusters in a DigitalOcean account.
 	Account = clusterservice.Account
+	// CloudTokens gives access to the node's DigitalOcean token.
+	CloudTokens = cloudtokenservice.Tokens
 	// StoreAdmin initializes the Raft store and changes its members.
 	StoreAdmin = storeservice.StoreAdmin
 	// Migrator moves the inventory between stores while it is in use.

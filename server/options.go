@@ -42,6 +42,8 @@ type Options struct {
 
 	// Account is nil on a node without a DigitalOcean token.
 	Account Account
+	// CloudTokens is nil on a node without a DigitalOcean token.
+	CloudTokens CloudTokens
 
 	// Preflight asks the cloud why the pools' next droplets could not be created or reached. It is nil on a node without a DigitalOcean
 	// token.

@@ -5,6 +5,7 @@ import (
 
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/accessservice"
+	"github.com/doproxy/doproxy/server/internal/cloudtokenservice"
 	"github.com/doproxy/doproxy/server/internal/clusterservice"
 	"github.com/doproxy/doproxy/server/internal/dropletservice"
 	"github.com/doproxy/doproxy/server/internal/edit"
@@ -54,6 +55,7 @@ func (s *Server) buildServices(o *Options, store *txn.Store) {
 		{&pb.NodeService_ServiceDesc, s.nodeRPCs},
 		{&pb.StoreService_ServiceDesc, s.storeRPCs},
 		{&pb.AccessService_ServiceDesc, s.accessRPCs},
+		{&pb.CloudTokenService_ServiceDesc, &cloudtokenservice.Service{Store: store, Tokens: o.CloudTokens}},
 		{&pb.OperationService_ServiceDesc, s.operationRPCs},
 		{&pb.StatisticsService_ServiceDesc, cmp.Or[pb.StatisticsServiceServer](o.Statistics, pb.UnimplementedStatisticsServiceServer{})},
 	}

@@ -168,6 +168,7 @@ type agent struct {
 	mirror     *mirror.Mirror
 	journal    *inventory.Journal
 	bootstrap  *bootstrap
+	token      *cloudToken
 	started    time.Time
 	reporter   *node.Reporter
 	storeAdmin *storeAdmin // nil without an integrated store
@@ -198,6 +199,7 @@ func newAgent(o Options) (*agent, error) {
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("%w: move the file away to start from the store alone", err)
 	}
+	a.token = &cloudToken{mirror: a.mirror, token: savedToken(a.cfg)}
 	a.bootstrap = &bootstrap{
 		cfg: a.cfg, store: store, keys: keys, mirror: a.mirror, journal: a.journal, cloud: a.digitalOcean, logger: a.logger, now: o.Now,
 		known: a.mirror.State(), retry: make(chan struct{}, 1),
@@ -220,6 +222,7 @@ func (a *agent) parts() ([]part, error) {
 		return nil, err
 	}
 	a.reporter = n.reporter
+	a.reporter.SetCloudFingerprint(inventory.CloudFingerprint(savedToken(a.cfg)))
 	elector, err := a.newElector()
 	if err != nil {
 		return nil, err
@@ -248,6 +251,7 @@ func (a *agent) parts() ([]part, error) {
 		{"bootstrap", a.bootstrap.run},
 		{"configuration", func(ctx context.Context) error { return a.watchConfig(ctx, n.reporter) }},
 		{"program", func(ctx context.Context) error { return a.watchProgram(ctx, n.reporter) }},
+		{"DigitalOcean token", a.watchToken},
 		{"membership", n.registrar.Run},
 		{"report", n.reporter.Run},
 		{"audit log", trail.Run},
@@ -349,6 +353,7 @@ func (a *agent) newServer(local server.Local, trail *audit.Trail) (*server.Serve
 	}
 	if len(a.cfg.Token) > 0 {
 		service.Account, service.Preflight = account{a.digitalOcean}, a.preflight
+		service.CloudTokens = a
 	}
 	if a.storeAdmin != nil {
 		service.StoreAdmin = a.storeAdmin

@@ -126,7 +126,7 @@ func (c *checker) digitalOcean() (*digitalocean.Client, error) {
 		return nil, errors.New("this node has no token")
 	}
 	return digitalocean.New(digitalocean.Options{
-		Token: digitalocean.StaticToken(string(c.cfg.Token)), BaseURL: c.cfg.DigitalOcean.URL,
+		Token: digitalocean.StaticToken(savedToken(c.cfg)), BaseURL: c.cfg.DigitalOcean.URL,
 		Cluster: noCluster, UserAgent: "doproxy/" + c.version,
 	})
 }

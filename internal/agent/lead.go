@@ -183,7 +183,7 @@ func (a *agent) digitalOcean(uid string) (*digitalocean.Client, error) {
 
 func (a *agent) cloudOptions(uid string) digitalocean.Options {
 	return digitalocean.Options{
-		Token: digitalocean.StaticToken(string(a.cfg.Token)), BaseURL: a.cfg.DigitalOcean.URL, Allow: a.cfg.DigitalOcean.Allow,
+		Token: a.token.Get, BaseURL: a.cfg.DigitalOcean.URL, Allow: a.cfg.DigitalOcean.Allow,
 		Cluster: uid, UserAgent: "doproxy/" + a.version, Budget: &a.budget, Transport: a.o.Cloud,
 		UserData: userDataReader(a.cfg), OnRequest: a.metrics.observeRequest,
 	}

@@ -23,7 +23,11 @@ func (a *agent) watchScopes(ctx context.Context, api *digitalocean.Client) {
 	defer a.reporter.SetConditions(node.SourceToken)
 	since := a.o.Now().UTC().Truncate(time.Millisecond)
 	var excess []string
-	for isChecked := false; ; {
+	for isChecked, token := false, a.token.current(); ; {
+		if current := a.token.current(); current != token {
+			api.ForgetScopes()
+			isChecked, token = false, current
+		}
 		if !isChecked && a.budget.Allowances(time.Now())[cloud.Poll].N > 0 {
 			var err error
 			if excess, err = api.CheckScopes(ctx, usedFeatures(a.mirror.State())...); err == nil {
@@ -65,7 +69,7 @@ func usedFeatures(s *inventory.State) []digitalocean.Feature {
 // scopeConditions returns a condition for scopes that a node's token lacks, and one for those that
 // it has beyond need.
 func scopeConditions(name string, since time.Time, missing, excess []string) (all []inventory.Condition) {
-	const fix = "create a token with the scopes in docs/configuration.md, put it on the node and restart the agent"
+	const fix = "create a token with the scopes in docs/configuration.md, and run `doproxy cluster rotate-token`"
 	add := func(kind inventory.EventType, format, fix string, scopes []string) {
 		if len(scopes) > 0 {
 			all = append(all, inventory.Condition{Key: string(kind), Type: kind, Node: name, Since: since, Fix: fix,

@@ -70,7 +70,7 @@ func sharedConfiguration(cfg *config.Config) (c raft.Configuration, err error) {
 	}
 	shared := file.Shared()
 	c.File, err = shared.YAML()
-	c.DigitalOceanToken = cfg.Token.Reveal()
+	c.DigitalOceanToken = savedToken(cfg)
 	return c, err
 }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/rolloutcmd"
 	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/cli/storecmd"
+	"github.com/doproxy/doproxy/internal/cli/upgradecmd"
 )
 
 // groups lists the packages that provide commands.
@@ -76,6 +77,7 @@ func Add(root *cobra.Command, opts Options) {
 	for _, add := range groups {
 		add(c, root)
 	}
+	upgradecmd.Add(c, root) // it extends other groups
 	root.AddCommand(completionCommand())
 	if cluster, _, err := root.Find([]string{"cluster"}); err == nil {
 		cluster.AddCommand(accesscmd.JoinTokenCommand(c))

@@ -3,15 +3,12 @@ package cli
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/doproxy/doproxy/internal/cli/clierr"
 	"github.com/doproxy/doproxy/internal/cli/output"
@@ -67,37 +64,7 @@ func (c *Console) IsInteractive() bool {
 }
 
 // Secret reads a line from standard input. In a terminal it prompts and disables echo.
-func (c *Console) Secret(prompt string) (string, error) {
-	file, isFile := c.s.In.(*os.File)
-	if !isFile || !term.IsTerminal(int(file.Fd())) {
-		return c.s.ReadLine()
-	}
-	fmt.Fprint(c.s.ErrOut, prompt)
-	defer fmt.Fprintln(c.s.ErrOut)
-	before, err := term.GetState(int(file.Fd()))
-	if err != nil {
-		return "", err
-	}
-	type answer struct {
-		line []byte
-		err  error
-	}
-	read := make(chan answer, 1)
-	go func() { // as in ReadLine, it may outlive an interrupt
-		line, err := term.ReadPassword(int(file.Fd()))
-		read <- answer{line, err}
-	}()
-	select {
-	case <-c.s.Ctx.Done():
-		_ = term.Restore(int(file.Fd()), before)
-		return "", context.Cause(c.s.Ctx)
-	case a := <-read:
-		if errors.Is(a.err, io.EOF) {
-			a.err = nil
-		}
-		return strings.TrimSpace(string(a.line)), a.err
-	}
-}
+func (c *Console) Secret(prompt string) (string, error) { return c.s.ReadSecret(prompt) }
 
 // End returns err, or else an error if any output was lost.
 func (c *Console) End(err error) error { return clierr.WithWriteError(err, c.s.Out.Err()) }

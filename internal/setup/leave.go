@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/doproxy/doproxy/deploy"
 	"github.com/doproxy/doproxy/internal/agent"
 	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/config"
@@ -155,12 +156,12 @@ func (l *leaving) removeFiles(ctx context.Context, _ bool) error {
 	if err != nil {
 		return err
 	}
-	if err := remove(append(saved, tokenFile, configFile)...); err != nil {
+	if err := remove(append(saved, agent.RotatedTokenPath(state), tokenFile, configFile)...); err != nil {
 		return err
 	}
-	for _, name := range []string{"doproxy.service", "doproxy-check.socket", "doproxy-check@.service"} {
+	for _, name := range deploy.Units() {
 		unit := filepath.Join(ownUnits, name)
-		if data, err := os.ReadFile(unit); err == nil && bytes.HasPrefix(data, []byte(ownMark)) {
+		if data, err := os.ReadFile(unit); err == nil && bytes.HasPrefix(data, []byte(deploy.SetupMark)) {
 			if err := remove(unit); err != nil {
 				return err
 			}

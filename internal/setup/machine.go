@@ -30,9 +30,6 @@ const (
 	masterSocket = "/run/haproxy-master.sock"
 )
 
-// ownMark begins the units that setup writes where there is no package. The package removes them: they would count before its own.
-const ownMark = "# Written by doproxy setup.\n"
-
 // run runs a program of the system. Its output is in the error if it fails.
 func run(ctx context.Context, name string, args ...string) error {
 	_, err := output(ctx, nil, name, args...)
@@ -123,12 +120,12 @@ func installProgram() error {
 	if err := os.Chmod(program, 0o755); err != nil { //nolint:gosec // G302: it is a program
 		return err
 	}
-	for _, name := range []string{"doproxy.service", "doproxy-check.socket", "doproxy-check@.service"} {
+	for _, name := range deploy.Units() {
 		unit, err := deploy.Files.ReadFile(name)
 		if err != nil {
 			return err
 		}
-		if _, err := write(filepath.Join(ownUnits, name), append([]byte(ownMark), unit...), 0o644); err != nil {
+		if _, err := write(filepath.Join(ownUnits, name), append([]byte(deploy.SetupMark), unit...), 0o644); err != nil {
 			return err
 		}
 	}

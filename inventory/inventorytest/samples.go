@@ -36,6 +36,7 @@ func Samples(keys inventory.Keys) map[string]inventory.Op {
 		"backends":          {Key: keys.Backends()},
 		"reload":            inventory.PutReload(keys, "01JGJT0000000000000000000C", "lb-1", at),
 		"firewalls":         write(&inventory.FirewallStatus{Checks: []inventory.FirewallCheck{{Pool: "db", Digest: "5432"}}}),
+		"cloud-token":       write(&inventory.CloudToken{Rotations: [][]byte{[]byte("encrypted")}}),
 		"rolling-restart": write(&inventory.RollingRestart{Requested: at, Patience: inventory.Duration(time.Minute),
 			Steps: []inventory.RestartStep{{Node: "lb-1", Agent: at, Version: "1.0.0"}}}),
 		"load-balancers": write(&inventory.Machines{Cluster: "shop", ByName: map[string]inventory.Machine{

@@ -90,6 +90,7 @@ func newRecorder() *recorder {
 	pb.RegisterNodeServiceServer(r, pb.UnimplementedNodeServiceServer{})
 	pb.RegisterRouteServiceServer(r, pb.UnimplementedRouteServiceServer{})
 	pb.RegisterStatisticsServiceServer(r, pb.UnimplementedStatisticsServiceServer{})
+	pb.RegisterCloudTokenServiceServer(r, pb.UnimplementedCloudTokenServiceServer{})
 	pb.RegisterOperationServiceServer(r, pb.UnimplementedOperationServiceServer{})
 	pb.RegisterPoolServiceServer(r, pb.UnimplementedPoolServiceServer{})
 	pb.RegisterRolloutServiceServer(r, pb.UnimplementedRolloutServiceServer{})

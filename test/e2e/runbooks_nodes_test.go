@@ -42,10 +42,10 @@ var nodeRunbooks = []runbook{
 	{name: "DigitalOcean token", sections: []string{"Rotate the DigitalOcean token", "The token belongs to another account"}, column: routine,
 		run: func(e *everything) {
 			e.operator("doproxy pause")
-			for _, b := range e.balancers() {
-				e.sh(b, "echo "+nextToken+" >"+e.written("/etc/doproxy/token"))
-				e.restartAgent(b)
-			}
+			e.operator("doproxy cluster rotate-token", "doproxy", "echo "+nextToken+" | doproxy")
+			b := e.byRole()[0]
+			e.sh(b, "echo "+nextToken+" >"+e.written("/etc/doproxy/token"))
+			e.restartAgent(b)
 			e.operator("doproxy resume")
 		}},
 	{name: "upgrade", sections: []string{"Upgrade the nodes", "Uninstall the package"}, column: routine, run: upgradePackage},
@@ -114,6 +114,7 @@ func drainAndReboot(e *everything) {
 
 func upgradePackage(e *everything) {
 	e.operator("doproxy backup --secrets -f before-upgrade.yml")
+	e.operator("doproxy upgrade doproxy_*_amd64.deb", "doproxy_*_amd64.deb", debianPackage(e.t)+" --min-healthy 1s")
 	e.operator("doproxy node restart --all")
 	files, _ := filepath.Glob(filepath.Join(program(e.t, "package"), "doproxy_*.deb"))
 	for _, b := range e.balancers() {

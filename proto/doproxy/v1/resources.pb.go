@@ -2723,8 +2723,12 @@ type Node struct {
 	// Settings that have no effect on this node because its custom HAProxy template does not implement them.
 	// Empty if there are none.
 	TemplateWarning string `protobuf:"bytes,30,opt,name=template_warning,json=templateWarning,proto3" json:"template_warning,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The machine's public SSH host key, such as "ssh-ed25519 AAAA...". Empty if it is unknown.
+	SshHostKey string `protobuf:"bytes,40,opt,name=ssh_host_key,json=sshHostKey,proto3" json:"ssh_host_key,omitempty"`
+	// Identifies the DigitalOcean token that the node uses, or is "none". Empty for older versions.
+	CloudFingerprint string `protobuf:"bytes,41,opt,name=cloud_fingerprint,json=cloudFingerprint,proto3" json:"cloud_fingerprint,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Node) Reset() {
@@ -2942,6 +2946,20 @@ func (x *Node) GetFormerFile() string {
 func (x *Node) GetTemplateWarning() string {
 	if x != nil {
 		return x.TemplateWarning
+	}
+	return ""
+}
+
+func (x *Node) GetSshHostKey() string {
+	if x != nil {
+		return x.SshHostKey
+	}
+	return ""
+}
+
+func (x *Node) GetCloudFingerprint() string {
+	if x != nil {
+		return x.CloudFingerprint
 	}
 	return ""
 }
@@ -5641,7 +5659,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x06health\x18\x02 \x01(\tB\x03\xe0A\x03R\x06health\x12\x1f\n" +
 	"\bsessions\x18\x03 \x01(\x05B\x03\xe0A\x03R\bsessions\x12\x19\n" +
 	"\x05check\x18\x04 \x01(\tB\x03\xe0A\x03R\x05check\x12.\n" +
-	"\x10replaced_workers\x18\x05 \x01(\x05B\x03\xe0A\x03R\x0freplacedWorkers\"\xd4\t\n" +
+	"\x10replaced_workers\x18\x05 \x01(\x05B\x03\xe0A\x03R\x0freplacedWorkers\"\xad\n" +
+	"\n" +
 	"\x04Node\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12\x1d\n" +
 	"\aversion\x18\x02 \x01(\tB\x03\xe0A\x03R\aversion\x12\x1b\n" +
@@ -5683,7 +5702,10 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x13drained_for_restart\x18\x19 \x01(\bB\x03\xe0A\x03R\x11drainedForRestart\x12$\n" +
 	"\vformer_file\x18\x1a \x01(\tB\x03\xe0A\x03R\n" +
 	"formerFile\x12.\n" +
-	"\x10template_warning\x18\x1e \x01(\tB\x03\xe0A\x03R\x0ftemplateWarning:,\xeaA)\n" +
+	"\x10template_warning\x18\x1e \x01(\tB\x03\xe0A\x03R\x0ftemplateWarning\x12%\n" +
+	"\fssh_host_key\x18( \x01(\tB\x03\xe0A\x03R\n" +
+	"sshHostKey\x120\n" +
+	"\x11cloud_fingerprint\x18) \x01(\tB\x03\xe0A\x03R\x10cloudFingerprint:,\xeaA)\n" +
 	"\fdoproxy/Node\x12\fnodes/{node}*\x05nodes2\x04node\"\xc3\x01\n" +
 	"\fRegionHealth\x12(\n" +
 	"\x04pool\x18\x01 \x01(\tB\x14\xe0A\x03\xfaA\x0e\n" +

@@ -1,0 +1,102 @@
+package upgrade
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	_ "embed"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os/exec"
+	"path"
+	"strconv"
+	"strings"
+
+	"github.com/doproxy/doproxy/internal/openssh"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+//go:embed stage.sh
+var stageScript string
+
+// ErrSSH means that a connection could not be opened, or was lost.
+var ErrSSH = errors.New("SSH failed")
+
+// Remote runs the steps of an upgrade over SSH.
+type Remote struct {
+	Options
+
+	Login   openssh.Login
+	Release *Release
+}
+
+// Run runs a step on a node. StepCheck first uploads the release, unless the node has it.
+func (r *Remote) Run(ctx context.Context, n *pb.Node, step Step, progress func(string)) (report Report, err error) {
+	stage := func(input []byte, args ...string) ([]byte, error) {
+		script := []string{"sh", "-c", stageScript, "sh", path.Join(StagingDir, r.Release.sum), r.Release.name, r.Release.machine}
+		return r.AsRoot(ctx, r.Login.HostOf(n), input, progress, append(script, args...)...)
+	}
+	if step == StepCheck {
+		state, err := stage(nil, "probe")
+		if err == nil && bytes.HasSuffix(state, []byte("missing\n")) {
+			progress(fmt.Sprintf("uploading %d MB", len(r.Release.data)/1e6))
+			_, err = stage(r.Release.data, "receive")
+		}
+		if err != nil {
+			return report, err
+		}
+	}
+	out, err := stage(nil, string(step), "--node="+nameOf(n), "--node-timeout="+r.Timeout.String(), "--min-healthy="+r.MinHealthy.String(),
+		"--force="+strconv.FormatBool(r.Force))
+	if err == nil {
+		err = json.Unmarshal(out[max(0, bytes.LastIndexByte(out, '{')):], &report) // login scripts may print before it
+	}
+	return report, err
+}
+
+// AsRoot runs a command as root, through sudo for other users, and returns its standard output.
+func (r *Remote) AsRoot(ctx context.Context, host openssh.Host, input []byte, progress func(string), args ...string) ([]byte, error) {
+	words := []string{`$([ "$(id -u)" = 0 ] || echo sudo -n)`}
+	for _, arg := range args {
+		words = append(words, openssh.Quote(arg))
+	}
+	cmd, err := r.Login.Command(ctx, host, strings.Join(words, " "), "-T", "-oBatchMode=yes")
+	if err != nil {
+		return nil, err
+	}
+	stderr := &remoteLog{progress: progress}
+	cmd.Stdin, cmd.Stderr = bytes.NewReader(input), stderr
+	out, err := cmd.Output()
+	exit, hasExited := errors.AsType[*exec.ExitError](err)
+	switch {
+	case err == nil || errors.Is(err, exec.ErrWaitDelay):
+		return out, nil
+	case ctx.Err() != nil:
+		return nil, context.Cause(ctx)
+	case !hasExited || exit.ExitCode() == 255 || !exit.Exited():
+		return nil, fmt.Errorf("%w for %s: %s", ErrSSH, host.Destination, cmp.Or(stderr.last, err.Error()))
+	}
+	return nil, errors.New(cmp.Or(stderr.failure, stderr.last, err.Error()))
+}
+
+// remoteLog splits a remote command's standard error into progress and the reason for a failure.
+type remoteLog struct {
+	progress               func(string)
+	partial, last, failure string
+}
+
+func (l *remoteLog) Write(p []byte) (int, error) {
+	lines := strings.Split(l.partial+string(p), "\n")
+	l.partial = lines[len(lines)-1]
+	for _, line := range lines[:len(lines)-1] {
+		if state, ok := strings.CutPrefix(line, ProgressPrefix); ok {
+			l.progress(state)
+		} else if reason, ok := strings.CutPrefix(line, "doproxy: "); ok {
+			l.failure = reason
+		} else {
+			l.last = cmp.Or(strings.TrimSpace(line), l.last)
+		}
+	}
+	return len(p), nil
+}

@@ -1,0 +1,80 @@
+// Package cloudtokenservice implements CloudTokenService.
+package cloudtokenservice
+
+import (
+	"context"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/txn"
+)
+
+// Tokens gives access to a node's DigitalOcean token.
+type Tokens interface {
+	// CloudToken returns the token in use.
+	CloudToken() string
+	// CheckCloudToken returns why the cluster cannot use a token, or "". It fails if it cannot tell.
+	CheckCloudToken(ctx context.Context, st *inventory.State, token string) (problem string, err error)
+}
+
+// Service implements pb.CloudTokenServiceServer.
+type Service struct {
+	pb.UnimplementedCloudTokenServiceServer
+
+	Store  *txn.Store
+	Tokens Tokens // nil on a node without a token
+}
+
+// RotateCloudToken implements pb.CloudTokenServiceServer.
+func (s *Service) RotateCloudToken(ctx context.Context, req *pb.RotateCloudTokenRequest) (*pb.RotateCloudTokenResponse, error) {
+	if s.Tokens == nil {
+		return nil, status.Errorf(codes.FailedPrecondition, "%s has no DigitalOcean token to replace: choose another node with --server",
+			s.Store.Node)
+	}
+	st, err := s.Store.State()
+	if err != nil {
+		return nil, err
+	}
+	if st.Meta == nil {
+		return nil, status.Error(codes.Unavailable, "this node has not loaded the inventory yet")
+	}
+	problem, err := s.Tokens.CheckCloudToken(ctx, st, req.GetToken())
+	if err != nil {
+		return nil, err
+	}
+	if problem != "" {
+		return nil, api.Invalid("token", "***", problem)
+	}
+	fingerprint := inventory.CloudFingerprint(req.GetToken())
+	m := txn.Mutation{Target: "rotate the DigitalOcean token", DryRun: req.GetValidateOnly()}
+	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[bool], err error) {
+		for n := range st.Nodes.Values() {
+			if n.CloudFingerprint == "" {
+				return d, olderNode(n)
+			}
+		}
+		current := st.CloudToken.Resolve(s.Tokens.CloudToken())
+		if d.Result = current != req.GetToken(); !d.Result {
+			return d, nil
+		}
+		chain, err := st.CloudToken.Rotate(current, req.GetToken())
+		if err != nil {
+			return d, err
+		}
+		d.Txn.Add(inventory.Put(s.Store.Keys, chain))
+		d.Event = &inventory.Event{Type: EventRotated, Message: "the DigitalOcean token was replaced; its fingerprint is " + fingerprint}
+		return d, nil
+	})
+	return &pb.RotateCloudTokenResponse{Fingerprint: fingerprint, Changed: out.Result}, err
+}
+
+func olderNode(n *inventory.Node) error {
+	return &api.Error{
+		Code: codes.FailedPrecondition, Reason: api.ReasonVersionSkew, Claim: api.NothingChanged,
+		Message: n.Name + " runs version " + n.Version + ", which would keep the old token", Advice: "run `doproxy upgrade` first",
+	}
+}
