@@ -150,7 +150,7 @@ func AutoscalerLine(p *pb.Pool) string {
 	if d := p.GetScalingDecision(); d != nil {
 		d = proto.CloneOf(d)
 		d.Serving, d.Size = p.GetServing(), p.GetServing()+p.GetStarting() // since the decision, droplets have come to serve
-		parts = append(parts, wantsText(d, targetOf(a))+loadTime(d))
+		parts = append(parts, wantsText(d, targetOf(a)))
 	}
 	if text := nextDropletText(p.GetScalingDecision()); text != "" {
 		parts = append(parts, "next droplet: "+text)
