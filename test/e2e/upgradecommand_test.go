@@ -256,6 +256,7 @@ func TestUpgradeCommandWithPackage(t *testing.T) {
 	hostRun(t, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key)
 	for _, m := range u.cluster.machines {
 		u.cluster.command(m, fileText(t, key+".pub"), "sh", "-c", "mkdir -p /root/.ssh && cat >>/root/.ssh/authorized_keys")
+		m.Run("chage", "--lastday", "-1", "root") // a droplet created without a key has an expired password
 	}
 	// ssh ignores HOME, so a wrapper supplies the user's known_hosts.
 	wrapper := l.write("ssh", fmt.Sprintf("#!/bin/sh\nexec /usr/bin/ssh -oUserKnownHostsFile=%s \"$@\"\n", l.write("known_hosts", "")))
