@@ -153,6 +153,11 @@ func judge(c cluster) verdict {
 	if leaving > 0 {
 		v.Long += " Being removed: " + view.Number(int64(leaving)) + "."
 	}
+	if c.Status.GetHealth() != nil {
+		judged := view.Verdict(c.Status, c.Findings)
+		v.Tone, v.Short = judged.Tone, judged.Text
+		return v
+	}
 	isQuiet := func(f view.Finding) bool { return f.Tone == view.Quiet }
 	if n := len(slices.DeleteFunc(slices.Clone(c.Findings), isQuiet)); n > 0 {
 		v.Tone, v.Short = view.Warn, view.Count(n, "warning")+" to review"

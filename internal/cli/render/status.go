@@ -23,6 +23,10 @@ func StatusSections(st output.Style, now time.Time, res *doproxyv1.GetStatusResp
 	if res.GetStore() != "" {
 		head = append(head, "store "+res.GetStore())
 	}
+	if res.GetHealth() != nil {
+		verdict := view.Verdict(res, nil)
+		head[0] += ": " + st.Tone(verdict.Tone, verdict.Text)
+	}
 	pools := noPools
 	if len(res.GetPools()) > 0 {
 		pools = st.Table(now, output.TableOf(res.GetPools(), view.PoolColumns), true)
