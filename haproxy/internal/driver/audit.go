@@ -17,7 +17,7 @@ func (w *reconciler) audit(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	drift := w.driftOf(w.servers.lastKnown, has)
+	drift := w.servers.driftOf(w.servers.lastKnown, has)
 	driftOfMaps, err := w.maps.audit(ctx, w.link.worker, w.hasHTTPS())
 	if err != nil {
 		return err
@@ -77,7 +77,7 @@ var driftMessages = map[ChangeKind]string{
 
 // driftOf says how the servers that HAProxy has differ from those last known; nil
 // lastKnown: nothing is known.
-func (w *reconciler) driftOf(lastKnown, has map[string][]runtime.ServerState) (drift []config.Drift) {
+func (s *servers) driftOf(lastKnown, has map[string][]runtime.ServerState) (drift []config.Drift) {
 	if lastKnown == nil {
 		return nil
 	}
@@ -85,7 +85,7 @@ func (w *reconciler) driftOf(lastKnown, has map[string][]runtime.ServerState) (d
 		if slices.Equal(servers, lastKnown[name]) {
 			continue
 		}
-		for _, c := range Diff(w.ownServers(name, servers), w.ownServers(name, lastKnown[name])) {
+		for _, c := range Diff(s.ownServers(name, servers), s.ownServers(name, lastKnown[name])) {
 			drift = append(drift, config.Drift{Subject: name + "/" + c.Server.Name, Message: driftMessages[c.Kind]})
 		}
 	}
@@ -93,8 +93,8 @@ func (w *reconciler) driftOf(lastKnown, has map[string][]runtime.ServerState) (d
 		if _, ok := has[name]; ok {
 			continue
 		}
-		for _, s := range w.ownServers(name, servers) {
-			drift = append(drift, config.Drift{Subject: name + "/" + s.Name, Message: "its whole backend is missing"})
+		for _, server := range s.ownServers(name, servers) {
+			drift = append(drift, config.Drift{Subject: name + "/" + server.Name, Message: "its whole backend is missing"})
 		}
 	}
 	slices.SortFunc(drift, func(a, b config.Drift) int {
@@ -104,10 +104,10 @@ func (w *reconciler) driftOf(lastKnown, has map[string][]runtime.ServerState) (d
 }
 
 // ownServers leaves out servers of a backend that the template has beside doproxy's.
-func (w *reconciler) ownServers(backend string, all []runtime.ServerState) []runtime.ServerState {
-	isPool := w.desired != nil && config.FindBackend(w.desired, backend) != nil
-	isForeign := func(s runtime.ServerState) bool {
-		return w.loaded.layout.IsForeign(backend, s.Name) || !isPool && !config.IsOwnServer(s.Name)
+func (s *servers) ownServers(backend string, all []runtime.ServerState) []runtime.ServerState {
+	isPool := s.desired != nil && config.FindBackend(s.desired, backend) != nil
+	isForeign := func(server runtime.ServerState) bool {
+		return s.loaded.layout.IsForeign(backend, server.Name) || !isPool && !config.IsOwnServer(server.Name)
 	}
 	if !slices.ContainsFunc(all, isForeign) {
 		return all

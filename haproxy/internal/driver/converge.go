@@ -17,7 +17,7 @@ import (
 // what cannot. A *CommandError says that HAProxy rejected one; any other error that
 // it does not respond.
 func (w *reconciler) converge(ctx context.Context) error {
-	nextRamp := w.advanceRamps()
+	nextRamp := w.servers.advanceRamps()
 	target := w.loaded.target(w.desired, w.servers.lastKnown)
 	w.byReload.reason = ""
 	w.servers.compare(slices.Collect(maps.Keys(w.servers.leaving))...)
@@ -25,7 +25,7 @@ func (w *reconciler) converge(ctx context.Context) error {
 		var b batch
 		for i := range target.Backends {
 			backend := &target.Backends[i]
-			w.plan(&b, backend, w.differences(backend))
+			w.servers.plan(&b, backend, w.servers.differences(backend))
 		}
 		if err := w.execute(ctx, &b); err != nil {
 			return err
@@ -107,13 +107,13 @@ func (b *batch) add(backend string, c Change, commands ...runtime.Command) {
 }
 
 // plan writes the commands of one backend's changes.
-func (w *reconciler) plan(b *batch, backend *config.Backend, changes []Change) {
+func (s *servers) plan(b *batch, backend *config.Backend, changes []Change) {
 	if len(changes) == 0 {
 		return
 	}
 	options := backend.ServerOptions()
-	isLeft := w.leaveToReload(backend, changes)
-	w.planPorts(b, backend.Name, changes, isLeft)
+	isLeft := s.leaveToReload(backend, changes)
+	s.planPorts(b, backend.Name, changes, isLeft)
 	isBlocked := map[string]bool{} // added in this batch, or cannot be yet
 	for _, c := range changes {
 		pool, name := backend.Name, c.Server.Name
@@ -135,7 +135,7 @@ func (w *reconciler) plan(b *batch, backend *config.Backend, changes []Change) {
 				Name: name, Address: netip.AddrPortFrom(c.Server.Address, c.Server.Port), ID: c.Server.ID, Options: own,
 			}), runtime.EnableChecks(pool, name), runtime.EnableServer(pool, name))
 		case Remove:
-			if commands := w.servers.removal(pool, name, w.o); len(commands) > 0 {
+			if commands := s.removal(pool, name); len(commands) > 0 {
 				b.add(pool, c, commands...)
 			}
 			// Should it come back under another address, then by the next
@@ -159,13 +159,13 @@ func (w *reconciler) plan(b *batch, backend *config.Backend, changes []Change) {
 
 // planPorts changes the ports of servers in place, and adds those servers to skip. A port changes for a whole backend, so removing and
 // adding its servers would leave it empty until their connections had closed and their first checks had passed.
-func (w *reconciler) planPorts(b *batch, backend string, changes []Change, skip map[string]bool) {
+func (s *servers) planPorts(b *batch, backend string, changes []Change, skip map[string]bool) {
 	for _, c := range changes {
 		want := c.Server
 		if c.Kind != Add || skip[want.Name] {
 			continue
 		}
-		if have := w.servers.find(backend + "/" + want.Name); have != nil && have.Address == want.Address && have.Port != want.Port {
+		if have := s.find(backend + "/" + want.Name); have != nil && have.Address == want.Address && have.Port != want.Port {
 			b.add(backend, Change{setPort, want}, runtime.SetPort(backend, want.Name, netip.AddrPortFrom(want.Address, want.Port)))
 			skip[want.Name], b.isPartial = true, true
 		}
@@ -174,16 +174,16 @@ func (w *reconciler) planPorts(b *batch, backend string, changes []Change, skip 
 
 // removal returns the commands that take a server away; none while it is too early to
 // try again.
-func (s *servers) removal(backend, name string, o Options) []runtime.Command {
+func (s *servers) removal(backend, name string) []runtime.Command {
 	last := runtime.DeleteServer(backend, name)
 	l, isLeaving := s.leaving[backend+"/"+name]
-	switch now := o.Now(); {
+	switch now := s.o.Now(); {
 	case !isLeaving:
 		return []runtime.Command{runtime.SetMaintenance(backend, name), last}
 	case now.Before(l.next):
 		return nil
-	case now.Sub(l.since) >= o.RemoveDeadline || s.removed.isDue(backend+"/"+name, now):
-		o.Logger.Warn("closing the connections of a removed server: its deadline has passed", "server", backend+"/"+name)
+	case now.Sub(l.since) >= s.o.RemoveDeadline || s.removed.isDue(backend+"/"+name, now):
+		s.o.Logger.Warn("closing the connections of a removed server: its deadline has passed", "server", backend+"/"+name)
 		return []runtime.Command{runtime.ShutdownSessions(backend, name), last}
 	}
 	return []runtime.Command{last}
@@ -191,13 +191,13 @@ func (s *servers) removal(backend, name string, o Options) []runtime.Command {
 
 // leaveToReload returns the servers of a backend whose changes only a reload can
 // make, and notes why in byReload.
-func (w *reconciler) leaveToReload(backend *config.Backend, changes []Change) map[string]bool {
+func (s *servers) leaveToReload(backend *config.Backend, changes []Change) map[string]bool {
 	isLeft := map[string]bool{}
 	leave := func(c Change, why string) {
 		isLeft[c.Server.Name] = true
-		w.byReload.reason = backend.Name + "/" + c.Server.Name + ": " + why
+		s.byReload.reason = backend.Name + "/" + c.Server.Name + ": " + why
 	}
-	why, isStatic := w.loaded.layout.NeedsReload(backend), w.loaded.layout.IsStatic(backend.Name)
+	why, isStatic := s.loaded.layout.NeedsReload(backend), s.loaded.layout.IsStatic(backend.Name)
 	for _, c := range changes {
 		switch {
 		case c.Kind == Add && why != "", c.Kind == SetWeight && isStatic:

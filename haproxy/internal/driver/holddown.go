@@ -28,7 +28,7 @@ func (w *reconciler) holdDown(ctx context.Context) {
 	}
 	for key, h := range last {
 		backend, name, _ := strings.Cut(key, "/")
-		if !strings.HasPrefix(h.Status, "DOWN") || w.desiredWeight(key) == 0 || !w.canRamp(key) {
+		if !strings.HasPrefix(h.Status, "DOWN") || w.servers.desiredWeight(key) == 0 || !w.servers.canRamp(key) {
 			continue
 		}
 		if !w.servers.isHeld(backend, name) {

@@ -105,12 +105,13 @@ func (s *Sync) Run(ctx context.Context) error {
 func newReconciler(s *Sync) *reconciler {
 	w := &reconciler{
 		o: s.o, sync: s, client: s.o.Process.Client(s.o.AdminSocket),
-		checker:  tls.Checker{Socket: s.o.CheckSocket},
-		servers:  newServers(),
-		file:     newConfigFile(s.o),
-		crashed:  readCrashed(s.o.ConfigFile + ".ended"),
-		sampling: newSampling(s.o),
+		checker: tls.Checker{Socket: s.o.CheckSocket},
+		servers: newServers(),
+		file:    newConfigFile(s.o),
+		crashed: readCrashed(s.o.ConfigFile + ".ended"),
 	}
+	w.servers.o, w.servers.loaded, w.servers.file, w.servers.byReload = s.o, &w.loaded, &w.file, &w.byReload
+	w.sampling = newSampling(s.o, &w.servers)
 	w.maps = runtimeMaps{client: w.client, file: &w.file, secretKey: s.secret + "?"}
 	host := tls.Host{
 		ConfigFile: s.o.ConfigFile, Binary: s.o.Binary, Client: w.client, Checker: w.checker, Logger: s.o.Logger, Now: s.o.Now,
@@ -166,9 +167,9 @@ func (w *reconciler) acceptPending() {
 	w.servers.findUnusual(&p.config)
 	w.recordDrains()
 	w.copies.Use(&p.config, w.desired)
-	w.desired = &p.config
-	w.advanceRamps() // a file may be written before the next converge
-	w.updatePanic()
+	w.desired, w.servers.desired = &p.config, &p.config
+	w.servers.advanceRamps() // a file may be written before the next converge
+	w.servers.updatePanic(w.sampling.last)
 	w.loaded.compare(w.desired)
 	if differ == nil || w.loaded.state != currentConfig {
 		w.servers.compareAll()
@@ -280,7 +281,7 @@ func (w *reconciler) nextStep() time.Time {
 // publish brings Status up to date.
 func (w *reconciler) publish() {
 	now := w.o.Now()
-	held := w.held()
+	held := w.servers.held()
 	linkErr := w.link.err
 	if errors.Is(linkErr, errForeign) {
 		linkErr = nil // it is as it should be

@@ -29,6 +29,9 @@ const (
 
 // sampling is what the reconciler of HAProxy keeps between rounds.
 type sampling struct {
+	servers  *servers      // read only
+	interval time.Duration // Options.StatsInterval
+
 	client *runtime.Client
 	reader *runtime.StatsReader // the round's while isBusy
 	worker int                  // the pid that client was last used for
@@ -62,8 +65,9 @@ type sampling struct {
 	drainedAt int64
 }
 
-func newSampling(o Options) sampling {
+func newSampling(o Options, servers *servers) sampling {
 	return sampling{
+		servers: servers, interval: o.StatsInterval,
 		client: o.Process.Client(o.AdminSocket), reader: new(runtime.StatsReader), done: make(chan roundResult, 1),
 		changed: map[string]bool{}, held: map[int]*runtime.Client{},
 	}
@@ -131,7 +135,7 @@ func (w *reconciler) sampleIfDue(ctx context.Context) {
 	s.follow(w.link.worker, w.o)
 	questions, isComplete := []string{runtime.StatsOfAll}, true
 	if now.Before(s.nextComplete) {
-		if own := w.serverQueries(); own != nil {
+		if own := w.sampling.serverQueries(); own != nil {
 			questions, isComplete = own, false
 		}
 	}
@@ -161,26 +165,25 @@ func (w *reconciler) sampleIfDue(ctx context.Context) {
 
 // serverQueries asks for frontends and backends, and for those servers of which something is waited for or may have
 // changed. Nil: HAProxy is to be asked for all.
-func (w *reconciler) serverQueries() []string {
-	s := &w.sampling
+func (s *sampling) serverQueries() []string {
 	asked := maps.Clone(s.changed)
-	for _, keys := range [][]string{w.servers.moving, s.down} {
+	for _, keys := range [][]string{s.servers.moving, s.down} {
 		for _, key := range keys {
 			asked[key] = true
 		}
 	}
-	for key := range w.servers.unchecked {
+	for key := range s.servers.unchecked {
 		asked[key] = true
 	}
 	// One by one they cost as much as some eight in a response about all.
-	if w.desired == nil || w.servers.lastKnown == nil || len(asked) > max(32, len(s.last.Servers)/8) {
+	if s.servers.desired == nil || s.servers.lastKnown == nil || len(asked) > max(32, len(s.last.Servers)/8) {
 		return nil
 	}
 	s.asked = s.asked[:0]
 	questions := []string{runtime.StatsOfProxies}
 	for key := range asked {
 		s.asked = append(s.asked, key)
-		server := w.servers.find(key)
+		server := s.servers.find(key)
 		if server == nil {
 			continue
 		}
@@ -213,14 +216,14 @@ func (w *reconciler) endSample(a roundResult) {
 		return
 	}
 	w.replaced.read(&a)
-	isExplained := w.readServers(a.workers[a.worker])
+	isExplained := w.sampling.readServers(a.workers[a.worker])
 	w.count(&a)
 	w.closeClientConnections(s.last.Sessions)
 	sample := s.last
 	w.replaced.addTo(&sample, w.loaded.layout)
 	w.sync.setSample(sample)
-	w.releaseChecked(sample)
-	w.updatePanic()
+	w.servers.releaseChecked(sample)
+	w.servers.updatePanic(w.sampling.last)
 	w.scheduleReplacedCuts()
 	s.followFirstChecks(w.o.Now())
 	if s.slow = a.sessionCleanup.slow; !a.sessionCleanup.nextSlow.IsZero() {
@@ -238,10 +241,9 @@ func (w *reconciler) endSample(a roundResult) {
 
 // readServers brings the last sample up to date with what the newest worker says. It returns false if the health of a
 // server has changed for which it was not asked: its backend has another number of usable servers than that.
-func (w *reconciler) readServers(r *stats.Reading) (isExplained bool) {
-	s := &w.sampling
+func (s *sampling) readServers(r *stats.Reading) (isExplained bool) {
 	last := s.last
-	s.last.At, s.last.Sessions = r.At, r.Clients(w.loaded.layout)
+	s.last.At, s.last.Sessions = r.At, r.Clients(s.servers.loaded.layout)
 	now := make(map[string]stats.ServerHealth, max(len(r.Servers), len(last.Moving)))
 	for i := range r.Servers {
 		now[r.Servers[i].Key] = stats.HealthOf(&r.Servers[i])
@@ -254,9 +256,9 @@ func (w *reconciler) readServers(r *stats.Reading) (isExplained bool) {
 	}
 	if r.HasAllServers {
 		s.usable, s.last.Complete, s.last.Servers, s.last.Moving = usable, r.At, now, map[string]stats.ServerHealth{}
-		s.nextComplete, s.down = r.At.Add(w.completeInterval()), nil
+		s.nextComplete, s.down = r.At.Add(s.completeInterval()), nil
 		for key, h := range now {
-			if !h.Up && w.desiredWeight(key) > 0 {
+			if !h.Up && s.servers.desiredWeight(key) > 0 {
 				s.down = append(s.down, key)
 			}
 		}
@@ -273,7 +275,7 @@ func (w *reconciler) readServers(r *stats.Reading) (isExplained bool) {
 		}
 	}
 	for key, h := range last.Moving {
-		if _, isNewer := now[key]; !isNewer && w.servers.find(key) != nil {
+		if _, isNewer := now[key]; !isNewer && s.servers.find(key) != nil {
 			now[key] = h
 		}
 	}
@@ -282,11 +284,11 @@ func (w *reconciler) readServers(r *stats.Reading) (isExplained bool) {
 }
 
 // completeInterval is the longest time between two questions about all servers.
-func (w *reconciler) completeInterval() time.Duration {
-	if w.desired != nil && (w.desired.ComparesSessions || len(w.desired.Canaries) > 0) {
-		return w.o.StatsInterval
+func (s *sampling) completeInterval() time.Duration {
+	if s.servers.desired != nil && (s.servers.desired.ComparesSessions || len(s.servers.desired.Canaries) > 0) {
+		return s.interval
 	}
-	return 5 * w.o.StatsInterval / 2
+	return 5 * s.interval / 2
 }
 
 // count gives the last sample the statistics of what workers have counted.
@@ -333,14 +335,14 @@ var errReplaced = errors.New("the worker was replaced by an external reload")
 // isSampleAwaited reports whether a server waits for its first check, or for the first sample that covers its drain.
 func (w *reconciler) isSampleAwaited() bool {
 	s := &w.sampling
-	return w.held() > 0 || s.last.Revision < s.drainedAt && s.drainedAt <= w.sync.Status().ServersApplied
+	return w.servers.held() > 0 || s.last.Revision < s.drainedAt && s.drainedAt <= w.sync.Status().ServersApplied
 }
 
 // recordDrains finds out whether a server loses its weight with the revision that is to be desired next.
 func (w *reconciler) recordDrains() {
 	s := &w.sampling
 	s.drainedAt = min(s.drainedAt, w.desiredRevision) // revisions begin anew in another store
-	if w.desired != nil && slices.ContainsFunc(w.servers.moving, func(key string) bool { return w.desiredWeight(key) > 0 }) {
+	if w.desired != nil && slices.ContainsFunc(w.servers.moving, func(key string) bool { return w.servers.desiredWeight(key) > 0 }) {
 		s.drainedAt = w.desiredRevision
 	}
 }

@@ -13,7 +13,8 @@ import (
 // which it was not asked, also if another came up at the same time.
 func TestHealthChangeIsNoticed(t *testing.T) {
 	all := []config.Server{{Name: "www-1", Weight: 100}, {Name: "www-2", Weight: 100}, {Name: "www-3", Weight: 100}}
-	w := &reconciler{desired: &config.Config{Backends: []config.Backend{{Name: "web", Servers: all}}}, servers: newServers(), o: Options{StatsInterval: time.Second}}
+	desired := &config.Config{Backends: []config.Backend{{Name: "web", Servers: all}}}
+	sampler := sampling{servers: &servers{desired: desired, loaded: new(loaded)}, interval: time.Second}
 	row := func(name, status string, weight int) runtime.Row {
 		check := "L7OK"
 		if status == "DOWN" {
@@ -38,11 +39,11 @@ func TestHealthChangeIsNoticed(t *testing.T) {
 	} {
 		r := &stats.Reading{Servers: step.servers, HasAllServers: len(step.servers) == len(all)}
 		r.Proxies = []runtime.Row{{Kind: runtime.BackendRow, Proxy: "web", Usable: step.usable}}
-		w.sampling.asked = nil
+		sampler.asked = nil
 		for _, s := range step.servers {
-			w.sampling.asked = append(w.sampling.asked, s.Key)
+			sampler.asked = append(sampler.asked, s.Key)
 		}
-		if isExplained := w.readServers(r); isExplained == step.noticed {
+		if isExplained := sampler.readServers(r); isExplained == step.noticed {
 			t.Errorf("%s: explained %v", step.what, isExplained)
 		}
 	}

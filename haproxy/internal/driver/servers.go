@@ -13,8 +13,15 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// servers is what is known of the servers in HAProxy.
+// servers tracks the servers in HAProxy, decides their current weights, and plans the runtime commands that they need.
 type servers struct {
+	o       Options
+	desired *config.Config // nil before the first Apply
+	loaded  *loaded        // read only
+	// Changes are reported to file, and those that need a reload to byReload.
+	file     *configFile
+	byReload *serverReload
+
 	// lastKnown is what HAProxy had when it was last asked, and what was changed since:
 	// servers by backend, sorted by name. Nil: not known.
 	lastKnown map[string][]runtime.ServerState
@@ -53,14 +60,14 @@ func (s *servers) compare(keys ...string) {
 func (s *servers) compareAll() { s.nextConverge, s.toCompare = time.Time{}, nil }
 
 // differences returns the changes that bring the servers of a backend to what they should be.
-func (w *reconciler) differences(b *config.Backend) []Change {
-	has, isNumbered := w.servers.lastKnown[b.Name], w.loaded.layout.IsNumbered(b.Name)
-	if w.servers.toCompare == nil {
-		return Diff(w.ownServers(b.Name, has), w.servers.states(b, isNumbered))
+func (s *servers) differences(b *config.Backend) []Change {
+	has, isNumbered := s.lastKnown[b.Name], s.loaded.layout.IsNumbered(b.Name)
+	if s.toCompare == nil {
+		return Diff(s.ownServers(b.Name, has), s.states(b, isNumbered))
 	}
 	part := config.Backend{Name: b.Name}
 	var some []runtime.ServerState
-	for _, key := range slices.Sorted(maps.Keys(w.servers.toCompare)) {
+	for _, key := range slices.Sorted(maps.Keys(s.toCompare)) {
 		name, isHere := strings.CutPrefix(key, b.Name+"/")
 		if !isHere {
 			continue
@@ -72,7 +79,7 @@ func (w *reconciler) differences(b *config.Backend) []Change {
 			some = append(some, has[i])
 		}
 	}
-	return Diff(w.ownServers(b.Name, some), w.servers.states(&part, isNumbered))
+	return Diff(s.ownServers(b.Name, some), s.states(&part, isNumbered))
 }
 
 // leaving is a server in maintenance that still has connections.
@@ -145,10 +152,10 @@ func (s *servers) states(b *config.Backend, isNumbered bool) []runtime.ServerSta
 }
 
 // held counts the servers that should serve but wait for their first check.
-func (w *reconciler) held() int {
+func (s *servers) held() int {
 	n := 0
-	for key := range w.servers.unchecked {
-		if w.desiredWeight(key) > 0 {
+	for key := range s.unchecked {
+		if s.desiredWeight(key) > 0 {
 			n++
 		}
 	}
@@ -156,12 +163,12 @@ func (w *reconciler) held() int {
 }
 
 // desiredWeight is the weight that a server should have once it is not held.
-func (w *reconciler) desiredWeight(key string) uint16 {
-	if w.desired == nil {
+func (s *servers) desiredWeight(key string) uint16 {
+	if s.desired == nil {
 		return 0
 	}
 	backend, name, _ := strings.Cut(key, "/")
-	if b := config.FindBackend(w.desired, backend); b != nil {
+	if b := config.FindBackend(s.desired, backend); b != nil {
 		if i, ok := config.FindServer(b, name); ok {
 			return b.Servers[i].Weight
 		}
@@ -171,27 +178,27 @@ func (w *reconciler) desiredWeight(key string) uint16 {
 
 // releaseChecked ends the hold of servers whose first check has ended. One that is
 // down needs no hold: HAProxy itself keeps sessions from it until it is up.
-func (w *reconciler) releaseChecked(sample stats.Sample) {
-	now := w.o.Now()
-	for key, since := range w.servers.unchecked {
+func (s *servers) releaseChecked(sample stats.Sample) {
+	now := s.o.Now()
+	for key, since := range s.unchecked {
 		backend, name, _ := strings.Cut(key, "/")
 		h, ok := sample.Server(backend, name)
-		if ok && (h.Up || strings.HasPrefix(h.Status, "DOWN")) || now.Sub(since) >= w.o.HoldDeadline+w.checkInterval(backend) {
-			delete(w.servers.unchecked, key)
-			if w.desiredWeight(key) > 0 {
-				w.servers.compare(key)
-				w.file.markChanged()
+		if ok && (h.Up || strings.HasPrefix(h.Status, "DOWN")) || now.Sub(since) >= s.o.HoldDeadline+s.checkInterval(backend) {
+			delete(s.unchecked, key)
+			if s.desiredWeight(key) > 0 {
+				s.compare(key)
+				s.file.markChanged()
 			}
 		}
 	}
 }
 
 // checkInterval is how long after a worker has begun the first check of a server may come.
-func (w *reconciler) checkInterval(backend string) time.Duration {
-	if w.desired == nil {
+func (s *servers) checkInterval(backend string) time.Duration {
+	if s.desired == nil {
 		return 0
 	}
-	if b := config.FindBackend(w.desired, backend); b != nil {
+	if b := config.FindBackend(s.desired, backend); b != nil {
 		return cmp.Or(b.CheckInter, time.Duration(inventory.Backend{}.WithDefaults().CheckInterval))
 	}
 	return 0

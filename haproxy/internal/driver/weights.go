@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy/internal/config"
+	"github.com/doproxy/doproxy/haproxy/internal/stats"
 	"github.com/doproxy/doproxy/haproxy/runtime"
 )
 
@@ -91,18 +92,18 @@ func (s *servers) beginRamps(before, want *config.Config, now time.Time) {
 
 // advanceRamps brings the ramps up to date, and returns when that is due again; zero: never. It ends those of servers
 // to which HAProxy cannot give a share of their weight at run time.
-func (w *reconciler) advanceRamps() (next time.Time) {
-	now := w.o.Now()
-	for key, r := range w.servers.ramps {
+func (s *servers) advanceRamps() (next time.Time) {
+	now := s.o.Now()
+	for key, r := range s.ramps {
 		var at time.Time
 		r.share, at = r.shareAt(now)
-		w.servers.compare(key)
-		if r.share == 100 || w.desiredWeight(key) == 0 || !w.canRamp(key) {
-			delete(w.servers.ramps, key)
-			w.file.markChanged()
+		s.compare(key)
+		if r.share == 100 || s.desiredWeight(key) == 0 || !s.canRamp(key) {
+			delete(s.ramps, key)
+			s.file.markChanged()
 			continue
 		}
-		w.servers.ramps[key] = r
+		s.ramps[key] = r
 		if next.IsZero() || at.Before(next) {
 			next = at
 		}
@@ -112,10 +113,10 @@ func (w *reconciler) advanceRamps() (next time.Time) {
 
 // canRamp reports whether a server's weight can be changed in steps. Where its balance takes no weights at run time each
 // would take a reload, and an agent of the server's own gives shares of the weight that it began with.
-func (w *reconciler) canRamp(key string) bool {
+func (s *servers) canRamp(key string) bool {
 	backend, _, _ := strings.Cut(key, "/")
-	server := w.servers.find(key)
-	return !w.loaded.layout.IsStatic(backend) && (server == nil || server.Agent == runtime.NoAgent)
+	server := s.find(key)
+	return !s.loaded.layout.IsStatic(backend) && (server == nil || server.Agent == runtime.NoAgent)
 }
 
 // currentWeight is the weight that a server is to have now.
@@ -191,28 +192,27 @@ func isPanicking(b *config.Backend, isUp func(server string) bool) bool {
 }
 
 // updatePanic finds out which backends need their ejected servers. Before HAProxy has said anything, none does.
-func (w *reconciler) updatePanic() {
-	sample := w.sampling.last
-	if w.desired == nil || sample.Complete.IsZero() {
+func (s *servers) updatePanic(sample stats.Sample) {
+	if s.desired == nil || sample.Complete.IsZero() {
 		return
 	}
-	for i := range w.desired.Backends {
-		b := &w.desired.Backends[i]
-		panics := w.servers.unusual[b.Name].hasEjected && isPanicking(b, func(server string) bool {
+	for i := range s.desired.Backends {
+		b := &s.desired.Backends[i]
+		panics := s.unusual[b.Name].hasEjected && isPanicking(b, func(server string) bool {
 			h, isKnown := sample.Server(b.Name, server)
-			return isKnown && h.Up && !w.servers.isHeld(b.Name, server)
+			return isKnown && h.Up && !s.isHeld(b.Name, server)
 		})
-		if panics == w.servers.panicking[b.Name] {
+		if panics == s.panicking[b.Name] {
 			continue
 		}
-		if w.servers.panicking == nil {
-			w.servers.panicking = map[string]bool{}
+		if s.panicking == nil {
+			s.panicking = map[string]bool{}
 		}
 		if panics {
-			w.o.Logger.Warn("returning ejected servers to rotation: too few others are healthy", "backend", b.Name)
+			s.o.Logger.Warn("returning ejected servers to rotation: too few others are healthy", "backend", b.Name)
 		}
-		w.servers.panicking[b.Name] = panics
-		w.servers.compareAll()
-		w.file.markChanged()
+		s.panicking[b.Name] = panics
+		s.compareAll()
+		s.file.markChanged()
 	}
 }
