@@ -70,7 +70,7 @@ simulate-regressions: ## put faults back that doproxy had, and name the first se
 .PHONY: bench
 bench: haproxy build bin/etcd ## the measurements that the documentation quotes
 	DOPROXY_BIN=$(CURDIR)/bin $(GO) test -run '^$$' -bench . -benchtime 1x -timeout 2h -v ./inventory/raft ./test/e2e
-	$(GO) test -run '^$$' -bench ResponseLog -benchtime 1x ./haproxy
+	$(GO) test -run '^$$' -bench 'RequestCost|ResponseLog' -benchtime 1x -timeout 1h ./haproxy
 
 .PHONY: bench-autoscale
 bench-autoscale: ## the figures of the autoscaling policy, with the traces in the folder DOPROXY_TRACES
