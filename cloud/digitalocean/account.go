@@ -160,6 +160,15 @@ func (a *Account) DeleteTag(ctx context.Context, name string) error {
 // SSHKeys returns the ids of the account's SSH keys by their fingerprints.
 func (a *Account) SSHKeys(ctx context.Context) (map[string]string, error) { return a.c.SSHKeys(ctx) }
 
+// ShutDown starts a droplet's graceful shutdown.
+func (a *Account) ShutDown(ctx context.Context, id int64) error {
+	_, _, err := a.c.api.DropletActions.Shutdown(ctx, int(id))
+	return translate(err, true, "shutting down droplet %d", id)
+}
+
+// PowerOn starts a droplet that is off.
+func (a *Account) PowerOn(ctx context.Context, id int64) error { return a.c.PowerOn(ctx, id) }
+
 // SSHKeysNamed returns the fingerprints of the account's SSH keys that have a name.
 func (a *Account) SSHKeysNamed(ctx context.Context, name string) (fingerprints []string, err error) {
 	keys, err := listAll(ctx, "SSH keys", false, a.c.api.Keys.List, func(k *godo.Key) int { return k.ID })

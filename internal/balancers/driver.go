@@ -20,6 +20,7 @@ func (d driver) do(ctx context.Context, s *inventory.State, a action) (r result,
 	case stepKeys:
 		r.bootstrap, err = d.newBootstrap(ctx)
 	case stepCreate:
+		a.template.SSHKeys, _ = d.Account.WithGrantedKeys(ctx, s.Meta.UID, a.template.SSHKeys) // an error must not stop a replacement
 		r.droplet, err = d.create(ctx, a)
 	case stepConnect, stepInstall, stepRevoke:
 		r.hostKey, err = d.setUp(ctx, s, a)

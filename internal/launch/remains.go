@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
@@ -76,7 +77,7 @@ func (l *launcher) findRemains(ctx context.Context, deletesPools bool) (*remains
 		}
 	}
 	if r.uid != "" {
-		err = l.findPooled(ctx, r, &known, member, deletesPools)
+		err = cmp.Or(l.findPooled(ctx, r, &known, member, deletesPools), l.findGrantedKeys(ctx, r))
 	} else if known.Founder != "" || !l.folder.isKnown() && (len(r.machines) > 0 || r.firewall != nil) {
 		for _, uid := range s.unmarkedUIDs() {
 			r.others = append(r.others, fmt.Sprintf("%s with the tag %s, still billed: launch cannot tell which cluster owns them. List "+
@@ -140,6 +141,15 @@ func (l *launcher) findLoginKeys(ctx context.Context, r *remains, s *observed) (
 	keys, err := l.account.SSHKeys(ctx)
 	if fingerprint := ssh.FingerprintLegacyMD5(signer.PublicKey()); keys[fingerprint] != "" {
 		r.fingerprints = []string{fingerprint}
+	}
+	return err
+}
+
+// findGrantedKeys finds the keys of invited administrators. A token that may not list keys leaves them.
+func (l *launcher) findGrantedKeys(ctx context.Context, r *remains) error {
+	var err error
+	if r.fingerprints, err = l.account.WithGrantedKeys(ctx, r.uid, r.fingerprints); digitalocean.IsRefused(err, http.StatusForbidden) {
+		return nil
 	}
 	return err
 }

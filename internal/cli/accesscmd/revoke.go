@@ -1,0 +1,97 @@
+package accesscmd
+
+import (
+	"cmp"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/inventory"
+	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+func revokeCommand(c *session.CLI) *cobra.Command {
+	withSSH, configFile := false, ""
+	cmd := &cobra.Command{
+		Use: "revoke NAME", Short: "Revoke an invitation, and the certificates and SSH key that came from it",
+		Long: `Revoke API access immediately. If NAME was invited with --ssh, also remove the key from the
+DigitalOcean account and from every machine. Open SSH sessions continue. If a machine is
+unreachable, the command fails: run it again.`,
+		Example:           "  doproxy access revoke alice",
+		ValidArgsFunction: command.Complete(c, 1, subjectCandidates),
+	}
+	cmd.Flags().BoolVar(&withSSH, "ssh", false, "remove the SSH key even if NAME no longer has a certificate")
+	cmd.Flags().StringVar(&configFile, "config", "", configUsage)
+	cmd.RunE = c.Run(func(s *session.Session, args []string) error { return revokeAccess(s, args[0], withSSH, configFile) })
+	return cmd
+}
+
+func revokeAccess(s *session.Session, name string, withSSH bool, configFile string) error {
+	if inventory.ValidName(name) != nil {
+		return clierr.Usagef("access revoke: %q is not a name: see `doproxy certs list`", name)
+	}
+	revoked, wasInvited, err := revokeAPIAccess(s, name)
+	if err != nil {
+		return err
+	}
+	pending := filepath.Join(s.ClusterDir(cmp.Or(s.Via.Context, client.Local)), "revoking-"+name)
+	_, err = os.Stat(pending)
+	isResumed := err == nil
+	withSSH = withSSH || isResumed || slices.ContainsFunc(revoked, func(c *doproxyv1.Certificate) bool { return c.GetSshPublicKey() != "" })
+	if !withSSH && !wasInvited && len(revoked) == 0 {
+		return clierr.New(clierr.ExitNotFound, errors.New("no certificate or invitation has that name"),
+			"see `doproxy certs list`, or add --ssh to remove a remaining SSH key")
+	}
+	if withSSH {
+		s.Noticef("%s has no API access now; removing the SSH key", name)
+		if !isResumed { // a rerun would not find the certificate
+			if err := cmp.Or(os.MkdirAll(filepath.Dir(pending), 0o700), inventory.WritePrivate(pending, nil)); err != nil {
+				return err
+			}
+		}
+		keys, err := openKeyring(s, name, configFile)
+		if err == nil {
+			err = keys.revoke(pending)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return s.Showf(map[string]any{"revoked": output.ProtoList(revoked), "ssh": withSSH}, "Revoked the API%s access of %s.\n",
+		output.If(withSSH, " and SSH", ""), name)
+}
+
+// revokeAPIAccess revokes an invitation and then the certificates, so that a concurrent join is covered.
+func revokeAPIAccess(s *session.Session, name string) (revoked []*doproxyv1.Certificate, wasInvited bool, err error) {
+	me, err := s.GetIdentity(s.Ctx, &doproxyv1.GetIdentityRequest{})
+	if err != nil {
+		return nil, false, err
+	}
+	if me.GetName() == "issued-certificate:"+name {
+		return nil, false, clierr.New(clierr.ExitRefused, errors.New("this would lock you out"), "have another admin run the command")
+	}
+	tokens, err := listTokens(s)
+	if err != nil {
+		return nil, false, err
+	}
+	wasInvited = slices.ContainsFunc(tokens, func(t *doproxyv1.Token) bool { return t.GetInvitation() && tokenID(t.GetName()) == name })
+	if wasInvited {
+		_, err := revokeToken(s, &doproxyv1.RevokeTokenRequest{Name: "tokens/" + name})
+		if err != nil && client.ReasonOf(err) != api.ReasonTokenNotFound {
+			return nil, false, err
+		}
+	}
+	if revoked, err = revokeCertificates(s, name); client.ReasonOf(err) == api.ReasonCertificateNotFound {
+		err = nil
+	}
+	return revoked, wasInvited, err
+}
