@@ -6,12 +6,34 @@ import (
 	"html"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"strings"
 	"syscall"
+	"testing"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
 )
+
+// TestAccessOnMachines invites a colleague, recovers access with the token alone, and revokes the colleague. Its app droplets are Debian
+// machines, because the simulator's other images have no SSH.
+func TestAccessOnMachines(t *testing.T) {
+	t.Parallel()
+	s := &launchedSite{laptop: newLaptop(t)}
+	before := s.account()
+	s.must("launch", "--yes", s.write("web.yml", simulatorAddress+`pools:
+  - name: web
+    min: 2
+    template: {region: nyc3, size: s-1vcpu-1gb, image: debian-13-x64, user_data: "#cloud-config\npackages: [nginx]\n"}
+`))
+	alice := s.inviteAlice()
+	s.recoverAccess()
+	s.checkAccess(alice)
+	s.must("launch", "--undo", "--yes")
+	if after := s.account(); !reflect.DeepEqual(after, before) {
+		t.Errorf("after an undo the account has %v, before a launch it had %v", after, before)
+	}
+}
 
 // other returns a laptop that knows nothing about the cluster.
 func (l *laptop) other() *laptop {
@@ -68,15 +90,29 @@ func (l *laptop) inviteAlice() *laptop {
 	return alice
 }
 
-// checkAccess expects that alice ran no command while the load balancers were replaced.
-func (s *launchedSite) checkAccess(alice *laptop) {
-	alice.must("status")
-	newest := s.balancers()[2]
-	droplet, _ := s.cloud.Await(newest.ID)
-	address, _ := droplet.PublicIPv4()
-	if out := alice.must("context", "show"); !strings.Contains(out, address+":7475") {
-		s.t.Errorf("the context lacks %s", address)
+func (l *laptop) inviteViewer() *laptop {
+	bob := l.other()
+	_, line := l.background("access", "invite", "bob", "--role", "viewer")
+	bob.must(strings.Fields(line)[1:]...)
+	return bob
+}
+
+// checkContext checks that one command teaches an outdated context the current load balancers.
+func (l *laptop) checkContext() {
+	l.must("status")
+	out := l.must("context", "show")
+	for _, d := range l.balancers() {
+		droplet, _ := l.cloud.Await(d.ID)
+		if address, _ := droplet.PublicIPv4(); !strings.Contains(out, address+":7475") {
+			l.t.Errorf("the context lacks %s", address)
+		}
 	}
+}
+
+// checkAccess checks that alice's access extends to new machines, until it is revoked.
+func (s *launchedSite) checkAccess(alice *laptop) {
+	alice.checkContext()
+	newest := s.balancers()[2]
 	alice.scaleOnPage()
 	s.must("scale", "web=3")
 	alice.checkLogins(newest.Name, "web-2")
@@ -87,7 +123,7 @@ func (s *launchedSite) checkAccess(alice *laptop) {
 	for _, name := range []string{newest.Name, "web-0", "web-2"} {
 		s.fails(1, "ssh", name, "grep", "-F", key, ".ssh/authorized_keys")
 	}
-	if keys := s.account()["keys"]; len(keys) != 1 {
+	if keys := s.account()["keys"]; strings.Contains(strings.Join(keys, " "), "alice") {
 		s.t.Errorf("the account has the keys %v", keys)
 	}
 }

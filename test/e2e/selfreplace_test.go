@@ -30,7 +30,7 @@ type launchedSite struct {
 }
 
 // TestSelfReplacement destroys all three load balancers of a launched cluster, one after another and under load, without any action in
-// between. During the last replacement the leader is killed at each step. It also checks that access outlives the nodes.
+// between. During the last replacement the leader is killed at each step. It also checks that a context outlives the nodes.
 func TestSelfReplacement(t *testing.T) {
 	t.Parallel()
 	s := &launchedSite{laptop: newLaptop(t)}
@@ -46,7 +46,7 @@ func TestSelfReplacement(t *testing.T) {
 	s.addHTTPS(file, s.ca) // a file without load_balancers
 	s.awaitHTTPS(s.address, s.ca.roots)
 	authority := s.shell(first[0].ID, "doproxy certs authority")
-	alice := s.inviteAlice()
+	offline := s.inviteViewer()
 
 	for i, d := range first {
 		s.underLoad("destroy "+d.Name, func() {
@@ -65,8 +65,7 @@ func TestSelfReplacement(t *testing.T) {
 		t.Error("launch does not recognize the replacements")
 	}
 	s.must("apply", "-f", s.write("same.yml", "load_balancers: {count: 3}\n"))
-	s.checkAccess(alice)
-	s.recoverAccess()
+	offline.checkContext()
 	if *longReplacement {
 		s.changeAndStop()
 	}

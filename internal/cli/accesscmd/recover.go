@@ -27,7 +27,7 @@ import (
 const (
 	recoveryTimeout  = 20 * time.Minute
 	recoveryInterval = 5 * time.Second
-	consoleFix       = "or reset a load balancer's root password in DigitalOcean's control panel, and run `doproxy access invite` in its console"
+	consoleFix       = "or reset a load balancer's root password at DigitalOcean, and run `doproxy access invite` in its console"
 )
 
 // recovery is one run of `access recover`. DigitalOcean cannot add a key to a running droplet, so it has the cluster create a new one.
@@ -130,8 +130,8 @@ func (r *recovery) listBalancers() ([]cloud.Droplet, error) {
 	return slices.DeleteFunc(all, func(d cloud.Droplet) bool { return !provision.IsMachine(r.name, d.Name) }), err
 }
 
-// chooseSpare returns the load balancer to shut down, once the user agrees. It returns nil if one is down already: the cluster replaces that
-// one, and could lose its quorum with a second.
+// chooseSpare returns the load balancer to shut down, once the user agrees. It returns nil if one is down already: the cluster replaces
+// that one, and could lose its quorum with a second.
 func (r *recovery) chooseSpare(droplets []cloud.Droplet) (*cloud.Droplet, error) {
 	up := slices.DeleteFunc(slices.Clone(droplets), func(d cloud.Droplet) bool {
 		if d.Status != "active" || !d.PublicIPv4.IsValid() {
