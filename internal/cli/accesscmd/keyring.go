@@ -76,7 +76,7 @@ func (k *keyring) listBalancers(nodes []*doproxyv1.Node) (_ []cloud.Droplet, err
 func (k *keyring) comment() string { return "doproxy:" + k.holder }
 
 func (k *keyring) grant(publicKey string) error {
-	key, _, _, _, err := ssh.ParseAuthorizedKey([]byte(publicKey))
+	key, _, _, _, err := ssh.ParseAuthorizedKey([]byte(publicKey)) //nolint:dogsled // the library has five results
 	if err != nil {
 		return fmt.Errorf("the SSH key of %s: %w", k.holder, err)
 	}
