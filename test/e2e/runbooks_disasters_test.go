@@ -24,10 +24,13 @@ var disasterRunbooks = []runbook{
 			for _, b := range all {
 				eventually(e.t, b.name+" serves", func() error { return e.visit(b.public) })
 			}
+			e.must("pause") // or the leader replaces them
 			for _, b := range all[3:] {
 				e.destroy(b)
 				e.agree(all[0], "doproxy cluster remove lb-3", "lb-3", b.name)
 			}
+			e.must("apply", "--no-wait", "-f", e.write("count.yml", "load_balancers: {count: 3}"))
+			e.must("resume")
 			e.operator("doproxy launch --name NAME", "NAME", "doproxy --nodes 3")
 		}},
 	{name: "recover", sections: []string{recovery, launched}, column: "recover", may: machinesLost, run: func(e *everything) {

@@ -36,6 +36,9 @@ func TestRunbooks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			e := startEverything(t)
+			if name == "stores" { // etcd has no automatic replacement
+				e.must("apply", "-f", e.write("manual.yml", "load_balancers: {disabled: true}"))
+			}
 			defer func() {
 				if t.Failed() {
 					e.dump()

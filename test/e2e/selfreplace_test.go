@@ -225,8 +225,6 @@ func (s *launchedSite) underLoad(name string, change func()) {
 	defer func() {
 		took := time.Since(began).Round(time.Second)
 		stop()
-		calls, _ := s.cloud.Admin.Calls(s.t.Context())
-		s.t.Logf("API calls so far: %+v", calls)
 		requests.Wait()
 		s.t.Logf("%s: full after %v, %d of %d requests failed, %d moves of the reserved IP",
 			name, took, failed.Load(), sent.Load(), len(s.cloud.Assigns())-firstMove)

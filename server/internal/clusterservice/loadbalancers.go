@@ -28,7 +28,7 @@ func (s *Service) checkLoadBalancers(ctx context.Context, st *inventory.State, s
 	slices.Sort(regions)
 	switch {
 	case is.Count == 0 && !is.Disabled:
-		return api.Invalid(prefix+"count", 0, "is missing: set it to the number of load balancers, such as 3")
+		return api.Invalid(prefix+"count", 0, "must be the number of load balancers, such as 3: the cluster has no count yet")
 	case len(regions) == 0:
 		return nil
 	case is.Region != was.Region && !slices.Contains(regions, is.Region):
@@ -51,7 +51,7 @@ func (s *Service) checkLoadBalancers(ctx context.Context, st *inventory.State, s
 	for _, c := range s.Forecaster.CheckTemplates(ctx, st, probe) {
 		field := strings.TrimPrefix(c.Parameters[preflight.ParameterField], "template.")
 		if c.Type == preflight.EventTemplateUnusable && c.Fix != "" && changed[field] != "" {
-			_, why, _ := strings.Cut(c.Message, ": ")
+			_, why, _ := strings.Cut(c.Message, "template."+field+": ")
 			return api.Invalid(prefix+field, changed[field], "cannot be used: "+why)
 		}
 	}

@@ -49,6 +49,11 @@ func (s *Service) RestartAgent(ctx context.Context, req *pb.RestartAgentRequest)
 		if other := st.OtherRestarting(name, now); other != nil {
 			return d, restartInProgress(other)
 		}
+		if !st.IsRestarting(member, now) {
+			if err := s.guardReplacement(st, &d.Txn); err != nil {
+				return d, err
+			}
+		}
 		st.GuardOthers(&d.Txn, s.Store.Keys, name)
 		next := *member
 		st.ReserveRestart(&next, n.Started, trail.CauseOf(ctx), now)

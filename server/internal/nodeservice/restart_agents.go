@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/grpc/codes"
+
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -51,6 +53,9 @@ func (s *Service) RestartAgents(ctx context.Context, req *pb.RestartAgentsReques
 		if st.Restart.IsUnderWay() {
 			return d, rollingRestartInProgress(st.Restart)
 		}
+		if err := s.guardReplacement(st, &d.Txn); err != nil {
+			return d, err
+		}
 		next := &inventory.RollingRestart{Requested: now.UTC().Truncate(time.Millisecond), Cause: trail.CauseOf(ctx), Drain: req.GetDrain(),
 			Confirm: req.GetConfirm(), Patience: inventory.Duration(timeout)}
 		chosen := names
@@ -73,6 +78,22 @@ func (s *Service) RestartAgents(ctx context.Context, req *pb.RestartAgentsReques
 		return d, nil
 	})
 	return out.Result.Message, err
+}
+
+// guardReplacement rejects a restart while a load balancer is being added or removed, because an upgrade could miss the new node. A pause
+// lifts that, so that a stuck replacement cannot prevent the upgrade that fixes it.
+func (s *Service) guardReplacement(st *inventory.State, tx *inventory.Txn) error {
+	if st.Machines == nil || st.Pause != nil {
+		return nil
+	}
+	if node := st.Machines.Changing(); node != "" {
+		return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonRestartUnderWay, Claim: api.NothingChanged,
+			Subject: api.NodeName(node), Message: "load balancer " + node + " is being added or removed",
+			Metadata: map[string]string{"node": node, "fix": "wait for it (`doproxy status`), or run `doproxy pause` first"}}
+	}
+	unchanged, _ := inventory.Put(s.Store.Keys, st.Machines)
+	tx.Guards = append(tx.Guards, unchanged)
+	return nil
 }
 
 // restartSteps orders the restarts: first a node that an earlier restart left drained, and the leader last. Its error names all agents
