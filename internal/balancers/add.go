@@ -154,7 +154,9 @@ func (p *planner) setUp(m inventory.Machine) {
 		p.enter(m, inventory.MachineActive)
 	case p.isDeleted(m) && (m.Phase != inventory.MachineBooting || p.elapsed(m) >= listLag):
 		p.abandon(m, "its droplet was deleted")
-	case p.elapsed(m) >= setupTimeout || p.last.name == m.Name && errors.Is(p.last.err, inventory.ErrSecretLost):
+	case p.last.name == m.Name && errors.Is(p.last.err, inventory.ErrSecretLost): // a recovered cluster must not wait for a backoff
+		p.remove(m, "its bootstrap key was lost with the quorum", inventory.MachineDraining)
+	case p.elapsed(m) >= setupTimeout:
 		p.abandon(m, "gave up "+doing+p.lastError(m))
 	case next != "":
 		p.start(next, m)

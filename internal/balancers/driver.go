@@ -85,6 +85,9 @@ func (d driver) setUp(ctx context.Context, s *inventory.State, a action) (hostKe
 	m := a.machine
 	target := Target{Name: m.Name, Address: a.address, HostKey: m.HostKey}
 	if target.Bootstrap, err = d.openBootstrap(ctx, m); err != nil {
+		if a.step == stepRevoke && errors.Is(err, inventory.ErrSecretLost) { // the key is unusable, and this node may be the only survivor
+			return "", nil
+		}
 		return "", err
 	}
 	switch a.step {

@@ -82,7 +82,7 @@ func (l *launcher) checkPlan(ctx context.Context, q *request, p *plan, s *observ
 			return err
 		}
 	}
-	return l.checkDropletLimit(ctx, len(p.create)-len(p.twins), pooled)
+	return l.checkDropletLimit(ctx, len(p.create)-len(p.twins)-len(p.lost), pooled)
 }
 
 // replaceWithdrawnImage switches to another image if DigitalOcean no longer offers the recorded one.

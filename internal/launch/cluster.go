@@ -45,6 +45,15 @@ func membershipOf(ctx context.Context, r *provision.Remote) *pb.Membership {
 
 // ask runs a command of this program against a node's Unix socket. It is for commands that do more than call one method.
 func (l *launcher) ask(ctx context.Context, r *provision.Remote, answer any, args ...string) error {
+	data, err := cli.Call(ctx, l.optionsFor(r), append([]string{"--context", "local"}, args...)...)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(data, answer)
+}
+
+// optionsFor returns the options with which the context "local" is a node's Unix socket.
+func (l *launcher) optionsFor(r *provision.Remote) cli.Options {
 	opts := l.cli
 	opts.Dial = r.Dial
 	getenv := opts.Getenv
@@ -54,11 +63,7 @@ func (l *launcher) ask(ctx context.Context, r *provision.Remote, answer any, arg
 		}
 		return getenv(name)
 	}
-	data, err := cli.Call(ctx, opts, append([]string{"--context", "local"}, args...)...)
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(data, answer)
+	return opts
 }
 
 // statusOf returns what a node says of its cluster, or nil if it belongs to none yet.

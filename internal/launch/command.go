@@ -35,7 +35,7 @@ const (
 
 // request is how the command was called.
 type request struct {
-	file                           string
+	file, backup                   string
 	name, region, size, image, vpc string
 	nodes                          int
 	adminFrom, sshKeys             []string
@@ -60,7 +60,7 @@ The DigitalOcean token comes from DIGITALOCEAN_ACCESS_TOKEN, --token-file or a p
 
 The command is idempotent: after an interrupt or error, run it again to resume. The cluster
 replaces a lost load balancer automatically. Run the command again to recover the store if
-most of them are lost, or to change --nodes, --size or --image.`,
+most of them are lost, or to change --nodes, --size or --image. If all are lost, add --backup.`,
 		Example: "  doproxy launch --region nyc3\n  doproxy launch --region fra1 --name shop --nodes 5 shop.yml\n" +
 			"  doproxy launch --region nyc3 --dry-run\n  doproxy launch --undo",
 		Args: cobra.MaximumNArgs(1),
@@ -87,6 +87,7 @@ most of them are lost, or to change --nodes, --size or --image.`,
 		"generate one for the cluster); repeatable")
 	f.StringVar(&q.tokenFile, "token-file", "", "`FILE` with the DigitalOcean token (default $"+tokenName+")")
 	f.StringVar(&q.program, "program", "", "`FILE` with the doproxy binary for the load balancers (default: this binary)")
+	f.StringVar(&q.backup, "backup", "", "backup `FILE` to restore if all load balancers are deleted or powered off")
 	f.BoolVar(&q.isDryRun, "dry-run", false, "show the plan and its cost without changing anything")
 	f.BoolVar(&q.isUndo, "undo", false, "destroy the cluster: remove what launch created, and the pools' droplets")
 	f.BoolVar(&q.deletesPools, "delete-pools", false, "with --undo, delete the pools' droplets even if their protection cannot be checked")
@@ -145,6 +146,9 @@ func (q *request) check() error {
 	if q.nodes < 0 || q.nodes > maxNodes {
 		return misused(fmt.Sprintf("--nodes %d: must be 1 to %d", q.nodes, maxNodes))
 	}
+	if q.backup != "" && q.isUndo {
+		return misused("--backup cannot be combined with --undo", "to recover the cluster, omit --undo")
+	}
 	if q.deletesPools && !q.isUndo {
 		return misused("--delete-pools requires --undo", "omit the flag")
 	}
@@ -179,15 +183,11 @@ func (l *launcher) prepare(q *request) error {
 	w.name, w.nodes, w.adminFrom, w.ports = q.name, q.nodes, q.adminFrom, l.clientPorts(q)
 	w.project = q.project
 	w.template = inventory.Template{Tags: []string{tagOf(q.name)}, IPv6: true}
-	pools := l.shared.Template()
-	w.template.Region = cmp.Or(q.region, known.Region, pools.Region)
-	w.template.VPC = cmp.Or(q.vpc, known.VPC, pools.VPC)
-	w.template.Size = cmp.Or(q.size, known.Size, defaultSize)
-	w.template.Image = cmp.Or(q.image, known.Image, defaultImage)
-	if known.Region != "" && w.template.Region != known.Region {
-		return misused(
-			fmt.Sprintf("--region %s: the cluster %s is in %s, and a reserved IP cannot leave its region", q.region, q.name, known.Region),
-			"omit --region, or choose another --name for a second cluster")
+	if err := l.chooseTemplate(q); err != nil {
+		return err
+	}
+	if err := l.loadBackup(q.backup); err != nil {
+		return err
 	}
 	ingress := &l.shared.Settings.Ingress
 	w.reserves = len(ingress.ReservedIPs)+len(ingress.DNS) == 0
@@ -210,6 +210,22 @@ func (l *launcher) prepare(q *request) error {
 	})
 	if err != nil {
 		return misused(err.Error())
+	}
+	return nil
+}
+
+// chooseTemplate sets the load balancers' region, VPC, size and image: by the flags, then the record, then the file.
+func (l *launcher) chooseTemplate(q *request) error {
+	w, known := &l.spec, l.folder.read()
+	pools := l.shared.Template()
+	w.template.Region = cmp.Or(q.region, known.Region, pools.Region)
+	w.template.VPC = cmp.Or(q.vpc, known.VPC, pools.VPC)
+	w.template.Size = cmp.Or(q.size, known.Size, defaultSize)
+	w.template.Image = cmp.Or(q.image, known.Image, defaultImage)
+	if known.Region != "" && w.template.Region != known.Region {
+		return misused(
+			fmt.Sprintf("--region %s: the cluster %s is in %s, and a reserved IP cannot leave its region", q.region, q.name, known.Region),
+			"omit --region, or choose another --name for a second cluster")
 	}
 	return nil
 }
@@ -254,15 +270,21 @@ func (l *launcher) launch(ctx context.Context, q *request) error {
 	} else if found != nil && !isOwn {
 		return refused("context "+q.name+" already exists and was not created by launch", "choose another --name")
 	}
-	known := l.folder.read()
-	l.isNew = known.UID == ""
 	p, err := l.planLaunch(ctx, q)
 	if err != nil {
 		return failure(err)
 	}
-	if l.rebuilds = p.rebuilds; l.rebuilds {
-		l.shared = l.shared.WithoutCluster() // its pools would create droplets before the existing ones are adopted
-	} else if known.UID != "" && (len(l.shared.Pools) > 0 || l.shared.HasSettings()) {
+	known := l.folder.read()
+	switch l.rebuilds = p.rebuilds; {
+	case l.backup == nil:
+	case !l.rebuilds:
+		l.console.Noticef("--backup is not used, because the cluster still has its store: to restore it anyway, run `doproxy restore -f %s`",
+			q.backup)
+		l.backup = nil
+	case !l.backup.hasSecrets:
+		l.console.Warnf("%s lacks the recovery data of `backup --secrets`: API tokens are lost, and pools with secrets may be rejected", q.backup)
+	}
+	if known.UID != "" && (len(l.shared.Pools) > 0 || l.shared.HasSettings()) {
 		l.console.Noticef("the cluster already exists and keeps its pools and settings: to change them, run `doproxy apply -f %s`", q.file)
 	}
 	if !l.console.IsJSON() {
@@ -276,7 +298,11 @@ func (l *launcher) launch(ctx context.Context, q *request) error {
 		return nil
 	}
 	if p.changesAccount() && !q.isAgreed {
-		if err := l.console.Agree(op, "Create these resources?", "preview with --dry-run, then add --yes"); err != nil {
+		question := "Create these resources?"
+		if len(p.lost) > 0 {
+			question = "Delete " + strings.Join(names(p.lost), ", ") + " and recover the cluster?"
+		}
+		if err := l.console.Agree(op, question, "preview with --dry-run, then add --yes"); err != nil {
 			return err
 		}
 	}
@@ -307,7 +333,14 @@ func (l *launcher) planLaunch(ctx context.Context, q *request) (*plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := l.checkBackup(s); err != nil {
+		return nil, err
+	}
+	if err := l.discover(ctx, q, s); err != nil {
+		return nil, err
+	}
 	known := l.folder.read()
+	l.isNew = known.UID == ""
 	if err := checkNotExisting(q.name, l.folder.path, &known, s); err != nil {
 		return nil, err
 	}
@@ -339,7 +372,10 @@ func (l *launcher) planLaunch(ctx context.Context, q *request) (*plan, error) {
 	if err := l.checkRunning(ctx, q, p, s); err != nil {
 		return nil, err
 	}
-	return p, l.checkStore(ctx, p, p.firewall != nil)
+	if err := l.checkStore(ctx, p, p.firewall != nil); err != nil || !p.rebuilds && len(p.lost) == 0 {
+		return p, err
+	}
+	return l.planRecovery(ctx, q, p, s)
 }
 
 // prepareLogin chooses the keys that log in. A new cluster's own key is generated later, once the plan is accepted.
@@ -347,7 +383,7 @@ func (l *launcher) prepareLogin(ctx context.Context, q *request) error {
 	if len(q.sshKeys) > 0 {
 		return l.useAgent(ctx)
 	}
-	if l.isNew {
+	if l.isNew || l.folder.read().IsDiscovered && !l.folder.hasLoginKey() {
 		return nil
 	}
 	signer, err := l.folder.loginKey()
@@ -370,11 +406,11 @@ func (l *launcher) begin(p *plan, q *request) error {
 			r.LoadBalancers, r.IsManaged = l.spec.stored, true
 		}
 		r.ReservedIP = cmp.Or(r.ReservedIP, p.address)
-		if p.rebuilds && !r.IsRebuilding {
-			r.IsRebuilding, r.Founder = true, ""
+		if l.backup != nil {
+			r.LoadBalancers = cmp.Or(l.backup.settings.LoadBalancers, r.LoadBalancers)
 		}
 		maps.DeleteFunc(r.Machines, func(name string, m *machineRecord) bool { // lost, and not replaced
-			return m.Droplet != 0 && !slices.Contains(names(p.keep), name) && !slices.Contains(p.create, name)
+			return m.Droplet != 0 && !slices.Contains(slices.Concat(names(p.keep), names(p.lost), p.create), name)
 		})
 		r.URL, r.Allow = l.shared.DigitalOcean.URL, l.shared.DigitalOcean.Allow
 	})

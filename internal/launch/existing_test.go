@@ -4,10 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"reflect"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
@@ -152,17 +154,83 @@ func TestNoRecovery(t *testing.T) {
 	w.deleteNamed("doproxy-lb-1")
 	checkNoUndoAdvice(t, w.refuses(cli.ExitRefused, []string{"--yes"}, "#the-store-has-no-leader"))
 
-	droplets, err := w.sim.Droplets(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	w.call(http.MethodPost, fmt.Sprint("droplets/", droplets[0].ID, "/actions"), map[string]string{"type": "power_off"})
-	checkNoUndoAdvice(t, w.refuses(cli.ExitRefused, []string{"--yes"}, droplets[0].Name, "power"))
+	w.power("power_off", "doproxy-lb-2", "doproxy-lb-3")
+	checkNoUndoAdvice(t, w.refuses(cli.ExitRefused, []string{"--yes"}, "doproxy-lb-2", "power them on", "--backup"))
 
 	w.deleteNamed("doproxy-lb-2", "doproxy-lb-3", "web-1") // as it looks with the token of another account
 	checkNoUndoAdvice(t, w.refuses(cli.ExitRefused, []string{"--yes"}, "#all-load-balancers-are-lost", testUID, address))
 	if w.shell.recovered != "" {
 		t.Errorf("recovered on %s", w.shell.recovered)
+	}
+}
+
+// power runs a power action on droplets.
+func (w *world) power(action string, names ...string) {
+	w.t.Helper()
+	droplets, err := w.sim.Droplets(w.t.Context())
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	for _, d := range droplets {
+		if slices.Contains(names, d.Name) {
+			w.call(http.MethodPost, fmt.Sprint("droplets/", d.ID, "/actions"), map[string]string{"type": action})
+		}
+	}
+}
+
+// TestPoweredOffMajority recovers only once the other members are off, and gives up if one is powered on before it is deleted.
+func TestPoweredOffMajority(t *testing.T) {
+	w, _ := launched(t)
+	w.shell.hasNoLeader = true
+	w.power("power_off", "doproxy-lb-1")
+	for _, m := range w.shell.machines {
+		if m.name == "doproxy-lb-2" {
+			m.isMember = false // its agent does not respond
+			w.refuses(cli.ExitRefused, []string{"--yes"}, "no response from doproxy-lb-2")
+			m.isMember = true
+		}
+	}
+	w.power("power_off", "doproxy-lb-2")
+	powerOn := sync.OnceFunc(func() { w.power("power_on", "doproxy-lb-2") })
+	w.mu.Lock()
+	w.event = func(what string) error {
+		if what == "before doproxy-lb-3: trap" {
+			powerOn()
+		}
+		return nil
+	}
+	w.mu.Unlock()
+	if w.refuses(cli.ExitRefused, []string{"--yes"}, "doproxy-lb-2 was powered on"); w.shell.recovered != "" {
+		t.Fatal("it recovers beside a running member")
+	}
+	w.power("power_off", "doproxy-lb-2")
+	out, _ := w.must("--yes")
+	if w.shell.recovered != "doproxy-lb-3" || len(w.account()["droplets"]) != 4 || !strings.Contains(out, "doproxy-lb-1 and its disk") {
+		t.Errorf("recovered on %q, and the account has %v: %s", w.shell.recovered, w.account(), out)
+	}
+}
+
+// TestBackupPlan checks when --backup is rejected, ignored and used.
+func TestBackupPlan(t *testing.T) {
+	w, _ := launched(t)
+	const settings = "load_balancers: {count: 5, size: s-2vcpu-4gb}\n"
+	args := []string{"--yes", "--backup", w.file(settings + "backup: {uid: " + testUID + "}"), w.file("")}
+	w.refuses(cli.ExitUsage, []string{"--yes", "--backup", w.file(settings)}, "is not a backup")
+	w.refuses(cli.ExitRefused, []string{"--yes", "--backup", w.file(settings + "backup: {uid: OTHER}")}, "OTHER")
+	w.refuses(cli.ExitOK, args, "--backup is not used")
+
+	w.home = t.TempDir()
+	w.refuses(cli.ExitRefused, args, "already exists")
+	w.power("power_off", made["droplets"]...)
+	for _, deleted := range [][]string{nil, w.account()["droplets"]} {
+		w.deleteNamed(deleted...)
+		out, _ := w.must(append(args, "--dry-run")...)
+		if !strings.Contains(out, "doproxy-lb-5 (s-2vcpu-4gb") || strings.Contains(out, "reserved IP") {
+			t.Errorf("the plan: %s", out)
+		}
+	}
+	if files, _ := os.ReadDir(w.home); len(files) > 0 {
+		t.Errorf("a dry run wrote %v", files)
 	}
 }
 

@@ -14,6 +14,11 @@ import (
 
 const loginKeyFile = "id_ed25519"
 
+func (f *folder) hasLoginKey() bool {
+	_, err := os.Stat(f.file(loginKeyFile))
+	return err == nil
+}
+
 // loginKey returns the key that logs in to the cluster's machines. It is made if the folder has none.
 func (f *folder) loginKey() (ssh.Signer, error) {
 	path := f.file(loginKeyFile)

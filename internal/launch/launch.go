@@ -48,7 +48,8 @@ type launcher struct {
 
 	spec    spec
 	shared  *config.Shared
-	token   string // DigitalOcean's
+	backup  *backup // nil unless a rebuild is to restore it
+	token   string  // DigitalOcean's
 	program *provision.Program
 	login   []ssh.AuthMethod
 	agent   net.Conn // to the user's ssh-agent; nil if it is not needed
@@ -61,6 +62,7 @@ type launcher struct {
 	isNew    bool // the cluster did not exist when this run began
 	steps    progress
 	rebuilds bool // see plan
+	adopts   bool // a rebuild has droplets to adopt, and so keeps the uid
 	hasPools bool // the cluster, once it is there
 }
 
@@ -148,6 +150,9 @@ func (l *launcher) carryOut(ctx context.Context, p *plan) (*outcome, error) {
 	if err := l.joinAll(ctx, remotes, member); err != nil {
 		return nil, err
 	}
+	if err := l.restoreBackup(ctx, member); err != nil {
+		return nil, err
+	}
 	if err := l.handOver(ctx, member); err != nil {
 		return nil, err
 	}
@@ -199,8 +204,12 @@ func (l *launcher) addLoginKey(ctx context.Context) error {
 	if err != nil || keys[fingerprint] != "" {
 		return err
 	}
+	name := firewallOf(l.spec.name)
+	if known := l.folder.read(); known.IsDiscovered { // the cluster's settings name another key
+		name = digitalocean.GrantedKeyName(known.UID, subject())
+	}
 	err = l.repeat(ctx, func() error {
-		return l.account.AddSSHKey(ctx, firewallOf(l.spec.name), provision.AuthorizedKey(signer.PublicKey()))
+		return l.account.AddSSHKey(ctx, name, provision.AuthorizedKey(signer.PublicKey()))
 	})
 	if digitalocean.IsRefused(err, http.StatusUnprocessableEntity) { // a lost answer was about this one
 		err = nil
@@ -328,13 +337,13 @@ func (l *launcher) form(ctx context.Context, all *remotes) (*provision.Remote, e
 		l.steps.Failed(founder.Name, explain(err))
 		return nil, fmt.Errorf("%s: %w", founder.Name, err)
 	}
-	if known.IsRebuilding {
+	if l.adopts {
 		if err := l.rebuild(ctx, founder, known.UID); err != nil {
 			return nil, err
 		}
 	}
 	s := l.statusOf(ctx, founder)
-	if s == nil || known.IsRebuilding && s.Uid != known.UID {
+	if s == nil || l.adopts && s.Uid != known.UID {
 		return nil, fmt.Errorf("%s is set up but does not report its cluster", founder.Name)
 	}
 	all.statuses[founder.Name] = s
@@ -401,8 +410,16 @@ func (l *launcher) finish(ctx context.Context, member *provision.Remote) (*outco
 	if err := l.applyProject(ctx, member); err != nil {
 		return out, err
 	}
+	if known.IsManaged {
+		if err := l.publishHostKeys(ctx); err != nil {
+			return out, err
+		}
+	}
 	if l.rebuilds { // its pools serve only after a restore
 		if err := l.folder.change(func(r *record) { r.IsRebuilding = false }); err != nil {
+			return out, err
+		}
+		if err := l.awaitBackup(ctx, member); err != nil {
 			return out, err
 		}
 	} else if err := l.awaitPools(ctx, member); err != nil {

@@ -52,6 +52,9 @@ func (l *launcher) requestMachine(ctx context.Context, name string) (d cloud.Dro
 		return d, err
 	}
 	template := l.spec.template
+	if uid := l.folder.read().UID; uid != "" {
+		template.SSHKeys, _ = l.account.WithGrantedKeys(ctx, uid, template.SSHKeys) // after an error they are unchanged
+	}
 	if template.UserData, err = provision.UserData(host, ""); err != nil {
 		return d, err
 	}
@@ -70,7 +73,7 @@ func (l *launcher) requestMachine(ctx context.Context, name string) (d cloud.Dro
 			return
 		}
 		r.Machines[name].Requested, r.Machines[name].Droplet = time.Now(), d.ID // the request may have waited for the rate limit
-		if r.Began.IsZero() {
+		if r.Began.IsZero() && !r.IsDiscovered {
 			r.Began = d.Created
 		}
 	}))

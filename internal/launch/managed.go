@@ -32,9 +32,7 @@ func (l *launcher) learnMachines(tagged []cloud.Droplet) error {
 		if key == "" || !l.folder.isKnown() || !provision.IsMachine(l.spec.name, d.Name) || l.folder.machine(d.Name).Droplet == d.ID {
 			continue
 		}
-		if err := l.folder.changeMachine(d.Name, func(m *machineRecord) {
-			*m = machineRecord{Requested: d.Created, Droplet: d.ID, Address: d.PublicIPv4.String(), HostKey: key, IsReady: true}
-		}); err != nil {
+		if err := l.folder.changeMachine(d.Name, func(m *machineRecord) { *m = *publishedMachine(d) }); err != nil {
 			return err
 		}
 	}

@@ -59,6 +59,12 @@ func (s *observed) markedUID(cluster string) (uid string) {
 	return uid
 }
 
+// isMarked reports whether the cluster of this name has, or once had, a uid.
+func (s *observed) isMarked(cluster, uid string) bool {
+	_, exists := s.tags[uidMarker(cluster, uid)]
+	return exists
+}
+
 // countPooled returns how many droplets the pools of a cluster have.
 func (s *observed) countPooled(uid string) int { return s.tags[digitalocean.ClusterTag(uid)] }
 

@@ -76,6 +76,8 @@ type plan struct {
 	// recoverFrom are the surviving members of a store that has lost its quorum for good. isStoreUnchecked says that no load balancer was
 	// reachable, which the change of the firewall may fix.
 	recoverFrom []string
+	// lost are the droplets that a recovery deletes first: powered off, or never set up.
+	lost []cloud.Droplet
 	// rebuilds says that all load balancers are lost, so the first new one begins a store and adopts the pools' droplets.
 	rebuilds         bool
 	isStoreUnchecked bool

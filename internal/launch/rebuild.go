@@ -1,18 +1,74 @@
 package launch
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"net/netip"
+	"slices"
 
+	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/cloud/digitalocean"
 	"github.com/doproxy/doproxy/internal/provision"
+	"github.com/doproxy/doproxy/inventory"
 )
 
-// planRebuild plans new load balancers for a cluster that has lost all of them. The pools' droplets prove that the token is of the
-// cluster's account, and are what a rebuild adopts.
-func (l *launcher) planRebuild(ctx context.Context, p *plan, known *record) error {
+// planRecovery plans again for a store that needs a recovery, without the lost droplets.
+func (l *launcher) planRecovery(ctx context.Context, q *request, first *plan, s *observed) (*plan, error) {
+	known := l.folder.read()
+	if first.rebuilds {
+		if err := l.checkRebuild(ctx, &known, s); err != nil {
+			return nil, err
+		}
+		l.specifyRebuild(q, &known)
+	}
+	rest := *s
+	rest.tagged = slices.DeleteFunc(slices.Clone(s.tagged), func(d cloud.Droplet) bool { return slices.Contains(ids(first.lost), d.ID) })
+	p, err := makePlan(&l.spec, &known, &rest)
+	if err != nil {
+		return nil, err
+	}
+	p.rebuilds, p.recoverFrom, p.lost = first.rebuilds, first.recoverFrom, first.lost
+	return p, l.checkPlan(ctx, q, p, s)
+}
+
+// specifyRebuild describes the new load balancers: by the flags, then the backup, then the record. A resumed rebuild keeps its choice.
+func (l *launcher) specifyRebuild(q *request, known *record) {
+	w, t := &l.spec, &l.spec.template
+	w.stored, w.reserves = nil, false
+	l.shared = l.shared.WithoutCluster() // its pools would create droplets before the existing ones are adopted
+	saved := &inventory.LoadBalancers{}
+	if l.backup != nil {
+		l.shared.Settings.Ingress.ReservedIPs = l.backup.settings.Ingress.ReservedIPs
+		if !known.IsRebuilding {
+			saved = cmp.Or(l.backup.settings.LoadBalancers, saved)
+		}
+	}
+	w.nodes = cmp.Or(q.nodes, saved.Count, known.Nodes)
+	t.Size, t.Image = cmp.Or(q.size, saved.Size, t.Size), cmp.Or(q.image, saved.Image, t.Image)
+}
+
+// checkRebuild rejects a rebuild while the cluster may still run elsewhere, or in the wrong account. The pools' droplets or, with a backup,
+// the marker prove that the account is the cluster's.
+func (l *launcher) checkRebuild(ctx context.Context, known *record, s *observed) error {
+	addresses := []netip.Addr{known.ReservedIP}
+	if l.backup != nil {
+		addresses = append(addresses, l.backup.settings.Ingress.ReservedIPs...)
+	}
+	for _, ip := range s.reserved {
+		if !slices.Contains(addresses, ip.Address) || ip.Droplet == 0 || slices.Contains(ids(s.tagged), ip.Droplet) {
+			continue
+		}
+		if d, err := l.account.Droplet(ctx, ip.Droplet); err == nil {
+			return refused(fmt.Sprintf("the reserved IP %s is assigned to %s, which may still run the cluster; nothing was changed",
+				ip.Address, d.Name), "if it is a load balancer, tag it "+tagOf(l.spec.name)+"; otherwise unassign the address")
+		} else if !errors.Is(err, cloud.ErrNotFound) {
+			return err
+		}
+	}
 	pooled, err := l.account.Tagged(ctx, digitalocean.ClusterTag(known.UID))
-	if p.rebuilds = len(pooled) > 0; err != nil || p.rebuilds {
+	if l.adopts = len(pooled) > 0; err != nil || l.adopts || known.IsRebuilding || l.backup != nil && s.isMarked(l.spec.name, known.UID) {
 		return err
 	}
 	why := fmt.Sprintf("all load balancers of the cluster %s (uid %s) are lost, and the account has no droplet of its pools; "+

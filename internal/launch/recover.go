@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -18,8 +17,9 @@ import (
 
 // What a user can do about a cluster that launch cannot repair. None of it releases the site's address.
 const (
-	allLostFix = `to restore the cluster with its droplets and its address, see docs/disaster-recovery.md#all-load-balancers-are-lost`
-	silentFix  = "power on those that are off, run `systemctl start doproxy` where the agent is down, and check that --admin-from admits " +
+	allLostFix = "to restore the cluster with its droplets and its address, use --backup FILE: " +
+		"see docs/disaster-recovery.md#all-load-balancers-are-lost"
+	silentFix = "power on those that are off, run `systemctl start doproxy` where the agent is down, and check that --admin-from admits " +
 		"this machine"
 	noLeaderFix = `see docs/troubleshooting.md#the-store-has-no-leader`
 )
@@ -30,6 +30,10 @@ type survey struct {
 	// members respond as members of the cluster. silent may be members, and are unreachable or have no running agent.
 	members, silent []string
 	nodes           []string // all that the cluster knows
+	// unlisted are the droplets of nodes with a load balancer's name that lack the cluster's tag, or are deleted.
+	unlisted []int64
+	// off are powered off, and unfinished are replacements that have not joined the store.
+	off, unfinished []cloud.Droplet
 }
 
 // surveyStore asks one load balancer after the other until one knows a leader.
@@ -37,10 +41,16 @@ func (l *launcher) surveyStore(ctx context.Context, machines []cloud.Droplet) *s
 	found, uid := &survey{}, l.folder.read().UID
 	for _, d := range machines {
 		m := l.folder.machine(d.Name)
-		if m.FirstKey != "" && !m.IsReady || m.Address == "" && l.spec.stored != nil { // it was never set up
+		switch {
+		case isOff(d):
+			found.off = append(found.off, d)
 			continue
-		}
-		if m.Address == "" {
+		case m.FirstKey != "" && !m.IsReady: // it was never set up
+			continue
+		case m.Address == "" && l.spec.stored != nil:
+			found.unfinished = append(found.unfinished, d)
+			continue
+		case m.Address == "":
 			found.silent = append(found.silent, d.Name)
 			continue
 		}
@@ -54,8 +64,14 @@ func (l *launcher) surveyStore(ctx context.Context, machines []cloud.Droplet) *s
 			found.members = append(found.members, d.Name)
 			found.hasLeader = !m.MustRejoin && l.hasLeader(ctx, r)
 			for _, node := range s.Nodes {
-				found.nodes = append(found.nodes, strings.TrimPrefix(node.Name, "nodes/"))
+				name, id := strings.TrimPrefix(node.Name, "nodes/"), node.GetDropletId()
+				found.nodes = append(found.nodes, name)
+				if id != 0 && provision.IsMachine(l.spec.name, name) && !slices.Contains(ids(machines), id) {
+					found.unlisted = append(found.unlisted, id)
+				}
 			}
+		case l.spec.stored != nil && isUnconfigured(ctx, r):
+			found.unfinished = append(found.unfinished, d)
 		case m.IsReady && !m.MustRejoin:
 			found.silent = append(found.silent, d.Name)
 		}
@@ -67,6 +83,12 @@ func (l *launcher) surveyStore(ctx context.Context, machines []cloud.Droplet) *s
 	slices.Sort(found.nodes)
 	found.nodes = slices.Compact(found.nodes)
 	return found
+}
+
+// isUnconfigured reports whether `doproxy setup` has never run on a machine.
+func isUnconfigured(ctx context.Context, r *provision.Remote) bool {
+	_, err := r.Run(ctx, "test ! -e /etc/doproxy/doproxy.yml", nil, nil)
+	return err == nil
 }
 
 // hasLeader reports whether a member's store has a leader, which is the one that lists the members.
@@ -85,8 +107,8 @@ func (s *survey) mayElect() bool {
 }
 
 // checkStore finds out whether the existing cluster can take new members. If it has lost its quorum for good, it plans the recovery. That
-// is safe only if every missing member is one of launch's whose droplet is deleted: members that are merely cut off would form a second
-// store. With mayDefer, a cluster that is entirely unreachable is checked again after the firewall has changed.
+// is safe only if every missing member is one of launch's whose droplet is deleted or off: members that are merely cut off would form a
+// second store. With mayDefer, a cluster that is entirely unreachable is checked again after the firewall has changed.
 func (l *launcher) checkStore(ctx context.Context, p *plan, mayDefer bool) error {
 	known := l.folder.read()
 	if p.rebuilds = known.IsRebuilding; p.rebuilds { // an earlier run was interrupted
@@ -94,15 +116,21 @@ func (l *launcher) checkStore(ctx context.Context, p *plan, mayDefer bool) error
 	}
 	missing := missingMembers(&known, p.keep)
 	s := l.surveyStore(ctx, p.keep)
-	if s.hasLeader && len(missing) > 0 && sleep(ctx, 2*l.poll) == nil { // a leader steps down only a moment after it has lost its quorum
+	hasLosses := len(missing)+len(s.unlisted) > 0 || slices.ContainsFunc(p.keep, isOff)
+	if s.hasLeader && hasLosses && sleep(ctx, 2*l.poll) == nil { // a leader steps down only a moment after it has lost its quorum
 		s = l.surveyStore(ctx, p.keep)
 	}
 	for deadline := time.Now().Add(l.settle / 4); !s.hasLeader && s.mayElect() && time.Now().Before(deadline) && l.pause(ctx) == nil; {
 		s = l.surveyStore(ctx, p.keep)
 	}
 	if !s.hasLeader {
-		if err := l.checkDeleted(ctx, missing); err != nil {
+		if err := l.checkDeleted(ctx, slices.Concat(missing, s.unlisted)); err != nil {
 			return err
+		}
+	}
+	for _, d := range s.unfinished {
+		if slices.Contains(s.nodes, d.Name) { // it has joined after all
+			s.silent = append(s.silent, d.Name)
 		}
 	}
 	switch isUnreachable := len(s.members) == 0 && len(s.silent) > 0; {
@@ -114,12 +142,13 @@ func (l *launcher) checkStore(ctx context.Context, p *plan, mayDefer bool) error
 	case len(s.silent) > 0:
 		return refused(fmt.Sprintf("no leader of the store was found, and there is no response from %s; nothing was created",
 			strings.Join(s.silent, ", ")), silentFix,
-			"if one is permanently lost, delete its droplet and run this command again to replace it and, if necessary, recover the store")
-	case len(s.members) == 0 && l.spec.stored != nil:
-		return refused("all load balancers are lost, except for an unfinished replacement; nothing was created",
-			"delete the droplet "+strings.Join(names(p.keep), ", ")+", and run this command again")
+			"if one is permanently lost, power off or delete its droplet, and run this command again")
+	case len(s.members) == 0 && len(s.off) > 0 && l.backup == nil:
+		return refused("no load balancer is running, and the only copies of the store are on "+strings.Join(names(s.off), ", ")+
+			"; nothing was changed", "power them on, or add --backup FILE to delete them and restore that backup")
 	case len(s.members) == 0:
-		return l.planRebuild(ctx, p, &known)
+		p.rebuilds, p.lost = true, slices.Concat(s.off, s.unfinished)
+		return nil
 	case s.mayElect():
 		return refused("the store has no leader, although most load balancers respond; nothing was created", noLeaderFix)
 	}
@@ -129,33 +158,8 @@ func (l *launcher) checkStore(ctx context.Context, p *plan, mayDefer bool) error
 			"if they are permanently lost, run on "+s.members[0]+": `systemctl stop doproxy`, `doproxy cluster recover --yes`, "+
 				"`systemctl start doproxy`; then run this command again")
 	}
-	p.recoverFrom = s.members
+	p.recoverFrom, p.lost = s.members, s.off
 	return nil
-}
-
-// missingMembers returns the machines that were set up and are not among the cluster's droplets.
-func missingMembers(r *record, droplets []cloud.Droplet) map[string]*machineRecord {
-	missing := maps.Clone(r.Machines)
-	maps.DeleteFunc(missing, func(_ string, m *machineRecord) bool { return !m.IsReady || slices.Contains(ids(droplets), m.Droplet) })
-	return missing
-}
-
-// checkDeleted fails if a missing member's droplet has only lost its tag. The firewall then cuts it off, but it still runs.
-func (l *launcher) checkDeleted(ctx context.Context, missing map[string]*machineRecord) error {
-	var untagged []string
-	for _, name := range slices.Sorted(maps.Keys(missing)) {
-		if _, err := l.account.Droplet(ctx, missing[name].Droplet); err == nil {
-			untagged = append(untagged, name)
-		} else if !errors.Is(err, cloud.ErrNotFound) {
-			return err
-		}
-	}
-	if len(untagged) == 0 {
-		return nil
-	}
-	tag := tagOf(l.spec.name)
-	return refused(fmt.Sprintf("no leader of the store was found, and the tag %s is missing from %s; nothing was created",
-		tag, strings.Join(untagged, ", ")), "restore it: `doctl compute droplet tag "+strings.Join(untagged, " ")+" --tag-name "+tag+"`")
 }
 
 // restoreStore carries out the recovery that the plan has, if any.
@@ -168,12 +172,18 @@ func (l *launcher) restoreStore(ctx context.Context, p *plan) error {
 			return refused("the load balancers are reachable now, and the store needs a recovery, which the plan did not show")
 		}
 	}
+	if p.rebuilds && !l.folder.read().IsRebuilding {
+		if err := l.deleteLost(ctx, p.lost); err != nil {
+			return err
+		}
+		return l.folder.change(func(r *record) { r.IsRebuilding, r.Founder = true, "" })
+	}
 	if len(p.recoverFrom) == 0 {
 		return nil
 	}
 	const place = "recovery"
 	l.steps.Set(place, "finding the latest copy of the store")
-	name, err := l.recoverStore(ctx, p.recoverFrom)
+	name, err := l.recoverStore(ctx, p.recoverFrom, p.lost)
 	if err != nil {
 		l.steps.Failed(place, explain(err))
 		return fmt.Errorf("recovering the store: %w", err)
@@ -188,7 +198,7 @@ func whileStopped(command string) string {
 }
 
 // recoverStore makes the survivor with the latest log the only member of the store, and returns its name. The others join again later.
-func (l *launcher) recoverStore(ctx context.Context, survivors []string) (string, error) {
+func (l *launcher) recoverStore(ctx context.Context, survivors []string, lost []cloud.Droplet) (string, error) {
 	var (
 		best *provision.Remote
 		log  cli.Recovery
@@ -210,6 +220,13 @@ func (l *launcher) recoverStore(ctx context.Context, survivors []string) (string
 		if best == nil || cmp.Or(cmp.Compare(has.Term, log.Term), cmp.Compare(has.Index, log.Index)) > 0 {
 			best, log = r, has
 		}
+	}
+	if log.Index == 0 {
+		return "", refused("no running load balancer has a copy of the store; nothing was deleted", silentFix,
+			"otherwise, see docs/disaster-recovery.md#the-store-is-lost")
+	}
+	if err := l.deleteLost(ctx, lost); err != nil {
+		return "", err
 	}
 	if err := l.folder.change(func(k *record) {
 		for _, name := range survivors {

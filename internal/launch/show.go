@@ -20,6 +20,16 @@ func (l *launcher) showPlan(p *plan) {
 	if p.rebuilds {
 		rows = append(rows, []string{"recovery", "initialize a new store and adopt the pools' droplets: all load balancers are lost"})
 	}
+	if l.backup != nil {
+		rows = append(rows, []string{"backup", fmt.Sprintf("restore %s from %q, including its pool sizes", l.backup.path, l.backup.Time)})
+	}
+	for _, d := range p.lost {
+		why := "it never joined the cluster"
+		if isOff(d) {
+			why = "it is powered off, and must not return with the old store"
+		}
+		rows = append(rows, []string{"delete", d.Name + " and its disk: " + why})
+	}
 	if n := len(p.create); n > 0 {
 		rows = append(rows, []string{counted(n, "droplet"), fmt.Sprintf("%s (%s, %s)", strings.Join(p.create, ", "), t.Size, t.Image)})
 	}
@@ -130,6 +140,7 @@ type planOutcome struct {
 	Image      string   `json:"image"`
 	Keep       []string `json:"keep"`
 	Create     []string `json:"create"`
+	Delete     []string `json:"delete,omitempty"`
 	Settings   string   `json:"settings_changes,omitempty"`
 	Firewall   bool     `json:"changes_firewall"`
 	ReservedIP bool     `json:"reserves_ip"`
@@ -143,7 +154,7 @@ func (l *launcher) planJSON(p *plan) planOutcome {
 	return planOutcome{
 		DryRun: true, Name: l.spec.name, Region: t.Region, Size: t.Size, Image: t.Image, Settings: p.settings,
 		Keep: names(p.keep), Create: append([]string{}, p.create...), Firewall: p.firewall != nil, ReservedIP: p.reserve,
-		Recovers: len(p.recoverFrom) > 0 || p.rebuilds, Before: int64(p.before), After: int64(p.after),
+		Recovers: len(p.recoverFrom) > 0 || p.rebuilds, Before: int64(p.before), After: int64(p.after), Delete: names(p.lost),
 	}
 }
 
@@ -151,7 +162,7 @@ func (l *launcher) planJSON(p *plan) planOutcome {
 func (l *launcher) showOutcome(out *outcome) {
 	l.console.Printf("%s is up, with %s in %s.\n\n  %s\n\n",
 		out.Name, counted(len(out.Nodes), "load balancer"), l.spec.template.Region, out.URL)
-	if l.rebuilds {
+	if l.rebuilds && l.backup == nil {
 		l.console.Printf("It has adopted the droplets, but not their pools' settings or certificates. Restore them now:\n"+
 			"  doproxy --context %s restore -f backup.yml\n", out.Context)
 	} else if len(l.shared.Pools) == 0 && !l.hasPools {

@@ -1,0 +1,97 @@
+package launch
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/provision"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// backup is the file of --backup. It is read only once, because it may be a pipe.
+type backup struct {
+	config.Backup
+	path       string
+	data       []byte
+	settings   inventory.Settings
+	hasSecrets bool
+}
+
+func (l *launcher) loadBackup(path string) error {
+	if path == "" {
+		return nil
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return misused("--backup: " + err.Error())
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, config.MaxFile+1))
+	if err != nil {
+		return misused("--backup: " + err.Error())
+	}
+	doc, err := l.cli.Parse(path, data)
+	if err != nil {
+		return &cli.Failure{Op: op, Err: err, Exit: cli.ExitUsage}
+	}
+	if doc.Backup == nil || doc.Backup.UID == "" || doc.Settings == nil {
+		return misused("--backup "+path+": is not a backup", "use a file from `doproxy backup --secrets`")
+	}
+	l.backup = &backup{
+		Backup: config.Backup(*doc.Backup), path: path, data: data,
+		settings: api.SettingsFromProto(doc.Settings), hasSecrets: doc.RecoveryData != "",
+	}
+	return nil
+}
+
+// checkBackup rejects a backup of another cluster, which would duplicate that cluster's droplets and take its addresses.
+func (l *launcher) checkBackup(s *observed) error {
+	if b := l.backup; b != nil && b.UID != l.folder.read().UID && !s.isMarked(l.spec.name, b.UID) {
+		return refused(fmt.Sprintf("--backup %s: this account has no launched cluster %s with its uid %q; nothing was changed",
+			b.path, l.spec.name, b.UID), "check --name, the file and the DigitalOcean token", allLostFix)
+	}
+	return nil
+}
+
+// restoreBackup restores the backup, if any, into a rebuilt cluster, without waiting.
+func (l *launcher) restoreBackup(ctx context.Context, member *provision.Remote) error {
+	if l.backup == nil {
+		return nil
+	}
+	return l.runRestore(ctx, member, "restoring "+l.backup.path, "--no-wait")
+}
+
+// awaitBackup waits until the cluster serves the restored backup.
+func (l *launcher) awaitBackup(ctx context.Context, member *provision.Remote) error {
+	if l.backup == nil {
+		return nil
+	}
+	if err := l.runRestore(ctx, member, "waiting for its pools, firewalls and addresses", "--wait"); err != nil {
+		return err
+	}
+	l.steps.Done("backup", "restored")
+	return l.awaitPools(ctx, member)
+}
+
+// runRestore runs `doproxy restore` without load_balancers, which handOver sets to match the new nodes.
+func (l *launcher) runRestore(ctx context.Context, member *provision.Remote, state, waitFlag string) error {
+	l.steps.Set("backup", state)
+	opts := l.optionsFor(member)
+	opts.Parse = func(string, []byte) (*cli.Document, error) {
+		doc, err := l.cli.Parse(l.backup.path, l.backup.data)
+		if err == nil {
+			doc.Settings.LoadBalancers = nil
+		}
+		return doc, err
+	}
+	if _, err := cli.Call(ctx, opts, "--context", "local", "restore", "-f", "-", "--yes", waitFlag); err != nil {
+		l.steps.Failed("backup", explain(err))
+		return fmt.Errorf("--backup %s: %w", l.backup.path, err)
+	}
+	return nil
+}
