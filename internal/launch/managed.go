@@ -90,7 +90,9 @@ func (l *launcher) handOver(ctx context.Context, member *provision.Remote) error
 	}
 	settings := *known.LoadBalancers
 	settings.Count, settings.Region, settings.Size, settings.Image = known.Nodes, t.Region, t.Size, t.Image
-	settings.SSHKeys = slices.Compact(slices.Sorted(slices.Values(slices.Concat(settings.SSHKeys, t.SSHKeys))))
+	if !known.IsDiscovered || len(known.SSHKeys) > 0 { // otherwise it is a granted key, which the leader finds by its name
+		settings.SSHKeys = slices.Compact(slices.Sorted(slices.Values(slices.Concat(settings.SSHKeys, t.SSHKeys))))
+	}
 	err := l.writeSettings(ctx, member, &settings)
 	if rejected, ok := errors.AsType[*client.Error](err); ok && strings.Contains(rejected.Error(), "update_mask") {
 		l.steps.Done("replacement", "manual: this version of doproxy does not replace lost load balancers")
