@@ -50,11 +50,12 @@ func (a *agent) watchScopes(ctx context.Context, api *digitalocean.Client) {
 // usedFeatures returns the features for which the cluster needs its token.
 func usedFeatures(s *inventory.State) []digitalocean.Feature {
 	features := []digitalocean.Feature{digitalocean.FeatureDroplets}
+	usesKeys := s.Settings.LoadBalancers.IsEnabled() && len(s.Settings.LoadBalancers.SSHKeys)+len(s.Settings.DefaultSSHKeys()) > 0
 	for pool := range s.Pools.Values() {
-		if len(pool.Template.SSHKeys)+len(s.Settings.DefaultSSHKeys()) > 0 {
-			features = append(features, digitalocean.FeatureSSHKeys)
-			break
-		}
+		usesKeys = usesKeys || len(pool.Template.SSHKeys)+len(s.Settings.DefaultSSHKeys()) > 0
+	}
+	if usesKeys {
+		features = append(features, digitalocean.FeatureSSHKeys)
 	}
 	if len(s.Settings.Ingress.ReservedIPs) > 0 {
 		features = append(features, digitalocean.FeatureReservedIPs)

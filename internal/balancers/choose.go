@@ -118,6 +118,10 @@ func restartBlocker(s *inventory.State, now time.Time, lost []inventory.Machine)
 		return slices.ContainsFunc(lost, func(m inventory.Machine) bool { return m.Name == node })
 	}
 	if s.Restart.IsUnderWay() {
+		// These phases have no deadline, and a drain never ends if its own node is lost.
+		if phase := s.Restart.Current().Phase; len(lost) > 0 && (phase == inventory.RestartDraining || phase == inventory.RestartHeld) {
+			return ""
+		}
 		return "the rolling restart, which is at " + s.Restart.Current().Node
 	}
 	if m := s.OtherRestarting("", now); m != nil && !isLost(m.Name) {

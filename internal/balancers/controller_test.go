@@ -132,6 +132,34 @@ func TestLimitsSpareTheReplacementOfADeletedNode(t *testing.T) {
 	}
 }
 
+func TestStalledRestartDoesNotPreventRepair(t *testing.T) {
+	for _, phase := range []inventory.RestartPhase{inventory.RestartDraining, inventory.RestartHeld} {
+		run(t, func(w *world) {
+			w.Put(w.Keys.Prefix()+"rolling-restart", inventory.RollingRestart{Steps: []inventory.RestartStep{{Node: "shop-lb-2", Phase: phase}}})
+			w.destroy("shop-lb-2")
+			w.expectDroplets(5*time.Minute, "1 3 4")
+		})
+	}
+}
+
+// TestRecoveryDuringReplacement loses the bootstrap key. A machine that has joined stays, and another is replaced without a backoff.
+func TestRecoveryDuringReplacement(t *testing.T) {
+	for phase, want := range map[inventory.MachinePhase]string{inventory.MachineBooting: "1 3 5", inventory.MachineJoining: "1 3 4"} {
+		run(t, func(w *world) {
+			w.destroy("shop-lb-2")
+			w.await(string(phase), func() bool { return w.State().Machines.ByName["shop-lb-4"].Phase == phase })
+			w.edit(func() {
+				w.lostSecret = w.State().Machines.ByName["shop-lb-4"].Bootstrap
+				w.endTerm(nil)
+			})
+			w.expectDroplets(5*time.Minute, want)
+			if failed := w.Events(EventFailed); len(failed) > 0 {
+				w.t.Errorf("%s: %+v", phase, failed)
+			}
+		})
+	}
+}
+
 func TestDisabled(t *testing.T) {
 	run(t, func(w *world) {
 		w.configure(func(s *inventory.Settings) { s.LoadBalancers.Disabled = true })

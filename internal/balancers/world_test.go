@@ -52,6 +52,8 @@ type world struct {
 	// The leader is killed at step killAt. Steps are the moments before and after each write and each change.
 	steps, killAt int
 	installErr    error
+	// lostSecret cannot be unsealed, as after a recovery.
+	lostSecret []byte
 }
 
 type fakeNode struct {
@@ -292,6 +294,15 @@ func (w *world) Remove(ctx context.Context, name string, _ bool) error {
 			w.t.Errorf("%s leaves %d healthy voters behind; %s leads", name, len(voters), w.leader)
 		}
 	})
+}
+
+func (w *world) Unseal(ctx context.Context, sealed []byte) ([]byte, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if slices.Equal(sealed, w.lostSecret) {
+		return nil, inventory.ErrSecretLost
+	}
+	return w.PlainSealer.Unseal(ctx, sealed)
 }
 
 func (w *world) StepDown(ctx context.Context) error {
