@@ -127,11 +127,13 @@ func (l *launcher) findLoginKeys(ctx context.Context, r *remains, s *observed) (
 	if len(l.folder.read().SSHKeys) > 0 {
 		return l.useAgent(ctx)
 	}
-	if !l.folder.isKnown() {
+	if !l.folder.isKnown() || l.folder.read().IsDiscovered {
 		if _, wasLaunched := s.tags[tagOf(l.spec.name)]; wasLaunched {
 			r.fingerprints, err = l.account.SSHKeysNamed(ctx, firewallOf(l.spec.name))
 		}
-		return err
+		if err != nil || !l.folder.isKnown() {
+			return err
+		}
 	}
 	signer, err := l.folder.loginKey()
 	if err != nil {
@@ -139,8 +141,8 @@ func (l *launcher) findLoginKeys(ctx context.Context, r *remains, s *observed) (
 	}
 	l.login = []ssh.AuthMethod{ssh.PublicKeys(signer)}
 	keys, err := l.account.SSHKeys(ctx)
-	if fingerprint := ssh.FingerprintLegacyMD5(signer.PublicKey()); keys[fingerprint] != "" {
-		r.fingerprints = []string{fingerprint}
+	if fingerprint := ssh.FingerprintLegacyMD5(signer.PublicKey()); keys[fingerprint] != "" && !slices.Contains(r.fingerprints, fingerprint) {
+		r.fingerprints = append(r.fingerprints, fingerprint)
 	}
 	return err
 }
