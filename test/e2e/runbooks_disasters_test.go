@@ -1,8 +1,10 @@
 package e2e
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 )
 
 const (
@@ -41,8 +43,10 @@ var disasterRunbooks = []runbook{
 	}},
 	{name: "launch recovers", sections: []string{"Two of three load balancers are lost"}, column: "recover", may: machinesLost,
 		run: func(e *everything) {
-			e.destroy(e.byRole()[1:]...)
-			e.operator("doproxy launch --name NAME", "NAME", "doproxy")
+			all := e.byRole()
+			e.powerOff(all[0], all[1])
+			e.check(os.Remove(filepath.Join(e.home, ".config/doproxy/clusters/doproxy/launch.json"))) // as on a colleague's machine
+			e.t.Log(e.operator("doproxy launch --name NAME", "NAME", "doproxy shop.yml"))
 		}},
 	{name: "all addresses change", sections: []string{comeAndGo, recovery}, column: "recover", run: func(e *everything) {
 		all := e.byRole()
@@ -101,9 +105,34 @@ func (e *everything) rebuild(b balancer, uid string) {
 
 func loseAll(e *everything) {
 	e.operator("doproxy backup --secrets -f doproxy-backup.yml", "doproxy-backup", "backup")
-	e.destroy(e.balancers()...)
-	e.operator("doproxy launch --name NAME shop.yml", "NAME", "doproxy")
-	e.operator("doproxy restore -f backup.yml")
+	all := e.byRole()
+	e.powerOff(all...)
+	e.destroy(all[1:]...)
+	e.check(os.RemoveAll(filepath.Join(e.home, ".config/doproxy")))
+	const command = "doproxy launch --name NAME --backup backup.yml shop.yml"
+	e.t.Log(e.operator(command, "NAME", "doproxy"))
+	e.check(e.visit(e.address))
+	if out := e.operator(command, "NAME", "doproxy"); !strings.Contains(out, "--backup is not used") {
+		e.t.Errorf("the second run:\n%s", out)
+	}
+}
+
+// powerOff cuts the power of load balancers, and waits until DigitalOcean reports that.
+func (e *everything) powerOff(all ...balancer) {
+	e.t.Helper()
+	for _, b := range all {
+		_, _, err := e.cloud.API.DropletActions.PowerOff(e.t.Context(), b.id)
+		e.check(err)
+	}
+	for _, b := range all {
+		eventually(e.t, b.name+" is off", func() error {
+			d, _, err := e.cloud.API.Droplets.Get(e.t.Context(), b.id)
+			if err == nil && (d.Status != "off" || b.IsOn()) {
+				err = errors.New("it still runs")
+			}
+			return err
+		})
+	}
 }
 
 // copyBackup makes a backup on the laptop, and copies it to a load balancer as /root/backup.yml.

@@ -98,7 +98,7 @@ var changesState = regexp.MustCompile(`cluster (init|join|recover|remove|rotate-
 // notRunbooks are the sections with such a command that TestRunbooks does not follow, and why.
 var notRunbooks = map[string]string{
 	"Remove a launched cluster":     "it leaves no cluster; see TestLaunch",
-	"The cluster directory is lost": "launch changes nothing without the directory; see the tests of package launch",
+	"The cluster directory is lost": "the runbooks for lost load balancers delete the directory first",
 	"Firewall":                      "it changes only DigitalOcean's firewall; see the tests of package launch",
 	"Set up existing machines":      "it starts without a cluster; see setup_test.go",
 	"Remote access":                 "it only names a flag of setup",
