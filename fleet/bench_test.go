@@ -39,7 +39,16 @@ func BenchmarkPlan(b *testing.B) {
 	for _, n := range []int{10, 1000, 10000} {
 		b.Run(fmt.Sprintf("resting-%d", n), func(b *testing.B) {
 			in := resting(n)
-			in.Facts.UpdateIndex(in.State, in.Now)
+			buildIndexes(&in)
+			b.ReportAllocs()
+			for b.Loop() {
+				Plan(in)
+			}
+		})
+		b.Run(fmt.Sprintf("one-is-surplus-of-%d", n), func(b *testing.B) {
+			in := resting(n)
+			in.State.Pools.Get("web").Desired--
+			buildIndexes(&in)
 			b.ReportAllocs()
 			for b.Loop() {
 				Plan(in)
@@ -53,7 +62,7 @@ func BenchmarkPlan(b *testing.B) {
 			for node := range in.State.Nodes.Values() {
 				node.Servers = map[string]inventory.ServerState{"web-7": {Health: inventory.Up}}
 			}
-			in.Facts.UpdateIndex(in.State, in.Now)
+			buildIndexes(&in)
 			b.ReportAllocs()
 			for b.Loop() {
 				if d := Plan(in); len(d.Groups) != 1 {
@@ -62,4 +71,10 @@ func BenchmarkPlan(b *testing.B) {
 			}
 		})
 	}
+}
+
+// buildIndexes does what the mirror and the controller do before a plan. A state without its sort order would sort on every use.
+func buildIndexes(in *Input) {
+	in.State = in.State.OfPools([]string{"web"})
+	in.Facts.UpdateIndex(in.State, in.Now)
 }

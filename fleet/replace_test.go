@@ -276,6 +276,9 @@ func (w *world) checkReplacements(in Input, d Decision) {
 	}
 	replaced := map[string]string{}
 	for _, n := range next.All() {
+		if slices.Contains(in.State.Pools.Get(n.Pool).Remove, n.Name) { // it no longer counts as a replacement
+			continue
+		}
 		if other := replaced[n.Replaces]; n.Replaces != "" && other != "" && !n.Phase.Leaving() && next.Get(n.Replaces) != nil {
 			w.T.Fatalf("%s and %s both take the place of %s", n.Name, other, n.Replaces)
 		}
