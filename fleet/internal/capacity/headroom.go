@@ -72,7 +72,7 @@ func limitHeadroom(limits inventory.Limits, used inventory.Usage, price inventor
 	return max(0, n), limit
 }
 
-// ValueOf returns a limit, or 0 if it is unset. Values below 1 mean no limit.
+// valueOf returns a limit, or 0 if it is unset. Values below 1 mean no limit.
 func valueOf(limit *int) int {
 	if limit == nil {
 		return 0

@@ -23,7 +23,7 @@ func Reopen(pool *draft.Pool) *draft.Proposal {
 
 // Evaluate proposes to promote, pause or roll back the latest template. It returns the target with the resulting trial.
 func Evaluate(pool *draft.Pool, target Target, evidence *Evidence) (Target, *draft.Proposal) {
-	if pool.Rollout() == nil {
+	if r := pool.Rollout(); r == nil || r.Phase == inventory.RolloutComplete && pool.Fallback() == nil {
 		return target, nil
 	}
 	p := pool.Propose()
@@ -49,6 +49,9 @@ type Progress struct {
 
 // Advance proposes the next step of a pool's rollout, staged backend and pending routes.
 func Advance(pool *draft.Pool, target Target, evidence *Evidence) (Progress, *draft.Proposal) {
+	if !pool.IsRolling() && pool.View.State.StagedBackends.Get(pool.Name()) == nil && len(pool.Record().PendingRoutes) == 0 {
+		return Progress{}, nil
+	}
 	p := pool.Propose()
 	progress := target.checkProgress(p)
 	advanceStagedBackend(p, evidence)
