@@ -144,6 +144,12 @@ func (c *controller) observeAt(v control.View, due time.Time, out control.Plan) 
 	case v.Now.Before(due):
 		out.Next = due
 	case v.Budget != nil && v.Budget[cloud.Create].N == 0:
+		if name := v.State.Machines.Changing(); name != "" || len(c.down) > 0 {
+			out = reporting(inventory.Condition{
+				Key: string(EventChanging) + "/" + name, Type: EventChanging,
+				Message: "changes to the load balancers are waiting for DigitalOcean's API rate limit",
+			})
+		}
 		out.Next = v.Now.Add(busyPoll)
 	default:
 		out.Calls = append(out.Calls, control.NewCall("observe load balancers",

@@ -28,13 +28,13 @@ func openAPI(r *provision.Remote) (*client.Client, error) {
 }
 
 // call calls one method on a node.
-func call[Req, Res any](ctx context.Context, r *provision.Remote, m method[Req, Res], request *Req, options ...grpc.CallOption) (*Res, error) {
+func call[Req, Res any](ctx context.Context, r *provision.Remote, m method[Req, Res], req *Req, options ...grpc.CallOption) (*Res, error) {
 	c, err := openAPI(r)
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
-	return m(c, ctx, request, options...)
+	return m(c, ctx, req, options...)
 }
 
 // membershipOf returns the members of a node's store, or nil if that has no leader.

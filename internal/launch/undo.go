@@ -233,6 +233,9 @@ func (l *launcher) showRemains(r *remains) {
 		rows = append(rows, []string{"SSH key", fingerprint})
 	}
 	for _, tag := range r.tags {
+		if prefix := provision.HostKeyTag(l.spec.name, ""); strings.HasPrefix(tag, prefix) {
+			tag = prefix + "…" // the key is wider than a terminal
+		}
 		rows = append(rows, []string{"tag", tag})
 	}
 	l.console.Printf("To be removed:\n")

@@ -81,7 +81,7 @@ func (r *Remote) PrepareHostKey(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	key, _, _, _, err := ssh.ParseAuthorizedKey([]byte(made))
+	key, _, _, _, err := ssh.ParseAuthorizedKey([]byte(made)) //nolint:dogsled // Only the key is needed.
 	if err != nil || key.Type() != ssh.KeyAlgoED25519 {
 		return "", fmt.Errorf("expected a key from ssh-keygen, got %.80q", made)
 	}

@@ -48,13 +48,19 @@ type laptop struct {
 
 func newLaptop(t *testing.T) *laptop {
 	t.Helper()
+	return newLimitedLaptop(t, 250)
+}
+
+// newLimitedLaptop is newLaptop with another limit of API requests per minute.
+func newLimitedLaptop(t *testing.T, perMinute int) *laptop {
+	t.Helper()
 	if testing.Short() {
 		t.Skip("boots whole machines")
 	}
 	hub := machinetest.Start(t)
 	return &laptop{t: t, hub: hub, home: t.TempDir(), cloud: hub.StartCloud(dosim.Options{
 		DropletPort: 80, BootDelay: time.Second, ListLag: time.Second, GetLag: 2 * time.Second, FirewallDelay: 4 * time.Second,
-		RateLimitMinute: 250, RateLimitHour: 5000, WithdrawnImages: []string{"debian-12-x64"},
+		RateLimitMinute: perMinute, RateLimitHour: 5000, WithdrawnImages: []string{"debian-12-x64"},
 		LimitedTokens: map[string][]string{launchToken: strings.Fields(documented(t, "docs/configuration.md", launchScopes))},
 	})}
 }

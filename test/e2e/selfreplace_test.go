@@ -33,7 +33,11 @@ type launchedSite struct {
 // between. During the last replacement the leader is killed at each step. It also checks that a context outlives the nodes.
 func TestSelfReplacement(t *testing.T) {
 	t.Parallel()
-	s := &launchedSite{laptop: newLaptop(t)}
+	perMinute := 5000 // with a new leader every few seconds, DigitalOcean's limit adds a minute of waiting
+	if *longReplacement {
+		perMinute = 250
+	}
+	s := &launchedSite{laptop: newLimitedLaptop(t, perMinute)}
 	before, file := s.account(), simulatorAddress+documented(t, "README.md", yamlBlock)
 	s.must("launch", "--yes", s.write("web.yml", file))
 	s.address = s.account()["addresses"][0]
