@@ -54,7 +54,19 @@ type bearer struct{ next http.RoundTripper }
 func (b bearer) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	r.Header.Set("Authorization", "Bearer "+dosim.DefaultToken)
-	return b.next.RoundTrip(r)
+	for { // the programs under test share the rate limit, and may have used it up
+		response, err := b.next.RoundTrip(r)
+		if err != nil || response.StatusCode != http.StatusTooManyRequests {
+			return response, err
+		}
+		response.Body.Close()
+		time.Sleep(time.Second)
+		if r.GetBody != nil {
+			if r.Body, err = r.GetBody(); err != nil {
+				return nil, err
+			}
+		}
+	}
 }
 
 // Create creates a droplet and waits until its machine has booted and its user data is carried out. If the test fails,
