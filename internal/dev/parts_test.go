@@ -8,12 +8,14 @@ import (
 )
 
 func TestTemplateWithSource(t *testing.T) {
-	text := templateWithSource("127.64.255.1")
-	_, defaults, _ := strings.Cut(text, "\ndefaults\n")
-	if !strings.HasPrefix(defaults, "    source 127.64.255.1\n") {
-		t.Errorf("the defaults begin with %.50q", defaults)
+	tmpl, err := haproxy.ParseTemplate(templateWithSource("127.64.255.1"))
+	if err != nil {
+		t.Fatal(err)
 	}
-	if _, err := haproxy.ParseTemplate(text); err != nil {
-		t.Error(err)
+	text, err := haproxy.Render(tmpl, haproxy.Config{Global: haproxy.Global{AdminSocket: "/run/admin.sock"}, Binds: []haproxy.Bind{{Address: ":80"}}})
+	_, defaults, _ := strings.Cut(string(text), "\ndefaults\n")
+	defaults, _, _ = strings.Cut(defaults, "\nfrontend ")
+	if !strings.Contains(defaults, "    source 127.64.255.1\n") {
+		t.Errorf("the defaults are %q: %v", defaults, err)
 	}
 }

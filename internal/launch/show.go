@@ -169,8 +169,5 @@ func (l *launcher) showOutcome(out *outcome) {
 		l.console.Printf("It has no pools yet, so it responds with 503. Create one:\n  doproxy --context %s apply -f pools.yml\n", out.Context)
 	}
 	l.console.Printf("Check its status:\n  doproxy --context %s status\n", out.Context)
-	if len(l.folder.read().SSHKeys) == 0 {
-		l.console.Printf("Log in:\n  ssh -i %s -o UserKnownHostsFile=%s root@%s\n", l.folder.file(loginKeyFile), l.folder.file("known_hosts"),
-			out.Nodes[0].Address)
-	}
+	l.console.Printf("Log in:\n  doproxy --context %s ssh %s\n", out.Context, out.Nodes[0].Name)
 }

@@ -263,6 +263,7 @@ type Operation struct {
 	//	operations/requests.{request_id}: the CreateDroplets or DeleteDroplets request with this ID
 	//	operations/pools.{pool}.size: the pool reaches its desired size, with all droplets serving
 	//	operations/pools.{pool}.apply: like size, and every HAProxy has applied the stored pool
+	//	operations/settings.{section}: ingress, firewalls or load_balancers is in effect
 	//	operations/pools.{pool}.rebalance
 	//	operations/pools.{pool}.rollout: the rollout; append ".{generation}" for a specific generation
 	//	operations/nodes.{node}.drain

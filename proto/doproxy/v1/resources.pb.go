@@ -276,8 +276,6 @@ type Pool struct {
 	// The autoscaler's last decision; unset if there is none. Set by GetPool, ListPools and
 	// GetStatus.
 	ScalingDecision *ScalingDecision `protobuf:"bytes,25,opt,name=scaling_decision,json=scalingDecision,proto3" json:"scaling_decision,omitempty"`
-	// The worst problem that the pool's clients have, if any. Set by GetStatus, GetPool and ListPools.
-	TrafficProblem *Condition `protobuf:"bytes,50,opt,name=traffic_problem,json=trafficProblem,proto3" json:"traffic_problem,omitempty"`
 	// Self-healing of failed droplets. If unset, the defaults apply.
 	Healing *Healing `protobuf:"bytes,26,opt,name=healing,proto3" json:"healing,omitempty"`
 	// Rolling updates after template changes. If unset, the defaults apply.
@@ -304,9 +302,11 @@ type Pool struct {
 	// balancers. 0 means no limit. Set by GetPool, ListPools and GetStatus.
 	MaxConnectionsTotal int64 `protobuf:"varint,35,opt,name=max_connections_total,json=maxConnectionsTotal,proto3" json:"max_connections_total,omitempty"`
 	// Additional traffic that the droplets accept if firewalls.managed is set.
-	Firewall      *PoolFirewall `protobuf:"bytes,40,opt,name=firewall,proto3" json:"firewall,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Firewall *PoolFirewall `protobuf:"bytes,40,opt,name=firewall,proto3" json:"firewall,omitempty"`
+	// The worst problem that the pool's clients have, if any. Set by GetStatus, GetPool and ListPools.
+	TrafficProblem *Condition `protobuf:"bytes,50,opt,name=traffic_problem,json=trafficProblem,proto3" json:"traffic_problem,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Pool) Reset() {
@@ -514,13 +514,6 @@ func (x *Pool) GetScalingDecision() *ScalingDecision {
 	return nil
 }
 
-func (x *Pool) GetTrafficProblem() *Condition {
-	if x != nil {
-		return x.TrafficProblem
-	}
-	return nil
-}
-
 func (x *Pool) GetHealing() *Healing {
 	if x != nil {
 		return x.Healing
@@ -594,6 +587,13 @@ func (x *Pool) GetMaxConnectionsTotal() int64 {
 func (x *Pool) GetFirewall() *PoolFirewall {
 	if x != nil {
 		return x.Firewall
+	}
+	return nil
+}
+
+func (x *Pool) GetTrafficProblem() *Condition {
+	if x != nil {
+		return x.TrafficProblem
 	}
 	return nil
 }
@@ -5424,8 +5424,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\n" +
 	"desired_by\x18\x17 \x01(\tB\x03\xe0A\x03R\tdesiredBy\x12B\n" +
 	"\fdesired_time\x18\x18 \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x03R\vdesiredTime\x12K\n" +
-	"\x10scaling_decision\x18\x19 \x01(\v2\x1b.doproxy.v1.ScalingDecisionB\x03\xe0A\x03R\x0fscalingDecision\x12C\n" +
-	"\x0ftraffic_problem\x182 \x01(\v2\x15.doproxy.v1.ConditionB\x03\xe0A\x03R\x0etrafficProblem\x122\n" +
+	"\x10scaling_decision\x18\x19 \x01(\v2\x1b.doproxy.v1.ScalingDecisionB\x03\xe0A\x03R\x0fscalingDecision\x122\n" +
 	"\ahealing\x18\x1a \x01(\v2\x13.doproxy.v1.HealingB\x03\xe0A\x01R\ahealing\x128\n" +
 	"\arollout\x18\x1b \x01(\v2\x19.doproxy.v1.RolloutPolicyB\x03\xe0A\x01R\arollout\x12?\n" +
 	"\x0eactive_rollout\x18\x1c \x01(\v2\x13.doproxy.v1.RolloutB\x03\xe0A\x03R\ractiveRollout\x12!\n" +
@@ -5436,7 +5435,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x0erebalance_time\x18! \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x03R\rrebalanceTime\x128\n" +
 	"\bwarnings\x18\" \x03(\v2\x17.doproxy.v1.PoolWarningB\x03\xe0A\x03R\bwarnings\x127\n" +
 	"\x15max_connections_total\x18# \x01(\x03B\x03\xe0A\x03R\x13maxConnectionsTotal\x129\n" +
-	"\bfirewall\x18( \x01(\v2\x18.doproxy.v1.PoolFirewallB\x03\xe0A\x01R\bfirewall:,\xeaA)\n" +
+	"\bfirewall\x18( \x01(\v2\x18.doproxy.v1.PoolFirewallB\x03\xe0A\x01R\bfirewall\x12C\n" +
+	"\x0ftraffic_problem\x182 \x01(\v2\x15.doproxy.v1.ConditionB\x03\xe0A\x03R\x0etrafficProblem:,\xeaA)\n" +
 	"\fdoproxy/Pool\x12\fpools/{pool}*\x05pools2\x04poolB\n" +
 	"\n" +
 	"\b_desired\"\xef\x01\n" +
@@ -6065,15 +6065,15 @@ var file_doproxy_v1_resources_proto_depIdxs = []int32{
 	54,  // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
 	52,  // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
 	55,  // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
-	23,  // 13: doproxy.v1.Pool.traffic_problem:type_name -> doproxy.v1.Condition
-	56,  // 14: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
-	57,  // 15: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
-	58,  // 16: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
-	7,   // 17: doproxy.v1.Pool.staged_backend:type_name -> doproxy.v1.StagedBackend
-	5,   // 18: doproxy.v1.Pool.variant_statuses:type_name -> doproxy.v1.VariantStatus
-	52,  // 19: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
-	4,   // 20: doproxy.v1.Pool.warnings:type_name -> doproxy.v1.PoolWarning
-	30,  // 21: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
+	56,  // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
+	57,  // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
+	58,  // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
+	7,   // 16: doproxy.v1.Pool.staged_backend:type_name -> doproxy.v1.StagedBackend
+	5,   // 17: doproxy.v1.Pool.variant_statuses:type_name -> doproxy.v1.VariantStatus
+	52,  // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
+	4,   // 19: doproxy.v1.Pool.warnings:type_name -> doproxy.v1.PoolWarning
+	30,  // 20: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
+	23,  // 21: doproxy.v1.Pool.traffic_problem:type_name -> doproxy.v1.Condition
 	6,   // 22: doproxy.v1.VariantStatus.refusal:type_name -> doproxy.v1.VariantRefusal
 	59,  // 23: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
 	52,  // 24: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
