@@ -597,7 +597,7 @@ func TestWarningsOfPools(t *testing.T) {
 			t.Errorf("%q does not warn: %s%s", args, got.out, got.err)
 		}
 	}
-	text := render.StatusTable(styles["80"], epoch, &doproxyv1.GetStatusResponse{Pools: b.fake.pools})
+	text := fullStatus(styles["80"], epoch, &doproxyv1.GetStatusResponse{Pools: b.fake.pools})
 	if !strings.Contains(text, "▲ web: backend.plaintext_over_internet") {
 		t.Errorf("status on a terminal does not warn:\n%s", text)
 	}

@@ -15,6 +15,12 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
+// fullStatus is the output of `status --all` without traffic.
+func fullStatus(st output.Style, now time.Time, res *doproxyv1.GetStatusResponse) string {
+	st.Height = 0
+	return strings.Join(render.NewStatus(st, now, res, nil).Fitted(), "\n") + "\n"
+}
+
 // A status and the progress of work fit any window, and what says most stays.
 func TestDisplaysFitTheWindow(t *testing.T) {
 	if testing.Short() {
@@ -38,7 +44,7 @@ func TestDisplaysFitTheWindow(t *testing.T) {
 	for _, width := range []int{40, 80, 200} {
 		for height := 12; height < 120; height++ {
 			st := output.Style{Terminal: true, Width: width, Height: height}
-			lines := output.JoinSections(st, render.StatusSections(st, epoch, res), height-1)
+			lines := render.NewStatus(st, epoch, res, nil).Screen()
 			whole := strings.Join(lines, "\n")
 			if len(lines) > height-1 && height > 40 {
 				t.Errorf("%dx%d: the status has %d lines", width, height, len(lines))
@@ -58,7 +64,7 @@ func TestDisplaysFitTheWindow(t *testing.T) {
 		}
 	}
 	st := output.Style{Terminal: true, Width: 80, Height: 50}
-	if whole := strings.Join(output.JoinSections(st, render.StatusSections(st, epoch, res), 49), "\n"); !strings.Contains(whole, "… ") || !strings.Contains(whole, " more\n") {
+	if whole := strings.Join(render.NewStatus(st, epoch, res, nil).Screen(), "\n"); !strings.Contains(whole, "… ") || !strings.Contains(whole, " more\n") {
 		t.Errorf("nobody says how many are missing:\n%s", whole)
 	}
 }

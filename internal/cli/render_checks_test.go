@@ -58,7 +58,7 @@ func TestFailingDropletIsShown(t *testing.T) {
 	status := &doproxyv1.GetStatusResponse{Pools: pools}
 	for name, test := range map[string]struct{ got, want string }{
 		"status on a pipe": {view.StatusLines(time.Now(), status), "serving: 7, healthy: 6 of 7, "},
-		"status":           {render.StatusTable(output.Style{Width: 120}, time.Now(), status), "6 of 7 droplets serving"},
+		"status":           {fullStatus(output.Style{Width: 120}, time.Now(), status), "6 of 7 droplets serving"},
 		"pools on a pipe":  {render.PoolsPlain(time.Now(), pools), "serving 7, healthy 6 of 7, "},
 		"pools":            {render.PoolsTable(output.Style{Width: 120}, time.Now(), pools), "6 of 7 droplets serving"},
 	} {

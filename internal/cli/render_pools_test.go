@@ -18,7 +18,7 @@ func TestConnectionsOfAllLoadBalancers(t *testing.T) {
 	for name, got := range map[string]string{
 		"pools":            render.PoolsPlain(time.Now(), pools),
 		"status on a pipe": view.StatusLines(time.Now(), &doproxyv1.GetStatusResponse{Pools: pools}),
-		"status":           render.StatusTable(output.Style{Width: 120}, time.Now(), &doproxyv1.GetStatusResponse{Pools: pools}),
+		"status":           fullStatus(output.Style{Width: 120}, time.Now(), &doproxyv1.GetStatusResponse{Pools: pools}),
 	} {
 		if strings.Count(got, "connections") != 1 && !strings.Contains(got, "connections: "+want) || !strings.Contains(got, want) {
 			t.Errorf("%s:\n%s", name, got)

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/doproxy/doproxy/internal/cli/output"
-	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -32,7 +31,7 @@ web   ams3    2 of 3 up, 81ms    3 of 3 up, 1ms
 web   nyc3    3 of 3 up, 1ms     0 of 3 up
 `
 	squeeze := func(s string) string { return strings.Join(strings.Fields(s), " ") }
-	if got := render.StatusTable(output.Style{}, epoch, res); !strings.Contains(squeeze(got), squeeze(table)) {
+	if got := fullStatus(output.Style{}, epoch, res); !strings.Contains(squeeze(got), squeeze(table)) {
 		t.Errorf("the table is\n%s", got)
 	}
 	const line = "region: ams3 (pool: web, node: lb-1, node's region: nyc3, serving: 3, up: 2, latency: 81ms)\n"

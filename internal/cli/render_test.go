@@ -133,8 +133,8 @@ func TestGoldenRenderings(t *testing.T) {
 		show("print", render.DropletsTable(st, epoch, good.droplets, nil, ""))
 		show("print on a bad day", render.DropletsTable(st, epoch, bad.droplets, bad.pools, bad.storeErr))
 		show("print of nothing", render.DropletsTable(st, epoch, nil, nil, ""))
-		show("status", render.StatusTable(st, epoch, status(good)))
-		show("status on a bad day", render.StatusTable(st, epoch, status(bad)))
+		show("status", fullStatus(st, epoch, status(good)))
+		show("status on a bad day", fullStatus(st, epoch, status(bad)))
 		show("pools", render.PoolsTable(st, epoch, bad.pools))
 		show("pools get", render.PoolText(st, epoch, good.pools[0]))
 		show("create", strings.Join(render.OperationView{Operation: api.CreateOperation(progress)}.Lines(st, epoch, 75*time.Second, ""), "\n"))
@@ -142,7 +142,7 @@ func TestGoldenRenderings(t *testing.T) {
 		show("apply", render.ApplyText(st, &doproxyv1.PoolChange{Pool: good.pools[0], Changes: []*doproxyv1.FieldChange{
 			{Field: "desired", Before: "3", After: "5"}, {Field: "template.vpc", After: "u-u-i-d"}, {Field: "template.user_data", Before: "a\nb", After: strings.Repeat("long ", 40)},
 		}}, true))
-		show("status of a bad night", render.StatusTable(st, epoch, status(night)))
+		show("status of a bad night", fullStatus(st, epoch, status(night)))
 		show("standing", st.Findings(epoch, view.Findings(epoch, status(night), nil)))
 		show("forecast", render.ForecastText(st, growth))
 		show("drain", strings.Join(drain.Lines(st, epoch, 5*time.Second, ""), "\n"))

@@ -62,7 +62,7 @@ func TestVariants(t *testing.T) {
 		show := func(title, text string) { fmt.Fprintf(&b, "=== %s\n%s", title, text) }
 		if st.Terminal {
 			show("print", render.DropletsTable(st, epoch, f.droplets, nil, ""))
-			show("status", render.StatusTable(st, epoch, status))
+			show("status", fullStatus(st, epoch, status))
 			show("pools", render.PoolsTable(st, epoch, f.pools))
 		} else {
 			show("print", render.DropletsPlain(f.droplets))
@@ -90,7 +90,7 @@ func TestStatusShowsARebalance(t *testing.T) {
 			t.Errorf("%q does not say %q:\n%s", args, want, got.out)
 		}
 	}
-	if text := render.StatusTable(styles["120"], epoch, &doproxyv1.GetStatusResponse{Pools: b.fake.pools}); !strings.Contains(text, want) {
+	if text := fullStatus(styles["120"], epoch, &doproxyv1.GetStatusResponse{Pools: b.fake.pools}); !strings.Contains(text, want) {
 		t.Errorf("status on a terminal does not say %q:\n%s", want, text)
 	}
 }

@@ -15,15 +15,19 @@ import (
 var EventColumns = []Column[*pb.Event]{
 	{Head: "When", Cell: func(e *pb.Event) Cell { return Cell{Time: at(e.GetTime()), Clock: true} }},
 	{Head: "About", Cell: func(e *pb.Event) Cell { return Cell{Text: EventSubject(e), Name: cmp.Or(e.GetPool(), e.GetNode())} }},
+	text("By", EventActor).spare(),
 	{Head: "What", Cell: func(e *pb.Event) Cell {
 		_, what, _ := strings.Cut(e.GetType(), ".")
 		text := strings.NewReplacer("_", " ", "-", " ").Replace(what)
 		if e.GetMessage() != "" {
-			text += ": " + EventMessage(e)
+			text += ": " + e.GetMessage()
 		}
 		return Cell{Text: WithFix(text, e.GetFix())}
 	}},
 }
+
+// EventActor returns the identity whose request caused an event, or "" if there is none.
+func EventActor(e *pb.Event) string { return e.GetParameters()[inventory.ParameterIdentity] }
 
 // EventLine is an event as programs read it: time, type, what it is about, message, who caused it, and fix.
 func EventLine(e *pb.Event) string {
@@ -37,7 +41,7 @@ func EventLine(e *pb.Event) string {
 // EventMessage is an event's message, and who caused it. Programs read it: it stays as it was released, also where the name stands
 // within the message.
 func EventMessage(e *pb.Event) string {
-	who := e.GetParameters()[inventory.ParameterIdentity]
+	who := EventActor(e)
 	message := e.GetMessage()
 	switch {
 	case who == "" || strings.Contains(message, who):
@@ -79,7 +83,8 @@ func Together(events []*pb.Event) (all []*pb.Event) {
 	for i := 0; i < len(events); {
 		first, n := events[i], 1
 		for i+n < len(events) && first.GetDroplet() != "" && events[i+n].GetType() == first.GetType() &&
-			events[i+n].GetPool() == first.GetPool() && at(events[i+n].GetTime()).Sub(at(first.GetTime())) < within {
+			events[i+n].GetPool() == first.GetPool() && EventActor(events[i+n]) == EventActor(first) &&
+			at(events[i+n].GetTime()).Sub(at(first.GetTime())) < within {
 			n++
 		}
 		if n > 1 {

@@ -64,7 +64,10 @@ func (p *Page) Register(mux *http.ServeMux) {
 	for _, name := range []string{"page.css", "page.js", "icon.svg"} {
 		handle("GET /"+name, http.FileServerFS(files))
 	}
-	handle("GET /{$}", http.HandlerFunc(p.serveLogin))
+	handle("GET /{$}", http.HandlerFunc(p.serveShared))
+	handle("GET /pools/{pool}", http.HandlerFunc(p.serveShared))
+	handle("GET /balancers", http.HandlerFunc(p.serveShared))
+	handle("GET /events", http.HandlerFunc(p.serveShared))
 	handle("GET /login", http.HandlerFunc(p.serveLogin))
 	handle("POST /login", http.HandlerFunc(p.logIn))
 	handle("POST /s/{session}/logout", http.HandlerFunc(p.logOut))
@@ -128,7 +131,9 @@ func (p *Page) view(name string, load func(*http.Request, grpc.ClientConnInterfa
 		r.Body = http.MaxBytesReader(w, r.Body, maxForm)
 		data, err := load(r, api)
 		show := func(code int, title string) {
-			p.render(w, r, code, "problem", problem{Head: p.head(r, title), Message: status.Convert(err).Message()})
+			h := p.head(r, title)
+			h.Retries = code == http.StatusServiceUnavailable && name != "change"
+			p.render(w, r, code, "problem", problem{Head: h, Message: status.Convert(err).Message()})
 		}
 		switch code := status.Code(err); {
 		case err == nil:
@@ -162,7 +167,12 @@ type head struct {
 	Who                  string // who is logged in, and as what
 	At                   string // the path that the navigation marks
 	IsStill              bool   // it does not follow the cluster
+	IsCostly             bool   // it refreshes less often
+	Retries              bool   // it is an error that may pass
 }
+
+// IsLive reports whether the page refreshes automatically.
+func (h head) IsLive() bool { return h.Who != "" && !h.IsStill || h.Retries }
 
 // head returns the frame of what answers r.
 func (p *Page) head(r *http.Request, title string) head {

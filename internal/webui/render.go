@@ -19,7 +19,6 @@ var words = template.FuncMap{
 	"id": view.ID, "money": view.Money, "monthly": view.Monthly, "prose": prose, "sentence": sentence,
 	"count":  view.Count[int32],
 	"number": func(n int32) string { return view.Number(int64(n)) },
-	"state":  view.NodeState,
 	"heldUp": view.HeldUp,
 	"ago":    func(t time.Time) string { return view.Ago(time.Now(), t) },
 	"stamp":  func(t time.Time) string { return t.UTC().Format(time.RFC3339) },

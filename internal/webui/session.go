@@ -93,10 +93,11 @@ type login struct {
 	Head         head
 	Reason, Code string
 	Next         string // what to show then, within the new session's folder
+	IsShared     bool   // the browser's existing session may show Next
 }
 
 func (p *Page) showLogin(w http.ResponseWriter, r *http.Request, code int, reason string) {
-	next := strings.TrimPrefix(r.URL.Path, base(r))
+	next := strings.TrimPrefix(r.URL.RequestURI(), base(r))
 	if r.Method != http.MethodGet || base(r) == "/" {
 		next = r.PostFormValue("next")
 	}
@@ -106,6 +107,11 @@ func (p *Page) showLogin(w http.ResponseWriter, r *http.Request, code int, reaso
 // serveLogin shows the login. A link's code is used up by the form that the page sends, and not by a program that looks at links.
 func (p *Page) serveLogin(w http.ResponseWriter, r *http.Request) {
 	p.render(w, nil, http.StatusOK, "login", login{Head: p.head(r, "Log in"), Code: r.URL.Query().Get("code")})
+}
+
+// serveShared serves a URL without a session, as the address bar shows it. The script continues in the browser's own session, if any.
+func (p *Page) serveShared(w http.ResponseWriter, r *http.Request) {
+	p.render(w, nil, http.StatusOK, "login", login{Head: p.head(r, "Log in"), Next: strings.TrimPrefix(r.URL.RequestURI(), "/"), IsShared: true})
 }
 
 const maxForm = 64 << 10 // bytes

@@ -10,9 +10,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/internal/view"
-	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -22,6 +20,7 @@ type cluster struct {
 	Me           *pb.Identity
 	Status       *pb.GetStatusResponse
 	Certificates []*pb.SiteCertificate
+	Traffic      view.Traffic // only in views that show it
 	Findings     []view.Finding
 	Work         []*pb.Operation // that is under way
 }
@@ -55,12 +54,12 @@ func (p *Page) load(r *http.Request, conn grpc.ClientConnInterface, at string, e
 // overview is the first page.
 type overview struct {
 	cluster
-	Verdict verdict
-	Offers  []offer // beside the remedies
-	Cost    int64
-	Pools   []poolCard
-	Brief   []poolCard // there are many, and these are well: a line each is enough
-	Events  view.Table
+	Verdict   verdict
+	Offers    []offer // beside the remedies
+	Cost      int64
+	Pools     []poolCard
+	PoolTable view.Table
+	Events    view.Table
 }
 
 // verdict is the answer to the first question: is all well?
@@ -94,19 +93,18 @@ func (p *Page) overview(r *http.Request, conn grpc.ClientConnInterface) (any, er
 	if err != nil {
 		return nil, err
 	}
+	c.Traffic = loadTraffic(r.Context(), conn, "")
 	o := overview{cluster: c, Verdict: judge(c), Cost: max(c.Status.GetCostHourlyMicros(), c.Status.GetUsage().GetCostHourlyMicros()),
 		Events: latest(c.Status.GetEvents())}
 	o.Head.Title = o.Verdict.Short
 	if c.Status.GetPause() == nil {
 		o.Offers = c.offers("", "pause")
 	}
-	for _, pool := range c.Status.GetPools() {
-		card := p.card(pool, time.Hour, nil)
-		if len(c.Status.GetPools()) > maxCards && card.State.Tone == view.Good && pool.GetActiveRollout() == nil {
-			o.Brief = append(o.Brief, card)
-		} else {
-			o.Pools = append(o.Pools, card)
-		}
+	o.Findings = c.Traffic.Findings(c.Findings)
+	o.PoolTable = c.Traffic.PoolTable(c.Status.GetPools())
+	pools := view.ProblemsFirst(c.Traffic, c.Status.GetPools(), view.PoolState)
+	for _, pool := range pools[:min(len(pools), maxCards)] {
+		o.Pools = append(o.Pools, p.card(pool, time.Hour, nil))
 	}
 	return o, nil
 }
@@ -137,7 +135,7 @@ func judge(c cluster) verdict {
 	}
 	balancers := 0
 	for _, n := range c.Status.GetNodes() {
-		if view.NodeState(n).Tone == view.Good {
+		if c.Traffic.NodeState(n).Tone == view.Good {
 			balancers++
 		}
 	}
@@ -152,6 +150,9 @@ func judge(c cluster) verdict {
 	}
 	if leaving > 0 {
 		v.Long += " Being removed: " + view.Number(int64(leaving)) + "."
+	}
+	if c.Status.GetStoreError() != "" {
+		v.Long = "Pools and droplets show their last known state."
 	}
 	if c.Status.GetHealth() != nil {
 		judged := view.Verdict(c.Status, c.Findings)
@@ -168,36 +169,15 @@ func judge(c cluster) verdict {
 	return v
 }
 
-func eventTable(events []*pb.Event) view.Table {
-	events = slices.Clone(events)
-	slices.Reverse(events) // the newest first
-	return view.NewTable(events, (*pb.Event).GetId, view.EventColumns)
-}
-
-// latest has the last events, like ones in one row. Of a droplet's way it has where that ends.
-func latest(events []*pb.Event) view.Table {
-	const most, longest = 10, 160
-	steps := []inventory.EventType{fleet.EventDropletRequested, fleet.EventDropletBooting, fleet.EventDropletDraining,
-		fleet.EventDropletDeleting}
-	events = slices.DeleteFunc(slices.Clone(events), func(e *pb.Event) bool {
-		return slices.Contains(steps, inventory.EventType(e.GetType()))
-	})
-	t := eventTable(view.Together(events))
-	t.Rows = t.Rows[:min(most, len(t.Rows))]
-	for _, row := range t.Rows {
-		if what := &row.Cells[len(row.Cells)-1]; len(what.Text) > longest {
-			what.Text = strings.ToValidUTF8(what.Text[:longest], "") + " …"
-		}
-	}
-	return t
-}
-
 // poolView is one pool with its droplets.
 type poolView struct {
 	cluster
 	poolCard
 	Own                        []view.Finding
-	Span                       string // "day"; an hour otherwise
+	Span                       string // a key of spans
+	Statistics                 []fact
+	Timeline                   *timeline
+	DropletTraffic             view.Table
 	Overrides                  []*pb.SizeOverride
 	Rollout                    *pb.Rollout
 	Measures, Samples, Changes view.Table
@@ -210,7 +190,7 @@ type poolView struct {
 const maxDroplets = 200
 
 func (p *Page) pool(r *http.Request, conn grpc.ClientConnInterface) (any, error) {
-	c, err := p.load(r, conn, "pools", 1)
+	c, err := p.load(r, conn, "pools", maxEvents)
 	if err != nil {
 		return nil, err
 	}
@@ -227,10 +207,8 @@ func (p *Page) pool(r *http.Request, conn grpc.ClientConnInterface) (any, error)
 		}
 	}
 	v := poolView{cluster: c, Span: r.FormValue("span"), Rollout: pool.GetActiveRollout(), Overrides: pool.GetOverrides()}
-	span := time.Hour
-	if v.Span == "day" {
-		span = 24 * time.Hour
-	}
+	span := cmp.Or(spans[v.Span], time.Hour)
+	v.Head.IsCostly = span > time.Hour
 	v.poolCard = p.card(pool, span, autoscaler.GetChanges())
 	v.Work = slices.DeleteFunc(v.Work, func(o *pb.Operation) bool { return o.GetTarget() != name })
 	v.Head.Title, v.MayScale = v.ID, c.may("scale", name)
@@ -239,11 +217,11 @@ func (p *Page) pool(r *http.Request, conn grpc.ClientConnInterface) (any, error)
 	}
 	v.RolloutOffers = c.offers(name, rolloutActions(v.Rollout)...)
 	for _, f := range c.Findings {
-		if f.About == name {
+		if f.About == name || f.About == "" && f.Tone == view.Bad {
 			v.Own = append(v.Own, f)
 		}
 	}
-	if len(v.Own) > 0 {
+	if len(v.Own) > 0 && v.Own[0].Tone != view.Quiet {
 		v.State.Tone = v.Own[0].Tone
 	}
 	droplets, err := pb.NewDropletServiceClient(conn).ListDroplets(r.Context(), &pb.ListDropletsRequest{Parent: name, PageSize: maxDroplets})
@@ -254,6 +232,8 @@ func (p *Page) pool(r *http.Request, conn grpc.ClientConnInterface) (any, error)
 	columns := slices.DeleteFunc(view.DropletColumns(droplets.GetDroplets()), isOfAll)
 	v.Droplets = view.NewTable(droplets.GetDroplets(), (*pb.Droplet).GetHostname, columns)
 	v.Own = append(v.Own, view.DropletFindings(droplets.GetDroplets(), c.Status.GetPools())...)
+	v.addTraffic(r.Context(), conn, span, p.Now())
+	v.DropletTraffic = v.Traffic.DropletTable(droplets.GetDroplets())
 	v.More = droplets.GetNextPageToken() != ""
 	v.Measures = view.NewTable(v.Rollout.GetAnalysis().GetMeasures(), (*pb.CanaryMeasure).GetName, view.MeasureColumns)
 	v.Samples = view.NewTable(autoscaler.GetSamples(), (*pb.LoadSample).GetNode, view.SampleColumns)
@@ -261,12 +241,8 @@ func (p *Page) pool(r *http.Request, conn grpc.ClientConnInterface) (any, error)
 	slices.Reverse(changes)
 	v.Changes = view.NewTable(changes[:min(len(changes), 8)], func(d *pb.ScalingDecision) string { return d.GetTime().String() },
 		view.ChangeColumns)
-	events, err := pb.NewClusterServiceClient(conn).ListEvents(r.Context(), &pb.ListEventsRequest{Filter: &pb.EventFilter{Pool: name}})
-	if err != nil {
-		return nil, err
-	}
-	v.Events = latest(events.GetEvents())
-	return v, nil
+	v.Events, err = c.poolEvents(r.Context(), conn, name)
+	return v, err
 }
 
 // rolloutActions are those that a rollout under way allows.
@@ -299,9 +275,10 @@ func (p *Page) balancers(r *http.Request, conn grpc.ClientConnInterface) (any, e
 	if err != nil {
 		return nil, err
 	}
+	c.Traffic = loadTraffic(r.Context(), conn, "")
 	v := balancersView{cluster: c,
 		Nodes: view.NewTable(c.Status.GetNodes(), (*pb.Node).GetName,
-			append(view.NodeColumns(c.Status.GetInventoryRevision()), c.nodeActions()...)),
+			append(c.Traffic.NodeColumns(c.Status.GetInventoryRevision()), c.nodeActions()...)),
 		Addresses: view.NewTable(view.ReservedIPs(c.Status), (*pb.ReservedIp).GetAddress, view.AddressColumns),
 		Records: view.NewTable(view.DNSRecords(c.Status), func(d *pb.DnsRecord) string { return d.GetFqdn() + "-" + d.GetAddress() },
 			view.RecordColumns(c.Status)),
@@ -323,25 +300,6 @@ func (c cluster) nodeActions() []view.Column[*pb.Node] {
 		}
 		return view.Cell{Text: "drain", Name: "change/drain?name=" + n.GetName()}
 	}}}
-}
-
-type eventsView struct {
-	cluster
-	Events view.Table
-}
-
-func (p *Page) events(r *http.Request, conn grpc.ClientConnInterface) (any, error) {
-	c, err := p.load(r, conn, "events", 1)
-	if err != nil {
-		return nil, err
-	}
-	events, err := pb.NewClusterServiceClient(conn).ListEvents(r.Context(), &pb.ListEventsRequest{})
-	if err != nil {
-		return nil, err
-	}
-	v := eventsView{cluster: c, Events: eventTable(events.GetEvents())}
-	v.Head.Title = "Events"
-	return v, nil
 }
 
 // pool returns a pool by its name; nil if there is none, which the getters of a message take.

@@ -10,7 +10,7 @@ import (
 // Add adds this package's commands to root.
 func Add(c *session.CLI, root *cobra.Command) {
 	root.AddCommand(statusCommand(c), watchCommand(c), eventsCommand(c), webhookCommand(c), pauseCommand(c), confirmCommand(c),
-		logsCommand(c), verifyCommand(c), versionCommand(c))
+		topCommand(c), logsCommand(c), verifyCommand(c), versionCommand(c))
 	command.Add(c, root, []command.Spec{{
 		Use: "operations", GroupID: command.GroupCluster,
 		Short:   "List all operations in progress",

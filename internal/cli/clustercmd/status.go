@@ -11,64 +11,82 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/cli/session"
-	"github.com/doproxy/doproxy/internal/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
+const defaultEvents = 10
+
 func statusCommand(c *session.CLI) *cobra.Command {
 	var events int32
-	var watch bool
+	var watch, all bool
 	cmd := &cobra.Command{
 		Use: "status", GroupID: command.GroupCluster,
-		Short:   "Show cluster health: leader, nodes, pools and recent events",
+		Short:   "Show cluster health: leader, nodes, pools, traffic and recent events",
 		Example: "  doproxy status\n  doproxy status --watch\n  doproxy status -o json | jq -r .leader",
 	}
-	cmd.Flags().Int32Var(&events, "events", 10, "number of recent events to show")
+	cmd.Flags().Int32Var(&events, "events", defaultEvents, "number of recent events to show")
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "refresh every second until Ctrl-C")
+	cmd.Flags().BoolVar(&all, "all", false, "show details that do not fit the terminal; --events implies it")
 	cmd.RunE = c.Run(func(s *session.Session, _ []string) error {
 		if events < 1 {
 			return clierr.Usagef("--events %d: must be at least 1", events)
 		}
+		q := statusQuery{events: events}
+		layout := func(st output.Style, r statusReport) []string {
+			if watch && isLive(s) {
+				busyFirst(r.status.GetPools())
+				return render.NewStatus(st, s.Options.Now(), r.status, r.traffic).Screen()
+			}
+			if all || cmd.Flags().Changed("events") {
+				st.Height = 0
+			}
+			return render.NewStatus(st, s.Options.Now(), r.status, r.traffic).Fitted()
+		}
 		if watch {
-			return watchStatus(s, events)
+			return watchStatus(s, q, layout)
 		}
-		res, err := s.Status(events)
-		if err != nil {
-			return err
-		}
-		return s.Show(res, statusText(s, res))
+		return showStatus(s, q, layout)
 	})
 	return cmd
 }
 
-func statusText(s *session.Session, res *doproxyv1.GetStatusResponse) string {
-	if s.Format == "table" {
-		return render.StatusTable(s.Style, s.Options.Now(), res)
+func isLive(s *session.Session) bool { return s.Format == "table" && s.Style.Live }
+
+func showStatus(s *session.Session, q statusQuery, layout statusLayout) error {
+	r, err := q.fetch(s)
+	if err != nil {
+		return err
 	}
-	return view.StatusLines(s.Options.Now(), output.Sanitized(res))
+	return s.Show(r.json(), r.text(s, layout))
 }
 
 // watchStatus refreshes the status every second. Errors after the first response are shown but do not end it.
-func watchStatus(s *session.Session, events int32) error {
+func watchStatus(s *session.Session, q statusQuery, layout statusLayout) error {
 	screen := &output.Screen{W: s.Out}
 	defer screen.Close()
-	for first := true; ; first = false {
-		res, err := s.Status(events)
-		if s.Ctx.Err() != nil {
-			return s.WatchError()
-		}
-		if err != nil && first {
-			return err
+	r, err := q.fetch(s)
+	if err != nil && s.Ctx.Err() == nil {
+		return err
+	}
+	if q.readKeys {
+		defer quitOnKey(s)()
+	}
+	for ; s.Ctx.Err() == nil; r, err = q.fetch(s) {
+		st := s.Style
+		if width, height, ok := s.Options.Terminal(s.Out.W); ok {
+			st.Width, st.Height = width, height
 		}
 		switch {
-		case s.Format == "table" && s.Style.Live:
-			drawStatus(s, screen, res, err)
+		case isLive(s) && err != nil:
+			screen.Draw(st, st.Indented(st.Red, output.Sanitize(err.Error())))
+		case isLive(s):
+			screen.Draw(st, layout(st, r))
 		case err != nil:
 			s.Noticef("status: %s", output.Sanitize(err.Error()))
 		case s.Format == "json":
-			_ = output.WriteJSONLine(s.Out, output.ProtoJSON(res))
+			_ = output.WriteJSONLine(s.Out, r.json())
 		default:
-			s.Print(statusText(s, res) + "\n")
+			s.Print(r.text(s, layout) + "\n")
 		}
 		if s.Out.Err() != nil {
 			return nil
@@ -79,20 +97,7 @@ func watchStatus(s *session.Session, events int32) error {
 		case <-time.After(time.Second):
 		}
 	}
-}
-
-// drawStatus draws the status or the error at the terminal's current size.
-func drawStatus(s *session.Session, screen *output.Screen, res *doproxyv1.GetStatusResponse, err error) {
-	st := s.Style
-	if width, height, ok := s.Options.Terminal(s.Out.W); ok {
-		st.Width, st.Height = width, height
-	}
-	if err != nil {
-		screen.Draw(st, st.Indented(st.Red, output.Sanitize(err.Error())))
-		return
-	}
-	busyFirst(res.GetPools())
-	screen.Draw(st, output.JoinSections(st, render.StatusSections(st, s.Options.Now(), res), st.Height-1))
+	return s.WatchError()
 }
 
 // busyFirst sorts changing pools first and empty pools last, because the screen may not fit all.

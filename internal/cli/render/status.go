@@ -1,7 +1,9 @@
 package render
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -10,14 +12,103 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// StatusTable formats the cluster status for a terminal.
-func StatusTable(st output.Style, now time.Time, res *doproxyv1.GetStatusResponse) string {
-	return strings.Join(output.JoinSections(st, StatusSections(st, now, res), 0), "\n") + "\n"
+// Status formats a cluster's state and traffic for a terminal.
+type Status struct {
+	st       output.Style
+	now      time.Time
+	res      *doproxyv1.GetStatusResponse
+	traffic  view.Traffic
+	findings []view.Finding
 }
 
-// StatusSections returns the sections of the status, problems first. On a small screen, events are trimmed first and pools last.
-func StatusSections(st output.Style, now time.Time, res *doproxyv1.GetStatusResponse) []output.Section {
-	res = output.Sanitized(res)
+// NewStatus prepares the responses for display. traffic may be nil.
+func NewStatus(st output.Style, now time.Time, res *doproxyv1.GetStatusResponse, traffic *doproxyv1.GetTrafficResponse) Status {
+	s := Status{st: st, now: now, res: output.Sanitized(res), traffic: view.NewTraffic(output.Sanitized(traffic))}
+	s.findings = s.traffic.Findings(view.Findings(now, s.res, nil))
+	return s
+}
+
+func (s Status) full() []string {
+	notes := output.NewSection(poolNotes(s.st, s.now, s.res.GetPools(), s.res.GetConditions()), 0)
+	notes.Attached = true
+	return s.join(0, append(s.essentials(s.problems(), notes), s.details()...)...)
+}
+
+// Fitted omits details to fit the terminal's height, if it has one. It always lists every problem, node and pool.
+func (s Status) Fitted() []string {
+	height := s.st.Height - 1 // for the prompt
+	if all := s.full(); height <= 0 || len(all) <= height {
+		return all
+	}
+	height-- // for the hint
+	lines := s.join(0, s.essentials(s.problems())...)
+	if brief := s.join(0, s.essentials(s.briefProblems())...); len(lines) > height && len(brief) <= height {
+		lines = brief
+	}
+	notes := view.Each(s.res.GetPools(), func(p *doproxyv1.Pool) string { return view.PoolNotes(s.now, p, s.res.GetConditions()) })
+	lines = s.fill(lines, height, slices.Insert(s.details(), 0, output.NewSection(s.clip(notes), 4))...)
+	return append(lines, s.st.Dim(s.st.Clip("More: doproxy status --all")))
+}
+
+// Screen is like Fitted, but also shortens tables, because a live display cannot scroll.
+func (s Status) Screen() []string {
+	if lines := s.Fitted(); len(lines) < s.st.Height {
+		return lines
+	}
+	return s.join(s.st.Height-1, s.essentials(s.briefProblems())...)
+}
+
+// Top returns a screen of problems and traffic. If pool is set, it lists the pool's droplets instead of the other pools and the nodes.
+func (s Status) Top(pool string, droplets []*doproxyv1.Droplet) []string {
+	pools := s.res.GetPools()
+	nodes := view.ProblemsFirst(s.traffic, s.res.GetNodes(), s.traffic.NodeState)
+	isSpare := func(c view.Column[*doproxyv1.Node]) bool { return c.Spare }
+	below := output.TableOf(nodes, slices.DeleteFunc(s.traffic.NodeColumns(0), isSpare))
+	if pool != "" {
+		pools = slices.DeleteFunc(slices.Clone(pools), func(p *doproxyv1.Pool) bool { return p.GetName() != pool })
+		below = s.traffic.DropletTable(droplets)
+	}
+	head := s.head(cmp.Or(s.traffic.Summary(), "no traffic statistics") + "  ·  " + s.now.Format(time.TimeOnly) + "  ·  q quits")
+	height := s.st.Height - 1
+	lines := s.join(0, head, s.problems(), s.pools(s.traffic.PoolTable(pools)), s.table(below, 3))
+	if len(lines) > height {
+		lines = s.join(height, head, s.briefProblems(), s.pools(s.traffic.PoolTable(pools)), s.table(below, 3))
+	}
+	return s.fill(lines, height, s.events())
+}
+
+func (s Status) join(height int, sections ...output.Section) []string {
+	return output.JoinSections(s.st, sections, height)
+}
+
+// fill appends as much of the sections as fits in height.
+func (s Status) fill(lines []string, height int, sections ...output.Section) []string {
+	if room := height - len(lines) - 1; room > 0 {
+		return slices.Concat(lines, []string{""}, s.join(room, sections...))
+	}
+	return lines
+}
+
+func (s Status) essentials(problems output.Section, more ...output.Section) []output.Section {
+	pools := view.ProblemsFirst(s.traffic, s.res.GetPools(), view.PoolState)
+	return append([]output.Section{
+		s.head(view.UsageText(s.res)), problems,
+		s.table(output.TableOf(s.res.GetNodes(), s.traffic.NodeColumns(s.res.GetInventoryRevision())), 3),
+		s.pools(output.TableOf(pools, view.WithTraffic(s.traffic, view.PoolColumns, view.TrafficSummary))),
+	}, more...)
+}
+
+func (s Status) details() []output.Section {
+	return []output.Section{
+		s.table(view.Regions(s.res.GetNodes()), 5),
+		s.table(output.TableOf(view.ReservedIPs(s.res), view.AddressColumns), 6),
+		s.table(output.TableOf(view.DNSRecords(s.res), view.RecordColumns(s.res)), 8),
+		s.events(),
+	}
+}
+
+func (s Status) head(subtitle string) output.Section {
+	st, res := s.st, s.res
 	head := []string{"cluster " + st.Bold(output.OrDash(res.GetCluster())), "leader " + st.Bold(output.OrNone(output.NodeID(res.GetLeader()))),
 		fmt.Sprintf("revision %d", res.GetRevision())}
 	if res.GetStore() != "" {
@@ -27,28 +118,40 @@ func StatusSections(st output.Style, now time.Time, res *doproxyv1.GetStatusResp
 		verdict := view.Verdict(res, nil)
 		head[0] += ": " + st.Tone(verdict.Tone, verdict.Text)
 	}
-	pools := noPools
-	if len(res.GetPools()) > 0 {
-		pools = st.Table(now, output.TableOf(res.GetPools(), view.PoolColumns), true)
+	return output.NewSection(st.Text(strings.Join(head, "  ·  ")+"\n"+subtitle), 0)
+}
+
+func (s Status) problems() output.Section {
+	return output.NewSection(s.st.Findings(s.now, s.findings), 1)
+}
+
+// briefProblems has one line for each problem, without its fix.
+func (s Status) briefProblems() output.Section {
+	unwrapped := s.st
+	unwrapped.Width = 0
+	return output.NewSection(s.clip(view.Each(s.findings, func(f view.Finding) string { return unwrapped.Note(f.Tone, f.Text(s.now)) })), 1)
+}
+
+func (s Status) clip(text string) string {
+	return view.Each(strings.Split(s.st.Fold(text), "\n"), func(line string) string { return s.st.Clip(line) + "\n" })
+}
+
+func (s Status) pools(t view.Table) output.Section {
+	if len(t.Rows) == 0 {
+		return output.NewSection(noPools, 2)
 	}
-	latest := output.NewSection(view.Each(res.GetEvents(), func(e *doproxyv1.Event) string { return EventLine(st, e) + "\n" }), 8)
+	return s.table(t, 2)
+}
+
+func (s Status) table(t view.Table, trimOrder int) output.Section {
+	if len(t.Rows) == 0 {
+		return output.Section{}
+	}
+	return output.NewSection(s.st.Table(s.now, t, true), trimOrder)
+}
+
+func (s Status) events() output.Section {
+	latest := output.NewSection(view.Each(s.res.GetEvents(), func(e *doproxyv1.Event) string { return EventLine(s.st, e) + "\n" }), 7)
 	latest.KeepTail = true
-	notes := output.NewSection(poolNotes(st, now, res.GetPools(), res.GetConditions()), 5)
-	notes.Attached = true
-	table := func(t view.Table, cut int) output.Section {
-		if len(t.Rows) == 0 {
-			return output.Section{}
-		}
-		return output.NewSection(st.Table(now, t, true), cut)
-	}
-	return []output.Section{
-		output.NewSection(st.Text(strings.Join(head, "  ·  ")+"\n"+view.UsageText(res)), 0),
-		output.NewSection(st.Findings(now, view.Findings(now, res, nil)), 2),
-		table(output.TableOf(res.GetNodes(), view.NodeColumns(res.GetInventoryRevision())), 3),
-		output.NewSection(pools, 1), notes,
-		table(view.Regions(res.GetNodes()), 5),
-		table(output.TableOf(view.ReservedIPs(res), view.AddressColumns), 6),
-		table(output.TableOf(view.DNSRecords(res), view.RecordColumns(res)), 7),
-		latest,
-	}
+	return latest
 }

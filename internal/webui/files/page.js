@@ -2,7 +2,8 @@
 // Keeps the page in step with the cluster: it asks for the same page again and changes what differs, so that the focus, the selection
 // and the place on the page stay.
 (() => {
-  const every = 2000;
+  const every = 'costly' in document.body.dataset ? 10000 : 2000;
+  const source = location.href;
   let tag = '';
 
   const keyOf = (node) => (node.nodeType === 1 && (node.id || node.dataset.key || node.getAttribute('aria-labelledby'))) || '';
@@ -61,7 +62,7 @@
   const follow = async () => {
     if (!document.hidden) {
       try {
-        const answer = await fetch(location.href, { headers: { 'If-None-Match': tag }, cache: 'no-store', signal: AbortSignal.timeout(10000) });
+        const answer = await fetch(source, { headers: { 'If-None-Match': tag }, cache: 'no-store', signal: AbortSignal.timeout(10000) });
         if (answer.status !== 304) {
           const next = new DOMParser().parseFromString(await answer.text(), 'text/html');
           tag = answer.headers.get('ETag') || '';
@@ -78,14 +79,26 @@
     if ('live' in document.body.dataset) setTimeout(follow, every);
   };
 
-  // A user who returns to the root URL resumes the session. Its path is stored here, where no other port can read it.
+  // The address bar omits the session's secret path, so that a URL can be shared. The path is stored here, where no other port can read
+  // it, and a shared URL continues there. Without a session, the destination is kept for the next login link.
   const folder = localStorage.getItem('folder');
+  const destination = document.querySelector('.login [name=next]');
   if ('live' in document.body.dataset) {
     localStorage.setItem('folder', document.baseURI);
-  } else if (folder && location.pathname === '/') {
-    localStorage.removeItem('folder');
-    location.replace(folder);
+    localStorage.removeItem('next');
+    history.replaceState(null, '', source.replace(document.baseURI, `${location.origin}/`));
+  } else if (folder && document.querySelector('[data-shared]')) {
+    document.body.hidden = true;
+    location.replace(folder + destination.value + location.hash);
+  } else if (destination) {
+    if (folder === document.baseURI) localStorage.removeItem('folder');
+    if (destination.form.matches('[data-submit]')) destination.value = localStorage.getItem('next') || '';
+    else localStorage.setItem('next', destination.value);
   }
+  document.querySelector('.skip').addEventListener('click', (event) => {
+    event.preventDefault();
+    document.getElementById('main').focus();
+  });
 
   localize(document);
   document.querySelector('form[data-submit]')?.requestSubmit();

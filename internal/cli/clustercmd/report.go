@@ -1,0 +1,65 @@
+package clustercmd
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"sync"
+
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/internal/view"
+	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+// statusQuery selects what `status` and `top` show.
+type statusQuery struct {
+	events   int32
+	readKeys bool   // q ends a live display
+	pool     string // if set, the traffic is that of this pool's droplets
+}
+
+// statusReport is the result of a statusQuery.
+type statusReport struct {
+	status   *doproxyv1.GetStatusResponse
+	traffic  *doproxyv1.GetTrafficResponse // nil if unavailable
+	droplets []*doproxyv1.Droplet
+}
+
+// statusLayout formats a report for a terminal.
+type statusLayout func(output.Style, statusReport) []string
+
+func (q statusQuery) fetch(s *session.Session) (r statusReport, err error) {
+	ctx, cancel := context.WithTimeout(s.Ctx, view.TrafficTimeout)
+	defer cancel()
+	var calls sync.WaitGroup
+	calls.Go(func() { // older agents have no statistics, and the status is useful without them
+		r.traffic, _ = s.GetTraffic(ctx, &doproxyv1.GetTrafficRequest{Pool: q.pool, AllDroplets: q.pool != ""})
+	})
+	r.status, err = s.Status(q.events)
+	calls.Wait()
+	if err != nil || q.pool == "" {
+		return r, err
+	}
+	list, err := s.Droplets(q.pool)
+	r.droplets = list.GetDroplets()
+	return r, err
+}
+
+// json returns the status object, with a traffic member if there are statistics.
+func (r statusReport) json() json.RawMessage {
+	object := output.ProtoJSON(r.status)
+	if r.traffic == nil {
+		return object
+	}
+	return fmt.Appendf(bytes.TrimSuffix(object, []byte("}")), `,"traffic":%s}`, output.ProtoJSON(r.traffic))
+}
+
+func (r statusReport) text(s *session.Session, layout statusLayout) string {
+	if s.Format == "table" {
+		return strings.Join(layout(s.Style, r), "\n") + "\n"
+	}
+	return view.StatusLines(s.Options.Now(), output.Sanitized(r.status)) + view.NewTraffic(output.Sanitized(r.traffic)).Lines()
+}

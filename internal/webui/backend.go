@@ -1,0 +1,60 @@
+package webui
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/routing"
+	"github.com/doproxy/doproxy/internal/view"
+)
+
+// fact is a labeled value.
+type fact struct{ Label, Text string }
+
+func (c poolCard) routes() (all []string) {
+	spec := api.SpecFromProto(c.Pool)
+	spec.Backend.RedirectHosts = nil
+	for _, m := range routing.Claims(&spec) {
+		switch {
+		case m.Port != 0:
+			all = append(all, "TCP "+m.String())
+		case m.Host == "":
+			all = append(all, m.String()+" on any host")
+		default:
+			all = append(all, m.String())
+		}
+	}
+	return all
+}
+
+// RouteSummary names the first few routes to the pool.
+func (c poolCard) RouteSummary() string { return view.Few(c.routes()) }
+
+// Routing describes which requests the pool receives, where they go, and its health check, with defaults filled in.
+func (c poolCard) Routing() []fact {
+	b := api.SpecFromProto(c.Pool).Backend.WithDefaults()
+	all := []fact{{"Hosts and paths", strings.Join(c.routes(), ", ")}}
+	if len(b.RedirectHosts) > 0 {
+		all = append(all, fact{"Redirected hosts", strings.Join(b.RedirectHosts, ", ")})
+	}
+	given := c.GetBackend()
+	protocol := cmp.Or(given.GetProtocol(), "http/1.1")
+	if b.TCPPort != 0 {
+		protocol = "TCP"
+	}
+	if given.GetTls() != nil {
+		protocol += " over TLS"
+	}
+	check := "GET " + b.HealthHost + b.HealthPath + " returns " + cmp.Or(given.GetHealthStatus(), "200-399")
+	switch {
+	case b.TCPPort != 0 && given.GetHealthPath() == "":
+		check = "TCP connect"
+	case given.GetHealthProtocol() == "grpc":
+		check = "gRPC " + b.HealthPath
+	}
+	return append(all, fact{"Droplet port", fmt.Sprintf("%d (%s, %s)", b.Port, protocol, b.Balance)},
+		fact{"Health check", fmt.Sprintf("%s on port %d, every %v; down after %s", check, cmp.Or(b.HealthPort, b.Port), b.CheckInterval,
+			view.Counted(b.Fall, "failure"))})
+}
