@@ -64,7 +64,7 @@ func TestDisplaysFitTheWindow(t *testing.T) {
 		}
 	}
 	st := output.Style{Terminal: true, Width: 80, Height: 50}
-	if whole := strings.Join(render.NewStatus(st, epoch, res, nil).Screen(), "\n"); !strings.Contains(whole, "… ") || !strings.Contains(whole, " more\n") {
+	if whole := strings.Join(render.NewStatus(st, epoch, res, nil).Screen(), "\n"); !strings.Contains(whole, "… ") || !strings.Contains(whole+"\n", " more\n") {
 		t.Errorf("nobody says how many are missing:\n%s", whole)
 	}
 }

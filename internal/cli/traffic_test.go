@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/render"
@@ -74,5 +75,13 @@ func TestFivePoolsFit80By24(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestStatusDatesAnOldLoad(t *testing.T) {
+	res := &pb.GetStatusResponse{Pools: []*pb.Pool{{Name: "pools/web", Autoscaling: &pb.Autoscaling{},
+		ScalingDecision: &pb.ScalingDecision{Time: timestamppb.New(epoch), Loads: []*pb.ScalingLoad{{Capacity: 10}}}}}}
+	if got := fullStatus(output.Style{}, epoch.Add(5*time.Minute), res); !strings.Contains(got, "as of 5m ago") {
+		t.Error(got)
 	}
 }

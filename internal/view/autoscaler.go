@@ -161,6 +161,16 @@ func AutoscalerLine(p *pb.Pool) string {
 	return ID(p.GetName()) + ": " + strings.Join(parts, "; ")
 }
 
+// DatedAutoscalerLine is AutoscalerLine for a terminal, with the age of a load that is no longer current.
+func DatedAutoscalerLine(now time.Time, p *pb.Pool) string {
+	const current = 15 * time.Second
+	d, text := p.GetScalingDecision(), AutoscalerLine(p)
+	if loadTime(d) == "" || now.Sub(at(d.GetTime())) <= current {
+		return text
+	}
+	return strings.Replace(text, "; recommends ", "; as of "+Since(now, d.GetTime())+" ago, recommends ", 1)
+}
+
 // loadTime dates a decision's load, which is stored only occasionally and may be far from the current one.
 func loadTime(d *pb.ScalingDecision) string {
 	if d.GetTime() == nil || highest(d.GetLoads()) == nil {

@@ -17,9 +17,10 @@ var EventColumns = []Column[*pb.Event]{
 	{Head: "About", Cell: func(e *pb.Event) Cell { return Cell{Text: EventSubject(e), Name: cmp.Or(e.GetPool(), e.GetNode())} }},
 	text("By", EventActor).spare(),
 	{Head: "What", Cell: func(e *pb.Event) Cell {
-		_, what, _ := strings.Cut(e.GetType(), ".")
-		text := strings.NewReplacer("_", " ", "-", " ").Replace(what)
-		if e.GetMessage() != "" {
+		text := strings.NewReplacer("_", " ", "-", " ", ".", " ").Replace(e.GetType())
+		if rest, repeats := strings.CutPrefix(e.GetMessage(), text[strings.LastIndexByte(text, ' ')+1:]+" "); repeats {
+			text += " " + rest
+		} else if e.GetMessage() != "" {
 			text += ": " + e.GetMessage()
 		}
 		return Cell{Text: WithFix(text, e.GetFix())}

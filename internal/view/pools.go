@@ -53,7 +53,11 @@ func healthyOf(p *pb.Pool) string {
 // PoolNotes say in a line each what goes on in a pool: its variants, its autoscaler, its rollout, and its limit of connections. shown are
 // the conditions beside it.
 func PoolNotes(now time.Time, p *pb.Pool, shown []*pb.Condition) string {
-	return lines(variantsLine(now, p, shown), AutoscalerLine(p), rolloutLine(p), connectionsLine(p))
+	return poolNotes(now, p, shown, DatedAutoscalerLine(now, p))
+}
+
+func poolNotes(now time.Time, p *pb.Pool, shown []*pb.Condition, autoscaler string) string {
+	return lines(variantsLine(now, p, shown), autoscaler, rolloutLine(p), connectionsLine(p))
 }
 
 // connectionsLine says what a limit of connections comes to; empty without one.
@@ -91,7 +95,8 @@ func PoolLine(now time.Time, p *pb.Pool) string {
 	}
 	text := fmt.Sprintf("%s: wanted %d, serving %d%s, starting %d, leaving %d, min %d, max %d, region %s, size %s, image %s, cost %s\n",
 		ID(p.GetName()), p.GetDesired(), p.GetServing(), healthy, p.GetStarting(), p.GetLeaving(), p.GetMin(), p.GetMax(),
-		fieldOf(t, made.GetRegion), fieldOf(t, made.GetSize), fieldOf(t, made.GetImage), Hourly(p.GetCostHourlyMicros())) + PoolNotes(now, p, nil)
+		fieldOf(t, made.GetRegion), fieldOf(t, made.GetSize), fieldOf(t, made.GetImage), Hourly(p.GetCostHourlyMicros())) +
+		poolNotes(now, p, nil, AutoscalerLine(p))
 	if reason := backoffReason(now, p); reason != "" && p.GetCreateBackoff().GetStopTime() == nil {
 		text += ID(p.GetName()) + ": creates are held back: " + reason + "\n"
 		p = proto.CloneOf(p)

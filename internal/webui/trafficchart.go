@@ -3,6 +3,7 @@ package webui
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,6 +18,7 @@ type timeline struct {
 	Since, Until time.Time
 	Charts       []trafficChart
 	Markers      []marker
+	IsPartial    bool // a node did not record some completed steps
 }
 
 type trafficChart struct {
@@ -75,6 +77,8 @@ func newTimeline(res *pb.GetTrafficHistoryResponse, now time.Time) *timeline {
 	history := res.GetPools()[0]
 	points := history.GetPoints()
 	t := &timeline{Since: points[0].GetTime().AsTime(), Until: now, Charts: emptyCharts()}
+	t.IsPartial = slices.ContainsFunc(points[:len(points)-1],
+		func(p *pb.TrafficPoint) bool { return p.GetNodes() < res.GetCoverage().GetNodes() })
 	for i, c := range t.Charts {
 		top := 1.0
 		for _, s := range c.Series {

@@ -276,9 +276,10 @@ func (p *Page) balancers(r *http.Request, conn grpc.ClientConnInterface) (any, e
 		return nil, err
 	}
 	c.Traffic = loadTraffic(r.Context(), conn, "")
+	const afterState = 2 // where a phone shows the action without scrolling
 	v := balancersView{cluster: c,
 		Nodes: view.NewTable(c.Status.GetNodes(), (*pb.Node).GetName,
-			append(c.Traffic.NodeColumns(c.Status.GetInventoryRevision()), c.nodeActions()...)),
+			slices.Insert(c.Traffic.NodeColumns(c.Status.GetInventoryRevision()), afterState, c.nodeActions()...)),
 		Addresses: view.NewTable(view.ReservedIPs(c.Status), (*pb.ReservedIp).GetAddress, view.AddressColumns),
 		Records: view.NewTable(view.DNSRecords(c.Status), func(d *pb.DnsRecord) string { return d.GetFqdn() + "-" + d.GetAddress() },
 			view.RecordColumns(c.Status)),

@@ -31,7 +31,7 @@ func NewStatus(st output.Style, now time.Time, res *doproxyv1.GetStatusResponse,
 func (s Status) full() []string {
 	notes := output.NewSection(poolNotes(s.st, s.now, s.res.GetPools(), s.res.GetConditions()), 0)
 	notes.Attached = true
-	return s.join(0, append(s.essentials(s.problems(), notes), s.details()...)...)
+	return s.join(0, slices.Concat(s.essentials(s.problems(len(s.findings))), []output.Section{notes}, s.details())...)
 }
 
 // Fitted omits details to fit the terminal's height, if it has one. It always lists every problem, node and pool.
@@ -41,10 +41,11 @@ func (s Status) Fitted() []string {
 		return all
 	}
 	height-- // for the hint
-	lines := s.join(0, s.essentials(s.problems())...)
-	if brief := s.join(0, s.essentials(s.briefProblems())...); len(lines) > height && len(brief) <= height {
-		lines = brief
+	sections, fits := s.abridge(height, s.essentials)
+	if !fits { // it scrolls anyway
+		sections = s.essentials(s.problems(len(s.findings)))
 	}
+	lines := s.join(0, sections...)
 	notes := view.Each(s.res.GetPools(), func(p *doproxyv1.Pool) string { return view.PoolNotes(s.now, p, s.res.GetConditions()) })
 	lines = s.fill(lines, height, slices.Insert(s.details(), 0, output.NewSection(s.clip(notes), 4))...)
 	return append(lines, s.st.Dim(s.st.Clip("More: doproxy status --all")))
@@ -55,7 +56,7 @@ func (s Status) Screen() []string {
 	if lines := s.Fitted(); len(lines) < s.st.Height {
 		return lines
 	}
-	return s.join(s.st.Height-1, s.essentials(s.briefProblems())...)
+	return s.join(s.st.Height-1, s.essentials(s.problems(0))...)
 }
 
 // Top returns a screen of problems and traffic. If pool is set, it lists the pool's droplets instead of the other pools and the nodes.
@@ -70,11 +71,20 @@ func (s Status) Top(pool string, droplets []*doproxyv1.Droplet) []string {
 	}
 	head := s.head(cmp.Or(s.traffic.Summary(), "no traffic statistics") + "  ·  " + s.now.Format(time.TimeOnly) + "  ·  q quits")
 	height := s.st.Height - 1
-	lines := s.join(0, head, s.problems(), s.pools(s.traffic.PoolTable(pools)), s.table(below, 3))
-	if len(lines) > height {
-		lines = s.join(height, head, s.briefProblems(), s.pools(s.traffic.PoolTable(pools)), s.table(below, 3))
+	sections, _ := s.abridge(height, func(problems output.Section) []output.Section {
+		return []output.Section{head, problems, s.pools(s.traffic.PoolTable(pools)), s.table(below, 3)}
+	})
+	return s.fill(s.join(height, sections...), height, s.events())
+}
+
+// abridge shortens the problems until the layout fits: first all but the worst, then that too.
+func (s Status) abridge(height int, layout func(problems output.Section) []output.Section) (sections []output.Section, fits bool) {
+	for _, whole := range []int{len(s.findings), min(1, len(s.findings)), 0} {
+		if sections = layout(s.problems(whole)); height <= 0 || len(s.join(0, sections...)) <= height {
+			return sections, true
+		}
 	}
-	return s.fill(lines, height, s.events())
+	return sections, false
 }
 
 func (s Status) join(height int, sections ...output.Section) []string {
@@ -89,13 +99,13 @@ func (s Status) fill(lines []string, height int, sections ...output.Section) []s
 	return lines
 }
 
-func (s Status) essentials(problems output.Section, more ...output.Section) []output.Section {
+func (s Status) essentials(problems output.Section) []output.Section {
 	pools := view.ProblemsFirst(s.traffic, s.res.GetPools(), view.PoolState)
-	return append([]output.Section{
+	return []output.Section{
 		s.head(view.UsageText(s.res)), problems,
 		s.table(output.TableOf(s.res.GetNodes(), s.traffic.NodeColumns(s.res.GetInventoryRevision())), 3),
 		s.pools(output.TableOf(pools, view.WithTraffic(s.traffic, view.PoolColumns, view.TrafficSummary))),
-	}, more...)
+	}
 }
 
 func (s Status) details() []output.Section {
@@ -121,15 +131,12 @@ func (s Status) head(subtitle string) output.Section {
 	return output.NewSection(st.Text(strings.Join(head, "  ·  ")+"\n"+subtitle), 0)
 }
 
-func (s Status) problems() output.Section {
-	return output.NewSection(s.st.Findings(s.now, s.findings), 1)
-}
-
-// briefProblems has one line for each problem, without its fix.
-func (s Status) briefProblems() output.Section {
+// problems shows the first few problems whole, and one line of each other.
+func (s Status) problems(whole int) output.Section {
 	unwrapped := s.st
 	unwrapped.Width = 0
-	return output.NewSection(s.clip(view.Each(s.findings, func(f view.Finding) string { return unwrapped.Note(f.Tone, f.Text(s.now)) })), 1)
+	brief := view.Each(s.findings[whole:], func(f view.Finding) string { return unwrapped.Note(f.Tone, f.Text(s.now)) })
+	return output.NewSection(s.st.Findings(s.now, s.findings[:whole])+s.clip(brief), 1)
 }
 
 func (s Status) clip(text string) string {

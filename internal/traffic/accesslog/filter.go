@@ -2,6 +2,7 @@ package accesslog
 
 import (
 	"net/netip"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,5 +25,12 @@ func (f *Filter) Matches(e *Entry) bool {
 		(f.Server == "" || f.Server == e.Server) &&
 		(len(f.Statuses) == 0 || slices.ContainsFunc(f.Statuses, hasStatus)) &&
 		(!f.Client.IsValid() || f.Client.Contains(e.Client)) &&
-		strings.HasPrefix(e.Path, escape(f.PathPrefix))
+		(f.PathPrefix == "" || strings.HasPrefix(upperEscapes(e.Path), upperEscapes(escape(f.PathPrefix))))
+}
+
+var percentEscape = regexp.MustCompile(`%[0-9a-fA-F]{1,2}`)
+
+// upperEscapes normalizes percent-encoding, which curl writes in lower case and browsers in upper case.
+func upperEscapes(path string) string {
+	return percentEscape.ReplaceAllStringFunc(path, strings.ToUpper)
 }

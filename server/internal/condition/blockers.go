@@ -18,7 +18,7 @@ func Blockers(st *inventory.State, p *inventory.Pool) (out []inventory.Condition
 	}
 	if st.Err != nil {
 		add(inventory.Condition{Type: inventory.EventStoreUnreachable, Since: st.Since,
-			Message: "this node cannot reach the store and shows its last known state: " + st.Err.Error(),
+			Message: "the quorum is lost or this node cannot reach the store, so it shows its last known state: " + st.Err.Error(),
 			Fix:     "restart the store's members; if most are lost, see docs/disaster-recovery.md"})
 	}
 	if st.Leader.Name == "" {
