@@ -1,7 +1,6 @@
 package accesscmd
 
 import (
-	"cmp"
 	"net"
 	"net/netip"
 	"net/url"
@@ -40,7 +39,7 @@ loopback, over your API connection, until you press Ctrl-C.`,
 				return showLink(s, link)
 			}
 		}
-		return servePage(s, cmp.Or(listen, "127.0.0.1:0"))
+		return servePage(s, listen)
 	})
 	return cmd
 }

@@ -1,6 +1,7 @@
 package accesscmd
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
@@ -29,14 +30,14 @@ const linkLife = 5 * time.Minute
 // servePage serves the web UI on this machine until the command is interrupted. It calls the API as the session does, so it fails over
 // between nodes. Other users of this machine can reach the port, so it requires a login too.
 func servePage(s *session.Session, address string) error {
-	if !isLoopback(address) {
+	if address != "" && !isLoopback(address) {
 		return clierr.Usagef("page: --listen %q: must be a loopback address and a port, such as 127.0.0.1:8080", address)
 	}
 	status, err := s.Status(0)
 	if err != nil {
 		return err
 	}
-	listener, err := net.Listen("tcp", address)
+	listener, err := listenForPage(address, s.Style.Terminal)
 	if err != nil {
 		return clierr.Usagef("page: --listen: %w", err)
 	}
@@ -84,6 +85,16 @@ func servePage(s *session.Session, address string) error {
 		return err
 	}
 	return s.WatchError()
+}
+
+// listenForPage listens on address, or on a free port. In a terminal it prefers a fixed port, so that URLs work for colleagues too.
+func listenForPage(address string, isTerminal bool) (net.Listener, error) {
+	if address == "" && isTerminal {
+		if listener, err := net.Listen("tcp", "127.0.0.1:7480"); err == nil {
+			return listener, nil
+		}
+	}
+	return net.Listen("tcp", cmp.Or(address, "127.0.0.1:0"))
 }
 
 // pageConn is the connection that the web UI expects: Invoke also accepts a streaming change, and returns its last response.

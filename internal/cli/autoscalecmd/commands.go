@@ -35,7 +35,10 @@ func runAutoscaleStatus(s *session.Session, args []string) error {
 			return err
 		}
 	}
-	text := view.Each(shown, func(p *doproxyv1.Pool) string { return s.Style.Text(view.AutoscalerLine(output.Sanitized(p)) + "\n") })
+	text := view.Each(shown, func(p *doproxyv1.Pool) string {
+		p = output.Sanitized(p)
+		return s.Style.Text(output.If(s.Style.Terminal, view.DatedAutoscalerLine(s.Options.Now(), p), view.AutoscalerLine(p)) + "\n")
+	})
 	return s.Show(map[string]any{"pools": output.ProtoList(shown)},
 		cmp.Or(text, "No pool uses autoscaling. Add an autoscaling: block to a pool and run doproxy apply -f FILE.\n"))
 }
