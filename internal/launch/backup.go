@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/ingress"
 	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/provision"
@@ -58,7 +59,8 @@ func (l *launcher) checkBackup(s *observed) error {
 	return nil
 }
 
-// restoreBackup restores the backup, if any, into a rebuilt cluster, without waiting.
+// restoreBackup restores the backup, if any, into a rebuilt cluster, without waiting. It precedes the joins: with more nodes, the
+// backends would be staged, and the others would serve the adopted pools with default settings meanwhile.
 func (l *launcher) restoreBackup(ctx context.Context, member *provision.Remote) error {
 	if l.backup == nil {
 		return nil
@@ -75,6 +77,11 @@ func (l *launcher) awaitBackup(ctx context.Context, member *provision.Remote) er
 		return err
 	}
 	l.steps.Done("backup", "restored")
+	for _, c := range l.statusOf(ctx, member).GetConditions() {
+		if c.GetType() == string(ingress.EventDNSForeign) {
+			l.staleDNS = append(l.staleDNS, c)
+		}
+	}
 	return l.awaitPools(ctx, member)
 }
 

@@ -312,6 +312,9 @@ func (l *launcher) launch(ctx context.Context, q *request) error {
 	l.steps = l.console.Steps("Launching " + q.name)
 	out, err := l.carryOut(ctx, p)
 	l.steps.Close()
+	for _, c := range l.staleDNS {
+		l.console.Warnf("%s; %s", c.GetMessage(), c.GetFix())
+	}
 	if err != nil {
 		f := failure(err)
 		f.Fix = append(f.Fix, "run the same command again to resume: nothing is created twice")

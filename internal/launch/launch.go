@@ -61,9 +61,10 @@ type launcher struct {
 
 	isNew    bool // the cluster did not exist when this run began
 	steps    progress
-	rebuilds bool // see plan
-	adopts   bool // a rebuild has droplets to adopt, and so keeps the uid
-	hasPools bool // the cluster, once it is there
+	rebuilds bool            // see plan
+	adopts   bool            // a rebuild has droplets to adopt, and so keeps the uid
+	staleDNS []*pb.Condition // records that may point to the lost nodes
+	hasPools bool            // the cluster, once it is there
 }
 
 // progressOf returns the function that shows the progress of a place.
@@ -147,10 +148,10 @@ func (l *launcher) carryOut(ctx context.Context, p *plan) (*outcome, error) {
 	if err := l.writeMarkers(ctx); err != nil {
 		return nil, err
 	}
-	if err := l.joinAll(ctx, remotes, member); err != nil {
+	if err := l.restoreBackup(ctx, member); err != nil {
 		return nil, err
 	}
-	if err := l.restoreBackup(ctx, member); err != nil {
+	if err := l.joinAll(ctx, remotes, member); err != nil {
 		return nil, err
 	}
 	if err := l.handOver(ctx, member); err != nil {

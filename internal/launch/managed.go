@@ -90,7 +90,8 @@ func (l *launcher) handOver(ctx context.Context, member *provision.Remote) error
 	}
 	settings := *known.LoadBalancers
 	settings.Count, settings.Region, settings.Size, settings.Image = known.Nodes, t.Region, t.Size, t.Image
-	if !known.IsDiscovered || len(known.SSHKeys) > 0 { // otherwise it is a granted key, which the leader finds by its name
+	hasNewUID := l.backup != nil && l.backup.UID != known.UID
+	if !known.IsDiscovered || len(known.SSHKeys) > 0 || hasNewUID { // otherwise it is a granted key, which the leader finds by the uid
 		settings.SSHKeys = slices.Compact(slices.Sorted(slices.Values(slices.Concat(settings.SSHKeys, t.SSHKeys))))
 	}
 	err := l.writeSettings(ctx, member, &settings)

@@ -30,6 +30,7 @@ func (l *launcher) planRecovery(ctx context.Context, q *request, first *plan, s 
 		return nil, err
 	}
 	p.rebuilds, p.recoverFrom, p.lost = first.rebuilds, first.recoverFrom, first.lost
+	p.before = first.before // powered-off droplets are billed too
 	return p, l.checkPlan(ctx, q, p, s)
 }
 

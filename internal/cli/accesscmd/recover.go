@@ -114,8 +114,9 @@ func (r *recovery) run() (err error) {
 func (r *recovery) findUID() (uid string, err error) {
 	tags, err := r.account.Tags(r.s.Ctx)
 	for tag := range tags {
-		if marked, ok := strings.CutPrefix(tag, provision.Tag(r.name)+":uid:"); ok {
-			uid = max(uid, marked) // uids sort by age
+		marked, ok := strings.CutPrefix(tag, provision.Tag(r.name)+":uid:")
+		if ok && (uid == "" || tags[digitalocean.ClusterTag(marked)] > 0) { // an earlier cluster of this name has no droplets
+			uid = marked
 		}
 	}
 	if err == nil && uid == "" {
