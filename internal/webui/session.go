@@ -111,7 +111,8 @@ func (p *Page) serveLogin(w http.ResponseWriter, r *http.Request) {
 
 // serveShared serves a URL without a session, as the address bar shows it. The script continues in the browser's own session, if any.
 func (p *Page) serveShared(w http.ResponseWriter, r *http.Request) {
-	p.render(w, nil, http.StatusOK, "login", login{Head: p.head(r, "Log in"), Next: strings.TrimPrefix(r.URL.RequestURI(), "/"), IsShared: true})
+	next := strings.TrimPrefix(r.URL.RequestURI(), "/")
+	p.render(w, nil, http.StatusOK, "login", login{Head: p.head(r, "Log in"), Next: next, IsShared: true})
 }
 
 const maxForm = 64 << 10 // bytes
