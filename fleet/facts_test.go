@@ -68,8 +68,8 @@ func checksum(v reflect.Value) (sum uint64) {
 	mix := func(a, b uint64) uint64 { return (a ^ a>>29 ^ b + 1) * 0x9e3779b97f4a7c15 }
 	switch kind := v.Kind(); {
 	case kind == reflect.Struct:
-		for i := range v.NumField() {
-			sum = mix(sum, checksum(v.Field(i)))
+		for _, field := range v.Fields() {
+			sum = mix(sum, checksum(field))
 		}
 	case kind == reflect.Map:
 		for key, value := range v.Seq2() {

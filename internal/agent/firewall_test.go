@@ -2,6 +2,7 @@ package agent_test
 
 import (
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -171,7 +172,7 @@ func TestFirewallFailuresStopApply(t *testing.T) {
 		calls, err := c.Cloud.Calls(c.Context())
 		c.must(err)
 		for _, call := range calls.Calls {
-			if strings.Contains(call.Path, "firewalls") && (call.Method != "GET" || call.Count > 3) {
+			if strings.Contains(call.Path, "firewalls") && (call.Method != http.MethodGet || call.Count > 3) {
 				t.Errorf("in ten idle minutes: %+v", call)
 			}
 		}

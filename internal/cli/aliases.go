@@ -17,7 +17,7 @@ type (
 	// Document holds the pools and settings of a file.
 	Document = session.Document
 	// Failure is an error with an exit code and suggested fixes.
-	Failure = clierr.Failure
+	Failure = clierr.Failure //nolint:errname // an alias keeps its type's name
 	// Steps displays the progress of concurrent tasks.
 	Steps = progress.Steps
 )

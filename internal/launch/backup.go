@@ -44,7 +44,7 @@ func (l *launcher) loadBackup(path string) error {
 		return misused("--backup "+path+": is not a backup", "use a file from `doproxy backup --secrets`")
 	}
 	l.backup = &backup{
-		Backup: config.Backup(*doc.Backup), path: path, data: data,
+		Backup: *doc.Backup, path: path, data: data,
 		settings: api.SettingsFromProto(doc.Settings), hasSecrets: doc.RecoveryData != "",
 	}
 	return nil

@@ -55,7 +55,7 @@ func Register[Request, Response any](n *Network, name string, respond func(conte
 		ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 		defer cancel()
 		others := slices.DeleteFunc(slices.Collect(n.o.State().Members.Values()), func(m *inventory.Member) bool { return m.Name == n.o.Node })
-		results := make([]Result[Response], len(others))
+		results := make([]Result[Response], len(others)+1)
 		var calls sync.WaitGroup
 		for i, member := range others {
 			results[i].Node = member.Name
@@ -63,7 +63,7 @@ func Register[Request, Response any](n *Network, name string, respond func(conte
 		}
 		own, err := respond(ctx, request)
 		calls.Wait()
-		results = append(results, Result[Response]{n.o.Node, own, err})
+		results[len(others)] = Result[Response]{n.o.Node, own, err}
 		slices.SortFunc(results, func(a, b Result[Response]) int { return strings.Compare(a.Node, b.Node) })
 		return results
 	}

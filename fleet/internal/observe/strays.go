@@ -24,6 +24,7 @@ type Stray struct {
 // StrayState says why a droplet has no record, and how it counts.
 type StrayState uint8
 
+// The states of a stray droplet.
 const (
 	// These are expected to join their pool. They count as its capacity, so that nothing is created in their place.
 

@@ -107,14 +107,14 @@ func (m *runtimeMaps) replace(ctx context.Context, state *runtimeMap, desired ma
 	if state.id == "" || maps.Equal(state.entries, desired) {
 		return nil
 	}
-	entries, message, kind := maps.Clone(desired), "updated haproxy's settings", "settings"
+	entries, kind := maps.Clone(desired), "settings"
 	if state == &m.routes {
-		entries[m.secretKey], message, kind = "asked", "updated haproxy's routes", "routes"
+		entries[m.secretKey], kind = "asked", "routes"
 	}
 	if err := m.client.ReplaceMap(ctx, state.id, entries); err != nil {
 		return err
 	}
-	m.file.logger.Info(message, kind, len(desired))
+	m.file.logger.Info("updated a map in haproxy", "map", kind, "entries", len(desired))
 	state.entries = desired
 	m.file.markChanged()
 	return nil

@@ -90,7 +90,7 @@ func verifyAuditLog(s *session.Session, path, node string) error {
 	}
 	text := ""
 	if report.Problem == nil {
-		text = auditText(s, &report)
+		text = auditText(&report)
 	}
 	if err := s.Show(auditReport{report, known != nil}, text); err != nil {
 		return err
@@ -110,7 +110,7 @@ func auditReadError(path string, err error) error {
 		"pass the file that audit.file names in the node's configuration")
 }
 
-func auditText(s *session.Session, r *audit.Report) string {
+func auditText(r *audit.Report) string {
 	if r.Last == 0 {
 		return "The audit log is empty.\n"
 	}

@@ -65,7 +65,7 @@ and DIR/ca.crt; the first two must not exist yet.`,
 		Example: "  doproxy certs issue --name alice --role operator --out alice\n" +
 			"  doproxy context add prod --server lb1:7475 --ca-file alice/ca.crt --cert-file alice/alice.crt --key-file alice/alice.key",
 	}
-	addGrantFlags(c, cmd, &g)
+	addGrantFlags(cmd, &g)
 	cmd.Flags().StringVar(&dir, "out", ".", "`DIR` to write the files to")
 	_ = cmd.MarkFlagDirname("out")
 	cmd.RunE = c.Run(func(s *session.Session, _ []string) error {

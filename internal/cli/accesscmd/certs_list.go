@@ -33,7 +33,7 @@ func runCertsList(s *session.Session, _ []string) error {
 
 func revokeCertificate(s *session.Session, name string) (*doproxyv1.RevokeCertificateResponse, error) {
 	res, err := s.RevokeCertificate(s.Ctx, &doproxyv1.RevokeCertificateRequest{Name: name})
-	if isAlreadyRevoked(s, err) {
+	if isAlreadyRevoked(err) {
 		return &doproxyv1.RevokeCertificateResponse{Certificate: &doproxyv1.Certificate{Name: name, Subject: serialOf(name)}}, nil
 	}
 	return res, err
@@ -51,7 +51,7 @@ func revokeCertificates(s *session.Session, who string) ([]*doproxyv1.Certificat
 		}
 	}
 	res, err := s.RevokeCertificates(s.Ctx, &doproxyv1.RevokeCertificatesRequest{Subject: who})
-	if isAlreadyRevoked(s, err) {
+	if isAlreadyRevoked(err) {
 		return nil, nil
 	}
 	return res.GetCertificates(), err

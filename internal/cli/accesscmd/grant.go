@@ -41,7 +41,7 @@ func roleNames() (words []string) {
 	return words
 }
 
-func addGrantFlags(c *session.CLI, cmd *cobra.Command, g *grant) {
+func addGrantFlags(cmd *cobra.Command, g *grant) {
 	cmd.Flags().StringVar(&g.name, "name", "", "`NAME` of the user or program, such as ci or alice; shown in events and the audit log")
 	addRoleFlags(cmd, g)
 }

@@ -107,13 +107,14 @@ func (k *keyring) revoke(pending string) error {
 			return err
 		}
 	}
-	script := "sed -i -e " + openssh.Quote(`\, `+k.comment()+"$,d")
+	deletions := []string{openssh.Quote(`\, ` + k.comment() + "$,d")}
 	for line := range strings.Lines(string(keys)) {
 		if key, _, _, _, err := ssh.ParseAuthorizedKey([]byte(line)); err == nil {
-			script += " -e " + openssh.Quote(`\,`+provision.AuthorizedKey(key)+",d")
+			deletions = append(deletions, openssh.Quote(`\,`+provision.AuthorizedKey(key)+",d"))
 		}
 	}
-	if err := k.runEverywhere("Removing the SSH key of "+k.holder, script+" .ssh/authorized_keys", "key removed"); err != nil {
+	script := "sed -i -e " + strings.Join(deletions, " -e ") + " .ssh/authorized_keys"
+	if err := k.runEverywhere("Removing the SSH key of "+k.holder, script, "key removed"); err != nil {
 		return err
 	}
 	return os.Remove(pending)

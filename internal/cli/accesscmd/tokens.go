@@ -54,7 +54,7 @@ The token is shown only once: the cluster stores only its hash.`,
 		Example: "  doproxy token create --name ci --role operator --pool web --expires 90d --output-file ci.token\n" +
 			"  doproxy token create --name deploy --role operator | vault kv put secret/doproxy token=-",
 	}
-	addGrantFlags(c, cmd, &g)
+	addGrantFlags(cmd, &g)
 	cmd.Flags().BoolVar(&allowApply, "allow-apply", false, "let an operator apply its --pool, except routing, tags and user_data_source")
 	cmd.Flags().StringVar(&g.expires, "expires", "", "expire the token after this `TIME`, such as 90d or 12h (default never)")
 	cmd.Flags().StringVar(&file, "output-file", "", "write the token to this `FILE` (mode 0600) instead of standard output")
@@ -148,14 +148,14 @@ func runTokenList(s *session.Session, _ []string) error {
 
 func revokeToken(s *session.Session, req *doproxyv1.RevokeTokenRequest) (*doproxyv1.RevokeTokenResponse, error) {
 	res, err := s.RevokeToken(s.Ctx, req)
-	if isAlreadyRevoked(s, err) {
+	if isAlreadyRevoked(err) {
 		return &doproxyv1.RevokeTokenResponse{Token: &doproxyv1.Token{Name: req.GetName()}}, nil
 	}
 	return res, err
 }
 
 // isAlreadyRevoked reports whether err is NotFound after an earlier attempt whose response was lost.
-func isAlreadyRevoked(s *session.Session, err error) bool {
+func isAlreadyRevoked(err error) bool {
 	return status.Code(err) == codes.NotFound && client.DoubtOf(err) != nil
 }
 

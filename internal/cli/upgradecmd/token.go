@@ -66,11 +66,11 @@ Nodes that are down switch when they return.`,
 		if err := r.await(s); err != nil {
 			return err
 		}
-		text := "The token is in use on " + strings.Join(r.Switched, ", ") + ". You can revoke the old one.\n"
+		lines := []string{"The token is in use on " + strings.Join(r.Switched, ", ") + ". You can revoke the old one.\n"}
 		for _, name := range r.Down {
-			text += name + " is down, and switches when it returns.\n"
+			lines = append(lines, name+" is down, and switches when it returns.\n")
 		}
-		return s.Show(r, text)
+		return s.Show(r, strings.Join(lines, ""))
 	})
 	return cmd
 }

@@ -11,7 +11,7 @@ import (
 
 func TestProblems(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
-	ago := func(minutes time.Duration) time.Time { return now.Add(-minutes * time.Minute) }
+	ago := func(minutes int) time.Time { return now.Add(-time.Duration(minutes) * time.Minute) }
 	for name, test := range map[string]struct {
 		rate        inventory.ErrorRate
 		booting     time.Time
