@@ -120,6 +120,9 @@ func (a *ACME) Proof(ctx context.Context, account Account, order string) (string
 			if challenge := challengeOf(authorization, true); challenge != nil {
 				return challenge.DNS01KeyAuthorization(), nil
 			}
+			if authorization.Status == acme.StatusValid { // the CA reuses an HTTP-01 validation, and will not read the record
+				return "already-validated", nil
+			}
 		}
 		return "", &RefusedError{Message: "the CA offers no DNS-01 challenge for the name"}
 	})
@@ -136,7 +139,7 @@ func (a *ACME) Finish(ctx context.Context, account Account, order, name string, 
 			o.Location = order
 			switch o.Status {
 			case acme.StatusPending:
-				err = validate(ctx, c, account.acme(), o, strings.HasPrefix(name, "*."))
+				err = validate(ctx, c, account.acme(), o, account.ByDNS || strings.HasPrefix(name, "*."))
 			case acme.StatusReady:
 				err = finalize(ctx, c, account.acme(), o, name, key)
 			case acme.StatusValid:

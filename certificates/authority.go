@@ -18,6 +18,8 @@ type Account struct {
 	URL       string // empty before it is registered
 	// EABKeyID and EABKey, which is unpadded base64url, bind a new account to one at the CA. They may be empty.
 	EABKeyID, EABKey string
+	// ByDNS makes Finish use DNS-01 for a name that is not a wildcard.
+	ByDNS bool
 }
 
 // Authority speaks to authorities. Each call is safe to repeat. An error is a *RefusedError if the authority has said no; with any

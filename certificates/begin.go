@@ -3,7 +3,6 @@ package certificates
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/inventory"
@@ -48,9 +47,9 @@ func (p *planner) beginOrder(d *draft) {
 	if staging := p.Staging[directory]; p.shouldRehearse(d, staging) {
 		directory = staging
 	}
-	isStar := strings.HasPrefix(d.next.Name, "*.")
+	byDNS := p.https.UsesDNSChallenge(d.next.Name)
 	if !p.isRegistered(directory) || p.isHeld(directory) || directory == p.directory && !p.pace.allows(p, d) ||
-		isStar && (p.State.Pause != nil || p.IsThrottled) {
+		byDNS && (p.State.Pause != nil || p.IsThrottled) {
 		return
 	}
 	if p.slots == 0 {
@@ -61,7 +60,7 @@ func (p *planner) beginOrder(d *draft) {
 		p.out.Calls = append(p.out.Calls, Call{Step: StepLocate, Name: d.next.Name, Port: p.httpPort(), Own: p.ownAddresses()})
 		return
 	}
-	d.next.Order = &inventory.CertificateOrder{Directory: directory, Began: p.now}
+	d.next.Order = &inventory.CertificateOrder{Directory: directory, Began: p.now, ByDNS: byDNS}
 	if directory == p.directory {
 		d.next.Orders = append(slices.DeleteFunc(slices.Clone(d.next.Orders), func(t time.Time) bool {
 			return p.now.Sub(t) >= paceWindow

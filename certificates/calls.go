@@ -181,6 +181,7 @@ func (c *controller) ask(ctx context.Context, q Call, s *inventory.State, keys *
 		if openErr != nil {
 			return a, &RefusedError{Message: openErr.Error()}
 		}
+		account.ByDNS = record.Order.ByDNS
 		a.issued, err = c.Authority.Finish(ctx, account, record.Order.URL, q.Name, key)
 	case StepInquire:
 		a.window, err = c.Authority.RenewalWindow(ctx, account, record.Chain)
@@ -278,12 +279,13 @@ func (c *controller) registerCall(q Call) control.Call {
 }
 
 func (c *controller) locateCall(q Call) control.Call {
+	byDNS := c.state.Settings.Ingress.HTTPS.UsesDNSChallenge(q.Name)
 	question := Question{Name: q.Name, Port: q.Port, Own: q.Own, Thumbprint: c.state.ACMEAccount.Thumbprint}
 	var n *nameFacts
 	return control.NewCall(string(q.Step),
 		func(time.Time) { n = c.facts.names[q.Name]; n.begin(q.Step) },
 		func(ctx context.Context) (elsewhere string, err error) {
-			if q.Name[0] == '*' {
+			if byDNS {
 				_, err = c.zoneOf(ctx, q.Name)
 				if refused, ok := errors.AsType[*cloud.RefusedError](err); ok {
 					return "cannot read its domain at DigitalOcean: " + refused.Message, nil
@@ -321,13 +323,14 @@ func (c *controller) recheckInterval(name string, now time.Time) time.Duration {
 	if c.state.SiteCertificates.Get(name).IsValid(now) {
 		return longestRetry
 	}
-	isWildcard, each := name[0] == '*', 100*time.Millisecond
-	if isWildcard {
+	https := c.state.Settings.Ingress.HTTPS
+	byDNS, each := https.UsesDNSChallenge(name), 100*time.Millisecond
+	if byDNS {
 		each = 30 * time.Second // the check counts against DigitalOcean's rate limit
 	}
 	var total time.Duration
 	for other, n := range c.facts.names {
-		if other == name || n.elsewhere != "" && (other[0] == '*') == isWildcard {
+		if other == name || n.elsewhere != "" && https.UsesDNSChallenge(other) == byDNS {
 			total += each
 		}
 	}

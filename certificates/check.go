@@ -3,7 +3,6 @@ package certificates
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/control"
@@ -34,7 +33,7 @@ func (p *planner) checkRenewals() {
 		case d.f.located.IsZero():
 			next = p.f.Term.Add(spread(d.next.Name, firstChecks))
 		}
-		isThrottled := p.IsThrottled && strings.HasPrefix(d.next.Name, "*.")
+		isThrottled := p.IsThrottled && p.https.UsesDNSChallenge(d.next.Name)
 		if !d.f.busy && !d.isInquiring && !isThrottled && p.slots > atOnce/2 && p.waitUntil(next) && p.waitUntil(d.f.until) {
 			p.slots--
 			p.out.Calls = append(p.out.Calls, Call{Step: StepLocate, Name: d.next.Name, Port: p.httpPort(), Own: p.ownAddresses()})

@@ -35,6 +35,10 @@ func (p *planner) report(d *draft, isWanted bool) {
 	if !isWanted {
 		return
 	}
+	if c.Custom {
+		p.reportCustom(d)
+		return
+	}
 	if d.f.elsewhere != "" && p.waitUntil(d.f.elsewhereSince.Add(elsewhereGrace)) {
 		message := fmt.Sprintf("no certificate is ordered for %s: %s", c.Name, d.f.elsewhere)
 		if c.IsValid(p.now) {
@@ -45,6 +49,8 @@ func (p *planner) report(d *draft, isWanted bool) {
 		found.Fix = "point its DNS records to the load balancers, or remove it from ingress.https.names or backend.hosts"
 		if strings.HasPrefix(c.Name, "*.") {
 			found.Fix = "add the wildcard's domain at DigitalOcean, or list its subdomains in ingress.https.names"
+		} else if p.https.UsesDNSChallenge(c.Name) {
+			found.Fix = "add its domain at DigitalOcean, or remove it from ingress.https.dns_challenge"
 		}
 	}
 	if c.Reason != "" {

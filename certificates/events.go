@@ -8,13 +8,17 @@ const (
 	EventIssued inventory.EventType = "https.issued"
 	// EventRenewed is recorded when a TLS certificate is renewed.
 	EventRenewed inventory.EventType = "https.renewed"
+	// EventAdded is recorded when a custom certificate is added or replaced.
+	EventAdded inventory.EventType = "https.added"
+	// EventRemoved is recorded when a custom certificate is removed.
+	EventRemoved inventory.EventType = "https.removed"
 	// EventRefused is an event and a condition: the CA rejected an order. It is retried later, or immediately after
 	// doproxy verify --repair.
 	EventRefused inventory.EventType = "https.refused"
 	// EventElsewhere is a condition: a host does not resolve to the load balancers, so its certificate is not ordered or
 	// renewed. Fix its DNS records, or remove it from ingress.https.names or backend.hosts.
 	EventElsewhere inventory.EventType = "https.elsewhere"
-	// EventEnding is a condition: a certificate that could not be renewed expires soon or has expired.
+	// EventEnding is a condition: a custom certificate, or one that could not be renewed, expires soon or has expired.
 	EventEnding inventory.EventType = "https.ending"
 	// EventWaiting is a condition: orders are delayed by the CA's rate limits.
 	EventWaiting inventory.EventType = "https.waiting"

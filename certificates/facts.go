@@ -103,6 +103,8 @@ type hold struct {
 
 // nameFacts are about one name.
 type nameFacts struct {
+	byDNS bool // the challenge type that located and elsewhere are about
+
 	attempts
 
 	step   Step // the last that was begun
@@ -157,6 +159,10 @@ func (f *Facts) Observe(s *inventory.State) {
 	for name := range known {
 		if f.names[name] == nil {
 			f.names[name] = &nameFacts{}
+		}
+		byDNS := s.Settings != nil && s.Settings.Ingress.HTTPS.UsesDNSChallenge(name)
+		if n := f.names[name]; n.byDNS != byDNS && !n.busy {
+			n.byDNS, n.elsewhere, n.located, n.until = byDNS, "", time.Time{}, time.Time{}
 		}
 	}
 	for name, n := range f.names {

@@ -14,7 +14,7 @@ func stepOf(c *inventory.SiteCertificate) Step {
 	switch {
 	case c.Order.URL == "":
 		return StepOrder
-	case c.Name[0] != '*':
+	case c.Name[0] != '*' && !c.Order.ByDNS:
 		return StepFinish
 	case c.Record == nil:
 		return StepProof

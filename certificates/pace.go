@@ -74,7 +74,7 @@ func (p *planner) countOrders() {
 		if c.Chain == "" && c.Order != nil {
 			since = c.Order.Began
 		}
-		if ends := since.Add(paceNewWindow); !since.IsZero() && p.now.Before(ends) {
+		if ends := since.Add(paceNewWindow); !c.Custom && !since.IsZero() && p.now.Before(ends) {
 			domain := registeredDomain(c.Name)
 			p.pace.fresh[domain] = p.pace.fresh[domain].with(ends)
 		}

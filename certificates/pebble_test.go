@@ -333,3 +333,17 @@ func TestMoreNamesThanOrdersAtOnce(t *testing.T) {
 	c.lead(&certificates.ACME{})
 	c.await(2*time.Minute, "all are served", allServed(names...))
 }
+
+// TestDNSChallengeBeforeMigration gets certificates for names that do not resolve to the cluster.
+func TestDNSChallengeBeforeMigration(t *testing.T) {
+	t.Parallel()
+	c, names := newCluster(t, certificatestest.Options{}), []string{"example.org", "www.example.org"}
+	for _, name := range names {
+		c.SetAddresses(name, "127.0.0.2")
+	}
+	https := &inventory.HTTPS{DNSChallenge: names, Directory: c.Directory, DirectoryCA: c.CA}
+	c.put(&inventory.Settings{Ingress: inventory.Ingress{HTTPS: https}})
+	c.lead(&certificates.ACME{})
+	c.await(time.Minute, "both names are served", allServed(names...))
+	c.await(time.Minute, "no DNS record is left", func(*inventory.State) bool { return c.texts.left() == 0 })
+}

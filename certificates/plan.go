@@ -102,10 +102,12 @@ func Plan(in Input) Decision {
 	if https := s.Settings.Ingress.HTTPS; https != nil {
 		p.https = *https
 	}
-	if p.directory = cmp.Or(p.https.Directory, in.Directory); p.directory == "" && s.Settings.Ingress.HTTPS != nil {
+	if p.directory = cmp.Or(p.https.Directory, in.Directory); p.directory == "" && s.Settings.Ingress.HTTPS != nil && !p.https.CustomOnly {
 		p.condition(EventAuthorityUnavailable, "", "no certificate is ordered because this cluster uses a simulated DigitalOcean without "+
 			"real DNS names").Fix = "set ingress.https.directory to a test ACME server"
-		return p.out
+		if len(s.CustomNames()) == 0 {
+			return p.out
+		}
 	}
 	p.isReady = p.planAccount()
 	p.chooseNames()
@@ -113,8 +115,10 @@ func Plan(in Input) Decision {
 	for _, name := range p.names {
 		p.planName(name)
 	}
-	p.begin()
-	p.checkRenewals()
+	if p.directory != "" {
+		p.begin()
+		p.checkRenewals()
+	}
 	p.finishChanges()
 	p.reportHolds()
 	slices.SortStableFunc(p.out.Conditions, func(a, b inventory.Condition) int { return cmp.Compare(a.Key, b.Key) })
@@ -162,7 +166,7 @@ func (p *planner) chooseNames() {
 	p.wanted = map[string]bool{}
 	for _, name := range all {
 		star := inventory.CoveringName(all, name)
-		p.wanted[name] = star == "" || !p.isPromising(star)
+		p.wanted[name] = star == "" || !p.isPromising(star) || p.State.SiteCertificates.Get(name).IsCustom()
 	}
 	p.names = all
 	for name := range p.State.SiteCertificates.Keys() {
@@ -177,7 +181,7 @@ func (p *planner) chooseNames() {
 // isPromising says whether a name with a star has a certificate, or nothing says yet that it will get none.
 func (p *planner) isPromising(star string) bool {
 	if c := p.State.SiteCertificates.Get(star); c != nil {
-		return c.Chain != "" && p.now.Before(c.Ends) || c.Failures == 0 && p.f.names[star].elsewhere == ""
+		return c.Custom || c.Chain != "" && p.now.Before(c.Ends) || c.Failures == 0 && p.f.names[star].elsewhere == ""
 	}
 	return p.f.names[star].elsewhere == ""
 }
@@ -199,11 +203,13 @@ func (p *planner) planName(name string) {
 		d.next.RetryAt, d.changed = time.Time{}, true
 	}
 	p.repairRecord(d)
+	p.yieldToCustomWildcard(d)
 	switch {
 	case d.next.Order != nil:
 		p.planOrder(d, isWanted)
 	case d.next.Record != nil:
 		p.cleanRecord(d)
+	case d.next.Custom: // only the operator replaces it
 	case isWanted && p.isDue(d):
 		p.candidates = append(p.candidates, d)
 	case isWanted:
@@ -211,9 +217,9 @@ func (p *planner) planName(name string) {
 		p.current = append(p.current, d)
 	}
 	p.planRevocation(d, isWanted)
-	if !isWanted && d.was != nil && d.next.Order == nil && d.next.Record == nil && len(d.was.Revocations) == 0 {
+	if !isWanted && !d.next.Custom && d.was != nil && d.next.Order == nil && d.next.Record == nil && len(d.was.Revocations) == 0 {
 		gone := d.next.Unwanted.Add(keepUnwanted)
-		if d.next.Ends.Before(gone) {
+		if d.next.Ends.Before(gone) && !d.next.IsTombstone() {
 			gone = d.next.Ends
 		}
 		if p.waitUntil(gone) && !d.f.busy {

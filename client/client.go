@@ -61,6 +61,7 @@ type Client struct {
 	doproxyv1.AccessServiceClient
 	doproxyv1.CloudTokenServiceClient
 	doproxyv1.ClusterServiceClient
+	doproxyv1.CustomCertificateServiceClient
 	doproxyv1.DropletServiceClient
 	doproxyv1.NodeServiceClient
 	doproxyv1.OperationServiceClient
@@ -103,6 +104,7 @@ func Open(options Options) (*Client, error) {
 	c.DropletServiceClient, c.NodeServiceClient = doproxyv1.NewDropletServiceClient(c), doproxyv1.NewNodeServiceClient(c)
 	c.CloudTokenServiceClient = doproxyv1.NewCloudTokenServiceClient(c)
 	c.OperationServiceClient, c.PoolServiceClient = doproxyv1.NewOperationServiceClient(c), doproxyv1.NewPoolServiceClient(c)
+	c.CustomCertificateServiceClient = doproxyv1.NewCustomCertificateServiceClient(c)
 	c.RouteServiceClient = doproxyv1.NewRouteServiceClient(c)
 	c.RolloutServiceClient, c.StoreServiceClient = doproxyv1.NewRolloutServiceClient(c), doproxyv1.NewStoreServiceClient(c)
 	c.StatisticsServiceClient = doproxyv1.NewStatisticsServiceClient(c)

@@ -195,6 +195,14 @@ token_file: /etc/doproxy/token
 #    eab_key_id: ""
 #    eab_secret: ""
 #    eab_secret_file: ""
+#    # Further names, validated with DNS-01 at DigitalOcean, so that they need not resolve to the cluster yet.
+#    dns_challenge: [shop.example.com]
+#    # Hosts that are not redirected to HTTPS.
+#    plain_http: [firmware.example.com]
+#    # TLS ciphers: modern, or compatible for old clients.
+#    ciphers: modern
+#    # Serve only the certificates of `doproxy https add`, and order none.
+#    custom_only: false
 #  # How long a node must be unhealthy before its addresses fail over.
 #  fail_after: 300ms
 #  # How long it must be healthy again before it receives addresses.

@@ -163,11 +163,20 @@ var pairOptions = []pairOption{
 	}, func(p *scenePool) { p.equal("the check's TLS", p.lastCheck().TLS != nil, false) }},
 
 	{"ingress.https", func(p *scenePool) {
-		p.ingress.HTTPS = &inventory.HTTPS{Directory: "https://ca.test/dir", HSTS: inventory.Duration(time.Hour)}
+		p.ingress.HTTPS = &inventory.HTTPS{Directory: "https://ca.test/dir", HSTS: inventory.Duration(time.Hour),
+			PlainHTTP: []string{"plain.site.test"}, Ciphers: "modern"}
 	}, func(p *scenePool) {
 		p.checkRedirect(pairHost)
 		_, _, body, _ := p.behindBalancer(visit{from: p.stranger(), path: "/.well-known/acme-challenge/token"}).send(p.front)
 		p.equal("the response to an ACME challenge", body, "token.thumb")
+		for address, isTLS := range map[string]bool{p.front: false, p.secure: true} {
+			status, header, _, err := p.behindBalancer(visit{from: p.stranger(), host: "plain.site.test", path: "/", isTLS: isTLS}).send(address)
+			p.equal("the error of plain_http", fmt.Sprint(err), "<nil>")
+			p.equal("HSTS of plain_http", header.Get("Strict-Transport-Security"), "")
+			if !p.pools[0].HTTPSOnly {
+				p.equal("the redirect of plain_http", status == http.StatusPermanentRedirect, false)
+			}
+		}
 	}},
 	{"ingress.trusted_proxies", func(p *scenePool) { p.ingress.TrustedProxies = onlyAddress(pairCDN) }, func(p *scenePool) {
 		seen := p.ok(pairRequest{lines: "X-Real-IP: kept\r\n"}).seen

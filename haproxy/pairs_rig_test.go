@@ -95,6 +95,7 @@ func (s *scene) run() {
 	}
 	if in.HTTPS != nil {
 		cfg.HTTPS = &haproxy.HTTPS{Thumbprint: "thumb", Names: []string{pairHost, "*.site.test", "*.api.test"}, HSTS: time.Duration(in.HTTPS.HSTS)}
+		cfg.HTTPS.PlainHTTP, cfg.ModernCiphers = in.HTTPS.PlainHTTP, in.HTTPS.Ciphers == "modern"
 	}
 	s.cfg = haproxy.Wanted(s.cfg, inventory.MapOf(pools), inventory.MapOf(droplets))
 	s.start()

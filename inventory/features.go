@@ -225,6 +225,7 @@ var requestFeatures = map[string]string{
 	"rollouts/generation":   "the rollout of pool",
 	"rollouts/paused":       "the pause of the rollout of pool",
 
+	"site-certificates/custom":       "the custom certificate of",
 	"site-certificates/renew_number": "the requested renewal of the certificate of",
 }
 

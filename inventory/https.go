@@ -31,6 +31,14 @@ type HTTPS struct {
 	// EABKeyID and EABSecret are the credentials for external account binding (RFC 8555, 7.3.4).
 	EABKeyID  string `json:"eab_key_id,omitempty" none:"no binding"`
 	EABSecret string `json:"eab_secret,omitempty" none:"no binding" file:"eab_secret_file"`
+	// DNSChallenge are further names that get a certificate. They are validated with DNS-01, so they may resolve elsewhere.
+	DNSChallenge []string `json:"dns_challenge,omitempty" none:"only wildcards" check:"host" fold:"lower" most:"100"`
+	// PlainHTTP are hosts that get neither the automatic redirect to HTTPS nor HSTS.
+	PlainHTTP []string `json:"plain_http,omitempty" none:"none" check:"host" fold:"lower" most:"100"`
+	// Ciphers overrides Meta.ModernCiphers.
+	Ciphers string `json:"ciphers,omitempty" oneof:"modern compatible" none:"modern; compatible in older clusters"`
+	// CustomOnly turns ACME off.
+	CustomOnly bool `json:"custom_only,omitempty"`
 }
 
 // IsExampleEmail reports whether an address is at a domain that is reserved for examples and tests (RFC 2606). Let's Encrypt rejects it.
@@ -75,6 +83,8 @@ type SiteCertificate struct {
 	Since time.Time `json:"since,omitzero"`
 	// Directory is that of the authority that issued the certificate.
 	Directory string `json:"directory,omitempty"`
+	// Custom means that an operator added the certificate. ACME never replaces it.
+	Custom bool `json:"custom,omitempty"`
 
 	Issued   time.Time `json:"issued,omitzero"`
 	Starts   time.Time `json:"starts,omitzero"`
@@ -139,6 +149,7 @@ type CertificateOrder struct {
 	URL       string    `json:"url,omitempty"` // empty: it is about to be made
 	Key       []byte    `json:"key"`           // of the certificate, encrypted
 	Began     time.Time `json:"began"`
+	ByDNS     bool      `json:"by_dns,omitempty"` // DNS-01, which wildcards use regardless
 }
 
 // ChallengeRecord is a TXT record of a domain in the account.
@@ -167,7 +178,7 @@ func CoversHost(name, host string) bool {
 }
 
 // SiteNames returns the names that are to have a certificate, sorted: those that the settings list, or the hosts of all pools. Those
-// that a name with a star covers are among them.
+// that a name with a star covers are among them, as are those of custom certificates.
 func (s *State) SiteNames() []string {
 	return slices.DeleteFunc(s.configuredSiteNames(), func(name string) bool { return s.skipReason(name) != "" })
 }
@@ -181,7 +192,7 @@ func (s *State) configuredSiteNames() []string {
 	for _, name := range https.Names {
 		names = append(names, CanonicalHost(name))
 	}
-	if len(names) == 0 {
+	if len(names) == 0 && !https.CustomOnly {
 		for p := range s.Pools.Values() {
 			for _, host := range p.Backend.ClientHosts() {
 				if strings.Contains(host, ".") { // no authority issues for localhost
@@ -190,6 +201,10 @@ func (s *State) configuredSiteNames() []string {
 			}
 		}
 	}
+	for _, name := range https.DNSChallenge {
+		names = append(names, CanonicalHost(name))
+	}
+	names = append(names, s.CustomNames()...)
 	names = slices.DeleteFunc(names, func(name string) bool { return name == "*" })
 	slices.Sort(names)
 	return slices.Compact(names)

@@ -2,6 +2,7 @@ package inventory
 
 import (
 	"encoding/base64"
+	"slices"
 	"strings"
 
 	"github.com/doproxy/doproxy/inventory/secret"
@@ -20,6 +21,10 @@ func (h *HTTPS) Violations() []Violation {
 	all.check(h.EABKeyID == "" || h.EABKey() != "", "eab_secret", "", needsBoth)
 	_, err := base64.RawURLEncoding.DecodeString(h.EABKey())
 	all.check(err == nil || secret.IsHash(h.EABSecret), "eab_secret", "", "is not base64: give the HMAC key exactly as the CA shows it")
+	all.check(!h.CustomOnly || len(h.Names)+len(h.DNSChallenge) == 0, "custom_only", true,
+		"orders no certificates: remove it, or remove names and dns_challenge")
+	all.check(!slices.Contains(h.PlainHTTP, "*"), "plain_http", "*", "is not a host: list names or wildcards such as *.example.com")
+	all.check(!slices.Contains(h.DNSChallenge, "*"), "dns_challenge", "*", "is not a host: list each name")
 	return all
 }
 

@@ -25,7 +25,7 @@ func (s *State) SkippedSiteNames() map[string]string {
 
 // skipReason returns why no certificate is ordered for a configured name, or "".
 func (s *State) skipReason(name string) string {
-	if c := s.SiteCertificates.Get(name); c != nil && c.Chain != "" {
+	if c := s.SiteCertificates.Get(name); c != nil && (c.Chain != "" || c.Custom) {
 		return "" // the CA has issued one
 	}
 	https, labels := s.Settings.Ingress.HTTPS, strings.Split(strings.TrimPrefix(name, "*."), ".")

@@ -25,8 +25,11 @@ func (c *SiteCertificate) IsValid(now time.Time) bool {
 }
 
 // IsOlder reports whether the same CA issued the record's certificate before one that is valid from starts. Certificates of different CAs
-// are not ordered: each CA backdates them by an amount of its own.
+// are not ordered: each CA backdates them by an amount of its own. Custom certificates are ordered by when they were added.
 func (c *SiteCertificate) IsOlder(directory string, starts time.Time) bool {
+	if IsCustomDirectory(c.Directory) && IsCustomDirectory(directory) {
+		return c.Directory < directory
+	}
 	return c.Directory == directory && c.Starts.Before(starts)
 }
 
@@ -44,6 +47,9 @@ func (s *State) RestoreCertificates(secret []byte, copies []CertificateCopy, now
 		if stored := s.SiteCertificates.Get(given.Name); stored != nil {
 			next = *stored
 		}
+		if next.Custom && !IsCustomDirectory(given.Directory) {
+			continue
+		}
 		_, unreadable := DecryptKey(secret, next.Key, next.Name)
 		if !now.Before(leaf.NotAfter) || next.IsValid(now) && unreadable == nil && !next.IsOlder(given.Directory, leaf.NotBefore) {
 			continue
@@ -54,6 +60,7 @@ func (s *State) RestoreCertificates(secret []byte, copies []CertificateCopy, now
 		next.Order, next.Failures, next.RetryAt, next.Reason, next.Rehearsed = nil, 0, time.Time{}, "", false
 		if block, _ := pem.Decode([]byte(next.Chain)); block == nil || !bytes.Equal(block.Bytes, leaf.Raw) {
 			last++
+			next.Custom = IsCustomDirectory(given.Directory)
 			next.Chain, next.Directory, next.Number, next.RenewAt = given.Chain, given.Directory, last, time.Time{}
 			next.Issued, next.Starts, next.Ends = leaf.NotBefore.UTC(), leaf.NotBefore.UTC(), leaf.NotAfter.UTC()
 			if !next.IsServed {

@@ -427,6 +427,8 @@ type Meta struct {
 	// HasRoles says that the cluster began when callers of the API had roles already. In one that is older, client
 	// certificates of the operator's own authority keep the access that they had, until somebody gives roles to them.
 	HasRoles bool `json:"has_roles,omitempty"`
+	// ModernCiphers is the default of ingress.https.ciphers. Older clusters lack it, so that an upgrade locks out no client.
+	ModernCiphers bool `json:"modern_ciphers,omitempty"`
 	// HashKey is the secret key of the hashes that stand for secrets, in hex: see HashSecret. A cluster that is older than
 	// it gets one from the first agent that knows it.
 	HashKey string `json:"hash_key,omitempty"`

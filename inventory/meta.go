@@ -83,7 +83,8 @@ func EnsureMeta(ctx context.Context, store Store, keys Keys) (Meta, error) {
 		if marker, err := Get(ctx, store, keys.Migration()); err != nil || marker.Mod != 0 {
 			return Meta{}, cmp.Or(err, errArriving)
 		}
-		m := Meta{UID: newUID(), Schema: Schema, Created: time.Now().UTC().Truncate(time.Second), HasRoles: true, HashKey: NewHashKey()}
+		m := Meta{UID: newUID(), Schema: Schema, Created: time.Now().UTC().Truncate(time.Second), HasRoles: true, HashKey: NewHashKey(),
+			ModernCiphers: true}
 		var txn Txn
 		txn.Add(Put(keys, &m))
 		txn.Guards = append(txn.Guards, Guard{Key: keys.Migration()})

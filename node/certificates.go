@@ -126,7 +126,7 @@ type certificatesBasis struct {
 func certificatesBasisOf(state *inventory.State, before certificatesBasis) certificatesBasis {
 	b := certificatesBasis{records: state.SiteCertificates, account: state.ACMEAccount, isOn: hasHTTPS(state), names: before.names,
 		settings: state.Settings, pools: state.Pools}
-	if b.settings != before.settings || b.pools != before.pools {
+	if b.settings != before.settings || b.pools != before.pools || b.records != before.records {
 		b.names = state.SiteNames()
 	}
 	return b
@@ -144,12 +144,13 @@ func httpsOf(state *inventory.State) *haproxy.HTTPS {
 	h := new(haproxy.HTTPS)
 	if settings := state.Settings.Ingress.HTTPS; settings != nil {
 		h.HSTS = time.Duration(settings.HSTS)
+		h.PlainHTTP = settings.PlainHTTP
 	}
-	if state.ACMEAccount != nil {
+	if settings := state.Settings.Ingress.HTTPS; state.ACMEAccount != nil && (settings == nil || !settings.CustomOnly) {
 		h.Thumbprint = state.ACMEAccount.Thumbprint
 	}
 	for name, c := range state.SiteCertificates.All() {
-		if c.IsServed {
+		if c.IsServed && !state.Settings.Ingress.HTTPS.KeepsPlainHTTP(name) {
 			h.Names = append(h.Names, name)
 		}
 	}
@@ -189,6 +190,7 @@ func (c *Certificates) update(ctx context.Context, state *inventory.State, names
 	c.openAll(records)
 	own := c.hold(state, now)
 	next := c.choose(records, names, now)
+	next.addTombstones(state)
 	isComplete = err == nil && len(next.unopened) == 0
 	if isEarly {
 		clear(next.unopened)
@@ -245,6 +247,15 @@ func (c *Certificates) choose(records []*inventory.SiteCertificate, names []stri
 		g.all = append(g.all, chosen[name])
 	}
 	return g
+}
+
+// addTombstones counts removals like certificates, so that the node's report shows when HAProxy has applied them.
+func (g *givenCertificates) addTombstones(state *inventory.State) {
+	for name, r := range state.SiteCertificates.All() {
+		if r.IsTombstone() && !slices.ContainsFunc(g.all, func(c *haproxy.Certificate) bool { return c.Name == name }) {
+			g.numbers[name] = certificateNumbers{r.Number, r.Number}
+		}
+	}
 }
 
 // give hands HAProxy the certificates unless it has these already, and reports what comes of them.

@@ -54,7 +54,12 @@ func (c *Certificates) hold(state *inventory.State, now time.Time) (own []string
 		}
 	}
 	for name, h := range c.held {
-		if r := state.SiteCertificates.Get(name); r != nil {
+		r := state.SiteCertificates.Get(name)
+		if r.IsTombstone() && !r.IsOlder(h.Directory, h.Begins) {
+			delete(c.held, name)
+			continue
+		}
+		if r != nil {
 			h.isUnwanted = !r.Unwanted.IsZero()
 			c.held[name] = h
 		} else if h.isUnwanted {
@@ -78,6 +83,7 @@ func (c *Certificates) writeBack(ctx context.Context, state *inventory.State, na
 	var copies []inventory.CertificateCopy
 	for _, name := range own {
 		_, isWanted := slices.BinarySearch(names, name)
+		isWanted = isWanted || inventory.IsCustomDirectory(c.held[name].Directory) // no setting names it
 		guard, _ := inventory.Delete(o.Keys, &inventory.SiteCertificate{Name: name})
 		_, isQuarantined := state.Unreadable[guard.Key]
 		if (isWanted || state.SiteCertificates.Get(name) != nil) && !isQuarantined && len(copies) < writeBackBatch {

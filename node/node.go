@@ -96,11 +96,13 @@ type entrance struct {
 	stripProxyHeaders             bool
 	maxHeader                     int
 	https                         *haproxy.HTTPS
+	modernCiphers                 bool
 }
 
 func entranceOf(state *inventory.State) entrance {
 	in := &state.Settings.Ingress
-	return entrance{prefixes(in.TrustedProxies), prefixes(in.ProxyProtocol), in.StripProxyHeaders, in.MaxHeaderKiB << 10, httpsOf(state)}
+	return entrance{prefixes(in.TrustedProxies), prefixes(in.ProxyProtocol), in.StripProxyHeaders, in.MaxHeaderKiB << 10, httpsOf(state),
+		state.UsesModernCiphers()}
 }
 
 func prefixes(networks []inventory.Network) (all []netip.Prefix) {
@@ -113,6 +115,7 @@ func prefixes(networks []inventory.Network) (all []netip.Prefix) {
 func (e entrance) set(cfg *haproxy.Config) {
 	cfg.TrustedProxies, cfg.ProxyProtocol, cfg.MaxHeader, cfg.HTTPS = e.trustedProxies, e.proxyProtocol, e.maxHeader, e.https
 	cfg.StripProxyHeaders = e.stripProxyHeaders
+	cfg.ModernCiphers = e.modernCiphers
 }
 
 // canaries returns the pools of which a canary is judged, by name.

@@ -52,6 +52,7 @@ func (s *Server) buildServices(o *Options, store *txn.Store) {
 		{&pb.RouteService_ServiceDesc, &routeservice.Service{Store: store}},
 		{&pb.DropletService_ServiceDesc, s.dropletRPCs},
 		{&pb.ClusterService_ServiceDesc, s.clusterRPCs},
+		{&pb.CustomCertificateService_ServiceDesc, &clusterservice.CustomCertificates{Cluster: s.cluster}},
 		{&pb.NodeService_ServiceDesc, s.nodeRPCs},
 		{&pb.StoreService_ServiceDesc, s.storeRPCs},
 		{&pb.AccessService_ServiceDesc, s.accessRPCs},

@@ -81,8 +81,11 @@ func TestExample(t *testing.T) {
 			TrustedProxies: []inventory.Network{{Prefix: netip.MustParsePrefix("203.0.113.0/24")}},
 			ProxyProtocol:  []inventory.Network{{Prefix: netip.MustParsePrefix("10.132.0.0/20")}},
 			MaxHeaderKiB:   15,
-			HTTPS:          &inventory.HTTPS{Names: []string{"www.example.com"}},
-			FailAfter:      inventory.Duration(300 * time.Millisecond), SettleAfter: inventory.Duration(30 * time.Second),
+			HTTPS: &inventory.HTTPS{
+				Names: []string{"www.example.com"}, Ciphers: "modern",
+				DNSChallenge: []string{"shop.example.com"}, PlainHTTP: []string{"firmware.example.com"},
+			},
+			FailAfter: inventory.Duration(300 * time.Millisecond), SettleAfter: inventory.Duration(30 * time.Second),
 			StaleAfter: inventory.Duration(15 * time.Second), HoldDown: inventory.Duration(5 * time.Second),
 		},
 		LoadBalancers: &inventory.LoadBalancers{

@@ -23,7 +23,7 @@ type Conflict struct {
 // Text returns the value and the message.
 func (c Conflict) Text() string { return c.Value + " " + c.Message }
 
-// Find returns the conflicts in the pools and settings of a state. It reads only Pools, Settings and Nodes.
+// Find returns the conflicts in the pools and settings of a state. It reads only Pools, Settings, Nodes and SiteCertificates.
 func Find(st *inventory.State) []Conflict { return FindAfter(st, st) }
 
 // FindAfter is Find for a state that is about to replace the current one, which the nodes' reports describe.

@@ -150,6 +150,10 @@ func certificateState(now time.Time, c *pb.SiteCertificate) Cell {
 		return Cell{Text: "skipped", Tone: Quiet}
 	case c.GetRevocationPending():
 		return Cell{Text: "revoking", Tone: Busy}
+	case c.GetCustom() && c.GetReason() != "":
+		return Cell{Text: "custom, needs attention", Tone: Warn}
+	case c.GetCustom() && c.GetServed():
+		return Cell{Text: "served (custom)", Tone: Good}
 	case hasOne && c.GetReason() != "":
 		return Cell{Text: "valid, not renewed", Tone: Warn}
 	case c.GetOrdering(), c.GetRenewalRequested():

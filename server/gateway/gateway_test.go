@@ -88,6 +88,7 @@ func newRecorder() *recorder {
 	pb.RegisterClusterServiceServer(r, pb.UnimplementedClusterServiceServer{})
 	pb.RegisterDropletServiceServer(r, pb.UnimplementedDropletServiceServer{})
 	pb.RegisterNodeServiceServer(r, pb.UnimplementedNodeServiceServer{})
+	pb.RegisterCustomCertificateServiceServer(r, pb.UnimplementedCustomCertificateServiceServer{})
 	pb.RegisterRouteServiceServer(r, pb.UnimplementedRouteServiceServer{})
 	pb.RegisterStatisticsServiceServer(r, pb.UnimplementedStatisticsServiceServer{})
 	pb.RegisterCloudTokenServiceServer(r, pb.UnimplementedCloudTokenServiceServer{})

@@ -35,6 +35,8 @@ type Config struct {
 	TLSAddresses []string
 	// HTTPS has HAProxy show the certificates of Sync.SetCertificates. Nil: it does not.
 	HTTPS *HTTPS `option:"ingress.https"`
+	// ModernCiphers restricts TLS clients to forward secrecy and AEAD ciphers. A custom template may set its own.
+	ModernCiphers bool
 
 	// TrustedProxies are networks of proxies that are believed what they say of a client.
 	TrustedProxies []netip.Prefix `option:"ingress.trusted_proxies" fix:"x-real-ip"`

@@ -59,7 +59,8 @@ func FastEntries(c *Config, routes routing.Table) map[string]string {
 	for host, pool := range hosts {
 		_, domain, _ := strings.Cut(host, ".")
 		// With HSTS, every response on the fast path gets the header.
-		if p := plain[pool]; p != nil && p.RedirectHost(host) == "" && (!hasHSTS || https[host]+https[domain+"*/"] != "") {
+		getsHSTS := https[host] != plainHTTP && https[host]+https[domain+"*/"] != ""
+		if p := plain[pool]; p != nil && p.RedirectHost(host) == "" && (!hasHSTS || getsHSTS) {
 			entries[host+suffix] = pool
 		}
 	}

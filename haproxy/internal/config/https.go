@@ -20,7 +20,12 @@ type HTTPS struct {
 	Names []string
 	// HSTS is how long browsers are to come to these names by HTTPS alone. 0: no HSTS.
 	HSTS time.Duration `option:"ingress.https.hsts" needs:"strict-transport-security"`
+	// PlainHTTP are hosts that get neither the redirect nor HSTS, even if a wildcard of Names covers them.
+	PlainHTTP []string `option:"ingress.https.plain_http" needs:"-m str plain_http"`
 }
+
+// plainHTTP is the value in the HTTPS map for the hosts of HTTPS.PlainHTTP.
+const plainHTTP = "plain_http"
 
 // hstsKey is the entry of the HTTPS map with the Strict-Transport-Security header for the fast path.
 const hstsKey = "/hsts"
@@ -46,6 +51,9 @@ func HTTPSEntries(c *Config) map[string]string {
 			name = domain + "*/"
 		}
 		table[name] = header
+	}
+	for _, name := range c.HTTPS.PlainHTTP {
+		table[inventory.CanonicalHost(name)] = plainHTTP
 	}
 	for i := range c.Backends {
 		if b := &c.Backends[i]; b.routing().HandlesChallenges() {

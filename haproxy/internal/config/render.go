@@ -132,7 +132,9 @@ func newView(cfg *Config) *view {
 	v.MaxRewrite = headerReserve(cfg.Backends)
 	v.BufferSize = max(cfg.MaxHeader, defaultMaxHeader) + v.MaxRewrite
 	v.SettingsMap, v.HTTPSPort = cfg.settingsMap().Path, httpsPort(v.Binds)
+	v.ModernCiphers = cfg.ModernCiphers && slices.ContainsFunc(v.Binds, func(b Bind) bool { return b.Certificate != "" })
 	if cfg.HTTPS != nil {
+		v.HasPlainHTTP = len(cfg.HTTPS.PlainHTTP) > 0
 		v.HTTPSMap = cfg.httpsMap().Path
 	}
 	v.setLogSampling()
@@ -207,7 +209,9 @@ type view struct {
 	DomainLabels      []int  // how many labels the domains of hosts with a star have, the most first
 	HTTPSMap          string // the file with what HAProxy needs for HTTPS; empty: it is off
 	HTTPSPort         string // what follows a host's name there, such as :8443, or nothing
-	LogResponses      bool   // of any backend
+	HasPlainHTTP      bool
+	ModernCiphers     bool
+	LogResponses      bool // of any backend
 	Backends          []backendView
 }
 

@@ -56,6 +56,9 @@ func (c Config) Validate() error {
 		v.CheckFile("file", c.File)
 		v.check(h.Thumbprint == "" || word(h.Thumbprint, 128), "https.thumbprint", h.Thumbprint, "must be letters, digits, - and _")
 		v.duration("https.hsts", min(h.HSTS, 0))
+		for _, name := range h.PlainHTTP {
+			v.check(IsHostName(strings.TrimPrefix(inventory.CanonicalHost(name), "*.")), "https.plain_http", name, "must be a host name")
+		}
 		for _, name := range h.Names {
 			v.check(IsHostName(strings.TrimPrefix(name, "*.")), "https.names", name, "must be a host name without a port; it may begin with *.")
 		}

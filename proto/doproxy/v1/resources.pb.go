@@ -4104,7 +4104,18 @@ type Https struct {
 	EabKeyId string `protobuf:"bytes,7,opt,name=eab_key_id,json=eabKeyId,proto3" json:"eab_key_id,omitempty"`
 	// Secret EAB HMAC key, in base64.
 	// Default: no binding.
-	EabSecret     string `protobuf:"bytes,8,opt,name=eab_secret,json=eabSecret,proto3" json:"eab_secret,omitempty"`
+	EabSecret string `protobuf:"bytes,8,opt,name=eab_secret,json=eabSecret,proto3" json:"eab_secret,omitempty"`
+	// Further names that get certificates, validated with DNS-01. Requires DigitalOcean DNS.
+	// Default: only wildcards.
+	DnsChallenge []string `protobuf:"bytes,9,rep,name=dns_challenge,json=dnsChallenge,proto3" json:"dns_challenge,omitempty"`
+	// Hosts that get neither the automatic redirect to HTTPS nor HSTS.
+	// Default: none.
+	PlainHttp []string `protobuf:"bytes,10,rep,name=plain_http,json=plainHttp,proto3" json:"plain_http,omitempty"`
+	// TLS ciphers. modern requires forward secrecy and AEAD; compatible keeps OpenSSL's defaults.
+	// Values: modern or compatible. Default: modern; compatible in older clusters.
+	Ciphers string `protobuf:"bytes,11,opt,name=ciphers,proto3" json:"ciphers,omitempty"`
+	// Serve only your own certificates, and order none.
+	CustomOnly    bool `protobuf:"varint,12,opt,name=custom_only,json=customOnly,proto3" json:"custom_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4193,6 +4204,34 @@ func (x *Https) GetEabSecret() string {
 		return x.EabSecret
 	}
 	return ""
+}
+
+func (x *Https) GetDnsChallenge() []string {
+	if x != nil {
+		return x.DnsChallenge
+	}
+	return nil
+}
+
+func (x *Https) GetPlainHttp() []string {
+	if x != nil {
+		return x.PlainHttp
+	}
+	return nil
+}
+
+func (x *Https) GetCiphers() string {
+	if x != nil {
+		return x.Ciphers
+	}
+	return ""
+}
+
+func (x *Https) GetCustomOnly() bool {
+	if x != nil {
+		return x.CustomOnly
+	}
+	return false
 }
 
 // Event notifications.
@@ -4407,8 +4446,10 @@ type SiteCertificate struct {
 	RenewalRequested bool `protobuf:"varint,14,opt,name=renewal_requested,json=renewalRequested,proto3" json:"renewal_requested,omitempty"`
 	// Whether the CA has yet to revoke a certificate of the host.
 	RevocationPending bool `protobuf:"varint,15,opt,name=revocation_pending,json=revocationPending,proto3" json:"revocation_pending,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Whether an operator added the certificate. It is not renewed automatically.
+	Custom        bool `protobuf:"varint,16,opt,name=custom,proto3" json:"custom,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SiteCertificate) Reset() {
@@ -4542,6 +4583,13 @@ func (x *SiteCertificate) GetRenewalRequested() bool {
 func (x *SiteCertificate) GetRevocationPending() bool {
 	if x != nil {
 		return x.RevocationPending
+	}
+	return false
+}
+
+func (x *SiteCertificate) GetCustom() bool {
+	if x != nil {
+		return x.Custom
 	}
 	return false
 }
@@ -5819,7 +5867,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\n" +
 	"pinned_ips\x18\v \x03(\tB\x03\xe0A\x01R\tpinnedIps\x121\n" +
 	"\x12clear_reserved_ips\x18\f \x01(\bB\x03\xe0A\x04R\x10clearReservedIps\x123\n" +
-	"\x13strip_proxy_headers\x18\r \x01(\bB\x03\xe0A\x01R\x11stripProxyHeaders\"\xa2\x02\n" +
+	"\x13strip_proxy_headers\x18\r \x01(\bB\x03\xe0A\x01R\x11stripProxyHeaders\"\xb5\x03\n" +
 	"\x05Https\x12\x19\n" +
 	"\x05email\x18\x01 \x01(\tB\x03\xe0A\x01R\x05email\x12\x19\n" +
 	"\x05names\x18\x02 \x03(\tB\x03\xe0A\x01R\x05names\x12!\n" +
@@ -5830,7 +5878,14 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\n" +
 	"eab_key_id\x18\a \x01(\tB\x03\xe0A\x01R\beabKeyId\x12\"\n" +
 	"\n" +
-	"eab_secret\x18\b \x01(\tB\x03\xe0A\x01R\teabSecret\"o\n" +
+	"eab_secret\x18\b \x01(\tB\x03\xe0A\x01R\teabSecret\x12(\n" +
+	"\rdns_challenge\x18\t \x03(\tB\x03\xe0A\x01R\fdnsChallenge\x12\"\n" +
+	"\n" +
+	"plain_http\x18\n" +
+	" \x03(\tB\x03\xe0A\x01R\tplainHttp\x12\x1d\n" +
+	"\aciphers\x18\v \x01(\tB\x03\xe0A\x01R\aciphers\x12$\n" +
+	"\vcustom_only\x18\f \x01(\bB\x03\xe0A\x01R\n" +
+	"customOnly\"o\n" +
 	"\rNotifications\x124\n" +
 	"\bwebhooks\x18\x01 \x03(\v2\x13.doproxy.v1.WebhookB\x03\xe0A\x01R\bwebhooks\x12(\n" +
 	"\rheartbeat_url\x18\x02 \x01(\tB\x03\xe0A\x01R\fheartbeatUrl\"\xa5\x02\n" +
@@ -5842,7 +5897,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x05types\x18\x05 \x03(\tB\x03\xe0A\x01R\x05types\x12\x19\n" +
 	"\x05pools\x18\x06 \x03(\tB\x03\xe0A\x01R\x05pools\x12&\n" +
 	"\fneeds_action\x18\a \x01(\bB\x03\xe0A\x01R\vneedsAction\x127\n" +
-	"\tincidents\x18\b \x01(\x0e2\x14.doproxy.v1.SeverityB\x03\xe0A\x01R\tincidents\"\xd6\x04\n" +
+	"\tincidents\x18\b \x01(\x0e2\x14.doproxy.v1.SeverityB\x03\xe0A\x01R\tincidents\"\xee\x04\n" +
 	"\x0fSiteCertificate\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x1c\n" +
 	"\tauthority\x18\x02 \x01(\tR\tauthority\x129\n" +
@@ -5866,7 +5921,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\vskip_reason\x18\r \x01(\tR\n" +
 	"skipReason\x12+\n" +
 	"\x11renewal_requested\x18\x0e \x01(\bR\x10renewalRequested\x12-\n" +
-	"\x12revocation_pending\x18\x0f \x01(\bR\x11revocationPending\"q\n" +
+	"\x12revocation_pending\x18\x0f \x01(\bR\x11revocationPending\x12\x16\n" +
+	"\x06custom\x18\x10 \x01(\bR\x06custom\"q\n" +
 	"\aDnsName\x12\x1b\n" +
 	"\x06domain\x18\x01 \x01(\tB\x03\xe0A\x02R\x06domain\x12\x17\n" +
 	"\x04name\x18\x02 \x01(\tB\x03\xe0A\x02R\x04name\x120\n" +

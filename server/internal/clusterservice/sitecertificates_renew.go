@@ -26,6 +26,9 @@ func (s *Service) RenewSiteCertificate(ctx context.Context, req *pb.RenewSiteCer
 		if stored == nil || stored.Chain == "" {
 			return d, noSiteCertificate(st, host)
 		}
+		if stored.Custom || req.GetRevoke() && inventory.IsCustomDirectory(stored.Directory) {
+			return d, api.Invalid("host", host, "has a custom certificate: renew or revoke it at its CA, then run `doproxy https add`")
+		}
 		isRenewable := slices.Contains(wanted, host) && stored.Unwanted.IsZero()
 		if !isRenewable && !req.GetRevoke() {
 			return d, api.Invalid("host", host, "no longer needs a certificate of its own: it can be revoked, but not renewed")

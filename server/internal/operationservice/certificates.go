@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/certificates"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
@@ -16,11 +17,15 @@ import (
 
 // certificateOperation waits until all nodes have a host's certificate. names returns the SiteNames of a state.
 func certificateOperation(host string, names func(*inventory.State) []string) operation {
-	return func(st *inventory.State, _ time.Time) (m *pb.Operation, next time.Time, err error) {
+	return func(st *inventory.State, now time.Time) (m *pb.Operation, next time.Time, err error) {
 		wanted := names(st)
 		c := view.SiteCertificate(st, host, wanted)
 		m = &pb.Operation{Target: "siteCertificates/" + host, Title: "Getting a certificate for " + host, State: pb.Operation_STATE_RUNNING,
 			Conditions: api.ConditionsToProto(condition.OfCertificate(st, ""))}
+		stored := st.SiteCertificates.Get(host)
+		if stored.IsCustom() || stored.IsTombstone() && (c.CoveredBy != "" || !slices.Contains(wanted, host)) {
+			return m, next, awaitCustomChange(m, st, stored, now)
+		}
 		isRequested := hasRenewalRequest(st, host)
 		switch {
 		case !slices.Contains(wanted, host) && !isRequested:
@@ -28,7 +33,7 @@ func certificateOperation(host string, names func(*inventory.State) []string) op
 				Message: "the certificate for " + host + " is no longer configured"}
 		case c.Ordering:
 			m.Message = "ordered from " + c.Authority
-		case c.Reason != "":
+		case c.Reason != "" && !isReplacingExpiring(st, stored, now):
 			m.Message = "no order is in progress"
 			fix := "see `doproxy https`"
 			if found := condition.OfCertificate(st, host); len(found) > 0 && found[0].Fix != "" {
@@ -48,10 +53,20 @@ func certificateOperation(host string, names func(*inventory.State) []string) op
 	}
 }
 
-// hasRenewalRequest reports whether an operator has ever requested a renewal or a revocation for a host.
+// isReplacingExpiring reports whether the only problem is the expiry of a certificate that is being replaced on request, or just was.
+func isReplacingExpiring(st *inventory.State, c *inventory.SiteCertificate, now time.Time) bool {
+	if c == nil || c.Reason != "" || !c.IsRenewalRequested() && !now.Before(c.RenewAt) {
+		return false
+	}
+	return !slices.ContainsFunc(condition.OfCertificate(st, c.Name), func(found inventory.Condition) bool {
+		return found.Type != certificates.EventEnding
+	})
+}
+
+// hasRenewalRequest reports whether an operator has ever requested a renewal, a revocation or a removal for a host.
 func hasRenewalRequest(st *inventory.State, host string) bool {
 	c := st.SiteCertificates.Get(host)
-	return c != nil && c.RenewNumber != 0
+	return c != nil && c.RenewNumber != 0 || c.IsTombstone()
 }
 
 // runningNodes counts the nodes whose HAProxy runs.
@@ -62,4 +77,32 @@ func runningNodes(st *inventory.State) (count int) {
 		}
 	}
 	return count
+}
+
+// awaitCustomChange completes m when all running nodes have loaded a custom certificate, or removed it.
+func awaitCustomChange(m *pb.Operation, st *inventory.State, c *inventory.SiteCertificate, now time.Time) error {
+	m.Title, m.Conditions = "Updating the custom certificate of "+c.Name, nil
+	if c.Custom && !c.IsValid(now) {
+		return api.OperationStopped(m.Target, "the custom certificate of "+c.Name+" has expired or is lost",
+			"replace it with `doproxy https add`")
+	}
+	done := 0
+	for n := range st.Nodes.Values() {
+		if n.HAProxy != "running" {
+			continue
+		}
+		if reason := n.CertificateErrors[c.Name]; reason != "" {
+			m.Message = n.Name + " cannot load it: " + reason
+			return nil
+		}
+		if n.SiteCertificates >= c.Number {
+			done++
+		}
+	}
+	if done < runningNodes(st) || c.Custom && !c.IsServed {
+		m.Message = fmt.Sprintf("done on %d of %d nodes", done, runningNodes(st))
+	} else {
+		m.State = pb.Operation_STATE_SUCCEEDED
+	}
+	return nil
 }

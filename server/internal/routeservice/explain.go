@@ -105,9 +105,10 @@ func (e *explanation) addOutcome(p *inventory.Pool, d *routing.Decision) {
 	host, isChallenge := cmp.Or(d.RedirectHost, d.Host), challenge.MatchString(e.url.EscapedPath())
 	hasHTTPS := e.st.Settings != nil && e.st.Settings.Ingress.HTTPS != nil
 	switch {
-	case isChallenge && hasHTTPS && e.st.ACMEAccount != nil && (p == nil || !new(routing.PoolOf(&p.PoolSpec)).HandlesChallenges()):
+	case isChallenge && hasHTTPS && e.st.ACMEAccount != nil && !e.st.Settings.Ingress.HTTPS.CustomOnly &&
+		(p == nil || !new(routing.PoolOf(&p.PoolSpec)).HandlesChallenges()):
 		e.respondf(http.StatusOK, "the load balancer responds to this ACME challenge itself (ingress.https)")
-	case !isChallenge && e.url.Scheme == "http" && (p != nil && p.Backend.HTTPSOnly || hasHTTPS && e.servesCertificate(host)):
+	case !isChallenge && e.url.Scheme == "http" && (p != nil && p.Backend.HTTPSOnly || hasHTTPS && e.redirectsToHTTPS(host)):
 		e.respondf(http.StatusPermanentRedirect, "redirects to HTTPS on %s", host)
 	case !isChallenge && d.RedirectHost != "":
 		e.respondf(http.StatusPermanentRedirect, "redirects to %s", host)
@@ -124,7 +125,10 @@ func (e *explanation) addOutcome(p *inventory.Pool, d *routing.Decision) {
 
 var challenge = regexp.MustCompile(`^/\.well-known/acme-challenge/[\w-]+$`)
 
-func (e *explanation) servesCertificate(host string) bool {
+func (e *explanation) redirectsToHTTPS(host string) bool {
+	if e.st.Settings.Ingress.HTTPS.KeepsPlainHTTP(host) {
+		return false
+	}
 	for name, c := range e.st.SiteCertificates.All() {
 		if c.IsServed && inventory.CoversHost(name, host) {
 			return true

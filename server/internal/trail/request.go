@@ -77,11 +77,16 @@ func describeRequest(m proto.Message, hash func(string) string) json.RawMessage 
 // hideSecrets redacts secrets. It also clears pools and settings, which are logged as changes.
 func hideSecrets(m protoreflect.Message, hash func(string) string) {
 	editTexts(m, func(fd protoreflect.FieldDescriptor, text string) string {
-		if secret.IsName(string(fd.Name())) {
+		if holdsSecret(fd) {
 			return hash(text)
 		}
 		return secret.Hide(text)
 	}, m.Clear)
+}
+
+// holdsSecret reports whether a field may hold a secret. PEM files often have the key next to the chain.
+func holdsSecret(fd protoreflect.FieldDescriptor) bool {
+	return secret.IsName(string(fd.Name())) || fd.FullName() == "doproxy.v1.AddCustomCertificateRequest.chain"
 }
 
 // takingTokens lists the requests that accept a token as the name of what to revoke.
@@ -94,7 +99,7 @@ func redactMisplacedSecrets(m protoreflect.Message) {
 		return
 	}
 	editTexts(m, func(fd protoreflect.FieldDescriptor, text string) string {
-		if secret.IsName(string(fd.Name())) {
+		if holdsSecret(fd) {
 			return text
 		}
 		return secret.Hide(text)

@@ -15,7 +15,7 @@ import (
 func SiteCertificate(st *inventory.State, name string, wanted []string) *pb.SiteCertificate {
 	c := cmp.Or(st.SiteCertificates.Get(name), &inventory.SiteCertificate{Name: name})
 	directory := c.Directory
-	if https := st.Settings.Ingress.HTTPS; directory == "" && https != nil {
+	if https := st.Settings.Ingress.HTTPS; (directory == "" || inventory.IsCustomDirectory(directory)) && https != nil {
 		directory = https.Directory
 	}
 	m := &pb.SiteCertificate{
@@ -23,12 +23,17 @@ func SiteCertificate(st *inventory.State, name string, wanted []string) *pb.Site
 		IssueTime: api.Timestamp(c.Issued), ExpireTime: api.Timestamp(c.Ends), RetryTime: api.Timestamp(c.RetryAt),
 		RenewalRequested: c.IsRenewalRequested() && c.Unwanted.IsZero(), RevocationPending: len(c.Revocations) > 0,
 	}
-	if slices.Contains(wanted, name) {
+	if c.Custom {
+		m.Custom, m.Authority = true, certificates.IssuerName(c.Chain)
+	} else if slices.Contains(wanted, name) {
 		m.RenewTime = api.Timestamp(c.RenewAt)
 	}
 	if c.Chain == "" {
 		if star := st.SiteCertificates.Get(inventory.CoveringName(wanted, name)); star != nil && star.Chain != "" {
 			m.CoveredBy = star.Name
+			if star.Custom {
+				m.Authority = certificates.IssuerName(star.Chain)
+			}
 		}
 	}
 	for node := range st.Nodes.Values() {

@@ -1,0 +1,49 @@
+package certificates
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// customNotice is how long before its expiry a custom certificate is reported, but at most a quarter of its lifetime.
+const customNotice = 30 * 24 * time.Hour
+
+// reportCustom reports what the operator has to do about a custom certificate.
+func (p *planner) reportCustom(d *draft) {
+	const fix = "replace it with `doproxy https add`, or remove it with `doproxy https remove`"
+	switch c := &d.next; {
+	case c.Chain == "":
+		p.condition(EventNotServed, c.Name, "the key of the custom certificate of "+c.Name+" is lost").Fix = fix
+	case p.waitUntil(c.Ends.Add(-min(customNotice, c.Ends.Sub(c.Starts)/4))):
+		verb := "expires"
+		if p.waitUntil(c.Ends) {
+			verb = "expired"
+		}
+		p.condition(EventEnding, c.Name, fmt.Sprintf("the custom certificate of %s %s on %s and is not renewed automatically",
+			c.Name, verb, c.Ends.Format(time.DateTime+" MST"))).Fix = fix
+	}
+	p.reportNodes(d)
+}
+
+// yieldToCustomWildcard removes an ACME certificate once a custom wildcard is served for its name. HAProxy would prefer the exact name.
+func (p *planner) yieldToCustomWildcard(d *draft) {
+	c := &d.next
+	wildcard := p.State.SiteCertificates.Get(inventory.CoveringName(p.names, c.Name))
+	if !c.Custom && c.Chain != "" && wildcard.IsCustom() && wildcard.IsServed {
+		d.next, d.changed = *c.Tombstone(wildcard.Directory, c.Number, p.now), true
+	}
+}
+
+// IssuerName returns the name of the CA that signed the first certificate of a chain, or "" if it cannot be read.
+func IssuerName(chain string) string {
+	leaf, err := leafOf(chain)
+	switch {
+	case err != nil:
+		return ""
+	case len(leaf.Issuer.Organization) > 0:
+		return leaf.Issuer.Organization[0]
+	}
+	return leaf.Issuer.CommonName
+}

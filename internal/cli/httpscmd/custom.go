@@ -1,0 +1,133 @@
+package httpscmd
+
+import (
+	"cmp"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/progress"
+	"github.com/doproxy/doproxy/internal/cli/session"
+	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+// maxPEMBytes limits a file, which may have text around its PEM blocks.
+const maxPEMBytes = 256 << 10
+
+func httpsAddCommand(c *session.CLI) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "add FILE", Short: "Add or replace your own TLS certificate",
+		Long: `Store a PEM certificate chain and its key in the cluster, and wait until all nodes
+serve it. It replaces the certificates of all its names, and is never renewed
+automatically.`,
+		Example: "  doproxy https add origin.pem --key-file origin.key\n  doproxy https add chain-and-key.pem --dry-run",
+	}
+	var dryRun bool
+	keyFile := cmd.Flags().String("key-file", "", "PEM `file` with the private key, unless FILE contains it")
+	command.DryRunFlag(cmd, &dryRun, "check the certificate")
+	shouldWait := command.WaitFlags(cmd)
+	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
+		chain, err := readPEM(args[0])
+		var key string
+		if err == nil && *keyFile != "" {
+			key, err = readPEM(*keyFile)
+		}
+		if err != nil {
+			return err
+		}
+		res, err := s.AddCustomCertificate(s.Ctx,
+			&doproxyv1.AddCustomCertificateRequest{Chain: chain, PrivateKey: cmp.Or(key, chain), ValidateOnly: dryRun})
+		if err != nil {
+			return err
+		}
+		if res.GetHttpsEnabled() {
+			s.Noticef("this turns on HTTPS: if your file has an ingress section, add `https: {custom_only: true}` to it")
+		}
+		verb := "Added"
+		if dryRun {
+			verb = "Would add"
+		} else if err := awaitHosts(s, res.GetHosts(), shouldWait()); err != nil {
+			return err
+		}
+		return s.Showf(res, "%s the certificate for %s. It expires on %s.\n", verb, hostList(res.GetHosts()),
+			res.GetExpireTime().AsTime().Format(time.DateOnly))
+	})
+	return cmd
+}
+
+func httpsRemoveCommand(c *session.CLI) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "remove HOST", Short: "Remove your own TLS certificate",
+		Long: `Remove a custom certificate from all of its names. A name that ingress.https also
+covers keeps it until the CA has issued a replacement.`,
+		Example: "  doproxy https remove example.com --dry-run\n  doproxy https remove '*.example.com' --yes",
+	}
+	var yes, dryRun bool
+	command.YesFlag(cmd, &yes)
+	command.DryRunFlag(cmd, &dryRun, "list the affected names")
+	shouldWait := command.WaitFlags(cmd)
+	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
+		res, err := s.RemoveCustomCertificate(s.Ctx, &doproxyv1.RemoveCustomCertificateRequest{Host: args[0], ValidateOnly: true})
+		if err != nil {
+			return err
+		}
+		subject := "the custom certificate of " + hostList(res.GetHosts())
+		if hosts := res.GetAcmeHosts(); len(hosts) > 0 {
+			s.Noticef("it stays in use for %s until the CA has issued a replacement", hostList(hosts))
+		}
+		switch {
+		case len(res.GetHosts()) == 0:
+			return s.Show(res, "The certificate is already removed.\n")
+		case dryRun:
+			return s.Show(res, "Would remove "+subject+".\n")
+		case !yes:
+			if err := s.Confirm("Remove "+subject+"?", "clients may get certificate errors: confirm it with --yes"); err != nil {
+				return err
+			}
+		}
+		if res, err = s.RemoveCustomCertificate(s.Ctx, &doproxyv1.RemoveCustomCertificateRequest{Host: args[0]}); err != nil {
+			return err
+		}
+		if err := awaitHosts(s, res.GetHosts(), shouldWait()); err != nil {
+			return err
+		}
+		return s.Show(res, "Removed "+subject+".\n")
+	})
+	return cmd
+}
+
+func hostList(hosts []string) string { return output.Sanitize(strings.Join(hosts, ", ")) }
+
+func awaitHosts(s *session.Session, hosts []string, shouldWait bool) error {
+	if !shouldWait {
+		return nil
+	}
+	for _, host := range hosts {
+		if _, err := progress.Follow(s, "siteCertificates."+host, nil, "check it with `doproxy https`"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func readPEM(path string) (string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return "", clierr.Usagef("%v", err)
+	}
+	defer f.Close()
+	content, err := io.ReadAll(io.LimitReader(f, maxPEMBytes+1))
+	if err != nil {
+		return "", clierr.Usagef("%v", err)
+	}
+	if len(content) > maxPEMBytes {
+		return "", clierr.Usagef("%s is larger than %d KiB: give a PEM file with one certificate chain", path, maxPEMBytes>>10)
+	}
+	return strings.TrimPrefix(strings.ToValidUTF8(string(content), ""), "\ufeff"), nil
+}

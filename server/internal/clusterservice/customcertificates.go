@@ -1,0 +1,152 @@
+package clusterservice
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/certificates"
+	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/txn"
+)
+
+// CustomCertificates implements pb.CustomCertificateServiceServer.
+type CustomCertificates struct {
+	pb.UnimplementedCustomCertificateServiceServer
+
+	Cluster *Service
+}
+
+// AddCustomCertificate implements pb.CustomCertificateServiceServer.
+func (s *CustomCertificates) AddCustomCertificate(ctx context.Context, req *pb.AddCustomCertificateRequest) (
+	*pb.AddCustomCertificateResponse, error,
+) {
+	store, now := s.Cluster.Store, time.Now().UTC().Truncate(time.Millisecond)
+	c, err := parseCustomCertificate(req.GetChain(), req.GetPrivateKey(), now)
+	if err != nil {
+		return nil, err
+	}
+	m := txn.Mutation{Target: "add a certificate for " + c.names[0], DryRun: req.GetValidateOnly()}
+	out, err := txn.Run(ctx, store, m, func(st *inventory.State) (d txn.Decision[*pb.AddCustomCertificateResponse], err error) {
+		secret, err := s.openSecret(ctx, st, &d.Txn, now)
+		if err != nil {
+			return d, err
+		}
+		records, err := c.records(st, secret, now)
+		if err != nil {
+			return d, api.Invalid("chain", "", "cannot be used: "+err.Error())
+		}
+		for _, r := range records {
+			d.Txn.Add(inventory.Put(store.Keys, r))
+		}
+		if len(records) > 0 {
+			d.Event = &inventory.Event{Type: certificates.EventAdded, Message: "custom certificate added for " + strings.Join(c.names, ", ")}
+		}
+		d.Result = &pb.AddCustomCertificateResponse{Hosts: c.names, ExpireTime: api.Timestamp(c.expires)}
+		if settings := *st.Settings; settings.Ingress.HTTPS == nil {
+			if settings.Mod == 0 && st.SiteCertificates.Len() > 0 {
+				return d, api.Invalid("ingress.https", "", "is lost with the cluster's settings: run `doproxy restore` or `doproxy apply` first")
+			}
+			settings.Ingress.HTTPS, d.Result.HttpsEnabled = &inventory.HTTPS{CustomOnly: true}, true
+			d.Txn.Add(inventory.Put(store.Keys, &settings))
+		}
+		return d, nil
+	})
+	return out.Result, err
+}
+
+// records returns the records that store the certificate, or none if all its names have it already.
+func (c *customCertificate) records(st *inventory.State, secret []byte, now time.Time) ([]*inventory.SiteCertificate, error) {
+	cleared, directory, isStored := *st, st.NextCustomDirectory(now), true
+	var copies []inventory.CertificateCopy
+	for _, name := range c.names {
+		copies = append(copies, inventory.CertificateCopy{Name: name, Directory: directory, Chain: c.chain, Key: c.key})
+		next := inventory.SiteCertificate{Name: name}
+		if stored := st.SiteCertificates.Get(name); stored != nil {
+			next = *stored
+		}
+		_, unreadable := inventory.DecryptKey(secret, next.Key, name)
+		isStored = isStored && next.Custom && next.Chain == c.chain && unreadable == nil
+		next.Chain, next.Unwanted = "", time.Time{}
+		cleared.SiteCertificates.Set(name, &next)
+	}
+	if isStored {
+		return nil, nil
+	}
+	return cleared.RestoreCertificates(secret, copies, now)
+}
+
+// openSecret returns the secret that encrypts keys, and makes t depend on it. If there is no account yet, t creates it.
+func (s *CustomCertificates) openSecret(ctx context.Context, st *inventory.State, t *inventory.Txn, now time.Time) ([]byte, error) {
+	if st.ACMEAccount != nil {
+		guard, _ := inventory.Put(s.Cluster.Store.Keys, st.ACMEAccount)
+		t.Guards = append(t.Guards, guard)
+		secret, _, err := s.Cluster.openACMEAccount(ctx, st.ACMEAccount)
+		return secret, err
+	}
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, err
+	}
+	encoded, err := encodeKey(key)
+	if err != nil {
+		return nil, err
+	}
+	account, secret, _, err := s.Cluster.restoredAccount(ctx, st, &pb.AcmeAccountBackup{PrivateKey: encoded}, now)
+	if err != nil {
+		return nil, err
+	}
+	t.Add(inventory.Put(s.Cluster.Store.Keys, account))
+	return secret, nil
+}
+
+// RemoveCustomCertificate implements pb.CustomCertificateServiceServer.
+func (s *CustomCertificates) RemoveCustomCertificate(ctx context.Context, req *pb.RemoveCustomCertificateRequest) (
+	*pb.RemoveCustomCertificateResponse, error,
+) {
+	store, host := s.Cluster.Store, inventory.CanonicalHost(req.GetHost())
+	if host == "" {
+		return nil, api.Invalid("host", "", "is missing: give a name that `doproxy https` lists")
+	}
+	m := txn.Mutation{Target: "remove the certificate of " + host, DryRun: req.GetValidateOnly()}
+	out, err := txn.Run(ctx, store, m, func(st *inventory.State) (d txn.Decision[*pb.RemoveCustomCertificateResponse], err error) {
+		named := st.SiteCertificates.Get(host)
+		d.Result = new(pb.RemoveCustomCertificateResponse)
+		switch {
+		case named.IsTombstone() && inventory.CoveringName(st.CustomNames(), host) == "":
+			return d, nil
+		case named == nil || named.IsTombstone() || !inventory.IsCustomDirectory(named.Directory):
+			return d, &api.Error{Code: codes.NotFound, Reason: api.ReasonCertificateNotFound, Missing: []string{"siteCertificates/" + host},
+				Message: host + " has no custom certificate: give a name that `doproxy https` lists as custom"}
+		}
+		after, number, now := *st, st.LastCertificateNumber()+1, time.Now().UTC().Truncate(time.Millisecond)
+		for _, name := range slices.Sorted(st.SiteCertificates.Keys()) {
+			if c := st.SiteCertificates.Get(name); c.Directory == named.Directory && !c.IsTombstone() {
+				d.Result.Hosts = append(d.Result.Hosts, name)
+				after.SiteCertificates.Set(name, c.Tombstone(c.Directory, number, now))
+			}
+		}
+		wanted := after.SiteNames()
+		for _, name := range d.Result.Hosts {
+			next := after.SiteCertificates.Get(name)
+			if slices.Contains(wanted, name) && inventory.CoveringName(wanted, name) == "" {
+				next = new(*st.SiteCertificates.Get(name))
+				next.Custom, next.RenewNumber = false, next.Number
+				d.Result.AcmeHosts = append(d.Result.AcmeHosts, name)
+			}
+			d.Txn.Add(inventory.Put(store.Keys, next))
+		}
+		d.Event = &inventory.Event{Type: certificates.EventRemoved,
+			Message: "custom certificate removed for " + strings.Join(d.Result.Hosts, ", ")}
+		return d, nil
+	})
+	return out.Result, err
+}

@@ -1,0 +1,93 @@
+package clusterservice
+
+import (
+	"crypto/ecdsa"
+	"crypto/rsa"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// maxCustomBytes keeps a chain and its key within one command of HAProxy's runtime API, so that loading it needs no reload.
+const maxCustomBytes = 14 << 10
+
+// customCertificate is a validated certificate. Its PEM is encoded again, so that the chain, which is not encrypted, holds no key.
+type customCertificate struct {
+	chain, key string
+	names      []string
+	expires    time.Time
+}
+
+func parseCustomCertificate(chain, key string, now time.Time) (*customCertificate, error) {
+	switch {
+	case !strings.Contains(chain, "-----BEGIN CERTIFICATE-----"):
+		return nil, api.Invalid("chain", "", "has no PEM certificate: convert DER or PKCS #12 files with openssl")
+	case !strings.Contains(key, "PRIVATE KEY-----"):
+		return nil, api.Invalid("private_key", "", "has no PEM key: pass the key file with --key-file")
+	case strings.Contains(key, "BEGIN ENCRYPTED"), strings.Contains(key, ",ENCRYPTED"):
+		return nil, api.Invalid("private_key", "", "has a passphrase: remove it with `openssl pkey`")
+	}
+	pair, err := tls.X509KeyPair([]byte(chain), []byte(key))
+	if err != nil {
+		return nil, api.Invalid("chain", "", "cannot be used ("+err.Error()+"): put your site's certificate first, and give its own key")
+	}
+	if problem := leafProblem(pair.Leaf, now); problem != "" {
+		return nil, api.Invalid("chain", "", problem)
+	}
+	var encoded []byte
+	for _, der := range pair.Certificate {
+		if _, err := x509.ParseCertificate(der); err != nil {
+			return nil, api.Invalid("chain", "", "has a damaged intermediate ("+err.Error()+"): download it again")
+		}
+		encoded = append(encoded, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+	}
+	c := &customCertificate{chain: string(encoded), expires: pair.Leaf.NotAfter}
+	if c.key, err = encodeKey(pair.PrivateKey); err != nil {
+		return nil, err
+	}
+	if size := len(c.chain) + len(c.key); size > maxCustomBytes {
+		return nil, api.Invalid("chain", "", fmt.Sprintf("has %d bytes with its key, and the limit is %d: omit root CAs", size, maxCustomBytes))
+	}
+	for _, name := range pair.Leaf.DNSNames {
+		c.names = append(c.names, inventory.CanonicalHost(name))
+	}
+	slices.Sort(c.names)
+	c.names = slices.Compact(c.names)
+	return c, nil
+}
+
+// leafProblem returns why HAProxy or its clients would reject a certificate, or "".
+func leafProblem(leaf *x509.Certificate, now time.Time) string {
+	rsaKey, isRSA := leaf.PublicKey.(*rsa.PublicKey)
+	ecKey, isEC := leaf.PublicKey.(*ecdsa.PublicKey)
+	switch {
+	case !now.Before(leaf.NotAfter):
+		return "expired on " + leaf.NotAfter.Format(time.DateTime+" MST") + ": request a new certificate"
+	case now.Before(leaf.NotBefore):
+		return "is not valid before " + leaf.NotBefore.Format(time.DateTime+" MST") + ": add it then"
+	case len(leaf.DNSNames) == 0, slices.Contains(leaf.DNSNames, "*"):
+		return "names no host: request a certificate with DNS subject alternative names"
+	case len(leaf.DNSNames) > maxRestoredCertificates:
+		return fmt.Sprintf("has %d names, and the limit is %d: split it, or use a wildcard", len(leaf.DNSNames), maxRestoredCertificates)
+	case leaf.SignatureAlgorithm == x509.SHA1WithRSA, leaf.SignatureAlgorithm == x509.ECDSAWithSHA1:
+		return "is signed with SHA-1: request a new certificate"
+	case isRSA && rsaKey.N.BitLen() >= 2048, isEC && ecKey.Params().BitSize >= 256:
+		return ""
+	}
+	return "has a weak or unsupported key: use RSA with at least 2048 bits, or ECDSA with at least 256"
+}
+
+func encodeKey(key any) (string, error) {
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return "", fmt.Errorf("encode the private key: %w", err)
+	}
+	return string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})), nil
+}
