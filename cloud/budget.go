@@ -1,6 +1,7 @@
 package cloud
 
 import (
+	"slices"
 	"sync"
 	"time"
 )
@@ -47,6 +48,13 @@ type Budget struct {
 	known     bool      // limit, remaining and reset were reported
 	probed    time.Time // the last call since they were; zero if there was none
 	hold      time.Time
+	readings  []reading // of the last minute
+}
+
+// reading is how many calls remained of the hour's limit at a time.
+type reading struct {
+	at        time.Time
+	remaining int
 }
 
 // Allowance is what one class may do now: N calls or, if N is 0, none before Until.
@@ -78,6 +86,24 @@ func (b *Budget) ObserveLimit(limit, remaining int, reset, now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.setLimit(limit, remaining, reset, now)
+	b.readings = append(b.readings, reading{now, remaining})
+}
+
+// sharedAllowance returns what all users of the account have left of perMinute calls. No response reports that, but the hour's remainder
+// falls with each call. The result is too high by the calls that expired from the hour meanwhile.
+func (b *Budget) sharedAllowance(perMinute int) Allowance {
+	a := Allowance{N: perMinute}
+	for _, r := range b.readings {
+		used := r.remaining - b.remaining
+		if b.remaining <= 0 || used > MinuteLimit { // not a count: see setLimit
+			continue
+		}
+		a.N = min(a.N, max(0, perMinute-used))
+		if used >= perMinute {
+			a.Until = latest(a.Until, r.at.Add(time.Minute))
+		}
+	}
+	return a
 }
 
 // setLimit sets what is known of the hour's limit. The API reports that no calls remain of the hour
@@ -128,6 +154,10 @@ func (b *Budget) Allowances(now time.Time) (all Allowances) {
 		a := Allowance{N: max(0, perMinute-len(b.sent))}
 		if a.N == 0 {
 			a.Until = b.sent[len(b.sent)-perMinute].Add(time.Minute)
+		}
+		if c != Failover { // it never waits because of an estimate
+			shared := b.sharedAllowance(perMinute)
+			a = Allowance{N: min(a.N, shared.N), Until: latest(a.Until, shared.Until)}
 		}
 		hourly, until := b.hourlyAllowance(c, now)
 		if hourly == 0 {
@@ -185,6 +215,7 @@ func (b *Budget) expire(now time.Time) {
 		n++
 	}
 	b.sent = b.sent[n:]
+	b.readings = slices.DeleteFunc(b.readings, func(r reading) bool { return now.Sub(r.at) >= time.Minute })
 }
 
 func latest(a, b time.Time) time.Time {

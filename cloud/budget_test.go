@@ -40,6 +40,14 @@ func TestAllowances(t *testing.T) {
 		}, 30 * time.Second, [classes]int{},
 			[classes]time.Duration{time.Minute, time.Minute + time.Second, time.Minute + 2500*time.Millisecond, time.Minute + 5*time.Second}},
 		{"the minute has passed", func(b *Budget) { spend(b, 250, 0) }, time.Minute, [classes]int{250, 240, 225, 200}, [classes]time.Duration{}},
+		{"calls of other programs leave the reserves", func(b *Budget) {
+			b.ObserveLimit(5000, 4000, after(hour), start)
+			b.ObserveLimit(5000, 3790, after(hour), after(time.Second))
+		}, time.Second, [classes]int{250, 30, 15, 0}, [classes]time.Duration{Poll: time.Minute}},
+		{"calls of other programs expire", func(b *Budget) {
+			b.ObserveLimit(5000, 4000, after(hour), start)
+			b.ObserveLimit(5000, 3790, after(hour), after(time.Second))
+		}, time.Minute, [classes]int{250, 240, 225, 200}, [classes]time.Duration{}},
 		{"plenty in the hour", func(b *Budget) { b.ObserveLimit(5000, 4000, after(hour), start) }, 0, [classes]int{250, 240, 225, 200}, [classes]time.Duration{}},
 		{"the hour's rest is divided", func(b *Budget) { b.ObserveLimit(5000, 1010, after(hour), start) }, 0, [classes]int{250, 240, 225, 10}, [classes]time.Duration{}},
 		{"what is sent since counts", func(b *Budget) { b.ObserveLimit(5000, 1010, after(hour), start); spend(b, 5, 0) }, 0, [classes]int{245, 235, 220, 5}, [classes]time.Duration{}},

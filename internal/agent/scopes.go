@@ -17,18 +17,26 @@ import (
 // scopesInterval is the time between two looks at what the answers of DigitalOcean have shown.
 const scopesInterval = 5 * time.Second
 
+const (
+	// scopesDelay leaves the first API calls of a new leader to the failover that may have elected it.
+	scopesDelay = 15 * time.Second
+	// scopesCalls is the most API calls that one check takes.
+	scopesCalls = 10
+)
+
 // watchScopes reports, for as long as this node leads, which scopes its DigitalOcean token lacks,
 // and which ones it has beyond need.
 func (a *agent) watchScopes(ctx context.Context, api *digitalocean.Client) {
 	defer a.reporter.SetConditions(node.SourceToken)
 	since := a.o.Now().UTC().Truncate(time.Millisecond)
 	var excess []string
+	began := time.Now()
 	for isChecked, token := false, a.token.current(); ; {
 		if current := a.token.current(); current != token {
 			api.ForgetScopes()
 			isChecked, token = false, current
 		}
-		if !isChecked && a.budget.Allowances(time.Now())[cloud.Poll].N > 0 {
+		if !isChecked && time.Since(began) >= scopesDelay && a.budget.Allowances(time.Now())[cloud.Poll].N >= scopesCalls {
 			var err error
 			if excess, err = api.CheckScopes(ctx, usedFeatures(a.mirror.State())...); err == nil {
 				isChecked = true

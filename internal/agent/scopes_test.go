@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/doproxy/doproxy/cloud/digitalocean"
 	"github.com/doproxy/doproxy/cloud/dosim"
@@ -35,6 +36,7 @@ func TestTokenScopes(t *testing.T) {
 				if test.want == nil {
 					c.AwaitServing("web", 1)
 				}
+				time.Sleep(time.Minute) // a new leader delays the check
 				c.Await("the leader says what is wrong with its token", func() error {
 					got := map[inventory.EventType]string{}
 					for _, condition := range c.Conditions() {

@@ -103,8 +103,11 @@ func (p *planner) reportDown(m inventory.Machine) {
 		return
 	}
 	p.pollWithin(waitingPoll)
-	if min(p.now.Sub(since), p.now.Sub(p.resumed)) < time.Minute { // DigitalOcean lists a deleted droplet for a little longer
+	switch waited := min(p.now.Sub(since), p.now.Sub(p.resumed)); { // DigitalOcean lists a deleted droplet for a little longer
+	case waited < settlingPoll:
 		p.pollWithin(busyPoll)
+	case waited < listLag:
+		p.pollWithin(settlingPoll)
 	}
 	if p.now.Sub(since) >= reportGrace && !p.isDrained(m) {
 		due := since.Add(time.Duration(p.settings.ReplaceAfter)).UTC().Format(time.DateTime)

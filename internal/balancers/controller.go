@@ -152,9 +152,10 @@ func (c *controller) observeAt(v control.View, due time.Time, out control.Plan) 
 		}
 		out.Next = v.Now.Add(busyPoll)
 	default:
+		last := c.observed.Value
 		out.Calls = append(out.Calls, control.NewCall("observe load balancers",
 			func(time.Time) { c.isObserving = true },
-			func(ctx context.Context) (*observation, error) { return c.driver.observe(ctx, v.State) },
+			func(ctx context.Context) (*observation, error) { return c.driver.observe(ctx, v.State, last) },
 			func(a control.Answer[*observation]) {
 				c.isObserving, c.observed, c.observedFor = false, a, trigger
 				if c.failures++; a.Err == nil {

@@ -231,3 +231,65 @@ func TestDrainWaitsAndYieldsToALoss(t *testing.T) {
 		w.expectDroplets(6*time.Minute, "1")
 	})
 }
+
+func TestImageRollout(t *testing.T) {
+	run(t, func(w *world) {
+		const image = "debian-13-x64"
+		w.configure(func(s *inventory.Settings) { s.LoadBalancers.Image = image })
+		w.expectDroplets(30*time.Minute, "4 5 6")
+		w.awaitFull(3, small)
+		droplets, err := w.account.Tagged(w.t.Context(), provision.Tag("shop"))
+		w.check(err)
+		for _, d := range droplets {
+			if d.Image != image {
+				w.t.Errorf("%s has the image %s", d.Name, d.Image)
+			}
+		}
+		if alarms := append(w.Events(EventBlocked), w.Events(EventKept)...); len(alarms) > 0 {
+			w.t.Errorf("a planned change needs action: %+v", alarms)
+		}
+	})
+}
+
+// TestOlderClusterOptsIn replaces a node that was lost earlier, and keeps the others although their image is not the default.
+func TestOlderClusterOptsIn(t *testing.T) {
+	runUnmanaged(t, func(w *world) {
+		time.Sleep(time.Minute)
+		w.check(w.account.DeleteDroplet(w.t.Context(), w.State().Members.Get("shop-lb-2").Droplet))
+		w.expectCalls("before the opt-in", 0, func() { w.expectDroplets(time.Hour, "1 3") })
+		w.scale(3)
+		w.awaitFull(3, small)
+		w.expectDroplets(time.Hour, "1 3 4")
+	})
+}
+
+func (w *world) expectCalls(what string, most int, during func()) {
+	w.t.Helper()
+	w.check(w.admin.ResetCalls(w.t.Context()))
+	during()
+	calls, err := w.admin.Calls(w.t.Context())
+	w.check(err)
+	if w.t.Logf("%s: %d API calls", what, calls.Total); calls.Total > most {
+		w.t.Errorf("want at most %d: %+v", most, calls.Calls)
+	}
+}
+
+func TestAPICalls(t *testing.T) {
+	run(t, func(w *world) {
+		w.expectCalls("an hour at rest", 24, func() { time.Sleep(time.Hour) })
+		w.expectCalls("a node is down for a minute", 36, func() {
+			w.setDown("shop-lb-2", true)
+			time.Sleep(time.Minute)
+			w.setDown("shop-lb-2", false)
+		})
+		w.expectCalls("a replacement", 60, func() {
+			w.destroy("shop-lb-2")
+			w.awaitFull(3, small)
+		})
+		w.expectCalls("a drain of five minutes", 40, func() {
+			w.edit(func() { w.nodes["shop-lb-3"].sessions, w.nodes["shop-lb-4"].sessions = 1, 1 })
+			w.scale(2)
+			w.awaitFull(2, small)
+		})
+	})
+}

@@ -27,6 +27,7 @@ type observation struct {
 	// droplets are those with the tag, and those of members and machines. deleted are the ones that are neither listed nor found by ID.
 	droplets map[int64]cloud.Droplet
 	deleted  map[int64]bool
+	listed   time.Time          // when droplets was read
 	reserved []cloud.ReservedIP // only while no machine is changing
 	// listening are the nodes that are down, but accept client connections.
 	listening    map[string]bool
@@ -34,9 +35,23 @@ type observation struct {
 	needsSealing bool
 }
 
-func (d driver) observe(ctx context.Context, s *inventory.State) (o *observation, err error) {
+// hasCurrentDroplets reports whether the droplets need not be read again. Between its boot and its deletion, a changing machine waits for
+// SSH, the store or its clients, and not for DigitalOcean.
+func (o *observation) hasCurrentDroplets(s *inventory.State) bool {
+	if o == nil || s.Machines.Changing() == "" || time.Since(o.listed) >= waitingPoll {
+		return false
+	}
+	m := s.Machines.ByName[s.Machines.Changing()]
+	d := o.droplets[m.Droplet]
+	return m.Phase != inventory.MachineDeleting && d.Status == "active" && d.PrivateIPv4.IsValid()
+}
+
+// observe returns a new observation. last may be nil.
+func (d driver) observe(ctx context.Context, s *inventory.State, last *observation) (o *observation, err error) {
 	o = &observation{droplets: map[int64]cloud.Droplet{}, deleted: map[int64]bool{}, listening: map[string]bool{}}
-	if err := d.observeDroplets(ctx, s, o); err != nil {
+	if last.hasCurrentDroplets(s) {
+		o.cluster, o.droplets, o.deleted, o.listed = last.cluster, last.droplets, last.deleted, last.listed
+	} else if err := d.observeDroplets(ctx, s, o); err != nil {
 		return nil, err
 	}
 	if s.Machines.Changing() == "" {
@@ -56,6 +71,7 @@ func (d driver) observe(ctx context.Context, s *inventory.State) (o *observation
 }
 
 func (d driver) observeDroplets(ctx context.Context, s *inventory.State, o *observation) error {
+	o.listed = time.Now()
 	if s.Machines != nil {
 		o.cluster = s.Machines.Cluster
 		tagged, err := d.Account.Tagged(ctx, provision.Tag(o.cluster))
@@ -72,6 +88,9 @@ func (d driver) observeDroplets(ctx context.Context, s *inventory.State, o *obse
 	}
 	for m := range s.Members.Values() {
 		known[m.Droplet] = true
+	}
+	if name := s.Machines.Changing(); name != "" { // nothing is decided about the others meanwhile
+		known = map[int64]bool{s.Machines.ByName[name].Droplet: true}
 	}
 	for _, id := range slices.Sorted(maps.Keys(known)) {
 		if _, isListed := o.droplets[id]; isListed || id == 0 {

@@ -19,9 +19,10 @@ import (
 
 // The intervals between observations. A node that stops reporting triggers one immediately.
 const (
-	busyPoll    = 3 * time.Second
-	waitingPoll = 30 * time.Second
-	idlePoll    = 10 * time.Minute
+	busyPoll     = 3 * time.Second
+	settlingPoll = 10 * time.Second
+	waitingPoll  = 30 * time.Second
+	idlePoll     = 10 * time.Minute
 )
 
 // step is the kind of an action.

@@ -67,6 +67,15 @@ type fakeNode struct {
 func (n *fakeNode) isVoter() bool { return !n.isExpelled && time.Since(n.joined) >= 10*time.Second }
 
 func run(t *testing.T, test func(*world)) {
+	runUnmanaged(t, func(w *world) {
+		w.scale(3)
+		w.awaitFull(3, small)
+		test(w)
+	})
+}
+
+// runUnmanaged starts three nodes without the section load_balancers.
+func runUnmanaged(t *testing.T, test func(*world)) {
 	synctest.Test(t, func(t *testing.T) {
 		sim, err := dosim.New(dosim.Options{
 			BootDelay: 20 * time.Second, AppDelay: 1000 * time.Hour, DeleteDelay: 2 * time.Second, ListLag: 8 * time.Second, GetLag: 5 * time.Second,
@@ -86,7 +95,7 @@ func run(t *testing.T, test func(*world)) {
 			w.nodes[d.Name] = &fakeNode{droplet: int64(d.ID), address: d.Public}
 		}
 		w.configure(func(s *inventory.Settings) {
-			s.Ingress.ReservedIPs, s.LoadBalancers.Count = []netip.Addr{siteAddress}, 3
+			s.Ingress.ReservedIPs, s.LoadBalancers = []netip.Addr{siteAddress}, nil
 		})
 		w.Go(func(ctx context.Context) {
 			for ; ctx.Err() == nil; time.Sleep(time.Second) {
@@ -94,7 +103,6 @@ func run(t *testing.T, test func(*world)) {
 			}
 		})
 		w.Go(w.lead)
-		w.awaitFull(3, small)
 		test(w)
 	})
 }

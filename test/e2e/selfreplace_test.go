@@ -51,12 +51,14 @@ func TestSelfReplacement(t *testing.T) {
 	s.awaitHTTPS(s.address, s.ca.roots)
 	authority := s.shell(first[0].ID, "doproxy certs authority")
 	offline := s.inviteViewer()
+	s.logCalls("launch and apply")
 
 	for i, d := range first {
 		s.underLoad("destroy "+d.Name, func() {
 			s.destroy(d.ID)
 			s.awaitFull(3, i == 2, func(other dosim.DropletView) bool { return other.ID == d.ID })
 		})
+		s.logCalls("destroy " + d.Name)
 	}
 	s.awaitHTTPS(s.address, s.ca.roots)
 	for _, d := range s.balancers() {
@@ -77,6 +79,15 @@ func TestSelfReplacement(t *testing.T) {
 	if after := s.account(); !reflect.DeepEqual(after, before) {
 		t.Errorf("after an undo the account has %v, before a launch it had %v", after, before)
 	}
+}
+
+// logCalls logs the account's API calls since it was last called.
+func (l *laptop) logCalls(what string) {
+	calls, err := l.cloud.Admin.Calls(l.t.Context())
+	if err := errors.Join(err, l.cloud.Admin.ResetCalls(l.t.Context())); err != nil {
+		l.t.Fatal(err)
+	}
+	l.t.Logf("%s: %d API calls: %v", what, calls.Total, calls.Calls)
 }
 
 func (s *launchedSite) changeAndStop() {

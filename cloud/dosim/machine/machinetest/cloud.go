@@ -2,6 +2,7 @@ package machinetest
 
 import (
 	"net/http"
+	"slices"
 	"testing"
 	"time"
 
@@ -83,11 +84,11 @@ func (c *Cloud) Create(r *godo.DropletCreateRequest) (*godo.Droplet, *Machine) {
 // Await is Create for a droplet that exists.
 func (c *Cloud) Await(droplet int) (*godo.Droplet, *Machine) {
 	c.t.Helper()
-	d, _, err := c.API.Droplets.Get(c.t.Context(), droplet)
-	for err == nil && d.Status == "new" {
+	isNew := func(d dosim.DropletView) bool { return d.ID == droplet && d.Status == "new" }
+	for slices.ContainsFunc(c.Droplets(), isNew) { // not through the API, whose rate limit the programs under test share
 		time.Sleep(50 * time.Millisecond)
-		d, _, err = c.API.Droplets.Get(c.t.Context(), droplet)
 	}
+	d, _, err := c.API.Droplets.Get(c.t.Context(), droplet)
 	if err != nil {
 		c.t.Fatal(err)
 	}
