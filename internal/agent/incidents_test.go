@@ -28,6 +28,7 @@ notifications:
   webhooks:
     - {name: pager, url: "http://10.9.9.9:80/pager", incidents: critical, secret: SECRET}
     - {name: tickets, url: "http://10.9.9.9:80/tickets", incidents: warning, types: [rollout, pool.maintenance], secret: SECRET}
+    - {name: nodes, url: "http://10.9.9.9:80/nodes", incidents: warning, types: [node], secret: SECRET}
     - {name: action, url: "http://10.9.9.9:80/action", needs_action: true, secret: SECRET}
     - {name: events, url: "http://10.9.9.9:80/events", secret: SECRET}
 `
@@ -180,6 +181,49 @@ func TestIncidentOfDeadLoadBalancer(t *testing.T) {
 			c.expectPages("incident.resolved outage/node/" + n.Name)
 			c.expectAction("node.silent outage/node/" + n.Name)
 		}
+	})
+}
+
+// setPhase records a node's phase. It stands in for package balancers, which needs the integrated store.
+func (c *onCall) setPhase(n *agenttest.Node, phase inventory.MachinePhase) {
+	record := &inventory.Machines{Cluster: "test", ByName: map[string]inventory.Machine{n.Name: {Name: n.Name, Phase: phase}}}
+	_, err := c.Store.Commit(c.Context(), inventory.Txn{Ops: []inventory.Op{inventory.Overwrite(inventory.KeysOf("test"), record, 0)}})
+	c.must(err)
+}
+
+func TestPlannedRemovalDoesNotPage(t *testing.T) {
+	runOnCall(t, agenttest.Options{ReservedIP: true}, func(c *onCall) {
+		n := c.Holder()
+		c.setPhase(n, inventory.MachineDraining)
+		c.Doproxy("node", "drain", n.Name)
+		c.expectPages()
+		c.setPhase(n, inventory.MachineDeleting)
+		n.PowerOff()
+		c.expectPages()
+		if out, _, _ := c.Try("status", "-o", "json"); strings.Contains(out+c.Doproxy("events"), "node.silent") {
+			t.Errorf("the status or the events have node.silent:\n%s", out)
+		}
+		c.DeleteRecords("members/" + n.Name)
+		c.expectPages()
+		isAboutStore := func(text string) bool { return strings.HasPrefix(text, "load_balancer.blocked") } // see setPhase
+		if got := slices.DeleteFunc(append(c.take("nodes"), c.take("action")...), isAboutStore); len(got) > 0 {
+			t.Errorf("got the notifications %q", got)
+		}
+	})
+}
+
+func TestReplacedNodePagesOnce(t *testing.T) {
+	runOnCall(t, agenttest.Options{ReservedIP: true}, func(c *onCall) {
+		n := c.Holder()
+		n.PowerOff()
+		c.must(c.DeleteDroplet(int(c.State().Members.Get(n.Name).Droplet)))
+		c.expectPages("incident.started outage/node/" + n.Name)
+		c.setPhase(n, inventory.MachineDeleting)
+		c.Doproxy("node", "drain", n.Name, "--no-wait")
+		c.expectPages()
+		c.DeleteRecords("members/" + n.Name)
+		c.expectPages("incident.resolved outage/node/" + n.Name)
+		c.expectAction("node.silent outage/node/" + n.Name)
 	})
 }
 

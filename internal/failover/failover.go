@@ -100,7 +100,9 @@ func (c *controller) plan(v control.View) (plan control.Plan) {
 			plan.Next = v.Now.Add(time.Minute)
 		}
 	}
-	if c.members != nil && len(managed) > 0 && c.count.isDue(v, &plan, reason, countInterval) {
+	if isResizing(s) {
+		c.voters = 0
+	} else if c.members != nil && len(managed) > 0 && c.count.isDue(v, &plan, reason, countInterval) {
 		plan.Calls = append(plan.Calls, read(&c.count, "count voters", reason, c.members,
 			func(m inventory.Membership) { c.voters = countVoters(m) }))
 	}
@@ -112,6 +114,12 @@ func (c *controller) plan(v control.View) (plan control.Plan) {
 		plan.Report.Verified = verify
 	}
 	return plan
+}
+
+// isResizing reports whether the leader is adding or removing load balancers. It reports for itself if that is blocked.
+func isResizing(s *inventory.State) bool {
+	wanted := s.Settings.LoadBalancers
+	return wanted.IsEnabled() && s.Machines != nil && (s.Machines.Changing() != "" || len(s.Machines.ByName) != wanted.Count)
 }
 
 // previousConditions returns this controller's conditions in the last report.

@@ -40,6 +40,10 @@ func UpdateMembers(view *observe.View, notes *draft.Notes) (groups []draft.Group
 				break
 			}
 			next.Silent = since.Round(0).UTC()
+			if machines := view.State.Machines; machines != nil && machines.ByName[name].Phase == inventory.MachineDeleting {
+				groups = append(groups, draft.Group{Writes: []draft.Write{{Member: &next}}}) // expected, so without an event
+				continue
+			}
 			e.Type = event.NodeSilent
 			e.Message = "the node is unresponsive"
 			if seen := view.LastSeen(name); !seen.IsZero() {

@@ -37,13 +37,23 @@ func Active(st *inventory.State) []inventory.Condition {
 // unresponsiveNodes returns a condition for each member that does not report.
 func unresponsiveNodes(st *inventory.State) (out []inventory.Condition) {
 	for _, name := range slices.Sorted(st.Members.Keys()) {
-		if st.Nodes.Get(name) == nil {
+		if st.Nodes.Get(name) == nil && !isRetiring(st, name) {
 			out = append(out, inventory.Condition{Key: string(fleet.EventNodeSilent) + " " + name, Type: fleet.EventNodeSilent, Node: name,
 				Since: st.Members.Get(name).Silent, Message: "this load balancer is unresponsive; its HAProxy may still be serving",
 				Fix: "check its agent with `systemctl status doproxy`; if the node is permanently lost: `doproxy node forget " + name + "`"})
 		}
 	}
 	return out
+}
+
+// isRetiring reports whether the leader is removing a node that was still responsive when its drain began.
+func isRetiring(st *inventory.State, name string) bool {
+	m := st.Members.Get(name)
+	if st.Machines == nil || m == nil || !m.Silent.IsZero() && m.Drained.After(m.Silent) {
+		return false
+	}
+	phase := st.Machines.ByName[name].Phase
+	return phase == inventory.MachineDeleting || phase == inventory.MachineDraining && st.Nodes.Get(name) != nil
 }
 
 // drainingNodes returns a condition for each drained node that still gets traffic.

@@ -34,6 +34,9 @@ func Problems(st *inventory.State, local []inventory.Condition, now time.Time) [
 		active[subject{c.Type, c.Pool, c.Node}] = true
 	}
 	all = slices.DeleteFunc(all, func(c inventory.Condition) bool {
+		if c.Type == inventory.EventNodeDrained && isRetiring(st, c.Node) { // load_balancer.changing reports it
+			return true
+		}
 		return slices.ContainsFunc(explainedBy[c.Type], func(t inventory.EventType) bool { return active[subject{t, c.Pool, c.Node}] })
 	})
 	slices.SortStableFunc(all, func(a, b inventory.Condition) int { return cmp.Compare(severity.Of(b.Type), severity.Of(a.Type)) })
