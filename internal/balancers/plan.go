@@ -114,6 +114,8 @@ func plan(in input) decision {
 	}
 	m, isChanging := p.record.ByName[p.record.Changing()]
 	switch {
+	case p.peer().ID == 0 && p.now.Sub(p.resumed) < reportGrace: // the nodes may not have reported yet
+		p.pollWithin(reportGrace)
 	case p.peer().ID == 0:
 		tag := provision.Tag(cmp.Or(p.record.Cluster, "NAME"))
 		p.block("no running node's droplet has the tag "+tag, "tag each load balancer: `doctl compute droplet tag DROPLET --tag-name "+tag+"`")
