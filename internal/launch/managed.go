@@ -95,7 +95,8 @@ func (l *launcher) handOver(ctx context.Context, member *provision.Remote) error
 		settings.SSHKeys = slices.Compact(slices.Sorted(slices.Values(slices.Concat(settings.SSHKeys, t.SSHKeys))))
 	}
 	err := l.writeSettings(ctx, member, &settings)
-	if rejected, ok := errors.AsType[*client.Error](err); ok && strings.Contains(rejected.Error(), "update_mask") {
+	rejected, ok := errors.AsType[*client.Error](err)
+	if ok && (rejected.Code() == codes.Unimplemented || strings.Contains(rejected.Error(), "update_mask")) {
 		l.steps.Done("replacement", "manual: this version of doproxy does not replace lost load balancers")
 		return l.folder.change(func(r *record) { r.LoadBalancers = nil })
 	}

@@ -182,6 +182,14 @@ func TestUpgradeCommand(t *testing.T) {
 	if got := u.cluster.machines[0].Run("stat", "-c", "%U %a", "/var/lib/doproxy-upgrade", "/usr/bin/doproxy"); got != "root 700\nroot 755" {
 		t.Errorf("owners and modes of the staging directory and the binary: %s", got)
 	}
+	u.logCalls("launch and upgrade")
+
+	// The older cluster opts in to replacement, and its first planned removal raises no alarm.
+	u.must("apply", "-f", u.write("count.yml", "load_balancers: {count: 2}\n"))
+	_, removal, _ := strings.Cut(u.must("events"), "load_balancer.changing")
+	if len(u.balancers()) != 2 || removal == "" || strings.Contains(removal, "node.silent") {
+		t.Error("the removal is incomplete, or was reported as a failure")
+	}
 }
 
 func TestUpgradeCommandFaults(t *testing.T) {
