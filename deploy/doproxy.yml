@@ -332,6 +332,13 @@ pools:
     #  # TCP (layer 4) load balancing on this port of each load balancer.
     #  tcp_port: 0
     #  # Sticky sessions: the name of the cookie that pins a client to a droplet.
+    #  split:
+    #    - pool: green
+    #      weight: 0
+    #      header: "X-Preview: green"
+    #      cookie: preview=green
+    #  target_only: false
+    #  generation_cookie: ""
     #  sticky_cookie: ""
     #  hosts: []
     #  paths: []

@@ -65,6 +65,12 @@ var pairOptions = []pairOption{
 			p.equal("the client's droplet", p.ok(pairRequest{}).seen.Get("Droplet"), first)
 		}
 	}},
+	{"backend.split", (*scenePool).splitToOthers, func(p *scenePool) {
+		p.checkCookie("doproxy_split_"+p.pool.Name, len(p.Split) > 0 && (p.Maintenance == nil || !p.Maintenance.Enabled))
+	}},
+	{"backend.generation_cookie", func(p *scenePool) { p.GenerationCookie = "GEN_" + p.pool.Name }, func(p *scenePool) {
+		p.checkCookie(p.GenerationCookie, true)
+	}},
 	{"backend.sticky_cookie", func(p *scenePool) { p.StickyCookie = "SRV" }, func(p *scenePool) {
 		first := p.browse().seen.Get("Droplet")
 		for range 4 {

@@ -66,6 +66,7 @@ func TestEachOption(t *testing.T) {
 	covered := strings.Fields(`backend.port backend.check_interval backend.fall backend.rise backend.variables backend.slow_start
 		backend.remote_address backend.locality backend.plaintext_over_internet ingress.reserved_ips ingress.pinned_ips ingress.dns
 		ingress.fail_after ingress.settle_after ingress.stale_after ingress.hold_down`)
+	covered = append(covered, "backend.target_only") // such a pool has no route to request; see TestSplit
 	for _, option := range pairOptions {
 		covered = append(covered, option.key())
 		t.Run(option.name, func(t *testing.T) {

@@ -64,6 +64,12 @@ type Backend struct {
 	// StickyCookie is the name of a cookie by which clients come back to their droplet.
 	StickyCookie string `json:"sticky_cookie,omitempty" none:"none" check:"cookie" like:"SRV"`
 
+	// GenerationCookie is the name of a cookie that keeps a client on one generation during a rollout.
+	GenerationCookie string `json:"generation_cookie,omitempty" none:"none" check:"cookie" like:"GEN"`
+	// Split sends shares of the pool's requests to other pools. A pool that is TargetOnly has no routes of its own.
+	Split      []SplitTarget `json:"split,omitempty" none:"none"`
+	TargetOnly bool          `json:"target_only,omitempty"`
+
 	// TCPPort is where load balancers take connections for a pool that does not speak HTTP.
 	TCPPort uint16 `json:"tcp_port,omitempty" none:"none" zero:"none" min:"1" max:"65535"`
 
@@ -165,6 +171,8 @@ type Pool struct {
 	// PendingRoutes are requests of the backend that other pools keep until this one serves. A server sets them in the transaction that
 	// changes hosts or paths, and the leader removes them.
 	PendingRoutes []PendingRoute `json:"pending_routes,omitempty"`
+	// Shift is nil while the weights of Backend.Split are in effect. A server begins it, and the leader advances it.
+	Shift *Shift `json:"shift,omitempty"`
 
 	// The rest is the leader's.
 

@@ -55,6 +55,9 @@ func (all *violations) checkTCPPool(s *PoolSpec) {
 	all.check(len(b.Routes) == 0, "backend.routes", "", fix)
 	all.check(!b.HTTPSOnly, "backend.https_only", b.HTTPSOnly, fix)
 	all.check(b.StickyCookie == "", "backend.sticky_cookie", b.StickyCookie, fix+"; for sticky sessions over TCP, use balance: source")
+	all.check(len(b.Split) == 0, "backend.split", "", fix)
+	all.check(!b.TargetOnly, "backend.target_only", true, fix)
+	all.check(b.GenerationCookie == "", "backend.generation_cookie", b.GenerationCookie, fix)
 	all.check(b.Protocol != HTTP2, "backend.protocol", b.Protocol, fix)
 	all.check(b.RateLimit == nil, "backend.rate_limit", "", fix)
 	all.check(b.Maintenance == nil, "backend.maintenance", "", fix)
@@ -176,6 +179,7 @@ func (b *Backend) Violations() []Violation {
 		"redirect to the first entry of hosts, which must not be a wildcard: list the target host first")
 	all.check(!b.HealthPlaintext || b.TLS == nil || b.HealthPort != 0, "health_plaintext", true,
 		"needs a port without TLS: set health_port")
+	all.checkSplit(b)
 	i := slices.Index(b.Hosts, "*")
 	all.check(i < 0 || len(b.Hosts) == 1, fmt.Sprintf("hosts[%d]", i), "*", "matches every host: remove the other entries, or omit hosts")
 	all.checkRoutes(b.Routes)

@@ -125,6 +125,11 @@ func canaries(state *inventory.State) (pools []string) {
 			pools = append(pools, name)
 		}
 	}
+	for p := range state.Pools.Values() {
+		if p.Shift.IsActive() { // its pools are compared like generations
+			pools = append(pools, p.SplitPools()...)
+		}
+	}
 	slices.Sort(pools)
-	return pools
+	return slices.Compact(pools)
 }

@@ -243,7 +243,7 @@ func TestTrailHasAllMethods(t *testing.T) {
 		"NodeService.GetNode", "NodeService.ListNodes",
 		"OperationService.ListOperations", "OperationService.WatchOperation",
 		"PoolService.GetAutoscaler", "PoolService.GetPool", "PoolService.ListPools", "PoolService.WatchSamples",
-		"RolloutService.GetRollout", "RolloutService.ListGenerations", "RolloutService.WatchRollout", "RouteService.CheckRoute",
+		"RolloutService.GetRollout", "RolloutService.ListGenerations", "RolloutService.WatchRollout", "RouteService.CheckRoute", "RouteService.GetSplit",
 		"StatisticsService.GetAccessLog", "StatisticsService.GetTraffic", "StatisticsService.GetTrafficHistory",
 		"StoreService.GetRecord", "StoreService.GetStore", "StoreService.ListJoinTokens", "StoreService.ListRecords",
 	}

@@ -85,6 +85,14 @@ func (h History) others(sample inventory.PoolSample) (totals inventory.Generatio
 	return totals, isCounted
 }
 
+// Total returns the sum of all generations in a sample.
+func Total(sample inventory.PoolSample) (total inventory.GenerationSample) {
+	for _, of := range sample.Generations {
+		total = add(total, of)
+	}
+	return total
+}
+
 // follows reports whether the totals of s go on from those of an earlier sample of the same node.
 func (s nodeSample) follows(last nodeSample) bool {
 	return s.Epoch == last.Epoch && s.Stable.Requests >= last.Stable.Requests && s.Canary.Requests >= last.Canary.Requests

@@ -21,6 +21,7 @@ import (
 	"github.com/doproxy/doproxy/internal/firewall"
 	"github.com/doproxy/doproxy/internal/incident"
 	"github.com/doproxy/doproxy/internal/project"
+	"github.com/doproxy/doproxy/internal/shift"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/node"
 	"github.com/doproxy/doproxy/restart"
@@ -164,7 +165,7 @@ func (a *agent) lead(ctx context.Context, term election.Term) error {
 	}, droplets, entry, sizes, templates, sites, restarts, webhooks, a.balancers(cloud),
 		failover.New(cloud, members.Members),
 		incident.NewTracker(a.keys, a.health), incident.NewHeartbeat(a.health, a.webhooks.Ping),
-		firewall.New(a.keys, account), project.New(account))
+		firewall.New(a.keys, account), project.New(account), shift.New(a.keys))
 }
 
 // defaultAuthority returns the directory of the authority that issues certificates if the settings name none. With a simulated

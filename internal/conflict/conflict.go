@@ -46,6 +46,7 @@ func FindAfter(current, st *inventory.State) []Conflict {
 		f.checkHTTPSOnly(p)
 		f.checkStickyCookie(p)
 		f.checkTCP(p)
+		f.checkSplit(p)
 		f.checkBootDeadline(p)
 		f.checkSchedules(p)
 	}

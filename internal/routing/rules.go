@@ -16,6 +16,8 @@ type Pool struct {
 	Hosts, RedirectHosts, Paths []string
 	Routes                      []inventory.Route
 	TCPPort                     uint16
+	// TargetOnly pools have no rules: they receive requests only through splits.
+	TargetOnly bool
 	// Pending are the requests that other pools keep until this one serves.
 	Pending []inventory.PendingRoute
 }
@@ -25,7 +27,7 @@ func PoolOf(spec *inventory.PoolSpec) Pool {
 	b := &spec.Backend
 	return Pool{
 		Name: spec.Name, Hosts: slices.Concat(b.Hosts, b.RedirectHosts), RedirectHosts: b.RedirectHosts, Paths: b.Paths,
-		Routes: b.Routes, TCPPort: b.TCPPort,
+		Routes: b.Routes, TCPPort: b.TCPPort, TargetOnly: b.TargetOnly,
 	}
 }
 
@@ -63,6 +65,9 @@ type Rule struct {
 
 // Rules expands what a pool declares. An entry of routes replaces the rule that hosts and paths give for the same match.
 func (p *Pool) Rules() (rules []Rule) {
+	if p.TargetOnly {
+		return nil
+	}
 	if p.TCPPort != 0 {
 		return []Rule{{Match: Match{Port: p.TCPPort}, Entry: -1}}
 	}

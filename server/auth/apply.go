@@ -18,7 +18,8 @@ var grantedFields = map[string]string{
 	"":                  "min max",
 	"template":          "region size image ssh_keys user_data ipv6 monitoring backups",
 	"template.variants": "name region size image user_data capacity weight share priority",
-	"backend": "port balance health_path health_host health_port health_status health_protocol health_plaintext check_interval fall rise " +
+	"backend": "generation_cookie " +
+		"port balance health_path health_host health_port health_status health_protocol health_plaintext check_interval fall rise " +
 		"maxconn https_only protocol sticky_cookie timeout slow_start request_headers response_headers error_page locality",
 	"backend.rate_limit":  "requests period exempt",
 	"backend.maintenance": "enabled page retry_after allow",

@@ -47,7 +47,7 @@ func desiredConfig(base Config, state *inventory.State) Config {
 			CheckFall:       with.Fall,
 			CheckRise:       with.Rise,
 			Hosts:           routing.PoolOf(&p.PoolSpec).Hosts,
-			Options:         otherOptions(p.Backend),
+			Options:         otherOptions(withCurrentWeights(p)),
 			RedirectHosts:   p.Backend.RedirectHosts,
 			HTTPSOnly:       p.Backend.HTTPSOnly,
 			Paths:           p.Backend.Paths,
@@ -136,7 +136,7 @@ func serverOf(state *inventory.State, d *inventory.Droplet, base *Config) (Serve
 	s := Server{
 		Name: ServerName(d.ID), Address: address, Port: backend.WithDefaults().Port, Own: ownSettings(p, backend, base.File),
 		ServerID: d.ServerID, ID: d.ID, Hostname: d.Name, Generation: d.Generation,
-		IsFaulty: p.Backend.StickyCookie != "" && state.IsFaulty(d),
+		IsFaulty: (p.Backend.StickyCookie != "" || p.Backend.GenerationCookie != "") && state.IsFaulty(d),
 	}
 	if s.ServerID > MaxServerID { // the leader gives it another
 		s.ServerID = 0

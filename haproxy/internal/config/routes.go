@@ -17,7 +17,8 @@ type pendingRoutes []inventory.PendingRoute
 // routedBackend returns a backend that has only the routing of a pool.
 func routedBackend(p *routing.Pool) Backend {
 	return Backend{
-		Name: p.Name, Hosts: p.Hosts, RedirectHosts: p.RedirectHosts, Paths: p.Paths, Options: inventory.Backend{Routes: p.Routes},
+		Name: p.Name, Hosts: p.Hosts, RedirectHosts: p.RedirectHosts, Paths: p.Paths,
+		Options: inventory.Backend{Routes: p.Routes, TargetOnly: p.TargetOnly},
 		TCPPort: p.TCPPort, pendingRoutes: p.Pending,
 	}
 }
@@ -34,7 +35,7 @@ func RoutedBackends(pools inventory.Pools) (all []Backend) {
 func (b *Backend) routing() *routing.Pool {
 	return &routing.Pool{
 		Name: b.Name, Hosts: b.Hosts, RedirectHosts: b.RedirectHosts, Paths: b.Paths, Routes: b.Options.Routes,
-		TCPPort: b.TCPPort, Pending: b.pendingRoutes,
+		TCPPort: b.TCPPort, Pending: b.pendingRoutes, TargetOnly: b.Options.TargetOnly,
 	}
 }
 

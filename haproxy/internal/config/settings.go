@@ -14,6 +14,8 @@ func SettingsEntries(backends []Backend) map[string]string {
 		settings["/paths"] = string(mode)
 	}
 	for i := range backends {
+		backends[i].addSplitEntries(settings)
+		backends[i].addGenerationEntries(settings)
 		if l := backends[i].RateLimit; l != nil {
 			settings[backends[i].Name+"/rate_limit"] = strconv.Itoa(l.Requests)
 		}

@@ -1342,6 +1342,13 @@ type Backend struct {
 	// _; values allow letters, digits and ._-+@/:,=*?&~!^|.
 	// Default: none.
 	Variables map[string]string `protobuf:"bytes,10,rep,name=variables,proto3" json:"variables,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Other pools that receive shares of this pool's requests, at most 8.
+	Split []*SplitTarget `protobuf:"bytes,50,rep,name=split,proto3" json:"split,omitempty"`
+	// Receive requests only through the splits of other pools.
+	TargetOnly bool `protobuf:"varint,51,opt,name=target_only,json=targetOnly,proto3" json:"target_only,omitempty"`
+	// Name of a cookie that keeps a client on one generation during a rollout.
+	// Default: none.
+	GenerationCookie string `protobuf:"bytes,52,opt,name=generation_cookie,json=generationCookie,proto3" json:"generation_cookie,omitempty"`
 	// Address used for droplets in other regions. Private addresses require VPC peering.
 	// Values: public or private. Default: public.
 	RemoteAddress string `protobuf:"bytes,11,opt,name=remote_address,json=remoteAddress,proto3" json:"remote_address,omitempty"`
@@ -1522,6 +1529,27 @@ func (x *Backend) GetVariables() map[string]string {
 	return nil
 }
 
+func (x *Backend) GetSplit() []*SplitTarget {
+	if x != nil {
+		return x.Split
+	}
+	return nil
+}
+
+func (x *Backend) GetTargetOnly() bool {
+	if x != nil {
+		return x.TargetOnly
+	}
+	return false
+}
+
+func (x *Backend) GetGenerationCookie() string {
+	if x != nil {
+		return x.GenerationCookie
+	}
+	return ""
+}
+
 func (x *Backend) GetRemoteAddress() string {
 	if x != nil {
 		return x.RemoteAddress
@@ -1669,6 +1697,82 @@ func (x *Backend) GetErrorPage() string {
 	return ""
 }
 
+// A pool that receives a share of another pool's requests.
+type SplitTarget struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the pool, such as green.
+	Pool string `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
+	// Its percentage of clients, until a shift overrides it. The declaring pool gets the rest.
+	// Values: 0 to 100. Default: 0.
+	Weight int32 `protobuf:"varint,2,opt,name=weight,proto3" json:"weight,omitempty"`
+	// A header that selects the pool at any weight, such as "X-Preview: green".
+	// Default: none.
+	Header string `protobuf:"bytes,3,opt,name=header,proto3" json:"header,omitempty"`
+	// A cookie that selects the pool at any weight, such as preview=green.
+	// Default: none.
+	Cookie        string `protobuf:"bytes,4,opt,name=cookie,proto3" json:"cookie,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SplitTarget) Reset() {
+	*x = SplitTarget{}
+	mi := &file_doproxy_v1_resources_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SplitTarget) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SplitTarget) ProtoMessage() {}
+
+func (x *SplitTarget) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_resources_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SplitTarget.ProtoReflect.Descriptor instead.
+func (*SplitTarget) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *SplitTarget) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+func (x *SplitTarget) GetWeight() int32 {
+	if x != nil {
+		return x.Weight
+	}
+	return 0
+}
+
+func (x *SplitTarget) GetHeader() string {
+	if x != nil {
+		return x.Header
+	}
+	return ""
+}
+
+func (x *SplitTarget) GetCookie() string {
+	if x != nil {
+		return x.Cookie
+	}
+	return ""
+}
+
 // A host and path whose requests a pool receives.
 type Route struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1684,7 +1788,7 @@ type Route struct {
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[8]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1696,7 +1800,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[8]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1709,7 +1813,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{8}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Route) GetHost() string {
@@ -1746,7 +1850,7 @@ type Maintenance struct {
 
 func (x *Maintenance) Reset() {
 	*x = Maintenance{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[9]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1758,7 +1862,7 @@ func (x *Maintenance) String() string {
 func (*Maintenance) ProtoMessage() {}
 
 func (x *Maintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[9]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1771,7 +1875,7 @@ func (x *Maintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Maintenance.ProtoReflect.Descriptor instead.
 func (*Maintenance) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{9}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Maintenance) GetEnabled() bool {
@@ -1822,7 +1926,7 @@ type RateLimit struct {
 
 func (x *RateLimit) Reset() {
 	*x = RateLimit{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1834,7 +1938,7 @@ func (x *RateLimit) String() string {
 func (*RateLimit) ProtoMessage() {}
 
 func (x *RateLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1847,7 +1951,7 @@ func (x *RateLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RateLimit.ProtoReflect.Descriptor instead.
 func (*RateLimit) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{10}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RateLimit) GetRequests() int32 {
@@ -1888,7 +1992,7 @@ type BackendTls struct {
 
 func (x *BackendTls) Reset() {
 	*x = BackendTls{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1900,7 +2004,7 @@ func (x *BackendTls) String() string {
 func (*BackendTls) ProtoMessage() {}
 
 func (x *BackendTls) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1913,7 +2017,7 @@ func (x *BackendTls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackendTls.ProtoReflect.Descriptor instead.
 func (*BackendTls) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{11}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *BackendTls) GetCa() string {
@@ -1961,7 +2065,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1973,7 +2077,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1986,7 +2090,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{12}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Policy) GetBootDeadline() *durationpb.Duration {
@@ -2044,7 +2148,7 @@ type CreateBackoff struct {
 
 func (x *CreateBackoff) Reset() {
 	*x = CreateBackoff{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2056,7 +2160,7 @@ func (x *CreateBackoff) String() string {
 func (*CreateBackoff) ProtoMessage() {}
 
 func (x *CreateBackoff) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2069,7 +2173,7 @@ func (x *CreateBackoff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBackoff.ProtoReflect.Descriptor instead.
 func (*CreateBackoff) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{13}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CreateBackoff) GetMessage() string {
@@ -2134,7 +2238,7 @@ type LaggingNode struct {
 
 func (x *LaggingNode) Reset() {
 	*x = LaggingNode{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2146,7 +2250,7 @@ func (x *LaggingNode) String() string {
 func (*LaggingNode) ProtoMessage() {}
 
 func (x *LaggingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2159,7 +2263,7 @@ func (x *LaggingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaggingNode.ProtoReflect.Descriptor instead.
 func (*LaggingNode) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{14}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *LaggingNode) GetNode() string {
@@ -2253,7 +2357,7 @@ type Droplet struct {
 
 func (x *Droplet) Reset() {
 	*x = Droplet{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2265,7 +2369,7 @@ func (x *Droplet) String() string {
 func (*Droplet) ProtoMessage() {}
 
 func (x *Droplet) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2278,7 +2382,7 @@ func (x *Droplet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Droplet.ProtoReflect.Descriptor instead.
 func (*Droplet) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{15}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Droplet) GetName() string {
@@ -2523,7 +2627,7 @@ type Ejection struct {
 
 func (x *Ejection) Reset() {
 	*x = Ejection{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2535,7 +2639,7 @@ func (x *Ejection) String() string {
 func (*Ejection) ProtoMessage() {}
 
 func (x *Ejection) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2548,7 +2652,7 @@ func (x *Ejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ejection.ProtoReflect.Descriptor instead.
 func (*Ejection) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{16}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Ejection) GetStartTime() *timestamppb.Timestamp {
@@ -2600,7 +2704,7 @@ type ServerHealth struct {
 
 func (x *ServerHealth) Reset() {
 	*x = ServerHealth{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2612,7 +2716,7 @@ func (x *ServerHealth) String() string {
 func (*ServerHealth) ProtoMessage() {}
 
 func (x *ServerHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2625,7 +2729,7 @@ func (x *ServerHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerHealth.ProtoReflect.Descriptor instead.
 func (*ServerHealth) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{17}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ServerHealth) GetNode() string {
@@ -2733,7 +2837,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2745,7 +2849,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2758,7 +2862,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{18}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Node) GetName() string {
@@ -2983,7 +3087,7 @@ type RegionHealth struct {
 
 func (x *RegionHealth) Reset() {
 	*x = RegionHealth{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2995,7 +3099,7 @@ func (x *RegionHealth) String() string {
 func (*RegionHealth) ProtoMessage() {}
 
 func (x *RegionHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3008,7 +3112,7 @@ func (x *RegionHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionHealth.ProtoReflect.Descriptor instead.
 func (*RegionHealth) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{19}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RegionHealth) GetPool() string {
@@ -3077,7 +3181,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3089,7 +3193,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3102,7 +3206,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{20}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Condition) GetKey() string {
@@ -3209,7 +3313,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3221,7 +3325,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3234,7 +3338,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{21}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Event) GetId() string {
@@ -3327,7 +3431,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3339,7 +3443,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3352,7 +3456,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{22}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Settings) GetName() string {
@@ -3433,7 +3537,7 @@ type SettingsWarning struct {
 
 func (x *SettingsWarning) Reset() {
 	*x = SettingsWarning{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3445,7 +3549,7 @@ func (x *SettingsWarning) String() string {
 func (*SettingsWarning) ProtoMessage() {}
 
 func (x *SettingsWarning) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3458,7 +3562,7 @@ func (x *SettingsWarning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsWarning.ProtoReflect.Descriptor instead.
 func (*SettingsWarning) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{23}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SettingsWarning) GetField() string {
@@ -3515,7 +3619,7 @@ type LoadBalancers struct {
 
 func (x *LoadBalancers) Reset() {
 	*x = LoadBalancers{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3527,7 +3631,7 @@ func (x *LoadBalancers) String() string {
 func (*LoadBalancers) ProtoMessage() {}
 
 func (x *LoadBalancers) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3540,7 +3644,7 @@ func (x *LoadBalancers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadBalancers.ProtoReflect.Descriptor instead.
 func (*LoadBalancers) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{24}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *LoadBalancers) GetCount() int32 {
@@ -3616,7 +3720,7 @@ type Defaults struct {
 
 func (x *Defaults) Reset() {
 	*x = Defaults{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3628,7 +3732,7 @@ func (x *Defaults) String() string {
 func (*Defaults) ProtoMessage() {}
 
 func (x *Defaults) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3641,7 +3745,7 @@ func (x *Defaults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Defaults.ProtoReflect.Descriptor instead.
 func (*Defaults) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{25}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Defaults) GetSshKeys() []string {
@@ -3671,7 +3775,7 @@ type FirewallSettings struct {
 
 func (x *FirewallSettings) Reset() {
 	*x = FirewallSettings{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3683,7 +3787,7 @@ func (x *FirewallSettings) String() string {
 func (*FirewallSettings) ProtoMessage() {}
 
 func (x *FirewallSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3696,7 +3800,7 @@ func (x *FirewallSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirewallSettings.ProtoReflect.Descriptor instead.
 func (*FirewallSettings) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{26}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *FirewallSettings) GetManaged() bool {
@@ -3717,7 +3821,7 @@ type PoolFirewall struct {
 
 func (x *PoolFirewall) Reset() {
 	*x = PoolFirewall{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3729,7 +3833,7 @@ func (x *PoolFirewall) String() string {
 func (*PoolFirewall) ProtoMessage() {}
 
 func (x *PoolFirewall) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3742,7 +3846,7 @@ func (x *PoolFirewall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolFirewall.ProtoReflect.Descriptor instead.
 func (*PoolFirewall) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{27}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *PoolFirewall) GetInbound() []*InboundRule {
@@ -3768,7 +3872,7 @@ type InboundRule struct {
 
 func (x *InboundRule) Reset() {
 	*x = InboundRule{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3780,7 +3884,7 @@ func (x *InboundRule) String() string {
 func (*InboundRule) ProtoMessage() {}
 
 func (x *InboundRule) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3793,7 +3897,7 @@ func (x *InboundRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboundRule.ProtoReflect.Descriptor instead.
 func (*InboundRule) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{28}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *InboundRule) GetProtocol() string {
@@ -3842,7 +3946,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3854,7 +3958,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3867,7 +3971,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{29}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Limits) GetDroplets() int32 {
@@ -3957,7 +4061,7 @@ type Ingress struct {
 
 func (x *Ingress) Reset() {
 	*x = Ingress{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3969,7 +4073,7 @@ func (x *Ingress) String() string {
 func (*Ingress) ProtoMessage() {}
 
 func (x *Ingress) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3982,7 +4086,7 @@ func (x *Ingress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ingress.ProtoReflect.Descriptor instead.
 func (*Ingress) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{30}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Ingress) GetReservedIps() []string {
@@ -4122,7 +4226,7 @@ type Https struct {
 
 func (x *Https) Reset() {
 	*x = Https{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4134,7 +4238,7 @@ func (x *Https) String() string {
 func (*Https) ProtoMessage() {}
 
 func (x *Https) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4147,7 +4251,7 @@ func (x *Https) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Https.ProtoReflect.Descriptor instead.
 func (*Https) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{31}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Https) GetEmail() string {
@@ -4249,7 +4353,7 @@ type Notifications struct {
 
 func (x *Notifications) Reset() {
 	*x = Notifications{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4261,7 +4365,7 @@ func (x *Notifications) String() string {
 func (*Notifications) ProtoMessage() {}
 
 func (x *Notifications) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4274,7 +4378,7 @@ func (x *Notifications) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notifications.ProtoReflect.Descriptor instead.
 func (*Notifications) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{32}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Notifications) GetWebhooks() []*Webhook {
@@ -4327,7 +4431,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4339,7 +4443,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4352,7 +4456,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{33}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Webhook) GetName() string {
@@ -4454,7 +4558,7 @@ type SiteCertificate struct {
 
 func (x *SiteCertificate) Reset() {
 	*x = SiteCertificate{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4466,7 +4570,7 @@ func (x *SiteCertificate) String() string {
 func (*SiteCertificate) ProtoMessage() {}
 
 func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4479,7 +4583,7 @@ func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteCertificate.ProtoReflect.Descriptor instead.
 func (*SiteCertificate) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{34}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *SiteCertificate) GetHost() string {
@@ -4612,7 +4716,7 @@ type DnsName struct {
 
 func (x *DnsName) Reset() {
 	*x = DnsName{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4624,7 +4728,7 @@ func (x *DnsName) String() string {
 func (*DnsName) ProtoMessage() {}
 
 func (x *DnsName) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4637,7 +4741,7 @@ func (x *DnsName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsName.ProtoReflect.Descriptor instead.
 func (*DnsName) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{35}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *DnsName) GetDomain() string {
@@ -4692,7 +4796,7 @@ type ReservedIp struct {
 
 func (x *ReservedIp) Reset() {
 	*x = ReservedIp{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4704,7 +4808,7 @@ func (x *ReservedIp) String() string {
 func (*ReservedIp) ProtoMessage() {}
 
 func (x *ReservedIp) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4717,7 +4821,7 @@ func (x *ReservedIp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReservedIp.ProtoReflect.Descriptor instead.
 func (*ReservedIp) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{36}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ReservedIp) GetName() string {
@@ -4815,7 +4919,7 @@ type DnsRecord struct {
 
 func (x *DnsRecord) Reset() {
 	*x = DnsRecord{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4827,7 +4931,7 @@ func (x *DnsRecord) String() string {
 func (*DnsRecord) ProtoMessage() {}
 
 func (x *DnsRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4840,7 +4944,7 @@ func (x *DnsRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsRecord.ProtoReflect.Descriptor instead.
 func (*DnsRecord) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{37}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DnsRecord) GetFqdn() string {
@@ -4922,7 +5026,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4934,7 +5038,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4947,7 +5051,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{38}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Usage) GetDroplets() int32 {
@@ -5018,7 +5122,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5030,7 +5134,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5043,7 +5147,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{39}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Difference) GetType() string {
@@ -5110,7 +5214,7 @@ type Forecast struct {
 
 func (x *Forecast) Reset() {
 	*x = Forecast{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5122,7 +5226,7 @@ func (x *Forecast) String() string {
 func (*Forecast) ProtoMessage() {}
 
 func (x *Forecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5135,7 +5239,7 @@ func (x *Forecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forecast.ProtoReflect.Descriptor instead.
 func (*Forecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{40}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Forecast) GetCreates() []string {
@@ -5231,7 +5335,7 @@ type VariantForecast struct {
 
 func (x *VariantForecast) Reset() {
 	*x = VariantForecast{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5243,7 +5347,7 @@ func (x *VariantForecast) String() string {
 func (*VariantForecast) ProtoMessage() {}
 
 func (x *VariantForecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5256,7 +5360,7 @@ func (x *VariantForecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VariantForecast.ProtoReflect.Descriptor instead.
 func (*VariantForecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{41}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *VariantForecast) GetName() string {
@@ -5323,7 +5427,7 @@ type Pause struct {
 
 func (x *Pause) Reset() {
 	*x = Pause{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5335,7 +5439,7 @@ func (x *Pause) String() string {
 func (*Pause) ProtoMessage() {}
 
 func (x *Pause) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5348,7 +5452,7 @@ func (x *Pause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pause.ProtoReflect.Descriptor instead.
 func (*Pause) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{42}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Pause) GetStartTime() *timestamppb.Timestamp {
@@ -5387,7 +5491,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5399,7 +5503,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5412,7 +5516,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{43}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *FieldChange) GetField() string {
@@ -5557,7 +5661,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x06weight\x18\t \x01(\x05B\x03\xe0A\x01R\x06weight\x12\x19\n" +
 	"\x05share\x18\n" +
 	" \x01(\x05B\x03\xe0A\x01R\x05share\x12\x1f\n" +
-	"\bpriority\x18\v \x01(\x05B\x03\xe0A\x01R\bpriority\"\x91\r\n" +
+	"\bpriority\x18\v \x01(\x05B\x03\xe0A\x01R\bpriority\"\x9d\x0e\n" +
 	"\aBackend\x12\x17\n" +
 	"\x04port\x18\x01 \x01(\rB\x03\xe0A\x01R\x04port\x12\x1d\n" +
 	"\abalance\x18\x02 \x01(\tB\x03\xe0A\x01R\abalance\x12$\n" +
@@ -5571,7 +5675,11 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x05paths\x18\t \x03(\tB\x03\xe0A\x01R\x05paths\x12.\n" +
 	"\x06routes\x18- \x03(\v2\x11.doproxy.v1.RouteB\x03\xe0A\x01R\x06routes\x12E\n" +
 	"\tvariables\x18\n" +
-	" \x03(\v2\".doproxy.v1.Backend.VariablesEntryB\x03\xe0A\x01R\tvariables\x12*\n" +
+	" \x03(\v2\".doproxy.v1.Backend.VariablesEntryB\x03\xe0A\x01R\tvariables\x122\n" +
+	"\x05split\x182 \x03(\v2\x17.doproxy.v1.SplitTargetB\x03\xe0A\x01R\x05split\x12$\n" +
+	"\vtarget_only\x183 \x01(\bB\x03\xe0A\x01R\n" +
+	"targetOnly\x120\n" +
+	"\x11generation_cookie\x184 \x01(\tB\x03\xe0A\x01R\x10generationCookie\x12*\n" +
 	"\x0eremote_address\x18\v \x01(\tB\x03\xe0A\x01R\rremoteAddress\x12-\n" +
 	"\x03tls\x18\f \x01(\v2\x16.doproxy.v1.BackendTlsB\x03\xe0A\x01R\x03tls\x12;\n" +
 	"\x17plaintext_over_internet\x18\r \x01(\bB\x03\xe0A\x01R\x15plaintextOverInternet\x12\x1f\n" +
@@ -5607,7 +5715,12 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aB\n" +
 	"\x14ResponseHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"9\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"}\n" +
+	"\vSplitTarget\x12\x17\n" +
+	"\x04pool\x18\x01 \x01(\tB\x03\xe0A\x02R\x04pool\x12\x1b\n" +
+	"\x06weight\x18\x02 \x01(\x05B\x03\xe0A\x01R\x06weight\x12\x1b\n" +
+	"\x06header\x18\x03 \x01(\tB\x03\xe0A\x01R\x06header\x12\x1b\n" +
+	"\x06cookie\x18\x04 \x01(\tB\x03\xe0A\x01R\x06cookie\"9\n" +
 	"\x05Route\x12\x17\n" +
 	"\x04host\x18\x01 \x01(\tB\x03\xe0A\x01R\x04host\x12\x17\n" +
 	"\x04path\x18\x02 \x01(\tB\x03\xe0A\x01R\x04path\"\xa1\x01\n" +
@@ -6042,7 +6155,7 @@ func file_doproxy_v1_resources_proto_rawDescGZIP() []byte {
 }
 
 var file_doproxy_v1_resources_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_doproxy_v1_resources_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
+var file_doproxy_v1_resources_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
 var file_doproxy_v1_resources_proto_goTypes = []any{
 	(Phase)(0),                    // 0: doproxy.v1.Phase
 	(Severity)(0),                 // 1: doproxy.v1.Severity
@@ -6055,164 +6168,166 @@ var file_doproxy_v1_resources_proto_goTypes = []any{
 	(*Template)(nil),              // 8: doproxy.v1.Template
 	(*Variant)(nil),               // 9: doproxy.v1.Variant
 	(*Backend)(nil),               // 10: doproxy.v1.Backend
-	(*Route)(nil),                 // 11: doproxy.v1.Route
-	(*Maintenance)(nil),           // 12: doproxy.v1.Maintenance
-	(*RateLimit)(nil),             // 13: doproxy.v1.RateLimit
-	(*BackendTls)(nil),            // 14: doproxy.v1.BackendTls
-	(*Policy)(nil),                // 15: doproxy.v1.Policy
-	(*CreateBackoff)(nil),         // 16: doproxy.v1.CreateBackoff
-	(*LaggingNode)(nil),           // 17: doproxy.v1.LaggingNode
-	(*Droplet)(nil),               // 18: doproxy.v1.Droplet
-	(*Ejection)(nil),              // 19: doproxy.v1.Ejection
-	(*ServerHealth)(nil),          // 20: doproxy.v1.ServerHealth
-	(*Node)(nil),                  // 21: doproxy.v1.Node
-	(*RegionHealth)(nil),          // 22: doproxy.v1.RegionHealth
-	(*Condition)(nil),             // 23: doproxy.v1.Condition
-	(*Event)(nil),                 // 24: doproxy.v1.Event
-	(*Settings)(nil),              // 25: doproxy.v1.Settings
-	(*SettingsWarning)(nil),       // 26: doproxy.v1.SettingsWarning
-	(*LoadBalancers)(nil),         // 27: doproxy.v1.LoadBalancers
-	(*Defaults)(nil),              // 28: doproxy.v1.Defaults
-	(*FirewallSettings)(nil),      // 29: doproxy.v1.FirewallSettings
-	(*PoolFirewall)(nil),          // 30: doproxy.v1.PoolFirewall
-	(*InboundRule)(nil),           // 31: doproxy.v1.InboundRule
-	(*Limits)(nil),                // 32: doproxy.v1.Limits
-	(*Ingress)(nil),               // 33: doproxy.v1.Ingress
-	(*Https)(nil),                 // 34: doproxy.v1.Https
-	(*Notifications)(nil),         // 35: doproxy.v1.Notifications
-	(*Webhook)(nil),               // 36: doproxy.v1.Webhook
-	(*SiteCertificate)(nil),       // 37: doproxy.v1.SiteCertificate
-	(*DnsName)(nil),               // 38: doproxy.v1.DnsName
-	(*ReservedIp)(nil),            // 39: doproxy.v1.ReservedIp
-	(*DnsRecord)(nil),             // 40: doproxy.v1.DnsRecord
-	(*Usage)(nil),                 // 41: doproxy.v1.Usage
-	(*Difference)(nil),            // 42: doproxy.v1.Difference
-	(*Forecast)(nil),              // 43: doproxy.v1.Forecast
-	(*VariantForecast)(nil),       // 44: doproxy.v1.VariantForecast
-	(*Pause)(nil),                 // 45: doproxy.v1.Pause
-	(*FieldChange)(nil),           // 46: doproxy.v1.FieldChange
-	nil,                           // 47: doproxy.v1.Backend.VariablesEntry
-	nil,                           // 48: doproxy.v1.Backend.RequestHeadersEntry
-	nil,                           // 49: doproxy.v1.Backend.ResponseHeadersEntry
-	nil,                           // 50: doproxy.v1.Condition.ParametersEntry
-	nil,                           // 51: doproxy.v1.Event.ParametersEntry
-	(*timestamppb.Timestamp)(nil), // 52: google.protobuf.Timestamp
-	(*Autoscaling)(nil),           // 53: doproxy.v1.Autoscaling
-	(*SizeOverride)(nil),          // 54: doproxy.v1.SizeOverride
-	(*ScalingDecision)(nil),       // 55: doproxy.v1.ScalingDecision
-	(*Healing)(nil),               // 56: doproxy.v1.Healing
-	(*RolloutPolicy)(nil),         // 57: doproxy.v1.RolloutPolicy
-	(*Rollout)(nil),               // 58: doproxy.v1.Rollout
-	(*durationpb.Duration)(nil),   // 59: google.protobuf.Duration
-	(*AutoscalerForecast)(nil),    // 60: doproxy.v1.AutoscalerForecast
-	(*RolloutForecast)(nil),       // 61: doproxy.v1.RolloutForecast
+	(*SplitTarget)(nil),           // 11: doproxy.v1.SplitTarget
+	(*Route)(nil),                 // 12: doproxy.v1.Route
+	(*Maintenance)(nil),           // 13: doproxy.v1.Maintenance
+	(*RateLimit)(nil),             // 14: doproxy.v1.RateLimit
+	(*BackendTls)(nil),            // 15: doproxy.v1.BackendTls
+	(*Policy)(nil),                // 16: doproxy.v1.Policy
+	(*CreateBackoff)(nil),         // 17: doproxy.v1.CreateBackoff
+	(*LaggingNode)(nil),           // 18: doproxy.v1.LaggingNode
+	(*Droplet)(nil),               // 19: doproxy.v1.Droplet
+	(*Ejection)(nil),              // 20: doproxy.v1.Ejection
+	(*ServerHealth)(nil),          // 21: doproxy.v1.ServerHealth
+	(*Node)(nil),                  // 22: doproxy.v1.Node
+	(*RegionHealth)(nil),          // 23: doproxy.v1.RegionHealth
+	(*Condition)(nil),             // 24: doproxy.v1.Condition
+	(*Event)(nil),                 // 25: doproxy.v1.Event
+	(*Settings)(nil),              // 26: doproxy.v1.Settings
+	(*SettingsWarning)(nil),       // 27: doproxy.v1.SettingsWarning
+	(*LoadBalancers)(nil),         // 28: doproxy.v1.LoadBalancers
+	(*Defaults)(nil),              // 29: doproxy.v1.Defaults
+	(*FirewallSettings)(nil),      // 30: doproxy.v1.FirewallSettings
+	(*PoolFirewall)(nil),          // 31: doproxy.v1.PoolFirewall
+	(*InboundRule)(nil),           // 32: doproxy.v1.InboundRule
+	(*Limits)(nil),                // 33: doproxy.v1.Limits
+	(*Ingress)(nil),               // 34: doproxy.v1.Ingress
+	(*Https)(nil),                 // 35: doproxy.v1.Https
+	(*Notifications)(nil),         // 36: doproxy.v1.Notifications
+	(*Webhook)(nil),               // 37: doproxy.v1.Webhook
+	(*SiteCertificate)(nil),       // 38: doproxy.v1.SiteCertificate
+	(*DnsName)(nil),               // 39: doproxy.v1.DnsName
+	(*ReservedIp)(nil),            // 40: doproxy.v1.ReservedIp
+	(*DnsRecord)(nil),             // 41: doproxy.v1.DnsRecord
+	(*Usage)(nil),                 // 42: doproxy.v1.Usage
+	(*Difference)(nil),            // 43: doproxy.v1.Difference
+	(*Forecast)(nil),              // 44: doproxy.v1.Forecast
+	(*VariantForecast)(nil),       // 45: doproxy.v1.VariantForecast
+	(*Pause)(nil),                 // 46: doproxy.v1.Pause
+	(*FieldChange)(nil),           // 47: doproxy.v1.FieldChange
+	nil,                           // 48: doproxy.v1.Backend.VariablesEntry
+	nil,                           // 49: doproxy.v1.Backend.RequestHeadersEntry
+	nil,                           // 50: doproxy.v1.Backend.ResponseHeadersEntry
+	nil,                           // 51: doproxy.v1.Condition.ParametersEntry
+	nil,                           // 52: doproxy.v1.Event.ParametersEntry
+	(*timestamppb.Timestamp)(nil), // 53: google.protobuf.Timestamp
+	(*Autoscaling)(nil),           // 54: doproxy.v1.Autoscaling
+	(*SizeOverride)(nil),          // 55: doproxy.v1.SizeOverride
+	(*ScalingDecision)(nil),       // 56: doproxy.v1.ScalingDecision
+	(*Healing)(nil),               // 57: doproxy.v1.Healing
+	(*RolloutPolicy)(nil),         // 58: doproxy.v1.RolloutPolicy
+	(*Rollout)(nil),               // 59: doproxy.v1.Rollout
+	(*durationpb.Duration)(nil),   // 60: google.protobuf.Duration
+	(*AutoscalerForecast)(nil),    // 61: doproxy.v1.AutoscalerForecast
+	(*RolloutForecast)(nil),       // 62: doproxy.v1.RolloutForecast
 }
 var file_doproxy_v1_resources_proto_depIdxs = []int32{
 	8,   // 0: doproxy.v1.Pool.template:type_name -> doproxy.v1.Template
 	10,  // 1: doproxy.v1.Pool.backend:type_name -> doproxy.v1.Backend
-	15,  // 2: doproxy.v1.Pool.policy:type_name -> doproxy.v1.Policy
-	52,  // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
-	16,  // 4: doproxy.v1.Pool.create_backoff:type_name -> doproxy.v1.CreateBackoff
-	45,  // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
-	52,  // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
-	23,  // 7: doproxy.v1.Pool.conditions:type_name -> doproxy.v1.Condition
-	17,  // 8: doproxy.v1.Pool.lagging_nodes:type_name -> doproxy.v1.LaggingNode
-	53,  // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
-	54,  // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
-	52,  // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
-	55,  // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
-	56,  // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
-	57,  // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
-	58,  // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
+	16,  // 2: doproxy.v1.Pool.policy:type_name -> doproxy.v1.Policy
+	53,  // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
+	17,  // 4: doproxy.v1.Pool.create_backoff:type_name -> doproxy.v1.CreateBackoff
+	46,  // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
+	53,  // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
+	24,  // 7: doproxy.v1.Pool.conditions:type_name -> doproxy.v1.Condition
+	18,  // 8: doproxy.v1.Pool.lagging_nodes:type_name -> doproxy.v1.LaggingNode
+	54,  // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
+	55,  // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
+	53,  // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
+	56,  // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
+	57,  // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
+	58,  // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
+	59,  // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
 	7,   // 16: doproxy.v1.Pool.staged_backend:type_name -> doproxy.v1.StagedBackend
 	5,   // 17: doproxy.v1.Pool.variant_statuses:type_name -> doproxy.v1.VariantStatus
-	52,  // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
+	53,  // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
 	4,   // 19: doproxy.v1.Pool.warnings:type_name -> doproxy.v1.PoolWarning
-	30,  // 20: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
-	23,  // 21: doproxy.v1.Pool.traffic_problem:type_name -> doproxy.v1.Condition
+	31,  // 20: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
+	24,  // 21: doproxy.v1.Pool.traffic_problem:type_name -> doproxy.v1.Condition
 	6,   // 22: doproxy.v1.VariantStatus.refusal:type_name -> doproxy.v1.VariantRefusal
-	59,  // 23: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
-	52,  // 24: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
-	52,  // 25: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
-	52,  // 26: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
-	52,  // 27: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
+	60,  // 23: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
+	53,  // 24: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
+	53,  // 25: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
+	53,  // 26: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
+	53,  // 27: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
 	9,   // 28: doproxy.v1.Template.variants:type_name -> doproxy.v1.Variant
-	59,  // 29: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
-	11,  // 30: doproxy.v1.Backend.routes:type_name -> doproxy.v1.Route
-	47,  // 31: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
-	14,  // 32: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
-	59,  // 33: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
-	59,  // 34: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
-	48,  // 35: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
-	49,  // 36: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
-	13,  // 37: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
-	12,  // 38: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
-	59,  // 39: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
-	59,  // 40: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
-	59,  // 41: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
-	59,  // 42: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
-	52,  // 43: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
-	52,  // 44: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
-	0,   // 45: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
-	52,  // 46: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
-	52,  // 47: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
-	52,  // 48: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
-	20,  // 49: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
-	52,  // 50: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
-	19,  // 51: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
-	52,  // 52: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
-	52,  // 53: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
-	52,  // 54: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
-	52,  // 55: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
-	52,  // 56: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
-	52,  // 57: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
-	23,  // 58: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
-	22,  // 59: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
-	59,  // 60: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
-	50,  // 61: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
-	52,  // 62: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
-	1,   // 63: doproxy.v1.Condition.severity:type_name -> doproxy.v1.Severity
-	52,  // 64: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
-	51,  // 65: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
-	32,  // 66: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
-	33,  // 67: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
-	35,  // 68: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
-	28,  // 69: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
-	27,  // 70: doproxy.v1.Settings.load_balancers:type_name -> doproxy.v1.LoadBalancers
-	29,  // 71: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
-	26,  // 72: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
-	59,  // 73: doproxy.v1.LoadBalancers.replace_after:type_name -> google.protobuf.Duration
-	59,  // 74: doproxy.v1.LoadBalancers.drain_timeout:type_name -> google.protobuf.Duration
-	31,  // 75: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
-	38,  // 76: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
-	59,  // 77: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
-	59,  // 78: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
-	59,  // 79: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
-	59,  // 80: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
-	34,  // 81: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
-	59,  // 82: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
-	36,  // 83: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
-	2,   // 84: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
-	1,   // 85: doproxy.v1.Webhook.incidents:type_name -> doproxy.v1.Severity
-	52,  // 86: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
-	52,  // 87: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
-	52,  // 88: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
-	52,  // 89: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
-	59,  // 90: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
-	52,  // 91: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
-	52,  // 92: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
-	52,  // 93: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
-	52,  // 94: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
-	23,  // 95: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
-	60,  // 96: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
-	61,  // 97: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
-	44,  // 98: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
-	52,  // 99: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
-	100, // [100:100] is the sub-list for method output_type
-	100, // [100:100] is the sub-list for method input_type
-	100, // [100:100] is the sub-list for extension type_name
-	100, // [100:100] is the sub-list for extension extendee
-	0,   // [0:100] is the sub-list for field type_name
+	60,  // 29: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
+	12,  // 30: doproxy.v1.Backend.routes:type_name -> doproxy.v1.Route
+	48,  // 31: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
+	11,  // 32: doproxy.v1.Backend.split:type_name -> doproxy.v1.SplitTarget
+	15,  // 33: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
+	60,  // 34: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
+	60,  // 35: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
+	49,  // 36: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
+	50,  // 37: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
+	14,  // 38: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
+	13,  // 39: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
+	60,  // 40: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
+	60,  // 41: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	60,  // 42: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
+	60,  // 43: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
+	53,  // 44: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
+	53,  // 45: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
+	0,   // 46: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
+	53,  // 47: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
+	53,  // 48: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
+	53,  // 49: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
+	21,  // 50: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
+	53,  // 51: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
+	20,  // 52: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
+	53,  // 53: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
+	53,  // 54: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
+	53,  // 55: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
+	53,  // 56: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
+	53,  // 57: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
+	53,  // 58: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
+	24,  // 59: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
+	23,  // 60: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
+	60,  // 61: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
+	51,  // 62: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
+	53,  // 63: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
+	1,   // 64: doproxy.v1.Condition.severity:type_name -> doproxy.v1.Severity
+	53,  // 65: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
+	52,  // 66: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
+	33,  // 67: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
+	34,  // 68: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
+	36,  // 69: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
+	29,  // 70: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
+	28,  // 71: doproxy.v1.Settings.load_balancers:type_name -> doproxy.v1.LoadBalancers
+	30,  // 72: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
+	27,  // 73: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
+	60,  // 74: doproxy.v1.LoadBalancers.replace_after:type_name -> google.protobuf.Duration
+	60,  // 75: doproxy.v1.LoadBalancers.drain_timeout:type_name -> google.protobuf.Duration
+	32,  // 76: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
+	39,  // 77: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
+	60,  // 78: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
+	60,  // 79: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
+	60,  // 80: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
+	60,  // 81: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
+	35,  // 82: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
+	60,  // 83: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
+	37,  // 84: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
+	2,   // 85: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
+	1,   // 86: doproxy.v1.Webhook.incidents:type_name -> doproxy.v1.Severity
+	53,  // 87: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
+	53,  // 88: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
+	53,  // 89: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
+	53,  // 90: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
+	60,  // 91: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
+	53,  // 92: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
+	53,  // 93: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
+	53,  // 94: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
+	53,  // 95: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
+	24,  // 96: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
+	61,  // 97: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
+	62,  // 98: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
+	45,  // 99: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
+	53,  // 100: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
+	101, // [101:101] is the sub-list for method output_type
+	101, // [101:101] is the sub-list for method input_type
+	101, // [101:101] is the sub-list for extension type_name
+	101, // [101:101] is the sub-list for extension extendee
+	0,   // [0:101] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_resources_proto_init() }
@@ -6223,15 +6338,15 @@ func file_doproxy_v1_resources_proto_init() {
 	file_doproxy_v1_autoscaling_proto_init()
 	file_doproxy_v1_rollout_proto_init()
 	file_doproxy_v1_resources_proto_msgTypes[0].OneofWrappers = []any{}
-	file_doproxy_v1_resources_proto_msgTypes[26].OneofWrappers = []any{}
-	file_doproxy_v1_resources_proto_msgTypes[29].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[27].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[30].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doproxy_v1_resources_proto_rawDesc), len(file_doproxy_v1_resources_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   49,
+			NumMessages:   50,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

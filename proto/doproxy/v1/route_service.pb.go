@@ -10,6 +10,7 @@ import (
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -223,12 +224,340 @@ func (x *RouteMatch) GetSource() string {
 	return ""
 }
 
+// The request of GetSplit.
+type GetSplitRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The pool that declares the split, as pools/{pool}.
+	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetSplitRequest) Reset() {
+	*x = GetSplitRequest{}
+	mi := &file_doproxy_v1_route_service_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetSplitRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetSplitRequest) ProtoMessage() {}
+
+func (x *GetSplitRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_route_service_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetSplitRequest.ProtoReflect.Descriptor instead.
+func (*GetSplitRequest) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_route_service_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *GetSplitRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+// The request of ShiftTraffic.
+type ShiftTrafficRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The pool that declares the split, as pools/{pool}.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The pool whose weight is set, such as green. The others share the rest in proportion.
+	Target string `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
+	// Its final percentage.
+	Weight int32 `protobuf:"varint,3,opt,name=weight,proto3" json:"weight,omitempty"`
+	// Increasing percentages to pass first.
+	Steps []int32 `protobuf:"varint,4,rep,packed,name=steps,proto3" json:"steps,omitempty"`
+	// Restore the weights from before the latest shift instead.
+	Rollback bool `protobuf:"varint,5,opt,name=rollback,proto3" json:"rollback,omitempty"`
+	// Skip the analysis and the check for healthy droplets.
+	Force bool `protobuf:"varint,6,opt,name=force,proto3" json:"force,omitempty"`
+	// Dry run: validate the request and return the result without changing anything.
+	ValidateOnly bool `protobuf:"varint,7,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// Optional idempotency key, valid for one hour. See ScalePoolRequest.request_id.
+	RequestId     string `protobuf:"bytes,8,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShiftTrafficRequest) Reset() {
+	*x = ShiftTrafficRequest{}
+	mi := &file_doproxy_v1_route_service_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShiftTrafficRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShiftTrafficRequest) ProtoMessage() {}
+
+func (x *ShiftTrafficRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_route_service_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShiftTrafficRequest.ProtoReflect.Descriptor instead.
+func (*ShiftTrafficRequest) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_route_service_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ShiftTrafficRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ShiftTrafficRequest) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *ShiftTrafficRequest) GetWeight() int32 {
+	if x != nil {
+		return x.Weight
+	}
+	return 0
+}
+
+func (x *ShiftTrafficRequest) GetSteps() []int32 {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+func (x *ShiftTrafficRequest) GetRollback() bool {
+	if x != nil {
+		return x.Rollback
+	}
+	return false
+}
+
+func (x *ShiftTrafficRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
+func (x *ShiftTrafficRequest) GetValidateOnly() bool {
+	if x != nil {
+		return x.ValidateOnly
+	}
+	return false
+}
+
+func (x *ShiftTrafficRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+// The state of a traffic split.
+type Split struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The pool that declares it, as pools/{pool}.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The weights in effect.
+	Shares []*SplitShare `protobuf:"bytes,2,rep,name=shares,proto3" json:"shares,omitempty"`
+	// When the latest shift was requested. Unset while the declared weights are in effect.
+	StartTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	// The steps that have not passed yet, including the current one.
+	RemainingSteps int32 `protobuf:"varint,4,opt,name=remaining_steps,json=remainingSteps,proto3" json:"remaining_steps,omitempty"`
+	// The pool that is being analyzed, as pools/{pool}.
+	Candidate string `protobuf:"bytes,5,opt,name=candidate,proto3" json:"candidate,omitempty"`
+	// Why the latest shift was rolled back, if it was.
+	RollbackReason string `protobuf:"bytes,6,opt,name=rollback_reason,json=rollbackReason,proto3" json:"rollback_reason,omitempty"`
+	// Whether a pause keeps the shift from advancing.
+	Paused bool `protobuf:"varint,7,opt,name=paused,proto3" json:"paused,omitempty"`
+	// The nodes that lack the pool's latest change, as nodes/{node}. Only GetSplit sets it.
+	LaggingNodes  []string `protobuf:"bytes,8,rep,name=lagging_nodes,json=laggingNodes,proto3" json:"lagging_nodes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Split) Reset() {
+	*x = Split{}
+	mi := &file_doproxy_v1_route_service_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Split) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Split) ProtoMessage() {}
+
+func (x *Split) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_route_service_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Split.ProtoReflect.Descriptor instead.
+func (*Split) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_route_service_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Split) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Split) GetShares() []*SplitShare {
+	if x != nil {
+		return x.Shares
+	}
+	return nil
+}
+
+func (x *Split) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
+func (x *Split) GetRemainingSteps() int32 {
+	if x != nil {
+		return x.RemainingSteps
+	}
+	return 0
+}
+
+func (x *Split) GetCandidate() string {
+	if x != nil {
+		return x.Candidate
+	}
+	return ""
+}
+
+func (x *Split) GetRollbackReason() string {
+	if x != nil {
+		return x.RollbackReason
+	}
+	return ""
+}
+
+func (x *Split) GetPaused() bool {
+	if x != nil {
+		return x.Paused
+	}
+	return false
+}
+
+func (x *Split) GetLaggingNodes() []string {
+	if x != nil {
+		return x.LaggingNodes
+	}
+	return nil
+}
+
+// One pool of a traffic split.
+type SplitShare struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The pool, as pools/{pool}.
+	Pool string `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
+	// Its percentage of clients.
+	Weight int32 `protobuf:"varint,2,opt,name=weight,proto3" json:"weight,omitempty"`
+	// Whether it has a healthy droplet.
+	Healthy       bool `protobuf:"varint,3,opt,name=healthy,proto3" json:"healthy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SplitShare) Reset() {
+	*x = SplitShare{}
+	mi := &file_doproxy_v1_route_service_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SplitShare) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SplitShare) ProtoMessage() {}
+
+func (x *SplitShare) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_route_service_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SplitShare.ProtoReflect.Descriptor instead.
+func (*SplitShare) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_route_service_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *SplitShare) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+func (x *SplitShare) GetWeight() int32 {
+	if x != nil {
+		return x.Weight
+	}
+	return 0
+}
+
+func (x *SplitShare) GetHealthy() bool {
+	if x != nil {
+		return x.Healthy
+	}
+	return false
+}
+
 var File_doproxy_v1_route_service_proto protoreflect.FileDescriptor
 
 const file_doproxy_v1_route_service_proto_rawDesc = "" +
 	"\n" +
 	"\x1edoproxy/v1/route_service.proto\x12\n" +
-	"doproxy.v1\x1a\x17doproxy/v1/access.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\"*\n" +
+	"doproxy.v1\x1a\x17doproxy/v1/access.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"*\n" +
 	"\x11CheckRouteRequest\x12\x15\n" +
 	"\x03url\x18\x01 \x01(\tB\x03\xe0A\x02R\x03url\"\xb4\x01\n" +
 	"\x12CheckRouteResponse\x12\x12\n" +
@@ -242,10 +571,41 @@ const file_doproxy_v1_route_service_proto_rawDesc = "" +
 	"RouteMatch\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x14\n" +
 	"\x05route\x18\x02 \x01(\tR\x05route\x12\x16\n" +
-	"\x06source\x18\x03 \x01(\tR\x06source2\x7f\n" +
+	"\x06source\x18\x03 \x01(\tR\x06source\";\n" +
+	"\x0fGetSplitRequest\x12(\n" +
+	"\x04name\x18\x01 \x01(\tB\x14\xe0A\x02\xfaA\x0e\n" +
+	"\fdoproxy/PoolR\x04name\"\x9e\x02\n" +
+	"\x13ShiftTrafficRequest\x12(\n" +
+	"\x04name\x18\x01 \x01(\tB\x14\xe0A\x02\xfaA\x0e\n" +
+	"\fdoproxy/PoolR\x04name\x12\x1b\n" +
+	"\x06target\x18\x02 \x01(\tB\x03\xe0A\x01R\x06target\x12\x1b\n" +
+	"\x06weight\x18\x03 \x01(\x05B\x03\xe0A\x01R\x06weight\x12\x19\n" +
+	"\x05steps\x18\x04 \x03(\x05B\x03\xe0A\x01R\x05steps\x12\x1f\n" +
+	"\brollback\x18\x05 \x01(\bB\x03\xe0A\x01R\brollback\x12\x19\n" +
+	"\x05force\x18\x06 \x01(\bB\x03\xe0A\x01R\x05force\x12(\n" +
+	"\rvalidate_only\x18\a \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\"\n" +
+	"\n" +
+	"request_id\x18\b \x01(\tB\x03\xe0A\x01R\trequestId\"\xb3\x02\n" +
+	"\x05Split\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
+	"\x06shares\x18\x02 \x03(\v2\x16.doproxy.v1.SplitShareR\x06shares\x129\n" +
+	"\n" +
+	"start_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x12'\n" +
+	"\x0fremaining_steps\x18\x04 \x01(\x05R\x0eremainingSteps\x12\x1c\n" +
+	"\tcandidate\x18\x05 \x01(\tR\tcandidate\x12'\n" +
+	"\x0frollback_reason\x18\x06 \x01(\tR\x0erollbackReason\x12\x16\n" +
+	"\x06paused\x18\a \x01(\bR\x06paused\x12#\n" +
+	"\rlagging_nodes\x18\b \x03(\tR\flaggingNodes\"R\n" +
+	"\n" +
+	"SplitShare\x12\x12\n" +
+	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x16\n" +
+	"\x06weight\x18\x02 \x01(\x05R\x06weight\x12\x18\n" +
+	"\ahealthy\x18\x03 \x01(\bR\ahealthy2\xed\x02\n" +
 	"\fRouteService\x12o\n" +
 	"\n" +
-	"CheckRoute\x12\x1d.doproxy.v1.CheckRouteRequest\x1a\x1e.doproxy.v1.CheckRouteResponse\"\"\xea\xe0\x18\x02\b\x01\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\x12\x12\x10/v1/routes:checkB7Z5github.com/doproxy/doproxy/proto/doproxy/v1;doproxyv1b\x06proto3"
+	"CheckRoute\x12\x1d.doproxy.v1.CheckRouteRequest\x1a\x1e.doproxy.v1.CheckRouteResponse\"\"\xea\xe0\x18\x02\b\x01\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\x12\x12\x10/v1/routes:check\x12l\n" +
+	"\bGetSplit\x12\x1b.doproxy.v1.GetSplitRequest\x1a\x11.doproxy.v1.Split\"0\xea\xe0\x18\b\b\x01\x12\x04name\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\x1a\x12\x18/v1/{name=pools/*}:split\x12~\n" +
+	"\fShiftTraffic\x12\x1f.doproxy.v1.ShiftTrafficRequest\x1a\x11.doproxy.v1.Split\":\xea\xe0\x18\b\b\x02\x12\x04name\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02$:\x01*\"\x1f/v1/{name=pools/*}:shiftTrafficB7Z5github.com/doproxy/doproxy/proto/doproxy/v1;doproxyv1b\x06proto3"
 
 var (
 	file_doproxy_v1_route_service_proto_rawDescOnce sync.Once
@@ -259,21 +619,32 @@ func file_doproxy_v1_route_service_proto_rawDescGZIP() []byte {
 	return file_doproxy_v1_route_service_proto_rawDescData
 }
 
-var file_doproxy_v1_route_service_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_doproxy_v1_route_service_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_doproxy_v1_route_service_proto_goTypes = []any{
-	(*CheckRouteRequest)(nil),  // 0: doproxy.v1.CheckRouteRequest
-	(*CheckRouteResponse)(nil), // 1: doproxy.v1.CheckRouteResponse
-	(*RouteMatch)(nil),         // 2: doproxy.v1.RouteMatch
+	(*CheckRouteRequest)(nil),     // 0: doproxy.v1.CheckRouteRequest
+	(*CheckRouteResponse)(nil),    // 1: doproxy.v1.CheckRouteResponse
+	(*RouteMatch)(nil),            // 2: doproxy.v1.RouteMatch
+	(*GetSplitRequest)(nil),       // 3: doproxy.v1.GetSplitRequest
+	(*ShiftTrafficRequest)(nil),   // 4: doproxy.v1.ShiftTrafficRequest
+	(*Split)(nil),                 // 5: doproxy.v1.Split
+	(*SplitShare)(nil),            // 6: doproxy.v1.SplitShare
+	(*timestamppb.Timestamp)(nil), // 7: google.protobuf.Timestamp
 }
 var file_doproxy_v1_route_service_proto_depIdxs = []int32{
 	2, // 0: doproxy.v1.CheckRouteResponse.matches:type_name -> doproxy.v1.RouteMatch
-	0, // 1: doproxy.v1.RouteService.CheckRoute:input_type -> doproxy.v1.CheckRouteRequest
-	1, // 2: doproxy.v1.RouteService.CheckRoute:output_type -> doproxy.v1.CheckRouteResponse
-	2, // [2:3] is the sub-list for method output_type
-	1, // [1:2] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	6, // 1: doproxy.v1.Split.shares:type_name -> doproxy.v1.SplitShare
+	7, // 2: doproxy.v1.Split.start_time:type_name -> google.protobuf.Timestamp
+	0, // 3: doproxy.v1.RouteService.CheckRoute:input_type -> doproxy.v1.CheckRouteRequest
+	3, // 4: doproxy.v1.RouteService.GetSplit:input_type -> doproxy.v1.GetSplitRequest
+	4, // 5: doproxy.v1.RouteService.ShiftTraffic:input_type -> doproxy.v1.ShiftTrafficRequest
+	1, // 6: doproxy.v1.RouteService.CheckRoute:output_type -> doproxy.v1.CheckRouteResponse
+	5, // 7: doproxy.v1.RouteService.GetSplit:output_type -> doproxy.v1.Split
+	5, // 8: doproxy.v1.RouteService.ShiftTraffic:output_type -> doproxy.v1.Split
+	6, // [6:9] is the sub-list for method output_type
+	3, // [3:6] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_route_service_proto_init() }
@@ -288,7 +659,7 @@ func file_doproxy_v1_route_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doproxy_v1_route_service_proto_rawDesc), len(file_doproxy_v1_route_service_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

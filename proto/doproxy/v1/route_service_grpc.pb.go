@@ -19,18 +19,24 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	RouteService_CheckRoute_FullMethodName = "/doproxy.v1.RouteService/CheckRoute"
+	RouteService_CheckRoute_FullMethodName   = "/doproxy.v1.RouteService/CheckRoute"
+	RouteService_GetSplit_FullMethodName     = "/doproxy.v1.RouteService/GetSplit"
+	RouteService_ShiftTraffic_FullMethodName = "/doproxy.v1.RouteService/ShiftTraffic"
 )
 
 // RouteServiceClient is the client API for RouteService service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Explains how requests are routed.
+// Explains how requests are routed, and shifts traffic between pools.
 type RouteServiceClient interface {
 	// Returns the pool that receives a URL, and why. It evaluates the stored configuration as the
 	// built-in HAProxy template does, and sends no request.
 	CheckRoute(ctx context.Context, in *CheckRouteRequest, opts ...grpc.CallOption) (*CheckRouteResponse, error)
+	// Returns the weights of a pool's traffic split, and the state of its latest shift.
+	GetSplit(ctx context.Context, in *GetSplitRequest, opts ...grpc.CallOption) (*Split, error)
+	// Begins a shift of a split's weights, or rolls the latest one back. Poll GetSplit to follow it.
+	ShiftTraffic(ctx context.Context, in *ShiftTrafficRequest, opts ...grpc.CallOption) (*Split, error)
 }
 
 type routeServiceClient struct {
@@ -51,15 +57,39 @@ func (c *routeServiceClient) CheckRoute(ctx context.Context, in *CheckRouteReque
 	return out, nil
 }
 
+func (c *routeServiceClient) GetSplit(ctx context.Context, in *GetSplitRequest, opts ...grpc.CallOption) (*Split, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Split)
+	err := c.cc.Invoke(ctx, RouteService_GetSplit_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *routeServiceClient) ShiftTraffic(ctx context.Context, in *ShiftTrafficRequest, opts ...grpc.CallOption) (*Split, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Split)
+	err := c.cc.Invoke(ctx, RouteService_ShiftTraffic_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // RouteServiceServer is the server API for RouteService service.
 // All implementations must embed UnimplementedRouteServiceServer
 // for forward compatibility.
 //
-// Explains how requests are routed.
+// Explains how requests are routed, and shifts traffic between pools.
 type RouteServiceServer interface {
 	// Returns the pool that receives a URL, and why. It evaluates the stored configuration as the
 	// built-in HAProxy template does, and sends no request.
 	CheckRoute(context.Context, *CheckRouteRequest) (*CheckRouteResponse, error)
+	// Returns the weights of a pool's traffic split, and the state of its latest shift.
+	GetSplit(context.Context, *GetSplitRequest) (*Split, error)
+	// Begins a shift of a split's weights, or rolls the latest one back. Poll GetSplit to follow it.
+	ShiftTraffic(context.Context, *ShiftTrafficRequest) (*Split, error)
 	mustEmbedUnimplementedRouteServiceServer()
 }
 
@@ -72,6 +102,12 @@ type UnimplementedRouteServiceServer struct{}
 
 func (UnimplementedRouteServiceServer) CheckRoute(context.Context, *CheckRouteRequest) (*CheckRouteResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CheckRoute not implemented")
+}
+func (UnimplementedRouteServiceServer) GetSplit(context.Context, *GetSplitRequest) (*Split, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetSplit not implemented")
+}
+func (UnimplementedRouteServiceServer) ShiftTraffic(context.Context, *ShiftTrafficRequest) (*Split, error) {
+	return nil, status.Error(codes.Unimplemented, "method ShiftTraffic not implemented")
 }
 func (UnimplementedRouteServiceServer) mustEmbedUnimplementedRouteServiceServer() {}
 func (UnimplementedRouteServiceServer) testEmbeddedByValue()                      {}
@@ -112,6 +148,42 @@ func _RouteService_CheckRoute_Handler(srv interface{}, ctx context.Context, dec 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _RouteService_GetSplit_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetSplitRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RouteServiceServer).GetSplit(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RouteService_GetSplit_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RouteServiceServer).GetSplit(ctx, req.(*GetSplitRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RouteService_ShiftTraffic_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ShiftTrafficRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RouteServiceServer).ShiftTraffic(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RouteService_ShiftTraffic_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RouteServiceServer).ShiftTraffic(ctx, req.(*ShiftTrafficRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // RouteService_ServiceDesc is the grpc.ServiceDesc for RouteService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -122,6 +194,14 @@ var RouteService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "CheckRoute",
 			Handler:    _RouteService_CheckRoute_Handler,
+		},
+		{
+			MethodName: "GetSplit",
+			Handler:    _RouteService_GetSplit_Handler,
+		},
+		{
+			MethodName: "ShiftTraffic",
+			Handler:    _RouteService_ShiftTraffic_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -62,6 +62,9 @@ func exported(kind *inventory.Kind, st *inventory.State, secrets bool) (objects 
 		for _, p := range st.SortedPools() {
 			pool := api.PoolToProto(st.Meta, p, st.PoolDroplets(p.Name), secrets)
 			pool.Desired = new(int32(min(max(p.SizeWithoutBounds(), p.Min), p.Max))) // schedules bound it again, and overrides end
+			for _, target := range pool.GetBackend().GetSplit() {
+				target.Weight = int32(p.StableWeights()[target.GetPool()])
+			}
 			objects = append(objects, &pb.ExportResponse{Object: &pb.ExportResponse_Pool{Pool: pool}})
 		}
 		return objects, nil

@@ -146,7 +146,7 @@ func changedPool(st *inventory.State, p *inventory.Pool, w *PoolRequest) (*inven
 	}
 	spec.Template = spec.Template.WithSpellingOf(&p.Template, keyIDs)
 	next := *p
-	next.PoolSpec = spec
+	next.PoolSpec, next.Shift = spec, p.ShiftAfter(&spec)
 	desired := w.desired
 	if p.Autoscaling.ChangesSize() && spec.Autoscaling.ChangesSize() {
 		if !w.IsInitial && desired != nil && *desired != p.Desired {

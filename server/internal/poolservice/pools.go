@@ -109,6 +109,13 @@ func (s *Service) DeletePool(ctx context.Context, req *pb.DeletePoolRequest) (*e
 		if err != nil {
 			return d, err
 		}
+		for _, owner := range st.SortedPools() {
+			for _, target := range owner.Backend.Split {
+				if target.Pool == name {
+					return d, api.Invalid("name", name, "is a target of pool "+owner.Name+": remove it from that pool's backend.split first")
+				}
+			}
+		}
 		// The leader records droplets under a guard on the pool's record.
 		if droplets := st.PoolDroplets(name); len(droplets) > 0 || p.Desired > 0 || len(p.Import) > 0 {
 			return d, poolNotEmpty(p, droplets)

@@ -118,6 +118,8 @@ func (e *explanation) addOutcome(p *inventory.Pool, d *routing.Decision) {
 		e.res.Status = http.StatusNotFound
 	case p.Backend.Maintenance != nil && p.Backend.Maintenance.Enabled:
 		e.respondf(http.StatusServiceUnavailable, "the pool is in maintenance, except for clients in backend.maintenance.allow")
+	case len(p.Backend.Split) > 0:
+		e.notef("splits clients between the healthy pools of %s (backend.split)", p.SplitWeights())
 	case !slices.ContainsFunc(e.st.PoolDroplets(p.Name), func(d *inventory.Droplet) bool { return d.Phase == inventory.Serving }):
 		e.respondf(http.StatusServiceUnavailable, "the pool has no serving droplet")
 	}

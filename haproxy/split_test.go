@@ -1,0 +1,115 @@
+package haproxy_test
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// responders sends 100 requests with a header, in which # stands for the request's number, and counts the responses.
+func (r *rig) responders(header string) map[string]int {
+	counts := map[string]int{}
+	for i := range 100 {
+		counts[r.whose("a.test\r\n"+strings.ReplaceAll(header, "#", fmt.Sprint(i)), "/")]++
+	}
+	return counts
+}
+
+func (r *rig) expectResponders(header, want string) {
+	r.t.Helper()
+	if got := r.responders(header); strings.Join(slices.Sorted(maps.Keys(got)), " ") != want {
+		r.t.Errorf("%s: got %v, want %s", header, got, want)
+	}
+}
+
+func newSplitRig(t *testing.T, pools ...string) *rig {
+	r := newRig(t)
+	r.cfg.Backends = nil
+	for i, name := range pools {
+		r.serveRoutes(name, nil, nil)
+		r.cfg.Backends[i].CheckFall, r.cfg.Backends[i].Options.TargetOnly = 1000, i > 0
+	}
+	return r
+}
+
+func TestSplit(t *testing.T) {
+	t.Parallel()
+	const everyBucket = "Cookie: doproxy_split_blue=#"
+	r := newSplitRig(t, "blue", "green")
+	setWeight := func(weight int) {
+		r.cfg.Backends[0].Options.Split = []inventory.SplitTarget{{Pool: "green", Weight: weight, Header: "X-Preview: on", Cookie: "preview=on"}}
+		r.apply()
+	}
+	r.start()
+	for _, weight := range []int{0, 30, 100, 0} {
+		setWeight(weight)
+		if got := r.responders(everyBucket); got["green"] != weight || got["blue"] != 100-weight {
+			t.Errorf("weight %d: %v", weight, got)
+		}
+	}
+	r.expectResponders("X-Preview: on", "green")
+	r.expectResponders("Cookie: a=b; preview=on", "green")
+	setWeight(50)
+	r.expectResponders("Cookie: a=b", "blue green")
+	r.expectResponders("Cookie: doproxy_split_blue=green", "blue green")
+	r.expectResponders("Cookie: doproxy_split_blue=70", "green")
+
+	r.cfg.Backends[0].Maintenance.IsOn = true
+	r.apply()
+	r.expectResponders(everyBucket, "503 Service Unavailable")
+	r.cfg.Backends[0].Maintenance.IsOn, r.cfg.Backends[1].Servers[0].Weight = false, 0
+	r.apply()
+	r.expectResponders(everyBucket, "blue")
+	r.expectResponders("X-Preview: on", "503 Service Unavailable")
+	if n := r.sync.Status().Reloads; n != 0 {
+		t.Errorf("%d reloads", n)
+	}
+}
+
+func TestGenerationAffinity(t *testing.T) {
+	t.Parallel()
+	r := newSplitRig(t, "old")
+	b := &r.cfg.Backends[0]
+	b.Options.GenerationCookie = "GEN"
+	for i, name := range []string{"new1", "new2"} {
+		s := newApp(t, name).server(0)
+		s.Name, s.ServerID, s.Generation = fmt.Sprint("www-", i+2), uint32(i+2), 2
+		b.Servers = append(b.Servers, s)
+	}
+	r.start()
+	r.apply()
+	r.expectResponders("Cookie: GEN=2", "old")
+	b.Servers[1].Weight, b.Servers[2].Weight = 100, 100
+	r.apply()
+	r.expectResponders("Cookie: GEN=0", "old")
+	r.expectResponders("Cookie: GEN=2", "new1 new2")
+	r.expectResponders("Cookie: GEN=2/0", "new1 new2 old")
+	b.Servers[1].Weight, b.Servers = 0, b.Servers[:2]
+	r.apply()
+	r.expectResponders("Cookie: GEN=2", "old")
+	if n := r.sync.Status().Reloads; n != 0 {
+		t.Errorf("%d reloads", n)
+	}
+}
+
+// splitToOthers makes the scene's other pools targets that only a preview reaches.
+func (p *scenePool) splitToOthers() {
+	for _, other := range p.pools {
+		if other != p {
+			p.Split = append(p.Split, inventory.SplitTarget{Pool: other.pool.Name, Header: "X-Preview: on"})
+		}
+	}
+}
+
+// checkCookie checks that a cookie is set for new clients only.
+func (p *scenePool) checkCookie(name string, isSet bool) {
+	sets := func(lines string) bool {
+		return strings.Contains(fmt.Sprint(p.ok(pairRequest{lines: lines}).header["Set-Cookie"]), name+"=")
+	}
+	p.equal("a new client gets "+name, sets(""), isSet)
+	p.equal("a returning client gets "+name, sets("Cookie: "+name+"=0\r\n"), false)
+}

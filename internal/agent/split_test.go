@@ -1,0 +1,82 @@
+package agent_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/test/agenttest"
+)
+
+const blueGreen = `pools:
+  - name: blue
+    min: 1
+    max: 2
+    template: {region: nyc3, size: s-1vcpu-1gb, image: ubuntu-24-04-x64}
+    backend: {port: 8080, health_path: /health, hosts: [a.test], split: [{pool: green}]}
+  - name: green
+    min: 0
+    max: 2
+    template: {region: nyc3, size: s-1vcpu-1gb, image: ubuntu-24-04-x64}
+    backend: {port: 8080, health_path: /health, target_only: true}
+`
+
+func TestTrafficShift(t *testing.T) {
+	agenttest.Run(t, agenttest.Options{}, func(c *agenttest.Cluster) {
+		expect := func(command string, succeeds bool, want string) {
+			t.Helper()
+			if out, errs, exit := c.Try(strings.Fields(command)...); (exit == 0) != succeeds || !strings.Contains(out+errs, want) {
+				t.Errorf("%s: exit %d, want %q in:\n%s%s", command, exit, want, out, errs)
+			}
+		}
+		apply := func(text string, succeeds bool, want string) {
+			t.Helper()
+			file := filepath.Join(t.TempDir(), "pools.yml")
+			if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+				t.Error(err)
+			}
+			expect("apply --yes -f "+file, succeeds, want)
+		}
+		apply(strings.Replace(blueGreen, "pool: green", "pool: red", 1), false, "is not a pool")
+		apply(strings.Replace(blueGreen, "pool: green", `pool: green, header: "a: b }"`, 1), false, "pools.yml:6")
+		apply(blueGreen, true, "")
+		expect("pools delete green", false, "is a target of pool blue")
+		expect("traffic blue green=10", false, "has no healthy droplet")
+		expect("traffic blue green=101", false, "from 0 to 100")
+		expect("traffic blue --rollback", false, "no shift to undo")
+		c.Doproxy("scale", "green=1")
+		defer c.StartClients("blue").Stop()
+		defer c.StartClients("green").Stop()
+
+		expect("traffic blue green=100 --steps 50", true, "blue 50%, green 50%; analyzing green")
+		apply(blueGreen, true, "")
+		expect("traffic blue green=100 --steps 50", true, "blue 0%, green 100%\n")
+		expect("route a.test", true, "green 100%")
+		expect("backup", true, "weight: 100")
+		if got := c.Nodes[0].HAProxy.Backend("blue").Options.Split[0].Weight; got != 100 {
+			t.Errorf("HAProxy has the weight %d", got)
+		}
+		for range 2 {
+			expect("traffic blue --rollback", true, "blue 100%, green 0%")
+		}
+
+		id := int(c.State().Droplets.Get(c.Droplets("green")[0]).ID)
+		if _, err := c.Cloud.SetDroplet(c.Context(), id, dosim.DropletChange{ErrorRate: new(0.3)}); err != nil {
+			t.Error(err)
+		}
+		expect("traffic blue green=100", false, "rolled back: pool green failed")
+		expect("traffic blue green=50 --no-wait", true, "analyzing green")
+		leader := c.Leader()
+		leader.Crash()
+		time.Sleep(90 * time.Second)
+		leader.Start()
+		time.Sleep(10 * time.Second)
+		expect("traffic blue", true, "blue 100%, green 0%; rolled back: pool green is worse")
+
+		apply(strings.Replace(blueGreen, "pool: green", "pool: green, weight: 5", 1), true, "")
+		expect("traffic blue", true, "blue 95%, green 5%\n")
+	})
+}
