@@ -68,8 +68,10 @@ func usedFeatures(s *inventory.State) []digitalocean.Feature {
 	if len(s.Settings.Ingress.ReservedIPs) > 0 {
 		features = append(features, digitalocean.FeatureReservedIPs)
 	}
-	hasStar := slices.ContainsFunc(s.SiteNames(), func(name string) bool { return strings.HasPrefix(name, "*.") })
-	if len(s.Settings.Ingress.DNS) > 0 || hasStar {
+	usesDNS := slices.ContainsFunc(s.SiteNames(), func(name string) bool {
+		return s.Settings.Ingress.HTTPS.UsesDNSChallenge(name) && !s.SiteCertificates.Get(name).IsCustom()
+	})
+	if len(s.Settings.Ingress.DNS) > 0 || usesDNS {
 		features = append(features, digitalocean.FeatureDNS)
 	}
 	return features
