@@ -132,6 +132,9 @@ func (r *reader) field(path string, p *fieldPair, from protoreflect.Value, into 
 		into.Set(reflect.ValueOf(all))
 	case p.message.IsList():
 		for i := range from.List().Len() {
+			if name, isText := from.List().Get(i).Interface().(string); isText && schema.AppendExpanded(into, name) {
+				continue
+			}
 			item := reflect.New(p.Type).Elem()
 			if r.value(fmt.Sprintf("%s[%d]", path, i), p, from.List().Get(i), item) {
 				into.Set(reflect.Append(into, item))

@@ -60,7 +60,13 @@ func (v *Violations) CheckPool(m *pb.Pool, prefix string) {
 
 // PoolViolations returns what is wrong with a pool's specification, by the names of records. isGiven is that of schema.Checks.Violations.
 func PoolViolations(spec *inventory.PoolSpec, isGiven func(field string) bool) []inventory.Violation {
-	return checks.Violations(spec, isGiven)
+	found := checks.Violations(spec, isGiven)
+	for i, v := range found {
+		if strings.Contains(v.Field, ".basic_auth") { // it may be a password in place of its hash
+			found[i].Value = "***"
+		}
+	}
+	return found
 }
 
 // SettingsViolations returns likewise what is wrong with settings.

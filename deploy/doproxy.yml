@@ -179,6 +179,9 @@ token_file: /etc/doproxy/token
 #  strip_proxy_headers: false
 #  # Maximum size of request headers, in KiB.
 #  max_header_kib: 15
+#  # CAs of the client certificates that backend.access can require.
+#  client_ca: ""
+#  client_ca_file: ""
 #  # Automatic TLS certificates (ACME) for the hosts of all pools, or for these names. Wildcards are supported.
 #  https:
 #    # An optional contact for the CA. Let's Encrypt rejects addresses at example.com, and sends no expiry mail.
@@ -339,12 +342,34 @@ pools:
     #      cookie: preview=green
     #  target_only: false
     #  generation_cookie: ""
-    #  sticky_cookie: ""
+    #  sticky_cookie: SRV
+    #  sticky_cookie_options:
+    #    max_age: 24h
+    #    same_site: lax
+    #    domain: example.com
     #  hosts: []
     #  paths: []
     #  routes:
     #    - host: www.example.com
     #      path: /api
+    #      strip_prefix: false
+    #      replace_prefix: /v2
+    #  redirects:
+    #    - host: www.example.com
+    #      path: /blog
+    #      to: https://blog.example.com
+    #      status: 308
+    #      keep_path: false
+    #  access:
+    #    - path: /admin
+    #      allow: [198.51.100.0/24]
+    #      deny: []
+    #      basic_auth: {}
+    #      client_certificates: []
+    #  compression: false
+    #  proxy_protocol: ""
+    #  request_id: ""
+    #  max_body_mib: 0
     #  redirect_hosts: []
     #  https_only: false
     #  variables: {}

@@ -59,6 +59,43 @@ var pairOptions = []pairOption{
 		p.checkRedirect("www.a.test")
 	}},
 	{"backend.https_only", func(p *scenePool) { p.HTTPSOnly = true }, func(p *scenePool) { p.checkRedirect(pairHost) }},
+	{"backend.access", func(p *scenePool) { p.Access = []inventory.AccessRule{{Path: "/", Deny: []string{"127.0.3.1"}}} }, func(p *scenePool) {
+		p.ok(pairRequest{})
+		p.send(pairRequest{from: "127.0.3.1"}, http.StatusForbidden)
+	}},
+	{"ingress.client_ca", func(p *scenePool) { p.ingress.ClientCA = newAuthority(p.t).pem }, func(p *scenePool) {
+		p.ok(pairRequest{isSecure: true, isDirect: true}) // only an access rule requires a certificate
+	}},
+	{"backend.redirects", func(p *scenePool) {
+		for _, prefix := range []string{"", "/api", "/café/" + p.pool.Name} {
+			p.Redirects = append(p.Redirects, inventory.Redirect{Path: prefix + "/old", To: "https://b.test", KeepPath: true})
+		}
+	}, func(p *scenePool) {
+		res := p.send(pairRequest{path: "/old/x?q"}, http.StatusPermanentRedirect)
+		p.equal("the location", res.header.Get("Location"), "https://b.test/x?q")
+	}},
+	{"backend.compression", func(p *scenePool) { p.Compression = true }, func(p *scenePool) {
+		p.equal("the encoding", p.ok(pairRequest{path: "/text", lines: "Accept-Encoding: gzip\r\n"}).header.Get("Content-Encoding"), "gzip")
+	}},
+	{"backend.proxy_protocol", func(p *scenePool) { p.ProxyProtocol = "v2" }, func(p *scenePool) {
+		p.equal("the client", p.ok(pairRequest{isDirect: p.TCPPort != 0}).seen.Get("Peer"), pairFriend+":0")
+	}},
+	{"backend.sticky_cookie_options", func(p *scenePool) {
+		p.StickyCookie = "SRV"
+		p.StickyCookieOptions = &inventory.CookieOptions{MaxAge: inventory.Duration(time.Hour), SameSite: "none", Domain: pairHost}
+	}, func(p *scenePool) {
+		cookies := fmt.Sprint(p.ok(pairRequest{}).header["Set-Cookie"])
+		p.equal(cookies, strings.Contains(cookies, "; Max-Age=3600; Domain=a.test; SameSite=None; Secure"), true)
+	}},
+	{"backend.request_id", func(p *scenePool) { p.RequestID = "X-Request-Id" }, func(p *scenePool) {
+		res := p.ok(pairRequest{lines: "X-Request-Id: forged\r\n"})
+		p.equal("the ID's length", len(res.seen.Get(p.RequestID)), 36)
+		p.equal("the response's ID", res.header.Get(p.RequestID), res.seen.Get(p.RequestID))
+	}},
+	{"backend.max_body_mib", func(p *scenePool) { p.MaxBodyMiB = 1 }, func(p *scenePool) {
+		p.ok(pairRequest{})
+		p.send(pairRequest{lines: "Content-Length: 1048577\r\n"}, http.StatusRequestEntityTooLarge)
+	}},
 	{"backend.balance", func(p *scenePool) { p.Balance = "source" }, func(p *scenePool) {
 		first := p.ok(pairRequest{}).seen.Get("Droplet")
 		for range 4 {

@@ -86,6 +86,7 @@ func (s *scene) run() {
 	}
 	in, cfg := &s.ingress, &s.cfg
 	cfg.Binds = append(cfg.Binds, haproxy.Bind{Address: s.secure, Certificate: must(filepath.Abs("testdata/test.pem"))})
+	cfg.ClientCA = in.ClientCA
 	cfg.StripProxyHeaders, cfg.MaxHeader = in.StripProxyHeaders, in.MaxHeaderKiB<<10
 	for _, n := range in.TrustedProxies {
 		cfg.TrustedProxies = append(cfg.TrustedProxies, n.Prefix)
@@ -94,7 +95,7 @@ func (s *scene) run() {
 		cfg.ProxyProtocol = append(cfg.ProxyProtocol, n.Prefix)
 	}
 	if in.HTTPS != nil {
-		cfg.HTTPS = &haproxy.HTTPS{Thumbprint: "thumb", Names: []string{pairHost, "*.site.test", "*.api.test"}, HSTS: time.Duration(in.HTTPS.HSTS)}
+		cfg.HTTPS = &haproxy.HTTPS{Thumbprint: "thumb", Names: []string{pairHost, "*.site.test", "*.api.test", "*.routed.test"}, HSTS: time.Duration(in.HTTPS.HSTS)}
 		cfg.HTTPS.PlainHTTP, cfg.ModernCiphers = in.HTTPS.PlainHTTP, in.HTTPS.Ciphers == "modern"
 	}
 	s.cfg = haproxy.Wanted(s.cfg, inventory.MapOf(pools), inventory.MapOf(droplets))
@@ -120,6 +121,9 @@ func (p *scenePool) listen(address netip.AddrPort, hasTLS bool, handler http.Han
 		Listener: must(net.Listen("tcp", address.String())), EnableHTTP2: true,
 		Config: &http.Server{Handler: handler, Protocols: protocols, ErrorLog: log.New(io.Discard, "", 0)},
 	}
+	if p.ProxyProtocol != "" && address.Port() == p.Port {
+		server.Listener = proxiedListener{server.Listener}
+	}
 	if hasTLS {
 		server.StartTLS()
 	} else {
@@ -142,6 +146,8 @@ func (p *scenePool) application(droplet string, inFlight *atomic.Int32) http.Han
 		case "/", "ready":
 			p.healthCheck(w, req)
 			return
+		case "text":
+			w.Header().Set("Content-Type", "text/plain")
 		case "hang":
 			<-req.Context().Done()
 			return
@@ -158,6 +164,7 @@ func (p *scenePool) application(droplet string, inFlight *atomic.Int32) http.Han
 		for name, value := range map[string]any{"Droplet": droplet, "Host": req.Host, "Proto": req.Proto, "Tls": req.TLS != nil} {
 			req.Header.Set(name, fmt.Sprint(value))
 		}
+		req.Header.Set("Peer", req.RemoteAddr)
 		mirrorRequest(w, req)
 	}
 }
@@ -210,7 +217,7 @@ func (p *scenePool) send(req pairRequest, want int) (res pairResponse) {
 		p.t.Errorf("%s, %.300v: status %d, want %d: %.300s %v", p.pool.Name, fmt.Sprintf("%+v", v), res.status, want, res.body, err)
 		return res
 	}
-	if res.status == http.StatusOK {
+	if res.status == http.StatusOK && res.header.Get("Content-Encoding") == "" {
 		_ = json.Unmarshal([]byte(res.body), &res.seen)
 		p.equal("the pool", strings.Split(res.seen.Get("Droplet"), "-")[0], p.pool.Name)
 		p.equal("the path", res.seen.Get("Uri"), v.path)

@@ -94,6 +94,8 @@ type Ingress struct {
 	// HoldDown is the least time between two moves of one address that nobody
 	// asked for, doubled with each further one. The first is never held. Default 5s.
 	HoldDown Duration `json:"hold_down,omitempty" default:"5s" zero:"5s" min:"1ms" max:"24h"`
+	// ClientCA has the PEM certificates of the CAs for AccessRule.ClientCertificates.
+	ClientCA string `json:"client_ca,omitempty" none:"none" check:"client_ca" file:"client_ca_file"`
 }
 
 // WithPinnedIPs returns the ingress with these addresses pinned as well, and with every pinned address among its reserved IPs.

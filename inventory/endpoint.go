@@ -20,6 +20,7 @@ type Endpoint struct {
 
 	HealthProtocol  string `json:"health_protocol,omitempty"`
 	HealthPlaintext bool   `json:"health_plaintext,omitempty"`
+	ProxyProtocol   string `json:"proxy_protocol,omitempty"`
 }
 
 // FormerEndpoint is an Endpoint of templates that a pool had.
@@ -35,7 +36,7 @@ type FormerEndpoint struct {
 func (b *Backend) Endpoint() Endpoint {
 	return Endpoint{
 		Port: b.Port, HealthPath: b.HealthPath, HealthHost: b.HealthHost, HealthPort: b.HealthPort, HealthStatus: b.HealthStatus, TLS: b.TLS,
-		Protocol: b.Protocol, HealthProtocol: b.HealthProtocol, HealthPlaintext: b.HealthPlaintext,
+		Protocol: b.Protocol, HealthProtocol: b.HealthProtocol, HealthPlaintext: b.HealthPlaintext, ProxyProtocol: b.ProxyProtocol,
 	}
 }
 
@@ -43,7 +44,7 @@ func (b *Backend) Endpoint() Endpoint {
 func (b Backend) WithEndpoint(e Endpoint) Backend {
 	b.Port, b.HealthPath, b.TLS, b.Protocol = e.Port, e.HealthPath, e.TLS, e.Protocol
 	b.HealthHost, b.HealthPort, b.HealthStatus = e.HealthHost, e.HealthPort, e.HealthStatus
-	b.HealthProtocol, b.HealthPlaintext = e.HealthProtocol, e.HealthPlaintext
+	b.HealthProtocol, b.HealthPlaintext, b.ProxyProtocol = e.HealthProtocol, e.HealthPlaintext, e.ProxyProtocol
 	return b
 }
 

@@ -97,6 +97,20 @@ type Backend struct {
 	TLS *BackendTLS `json:"tls,omitempty" none:"plain text"`
 	// PlaintextOverInternet allows requests in plain text to the public addresses of droplets in other regions.
 	PlaintextOverInternet bool `json:"plaintext_over_internet,omitempty"`
+
+	// Access restricts who may send requests. Of Redirects, the first that matches applies.
+	Access    []AccessRule `json:"access,omitempty" none:"none" most:"20"`
+	Redirects []Redirect   `json:"redirects,omitempty" none:"none"`
+	// Compression compresses text responses with gzip.
+	Compression bool `json:"compression,omitempty"`
+	// ProxyProtocol is the version of the PROXY protocol header that droplets get.
+	ProxyProtocol string `json:"proxy_protocol,omitempty" oneof:"v1 v2" none:"none"`
+	// StickyCookieOptions is nil for a session cookie with SameSite=Lax.
+	StickyCookieOptions *CookieOptions `json:"sticky_cookie_options,omitempty" none:"none"`
+	// RequestID names a header that is set to a new UUID in each request and its response.
+	RequestID string `json:"request_id,omitempty" none:"none" check:"request_id" like:"X-Request-Id"`
+	// MaxBodyMiB limits request bodies.
+	MaxBodyMiB int `json:"max_body_mib,omitempty" none:"no limit" zero:"no limit" min:"1" max:"1000000"`
 }
 
 // Weights of servers in HAProxy.

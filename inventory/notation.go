@@ -55,6 +55,10 @@ func (b *Backend) normalizeRoutes() {
 		r := &b.Routes[i]
 		r.Host, r.Path = sentHost(r.Host), PathWithoutStar(r.Path)
 	}
+	b.Redirects = slices.Clone(b.Redirects)
+	for i := range b.Redirects {
+		b.Redirects[i].Host = sentHost(b.Redirects[i].Host)
+	}
 }
 
 // ClientHosts returns every host that the backend names.

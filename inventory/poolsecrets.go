@@ -31,6 +31,7 @@ func (s PoolSpec) WithSecrets(replace func(field, text string) string) PoolSpec 
 		}
 		s.Autoscaling = &a
 	}
+	s.Backend.Access = withPasswordHashes(s.Backend.Access, replace)
 	s.Backend.Variables = withSecrets(s.Backend.Variables, "backend.variables.", replace)
 	s.Backend.RequestHeaders = withSecrets(s.Backend.RequestHeaders, "backend.request_headers.", replace)
 	s.Backend.ResponseHeaders = withSecrets(s.Backend.ResponseHeaders, "backend.response_headers.", replace)

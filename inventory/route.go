@@ -9,6 +9,9 @@ import (
 type Route struct {
 	Host string `json:"host,omitempty" none:"backend.hosts, or any" check:"host" fold:"lower"`
 	Path string `json:"path,omitempty" none:"any" check:"path"`
+	// StripPrefix removes Path from the request, and ReplacePrefix substitutes another prefix.
+	StripPrefix   bool   `json:"strip_prefix,omitempty"`
+	ReplacePrefix string `json:"replace_prefix,omitempty" none:"none" check:"path"`
 }
 
 // checkRoutes rejects entries that match nothing of their own.

@@ -66,6 +66,12 @@ var Checks = schema.Checks{
 	"name_in_domain": func(s string) string {
 		return unless(s == "@" || s == "*" || isLookedUp(strings.TrimPrefix(s, "*.")), nameFix)
 	},
+	"access_source": checkAccessSource,
+	"basic_auth":    checkBasicAuth,
+	"client_ca":     checkClientCA,
+	"common_name":   matches(commonNamePattern, `must be a certificate's common name of up to 64 ASCII characters, or "*" for any`),
+	"location":      checkLocation,
+	"request_id":    checkRequestID,
 }
 
 const (

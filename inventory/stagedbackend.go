@@ -37,6 +37,7 @@ func (s *StagedBackend) IsPending() bool { return s != nil && s.Reverted.IsZero(
 // withRequestsOf returns the backend with the hosts, paths and maintenance of another one.
 func (b Backend) withRequestsOf(other Backend) Backend {
 	b.Split, b.TargetOnly = other.Split, other.TargetOnly
+	b.Access, b.Redirects = other.Access, other.Redirects
 	b.Hosts, b.Paths, b.Maintenance = other.Hosts, other.Paths, other.Maintenance
 	b.Routes, b.RedirectHosts, b.HTTPSOnly = other.Routes, other.RedirectHosts, other.HTTPSOnly
 	return b

@@ -64,6 +64,7 @@ func (all *violations) checkTCPPool(s *PoolSpec) {
 	all.check(b.ErrorPage == "", "backend.error_page", "", fix)
 	all.check(len(b.RequestHeaders) == 0, "backend.request_headers", "", fix)
 	all.check(len(b.ResponseHeaders) == 0, "backend.response_headers", "", fix)
+	all.checkTCPOptions(b, fix)
 	user := ownPorts[b.TCPPort]
 	all.check(user == "", "backend.tcp_port", b.TCPPort, "is used by "+user+" on load balancers: choose another")
 	all.check(s.Rollout == nil || s.Rollout.Canary == nil, "rollout.canary", "", fix)
@@ -180,6 +181,7 @@ func (b *Backend) Violations() []Violation {
 	all.check(!b.HealthPlaintext || b.TLS == nil || b.HealthPort != 0, "health_plaintext", true,
 		"needs a port without TLS: set health_port")
 	all.checkSplit(b)
+	all.checkHTTPOptions(b)
 	i := slices.Index(b.Hosts, "*")
 	all.check(i < 0 || len(b.Hosts) == 1, fmt.Sprintf("hosts[%d]", i), "*", "matches every host: remove the other entries, or omit hosts")
 	all.checkRoutes(b.Routes)

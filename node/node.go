@@ -97,12 +97,15 @@ type entrance struct {
 	maxHeader                     int
 	https                         *haproxy.HTTPS
 	modernCiphers                 bool
+	clientCA                      string
 }
 
 func entranceOf(state *inventory.State) entrance {
 	in := &state.Settings.Ingress
-	return entrance{prefixes(in.TrustedProxies), prefixes(in.ProxyProtocol), in.StripProxyHeaders, in.MaxHeaderKiB << 10, httpsOf(state),
-		state.UsesModernCiphers()}
+	return entrance{
+		prefixes(in.TrustedProxies), prefixes(in.ProxyProtocol), in.StripProxyHeaders, in.MaxHeaderKiB << 10, httpsOf(state),
+		state.UsesModernCiphers(), in.ClientCA,
+	}
 }
 
 func prefixes(networks []inventory.Network) (all []netip.Prefix) {
@@ -113,6 +116,7 @@ func prefixes(networks []inventory.Network) (all []netip.Prefix) {
 }
 
 func (e entrance) set(cfg *haproxy.Config) {
+	cfg.ClientCA = e.clientCA
 	cfg.TrustedProxies, cfg.ProxyProtocol, cfg.MaxHeader, cfg.HTTPS = e.trustedProxies, e.proxyProtocol, e.maxHeader, e.https
 	cfg.StripProxyHeaders = e.stripProxyHeaders
 	cfg.ModernCiphers = e.modernCiphers

@@ -60,6 +60,11 @@ func TestPendingRoutes(t *testing.T) {
 			c.put(&inventory.Droplet{Name: "next-0", Pool: "next", ID: 7, Phase: inventory.Serving})
 			move(c, routed("next", 1, "a.test"))
 		}, "[]"},
+		"a pool with access rules that the old one lacks": {func(c *cluster) {
+			next := routed("next", 1, "a.test")
+			next.Backend.Access = []*pb.AccessRule{{Allow: []string{"cloudflare"}}}
+			move(c, next)
+		}, "[]"},
 		"a pool in maintenance": {func(c *cluster) {
 			next := routed("next", 0, "a.test")
 			next.Backend.Maintenance = &pb.Maintenance{Enabled: true}

@@ -265,8 +265,14 @@ func (d *decoder) list(path string, n *yaml.Node, v reflect.Value, f *schema.Fie
 	case n.Kind == yaml.ScalarNode:
 		items = []*yaml.Node{n}
 	}
-	out := reflect.MakeSlice(v.Type(), len(items), len(items))
-	for i, item := range items {
+	out := reflect.New(v.Type()).Elem()
+	out.Set(reflect.MakeSlice(v.Type(), 0, len(items))) // entries must not move: d.texts points into them
+	for _, item := range items {
+		if item.Kind == yaml.ScalarNode && schema.AppendExpanded(out, item.Value) {
+			continue
+		}
+		i := out.Len()
+		out.Set(reflect.Append(out, reflect.Zero(v.Type().Elem())))
 		at := index(path, i)
 		d.lines[at] = item.Line
 		if inner := d.plain(at, item, f); inner != nil && isNull(inner) {

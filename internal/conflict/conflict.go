@@ -42,6 +42,7 @@ func FindAfter(current, st *inventory.State) []Conflict {
 	}
 	for _, name := range names {
 		p := st.Pools.Get(name)
+		f.checkAccess(p)
 		f.checkRedirects(p)
 		f.checkHTTPSOnly(p)
 		f.checkStickyCookie(p)

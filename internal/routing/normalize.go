@@ -33,9 +33,20 @@ func PathModeOf(pools []Pool) (mode PathMode) {
 	return mode
 }
 
+// RulePaths returns the value of Pool.RulePaths for a backend.
+func RulePaths(b *inventory.Backend) (paths []string) {
+	for i := range b.Access {
+		paths = append(paths, b.Access[i].Path)
+	}
+	for _, r := range b.Redirects {
+		paths = append(paths, r.Path)
+	}
+	return paths
+}
+
 // matchedPaths returns every path that a request is compared with on behalf of the pool.
 func (p *Pool) matchedPaths() []string {
-	paths := slices.Clone(p.Paths)
+	paths := slices.Concat(p.Paths, p.RulePaths)
 	for i := range p.Routes {
 		paths = append(paths, p.Routes[i].Path)
 	}

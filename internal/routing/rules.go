@@ -18,6 +18,8 @@ type Pool struct {
 	TCPPort                     uint16
 	// TargetOnly pools have no rules: they receive requests only through splits.
 	TargetOnly bool
+	// RulePaths are the paths of access rules and redirects. They claim nothing, but need normalization.
+	RulePaths []string
 	// Pending are the requests that other pools keep until this one serves.
 	Pending []inventory.PendingRoute
 }
@@ -28,6 +30,7 @@ func PoolOf(spec *inventory.PoolSpec) Pool {
 	return Pool{
 		Name: spec.Name, Hosts: slices.Concat(b.Hosts, b.RedirectHosts), RedirectHosts: b.RedirectHosts, Paths: b.Paths,
 		Routes: b.Routes, TCPPort: b.TCPPort, TargetOnly: b.TargetOnly,
+		RulePaths: RulePaths(b),
 	}
 }
 

@@ -38,6 +38,8 @@ type Config struct {
 	// ModernCiphers restricts TLS clients to forward secrecy and AEAD ciphers. A custom template may set its own.
 	ModernCiphers bool
 
+	// ClientCA has the PEM certificates of the CAs that sign client certificates.
+	ClientCA string `json:",omitempty" option:"ingress.client_ca"`
 	// TrustedProxies are networks of proxies that are believed what they say of a client.
 	TrustedProxies []netip.Prefix `option:"ingress.trusted_proxies" fix:"x-real-ip"`
 	// StripProxyHeaders removes the headers with which proxies describe a client. TrustedProxies implies it for all other senders.

@@ -71,7 +71,7 @@ func FastEntries(c *Config, routes routing.Table) map[string]string {
 // cleared here, so that requests cannot bypass a new option.
 func (b *Backend) isPlain() bool {
 	options := b.Options
-	options.Routes = nil
+	options.Routes, options.Compression, options.ProxyProtocol = nil, false, ""
 	hasRules := func(r inventory.Route) bool {
 		return !reflect.DeepEqual(r, inventory.Route{Host: r.Host, Path: r.Path})
 	}

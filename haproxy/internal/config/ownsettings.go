@@ -19,6 +19,7 @@ type OwnSettings struct {
 	HealthCheckPlaintext             bool
 	TLS                              *TLS
 	HTTP2                            bool
+	ProxyProtocol                    string `json:",omitempty"`
 }
 
 // ownSettings returns what the server of a droplet whose backend is with has in place of the pool's settings; nil if that is nothing.
@@ -37,7 +38,7 @@ func newOwnSettings(b *inventory.Backend, configFile string) *OwnSettings {
 	return &OwnSettings{
 		HealthCheckPath: b.WithDefaults().HealthPath, HealthCheckHost: HealthCheckHost(b), HealthCheckPort: b.HealthPort,
 		HealthCheckProtocol: b.HealthProtocol, HealthCheckPlaintext: b.HealthPlaintext,
-		TLS: newTLS(b.TLS, configFile), HTTP2: b.Protocol == inventory.HTTP2,
+		TLS: newTLS(b.TLS, configFile), HTTP2: b.Protocol == inventory.HTTP2, ProxyProtocol: b.ProxyProtocol,
 	}
 }
 
@@ -62,7 +63,7 @@ func (b Backend) For(s *Server) Backend {
 	if s.Own != nil {
 		b.HealthCheckPath, b.HealthCheckHost, b.HealthCheckPort = s.Own.HealthCheckPath, s.Own.HealthCheckHost, s.Own.HealthCheckPort
 		b.HealthCheckProtocol, b.HealthCheckPlaintext = s.Own.HealthCheckProtocol, s.Own.HealthCheckPlaintext
-		b.TLS, b.HTTP2 = s.Own.TLS, s.Own.HTTP2
+		b.TLS, b.HTTP2, b.Options.ProxyProtocol = s.Own.TLS, s.Own.HTTP2, s.Own.ProxyProtocol
 	}
 	return b
 }

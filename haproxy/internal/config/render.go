@@ -73,7 +73,7 @@ func Render(tmpl *template.Template, cfg Config) ([]byte, error) {
 	}
 	l := InspectFile(out)
 	err = errors.Join(l.checkSocket(cfg.Global), l.checkComplete(&cfg), l.checkServers(&cfg), checkGRPCRules(&cfg, out),
-		checkOptions(tmpl, &cfg))
+		checkOptions(tmpl, &cfg), checkRequestRules(&cfg, out))
 	if err == nil { // what is wrong with servers to come is better known now
 		others := withProbes(&cfg)
 		if file, failed := RenderValid(tmpl, others); failed == nil {
@@ -94,7 +94,7 @@ func newView(cfg *Config) *view {
 		Global:      cfg.Global.WithDefaults(),
 		LogToStream: cfg.Global.Log == "stdout" || cfg.Global.Log == "stderr",
 		Timeouts:    cfg.Timeouts.WithDefaults(),
-		Binds:       cfg.clientBinds(),
+		Binds:       cfg.withClientCA(cfg.clientBinds()),
 		BindHosts:   BindHosts(cfg.Binds),
 		Closing:     cfg.Closing,
 
@@ -255,7 +255,7 @@ func (b Backend) serverOptions(hasRawCheck bool) string {
 		s = append(s, " slowstart "...)
 		s = append(s, duration(b.SlowStart)...)
 	}
-	return string(s) + b.protocolOptions(hasRawCheck)
+	return string(s) + b.protocolOptions(hasRawCheck) + b.proxyOptions()
 }
 
 func (t *TLS) serverOptions(checksTLS bool) string {

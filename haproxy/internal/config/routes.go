@@ -36,6 +36,7 @@ func (b *Backend) routing() *routing.Pool {
 	return &routing.Pool{
 		Name: b.Name, Hosts: b.Hosts, RedirectHosts: b.RedirectHosts, Paths: b.Paths, Routes: b.Options.Routes,
 		TCPPort: b.TCPPort, Pending: b.pendingRoutes, TargetOnly: b.Options.TargetOnly,
+		RulePaths: routing.RulePaths(&b.Options),
 	}
 }
 

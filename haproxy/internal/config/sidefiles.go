@@ -61,6 +61,9 @@ func newMapFile(configFile, kind, description string, entries map[string]string)
 // SideFiles returns the files that HAProxy needs beside the configuration file.
 func SideFiles(c *Config) []SideFile {
 	files := []SideFile{c.routeMap(), c.fastMap(), c.settingsMap()}
+	if c.ClientCA != "" {
+		files = append(files, SideFile{caFile(c.File, c.ClientCA), c.ClientCA})
+	}
 	if c.HTTPS != nil {
 		files = append(files, c.httpsMap())
 	}

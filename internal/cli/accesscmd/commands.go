@@ -12,6 +12,7 @@ import (
 // Add adds this package's commands to root.
 func Add(c *session.CLI, root *cobra.Command) {
 	root.AddCommand(contextCommand(c), tokenCommand(c), certsCommand(c), auditCommand(c), pageCommand(c), sshCommand(c), accessCommand(c))
+	root.AddCommand(hashPasswordCommand(c))
 	command.Add(c, root, []command.Spec{{
 		Use: "whoami", GroupID: command.GroupAccess, Short: "Show your identity and role",
 		Example: "  doproxy whoami\n  doproxy whoami -o json | jq -r .role",

@@ -1417,7 +1417,25 @@ type Backend struct {
 	// Custom 502, 503 and 504 page, served when no droplet responds: HTML or plain text, at most 12
 	// KiB. Application errors pass through unchanged.
 	// Default: a short text.
-	ErrorPage     string `protobuf:"bytes,44,opt,name=error_page,json=errorPage,proto3" json:"error_page,omitempty"`
+	ErrorPage string `protobuf:"bytes,44,opt,name=error_page,json=errorPage,proto3" json:"error_page,omitempty"`
+	// Access rules, at most 20. A request must pass every rule that matches its path.
+	Access []*AccessRule `protobuf:"bytes,60,rep,name=access,proto3" json:"access,omitempty"`
+	// Redirects, at most 100. The first that matches applies.
+	Redirects []*Redirect `protobuf:"bytes,55,rep,name=redirects,proto3" json:"redirects,omitempty"`
+	// Compress text responses with gzip.
+	Compression bool `protobuf:"varint,70,opt,name=compression,proto3" json:"compression,omitempty"`
+	// Send a PROXY protocol header to droplets.
+	// Values: v1 or v2. Default: none.
+	ProxyProtocol string `protobuf:"bytes,71,opt,name=proxy_protocol,json=proxyProtocol,proto3" json:"proxy_protocol,omitempty"`
+	// Lifetime and attributes of the sticky cookie.
+	StickyCookieOptions *CookieOptions `protobuf:"bytes,72,opt,name=sticky_cookie_options,json=stickyCookieOptions,proto3" json:"sticky_cookie_options,omitempty"`
+	// A header, such as X-Request-Id, that is set to a new UUID in each request and its response.
+	// Default: none.
+	RequestId string `protobuf:"bytes,73,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Maximum request body size in MiB. Larger bodies get 413, and those without a Content-Length
+	// 411.
+	// Values: 1 to 1000000, or 0 for no limit. Default: no limit.
+	MaxBodyMib    int32 `protobuf:"varint,74,opt,name=max_body_mib,json=maxBodyMib,proto3" json:"max_body_mib,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1697,6 +1715,55 @@ func (x *Backend) GetErrorPage() string {
 	return ""
 }
 
+func (x *Backend) GetAccess() []*AccessRule {
+	if x != nil {
+		return x.Access
+	}
+	return nil
+}
+
+func (x *Backend) GetRedirects() []*Redirect {
+	if x != nil {
+		return x.Redirects
+	}
+	return nil
+}
+
+func (x *Backend) GetCompression() bool {
+	if x != nil {
+		return x.Compression
+	}
+	return false
+}
+
+func (x *Backend) GetProxyProtocol() string {
+	if x != nil {
+		return x.ProxyProtocol
+	}
+	return ""
+}
+
+func (x *Backend) GetStickyCookieOptions() *CookieOptions {
+	if x != nil {
+		return x.StickyCookieOptions
+	}
+	return nil
+}
+
+func (x *Backend) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+func (x *Backend) GetMaxBodyMib() int32 {
+	if x != nil {
+		return x.MaxBodyMib
+	}
+	return 0
+}
+
 // A pool that receives a share of another pool's requests.
 type SplitTarget struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1781,7 +1848,12 @@ type Route struct {
 	Host string `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
 	// The path prefix to match.
 	// Default: any.
-	Path          string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	// Remove the path prefix from requests, and send it in X-Forwarded-Prefix.
+	StripPrefix bool `protobuf:"varint,6,opt,name=strip_prefix,json=stripPrefix,proto3" json:"strip_prefix,omitempty"`
+	// Replace the path prefix with this one, and send the original in X-Forwarded-Prefix.
+	// Default: none.
+	ReplacePrefix string `protobuf:"bytes,7,opt,name=replace_prefix,json=replacePrefix,proto3" json:"replace_prefix,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1830,6 +1902,260 @@ func (x *Route) GetPath() string {
 	return ""
 }
 
+func (x *Route) GetStripPrefix() bool {
+	if x != nil {
+		return x.StripPrefix
+	}
+	return false
+}
+
+func (x *Route) GetReplacePrefix() string {
+	if x != nil {
+		return x.ReplacePrefix
+	}
+	return ""
+}
+
+// A restriction on who may send requests. All of its requirements must be met.
+type AccessRule struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The path prefix to protect, ignoring case.
+	// Default: any.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// The only networks and addresses to admit, at most 1000. "cloudflare" matches connections from
+	// Cloudflare.
+	// Default: any.
+	Allow []string `protobuf:"bytes,2,rep,name=allow,proto3" json:"allow,omitempty"`
+	// Networks and addresses to reject even if allowed, at most 1000.
+	// Default: none.
+	Deny []string `protobuf:"bytes,3,rep,name=deny,proto3" json:"deny,omitempty"`
+	// Password hashes by user name, from `doproxy hash-password`.
+	// Default: none.
+	BasicAuth map[string]string `protobuf:"bytes,4,rep,name=basic_auth,json=basicAuth,proto3" json:"basic_auth,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Require a certificate from ingress.client_ca with one of these common names, or "*" for any.
+	// Default: none.
+	ClientCertificates []string `protobuf:"bytes,5,rep,name=client_certificates,json=clientCertificates,proto3" json:"client_certificates,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
+}
+
+func (x *AccessRule) Reset() {
+	*x = AccessRule{}
+	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessRule) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessRule) ProtoMessage() {}
+
+func (x *AccessRule) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessRule.ProtoReflect.Descriptor instead.
+func (*AccessRule) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *AccessRule) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *AccessRule) GetAllow() []string {
+	if x != nil {
+		return x.Allow
+	}
+	return nil
+}
+
+func (x *AccessRule) GetDeny() []string {
+	if x != nil {
+		return x.Deny
+	}
+	return nil
+}
+
+func (x *AccessRule) GetBasicAuth() map[string]string {
+	if x != nil {
+		return x.BasicAuth
+	}
+	return nil
+}
+
+func (x *AccessRule) GetClientCertificates() []string {
+	if x != nil {
+		return x.ClientCertificates
+	}
+	return nil
+}
+
+// A redirect for some of a pool's requests.
+type Redirect struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The host to match, which must be routed to the pool.
+	// Default: any.
+	Host string `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
+	// The path prefix to match.
+	// Default: any.
+	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	// The target URL or path.
+	To string `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	// The status code: 301, 302, 303, 307 or 308.
+	// Values: 301 to 308. Default: 308.
+	Status int32 `protobuf:"varint,4,opt,name=status,proto3" json:"status,omitempty"`
+	// Append the rest of the path, and the query, to the target.
+	KeepPath      bool `protobuf:"varint,5,opt,name=keep_path,json=keepPath,proto3" json:"keep_path,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Redirect) Reset() {
+	*x = Redirect{}
+	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Redirect) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Redirect) ProtoMessage() {}
+
+func (x *Redirect) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Redirect.ProtoReflect.Descriptor instead.
+func (*Redirect) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Redirect) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *Redirect) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *Redirect) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+func (x *Redirect) GetStatus() int32 {
+	if x != nil {
+		return x.Status
+	}
+	return 0
+}
+
+func (x *Redirect) GetKeepPath() bool {
+	if x != nil {
+		return x.KeepPath
+	}
+	return false
+}
+
+// Attributes of the sticky cookie.
+type CookieOptions struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// How long browsers keep the cookie.
+	// Values: 1s to 9600h. Default: the browser session.
+	MaxAge *durationpb.Duration `protobuf:"bytes,1,opt,name=max_age,json=maxAge,proto3" json:"max_age,omitempty"`
+	// The SameSite attribute. "none" needs HTTPS.
+	// Values: lax, strict or none. Default: lax.
+	SameSite string `protobuf:"bytes,2,opt,name=same_site,json=sameSite,proto3" json:"same_site,omitempty"`
+	// The Domain attribute, to share the cookie with subdomains.
+	// Default: the request's host.
+	Domain        string `protobuf:"bytes,3,opt,name=domain,proto3" json:"domain,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CookieOptions) Reset() {
+	*x = CookieOptions{}
+	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CookieOptions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CookieOptions) ProtoMessage() {}
+
+func (x *CookieOptions) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CookieOptions.ProtoReflect.Descriptor instead.
+func (*CookieOptions) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *CookieOptions) GetMaxAge() *durationpb.Duration {
+	if x != nil {
+		return x.MaxAge
+	}
+	return nil
+}
+
+func (x *CookieOptions) GetSameSite() string {
+	if x != nil {
+		return x.SameSite
+	}
+	return ""
+}
+
+func (x *CookieOptions) GetDomain() string {
+	if x != nil {
+		return x.Domain
+	}
+	return ""
+}
+
 // Maintenance mode: every load balancer serves a page with status 503 instead of the application.
 type Maintenance struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1850,7 +2176,7 @@ type Maintenance struct {
 
 func (x *Maintenance) Reset() {
 	*x = Maintenance{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1862,7 +2188,7 @@ func (x *Maintenance) String() string {
 func (*Maintenance) ProtoMessage() {}
 
 func (x *Maintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1875,7 +2201,7 @@ func (x *Maintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Maintenance.ProtoReflect.Descriptor instead.
 func (*Maintenance) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{10}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Maintenance) GetEnabled() bool {
@@ -1926,7 +2252,7 @@ type RateLimit struct {
 
 func (x *RateLimit) Reset() {
 	*x = RateLimit{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1938,7 +2264,7 @@ func (x *RateLimit) String() string {
 func (*RateLimit) ProtoMessage() {}
 
 func (x *RateLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1951,7 +2277,7 @@ func (x *RateLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RateLimit.ProtoReflect.Descriptor instead.
 func (*RateLimit) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{11}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RateLimit) GetRequests() int32 {
@@ -1992,7 +2318,7 @@ type BackendTls struct {
 
 func (x *BackendTls) Reset() {
 	*x = BackendTls{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2004,7 +2330,7 @@ func (x *BackendTls) String() string {
 func (*BackendTls) ProtoMessage() {}
 
 func (x *BackendTls) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2017,7 +2343,7 @@ func (x *BackendTls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackendTls.ProtoReflect.Descriptor instead.
 func (*BackendTls) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{12}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *BackendTls) GetCa() string {
@@ -2065,7 +2391,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2077,7 +2403,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2090,7 +2416,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{13}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Policy) GetBootDeadline() *durationpb.Duration {
@@ -2148,7 +2474,7 @@ type CreateBackoff struct {
 
 func (x *CreateBackoff) Reset() {
 	*x = CreateBackoff{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2160,7 +2486,7 @@ func (x *CreateBackoff) String() string {
 func (*CreateBackoff) ProtoMessage() {}
 
 func (x *CreateBackoff) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2173,7 +2499,7 @@ func (x *CreateBackoff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBackoff.ProtoReflect.Descriptor instead.
 func (*CreateBackoff) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{14}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CreateBackoff) GetMessage() string {
@@ -2238,7 +2564,7 @@ type LaggingNode struct {
 
 func (x *LaggingNode) Reset() {
 	*x = LaggingNode{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2250,7 +2576,7 @@ func (x *LaggingNode) String() string {
 func (*LaggingNode) ProtoMessage() {}
 
 func (x *LaggingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2263,7 +2589,7 @@ func (x *LaggingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaggingNode.ProtoReflect.Descriptor instead.
 func (*LaggingNode) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{15}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *LaggingNode) GetNode() string {
@@ -2357,7 +2683,7 @@ type Droplet struct {
 
 func (x *Droplet) Reset() {
 	*x = Droplet{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2369,7 +2695,7 @@ func (x *Droplet) String() string {
 func (*Droplet) ProtoMessage() {}
 
 func (x *Droplet) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2382,7 +2708,7 @@ func (x *Droplet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Droplet.ProtoReflect.Descriptor instead.
 func (*Droplet) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{16}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Droplet) GetName() string {
@@ -2627,7 +2953,7 @@ type Ejection struct {
 
 func (x *Ejection) Reset() {
 	*x = Ejection{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2639,7 +2965,7 @@ func (x *Ejection) String() string {
 func (*Ejection) ProtoMessage() {}
 
 func (x *Ejection) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2652,7 +2978,7 @@ func (x *Ejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ejection.ProtoReflect.Descriptor instead.
 func (*Ejection) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{17}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Ejection) GetStartTime() *timestamppb.Timestamp {
@@ -2704,7 +3030,7 @@ type ServerHealth struct {
 
 func (x *ServerHealth) Reset() {
 	*x = ServerHealth{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2716,7 +3042,7 @@ func (x *ServerHealth) String() string {
 func (*ServerHealth) ProtoMessage() {}
 
 func (x *ServerHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2729,7 +3055,7 @@ func (x *ServerHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerHealth.ProtoReflect.Descriptor instead.
 func (*ServerHealth) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{18}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ServerHealth) GetNode() string {
@@ -2837,7 +3163,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2849,7 +3175,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2862,7 +3188,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{19}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Node) GetName() string {
@@ -3087,7 +3413,7 @@ type RegionHealth struct {
 
 func (x *RegionHealth) Reset() {
 	*x = RegionHealth{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3099,7 +3425,7 @@ func (x *RegionHealth) String() string {
 func (*RegionHealth) ProtoMessage() {}
 
 func (x *RegionHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3112,7 +3438,7 @@ func (x *RegionHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionHealth.ProtoReflect.Descriptor instead.
 func (*RegionHealth) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{20}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RegionHealth) GetPool() string {
@@ -3181,7 +3507,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3193,7 +3519,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3206,7 +3532,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{21}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Condition) GetKey() string {
@@ -3313,7 +3639,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3325,7 +3651,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3338,7 +3664,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{22}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Event) GetId() string {
@@ -3431,7 +3757,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3443,7 +3769,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3456,7 +3782,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{23}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Settings) GetName() string {
@@ -3537,7 +3863,7 @@ type SettingsWarning struct {
 
 func (x *SettingsWarning) Reset() {
 	*x = SettingsWarning{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3549,7 +3875,7 @@ func (x *SettingsWarning) String() string {
 func (*SettingsWarning) ProtoMessage() {}
 
 func (x *SettingsWarning) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3562,7 +3888,7 @@ func (x *SettingsWarning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsWarning.ProtoReflect.Descriptor instead.
 func (*SettingsWarning) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{24}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SettingsWarning) GetField() string {
@@ -3619,7 +3945,7 @@ type LoadBalancers struct {
 
 func (x *LoadBalancers) Reset() {
 	*x = LoadBalancers{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3631,7 +3957,7 @@ func (x *LoadBalancers) String() string {
 func (*LoadBalancers) ProtoMessage() {}
 
 func (x *LoadBalancers) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3644,7 +3970,7 @@ func (x *LoadBalancers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadBalancers.ProtoReflect.Descriptor instead.
 func (*LoadBalancers) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{25}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *LoadBalancers) GetCount() int32 {
@@ -3720,7 +4046,7 @@ type Defaults struct {
 
 func (x *Defaults) Reset() {
 	*x = Defaults{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3732,7 +4058,7 @@ func (x *Defaults) String() string {
 func (*Defaults) ProtoMessage() {}
 
 func (x *Defaults) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3745,7 +4071,7 @@ func (x *Defaults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Defaults.ProtoReflect.Descriptor instead.
 func (*Defaults) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{26}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Defaults) GetSshKeys() []string {
@@ -3775,7 +4101,7 @@ type FirewallSettings struct {
 
 func (x *FirewallSettings) Reset() {
 	*x = FirewallSettings{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3787,7 +4113,7 @@ func (x *FirewallSettings) String() string {
 func (*FirewallSettings) ProtoMessage() {}
 
 func (x *FirewallSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3800,7 +4126,7 @@ func (x *FirewallSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirewallSettings.ProtoReflect.Descriptor instead.
 func (*FirewallSettings) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{27}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *FirewallSettings) GetManaged() bool {
@@ -3821,7 +4147,7 @@ type PoolFirewall struct {
 
 func (x *PoolFirewall) Reset() {
 	*x = PoolFirewall{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3833,7 +4159,7 @@ func (x *PoolFirewall) String() string {
 func (*PoolFirewall) ProtoMessage() {}
 
 func (x *PoolFirewall) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3846,7 +4172,7 @@ func (x *PoolFirewall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolFirewall.ProtoReflect.Descriptor instead.
 func (*PoolFirewall) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{28}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *PoolFirewall) GetInbound() []*InboundRule {
@@ -3872,7 +4198,7 @@ type InboundRule struct {
 
 func (x *InboundRule) Reset() {
 	*x = InboundRule{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3884,7 +4210,7 @@ func (x *InboundRule) String() string {
 func (*InboundRule) ProtoMessage() {}
 
 func (x *InboundRule) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3897,7 +4223,7 @@ func (x *InboundRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboundRule.ProtoReflect.Descriptor instead.
 func (*InboundRule) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{29}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *InboundRule) GetProtocol() string {
@@ -3946,7 +4272,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3958,7 +4284,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3971,7 +4297,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{30}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Limits) GetDroplets() int32 {
@@ -4055,13 +4381,16 @@ type Ingress struct {
 	// Strip X-Forwarded-For, X-Real-IP, Forwarded and similar headers from client requests to prevent
 	// spoofing. Always on with trusted_proxies, which are exempt.
 	StripProxyHeaders bool `protobuf:"varint,13,opt,name=strip_proxy_headers,json=stripProxyHeaders,proto3" json:"strip_proxy_headers,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// PEM certificates of the CAs that sign client certificates for backend.access.
+	// Default: none.
+	ClientCa      string `protobuf:"bytes,60,opt,name=client_ca,json=clientCa,proto3" json:"client_ca,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Ingress) Reset() {
 	*x = Ingress{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4073,7 +4402,7 @@ func (x *Ingress) String() string {
 func (*Ingress) ProtoMessage() {}
 
 func (x *Ingress) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4086,7 +4415,7 @@ func (x *Ingress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ingress.ProtoReflect.Descriptor instead.
 func (*Ingress) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{31}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Ingress) GetReservedIps() []string {
@@ -4180,6 +4509,13 @@ func (x *Ingress) GetStripProxyHeaders() bool {
 	return false
 }
 
+func (x *Ingress) GetClientCa() string {
+	if x != nil {
+		return x.ClientCa
+	}
+	return ""
+}
+
 // Automatic TLS certificates from an ACME CA.
 type Https struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4226,7 +4562,7 @@ type Https struct {
 
 func (x *Https) Reset() {
 	*x = Https{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4238,7 +4574,7 @@ func (x *Https) String() string {
 func (*Https) ProtoMessage() {}
 
 func (x *Https) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4251,7 +4587,7 @@ func (x *Https) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Https.ProtoReflect.Descriptor instead.
 func (*Https) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{32}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Https) GetEmail() string {
@@ -4353,7 +4689,7 @@ type Notifications struct {
 
 func (x *Notifications) Reset() {
 	*x = Notifications{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4365,7 +4701,7 @@ func (x *Notifications) String() string {
 func (*Notifications) ProtoMessage() {}
 
 func (x *Notifications) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4378,7 +4714,7 @@ func (x *Notifications) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notifications.ProtoReflect.Descriptor instead.
 func (*Notifications) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{33}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Notifications) GetWebhooks() []*Webhook {
@@ -4431,7 +4767,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4443,7 +4779,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4456,7 +4792,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{34}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Webhook) GetName() string {
@@ -4558,7 +4894,7 @@ type SiteCertificate struct {
 
 func (x *SiteCertificate) Reset() {
 	*x = SiteCertificate{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4570,7 +4906,7 @@ func (x *SiteCertificate) String() string {
 func (*SiteCertificate) ProtoMessage() {}
 
 func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4583,7 +4919,7 @@ func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteCertificate.ProtoReflect.Descriptor instead.
 func (*SiteCertificate) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{35}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SiteCertificate) GetHost() string {
@@ -4716,7 +5052,7 @@ type DnsName struct {
 
 func (x *DnsName) Reset() {
 	*x = DnsName{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4728,7 +5064,7 @@ func (x *DnsName) String() string {
 func (*DnsName) ProtoMessage() {}
 
 func (x *DnsName) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4741,7 +5077,7 @@ func (x *DnsName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsName.ProtoReflect.Descriptor instead.
 func (*DnsName) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{36}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *DnsName) GetDomain() string {
@@ -4796,7 +5132,7 @@ type ReservedIp struct {
 
 func (x *ReservedIp) Reset() {
 	*x = ReservedIp{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4808,7 +5144,7 @@ func (x *ReservedIp) String() string {
 func (*ReservedIp) ProtoMessage() {}
 
 func (x *ReservedIp) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4821,7 +5157,7 @@ func (x *ReservedIp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReservedIp.ProtoReflect.Descriptor instead.
 func (*ReservedIp) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{37}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ReservedIp) GetName() string {
@@ -4919,7 +5255,7 @@ type DnsRecord struct {
 
 func (x *DnsRecord) Reset() {
 	*x = DnsRecord{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4931,7 +5267,7 @@ func (x *DnsRecord) String() string {
 func (*DnsRecord) ProtoMessage() {}
 
 func (x *DnsRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4944,7 +5280,7 @@ func (x *DnsRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsRecord.ProtoReflect.Descriptor instead.
 func (*DnsRecord) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{38}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *DnsRecord) GetFqdn() string {
@@ -5026,7 +5362,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5038,7 +5374,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5051,7 +5387,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{39}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Usage) GetDroplets() int32 {
@@ -5122,7 +5458,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5134,7 +5470,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5147,7 +5483,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{40}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Difference) GetType() string {
@@ -5214,7 +5550,7 @@ type Forecast struct {
 
 func (x *Forecast) Reset() {
 	*x = Forecast{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5226,7 +5562,7 @@ func (x *Forecast) String() string {
 func (*Forecast) ProtoMessage() {}
 
 func (x *Forecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5239,7 +5575,7 @@ func (x *Forecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forecast.ProtoReflect.Descriptor instead.
 func (*Forecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{41}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Forecast) GetCreates() []string {
@@ -5335,7 +5671,7 @@ type VariantForecast struct {
 
 func (x *VariantForecast) Reset() {
 	*x = VariantForecast{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5347,7 +5683,7 @@ func (x *VariantForecast) String() string {
 func (*VariantForecast) ProtoMessage() {}
 
 func (x *VariantForecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5360,7 +5696,7 @@ func (x *VariantForecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VariantForecast.ProtoReflect.Descriptor instead.
 func (*VariantForecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{42}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *VariantForecast) GetName() string {
@@ -5427,7 +5763,7 @@ type Pause struct {
 
 func (x *Pause) Reset() {
 	*x = Pause{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5439,7 +5775,7 @@ func (x *Pause) String() string {
 func (*Pause) ProtoMessage() {}
 
 func (x *Pause) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5452,7 +5788,7 @@ func (x *Pause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pause.ProtoReflect.Descriptor instead.
 func (*Pause) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{43}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Pause) GetStartTime() *timestamppb.Timestamp {
@@ -5491,7 +5827,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5503,7 +5839,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5516,7 +5852,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{44}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *FieldChange) GetField() string {
@@ -5661,7 +5997,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x06weight\x18\t \x01(\x05B\x03\xe0A\x01R\x06weight\x12\x19\n" +
 	"\x05share\x18\n" +
 	" \x01(\x05B\x03\xe0A\x01R\x05share\x12\x1f\n" +
-	"\bpriority\x18\v \x01(\x05B\x03\xe0A\x01R\bpriority\"\x9d\x0e\n" +
+	"\bpriority\x18\v \x01(\x05B\x03\xe0A\x01R\bpriority\"\xfd\x10\n" +
 	"\aBackend\x12\x17\n" +
 	"\x04port\x18\x01 \x01(\rB\x03\xe0A\x01R\x04port\x12\x1d\n" +
 	"\abalance\x18\x02 \x01(\tB\x03\xe0A\x01R\abalance\x12$\n" +
@@ -5706,7 +6042,16 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"rate_limit\x18( \x01(\v2\x15.doproxy.v1.RateLimitB\x03\xe0A\x01R\trateLimit\x12>\n" +
 	"\vmaintenance\x18+ \x01(\v2\x17.doproxy.v1.MaintenanceB\x03\xe0A\x01R\vmaintenance\x12\"\n" +
 	"\n" +
-	"error_page\x18, \x01(\tB\x03\xe0A\x01R\terrorPage\x1a<\n" +
+	"error_page\x18, \x01(\tB\x03\xe0A\x01R\terrorPage\x123\n" +
+	"\x06access\x18< \x03(\v2\x16.doproxy.v1.AccessRuleB\x03\xe0A\x01R\x06access\x127\n" +
+	"\tredirects\x187 \x03(\v2\x14.doproxy.v1.RedirectB\x03\xe0A\x01R\tredirects\x12%\n" +
+	"\vcompression\x18F \x01(\bB\x03\xe0A\x01R\vcompression\x12*\n" +
+	"\x0eproxy_protocol\x18G \x01(\tB\x03\xe0A\x01R\rproxyProtocol\x12R\n" +
+	"\x15sticky_cookie_options\x18H \x01(\v2\x19.doproxy.v1.CookieOptionsB\x03\xe0A\x01R\x13stickyCookieOptions\x12\"\n" +
+	"\n" +
+	"request_id\x18I \x01(\tB\x03\xe0A\x01R\trequestId\x12%\n" +
+	"\fmax_body_mib\x18J \x01(\x05B\x03\xe0A\x01R\n" +
+	"maxBodyMib\x1a<\n" +
 	"\x0eVariablesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
@@ -5720,10 +6065,33 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x04pool\x18\x01 \x01(\tB\x03\xe0A\x02R\x04pool\x12\x1b\n" +
 	"\x06weight\x18\x02 \x01(\x05B\x03\xe0A\x01R\x06weight\x12\x1b\n" +
 	"\x06header\x18\x03 \x01(\tB\x03\xe0A\x01R\x06header\x12\x1b\n" +
-	"\x06cookie\x18\x04 \x01(\tB\x03\xe0A\x01R\x06cookie\"9\n" +
+	"\x06cookie\x18\x04 \x01(\tB\x03\xe0A\x01R\x06cookie\"\x8d\x01\n" +
 	"\x05Route\x12\x17\n" +
 	"\x04host\x18\x01 \x01(\tB\x03\xe0A\x01R\x04host\x12\x17\n" +
-	"\x04path\x18\x02 \x01(\tB\x03\xe0A\x01R\x04path\"\xa1\x01\n" +
+	"\x04path\x18\x02 \x01(\tB\x03\xe0A\x01R\x04path\x12&\n" +
+	"\fstrip_prefix\x18\x06 \x01(\bB\x03\xe0A\x01R\vstripPrefix\x12*\n" +
+	"\x0ereplace_prefix\x18\a \x01(\tB\x03\xe0A\x01R\rreplacePrefix\"\x98\x02\n" +
+	"\n" +
+	"AccessRule\x12\x17\n" +
+	"\x04path\x18\x01 \x01(\tB\x03\xe0A\x01R\x04path\x12\x19\n" +
+	"\x05allow\x18\x02 \x03(\tB\x03\xe0A\x01R\x05allow\x12\x17\n" +
+	"\x04deny\x18\x03 \x03(\tB\x03\xe0A\x01R\x04deny\x12I\n" +
+	"\n" +
+	"basic_auth\x18\x04 \x03(\v2%.doproxy.v1.AccessRule.BasicAuthEntryB\x03\xe0A\x01R\tbasicAuth\x124\n" +
+	"\x13client_certificates\x18\x05 \x03(\tB\x03\xe0A\x01R\x12clientCertificates\x1a<\n" +
+	"\x0eBasicAuthEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x90\x01\n" +
+	"\bRedirect\x12\x17\n" +
+	"\x04host\x18\x01 \x01(\tB\x03\xe0A\x01R\x04host\x12\x17\n" +
+	"\x04path\x18\x02 \x01(\tB\x03\xe0A\x01R\x04path\x12\x13\n" +
+	"\x02to\x18\x03 \x01(\tB\x03\xe0A\x01R\x02to\x12\x1b\n" +
+	"\x06status\x18\x04 \x01(\x05B\x03\xe0A\x01R\x06status\x12 \n" +
+	"\tkeep_path\x18\x05 \x01(\bB\x03\xe0A\x01R\bkeepPath\"\x87\x01\n" +
+	"\rCookieOptions\x127\n" +
+	"\amax_age\x18\x01 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\x06maxAge\x12 \n" +
+	"\tsame_site\x18\x02 \x01(\tB\x03\xe0A\x01R\bsameSite\x12\x1b\n" +
+	"\x06domain\x18\x03 \x01(\tB\x03\xe0A\x01R\x06domain\"\xa1\x01\n" +
 	"\vMaintenance\x12\x1d\n" +
 	"\aenabled\x18\x01 \x01(\bB\x03\xe0A\x01R\aenabled\x12\x17\n" +
 	"\x04page\x18\x02 \x01(\tB\x03\xe0A\x01R\x04page\x12?\n" +
@@ -5962,7 +6330,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x0ecreates_hourly\x18\x03 \x01(\x05B\x03\xe0A\x01H\x01R\rcreatesHourly\x88\x01\x01\x12(\n" +
 	"\rleave_percent\x18\x04 \x01(\x05B\x03\xe0A\x01R\fleavePercentB\v\n" +
 	"\t_dropletsB\x11\n" +
-	"\x0f_creates_hourly\"\x9c\x05\n" +
+	"\x0f_creates_hourly\"\xbe\x05\n" +
 	"\aIngress\x12&\n" +
 	"\freserved_ips\x18\x01 \x03(\tB\x03\xe0A\x01R\vreservedIps\x12*\n" +
 	"\x03dns\x18\x02 \x03(\v2\x13.doproxy.v1.DnsNameB\x03\xe0A\x01R\x03dns\x12=\n" +
@@ -5980,7 +6348,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\n" +
 	"pinned_ips\x18\v \x03(\tB\x03\xe0A\x01R\tpinnedIps\x121\n" +
 	"\x12clear_reserved_ips\x18\f \x01(\bB\x03\xe0A\x04R\x10clearReservedIps\x123\n" +
-	"\x13strip_proxy_headers\x18\r \x01(\bB\x03\xe0A\x01R\x11stripProxyHeaders\"\xb5\x03\n" +
+	"\x13strip_proxy_headers\x18\r \x01(\bB\x03\xe0A\x01R\x11stripProxyHeaders\x12 \n" +
+	"\tclient_ca\x18< \x01(\tB\x03\xe0A\x01R\bclientCa\"\xb5\x03\n" +
 	"\x05Https\x12\x19\n" +
 	"\x05email\x18\x01 \x01(\tB\x03\xe0A\x01R\x05email\x12\x19\n" +
 	"\x05names\x18\x02 \x03(\tB\x03\xe0A\x01R\x05names\x12!\n" +
@@ -6155,7 +6524,7 @@ func file_doproxy_v1_resources_proto_rawDescGZIP() []byte {
 }
 
 var file_doproxy_v1_resources_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_doproxy_v1_resources_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
+var file_doproxy_v1_resources_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_doproxy_v1_resources_proto_goTypes = []any{
 	(Phase)(0),                    // 0: doproxy.v1.Phase
 	(Severity)(0),                 // 1: doproxy.v1.Severity
@@ -6170,164 +6539,173 @@ var file_doproxy_v1_resources_proto_goTypes = []any{
 	(*Backend)(nil),               // 10: doproxy.v1.Backend
 	(*SplitTarget)(nil),           // 11: doproxy.v1.SplitTarget
 	(*Route)(nil),                 // 12: doproxy.v1.Route
-	(*Maintenance)(nil),           // 13: doproxy.v1.Maintenance
-	(*RateLimit)(nil),             // 14: doproxy.v1.RateLimit
-	(*BackendTls)(nil),            // 15: doproxy.v1.BackendTls
-	(*Policy)(nil),                // 16: doproxy.v1.Policy
-	(*CreateBackoff)(nil),         // 17: doproxy.v1.CreateBackoff
-	(*LaggingNode)(nil),           // 18: doproxy.v1.LaggingNode
-	(*Droplet)(nil),               // 19: doproxy.v1.Droplet
-	(*Ejection)(nil),              // 20: doproxy.v1.Ejection
-	(*ServerHealth)(nil),          // 21: doproxy.v1.ServerHealth
-	(*Node)(nil),                  // 22: doproxy.v1.Node
-	(*RegionHealth)(nil),          // 23: doproxy.v1.RegionHealth
-	(*Condition)(nil),             // 24: doproxy.v1.Condition
-	(*Event)(nil),                 // 25: doproxy.v1.Event
-	(*Settings)(nil),              // 26: doproxy.v1.Settings
-	(*SettingsWarning)(nil),       // 27: doproxy.v1.SettingsWarning
-	(*LoadBalancers)(nil),         // 28: doproxy.v1.LoadBalancers
-	(*Defaults)(nil),              // 29: doproxy.v1.Defaults
-	(*FirewallSettings)(nil),      // 30: doproxy.v1.FirewallSettings
-	(*PoolFirewall)(nil),          // 31: doproxy.v1.PoolFirewall
-	(*InboundRule)(nil),           // 32: doproxy.v1.InboundRule
-	(*Limits)(nil),                // 33: doproxy.v1.Limits
-	(*Ingress)(nil),               // 34: doproxy.v1.Ingress
-	(*Https)(nil),                 // 35: doproxy.v1.Https
-	(*Notifications)(nil),         // 36: doproxy.v1.Notifications
-	(*Webhook)(nil),               // 37: doproxy.v1.Webhook
-	(*SiteCertificate)(nil),       // 38: doproxy.v1.SiteCertificate
-	(*DnsName)(nil),               // 39: doproxy.v1.DnsName
-	(*ReservedIp)(nil),            // 40: doproxy.v1.ReservedIp
-	(*DnsRecord)(nil),             // 41: doproxy.v1.DnsRecord
-	(*Usage)(nil),                 // 42: doproxy.v1.Usage
-	(*Difference)(nil),            // 43: doproxy.v1.Difference
-	(*Forecast)(nil),              // 44: doproxy.v1.Forecast
-	(*VariantForecast)(nil),       // 45: doproxy.v1.VariantForecast
-	(*Pause)(nil),                 // 46: doproxy.v1.Pause
-	(*FieldChange)(nil),           // 47: doproxy.v1.FieldChange
-	nil,                           // 48: doproxy.v1.Backend.VariablesEntry
-	nil,                           // 49: doproxy.v1.Backend.RequestHeadersEntry
-	nil,                           // 50: doproxy.v1.Backend.ResponseHeadersEntry
-	nil,                           // 51: doproxy.v1.Condition.ParametersEntry
-	nil,                           // 52: doproxy.v1.Event.ParametersEntry
-	(*timestamppb.Timestamp)(nil), // 53: google.protobuf.Timestamp
-	(*Autoscaling)(nil),           // 54: doproxy.v1.Autoscaling
-	(*SizeOverride)(nil),          // 55: doproxy.v1.SizeOverride
-	(*ScalingDecision)(nil),       // 56: doproxy.v1.ScalingDecision
-	(*Healing)(nil),               // 57: doproxy.v1.Healing
-	(*RolloutPolicy)(nil),         // 58: doproxy.v1.RolloutPolicy
-	(*Rollout)(nil),               // 59: doproxy.v1.Rollout
-	(*durationpb.Duration)(nil),   // 60: google.protobuf.Duration
-	(*AutoscalerForecast)(nil),    // 61: doproxy.v1.AutoscalerForecast
-	(*RolloutForecast)(nil),       // 62: doproxy.v1.RolloutForecast
+	(*AccessRule)(nil),            // 13: doproxy.v1.AccessRule
+	(*Redirect)(nil),              // 14: doproxy.v1.Redirect
+	(*CookieOptions)(nil),         // 15: doproxy.v1.CookieOptions
+	(*Maintenance)(nil),           // 16: doproxy.v1.Maintenance
+	(*RateLimit)(nil),             // 17: doproxy.v1.RateLimit
+	(*BackendTls)(nil),            // 18: doproxy.v1.BackendTls
+	(*Policy)(nil),                // 19: doproxy.v1.Policy
+	(*CreateBackoff)(nil),         // 20: doproxy.v1.CreateBackoff
+	(*LaggingNode)(nil),           // 21: doproxy.v1.LaggingNode
+	(*Droplet)(nil),               // 22: doproxy.v1.Droplet
+	(*Ejection)(nil),              // 23: doproxy.v1.Ejection
+	(*ServerHealth)(nil),          // 24: doproxy.v1.ServerHealth
+	(*Node)(nil),                  // 25: doproxy.v1.Node
+	(*RegionHealth)(nil),          // 26: doproxy.v1.RegionHealth
+	(*Condition)(nil),             // 27: doproxy.v1.Condition
+	(*Event)(nil),                 // 28: doproxy.v1.Event
+	(*Settings)(nil),              // 29: doproxy.v1.Settings
+	(*SettingsWarning)(nil),       // 30: doproxy.v1.SettingsWarning
+	(*LoadBalancers)(nil),         // 31: doproxy.v1.LoadBalancers
+	(*Defaults)(nil),              // 32: doproxy.v1.Defaults
+	(*FirewallSettings)(nil),      // 33: doproxy.v1.FirewallSettings
+	(*PoolFirewall)(nil),          // 34: doproxy.v1.PoolFirewall
+	(*InboundRule)(nil),           // 35: doproxy.v1.InboundRule
+	(*Limits)(nil),                // 36: doproxy.v1.Limits
+	(*Ingress)(nil),               // 37: doproxy.v1.Ingress
+	(*Https)(nil),                 // 38: doproxy.v1.Https
+	(*Notifications)(nil),         // 39: doproxy.v1.Notifications
+	(*Webhook)(nil),               // 40: doproxy.v1.Webhook
+	(*SiteCertificate)(nil),       // 41: doproxy.v1.SiteCertificate
+	(*DnsName)(nil),               // 42: doproxy.v1.DnsName
+	(*ReservedIp)(nil),            // 43: doproxy.v1.ReservedIp
+	(*DnsRecord)(nil),             // 44: doproxy.v1.DnsRecord
+	(*Usage)(nil),                 // 45: doproxy.v1.Usage
+	(*Difference)(nil),            // 46: doproxy.v1.Difference
+	(*Forecast)(nil),              // 47: doproxy.v1.Forecast
+	(*VariantForecast)(nil),       // 48: doproxy.v1.VariantForecast
+	(*Pause)(nil),                 // 49: doproxy.v1.Pause
+	(*FieldChange)(nil),           // 50: doproxy.v1.FieldChange
+	nil,                           // 51: doproxy.v1.Backend.VariablesEntry
+	nil,                           // 52: doproxy.v1.Backend.RequestHeadersEntry
+	nil,                           // 53: doproxy.v1.Backend.ResponseHeadersEntry
+	nil,                           // 54: doproxy.v1.AccessRule.BasicAuthEntry
+	nil,                           // 55: doproxy.v1.Condition.ParametersEntry
+	nil,                           // 56: doproxy.v1.Event.ParametersEntry
+	(*timestamppb.Timestamp)(nil), // 57: google.protobuf.Timestamp
+	(*Autoscaling)(nil),           // 58: doproxy.v1.Autoscaling
+	(*SizeOverride)(nil),          // 59: doproxy.v1.SizeOverride
+	(*ScalingDecision)(nil),       // 60: doproxy.v1.ScalingDecision
+	(*Healing)(nil),               // 61: doproxy.v1.Healing
+	(*RolloutPolicy)(nil),         // 62: doproxy.v1.RolloutPolicy
+	(*Rollout)(nil),               // 63: doproxy.v1.Rollout
+	(*durationpb.Duration)(nil),   // 64: google.protobuf.Duration
+	(*AutoscalerForecast)(nil),    // 65: doproxy.v1.AutoscalerForecast
+	(*RolloutForecast)(nil),       // 66: doproxy.v1.RolloutForecast
 }
 var file_doproxy_v1_resources_proto_depIdxs = []int32{
 	8,   // 0: doproxy.v1.Pool.template:type_name -> doproxy.v1.Template
 	10,  // 1: doproxy.v1.Pool.backend:type_name -> doproxy.v1.Backend
-	16,  // 2: doproxy.v1.Pool.policy:type_name -> doproxy.v1.Policy
-	53,  // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
-	17,  // 4: doproxy.v1.Pool.create_backoff:type_name -> doproxy.v1.CreateBackoff
-	46,  // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
-	53,  // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
-	24,  // 7: doproxy.v1.Pool.conditions:type_name -> doproxy.v1.Condition
-	18,  // 8: doproxy.v1.Pool.lagging_nodes:type_name -> doproxy.v1.LaggingNode
-	54,  // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
-	55,  // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
-	53,  // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
-	56,  // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
-	57,  // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
-	58,  // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
-	59,  // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
+	19,  // 2: doproxy.v1.Pool.policy:type_name -> doproxy.v1.Policy
+	57,  // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
+	20,  // 4: doproxy.v1.Pool.create_backoff:type_name -> doproxy.v1.CreateBackoff
+	49,  // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
+	57,  // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
+	27,  // 7: doproxy.v1.Pool.conditions:type_name -> doproxy.v1.Condition
+	21,  // 8: doproxy.v1.Pool.lagging_nodes:type_name -> doproxy.v1.LaggingNode
+	58,  // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
+	59,  // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
+	57,  // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
+	60,  // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
+	61,  // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
+	62,  // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
+	63,  // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
 	7,   // 16: doproxy.v1.Pool.staged_backend:type_name -> doproxy.v1.StagedBackend
 	5,   // 17: doproxy.v1.Pool.variant_statuses:type_name -> doproxy.v1.VariantStatus
-	53,  // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
+	57,  // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
 	4,   // 19: doproxy.v1.Pool.warnings:type_name -> doproxy.v1.PoolWarning
-	31,  // 20: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
-	24,  // 21: doproxy.v1.Pool.traffic_problem:type_name -> doproxy.v1.Condition
+	34,  // 20: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
+	27,  // 21: doproxy.v1.Pool.traffic_problem:type_name -> doproxy.v1.Condition
 	6,   // 22: doproxy.v1.VariantStatus.refusal:type_name -> doproxy.v1.VariantRefusal
-	60,  // 23: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
-	53,  // 24: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
-	53,  // 25: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
-	53,  // 26: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
-	53,  // 27: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
+	64,  // 23: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
+	57,  // 24: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
+	57,  // 25: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
+	57,  // 26: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
+	57,  // 27: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
 	9,   // 28: doproxy.v1.Template.variants:type_name -> doproxy.v1.Variant
-	60,  // 29: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
+	64,  // 29: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
 	12,  // 30: doproxy.v1.Backend.routes:type_name -> doproxy.v1.Route
-	48,  // 31: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
+	51,  // 31: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
 	11,  // 32: doproxy.v1.Backend.split:type_name -> doproxy.v1.SplitTarget
-	15,  // 33: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
-	60,  // 34: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
-	60,  // 35: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
-	49,  // 36: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
-	50,  // 37: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
-	14,  // 38: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
-	13,  // 39: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
-	60,  // 40: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
-	60,  // 41: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
-	60,  // 42: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
-	60,  // 43: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
-	53,  // 44: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
-	53,  // 45: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
-	0,   // 46: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
-	53,  // 47: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
-	53,  // 48: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
-	53,  // 49: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
-	21,  // 50: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
-	53,  // 51: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
-	20,  // 52: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
-	53,  // 53: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
-	53,  // 54: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
-	53,  // 55: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
-	53,  // 56: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
-	53,  // 57: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
-	53,  // 58: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
-	24,  // 59: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
-	23,  // 60: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
-	60,  // 61: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
-	51,  // 62: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
-	53,  // 63: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
-	1,   // 64: doproxy.v1.Condition.severity:type_name -> doproxy.v1.Severity
-	53,  // 65: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
-	52,  // 66: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
-	33,  // 67: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
-	34,  // 68: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
-	36,  // 69: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
-	29,  // 70: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
-	28,  // 71: doproxy.v1.Settings.load_balancers:type_name -> doproxy.v1.LoadBalancers
-	30,  // 72: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
-	27,  // 73: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
-	60,  // 74: doproxy.v1.LoadBalancers.replace_after:type_name -> google.protobuf.Duration
-	60,  // 75: doproxy.v1.LoadBalancers.drain_timeout:type_name -> google.protobuf.Duration
-	32,  // 76: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
-	39,  // 77: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
-	60,  // 78: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
-	60,  // 79: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
-	60,  // 80: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
-	60,  // 81: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
-	35,  // 82: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
-	60,  // 83: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
-	37,  // 84: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
-	2,   // 85: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
-	1,   // 86: doproxy.v1.Webhook.incidents:type_name -> doproxy.v1.Severity
-	53,  // 87: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
-	53,  // 88: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
-	53,  // 89: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
-	53,  // 90: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
-	60,  // 91: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
-	53,  // 92: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
-	53,  // 93: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
-	53,  // 94: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
-	53,  // 95: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
-	24,  // 96: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
-	61,  // 97: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
-	62,  // 98: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
-	45,  // 99: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
-	53,  // 100: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
-	101, // [101:101] is the sub-list for method output_type
-	101, // [101:101] is the sub-list for method input_type
-	101, // [101:101] is the sub-list for extension type_name
-	101, // [101:101] is the sub-list for extension extendee
-	0,   // [0:101] is the sub-list for field type_name
+	18,  // 33: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
+	64,  // 34: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
+	64,  // 35: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
+	52,  // 36: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
+	53,  // 37: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
+	17,  // 38: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
+	16,  // 39: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
+	13,  // 40: doproxy.v1.Backend.access:type_name -> doproxy.v1.AccessRule
+	14,  // 41: doproxy.v1.Backend.redirects:type_name -> doproxy.v1.Redirect
+	15,  // 42: doproxy.v1.Backend.sticky_cookie_options:type_name -> doproxy.v1.CookieOptions
+	54,  // 43: doproxy.v1.AccessRule.basic_auth:type_name -> doproxy.v1.AccessRule.BasicAuthEntry
+	64,  // 44: doproxy.v1.CookieOptions.max_age:type_name -> google.protobuf.Duration
+	64,  // 45: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
+	64,  // 46: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	64,  // 47: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
+	64,  // 48: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
+	57,  // 49: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
+	57,  // 50: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
+	0,   // 51: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
+	57,  // 52: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
+	57,  // 53: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
+	57,  // 54: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
+	24,  // 55: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
+	57,  // 56: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
+	23,  // 57: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
+	57,  // 58: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
+	57,  // 59: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
+	57,  // 60: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
+	57,  // 61: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
+	57,  // 62: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
+	57,  // 63: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
+	27,  // 64: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
+	26,  // 65: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
+	64,  // 66: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
+	55,  // 67: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
+	57,  // 68: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
+	1,   // 69: doproxy.v1.Condition.severity:type_name -> doproxy.v1.Severity
+	57,  // 70: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
+	56,  // 71: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
+	36,  // 72: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
+	37,  // 73: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
+	39,  // 74: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
+	32,  // 75: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
+	31,  // 76: doproxy.v1.Settings.load_balancers:type_name -> doproxy.v1.LoadBalancers
+	33,  // 77: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
+	30,  // 78: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
+	64,  // 79: doproxy.v1.LoadBalancers.replace_after:type_name -> google.protobuf.Duration
+	64,  // 80: doproxy.v1.LoadBalancers.drain_timeout:type_name -> google.protobuf.Duration
+	35,  // 81: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
+	42,  // 82: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
+	64,  // 83: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
+	64,  // 84: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
+	64,  // 85: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
+	64,  // 86: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
+	38,  // 87: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
+	64,  // 88: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
+	40,  // 89: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
+	2,   // 90: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
+	1,   // 91: doproxy.v1.Webhook.incidents:type_name -> doproxy.v1.Severity
+	57,  // 92: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
+	57,  // 93: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
+	57,  // 94: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
+	57,  // 95: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
+	64,  // 96: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
+	57,  // 97: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
+	57,  // 98: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
+	57,  // 99: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
+	57,  // 100: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
+	27,  // 101: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
+	65,  // 102: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
+	66,  // 103: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
+	48,  // 104: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
+	57,  // 105: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
+	106, // [106:106] is the sub-list for method output_type
+	106, // [106:106] is the sub-list for method input_type
+	106, // [106:106] is the sub-list for extension type_name
+	106, // [106:106] is the sub-list for extension extendee
+	0,   // [0:106] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_resources_proto_init() }
@@ -6338,15 +6716,15 @@ func file_doproxy_v1_resources_proto_init() {
 	file_doproxy_v1_autoscaling_proto_init()
 	file_doproxy_v1_rollout_proto_init()
 	file_doproxy_v1_resources_proto_msgTypes[0].OneofWrappers = []any{}
-	file_doproxy_v1_resources_proto_msgTypes[27].OneofWrappers = []any{}
 	file_doproxy_v1_resources_proto_msgTypes[30].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[33].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doproxy_v1_resources_proto_rawDesc), len(file_doproxy_v1_resources_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   50,
+			NumMessages:   54,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,6 +1,7 @@
 package edit
 
 import (
+	"reflect"
 	"slices"
 
 	"github.com/doproxy/doproxy/internal/routing"
@@ -34,6 +35,9 @@ func (e *Editor) planRoutes(st *inventory.State, next []*inventory.Pool) routePl
 	plan.after = routing.PoolsOf(declared)
 	plan.pending = routing.PendingRoutes(plan.before, plan.after, func(from, to string) bool {
 		taker := plan.pools.Get(to)
+		if access := taker.Backend.Access; len(access) > 0 && !reflect.DeepEqual(access, plan.pools.Get(from).Backend.Access) {
+			return false // the old pool would serve the requests without these rules
+		}
 		isStarting := len(taker.PendingRoutes) > 0 || !plan.serves(to)
 		return isStarting && !taker.AcceptsRequestsEmpty() && plan.serves(from) && plan.pools.Get(from).Backend.TCPPort == 0
 	})

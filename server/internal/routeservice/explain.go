@@ -116,6 +116,7 @@ func (e *explanation) addOutcome(p *inventory.Pool, d *routing.Decision) {
 		e.res.Status = http.StatusServiceUnavailable
 	case p == nil:
 		e.res.Status = http.StatusNotFound
+	case e.addRequestRules(p, d):
 	case p.Backend.Maintenance != nil && p.Backend.Maintenance.Enabled:
 		e.respondf(http.StatusServiceUnavailable, "the pool is in maintenance, except for clients in backend.maintenance.allow")
 	case len(p.Backend.Split) > 0:

@@ -1,0 +1,139 @@
+package config
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// ruleList collects lines of haproxy.cfg.
+type ruleList []string
+
+func (l *ruleList) addf(format string, args ...any) { *l = append(*l, fmt.Sprintf(format, args...)) }
+
+// respond returns an action that responds with a fixed text.
+func respond(status int, text string) string {
+	return fmt.Sprintf(`http-request return status %d content-type text/plain string "%s\n"`, status, text)
+}
+
+// quoteWord writes a text as one literal word.
+func quoteWord(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
+
+// owns is the condition that the backend owns the request's route.
+func (b *Backend) owns() string { return "{ var(txn.pool) -m str " + b.Name + " }" }
+
+// handles is the condition that the backend owns the request's route, or is the target of its traffic split.
+func (b *Backend) handles() string { return "handled_by_" + b.Name }
+
+// RequestRules returns the frontend's rules for request IDs, access, redirects, body limits and rewrites. Each step runs for all pools
+// before the next, because a split request is subject to two pools.
+func (v *view) RequestRules() []string {
+	var l ruleList
+	if slices.ContainsFunc(v.Backends, func(b backendView) bool { return b.TCPPort == 0 && len(b.Options.Access) > 0 }) {
+		l.addAccessPath()
+	}
+	for _, step := range []func(*Backend){
+		l.addPoolACL, l.addRequestID, l.addRewriteSelection, l.addClientChecks, l.addBasicAuth, l.addRedirects, l.addBodyLimit, l.addRewrites,
+	} {
+		for i := range v.Backends {
+			if b := &v.Backends[i].Backend; b.TCPPort == 0 {
+				step(b)
+			}
+		}
+	}
+	return l
+}
+
+func (l *ruleList) addPoolACL(b *Backend) {
+	if o := &b.Options; len(o.Access) > 0 || o.RequestID != "" || o.MaxBodyMiB > 0 {
+		l.addf("acl %s var(txn.pool) -m str %s", b.handles(), b.Name)
+		l.addf("acl %s var(txn.target) -m str %s", b.handles(), b.Name)
+	}
+}
+
+func (l *ruleList) addRequestID(b *Backend) {
+	if name := b.Options.RequestID; name != "" {
+		l.addf("http-request set-var(txn.request_id) uuid if %s !{ var(txn.request_id) -m found }", b.handles())
+		l.addf("http-request set-header %s %%[var(txn.request_id)] if %s", name, b.handles())
+		l.addf("http-after-response set-header %s %%[var(txn.request_id)] if %s { var(txn.request_id) -m found }", name, b.handles())
+	}
+}
+
+// addBodyLimit rejects bodies of unknown length too, because HAProxy cannot count a body while it streams it.
+func (l *ruleList) addBodyLimit(b *Backend) {
+	limit := b.Options.MaxBodyMiB
+	if limit == 0 {
+		return
+	}
+	l.addf("%s if %s { req.hdr_val(content-length) gt %d }",
+		respond(413, fmt.Sprintf("The request body exceeds %d MiB.", limit)), b.handles(), int64(limit)<<20)
+	reject, unsized := respond(411, "The request body needs a Content-Length."), b.handles()+" !{ req.hdr(content-length) -m found }"
+	l.addf("%s if %s { req.hdr(transfer-encoding) -m found }", reject, b.handles())
+	l.addf("http-request wait-for-body time 10s at-least 1 if %s", unsized) // in HTTP/2, no header announces a body
+	l.addf("%s if %s { req.body_len gt 0 }", reject, unsized)
+}
+
+// StickyCookieAttributes returns the attributes of the sticky cookie as a log format.
+func (b backendView) StickyCookieAttributes() string {
+	text, sameSite, secure := "Path=/; HttpOnly", "Lax", "%[var(txn.secure,0),iif(; Secure,)]"
+	if o := b.Options.StickyCookieOptions; o != nil {
+		if o.MaxAge > 0 {
+			text += fmt.Sprintf("; Max-Age=%d", time.Duration(o.MaxAge)/time.Second)
+		}
+		if o.Domain != "" {
+			text += "; Domain=" + o.Domain
+		}
+		sameSite = cmp.Or(map[string]string{"strict": "Strict", "none": "None"}[o.SameSite], sameSite)
+		if sameSite == "None" { // browsers reject it otherwise
+			secure = "; Secure"
+		}
+	}
+	return text + "; SameSite=" + sameSite + secure
+}
+
+// proxyOptions returns the server keywords for the PROXY protocol. A separate health port gets no header.
+func (b *Backend) proxyOptions() string {
+	options := map[string]string{"v1": " send-proxy", "v2": " send-proxy-v2"}[b.Options.ProxyProtocol]
+	if options != "" && b.HealthCheckPort == 0 {
+		options += " check-send-proxy"
+	}
+	return options
+}
+
+// checkRequestRules rejects a file that lacks any request rule, or the variables that they read. checkOptions would accept a template
+// that renders only a part of an option.
+func checkRequestRules(cfg *Config, file []byte) error {
+	if len(cfg.clientBinds()) == 0 {
+		return nil
+	}
+	v := &view{Backends: make([]backendView, len(cfg.Backends))}
+	for i := range cfg.Backends {
+		v.Backends[i].Backend = cfg.Backends[i]
+	}
+	needed := v.RequestRules()
+	if len(needed) > 0 {
+		needed = slices.Insert(needed, 0, "set-var(txn.normalize)", "set-var(txn.pool)")
+	}
+	if !containsInOrder(file, needed) {
+		return fmt.Errorf("the template ignores backend.access, redirects, request_id, max_body_mib or a route's rewrite: %s", templateFix)
+	}
+	for i := range v.Backends {
+		if b := &v.Backends[i]; b.TCPPort != 0 && !containsInOrder(file, b.TCPAccessRules()) {
+			return fmt.Errorf("the template ignores backend.access of pool %s: %s", b.Name, templateFix)
+		}
+	}
+	return nil
+}
+
+func containsInOrder(file []byte, texts []string) bool {
+	for _, text := range texts {
+		var ok bool
+		if _, file, ok = bytes.Cut(file, []byte(text)); !ok {
+			return false
+		}
+	}
+	return true
+}

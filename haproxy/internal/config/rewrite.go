@@ -1,0 +1,111 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/doproxy/doproxy/internal/routing"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// Rewrites and redirects match the normalized path, but build their result from the path as sent, which keeps its escapes.
+
+// pathPrefix returns a declared path, decoded and without a final slash.
+func pathPrefix(path string) string { return strings.TrimSuffix(inventory.CanonicalPath(path), "/") }
+
+func escapedPrefix(path string) string { return (&url.URL{Path: pathPrefix(path)}).EscapedPath() }
+
+// prefixSegments returns a pattern for as many leading segments as a declared path has.
+func prefixSegments(path string) string {
+	return fmt.Sprintf("^(?:/+[^/?]+){%d}", strings.Count(pathPrefix(path), "/"))
+}
+
+// matching is the condition that the backend owns a request for a host and a path.
+func (b *Backend) matching(host, path string) string {
+	condition := b.owns()
+	if name, isWildcard := strings.CutPrefix(inventory.CanonicalHost(host), "*"); isWildcard && name != "" {
+		condition += " { var(txn.host) -m end " + quoteWord(name) + " }"
+	} else if name != "" {
+		condition += " { var(txn.host) -m str " + quoteWord(name) + " }"
+	}
+	if prefix := pathPrefix(path); prefix != "" {
+		condition += " { var(txn.path),concat(/) -m beg " + quoteWord(prefix+"/") + " }"
+	}
+	return condition
+}
+
+func rewrites(r inventory.Route) bool { return r.StripPrefix || r.ReplacePrefix != "" }
+
+func (b *Backend) onRoute(entry int) string {
+	return fmt.Sprintf("%s { var(txn.route) -m int %d }", b.owns(), entry+1)
+}
+
+// addRewriteSelection finds the pool's most specific route, and the rewritten path for access rules.
+func (l *ruleList) addRewriteSelection(b *Backend) {
+	if !slices.ContainsFunc(b.Options.Routes, rewrites) {
+		return
+	}
+	rules := b.routing().Rules()
+	slices.SortStableFunc(rules, func(x, y routing.Rule) int {
+		return cmp.Or(routing.CompareSpecificity(x.Host, y.Host), len(y.Path)-len(x.Path))
+	})
+	for _, r := range rules {
+		l.addf("http-request set-var(txn.route) int(%d) if %s !{ var(txn.route) -m found }", r.Entry+1, b.matching(r.Host, r.Path))
+	}
+	for i, r := range b.Options.Routes {
+		if rewrites(r) {
+			l.addf(`http-request set-var(txn.rest) 'var(txn.access_path),regsub("%s",)' if %s`, prefixSegments(r.Path), b.onRoute(i))
+			l.addf("http-request set-var-fmt(txn.rewritten) %s%%[var(txn.rest)] if %s", quoteFormat(pathPrefix(r.ReplacePrefix)), b.onRoute(i))
+		}
+	}
+}
+
+// addRewrites rejects paths that hide the prefix, or that could leave the new one through "..".
+func (l *ruleList) addRewrites(b *Backend) {
+	for i, r := range b.Options.Routes {
+		if !rewrites(r) {
+			continue
+		}
+		on, reject := b.onRoute(i), respond(400, "The path cannot be rewritten.")
+		l.addf("%s if %s !{ path,concat(/) -i -m reg '^%s/' }", reject, on, sentPattern(pathPrefix(r.Path)))
+		l.addf(`%s if %s { path -i -m reg '([/\\]|%%2f|%%5c)([.]|%%2e){2}($|[/;\\]|%%2f|%%5c|%%3b)' }`, reject, on)
+		if to := escapedPrefix(r.ReplacePrefix); to != "" {
+			l.addf(`http-request replace-path '%s(.*)' %s if %s`, prefixSegments(r.Path), quoteFormat(to+`\1`), on)
+		} else {
+			l.addf(`http-request replace-path '%s/*(.*)' '/\1' if %s`, prefixSegments(r.Path), on)
+		}
+		l.addf("http-request set-header X-Forwarded-Prefix %s if %s", quoteFormat(cmp.Or(escapedPrefix(r.Path), "/")), on)
+	}
+}
+
+// sentPattern matches a decoded path whether or not its special characters are escaped.
+func sentPattern(path string) string {
+	var pattern strings.Builder
+	for _, c := range []byte(path) {
+		if c == '/' || 'a' <= c && c <= 'z' || '0' <= c && c <= '9' {
+			pattern.WriteByte(c)
+		} else {
+			fmt.Fprintf(&pattern, `(?:\x%02x|%%%02x)`, c, c)
+		}
+	}
+	return pattern.String()
+}
+
+func (l *ruleList) addRedirects(b *Backend) {
+	for _, r := range b.Options.Redirects {
+		on, location := b.matching(r.Host, r.Path)+" !{ var(txn.asked) -m found }", quoteFormat(r.To)
+		if r.KeepPath {
+			base, rest := strings.TrimRight(r.To, "/"), `pathq,regsub("`+prefixSegments(r.Path)+`",)`
+			if base == "" { // browsers read //host and /\host as another site
+				base, rest = "/", rest+`,regsub("^[/\\\\]+",)`
+			}
+			l.addf("http-request set-var(txn.kept) '%s' if %s", rest, on)
+			location = quoteFormat(base) + "%[var(txn.kept)]"
+		}
+		l.addf("http-request redirect location %s code %d if %s", location, cmp.Or(r.Status, http.StatusPermanentRedirect), on)
+	}
+}

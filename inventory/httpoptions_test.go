@@ -1,0 +1,33 @@
+package inventory_test
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/doproxy/doproxy/inventory"
+)
+
+func TestInvalidRequestRules(t *testing.T) {
+	for text, field := range map[string]string{
+		`{"access":[{"path":"/a","allow":[]}]}`:                                "access[0].allow",
+		`{"access":[{"deny":["10.0.0.0/33"]}]}`:                                "access[0].deny",
+		`{"access":[{"basic_auth":{"alice":"plain"}}]}`:                        "access[0].basic_auth",
+		`{"access":[{"client_certificates":["a\nb"]}]}`:                        "access[0].client_certificates",
+		`{"redirects":[{"path":"/a","to":"/a/b"}]}`:                            "redirects[0].to",
+		`{"redirects":[{"path":"/a","to":"/b"},{"path":"/b","to":"/a"}]}`:      "redirects[0].to",
+		`{"redirects":[{"to":"example.com"}]}`:                                 "redirects[0].to",
+		`{"hosts":["a.test"],"redirects":[{"host":"b.test","to":"http://c"}]}`: "redirects[0].host",
+		`{"routes":[{"host":"a.test","strip_prefix":true}]}`:                   "routes[0].strip_prefix",
+		`{"sticky_cookie_options":{}}`:                                         "sticky_cookie_options",
+		`{"request_id":"true"}`:                                                "request_id",
+	} {
+		var b inventory.Backend
+		if err := json.Unmarshal([]byte(text), &b); err != nil {
+			t.Fatal(err)
+		}
+		if found := inventory.Checks.Violations(&b, nil); len(found) == 0 || !strings.HasPrefix(found[0].Field, field) {
+			t.Errorf("%s: got %v, want a violation of %s", text, found, field)
+		}
+	}
+}
