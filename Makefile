@@ -35,6 +35,8 @@ COMPUTING := ./fleet/... ./ingress ./internal/agent ./test/simulation
 TIMED := ./inventory/raft ./haproxy ./server ./server/internal/transport ./inventory/etcd ./inventory/raft/... ./haproxy/... ./election/...
 # These end-to-end tests mostly wait, for a name's time to live or a certificate's, and so run beside the others.
 IDLE := ^Test(Surge|RollingRestart|OldSnapshot|OlderCluster|HTTPSByItself|Entry|MigrateStore)$$
+# These change launched clusters under load and fail on lost requests, so no other test competes with them.
+LAUNCHED := ^Test(SelfReplacement|UpgradeCommand|AccessOnMachines)$$
 # This one runs nine whole machines and fails on a single lost request, so it runs last.
 RUNBOOKS := ^TestRunbooks$$
 
@@ -47,12 +49,13 @@ test-programs: haproxy build package bin/etcd bin/etcdctl bin/etcdutl bin/etcd-d
 test: test-programs ## every test, on real etcd and real HAProxy
 	nice env GOMAXPROCS=1 GOGC=1000 $(GO_TEST) -p $$(nproc) $(COMPUTING) & computing=$$!; \
 	$(TEST) -parallel 2 -run '$(IDLE)' ./test/e2e & idle=$$!; \
-	$(TEST) -parallel $$(($(SIDE_BY_SIDE) + 1)) -skip '$(IDLE)|$(RUNBOOKS)' ./test/e2e & e2e=$$!; \
+	$(TEST) -parallel $$(($(SIDE_BY_SIDE) + 1)) -skip '$(IDLE)|$(LAUNCHED)|$(RUNBOOKS)' ./test/e2e & e2e=$$!; \
 	$(TEST) -p $$((($$(nproc) + 1) / 2)) $$($(GO) list ./... | grep -vxF "$$($(GO) list ./test/e2e $(COMPUTING) $(TIMED))"); others=$$?; \
 	wait $$idle; idle=$$?; wait $$e2e; e2e=$$?; \
 	$(TEST) -p $(SIDE_BY_SIDE) $(TIMED); timed=$$?; \
+	$(TEST) -run '$(LAUNCHED)' ./test/e2e; launched=$$?; \
 	$(TEST) -run '$(RUNBOOKS)' ./test/e2e; runbooks=$$?; \
-	wait $$computing && exit $$((idle | e2e | others | timed | runbooks))
+	wait $$computing && exit $$((idle | e2e | others | timed | launched | runbooks))
 
 # cobra keeps the flags of every command that has run. Without a limit, a thousand histories would take 11 GB.
 SIMULATE = GOGC=800 GOMEMLIMIT=4GiB $(GO) test -vet=off -count=1 -timeout 2h ./test/simulation
