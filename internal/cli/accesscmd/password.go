@@ -5,7 +5,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/crypto/bcrypt"
-	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/doproxy/doproxy/internal/cli/clierr"
 	"github.com/doproxy/doproxy/internal/cli/command"
@@ -40,5 +39,5 @@ func runHashPassword(s *session.Session, _ []string) error {
 	if err != nil {
 		return fmt.Errorf("hashing the password: %w", err)
 	}
-	return s.Showf(&structpb.Struct{Fields: map[string]*structpb.Value{"hash": structpb.NewStringValue(string(hash))}}, "%s\n", hash)
+	return s.Showf(map[string]any{"hash": string(hash)}, "%s\n", hash)
 }
