@@ -221,11 +221,29 @@ func (f *configFile) write(content []byte) error {
 		f.logger.Warn("replacing a configuration file of haproxy that doproxy did not write", "file", f.path, "copy", kept)
 	}
 	content = f.busy.disableBinds(content)
-	// Given the directory, renameio need not try out which one will do.
-	if err := renameio.WriteFile(f.path, content, fileMode(content), renameio.WithTempDir(filepath.Dir(f.path))); err != nil {
+	if err := writeConfig(f.path, content); err != nil {
 		return fmt.Errorf("write %s: %w", f.path, err)
 	}
 	return nil
+}
+
+// writeConfig replaces a file and keeps its permissions, unless they would let every user read passwords.
+func writeConfig(path string, content []byte) error {
+	mode := fileMode(content)
+	options := []renameio.Option{renameio.WithTempDir(filepath.Dir(path)), renameio.WithPermissions(mode)}
+	const worldReadable = 0o004
+	if stat, err := os.Stat(path); err == nil && (mode&worldReadable != 0 || stat.Mode()&worldReadable == 0) {
+		options = append(options, renameio.WithExistingPermissions())
+	}
+	file, err := renameio.NewPendingFile(path, options...)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Cleanup() }()
+	if _, err := file.Write(content); err != nil {
+		return err
+	}
+	return file.CloseAtomicallyReplace()
 }
 
 // fileMode is that of a configuration file. One with passwords is for its owner alone.
