@@ -231,7 +231,8 @@ func canAsk(s *session.Session, opts *applyOptions) bool {
 // httpsHint says where to follow certificate orders after a change to ingress.https, because apply does not wait for them.
 func httpsHint(res *doproxyv1.SettingsChange, dryRun bool) string {
 	isHTTPS := func(c *doproxyv1.FieldChange) bool { return strings.HasPrefix(c.GetField(), "ingress.https") }
-	if dryRun || res.GetSettings().GetIngress().GetHttps() == nil || !slices.ContainsFunc(res.GetChanges(), isHTTPS) {
+	https := res.GetSettings().GetIngress().GetHttps()
+	if dryRun || https == nil || https.GetCustomOnly() || !slices.ContainsFunc(res.GetChanges(), isHTTPS) {
 		return ""
 	}
 	return "  certificates are ordered in the background: check `doproxy https`\n"

@@ -18,6 +18,7 @@ func TestHTTPSHint(t *testing.T) {
 		{"ingress.https.names", on, false, true},
 		{"ingress.https", on, true, false},
 		{"ingress.https", nil, false, false},
+		{"ingress.https", &doproxyv1.Https{CustomOnly: true}, false, false},
 		{"limits.droplets", on, false, false},
 	} {
 		res := &doproxyv1.SettingsChange{Changes: []*doproxyv1.FieldChange{{Field: c.field}},

@@ -3,36 +3,93 @@ package routeservice
 import (
 	"cmp"
 	"net/http"
+	"net/url"
+	"regexp"
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/routing"
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// addRequestRules explains a pool's access rules, redirects and rewrites. It reports whether the request is redirected.
+// addRequestRules explains a pool's access rules, redirects and rewrites. It reports whether the load balancer responds itself.
 func (e *explanation) addRequestRules(p *inventory.Pool, d *routing.Decision) bool {
-	rewritten := d.Path
+	sent := cmp.Or(e.url.RawPath, e.url.EscapedPath(), "/")
+	rewritten, isRejected := d.Path, false
 	if len(d.Candidates) > 0 && d.Candidates[0].Pool == p.Name && d.Candidates[0].Entry >= 0 {
 		if r := p.Backend.Routes[d.Candidates[0].Entry]; r.StripPrefix || r.ReplacePrefix != "" {
 			prefix := strings.TrimSuffix(inventory.CanonicalPath(r.ReplacePrefix), "/")
 			rewritten = cmp.Or(prefix+strings.TrimPrefix(d.Path, d.Candidates[0].Path), "/")
+			isRejected = !canRewrite(sent, r.Path)
 		}
 	}
-	for i := range p.Backend.Access {
-		path := strings.ToLower(p.Backend.Access[i].Path)
-		if inventory.HasPathPrefix(strings.ToLower(d.Path), path) || inventory.HasPathPrefix(strings.ToLower(rewritten), path) {
-			e.notef("the client must pass backend.access[%d]", i)
+	for _, i := range matchingAccessRules(p, d.Path, rewritten) {
+		e.notef("the client must pass backend.access[%d]", i)
+	}
+	for _, split := range p.Backend.Split {
+		if target := e.st.Pools.Get(split.Pool); target != nil {
+			for _, i := range matchingAccessRules(target, d.Path, rewritten) {
+				e.notef("a client sent to pool %s must pass its backend.access[%d]", target.Name, i)
+			}
 		}
 	}
 	for i, r := range p.Backend.Redirects {
 		if r.Matches(d.Host, d.Path) {
 			status := int32(cmp.Or(r.Status, http.StatusPermanentRedirect)) //nolint:gosec // at most 308
-			e.respondf(status, "redirects to %s (backend.redirects[%d])", r.To, i)
+			e.respondf(status, "redirects to %s (backend.redirects[%d])", location(r, sent, e.url.RawQuery), i)
 			return true
 		}
+	}
+	if isRejected {
+		e.respondf(http.StatusBadRequest, `the path cannot be rewritten, because it has ".." or disguises the prefix`)
+		return true
 	}
 	if rewritten != d.Path {
 		e.notef("the path is rewritten to %q", rewritten)
 	}
 	return false
+}
+
+// matchingAccessRules returns the indexes of the rules that match a path before or after its rewrite.
+func matchingAccessRules(p *inventory.Pool, path, rewritten string) (indexes []int) {
+	for i := range p.Backend.Access {
+		prefix := strings.ToLower(p.Backend.Access[i].Path)
+		if inventory.HasPathPrefix(strings.ToLower(path), prefix) || inventory.HasPathPrefix(strings.ToLower(rewritten), prefix) {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
+}
+
+var (
+	firstSegment  = regexp.MustCompile(`^/+[^/]+`)
+	parentSegment = regexp.MustCompile(`[/\\]\.\.($|[/;\\])`)
+)
+
+// trimSegments removes as many leading segments from a path as a declared prefix has.
+func trimSegments(sent, prefix string) string {
+	for range strings.Count(strings.TrimSuffix(inventory.CanonicalPath(prefix), "/"), "/") {
+		sent = firstSegment.ReplaceAllString(sent, "")
+	}
+	return sent
+}
+
+// canRewrite reports whether a path, as sent, starts with the prefix and has no ".." segment.
+func canRewrite(sent, prefix string) bool {
+	decoded, err := url.PathUnescape(sent)
+	return err == nil && inventory.HasPathPrefix(decoded, prefix) && !parentSegment.MatchString(decoded)
+}
+
+// location returns the target of a redirect for a request.
+func location(r inventory.Redirect, sent, query string) string {
+	if !r.KeepPath {
+		return r.To
+	}
+	base, rest := strings.TrimRight(r.To, "/"), trimSegments(sent, r.Path)
+	if base == "" {
+		base, rest = "/", strings.TrimLeft(rest, `/\`)
+	}
+	if query != "" {
+		rest += "?" + query
+	}
+	return base + rest
 }
