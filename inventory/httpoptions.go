@@ -55,7 +55,7 @@ func checkLocation(text string) string {
 }
 
 func checkRequestID(name string) string {
-	return cmp.Or(checkHeader(name, "id"), unless(strings.Contains(name, "-"), "must be a header name with a hyphen, such as X-Request-Id"))
+	return cmp.Or(checkHeader(name, "id"), unless(strings.Contains(name, "-"), "must be a header name with a hyphen"))
 }
 
 // Violations implements schema.Checker.

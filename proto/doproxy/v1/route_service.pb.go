@@ -604,7 +604,7 @@ const file_doproxy_v1_route_service_proto_rawDesc = "" +
 	"\fRouteService\x12o\n" +
 	"\n" +
 	"CheckRoute\x12\x1d.doproxy.v1.CheckRouteRequest\x1a\x1e.doproxy.v1.CheckRouteResponse\"\"\xea\xe0\x18\x02\b\x01\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\x12\x12\x10/v1/routes:check\x12l\n" +
-	"\bGetSplit\x12\x1b.doproxy.v1.GetSplitRequest\x1a\x11.doproxy.v1.Split\"0\xea\xe0\x18\b\b\x01\x12\x04name\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\x1a\x12\x18/v1/{name=pools/*}:split\x12~\n" +
+	"\bGetSplit\x12\x1b.doproxy.v1.GetSplitRequest\x1a\x11.doproxy.v1.Split\"0\xea\xe0\x18\b\b\x01\x12\x04name\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\x1a\x12\x18/v1/{name=pools/*}/split\x12~\n" +
 	"\fShiftTraffic\x12\x1f.doproxy.v1.ShiftTrafficRequest\x1a\x11.doproxy.v1.Split\":\xea\xe0\x18\b\b\x02\x12\x04name\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02$:\x01*\"\x1f/v1/{name=pools/*}:shiftTrafficB7Z5github.com/doproxy/doproxy/proto/doproxy/v1;doproxyv1b\x06proto3"
 
 var (
