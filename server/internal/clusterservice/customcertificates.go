@@ -42,7 +42,7 @@ func (s *CustomCertificates) AddCustomCertificate(ctx context.Context, req *pb.A
 		}
 		records, err := c.records(st, secret, now)
 		if err != nil {
-			return d, api.Invalid("chain", "", "cannot be used: "+err.Error())
+			return d, api.Invalid("chain", nil, "cannot be used: "+err.Error())
 		}
 		for _, r := range records {
 			d.Txn.Add(inventory.Put(store.Keys, r))

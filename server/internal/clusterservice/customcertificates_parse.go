@@ -28,7 +28,7 @@ type customCertificate struct {
 func parseCustomCertificate(chain, key string, now time.Time) (*customCertificate, error) {
 	switch {
 	case !strings.Contains(chain, "-----BEGIN CERTIFICATE-----"):
-		return nil, api.Invalid("chain", "", "has no PEM certificate: convert DER or PKCS #12 files with openssl")
+		return nil, api.Invalid("chain", nil, "has no PEM certificate: convert DER or PKCS #12 files with openssl")
 	case !strings.Contains(key, "PRIVATE KEY-----"):
 		return nil, api.Invalid("private_key", "", "has no PEM key: pass the key file with --key-file")
 	case strings.Contains(key, "BEGIN ENCRYPTED"), strings.Contains(key, ",ENCRYPTED"):
@@ -36,15 +36,15 @@ func parseCustomCertificate(chain, key string, now time.Time) (*customCertificat
 	}
 	pair, err := tls.X509KeyPair([]byte(chain), []byte(key))
 	if err != nil {
-		return nil, api.Invalid("chain", "", "cannot be used ("+err.Error()+"): put your site's certificate first, and give its own key")
+		return nil, api.Invalid("chain", nil, "cannot be used ("+err.Error()+"): put your site's certificate first, and give its own key")
 	}
 	if problem := leafProblem(pair.Leaf, now); problem != "" {
-		return nil, api.Invalid("chain", "", problem)
+		return nil, api.Invalid("chain", nil, problem)
 	}
 	var encoded []byte
 	for _, der := range pair.Certificate {
 		if _, err := x509.ParseCertificate(der); err != nil {
-			return nil, api.Invalid("chain", "", "has a damaged intermediate ("+err.Error()+"): download it again")
+			return nil, api.Invalid("chain", nil, "has a damaged intermediate ("+err.Error()+"): download it again")
 		}
 		encoded = append(encoded, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
 	}
@@ -53,7 +53,7 @@ func parseCustomCertificate(chain, key string, now time.Time) (*customCertificat
 		return nil, err
 	}
 	if size := len(c.chain) + len(c.key); size > maxCustomBytes {
-		return nil, api.Invalid("chain", "", fmt.Sprintf("has %d bytes with its key, and the limit is %d: omit root CAs", size, maxCustomBytes))
+		return nil, api.Invalid("chain", nil, fmt.Sprintf("has %d bytes with its key, and the limit is %d: omit root CAs", size, maxCustomBytes))
 	}
 	for _, name := range pair.Leaf.DNSNames {
 		c.names = append(c.names, inventory.CanonicalHost(name))
