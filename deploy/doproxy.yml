@@ -367,7 +367,7 @@ pools:
     #      basic_auth: {}
     #      client_certificates: []
     #  compression: false
-    #  proxy_protocol: ""
+    #  proxy_protocol: null
     #  request_id: ""
     #  max_body_mib: 0
     #  redirect_hosts: []
