@@ -65,6 +65,26 @@ func TestPendingRoutes(t *testing.T) {
 			next.Backend.Access = []*pb.AccessRule{{Allow: []string{"cloudflare"}}}
 			move(c, next)
 		}, "[]"},
+		"a route that the old pool rewrote": {func(c *cluster) {
+			web := routed("web", 2, "b.test")
+			web.Backend.Routes = []*pb.Route{{Host: "a.test", Path: "/api", StripPrefix: true}}
+			c.apply(web)
+			move(c, routed("next", 1, "a.test"))
+		}, "[]"},
+		"an access rule that the old pool drops": {func(c *cluster) {
+			web := routed("web", 2, "a.test b.test")
+			web.Backend.Access = []*pb.AccessRule{{Allow: []string{"cloudflare"}}}
+			c.apply(web)
+			move(c, routed("next", 1, "a.test"))
+		}, "[]"},
+		"beside a rewrite and access rules that the old pool keeps": {func(c *cluster) {
+			web := routed("web", 2, "a.test b.test")
+			web.Backend.Routes = []*pb.Route{{Host: "b.test", Path: "/api", StripPrefix: true}}
+			web.Backend.Access = []*pb.AccessRule{{Allow: []string{"cloudflare"}}}
+			c.apply(web)
+			web.Backend.Hosts = []string{"b.test"}
+			must(c.nodes[0].applyAll(t, wants(web, routed("next", 1, "a.test"))...))
+		}, kept},
 		"a pool in maintenance": {func(c *cluster) {
 			next := routed("next", 0, "a.test")
 			next.Backend.Maintenance = &pb.Maintenance{Enabled: true}

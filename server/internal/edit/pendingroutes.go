@@ -25,7 +25,9 @@ type routePlan struct {
 // HAProxy would move them regardless, and as the leader it would never complete the move.
 func (e *Editor) planRoutes(st *inventory.State, next []*inventory.Pool) routePlan {
 	plan := routePlan{st: st, pools: st.Pools, before: routing.PoolsOf(st.Pools)}
+	losesRewrite := map[string]bool{}
 	for _, p := range next {
+		losesRewrite[p.Name] = dropsRewrittenRoute(st.Pools.Get(p.Name), p)
 		plan.pools.Set(p.Name, p)
 	}
 	declared := plan.pools
@@ -37,6 +39,12 @@ func (e *Editor) planRoutes(st *inventory.State, next []*inventory.Pool) routePl
 		taker := plan.pools.Get(to)
 		if access := taker.Backend.Access; len(access) > 0 && !reflect.DeepEqual(access, plan.pools.Get(from).Backend.Access) {
 			return false // the old pool would serve the requests without these rules
+		}
+		if len(taker.Backend.Access) == 0 && dropsAccessRule(st.Pools.Get(from), plan.pools.Get(from)) {
+			return false // its application would get the requests unprotected
+		}
+		if losesRewrite[from] {
+			return false // its application would get paths that the rewrite kept from it, and that its access rules do not expect
 		}
 		isStarting := len(taker.PendingRoutes) > 0 || !plan.serves(to)
 		return isStarting && !taker.AcceptsRequestsEmpty() && plan.serves(from) && plan.pools.Get(from).Backend.TCPPort == 0
@@ -50,6 +58,27 @@ func (e *Editor) planRoutes(st *inventory.State, next []*inventory.Pool) routePl
 		}
 	}
 	return plan
+}
+
+// dropsRewrittenRoute reports whether a pool stops claiming requests whose path it rewrote. before is nil for a new pool.
+func dropsRewrittenRoute(before, after *inventory.Pool) bool {
+	if before == nil || len(before.Backend.Routes) == 0 {
+		return false
+	}
+	old, isClaimed := routing.PoolOf(&before.PoolSpec), map[routing.Match]bool{}
+	for _, m := range routing.Claims(&after.PoolSpec) {
+		isClaimed[m] = true
+	}
+	return slices.ContainsFunc(old.Rules(), func(r routing.Rule) bool {
+		return r.Entry >= 0 && !isClaimed[r.Match] && (old.Routes[r.Entry].StripPrefix || old.Routes[r.Entry].ReplacePrefix != "")
+	})
+}
+
+// dropsAccessRule reports whether a change removes or alters one of a pool's access rules.
+func dropsAccessRule(before, after *inventory.Pool) bool {
+	return before != nil && slices.ContainsFunc(before.Backend.Access, func(old inventory.AccessRule) bool {
+		return !slices.ContainsFunc(after.Backend.Access, func(r inventory.AccessRule) bool { return reflect.DeepEqual(r, old) })
+	})
 }
 
 // serves reports whether a pool has a serving droplet now.
