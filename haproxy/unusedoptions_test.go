@@ -80,3 +80,17 @@ func TestTemplateWarning(t *testing.T) {
 	r.apply()
 	expect()
 }
+
+func TestTemplateWarningOfCiphers(t *testing.T) {
+	cfg := newRig(t).cfg
+	cfg.Binds = []haproxy.Bind{{Address: "127.0.0.1:443", Certificate: "/site.pem"}}
+	for _, isExplicit := range []bool{false, true} {
+		cfg.ModernCiphers, cfg.ExplicitModernCiphers = !isExplicit, isExplicit
+		for condition, want := range map[string]bool{".ModernCiphers": false, "false": isExplicit} {
+			custom := must(haproxy.ParseTemplate(strings.ReplaceAll(haproxy.DefaultTemplate(), ".ModernCiphers", condition)))
+			if got := haproxy.TemplateWarning(custom, cfg); strings.Contains(got, "ignores ingress.https.ciphers") != want {
+				t.Errorf("explicit %t, with {{ if %s }}: the warning is %q", isExplicit, condition, got)
+			}
+		}
+	}
+}

@@ -97,6 +97,7 @@ type entrance struct {
 	maxHeader                     int
 	https                         *haproxy.HTTPS
 	modernCiphers                 bool
+	explicitCiphers               bool
 	clientCA                      string
 }
 
@@ -104,7 +105,7 @@ func entranceOf(state *inventory.State) entrance {
 	in := &state.Settings.Ingress
 	return entrance{
 		prefixes(in.TrustedProxies), prefixes(in.ProxyProtocol), in.StripProxyHeaders, in.MaxHeaderKiB << 10, httpsOf(state),
-		state.UsesModernCiphers(), in.ClientCA,
+		state.UsesModernCiphers(), in.HTTPS != nil && in.HTTPS.Ciphers != "", in.ClientCA,
 	}
 }
 
@@ -119,7 +120,7 @@ func (e entrance) set(cfg *haproxy.Config) {
 	cfg.ClientCA = e.clientCA
 	cfg.TrustedProxies, cfg.ProxyProtocol, cfg.MaxHeader, cfg.HTTPS = e.trustedProxies, e.proxyProtocol, e.maxHeader, e.https
 	cfg.StripProxyHeaders = e.stripProxyHeaders
-	cfg.ModernCiphers = e.modernCiphers
+	cfg.ModernCiphers, cfg.ExplicitModernCiphers = e.modernCiphers && !e.explicitCiphers, e.modernCiphers && e.explicitCiphers
 }
 
 // canaries returns the pools of which a canary is judged, by name.

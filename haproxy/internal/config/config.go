@@ -37,6 +37,8 @@ type Config struct {
 	HTTPS *HTTPS `option:"ingress.https"`
 	// ModernCiphers restricts TLS clients to forward secrecy and AEAD ciphers. A custom template may set its own.
 	ModernCiphers bool
+	// ExplicitModernCiphers replaces ModernCiphers if the operator chose them, so that a template that ignores them gets a warning.
+	ExplicitModernCiphers bool `json:",omitempty" option:"ingress.https.ciphers"`
 
 	// ClientCA has the PEM certificates of the CAs that sign client certificates.
 	ClientCA string `json:",omitempty" option:"ingress.client_ca"`

@@ -132,7 +132,8 @@ func newView(cfg *Config) *view {
 	v.MaxRewrite = headerReserve(cfg.Backends)
 	v.BufferSize = max(cfg.MaxHeader, defaultMaxHeader) + v.MaxRewrite
 	v.SettingsMap, v.HTTPSPort = cfg.settingsMap().Path, httpsPort(v.Binds)
-	v.ModernCiphers = cfg.ModernCiphers && slices.ContainsFunc(v.Binds, func(b Bind) bool { return b.Certificate != "" })
+	v.ModernCiphers = (cfg.ModernCiphers || cfg.ExplicitModernCiphers) &&
+		slices.ContainsFunc(v.Binds, func(b Bind) bool { return b.Certificate != "" })
 	if cfg.HTTPS != nil {
 		v.HasPlainHTTP = len(cfg.HTTPS.PlainHTTP) > 0
 		v.HTTPSMap = cfg.httpsMap().Path
