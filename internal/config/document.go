@@ -45,6 +45,17 @@ func ParsePools(file string, data []byte) ([]Pool, error) {
 }
 
 func parseDocument(file string, data []byte, w world) (*Document, error) {
+	return parseWithSources(file, data, w, map[string]poolSource{})
+}
+
+// poolSource is where a file declares a pool: the lines of its YAML document, and its key there.
+type poolSource struct {
+	document *problems
+	key      string
+}
+
+// parseWithSources also fills sources, by pool name.
+func parseWithSources(file string, data []byte, w world, sources map[string]poolSource) (*Document, error) {
 	p := newProblems(file)
 	abs, err := filepath.Abs(file)
 	if err != nil {
@@ -86,6 +97,7 @@ func parseDocument(file string, data []byte, w world) (*Document, error) {
 		for i := range pools {
 			if name := pools[i].Name; name != "" {
 				p.isTaken(names, name, join(at(i), "name"))
+				sources[name] = poolSource{&problems{file: file, lines: p.lines}, at(i)}
 			}
 		}
 		out.Pools = append(out.Pools, pools...)

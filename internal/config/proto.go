@@ -1,6 +1,9 @@
 package config
 
 import (
+	"fmt"
+	"strings"
+
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -20,15 +23,30 @@ type Objects struct {
 	Certificates *pb.RestoreSiteCertificatesRequest
 	// RecoveryData is empty unless the file is a backup with secrets.
 	RecoveryData string
+
+	sources map[string]poolSource // by resource ID
+}
+
+// Locate returns "file:line" for a pool's field as Apply names it, such as "pools/web.backend.port". It is empty for other fields.
+func (o *Objects) Locate(field string) string {
+	field, isPool := strings.CutPrefix(field, "pools/")
+	pool, path, _ := strings.Cut(field, ".")
+	s, isKnown := o.sources[pool]
+	if !isPool || !isKnown {
+		return ""
+	}
+	return fmt.Sprintf("%s:%d", s.document.file, s.document.line(join(s.key, api.FilePath(path))))
 }
 
 // ParseProto is ParseDocument in the form that the API takes.
 func ParseProto(file string, data []byte) (*Objects, error) {
-	d, err := ParseDocument(file, data)
+	sources := map[string]poolSource{}
+	d, err := parseWithSources(file, data, machine(nil), sources)
 	if err != nil {
 		return nil, err
 	}
 	o := &Objects{Warnings: d.Warnings, Backup: d.Backup, Certificates: d.certificates.request(), RecoveryData: d.recoveryData}
+	o.sources = sources
 	for _, p := range d.Pools {
 		m := api.SpecToProto(p.PoolSpec)
 		if p.DesiredSet {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/status"
 
 	"github.com/doproxy/doproxy/api"
@@ -152,7 +153,7 @@ func applyFile(s *session.Session, opts *applyOptions) error {
 	}
 	done, err := preview(s, reqs, opts)
 	if err != nil {
-		return err
+		return withLine(s, doc, err)
 	}
 	hasSecrets, err := restoreSecrets(s, doc, true)
 	switch {
@@ -182,10 +183,26 @@ func applyFile(s *session.Session, opts *applyOptions) error {
 			done.etags = nil // they depend on the cluster's hash key, which was restored
 		}
 		if done, err = applyPreviewed(s, reqs, done.etags, opts); err != nil {
-			return err
+			return withLine(s, doc, err)
 		}
 	}
 	return s.Show(done.json(opts.dryRun), "")
+}
+
+// withLine prefixes an error with the file and line of the first field that the cluster rejected.
+func withLine(s *session.Session, doc *session.Document, err error) error {
+	for _, detail := range status.Convert(err).Details() {
+		request, _ := detail.(*errdetails.BadRequest)
+		if len(request.GetFieldViolations()) == 0 {
+			continue
+		}
+		if at := doc.Locate(request.GetFieldViolations()[0].GetField()); at != "" {
+			f := s.Fail(err)
+			f.Err = clierr.Prefix(at+": ", f.Err)
+			return f
+		}
+	}
+	return err
 }
 
 // preview shows a dry run if one was requested. In a terminal it also shows disruptive changes, and then sets opts.ask.
