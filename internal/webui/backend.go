@@ -15,6 +15,9 @@ type fact struct{ Label, Text string }
 
 func (c poolCard) routes() (all []string) {
 	spec := api.SpecFromProto(c.Pool)
+	if spec.Backend.TargetOnly {
+		return []string{"only through traffic splits"}
+	}
 	spec.Backend.RedirectHosts = nil
 	for _, m := range routing.Claims(&spec) {
 		switch {
@@ -38,6 +41,9 @@ func (c poolCard) Routing() []fact {
 	all := []fact{{"Hosts and paths", strings.Join(c.routes(), ", ")}}
 	if len(b.RedirectHosts) > 0 {
 		all = append(all, fact{"Redirected hosts", strings.Join(b.RedirectHosts, ", ")})
+	}
+	if c.Split != "" {
+		all = append(all, fact{"Traffic split", c.Split})
 	}
 	given := c.GetBackend()
 	protocol := cmp.Or(given.GetProtocol(), "http/1.1")

@@ -46,6 +46,19 @@ func TestRouting(t *testing.T) {
 	wantText(t, s.get("/pools/web"), "TCP port 5432", "TCP connect on port 6432")
 }
 
+func TestSplitWeights(t *testing.T) {
+	s := newSite(t)
+	s.logIn()
+	pool := s.api.answers["GetPool"].(*pb.Pool)
+	pool.Backend = &pb.Backend{Split: []*pb.SplitTarget{{Pool: "green"}}}
+	s.api.onStatus = func(_ int, m *pb.GetStatusResponse) { m.Pools = []*pb.Pool{pool} }
+	s.api.answers["GetSplit"] = &pb.Split{Name: pool.GetName(),
+		Shares: []*pb.SplitShare{{Pool: "pools/web", Weight: 70, Healthy: true}, {Pool: "pools/green", Weight: 30}}}
+	for _, path := range []string{"/", "/pools/web"} {
+		wantText(t, s.get(path), "web 70%, green 30% (no healthy droplet)")
+	}
+}
+
 func TestEventFilters(t *testing.T) {
 	s := newSite(t)
 	s.logIn()

@@ -76,6 +76,7 @@ type poolCard struct {
 	Each       int32 // droplets that one dot stands for
 	Autoscaler string
 	Chart      *chart
+	Split      string // the weights in effect, if the pool owns a split
 }
 
 // dot is one droplet, or a few like ones.
@@ -103,8 +104,10 @@ func (p *Page) overview(r *http.Request, conn grpc.ClientConnInterface) (any, er
 	o.Findings = c.Traffic.Findings(c.Findings)
 	o.PoolTable = c.Traffic.PoolTable(c.Status.GetPools())
 	pools := view.ProblemsFirst(c.Traffic, c.Status.GetPools(), view.PoolState)
-	for _, pool := range pools[:min(len(pools), maxCards)] {
-		o.Pools = append(o.Pools, p.card(pool, time.Hour, nil))
+	pools = pools[:min(len(pools), maxCards)]
+	splits := view.LoadSplits(r.Context(), pb.NewRouteServiceClient(conn), pools...)
+	for _, pool := range pools {
+		o.Pools = append(o.Pools, p.card(pool, time.Hour, nil).withSplit(splits))
 	}
 	return o, nil
 }
@@ -125,6 +128,15 @@ func (p *Page) card(pool *pb.Pool, span time.Duration, changes []*pb.ScalingDeci
 		}
 	}
 	return card
+}
+
+func (c poolCard) withSplit(splits []*pb.Split) poolCard {
+	for _, s := range splits {
+		if s.GetName() == c.GetName() {
+			c.Split = view.SplitText(s)
+		}
+	}
+	return c
 }
 
 // judge says in a few words how the cluster is, and in a sentence what it does.
@@ -209,7 +221,7 @@ func (p *Page) pool(r *http.Request, conn grpc.ClientConnInterface) (any, error)
 	v := poolView{cluster: c, Span: r.FormValue("span"), Rollout: pool.GetActiveRollout(), Overrides: pool.GetOverrides()}
 	span := cmp.Or(spans[v.Span], time.Hour)
 	v.Head.IsCostly = span > time.Hour
-	v.poolCard = p.card(pool, span, autoscaler.GetChanges())
+	v.poolCard = p.card(pool, span, autoscaler.GetChanges()).withSplit(view.LoadSplits(r.Context(), pb.NewRouteServiceClient(conn), pool))
 	v.Work = slices.DeleteFunc(v.Work, func(o *pb.Operation) bool { return o.GetTarget() != name })
 	v.Head.Title, v.MayScale = v.ID, c.may("scale", name)
 	if pool.GetPause() == nil {

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -26,6 +27,7 @@ type statusReport struct {
 	status   *doproxyv1.GetStatusResponse
 	traffic  *doproxyv1.GetTrafficResponse // nil if unavailable
 	droplets []*doproxyv1.Droplet
+	splits   []*doproxyv1.Split
 }
 
 // statusLayout formats a report for a terminal.
@@ -39,6 +41,7 @@ func (q statusQuery) fetch(s *session.Session) (r statusReport, err error) {
 		r.traffic, _ = s.GetTraffic(ctx, &doproxyv1.GetTrafficRequest{Pool: q.pool, AllDroplets: q.pool != ""})
 	})
 	r.status, err = s.Status(q.events)
+	r.splits = view.LoadSplits(s.Ctx, s, r.status.GetPools()...)
 	calls.Wait()
 	if err != nil || q.pool == "" {
 		return r, err
@@ -48,9 +51,16 @@ func (q statusQuery) fetch(s *session.Session) (r statusReport, err error) {
 	return r, err
 }
 
-// json returns the status object, with a traffic member if there are statistics.
+// json returns the status object, with the members splits and traffic if there are any.
 func (r statusReport) json() json.RawMessage {
 	object := output.ProtoJSON(r.status)
+	if len(r.splits) > 0 {
+		list := make([][]byte, len(r.splits))
+		for i, split := range r.splits {
+			list[i] = output.ProtoJSON(split)
+		}
+		object = fmt.Appendf(bytes.TrimSuffix(object, []byte("}")), `,"splits":[%s]}`, bytes.Join(list, []byte(",")))
+	}
 	if r.traffic == nil {
 		return object
 	}
@@ -61,5 +71,6 @@ func (r statusReport) text(s *session.Session, layout statusLayout) string {
 	if s.Format == "table" {
 		return strings.Join(layout(s.Style, r), "\n") + "\n"
 	}
-	return view.StatusLines(s.Options.Now(), output.Sanitized(r.status)) + view.NewTraffic(output.Sanitized(r.traffic)).Lines()
+	return view.StatusLines(s.Options.Now(), output.Sanitized(r.status)) + view.NewTraffic(output.Sanitized(r.traffic)).Lines() +
+		render.SplitLines(r.splits)
 }

@@ -35,12 +35,12 @@ func statusCommand(c *session.CLI) *cobra.Command {
 		layout := func(st output.Style, r statusReport) []string {
 			if watch && isLive(s) {
 				busyFirst(r.status.GetPools())
-				return render.NewStatus(st, s.Options.Now(), r.status, r.traffic).Screen()
+				return render.NewStatus(st, s.Options.Now(), r.status, r.traffic).WithSplits(r.splits).Screen()
 			}
 			if all || cmd.Flags().Changed("events") {
 				st.Height = 0
 			}
-			return render.NewStatus(st, s.Options.Now(), r.status, r.traffic).Fitted()
+			return render.NewStatus(st, s.Options.Now(), r.status, r.traffic).WithSplits(r.splits).Fitted()
 		}
 		if watch {
 			return watchStatus(s, q, layout)

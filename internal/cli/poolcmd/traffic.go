@@ -15,6 +15,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/progress"
 	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/internal/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -103,13 +104,7 @@ func (v splitView) Lines(output.Style, time.Time, time.Duration, string) []strin
 }
 
 func (v splitView) Plain() string {
-	shares := make([]string, len(v.GetShares()))
-	for i, share := range v.GetShares() {
-		if shares[i] = fmt.Sprintf("%s %d%%", output.PoolID(share.GetPool()), share.GetWeight()); !share.GetHealthy() {
-			shares[i] += " (no healthy droplet)"
-		}
-	}
-	text := strings.Join(shares, ", ")
+	text := view.SplitText(v.Split)
 	switch {
 	case v.GetPaused():
 		text += "; paused until `doproxy resume`"

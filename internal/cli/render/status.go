@@ -19,6 +19,7 @@ type Status struct {
 	res      *doproxyv1.GetStatusResponse
 	traffic  view.Traffic
 	findings []view.Finding
+	splits   string
 }
 
 // NewStatus prepares the responses for display. traffic may be nil.
@@ -28,8 +29,19 @@ func NewStatus(st output.Style, now time.Time, res *doproxyv1.GetStatusResponse,
 	return s
 }
 
+// WithSplits adds the weights of traffic splits.
+func (s Status) WithSplits(splits []*doproxyv1.Split) Status {
+	s.splits = SplitLines(splits)
+	return s
+}
+
+// SplitLines returns a line with the weights of each traffic split.
+func SplitLines(splits []*doproxyv1.Split) string {
+	return view.Each(splits, func(s *doproxyv1.Split) string { return "split: " + view.SplitText(output.Sanitized(s)) + "\n" })
+}
+
 func (s Status) full() []string {
-	notes := output.NewSection(poolNotes(s.st, s.now, s.res.GetPools(), s.res.GetConditions()), 0)
+	notes := output.NewSection(s.st.Text(s.splits)+poolNotes(s.st, s.now, s.res.GetPools(), s.res.GetConditions()), 0)
 	notes.Attached = true
 	return s.join(0, slices.Concat(s.essentials(s.problems(len(s.findings))), []output.Section{notes}, s.details())...)
 }
@@ -47,7 +59,7 @@ func (s Status) Fitted() []string {
 	}
 	lines := s.join(0, sections...)
 	notes := view.Each(s.res.GetPools(), func(p *doproxyv1.Pool) string { return view.PoolNotes(s.now, p, s.res.GetConditions()) })
-	lines = s.fill(lines, height, slices.Insert(s.details(), 0, output.NewSection(s.clip(notes), 4))...)
+	lines = s.fill(lines, height, slices.Insert(s.details(), 0, output.NewSection(s.clip(s.splits+notes), 4))...)
 	return append(lines, s.st.Dim(s.st.Clip("More: doproxy status --all")))
 }
 
