@@ -58,12 +58,13 @@ groups:
         annotations:
           summary: A reserved IP is not assigned to a healthy load balancer ({{ $labels.type }}). See `doproxy status`.
           runbook_url: https://github.com/doproxy/doproxy/blob/main/docs/troubleshooting.md#reserved-ips-and-dns
-      # A new pool gets ten minutes for its first droplets to start serving.
+      # A new pool gets ten minutes for its first droplets to start serving. One that a traffic split bypasses is only degraded.
       - alert: DoproxyPoolDown
         expr: |-
           max by (job, pool) (doproxy_pool_healthy) == 0
             and max by (job, pool) (doproxy_pool_desired) > 0
             and max by (job, pool) (doproxy_pool_desired offset 10m) > 0
+            unless on (job, pool) doproxy_conditions{type="pool.degraded"}
         for: 1m
         labels: {severity: critical}
         annotations:

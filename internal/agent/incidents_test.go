@@ -27,7 +27,7 @@ notifications:
   heartbeat_url: http://10.9.9.9:80/ping-key
   webhooks:
     - {name: pager, url: "http://10.9.9.9:80/pager", incidents: critical, secret: SECRET}
-    - {name: tickets, url: "http://10.9.9.9:80/tickets", incidents: warning, types: [rollout, pool.maintenance], secret: SECRET}
+    - {name: tickets, url: "http://10.9.9.9:80/tickets", incidents: warning, types: [rollout, traffic, https, pool.maintenance], secret: SECRET}
     - {name: nodes, url: "http://10.9.9.9:80/nodes", incidents: warning, types: [node], secret: SECRET}
     - {name: action, url: "http://10.9.9.9:80/action", needs_action: true, secret: SECRET}
     - {name: events, url: "http://10.9.9.9:80/events", secret: SECRET}

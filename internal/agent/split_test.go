@@ -3,6 +3,7 @@ package agent_test
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -40,7 +41,7 @@ func TestTrafficShift(t *testing.T) {
 			}
 			expect("apply --yes -f "+file, succeeds, want)
 		}
-		apply(strings.Replace(blueGreen, "pool: green", "pool: red", 1), false, "is not a pool")
+		apply(strings.Replace(blueGreen, "pool: green", "pool: red", 1), false, `pools.yml:6: pools/blue.backend.split[0].pool: "red" is not a pool`)
 		apply(strings.Replace(blueGreen, "pool: green", `pool: green, header: "a: b }"`, 1), false, "pools.yml:6")
 		apply(blueGreen, true, "")
 		expect("pools delete green", false, "is a target of pool blue")
@@ -55,6 +56,9 @@ func TestTrafficShift(t *testing.T) {
 		apply(blueGreen, true, "")
 		expect("traffic blue green=100 --steps 50", true, "blue 0%, green 100%\n")
 		expect("route a.test", true, "green 100%")
+		expect("status", true, "split: blue 0%, green 100%\n")
+		expect("status -o table", true, "blue 0%, green 100%")
+		expect("status -o json", true, `"weight": 100`)
 		expect("backup", true, "weight: 100")
 		if got := c.Nodes[0].HAProxy.Backend("blue").Options.Split[0].Weight; got != 100 {
 			t.Errorf("HAProxy has the weight %d", got)
@@ -78,5 +82,54 @@ func TestTrafficShift(t *testing.T) {
 
 		apply(strings.Replace(blueGreen, "pool: green", "pool: green, weight: 5", 1), true, "")
 		expect("traffic blue", true, "blue 95%, green 5%\n")
+	})
+}
+
+func TestSplitSurvivesRestore(t *testing.T) {
+	var backup string
+	runOnCall(t, agenttest.Options{Nodes: 1}, func(c *onCall) {
+		c.applyBlueGreen()
+		c.Doproxy("traffic", "blue", "green=30", "--force")
+		backup = c.file(c.Doproxy("backup", "--secrets"))
+		c.Doproxy("traffic", "blue", "green=80", "--force")
+		c.Doproxy("restore", "--yes", "-f", backup)
+		c.expectGreenWeight(30)
+	})
+	runOnCall(t, agenttest.Options{Nodes: 1}, func(c *onCall) {
+		c.Doproxy("restore", "--yes", "-f", backup)
+		c.expectGreenWeight(30)
+	})
+}
+
+func (c *onCall) applyBlueGreen() {
+	c.Doproxy("apply", "--yes", "-f", c.file(strings.Replace(blueGreen, "min: 0", "min: 1", 1)))
+}
+
+func (c *onCall) expectGreenWeight(want int) {
+	c.t.Helper()
+	if got := c.Nodes[0].HAProxy.Backend("blue").Options.Split; len(got) != 1 || got[0].Weight != want {
+		c.t.Errorf("HAProxy has the split %v, want the weight %d", got, want)
+	}
+}
+
+func TestIncidentOfRolledBackShift(t *testing.T) {
+	runOnCall(t, agenttest.Options{Nodes: 1}, func(c *onCall) {
+		c.applyBlueGreen()
+		c.Doproxy("traffic", "blue", "green=30", "--force")
+		c.Doproxy("traffic", "blue", "--rollback")
+		c.expectVerdict("healthy", "")
+		clients := c.StartClients("green")
+		c.behave(dosim.Behaviour{ErrorRate: 0.3}, c.Droplets("green")...)
+		c.Try("traffic", "blue", "green=100")
+		clients.Stop()
+		time.Sleep(time.Minute)
+		c.expectVerdict("warning", "traffic.reverted blue")
+		c.expectAction("traffic.reverted traffic.reverted/blue")
+		c.Skip(time.Hour)
+		time.Sleep(3 * time.Minute)
+		want := []string{"incident.started traffic.reverted/blue", "incident.resolved traffic.reverted/blue"}
+		if got := c.take("tickets"); !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/doproxy/doproxy/certificates"
 	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/internal/severity"
+	"github.com/doproxy/doproxy/internal/shift"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/secret"
 	"github.com/doproxy/doproxy/webhook"
@@ -27,7 +28,7 @@ const (
 
 func startDelay(t inventory.EventType) time.Duration {
 	switch {
-	case t == fleet.EventRolloutReverted: // it is never a blip
+	case t == fleet.EventRolloutReverted, t == shift.EventReverted: // it is never a blip
 		return 0
 	case severity.Of(t) == severity.Critical:
 		return criticalDelay
@@ -44,7 +45,7 @@ var outages = map[inventory.EventType]string{
 // needsAction lists the incidents that webhooks with needs_action get, because no event with a fix announces them.
 var needsAction = []inventory.EventType{
 	fleet.EventNodeSilent, inventory.EventHAProxyDown, inventory.EventPoolDown, inventory.EventPoolErrors,
-	fleet.EventRolloutReverted, certificates.EventRefused,
+	fleet.EventRolloutReverted, shift.EventReverted, certificates.EventRefused,
 }
 
 // keyOf returns the key of a condition's incident. Droplets of a pool that have the same problem share one.

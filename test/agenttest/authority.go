@@ -16,9 +16,16 @@ const certificateLife = 90 * 24 * time.Hour
 
 // authority stands in for an authority of certificates and for DNS: every name leads to the load balancers, and gets a certificate that
 // its own key has signed.
-type authority struct{}
+type authority struct{ fault func(step string) error }
 
-func (authority) Locate(context.Context, certificates.Question) error { return nil }
+func (ca authority) errorOf(step string) error {
+	if ca.fault == nil {
+		return nil
+	}
+	return ca.fault(step)
+}
+
+func (ca authority) Locate(context.Context, certificates.Question) error { return ca.errorOf("locate") }
 
 func (authority) AwaitText(context.Context, string, string, string) {}
 
@@ -26,7 +33,10 @@ func (authority) Register(_ context.Context, a certificates.Account) (string, er
 	return a.Directory + "/account", nil
 }
 
-func (authority) Order(_ context.Context, a certificates.Account, name, _, _ string) (string, error) {
+func (ca authority) Order(_ context.Context, a certificates.Account, name, _, _ string) (string, error) {
+	if err := ca.errorOf("order"); err != nil {
+		return "", err
+	}
 	return a.Directory + "/order/" + name, nil
 }
 

@@ -62,6 +62,8 @@ type Options struct {
 	Configure func(node string, file *config.File)
 	// OnCall gets each call of an agent to DigitalOcean before it is sent, from any goroutine; nil does nothing.
 	OnCall func(c *Cluster, n *Node, r *http.Request)
+	// CertificateFault returns the error of a step, "locate" or "order", of getting a certificate. It may be nil.
+	CertificateFault func(step string) error
 }
 
 // Cluster is a running cluster. Its methods end the test when something fails.

@@ -142,7 +142,8 @@ func (n *Node) Start() {
 		defer close(ended)
 		err := agent.Run(ctx, agent.Options{
 			Config: n.config, Version: version, Logger: c.logger.With("node", n.Name),
-			Store: connection{n.Store, &n.held}, Cloud: observed{n, c.client}, Authority: authority{}, Locator: authority{},
+			Store: connection{n.Store, &n.held}, Cloud: observed{n, c.client},
+			Authority: authority{c.options.CertificateFault}, Locator: authority{c.options.CertificateFault},
 			API: []net.Listener{auth.AsPeer(api, auth.SocketPeer{})}, HTTP: localListener{health},
 			Peer: peers, PeerAddress: peerAddress, DialPeer: c.network.Dial,
 			Webhooks:       &http.Transport{DialContext: c.network.Dial, DisableKeepAlives: true},

@@ -35,6 +35,7 @@ func OfHealth(st *inventory.State, now time.Time) (all []inventory.Condition) {
 				"`doproxy scale "+p.Name+"=N` or `doproxy confirm "+p.Name+"`"))
 		}
 		all = append(all, ofRollout(st, p.Name, now)...)
+		all = append(all, ofShift(st, p, now)...)
 	}
 	for _, n := range st.SortedNodes() {
 		if n.HAProxy == "failed" {

@@ -90,7 +90,7 @@ func requestedShift(st *inventory.State, p *inventory.Pool, req *pb.ShiftTraffic
 		if p.Shift.RollbackReason != "" {
 			return p.Shift, nil
 		}
-		return p.Shift.RolledBack("by request"), nil
+		return p.Shift.RolledBack(shift.ReasonRequested), nil
 	}
 	current, goal := p.SplitWeights(), withWeight(p, req.GetTarget(), int(req.GetWeight()))
 	if p.Shift.IsActive() && !req.GetForce() && p.Shift.Steps[len(p.Shift.Steps)-1][req.GetTarget()] == int(req.GetWeight()) ||

@@ -1,0 +1,60 @@
+package condition
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/shift"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// isBypassed reports whether splits send all clients of a pool elsewhere while it has no healthy droplet.
+func isBypassed(st *inventory.State, p *inventory.Pool) bool {
+	if !p.Backend.TargetOnly && len(p.Backend.Split) == 0 {
+		return false
+	}
+	isKept := func(r inventory.PendingRoute) bool { return r.From == p.Name }
+	isInSplit := false // a caller's role may hide the owner
+	for owner := range st.Pools.Values() {
+		if p.Backend.TargetOnly && slices.ContainsFunc(owner.PendingRoutes, isKept) {
+			return false
+		}
+		if len(owner.Backend.Split) == 0 || !slices.Contains(owner.SplitPools(), p.Name) {
+			continue
+		}
+		if weights := owner.SplitWeights(); weights[p.Name] > 0 && !hasHealthyPool(st, weights) {
+			return false
+		}
+		isInSplit = true
+	}
+	return isInSplit
+}
+
+func hasHealthyPool(st *inventory.State, weights inventory.SplitWeights) bool {
+	for pool := range weights {
+		if serving, unhealthy := CountServing(st, pool); serving > unhealthy {
+			return true
+		}
+	}
+	return false
+}
+
+// ofShift returns a condition if the pool's latest shift recently failed its analysis.
+func ofShift(st *inventory.State, p *inventory.Pool, now time.Time) []inventory.Condition {
+	s := p.Shift
+	if s == nil || s.RollbackReason == "" || s.RollbackReason == shift.ReasonRequested {
+		return nil
+	}
+	since := s.Started // only the event has the time of the rollback, and it may have been pruned
+	for i := range st.Events {
+		if e := &st.Events[i]; e.Type == shift.EventReverted && e.Pool == p.Name && e.Time.After(since) {
+			since = e.Time
+		}
+	}
+	if now.Sub(since) >= rollbackNotice {
+		return nil
+	}
+	return []inventory.Condition{ofPool(shift.EventReverted, p.Name, since,
+		fmt.Sprintf("traffic was rolled back to %s: %s", s.Weights, s.RollbackReason), "fix the cause, then repeat `doproxy traffic`")}
+}
