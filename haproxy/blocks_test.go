@@ -31,7 +31,7 @@ func TestNamedBlocks(t *testing.T) {
 		t.Error(err, warning)
 	}
 	r.leadsTo(map[string]string{"a.test/private": "403 Forbidden"})
-	write(strings.Replace(haproxy.DefaultTemplate(), "    use_backend ", "    http-request deny deny_status 410\n    use_backend ", 1))
+	write(strings.Replace(haproxy.DefaultTemplate(), "    use_backend %[var(txn.pool)]", "    http-request deny deny_status 410\n    use_backend %[var(txn.pool)]", 1))
 	if err := r.sync.Reload(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -115,7 +115,7 @@ func TestForwardedAddresses(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	r.cfg.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.9/32"), netip.MustParsePrefix("2001:db8:f::/48")}
-	r.template(strings.Replace(haproxy.DefaultTemplate(), "    use_backend ", "    http-request set-header Client %[src]\n    use_backend ", 1))
+	r.template(strings.Replace(haproxy.DefaultTemplate(), "    use_backend %[var(txn.pool)]", "    http-request set-header Client %[src]\n    use_backend %[var(txn.pool)]", 1))
 	r.serveHandler(mirrorRequest, inventory.Backend{Fall: 1000})
 	for header, want := range map[string]string{
 		"198.51.100.7": "198.51.100.7", "198.51.100.7:443": "198.51.100.7", "::ffff:198.51.100.7": "198.51.100.7",
