@@ -346,12 +346,12 @@ func TestLoopRetriesWhenItSays(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newRig(t, pool("web", 30))
 				defer r.cluster.Stop()
-				tries := 0
+				var tries atomic.Int32
 				r.cloud.create = func(context.Context, cloud.CreateRequest) error {
-					tries++
+					try := tries.Add(1)
 					due := r.cluster.State().Pools.Get("web").RetryAt
 					if late := time.Since(due); !due.IsZero() && (late < 0 || late > time.Second) {
-						t.Errorf("try %d comes %v after the time on record", tries, late)
+						t.Errorf("try %d comes %v after the time on record", try, late)
 					}
 					return refusal()
 				}
@@ -359,8 +359,8 @@ func TestLoopRetriesWhenItSays(t *testing.T) {
 				time.Sleep(time.Second)
 				r.scale("web", 1)
 				time.Sleep(time.Hour)
-				if tries < 10 {
-					t.Errorf("it was tried %d times in an hour", tries)
+				if tries.Load() < 10 {
+					t.Errorf("it was tried %d times in an hour", tries.Load())
 				}
 			})
 		})

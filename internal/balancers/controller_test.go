@@ -38,6 +38,9 @@ func TestLeaderKilledAtEveryStep(t *testing.T) {
 		"shrunk":  {func(w *world) { w.scale(2) }, small, 2, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if testing.Short() && c.creates > 1 {
+				t.Skip("it repeats the steps of the shorter cases")
+			}
 			step := 0
 			for wasKilled := true; wasKilled && !t.Failed(); {
 				step++

@@ -166,7 +166,7 @@ func (w *world) tick() {
 			}
 		case member == nil:
 			w.Put(w.Keys.Member(name), inventory.Member{Name: name, Joined: time.Now(), Droplet: n.droplet})
-		case report == nil || report.Drained == member.Drained.IsZero() || int(report.Sessions) != n.sessions:
+		case report == nil || report.Drained == member.Drained.IsZero() || report.Sessions != n.sessions:
 			w.Put(w.Keys.Node(name), map[string]any{
 				"name": name, "droplet": n.droplet, "haproxy": "running", "applied": 1, "binds": []string{"0.0.0.0:80"},
 				"drained": !member.Drained.IsZero(), "sessions": n.sessions,

@@ -34,7 +34,7 @@ func (e *explanation) addRequestRules(p *inventory.Pool, d *routing.Decision) bo
 	}
 	for i, r := range p.Backend.Redirects {
 		if r.Matches(d.Host, d.Path) {
-			status := int32(cmp.Or(r.Status, http.StatusPermanentRedirect)) //nolint:gosec // at most 308
+			status := int32(cmp.Or(r.Status, http.StatusPermanentRedirect))
 			e.respondf(status, "redirects to %s (backend.redirects[%d])", location(r, sent, e.url.RawQuery), i)
 			return true
 		}
