@@ -34,14 +34,13 @@ type configFile struct {
 	changedAt, lastChange time.Time
 	retryAt               time.Time        // after a write that failed
 	content               []byte           // as last written or found; nil: not known
-	stat                  os.FileInfo      // from then
+	stat                  os.FileInfo      // from when isEdited last read that content; nil: it has not
 	written               chan writeResult // gets the result of the write that is under way; nil: there is none
 	err                   error            // why the file is behind what HAProxy runs
 }
 
 type writeResult struct {
 	content []byte
-	stat    os.FileInfo
 	err     error
 	// mismatches are the backends whose servers the file gives other options than they
 	// got at run time, and which.
@@ -132,11 +131,7 @@ func (f *configFile) beginWrite(t *template.Template, cfg *config.Config) {
 		if err == nil && !bytes.Equal(content, before) {
 			err = f.write(content)
 		}
-		var stat os.FileInfo
-		if err == nil {
-			stat, err = os.Stat(f.path)
-		}
-		written <- writeResult{content, stat, err, strayed, beside}
+		written <- writeResult{content, err, strayed, beside}
 	}()
 }
 
@@ -152,19 +147,19 @@ func (f *configFile) endWrite(r writeResult) {
 		f.content, f.retryAt = nil, f.now().Add(retryWrite)
 		return
 	}
-	f.content, f.stat = r.content, r.stat
+	f.content, f.stat = r.content, nil
 }
 
 // isEdited reports whether another changed the file since it was last written.
 func (f *configFile) isEdited() bool {
-	if f.written != nil || f.content == nil || f.stat == nil {
+	if f.written != nil || f.content == nil {
 		return false
 	}
 	st, err := os.Stat(f.path)
 	if err != nil {
 		return true
 	}
-	if os.SameFile(st, f.stat) && st.Size() == f.stat.Size() && st.ModTime().Equal(f.stat.ModTime()) {
+	if f.stat != nil && os.SameFile(st, f.stat) && st.Size() == f.stat.Size() && st.ModTime().Equal(f.stat.ModTime()) {
 		return false
 	}
 	content, err := readRendering(f.path)
@@ -177,8 +172,7 @@ func (f *configFile) isEdited() bool {
 
 // found records that HAProxy runs what was found in the file.
 func (f *configFile) found(content []byte) {
-	f.content = content
-	f.stat, _ = os.Stat(f.path)
+	f.content, f.stat = content, nil
 	f.markChanged()
 }
 
@@ -193,8 +187,7 @@ func (f *configFile) replace(content []byte) error {
 		f.markChanged()
 		return err
 	}
-	f.content, f.err = content, nil
-	f.stat, _ = os.Stat(f.path)
+	f.content, f.stat, f.err = content, nil, nil
 	return nil
 }
 
