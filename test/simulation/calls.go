@@ -20,10 +20,15 @@ type repeats struct {
 
 // onCall gets each call of an agent to DigitalOcean.
 func (w *world) onCall(c *agenttest.Cluster, n *agenttest.Node, r *http.Request) {
-	if w.logCalls {
+	if w.options.LogCalls {
 		w.t.Logf("%9s  %s: %s %s", c.Elapsed(), n.Name, r.Method, r.URL.RequestURI())
 	}
 	w.checkCaller(c, n, r)
+	for _, f := range w.features {
+		if f.onCall != nil {
+			f.onCall(n, r)
+		}
+	}
 	if id, err := strconv.Atoi(path.Base(r.URL.Path)); err == nil && path.Dir(r.URL.Path) == "/v2/droplets" {
 		w.checkRepeats(n, id)
 		if r.Method == http.MethodDelete {

@@ -27,16 +27,19 @@ func drawKinds(random *rand.Rand) []kind {
 	return kinds
 }
 
-// happen has one thing happen that is possible now.
-func (w *world) happen() {
+// maxDraws is how often a step draws a kind before it concludes that none is possible.
+const maxDraws = 50
+
+// happen runs one event that is possible now, if there is one.
+func (w *world) happen(s step) {
 	total := 0
-	for _, k := range w.kinds {
+	for _, k := range s.kinds {
 		total += k.weight
 	}
-	for {
+	for range maxDraws {
 		n := w.random.IntN(total)
-		i := slices.IndexFunc(w.kinds, func(k kind) bool { n -= k.weight; return n < 0 })
-		if what, f := w.kinds[i].draw(w); f != nil {
+		i := slices.IndexFunc(s.kinds, func(k kind) bool { n -= k.weight; return n < 0 })
+		if what, f := s.kinds[i].draw(w); f != nil {
 			w.do(what, f)
 			return
 		}

@@ -22,11 +22,16 @@ var loads = []kind{
 }
 
 // configure gives a cluster its first limit, and a pool that follows its load if this history has one.
-func (w *world) configure(_ string, f *config.File) {
+func (w *world) configure(node string, f *config.File) {
 	f.Limits = inventory.Limits{Droplets: new(firstLimit)}
 	if w.followsLoad {
 		f.Pools[0].Min = 1
 		f.Pools[0].Autoscaling = &inventory.Autoscaling{Mode: inventory.AutoscalingOn, RequestsPerSecond: dropletLoad}
+	}
+	for _, active := range w.features {
+		if active.configure != nil {
+			active.configure(node, f)
+		}
 	}
 }
 

@@ -17,6 +17,12 @@ var restores = []kind{
 			backup := w.Store.Snapshot()
 			w.mu.Lock()
 			wanted, limit := slices.Clone(w.mayWant), w.limit.droplets
+			var onRestore []func()
+			for _, f := range w.features {
+				if f.onBackup != nil {
+					onRestore = append(onRestore, f.onBackup())
+				}
+			}
 			w.mu.Unlock()
 			w.endAfter(d, "the store has what it had "+d.String()+" ago", func() {
 				backup.BumpRevision(w.State().Revision + 1_000_000) // docs/disaster-recovery.md#restore-an-etcd-snapshot
@@ -27,6 +33,9 @@ var restores = []kind{
 				defer w.mu.Unlock()
 				if before != after { // the last check may have missed a whole term
 					w.leader, w.reached[RestoredLeaderKey] = leadership{after, time.Now()}, true
+				}
+				for _, restore := range onRestore {
+					restore()
 				}
 				w.mayWant, w.restored = wanted, time.Now()
 				w.limit.droplets, w.limit.allowed, w.limit.since = limit, max(limit, w.limit.allowed), time.Now()

@@ -18,15 +18,15 @@ import (
 	"github.com/doproxy/doproxy/test/agenttest"
 )
 
-const (
-	pool   = "web"
-	maxGap = 90 * time.Second
-)
+// pool is the pool that every history has.
+const pool = "web"
 
 // Options are what a history has.
 type Options struct {
 	Seed   uint64
 	Events int
+	// Features names the features that the history uses: see DrawFeatures.
+	Features []string
 	// LogCalls has each call of an agent to DigitalOcean in the log.
 	LogCalls bool
 }
@@ -35,13 +35,12 @@ type Options struct {
 // as little as possible. It returns the situations that occurred.
 func Run(t *testing.T, o Options) map[Situation]bool {
 	t.Helper()
-	drawFor := func(event int) *rand.Rand { return rand.New(rand.NewPCG(o.Seed, uint64(event))) }
-	random := drawFor(0)
+	random := numberedStream(o.Seed, 0)
 	lag := func() time.Duration { return time.Duration(random.IntN(8)) * time.Second }
 	w := &world{
-		t: t, seed: o.Seed, kinds: drawKinds(drawFor(-1)), random: random,
-		logCalls: o.LogCalls, clocks: map[*agenttest.Node]bool{},
-		limit: dropletLimit{droplets: firstLimit, allowed: firstLimit}, mayWant: []int{0},
+		t: t, seed: o.Seed, options: o, random: random,
+		clocks: map[*agenttest.Node]bool{},
+		limit:  dropletLimit{droplets: firstLimit, allowed: firstLimit}, mayWant: []int{0},
 		serving: map[int]time.Time{}, answered: map[int]time.Time{}, dismissed: map[int]time.Time{},
 		names: map[string]int{}, leaving: map[string]time.Time{}, deleted: map[string]time.Time{}, cuts: periods[link]{},
 		created: map[int]time.Time{}, existed: map[int]time.Time{}, repeats: map[int]repeats{}, addressed: map[string]time.Time{},
@@ -59,18 +58,20 @@ func Run(t *testing.T, o Options) map[Situation]bool {
 	}
 	w.followsLoad = random.IntN(4) == 0
 	w.createTime = time.Duration(random.IntN(3000)) * time.Millisecond
+	w.startFeatures()
+	for _, f := range w.features {
+		if f.options != nil {
+			f.options(&options)
+		}
+	}
 	agenttest.Run(t, options, func(c *agenttest.Cluster) {
 		w.Cluster, w.began = c, time.Now().Add(-c.Elapsed())
 		defer w.watch()()
 		w.do("scale web=3", func() { w.scale(3) })
-		w.next = time.Now()
-		for event := range o.Events {
-			w.random = drawFor(event + 1)
-			w.next = w.next.Add(time.Duration(float64(maxGap) * w.random.Float64() * w.random.Float64() * w.random.Float64()))
-			w.sleep(time.Until(w.next))
-			w.happen()
-		}
+		w.runHooks(func(h hooks) func() { return h.setup })
+		w.runEvents()
 		w.recover()
+		w.runHooks(func(h hooks) func() { return h.verify })
 	})
 	return w.reached
 }
@@ -81,9 +82,9 @@ type world struct {
 	t        *testing.T
 	seed     uint64
 	began    time.Time
-	kinds    []kind     // of which events are drawn
+	options  Options
+	features []activeFeature
 	random   *rand.Rand // of the event that is drawn
-	logCalls bool
 	// followsLoad says that the pool has the size for its load, and not one that was asked for.
 	followsLoad bool
 	// createTime is how long a call that creates droplets is on its way.
@@ -224,6 +225,7 @@ func (w *world) recover() {
 		w.do(end.what, end.do)
 	}
 	w.do("nothing fails any more", w.endFaults)
+	w.runHooks(func(h hooks) func() { return h.repair })
 	w.Await("all droplets are on record", func() error {
 		records := w.State().Droplets
 		for _, d := range w.ExistingDroplets() {

@@ -3,16 +3,18 @@ package simulation_test
 import (
 	"flag"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/doproxy/doproxy/test/simulation"
 )
 
 var (
-	first  = flag.Uint64("seed", 1, "the first seed")
-	count  = flag.Uint64("seeds", 20, "how many seeds")
-	calls  = flag.Bool("calls", false, "log the calls to DigitalOcean")
-	events = flag.Int("events", 25, "how many events a history has")
+	first    = flag.Uint64("seed", 1, "the first seed")
+	count    = flag.Uint64("seeds", 20, "how many seeds")
+	calls    = flag.Bool("calls", false, "log the calls to DigitalOcean")
+	features = flag.String("features", "drawn", "the features of each history, separated by commas")
+	events   = flag.Int("events", 25, "how many events a history has")
 )
 
 // TestHistories: whatever happens, doproxy keeps its promises, and comes to what was asked for.
@@ -20,7 +22,11 @@ func TestHistories(t *testing.T) {
 	for seed := *first; seed < *first+*count; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			for situation := range simulation.Run(t, simulation.Options{Seed: seed, Events: *events, LogCalls: *calls}) {
+			o := simulation.Options{Seed: seed, Events: *events, LogCalls: *calls, Features: simulation.DrawFeatures(seed)}
+			if *features != "drawn" {
+				o.Features = strings.FieldsFunc(*features, func(r rune) bool { return r == ',' })
+			}
+			for situation := range simulation.Run(t, o) {
 				t.Logf("seed %d reaches: %s", seed, situation)
 			}
 			if t.Failed() {

@@ -104,6 +104,11 @@ func (w *world) lookAtCloud() {
 	w.checkLeaving(state)
 	w.checkReportedDown(state)
 	w.checkLimit(count)
+	for _, f := range w.features {
+		if f.check != nil {
+			f.check(state)
+		}
+	}
 }
 
 // lacksQuorum says whether half of the nodes that report may be unable to check a droplet. w.mu is held.
