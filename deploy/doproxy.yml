@@ -354,6 +354,7 @@ pools:
     #      path: /api
     #      strip_prefix: false
     #      replace_prefix: /v2
+    #      split: false
     #  redirects:
     #    - host: www.example.com
     #      path: /blog

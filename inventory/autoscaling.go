@@ -167,6 +167,8 @@ type PoolSample struct {
 	Sessions map[string]float64 `json:"sessions,omitempty"`
 	// Generations has what was counted for the droplets of each generation, while a canary is judged.
 	Generations map[int64]GenerationSample `json:"generations,omitempty"`
+	// Split counts the logged requests of the pool's split routes during a shift, by the pool that served them.
+	Split map[string]GenerationSample `json:"split,omitempty"`
 }
 
 // Autoscaler is what the autoscaler knows of one pool. A new leader goes on from it.

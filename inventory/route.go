@@ -12,6 +12,8 @@ type Route struct {
 	// StripPrefix removes Path from the request, and ReplacePrefix substitutes another prefix.
 	StripPrefix   bool   `json:"strip_prefix,omitempty"`
 	ReplacePrefix string `json:"replace_prefix,omitempty" none:"none" check:"path"`
+	// Split limits Backend.Split to the routes that set it.
+	Split bool `json:"split,omitempty"`
 }
 
 // checkRoutes rejects entries that match nothing of their own.

@@ -42,12 +42,25 @@ func (all *violations) checkSplit(b *Backend) {
 		all.check(!seen[t.Pool], fmt.Sprintf("split[%d].pool", i), t.Pool, "is a duplicate: remove one")
 		sum, seen[t.Pool] = sum+t.Weight, true
 	}
+	for i, r := range b.Routes {
+		all.check(!r.Split || len(b.Split) > 0, fmt.Sprintf("routes[%d].split", i), true, "has no targets: list them in backend.split")
+	}
 	all.check(sum <= 100, "split", sum, "is the sum of the weights, which are percentages: use at most 100")
 	all.check(len(b.Split) <= maxSplitTargets, "split", len(b.Split), fmt.Sprintf("targets are too many: use at most %d", maxSplitTargets))
 	all.check(!b.TargetOnly || len(b.Hosts)+len(b.Paths)+len(b.Routes)+len(b.Split) == 0, "target_only", true,
 		"is for a pool without hosts, paths, routes and split: remove it, or those")
 	all.check(b.GenerationCookie == "" || b.GenerationCookie != b.StickyCookie, "generation_cookie", b.GenerationCookie,
 		"is also the sticky_cookie: choose another name")
+}
+
+// HasRouteSplit reports whether the split is limited to entries of Routes.
+func (b *Backend) HasRouteSplit() bool {
+	return slices.ContainsFunc(b.Routes, func(r Route) bool { return r.Split })
+}
+
+// Splits reports whether the split covers an entry of Routes, or with -1 the pool's other requests.
+func (b *Backend) Splits(entry int) bool {
+	return len(b.Split) > 0 && (!b.HasRouteSplit() || entry >= 0 && b.Routes[entry].Split)
 }
 
 // SplitWeights has the percentage of each pool of a split, including its owner. Pools at zero are omitted.

@@ -37,6 +37,13 @@ func (c Checks) Violations(v any, isGiven func(path string) bool) []Violation {
 	return w.found
 }
 
+// FieldViolations returns all that is wrong with the value of one field. Rules that involve the struct's other fields do not apply.
+func (c Checks) FieldViolations(f *Field, v reflect.Value) []Violation {
+	w := walk{checks: c}
+	w.field(f.Name, f, v)
+	return w.found
+}
+
 type walk struct {
 	checks  Checks
 	isGiven func(path string) bool

@@ -1432,8 +1432,8 @@ type Backend struct {
 	// A header, such as X-Request-Id, that is set to a new UUID in each request and its response.
 	// Default: none.
 	RequestId string `protobuf:"bytes,73,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Maximum request body size in MiB. Larger bodies get 413, and those without a Content-Length
-	// 411.
+	// Maximum request body size in MiB. Larger bodies get 413. Those without a Content-Length get
+	// 411 unless they fit in HAProxy's buffer.
 	// Values: 1 to 1000000, or 0 for no limit. Default: no limit.
 	MaxBodyMib    int32 `protobuf:"varint,74,opt,name=max_body_mib,json=maxBodyMib,proto3" json:"max_body_mib,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1854,6 +1854,8 @@ type Route struct {
 	// Replace the path prefix with this one, and send the original in X-Forwarded-Prefix.
 	// Default: none.
 	ReplacePrefix string `protobuf:"bytes,7,opt,name=replace_prefix,json=replacePrefix,proto3" json:"replace_prefix,omitempty"`
+	// Limit backend.split to the routes that set this.
+	Split         bool `protobuf:"varint,8,opt,name=split,proto3" json:"split,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1914,6 +1916,13 @@ func (x *Route) GetReplacePrefix() string {
 		return x.ReplacePrefix
 	}
 	return ""
+}
+
+func (x *Route) GetSplit() bool {
+	if x != nil {
+		return x.Split
+	}
+	return false
 }
 
 // A restriction on who may send requests. All of its requirements must be met.
@@ -6065,12 +6074,13 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x04pool\x18\x01 \x01(\tB\x03\xe0A\x02R\x04pool\x12\x1b\n" +
 	"\x06weight\x18\x02 \x01(\x05B\x03\xe0A\x01R\x06weight\x12\x1b\n" +
 	"\x06header\x18\x03 \x01(\tB\x03\xe0A\x01R\x06header\x12\x1b\n" +
-	"\x06cookie\x18\x04 \x01(\tB\x03\xe0A\x01R\x06cookie\"\x8d\x01\n" +
+	"\x06cookie\x18\x04 \x01(\tB\x03\xe0A\x01R\x06cookie\"\xa8\x01\n" +
 	"\x05Route\x12\x17\n" +
 	"\x04host\x18\x01 \x01(\tB\x03\xe0A\x01R\x04host\x12\x17\n" +
 	"\x04path\x18\x02 \x01(\tB\x03\xe0A\x01R\x04path\x12&\n" +
 	"\fstrip_prefix\x18\x06 \x01(\bB\x03\xe0A\x01R\vstripPrefix\x12*\n" +
-	"\x0ereplace_prefix\x18\a \x01(\tB\x03\xe0A\x01R\rreplacePrefix\"\x98\x02\n" +
+	"\x0ereplace_prefix\x18\a \x01(\tB\x03\xe0A\x01R\rreplacePrefix\x12\x19\n" +
+	"\x05split\x18\b \x01(\bB\x03\xe0A\x01R\x05split\"\x98\x02\n" +
 	"\n" +
 	"AccessRule\x12\x17\n" +
 	"\x04path\x18\x01 \x01(\tB\x03\xe0A\x01R\x04path\x12\x19\n" +

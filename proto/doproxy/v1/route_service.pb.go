@@ -397,7 +397,9 @@ type Split struct {
 	// Whether a pause keeps the shift from advancing.
 	Paused bool `protobuf:"varint,7,opt,name=paused,proto3" json:"paused,omitempty"`
 	// The nodes that lack the pool's latest change, as nodes/{node}. Only GetSplit sets it.
-	LaggingNodes  []string `protobuf:"bytes,8,rep,name=lagging_nodes,json=laggingNodes,proto3" json:"lagging_nodes,omitempty"`
+	LaggingNodes []string `protobuf:"bytes,8,rep,name=lagging_nodes,json=laggingNodes,proto3" json:"lagging_nodes,omitempty"`
+	// The hosts and paths that the split is limited to. Empty if it covers the whole pool.
+	Routes        []string `protobuf:"bytes,9,rep,name=routes,proto3" json:"routes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -484,6 +486,13 @@ func (x *Split) GetPaused() bool {
 func (x *Split) GetLaggingNodes() []string {
 	if x != nil {
 		return x.LaggingNodes
+	}
+	return nil
+}
+
+func (x *Split) GetRoutes() []string {
+	if x != nil {
+		return x.Routes
 	}
 	return nil
 }
@@ -585,7 +594,7 @@ const file_doproxy_v1_route_service_proto_rawDesc = "" +
 	"\x05force\x18\x06 \x01(\bB\x03\xe0A\x01R\x05force\x12(\n" +
 	"\rvalidate_only\x18\a \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\"\n" +
 	"\n" +
-	"request_id\x18\b \x01(\tB\x03\xe0A\x01R\trequestId\"\xb3\x02\n" +
+	"request_id\x18\b \x01(\tB\x03\xe0A\x01R\trequestId\"\xcb\x02\n" +
 	"\x05Split\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
 	"\x06shares\x18\x02 \x03(\v2\x16.doproxy.v1.SplitShareR\x06shares\x129\n" +
@@ -595,7 +604,8 @@ const file_doproxy_v1_route_service_proto_rawDesc = "" +
 	"\tcandidate\x18\x05 \x01(\tR\tcandidate\x12'\n" +
 	"\x0frollback_reason\x18\x06 \x01(\tR\x0erollbackReason\x12\x16\n" +
 	"\x06paused\x18\a \x01(\bR\x06paused\x12#\n" +
-	"\rlagging_nodes\x18\b \x03(\tR\flaggingNodes\"R\n" +
+	"\rlagging_nodes\x18\b \x03(\tR\flaggingNodes\x12\x16\n" +
+	"\x06routes\x18\t \x03(\tR\x06routes\"R\n" +
 	"\n" +
 	"SplitShare\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x16\n" +
