@@ -132,7 +132,7 @@ func PauseToProto(p *inventory.Pause) *pb.Pause { return shown[pb.Pause](p) }
 // leader writes into its record, such as a size that the autoscaler chose. It tells nothing of the user data.
 func PoolETag(meta *inventory.Meta, p *inventory.Pool) string {
 	spec := p.PoolSpec
-	spec.Template = spec.Template.WithUserData(meta.HashSecret)
+	spec.Template = hashedTemplate(meta, spec.Template)
 	desired := p.Desired
 	if p.DesiredBy == inventory.DesiredByAutoscaler {
 		desired = -1

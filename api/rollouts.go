@@ -55,12 +55,12 @@ func causeToProto(c *inventory.Cause) (identity, requestID string) {
 // TemplateToProto is a template with its user data, or without secrets with hashes in place of that.
 func TemplateToProto(meta *inventory.Meta, t inventory.Template, secrets bool) *pb.Template {
 	if !secrets {
-		t = t.WithUserData(meta.HashSecret)
+		t = hashedTemplate(meta, t)
 	}
 	return templateToProto(&t)
 }
 
 // TemplateChanges are the fields in which two templates differ, with hashes in place of user data.
 func TemplateChanges(meta *inventory.Meta, before, after inventory.Template) []*pb.FieldChange {
-	return changes(before.WithUserData(meta.HashSecret), after.WithUserData(meta.HashSecret))
+	return changes(hashedTemplate(meta, before), hashedTemplate(meta, after))
 }

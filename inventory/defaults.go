@@ -55,6 +55,7 @@ var DefaultTTL = schema.Declared[DNSName, int]("ttl", "default")
 
 // Normalize gives a specification the one form in which it is kept, so that equal ones can be compared.
 func (s *PoolSpec) Normalize() {
+	s.normalizeContainer()
 	s.Template.NameVariants()
 	s.Backend.normalizeRoutes()
 	if s.Autoscaling != nil {

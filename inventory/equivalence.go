@@ -13,6 +13,10 @@ import (
 func (t *Template) Hash() string {
 	hashed := *t
 	hashed.Project = ""
+	if t.Container != nil {
+		hashed.Container = new(*t.Container)
+		hashed.Container.Registry, hashed.Container.AppliedImage = nil, ""
+	}
 	data, err := json.Marshal(&hashed)
 	if err != nil {
 		panic(err) // strings and booleans always marshal

@@ -28,6 +28,8 @@ type Template struct {
 	Project string `json:"project,omitempty" none:"defaults.project" check:"project" changes:"nothing"`
 	// Variants are the kinds of droplets that the pool may have. None is one kind, of the fields above.
 	Variants []Variant `json:"variants,omitempty" none:"" most:"20"`
+	// Container replaces the user data. It is the same for all variants.
+	Container *Container `json:"container,omitempty"`
 }
 
 // Backend says how HAProxy balances over a pool. Zero values mean the defaults

@@ -12,15 +12,7 @@ import (
 // metrics are read from, and variables and headers that are secrets by their name or form. Each is what replace returns for the one before
 // and the path of its field. Hashes that stand for secrets are replaced likewise.
 func (s PoolSpec) WithSecrets(replace func(field, text string) string) PoolSpec {
-	variant := -1
-	s.Template = s.Template.WithUserData(func(text string) string {
-		field := "template.user_data"
-		if variant >= 0 {
-			field = VariantField(variant, field)
-		}
-		variant++
-		return replace(field, text)
-	})
+	s.Template = s.Template.WithSecrets(replace)
 	if s.Autoscaling != nil {
 		a := *s.Autoscaling
 		a.Metrics = slices.Clone(a.Metrics)
@@ -36,6 +28,33 @@ func (s PoolSpec) WithSecrets(replace func(field, text string) string) PoolSpec 
 	s.Backend.RequestHeaders = withSecrets(s.Backend.RequestHeaders, "backend.request_headers.", replace)
 	s.Backend.ResponseHeaders = withSecrets(s.Backend.ResponseHeaders, "backend.response_headers.", replace)
 	return s
+}
+
+// WithSecrets is PoolSpec.WithSecrets for a template.
+func (t Template) WithSecrets(replace func(field, text string) string) Template {
+	variant := -1
+	t = t.WithUserData(func(text string) string {
+		field := "template.user_data"
+		if variant >= 0 {
+			field = VariantField(variant, field)
+		}
+		variant++
+		return replace(field, text)
+	})
+	if t.Container == nil {
+		return t
+	}
+	c := *t.Container
+	t.Container = &c
+	c.Env, c.Secrets = withSecrets(c.Env, "template.container.env.", replace), maps.Clone(c.Secrets)
+	for name, value := range c.Secrets {
+		c.Secrets[name] = replace("template.container.secrets."+name, value)
+	}
+	if c.Registry != nil && c.Registry.Password != "" {
+		c.Registry = new(*c.Registry)
+		c.Registry.Password = replace("template.container.registry.password", c.Registry.Password)
+	}
+	return t
 }
 
 // withSecrets returns texts with others in place of those that are secrets by their name or form.

@@ -72,6 +72,12 @@ var Checks = schema.Checks{
 	"common_name":   matches(commonNamePattern, `must be a certificate's common name of up to 64 ASCII characters, or "*" for any`),
 	"location":      checkLocation,
 	"request_id":    checkRequestID,
+
+	"container_image": checkContainerImage,
+	"digest":          matches(digestPattern, "must be sha256: and 64 hexadecimal digits, or omitted to resolve the image's tag"),
+	"registry":        matches(registryPattern, "must be a host with an optional port, such as registry.example.com"),
+	"argument":        checkArgument,
+	"env":             checkEnv,
 }
 
 const (

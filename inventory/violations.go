@@ -34,6 +34,9 @@ func (s *PoolSpec) Violations() []Violation {
 	if s.Backend.TCPPort != 0 {
 		all.checkTCPPool(s)
 	}
+	if s.Template.Container != nil {
+		all.checkContainer(s)
+	}
 	if x := RemoteViolation(&s.Template, &s.Backend); x != nil {
 		all.check(false, "backend."+x.Field, x.Value, x.Fix)
 	}
@@ -99,6 +102,7 @@ func (t *Template) Violations() []Violation {
 		lacks := func(v Variant) bool { return f.of(v.Region, v.Size, v.Image) == "" }
 		switch first := slices.IndexFunc(t.Variants, lacks); {
 		case own != "":
+		case t.Container != nil && (f.name != "region" || len(t.Variants) == 0): // has a default
 		case !slices.ContainsFunc(t.Variants, func(v Variant) bool { return !lacks(v) }):
 			all.check(false, f.name, "", "must be one of DigitalOcean's slugs, such as "+f.example)
 		case first >= 0:

@@ -1022,7 +1022,10 @@ type Template struct {
 	Backups bool `protobuf:"varint,12,opt,name=backups,proto3" json:"backups,omitempty"`
 	// Name or ID of a DigitalOcean project. A change moves the droplets without replacing them.
 	// Default: defaults.project.
-	Project       string `protobuf:"bytes,13,opt,name=project,proto3" json:"project,omitempty"`
+	Project string `protobuf:"bytes,13,opt,name=project,proto3" json:"project,omitempty"`
+	// The container that each droplet runs, instead of user data. With it, size defaults to
+	// s-1vcpu-1gb, image to ubuntu-24-04-x64, and region to that of the load balancers.
+	Container     *Container `protobuf:"bytes,14,opt,name=container,proto3" json:"container,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1148,6 +1151,205 @@ func (x *Template) GetProject() string {
 	return ""
 }
 
+func (x *Template) GetContainer() *Container {
+	if x != nil {
+		return x.Container
+	}
+	return nil
+}
+
+// The application that a pool's droplets run.
+type Container struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// An image for linux/amd64, such as nginx:1.27 or registry.example.com/shop/web:v2.
+	Image string `protobuf:"bytes,1,opt,name=image,proto3" json:"image,omitempty"`
+	// The digest that droplets pull. doproxy sets it when the image changes.
+	Digest string `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`
+	// Set by a deploy to the image that was last applied. Applying that image again keeps the
+	// deployed one.
+	AppliedImage string `protobuf:"bytes,3,opt,name=applied_image,json=appliedImage,proto3" json:"applied_image,omitempty"`
+	// Replaces the image's CMD.
+	Command []string `protobuf:"bytes,4,rep,name=command,proto3" json:"command,omitempty"`
+	// The port that the application listens on. Also sets backend.port.
+	Port uint32 `protobuf:"varint,5,opt,name=port,proto3" json:"port,omitempty"`
+	// Environment variables. At most 16 KiB, together with the commands.
+	Env map[string]string `protobuf:"bytes,6,rep,name=env,proto3" json:"env,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Credentials for a private image. If omitted, the stored ones are kept.
+	Registry *Registry `protobuf:"bytes,7,opt,name=registry,proto3" json:"registry,omitempty"`
+	// Runs at most once per release, before any new droplet serves.
+	ReleaseCommand []string `protobuf:"bytes,8,rep,name=release_command,json=releaseCommand,proto3" json:"release_command,omitempty"`
+	// Time limit of the release command.
+	ReleaseTimeout *durationpb.Duration `protobuf:"bytes,9,opt,name=release_timeout,json=releaseTimeout,proto3" json:"release_timeout,omitempty"`
+	// Encrypted environment variables, shown as hashes. If omitted, the stored ones are kept.
+	Secrets       map[string]string `protobuf:"bytes,10,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Container) Reset() {
+	*x = Container{}
+	mi := &file_doproxy_v1_resources_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Container) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Container) ProtoMessage() {}
+
+func (x *Container) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_resources_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Container.ProtoReflect.Descriptor instead.
+func (*Container) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Container) GetImage() string {
+	if x != nil {
+		return x.Image
+	}
+	return ""
+}
+
+func (x *Container) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *Container) GetAppliedImage() string {
+	if x != nil {
+		return x.AppliedImage
+	}
+	return ""
+}
+
+func (x *Container) GetCommand() []string {
+	if x != nil {
+		return x.Command
+	}
+	return nil
+}
+
+func (x *Container) GetPort() uint32 {
+	if x != nil {
+		return x.Port
+	}
+	return 0
+}
+
+func (x *Container) GetEnv() map[string]string {
+	if x != nil {
+		return x.Env
+	}
+	return nil
+}
+
+func (x *Container) GetRegistry() *Registry {
+	if x != nil {
+		return x.Registry
+	}
+	return nil
+}
+
+func (x *Container) GetReleaseCommand() []string {
+	if x != nil {
+		return x.ReleaseCommand
+	}
+	return nil
+}
+
+func (x *Container) GetReleaseTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.ReleaseTimeout
+	}
+	return nil
+}
+
+func (x *Container) GetSecrets() map[string]string {
+	if x != nil {
+		return x.Secrets
+	}
+	return nil
+}
+
+// Credentials for a container registry. Changing them does not replace droplets.
+type Registry struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The only registry that receives the credentials.
+	Server string `protobuf:"bytes,1,opt,name=server,proto3" json:"server,omitempty"`
+	// The user name.
+	Username string `protobuf:"bytes,2,opt,name=username,proto3" json:"username,omitempty"`
+	// The password or access token. Stored encrypted and shown as a hash.
+	Password      string `protobuf:"bytes,3,opt,name=password,proto3" json:"password,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Registry) Reset() {
+	*x = Registry{}
+	mi := &file_doproxy_v1_resources_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Registry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Registry) ProtoMessage() {}
+
+func (x *Registry) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_resources_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Registry.ProtoReflect.Descriptor instead.
+func (*Registry) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Registry) GetServer() string {
+	if x != nil {
+		return x.Server
+	}
+	return ""
+}
+
+func (x *Registry) GetUsername() string {
+	if x != nil {
+		return x.Username
+	}
+	return ""
+}
+
+func (x *Registry) GetPassword() string {
+	if x != nil {
+		return x.Password
+	}
+	return ""
+}
+
 // One kind of droplet in a pool. Unset fields inherit from the template unless stated otherwise.
 // Changing capacity, weight, share or priority does not replace droplets.
 type Variant struct {
@@ -1195,7 +1397,7 @@ type Variant struct {
 
 func (x *Variant) Reset() {
 	*x = Variant{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[6]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1207,7 +1409,7 @@ func (x *Variant) String() string {
 func (*Variant) ProtoMessage() {}
 
 func (x *Variant) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[6]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1220,7 +1422,7 @@ func (x *Variant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Variant.ProtoReflect.Descriptor instead.
 func (*Variant) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{6}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Variant) GetName() string {
@@ -1442,7 +1644,7 @@ type Backend struct {
 
 func (x *Backend) Reset() {
 	*x = Backend{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[7]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1454,7 +1656,7 @@ func (x *Backend) String() string {
 func (*Backend) ProtoMessage() {}
 
 func (x *Backend) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[7]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1467,7 +1669,7 @@ func (x *Backend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backend.ProtoReflect.Descriptor instead.
 func (*Backend) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{7}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Backend) GetPort() uint32 {
@@ -1784,7 +1986,7 @@ type SplitTarget struct {
 
 func (x *SplitTarget) Reset() {
 	*x = SplitTarget{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[8]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1796,7 +1998,7 @@ func (x *SplitTarget) String() string {
 func (*SplitTarget) ProtoMessage() {}
 
 func (x *SplitTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[8]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1809,7 +2011,7 @@ func (x *SplitTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitTarget.ProtoReflect.Descriptor instead.
 func (*SplitTarget) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{8}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SplitTarget) GetPool() string {
@@ -1862,7 +2064,7 @@ type Route struct {
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[9]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1874,7 +2076,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[9]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1887,7 +2089,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{9}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Route) GetHost() string {
@@ -1950,7 +2152,7 @@ type AccessRule struct {
 
 func (x *AccessRule) Reset() {
 	*x = AccessRule{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1962,7 +2164,7 @@ func (x *AccessRule) String() string {
 func (*AccessRule) ProtoMessage() {}
 
 func (x *AccessRule) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1975,7 +2177,7 @@ func (x *AccessRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessRule.ProtoReflect.Descriptor instead.
 func (*AccessRule) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{10}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AccessRule) GetPath() string {
@@ -2035,7 +2237,7 @@ type Redirect struct {
 
 func (x *Redirect) Reset() {
 	*x = Redirect{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2047,7 +2249,7 @@ func (x *Redirect) String() string {
 func (*Redirect) ProtoMessage() {}
 
 func (x *Redirect) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2060,7 +2262,7 @@ func (x *Redirect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Redirect.ProtoReflect.Descriptor instead.
 func (*Redirect) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{11}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Redirect) GetHost() string {
@@ -2116,7 +2318,7 @@ type CookieOptions struct {
 
 func (x *CookieOptions) Reset() {
 	*x = CookieOptions{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2128,7 +2330,7 @@ func (x *CookieOptions) String() string {
 func (*CookieOptions) ProtoMessage() {}
 
 func (x *CookieOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2141,7 +2343,7 @@ func (x *CookieOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CookieOptions.ProtoReflect.Descriptor instead.
 func (*CookieOptions) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{12}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CookieOptions) GetMaxAge() *durationpb.Duration {
@@ -2185,7 +2387,7 @@ type Maintenance struct {
 
 func (x *Maintenance) Reset() {
 	*x = Maintenance{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2197,7 +2399,7 @@ func (x *Maintenance) String() string {
 func (*Maintenance) ProtoMessage() {}
 
 func (x *Maintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2210,7 +2412,7 @@ func (x *Maintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Maintenance.ProtoReflect.Descriptor instead.
 func (*Maintenance) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{13}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Maintenance) GetEnabled() bool {
@@ -2261,7 +2463,7 @@ type RateLimit struct {
 
 func (x *RateLimit) Reset() {
 	*x = RateLimit{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2273,7 +2475,7 @@ func (x *RateLimit) String() string {
 func (*RateLimit) ProtoMessage() {}
 
 func (x *RateLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2286,7 +2488,7 @@ func (x *RateLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RateLimit.ProtoReflect.Descriptor instead.
 func (*RateLimit) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{14}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RateLimit) GetRequests() int32 {
@@ -2327,7 +2529,7 @@ type BackendTls struct {
 
 func (x *BackendTls) Reset() {
 	*x = BackendTls{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2339,7 +2541,7 @@ func (x *BackendTls) String() string {
 func (*BackendTls) ProtoMessage() {}
 
 func (x *BackendTls) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2352,7 +2554,7 @@ func (x *BackendTls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackendTls.ProtoReflect.Descriptor instead.
 func (*BackendTls) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{15}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *BackendTls) GetCa() string {
@@ -2400,7 +2602,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2412,7 +2614,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2425,7 +2627,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{16}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Policy) GetBootDeadline() *durationpb.Duration {
@@ -2483,7 +2685,7 @@ type CreateBackoff struct {
 
 func (x *CreateBackoff) Reset() {
 	*x = CreateBackoff{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2495,7 +2697,7 @@ func (x *CreateBackoff) String() string {
 func (*CreateBackoff) ProtoMessage() {}
 
 func (x *CreateBackoff) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2508,7 +2710,7 @@ func (x *CreateBackoff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBackoff.ProtoReflect.Descriptor instead.
 func (*CreateBackoff) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{17}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CreateBackoff) GetMessage() string {
@@ -2573,7 +2775,7 @@ type LaggingNode struct {
 
 func (x *LaggingNode) Reset() {
 	*x = LaggingNode{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2585,7 +2787,7 @@ func (x *LaggingNode) String() string {
 func (*LaggingNode) ProtoMessage() {}
 
 func (x *LaggingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2598,7 +2800,7 @@ func (x *LaggingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaggingNode.ProtoReflect.Descriptor instead.
 func (*LaggingNode) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{18}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *LaggingNode) GetNode() string {
@@ -2692,7 +2894,7 @@ type Droplet struct {
 
 func (x *Droplet) Reset() {
 	*x = Droplet{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2704,7 +2906,7 @@ func (x *Droplet) String() string {
 func (*Droplet) ProtoMessage() {}
 
 func (x *Droplet) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2717,7 +2919,7 @@ func (x *Droplet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Droplet.ProtoReflect.Descriptor instead.
 func (*Droplet) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{19}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Droplet) GetName() string {
@@ -2962,7 +3164,7 @@ type Ejection struct {
 
 func (x *Ejection) Reset() {
 	*x = Ejection{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2974,7 +3176,7 @@ func (x *Ejection) String() string {
 func (*Ejection) ProtoMessage() {}
 
 func (x *Ejection) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2987,7 +3189,7 @@ func (x *Ejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ejection.ProtoReflect.Descriptor instead.
 func (*Ejection) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{20}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Ejection) GetStartTime() *timestamppb.Timestamp {
@@ -3039,7 +3241,7 @@ type ServerHealth struct {
 
 func (x *ServerHealth) Reset() {
 	*x = ServerHealth{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3051,7 +3253,7 @@ func (x *ServerHealth) String() string {
 func (*ServerHealth) ProtoMessage() {}
 
 func (x *ServerHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3064,7 +3266,7 @@ func (x *ServerHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerHealth.ProtoReflect.Descriptor instead.
 func (*ServerHealth) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{21}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ServerHealth) GetNode() string {
@@ -3172,7 +3374,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3184,7 +3386,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3197,7 +3399,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{22}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Node) GetName() string {
@@ -3422,7 +3624,7 @@ type RegionHealth struct {
 
 func (x *RegionHealth) Reset() {
 	*x = RegionHealth{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3434,7 +3636,7 @@ func (x *RegionHealth) String() string {
 func (*RegionHealth) ProtoMessage() {}
 
 func (x *RegionHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3447,7 +3649,7 @@ func (x *RegionHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionHealth.ProtoReflect.Descriptor instead.
 func (*RegionHealth) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{23}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RegionHealth) GetPool() string {
@@ -3516,7 +3718,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3528,7 +3730,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3541,7 +3743,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{24}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Condition) GetKey() string {
@@ -3648,7 +3850,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3660,7 +3862,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3673,7 +3875,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{25}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Event) GetId() string {
@@ -3766,7 +3968,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3778,7 +3980,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3791,7 +3993,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{26}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Settings) GetName() string {
@@ -3872,7 +4074,7 @@ type SettingsWarning struct {
 
 func (x *SettingsWarning) Reset() {
 	*x = SettingsWarning{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3884,7 +4086,7 @@ func (x *SettingsWarning) String() string {
 func (*SettingsWarning) ProtoMessage() {}
 
 func (x *SettingsWarning) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3897,7 +4099,7 @@ func (x *SettingsWarning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsWarning.ProtoReflect.Descriptor instead.
 func (*SettingsWarning) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{27}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SettingsWarning) GetField() string {
@@ -3954,7 +4156,7 @@ type LoadBalancers struct {
 
 func (x *LoadBalancers) Reset() {
 	*x = LoadBalancers{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3966,7 +4168,7 @@ func (x *LoadBalancers) String() string {
 func (*LoadBalancers) ProtoMessage() {}
 
 func (x *LoadBalancers) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3979,7 +4181,7 @@ func (x *LoadBalancers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadBalancers.ProtoReflect.Descriptor instead.
 func (*LoadBalancers) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{28}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *LoadBalancers) GetCount() int32 {
@@ -4055,7 +4257,7 @@ type Defaults struct {
 
 func (x *Defaults) Reset() {
 	*x = Defaults{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4067,7 +4269,7 @@ func (x *Defaults) String() string {
 func (*Defaults) ProtoMessage() {}
 
 func (x *Defaults) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4080,7 +4282,7 @@ func (x *Defaults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Defaults.ProtoReflect.Descriptor instead.
 func (*Defaults) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{29}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Defaults) GetSshKeys() []string {
@@ -4110,7 +4312,7 @@ type FirewallSettings struct {
 
 func (x *FirewallSettings) Reset() {
 	*x = FirewallSettings{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4122,7 +4324,7 @@ func (x *FirewallSettings) String() string {
 func (*FirewallSettings) ProtoMessage() {}
 
 func (x *FirewallSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4135,7 +4337,7 @@ func (x *FirewallSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirewallSettings.ProtoReflect.Descriptor instead.
 func (*FirewallSettings) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{30}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *FirewallSettings) GetManaged() bool {
@@ -4156,7 +4358,7 @@ type PoolFirewall struct {
 
 func (x *PoolFirewall) Reset() {
 	*x = PoolFirewall{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4168,7 +4370,7 @@ func (x *PoolFirewall) String() string {
 func (*PoolFirewall) ProtoMessage() {}
 
 func (x *PoolFirewall) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4181,7 +4383,7 @@ func (x *PoolFirewall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolFirewall.ProtoReflect.Descriptor instead.
 func (*PoolFirewall) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{31}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *PoolFirewall) GetInbound() []*InboundRule {
@@ -4207,7 +4409,7 @@ type InboundRule struct {
 
 func (x *InboundRule) Reset() {
 	*x = InboundRule{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4219,7 +4421,7 @@ func (x *InboundRule) String() string {
 func (*InboundRule) ProtoMessage() {}
 
 func (x *InboundRule) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4232,7 +4434,7 @@ func (x *InboundRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboundRule.ProtoReflect.Descriptor instead.
 func (*InboundRule) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{32}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *InboundRule) GetProtocol() string {
@@ -4281,7 +4483,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4293,7 +4495,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4306,7 +4508,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{33}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Limits) GetDroplets() int32 {
@@ -4399,7 +4601,7 @@ type Ingress struct {
 
 func (x *Ingress) Reset() {
 	*x = Ingress{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4411,7 +4613,7 @@ func (x *Ingress) String() string {
 func (*Ingress) ProtoMessage() {}
 
 func (x *Ingress) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4424,7 +4626,7 @@ func (x *Ingress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ingress.ProtoReflect.Descriptor instead.
 func (*Ingress) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{34}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Ingress) GetReservedIps() []string {
@@ -4571,7 +4773,7 @@ type Https struct {
 
 func (x *Https) Reset() {
 	*x = Https{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4583,7 +4785,7 @@ func (x *Https) String() string {
 func (*Https) ProtoMessage() {}
 
 func (x *Https) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4596,7 +4798,7 @@ func (x *Https) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Https.ProtoReflect.Descriptor instead.
 func (*Https) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{35}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Https) GetEmail() string {
@@ -4698,7 +4900,7 @@ type Notifications struct {
 
 func (x *Notifications) Reset() {
 	*x = Notifications{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4710,7 +4912,7 @@ func (x *Notifications) String() string {
 func (*Notifications) ProtoMessage() {}
 
 func (x *Notifications) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4723,7 +4925,7 @@ func (x *Notifications) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notifications.ProtoReflect.Descriptor instead.
 func (*Notifications) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{36}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Notifications) GetWebhooks() []*Webhook {
@@ -4776,7 +4978,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4788,7 +4990,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4801,7 +5003,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{37}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Webhook) GetName() string {
@@ -4903,7 +5105,7 @@ type SiteCertificate struct {
 
 func (x *SiteCertificate) Reset() {
 	*x = SiteCertificate{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4915,7 +5117,7 @@ func (x *SiteCertificate) String() string {
 func (*SiteCertificate) ProtoMessage() {}
 
 func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4928,7 +5130,7 @@ func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteCertificate.ProtoReflect.Descriptor instead.
 func (*SiteCertificate) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{38}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SiteCertificate) GetHost() string {
@@ -5061,7 +5263,7 @@ type DnsName struct {
 
 func (x *DnsName) Reset() {
 	*x = DnsName{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5073,7 +5275,7 @@ func (x *DnsName) String() string {
 func (*DnsName) ProtoMessage() {}
 
 func (x *DnsName) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5086,7 +5288,7 @@ func (x *DnsName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsName.ProtoReflect.Descriptor instead.
 func (*DnsName) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{39}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *DnsName) GetDomain() string {
@@ -5141,7 +5343,7 @@ type ReservedIp struct {
 
 func (x *ReservedIp) Reset() {
 	*x = ReservedIp{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5153,7 +5355,7 @@ func (x *ReservedIp) String() string {
 func (*ReservedIp) ProtoMessage() {}
 
 func (x *ReservedIp) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5166,7 +5368,7 @@ func (x *ReservedIp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReservedIp.ProtoReflect.Descriptor instead.
 func (*ReservedIp) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{40}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ReservedIp) GetName() string {
@@ -5264,7 +5466,7 @@ type DnsRecord struct {
 
 func (x *DnsRecord) Reset() {
 	*x = DnsRecord{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5276,7 +5478,7 @@ func (x *DnsRecord) String() string {
 func (*DnsRecord) ProtoMessage() {}
 
 func (x *DnsRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5289,7 +5491,7 @@ func (x *DnsRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsRecord.ProtoReflect.Descriptor instead.
 func (*DnsRecord) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{41}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *DnsRecord) GetFqdn() string {
@@ -5371,7 +5573,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5383,7 +5585,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5396,7 +5598,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{42}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Usage) GetDroplets() int32 {
@@ -5467,7 +5669,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5479,7 +5681,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5492,7 +5694,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{43}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Difference) GetType() string {
@@ -5559,7 +5761,7 @@ type Forecast struct {
 
 func (x *Forecast) Reset() {
 	*x = Forecast{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5571,7 +5773,7 @@ func (x *Forecast) String() string {
 func (*Forecast) ProtoMessage() {}
 
 func (x *Forecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5584,7 +5786,7 @@ func (x *Forecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forecast.ProtoReflect.Descriptor instead.
 func (*Forecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{44}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Forecast) GetCreates() []string {
@@ -5680,7 +5882,7 @@ type VariantForecast struct {
 
 func (x *VariantForecast) Reset() {
 	*x = VariantForecast{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5692,7 +5894,7 @@ func (x *VariantForecast) String() string {
 func (*VariantForecast) ProtoMessage() {}
 
 func (x *VariantForecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5705,7 +5907,7 @@ func (x *VariantForecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VariantForecast.ProtoReflect.Descriptor instead.
 func (*VariantForecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{45}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *VariantForecast) GetName() string {
@@ -5772,7 +5974,7 @@ type Pause struct {
 
 func (x *Pause) Reset() {
 	*x = Pause{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5784,7 +5986,7 @@ func (x *Pause) String() string {
 func (*Pause) ProtoMessage() {}
 
 func (x *Pause) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5797,7 +5999,7 @@ func (x *Pause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pause.ProtoReflect.Descriptor instead.
 func (*Pause) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{46}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Pause) GetStartTime() *timestamppb.Timestamp {
@@ -5836,7 +6038,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5848,7 +6050,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5861,7 +6063,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{47}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *FieldChange) GetField() string {
@@ -5976,7 +6178,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"apply_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x03R\tapplyTime\x12@\n" +
 	"\vrevert_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x03R\n" +
 	"revertTime\x12\x1b\n" +
-	"\x06reason\x18\x04 \x01(\tB\x03\xe0A\x03R\x06reason\"\xae\x03\n" +
+	"\x06reason\x18\x04 \x01(\tB\x03\xe0A\x03R\x06reason\"\xe8\x03\n" +
 	"\bTemplate\x12\x1b\n" +
 	"\x06region\x18\x01 \x01(\tB\x03\xe0A\x01R\x06region\x12\x17\n" +
 	"\x04size\x18\x02 \x01(\tB\x03\xe0A\x01R\x04size\x12\x19\n" +
@@ -5993,7 +6195,30 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	" \x01(\tB\x03\xe0A\x01R\x0euserDataSource\x124\n" +
 	"\bvariants\x18\v \x03(\v2\x13.doproxy.v1.VariantB\x03\xe0A\x01R\bvariants\x12\x1d\n" +
 	"\abackups\x18\f \x01(\bB\x03\xe0A\x01R\abackups\x12\x1d\n" +
-	"\aproject\x18\r \x01(\tB\x03\xe0A\x01R\aproject\"\xd5\x02\n" +
+	"\aproject\x18\r \x01(\tB\x03\xe0A\x01R\aproject\x128\n" +
+	"\tcontainer\x18\x0e \x01(\v2\x15.doproxy.v1.ContainerB\x03\xe0A\x01R\tcontainer\"\xc1\x04\n" +
+	"\tContainer\x12\x19\n" +
+	"\x05image\x18\x01 \x01(\tB\x03\xe0A\x02R\x05image\x12\x1b\n" +
+	"\x06digest\x18\x02 \x01(\tB\x03\xe0A\x01R\x06digest\x12(\n" +
+	"\rapplied_image\x18\x03 \x01(\tB\x03\xe0A\x01R\fappliedImage\x12\x1d\n" +
+	"\acommand\x18\x04 \x03(\tB\x03\xe0A\x01R\acommand\x12\x17\n" +
+	"\x04port\x18\x05 \x01(\rB\x03\xe0A\x01R\x04port\x125\n" +
+	"\x03env\x18\x06 \x03(\v2\x1e.doproxy.v1.Container.EnvEntryB\x03\xe0A\x01R\x03env\x125\n" +
+	"\bregistry\x18\a \x01(\v2\x14.doproxy.v1.RegistryB\x03\xe0A\x01R\bregistry\x12,\n" +
+	"\x0frelease_command\x18\b \x03(\tB\x03\xe0A\x01R\x0ereleaseCommand\x12G\n" +
+	"\x0frelease_timeout\x18\t \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\x0ereleaseTimeout\x12A\n" +
+	"\asecrets\x18\n" +
+	" \x03(\v2\".doproxy.v1.Container.SecretsEntryB\x03\xe0A\x01R\asecrets\x1a6\n" +
+	"\bEnvEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
+	"\fSecretsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"i\n" +
+	"\bRegistry\x12\x1b\n" +
+	"\x06server\x18\x01 \x01(\tB\x03\xe0A\x01R\x06server\x12\x1f\n" +
+	"\busername\x18\x02 \x01(\tB\x03\xe0A\x01R\busername\x12\x1f\n" +
+	"\bpassword\x18\x03 \x01(\tB\x03\xe0A\x01R\bpassword\"\xd5\x02\n" +
 	"\aVariant\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\x01R\x04name\x12\x1b\n" +
 	"\x06region\x18\x02 \x01(\tB\x03\xe0A\x01R\x06region\x12\x17\n" +
@@ -6534,7 +6759,7 @@ func file_doproxy_v1_resources_proto_rawDescGZIP() []byte {
 }
 
 var file_doproxy_v1_resources_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_doproxy_v1_resources_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
+var file_doproxy_v1_resources_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
 var file_doproxy_v1_resources_proto_goTypes = []any{
 	(Phase)(0),                    // 0: doproxy.v1.Phase
 	(Severity)(0),                 // 1: doproxy.v1.Severity
@@ -6545,177 +6770,186 @@ var file_doproxy_v1_resources_proto_goTypes = []any{
 	(*VariantRefusal)(nil),        // 6: doproxy.v1.VariantRefusal
 	(*StagedBackend)(nil),         // 7: doproxy.v1.StagedBackend
 	(*Template)(nil),              // 8: doproxy.v1.Template
-	(*Variant)(nil),               // 9: doproxy.v1.Variant
-	(*Backend)(nil),               // 10: doproxy.v1.Backend
-	(*SplitTarget)(nil),           // 11: doproxy.v1.SplitTarget
-	(*Route)(nil),                 // 12: doproxy.v1.Route
-	(*AccessRule)(nil),            // 13: doproxy.v1.AccessRule
-	(*Redirect)(nil),              // 14: doproxy.v1.Redirect
-	(*CookieOptions)(nil),         // 15: doproxy.v1.CookieOptions
-	(*Maintenance)(nil),           // 16: doproxy.v1.Maintenance
-	(*RateLimit)(nil),             // 17: doproxy.v1.RateLimit
-	(*BackendTls)(nil),            // 18: doproxy.v1.BackendTls
-	(*Policy)(nil),                // 19: doproxy.v1.Policy
-	(*CreateBackoff)(nil),         // 20: doproxy.v1.CreateBackoff
-	(*LaggingNode)(nil),           // 21: doproxy.v1.LaggingNode
-	(*Droplet)(nil),               // 22: doproxy.v1.Droplet
-	(*Ejection)(nil),              // 23: doproxy.v1.Ejection
-	(*ServerHealth)(nil),          // 24: doproxy.v1.ServerHealth
-	(*Node)(nil),                  // 25: doproxy.v1.Node
-	(*RegionHealth)(nil),          // 26: doproxy.v1.RegionHealth
-	(*Condition)(nil),             // 27: doproxy.v1.Condition
-	(*Event)(nil),                 // 28: doproxy.v1.Event
-	(*Settings)(nil),              // 29: doproxy.v1.Settings
-	(*SettingsWarning)(nil),       // 30: doproxy.v1.SettingsWarning
-	(*LoadBalancers)(nil),         // 31: doproxy.v1.LoadBalancers
-	(*Defaults)(nil),              // 32: doproxy.v1.Defaults
-	(*FirewallSettings)(nil),      // 33: doproxy.v1.FirewallSettings
-	(*PoolFirewall)(nil),          // 34: doproxy.v1.PoolFirewall
-	(*InboundRule)(nil),           // 35: doproxy.v1.InboundRule
-	(*Limits)(nil),                // 36: doproxy.v1.Limits
-	(*Ingress)(nil),               // 37: doproxy.v1.Ingress
-	(*Https)(nil),                 // 38: doproxy.v1.Https
-	(*Notifications)(nil),         // 39: doproxy.v1.Notifications
-	(*Webhook)(nil),               // 40: doproxy.v1.Webhook
-	(*SiteCertificate)(nil),       // 41: doproxy.v1.SiteCertificate
-	(*DnsName)(nil),               // 42: doproxy.v1.DnsName
-	(*ReservedIp)(nil),            // 43: doproxy.v1.ReservedIp
-	(*DnsRecord)(nil),             // 44: doproxy.v1.DnsRecord
-	(*Usage)(nil),                 // 45: doproxy.v1.Usage
-	(*Difference)(nil),            // 46: doproxy.v1.Difference
-	(*Forecast)(nil),              // 47: doproxy.v1.Forecast
-	(*VariantForecast)(nil),       // 48: doproxy.v1.VariantForecast
-	(*Pause)(nil),                 // 49: doproxy.v1.Pause
-	(*FieldChange)(nil),           // 50: doproxy.v1.FieldChange
-	nil,                           // 51: doproxy.v1.Backend.VariablesEntry
-	nil,                           // 52: doproxy.v1.Backend.RequestHeadersEntry
-	nil,                           // 53: doproxy.v1.Backend.ResponseHeadersEntry
-	nil,                           // 54: doproxy.v1.AccessRule.BasicAuthEntry
-	nil,                           // 55: doproxy.v1.Condition.ParametersEntry
-	nil,                           // 56: doproxy.v1.Event.ParametersEntry
-	(*timestamppb.Timestamp)(nil), // 57: google.protobuf.Timestamp
-	(*Autoscaling)(nil),           // 58: doproxy.v1.Autoscaling
-	(*SizeOverride)(nil),          // 59: doproxy.v1.SizeOverride
-	(*ScalingDecision)(nil),       // 60: doproxy.v1.ScalingDecision
-	(*Healing)(nil),               // 61: doproxy.v1.Healing
-	(*RolloutPolicy)(nil),         // 62: doproxy.v1.RolloutPolicy
-	(*Rollout)(nil),               // 63: doproxy.v1.Rollout
-	(*durationpb.Duration)(nil),   // 64: google.protobuf.Duration
-	(*AutoscalerForecast)(nil),    // 65: doproxy.v1.AutoscalerForecast
-	(*RolloutForecast)(nil),       // 66: doproxy.v1.RolloutForecast
+	(*Container)(nil),             // 9: doproxy.v1.Container
+	(*Registry)(nil),              // 10: doproxy.v1.Registry
+	(*Variant)(nil),               // 11: doproxy.v1.Variant
+	(*Backend)(nil),               // 12: doproxy.v1.Backend
+	(*SplitTarget)(nil),           // 13: doproxy.v1.SplitTarget
+	(*Route)(nil),                 // 14: doproxy.v1.Route
+	(*AccessRule)(nil),            // 15: doproxy.v1.AccessRule
+	(*Redirect)(nil),              // 16: doproxy.v1.Redirect
+	(*CookieOptions)(nil),         // 17: doproxy.v1.CookieOptions
+	(*Maintenance)(nil),           // 18: doproxy.v1.Maintenance
+	(*RateLimit)(nil),             // 19: doproxy.v1.RateLimit
+	(*BackendTls)(nil),            // 20: doproxy.v1.BackendTls
+	(*Policy)(nil),                // 21: doproxy.v1.Policy
+	(*CreateBackoff)(nil),         // 22: doproxy.v1.CreateBackoff
+	(*LaggingNode)(nil),           // 23: doproxy.v1.LaggingNode
+	(*Droplet)(nil),               // 24: doproxy.v1.Droplet
+	(*Ejection)(nil),              // 25: doproxy.v1.Ejection
+	(*ServerHealth)(nil),          // 26: doproxy.v1.ServerHealth
+	(*Node)(nil),                  // 27: doproxy.v1.Node
+	(*RegionHealth)(nil),          // 28: doproxy.v1.RegionHealth
+	(*Condition)(nil),             // 29: doproxy.v1.Condition
+	(*Event)(nil),                 // 30: doproxy.v1.Event
+	(*Settings)(nil),              // 31: doproxy.v1.Settings
+	(*SettingsWarning)(nil),       // 32: doproxy.v1.SettingsWarning
+	(*LoadBalancers)(nil),         // 33: doproxy.v1.LoadBalancers
+	(*Defaults)(nil),              // 34: doproxy.v1.Defaults
+	(*FirewallSettings)(nil),      // 35: doproxy.v1.FirewallSettings
+	(*PoolFirewall)(nil),          // 36: doproxy.v1.PoolFirewall
+	(*InboundRule)(nil),           // 37: doproxy.v1.InboundRule
+	(*Limits)(nil),                // 38: doproxy.v1.Limits
+	(*Ingress)(nil),               // 39: doproxy.v1.Ingress
+	(*Https)(nil),                 // 40: doproxy.v1.Https
+	(*Notifications)(nil),         // 41: doproxy.v1.Notifications
+	(*Webhook)(nil),               // 42: doproxy.v1.Webhook
+	(*SiteCertificate)(nil),       // 43: doproxy.v1.SiteCertificate
+	(*DnsName)(nil),               // 44: doproxy.v1.DnsName
+	(*ReservedIp)(nil),            // 45: doproxy.v1.ReservedIp
+	(*DnsRecord)(nil),             // 46: doproxy.v1.DnsRecord
+	(*Usage)(nil),                 // 47: doproxy.v1.Usage
+	(*Difference)(nil),            // 48: doproxy.v1.Difference
+	(*Forecast)(nil),              // 49: doproxy.v1.Forecast
+	(*VariantForecast)(nil),       // 50: doproxy.v1.VariantForecast
+	(*Pause)(nil),                 // 51: doproxy.v1.Pause
+	(*FieldChange)(nil),           // 52: doproxy.v1.FieldChange
+	nil,                           // 53: doproxy.v1.Container.EnvEntry
+	nil,                           // 54: doproxy.v1.Container.SecretsEntry
+	nil,                           // 55: doproxy.v1.Backend.VariablesEntry
+	nil,                           // 56: doproxy.v1.Backend.RequestHeadersEntry
+	nil,                           // 57: doproxy.v1.Backend.ResponseHeadersEntry
+	nil,                           // 58: doproxy.v1.AccessRule.BasicAuthEntry
+	nil,                           // 59: doproxy.v1.Condition.ParametersEntry
+	nil,                           // 60: doproxy.v1.Event.ParametersEntry
+	(*timestamppb.Timestamp)(nil), // 61: google.protobuf.Timestamp
+	(*Autoscaling)(nil),           // 62: doproxy.v1.Autoscaling
+	(*SizeOverride)(nil),          // 63: doproxy.v1.SizeOverride
+	(*ScalingDecision)(nil),       // 64: doproxy.v1.ScalingDecision
+	(*Healing)(nil),               // 65: doproxy.v1.Healing
+	(*RolloutPolicy)(nil),         // 66: doproxy.v1.RolloutPolicy
+	(*Rollout)(nil),               // 67: doproxy.v1.Rollout
+	(*durationpb.Duration)(nil),   // 68: google.protobuf.Duration
+	(*AutoscalerForecast)(nil),    // 69: doproxy.v1.AutoscalerForecast
+	(*RolloutForecast)(nil),       // 70: doproxy.v1.RolloutForecast
 }
 var file_doproxy_v1_resources_proto_depIdxs = []int32{
 	8,   // 0: doproxy.v1.Pool.template:type_name -> doproxy.v1.Template
-	10,  // 1: doproxy.v1.Pool.backend:type_name -> doproxy.v1.Backend
-	19,  // 2: doproxy.v1.Pool.policy:type_name -> doproxy.v1.Policy
-	57,  // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
-	20,  // 4: doproxy.v1.Pool.create_backoff:type_name -> doproxy.v1.CreateBackoff
-	49,  // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
-	57,  // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
-	27,  // 7: doproxy.v1.Pool.conditions:type_name -> doproxy.v1.Condition
-	21,  // 8: doproxy.v1.Pool.lagging_nodes:type_name -> doproxy.v1.LaggingNode
-	58,  // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
-	59,  // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
-	57,  // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
-	60,  // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
-	61,  // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
-	62,  // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
-	63,  // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
+	12,  // 1: doproxy.v1.Pool.backend:type_name -> doproxy.v1.Backend
+	21,  // 2: doproxy.v1.Pool.policy:type_name -> doproxy.v1.Policy
+	61,  // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
+	22,  // 4: doproxy.v1.Pool.create_backoff:type_name -> doproxy.v1.CreateBackoff
+	51,  // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
+	61,  // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
+	29,  // 7: doproxy.v1.Pool.conditions:type_name -> doproxy.v1.Condition
+	23,  // 8: doproxy.v1.Pool.lagging_nodes:type_name -> doproxy.v1.LaggingNode
+	62,  // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
+	63,  // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
+	61,  // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
+	64,  // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
+	65,  // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
+	66,  // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
+	67,  // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
 	7,   // 16: doproxy.v1.Pool.staged_backend:type_name -> doproxy.v1.StagedBackend
 	5,   // 17: doproxy.v1.Pool.variant_statuses:type_name -> doproxy.v1.VariantStatus
-	57,  // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
+	61,  // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
 	4,   // 19: doproxy.v1.Pool.warnings:type_name -> doproxy.v1.PoolWarning
-	34,  // 20: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
-	27,  // 21: doproxy.v1.Pool.traffic_problem:type_name -> doproxy.v1.Condition
+	36,  // 20: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
+	29,  // 21: doproxy.v1.Pool.traffic_problem:type_name -> doproxy.v1.Condition
 	6,   // 22: doproxy.v1.VariantStatus.refusal:type_name -> doproxy.v1.VariantRefusal
-	64,  // 23: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
-	57,  // 24: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
-	57,  // 25: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
-	57,  // 26: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
-	57,  // 27: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
-	9,   // 28: doproxy.v1.Template.variants:type_name -> doproxy.v1.Variant
-	64,  // 29: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
-	12,  // 30: doproxy.v1.Backend.routes:type_name -> doproxy.v1.Route
-	51,  // 31: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
-	11,  // 32: doproxy.v1.Backend.split:type_name -> doproxy.v1.SplitTarget
-	18,  // 33: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
-	64,  // 34: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
-	64,  // 35: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
-	52,  // 36: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
-	53,  // 37: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
-	17,  // 38: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
-	16,  // 39: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
-	13,  // 40: doproxy.v1.Backend.access:type_name -> doproxy.v1.AccessRule
-	14,  // 41: doproxy.v1.Backend.redirects:type_name -> doproxy.v1.Redirect
-	15,  // 42: doproxy.v1.Backend.sticky_cookie_options:type_name -> doproxy.v1.CookieOptions
-	54,  // 43: doproxy.v1.AccessRule.basic_auth:type_name -> doproxy.v1.AccessRule.BasicAuthEntry
-	64,  // 44: doproxy.v1.CookieOptions.max_age:type_name -> google.protobuf.Duration
-	64,  // 45: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
-	64,  // 46: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
-	64,  // 47: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
-	64,  // 48: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
-	57,  // 49: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
-	57,  // 50: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
-	0,   // 51: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
-	57,  // 52: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
-	57,  // 53: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
-	57,  // 54: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
-	24,  // 55: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
-	57,  // 56: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
-	23,  // 57: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
-	57,  // 58: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
-	57,  // 59: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
-	57,  // 60: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
-	57,  // 61: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
-	57,  // 62: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
-	57,  // 63: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
-	27,  // 64: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
-	26,  // 65: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
-	64,  // 66: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
-	55,  // 67: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
-	57,  // 68: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
-	1,   // 69: doproxy.v1.Condition.severity:type_name -> doproxy.v1.Severity
-	57,  // 70: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
-	56,  // 71: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
-	36,  // 72: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
-	37,  // 73: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
-	39,  // 74: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
-	32,  // 75: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
-	31,  // 76: doproxy.v1.Settings.load_balancers:type_name -> doproxy.v1.LoadBalancers
-	33,  // 77: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
-	30,  // 78: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
-	64,  // 79: doproxy.v1.LoadBalancers.replace_after:type_name -> google.protobuf.Duration
-	64,  // 80: doproxy.v1.LoadBalancers.drain_timeout:type_name -> google.protobuf.Duration
-	35,  // 81: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
-	42,  // 82: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
-	64,  // 83: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
-	64,  // 84: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
-	64,  // 85: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
-	64,  // 86: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
-	38,  // 87: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
-	64,  // 88: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
-	40,  // 89: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
-	2,   // 90: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
-	1,   // 91: doproxy.v1.Webhook.incidents:type_name -> doproxy.v1.Severity
-	57,  // 92: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
-	57,  // 93: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
-	57,  // 94: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
-	57,  // 95: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
-	64,  // 96: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
-	57,  // 97: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
-	57,  // 98: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
-	57,  // 99: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
-	57,  // 100: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
-	27,  // 101: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
-	65,  // 102: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
-	66,  // 103: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
-	48,  // 104: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
-	57,  // 105: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
-	106, // [106:106] is the sub-list for method output_type
-	106, // [106:106] is the sub-list for method input_type
-	106, // [106:106] is the sub-list for extension type_name
-	106, // [106:106] is the sub-list for extension extendee
-	0,   // [0:106] is the sub-list for field type_name
+	68,  // 23: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
+	61,  // 24: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
+	61,  // 25: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
+	61,  // 26: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
+	61,  // 27: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
+	11,  // 28: doproxy.v1.Template.variants:type_name -> doproxy.v1.Variant
+	9,   // 29: doproxy.v1.Template.container:type_name -> doproxy.v1.Container
+	53,  // 30: doproxy.v1.Container.env:type_name -> doproxy.v1.Container.EnvEntry
+	10,  // 31: doproxy.v1.Container.registry:type_name -> doproxy.v1.Registry
+	68,  // 32: doproxy.v1.Container.release_timeout:type_name -> google.protobuf.Duration
+	54,  // 33: doproxy.v1.Container.secrets:type_name -> doproxy.v1.Container.SecretsEntry
+	68,  // 34: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
+	14,  // 35: doproxy.v1.Backend.routes:type_name -> doproxy.v1.Route
+	55,  // 36: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
+	13,  // 37: doproxy.v1.Backend.split:type_name -> doproxy.v1.SplitTarget
+	20,  // 38: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
+	68,  // 39: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
+	68,  // 40: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
+	56,  // 41: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
+	57,  // 42: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
+	19,  // 43: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
+	18,  // 44: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
+	15,  // 45: doproxy.v1.Backend.access:type_name -> doproxy.v1.AccessRule
+	16,  // 46: doproxy.v1.Backend.redirects:type_name -> doproxy.v1.Redirect
+	17,  // 47: doproxy.v1.Backend.sticky_cookie_options:type_name -> doproxy.v1.CookieOptions
+	58,  // 48: doproxy.v1.AccessRule.basic_auth:type_name -> doproxy.v1.AccessRule.BasicAuthEntry
+	68,  // 49: doproxy.v1.CookieOptions.max_age:type_name -> google.protobuf.Duration
+	68,  // 50: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
+	68,  // 51: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	68,  // 52: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
+	68,  // 53: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
+	61,  // 54: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
+	61,  // 55: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
+	0,   // 56: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
+	61,  // 57: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
+	61,  // 58: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
+	61,  // 59: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
+	26,  // 60: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
+	61,  // 61: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
+	25,  // 62: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
+	61,  // 63: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
+	61,  // 64: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
+	61,  // 65: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
+	61,  // 66: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
+	61,  // 67: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
+	61,  // 68: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
+	29,  // 69: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
+	28,  // 70: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
+	68,  // 71: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
+	59,  // 72: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
+	61,  // 73: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
+	1,   // 74: doproxy.v1.Condition.severity:type_name -> doproxy.v1.Severity
+	61,  // 75: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
+	60,  // 76: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
+	38,  // 77: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
+	39,  // 78: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
+	41,  // 79: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
+	34,  // 80: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
+	33,  // 81: doproxy.v1.Settings.load_balancers:type_name -> doproxy.v1.LoadBalancers
+	35,  // 82: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
+	32,  // 83: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
+	68,  // 84: doproxy.v1.LoadBalancers.replace_after:type_name -> google.protobuf.Duration
+	68,  // 85: doproxy.v1.LoadBalancers.drain_timeout:type_name -> google.protobuf.Duration
+	37,  // 86: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
+	44,  // 87: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
+	68,  // 88: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
+	68,  // 89: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
+	68,  // 90: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
+	68,  // 91: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
+	40,  // 92: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
+	68,  // 93: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
+	42,  // 94: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
+	2,   // 95: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
+	1,   // 96: doproxy.v1.Webhook.incidents:type_name -> doproxy.v1.Severity
+	61,  // 97: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
+	61,  // 98: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
+	61,  // 99: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
+	61,  // 100: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
+	68,  // 101: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
+	61,  // 102: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
+	61,  // 103: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
+	61,  // 104: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
+	61,  // 105: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
+	29,  // 106: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
+	69,  // 107: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
+	70,  // 108: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
+	50,  // 109: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
+	61,  // 110: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
+	111, // [111:111] is the sub-list for method output_type
+	111, // [111:111] is the sub-list for method input_type
+	111, // [111:111] is the sub-list for extension type_name
+	111, // [111:111] is the sub-list for extension extendee
+	0,   // [0:111] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_resources_proto_init() }
@@ -6726,15 +6960,15 @@ func file_doproxy_v1_resources_proto_init() {
 	file_doproxy_v1_autoscaling_proto_init()
 	file_doproxy_v1_rollout_proto_init()
 	file_doproxy_v1_resources_proto_msgTypes[0].OneofWrappers = []any{}
-	file_doproxy_v1_resources_proto_msgTypes[30].OneofWrappers = []any{}
-	file_doproxy_v1_resources_proto_msgTypes[33].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[32].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[35].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doproxy_v1_resources_proto_rawDesc), len(file_doproxy_v1_resources_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   54,
+			NumMessages:   58,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
