@@ -86,6 +86,9 @@ type Options struct {
 	// not listed, a get returns 404, and a create or rebuild returns 422.
 	WithdrawnImages []string
 
+	// Managed are the load balancers and autoscale pools that the account lists.
+	Managed Managed
+
 	// DropletLimit is how many droplets the account may have; 0 is DefaultDropletLimit.
 	DropletLimit int
 

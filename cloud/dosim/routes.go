@@ -69,6 +69,7 @@ func (s *Sim) accountRoutes(api register) {
 }
 
 func (s *Sim) networkRoutes(api register) {
+	s.managedRoutes(api)
 	api("GET", "/v2/firewalls", s.listFirewalls)
 	api("POST", "/v2/firewalls", s.createFirewall)
 	api("GET", "/v2/firewalls/{firewall_id}", s.getFirewall)

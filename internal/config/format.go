@@ -30,6 +30,15 @@ func FormatDocument(pools []Pool, settings *inventory.Settings, header string) (
 		f.Limits, f.Ingress, f.Notifications, f.Defaults = &settings.Limits, &settings.Ingress, settings.Notifications, settings.Defaults
 		f.Firewalls = settings.Firewalls
 	}
+	return f.format(pools, header)
+}
+
+// FormatPartial is like FormatDocument, but writes no settings other than ingress, which may be nil. Applying it keeps the others.
+func FormatPartial(pools []Pool, ingress *inventory.Ingress, header string) ([]byte, error) {
+	return documentFile{Ingress: ingress}.format(pools, header)
+}
+
+func (f documentFile) format(pools []Pool, header string) ([]byte, error) {
 	for i := range pools {
 		f.Pools = append(f.Pools, poolFile(&pools[i]))
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/cloudaccount"
 	"github.com/doproxy/doproxy/internal/cli/command"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/session"
@@ -59,7 +60,7 @@ on current and future machines. That needs your own SSH login and a DigitalOcean
 	addRoleFlags(cmd, &in.grant)
 	f := cmd.Flags()
 	f.StringVar(&in.expires, "expires", "24h", "expire the invitation after this `TIME`, at most 7d")
-	f.StringVar(&in.configFile, "config", "", configUsage)
+	f.StringVar(&in.configFile, "config", "", cloudaccount.ConfigUsage)
 	f.BoolVar(&in.withSSH, "ssh", false, "also grant root logins on load balancers and droplets; requires --role admin")
 	f.StringSliceVar(&in.servers, "address", nil, "`HOST:PORT` at which the workstation reaches the API (default: the cluster's addresses)")
 	cmd.RunE = c.Run(func(s *session.Session, args []string) error {

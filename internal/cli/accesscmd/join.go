@@ -16,6 +16,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/cloudaccount"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/pki"
@@ -28,7 +29,6 @@ import (
 // These files are in the cluster directory, which `doproxy launch` also uses.
 const (
 	sshKeyFile = "id_ed25519"
-	launchFile = "launch.json"
 )
 
 func joinCommand(c *session.CLI) *cobra.Command {
@@ -74,7 +74,7 @@ func checkContextName(s *session.Session, name string) (string, error) {
 	if dir == "" {
 		return "", clierr.Usagef("cannot locate the configuration directory: set HOME or DOPROXY_CLI_CONFIG")
 	}
-	if _, err := os.Stat(filepath.Join(dir, launchFile)); err == nil {
+	if _, err := os.Stat(filepath.Join(dir, cloudaccount.LaunchFile)); err == nil {
 		return "", clierr.New(clierr.ExitRefused, fmt.Errorf("a cluster named %s was launched from this machine", name),
 			"to renew access to it, run `doproxy launch --name "+name+"`; for another cluster, choose another --name")
 	}

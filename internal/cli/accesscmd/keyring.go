@@ -14,6 +14,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/cloud/digitalocean"
+	"github.com/doproxy/doproxy/internal/cli/cloudaccount"
 	"github.com/doproxy/doproxy/internal/cli/progress"
 	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/openssh"
@@ -41,7 +42,7 @@ func openKeyring(s *session.Session, holder, configFile string) (*keyring, error
 		return nil, err
 	}
 	k := &keyring{s: s, uid: status.GetUid(), holder: holder}
-	if k.account, err = openAccount(s, configFile, s.ClusterDir(s.Via.Context)); err != nil {
+	if k.account, err = cloudaccount.Open(s, configFile, s.ClusterDir(s.Via.Context)); err != nil {
 		return nil, err
 	}
 	if _, err := k.listBalancers(status.GetNodes()); err != nil {

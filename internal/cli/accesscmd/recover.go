@@ -17,6 +17,7 @@ import (
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/cloud/digitalocean"
 	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/cloudaccount"
 	"github.com/doproxy/doproxy/internal/cli/command"
 	"github.com/doproxy/doproxy/internal/cli/progress"
 	"github.com/doproxy/doproxy/internal/cli/session"
@@ -54,7 +55,7 @@ DIGITALOCEAN_ACCESS_TOKEN or a prompt.`,
 		Example: "  doproxy access recover --name shop",
 	}
 	cmd.Flags().StringVar(&r.name, "name", "doproxy", "`NAME` that the cluster was launched with")
-	cmd.Flags().StringVar(&r.configFile, "config", "", configUsage)
+	cmd.Flags().StringVar(&r.configFile, "config", "", cloudaccount.ConfigUsage)
 	command.YesFlag(cmd, &r.yes)
 	cmd.RunE = c.RunOffline(func(s *session.Session, _ []string) error {
 		ctx, cancel := context.WithTimeoutCause(s.Ctx, cmp.Or(s.Flags.Timeout, recoveryTimeout), clierr.New(clierr.ExitTimeout,
@@ -74,7 +75,7 @@ func (r *recovery) run() (err error) {
 	if r.dir, err = checkContextName(r.s, r.name); err != nil {
 		return err
 	}
-	if r.account, err = openAccount(r.s, r.configFile, r.dir); err != nil {
+	if r.account, err = cloudaccount.Open(r.s, r.configFile, r.dir); err != nil {
 		return err
 	}
 	uid, err := r.findUID()

@@ -12,6 +12,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/cloudaccount"
 	"github.com/doproxy/doproxy/internal/cli/command"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/session"
@@ -30,7 +31,7 @@ unreachable, the command fails: run it again.`,
 		ValidArgsFunction: command.Complete(c, 1, subjectCandidates),
 	}
 	cmd.Flags().BoolVar(&withSSH, "ssh", false, "remove the SSH key even if NAME no longer has a certificate")
-	cmd.Flags().StringVar(&configFile, "config", "", configUsage)
+	cmd.Flags().StringVar(&configFile, "config", "", cloudaccount.ConfigUsage)
 	cmd.RunE = c.Run(func(s *session.Session, args []string) error { return revokeAccess(s, args[0], withSSH, configFile) })
 	return cmd
 }
