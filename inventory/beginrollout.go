@@ -46,6 +46,8 @@ func (s *State) StableGeneration(p *Pool) *Generation {
 	switch {
 	case stable == nil || stable.Template.IsEquivalent(&p.Template):
 		return nil
+	case !p.IsReleased(stable.Template.Container):
+		return nil // its droplets would never start
 	case r.IsStableRejected && r.Phase == RolloutProgressing && r.Paused == nil:
 		return nil
 	case p.IsFailing(r.Generation):

@@ -86,6 +86,9 @@ type Droplet struct {
 	// Ejection is the last one; nil if there was none lately.
 	Ejection *Ejection `json:"ejection,omitempty"`
 
+	// Boot is set while a container droplet boots.
+	Boot *Boot `json:"boot,omitempty"`
+
 	// Protected says that the droplet stays until an operator takes the protection
 	// away: no scale-in, no deadline and no delete request ends it.
 	Protected bool `json:"protected,omitempty"`

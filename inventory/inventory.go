@@ -190,6 +190,9 @@ type Pool struct {
 	// Shift is nil while the weights of Backend.Split are in effect. A server begins it, and the leader advances it.
 	Shift *Shift `json:"shift,omitempty"`
 
+	// Releases are the recent runs of release commands, the last changed one last. They are part of the pool so that a rebuild keeps them.
+	Releases []Release `json:"releases,omitempty"`
+
 	// The rest is the leader's.
 
 	// NextOrdinal is the number of the next name. Names are never used again.
@@ -202,6 +205,8 @@ type Pool struct {
 	// EarlyDeath says which droplet died last soon after it first served, or before, among the
 	// failures in a row; empty if none did.
 	EarlyDeath string `json:"early_death,omitempty"`
+	// BootFailure is the last of these failures if it was a container's.
+	BootFailure *BootFailure `json:"boot_failure,omitempty"`
 	// RefusedField is what the cloud refuses for good, so that no create can succeed
 	// before it is changed: a field of the pool's template as doproxy.yml names it, such
 	// as template.image, or TokenField. Empty: what Reason says may pass.
@@ -256,7 +261,7 @@ func (p *Pool) SizeWithoutBounds() int {
 // ClearFailures lets a pool that is held back after failures create at once.
 func (p *Pool) ClearFailures() {
 	p.Stopped, p.Failures, p.RetryAt, p.Reason, p.RefusedField, p.FailedGeneration = time.Time{}, 0, time.Time{}, "", "", 0
-	p.EarlyDeath, p.RefusedVariants = "", nil
+	p.EarlyDeath, p.RefusedVariants, p.BootFailure = "", nil, nil
 }
 
 // ServerState is what one node's HAProxy sees of one droplet.

@@ -141,7 +141,7 @@ const (
 	PausedManualStart PauseReason = "manual-start"
 	// PausedInconclusive means that the canary could be neither passed nor refused in time.
 	PausedInconclusive PauseReason = "inconclusive"
-	// PausedFailed means that new droplets went down after they had served.
+	// PausedFailed means that new droplets went down after they had served, or that their container or release command failed.
 	PausedFailed PauseReason = "failed"
 )
 
@@ -163,6 +163,8 @@ type Generation struct {
 	Analysis *Analysis `json:"analysis,omitempty"`
 	// Failure is why the leader stopped or rolled back this generation; empty if it did not.
 	Failure string `json:"failure,omitempty"`
+	// FailureLog has the last log lines of the droplet that Failure names.
+	FailureLog []string `json:"failure_log,omitempty"`
 
 	Mod Revision `json:"-"`
 

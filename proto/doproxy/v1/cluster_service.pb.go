@@ -1515,7 +1515,9 @@ type ApplyRequest struct {
 	// Apply a backend change to all nodes simultaneously instead of staging it on one node first.
 	AtOnce bool `protobuf:"varint,5,opt,name=at_once,json=atOnce,proto3" json:"at_once,omitempty"`
 	// Put the weights of backend.split into effect, even if a traffic shift has overridden them.
-	ResetShift    bool `protobuf:"varint,6,opt,name=reset_shift,json=resetShift,proto3" json:"reset_shift,omitempty"`
+	ResetShift bool `protobuf:"varint,6,opt,name=reset_shift,json=resetShift,proto3" json:"reset_shift,omitempty"`
+	// The pool comes from a backup, so its release command may have run already and is not started.
+	FromBackup    bool `protobuf:"varint,10,opt,name=from_backup,json=fromBackup,proto3" json:"from_backup,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1599,6 +1601,13 @@ func (x *ApplyRequest) GetAtOnce() bool {
 func (x *ApplyRequest) GetResetShift() bool {
 	if x != nil {
 		return x.ResetShift
+	}
+	return false
+}
+
+func (x *ApplyRequest) GetFromBackup() bool {
+	if x != nil {
+		return x.FromBackup
 	}
 	return false
 }
@@ -2977,7 +2986,7 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\x06filter\x18\x03 \x01(\v2\x17.doproxy.v1.EventFilterB\x03\xe0A\x01R\x06filter\"X\n" +
 	"\x13WatchEventsResponse\x12)\n" +
 	"\x06events\x18\x01 \x03(\v2\x11.doproxy.v1.EventR\x06events\x12\x16\n" +
-	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\xfb\x01\n" +
+	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\xa1\x02\n" +
 	"\fApplyRequest\x12&\n" +
 	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolH\x00R\x04pool\x122\n" +
 	"\bsettings\x18\x02 \x01(\v2\x14.doproxy.v1.SettingsH\x00R\bsettings\x12\x17\n" +
@@ -2985,7 +2994,10 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\rvalidate_only\x18\x04 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\x1c\n" +
 	"\aat_once\x18\x05 \x01(\bB\x03\xe0A\x01R\x06atOnce\x12$\n" +
 	"\vreset_shift\x18\x06 \x01(\bB\x03\xe0A\x01R\n" +
-	"resetShiftB\b\n" +
+	"resetShift\x12$\n" +
+	"\vfrom_backup\x18\n" +
+	" \x01(\bB\x03\xe0A\x01R\n" +
+	"fromBackupB\b\n" +
 	"\x06object\"\xa6\x01\n" +
 	"\rApplyResponse\x12,\n" +
 	"\x04pool\x18\x01 \x01(\v2\x16.doproxy.v1.PoolChangeH\x00R\x04pool\x128\n" +

@@ -305,8 +305,10 @@ type Pool struct {
 	Firewall *PoolFirewall `protobuf:"bytes,40,opt,name=firewall,proto3" json:"firewall,omitempty"`
 	// The worst problem that the pool's clients have, if any. Set by GetStatus, GetPool and ListPools.
 	TrafficProblem *Condition `protobuf:"bytes,50,opt,name=traffic_problem,json=trafficProblem,proto3" json:"traffic_problem,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Why new container droplets do not start, if they do not. Set by GetStatus, GetPool and ListPools.
+	StartFailure  *StartFailure `protobuf:"bytes,70,opt,name=start_failure,json=startFailure,proto3" json:"start_failure,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Pool) Reset() {
@@ -594,6 +596,13 @@ func (x *Pool) GetFirewall() *PoolFirewall {
 func (x *Pool) GetTrafficProblem() *Condition {
 	if x != nil {
 		return x.TrafficProblem
+	}
+	return nil
+}
+
+func (x *Pool) GetStartFailure() *StartFailure {
+	if x != nil {
+		return x.StartFailure
 	}
 	return nil
 }
@@ -2887,7 +2896,9 @@ type Droplet struct {
 	// Relative capacity. 0 in a pool without variants.
 	Capacity int32 `protobuf:"varint,31,opt,name=capacity,proto3" json:"capacity,omitempty"`
 	// HAProxy weight, derived from the capacity. 0 in a pool without variants.
-	Weight        int32 `protobuf:"varint,32,opt,name=weight,proto3" json:"weight,omitempty"`
+	Weight int32 `protobuf:"varint,32,opt,name=weight,proto3" json:"weight,omitempty"`
+	// What a booting container droplet is doing, such as "pulling the image".
+	BootMessage   string `protobuf:"bytes,50,opt,name=boot_message,json=bootMessage,proto3" json:"boot_message,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3144,6 +3155,13 @@ func (x *Droplet) GetWeight() int32 {
 		return x.Weight
 	}
 	return 0
+}
+
+func (x *Droplet) GetBootMessage() string {
+	if x != nil {
+		return x.BootMessage
+	}
+	return ""
 }
 
 // Outlier ejection: a droplet that passes its health check but performs badly receives no new
@@ -6092,7 +6110,7 @@ var File_doproxy_v1_resources_proto protoreflect.FileDescriptor
 const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\n" +
 	"\x1adoproxy/v1/resources.proto\x12\n" +
-	"doproxy.v1\x1a\x1cdoproxy/v1/autoscaling.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb0\x0f\n" +
+	"doproxy.v1\x1a\x1cdoproxy/v1/autoscaling.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xf4\x0f\n" +
 	"\x04Pool\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12/\n" +
 	"\x0fhostname_prefix\x18\x02 \x01(\tB\x06\xe0A\x01\xe0A\x05R\x0ehostnamePrefix\x12\"\n" +
@@ -6135,7 +6153,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\bwarnings\x18\" \x03(\v2\x17.doproxy.v1.PoolWarningB\x03\xe0A\x03R\bwarnings\x127\n" +
 	"\x15max_connections_total\x18# \x01(\x03B\x03\xe0A\x03R\x13maxConnectionsTotal\x129\n" +
 	"\bfirewall\x18( \x01(\v2\x18.doproxy.v1.PoolFirewallB\x03\xe0A\x01R\bfirewall\x12C\n" +
-	"\x0ftraffic_problem\x182 \x01(\v2\x15.doproxy.v1.ConditionB\x03\xe0A\x03R\x0etrafficProblem:,\xeaA)\n" +
+	"\x0ftraffic_problem\x182 \x01(\v2\x15.doproxy.v1.ConditionB\x03\xe0A\x03R\x0etrafficProblem\x12B\n" +
+	"\rstart_failure\x18F \x01(\v2\x18.doproxy.v1.StartFailureB\x03\xe0A\x03R\fstartFailure:,\xeaA)\n" +
 	"\fdoproxy/Pool\x12\fpools/{pool}*\x05pools2\x04poolB\n" +
 	"\n" +
 	"\b_desired\"\xef\x01\n" +
@@ -6363,8 +6382,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\vLaggingNode\x12(\n" +
 	"\x04node\x18\x01 \x01(\tB\x14\xe0A\x03\xfaA\x0e\n" +
 	"\fdoproxy/NodeR\x04node\x12\x19\n" +
-	"\x05error\x18\x02 \x01(\tB\x03\xe0A\x03R\x05error\"\xe4\n" +
-	"\n" +
+	"\x05error\x18\x02 \x01(\tB\x03\xe0A\x03R\x05error\"\x8c\v\n" +
 	"\aDroplet\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12\x1f\n" +
 	"\bhostname\x18\x02 \x01(\tB\x03\xe0A\x03R\bhostname\x12(\n" +
@@ -6409,7 +6427,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\avariant\x18\x1d \x01(\tB\x03\xe0A\x03R\avariant\x12.\n" +
 	"\x10placement_reason\x18\x1e \x01(\tB\x03\xe0A\x03R\x0fplacementReason\x12\x1f\n" +
 	"\bcapacity\x18\x1f \x01(\x05B\x03\xe0A\x03R\bcapacity\x12\x1b\n" +
-	"\x06weight\x18  \x01(\x05B\x03\xe0A\x03R\x06weight:H\xeaAE\n" +
+	"\x06weight\x18  \x01(\x05B\x03\xe0A\x03R\x06weight\x12&\n" +
+	"\fboot_message\x182 \x01(\tB\x03\xe0A\x03R\vbootMessage:H\xeaAE\n" +
 	"\x0fdoproxy/Droplet\x12\x1fpools/{pool}/droplets/{droplet}*\bdroplets2\adroplet\"\xbe\x01\n" +
 	"\bEjection\x12>\n" +
 	"\n" +
@@ -6829,9 +6848,10 @@ var file_doproxy_v1_resources_proto_goTypes = []any{
 	(*Healing)(nil),               // 65: doproxy.v1.Healing
 	(*RolloutPolicy)(nil),         // 66: doproxy.v1.RolloutPolicy
 	(*Rollout)(nil),               // 67: doproxy.v1.Rollout
-	(*durationpb.Duration)(nil),   // 68: google.protobuf.Duration
-	(*AutoscalerForecast)(nil),    // 69: doproxy.v1.AutoscalerForecast
-	(*RolloutForecast)(nil),       // 70: doproxy.v1.RolloutForecast
+	(*StartFailure)(nil),          // 68: doproxy.v1.StartFailure
+	(*durationpb.Duration)(nil),   // 69: google.protobuf.Duration
+	(*AutoscalerForecast)(nil),    // 70: doproxy.v1.AutoscalerForecast
+	(*RolloutForecast)(nil),       // 71: doproxy.v1.RolloutForecast
 }
 var file_doproxy_v1_resources_proto_depIdxs = []int32{
 	8,   // 0: doproxy.v1.Pool.template:type_name -> doproxy.v1.Template
@@ -6856,100 +6876,101 @@ var file_doproxy_v1_resources_proto_depIdxs = []int32{
 	4,   // 19: doproxy.v1.Pool.warnings:type_name -> doproxy.v1.PoolWarning
 	36,  // 20: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
 	29,  // 21: doproxy.v1.Pool.traffic_problem:type_name -> doproxy.v1.Condition
-	6,   // 22: doproxy.v1.VariantStatus.refusal:type_name -> doproxy.v1.VariantRefusal
-	68,  // 23: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
-	61,  // 24: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
-	61,  // 25: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
-	61,  // 26: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
-	61,  // 27: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
-	11,  // 28: doproxy.v1.Template.variants:type_name -> doproxy.v1.Variant
-	9,   // 29: doproxy.v1.Template.container:type_name -> doproxy.v1.Container
-	53,  // 30: doproxy.v1.Container.env:type_name -> doproxy.v1.Container.EnvEntry
-	10,  // 31: doproxy.v1.Container.registry:type_name -> doproxy.v1.Registry
-	68,  // 32: doproxy.v1.Container.release_timeout:type_name -> google.protobuf.Duration
-	54,  // 33: doproxy.v1.Container.secrets:type_name -> doproxy.v1.Container.SecretsEntry
-	68,  // 34: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
-	14,  // 35: doproxy.v1.Backend.routes:type_name -> doproxy.v1.Route
-	55,  // 36: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
-	13,  // 37: doproxy.v1.Backend.split:type_name -> doproxy.v1.SplitTarget
-	20,  // 38: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
-	68,  // 39: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
-	68,  // 40: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
-	56,  // 41: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
-	57,  // 42: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
-	19,  // 43: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
-	18,  // 44: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
-	15,  // 45: doproxy.v1.Backend.access:type_name -> doproxy.v1.AccessRule
-	16,  // 46: doproxy.v1.Backend.redirects:type_name -> doproxy.v1.Redirect
-	17,  // 47: doproxy.v1.Backend.sticky_cookie_options:type_name -> doproxy.v1.CookieOptions
-	58,  // 48: doproxy.v1.AccessRule.basic_auth:type_name -> doproxy.v1.AccessRule.BasicAuthEntry
-	68,  // 49: doproxy.v1.CookieOptions.max_age:type_name -> google.protobuf.Duration
-	68,  // 50: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
-	68,  // 51: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
-	68,  // 52: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
-	68,  // 53: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
-	61,  // 54: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
-	61,  // 55: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
-	0,   // 56: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
-	61,  // 57: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
-	61,  // 58: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
-	61,  // 59: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
-	26,  // 60: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
-	61,  // 61: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
-	25,  // 62: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
-	61,  // 63: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
-	61,  // 64: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
-	61,  // 65: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
-	61,  // 66: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
-	61,  // 67: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
-	61,  // 68: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
-	29,  // 69: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
-	28,  // 70: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
-	68,  // 71: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
-	59,  // 72: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
-	61,  // 73: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
-	1,   // 74: doproxy.v1.Condition.severity:type_name -> doproxy.v1.Severity
-	61,  // 75: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
-	60,  // 76: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
-	38,  // 77: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
-	39,  // 78: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
-	41,  // 79: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
-	34,  // 80: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
-	33,  // 81: doproxy.v1.Settings.load_balancers:type_name -> doproxy.v1.LoadBalancers
-	35,  // 82: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
-	32,  // 83: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
-	68,  // 84: doproxy.v1.LoadBalancers.replace_after:type_name -> google.protobuf.Duration
-	68,  // 85: doproxy.v1.LoadBalancers.drain_timeout:type_name -> google.protobuf.Duration
-	37,  // 86: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
-	44,  // 87: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
-	68,  // 88: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
-	68,  // 89: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
-	68,  // 90: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
-	68,  // 91: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
-	40,  // 92: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
-	68,  // 93: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
-	42,  // 94: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
-	2,   // 95: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
-	1,   // 96: doproxy.v1.Webhook.incidents:type_name -> doproxy.v1.Severity
-	61,  // 97: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
-	61,  // 98: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
-	61,  // 99: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
-	61,  // 100: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
-	68,  // 101: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
-	61,  // 102: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
-	61,  // 103: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
-	61,  // 104: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
-	61,  // 105: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
-	29,  // 106: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
-	69,  // 107: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
-	70,  // 108: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
-	50,  // 109: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
-	61,  // 110: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
-	111, // [111:111] is the sub-list for method output_type
-	111, // [111:111] is the sub-list for method input_type
-	111, // [111:111] is the sub-list for extension type_name
-	111, // [111:111] is the sub-list for extension extendee
-	0,   // [0:111] is the sub-list for field type_name
+	68,  // 22: doproxy.v1.Pool.start_failure:type_name -> doproxy.v1.StartFailure
+	6,   // 23: doproxy.v1.VariantStatus.refusal:type_name -> doproxy.v1.VariantRefusal
+	69,  // 24: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
+	61,  // 25: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
+	61,  // 26: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
+	61,  // 27: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
+	61,  // 28: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
+	11,  // 29: doproxy.v1.Template.variants:type_name -> doproxy.v1.Variant
+	9,   // 30: doproxy.v1.Template.container:type_name -> doproxy.v1.Container
+	53,  // 31: doproxy.v1.Container.env:type_name -> doproxy.v1.Container.EnvEntry
+	10,  // 32: doproxy.v1.Container.registry:type_name -> doproxy.v1.Registry
+	69,  // 33: doproxy.v1.Container.release_timeout:type_name -> google.protobuf.Duration
+	54,  // 34: doproxy.v1.Container.secrets:type_name -> doproxy.v1.Container.SecretsEntry
+	69,  // 35: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
+	14,  // 36: doproxy.v1.Backend.routes:type_name -> doproxy.v1.Route
+	55,  // 37: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
+	13,  // 38: doproxy.v1.Backend.split:type_name -> doproxy.v1.SplitTarget
+	20,  // 39: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
+	69,  // 40: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
+	69,  // 41: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
+	56,  // 42: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
+	57,  // 43: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
+	19,  // 44: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
+	18,  // 45: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
+	15,  // 46: doproxy.v1.Backend.access:type_name -> doproxy.v1.AccessRule
+	16,  // 47: doproxy.v1.Backend.redirects:type_name -> doproxy.v1.Redirect
+	17,  // 48: doproxy.v1.Backend.sticky_cookie_options:type_name -> doproxy.v1.CookieOptions
+	58,  // 49: doproxy.v1.AccessRule.basic_auth:type_name -> doproxy.v1.AccessRule.BasicAuthEntry
+	69,  // 50: doproxy.v1.CookieOptions.max_age:type_name -> google.protobuf.Duration
+	69,  // 51: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
+	69,  // 52: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	69,  // 53: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
+	69,  // 54: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
+	61,  // 55: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
+	61,  // 56: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
+	0,   // 57: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
+	61,  // 58: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
+	61,  // 59: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
+	61,  // 60: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
+	26,  // 61: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
+	61,  // 62: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
+	25,  // 63: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
+	61,  // 64: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
+	61,  // 65: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
+	61,  // 66: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
+	61,  // 67: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
+	61,  // 68: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
+	61,  // 69: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
+	29,  // 70: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
+	28,  // 71: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
+	69,  // 72: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
+	59,  // 73: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
+	61,  // 74: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
+	1,   // 75: doproxy.v1.Condition.severity:type_name -> doproxy.v1.Severity
+	61,  // 76: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
+	60,  // 77: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
+	38,  // 78: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
+	39,  // 79: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
+	41,  // 80: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
+	34,  // 81: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
+	33,  // 82: doproxy.v1.Settings.load_balancers:type_name -> doproxy.v1.LoadBalancers
+	35,  // 83: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
+	32,  // 84: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
+	69,  // 85: doproxy.v1.LoadBalancers.replace_after:type_name -> google.protobuf.Duration
+	69,  // 86: doproxy.v1.LoadBalancers.drain_timeout:type_name -> google.protobuf.Duration
+	37,  // 87: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
+	44,  // 88: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
+	69,  // 89: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
+	69,  // 90: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
+	69,  // 91: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
+	69,  // 92: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
+	40,  // 93: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
+	69,  // 94: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
+	42,  // 95: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
+	2,   // 96: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
+	1,   // 97: doproxy.v1.Webhook.incidents:type_name -> doproxy.v1.Severity
+	61,  // 98: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
+	61,  // 99: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
+	61,  // 100: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
+	61,  // 101: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
+	69,  // 102: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
+	61,  // 103: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
+	61,  // 104: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
+	61,  // 105: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
+	61,  // 106: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
+	29,  // 107: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
+	70,  // 108: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
+	71,  // 109: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
+	50,  // 110: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
+	61,  // 111: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
+	112, // [112:112] is the sub-list for method output_type
+	112, // [112:112] is the sub-list for method input_type
+	112, // [112:112] is the sub-list for extension type_name
+	112, // [112:112] is the sub-list for extension extendee
+	0,   // [0:112] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_resources_proto_init() }

@@ -335,8 +335,13 @@ type Rollout struct {
 	// The generation used for new droplets, other than the few that test the rollout. It is the
 	// stable generation until the current one has proved healthy.
 	NextGeneration int64 `protobuf:"varint,21,opt,name=next_generation,json=nextGeneration,proto3" json:"next_generation,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// State of the template's release command: "pending", "running", "succeeded", "skipped", "failed",
+	// "unverified" (the leader is finding out whether it ran) or "unknown". Empty if there is none.
+	ReleaseCommandState string `protobuf:"bytes,30,opt,name=release_command_state,json=releaseCommandState,proto3" json:"release_command_state,omitempty"`
+	// Why the last requested template does not start, if it does not.
+	StartFailure  *StartFailure `protobuf:"bytes,31,opt,name=start_failure,json=startFailure,proto3" json:"start_failure,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Rollout) Reset() {
@@ -516,6 +521,75 @@ func (x *Rollout) GetNextGeneration() int64 {
 	return 0
 }
 
+func (x *Rollout) GetReleaseCommandState() string {
+	if x != nil {
+		return x.ReleaseCommandState
+	}
+	return ""
+}
+
+func (x *Rollout) GetStartFailure() *StartFailure {
+	if x != nil {
+		return x.StartFailure
+	}
+	return nil
+}
+
+// A failure of a container or its release command.
+type StartFailure struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Human-readable description.
+	Message string `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
+	// The last lines of the log of cloud-init, the container or the release command, with secrets masked.
+	Log           []string `protobuf:"bytes,2,rep,name=log,proto3" json:"log,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StartFailure) Reset() {
+	*x = StartFailure{}
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StartFailure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StartFailure) ProtoMessage() {}
+
+func (x *StartFailure) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StartFailure.ProtoReflect.Descriptor instead.
+func (*StartFailure) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *StartFailure) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *StartFailure) GetLog() []string {
+	if x != nil {
+		return x.Log
+	}
+	return nil
+}
+
 // Why a rollout is paused.
 type RolloutPause struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -532,7 +606,7 @@ type RolloutPause struct {
 
 func (x *RolloutPause) Reset() {
 	*x = RolloutPause{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[4]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -544,7 +618,7 @@ func (x *RolloutPause) String() string {
 func (*RolloutPause) ProtoMessage() {}
 
 func (x *RolloutPause) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[4]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -557,7 +631,7 @@ func (x *RolloutPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutPause.ProtoReflect.Descriptor instead.
 func (*RolloutPause) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{4}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RolloutPause) GetStartTime() *timestamppb.Timestamp {
@@ -614,7 +688,7 @@ type Generation struct {
 
 func (x *Generation) Reset() {
 	*x = Generation{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[5]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -626,7 +700,7 @@ func (x *Generation) String() string {
 func (*Generation) ProtoMessage() {}
 
 func (x *Generation) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[5]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -639,7 +713,7 @@ func (x *Generation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Generation.ProtoReflect.Descriptor instead.
 func (*Generation) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{5}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Generation) GetName() string {
@@ -736,7 +810,7 @@ type CanaryAnalysis struct {
 
 func (x *CanaryAnalysis) Reset() {
 	*x = CanaryAnalysis{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[6]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -748,7 +822,7 @@ func (x *CanaryAnalysis) String() string {
 func (*CanaryAnalysis) ProtoMessage() {}
 
 func (x *CanaryAnalysis) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[6]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -761,7 +835,7 @@ func (x *CanaryAnalysis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CanaryAnalysis.ProtoReflect.Descriptor instead.
 func (*CanaryAnalysis) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{6}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CanaryAnalysis) GetTime() *timestamppb.Timestamp {
@@ -813,7 +887,7 @@ type CanaryMeasure struct {
 
 func (x *CanaryMeasure) Reset() {
 	*x = CanaryMeasure{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[7]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -825,7 +899,7 @@ func (x *CanaryMeasure) String() string {
 func (*CanaryMeasure) ProtoMessage() {}
 
 func (x *CanaryMeasure) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[7]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -838,7 +912,7 @@ func (x *CanaryMeasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CanaryMeasure.ProtoReflect.Descriptor instead.
 func (*CanaryMeasure) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{7}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CanaryMeasure) GetName() string {
@@ -910,7 +984,7 @@ type RolloutForecast struct {
 
 func (x *RolloutForecast) Reset() {
 	*x = RolloutForecast{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[8]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -922,7 +996,7 @@ func (x *RolloutForecast) String() string {
 func (*RolloutForecast) ProtoMessage() {}
 
 func (x *RolloutForecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[8]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -935,7 +1009,7 @@ func (x *RolloutForecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutForecast.ProtoReflect.Descriptor instead.
 func (*RolloutForecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{8}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RolloutForecast) GetGeneration() int64 {
@@ -1019,7 +1093,7 @@ const file_doproxy_v1_rollout_proto_rawDesc = "" +
 	"\bdroplets\x18\x01 \x01(\tB\x03\xe0A\x01R\bdroplets\x12:\n" +
 	"\bduration\x18\x02 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\bduration\x12&\n" +
 	"\fmin_requests\x18\x03 \x01(\x05B\x03\xe0A\x01R\vminRequests\x12:\n" +
-	"\bdeadline\x18\x04 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\bdeadline\"\xf1\a\n" +
+	"\bdeadline\x18\x04 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\bdeadline\"\xee\b\n" +
 	"\aRollout\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12#\n" +
 	"\n" +
@@ -1048,8 +1122,13 @@ const file_doproxy_v1_rollout_proto_rawDesc = "" +
 	"\x0fundo_generation\x18\x13 \x01(\x03B\x03\xe0A\x03R\x0eundoGeneration\x12F\n" +
 	"\x12protected_droplets\x18\x14 \x03(\tB\x17\xe0A\x03\xfaA\x11\n" +
 	"\x0fdoproxy/DropletR\x11protectedDroplets\x12,\n" +
-	"\x0fnext_generation\x18\x15 \x01(\x03B\x03\xe0A\x03R\x0enextGeneration:=\xeaA:\n" +
-	"\x0fdoproxy/Rollout\x12\x14pools/{pool}/rollout*\brollouts2\arollout\"\x8a\x01\n" +
+	"\x0fnext_generation\x18\x15 \x01(\x03B\x03\xe0A\x03R\x0enextGeneration\x127\n" +
+	"\x15release_command_state\x18\x1e \x01(\tB\x03\xe0A\x03R\x13releaseCommandState\x12B\n" +
+	"\rstart_failure\x18\x1f \x01(\v2\x18.doproxy.v1.StartFailureB\x03\xe0A\x03R\fstartFailure:=\xeaA:\n" +
+	"\x0fdoproxy/Rollout\x12\x14pools/{pool}/rollout*\brollouts2\arollout\"D\n" +
+	"\fStartFailure\x12\x1d\n" +
+	"\amessage\x18\x01 \x01(\tB\x03\xe0A\x03R\amessage\x12\x15\n" +
+	"\x03log\x18\x02 \x03(\tB\x03\xe0A\x03R\x03log\"\x8a\x01\n" +
 	"\fRolloutPause\x12>\n" +
 	"\n" +
 	"start_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x03R\tstartTime\x12\x1b\n" +
@@ -1110,47 +1189,49 @@ func file_doproxy_v1_rollout_proto_rawDescGZIP() []byte {
 	return file_doproxy_v1_rollout_proto_rawDescData
 }
 
-var file_doproxy_v1_rollout_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_doproxy_v1_rollout_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_doproxy_v1_rollout_proto_goTypes = []any{
 	(*Healing)(nil),               // 0: doproxy.v1.Healing
 	(*RolloutPolicy)(nil),         // 1: doproxy.v1.RolloutPolicy
 	(*Canary)(nil),                // 2: doproxy.v1.Canary
 	(*Rollout)(nil),               // 3: doproxy.v1.Rollout
-	(*RolloutPause)(nil),          // 4: doproxy.v1.RolloutPause
-	(*Generation)(nil),            // 5: doproxy.v1.Generation
-	(*CanaryAnalysis)(nil),        // 6: doproxy.v1.CanaryAnalysis
-	(*CanaryMeasure)(nil),         // 7: doproxy.v1.CanaryMeasure
-	(*RolloutForecast)(nil),       // 8: doproxy.v1.RolloutForecast
-	(*durationpb.Duration)(nil),   // 9: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 10: google.protobuf.Timestamp
+	(*StartFailure)(nil),          // 4: doproxy.v1.StartFailure
+	(*RolloutPause)(nil),          // 5: doproxy.v1.RolloutPause
+	(*Generation)(nil),            // 6: doproxy.v1.Generation
+	(*CanaryAnalysis)(nil),        // 7: doproxy.v1.CanaryAnalysis
+	(*CanaryMeasure)(nil),         // 8: doproxy.v1.CanaryMeasure
+	(*RolloutForecast)(nil),       // 9: doproxy.v1.RolloutForecast
+	(*durationpb.Duration)(nil),   // 10: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 11: google.protobuf.Timestamp
 }
 var file_doproxy_v1_rollout_proto_depIdxs = []int32{
-	9,  // 0: doproxy.v1.Healing.unhealthy_after:type_name -> google.protobuf.Duration
-	9,  // 1: doproxy.v1.RolloutPolicy.min_healthy_time:type_name -> google.protobuf.Duration
-	9,  // 2: doproxy.v1.RolloutPolicy.healthy_deadline:type_name -> google.protobuf.Duration
-	9,  // 3: doproxy.v1.RolloutPolicy.weight_ramp:type_name -> google.protobuf.Duration
+	10, // 0: doproxy.v1.Healing.unhealthy_after:type_name -> google.protobuf.Duration
+	10, // 1: doproxy.v1.RolloutPolicy.min_healthy_time:type_name -> google.protobuf.Duration
+	10, // 2: doproxy.v1.RolloutPolicy.healthy_deadline:type_name -> google.protobuf.Duration
+	10, // 3: doproxy.v1.RolloutPolicy.weight_ramp:type_name -> google.protobuf.Duration
 	2,  // 4: doproxy.v1.RolloutPolicy.canary:type_name -> doproxy.v1.Canary
-	9,  // 5: doproxy.v1.Canary.duration:type_name -> google.protobuf.Duration
-	9,  // 6: doproxy.v1.Canary.deadline:type_name -> google.protobuf.Duration
-	10, // 7: doproxy.v1.Rollout.phase_time:type_name -> google.protobuf.Timestamp
-	10, // 8: doproxy.v1.Rollout.start_time:type_name -> google.protobuf.Timestamp
-	10, // 9: doproxy.v1.Rollout.progress_time:type_name -> google.protobuf.Timestamp
-	10, // 10: doproxy.v1.Rollout.stall_time:type_name -> google.protobuf.Timestamp
-	4,  // 11: doproxy.v1.Rollout.pause:type_name -> doproxy.v1.RolloutPause
-	6,  // 12: doproxy.v1.Rollout.analysis:type_name -> doproxy.v1.CanaryAnalysis
-	10, // 13: doproxy.v1.RolloutPause.start_time:type_name -> google.protobuf.Timestamp
-	10, // 14: doproxy.v1.Generation.create_time:type_name -> google.protobuf.Timestamp
-	10, // 15: doproxy.v1.Generation.complete_time:type_name -> google.protobuf.Timestamp
-	10, // 16: doproxy.v1.Generation.end_time:type_name -> google.protobuf.Timestamp
-	6,  // 17: doproxy.v1.Generation.analysis:type_name -> doproxy.v1.CanaryAnalysis
-	10, // 18: doproxy.v1.CanaryAnalysis.time:type_name -> google.protobuf.Timestamp
-	10, // 19: doproxy.v1.CanaryAnalysis.start_time:type_name -> google.protobuf.Timestamp
-	7,  // 20: doproxy.v1.CanaryAnalysis.measures:type_name -> doproxy.v1.CanaryMeasure
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	10, // 5: doproxy.v1.Canary.duration:type_name -> google.protobuf.Duration
+	10, // 6: doproxy.v1.Canary.deadline:type_name -> google.protobuf.Duration
+	11, // 7: doproxy.v1.Rollout.phase_time:type_name -> google.protobuf.Timestamp
+	11, // 8: doproxy.v1.Rollout.start_time:type_name -> google.protobuf.Timestamp
+	11, // 9: doproxy.v1.Rollout.progress_time:type_name -> google.protobuf.Timestamp
+	11, // 10: doproxy.v1.Rollout.stall_time:type_name -> google.protobuf.Timestamp
+	5,  // 11: doproxy.v1.Rollout.pause:type_name -> doproxy.v1.RolloutPause
+	7,  // 12: doproxy.v1.Rollout.analysis:type_name -> doproxy.v1.CanaryAnalysis
+	4,  // 13: doproxy.v1.Rollout.start_failure:type_name -> doproxy.v1.StartFailure
+	11, // 14: doproxy.v1.RolloutPause.start_time:type_name -> google.protobuf.Timestamp
+	11, // 15: doproxy.v1.Generation.create_time:type_name -> google.protobuf.Timestamp
+	11, // 16: doproxy.v1.Generation.complete_time:type_name -> google.protobuf.Timestamp
+	11, // 17: doproxy.v1.Generation.end_time:type_name -> google.protobuf.Timestamp
+	7,  // 18: doproxy.v1.Generation.analysis:type_name -> doproxy.v1.CanaryAnalysis
+	11, // 19: doproxy.v1.CanaryAnalysis.time:type_name -> google.protobuf.Timestamp
+	11, // 20: doproxy.v1.CanaryAnalysis.start_time:type_name -> google.protobuf.Timestamp
+	8,  // 21: doproxy.v1.CanaryAnalysis.measures:type_name -> doproxy.v1.CanaryMeasure
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_rollout_proto_init() }
@@ -1164,7 +1245,7 @@ func file_doproxy_v1_rollout_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doproxy_v1_rollout_proto_rawDesc), len(file_doproxy_v1_rollout_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -437,9 +437,12 @@ type ResumeRolloutRequest struct {
 	// Optional idempotency key, valid for one hour. See ScalePoolRequest.request_id.
 	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Dry run: validate the request and return the result without changing anything.
-	ValidateOnly  bool `protobuf:"varint,4,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ValidateOnly bool `protobuf:"varint,4,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// What to do with a release command that did not succeed: "retry" or "skip". Required if its
+	// outcome is unknown. A failed command is retried by default.
+	ReleaseCommand string `protobuf:"bytes,5,opt,name=release_command,json=releaseCommand,proto3" json:"release_command,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ResumeRolloutRequest) Reset() {
@@ -498,6 +501,13 @@ func (x *ResumeRolloutRequest) GetValidateOnly() bool {
 		return x.ValidateOnly
 	}
 	return false
+}
+
+func (x *ResumeRolloutRequest) GetReleaseCommand() string {
+	if x != nil {
+		return x.ReleaseCommand
+	}
+	return ""
 }
 
 type PromoteRolloutRequest struct {
@@ -894,7 +904,7 @@ const file_doproxy_v1_rollout_service_proto_rawDesc = "" +
 	"generation\x12\"\n" +
 	"\n" +
 	"request_id\x18\x04 \x01(\tB\x03\xe0A\x01R\trequestId\x12(\n" +
-	"\rvalidate_only\x18\x05 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\xb6\x01\n" +
+	"\rvalidate_only\x18\x05 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\xe4\x01\n" +
 	"\x14ResumeRolloutRequest\x12+\n" +
 	"\x04name\x18\x01 \x01(\tB\x17\xe0A\x02\xfaA\x11\n" +
 	"\x0fdoproxy/RolloutR\x04name\x12#\n" +
@@ -903,7 +913,8 @@ const file_doproxy_v1_rollout_service_proto_rawDesc = "" +
 	"generation\x12\"\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\x03\xe0A\x01R\trequestId\x12(\n" +
-	"\rvalidate_only\x18\x04 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\xb7\x01\n" +
+	"\rvalidate_only\x18\x04 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12,\n" +
+	"\x0frelease_command\x18\x05 \x01(\tB\x03\xe0A\x01R\x0ereleaseCommand\"\xb7\x01\n" +
 	"\x15PromoteRolloutRequest\x12+\n" +
 	"\x04name\x18\x01 \x01(\tB\x17\xe0A\x02\xfaA\x11\n" +
 	"\x0fdoproxy/RolloutR\x04name\x12#\n" +
