@@ -63,7 +63,7 @@ func Install(ctx context.Context, step Step, node, dir string, o Options, progre
 	if cfg.Node != node {
 		return Report{}, fmt.Errorf("SSH reached the node %s instead: pass --ssh-host %s=HOST", cfg.Node, node)
 	}
-	return (&installer{Options: o, machine: &host{dir: dir, cfg: cfg, progress: progress}, progress: progress}).run(ctx, step)
+	return RunStep(ctx, &host{dir: dir, cfg: cfg, progress: progress}, step, o, progress)
 }
 
 // loadEnvironment sets the variables in the agent's EnvironmentFile, which may hold the token.
@@ -82,14 +82,14 @@ func loadEnvironment(file string) error {
 
 func (h *host) file(name string) string { return filepath.Join(h.dir, name) }
 
-func (h *host) report(ctx context.Context) (r Report, err error) {
+func (h *host) Report(ctx context.Context) (r Report, err error) {
 	version, err := run(ctx, h.file(binaryName), "version", "--client")
 	if err != nil {
 		return r, fmt.Errorf("the uploaded binary does not run: %w", err)
 	}
 	r.Version = strings.TrimPrefix(version, "client: ")
 	r.Installed = haveSameContent(h.file(binaryName), installedProgram)
-	r.Running = r.Installed && h.runsInstalled(ctx)
+	r.Running = r.Installed && h.RunsInstalled(ctx)
 	previous := installedProgram
 	if r.Unfinished = exists(h.file(previousName)); r.Unfinished {
 		previous = h.file(previousName)
@@ -106,7 +106,7 @@ func (h *host) report(ctx context.Context) (r Report, err error) {
 	return r, nil
 }
 
-func (h *host) check(ctx context.Context) error {
+func (h *host) Check(ctx context.Context) error {
 	if isPackaged() && !exists(h.file(packageName)) && !haveSameContent(h.file(binaryName), installedProgram) {
 		return errors.New("doproxy is installed as a package: pass the release's .deb file")
 	}
@@ -122,7 +122,7 @@ func (h *host) check(ctx context.Context) error {
 	return nil
 }
 
-func (h *host) swap() error {
+func (h *host) Swap() error {
 	if haveSameContent(h.file(binaryName), installedProgram) {
 		return nil
 	}
@@ -133,11 +133,11 @@ func (h *host) swap() error {
 	return copyProgram(h.file(binaryName), installedProgram)
 }
 
-func (h *host) restore() error { return copyProgram(h.file(previousName), installedProgram) }
+func (h *host) Restore() error { return copyProgram(h.file(previousName), installedProgram) }
 
-func (h *host) discardPrevious() error { return os.RemoveAll(h.file(previousName)) }
+func (h *host) DiscardPrevious() error { return os.RemoveAll(h.file(previousName)) }
 
-func (h *host) runsInstalled(ctx context.Context) bool {
+func (h *host) RunsInstalled(ctx context.Context) bool {
 	pid, err := run(ctx, "systemctl", "show", "--property", "MainPID", "--value", "doproxy")
 	running, errRunning := os.Stat("/proc/" + pid + "/exe")
 	installed, errInstalled := os.Stat(installedProgram)
@@ -156,19 +156,19 @@ func (h *host) call(ctx context.Context, f func(context.Context, *client.Client)
 	return f(ctx, c)
 }
 
-func (h *host) observe(ctx context.Context) (v view, err error) {
+func (h *host) Observe(ctx context.Context) (v View, err error) {
 	err = h.call(ctx, func(ctx context.Context, c *client.Client) (err error) {
-		if v.store, err = c.GetStore(ctx, &pb.GetStoreRequest{}); err != nil {
+		if v.Store, err = c.GetStore(ctx, &pb.GetStoreRequest{}); err != nil {
 			return errors.New("the agent is not responding")
 		}
 		list, err := c.ListNodes(ctx, &pb.ListNodesRequest{PageSize: 1000})
-		v.nodes = list.GetNodes()
+		v.Nodes = list.GetNodes()
 		return err
 	})
 	return v, err
 }
 
-func (h *host) restart(ctx context.Context, agent *pb.Node) error {
+func (h *host) Restart(ctx context.Context, agent *pb.Node) error {
 	if agent.GetSupervisor() == "" {
 		_, err := run(ctx, "systemctl", "restart", "--no-block", "doproxy")
 		return err
@@ -179,7 +179,7 @@ func (h *host) restart(ctx context.Context, agent *pb.Node) error {
 	})
 }
 
-func (h *host) finish(ctx context.Context) (bool, error) {
+func (h *host) Finish(ctx context.Context) (bool, error) {
 	switch {
 	case !haveSameContent(h.file(binaryName), installedProgram):
 		return false, errors.New("another version was installed in the meantime")
@@ -222,14 +222,14 @@ func (h *host) updateUnits(ctx context.Context) error {
 }
 
 // cleanUp keeps only this release, which a concurrent or repeated run still needs.
-func (h *host) cleanUp() error {
+func (h *host) CleanUp() error {
 	entries, err := os.ReadDir(StagingDir)
 	for _, entry := range entries {
 		if entry.Name() != filepath.Base(h.dir) {
 			err = cmp.Or(err, os.RemoveAll(filepath.Join(StagingDir, entry.Name())))
 		}
 	}
-	return cmp.Or(err, h.discardPrevious())
+	return cmp.Or(err, h.DiscardPrevious())
 }
 
 func isPackaged() bool { return exists("/var/lib/dpkg/info/doproxy.md5sums") }

@@ -13,52 +13,52 @@ import (
 
 var errIrreversible = errors.New("the new version changes the schema or the Raft log format, so it cannot be rolled back")
 
-// machine is what an installer does to its node.
-type machine interface {
-	report(ctx context.Context) (Report, error)
-	check(ctx context.Context) error
-	// swap keeps the installed binary as the previous one, and installs the new one. restore reinstalls the previous one, and
-	// discardPrevious forgets it.
-	swap() error
-	restore() error
-	discardPrevious() error
-	// runsInstalled reports whether the agent was started from the installed binary.
-	runsInstalled(ctx context.Context) bool
-	// restart restarts an agent through the API, which rejects that while another one restarts. Without an agent it uses systemd.
-	restart(ctx context.Context, agent *pb.Node) error
-	observe(ctx context.Context) (view, error)
-	// finish installs the package or the units, and reports whether that restarts the agent.
-	finish(ctx context.Context) (bool, error)
-	cleanUp() error
+// Machine is what an installer does to its node.
+type Machine interface {
+	Report(ctx context.Context) (Report, error)
+	Check(ctx context.Context) error
+	// Swap keeps the installed binary as the previous one, and installs the new one. Restore reinstalls the previous one, and
+	// DiscardPrevious forgets it.
+	Swap() error
+	Restore() error
+	DiscardPrevious() error
+	// RunsInstalled reports whether the agent was started from the installed binary.
+	RunsInstalled(ctx context.Context) bool
+	// Restart restarts an agent through the API, which rejects that while another one restarts. Without an agent it uses systemd.
+	Restart(ctx context.Context, agent *pb.Node) error
+	Observe(ctx context.Context) (View, error)
+	// Finish installs the package or the units, and reports whether that restarts the agent.
+	Finish(ctx context.Context) (bool, error)
+	CleanUp() error
 }
 
-// view is the cluster as the local agent sees it.
-type view struct {
-	nodes []*pb.Node
-	store *pb.Store
+// View is the cluster as the local agent sees it.
+type View struct {
+	Nodes []*pb.Node
+	Store *pb.Store
 }
 
-func (v view) self() *pb.Node {
-	if i := slices.IndexFunc(v.nodes, func(n *pb.Node) bool { return n.GetName() == v.store.GetNode() }); i >= 0 {
-		return v.nodes[i]
+func (v View) self() *pb.Node {
+	if i := slices.IndexFunc(v.Nodes, func(n *pb.Node) bool { return n.GetName() == v.Store.GetNode() }); i >= 0 {
+		return v.Nodes[i]
 	}
 	return nil
 }
 
 // check returns why one of these nodes is not a healthy member of a working cluster, or nil.
-func (v view) check(nodes ...*pb.Node) error {
+func (v View) check(nodes ...*pb.Node) error {
 	if err := checkNodes(nodes); err != nil {
 		return err
 	}
-	if v.store.GetError() != "" || v.store.GetType() == "raft" && v.store.GetMembership() == nil {
+	if v.Store.GetError() != "" || v.Store.GetType() == "raft" && v.Store.GetMembership() == nil {
 		return errors.New("the store is unavailable")
 	}
-	if !slices.ContainsFunc(v.nodes, (*pb.Node).GetLeader) {
+	if !slices.ContainsFunc(v.Nodes, (*pb.Node).GetLeader) {
 		return errors.New("the cluster has no leader")
 	}
 	for _, n := range nodes {
 		isBehind := func(m *pb.Member) bool { return m.GetNode() == n.GetName() && !m.GetHealthy() }
-		if slices.ContainsFunc(v.store.GetMembership().GetMembers(), isBehind) {
+		if slices.ContainsFunc(v.Store.GetMembership().GetMembers(), isBehind) {
 			return fmt.Errorf("the store member on %s has not caught up", nameOf(n))
 		}
 	}
@@ -69,18 +69,20 @@ func (v view) check(nodes ...*pb.Node) error {
 type installer struct {
 	Options
 
-	machine  machine
+	machine  Machine
 	progress func(string)
 }
 
-func (i *installer) run(ctx context.Context, step Step) (Report, error) {
-	before, err := i.machine.report(ctx)
+// RunStep runs one step of an upgrade on a machine.
+func RunStep(ctx context.Context, m Machine, step Step, o Options, progress func(string)) (Report, error) {
+	i := &installer{Options: o, machine: m, progress: progress}
+	before, err := i.machine.Report(ctx)
 	if err != nil {
 		return before, err
 	}
 	switch step {
 	case StepCheck:
-		return before, i.machine.check(ctx)
+		return before, i.machine.Check(ctx)
 	case StepSwitch:
 		err = i.switchOver(ctx, before)
 	case StepRollBack:
@@ -93,11 +95,11 @@ func (i *installer) run(ctx context.Context, step Step) (Report, error) {
 	if err != nil {
 		return before, err
 	}
-	return i.machine.report(ctx)
+	return i.machine.Report(ctx)
 }
 
 func (i *installer) switchOver(ctx context.Context, before Report) error {
-	err := i.machine.swap()
+	err := i.machine.Swap()
 	if err == nil && !before.Running {
 		err = i.restart(ctx, i.Force)
 	}
@@ -114,7 +116,7 @@ func (i *installer) switchOver(ctx context.Context, before Report) error {
 }
 
 func (i *installer) rollBack(ctx context.Context) error {
-	state, err := i.machine.report(ctx)
+	state, err := i.machine.Report(ctx)
 	switch {
 	case err != nil:
 		return err
@@ -126,13 +128,13 @@ func (i *installer) rollBack(ctx context.Context) error {
 		return errIrreversible
 	}
 	i.progress("rolling back")
-	if err := i.machine.restore(); err != nil {
+	if err := i.machine.Restore(); err != nil {
 		return err
 	}
-	if !i.machine.runsInstalled(ctx) {
+	if !i.machine.RunsInstalled(ctx) {
 		// An agent that is down, or cut off from the store, cannot wait for its turn. The grace period outlasts an election.
 		isBroken := poll(ctx, min(i.Timeout, 10*time.Second), i.progress, func() error {
-			v, err := i.machine.observe(ctx)
+			v, err := i.machine.Observe(ctx)
 			return cmp.Or(err, v.check(v.self()))
 		}) != nil
 		if err := i.restart(ctx, i.Force || isBroken); err != nil {
@@ -142,38 +144,38 @@ func (i *installer) rollBack(ctx context.Context) error {
 			return err
 		}
 	}
-	return i.machine.discardPrevious()
+	return i.machine.DiscardPrevious()
 }
 
 func (i *installer) finish(ctx context.Context) error {
-	restarts, err := i.machine.finish(ctx)
+	restarts, err := i.machine.Finish(ctx)
 	if err == nil && restarts {
 		if i.Force { // the package's own restart would wait for the other nodes
-			err = i.machine.restart(ctx, nil)
+			err = i.machine.Restart(ctx, nil)
 		}
 		err = cmp.Or(err, i.awaitHealthy(ctx))
 	}
 	if err != nil {
 		return err
 	}
-	return i.machine.cleanUp()
+	return i.machine.CleanUp()
 }
 
 // restart has the agent run the installed binary: immediately, or once all nodes are healthy and no other agent is restarting.
 func (i *installer) restart(ctx context.Context, immediately bool) error {
 	i.progress("restarting the agent")
 	if immediately {
-		return i.machine.restart(ctx, nil)
+		return i.machine.Restart(ctx, nil)
 	}
 	err := poll(ctx, i.Timeout, i.progress, func() error {
-		if i.machine.runsInstalled(ctx) { // it has crashed, or the response to the request was lost
+		if i.machine.RunsInstalled(ctx) { // it has crashed, or the response to the request was lost
 			return nil
 		}
-		v, err := i.machine.observe(ctx)
-		if err := cmp.Or(err, v.check(v.self()), v.check(v.nodes...)); err != nil {
+		v, err := i.machine.Observe(ctx)
+		if err := cmp.Or(err, v.check(v.self()), v.check(v.Nodes...)); err != nil {
 			return err
 		}
-		return i.machine.restart(ctx, v.self())
+		return i.machine.Restart(ctx, v.self())
 	})
 	if err != nil {
 		return fmt.Errorf("could not restart safely within %v: %w", i.Timeout, err)
@@ -185,9 +187,9 @@ func (i *installer) restart(ctx context.Context, immediately bool) error {
 func (i *installer) awaitHealthy(ctx context.Context) error {
 	var started, since time.Time
 	err := poll(ctx, i.Timeout+i.MinHealthy, i.progress, func() error {
-		v, err := i.machine.observe(ctx)
+		v, err := i.machine.Observe(ctx)
 		err = cmp.Or(err, v.check(v.self()))
-		if !i.machine.runsInstalled(ctx) {
+		if !i.machine.RunsInstalled(ctx) {
 			err = errors.New("the agent has not started")
 		} else if err == nil && v.self().GetAppliedRevision() == 0 {
 			err = errors.New("the agent has not configured HAProxy")

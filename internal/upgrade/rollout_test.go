@@ -51,7 +51,7 @@ func inWorld(t *testing.T, name string, test func(t *testing.T, w *world)) {
 					return Report{}, ctx.Err()
 				}
 				m := w.machines[slices.IndexFunc(w.machines, func(m *fakeMachine) bool { return m.name == nameOf(n) })]
-				return (&installer{Options: w.Options, machine: m, progress: progress}).run(context.WithoutCancel(ctx), step)
+				return RunStep(context.WithoutCancel(ctx), m, step, w.Options, progress)
 			}
 			for range 3 {
 				w.join()
@@ -107,31 +107,31 @@ func (w *world) expect(t *testing.T, failure, versions string) {
 	}
 }
 
-func (m *fakeMachine) report(context.Context) (Report, error) {
+func (m *fakeMachine) Report(context.Context) (Report, error) {
 	return Report{"new", m.installed == "new", m.running == "new" && m.installed == "new", m.previous != "", m.w.irreversible}, nil
 }
 
-func (m *fakeMachine) check(context.Context) error {
+func (m *fakeMachine) Check(context.Context) error {
 	if m.fault == "rejects the configuration" {
 		return errors.New(m.fault)
 	}
 	return nil
 }
 
-func (m *fakeMachine) swap() error {
+func (m *fakeMachine) Swap() error {
 	if m.installed != "new" {
 		m.previous, m.installed = m.installed, "new"
 	}
 	return nil
 }
-func (m *fakeMachine) restore() error                       { m.installed = m.previous; return nil }
-func (m *fakeMachine) discardPrevious() error               { m.previous = ""; return nil }
-func (m *fakeMachine) cleanUp() error                       { return m.discardPrevious() }
-func (m *fakeMachine) runsInstalled(context.Context) bool   { return m.running == m.installed }
-func (m *fakeMachine) finish(context.Context) (bool, error) { m.isFinished = true; return false, nil }
+func (m *fakeMachine) Restore() error                       { m.installed = m.previous; return nil }
+func (m *fakeMachine) DiscardPrevious() error               { m.previous = ""; return nil }
+func (m *fakeMachine) CleanUp() error                       { return m.DiscardPrevious() }
+func (m *fakeMachine) RunsInstalled(context.Context) bool   { return m.running == m.installed }
+func (m *fakeMachine) Finish(context.Context) (bool, error) { m.isFinished = true; return false, nil }
 func (m *fakeMachine) kill()                                { m.running, m.upAt = m.installed, time.Now().Add(3*time.Second) }
 
-func (m *fakeMachine) restart(context.Context, *pb.Node) error {
+func (m *fakeMachine) Restart(context.Context, *pb.Node) error {
 	m.w.mu.Lock()
 	defer m.w.mu.Unlock()
 	m.w.restarts = append(m.w.restarts, m.name)
@@ -139,8 +139,8 @@ func (m *fakeMachine) restart(context.Context, *pb.Node) error {
 	return nil
 }
 
-func (m *fakeMachine) observe(context.Context) (view, error) {
-	return view{nodes: m.w.nodes(), store: &pb.Store{Node: "nodes/" + m.name}}, nil
+func (m *fakeMachine) Observe(context.Context) (View, error) {
+	return View{Nodes: m.w.nodes(), Store: &pb.Store{Node: "nodes/" + m.name}}, nil
 }
 
 func TestRollout(t *testing.T) {
