@@ -23,6 +23,7 @@ import (
 	electionraft "github.com/doproxy/doproxy/election/raft"
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/ingress"
+	"github.com/doproxy/doproxy/internal/balancers"
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/failover"
 	"github.com/doproxy/doproxy/internal/incident"
@@ -66,6 +67,10 @@ type Options struct {
 	Store Store
 	// Raft is this node's part of the integrated store; nil if it has none.
 	Raft *raft.Node
+	// Membership manages the store's members and seals secrets, and Installer sets up new load balancers. If the inventory is in Raft,
+	// Run sets them to Raft and SSH. They are nil with etcd.
+	Membership balancers.Store
+	Installer  balancers.Installer
 	// Stores are those between which the inventory can move, by their names in the
 	// configuration; fewer than two: it cannot.
 	Stores map[string]migrate.Store
@@ -113,6 +118,10 @@ func Run(ctx context.Context, o Options) error {
 	}
 	if o.Locator == nil {
 		o.Locator = certificates.Network{NameServer: o.Config.NameServer}
+	}
+	if o.Config.Store == config.StoreRaft {
+		o.Membership = o.Raft
+		o.Installer = balancers.SSHInstaller{Dial: (&net.Dialer{}).DialContext, JoinToken: o.Raft.Token, Files: o.Config.NodeFiles}
 	}
 	a, err := newAgent(o)
 	if err != nil {

@@ -6,16 +6,12 @@ import (
 	"os"
 	"slices"
 
-	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/inventory"
 )
 
 // sealer returns what keeps the key of the API's authority: the integrated store, or nil for etcd.
 func (a *agent) sealer() inventory.Sealer {
-	if a.cfg.Store == config.StoreRaft {
-		return a.o.Raft
-	}
-	return nil
+	return a.o.Membership
 }
 
 // hosts returns the names and addresses by which clients reach this node, for its certificate; nil if it has one of another

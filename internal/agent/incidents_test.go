@@ -304,7 +304,7 @@ func TestIncidentsIgnoreRoutineWork(t *testing.T) {
 		for _, n := range c.Nodes {
 			n.Stop()
 			time.Sleep(10 * time.Second)
-			n.Version = "next"
+			n.Install(agenttest.Binary{Version: "next"})
 			n.Start()
 			time.Sleep(5 * time.Second)
 		}

@@ -144,8 +144,8 @@ func (a *agent) lead(ctx context.Context, term election.Term) error {
 		return err
 	}
 	members := restart.Options{Keys: a.keys}
-	if a.cfg.Store == config.StoreRaft {
-		members.Members = a.o.Raft.Members
+	if a.o.Membership != nil {
+		members.Members = a.o.Membership.Members
 	}
 	restarts, err := restart.New(members)
 	if err != nil {

@@ -16,7 +16,10 @@ const certificateLife = 90 * 24 * time.Hour
 
 // authority stands in for an authority of certificates and for DNS: every name leads to the load balancers, and gets a certificate that
 // its own key has signed.
-type authority struct{ fault func(step string) error }
+type authority struct {
+	fault func(step string) error
+	life  func() time.Duration
+}
 
 func (ca authority) errorOf(step string) error {
 	if ca.fault == nil {
@@ -29,7 +32,10 @@ func (ca authority) Locate(context.Context, certificates.Question) error { retur
 
 func (authority) AwaitText(context.Context, string, string, string) {}
 
-func (authority) Register(_ context.Context, a certificates.Account) (string, error) {
+func (ca authority) Register(_ context.Context, a certificates.Account) (string, error) {
+	if err := ca.errorOf("register"); err != nil {
+		return "", err
+	}
 	return a.Directory + "/account", nil
 }
 
@@ -44,9 +50,16 @@ func (authority) Proof(_ context.Context, _ certificates.Account, order string) 
 	return order, nil
 }
 
-func (authority) Finish(_ context.Context, _ certificates.Account, _, name string, key crypto.Signer) (certificates.Issued, error) {
-	now := time.Now().UTC().Truncate(time.Second)
-	c := &x509.Certificate{DNSNames: []string{name}, NotBefore: now, NotAfter: now.Add(certificateLife)}
+func (ca authority) Finish(_ context.Context, _ certificates.Account, _, name string, key crypto.Signer) (certificates.Issued, error) {
+	if err := ca.errorOf("finish"); err != nil {
+		return certificates.Issued{}, err
+	}
+	starts := time.Now().UTC().Truncate(time.Second)
+	ends := starts.Add(certificateLife)
+	if ca.life != nil {
+		starts, ends = starts.Add(-time.Hour), starts.Add(ca.life())
+	}
+	c := &x509.Certificate{DNSNames: []string{name}, NotBefore: starts, NotAfter: ends}
 	der, err := x509.CreateCertificate(rand.Reader, c, c, key.Public(), key)
 	chain := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 	return certificates.Issued{Chain: string(chain), Starts: c.NotBefore, Ends: c.NotAfter}, err

@@ -63,7 +63,10 @@ func (c *Cluster) Entry(n int) *Node {
 	if c.ReservedIP.IsValid() {
 		return c.Holder()
 	}
-	return c.Nodes[n%len(c.Nodes)]
+	if nodes := c.CurrentNodes(); len(nodes) > 0 {
+		return nodes[n%len(nodes)]
+	}
+	return nil
 }
 
 // Request sends one request to a pool, through the HAProxy of entry.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud/digitalocean"
 	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/internal/provision"
 )
 
 // cloudAddress is where the simulated DigitalOcean is. It is a loopback address, since
@@ -63,6 +64,15 @@ var errBooting = errors.New("it boots")
 // region is where the load balancers and the droplets of pool "web" are.
 const region = "nyc3"
 
+// NodeDroplet returns the request that creates the droplet of a load balancer.
+func (c *Cluster) NodeDroplet(name string) *godo.DropletCreateRequest {
+	r := &godo.DropletCreateRequest{Name: name, Region: region, Size: "s-1vcpu-1gb", Image: godo.DropletCreateImage{Slug: "debian-12-x64"}}
+	if c.options.Launched {
+		r.Tags = []string{provision.Tag(clusterName)}
+	}
+	return r
+}
+
 // createLoadBalancers creates the droplets that the nodes run on, and a reserved IP if
 // the cluster is to have one. It returns when they have booted.
 func (c *Cluster) createLoadBalancers() {
@@ -72,9 +82,7 @@ func (c *Cluster) createLoadBalancers() {
 	}
 	c.API = api
 	for _, n := range c.Nodes {
-		d, _, err := api.Droplets.Create(c.ctx, &godo.DropletCreateRequest{
-			Name: n.Name, Region: region, Size: "s-1vcpu-1gb", Image: godo.DropletCreateImage{Slug: "debian-12-x64"},
-		})
+		d, _, err := api.Droplets.Create(c.ctx, c.NodeDroplet(n.Name))
 		if err != nil {
 			c.t.Fatal(err)
 		}
@@ -110,11 +118,12 @@ func (c *Cluster) Holder() *Node {
 		return nil
 	}
 	droplet := assigns[len(assigns)-1].Droplet
-	i := slices.IndexFunc(c.Nodes, func(n *Node) bool { return n.droplet == droplet })
+	nodes := c.CurrentNodes()
+	i := slices.IndexFunc(nodes, func(n *Node) bool { return n.droplet == droplet })
 	if i < 0 {
 		return nil
 	}
-	return c.Nodes[i]
+	return nodes[i]
 }
 
 // DeleteDroplet deletes a droplet at DigitalOcean, as a person may who does not know doproxy.
@@ -133,12 +142,24 @@ func (c *Cluster) DeleteDroplet(id int) error {
 }
 
 // ExistingDroplets returns all droplets that exist at DigitalOcean, whether or not its lists show them.
-func (c *Cluster) ExistingDroplets() []dosim.DropletView { return c.sim.Droplets() }
+func (c *Cluster) ExistingDroplets() []dosim.DropletView {
+	all := c.sim.Droplets()
+	c.machines.mu.Lock()
+	defer c.machines.mu.Unlock()
+	return slices.DeleteFunc(all, func(d dosim.DropletView) bool { return slices.Contains(c.machines.foreign, d.ID) })
+}
+
+// Disown hides a droplet that is not the cluster's from ExistingDroplets and Droplets. Agents still see it.
+func (c *Cluster) Disown(id int) {
+	c.machines.mu.Lock()
+	defer c.machines.mu.Unlock()
+	c.machines.foreign = append(c.machines.foreign, id)
+}
 
 // Droplets returns the names of a pool's droplets that exist at DigitalOcean, sorted.
 func (c *Cluster) Droplets(pool string) []string {
 	var names []string
-	for _, d := range c.sim.Droplets() {
+	for _, d := range c.ExistingDroplets() {
 		if slices.Contains(d.Tags, "doproxy-pool:"+pool) {
 			names = append(names, d.Name)
 		}

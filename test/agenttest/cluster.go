@@ -29,6 +29,7 @@ import (
 	"os/signal"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -62,12 +63,23 @@ type Options struct {
 	Configure func(node string, file *config.File)
 	// OnCall gets each call of an agent to DigitalOcean before it is sent, from any goroutine; nil does nothing.
 	OnCall func(c *Cluster, n *Node, r *http.Request)
-	// CertificateFault returns the error of a step, "locate" or "order", of getting a certificate. It may be nil.
+	// CertificateFault returns the error of a step, "register", "locate", "order" or "finish", of getting a certificate. It may be nil.
 	CertificateFault func(step string) error
+	// CertificateLife returns how long a new certificate lasts, which is then backdated by an hour. Without it that is 90 days.
+	CertificateLife func() time.Duration
+	// Supervisor names what restarts the agents. Without one they accept no restart request.
+	Supervisor string
+	// Launched gives the nodes the names and tag of `doproxy launch`, and models of SSH and of the integrated store's membership.
+	Launched bool
+	// SSHFault returns the error of the leader's login to a new load balancer. It may be nil.
+	SSHFault func() error
+	// OnJoin receives each node that is added later, from any goroutine, before CurrentNodes has it. It may be nil.
+	OnJoin func(n *Node)
 }
 
 // Cluster is a running cluster. Its methods end the test when something fails.
 type Cluster struct {
+	// Nodes are the load balancers that the cluster began with. See also CurrentNodes.
 	Nodes []*Node
 	// Cloud sets faults at the simulated DigitalOcean and counts its calls.
 	Cloud dosim.Admin
@@ -88,6 +100,9 @@ type Cluster struct {
 	mirror  *mirror.Mirror
 	ctx     context.Context // ends with the cluster
 	begun   time.Time
+
+	machines *machines
+	agents   *sync.WaitGroup
 }
 
 // Elapsed is the simulated time since the cluster began.
@@ -123,6 +138,7 @@ func start(t *testing.T, o Options) *Cluster {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &Cluster{
 		t: t, options: o, dir: shortTempDir(t), network: newNetwork(), ctx: ctx, begun: time.Now(), Store: inventorytest.NewMemory(),
+		machines: &machines{}, agents: &sync.WaitGroup{},
 	}
 	c.logger = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		if a.Key == slog.TimeKey {
@@ -135,24 +151,30 @@ func start(t *testing.T, o Options) *Cluster {
 	go func() { _ = c.mirror.Run(ctx) }() // its only error is ctx's
 	c.startCloud()
 	for i := range o.Nodes {
-		c.Nodes = append(c.Nodes, newNode(c, fmt.Sprintf("lb-%d", i+1)))
+		c.Nodes = append(c.Nodes, newNode(c, c.NodeName(i+1)))
+		c.machines.add(c.Nodes[i])
 	}
 	c.createLoadBalancers()
 	t.Cleanup(func() {
-		for _, n := range c.Nodes {
+		for _, n := range c.CurrentNodes() {
 			n.Stop()
 		}
+		cancel() // a node may have joined meanwhile
+		c.agents.Wait()
 	})
-	for _, n := range c.Nodes {
-		n.configure()
+	for _, n := range c.CurrentNodes() {
+		n.configure(nil)
 	}
 	c.startAgents()
+	if o.Launched {
+		go c.destroyDeleted()
+	}
 	return c
 }
 
 // startAgents starts them one after the other, and at the same times in each run, so that what they do every second has the same order.
 func (c *Cluster) startAgents() {
-	for _, n := range c.Nodes {
+	for _, n := range c.CurrentNodes() {
 		n.Start()
 		c.Await(n.Name+" is ready", n.Ready)
 		time.Sleep(startInterval - c.Elapsed()%startInterval)
@@ -162,12 +184,12 @@ func (c *Cluster) startAgents() {
 // Skip lets a long time pass at no cost: agents stop and HAProxies check nothing until it is over.
 func (c *Cluster) Skip(d time.Duration) {
 	c.t.Helper()
-	for _, n := range c.Nodes {
+	for _, n := range c.CurrentNodes() {
 		n.Stop()
 		n.stopChecks()
 	}
 	time.Sleep(d)
-	for _, n := range c.Nodes {
+	for _, n := range c.CurrentNodes() {
 		n.startChecks()
 	}
 	c.startAgents()
@@ -191,6 +213,18 @@ func (c *Cluster) Try(args ...string) (stdout, stderr string, exit int) {
 
 // TryInTerminal is Try with a person who answers a question. Without an answer, standard input is not a terminal.
 func (c *Cluster) TryInTerminal(answer string, args ...string) (stdout, stderr string, exit int) {
+	return c.execute(c.CurrentNodes(), answer, args)
+}
+
+// Try is Cluster.Try on this node alone.
+func (n *Node) Try(args ...string) (stdout, stderr string, exit int) {
+	return n.cluster.execute([]*Node{n}, "", args)
+}
+
+func (c *Cluster) execute(nodes []*Node, answer string, args []string) (stdout, stderr string, exit int) {
+	if len(nodes) == 0 { // without --server, the command would use this machine's agent
+		return "", "no load balancer exists", 1
+	}
 	root := &cobra.Command{Use: "doproxy"}
 	cli.Add(root, cli.Options{
 		Parse:  config.ParseProto,
@@ -201,7 +235,7 @@ func (c *Cluster) TryInTerminal(answer string, args ...string) (stdout, stderr s
 		Interactive: func(io.Reader) bool { return answer != "" },
 	})
 	var servers []string
-	for _, n := range c.Nodes {
+	for _, n := range nodes {
 		servers = append(servers, n.apiAddress())
 	}
 	var out, errs bytes.Buffer
@@ -276,11 +310,9 @@ func (c *Cluster) Leader() *Node {
 	var leader *Node
 	c.Await("a node leads", func() error {
 		name := c.State().Leader.Name
-		i := slices.IndexFunc(c.Nodes, func(n *Node) bool { return n.Name == name && n.IsRunning() })
-		if i < 0 {
+		if leader = c.Node(name); leader == nil || !leader.IsRunning() {
 			return fmt.Errorf("the leader on record is %q", name)
 		}
-		leader = c.Nodes[i]
 		return nil
 	})
 	return leader
@@ -326,7 +358,7 @@ func (c *Cluster) AwaitServing(pool string, droplets int) {
 		if len(exist) != droplets {
 			return fmt.Errorf("DigitalOcean has %q", exist)
 		}
-		for _, n := range c.Nodes {
+		for _, n := range c.CurrentNodes() {
 			if serving := n.HAProxy.Servers(pool); n.IsRunning() && !slices.Equal(serving, exist) {
 				return fmt.Errorf("%s serves with %q, and DigitalOcean has %q", n.Name, serving, exist)
 			}

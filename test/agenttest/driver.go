@@ -68,7 +68,7 @@ func (d *driver) Run(ctx context.Context) error {
 
 // followState reports whether HAProxy runs.
 func (d *driver) followState() {
-	state, isRunning := haproxy.Failed, d.haproxy.isRunning()
+	state, isRunning := haproxy.Failed, d.haproxy.IsRunning()
 	if isRunning {
 		state = haproxy.Running
 	}
@@ -140,11 +140,6 @@ func (d *driver) Apply(cfg haproxy.Config, revision int64) {
 	case d.applying <- struct{}{}:
 	default:
 	}
-}
-
-// SetCertificates has HAProxy take all of them.
-func (d *driver) SetCertificates(_ []*haproxy.Certificate, report func(map[string]haproxy.CertificateProblem)) {
-	report(map[string]haproxy.CertificateProblem{})
 }
 
 // Status returns the last status.

@@ -43,6 +43,8 @@ type HAProxy struct {
 	errorShares map[string]float64              // see SetErrorShare; nil: nobody called it
 	cut         map[string]bool                 // the droplets that it does not reach
 	isCutOff    bool                            // it reaches none
+
+	certificates map[string]*haproxy.Certificate // by name; never changed in place
 }
 
 // server is what HAProxy knows of one server. It is guarded by HAProxy.mu.
@@ -150,7 +152,8 @@ func (h *HAProxy) State(pool, droplet string) (isThere, getsRequests bool) {
 	return isThere, !h.stopped && slices.ContainsFunc(h.serving(pool), isServing)
 }
 
-func (h *HAProxy) isRunning() bool {
+// IsRunning reports whether HAProxy accepts connections.
+func (h *HAProxy) IsRunning() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return !h.stopped

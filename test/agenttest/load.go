@@ -21,9 +21,10 @@ type load struct {
 // each HAProxy, of which so many are in flight at a time. They are counted and not sent, so that a test
 // can have any number of them. Those of Clients are counted beside them.
 func (c *Cluster) SetLoad(pool string, requestsPerSecond float64, inFlight int) {
-	for i, n := range c.Nodes {
-		share := (inFlight + i) / len(c.Nodes)
-		n.HAProxy.setLoad(pool, requestsPerSecond/float64(len(c.Nodes)), share)
+	nodes := c.CurrentNodes()
+	for i, n := range nodes {
+		share := (inFlight + i) / len(nodes)
+		n.HAProxy.setLoad(pool, requestsPerSecond/float64(len(nodes)), share)
 	}
 }
 

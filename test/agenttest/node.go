@@ -2,11 +2,13 @@ package agenttest
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -23,8 +25,6 @@ import (
 type Node struct {
 	Name    string
 	HAProxy *HAProxy
-	// Version is that of the agent from its next start on.
-	Version string
 	// Store is the agent's connection to the store, for faults. Each start has its own.
 	Store   *inventorytest.Memory
 	cluster *Cluster
@@ -34,6 +34,10 @@ type Node struct {
 	cancel  context.CancelFunc // nil while the agent does not run
 	ended   chan struct{}      // closed when the last agent has ended
 
+	index          int             // in the order of creation
+	life           context.Context // ends when the node is expelled
+	endLife        context.CancelFunc
+	supervisor     supervisor
 	stopChecks     context.CancelFunc
 	held           heldCommits
 	clockOffset    atomic.Int64 // see SetClock
@@ -45,7 +49,9 @@ const clusterName = "test"
 var keys = inventory.KeysOf(clusterName)
 
 func newNode(c *Cluster, name string) *Node {
-	n := &Node{Name: name, Version: "test", HAProxy: newHAProxy(c.client), cluster: c, ended: make(chan struct{})}
+	n := &Node{Name: name, index: c.machines.nextIndex(), HAProxy: newHAProxy(c.client), cluster: c, ended: make(chan struct{})}
+	n.life, n.endLife = context.WithCancel(c.ctx)
+	n.Install(Binary{Version: "test"})
 	close(n.ended)
 	n.startChecks()
 	return n
@@ -61,8 +67,8 @@ func (n *Node) startChecks() {
 // Dir is the folder of the node's files.
 func (n *Node) Dir() string { return filepath.Join(n.cluster.dir, n.Name) }
 
-// configure writes and reads the node's doproxy.yml.
-func (n *Node) configure() {
+// configure writes and reads the node's doproxy.yml. change may be nil.
+func (n *Node) configure(change func(*config.File)) {
 	c, dir := n.cluster, n.Dir()
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		c.t.Fatal(err)
@@ -87,6 +93,9 @@ func (n *Node) configure() {
 	if c.options.Configure != nil {
 		c.options.Configure(n.Name, &file)
 	}
+	if change != nil {
+		change(&file)
+	}
 	data, err := file.YAML()
 	if err != nil {
 		c.t.Fatal(err)
@@ -94,6 +103,7 @@ func (n *Node) configure() {
 	if n.config, err = config.Parse(filepath.Join(dir, "doproxy.yml"), data, nil); err != nil {
 		c.t.Fatal(err)
 	}
+	n.config.Supervisor = c.options.Supervisor
 }
 
 func (n *Node) apiAddress() string { return n.address.String() + ":7475" }
@@ -108,7 +118,7 @@ func (n *Node) Ready() error {
 }
 
 // IsRunning says whether the agent does.
-func (n *Node) IsRunning() bool { return n.cancel != nil }
+func (n *Node) IsRunning() bool { return n.cancel != nil && !n.IsExpelled() }
 
 // SetClock sets the node's clock ahead of the others' by so much, also while the agent runs.
 func (n *Node) SetClock(ahead time.Duration) { n.clockOffset.Store(int64(ahead)) }
@@ -121,42 +131,53 @@ func (n *Node) Start() {
 		c.t.Fatalf("%s runs already", n.Name)
 	}
 	<-n.ended // a crash takes a moment
-	api, err := c.network.Listen(n.apiAddress())
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	health, err := c.network.Listen(n.httpAddress())
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	peerAddress := n.address.String() + ":7478"
-	peers, err := c.network.Listen(peerAddress)
-	if err != nil {
-		c.t.Fatal(err)
-	}
 	n.Store = c.Store.Connect()
 	n.SetStoreDelay(0)
-	ctx, cancel := context.WithCancel(c.ctx)
-	n.cancel, n.ended = cancel, make(chan struct{})
-	go func(ended chan struct{}, version string) {
+	ctx, cancel := context.WithCancel(n.life)
+	store, started, ended := n.Store, make(chan struct{}), make(chan struct{})
+	n.cancel, n.ended = cancel, ended
+	c.agents.Go(func() {
 		defer close(ended)
-		err := agent.Run(ctx, agent.Options{
-			Config: n.config, Version: version, Logger: c.logger.With("node", n.Name),
-			Store: connection{n.Store, &n.held}, Cloud: observed{n, c.client},
-			Authority: authority{c.options.CertificateFault}, Locator: authority{c.options.CertificateFault},
-			API: []net.Listener{auth.AsPeer(api, auth.SocketPeer{})}, HTTP: localListener{health},
-			Peer: peers, PeerAddress: peerAddress, DialPeer: c.network.Dial,
-			Webhooks:       &http.Transport{DialContext: c.network.Dial, DisableKeepAlives: true},
-			Now:            func() time.Time { return time.Now().Add(time.Duration(n.clockOffset.Load())) },
-			IsShuttingDown: func(context.Context) bool { return n.isShuttingDown.Load() },
-			HAProxy: func(onStatus func(haproxy.Status), onSample func(haproxy.Sample)) (agent.HAProxy, error) {
-				return newDriver(n.HAProxy, onStatus, onSample), nil
-			},
-		})
-		if ctx.Err() == nil {
-			c.t.Errorf("the agent of %s ended by itself: %v", n.Name, err)
-		}
-	}(n.ended, n.Version)
+		n.supervise(ctx, store, sync.OnceFunc(func() { close(started) }))
+	})
+	<-started
+}
+
+// runAgent runs one agent process. It calls started once its ports are open.
+func (n *Node) runAgent(ctx context.Context, b Binary, store *inventorytest.Memory, started func()) error {
+	c, peerAddress := n.cluster, n.address.String()+":7478"
+	api, apiErr := c.network.Listen(n.apiAddress())
+	health, healthErr := c.network.Listen(n.httpAddress())
+	peers, peersErr := c.network.Listen(peerAddress)
+	started()
+	if err := errors.Join(apiErr, healthErr, peersErr); err != nil {
+		return err
+	}
+	ca := authority{c.options.CertificateFault, c.options.CertificateLife}
+	o := agent.Options{
+		Config: n.config, Version: b.Version, Logger: c.logger.With("node", n.Name),
+		Store: connection{store, &n.held}, Cloud: observed{n, c.client},
+		Authority: ca, Locator: ca,
+		API: []net.Listener{auth.AsPeer(api, auth.SocketPeer{})}, HTTP: localListener{health},
+		Peer: peers, PeerAddress: peerAddress, DialPeer: c.dialNode,
+		Webhooks:       &http.Transport{DialContext: c.network.Dial, DisableKeepAlives: true},
+		Now:            func() time.Time { return time.Now().Add(time.Duration(n.clockOffset.Load())) },
+		IsShuttingDown: func(context.Context) bool { return n.isShuttingDown.Load() },
+		HAProxy: func(onStatus func(haproxy.Status), onSample func(haproxy.Sample)) (agent.HAProxy, error) {
+			d := newDriver(n.HAProxy, onStatus, onSample)
+			if c.options.Launched {
+				d.status.Binds = "0.0.0.0:80"
+			}
+			return d, nil
+		},
+	}
+	if b.MissingFeatures > 0 {
+		o.Store = olderConnection{o.Store, b.MissingFeatures}
+	}
+	if c.options.Launched {
+		o.Membership, o.Installer = membership{c, store}, installer{n}
+	}
+	return agent.Run(ctx, o)
 }
 
 // observed is a node's way to DigitalOcean, for Options.OnCall.

@@ -3,7 +3,6 @@ package agenttest
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -14,7 +13,7 @@ import (
 // SetStoreDelay has each call to the store, and each answer, take so much longer, until the agent starts again.
 func (n *Node) SetStoreDelay(d time.Duration) {
 	// In these proportions no few calls of one node take just as long as some of another.
-	d += n.cluster.options.StoreLatency * time.Duration(101+7*slices.Index(n.cluster.Nodes, n)) / 101
+	d += n.cluster.options.StoreLatency * time.Duration(101+7*n.index) / 101
 	n.Store.SetLatency(func() time.Duration { return d })
 }
 

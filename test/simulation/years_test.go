@@ -62,7 +62,7 @@ func liveWeek(t *testing.T, c *agenttest.Cluster, n int) {
 		c.Doproxy("rollout", "restart", "web")
 		c.Doproxy("certs", "issue", "--name", "person-"+number, "--role", "viewer", "--out", t.TempDir())
 		for _, node := range c.Nodes {
-			node.Version = "1." + number
+			node.Install(agenttest.Binary{Version: "1." + number})
 			node.Stop()
 			node.Start()
 			c.Await(node.Name+" is ready", node.Ready)
