@@ -25,6 +25,7 @@ import (
 	"github.com/doproxy/doproxy/ingress"
 	"github.com/doproxy/doproxy/internal/balancers"
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/container"
 	"github.com/doproxy/doproxy/internal/failover"
 	"github.com/doproxy/doproxy/internal/incident"
 	"github.com/doproxy/doproxy/internal/peer"
@@ -82,6 +83,8 @@ type Options struct {
 	Peer        net.Listener
 	PeerAddress string
 	DialPeer    peer.Dialer
+	// Units queries the status units of container droplets.
+	Units container.Client
 	// Certificate is what the TLS listeners among them show; nil without such listeners.
 	Certificate *authority.NodeCertificate
 	// Cloud sends the requests to DigitalOcean's API; nil: over the network.

@@ -16,6 +16,7 @@ import (
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/agent"
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/container"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/inventorytest"
 	"github.com/doproxy/doproxy/server/auth"
@@ -160,6 +161,7 @@ func (n *Node) runAgent(ctx context.Context, b Binary, store *inventorytest.Memo
 		Authority: ca, Locator: ca,
 		API: []net.Listener{auth.AsPeer(api, auth.SocketPeer{})}, HTTP: localListener{health},
 		Peer: peers, PeerAddress: peerAddress, DialPeer: c.dialNode,
+		Units:          container.Client{Dial: c.dialNode},
 		Webhooks:       &http.Transport{DialContext: c.network.Dial, DisableKeepAlives: true},
 		Now:            func() time.Time { return time.Now().Add(time.Duration(n.clockOffset.Load())) },
 		IsShuttingDown: func(context.Context) bool { return n.isShuttingDown.Load() },

@@ -1,0 +1,117 @@
+// Package container turns a template's container into user data, and queries the status units of the resulting droplets.
+package container
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/container/unit"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+const (
+	requestTimeout = 5 * time.Second
+	maxResponse    = 4 << 20
+)
+
+// Errors that a unit responds with. After any other error, an action's outcome is unknown.
+var (
+	ErrUnauthorized = errors.New("it rejects this cluster's token")
+	ErrNotWaiting   = errors.New("it is not waiting for a release command")
+)
+
+// Token returns the secret that a pool's units require. Its key differs from that of Meta.HashSecret, whose results API clients see.
+func Token(meta *inventory.Meta, pool string) string {
+	if meta == nil || meta.HashKey == "" {
+		return ""
+	}
+	mac := hmac.New(sha256.New, []byte("status unit "+meta.HashKey))
+	mac.Write([]byte(pool))
+	return hex.EncodeToString(mac.Sum(nil))
+}
+
+// Target is one droplet's unit.
+type Target struct {
+	Address netip.Addr
+	Token   string
+}
+
+// TargetOf returns the unit of a droplet. Its address is invalid until the cloud has assigned one.
+func TargetOf(st *inventory.State, d *inventory.Droplet) Target {
+	return Target{Address: d.PrivateIPv4, Token: Token(st.Meta, d.Pool)}
+}
+
+// Client queries status units. It keeps no connections, and each call ends within five seconds. The zero value uses the network.
+type Client struct {
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+}
+
+// Status returns the state of a droplet's container.
+func (c Client) Status(ctx context.Context, t Target) (unit.Status, error) {
+	return call[unit.Status](ctx, c, t, http.MethodGet, unit.StatusPath)
+}
+
+// Do requests an action, and returns the status after it began.
+func (c Client) Do(ctx context.Context, t Target, action unit.Action) (unit.Status, error) {
+	return call[unit.Status](ctx, c, t, http.MethodPost, string(action))
+}
+
+// Tail returns the last lines of a log. With zero lines, it returns only the cursor.
+func (c Client) Tail(ctx context.Context, t Target, source unit.Source, lines int) (unit.LogPage, error) {
+	query := url.Values{"source": {string(source)}, "tail": {strconv.Itoa(lines)}}
+	return call[unit.LogPage](ctx, c, t, http.MethodGet, unit.LogsPath+"?"+query.Encode())
+}
+
+// After returns the lines that follow a cursor. It does not wait for new ones.
+func (c Client) After(ctx context.Context, t Target, source unit.Source, cursor string) (unit.LogPage, error) {
+	query := url.Values{"source": {string(source)}, "after": {cursor}}
+	return call[unit.LogPage](ctx, c, t, http.MethodGet, unit.LogsPath+"?"+query.Encode())
+}
+
+func call[T any](ctx context.Context, c Client, t Target, method, path string) (result T, err error) {
+	if !t.Address.IsValid() {
+		return result, errors.New("the droplet has no private address yet")
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	address := netip.AddrPortFrom(t.Address, unit.Port).String()
+	request, err := http.NewRequestWithContext(ctx, method, "http://"+address+path, http.NoBody)
+	if err != nil {
+		return result, err
+	}
+	request.Header.Set("Authorization", "Bearer "+t.Token)
+	// A bare transport uses no proxy and follows no redirect.
+	response, err := (&http.Transport{DialContext: c.Dial, DisableKeepAlives: true}).RoundTrip(request)
+	if err == nil {
+		defer response.Body.Close()
+		err = decode(response, &result)
+	}
+	if err != nil {
+		return result, fmt.Errorf("status unit at %s: %w", address, err)
+	}
+	return result, nil
+}
+
+func decode(response *http.Response, result any) error {
+	switch response.StatusCode {
+	case http.StatusOK:
+		return json.NewDecoder(io.LimitReader(response.Body, maxResponse)).Decode(result)
+	case http.StatusUnauthorized:
+		return ErrUnauthorized
+	case http.StatusConflict:
+		return ErrNotWaiting
+	}
+	return fmt.Errorf("unexpected HTTP status %d", response.StatusCode)
+}

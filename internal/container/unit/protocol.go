@@ -1,0 +1,114 @@
+// Package unit defines the status unit, the script that runs a container on a droplet: its configuration, its HTTP protocol, and the
+// user data that installs it.
+package unit
+
+import "time"
+
+// Port is where the unit listens, on the droplet's private address.
+const Port = 7439
+
+// The unit's paths. All but HealthPath require the header "Authorization: Bearer TOKEN".
+const (
+	// HealthPath (GET) responds 200 once the application has run for five seconds, also while it is stopping, and 503 otherwise.
+	HealthPath = "/health"
+	// StatusPath (GET) returns a Status.
+	StatusPath = "/status"
+	// LogsPath (GET) returns a LogPage. Its parameters are source, and either tail (a number of lines) or after (a cursor).
+	LogsPath = "/logs"
+)
+
+// Action is the path of a POST request without a body. Actions are idempotent, survive a reboot, and return a Status immediately.
+type Action string
+
+// The actions.
+const (
+	// RunRelease starts the release command unless it ever started on this droplet. It responds 409 unless the state is Waiting.
+	RunRelease Action = "/release"
+	// StartApp lets a droplet with Config.Wait start the application, as soon as it has the image.
+	StartApp Action = "/start"
+	// StopApp sends SIGTERM once, and never SIGKILL. The application does not restart until the next StartApp.
+	StopApp Action = "/stop"
+)
+
+// State is the state of a droplet's application.
+type State string
+
+// The states of the application.
+const (
+	Installing State = "installing" // the container runtime
+	Pulling    State = "pulling"
+	Waiting    State = "waiting" // for RunRelease or StartApp
+	Running    State = "running"
+	Crashed    State = "crashed" // it exited, and restarts after a delay
+	Failed     State = "failed"  // installing or pulling has failed repeatedly; the unit keeps trying
+	Stopping   State = "stopping"
+	Stopped    State = "stopped"
+)
+
+// ReleaseState is the state of the release command on one droplet. It is empty if the command never started there.
+type ReleaseState string
+
+// The states of the release command.
+const (
+	ReleaseRunning   ReleaseState = "running"
+	ReleaseSucceeded ReleaseState = "succeeded"
+	ReleaseFailed    ReleaseState = "failed"
+	ReleaseUnknown   ReleaseState = "unknown" // a reboot interrupted it
+)
+
+// Status describes a droplet's container.
+type Status struct {
+	State State `json:"state"`
+	// Message explains Failed, or the last error while the unit retries.
+	Message string `json:"message,omitempty"`
+	// Restarts counts the application's unrequested exits since the boot, and ExitCode is that of the last one.
+	Restarts int `json:"restarts"`
+	ExitCode int `json:"exit_code"`
+	// ReleaseID is that of the Config.
+	ReleaseID string        `json:"release_id,omitempty"`
+	Release   ReleaseStatus `json:"release"`
+}
+
+// ReleaseStatus describes the release command on one droplet.
+type ReleaseStatus struct {
+	State    ReleaseState `json:"state,omitempty"`
+	ExitCode int          `json:"exit_code,omitempty"`
+	TimedOut bool         `json:"timed_out,omitempty"` // the unit killed it
+}
+
+// Source names a log.
+type Source string
+
+// The logs.
+const (
+	BootLog    Source = "boot" // the output of cloud-init, apt and the pull
+	AppLog     Source = "app"
+	ReleaseLog Source = "release"
+)
+
+// MaxLines is the largest number of lines in a LogPage.
+const MaxLines = 1000
+
+// LogPage is a part of a log, with the oldest line first.
+type LogPage struct {
+	Lines []Line `json:"lines"`
+	// Cursor requests the lines after these. It is never empty.
+	Cursor string `json:"cursor"`
+	// Dropped counts the lines between the requested cursor and Lines that the unit no longer has.
+	Dropped int `json:"dropped,omitempty"`
+}
+
+// Line is one line of output, with secrets masked and without control characters.
+type Line struct {
+	Time time.Time `json:"time"`
+	Text string    `json:"text"`
+}
+
+// Texts returns the lines without their times.
+func (p LogPage) Texts() []string {
+	texts := make([]string, len(p.Lines))
+	for i, line := range p.Lines {
+		texts[i] = line.Text
+	}
+	return texts
+}
