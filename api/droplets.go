@@ -48,6 +48,9 @@ func (r *Reports) Droplet(d *inventory.Droplet) *pb.Droplet {
 		NodesLive:         int32(len(r.Nodes)),
 		Health:            r.Health(d),
 	}
+	if d.Boot != nil && d.Phase == inventory.Booting {
+		m.BootMessage = d.Boot.Message
+	}
 	if d.Replaces != "" {
 		m.Replaces = DropletName(d.Pool, d.Replaces)
 	}

@@ -51,6 +51,9 @@ func dropletItem(d *pb.Droplet, deadline time.Duration) *pb.OperationItem {
 		replaced += h.GetReplacedWorkers()
 	}
 	switch {
+	case d.GetBootMessage() != "":
+		item.Message = d.GetBootMessage()
+		return item
 	case d.GetPhase() == pb.Phase_PHASE_REQUESTED, d.GetPhase() == pb.Phase_PHASE_BOOTING && d.GetStatus() != "active":
 		item.State = pb.Operation_STATE_UNSPECIFIED
 	case d.GetPhase() == pb.Phase_PHASE_BOOTING:

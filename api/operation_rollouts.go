@@ -19,6 +19,7 @@ func RolloutOperation(m *pb.WatchRolloutResponse) *pb.Operation {
 	op := &pb.Operation{Target: pool, Title: fmt.Sprintf("%s generation %d of %s", verb, r.GetGeneration(), ID(pool)), Message: RolloutText(r),
 		State: stateOf(r.GetPhase() == "complete"), Stages: []*pb.OperationStage{{Name: "updated", Count: r.GetUpdated(), Total: &r.Desired}},
 		Conditions: m.GetConditions(), StartTime: r.GetStartTime(), Details: &pb.Operation_Rollout{Rollout: m}}
+	op.Message += bootText(m.GetMoving())
 	if r.GetPause() != nil {
 		op.State = pb.Operation_STATE_WAITING
 	}

@@ -92,6 +92,7 @@ func leaving(m *pb.Progress) []*pb.OperationStage {
 func dropletOperation(m *pb.Progress, title string, stages []*pb.OperationStage, isThere func(*pb.Droplet) bool) *pb.Operation {
 	op := &pb.Operation{Target: m.GetPool().GetName(), Title: title, State: stateOf(m.GetDone()), Message: stagesText(stages), Stages: stages,
 		Conditions: m.GetConditions(), Details: &pb.Operation_Progress{Progress: m}}
+	op.Message += bootText(m.GetDroplets())
 	deadline := m.GetPool().GetPolicy().GetDrainDeadline().AsDuration()
 	if deadline == 0 {
 		deadline = time.Duration(inventory.Policy{}.WithDefaults().DrainDeadline)

@@ -137,7 +137,7 @@ func isHeldBack(pools []*pb.Pool, d *pb.Droplet) bool {
 // FailingChecks say why droplets that have booted for so long are not healthy, a line for each cause.
 func FailingChecks(droplets []*pb.Droplet, now time.Time, least time.Duration) (lines []string) {
 	for _, cause := range causes(droplets, func(d *pb.Droplet) string {
-		if now.Sub(d.GetPhaseTime().AsTime()) < least {
+		if now.Sub(d.GetPhaseTime().AsTime()) < least || d.GetBootMessage() != "" {
 			return ""
 		}
 		return failingCheck(d)

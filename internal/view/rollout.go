@@ -45,6 +45,15 @@ func IsUntried(r *pb.Rollout) bool {
 
 // RolloutOutcome says what a rollout that is complete has brought.
 func RolloutOutcome(r *pb.Rollout) string {
+	switch state := r.GetReleaseCommandState(); {
+	case state == "pending" && r.GetDesired() == 0:
+		return fmt.Sprintf("%s: generation %d is untested because the pool has no droplets. Its release command runs when the pool grows",
+			RolloutPool(r), r.GetGeneration())
+	case r.GetUpdated() == 0 && r.GetStartFailure() != nil:
+		return fmt.Sprintf("%s: generation %d has not started", RolloutPool(r), r.GetGeneration())
+	case state == "pending" || state == "running":
+		return fmt.Sprintf("%s: the release command of generation %d is %s", RolloutPool(r), r.GetGeneration(), state)
+	}
 	if IsUntried(r) {
 		return fmt.Sprintf("%s: generation %d is untested because the pool has no droplets. When it grows, generation %d serves until a "+
 			"new droplet is healthy", RolloutPool(r), r.GetGeneration(), r.GetNextGeneration())

@@ -1,16 +1,19 @@
 package capacity
 
-import "github.com/doproxy/doproxy/fleet/internal/draft"
+import (
+	"github.com/doproxy/doproxy/fleet/internal/draft"
+	"github.com/doproxy/doproxy/inventory"
+)
 
 // nextGeneration returns the generation of the next new droplet, and false if it is in backoff. Missing capacity takes precedence over
 // the trial.
 func (demand Demand) nextGeneration(p *draft.Pool) (generation int64, isOpen bool) {
 	if p.Rollout() == nil {
-		return 0, true
+		return 0, !isReleaseStopped(p)
 	}
 	latest := p.Rollout().Generation
 	if p.Fallback() == nil {
-		return latest, true
+		return latest, !isReleaseStopped(p)
 	}
 	isTried := p.CountLatest(nil) >= demand.target.MaxLatest
 	if isTried || demand.lacksStable(p) && !isInBackoff(p, p.Fallback().Number) {
@@ -39,9 +42,18 @@ func (demand Demand) lacksStable(p *draft.Pool) bool {
 	return proved < demand.target.Desired(p)-missing
 }
 
+// isReleaseStopped reports whether droplets of the latest template could neither start nor run its release command.
+func isReleaseStopped(p *draft.Pool) bool {
+	state := p.Record().CurrentRelease().State
+	return state.NeedsOperator() || state == inventory.ReleaseUnverified
+}
+
 // isInBackoff reports whether failures delay the creates of one generation.
 func isInBackoff(p *draft.Pool, generation int64) bool {
 	pool := p.Record()
+	if isReleaseStopped(p) && (p.Fallback() == nil || generation != p.Fallback().Number) {
+		return true
+	}
 	if p.IsAbandoned(generation) && pool.IsFailing(p.Rollout().Generation) { // the pool's backoff is the other generation's
 		return true
 	}

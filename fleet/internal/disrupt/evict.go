@@ -15,6 +15,7 @@ func Admit(pool *draft.Pool, candidates []draft.Candidate) (deferred int, p *dra
 	}
 	p = pool.Propose()
 	candidates = exemptProtected(p.Pool, p.Refresh(candidates))
+	candidates = exemptReleaseRunner(p.Pool, candidates)
 	candidates = guardSurplus(p, candidates)
 	candidates = limitSurplus(p.Pool, candidates)
 	candidates = exemptUnchecked(p.View.Nodes, candidates)

@@ -50,6 +50,12 @@ func exemptProtected(p *draft.Pool, candidates []draft.Candidate) []draft.Candid
 	return candidates
 }
 
+// exemptReleaseRunner drops the droplet that runs a release command, unless a request names it.
+func exemptReleaseRunner(p *draft.Pool, candidates []draft.Candidate) []draft.Candidate {
+	runner := p.Record().RunningRelease().Runner
+	return slices.DeleteFunc(candidates, func(c draft.Candidate) bool { return c.Name == runner && c.Reason != inventory.ReasonRemoved })
+}
+
 // exemptUnchecked drops candidates that were down but whose health is now unknown. It also drops those that a node holds while their
 // restored record has no address, since their sessions cannot be reported.
 func exemptUnchecked(nodes *observe.Nodes, candidates []draft.Candidate) []draft.Candidate {

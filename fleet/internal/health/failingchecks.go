@@ -24,7 +24,7 @@ func ReportFailingChecks(p *draft.Pool) {
 	var first *inventory.Droplet
 	for _, m := range p.Droplets() {
 		d := m.Droplet
-		if m.IsDropped() || d.Phase != inventory.Booting || d.Status != "active" || d.Reason != "" ||
+		if m.IsDropped() || d.Phase != inventory.Booting || d.Status != "active" || d.Reason != "" || d.Boot != nil ||
 			!p.View.Nodes.HasQuorum(d, inventory.Down) || p.View.Nodes.FailedCheck(d) == "" {
 			continue
 		}

@@ -25,6 +25,7 @@ func diedEarly(view *observe.View, m *draft.Droplet) bool {
 // streakUpdate is what one plan adds to a pool's failure streak.
 type streakUpdate struct {
 	failure *inventory.Event
+	boot    *inventory.BootFailure // of that failure, if any
 	// rejectedField becomes inventory.Pool.RefusedField.
 	rejectedField string
 	// failedGeneration is the one that failed; zero if several did, or none is being rolled out.
@@ -52,7 +53,7 @@ func (pr *poolReconciler) addFailure(reason string, kind inventory.EventType, d 
 	}
 	pr.streak.failedGeneration = generation
 	if pr.streak.failure == nil || d.Name < pr.streak.failure.Droplet {
-		pr.streak.rejectedField = ""
+		pr.streak.rejectedField, pr.streak.boot = "", bootFailure(reason, kind, d)
 		pr.streak.failure = &inventory.Event{Time: pr.view.Now, Type: kind, Pool: p.Name(), Droplet: d.Name, Message: reason}
 	}
 }
@@ -212,7 +213,7 @@ func (pr *poolReconciler) extendStreak() {
 	case pool.EarlyDeath != "":
 		reason += "; previously " + pool.EarlyDeath
 	}
-	pool.Reason, pool.RefusedField = reason, pr.streak.rejectedField
+	pool.Reason, pool.RefusedField, pool.BootFailure = reason, pr.streak.rejectedField, pr.streak.boot
 	pr.addFailureEvent()
 	if pr.view.Settings.StopAfter < 0 || pool.Failures < pr.view.Settings.StopAfter {
 		return

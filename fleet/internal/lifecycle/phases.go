@@ -48,9 +48,13 @@ func (pr *poolReconciler) advanceBooting(m *draft.Droplet) {
 		if d = p.Edit(m); d.Served.IsZero() {
 			d.Served = pr.view.Now
 		}
+		d.Boot = nil
 		p.SetMessage(m, fmt.Sprintf("healthy on %d of %d nodes",
 			pr.view.Nodes.CountHealth(m.Stored(), inventory.Up), len(pr.view.Nodes.Running)))
 		pr.streak.isHealthy = pr.streak.isHealthy || endsStreak(p.Pool, d)
+		return
+	}
+	if pr.advanceContainer(m) {
 		return
 	}
 	within := time.Duration(p.Policy.BootDeadline)
@@ -90,15 +94,23 @@ func (pr *poolReconciler) advanceBooting(m *draft.Droplet) {
 		return
 	}
 	reason += pr.view.Nodes.DescribeCheck(d)
-	phase := inventory.Deleting
-	if p.MayServeUnseen(m) {
-		phase = inventory.Draining
+	if d.Boot != nil {
+		reason += "; last state: " + d.Boot.Message
 	}
-	p.SetPhase(m, phase, inventory.ReasonUnhealthy, reason)
-	p.WriteWithPool(m)
+	pr.removeBooting(m, inventory.ReasonUnhealthy, reason)
 	if !wasOut {
 		pr.addFailure(d.Name+" was "+reason, event.PoolUnhealthy, d)
 	}
+}
+
+// removeBooting starts the removal of a droplet that never served.
+func (pr *poolReconciler) removeBooting(m *draft.Droplet, reason inventory.DropletReason, message string) {
+	phase := inventory.Deleting
+	if pr.pool.MayServeUnseen(m) {
+		phase = inventory.Draining
+	}
+	pr.pool.SetPhase(m, phase, reason, message)
+	pr.pool.WriteWithPool(m)
 }
 
 // advanceDraining waits until no session is left, up to the deadline.

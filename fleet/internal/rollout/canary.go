@@ -50,7 +50,7 @@ func analyzeCanary(p *draft.Proposal, evidence *Evidence) {
 	}
 	h, isJudged := evidence.Canary(p.Name())
 	if !isJudged {
-		deadline := p.View.Deadline(p.Rollout().Since, time.Duration(policy.Deadline))
+		deadline := p.View.Deadline(afterReleaseCommand(p.Pool, p.Rollout().Since), time.Duration(policy.Deadline))
 		if p.Notes.WakeAt(deadline); !p.View.Now.Before(deadline) {
 			pauseInconclusive(p, fmt.Sprintf("no canary became healthy within %s", policy.Deadline))
 		}
@@ -159,6 +159,7 @@ func rollBack(p *draft.Proposal, a *inventory.Analysis, why string) {
 		next.Former = next.Former.WithEndpoint(pool.Backend.Endpoint())
 		p.SetStagedBackend(draft.Write{StagedBackend: &next})
 	}
+	boot := pool.BootFailure
 	if pool.Failures > 0 || pool.RefusedField != "" { // they belong to the failed template
 		pool.ClearFailures()
 	}
@@ -168,6 +169,9 @@ func rollBack(p *draft.Proposal, a *inventory.Analysis, why string) {
 	for _, g := range start.Generations {
 		if g.Number == failed {
 			g.Analysis, g.Failure = a, why
+			if boot != nil && boot.Generation == failed {
+				g.FailureLog = boot.Log
+			}
 		}
 	}
 	p.StartRollback(start)

@@ -49,9 +49,14 @@ func failOnCrashes(p *draft.Proposal) {
 		rollBack(p, nil, why)
 		return
 	}
-	r = p.EditRollout()
+	pauseFailed(p, why, nil)
+}
+
+// pauseFailed pauses a rollout because its generation does not work.
+func pauseFailed(p *draft.Proposal, why string, log []string) {
+	r := p.EditRollout()
 	r.Paused, r.Crashes = &inventory.RolloutPause{Since: p.View.Now, Reason: inventory.PausedFailed, Message: why}, nil
-	p.EditGeneration(func(g *inventory.Generation) { g.Failure = why })
+	p.EditGeneration(func(g *inventory.Generation) { g.Failure, g.FailureLog = why, log })
 }
 
 // fatalCrashes returns how many dead droplets fail a release. One may be bad luck, unless it is a canary or nothing would replace it.
@@ -123,9 +128,9 @@ func hasOpenCrash(p *draft.Pool) bool {
 	return false
 }
 
-// ReportFailedRelease reports a rollout that failOnCrashes has paused.
+// ReportFailedRelease reports a rollout that pauseFailed has paused. The release controller reports release commands.
 func ReportFailedRelease(p *draft.Pool) {
-	if !p.IsReleaseFailed() {
+	if !p.IsReleaseFailed() || p.Record().CurrentRelease().State.NeedsOperator() {
 		return
 	}
 	p.Notes.AddCondition("rollout failed "+p.Name(), event.RolloutFailed, p.Name(), "", fmt.Sprintf(

@@ -20,7 +20,7 @@ func (t Target) checkProgress(p *draft.Proposal) Progress {
 	}
 	outdated, leaving, available := 0, 0, 0
 	var kept []string
-	progressed := p.Rollout().Since
+	progressed := afterReleaseCommand(p.Pool, p.Rollout().Since)
 	if p.Rollout().Progressed.After(progressed) {
 		progressed = p.Rollout().Progressed
 	}
@@ -56,7 +56,7 @@ func (t Target) checkProgress(p *draft.Proposal) Progress {
 		}
 		r.Stable = r.Generation
 		if g := p.View.State.Generation(p.Name(), r.Generation); g != nil && g.Failure != "" { // it succeeded after a resume
-			p.EditGeneration(func(g *inventory.Generation) { g.Failure = "" })
+			p.EditGeneration(func(g *inventory.Generation) { g.Failure, g.FailureLog = "", nil })
 		}
 		recordComplete(p, kept)
 		if failed := p.Record().FailedGeneration; failed != 0 && failed != r.Generation {

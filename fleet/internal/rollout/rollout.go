@@ -27,6 +27,7 @@ func Evaluate(pool *draft.Pool, target Target, evidence *Evidence) (Target, *dra
 		return target, nil
 	}
 	p := pool.Propose()
+	failOnContainer(p)
 	failOnCrashes(p)
 	if target.Canaries = target.canarySize(p.Pool); target.Canaries > 0 {
 		analyzeCanary(p, evidence)

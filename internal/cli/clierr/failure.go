@@ -218,6 +218,9 @@ func (f *Failure) Report(w io.Writer, asJSON bool) {
 	for line := range strings.SplitSeq(strings.TrimSpace(f.messageWith(explain)), "\n") { // joined errors have a line each
 		fmt.Fprintf(&b, "doproxy: %s\n", output.Sanitize(secret.Hide(output.JoinColon(f.Op, line))))
 	}
+	for line := range strings.Lines(f.Metadata()[api.MetadataLog]) {
+		b.WriteString(output.LogLine(secret.Hide(line)))
+	}
 	for _, line := range f.fixes(userFieldPrefix) {
 		fmt.Fprintf(&b, "  fix: %s\n", output.Sanitize(secret.Hide(line)))
 	}
@@ -244,7 +247,7 @@ func explain(s *status.Status) string {
 }
 
 // fieldFlags maps request fields to flags.
-var fieldFlags = map[string]string{"parent": "--pool", "request_id": "--request-id", "count": "-n"}
+var fieldFlags = map[string]string{"parent": "--pool", "request_id": "--request-id", "count": "-n", "release_command": "--release-command"}
 
 // userFieldPrefix returns the flag or file key for a request field, as a message prefix.
 func userFieldPrefix(field string) string {

@@ -21,6 +21,9 @@ func Sanitize(s string) string {
 	}, s)
 }
 
+// LogLine formats a line of an application's log so that neither a person nor a CI system mistakes it for doproxy's own output.
+func LogLine(line string) string { return strings.TrimRight("  | "+Sanitize(line), " ") + "\n" }
+
 // Sanitized returns a copy of m with its strings sanitized, except those in maps.
 func Sanitized[M proto.Message](m M) M {
 	c := proto.Clone(m).(M)

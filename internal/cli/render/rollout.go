@@ -54,7 +54,15 @@ func RolloutText(st output.Style, now time.Time, m *doproxyv1.WatchRolloutRespon
 		}
 	}
 	pool := view.RolloutPool(r)
-	if r.GetPause() != nil && st.Terminal {
+	if f := r.GetStartFailure(); f != nil {
+		line(st.Red, pool+": "+f.GetMessage())
+		for _, text := range f.GetLog() {
+			b.WriteString(output.LogLine(text))
+		}
+	}
+	if fix := api.ReleaseFix(pool, r.GetReleaseCommandState()); fix != "" {
+		line(same, "  fix: "+fix)
+	} else if r.GetPause() != nil && st.Terminal {
 		b.WriteString("\n")
 		line(st.Yellow, st.Symbol("▲", "!")+" Paused: "+api.RolloutPauseText(r.GetPause())+". Continue with `doproxy rollout resume "+pool+"`.")
 	}

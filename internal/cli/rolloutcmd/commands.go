@@ -115,9 +115,13 @@ func rolloutResumeCommand(c *session.CLI) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "resume POOL", Short: "Resume or start a paused rollout and wait for it",
 		Long: `Resume a rollout that was paused, is waiting for a manual start, or had an inconclusive
-canary. An inconclusive canary is evaluated again.`,
-		Example: "  doproxy rollout resume web",
+canary. An inconclusive canary is evaluated again.
+
+A failed release command runs again. If its outcome is unknown, --release-command is required.`,
+		Example: "  doproxy rollout resume web\n  doproxy rollout resume web --release-command skip",
 	}
+	cmd.Flags().StringVar(&req.ReleaseCommand, "release-command", "", "`ACTION` for a release command that did not succeed: retry or skip")
+	_ = cmd.RegisterFlagCompletionFunc("release-command", cobra.FixedCompletions([]string{"retry", "skip"}, cobra.ShellCompDirectiveNoFileComp))
 	steer := addChangeFlags(cmd, &req.ValidateOnly, command.WaitFlags(cmd))
 	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
 		req.Name = api.RolloutName(output.PoolID(args[0]))

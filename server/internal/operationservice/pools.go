@@ -140,7 +140,7 @@ func isReplacedButUndeletable(d *inventory.Droplet, conditions []inventory.Condi
 
 // sizeBlocked returns an error if the pool cannot reach its desired size without an operator.
 func (s *Service) sizeBlocked(st *inventory.State, p *inventory.Pool) error {
-	droplets, made := st.PoolDroplets(p.Name), 0
+	droplets, made, serving := st.PoolDroplets(p.Name), 0, 0
 	isKept := !slices.ContainsFunc(droplets, func(d *inventory.Droplet) bool { return !d.Protected })
 	if len(droplets) > p.Desired && isKept {
 		return api.SurplusProtected(api.PoolName(p.Name), int32(p.Desired), int32(len(droplets)))
@@ -149,13 +149,19 @@ func (s *Service) sizeBlocked(st *inventory.State, p *inventory.Pool) error {
 		if d.ID != 0 && !d.Phase.Leaving() {
 			made++
 		}
+		if d.Phase == inventory.Serving {
+			serving++
+		}
+	}
+	if err := view.StartError(st, p); err != nil && serving < p.Desired {
+		return err
 	}
 	if made >= progress.AwaitedSize(st, p) {
 		return nil
 	}
 	pool := view.PoolSummary(st, p)
 	pool.ActiveRollout = s.Views.ActiveRollout(st, p)
-	return api.CreatesBlocked(pool)
+	return view.WithLog(api.CreatesBlocked(pool), view.StartFailure(st, p).GetLog())
 }
 
 // stagedText says what a changed backend waits for.
@@ -178,7 +184,7 @@ func (s *Service) rolloutOperation(pool string, generation int64) operation {
 		if stall := m.GetRollout().GetStallTime(); stall != nil && len(m.GetConditions()) == 0 && now.Sub(stall.AsTime()) < stallReportWait {
 			next = stall.AsTime().Add(stallReportWait)
 		} else if err == nil {
-			err = api.RolloutStopped(m)
+			err = view.WithLog(api.RolloutStopped(m), m.GetRollout().GetStartFailure().GetLog())
 		}
 		op := api.RolloutOperation(m)
 		if err != nil || op.State != pb.Operation_STATE_SUCCEEDED {

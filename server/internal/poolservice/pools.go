@@ -45,6 +45,7 @@ func (s *Service) GetPool(ctx context.Context, req *pb.GetPoolRequest) (*pb.Pool
 			pending.FirewallConditions(st, p)))
 	m.Unhealthy = view.CountUnhealthy(st, name)
 	m.TrafficProblem = view.TrafficProblem(st, p)
+	m.StartFailure = view.StartFailure(st, p)
 	api.SetVariantFigures(m, st)
 	m.MaxConnectionsTotal = int64(p.Backend.MaxConn) * int64(st.Nodes.Len())
 	m.LaggingNodes = view.LaggingNodes(st, p)

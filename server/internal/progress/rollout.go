@@ -1,6 +1,7 @@
 package progress
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -21,12 +22,14 @@ func SupersededBy(pool string, followed int64, by, former *inventory.Generation)
 	if by.Restored > 0 {
 		template = fmt.Sprintf("the template of generation %d", by.Restored)
 	}
+	var log []string
 	switch by.Trigger {
 	case inventory.TriggerRevert:
 		message = fmt.Sprintf("the canary of generation %d in pool %s was worse than the other droplets: generation %d rolls back to %s",
 			followed, pool, by.Number, template)
 		if former != nil && former.Analysis == nil && former.Failure != "" {
 			message = fmt.Sprintf("generation %d of pool %s was rolled back to %s: %s", followed, pool, template, former.Failure)
+			log = former.FailureLog
 		}
 		if former != nil && former.Analysis != nil {
 			message += " (doproxy rollout history " + pool + " shows the metrics)"
@@ -34,8 +37,8 @@ func SupersededBy(pool string, followed int64, by, former *inventory.Generation)
 	case inventory.TriggerUndo:
 		message = fmt.Sprintf("generation %d in pool %s was undone: generation %d rolls back to %s", followed, pool, by.Number, template)
 	}
-	return &api.Error{Code: codes.Aborted, Reason: api.ReasonOverridden, Message: message,
-		Metadata: map[string]string{"pool": pool, "generation": fmt.Sprint(by.Number), "trigger": string(by.Trigger)}}
+	return view.WithLog(&api.Error{Code: codes.Aborted, Reason: api.ReasonOverridden, Message: message,
+		Metadata: map[string]string{"pool": pool, "generation": fmt.Sprint(by.Number), "trigger": string(by.Trigger)}}, log)
 }
 
 // RolloutFollower tracks a pool's rollout.
@@ -63,6 +66,9 @@ func (f *RolloutFollower) Progress(st *inventory.State, now time.Time) (m *pb.Wa
 		return nil, next, superseded(st, p, r, f.Generation)
 	}
 	m = f.Views.WatchedRollout(st, p, r, now)
+	if err := cmp.Or(view.ReleaseError(st, p), view.StartError(st, p)); err != nil && p.Desired > 0 {
+		return m, next, err
+	}
 	if m.Rollout.Outdated > 0 && r.Paused == nil {
 		pool := api.PoolSummary(st.Meta, p, nil, "")
 		pool.ActiveRollout = m.Rollout

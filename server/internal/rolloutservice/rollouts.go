@@ -220,19 +220,28 @@ func (s *Service) PauseRollout(ctx context.Context, req *pb.PauseRolloutRequest)
 
 // ResumeRollout implements pb.RolloutServiceServer.
 func (s *Service) ResumeRollout(ctx context.Context, req *pb.ResumeRolloutRequest) (*pb.Rollout, error) {
-	return changeRollout(ctx, s, req, "resume", func(c *rolloutChange) (*pb.Rollout, error) {
-		if c.rollout.Paused == nil {
+	return changeRollout(ctx, s, req, strings.TrimSpace("resume "+req.GetReleaseCommand()), func(c *rolloutChange) (*pb.Rollout, error) {
+		pool, decided, err := resolveRelease(c, req.GetReleaseCommand())
+		switch {
+		case err != nil:
+			return nil, err
+		case c.rollout.Paused == nil && decided == "":
 			return nil, rolloutNotPaused(c.rollout)
+		case decided != "" || pool.BootFailure != nil:
+			pool.ClearFailures()
+			s.Store.PutPool(&c.txn, c.pool, pool)
 		}
 		next := *c.rollout
-		if next.Paused.Reason == inventory.PausedInconclusive {
+		if next.Paused != nil && next.Paused.Reason == inventory.PausedInconclusive {
 			next.Analysis, next.History = nil, nil // restart the analysis
 		}
-		next.Paused, next.Since = nil, c.now // paused time does not count toward deadlines
-		c.txn.Add(inventory.Put(s.Store.Keys, &next))
+		if next.Phase != inventory.RolloutComplete || next.Paused != nil { // a pool's first release has no rollout
+			next.Paused, next.Since = nil, c.now // paused time does not count toward deadlines
+			c.txn.Add(inventory.Put(s.Store.Keys, &next))
+		}
 		c.event = &inventory.Event{Type: eventtype.RolloutResumed, Pool: next.Pool,
-			Message: fmt.Sprintf("the rollout of generation %d was resumed, by request", next.Generation)}
-		return s.Views.Rollout(c.st, c.pool, &next, c.now), nil
+			Message: fmt.Sprintf("the rollout of generation %d was resumed, by request%s", next.Generation, decided)}
+		return s.Views.Rollout(c.st, pool, &next, c.now), nil
 	})
 }
 

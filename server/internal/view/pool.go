@@ -55,6 +55,7 @@ func (b *Builder) ListedPool(st *inventory.State, p *inventory.Pool) *pb.Pool {
 	SetHeldGeneration(m, st, p)
 	m.Unhealthy = CountUnhealthy(st, p.Name)
 	m.TrafficProblem = TrafficProblem(st, p)
+	m.StartFailure = StartFailure(st, p)
 	api.SetVariantFigures(m, st)
 	m.MaxConnectionsTotal = int64(p.Backend.MaxConn) * int64(st.Nodes.Len())
 	m.ActiveRollout = b.ActiveRollout(st, p)

@@ -16,6 +16,9 @@ import (
 // maxMoving bounds the droplets in one message of WatchRollout.
 const maxMoving = 20
 
+// bootVerdictWait postpones the stall of a rollout whose first containers are still booting.
+const bootVerdictWait = time.Minute
+
 // templateHashes caches the hashes of templates, whose user data may be large.
 type templateHashes struct {
 	mu    sync.Mutex
@@ -69,6 +72,9 @@ func (b *Builder) Rollout(st *inventory.State, p *inventory.Pool, r *inventory.R
 			m.Starting++
 		}
 	}
+	if release := p.CurrentRelease(); release.ID != "" {
+		m.ReleaseCommandState = string(release.State)
+	}
 	m.NextGeneration = r.Generation
 	if st.Rollouts.Get(p.Name) == r {
 		m.NextGeneration = fleet.NextGeneration(now, st, p)
@@ -81,16 +87,20 @@ func (b *Builder) Rollout(st *inventory.State, p *inventory.Pool, r *inventory.R
 
 // StallTime returns when a rollout counts as stalled, or zero if no deadline applies.
 func (b *Builder) StallTime(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) time.Time {
-	if r.Phase != inventory.RolloutProgressing || r.Paused != nil {
+	released, isReleasing := p.ReleaseProgressed()
+	if r.Phase != inventory.RolloutProgressing || r.Paused != nil || isReleasing {
 		return time.Time{}
 	}
-	last := slices.MaxFunc([]time.Time{r.Since, r.Progressed}, time.Time.Compare)
+	last := slices.MaxFunc([]time.Time{r.Since, r.Progressed, released}, time.Time.Compare)
 	hashes := b.hashes.of(p)
 	isReported := slices.ContainsFunc(condition.ReportedFor(st, p.Name),
 		func(c inventory.Condition) bool { return c.Type == fleet.EventRolloutStalled })
 	for _, d := range st.PoolDroplets(p.Name) {
 		at := d.Served
 		switch {
+		case p.Template.Container != nil && d.Phase == inventory.Booting && d.Generation == r.Generation && d.Reason == "" && p.Failures == 0:
+			// Its boot deadline explains more than a stall, and by default expires at about the same time.
+			at = d.Since.Add(bootVerdictWait)
 		case !fleet.RolloutAwaits(r, d, hashes):
 		case d.Phase == inventory.Deleting:
 			if !d.Served.IsZero() {
@@ -120,6 +130,7 @@ func (b *Builder) ActiveRollout(st *inventory.State, p *inventory.Pool) *pb.Roll
 // WatchedRollout returns a rollout with its conditions and the droplets that are starting or being removed.
 func (b *Builder) WatchedRollout(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, now time.Time) *pb.WatchRolloutResponse {
 	m := &pb.WatchRolloutResponse{Rollout: b.Rollout(st, p, r, now)}
+	m.Rollout.StartFailure = StartFailure(st, p)
 	if r.Phase != inventory.RolloutComplete {
 		m.Conditions = api.ConditionsToProto(append(condition.Blockers(st, p), condition.Delaying(st, p.Name)...))
 	}

@@ -1,0 +1,78 @@
+package view
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+// StartFailure explains why the containers of a pool's last requested template do not start. It is nil if no failure is known.
+func StartFailure(st *inventory.State, p *inventory.Pool) *pb.StartFailure {
+	if release := p.CurrentRelease(); release.State.NeedsOperator() {
+		return &pb.StartFailure{Message: release.Message, Log: release.Log}
+	}
+	var failed *inventory.Generation
+	if r := st.Rollouts.Get(p.Name); r != nil {
+		switch g := st.Generation(p.Name, r.Generation); {
+		case r.Paused != nil && r.Paused.Reason == inventory.PausedFailed:
+			failed = g
+		case g != nil && g.Trigger == inventory.TriggerRevert && p.BootFailure == nil:
+			failed = st.Generation(p.Name, r.Generation-1)
+		}
+	}
+	if failed != nil && len(failed.FailureLog) > 0 {
+		return &pb.StartFailure{Message: fmt.Sprintf("generation %d failed: %s", failed.Number, failed.Failure), Log: failed.FailureLog}
+	}
+	if f := p.BootFailure; f != nil {
+		return &pb.StartFailure{Message: f.Message, Log: f.Log}
+	}
+	return nil
+}
+
+// ReleaseError returns an error if a pool's release command needs an operator.
+func ReleaseError(st *inventory.State, p *inventory.Pool) error {
+	release := p.CurrentRelease()
+	if !release.State.NeedsOperator() {
+		return nil
+	}
+	fixes := append([]string{api.ReleaseFix(p.Name, string(release.State))}, undoFix(st, p)...)
+	return WithLog(api.OperationStopped(api.PoolName(p.Name), release.Message, fixes...), release.Log)
+}
+
+// StartError returns an error if a pool cannot grow, because its containers do not start and it has no earlier template to use.
+func StartError(st *inventory.State, p *inventory.Pool) error {
+	if p.Template.Container == nil || st.StableGeneration(p) != nil {
+		return nil
+	}
+	f := st.FatalBootFailure(p)
+	if err := ReleaseError(st, p); err != nil || f == nil {
+		return err
+	}
+	fix := fmt.Sprintf("deploy a fixed image or configuration, or retry now with `doproxy resume %s`", p.Name)
+	return WithLog(api.OperationStopped(api.PoolName(p.Name), f.Message, append([]string{fix}, undoFix(st, p)...)...), f.Log)
+}
+
+func undoFix(st *inventory.State, p *inventory.Pool) []string {
+	g, err := UndoTarget(st, p, inventory.CurrentRollout(st, p), 0)
+	if err != nil || !p.IsReleased(g.Template.Container) {
+		return nil
+	}
+	return []string{"or roll back with `doproxy rollout undo " + p.Name + "`"}
+}
+
+// WithLog adds log lines to an API error, which may be nil.
+func WithLog(err error, log []string) error {
+	e, ok := errors.AsType[*api.Error](err)
+	if !ok || len(log) == 0 {
+		return err
+	}
+	next := *e
+	next.Metadata = map[string]string{api.MetadataLog: strings.Join(log, "\n")}
+	maps.Copy(next.Metadata, e.Metadata)
+	return &next
+}
