@@ -197,7 +197,7 @@ func TestGRPCHealthCheckNeedsTemplateSupport(t *testing.T) {
 		t.Fatal(err)
 	}
 	cfg := newRig(t).cfg
-	cfg.Backends[0].HealthCheckProtocol = "grpc"
+	cfg.Backends[0].Options.HealthProtocol = "grpc"
 	if _, err := haproxy.Render(released, cfg); !strings.Contains(fmt.Sprint(err), "backend.health_protocol") {
 		t.Errorf("got %v, want an error that names the option", err)
 	}

@@ -172,13 +172,13 @@ func TestValidateNamesFieldAndValue(t *testing.T) {
 	for want, change := range map[string]func(*haproxy.Config){
 		`global.admin_socket: "/` + strings.Repeat("x", 120) + `" is 121 bytes long`: func(c *haproxy.Config) { c.Global.AdminSocket = "/" + strings.Repeat("x", 120) },
 		`global.stats_bind: "0.0.0.0:80" must be a loopback`:                         func(c *haproxy.Config) { c.Global.StatsBind = "0.0.0.0:80" },
-		`backends["web"].balance: "static-rr" must be one of roundrobin`:             func(c *haproxy.Config) { c.Backends[0].Balance = "static-rr" },
+		`backends["web"].balance: "static-rr" is unknown: use one of roundrobin`:     func(c *haproxy.Config) { c.Backends[0].Balance = "static-rr" },
 		`backends["web"].servers[1].name: "www-1" is a duplicate`:                    func(c *haproxy.Config) { c.Backends[0].Servers[1].Name = "www-1" },
 		`backends["web"].servers[0].weight: "257"`:                                   func(c *haproxy.Config) { c.Backends[0].Servers[0].Weight = 257 },
 		`backends["web"].servers[0].address: "invalid IP"`:                           func(c *haproxy.Config) { c.Backends[0].Servers[0].Address = netip.Addr{} },
 		`backends[1].name: "web" is a duplicate`:                                     func(c *haproxy.Config) { c.Backends = append(c.Backends, c.Backends[0]) },
 		`binds[0].address: "80"`:                                                     func(c *haproxy.Config) { c.Binds = []haproxy.Bind{{Address: "80"}} },
-		`backends["web"].check_inter: "1.5µs"`:                                       func(c *haproxy.Config) { c.Backends[0].CheckInter = 1500 },
+		`backends["web"].check_interval: "1.5µs"`:                                    func(c *haproxy.Config) { c.Backends[0].CheckInter = 1500 },
 	} {
 		c := good()
 		change(&c)

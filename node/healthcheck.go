@@ -91,7 +91,7 @@ func checkHealth(ctx context.Context, address netip.AddrPort, backend *haproxy.B
 	}
 	defer conn.Close()
 	speaksHTTP2 := backend.ChecksHTTP2()
-	if backend.TLS != nil && !backend.HealthCheckPlaintext {
+	if backend.TLS != nil && !backend.Options.HealthPlaintext {
 		secured := tls.Client(conn, clientConfig(backend))
 		if err := secured.HandshakeContext(ctx); err != nil {
 			return true, err
@@ -106,7 +106,7 @@ func checkHealth(ctx context.Context, address netip.AddrPort, backend *haproxy.B
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return conn, nil },
 	}
 	url := "http://" + cmp.Or(backend.HealthCheckHost, "localhost")
-	if backend.HealthCheckProtocol == inventory.HealthGRPC {
+	if backend.Options.HealthProtocol == inventory.HealthGRPC {
 		return true, checkGRPCHealth(ctx, transport, url, backend.HealthCheckPath)
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url+backend.HealthCheckPath, nil)

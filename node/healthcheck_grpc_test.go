@@ -23,7 +23,8 @@ func TestCheckHealthWithGRPC(t *testing.T) {
 	go func() { _ = s.Serve(l) }()
 	defer s.Stop()
 	for path, want := range map[string]bool{"/": true, "/shop.Cart": false, "/unknown": false} {
-		b := &haproxy.Backend{HealthCheckProtocol: inventory.HealthGRPC, HealthCheckPath: path, TLS: &haproxy.TLS{}, HealthCheckPlaintext: true}
+		b := &haproxy.Backend{HealthCheckPath: path, TLS: &haproxy.TLS{}}
+		b.Options.HealthProtocol, b.Options.HealthPlaintext = inventory.HealthGRPC, true
 		if _, err := checkHealth(t.Context(), l.Addr().(*net.TCPAddr).AddrPort(), b); (err == nil) != want {
 			t.Errorf("%s: got %v, want healthy %t", path, err, want)
 		}

@@ -141,7 +141,7 @@ type Timeouts struct {
 	Check time.Duration `name:"check" default:"5s" min:"1ms" max:"576h"`
 }
 
-// Backend is one pool of servers.
+// Backend is one pool of servers. options.go explains how its tags tie fields to the declarations in inventory.Backend.
 type Backend struct {
 	// Name is the pool's name.
 	Name string
@@ -150,14 +150,11 @@ type Backend struct {
 	// HealthCheckPath is what a server is asked by GET. Empty: a TCP connection is enough.
 	HealthCheckPath string `option:"backend.health_path"`
 	// HealthCheckHost is the Host header of that request. Empty: localhost.
-	HealthCheckHost string `option:"backend.health_host"`
+	HealthCheckHost string `option:"backend.health_host" derived:"yes"`
 	// HealthCheckPort is where it is sent. 0: the server's own port.
 	HealthCheckPort uint16 `option:"backend.health_port"`
-	// HealthCheckProtocol is http/1.1, h2 or grpc; empty means the protocol of requests. HealthCheckPlaintext turns TLS off for checks.
-	HealthCheckProtocol  string `option:"backend.health_protocol"`
-	HealthCheckPlaintext bool   `option:"backend.health_plaintext"`
 	// HealthyStatus are the codes of healthy responses, as "http-check expect status" has them. Empty: 200-399.
-	HealthyStatus string `option:"backend.health_status"`
+	HealthyStatus string `option:"backend.health_status" derived:"yes"`
 	// CheckInter is the interval of checks. 0: 2 s.
 	CheckInter time.Duration `option:"backend.check_interval"`
 	// CheckFall checks must fail before a server is down. 0: 3.
@@ -166,11 +163,11 @@ type Backend struct {
 	CheckRise int `option:"backend.rise"`
 	// Hosts and Paths route requests here: a host may begin with "*."; a path
 	// stands for itself and all below it. If both are given, both must match. See Routes.
-	Hosts []string `option:"backend.hosts"`
-	Paths []string `option:"backend.paths" fix:"/paths"`
+	Hosts []string `option:"backend.hosts" derived:"yes"`
+	Paths []string `option:"backend.paths" fix:"/paths" lenient:"yes"`
 	pendingRoutes
 	// RedirectHosts are those of Hosts whose clients are sent to the first one, and HTTPSOnly sends clients to HTTPS.
-	RedirectHosts []string `option:"backend.redirect_hosts" needs:"/home/"`
+	RedirectHosts []string `option:"backend.redirect_hosts" needs:"/home/" lenient:"yes"`
 	HTTPSOnly     bool     `option:"backend.https_only" needs:"/https_only"`
 	// MaxConn limits the connections to each server; requests beyond wait in
 	// the queue. 0: no limit.
@@ -180,9 +177,9 @@ type Backend struct {
 	SlowStart time.Duration
 	// TimeoutConnect and the like override Timeouts if set.
 	TimeoutConnect time.Duration
-	TimeoutServer  time.Duration `option:"backend.timeout"`
+	TimeoutServer  time.Duration `option:"backend.timeout" derived:"yes"`
 	TimeoutQueue   time.Duration
-	TimeoutTunnel  time.Duration `option:"backend.timeout"`
+	TimeoutTunnel  time.Duration `option:"backend.timeout" derived:"yes"`
 	// RetryAfter is the time that the header of this name gives a client that comes while no
 	// server can take its request: the backend starts on demand. 0: it does not.
 	RetryAfter time.Duration `option:"autoscaling.idle_timeout"`
@@ -190,8 +187,8 @@ type Backend struct {
 	// pool may have a canary: a change takes a reload.
 	LogResponses bool `option:"rollout.canary" needs:"ring@doproxy"`
 	// RequestHeaders are set on what servers get, and ResponseHeaders on what clients get. An empty value removes the header.
-	RequestHeaders  map[string]string `option:"backend.request_headers" ignored:"error"`
-	ResponseHeaders map[string]string `option:"backend.response_headers" ignored:"error"`
+	RequestHeaders  map[string]string `option:"backend.request_headers" ignored:"error" lenient:"yes"`
+	ResponseHeaders map[string]string `option:"backend.response_headers" ignored:"error" lenient:"yes"`
 	// Maintenance is a page in place of the servers, which can be enabled at run time, and ErrorPage what clients get with the status 502,
 	// 503 or 504 of HAProxy's own. A Sync writes its text to a file before HAProxy needs it. Nil: HAProxy's own.
 	Maintenance Maintenance
@@ -203,7 +200,7 @@ type Backend struct {
 	// StickyCookie is the name of a cookie that has the name of a client's server. Empty: none is set.
 	StickyCookie string `option:"backend.sticky_cookie"`
 	// Variables are the operator's, for templates; the built-in one uses none.
-	Variables map[string]string
+	Variables map[string]string `option:"backend.variables"`
 	// TLS is how HAProxy talks to the servers, for health checks too. Nil: in plain text.
 	TLS *TLS `option:"backend.tls"`
 	// HTTP2 has HAProxy speak HTTP/2 to the servers; with TLS only to those that offer it.

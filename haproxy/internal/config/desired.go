@@ -36,50 +36,8 @@ func desiredConfig(base Config, state *inventory.State) Config {
 		}
 	}
 	for p := range pools.Values() {
-		with := p.Backend.WithDefaults()
-		b := Backend{
-			Name:            p.Name,
-			Balance:         with.Balance,
-			HealthCheckPath: with.HealthPath,
-			HealthCheckPort: with.HealthPort,
-			HealthyStatus:   healthyStatus(p),
-			CheckInter:      time.Duration(with.CheckInterval),
-			CheckFall:       with.Fall,
-			CheckRise:       with.Rise,
-			Hosts:           routing.PoolOf(&p.PoolSpec).Hosts,
-			Options:         otherOptions(withCurrentWeights(p)),
-			RedirectHosts:   p.Backend.RedirectHosts,
-			HTTPSOnly:       p.Backend.HTTPSOnly,
-			Paths:           p.Backend.Paths,
-			pendingRoutes:   p.PendingRoutes,
-			MaxConn:         p.Backend.MaxConn,
-			TimeoutServer:   time.Duration(p.Backend.Timeout),
-			StickyCookie:    p.Backend.StickyCookie,
-			TCPPort:         p.Backend.TCPPort,
-			LogResponses:    p.Rollout != nil && p.Rollout.Canary != nil,
-			RequestHeaders:  p.Backend.RequestHeaders,
-			ResponseHeaders: p.Backend.ResponseHeaders,
-			RateLimit:       newRateLimit(p.Backend.RateLimit),
-			Variables:       p.Backend.Variables,
-			Locality:        with.Locality,
-			Servers:         servers[p.Name],
-		}
-		if b.TCPPort != 0 {
-			b.HealthCheckPath, b.TimeoutTunnel, b.TimeoutServer = p.Backend.HealthPath, b.TimeoutServer, 0
-		}
-		if with.Locality == inventory.LocalityBackup {
-			b.Region = base.Region
-		}
-		b.Maintenance, b.ErrorPage = newMaintenance(p.Backend.Maintenance, base.File), newPage(p.Backend.ErrorPage, base.File)
-		b.TLS, b.HealthCheckHost = newTLS(p.Backend.TLS, base.File), HealthCheckHost(&p.Backend)
-		b.HealthCheckProtocol, b.HealthCheckPlaintext = with.HealthProtocol, with.HealthPlaintext
-		if with.HealthProtocol != "" { // also for a TCP pool
-			b.HealthCheckPath = with.HealthPath
-		}
-		b.HTTP2 = p.Backend.Protocol == inventory.HTTP2
-		if p.StartsOnDemand() {
-			b.RetryAfter = retryAfter
-		}
+		b := newBackend(p, &base)
+		b.Servers = servers[p.Name]
 		slices.SortFunc(b.Servers, func(a, b Server) int {
 			return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Hostname, b.Hostname))
 		})
@@ -94,6 +52,40 @@ func desiredConfig(base Config, state *inventory.State) Config {
 	}
 	slices.SortFunc(base.Backends, func(a, b Backend) int { return strings.Compare(a.Name, b.Name) })
 	return base
+}
+
+// newBackend returns a pool's backend without servers.
+func newBackend(p *inventory.Pool, base *Config) Backend {
+	with := p.Backend.WithDefaults()
+	b := Backend{
+		Name:            p.Name,
+		Options:         otherOptions(withCurrentWeights(p)),
+		Hosts:           routing.PoolOf(&p.PoolSpec).Hosts,
+		pendingRoutes:   p.PendingRoutes,
+		HealthCheckHost: HealthCheckHost(&p.Backend),
+		HealthyStatus:   healthyStatus(p),
+		TimeoutServer:   time.Duration(with.Timeout),
+		LogResponses:    p.Rollout != nil && p.Rollout.Canary != nil,
+		RateLimit:       newRateLimit(p.Backend.RateLimit),
+		Maintenance:     newMaintenance(p.Backend.Maintenance, base.File),
+		ErrorPage:       newPage(with.ErrorPage, base.File),
+		TLS:             newTLS(p.Backend.TLS, base.File),
+		HTTP2:           with.Protocol == inventory.HTTP2,
+	}
+	b.setAliases(&with)
+	if b.TCPPort != 0 {
+		b.TimeoutTunnel, b.TimeoutServer = b.TimeoutServer, 0
+		if with.HealthProtocol == "" { // by default, a connection is enough
+			b.HealthCheckPath = p.Backend.HealthPath
+		}
+	}
+	if b.Locality == inventory.LocalityBackup {
+		b.Region = base.Region
+	}
+	if p.StartsOnDemand() {
+		b.RetryAfter = retryAfter
+	}
+	return b
 }
 
 // healthyStatus returns the codes of healthy responses of a pool's droplets. HAProxy has one list for a backend, so that of previous

@@ -72,6 +72,7 @@ func FastEntries(c *Config, routes routing.Table) map[string]string {
 func (b *Backend) isPlain() bool {
 	options := b.Options
 	options.Routes, options.Compression, options.ProxyProtocol = nil, false, ""
+	options.HealthProtocol, options.HealthPlaintext = "", false
 	hasRules := func(r inventory.Route) bool {
 		return !reflect.DeepEqual(r, inventory.Route{Host: r.Host, Path: r.Path})
 	}

@@ -18,7 +18,7 @@ import (
 // protocolOptions returns the server keywords for the TLS and HTTP version of requests and of health checks. isRaw means that
 // the backend has grpcCheckRules, with which HAProxy rejects "check-proto".
 func (b *Backend) protocolOptions(isRaw bool) string {
-	checksTLS := b.TLS != nil && !b.HealthCheckPlaintext
+	checksTLS := b.TLS != nil && !b.Options.HealthPlaintext
 	options := b.TLS.serverOptions(checksTLS)
 	switch {
 	case b.HTTP2 && b.TLS != nil:
@@ -42,10 +42,10 @@ func (b *Backend) protocolOptions(isRaw bool) string {
 
 // ChecksHTTP2 reports whether health checks use HTTP/2.
 func (b Backend) ChecksHTTP2() bool {
-	if b.HealthCheckProtocol == "" {
+	if b.Options.HealthProtocol == "" {
 		return b.HTTP2
 	}
-	return b.HealthCheckProtocol == inventory.HTTP2 || b.HealthCheckProtocol == inventory.HealthGRPC
+	return b.Options.HealthProtocol == inventory.HTTP2 || b.Options.HealthProtocol == inventory.HealthGRPC
 }
 
 // hasGRPCCheck reports whether the backend, or a server of a previous template, is checked with grpc.health.v1.
@@ -55,7 +55,7 @@ func (b *Backend) hasGRPCCheck() bool {
 			return true
 		}
 	}
-	return b.HealthCheckProtocol == inventory.HealthGRPC
+	return b.Options.HealthProtocol == inventory.HealthGRPC
 }
 
 // A gRPC check and a plain HTTP/2 check use different streams, so that their responses can be told apart.
@@ -94,7 +94,7 @@ func (b Backend) grpcCheckRules() []string {
 	}
 	expected := perServer(func(b Backend) string {
 		switch {
-		case b.HealthCheckProtocol == inventory.HealthGRPC:
+		case b.Options.HealthProtocol == inventory.HealthGRPC:
 			return serving
 		case b.ChecksHTTP2():
 			return fmt.Sprintf("%08X", getStream)
@@ -121,11 +121,11 @@ func (b Backend) healthyCodes() string {
 // rawCheckRequest returns all bytes that a health check sends on its connection.
 func (b Backend) rawCheckRequest() []byte {
 	host, path, scheme := cmp.Or(b.HealthCheckHost, "localhost"), cmp.Or(b.HealthCheckPath, "/"), "http"
-	if b.TLS != nil && !b.HealthCheckPlaintext {
+	if b.TLS != nil && !b.Options.HealthPlaintext {
 		scheme = "https"
 	}
 	switch {
-	case b.HealthCheckProtocol == inventory.HealthGRPC:
+	case b.Options.HealthProtocol == inventory.HealthGRPC:
 		return http2Request(grpcStream, grpchealth.Request(path), ":method", "POST", ":scheme", scheme, ":authority", host,
 			":path", grpchealth.Method, "content-type", "application/grpc", "te", "trailers")
 	case b.ChecksHTTP2():

@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/doproxy/doproxy/inventory"
@@ -10,12 +11,43 @@ import (
 )
 
 // A backend option is declared in inventory.Backend, and templates read it from Backend.Options. Only the options that custom templates
-// and Go programs already know by another name have a field of their own.
+// and Go programs already know by another name have a field of their own. Such a field is an alias if it has the option's type: it is
+// copied and validated by the declaration that its option tag names. Two tags make exceptions:
+//
+//	derived:"yes"  newBackend computes the value, so it is no alias
+//	lenient:"yes"  stored pools may have values that the declaration now rejects, so validation only ensures that they are safe to render
+
+// alias is a field of Backend that holds a declared option unchanged.
+type alias struct {
+	index     []int
+	option    *schema.Field
+	isLenient bool
+}
+
+var aliases = func() (found []alias) {
+	declaration := reflect.TypeFor[inventory.Backend]()
+	options := schema.Of(declaration)
+	for f := range reflect.TypeFor[Backend]().Fields() {
+		i := slices.IndexFunc(options, func(o schema.Field) bool { return "backend."+o.Name == f.Tag.Get("option") })
+		if i >= 0 && f.Tag.Get("derived") == "" && declaration.FieldByIndex(options[i].Index).Type.ConvertibleTo(f.Type) {
+			found = append(found, alias{f.Index, &options[i], f.Tag.Get("lenient") != ""})
+		}
+	}
+	return found
+}()
+
+// setAliases copies a pool's options into their aliases.
+func (b *Backend) setAliases(options *inventory.Backend) {
+	for _, a := range aliases {
+		field := reflect.ValueOf(b).Elem().FieldByIndex(a.index)
+		field.Set(reflect.ValueOf(options).Elem().FieldByIndex(a.option.Index).Convert(field.Type()))
+	}
+}
 
 // ownFields are the keys below backend that Backend and Server have fields for.
 var ownFields = func() map[string]bool {
 	keys := map[string]bool{
-		"port": true, "slow_start": true, "remote_address": true, "plaintext_over_internet": true, "variables": true, "maintenance": true,
+		"port": true, "slow_start": true, "remote_address": true, "plaintext_over_internet": true, "maintenance": true,
 	}
 	for f := range reflect.TypeFor[Backend]().Fields() {
 		if key, ok := strings.CutPrefix(f.Tag.Get("option"), "backend."); ok {
@@ -37,21 +69,27 @@ func otherOptions(b inventory.Backend) inventory.Backend {
 	return b
 }
 
-// options validates Backend.Options by their declarations, because a record may have been edited by hand. The embedding type hides the
-// rules that involve several options, some of which are zero here.
+// options validates aliases and Backend.Options by their declarations, because a record may have been edited by hand.
 func (v *Validation) options(b *Backend, at func(field string) string) {
-	if reflect.ValueOf(&b.Options).Elem().IsZero() {
-		return
+	check := func(option *schema.Field, value reflect.Value) {
+		if value.IsZero() {
+			return
+		}
+		for _, x := range inventory.Checks.FieldViolations(option, value) {
+			v.check(false, at(x.Field), x.Value, x.Fix)
+		}
 	}
-	for _, x := range inventory.Checks.Violations(&singleOptions{b.Options}, nil) {
-		v.check(false, at(x.Field), x.Value, x.Fix)
+	for _, a := range aliases {
+		if !a.isLenient {
+			check(a.option, reflect.ValueOf(b).Elem().FieldByIndex(a.index))
+		}
+	}
+	others := reflect.ValueOf(&b.Options).Elem()
+	options := schema.Of(others.Type())
+	for i := range options {
+		check(&options[i], others.FieldByIndex(options[i].Index))
 	}
 }
-
-type singleOptions struct{ inventory.Backend }
-
-// Violations implements schema.Checker.
-func (*singleOptions) Violations() []schema.Violation { return nil }
 
 // optionTag returns the tags that unusedoptions.go describes for a field of Backend.Options. No released version has these options, so a
 // template that ignores one is rejected.

@@ -62,7 +62,7 @@ func HasOwnSettings(b *Backend, server string) bool {
 func (b Backend) For(s *Server) Backend {
 	if s.Own != nil {
 		b.HealthCheckPath, b.HealthCheckHost, b.HealthCheckPort = s.Own.HealthCheckPath, s.Own.HealthCheckHost, s.Own.HealthCheckPort
-		b.HealthCheckProtocol, b.HealthCheckPlaintext = s.Own.HealthCheckProtocol, s.Own.HealthCheckPlaintext
+		b.Options.HealthProtocol, b.Options.HealthPlaintext = s.Own.HealthCheckProtocol, s.Own.HealthCheckPlaintext
 		b.TLS, b.HTTP2, b.Options.ProxyProtocol = s.Own.TLS, s.Own.HTTP2, s.Own.ProxyProtocol
 	}
 	return b

@@ -114,16 +114,9 @@ func (c *Config) portUsers() map[uint16]string {
 func (v *Validation) backend(b *Backend) {
 	at := func(f string) string { return "backends[" + strconv.Quote(b.Name) + "]." + f }
 	v.check(word(b.Name, 64), at("name"), b.Name, "must be 1 to 64 letters, digits and ._-")
-	v.check(b.Balance == "" || slices.Contains(Balances, b.Balance), at("balance"), b.Balance, "must be one of "+strings.Join(Balances, ", "))
-	v.check(b.HealthCheckPath == "" || uri(b.HealthCheckPath), at("health_check_path"), b.HealthCheckPath,
-		"must be a path such as /healthz: it starts with / and has no space, quote, backslash, # or control character")
 	v.check(b.HealthCheckHost == "" || IsHostName(b.HealthCheckHost) || inventory.IsHostHeader(b.HealthCheckHost), at("health_check_host"),
 		b.HealthCheckHost, "must be a host name with an optional port")
-	v.check(b.CheckFall >= 0 && b.CheckFall <= 1000, at("check_fall"), b.CheckFall, "must be 0 to 1000")
-	v.check(b.CheckRise >= 0 && b.CheckRise <= 1000, at("check_rise"), b.CheckRise, "must be 0 to 1000")
-	v.check(b.MaxConn >= 0 && b.MaxConn <= 10_000_000, at("maxconn"), b.MaxConn, "must be 0 to 10000000")
 	v.options(b, at)
-	v.duration(at("check_inter"), b.CheckInter)
 	v.duration(at("slow_start"), b.SlowStart)
 	v.duration(at("timeout_connect"), b.TimeoutConnect)
 	v.duration(at("timeout_server"), b.TimeoutServer)
@@ -140,9 +133,6 @@ func (v *Validation) backend(b *Backend) {
 		v.check((r.Host == "" || IsHostName(strings.TrimPrefix(r.Host, "*."))) && (r.Path == "" || routePath(r.Path)), at("pending_routes"),
 			r.Host+r.Path, "must be a host and a path in the format of hosts and paths")
 	}
-	v.check(b.StickyCookie == "" || word(b.StickyCookie, 64), at("sticky_cookie"), b.StickyCookie, "must be the name of a cookie")
-	v.check(b.Locality == "" || slices.Contains(inventory.Localities, b.Locality), at("locality"), b.Locality,
-		"must be one of "+strings.Join(inventory.Localities, ", "))
 	if b.TLS != nil {
 		acceptsAny := b.TLS.CAFile == "" && b.TLS.CA == ""
 		v.check(acceptsAny || filePath(b.TLS.CAFile), at("tls.ca_file"), b.TLS.CAFile, pathFix)
@@ -169,10 +159,6 @@ func (v *Validation) backend(b *Backend) {
 		for _, network := range l.Exempt {
 			v.check(network.IsValid(), at("rate_limit.exempt"), network, "must be a network")
 		}
-	}
-	for name, value := range b.Variables {
-		err := inventory.CheckVariable(name, value)
-		v.check(err == nil, at("variables."+name), value, errText(err))
 	}
 	for i := range b.Servers {
 		s := &b.Servers[i]
@@ -305,12 +291,3 @@ func filePath(s string) bool {
 
 // routePath reports whether a route can have the path. Stored pools may have a literal * in one, which new pools may not.
 func routePath(s string) bool { return inventory.Checks["path"](strings.ReplaceAll(s, "*", "x")) == "" }
-
-// uri is the path (and query) of a request: what HAProxy's parser takes as one
-// plain word in which nothing is expanded. A percent sign is rejected because
-// HAProxy may read it as a log-format sign.
-func uri(s string) bool {
-	return strings.HasPrefix(s, "/") && len(s) <= 512 && all(s, func(c byte) bool {
-		return alnum(c) || strings.IndexByte("/._~-!&()*+,;=:@?", c) >= 0
-	})
-}
