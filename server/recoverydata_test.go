@@ -53,15 +53,20 @@ func TestRecoveryData(t *testing.T) {
 	})
 	restore("a backup from after the rebuild", 0)
 
+	wasModern := n.mirror.State().Meta.ModernCiphers
 	c.write(func(txn *inventory.Txn) {
 		meta, adopted := *n.mirror.State().Meta, *n.mirror.State().Droplets.Get(protected.Name)
 		meta.Rebuilt, meta.HashKey, adopted.Protected = time.Now().UTC(), inventory.NewHashKey(), false
+		meta.ModernCiphers = !wasModern
 		txn.Add(inventory.Put(keys, &meta))
 		txn.Add(inventory.Put(keys, &adopted))
 	})
 	restore("a rebuilt cluster", tokens)
 	if st := n.mirror.State(); !st.Droplets.Get(protected.Name).Protected || hashKey != "" && st.Meta.HashKey != hashKey {
 		t.Errorf("the droplet is %+v, and the cluster %+v", st.Droplets.Get(protected.Name), st.Meta)
+	}
+	if n.mirror.State().Meta.ModernCiphers != wasModern {
+		t.Error("the default ciphers were not restored")
 	}
 	each(revoke)
 	restore("a second restore", 0)

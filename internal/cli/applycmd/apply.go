@@ -143,7 +143,7 @@ func applyFile(s *session.Session, opts *applyOptions) error {
 	}
 	reqs := applyRequests(doc)
 	for _, req := range reqs {
-		req.AtOnce = opts.atOnce
+		req.AtOnce, req.ResetShift = opts.atOnce, s.Op == "restore"
 	}
 	if s.Op != "restore" {
 		if doc.Certificates != nil {

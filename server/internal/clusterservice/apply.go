@@ -132,6 +132,7 @@ func receiveApply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.ApplyRespo
 			v.CheckPool(object.Pool, prefix)
 			w := edit.NewPoolRequest(object.Pool, prefix)
 			w.ETag, w.OrSame, w.IsInitial, w.AtOnce = req.GetEtag(), true, true, req.GetAtOnce()
+			w.ResetShift = req.GetResetShift()
 			a.pools, a.poolNames = append(a.pools, w), append(a.poolNames, w.Spec.Name)
 		case *pb.ApplyRequest_Settings:
 			v.CheckSettings(object.Settings, "settings.")

@@ -24,6 +24,8 @@ type recoveryData struct {
 	HashKey string `json:"hash_key"`
 	// Rebuilt is the cluster's Meta.Rebuilt. A backup from after the last rebuild has only credentials that were not lost.
 	Rebuilt time.Time `json:"rebuilt,omitzero"`
+	// ModernCiphers is the cluster's Meta.ModernCiphers. Older backups lack it.
+	ModernCiphers *bool `json:"modern_ciphers,omitempty"`
 	// Tokens and Certificates have only the hashes of credentials.
 	Tokens       []*inventory.Token       `json:"tokens,omitempty"`
 	Certificates []*inventory.Certificate `json:"certificates,omitempty"`
@@ -37,6 +39,7 @@ type recoveryData struct {
 
 func exportRecoveryData(st *inventory.State) *pb.ExportResponse {
 	data := recoveryData{UID: st.Meta.UID, HashKey: st.Meta.HashKey, Rebuilt: st.Meta.Rebuilt, Protected: map[string]int64{}}
+	data.ModernCiphers = &st.Meta.ModernCiphers
 	for _, name := range slices.Sorted(st.Tokens.Keys()) {
 		data.Tokens = append(data.Tokens, st.Tokens.Get(name))
 	}
@@ -171,6 +174,9 @@ func (s *Service) decideRecovery(st *inventory.State, data *recoveryData) (d txn
 	}
 	meta := *st.Meta
 	meta.AwaitsRestore, meta.HashKey = false, cmp.Or(data.HashKey, meta.HashKey)
+	if data.ModernCiphers != nil {
+		meta.ModernCiphers = *data.ModernCiphers
+	}
 	d.Txn.Add(inventory.Put(s.Store.Keys, &meta))
 	return d
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -40,6 +41,8 @@ type PoolRequest struct {
 	OrSame bool
 	// AtOnce applies a backend change to all nodes without staging it.
 	AtOnce bool
+	// ResetShift ends a traffic shift that leads away from the weights of Spec.
+	ResetShift bool
 }
 
 // NewPoolRequest converts a pool message. prefix precedes field names in errors.
@@ -74,6 +77,11 @@ func DescribeChange(st *inventory.State, p, next *inventory.Pool) (*pb.PoolChang
 	}
 	if p != nil && !p.Template.IsEquivalent(&next.Template) {
 		c.Generation = inventory.NextGeneration(st, p)
+	}
+	if p != nil && p.Shift != nil && !maps.Equal(p.SplitWeights(), next.SplitWeights()) {
+		c.Changes = append(c.Changes, &pb.FieldChange{
+			Field: "backend.split", Before: p.SplitWeights().String(), After: next.SplitWeights().String(),
+		})
 	}
 	message := "pool changed: " + phrase.Changes(c.Changes)
 	switch {
@@ -147,6 +155,9 @@ func changedPool(st *inventory.State, p *inventory.Pool, w *PoolRequest) (*inven
 	spec.Template = spec.Template.WithSpellingOf(&p.Template, keyIDs)
 	next := *p
 	next.PoolSpec, next.Shift = spec, p.ShiftAfter(&spec)
+	if w.ResetShift && (next.Shift.IsActive() || !maps.Equal(next.SplitWeights(), inventory.WeightsOf(p.Name, spec.Backend.Split))) {
+		next.Shift = nil
+	}
 	desired := w.desired
 	if p.Autoscaling.ChangesSize() && spec.Autoscaling.ChangesSize() {
 		if !w.IsInitial && desired != nil && *desired != p.Desired {
