@@ -153,10 +153,20 @@ func TestRulesBodyLimit(t *testing.T) {
 	p := newScene(t, "site").pools[0]
 	p.MaxBodyMiB = 1
 	p.run()
-	p.equal("a chunked body", p.outcome(visit{lines: "Transfer-Encoding: chunked\r\n"}), "Length Required")
-	for body, want := range map[io.Reader]int{nil: 200, strings.NewReader("x"): 200, io.MultiReader(strings.NewReader("x")): 411} {
-		h2 := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: true}
-		p.equal("the status with HTTP/2", p.post(h2, body), want)
+	unsized := func(n int) io.Reader { return io.MultiReader(strings.NewReader(strings.Repeat("x", n))) }
+	for _, isHTTP2 := range []bool{false, true} {
+		transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: isHTTP2}
+		for _, body := range []io.Reader{nil, strings.NewReader("x"), unsized(1), unsized(12_000)} {
+			p.equal("the status of a small body", p.post(transport, body), http.StatusOK)
+		}
+		p.eventually("a large body needs a length", func() error { // a client that is still sending may miss the response
+			status := p.post(transport, unsized(20_000))
+			if status == 0 {
+				return io.ErrUnexpectedEOF
+			}
+			p.equal("the status of a large body", status, http.StatusLengthRequired)
+			return nil
+		})
 	}
 }
 

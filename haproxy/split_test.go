@@ -6,7 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -67,6 +69,43 @@ func TestSplit(t *testing.T) {
 	r.expectResponders("X-Preview: on", "503 Service Unavailable")
 	if n := r.sync.Status().Reloads; n != 0 {
 		t.Errorf("%d reloads", n)
+	}
+}
+
+func TestSplitOfRoutes(t *testing.T) {
+	t.Parallel()
+	r := newSplitRig(t, "web", "green")
+	green, web := newApp(t, "green"), &r.cfg.Backends[0]
+	r.cfg.Backends[1].Servers = []haproxy.Server{green.server(100)}
+	r.cfg.Backends[1].Servers[0].Name = "www-1"
+	web.Hosts = []string{"a.test"}
+	web.Options.Split = []inventory.SplitTarget{{Pool: "green", Weight: 100, Header: "X-Preview: on"}}
+	web.Options.Routes = []inventory.Route{{Path: "/api", Split: true}, {Path: "/api/old", StripPrefix: true}, {Host: "b.test", Split: true}}
+	r.options.StatsInterval, r.cfg.Counted, r.cfg.Canaries = 100*time.Millisecond, []string{"web"}, []string{"web"}
+	r.start()
+	r.apply()
+	r.leadsTo(map[string]string{
+		"a.test/api/x": "green", "a.test//api": "green", "b.test/": "green", "a.test/": "web", "a.test/apis": "web", "a.test/api/old": "web",
+	})
+	r.expectResponders("X-Preview: on", "web")
+	green.errors.Store(1)
+	r.whose("a.test", "/api")
+
+	web.Options.Split = []inventory.SplitTarget{{Pool: "green", Header: "X-Preview: on"}}
+	r.apply()
+	r.leadsTo(map[string]string{"a.test/api": "web"})
+	r.counted("only the requests of split routes", func(s inventory.PoolSample) bool {
+		own, other := s.Split["web"], s.Split["green"]
+		return own.Requests == 1 && own.ResponseTimes.Count() == 1 && other.Requests == 4 && other.ServerErrors == 1
+	})
+	if n := r.sync.Status().Reloads; n != 0 {
+		t.Errorf("%d reloads", n)
+	}
+	for field, replacement := range map[string]string{".SplitRouteRules": "0", ".SplitLogField": `""`} {
+		custom := must(haproxy.ParseTemplate(strings.ReplaceAll(haproxy.DefaultTemplate(), field, replacement)))
+		if _, err := haproxy.Render(custom, r.cfg); !strings.Contains(fmt.Sprint(err), "ignores the split routes of pool web") {
+			t.Errorf("a template without %s: %v", field, err)
+		}
 	}
 }
 

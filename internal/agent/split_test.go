@@ -82,6 +82,16 @@ func TestTrafficShift(t *testing.T) {
 
 		apply(strings.Replace(blueGreen, "pool: green", "pool: green, weight: 5", 1), true, "")
 		expect("traffic blue", true, "blue 95%, green 5%\n")
+
+		const route = "routes: [{path: /api, split: true}]"
+		apply(strings.Replace(blueGreen, "split: [{pool: green}]", route, 1), false, "has no targets")
+		apply(strings.Replace(blueGreen, "split:", route+", split:", 1), true, "")
+		expect("traffic blue green=20 --force", true, "blue 80%, green 20% of a.test/api\n")
+		expect("route a.test/api/x", true, "green 20%")
+		if out := c.Doproxy("route", "a.test/x"); strings.Contains(out, "green") {
+			t.Errorf("a route without the split:\n%s", out)
+		}
+		apply(blueGreen, true, "no route sets split any more")
 	})
 }
 
@@ -91,9 +101,11 @@ func TestSplitSurvivesRestore(t *testing.T) {
 		c.applyBlueGreen()
 		c.Doproxy("traffic", "blue", "green=30", "--force")
 		backup = c.file(c.Doproxy("backup", "--secrets"))
-		c.Doproxy("traffic", "blue", "green=80", "--force")
-		c.Doproxy("restore", "--yes", "-f", backup)
-		c.expectGreenWeight(30)
+		for range 2 { // the second time, the backup has the declared weights
+			c.Doproxy("traffic", "blue", "green=80", "--force")
+			c.Doproxy("restore", "--yes", "-f", backup)
+			c.expectGreenWeight(30)
+		}
 	})
 	runOnCall(t, agenttest.Options{Nodes: 1}, func(c *onCall) {
 		c.Doproxy("restore", "--yes", "-f", backup)

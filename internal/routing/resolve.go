@@ -19,6 +19,16 @@ type Decision struct {
 	Candidates []Candidate
 }
 
+// Entry returns the index in backend.routes of the receiving pool's most specific rule, or -1.
+func (d *Decision) Entry() int {
+	for _, c := range d.Candidates {
+		if c.Pool == d.Pool {
+			return c.Entry
+		}
+	}
+	return -1
+}
+
 // Candidate is a rule that matches a request.
 type Candidate struct {
 	Rule

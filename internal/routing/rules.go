@@ -110,6 +110,18 @@ func Claims(spec *inventory.PoolSpec) (all []Match) {
 	return all
 }
 
+// SplitRoutes returns the matches that a pool's split covers, and whether the pool has no others.
+func SplitRoutes(spec *inventory.PoolSpec) (covered []Match, isWholePool bool) {
+	pool := PoolOf(spec)
+	rules := pool.Rules()
+	for _, rule := range rules {
+		if spec.Backend.Splits(rule.Entry) {
+			covered = append(covered, rule.Match)
+		}
+	}
+	return covered, len(covered) == len(rules)
+}
+
 // RedirectHost returns the host to which the pool redirects a canonical host, or an empty string.
 func (p *Pool) RedirectHost(host string) string {
 	if target := inventory.CanonicalHost(orAny(p.Hosts)[0]); target != host && p.redirects(host) {

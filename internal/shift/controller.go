@@ -137,6 +137,10 @@ func samples(st *inventory.State, p *inventory.Pool) map[string]inventory.PoolSa
 			}
 			merged.Epoch += pool + sample.Epoch
 			merged.Generations[number] = analysis.Total(sample)
+			if routes := of.Pools[p.Name].Split; routes != nil { // the pools' other routes are not comparable
+				merged.Epoch += "/routes"
+				merged.Generations[number] = routes[pool]
+			}
 		}
 		all[node] = merged
 	}

@@ -43,11 +43,19 @@ func (s *sampler) adjust(ctx context.Context, p *Period, state *inventory.State,
 	s.workers = workers
 	maps.DeleteFunc(s.followed, func(_ string, until time.Time) bool { return time.Now().After(until) })
 	lines := float64(min(max(nodeLines/max(1, len(p.Pools)), minPoolLines), maxPoolLines))
+	isAnalyzed := map[string]bool{} // a shift of single routes counts log lines, and sampling would inflate the share of errors
+	for owner := range state.Pools.Values() {
+		if owner.Shift.IsActive() && owner.Backend.HasRouteSplit() {
+			for _, pool := range owner.SplitPools() {
+				isAnalyzed[pool] = true
+			}
+		}
+	}
 	changes := map[string]int{}
 	for pool := range state.Pools.All() {
 		counts, hasTraffic := p.Pools[pool]
 		n := max(1, int(math.Ceil(float64(counts.Requests)/p.Seconds/lines)))
-		if _, isFollowed := s.followed[pool]; isFollowed {
+		if _, isFollowed := s.followed[pool]; isFollowed || isAnalyzed[pool] {
 			n = 1
 		} else if r := state.Rollouts.Get(pool); r != nil && r.Phase == inventory.RolloutCanary {
 			n = min(n, canaryOneIn)

@@ -25,13 +25,16 @@ func LoadSplits(ctx context.Context, routes pb.RouteServiceClient, pools ...*pb.
 	return slices.DeleteFunc(all, func(s *pb.Split) bool { return s == nil })
 }
 
-// SplitText lists a split's weights, the owner's first.
+// SplitText lists a split's weights, the owner's first, and the routes that it is limited to.
 func SplitText(s *pb.Split) string {
 	shares := make([]string, len(s.GetShares()))
 	for i, share := range s.GetShares() {
 		if shares[i] = fmt.Sprintf("%s %d%%", ID(share.GetPool()), share.GetWeight()); !share.GetHealthy() {
 			shares[i] += " (no healthy droplet)"
 		}
+	}
+	if routes := s.GetRoutes(); len(routes) > 0 {
+		return strings.Join(shares, ", ") + " of " + List(routes)
 	}
 	return strings.Join(shares, ", ")
 }

@@ -62,7 +62,9 @@ func (l *ruleList) addRequestID(b *Backend) {
 	}
 }
 
-// addBodyLimit rejects bodies of unknown length too, because HAProxy cannot count a body while it streams it.
+// addBodyLimit accepts a body of unknown length only if it ends within the buffer, because HAProxy cannot count one while it streams it.
+// The buffered length does not show that, since headers may have filled the buffer. Only an internal fetch does, which HAProxy may remove,
+// so untested versions reject all such bodies.
 func (l *ruleList) addBodyLimit(b *Backend) {
 	limit := b.Options.MaxBodyMiB
 	if limit == 0 {
@@ -71,9 +73,14 @@ func (l *ruleList) addBodyLimit(b *Backend) {
 	l.addf("%s if %s { req.hdr_val(content-length) gt %d }",
 		respond(413, fmt.Sprintf("The request body exceeds %d MiB.", limit)), b.handles(), int64(limit)<<20)
 	reject, unsized := respond(411, "The request body needs a Content-Length."), b.handles()+" !{ req.hdr(content-length) -m found }"
+	l.addf(".if version_before(3.5-dev0)")
+	l.addf("http-request wait-for-body time 10s if %s", unsized)
+	l.addf("%s if %s !{ internal.htx.has_eom }", reject, unsized)
+	l.addf(".else")
 	l.addf("%s if %s { req.hdr(transfer-encoding) -m found }", reject, b.handles())
 	l.addf("http-request wait-for-body time 10s at-least 1 if %s", unsized) // in HTTP/2, no header announces a body
 	l.addf("%s if %s { req.body_len gt 0 }", reject, unsized)
+	l.addf(".endif")
 }
 
 // StickyCookieAttributes returns the attributes of the sticky cookie as a log format.
@@ -121,7 +128,11 @@ func checkRequestRules(cfg *Config, file []byte) error {
 		return fmt.Errorf("the template ignores backend.access, redirects, request_id, max_body_mib or a route's rewrite: %s", templateFix)
 	}
 	for i := range v.Backends {
-		if b := &v.Backends[i]; b.TCPPort != 0 && !containsInOrder(file, b.TCPAccessRules()) {
+		b := &v.Backends[i]
+		if rules := b.SplitRouteRules(); len(rules) > 0 && !containsInOrder(file, slices.Insert(rules, 0, v.SplitLogField())) {
+			return fmt.Errorf("the template ignores the split routes of pool %s: %s", b.Name, templateFix)
+		}
+		if b.TCPPort != 0 && !containsInOrder(file, b.TCPAccessRules()) {
 			return fmt.Errorf("the template ignores backend.access of pool %s: %s", b.Name, templateFix)
 		}
 	}

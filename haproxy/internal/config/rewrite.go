@@ -44,17 +44,24 @@ func (b *Backend) onRoute(entry int) string {
 	return fmt.Sprintf("%s { var(txn.route) -m int %d }", b.owns(), entry+1)
 }
 
-// addRewriteSelection finds the pool's most specific route, and the rewritten path for access rules.
-func (l *ruleList) addRewriteSelection(b *Backend) {
-	if !slices.ContainsFunc(b.Options.Routes, rewrites) {
-		return
-	}
+// addRouteSelection finds the pool's most specific route.
+func (l *ruleList) addRouteSelection(b *Backend) {
 	rules := b.routing().Rules()
 	slices.SortStableFunc(rules, func(x, y routing.Rule) int {
 		return cmp.Or(routing.CompareSpecificity(x.Host, y.Host), len(y.Path)-len(x.Path))
 	})
 	for _, r := range rules {
 		l.addf("http-request set-var(txn.route) int(%d) if %s !{ var(txn.route) -m found }", r.Entry+1, b.matching(r.Host, r.Path))
+	}
+}
+
+// addRewriteSelection finds the request's route, and the rewritten path for access rules.
+func (l *ruleList) addRewriteSelection(b *Backend) {
+	if !slices.ContainsFunc(b.Options.Routes, rewrites) {
+		return
+	}
+	if !b.Options.HasRouteSplit() { // otherwise the split has selected it
+		l.addRouteSelection(b)
 	}
 	for i, r := range b.Options.Routes {
 		if rewrites(r) {

@@ -24,6 +24,34 @@ func (b backendView) SplitPools() []string {
 	return (&inventory.PoolSpec{Name: b.Name, Backend: b.Options}).SplitPools()
 }
 
+// SplitRouteRules returns the rules that exempt a pool's other routes from a split that is limited to some.
+func (b backendView) SplitRouteRules() []string {
+	var numbers []string
+	for i, r := range b.Options.Routes {
+		if r.Split {
+			numbers = append(numbers, strconv.Itoa(i+1))
+		}
+	}
+	if len(numbers) == 0 {
+		return nil
+	}
+	var l ruleList
+	l.addRouteSelection(&b.Backend)
+	l.addf("http-request unset-var(txn.split) if %s !{ var(txn.route) -m int %s }", b.owns(), strings.Join(numbers, " "))
+	return l
+}
+
+// SplitLogField returns the log field that names the owner of a split request. It is empty unless a split is limited to routes, whose
+// analysis cannot use the counters of whole pools.
+func (v *view) SplitLogField() string {
+	for i := range v.Backends {
+		if v.Backends[i].Options.HasRouteSplit() {
+			return `\ split=%[var(txn.split)]`
+		}
+	}
+	return ""
+}
+
 // PreviewRules returns the rules that select a target by header or cookie. Validation limits both to characters that need no quoting.
 func (b backendView) PreviewRules() (rules []string) {
 	for _, t := range b.Options.Split {

@@ -320,6 +320,7 @@ func (w *reconciler) count(a *roundResult) {
 		var times stats.ServerTimes
 		if s.responses != nil {
 			times = s.responses.Take(func(pid int) bool { _, isLeft := workers[pid]; return isLeft })
+			s.responses.AddSplits(s.last.Pools, w.desired)
 		}
 		s.counters.AddGenerations(s.last.Pools, w.desired, times)
 	}

@@ -27,8 +27,9 @@ func (t ServerTimes) add(r runtime.Response) {
 // ResponseLogs collects what is new in the response logs of HAProxy's workers. Such a log holds the last lines only: if
 // more have come since it was read, the others are left out. Its zero value is ready.
 type ResponseLogs struct {
-	last  map[int]string // the last line that each worker's log had, by pid; it begins with a time in microseconds
-	times ServerTimes    // that nobody has taken yet
+	last   map[int]string // the last line that each worker's log had, by pid; it begins with a time in microseconds
+	times  ServerTimes    // that nobody has taken yet
+	splits map[splitSide]inventory.GenerationSample
 }
 
 // Read takes in the lines of a worker's log that it did not have before.
@@ -38,7 +39,7 @@ func (l *ResponseLogs) Read(pid int, log string) {
 		return
 	}
 	if l.last == nil {
-		l.last, l.times = map[int]string{}, ServerTimes{}
+		l.last, l.times, l.splits = map[int]string{}, ServerTimes{}, map[splitSide]inventory.GenerationSample{}
 	}
 	before, isKnown := l.last[pid]
 	l.last[pid] = strings.Clone(log[strings.LastIndexByte(log, '\n')+1:])
@@ -51,6 +52,7 @@ func (l *ResponseLogs) Read(pid int, log string) {
 		if r, isAnswer := runtime.ParseResponse(line); isAnswer {
 			l.times.add(r)
 		}
+		l.countSplit(line)
 	}
 }
 

@@ -27,6 +27,8 @@ type Entry struct {
 	Termination string     `json:"termination,omitempty"` // empty if normal
 	// IsFromFrontend means that the request reached no backend.
 	IsFromFrontend bool `json:"-"`
+	// Split is the pool whose traffic split routed the request. It is logged only while some split is limited to routes.
+	Split string `json:"-"`
 }
 
 // Parse reads a line in HAProxy's HTTP or TCP log format (configuration manual, 8.2), or any line with "%b/%s %TR/%Tw/%Tc/%Tr/%Ta %ST".
@@ -67,6 +69,9 @@ func (e *Entry) parseHeader(header []string, client, frontend string) {
 	pool := ""
 	if len(header) >= 7 {
 		stamp, pool = header[1], strings.TrimPrefix(header[6], "-")
+	}
+	if owner, ok := strings.CutPrefix(header[len(header)-1], "split="); ok && owner != "-" {
+		e.Split = owner
 	}
 	e.Time, _ = time.Parse(time.RFC3339Nano, stamp)
 	address, _ := netip.ParseAddr(client[:max(0, strings.LastIndexByte(client, ':'))])

@@ -5,17 +5,17 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/routing"
 	"github.com/doproxy/doproxy/internal/shift"
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// isBypassed reports whether splits send all clients of a pool elsewhere while it has no healthy droplet.
+// isBypassed reports whether no client depends on a pool: splits send them all elsewhere, or it is a target that no split names.
 func isBypassed(st *inventory.State, p *inventory.Pool) bool {
-	if !p.Backend.TargetOnly && len(p.Backend.Split) == 0 {
+	if _, isWholePool := routing.SplitRoutes(&p.PoolSpec); !isWholePool || !p.Backend.TargetOnly && len(p.Backend.Split) == 0 {
 		return false
 	}
 	isKept := func(r inventory.PendingRoute) bool { return r.From == p.Name }
-	isInSplit := false // a caller's role may hide the owner
 	for owner := range st.Pools.Values() {
 		if p.Backend.TargetOnly && slices.ContainsFunc(owner.PendingRoutes, isKept) {
 			return false
@@ -26,9 +26,8 @@ func isBypassed(st *inventory.State, p *inventory.Pool) bool {
 		if weights := owner.SplitWeights(); weights[p.Name] > 0 && !hasHealthyPool(st, weights) {
 			return false
 		}
-		isInSplit = true
 	}
-	return isInSplit
+	return true
 }
 
 func hasHealthyPool(st *inventory.State, weights inventory.SplitWeights) bool {

@@ -22,6 +22,8 @@ func TestProblemsOfSplit(t *testing.T) {
 		"target after a full shift": {100, false, "green", "pool.down green"},
 		"owner before a shift":      {0, false, "blue", "pool.down blue"},
 		"target with routes":        {30, true, "green", "pool.down green"},
+		"target of no split":        {0, false, "green", "pool.degraded green"},
+		"owner with other routes":   {100, false, "blue", "pool.down blue"},
 		"both":                      {30, false, "blue green", "pool.down blue, pool.down green"},
 	} {
 		st := &inventory.State{Settings: &inventory.Settings{}}
@@ -37,6 +39,12 @@ func TestProblemsOfSplit(t *testing.T) {
 		}
 		st.Pools.Get("blue").Shift = &inventory.Shift{
 			Weights: inventory.WeightsOf("blue", []inventory.SplitTarget{{Pool: "green", Weight: test.weight}}),
+		}
+		switch blue := &st.Pools.Get("blue").Backend; name {
+		case "target of no split":
+			blue.Split = nil
+		case "owner with other routes":
+			blue.Routes = []inventory.Route{{Path: "/api", Split: true}, {Path: "/"}}
 		}
 		var keys []string
 		for _, c := range OfHealth(st, now) {

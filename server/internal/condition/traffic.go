@@ -40,7 +40,7 @@ func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory
 	case serving == 0 && (!isFailing || p.StartsOnDemand()) && isStarting(st, p, now):
 		return found(inventory.EventPoolEmpty, "no droplet is serving yet", "")
 	case serving == unhealthy && isBypassed(st, p):
-		return found(inventory.EventPoolDegraded, "no droplet is healthy: the traffic split sends its clients to other pools", inspect)
+		return found(inventory.EventPoolDegraded, "no droplet is healthy, but other pools serve all clients", inspect)
 	case serving == unhealthy:
 		return found(inventory.EventPoolDown, "no droplet is healthy: clients get errors", inspect)
 	case isFailing:

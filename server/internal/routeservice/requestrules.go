@@ -26,7 +26,7 @@ func (e *explanation) addRequestRules(p *inventory.Pool, d *routing.Decision) bo
 		e.notef("the client must pass backend.access[%d]", i)
 	}
 	for _, split := range p.Backend.Split {
-		if target := e.st.Pools.Get(split.Pool); target != nil {
+		if target := e.st.Pools.Get(split.Pool); target != nil && p.Backend.Splits(d.Entry()) {
 			for _, i := range matchingAccessRules(target, d.Path, rewritten) {
 				e.notef("a client sent to pool %s must pass its backend.access[%d]", target.Name, i)
 			}

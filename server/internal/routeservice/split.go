@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/routing"
 	"github.com/doproxy/doproxy/internal/shift"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -163,6 +164,11 @@ func splitToProto(st *inventory.State, p *inventory.Pool) *pb.Split {
 		m.Shares = append(m.Shares, &pb.SplitShare{
 			Pool: api.PoolName(pool), Weight: int32(p.SplitWeights()[pool]), Healthy: shift.IsHealthy(st, pool),
 		})
+	}
+	if routes, isWholePool := routing.SplitRoutes(&p.PoolSpec); !isWholePool {
+		for _, route := range routes {
+			m.Routes = append(m.Routes, route.String())
+		}
 	}
 	if s := p.Shift; s != nil {
 		m.StartTime, m.RollbackReason, m.RemainingSteps = timestamppb.New(s.Started), s.RollbackReason, int32(len(s.Steps))

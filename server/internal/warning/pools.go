@@ -70,6 +70,10 @@ func poolLosses(before, next *inventory.Pool) (all []*pb.PoolWarning) {
 		add("template.user_data", "the user data is removed: every droplet is replaced by one that boots without it. To prevent this, "+
 			"keep the current value of template.user_data")
 	}
+	if before.Backend.HasRouteSplit() && !next.Backend.HasRouteSplit() && next.SplitWeights()[next.Name] < 100 {
+		add("backend.routes", "no route sets split any more, so all of the pool's requests go to %s. To prevent this, remove backend.split too",
+			next.SplitWeights())
+	}
 	if port := before.Backend.TCPPort; port != 0 && next.Backend.TCPPort != port {
 		add("backend.tcp_port", "the load balancers no longer send port %d to this pool. To prevent this, keep the current value of "+
 			"backend.tcp_port", port)

@@ -1,0 +1,60 @@
+package stats
+
+import (
+	"maps"
+	"net/http"
+	"strings"
+
+	"github.com/doproxy/doproxy/haproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/traffic/accesslog"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// splitSide is one pool of an owner's split.
+type splitSide struct{ owner, pool string }
+
+// countSplit counts a logged request that a split sent to a droplet. HAProxy has no counters by route.
+func (l *ResponseLogs) countSplit(line string) {
+	if !strings.Contains(line, " split=") {
+		return
+	}
+	e, _ := accesslog.Parse(line)
+	if e.Split == "" || e.Server == "" {
+		return
+	}
+	side := splitSide{strings.Clone(e.Split), strings.Clone(e.Pool)} // e shares memory with the whole log
+	sum := l.splits[side]
+	if sum.Requests++; sum.ResponseTimes == nil {
+		sum.ResponseTimes = inventory.ResponseTimes{}
+	}
+	switch cause := strings.ToUpper(e.Termination); { // configuration manual, 8.5
+	case cause == "SC":
+		sum.ConnectErrors++
+	case cause == "PH" || strings.HasPrefix(cause, "S"):
+		sum.ResponseErrors++
+	case e.Status >= http.StatusInternalServerError && e.Latency >= 0:
+		sum.ServerErrors++
+	}
+	if e.Latency >= 0 {
+		sum.ResponseTimes.Add(e.Latency)
+	}
+	l.splits[side] = sum
+}
+
+// AddSplits sets Split in the samples of the analyzed pools whose split is limited to routes.
+func (l *ResponseLogs) AddSplits(pools map[string]inventory.PoolSample, cfg *config.Config) {
+	for _, owner := range cfg.Canaries {
+		sample, isCounted := pools[owner]
+		if b := config.FindBackend(cfg, owner); !isCounted || b == nil || !b.Options.HasRouteSplit() {
+			continue
+		}
+		sample.Split = map[string]inventory.GenerationSample{owner: {}} // an empty map would not be stored
+		for side, sum := range l.splits {
+			if side.owner == owner {
+				sum.ResponseTimes = maps.Clone(sum.ResponseTimes)
+				sample.Split[side.pool] = sum
+			}
+		}
+		pools[owner] = sample
+	}
+}
