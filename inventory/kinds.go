@@ -303,7 +303,7 @@ var kinds = []*Kind{
 	metaKind, migrationKind, SettingsKind, PoolKind, DropletKind, nodeKind, memberKind,
 	AssignmentKind, DNSKind, pauseKind, confirmKind, verifyKind, reportKind, leaderKind, eventKind,
 	requestKind, ordinalKind, backendsKind, reloadKind, RestartKind, samplesKind, autoscalerKind, RolloutKind, GenerationKind,
-	machinesKind,
+	machinesKind, secretKeyKind, recoveryKeyKind,
 	StagedBackendKind, deleteBatchKind, firewallsKind,
 	tokenKind, authorityKind, cloudTokenKind, certificateKind, auditHeadKind, acmeKind, siteCertificateKind, webhookKind, incidentKind,
 }

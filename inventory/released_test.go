@@ -25,7 +25,7 @@ func releasedFile(v released.Version) string { return "testdata/released/" + v.N
 
 // recordTypes are the types of records, by their kinds. The other kinds are raw values, which those who write them test.
 var recordTypes = map[*Kind]Record{
-	metaKind: new(Meta), cloudTokenKind: new(CloudToken),
+	metaKind: new(Meta), cloudTokenKind: new(CloudToken), secretKeyKind: new(SecretKey), recoveryKeyKind: new(RecoveryKey),
 	SettingsKind: new(Settings), PoolKind: new(Pool), DropletKind: new(Droplet), nodeKind: new(Node),
 	memberKind: new(Member), AssignmentKind: new(Assignment), DNSKind: new(DNSRecords), pauseKind: new(Pause), confirmKind: new(Confirm),
 	verifyKind: new(Verify), reportKind: new(Report), eventKind: new(Event), reloadKind: new(reload), samplesKind: new(Samples),

@@ -45,6 +45,9 @@ type State struct {
 	Restart *RollingRestart
 	// CloudToken has the rotations of the DigitalOcean token, or is nil.
 	CloudToken *CloudToken
+	// SecretKeys and RecoveryKeys encrypt the pools' secrets. Both are indexed by ID.
+	SecretKeys   Map[string, *SecretKey]
+	RecoveryKeys Map[string, *RecoveryKey]
 	// Machines are the load balancers that the leader manages, or nil.
 	Machines *Machines
 

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/secrets"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
@@ -73,6 +74,8 @@ type Options struct {
 
 	// Sealer encrypts the API CA's key. Nil stores it unencrypted.
 	Sealer inventory.Sealer
+	// Secrets encrypts the pools' secrets. Nil protects their key with Sealer alone.
+	Secrets *secrets.Keeper
 	// Certificate has the certificate and trusted CAs of the node's TLS listeners. It is nil without such listeners.
 	Certificate *authority.NodeCertificate
 	// OnAuthorities is called when the CA status for the node's report changes. It must not block.
@@ -121,6 +124,9 @@ func (o *Options) setDefaults() {
 	}
 	if o.Roles == nil {
 		o.Roles = auth.DefaultRoles
+	}
+	if o.Secrets == nil {
+		o.Secrets = secrets.NewKeeper(o.Keys, o.Sealer, nil)
 	}
 	if o.Sealer == nil {
 		o.Sealer = inventory.PlainSealer{}

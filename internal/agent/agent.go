@@ -29,6 +29,7 @@ import (
 	"github.com/doproxy/doproxy/internal/failover"
 	"github.com/doproxy/doproxy/internal/incident"
 	"github.com/doproxy/doproxy/internal/peer"
+	"github.com/doproxy/doproxy/internal/secrets"
 	"github.com/doproxy/doproxy/internal/traffic"
 	"github.com/doproxy/doproxy/internal/traffic/service"
 	"github.com/doproxy/doproxy/inventory"
@@ -181,6 +182,7 @@ type agent struct {
 	journal    *inventory.Journal
 	bootstrap  *bootstrap
 	token      *cloudToken
+	secrets    *secrets.Keeper
 	started    time.Time
 	reporter   *node.Reporter
 	storeAdmin *storeAdmin // nil without an integrated store
@@ -212,6 +214,7 @@ func newAgent(o Options) (*agent, error) {
 		return nil, fmt.Errorf("%w: move the file away to start from the store alone", err)
 	}
 	a.token = &cloudToken{mirror: a.mirror, token: savedToken(a.cfg)}
+	a.secrets = secrets.NewKeeper(a.keys, a.sealer(), a.token.current)
 	a.bootstrap = &bootstrap{
 		cfg: a.cfg, store: store, keys: keys, mirror: a.mirror, journal: a.journal, cloud: a.digitalOcean, logger: a.logger, now: o.Now,
 		known: a.mirror.State(), retry: make(chan struct{}, 1),
@@ -360,7 +363,7 @@ func (a *agent) newServer(local server.Local, trail *audit.Trail) (*server.Serve
 		Mirror: a.mirror, Journal: a.journal, Local: local, Logger: a.logger, Target: ingress.Target,
 		StoreName: a.cfg.Store, Conditions: a.conditions, Webhooks: a.webhooks, Trail: trail, Quotas: a.metrics.quotas,
 		Roles: a.cfg.API.Roles, Worker: a.cfg.HAProxy.Global.User, Statistics: a.statistics,
-		PageURL: a.pageURL(), Certificate: a.o.Certificate, OnAuthorities: a.reporter.SetAuthorities, Sealer: a.sealer(),
+		PageURL: a.pageURL(), Certificate: a.o.Certificate, OnAuthorities: a.reporter.SetAuthorities, Sealer: a.sealer(), Secrets: a.secrets,
 		VerifyConditions: append([]inventory.EventType{failover.EventUnavailable, EventTokenMissingScopes}, certificates.VerifyConditions...),
 	}
 	if len(a.cfg.Token) > 0 {

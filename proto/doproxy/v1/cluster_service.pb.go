@@ -1517,7 +1517,10 @@ type ApplyRequest struct {
 	// Put the weights of backend.split into effect, even if a traffic shift has overridden them.
 	ResetShift bool `protobuf:"varint,6,opt,name=reset_shift,json=resetShift,proto3" json:"reset_shift,omitempty"`
 	// The pool comes from a backup, so its release command may have run already and is not started.
-	FromBackup    bool `protobuf:"varint,10,opt,name=from_backup,json=fromBackup,proto3" json:"from_backup,omitempty"`
+	FromBackup bool `protobuf:"varint,10,opt,name=from_backup,json=fromBackup,proto3" json:"from_backup,omitempty"`
+	// Names to remove from the pool's template.container.secrets. Other secrets that the request
+	// omits are kept.
+	UnsetSecrets  []string `protobuf:"bytes,20,rep,name=unset_secrets,json=unsetSecrets,proto3" json:"unset_secrets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1610,6 +1613,13 @@ func (x *ApplyRequest) GetFromBackup() bool {
 		return x.FromBackup
 	}
 	return false
+}
+
+func (x *ApplyRequest) GetUnsetSecrets() []string {
+	if x != nil {
+		return x.UnsetSecrets
+	}
+	return nil
 }
 
 type isApplyRequest_Object interface {
@@ -2986,7 +2996,7 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\x06filter\x18\x03 \x01(\v2\x17.doproxy.v1.EventFilterB\x03\xe0A\x01R\x06filter\"X\n" +
 	"\x13WatchEventsResponse\x12)\n" +
 	"\x06events\x18\x01 \x03(\v2\x11.doproxy.v1.EventR\x06events\x12\x16\n" +
-	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\xa1\x02\n" +
+	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\xcb\x02\n" +
 	"\fApplyRequest\x12&\n" +
 	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolH\x00R\x04pool\x122\n" +
 	"\bsettings\x18\x02 \x01(\v2\x14.doproxy.v1.SettingsH\x00R\bsettings\x12\x17\n" +
@@ -2997,7 +3007,8 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"resetShift\x12$\n" +
 	"\vfrom_backup\x18\n" +
 	" \x01(\bB\x03\xe0A\x01R\n" +
-	"fromBackupB\b\n" +
+	"fromBackup\x12(\n" +
+	"\runset_secrets\x18\x14 \x03(\tB\x03\xe0A\x01R\funsetSecretsB\b\n" +
 	"\x06object\"\xa6\x01\n" +
 	"\rApplyResponse\x12,\n" +
 	"\x04pool\x18\x01 \x01(\v2\x16.doproxy.v1.PoolChangeH\x00R\x04pool\x128\n" +

@@ -256,6 +256,9 @@ func (r *rebuilder) putCredentials(known *inventory.State) {
 	for certificate := range known.Certificates.Values() {
 		put(certificate)
 	}
+	for key := range known.RecoveryKeys.Values() { // the leader seals it again
+		put(key)
+	}
 	if known.ACMEAccount != nil {
 		put(known.ACMEAccount)
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/secrets"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/scalein"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -25,8 +26,9 @@ import (
 
 // Editor adds pool changes to transactions.
 type Editor struct {
-	Store  *txn.Store
-	Logger *slog.Logger
+	Store   *txn.Store
+	Logger  *slog.Logger
+	Secrets *secrets.Keeper
 }
 
 // PoolRequest is a requested pool specification.

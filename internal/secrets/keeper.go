@@ -1,0 +1,148 @@
+// Package secrets encrypts the secrets and registry passwords of container pools.
+//
+// Values are encrypted like certificate keys, with a cluster key that the store seals. Unlike certificates, they cannot be ordered
+// again, so a second copy of the key is encrypted with the DigitalOcean token. That copy outlives quorum recovery, a rebuild and a
+// migration, and the sealed one outlives a replaced token. The leader recreates either from the other.
+package secrets
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// storeTimeout bounds sealing and unsealing, which need other members of the store.
+const storeTimeout = 5 * time.Second
+
+// Keeper holds one node's opened keys. It is safe for concurrent use.
+type Keeper struct {
+	keys   inventory.Keys
+	sealer inventory.Sealer
+	token  func() string
+
+	// spareID names the key that this node stores if the cluster has no usable one. Dry runs use it without storing it.
+	spareID string
+	opened  sync.Map // []byte by ID
+}
+
+// NewKeeper returns a Keeper. sealer is nil for a store that does not seal. token returns the node's DigitalOcean token, and may be nil.
+func NewKeeper(keys inventory.Keys, sealer inventory.Sealer, token func() string) *Keeper {
+	if sealer == nil {
+		sealer = inventory.PlainSealer{}
+	}
+	if token == nil {
+		token = func() string { return "" }
+	}
+	spare := inventory.NewSecret()
+	k := &Keeper{keys: keys, sealer: sealer, token: token, spareID: keyID(spare)}
+	k.opened.Store(k.spareID, spare)
+	return k
+}
+
+func keyID(key []byte) string {
+	sum := sha256.Sum256(key)
+	return hex.EncodeToString(sum[:6])
+}
+
+// storedIDs returns the IDs of the keys that have either record, sorted.
+func storedIDs(st *inventory.State) []string {
+	ids := slices.AppendSeq(slices.Collect(st.SecretKeys.Keys()), st.RecoveryKeys.Keys())
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// openKey returns a key. It fails with inventory.ErrSecretLost if retrying cannot help.
+func (k *Keeper) openKey(ctx context.Context, st *inventory.State, id string) (key []byte, err error) {
+	if known, ok := k.opened.Load(id); ok {
+		return known.([]byte), nil
+	}
+	if r, token := st.RecoveryKeys.Get(id), k.token(); r != nil {
+		// Without a copy for this token, the sealed key is tried.
+		key, _ = inventory.DecryptKey(inventory.RecoverySecret(token), r.Copies[inventory.CloudFingerprint(token)], id)
+	}
+	if r := st.SecretKeys.Get(id); key == nil && r != nil {
+		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+		defer cancel()
+		if key, err = k.sealer.Unseal(ctx, r.Sealed); err != nil {
+			return nil, fmt.Errorf("unseal the key of the pools' secrets: %w", err)
+		}
+	}
+	if keyID(key) != id {
+		return nil, inventory.ErrSecretLost
+	}
+	k.opened.Store(id, key)
+	return key, nil
+}
+
+// currentKey returns the key for new values: the first stored one that is not lost, or the spare.
+func (k *Keeper) currentKey(ctx context.Context, st *inventory.State) ([]byte, error) {
+	for _, id := range storedIDs(st) {
+		if key, err := k.openKey(ctx, st, id); !errors.Is(err, inventory.ErrSecretLost) {
+			return key, err
+		}
+	}
+	return k.openKey(ctx, st, k.spareID)
+}
+
+func (k *Keeper) needsSealing(st *inventory.State, id string) bool {
+	r := st.SecretKeys.Get(id)
+	return r == nil || k.sealer.NeedsSealing(r.Sealed)
+}
+
+// updatedRecoveryKey returns the record with a copy for this node's token and none for tokens that no node uses, or nil if the stored
+// one is current.
+func (k *Keeper) updatedRecoveryKey(st *inventory.State, key []byte) *inventory.RecoveryKey {
+	token := k.token()
+	if token == "" {
+		return nil
+	}
+	next, own := inventory.RecoveryKey{ID: keyID(key)}, inventory.CloudFingerprint(token)
+	if r := st.RecoveryKeys.Get(next.ID); r != nil {
+		next = *r
+	}
+	stored := next.Copies
+	next.Copies = map[string][]byte{own: stored[own]}
+	for n := range st.Nodes.Values() {
+		if encrypted := stored[n.CloudFingerprint]; encrypted != nil {
+			next.Copies[n.CloudFingerprint] = encrypted
+		}
+	}
+	if stored[own] != nil && len(stored) == len(next.Copies) {
+		return nil
+	}
+	next.Copies[own], _ = inventory.EncryptKey(inventory.RecoverySecret(token), key, next.ID) // it fails only for a secret of another size
+	return &next
+}
+
+// storeKey adds a key's missing or outdated records to a transaction, unless it has them already.
+func (k *Keeper) storeKey(ctx context.Context, st *inventory.State, key []byte, tx *inventory.Txn) (err error) {
+	add := func(guard inventory.Guard, op inventory.Op) {
+		if !slices.Contains(tx.Guards, guard) {
+			tx.Add(guard, op)
+		}
+	}
+	if r := k.updatedRecoveryKey(st, key); r != nil {
+		add(inventory.Put(k.keys, r))
+	}
+	next := inventory.SecretKey{ID: keyID(key)}
+	if !k.needsSealing(st, next.ID) {
+		return nil
+	}
+	if r := st.SecretKeys.Get(next.ID); r != nil {
+		next = *r
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	if next.Sealed, err = k.sealer.Seal(ctx, key); err != nil {
+		return fmt.Errorf("seal the key of the pools' secrets: %w", err)
+	}
+	add(inventory.Put(k.keys, &next))
+	return nil
+}
