@@ -126,6 +126,12 @@ const (
 	ReasonNotHeld = "NOT_HELD"
 	// ReasonLastNode says that no other node serves.
 	ReasonLastNode = "LAST_NODE"
+	// ReasonLastMember means that a drain would leave a pool without a healthy member.
+	ReasonLastMember = "LAST_MEMBER"
+	// ReasonMemberNotFound means that no pool has a member with that name or address.
+	ReasonMemberNotFound = "MEMBER_NOT_FOUND"
+	// ReasonPoolHasMembers means that the request applies only to pools with a template.
+	ReasonPoolHasMembers = "POOL_HAS_MEMBERS"
 	// ReasonNodeAlive says that the node is live, and only a silent one can be forgotten.
 	ReasonNodeAlive = "NODE_ALIVE"
 	// ReasonVersionSkew says that a live node runs an older version, which would ignore what is asked. ErrorInfo names it as node, or

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -61,6 +62,9 @@ func (v *Violations) CheckPool(m *pb.Pool, prefix string) {
 // PoolViolations returns what is wrong with a pool's specification, by the names of records. isGiven is that of schema.Checks.Violations.
 func PoolViolations(spec *inventory.PoolSpec, isGiven func(field string) bool) []inventory.Violation {
 	found := checks.Violations(spec, isGiven)
+	if spec.Members != nil { // it needs neither
+		found = slices.DeleteFunc(found, func(v inventory.Violation) bool { return v.Field == "max" || strings.HasPrefix(v.Field, "template.") })
+	}
 	for i, v := range found {
 		if strings.Contains(v.Field, ".basic_auth") { // it may be a password in place of its hash
 			found[i].Value = "***"
@@ -87,6 +91,9 @@ func SettingsViolations(s *inventory.Settings, isGiven func(field string) bool) 
 
 // DesiredViolations returns what is wrong with the number of droplets that a pool is to have.
 func DesiredViolations(spec *inventory.PoolSpec, desired int) []inventory.Violation {
+	if spec.Members != nil && desired != 0 {
+		return []inventory.Violation{{Field: "desired", Value: desired, Fix: "does not apply to a pool with members: remove it"}}
+	}
 	if spec.Min > spec.Max || desired >= spec.Min && desired <= spec.Max {
 		return nil
 	}

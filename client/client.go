@@ -68,6 +68,7 @@ type Client struct {
 	doproxyv1.PoolServiceClient
 	doproxyv1.RolloutServiceClient
 	doproxyv1.RouteServiceClient
+	doproxyv1.MemberServiceClient
 	doproxyv1.StatisticsServiceClient
 	doproxyv1.StoreServiceClient
 
@@ -105,6 +106,7 @@ func Open(options Options) (*Client, error) {
 	c.CloudTokenServiceClient = doproxyv1.NewCloudTokenServiceClient(c)
 	c.OperationServiceClient, c.PoolServiceClient = doproxyv1.NewOperationServiceClient(c), doproxyv1.NewPoolServiceClient(c)
 	c.CustomCertificateServiceClient = doproxyv1.NewCustomCertificateServiceClient(c)
+	c.MemberServiceClient = doproxyv1.NewMemberServiceClient(c)
 	c.RouteServiceClient = doproxyv1.NewRouteServiceClient(c)
 	c.RolloutServiceClient, c.StoreServiceClient = doproxyv1.NewRolloutServiceClient(c), doproxyv1.NewStoreServiceClient(c)
 	c.StatisticsServiceClient = doproxyv1.NewStatisticsServiceClient(c)

@@ -156,7 +156,8 @@ func lastEvents(keys Keys, kvs []KV) map[int]bool {
 func (d *draft) update(old *State, rev Revision) Update {
 	s := d.done()
 	s.Revision = rev
-	if s.Pools != old.Pools || s.Droplets != old.Droplets || s.StagedBackends != old.StagedBackends || s.Settings != old.Settings {
+	if s.Pools != old.Pools || s.Droplets != old.Droplets || s.StagedBackends != old.StagedBackends || s.Settings != old.Settings ||
+		s.Upstreams != old.Upstreams {
 		s.Inventory = rev
 	}
 	if s.Pools != old.Pools {

@@ -58,6 +58,9 @@ func (s *PoolSpec) Normalize() {
 	s.normalizeContainer()
 	s.Template.NameVariants()
 	s.Backend.normalizeRoutes()
+	if s.Members != nil {
+		s.Max = 0 // no version of doproxy can create a droplet for the pool
+	}
 	if s.Autoscaling != nil {
 		s.Autoscaling.Mode = cmp.Or(s.Autoscaling.Mode, AutoscalingAdvise)
 	}

@@ -36,6 +36,7 @@ func (d *draft) done() *State {
 	} else if len(d.changed) > 0 {
 		s.order = d.order.patch(d.changed)
 	}
+	s.servers = s.servers.updated(&s)
 	if s.Nodes != d.from.Nodes {
 		s.index = newNodeIndex(s.Nodes)
 	}

@@ -101,6 +101,9 @@ type Droplet struct {
 	// a rollout made has the Generation.Cause.
 	Cause *Cause `json:"cause,omitempty"`
 
+	// Upstream is set only by Upstream.Server, whose result is not a droplet record.
+	Upstream *Upstream `json:"-"`
+
 	Mod Revision `json:"-"`
 
 	unknown unknown

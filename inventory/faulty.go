@@ -5,7 +5,7 @@ import "slices"
 // IsFaulty reports whether a droplet is known to be bad, even if it passes its health check: it is ejected, is drained by healing, or
 // runs a release that was rolled back. Sticky sessions do not stay on such a droplet.
 func (s *State) IsFaulty(d *Droplet) bool {
-	if d.IsEjected() {
+	if d.IsEjected() || d.Upstream != nil && d.Phase != Serving { // a drained member is about to restart
 		return true
 	}
 	healed := []DropletReason{ReasonUnhealthy, ReasonDown, ReasonOff, ReasonLost, ReasonOutlier}

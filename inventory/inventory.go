@@ -150,6 +150,8 @@ type PoolSpec struct {
 	Rollout *RolloutPolicy `json:"rollout,omitempty"`
 	// Firewall is nil for a pool that admits only the load balancers.
 	Firewall *PoolFirewall `json:"firewall,omitempty"`
+	// Members is nil for a pool whose droplets doproxy creates from Template.
+	Members *PoolMembers `json:"members,omitempty" none:"none" changes:"haproxy"`
 }
 
 // Pool is what is wanted of one tier of droplets, and how far that has come.
@@ -278,6 +280,8 @@ type ServerState struct {
 	IsUsed bool `json:"used,omitempty"`
 	// Check is HAProxy's own account of the last check, for people.
 	Check string `json:"check,omitempty"`
+	// Rechecked is the revision of an undrained Upstream, once it has passed health checks that began after the undrain.
+	Rechecked Revision `json:"rechecked,omitempty"`
 }
 
 // The values of ServerState.Health.

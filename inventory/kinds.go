@@ -300,7 +300,7 @@ var (
 
 // kinds are all of them, in the order of the table in docs/architecture.md.
 var kinds = []*Kind{
-	metaKind, migrationKind, SettingsKind, PoolKind, DropletKind, nodeKind, memberKind,
+	metaKind, migrationKind, SettingsKind, PoolKind, DropletKind, upstreamKind, nodeKind, memberKind,
 	AssignmentKind, DNSKind, pauseKind, confirmKind, verifyKind, reportKind, leaderKind, eventKind,
 	requestKind, ordinalKind, backendsKind, reloadKind, RestartKind, samplesKind, autoscalerKind, RolloutKind, GenerationKind,
 	machinesKind, secretKeyKind, recoveryKeyKind,

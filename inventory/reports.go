@@ -128,5 +128,7 @@ func (s *State) ReachesAny(n *Node) bool {
 
 // findsAny says whether a node reports this health of a droplet that serves.
 func (s *State) findsAny(n *Node, health string) bool {
-	return slices.ContainsFunc(s.SortedDroplets(), func(d *Droplet) bool { return d.Phase == Serving && n.Health(d).Health == health })
+	return slices.ContainsFunc(s.WithUpstreams().SortedDroplets(), func(d *Droplet) bool {
+		return d.Phase == Serving && n.Health(d).Health == health
+	})
 }

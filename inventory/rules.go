@@ -52,6 +52,7 @@ var Checks = schema.Checks{
 	"server_name": func(s string) string {
 		return unless(len(s) <= maxFQDN && hostnamePattern.MatchString(s), serverNameFix)
 	},
+	"member_address": checkMemberAddress,
 	"host_header":    checkHostHeader,
 	"time_zone":      checkTimeZone,
 	"cookie":         matches(cookiePattern, "must be the name of a cookie: up to 64 letters, digits, _ and -"),

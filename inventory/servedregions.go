@@ -23,7 +23,7 @@ type servedRegions struct {
 
 // ServedRegions returns those of pools that serve in more than one, by pool and region. The slice is shared.
 func (s *State) ServedRegions() []ServedRegion {
-	o := s.ordered()
+	o := s.WithUpstreams().ordered()
 	o.regions.once.Do(func() { o.regions.all = servedRegionsOf(o.sorted) })
 	return slices.Clip(o.regions.all)
 }
@@ -61,6 +61,7 @@ func (r ServedRegion) compare(other ServedRegion) int {
 
 // CountUp returns how many of the droplets in each of ServedRegions a node finds up. It looks only at those that the node's report names.
 func (s *State) CountUp(n *Node) []int {
+	s = s.WithUpstreams()
 	regions := s.ServedRegions()
 	counts := make([]int, len(regions))
 	for i, r := range regions {

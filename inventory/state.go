@@ -63,6 +63,9 @@ type State struct {
 	// StagedBackends are changes that not all nodes have yet, by pool. See PoolsOf.
 	StagedBackends Map[string, *StagedBackend]
 
+	// Upstreams are the existing servers of pools with members, by Upstream.Key.
+	Upstreams Map[string, *Upstream]
+
 	// Firewalls is nil until firewalls are managed or a pool has a TCP port.
 	Firewalls *FirewallStatus
 
@@ -112,6 +115,8 @@ type State struct {
 
 	order *order     // of Droplets; nil in a State that Mirror did not make
 	index *nodeIndex // of Nodes; likewise
+
+	servers *serverIndex // nil without upstreams
 }
 
 // Leader is who holds the leader key. The zero Leader is nobody.
@@ -186,7 +191,13 @@ func (s *State) OfPools(names []string) *State {
 			next.Droplets.Set(d.Name, d)
 		}
 	}
-	next.order = newOrder(next.Droplets)
+	next.order, next.servers = newOrder(next.Droplets), nil
+	for key, u := range s.Upstreams.All() {
+		if !slices.Contains(names, u.Pool) {
+			next.Upstreams.Delete(key)
+		}
+	}
+	next.servers = next.servers.updated(&next)
 	for _, e := range s.Events {
 		if slices.Contains(names, e.Pool) {
 			next.Events = append(next.Events, e)

@@ -31,6 +31,9 @@ func (s *PoolSpec) Violations() []Violation {
 		all.check(a.IdleTimeout == 0 || s.Min == 0, "autoscaling.idle_timeout", time.Duration(a.IdleTimeout),
 			fmt.Sprintf("has no effect while the pool's min is %d: set min to 0, or remove it", s.Min))
 	}
+	if s.Members != nil {
+		all.checkMembers(s)
+	}
 	if s.Backend.TCPPort != 0 {
 		all.checkTCPPool(s)
 	}

@@ -55,6 +55,8 @@ func Samples(keys inventory.Keys) map[string]inventory.Op {
 
 		"staged-backends/<pool>": write(&inventory.StagedBackend{Pool: "web", Former: inventory.Backend{Port: 8080}, Node: "lb-2", Since: at}),
 
+		"upstreams/<pool>/<id>": write(&inventory.Upstream{Pool: "shop", ID: 7, Name: "app-1", Tag: "app", Phase: inventory.Serving, Since: at}),
+
 		"delete-batches/<name>": write(&inventory.DeleteBatch{Name: "k3q7", IDs: []int64{11, 12}, Requested: at}),
 
 		"audit/<node>":  write(&inventory.AuditHead{Node: "lb-1", Sequence: 42, Hash: "5f3c", Time: at}),

@@ -142,7 +142,9 @@ type ListDropletsResponse struct {
 	Etag string `protobuf:"bytes,3,opt,name=etag,proto3" json:"etag,omitempty"`
 	// Why the node cannot reach the store, in which case the response holds the last data it read.
 	// Empty if the store is reachable.
-	StoreError    string `protobuf:"bytes,4,opt,name=store_error,json=storeError,proto3" json:"store_error,omitempty"`
+	StoreError string `protobuf:"bytes,4,opt,name=store_error,json=storeError,proto3" json:"store_error,omitempty"`
+	// The existing servers of pools with members, on the first page only. They have no resource name.
+	Members       []*Droplet `protobuf:"bytes,20,rep,name=members,proto3" json:"members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -203,6 +205,13 @@ func (x *ListDropletsResponse) GetStoreError() string {
 		return x.StoreError
 	}
 	return ""
+}
+
+func (x *ListDropletsResponse) GetMembers() []*Droplet {
+	if x != nil {
+		return x.Members
+	}
+	return nil
 }
 
 type CreateDropletsRequest struct {
@@ -1034,13 +1043,14 @@ const file_doproxy_v1_droplet_service_proto_rawDesc = "" +
 	"\x06parent\x18\x01 \x01(\tB\x17\xe0A\x01\xfaA\x11\x12\x0fdoproxy/DropletR\x06parent\x12 \n" +
 	"\tpage_size\x18\x02 \x01(\x05B\x03\xe0A\x01R\bpageSize\x12\"\n" +
 	"\n" +
-	"page_token\x18\x03 \x01(\tB\x03\xe0A\x01R\tpageToken\"\xa4\x01\n" +
+	"page_token\x18\x03 \x01(\tB\x03\xe0A\x01R\tpageToken\"\xd3\x01\n" +
 	"\x14ListDropletsResponse\x12/\n" +
 	"\bdroplets\x18\x01 \x03(\v2\x13.doproxy.v1.DropletR\bdroplets\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x12\n" +
 	"\x04etag\x18\x03 \x01(\tR\x04etag\x12\x1f\n" +
 	"\vstore_error\x18\x04 \x01(\tR\n" +
-	"storeError\"\xcf\x01\n" +
+	"storeError\x12-\n" +
+	"\amembers\x18\x14 \x03(\v2\x13.doproxy.v1.DropletR\amembers\"\xcf\x01\n" +
 	"\x15CreateDropletsRequest\x12/\n" +
 	"\x06parent\x18\x01 \x01(\tB\x17\xe0A\x01\xfaA\x11\x12\x0fdoproxy/DropletR\x06parent\x12\x19\n" +
 	"\x05count\x18\x02 \x01(\x05B\x03\xe0A\x02R\x05count\x12\"\n" +
@@ -1153,38 +1163,39 @@ var file_doproxy_v1_droplet_service_proto_goTypes = []any{
 }
 var file_doproxy_v1_droplet_service_proto_depIdxs = []int32{
 	14, // 0: doproxy.v1.ListDropletsResponse.droplets:type_name -> doproxy.v1.Droplet
-	7,  // 1: doproxy.v1.CreateDropletsResponse.progress:type_name -> doproxy.v1.Progress
-	15, // 2: doproxy.v1.CreateDropletsResponse.forecast:type_name -> doproxy.v1.Forecast
-	7,  // 3: doproxy.v1.DeleteDropletsResponse.progress:type_name -> doproxy.v1.Progress
-	15, // 4: doproxy.v1.DeleteDropletsResponse.forecast:type_name -> doproxy.v1.Forecast
-	16, // 5: doproxy.v1.Progress.pool:type_name -> doproxy.v1.Pool
-	14, // 6: doproxy.v1.Progress.droplets:type_name -> doproxy.v1.Droplet
-	14, // 7: doproxy.v1.Progress.deleted_droplets:type_name -> doproxy.v1.Droplet
-	17, // 8: doproxy.v1.Progress.conditions:type_name -> doproxy.v1.Condition
-	16, // 9: doproxy.v1.ImportDropletsResponse.pool:type_name -> doproxy.v1.Pool
-	15, // 10: doproxy.v1.ImportDropletsResponse.forecast:type_name -> doproxy.v1.Forecast
-	14, // 11: doproxy.v1.SetDropletProtectionResponse.droplets:type_name -> doproxy.v1.Droplet
-	15, // 12: doproxy.v1.SetDropletProtectionResponse.forecast:type_name -> doproxy.v1.Forecast
-	14, // 13: doproxy.v1.WatchDropletsResponse.droplets:type_name -> doproxy.v1.Droplet
-	0,  // 14: doproxy.v1.DropletService.GetDroplet:input_type -> doproxy.v1.GetDropletRequest
-	1,  // 15: doproxy.v1.DropletService.ListDroplets:input_type -> doproxy.v1.ListDropletsRequest
-	3,  // 16: doproxy.v1.DropletService.CreateDroplets:input_type -> doproxy.v1.CreateDropletsRequest
-	5,  // 17: doproxy.v1.DropletService.DeleteDroplets:input_type -> doproxy.v1.DeleteDropletsRequest
-	8,  // 18: doproxy.v1.DropletService.ImportDroplets:input_type -> doproxy.v1.ImportDropletsRequest
-	10, // 19: doproxy.v1.DropletService.SetDropletProtection:input_type -> doproxy.v1.SetDropletProtectionRequest
-	12, // 20: doproxy.v1.DropletService.WatchDroplets:input_type -> doproxy.v1.WatchDropletsRequest
-	14, // 21: doproxy.v1.DropletService.GetDroplet:output_type -> doproxy.v1.Droplet
-	2,  // 22: doproxy.v1.DropletService.ListDroplets:output_type -> doproxy.v1.ListDropletsResponse
-	4,  // 23: doproxy.v1.DropletService.CreateDroplets:output_type -> doproxy.v1.CreateDropletsResponse
-	6,  // 24: doproxy.v1.DropletService.DeleteDroplets:output_type -> doproxy.v1.DeleteDropletsResponse
-	9,  // 25: doproxy.v1.DropletService.ImportDroplets:output_type -> doproxy.v1.ImportDropletsResponse
-	11, // 26: doproxy.v1.DropletService.SetDropletProtection:output_type -> doproxy.v1.SetDropletProtectionResponse
-	13, // 27: doproxy.v1.DropletService.WatchDroplets:output_type -> doproxy.v1.WatchDropletsResponse
-	21, // [21:28] is the sub-list for method output_type
-	14, // [14:21] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	14, // 1: doproxy.v1.ListDropletsResponse.members:type_name -> doproxy.v1.Droplet
+	7,  // 2: doproxy.v1.CreateDropletsResponse.progress:type_name -> doproxy.v1.Progress
+	15, // 3: doproxy.v1.CreateDropletsResponse.forecast:type_name -> doproxy.v1.Forecast
+	7,  // 4: doproxy.v1.DeleteDropletsResponse.progress:type_name -> doproxy.v1.Progress
+	15, // 5: doproxy.v1.DeleteDropletsResponse.forecast:type_name -> doproxy.v1.Forecast
+	16, // 6: doproxy.v1.Progress.pool:type_name -> doproxy.v1.Pool
+	14, // 7: doproxy.v1.Progress.droplets:type_name -> doproxy.v1.Droplet
+	14, // 8: doproxy.v1.Progress.deleted_droplets:type_name -> doproxy.v1.Droplet
+	17, // 9: doproxy.v1.Progress.conditions:type_name -> doproxy.v1.Condition
+	16, // 10: doproxy.v1.ImportDropletsResponse.pool:type_name -> doproxy.v1.Pool
+	15, // 11: doproxy.v1.ImportDropletsResponse.forecast:type_name -> doproxy.v1.Forecast
+	14, // 12: doproxy.v1.SetDropletProtectionResponse.droplets:type_name -> doproxy.v1.Droplet
+	15, // 13: doproxy.v1.SetDropletProtectionResponse.forecast:type_name -> doproxy.v1.Forecast
+	14, // 14: doproxy.v1.WatchDropletsResponse.droplets:type_name -> doproxy.v1.Droplet
+	0,  // 15: doproxy.v1.DropletService.GetDroplet:input_type -> doproxy.v1.GetDropletRequest
+	1,  // 16: doproxy.v1.DropletService.ListDroplets:input_type -> doproxy.v1.ListDropletsRequest
+	3,  // 17: doproxy.v1.DropletService.CreateDroplets:input_type -> doproxy.v1.CreateDropletsRequest
+	5,  // 18: doproxy.v1.DropletService.DeleteDroplets:input_type -> doproxy.v1.DeleteDropletsRequest
+	8,  // 19: doproxy.v1.DropletService.ImportDroplets:input_type -> doproxy.v1.ImportDropletsRequest
+	10, // 20: doproxy.v1.DropletService.SetDropletProtection:input_type -> doproxy.v1.SetDropletProtectionRequest
+	12, // 21: doproxy.v1.DropletService.WatchDroplets:input_type -> doproxy.v1.WatchDropletsRequest
+	14, // 22: doproxy.v1.DropletService.GetDroplet:output_type -> doproxy.v1.Droplet
+	2,  // 23: doproxy.v1.DropletService.ListDroplets:output_type -> doproxy.v1.ListDropletsResponse
+	4,  // 24: doproxy.v1.DropletService.CreateDroplets:output_type -> doproxy.v1.CreateDropletsResponse
+	6,  // 25: doproxy.v1.DropletService.DeleteDroplets:output_type -> doproxy.v1.DeleteDropletsResponse
+	9,  // 26: doproxy.v1.DropletService.ImportDroplets:output_type -> doproxy.v1.ImportDropletsResponse
+	11, // 27: doproxy.v1.DropletService.SetDropletProtection:output_type -> doproxy.v1.SetDropletProtectionResponse
+	13, // 28: doproxy.v1.DropletService.WatchDroplets:output_type -> doproxy.v1.WatchDropletsResponse
+	22, // [22:29] is the sub-list for method output_type
+	15, // [15:22] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_droplet_service_proto_init() }

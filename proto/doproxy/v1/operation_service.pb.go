@@ -266,6 +266,7 @@ type Operation struct {
 	//	operations/settings.{section}: ingress, firewalls or load_balancers is in effect
 	//	operations/pools.{pool}.rebalance
 	//	operations/pools.{pool}.rollout: the rollout; append ".{generation}" for a specific generation
+	//	operations/pools.{pool}.drain.{id} and .undrain.{id}: as returned by MemberService
 	//	operations/nodes.{node}.drain
 	//	operations/restart: the last rolling restart of agents
 	//	operations/reservedIps.{address}.to.{node}: the address moves to this node; "-" means any node

@@ -232,9 +232,11 @@ type Pool struct {
 	// Values: 0 to 1000.
 	Min int32 `protobuf:"varint,4,opt,name=min,proto3" json:"min,omitempty"`
 	// Maximum desired droplet count. Caps the pool's cost.
+	//
+	// Required with a template.
 	// Values: 1 to 1000.
 	Max int32 `protobuf:"varint,5,opt,name=max,proto3" json:"max,omitempty"`
-	// Specification of new droplets.
+	// Specification of new droplets. Required without members.
 	Template *Template `protobuf:"bytes,6,opt,name=template,proto3" json:"template,omitempty"`
 	// Routing, load balancing and health checks.
 	Backend *Backend `protobuf:"bytes,7,opt,name=backend,proto3" json:"backend,omitempty"`
@@ -306,7 +308,9 @@ type Pool struct {
 	// The worst problem that the pool's clients have, if any. Set by GetStatus, GetPool and ListPools.
 	TrafficProblem *Condition `protobuf:"bytes,50,opt,name=traffic_problem,json=trafficProblem,proto3" json:"traffic_problem,omitempty"`
 	// Why new container droplets do not start, if they do not. Set by GetStatus, GetPool and ListPools.
-	StartFailure  *StartFailure `protobuf:"bytes,70,opt,name=start_failure,json=startFailure,proto3" json:"start_failure,omitempty"`
+	StartFailure *StartFailure `protobuf:"bytes,70,opt,name=start_failure,json=startFailure,proto3" json:"start_failure,omitempty"`
+	// Existing servers to balance, instead of a template.
+	Members       *PoolMembers `protobuf:"bytes,60,opt,name=members,proto3" json:"members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -607,6 +611,68 @@ func (x *Pool) GetStartFailure() *StartFailure {
 	return nil
 }
 
+func (x *Pool) GetMembers() *PoolMembers {
+	if x != nil {
+		return x.Members
+	}
+	return nil
+}
+
+// Selects existing servers, which doproxy never creates, changes or deletes.
+type PoolMembers struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// DigitalOcean tag of the droplets.
+	Tag string `protobuf:"bytes,1,opt,name=tag,proto3" json:"tag,omitempty"`
+	// IPv4 addresses with optional ports, instead of a tag.
+	Addresses     []string `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PoolMembers) Reset() {
+	*x = PoolMembers{}
+	mi := &file_doproxy_v1_resources_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PoolMembers) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PoolMembers) ProtoMessage() {}
+
+func (x *PoolMembers) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_resources_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PoolMembers.ProtoReflect.Descriptor instead.
+func (*PoolMembers) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *PoolMembers) GetTag() string {
+	if x != nil {
+		return x.Tag
+	}
+	return ""
+}
+
+func (x *PoolMembers) GetAddresses() []string {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
+}
+
 // A warning about a pool field whose value is accepted but may be unintended.
 type PoolWarning struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -628,7 +694,7 @@ type PoolWarning struct {
 
 func (x *PoolWarning) Reset() {
 	*x = PoolWarning{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[1]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -640,7 +706,7 @@ func (x *PoolWarning) String() string {
 func (*PoolWarning) ProtoMessage() {}
 
 func (x *PoolWarning) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[1]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -653,7 +719,7 @@ func (x *PoolWarning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolWarning.ProtoReflect.Descriptor instead.
 func (*PoolWarning) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{1}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *PoolWarning) GetField() string {
@@ -732,7 +798,7 @@ type VariantStatus struct {
 
 func (x *VariantStatus) Reset() {
 	*x = VariantStatus{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[2]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -744,7 +810,7 @@ func (x *VariantStatus) String() string {
 func (*VariantStatus) ProtoMessage() {}
 
 func (x *VariantStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[2]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -757,7 +823,7 @@ func (x *VariantStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VariantStatus.ProtoReflect.Descriptor instead.
 func (*VariantStatus) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{2}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *VariantStatus) GetName() string {
@@ -857,7 +923,7 @@ type VariantRefusal struct {
 
 func (x *VariantRefusal) Reset() {
 	*x = VariantRefusal{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[3]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -869,7 +935,7 @@ func (x *VariantRefusal) String() string {
 func (*VariantRefusal) ProtoMessage() {}
 
 func (x *VariantRefusal) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[3]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -882,7 +948,7 @@ func (x *VariantRefusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VariantRefusal.ProtoReflect.Descriptor instead.
 func (*VariantRefusal) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{3}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *VariantRefusal) GetMessage() string {
@@ -937,7 +1003,7 @@ type StagedBackend struct {
 
 func (x *StagedBackend) Reset() {
 	*x = StagedBackend{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[4]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -949,7 +1015,7 @@ func (x *StagedBackend) String() string {
 func (*StagedBackend) ProtoMessage() {}
 
 func (x *StagedBackend) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[4]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -962,7 +1028,7 @@ func (x *StagedBackend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedBackend.ProtoReflect.Descriptor instead.
 func (*StagedBackend) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{4}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *StagedBackend) GetNode() string {
@@ -1041,7 +1107,7 @@ type Template struct {
 
 func (x *Template) Reset() {
 	*x = Template{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[5]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1053,7 +1119,7 @@ func (x *Template) String() string {
 func (*Template) ProtoMessage() {}
 
 func (x *Template) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[5]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1066,7 +1132,7 @@ func (x *Template) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Template.ProtoReflect.Descriptor instead.
 func (*Template) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{5}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Template) GetRegion() string {
@@ -1197,7 +1263,7 @@ type Container struct {
 
 func (x *Container) Reset() {
 	*x = Container{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[6]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1209,7 +1275,7 @@ func (x *Container) String() string {
 func (*Container) ProtoMessage() {}
 
 func (x *Container) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[6]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1222,7 +1288,7 @@ func (x *Container) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Container.ProtoReflect.Descriptor instead.
 func (*Container) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{6}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Container) GetImage() string {
@@ -1310,7 +1376,7 @@ type Registry struct {
 
 func (x *Registry) Reset() {
 	*x = Registry{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[7]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1322,7 +1388,7 @@ func (x *Registry) String() string {
 func (*Registry) ProtoMessage() {}
 
 func (x *Registry) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[7]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1335,7 +1401,7 @@ func (x *Registry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Registry.ProtoReflect.Descriptor instead.
 func (*Registry) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{7}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Registry) GetServer() string {
@@ -1406,7 +1472,7 @@ type Variant struct {
 
 func (x *Variant) Reset() {
 	*x = Variant{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[8]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1418,7 +1484,7 @@ func (x *Variant) String() string {
 func (*Variant) ProtoMessage() {}
 
 func (x *Variant) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[8]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1431,7 +1497,7 @@ func (x *Variant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Variant.ProtoReflect.Descriptor instead.
 func (*Variant) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{8}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Variant) GetName() string {
@@ -1653,7 +1719,7 @@ type Backend struct {
 
 func (x *Backend) Reset() {
 	*x = Backend{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[9]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1665,7 +1731,7 @@ func (x *Backend) String() string {
 func (*Backend) ProtoMessage() {}
 
 func (x *Backend) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[9]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1678,7 +1744,7 @@ func (x *Backend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backend.ProtoReflect.Descriptor instead.
 func (*Backend) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{9}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Backend) GetPort() uint32 {
@@ -1995,7 +2061,7 @@ type SplitTarget struct {
 
 func (x *SplitTarget) Reset() {
 	*x = SplitTarget{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2007,7 +2073,7 @@ func (x *SplitTarget) String() string {
 func (*SplitTarget) ProtoMessage() {}
 
 func (x *SplitTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2020,7 +2086,7 @@ func (x *SplitTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitTarget.ProtoReflect.Descriptor instead.
 func (*SplitTarget) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{10}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SplitTarget) GetPool() string {
@@ -2073,7 +2139,7 @@ type Route struct {
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2085,7 +2151,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2098,7 +2164,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{11}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Route) GetHost() string {
@@ -2161,7 +2227,7 @@ type AccessRule struct {
 
 func (x *AccessRule) Reset() {
 	*x = AccessRule{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2173,7 +2239,7 @@ func (x *AccessRule) String() string {
 func (*AccessRule) ProtoMessage() {}
 
 func (x *AccessRule) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2186,7 +2252,7 @@ func (x *AccessRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessRule.ProtoReflect.Descriptor instead.
 func (*AccessRule) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{12}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AccessRule) GetPath() string {
@@ -2246,7 +2312,7 @@ type Redirect struct {
 
 func (x *Redirect) Reset() {
 	*x = Redirect{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2258,7 +2324,7 @@ func (x *Redirect) String() string {
 func (*Redirect) ProtoMessage() {}
 
 func (x *Redirect) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2271,7 +2337,7 @@ func (x *Redirect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Redirect.ProtoReflect.Descriptor instead.
 func (*Redirect) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{13}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Redirect) GetHost() string {
@@ -2327,7 +2393,7 @@ type CookieOptions struct {
 
 func (x *CookieOptions) Reset() {
 	*x = CookieOptions{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2339,7 +2405,7 @@ func (x *CookieOptions) String() string {
 func (*CookieOptions) ProtoMessage() {}
 
 func (x *CookieOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2352,7 +2418,7 @@ func (x *CookieOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CookieOptions.ProtoReflect.Descriptor instead.
 func (*CookieOptions) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{14}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CookieOptions) GetMaxAge() *durationpb.Duration {
@@ -2396,7 +2462,7 @@ type Maintenance struct {
 
 func (x *Maintenance) Reset() {
 	*x = Maintenance{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2408,7 +2474,7 @@ func (x *Maintenance) String() string {
 func (*Maintenance) ProtoMessage() {}
 
 func (x *Maintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2421,7 +2487,7 @@ func (x *Maintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Maintenance.ProtoReflect.Descriptor instead.
 func (*Maintenance) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{15}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Maintenance) GetEnabled() bool {
@@ -2472,7 +2538,7 @@ type RateLimit struct {
 
 func (x *RateLimit) Reset() {
 	*x = RateLimit{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2484,7 +2550,7 @@ func (x *RateLimit) String() string {
 func (*RateLimit) ProtoMessage() {}
 
 func (x *RateLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2497,7 +2563,7 @@ func (x *RateLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RateLimit.ProtoReflect.Descriptor instead.
 func (*RateLimit) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{16}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RateLimit) GetRequests() int32 {
@@ -2538,7 +2604,7 @@ type BackendTls struct {
 
 func (x *BackendTls) Reset() {
 	*x = BackendTls{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2550,7 +2616,7 @@ func (x *BackendTls) String() string {
 func (*BackendTls) ProtoMessage() {}
 
 func (x *BackendTls) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2563,7 +2629,7 @@ func (x *BackendTls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackendTls.ProtoReflect.Descriptor instead.
 func (*BackendTls) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{17}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *BackendTls) GetCa() string {
@@ -2611,7 +2677,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2623,7 +2689,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2636,7 +2702,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{18}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Policy) GetBootDeadline() *durationpb.Duration {
@@ -2694,7 +2760,7 @@ type CreateBackoff struct {
 
 func (x *CreateBackoff) Reset() {
 	*x = CreateBackoff{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2706,7 +2772,7 @@ func (x *CreateBackoff) String() string {
 func (*CreateBackoff) ProtoMessage() {}
 
 func (x *CreateBackoff) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2719,7 +2785,7 @@ func (x *CreateBackoff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBackoff.ProtoReflect.Descriptor instead.
 func (*CreateBackoff) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{19}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CreateBackoff) GetMessage() string {
@@ -2784,7 +2850,7 @@ type LaggingNode struct {
 
 func (x *LaggingNode) Reset() {
 	*x = LaggingNode{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2796,7 +2862,7 @@ func (x *LaggingNode) String() string {
 func (*LaggingNode) ProtoMessage() {}
 
 func (x *LaggingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2809,7 +2875,7 @@ func (x *LaggingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaggingNode.ProtoReflect.Descriptor instead.
 func (*LaggingNode) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{20}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *LaggingNode) GetNode() string {
@@ -2905,7 +2971,7 @@ type Droplet struct {
 
 func (x *Droplet) Reset() {
 	*x = Droplet{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2917,7 +2983,7 @@ func (x *Droplet) String() string {
 func (*Droplet) ProtoMessage() {}
 
 func (x *Droplet) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2930,7 +2996,7 @@ func (x *Droplet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Droplet.ProtoReflect.Descriptor instead.
 func (*Droplet) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{21}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Droplet) GetName() string {
@@ -3182,7 +3248,7 @@ type Ejection struct {
 
 func (x *Ejection) Reset() {
 	*x = Ejection{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3194,7 +3260,7 @@ func (x *Ejection) String() string {
 func (*Ejection) ProtoMessage() {}
 
 func (x *Ejection) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3207,7 +3273,7 @@ func (x *Ejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ejection.ProtoReflect.Descriptor instead.
 func (*Ejection) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{22}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Ejection) GetStartTime() *timestamppb.Timestamp {
@@ -3259,7 +3325,7 @@ type ServerHealth struct {
 
 func (x *ServerHealth) Reset() {
 	*x = ServerHealth{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3271,7 +3337,7 @@ func (x *ServerHealth) String() string {
 func (*ServerHealth) ProtoMessage() {}
 
 func (x *ServerHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3284,7 +3350,7 @@ func (x *ServerHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerHealth.ProtoReflect.Descriptor instead.
 func (*ServerHealth) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{23}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ServerHealth) GetNode() string {
@@ -3392,7 +3458,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3404,7 +3470,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3417,7 +3483,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{24}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Node) GetName() string {
@@ -3642,7 +3708,7 @@ type RegionHealth struct {
 
 func (x *RegionHealth) Reset() {
 	*x = RegionHealth{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3654,7 +3720,7 @@ func (x *RegionHealth) String() string {
 func (*RegionHealth) ProtoMessage() {}
 
 func (x *RegionHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3667,7 +3733,7 @@ func (x *RegionHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionHealth.ProtoReflect.Descriptor instead.
 func (*RegionHealth) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{25}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RegionHealth) GetPool() string {
@@ -3736,7 +3802,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3748,7 +3814,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3761,7 +3827,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{26}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Condition) GetKey() string {
@@ -3868,7 +3934,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3880,7 +3946,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3893,7 +3959,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{27}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Event) GetId() string {
@@ -3986,7 +4052,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3998,7 +4064,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4011,7 +4077,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{28}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Settings) GetName() string {
@@ -4092,7 +4158,7 @@ type SettingsWarning struct {
 
 func (x *SettingsWarning) Reset() {
 	*x = SettingsWarning{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4104,7 +4170,7 @@ func (x *SettingsWarning) String() string {
 func (*SettingsWarning) ProtoMessage() {}
 
 func (x *SettingsWarning) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4117,7 +4183,7 @@ func (x *SettingsWarning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsWarning.ProtoReflect.Descriptor instead.
 func (*SettingsWarning) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{29}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SettingsWarning) GetField() string {
@@ -4174,7 +4240,7 @@ type LoadBalancers struct {
 
 func (x *LoadBalancers) Reset() {
 	*x = LoadBalancers{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4186,7 +4252,7 @@ func (x *LoadBalancers) String() string {
 func (*LoadBalancers) ProtoMessage() {}
 
 func (x *LoadBalancers) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4199,7 +4265,7 @@ func (x *LoadBalancers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadBalancers.ProtoReflect.Descriptor instead.
 func (*LoadBalancers) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{30}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *LoadBalancers) GetCount() int32 {
@@ -4275,7 +4341,7 @@ type Defaults struct {
 
 func (x *Defaults) Reset() {
 	*x = Defaults{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4287,7 +4353,7 @@ func (x *Defaults) String() string {
 func (*Defaults) ProtoMessage() {}
 
 func (x *Defaults) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4300,7 +4366,7 @@ func (x *Defaults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Defaults.ProtoReflect.Descriptor instead.
 func (*Defaults) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{31}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Defaults) GetSshKeys() []string {
@@ -4330,7 +4396,7 @@ type FirewallSettings struct {
 
 func (x *FirewallSettings) Reset() {
 	*x = FirewallSettings{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4342,7 +4408,7 @@ func (x *FirewallSettings) String() string {
 func (*FirewallSettings) ProtoMessage() {}
 
 func (x *FirewallSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4355,7 +4421,7 @@ func (x *FirewallSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirewallSettings.ProtoReflect.Descriptor instead.
 func (*FirewallSettings) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{32}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *FirewallSettings) GetManaged() bool {
@@ -4376,7 +4442,7 @@ type PoolFirewall struct {
 
 func (x *PoolFirewall) Reset() {
 	*x = PoolFirewall{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4388,7 +4454,7 @@ func (x *PoolFirewall) String() string {
 func (*PoolFirewall) ProtoMessage() {}
 
 func (x *PoolFirewall) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4401,7 +4467,7 @@ func (x *PoolFirewall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolFirewall.ProtoReflect.Descriptor instead.
 func (*PoolFirewall) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{33}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *PoolFirewall) GetInbound() []*InboundRule {
@@ -4427,7 +4493,7 @@ type InboundRule struct {
 
 func (x *InboundRule) Reset() {
 	*x = InboundRule{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4439,7 +4505,7 @@ func (x *InboundRule) String() string {
 func (*InboundRule) ProtoMessage() {}
 
 func (x *InboundRule) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4452,7 +4518,7 @@ func (x *InboundRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboundRule.ProtoReflect.Descriptor instead.
 func (*InboundRule) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{34}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *InboundRule) GetProtocol() string {
@@ -4501,7 +4567,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4513,7 +4579,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4526,7 +4592,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{35}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Limits) GetDroplets() int32 {
@@ -4619,7 +4685,7 @@ type Ingress struct {
 
 func (x *Ingress) Reset() {
 	*x = Ingress{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4631,7 +4697,7 @@ func (x *Ingress) String() string {
 func (*Ingress) ProtoMessage() {}
 
 func (x *Ingress) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4644,7 +4710,7 @@ func (x *Ingress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ingress.ProtoReflect.Descriptor instead.
 func (*Ingress) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{36}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Ingress) GetReservedIps() []string {
@@ -4791,7 +4857,7 @@ type Https struct {
 
 func (x *Https) Reset() {
 	*x = Https{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4803,7 +4869,7 @@ func (x *Https) String() string {
 func (*Https) ProtoMessage() {}
 
 func (x *Https) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4816,7 +4882,7 @@ func (x *Https) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Https.ProtoReflect.Descriptor instead.
 func (*Https) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{37}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Https) GetEmail() string {
@@ -4918,7 +4984,7 @@ type Notifications struct {
 
 func (x *Notifications) Reset() {
 	*x = Notifications{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4930,7 +4996,7 @@ func (x *Notifications) String() string {
 func (*Notifications) ProtoMessage() {}
 
 func (x *Notifications) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4943,7 +5009,7 @@ func (x *Notifications) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notifications.ProtoReflect.Descriptor instead.
 func (*Notifications) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{38}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Notifications) GetWebhooks() []*Webhook {
@@ -4996,7 +5062,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5008,7 +5074,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5021,7 +5087,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{39}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Webhook) GetName() string {
@@ -5123,7 +5189,7 @@ type SiteCertificate struct {
 
 func (x *SiteCertificate) Reset() {
 	*x = SiteCertificate{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5135,7 +5201,7 @@ func (x *SiteCertificate) String() string {
 func (*SiteCertificate) ProtoMessage() {}
 
 func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5148,7 +5214,7 @@ func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteCertificate.ProtoReflect.Descriptor instead.
 func (*SiteCertificate) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{40}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SiteCertificate) GetHost() string {
@@ -5281,7 +5347,7 @@ type DnsName struct {
 
 func (x *DnsName) Reset() {
 	*x = DnsName{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5293,7 +5359,7 @@ func (x *DnsName) String() string {
 func (*DnsName) ProtoMessage() {}
 
 func (x *DnsName) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5306,7 +5372,7 @@ func (x *DnsName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsName.ProtoReflect.Descriptor instead.
 func (*DnsName) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{41}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *DnsName) GetDomain() string {
@@ -5361,7 +5427,7 @@ type ReservedIp struct {
 
 func (x *ReservedIp) Reset() {
 	*x = ReservedIp{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5373,7 +5439,7 @@ func (x *ReservedIp) String() string {
 func (*ReservedIp) ProtoMessage() {}
 
 func (x *ReservedIp) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5386,7 +5452,7 @@ func (x *ReservedIp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReservedIp.ProtoReflect.Descriptor instead.
 func (*ReservedIp) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{42}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ReservedIp) GetName() string {
@@ -5484,7 +5550,7 @@ type DnsRecord struct {
 
 func (x *DnsRecord) Reset() {
 	*x = DnsRecord{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5496,7 +5562,7 @@ func (x *DnsRecord) String() string {
 func (*DnsRecord) ProtoMessage() {}
 
 func (x *DnsRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5509,7 +5575,7 @@ func (x *DnsRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsRecord.ProtoReflect.Descriptor instead.
 func (*DnsRecord) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{43}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DnsRecord) GetFqdn() string {
@@ -5591,7 +5657,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5603,7 +5669,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5616,7 +5682,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{44}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Usage) GetDroplets() int32 {
@@ -5687,7 +5753,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5699,7 +5765,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5712,7 +5778,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{45}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Difference) GetType() string {
@@ -5779,7 +5845,7 @@ type Forecast struct {
 
 func (x *Forecast) Reset() {
 	*x = Forecast{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5791,7 +5857,7 @@ func (x *Forecast) String() string {
 func (*Forecast) ProtoMessage() {}
 
 func (x *Forecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5804,7 +5870,7 @@ func (x *Forecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forecast.ProtoReflect.Descriptor instead.
 func (*Forecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{46}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Forecast) GetCreates() []string {
@@ -5900,7 +5966,7 @@ type VariantForecast struct {
 
 func (x *VariantForecast) Reset() {
 	*x = VariantForecast{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5912,7 +5978,7 @@ func (x *VariantForecast) String() string {
 func (*VariantForecast) ProtoMessage() {}
 
 func (x *VariantForecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5925,7 +5991,7 @@ func (x *VariantForecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VariantForecast.ProtoReflect.Descriptor instead.
 func (*VariantForecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{47}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *VariantForecast) GetName() string {
@@ -5992,7 +6058,7 @@ type Pause struct {
 
 func (x *Pause) Reset() {
 	*x = Pause{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[48]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6004,7 +6070,7 @@ func (x *Pause) String() string {
 func (*Pause) ProtoMessage() {}
 
 func (x *Pause) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[48]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6017,7 +6083,7 @@ func (x *Pause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pause.ProtoReflect.Descriptor instead.
 func (*Pause) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{48}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Pause) GetStartTime() *timestamppb.Timestamp {
@@ -6056,7 +6122,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[49]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6068,7 +6134,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[49]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6081,7 +6147,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{49}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *FieldChange) GetField() string {
@@ -6110,14 +6176,14 @@ var File_doproxy_v1_resources_proto protoreflect.FileDescriptor
 const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\n" +
 	"\x1adoproxy/v1/resources.proto\x12\n" +
-	"doproxy.v1\x1a\x1cdoproxy/v1/autoscaling.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xf4\x0f\n" +
+	"doproxy.v1\x1a\x1cdoproxy/v1/autoscaling.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xac\x10\n" +
 	"\x04Pool\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12/\n" +
 	"\x0fhostname_prefix\x18\x02 \x01(\tB\x06\xe0A\x01\xe0A\x05R\x0ehostnamePrefix\x12\"\n" +
 	"\adesired\x18\x03 \x01(\x05B\x03\xe0A\x01H\x00R\adesired\x88\x01\x01\x12\x15\n" +
 	"\x03min\x18\x04 \x01(\x05B\x03\xe0A\x01R\x03min\x12\x15\n" +
-	"\x03max\x18\x05 \x01(\x05B\x03\xe0A\x02R\x03max\x125\n" +
-	"\btemplate\x18\x06 \x01(\v2\x14.doproxy.v1.TemplateB\x03\xe0A\x02R\btemplate\x122\n" +
+	"\x03max\x18\x05 \x01(\x05B\x03\xe0A\x01R\x03max\x125\n" +
+	"\btemplate\x18\x06 \x01(\v2\x14.doproxy.v1.TemplateB\x03\xe0A\x01R\btemplate\x122\n" +
 	"\abackend\x18\a \x01(\v2\x13.doproxy.v1.BackendB\x03\xe0A\x01R\abackend\x12/\n" +
 	"\x06policy\x18\b \x01(\v2\x12.doproxy.v1.PolicyB\x03\xe0A\x01R\x06policy\x12\x1d\n" +
 	"\aserving\x18\t \x01(\x05B\x03\xe0A\x03R\aserving\x12\x1f\n" +
@@ -6154,10 +6220,14 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x15max_connections_total\x18# \x01(\x03B\x03\xe0A\x03R\x13maxConnectionsTotal\x129\n" +
 	"\bfirewall\x18( \x01(\v2\x18.doproxy.v1.PoolFirewallB\x03\xe0A\x01R\bfirewall\x12C\n" +
 	"\x0ftraffic_problem\x182 \x01(\v2\x15.doproxy.v1.ConditionB\x03\xe0A\x03R\x0etrafficProblem\x12B\n" +
-	"\rstart_failure\x18F \x01(\v2\x18.doproxy.v1.StartFailureB\x03\xe0A\x03R\fstartFailure:,\xeaA)\n" +
+	"\rstart_failure\x18F \x01(\v2\x18.doproxy.v1.StartFailureB\x03\xe0A\x03R\fstartFailure\x126\n" +
+	"\amembers\x18< \x01(\v2\x17.doproxy.v1.PoolMembersB\x03\xe0A\x01R\amembers:,\xeaA)\n" +
 	"\fdoproxy/Pool\x12\fpools/{pool}*\x05pools2\x04poolB\n" +
 	"\n" +
-	"\b_desired\"\xef\x01\n" +
+	"\b_desired\"G\n" +
+	"\vPoolMembers\x12\x15\n" +
+	"\x03tag\x18\x01 \x01(\tB\x03\xe0A\x01R\x03tag\x12!\n" +
+	"\taddresses\x18\x02 \x03(\tB\x03\xe0A\x01R\taddresses\"\xef\x01\n" +
 	"\vPoolWarning\x12\x19\n" +
 	"\x05field\x18\x01 \x01(\tB\x03\xe0A\x03R\x05field\x12\x1d\n" +
 	"\amessage\x18\x02 \x01(\tB\x03\xe0A\x03R\amessage\x121\n" +
@@ -6778,199 +6848,201 @@ func file_doproxy_v1_resources_proto_rawDescGZIP() []byte {
 }
 
 var file_doproxy_v1_resources_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_doproxy_v1_resources_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
+var file_doproxy_v1_resources_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
 var file_doproxy_v1_resources_proto_goTypes = []any{
 	(Phase)(0),                    // 0: doproxy.v1.Phase
 	(Severity)(0),                 // 1: doproxy.v1.Severity
 	(WebhookFormat)(0),            // 2: doproxy.v1.WebhookFormat
 	(*Pool)(nil),                  // 3: doproxy.v1.Pool
-	(*PoolWarning)(nil),           // 4: doproxy.v1.PoolWarning
-	(*VariantStatus)(nil),         // 5: doproxy.v1.VariantStatus
-	(*VariantRefusal)(nil),        // 6: doproxy.v1.VariantRefusal
-	(*StagedBackend)(nil),         // 7: doproxy.v1.StagedBackend
-	(*Template)(nil),              // 8: doproxy.v1.Template
-	(*Container)(nil),             // 9: doproxy.v1.Container
-	(*Registry)(nil),              // 10: doproxy.v1.Registry
-	(*Variant)(nil),               // 11: doproxy.v1.Variant
-	(*Backend)(nil),               // 12: doproxy.v1.Backend
-	(*SplitTarget)(nil),           // 13: doproxy.v1.SplitTarget
-	(*Route)(nil),                 // 14: doproxy.v1.Route
-	(*AccessRule)(nil),            // 15: doproxy.v1.AccessRule
-	(*Redirect)(nil),              // 16: doproxy.v1.Redirect
-	(*CookieOptions)(nil),         // 17: doproxy.v1.CookieOptions
-	(*Maintenance)(nil),           // 18: doproxy.v1.Maintenance
-	(*RateLimit)(nil),             // 19: doproxy.v1.RateLimit
-	(*BackendTls)(nil),            // 20: doproxy.v1.BackendTls
-	(*Policy)(nil),                // 21: doproxy.v1.Policy
-	(*CreateBackoff)(nil),         // 22: doproxy.v1.CreateBackoff
-	(*LaggingNode)(nil),           // 23: doproxy.v1.LaggingNode
-	(*Droplet)(nil),               // 24: doproxy.v1.Droplet
-	(*Ejection)(nil),              // 25: doproxy.v1.Ejection
-	(*ServerHealth)(nil),          // 26: doproxy.v1.ServerHealth
-	(*Node)(nil),                  // 27: doproxy.v1.Node
-	(*RegionHealth)(nil),          // 28: doproxy.v1.RegionHealth
-	(*Condition)(nil),             // 29: doproxy.v1.Condition
-	(*Event)(nil),                 // 30: doproxy.v1.Event
-	(*Settings)(nil),              // 31: doproxy.v1.Settings
-	(*SettingsWarning)(nil),       // 32: doproxy.v1.SettingsWarning
-	(*LoadBalancers)(nil),         // 33: doproxy.v1.LoadBalancers
-	(*Defaults)(nil),              // 34: doproxy.v1.Defaults
-	(*FirewallSettings)(nil),      // 35: doproxy.v1.FirewallSettings
-	(*PoolFirewall)(nil),          // 36: doproxy.v1.PoolFirewall
-	(*InboundRule)(nil),           // 37: doproxy.v1.InboundRule
-	(*Limits)(nil),                // 38: doproxy.v1.Limits
-	(*Ingress)(nil),               // 39: doproxy.v1.Ingress
-	(*Https)(nil),                 // 40: doproxy.v1.Https
-	(*Notifications)(nil),         // 41: doproxy.v1.Notifications
-	(*Webhook)(nil),               // 42: doproxy.v1.Webhook
-	(*SiteCertificate)(nil),       // 43: doproxy.v1.SiteCertificate
-	(*DnsName)(nil),               // 44: doproxy.v1.DnsName
-	(*ReservedIp)(nil),            // 45: doproxy.v1.ReservedIp
-	(*DnsRecord)(nil),             // 46: doproxy.v1.DnsRecord
-	(*Usage)(nil),                 // 47: doproxy.v1.Usage
-	(*Difference)(nil),            // 48: doproxy.v1.Difference
-	(*Forecast)(nil),              // 49: doproxy.v1.Forecast
-	(*VariantForecast)(nil),       // 50: doproxy.v1.VariantForecast
-	(*Pause)(nil),                 // 51: doproxy.v1.Pause
-	(*FieldChange)(nil),           // 52: doproxy.v1.FieldChange
-	nil,                           // 53: doproxy.v1.Container.EnvEntry
-	nil,                           // 54: doproxy.v1.Container.SecretsEntry
-	nil,                           // 55: doproxy.v1.Backend.VariablesEntry
-	nil,                           // 56: doproxy.v1.Backend.RequestHeadersEntry
-	nil,                           // 57: doproxy.v1.Backend.ResponseHeadersEntry
-	nil,                           // 58: doproxy.v1.AccessRule.BasicAuthEntry
-	nil,                           // 59: doproxy.v1.Condition.ParametersEntry
-	nil,                           // 60: doproxy.v1.Event.ParametersEntry
-	(*timestamppb.Timestamp)(nil), // 61: google.protobuf.Timestamp
-	(*Autoscaling)(nil),           // 62: doproxy.v1.Autoscaling
-	(*SizeOverride)(nil),          // 63: doproxy.v1.SizeOverride
-	(*ScalingDecision)(nil),       // 64: doproxy.v1.ScalingDecision
-	(*Healing)(nil),               // 65: doproxy.v1.Healing
-	(*RolloutPolicy)(nil),         // 66: doproxy.v1.RolloutPolicy
-	(*Rollout)(nil),               // 67: doproxy.v1.Rollout
-	(*StartFailure)(nil),          // 68: doproxy.v1.StartFailure
-	(*durationpb.Duration)(nil),   // 69: google.protobuf.Duration
-	(*AutoscalerForecast)(nil),    // 70: doproxy.v1.AutoscalerForecast
-	(*RolloutForecast)(nil),       // 71: doproxy.v1.RolloutForecast
+	(*PoolMembers)(nil),           // 4: doproxy.v1.PoolMembers
+	(*PoolWarning)(nil),           // 5: doproxy.v1.PoolWarning
+	(*VariantStatus)(nil),         // 6: doproxy.v1.VariantStatus
+	(*VariantRefusal)(nil),        // 7: doproxy.v1.VariantRefusal
+	(*StagedBackend)(nil),         // 8: doproxy.v1.StagedBackend
+	(*Template)(nil),              // 9: doproxy.v1.Template
+	(*Container)(nil),             // 10: doproxy.v1.Container
+	(*Registry)(nil),              // 11: doproxy.v1.Registry
+	(*Variant)(nil),               // 12: doproxy.v1.Variant
+	(*Backend)(nil),               // 13: doproxy.v1.Backend
+	(*SplitTarget)(nil),           // 14: doproxy.v1.SplitTarget
+	(*Route)(nil),                 // 15: doproxy.v1.Route
+	(*AccessRule)(nil),            // 16: doproxy.v1.AccessRule
+	(*Redirect)(nil),              // 17: doproxy.v1.Redirect
+	(*CookieOptions)(nil),         // 18: doproxy.v1.CookieOptions
+	(*Maintenance)(nil),           // 19: doproxy.v1.Maintenance
+	(*RateLimit)(nil),             // 20: doproxy.v1.RateLimit
+	(*BackendTls)(nil),            // 21: doproxy.v1.BackendTls
+	(*Policy)(nil),                // 22: doproxy.v1.Policy
+	(*CreateBackoff)(nil),         // 23: doproxy.v1.CreateBackoff
+	(*LaggingNode)(nil),           // 24: doproxy.v1.LaggingNode
+	(*Droplet)(nil),               // 25: doproxy.v1.Droplet
+	(*Ejection)(nil),              // 26: doproxy.v1.Ejection
+	(*ServerHealth)(nil),          // 27: doproxy.v1.ServerHealth
+	(*Node)(nil),                  // 28: doproxy.v1.Node
+	(*RegionHealth)(nil),          // 29: doproxy.v1.RegionHealth
+	(*Condition)(nil),             // 30: doproxy.v1.Condition
+	(*Event)(nil),                 // 31: doproxy.v1.Event
+	(*Settings)(nil),              // 32: doproxy.v1.Settings
+	(*SettingsWarning)(nil),       // 33: doproxy.v1.SettingsWarning
+	(*LoadBalancers)(nil),         // 34: doproxy.v1.LoadBalancers
+	(*Defaults)(nil),              // 35: doproxy.v1.Defaults
+	(*FirewallSettings)(nil),      // 36: doproxy.v1.FirewallSettings
+	(*PoolFirewall)(nil),          // 37: doproxy.v1.PoolFirewall
+	(*InboundRule)(nil),           // 38: doproxy.v1.InboundRule
+	(*Limits)(nil),                // 39: doproxy.v1.Limits
+	(*Ingress)(nil),               // 40: doproxy.v1.Ingress
+	(*Https)(nil),                 // 41: doproxy.v1.Https
+	(*Notifications)(nil),         // 42: doproxy.v1.Notifications
+	(*Webhook)(nil),               // 43: doproxy.v1.Webhook
+	(*SiteCertificate)(nil),       // 44: doproxy.v1.SiteCertificate
+	(*DnsName)(nil),               // 45: doproxy.v1.DnsName
+	(*ReservedIp)(nil),            // 46: doproxy.v1.ReservedIp
+	(*DnsRecord)(nil),             // 47: doproxy.v1.DnsRecord
+	(*Usage)(nil),                 // 48: doproxy.v1.Usage
+	(*Difference)(nil),            // 49: doproxy.v1.Difference
+	(*Forecast)(nil),              // 50: doproxy.v1.Forecast
+	(*VariantForecast)(nil),       // 51: doproxy.v1.VariantForecast
+	(*Pause)(nil),                 // 52: doproxy.v1.Pause
+	(*FieldChange)(nil),           // 53: doproxy.v1.FieldChange
+	nil,                           // 54: doproxy.v1.Container.EnvEntry
+	nil,                           // 55: doproxy.v1.Container.SecretsEntry
+	nil,                           // 56: doproxy.v1.Backend.VariablesEntry
+	nil,                           // 57: doproxy.v1.Backend.RequestHeadersEntry
+	nil,                           // 58: doproxy.v1.Backend.ResponseHeadersEntry
+	nil,                           // 59: doproxy.v1.AccessRule.BasicAuthEntry
+	nil,                           // 60: doproxy.v1.Condition.ParametersEntry
+	nil,                           // 61: doproxy.v1.Event.ParametersEntry
+	(*timestamppb.Timestamp)(nil), // 62: google.protobuf.Timestamp
+	(*Autoscaling)(nil),           // 63: doproxy.v1.Autoscaling
+	(*SizeOverride)(nil),          // 64: doproxy.v1.SizeOverride
+	(*ScalingDecision)(nil),       // 65: doproxy.v1.ScalingDecision
+	(*Healing)(nil),               // 66: doproxy.v1.Healing
+	(*RolloutPolicy)(nil),         // 67: doproxy.v1.RolloutPolicy
+	(*Rollout)(nil),               // 68: doproxy.v1.Rollout
+	(*StartFailure)(nil),          // 69: doproxy.v1.StartFailure
+	(*durationpb.Duration)(nil),   // 70: google.protobuf.Duration
+	(*AutoscalerForecast)(nil),    // 71: doproxy.v1.AutoscalerForecast
+	(*RolloutForecast)(nil),       // 72: doproxy.v1.RolloutForecast
 }
 var file_doproxy_v1_resources_proto_depIdxs = []int32{
-	8,   // 0: doproxy.v1.Pool.template:type_name -> doproxy.v1.Template
-	12,  // 1: doproxy.v1.Pool.backend:type_name -> doproxy.v1.Backend
-	21,  // 2: doproxy.v1.Pool.policy:type_name -> doproxy.v1.Policy
-	61,  // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
-	22,  // 4: doproxy.v1.Pool.create_backoff:type_name -> doproxy.v1.CreateBackoff
-	51,  // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
-	61,  // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
-	29,  // 7: doproxy.v1.Pool.conditions:type_name -> doproxy.v1.Condition
-	23,  // 8: doproxy.v1.Pool.lagging_nodes:type_name -> doproxy.v1.LaggingNode
-	62,  // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
-	63,  // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
-	61,  // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
-	64,  // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
-	65,  // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
-	66,  // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
-	67,  // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
-	7,   // 16: doproxy.v1.Pool.staged_backend:type_name -> doproxy.v1.StagedBackend
-	5,   // 17: doproxy.v1.Pool.variant_statuses:type_name -> doproxy.v1.VariantStatus
-	61,  // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
-	4,   // 19: doproxy.v1.Pool.warnings:type_name -> doproxy.v1.PoolWarning
-	36,  // 20: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
-	29,  // 21: doproxy.v1.Pool.traffic_problem:type_name -> doproxy.v1.Condition
-	68,  // 22: doproxy.v1.Pool.start_failure:type_name -> doproxy.v1.StartFailure
-	6,   // 23: doproxy.v1.VariantStatus.refusal:type_name -> doproxy.v1.VariantRefusal
-	69,  // 24: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
-	61,  // 25: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
-	61,  // 26: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
-	61,  // 27: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
-	61,  // 28: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
-	11,  // 29: doproxy.v1.Template.variants:type_name -> doproxy.v1.Variant
-	9,   // 30: doproxy.v1.Template.container:type_name -> doproxy.v1.Container
-	53,  // 31: doproxy.v1.Container.env:type_name -> doproxy.v1.Container.EnvEntry
-	10,  // 32: doproxy.v1.Container.registry:type_name -> doproxy.v1.Registry
-	69,  // 33: doproxy.v1.Container.release_timeout:type_name -> google.protobuf.Duration
-	54,  // 34: doproxy.v1.Container.secrets:type_name -> doproxy.v1.Container.SecretsEntry
-	69,  // 35: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
-	14,  // 36: doproxy.v1.Backend.routes:type_name -> doproxy.v1.Route
-	55,  // 37: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
-	13,  // 38: doproxy.v1.Backend.split:type_name -> doproxy.v1.SplitTarget
-	20,  // 39: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
-	69,  // 40: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
-	69,  // 41: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
-	56,  // 42: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
-	57,  // 43: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
-	19,  // 44: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
-	18,  // 45: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
-	15,  // 46: doproxy.v1.Backend.access:type_name -> doproxy.v1.AccessRule
-	16,  // 47: doproxy.v1.Backend.redirects:type_name -> doproxy.v1.Redirect
-	17,  // 48: doproxy.v1.Backend.sticky_cookie_options:type_name -> doproxy.v1.CookieOptions
-	58,  // 49: doproxy.v1.AccessRule.basic_auth:type_name -> doproxy.v1.AccessRule.BasicAuthEntry
-	69,  // 50: doproxy.v1.CookieOptions.max_age:type_name -> google.protobuf.Duration
-	69,  // 51: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
-	69,  // 52: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
-	69,  // 53: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
-	69,  // 54: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
-	61,  // 55: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
-	61,  // 56: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
-	0,   // 57: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
-	61,  // 58: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
-	61,  // 59: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
-	61,  // 60: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
-	26,  // 61: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
-	61,  // 62: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
-	25,  // 63: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
-	61,  // 64: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
-	61,  // 65: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
-	61,  // 66: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
-	61,  // 67: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
-	61,  // 68: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
-	61,  // 69: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
-	29,  // 70: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
-	28,  // 71: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
-	69,  // 72: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
-	59,  // 73: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
-	61,  // 74: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
-	1,   // 75: doproxy.v1.Condition.severity:type_name -> doproxy.v1.Severity
-	61,  // 76: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
-	60,  // 77: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
-	38,  // 78: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
-	39,  // 79: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
-	41,  // 80: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
-	34,  // 81: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
-	33,  // 82: doproxy.v1.Settings.load_balancers:type_name -> doproxy.v1.LoadBalancers
-	35,  // 83: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
-	32,  // 84: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
-	69,  // 85: doproxy.v1.LoadBalancers.replace_after:type_name -> google.protobuf.Duration
-	69,  // 86: doproxy.v1.LoadBalancers.drain_timeout:type_name -> google.protobuf.Duration
-	37,  // 87: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
-	44,  // 88: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
-	69,  // 89: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
-	69,  // 90: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
-	69,  // 91: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
-	69,  // 92: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
-	40,  // 93: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
-	69,  // 94: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
-	42,  // 95: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
-	2,   // 96: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
-	1,   // 97: doproxy.v1.Webhook.incidents:type_name -> doproxy.v1.Severity
-	61,  // 98: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
-	61,  // 99: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
-	61,  // 100: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
-	61,  // 101: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
-	69,  // 102: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
-	61,  // 103: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
-	61,  // 104: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
-	61,  // 105: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
-	61,  // 106: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
-	29,  // 107: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
-	70,  // 108: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
-	71,  // 109: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
-	50,  // 110: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
-	61,  // 111: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
-	112, // [112:112] is the sub-list for method output_type
-	112, // [112:112] is the sub-list for method input_type
-	112, // [112:112] is the sub-list for extension type_name
-	112, // [112:112] is the sub-list for extension extendee
-	0,   // [0:112] is the sub-list for field type_name
+	9,   // 0: doproxy.v1.Pool.template:type_name -> doproxy.v1.Template
+	13,  // 1: doproxy.v1.Pool.backend:type_name -> doproxy.v1.Backend
+	22,  // 2: doproxy.v1.Pool.policy:type_name -> doproxy.v1.Policy
+	62,  // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
+	23,  // 4: doproxy.v1.Pool.create_backoff:type_name -> doproxy.v1.CreateBackoff
+	52,  // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
+	62,  // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
+	30,  // 7: doproxy.v1.Pool.conditions:type_name -> doproxy.v1.Condition
+	24,  // 8: doproxy.v1.Pool.lagging_nodes:type_name -> doproxy.v1.LaggingNode
+	63,  // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
+	64,  // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
+	62,  // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
+	65,  // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
+	66,  // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
+	67,  // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
+	68,  // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
+	8,   // 16: doproxy.v1.Pool.staged_backend:type_name -> doproxy.v1.StagedBackend
+	6,   // 17: doproxy.v1.Pool.variant_statuses:type_name -> doproxy.v1.VariantStatus
+	62,  // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
+	5,   // 19: doproxy.v1.Pool.warnings:type_name -> doproxy.v1.PoolWarning
+	37,  // 20: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
+	30,  // 21: doproxy.v1.Pool.traffic_problem:type_name -> doproxy.v1.Condition
+	69,  // 22: doproxy.v1.Pool.start_failure:type_name -> doproxy.v1.StartFailure
+	4,   // 23: doproxy.v1.Pool.members:type_name -> doproxy.v1.PoolMembers
+	7,   // 24: doproxy.v1.VariantStatus.refusal:type_name -> doproxy.v1.VariantRefusal
+	70,  // 25: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
+	62,  // 26: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
+	62,  // 27: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
+	62,  // 28: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
+	62,  // 29: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
+	12,  // 30: doproxy.v1.Template.variants:type_name -> doproxy.v1.Variant
+	10,  // 31: doproxy.v1.Template.container:type_name -> doproxy.v1.Container
+	54,  // 32: doproxy.v1.Container.env:type_name -> doproxy.v1.Container.EnvEntry
+	11,  // 33: doproxy.v1.Container.registry:type_name -> doproxy.v1.Registry
+	70,  // 34: doproxy.v1.Container.release_timeout:type_name -> google.protobuf.Duration
+	55,  // 35: doproxy.v1.Container.secrets:type_name -> doproxy.v1.Container.SecretsEntry
+	70,  // 36: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
+	15,  // 37: doproxy.v1.Backend.routes:type_name -> doproxy.v1.Route
+	56,  // 38: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
+	14,  // 39: doproxy.v1.Backend.split:type_name -> doproxy.v1.SplitTarget
+	21,  // 40: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
+	70,  // 41: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
+	70,  // 42: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
+	57,  // 43: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
+	58,  // 44: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
+	20,  // 45: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
+	19,  // 46: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
+	16,  // 47: doproxy.v1.Backend.access:type_name -> doproxy.v1.AccessRule
+	17,  // 48: doproxy.v1.Backend.redirects:type_name -> doproxy.v1.Redirect
+	18,  // 49: doproxy.v1.Backend.sticky_cookie_options:type_name -> doproxy.v1.CookieOptions
+	59,  // 50: doproxy.v1.AccessRule.basic_auth:type_name -> doproxy.v1.AccessRule.BasicAuthEntry
+	70,  // 51: doproxy.v1.CookieOptions.max_age:type_name -> google.protobuf.Duration
+	70,  // 52: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
+	70,  // 53: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	70,  // 54: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
+	70,  // 55: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
+	62,  // 56: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
+	62,  // 57: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
+	0,   // 58: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
+	62,  // 59: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
+	62,  // 60: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
+	62,  // 61: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
+	27,  // 62: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
+	62,  // 63: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
+	26,  // 64: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
+	62,  // 65: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
+	62,  // 66: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
+	62,  // 67: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
+	62,  // 68: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
+	62,  // 69: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
+	62,  // 70: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
+	30,  // 71: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
+	29,  // 72: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
+	70,  // 73: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
+	60,  // 74: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
+	62,  // 75: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
+	1,   // 76: doproxy.v1.Condition.severity:type_name -> doproxy.v1.Severity
+	62,  // 77: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
+	61,  // 78: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
+	39,  // 79: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
+	40,  // 80: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
+	42,  // 81: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
+	35,  // 82: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
+	34,  // 83: doproxy.v1.Settings.load_balancers:type_name -> doproxy.v1.LoadBalancers
+	36,  // 84: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
+	33,  // 85: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
+	70,  // 86: doproxy.v1.LoadBalancers.replace_after:type_name -> google.protobuf.Duration
+	70,  // 87: doproxy.v1.LoadBalancers.drain_timeout:type_name -> google.protobuf.Duration
+	38,  // 88: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
+	45,  // 89: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
+	70,  // 90: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
+	70,  // 91: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
+	70,  // 92: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
+	70,  // 93: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
+	41,  // 94: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
+	70,  // 95: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
+	43,  // 96: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
+	2,   // 97: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
+	1,   // 98: doproxy.v1.Webhook.incidents:type_name -> doproxy.v1.Severity
+	62,  // 99: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
+	62,  // 100: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
+	62,  // 101: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
+	62,  // 102: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
+	70,  // 103: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
+	62,  // 104: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
+	62,  // 105: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
+	62,  // 106: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
+	62,  // 107: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
+	30,  // 108: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
+	71,  // 109: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
+	72,  // 110: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
+	51,  // 111: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
+	62,  // 112: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
+	113, // [113:113] is the sub-list for method output_type
+	113, // [113:113] is the sub-list for method input_type
+	113, // [113:113] is the sub-list for extension type_name
+	113, // [113:113] is the sub-list for extension extendee
+	0,   // [0:113] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_resources_proto_init() }
@@ -6981,15 +7053,15 @@ func file_doproxy_v1_resources_proto_init() {
 	file_doproxy_v1_autoscaling_proto_init()
 	file_doproxy_v1_rollout_proto_init()
 	file_doproxy_v1_resources_proto_msgTypes[0].OneofWrappers = []any{}
-	file_doproxy_v1_resources_proto_msgTypes[32].OneofWrappers = []any{}
-	file_doproxy_v1_resources_proto_msgTypes[35].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[33].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[36].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doproxy_v1_resources_proto_rawDesc), len(file_doproxy_v1_resources_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   58,
+			NumMessages:   59,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
