@@ -42,7 +42,7 @@ RUNBOOKS := ^TestRunbooks$$
 
 .PHONY: test-programs
 test-programs: ARCHITECTURES = $(shell $(GO) env GOARCH)
-test-programs: haproxy build package bin/etcd bin/etcdctl bin/etcdutl bin/etcd-debian bin/promtool bin/pebble bin/pebble-challtestsrv bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openapiv2 bin/grpcurl bin/apicheck released
+test-programs: haproxy build package bin/etcd bin/etcdctl bin/etcdutl bin/etcd-debian bin/docker-registry bin/promtool bin/pebble bin/pebble-challtestsrv bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openapiv2 bin/grpcurl bin/apicheck released
 
 # The end-to-end tests take longest, and so begin first.
 .PHONY: test
@@ -189,19 +189,16 @@ test-launched-haproxy: $(LAUNCHED_HAPROXY)/haproxy ## the tests of HAProxy on De
 bin/haproxy-%/haproxy: tools/haproxy/unpack.sh
 	tools/haproxy/unpack.sh $* $(@D)
 
-# The oldest etcd that people run, out of Debian 12's package, which is not installed: it would start a service.
-bin/etcd-debian:
+# Programs out of Debian's packages, which are not installed because they would start services: the oldest etcd that people run,
+# promtool for the tests of alerts and dashboard, and a container registry.
+bin/etcd-debian: DEB = etcd-server
+bin/promtool: DEB = prometheus
+bin/docker-registry: DEB = docker-registry
+bin/etcd-debian bin/promtool bin/docker-registry:
 	@mkdir -p $@.d; cd $@.d && sudo=$$([ $$(id -u) = 0 ] || echo sudo); \
-	apt-get -qq download etcd-server 2>/dev/null || { $$sudo apt-get update -qq && apt-get -qq download etcd-server; }
-	dpkg-deb --fsys-tarfile $@.d/*.deb | tar -xO ./usr/bin/etcd >$@.d/etcd
-	chmod +x $@.d/etcd && mv $@.d/etcd $@ && rm -r $@.d
-
-# The tests of alerts and dashboard. Prometheus' package is not installed either, for the same reason.
-bin/promtool:
-	@mkdir -p $@.d; cd $@.d && sudo=$$([ $$(id -u) = 0 ] || echo sudo); \
-	apt-get -qq download prometheus 2>/dev/null || { $$sudo apt-get update -qq && apt-get -qq download prometheus; }
-	dpkg-deb --fsys-tarfile $@.d/*.deb | tar -xO ./usr/bin/promtool >$@.d/promtool
-	chmod +x $@.d/promtool && mv $@.d/promtool $@ && rm -r $@.d
+	apt-get -qq download $(DEB) 2>/dev/null || { $$sudo apt-get update -qq && apt-get -qq download $(DEB); }
+	dpkg-deb --fsys-tarfile $@.d/*.deb | tar -xO ./usr/bin/$(@F:-debian=) >$@.d/program
+	chmod +x $@.d/program && mv $@.d/program $@ && rm -r $@.d
 
 .PHONY: clean
 clean: ## remove what was built

@@ -39,12 +39,35 @@ var suiteName = regexp.MustCompile(`^[a-z]+$`)
 // BuildBase returns the tree of a release of Debian, from which machines start. The first call for a cache folder takes
 // minutes and downloads packages. Processes that need the same tree at once wait for one another.
 func BuildBase(ctx context.Context, cache, suite string) (string, error) {
+	options := []string{"--variant=minbase", "--skip=cleanup/apt", "--dpkgopt=force-unsafe-io", "--include=" + strings.Join(packages, ",")}
+	return buildOnce(ctx, cache, suite, strings.Join(options, " ")+finish, func(dir string) error {
+		hook := dir + ".finish"
+		if err := os.WriteFile(hook, []byte(finish), 0o755); err != nil { //nolint:gosec // a program
+			return fmt.Errorf("write the recipe: %w", err)
+		}
+		defer os.Remove(hook)
+		return runIsolated(ctx, cache, slices.Concat([]string{"mmdebstrap"}, options, []string{"--customize-hook=" + hook, suite, dir})...)
+	})
+}
+
+// runIsolated runs a build. mmdebstrap mounts /proc and /sys in the tree. In namespaces of its own, an interrupted build leaves no mount
+// or process behind that would keep the next one from removing the tree.
+func runIsolated(ctx context.Context, cache string, command ...string) error {
+	c := exec.CommandContext(ctx, "unshare", append([]string{"--mount-proc", "--pid", "--fork", "--kill-child"}, command...)...)
+	c.Env = append(os.Environ(), "TMPDIR="+cache, "PATH="+os.Getenv("PATH")+":/usr/local/sbin:/usr/sbin:/sbin") // the tree's programs, too
+	if out, err := c.CombinedOutput(); err != nil {
+		return fmt.Errorf("%w\n%s", err, lastLines(out))
+	}
+	return nil
+}
+
+// buildOnce returns the cached tree of a recipe, and calls build to create it if it is missing.
+func buildOnce(ctx context.Context, cache, suite, recipe string, build func(dir string) error) (string, error) {
 	if !suiteName.MatchString(suite) {
 		return "", fmt.Errorf("suite %q is not a release of Debian: write it like %q", suite, DefaultSuite)
 	}
-	options := []string{"--variant=minbase", "--skip=cleanup/apt", "--dpkgopt=force-unsafe-io", "--include=" + strings.Join(packages, ",")}
-	recipe := sha256.Sum256([]byte(strings.Join(options, " ") + finish))
-	tree := filepath.Join(cache, fmt.Sprintf("%s-%x", suite, recipe[:4]))
+	sum := sha256.Sum256([]byte(recipe))
+	tree := filepath.Join(cache, fmt.Sprintf("%s-%x", suite, sum[:4]))
 	if err := os.MkdirAll(cache, 0o755); err != nil { //nolint:gosec // users of the machines, too, pass through it
 		return "", fmt.Errorf("create the base tree directory: %w", err)
 	}
@@ -60,18 +83,8 @@ func BuildBase(ctx context.Context, cache, suite string) (string, error) {
 	if err := os.RemoveAll(building); err != nil {
 		return "", fmt.Errorf("remove an unfinished base tree: %w", err)
 	}
-	hook := tree + ".finish"
-	if err := os.WriteFile(hook, []byte(finish), 0o755); err != nil { //nolint:gosec // a program
-		return "", fmt.Errorf("write the recipe: %w", err)
-	}
-	defer os.Remove(hook)
-	// mmdebstrap mounts /proc and /sys in the tree. In namespaces of its own, an interrupted build leaves no mount or process behind
-	// that would keep the next one from removing the tree.
-	c := exec.CommandContext(ctx, "unshare", slices.Concat([]string{"--mount-proc", "--pid", "--fork", "--kill-child", "mmdebstrap"},
-		options, []string{"--customize-hook=" + hook, suite, building})...)
-	c.Env = append(os.Environ(), "TMPDIR="+cache, "PATH="+os.Getenv("PATH")+":/usr/local/sbin:/usr/sbin:/sbin") // the tree's programs, too
-	if out, err := c.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("make the base tree of %s with mmdebstrap: %w\n%s", suite, err, lastLines(out))
+	if err := build(building); err != nil {
+		return "", fmt.Errorf("make the base tree of %s with mmdebstrap: %w", suite, err)
 	}
 	if err := os.Rename(building, tree); err != nil {
 		return "", fmt.Errorf("finish the base tree: %w", err)

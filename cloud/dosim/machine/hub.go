@@ -62,6 +62,7 @@ type Hub struct {
 
 	mu       sync.Mutex
 	machines []*Machine
+	files    map[string]string // for new disks, by path
 	count    int
 	closed   bool
 	wg       sync.WaitGroup
@@ -77,7 +78,7 @@ func Start(ctx context.Context, o Options) (*Hub, error) {
 	if err := Check(); err != nil {
 		return nil, err
 	}
-	h := &Hub{cache: o.Cache, log: o.Logger}
+	h := &Hub{cache: o.Cache, log: o.Logger, files: map[string]string{}}
 	if h.cache == "" {
 		h.cache = DefaultCache()
 	}

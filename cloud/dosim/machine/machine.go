@@ -49,6 +49,7 @@ type Machine struct {
 
 	mu              sync.Mutex // one change at a time
 	hostname, suite string     // of the present disk
+	runsContainer   bool
 }
 
 // container is one time that a machine is on, reboots by itself included.
@@ -129,6 +130,14 @@ func (m *Machine) Rebuild(ctx context.Context, s Spec) error {
 	if err != nil {
 		return err
 	}
+	runsContainer := s.runsContainer()
+	if runsContainer {
+		layer, err := BuildContainerLayer(ctx, m.hub.cache, cmp.Or(s.Suite, DefaultSuite))
+		if err != nil {
+			return err
+		}
+		base = layer + ":" + base
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err := m.powerOff(ctx); err != nil {
@@ -142,7 +151,7 @@ func (m *Machine) Rebuild(ctx context.Context, s Spec) error {
 	if err := os.RemoveAll(m.dir); err != nil {
 		return fmt.Errorf("remove the disk of machine %s: %w", m.Name, err)
 	}
-	m.hostname, m.suite = s.Name, cmp.Or(s.Suite, DefaultSuite)
+	m.hostname, m.suite, m.runsContainer = s.Name, cmp.Or(s.Suite, DefaultSuite), runsContainer
 	for _, d := range []string{"root", "upper", "work"} {
 		if err := os.MkdirAll(filepath.Join(m.dir, d), 0o755); err != nil { //nolint:gosec // it becomes the machine's /
 			return fmt.Errorf("make the disk of machine %s: %w", m.Name, err)
@@ -214,6 +223,9 @@ func (m *Machine) start() error {
 		"--directory="+m.root(), "--machine="+m.id, "--hostname="+m.hostname, "--network-namespace-path=/run/netns/"+m.id,
 		"--register=no", "--keep-unit", "--capability=CAP_NET_ADMIN", "--resolv-conf=off", "--timezone=off", "--link-journal=no",
 		"--console=pipe")
+	if m.runsContainer { // podman enables forwarding in the machine's network namespace
+		c.Env = append(os.Environ(), "SYSTEMD_NSPAWN_API_VFS_WRITABLE=network")
+	}
 	c.Stdout, c.Stderr = console, console
 	if err := c.Start(); err != nil {
 		return err

@@ -39,5 +39,23 @@ func (m *Machine) seed(s Spec) error {
 			return err
 		}
 	}
+	return m.writeHubFiles()
+}
+
+// AddFile puts a file, such as /etc/resolv.conf or a CA's certificate, on the disk of every machine that is created later.
+func (h *Hub) AddFile(path, text string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.files[path] = text
+}
+
+func (m *Machine) writeHubFiles() error {
+	m.hub.mu.Lock()
+	defer m.hub.mu.Unlock()
+	for path, text := range m.hub.files {
+		if err := os.WriteFile(m.Path(path), []byte(text), 0o644); err != nil { //nolint:gosec // for all users of the machine
+			return err
+		}
+	}
 	return nil
 }

@@ -1,0 +1,26 @@
+package machine
+
+import (
+	"context"
+	_ "embed" // of the recipe
+	"strings"
+
+	"github.com/doproxy/doproxy/internal/container/unit"
+)
+
+//go:embed containers.sh
+var containersRecipe string
+
+// BuildContainerLayer returns the files that a machine needs on top of its base tree to run a pool's container. Like BuildBase, it
+// downloads packages on the first call.
+func BuildContainerLayer(ctx context.Context, cache, suite string) (string, error) {
+	include := strings.ReplaceAll(unit.Packages, " ", ",")
+	return buildOnce(ctx, cache, suite, containersRecipe+MetadataURL+include, func(dir string) error {
+		return runIsolated(ctx, cache, "sh", "-euc", containersRecipe, "containers.sh", suite, dir, MetadataURL, include)
+	})
+}
+
+func (s Spec) runsContainer() bool {
+	_, ok := unit.ParseUserData(s.UserData)
+	return ok
+}
