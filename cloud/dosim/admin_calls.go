@@ -55,6 +55,8 @@ type DropletView struct {
 	// RootPasswordExpired is set for a droplet that was created without an SSH key. DigitalOcean emails a root password for it, which
 	// must be changed at the first login. Until then, package scripts that call chfn, su or sudo as root fail.
 	RootPasswordExpired bool `json:"root_password_expired,omitempty"`
+	// Container is the state of a simulated container, such as "waiting" or "running".
+	Container string `json:"container,omitempty"`
 }
 
 func (d *droplet) view() DropletView {
@@ -69,6 +71,9 @@ func (d *droplet) view() DropletView {
 	}
 	if d.Image.Slug != nil {
 		v.Image = *d.Image.Slug
+	}
+	if d.Container != nil {
+		v.Container = string(d.Container.Status.State)
 	}
 	if d.Hosted {
 		v.App = "hosted"
@@ -108,6 +113,7 @@ func (s *Sim) adminRoutes(mux *http.ServeMux) {
 	admin("GET /_sim/droplets/{id}", s.adminDroplet)
 	admin("PATCH /_sim/droplets/{id}", s.adminSetDroplet)
 	admin("PUT /_sim/droplets/{id}/host", s.adminHost)
+	admin("GET /_sim/release-runs", s.adminReleaseRuns)
 	admin("GET /_sim/assigns", s.adminAssigns)
 	admin("DELETE /_sim/assigns", s.adminResetAssigns)
 	admin("GET /_sim/calls", func(*http.Request) (any, error) { return s.calls.list(), nil })

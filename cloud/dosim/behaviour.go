@@ -45,6 +45,8 @@ type Behaviour struct {
 	HideAddresses string `json:"hide_addresses"`
 	// HideFor is how long after it became active they are kept out; 0 is for good.
 	HideFor Duration `json:"hide_for"`
+	// Container applies to droplets of a pool with template.container.
+	Container ContainerBehaviour `json:"container,omitzero"`
 }
 
 const (
@@ -64,6 +66,9 @@ func (b Behaviour) validate() error {
 	}
 	if b.HealthPath != "" && b.HealthPath[0] != '/' {
 		return fmt.Errorf("health_path is %q: give a path such as /ready, or nothing", b.HealthPath)
+	}
+	if c := b.Container; c.LogEvery < 0 || c.StopTime < 0 || c.ReleaseTime < 0 {
+		return errors.New("container has a negative log_every, stop_time or release_time: give a duration of 0 or more")
 	}
 	if b.Slow < 0 {
 		return fmt.Errorf("slow is %s: give a duration of 0 or more", b.Slow)

@@ -43,6 +43,7 @@ type droplet struct {
 
 	Behaviour Behaviour
 	Load      Load
+	Container *container `json:",omitempty"`
 
 	app     *app
 	machine *machineState // nil if it is no machine
@@ -52,7 +53,8 @@ type droplet struct {
 
 // shouldServe reports whether the droplet's application should answer.
 func (d *droplet) shouldServe(now time.Time) bool {
-	return !d.Hosted && d.machine == nil && d.Status == statusActive && !d.Behaviour.NoApp && !now.Before(d.AppAt)
+	return !d.Hosted && d.machine == nil && d.Status == statusActive && !d.Behaviour.NoApp && !now.Before(d.AppAt) &&
+		(d.Container == nil || d.Container.isRunning())
 }
 
 // nextChange is the next time at which the droplet changes by itself; zero

@@ -160,6 +160,7 @@ func (s *Sim) newDroplet(r *request, body *createDropletBody, name string) (*dro
 	}
 	d.Behaviour = st.behaviourOf(d)
 	s.becomeMachine(d, body.SSHKeys)
+	d.Container = newContainer(d)
 	d.Action = st.addAction("create", "droplet", d.ID, d.Region, r.now, noTime).ID
 	st.Droplets = append(st.Droplets, d)
 	return d, nil

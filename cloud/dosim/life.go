@@ -26,6 +26,7 @@ func (s *Sim) advance(d *droplet, now time.Time) {
 		s.log.Info("droplet active", "id", d.ID, "name", d.Name, "address", d.Private.String())
 		s.saveSoon()
 	}
+	s.advanceContainer(d, now)
 	if d.shouldServe(now) {
 		s.openApp(d)
 	} else {
@@ -48,6 +49,9 @@ func (s *Sim) scheduleAdvance(when time.Time, id int) {
 func (s *Sim) openApp(d *droplet) {
 	a := s.configureApp(d)
 	port := cmp.Or(d.Behaviour.Port, s.options.DropletPort)
+	if d.Container != nil {
+		port = cmp.Or(d.Behaviour.Port, int(d.Container.Config.Port), port)
+	}
 	if a.isOpen() && a.port == port {
 		return
 	}
@@ -89,6 +93,7 @@ func (s *Sim) remove(d *droplet, now time.Time) {
 		d.app.link.deletedBy.Store(s)
 	}
 	s.closeApp(d)
+	s.haltContainer(d, now)
 	s.entry.dropletDeleted(d.ID)
 	if lag := s.options.DeleteLag; lag > 0 {
 		s.ghosts = append(s.ghosts, ghost{d, now.Add(lag)})

@@ -130,6 +130,7 @@ func (s *Sim) Close() error {
 	s.mu.Lock()
 	for _, d := range s.state.Droplets {
 		s.closeApp(d)
+		d.Container.closeUnit()
 	}
 	s.mu.Unlock()
 	s.entry.close()

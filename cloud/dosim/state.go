@@ -48,6 +48,8 @@ type state struct {
 	Rules       []BehaviourRule // the last one that selects a droplet counts
 	Faults      []Fault
 	NextFault   int
+
+	ReleaseRuns []ReleaseRun `json:",omitempty"`
 }
 
 const stateVersion = 1

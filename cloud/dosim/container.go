@@ -1,0 +1,213 @@
+package dosim
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/container/unit"
+)
+
+// ContainerBehaviour scripts the container of a droplet whose user data doproxy generated. The zero value starts after Options.AppDelay,
+// and its release command succeeds immediately.
+type ContainerBehaviour struct {
+	// PullError makes the image's pull fail with this message.
+	PullError string `json:"pull_error,omitempty"`
+	// ExitCode, unless it is 0, makes the application crash once per second.
+	ExitCode int `json:"exit_code,omitempty"`
+	// Log is what the application prints when it starts. With LogEvery, it then prints "line 1", "line 2" and so on at that interval.
+	Log      string   `json:"log,omitempty"`
+	LogEvery Duration `json:"log_every,omitempty"`
+	// StopTime is how long the application takes to exit after SIGTERM.
+	StopTime Duration `json:"stop_time,omitempty"`
+	// The release command prints ReleaseLog, and exits with ReleaseExitCode after ReleaseTime unless its timeout is shorter.
+	ReleaseTime     Duration `json:"release_time,omitempty"`
+	ReleaseExitCode int      `json:"release_exit_code,omitempty"`
+	ReleaseLog      string   `json:"release_log,omitempty"`
+	// NoUnit makes the status unit unreachable. With DropResponses, it performs actions but does not respond to them.
+	NoUnit        bool `json:"no_unit,omitempty"`
+	DropResponses bool `json:"drop_responses,omitempty"`
+}
+
+// ReleaseRun is one run of a release command.
+type ReleaseRun struct {
+	Droplet   string    `json:"droplet"`
+	DropletID int       `json:"droplet_id"`
+	Image     string    `json:"image"` // as the user wrote it
+	ReleaseID string    `json:"release_id"`
+	Started   time.Time `json:"started"`
+	Ended     time.Time `json:"ended,omitzero"`
+	// State is "running", "succeeded", "failed", or "unknown" if the droplet was stopped or deleted during the run.
+	State string `json:"state"`
+}
+
+// ReleaseRuns returns all runs of release commands, oldest first, including those of deleted droplets.
+func (s *Sim) ReleaseRuns() []ReleaseRun {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.state.ReleaseRuns)
+}
+
+// ReleaseRuns is like Sim.ReleaseRuns.
+func (a Admin) ReleaseRuns(ctx context.Context) ([]ReleaseRun, error) {
+	var out struct{ Runs []ReleaseRun }
+	err := a.call(ctx, http.MethodGet, "release-runs", nil, &out)
+	return out.Runs, err
+}
+
+func (s *Sim) adminReleaseRuns(*http.Request) (any, error) {
+	return map[string]any{"runs": orEmpty(s.state.ReleaseRuns)}, nil
+}
+
+// container is the state of a simulated status unit. Its exported fields are kept in the state file.
+type container struct {
+	Config  unit.Config
+	Status  unit.Status // its State is empty while the droplet is not active
+	Started time.Time   // the application; zero if it does not run
+	StopAt  time.Time   // when it exits after StopApp; zero without one
+	Run     int         // the index in state.ReleaseRuns, if Status.Release has a state
+
+	logs  map[unit.Source]*containerLog
+	ticks int // lines printed for LogEvery
+	close func()
+}
+
+// newContainer returns nil for a machine, and for user data that doproxy did not generate.
+func newContainer(d *droplet) *container {
+	config, ok := unit.ParseUserData(d.UserData)
+	if !ok || d.machine != nil {
+		return nil
+	}
+	return &container{Config: config, Status: unit.Status{ReleaseID: config.ReleaseID}}
+}
+
+func (c *container) isRunning() bool {
+	return c.Status.State == unit.Running || c.Status.State == unit.Stopping
+}
+
+// advanceContainer brings a droplet's container to its state at a time.
+func (s *Sim) advanceContainer(d *droplet, now time.Time) {
+	c, b := d.Container, d.Behaviour.Container
+	if c == nil {
+		return
+	}
+	if d.Status != statusActive || d.Hosted {
+		s.haltContainer(d, now)
+		return
+	}
+	s.openUnit(d)
+	if c.Status.Release.State == unit.ReleaseRunning {
+		if end, result := s.releaseResult(d); !now.Before(end) {
+			s.endRelease(c, result, now)
+		}
+	}
+	before := c.Status.State
+	if c.Status.State, c.Status.Message = containerState(d, now), ""; c.Status.State == unit.Failed {
+		c.Status.Message = b.PullError
+	}
+	if c.Status.State != before {
+		switch c.Status.State {
+		case unit.Pulling:
+			c.log(unit.BootLog).print(now, "pulling "+c.Config.Image)
+		case unit.Failed:
+			c.log(unit.BootLog).print(now, b.PullError)
+		case unit.Running, unit.Crashed:
+			c.Started, c.ticks = now, 0
+			c.log(unit.AppLog).print(now, b.Log)
+		}
+	}
+	if c.Status.State == unit.Crashed {
+		c.Status.ExitCode, c.Status.Restarts = b.ExitCode, 1+int(now.Sub(c.Started)/time.Second)
+	}
+	if every := time.Duration(b.LogEvery); every > 0 && c.isRunning() {
+		due := int(now.Sub(c.Started) / every)
+		for c.ticks = max(c.ticks, due-unit.MaxLines); c.ticks < due; {
+			c.ticks++
+			c.log(unit.AppLog).print(c.Started.Add(time.Duration(c.ticks)*every), fmt.Sprintf("line %d", c.ticks))
+		}
+	}
+}
+
+func containerState(d *droplet, now time.Time) unit.State {
+	switch c, b := d.Container, d.Behaviour.Container; {
+	case !c.StopAt.IsZero() && c.isRunning() && now.Before(c.StopAt):
+		return unit.Stopping
+	case !c.StopAt.IsZero():
+		return unit.Stopped
+	case now.Before(d.AppAt):
+		return unit.Pulling
+	case b.PullError != "":
+		return unit.Failed
+	case c.Config.Wait:
+		return unit.Waiting
+	case b.ExitCode != 0:
+		return unit.Crashed
+	}
+	return unit.Running
+}
+
+// haltContainer simulates a droplet that is powered off or deleted.
+func (s *Sim) haltContainer(d *droplet, now time.Time) {
+	c := d.Container
+	if c == nil {
+		return
+	}
+	c.closeUnit()
+	if c.Status.State = ""; c.Status.Release.State == unit.ReleaseRunning {
+		s.endRelease(c, unit.ReleaseStatus{State: unit.ReleaseUnknown}, now)
+	}
+}
+
+func (s *Sim) startRelease(d *droplet, now time.Time) {
+	c := d.Container
+	c.Run, c.Status.Release.State = len(s.state.ReleaseRuns), unit.ReleaseRunning
+	s.state.ReleaseRuns = append(s.state.ReleaseRuns, ReleaseRun{
+		Droplet: d.Name, DropletID: d.ID, Image: c.Config.Name, ReleaseID: c.Config.ReleaseID, Started: now, State: string(unit.ReleaseRunning),
+	})
+	c.log(unit.ReleaseLog).print(now, d.Behaviour.Container.ReleaseLog)
+	end, _ := s.releaseResult(d)
+	s.scheduleAdvance(end, d.ID)
+}
+
+// releaseResult returns when and how a running release command ends.
+func (s *Sim) releaseResult(d *droplet) (time.Time, unit.ReleaseStatus) {
+	b, started := d.Behaviour.Container, s.state.ReleaseRuns[d.Container.Run].Started
+	takes, timeout := time.Duration(b.ReleaseTime), time.Duration(d.Container.Config.ReleaseSeconds)*time.Second
+	switch {
+	case timeout > 0 && takes > timeout:
+		return started.Add(timeout), unit.ReleaseStatus{State: unit.ReleaseFailed, ExitCode: 137, TimedOut: true}
+	case b.ReleaseExitCode != 0:
+		return started.Add(takes), unit.ReleaseStatus{State: unit.ReleaseFailed, ExitCode: b.ReleaseExitCode}
+	}
+	return started.Add(takes), unit.ReleaseStatus{State: unit.ReleaseSucceeded}
+}
+
+func (s *Sim) endRelease(c *container, result unit.ReleaseStatus, now time.Time) {
+	run := &s.state.ReleaseRuns[c.Run]
+	c.Status.Release, run.State, run.Ended = result, string(result.State), now
+	s.saveSoon()
+}
+
+// containerLog keeps the last lines of a log.
+type containerLog struct {
+	lines   []unit.Line
+	dropped int
+}
+
+func (c *container) log(source unit.Source) *containerLog {
+	if c.logs == nil {
+		c.logs = map[unit.Source]*containerLog{unit.BootLog: {}, unit.AppLog: {}, unit.ReleaseLog: {}}
+	}
+	return c.logs[source]
+}
+
+func (l *containerLog) print(now time.Time, text string) {
+	for line := range strings.Lines(text) {
+		l.lines = append(l.lines, unit.Line{Time: now, Text: strings.TrimSuffix(line, "\n")})
+	}
+	over := max(0, len(l.lines)-unit.MaxLines)
+	l.lines, l.dropped = l.lines[over:], l.dropped+over
+}
