@@ -43,6 +43,8 @@ type PoolRequest struct {
 	OrSame bool
 	// AtOnce applies a backend change to all nodes without staging it.
 	AtOnce bool
+	// IsFromBackup keeps the release command from running.
+	IsFromBackup bool
 	// ResetShift ends a traffic shift that leads away from the weights of Spec.
 	ResetShift bool
 }
@@ -133,6 +135,9 @@ func (e *Editor) PlanPool(ctx context.Context, st *inventory.State, w *PoolReque
 		next = p
 	}
 	now := time.Now().UTC().Truncate(time.Millisecond)
+	if w.IsFromBackup {
+		distrustRestoredRelease(p, next, now)
+	}
 	inventory.KeepEndpoints(st, next, now)
 	inventory.KeepSizing(st, next)
 	e.Store.PutPool(tx, p, next)
@@ -197,6 +202,9 @@ func (e *Editor) newPool(ctx context.Context, st *inventory.State, w *PoolReques
 	next := &inventory.Pool{PoolSpec: spec, Desired: spec.Min, Created: time.Now().UTC().Truncate(time.Millisecond)}
 	if w.desired != nil {
 		next.Desired = max(*w.desired, spec.Min)
+	}
+	if w.IsFromBackup {
+		distrustRestoredRelease(nil, next, next.Created)
 	}
 	guard, taken, err := e.ReadOrdinals(ctx, spec.HostnamePrefix)
 	if err != nil {
