@@ -353,18 +353,21 @@ func (c *Cluster) Conditions() []inventory.Condition {
 // sends requests to the same ones, and DigitalOcean has no others.
 func (c *Cluster) AwaitServing(pool string, droplets int) {
 	c.t.Helper()
-	c.Await(fmt.Sprintf("%d droplets of pool %s serve", droplets, pool), func() error {
-		exist := c.Droplets(pool)
-		if len(exist) != droplets {
-			return fmt.Errorf("DigitalOcean has %q", exist)
+	c.Await(fmt.Sprintf("%d droplets of pool %s serve", droplets, pool), func() error { return c.CheckServing(pool, droplets) })
+}
+
+// CheckServing returns nil if the condition of AwaitServing holds now.
+func (c *Cluster) CheckServing(pool string, droplets int) error {
+	exist := c.Droplets(pool)
+	if len(exist) != droplets {
+		return fmt.Errorf("DigitalOcean has %q", exist)
+	}
+	for _, n := range c.CurrentNodes() {
+		if serving := n.HAProxy.Servers(pool); n.IsRunning() && !slices.Equal(serving, exist) {
+			return fmt.Errorf("%s serves with %q, and DigitalOcean has %q", n.Name, serving, exist)
 		}
-		for _, n := range c.CurrentNodes() {
-			if serving := n.HAProxy.Servers(pool); n.IsRunning() && !slices.Equal(serving, exist) {
-				return fmt.Errorf("%s serves with %q, and DigitalOcean has %q", n.Name, serving, exist)
-			}
-		}
-		return nil
-	})
+	}
+	return nil
 }
 
 // shortTempDir is t.TempDir without the test's name, which would make the paths of Unix sockets too long.

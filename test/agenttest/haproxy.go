@@ -31,7 +31,7 @@ type HAProxy struct {
 	all     []*server          // the same, which a slice has faster than a map
 	busy    map[string]*server // that were taken out while clients wait for their answers, likewise
 	loads   map[string]*load   // by pool
-	turn    int                // of round robin
+	turn    int                // counts the requests of all pools
 	worker  int                // grows with each reload
 	refusal error              // of changes; nil: they are taken
 	isBad   func(haproxy.Backend) bool
@@ -190,7 +190,7 @@ func (h *HAProxy) Get(ctx context.Context, pool, path string) (answer string, er
 	h.mu.Lock()
 	serving, stopped := h.serving(pool), h.stopped
 	h.turn++
-	turn := h.turn
+	turn := int(h.load(pool).counts.Requests) // each pool has its own round robin
 	h.mu.Unlock()
 	if stopped {
 		return "", errors.New("HAProxy does not run")

@@ -37,10 +37,10 @@ var cloudFaults = []kind{
 		if w.anyDroplet() == 0 {
 			return "", nil
 		}
-		return fmt.Sprintf("scale web=1, and what stays is unhealthy for %s", d), func() {
-			w.scale(1)
+		return fmt.Sprintf("scale %s=1, and what stays is unhealthy for %s", w.target.name, d), func() {
+			w.scale(w.target, 1)
 			w.sleep(time.Second)
-			for _, stays := range w.State().PoolDroplets(pool) {
+			for _, stays := range w.State().PoolDroplets(w.target.name) {
 				if stays.Phase == inventory.Serving {
 					w.sicken(int(stays.ID), d)
 				}
@@ -142,13 +142,13 @@ func (w *world) loseCreate(what string, edits ...dosim.Fault) (string, func()) {
 			id := w.editAnswers(f, 0)
 			w.endAfter(d, "answers at "+f.Path+" are right", func() { _ = w.Cloud.ClearFault(w.Context(), id) })
 		}
-		w.change(1, "create", "-n", "1", "--no-wait")
+		w.create(w.target, 1)
 	}
 }
 
 // countListed returns how many droplets a list must have.
 func (w *world) countListed() (n int) {
-	for _, d := range w.State().PoolDroplets(pool) {
+	for _, d := range w.records(w.State()) {
 		if d.Phase == inventory.Serving && time.Since(d.Since) > time.Minute {
 			n++
 		}
@@ -168,7 +168,7 @@ func (w *world) set(f dosim.Fault) string {
 
 // anyDroplet is the id of one that serves; 0 if there are less than two: clients would be without one.
 func (w *world) anyDroplet() int {
-	droplets := w.State().PoolDroplets(pool)
+	droplets := w.State().PoolDroplets(w.target.name)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var ids []int

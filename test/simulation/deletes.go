@@ -17,7 +17,7 @@ const (
 func (w *world) checkDelete(c *agenttest.Cluster, n *agenttest.Node, id int) {
 	state := c.LastState()
 	var record *inventory.Droplet
-	for _, d := range state.PoolDroplets(pool) {
+	for _, d := range w.records(state) {
 		if d.ID == int64(id) {
 			record = d
 		}
@@ -35,7 +35,7 @@ func (w *world) checkDelete(c *agenttest.Cluster, n *agenttest.Node, id int) {
 		isOverdue = isLeaving && now.Sub(leaves) >= removeDeadline*9/10-lookEvery*requestEvery
 	}
 	for _, balancer := range c.Nodes {
-		isThere, getsRequests := balancer.HAProxy.State(pool, record.Name)
+		isThere, getsRequests := balancer.HAProxy.State(record.Pool, record.Name)
 		isLive := state.Nodes.Get(balancer.Name) != nil && now.After(w.away.end(balancer).Add(steady))
 		switch {
 		case getsRequests && (!isLeaving || now.Sub(leaves) < w.shortestDrain()-lookEvery*requestEvery):

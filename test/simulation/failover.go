@@ -37,7 +37,7 @@ var comebacks = []kind{
 					}
 				}
 			})
-			w.try("rollout", "restart", pool, "--no-wait")
+			w.try("rollout", "restart", w.target.name, "--no-wait")
 			w.next = w.next.Add(d)
 		}
 	}},
@@ -73,10 +73,17 @@ func (w *world) checkHolder(holder *agenttest.Node) {
 	if w.holder = holder; !hasMoved || isRefusing || time.Now().Before(w.away.end(holder)) {
 		return // the call may have been on its way when that began
 	}
+	for _, p := range w.pools {
+		w.checkServers(holder, p)
+	}
+}
+
+// checkServers: the new holder of the reserved IP has one of a pool's serving droplets. w.mu is held.
+func (w *world) checkServers(holder *agenttest.Node, p *poolModel) {
 	lacking := ""
-	for _, d := range w.LastState().PoolDroplets(pool) {
+	for _, d := range w.LastState().PoolDroplets(p.name) {
 		since, answers := w.serving[int(d.ID)]
-		if isThere, _ := holder.HAProxy.State(pool, d.Name); isThere && d.Phase == inventory.Serving {
+		if isThere, _ := holder.HAProxy.State(d.Pool, d.Name); isThere && d.Phase == inventory.Serving {
 			return
 		} else if d.Phase == inventory.Serving && answers && time.Since(since) >= steady {
 			lacking = d.Name
@@ -120,8 +127,8 @@ func (w *world) canFailOver() bool {
 			return false
 		}
 		if m := state.Members.Get(n.Name); n != w.outage.node && m != nil && m.Drained.IsZero() {
-			hasSuccessor = hasSuccessor || slices.ContainsFunc(state.PoolDroplets(pool), func(d *inventory.Droplet) bool {
-				_, getsRequests := n.HAProxy.State(pool, d.Name)
+			hasSuccessor = hasSuccessor || slices.ContainsFunc(w.records(state), func(d *inventory.Droplet) bool {
+				_, getsRequests := n.HAProxy.State(d.Pool, d.Name)
 				return getsRequests && d.Phase == inventory.Serving
 			})
 		}

@@ -12,7 +12,9 @@ import (
 )
 
 // features are the parts of the product that a history may use. Their hooks run in this order.
-var features = []feature{}
+var features = []feature{
+	{"pools", 3, startPools},
+}
 
 // feature is a part of the product, or an invariant, with its own events and checks.
 type feature struct {

@@ -40,7 +40,7 @@ func (w *world) happen(s step) {
 		n := w.random.IntN(total)
 		i := slices.IndexFunc(s.kinds, func(k kind) bool { n -= k.weight; return n < 0 })
 		if what, f := s.kinds[i].draw(w); f != nil {
-			w.do(what, f)
+			w.do("event "+s.id+": "+what, f)
 			return
 		}
 	}

@@ -11,16 +11,17 @@ import (
 // checkLeaving takes in which droplets are on their way out on record. One that serves, that nobody named and that most HAProxies reach
 // goes only if as many others do as are wanted, or did until HAProxy could have found out. One that is named waits for one other: that the
 // nodes would hold its server is no excuse. w.mu is held.
-func (w *world) checkLeaving(state *inventory.State) {
-	now, answering := time.Now(), len(w.answered)
+func (w *world) checkLeaving(state *inventory.State, p *poolModel) {
+	now, answering := time.Now(), 0
 	for id, last := range w.answered {
 		if now.Sub(last) > steady {
 			delete(w.answered, id)
-			answering--
+		} else if w.poolOf[id] == p {
+			answering++
 		}
 	}
 	var fresh, named []*inventory.Droplet
-	for _, d := range state.PoolDroplets(pool) {
+	for _, d := range state.PoolDroplets(p.name) {
 		_, isKnown := w.leaving[d.Name]
 		_, answers := w.answered[int(d.ID)]
 		switch {
@@ -42,10 +43,10 @@ func (w *world) checkLeaving(state *inventory.State) {
 			}
 		}
 	}
-	wanted := slices.Min(w.mayWant)
-	if p := state.Pools.Get(pool); p != nil {
-		wanted = min(wanted, p.Desired, w.wanted)
-		w.wanted = p.Desired
+	wanted := slices.Min(p.mayWant)
+	if stored := state.Pools.Get(p.name); stored != nil {
+		wanted = min(wanted, stored.Desired, p.wanted)
+		p.wanted = stored.Desired
 	}
 	if answering <= 0 {
 		fresh = append(fresh, named...)
@@ -66,18 +67,21 @@ func (w *world) checkLeaving(state *inventory.State) {
 // dismiss takes in which droplets are rightly out of reach for clients: one that a request named before it ever served, and one that is to
 // be deleted while none is wanted, or another one serves or did until HAProxy could have found out. Its deletion may be on its way. One
 // that serves on record again counts after some time. w.mu is held.
-func (w *world) dismiss(state *inventory.State) {
-	droplets := state.PoolDroplets(pool)
+func (w *world) dismiss(state *inventory.State, p *poolModel) {
+	droplets := state.PoolDroplets(p.name)
 	isAnyServing := slices.ContainsFunc(droplets, func(d *inventory.Droplet) bool {
 		return d.Phase == inventory.Serving && time.Since(w.answered[int(d.ID)]) < checkTime
 	})
 	for _, d := range droplets {
-		isNamed := slices.Contains(state.Pools.Get(pool).Remove, d.Name)
-		if d.Phase == inventory.Deleting && (isAnyServing || slices.Contains(w.mayWant, 0)) || isNamed && d.Served.IsZero() {
+		isNamed := slices.Contains(state.Pools.Get(p.name).Remove, d.Name)
+		if d.Phase == inventory.Deleting && (isAnyServing || p.mayBeEmpty()) || isNamed && d.Served.IsZero() {
 			w.dismissed[int(d.ID)] = time.Now()
 		}
 	}
 	for id, last := range w.dismissed {
+		if w.poolOf[id] != p {
+			continue
+		}
 		if !slices.ContainsFunc(droplets, func(d *inventory.Droplet) bool { return int(d.ID) == id && d.Phase == inventory.Serving }) {
 			w.dismissed[id] = time.Now()
 		} else if time.Since(last) > steady {

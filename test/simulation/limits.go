@@ -20,7 +20,7 @@ var limits = []kind{
 	}},
 	{3, func(w *world) (string, func()) {
 		n := w.limit.droplets + 1 + w.random.IntN(6)
-		return fmt.Sprintf("scale web=%d, beyond the limit", n), func() { w.scale(n) }
+		return fmt.Sprintf("scale %s=%d, beyond the limit", w.target.name, n), func() { w.scale(w.target, n) }
 	}},
 }
 

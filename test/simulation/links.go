@@ -96,10 +96,10 @@ const reportTime = 2 * time.Second
 
 // noteRotation records since when most HAProxies send requests to each droplet. w.mu is held.
 func (w *world) noteRotation(state *inventory.State) {
-	for _, d := range state.PoolDroplets(pool) {
+	for _, d := range w.records(state) {
 		users := 0
 		for _, n := range w.Nodes {
-			if _, getsRequests := n.HAProxy.State(pool, d.Name); getsRequests {
+			if _, getsRequests := n.HAProxy.State(d.Pool, d.Name); getsRequests {
 				users++
 			}
 		}

@@ -11,7 +11,7 @@ import (
 
 // checkReportedDown: while all load balancers and droplets have been well for some time, doproxy says of none that it is down.
 // w.mu is held.
-func (w *world) checkReportedDown(state *inventory.State) {
+func (w *world) checkReportedDown(state *inventory.State, p *poolModel) {
 	now := time.Now()
 	isAiling := func(d *inventory.Droplet) bool {
 		_, answers := w.serving[int(d.ID)]
@@ -21,27 +21,27 @@ func (w *world) checkReportedDown(state *inventory.State) {
 		return d.Phase == inventory.Serving && (!answers || !w.isReachedByMost(d.Name))
 	}
 	isAway := func(n *agenttest.Node) bool { return now.Before(w.away.end(n)) }
-	droplets := state.PoolDroplets(pool)
+	droplets := state.PoolDroplets(p.name)
 	if len(w.refusing) > 0 || now.Sub(w.restored) < steady || slices.ContainsFunc(droplets, isAiling) || slices.ContainsFunc(w.Nodes, isAway) {
-		w.ailed = now
+		p.ailed = now
 	}
 	var conditions []inventory.Condition
 	if state.Report != nil {
 		conditions = state.Report.Conditions
 	}
-	held := slices.IndexFunc(conditions, func(c inventory.Condition) bool { return c.Type == fleet.EventHealingHeld })
-	isNew := !w.isHealingHeld
-	w.isHealingHeld = held >= 0
-	if now.Sub(w.ailed) < steady {
+	held := slices.IndexFunc(conditions, func(c inventory.Condition) bool { return c.Type == fleet.EventHealingHeld && c.Pool == p.name })
+	isNew := !p.isHealingHeld
+	p.isHealingHeld = held >= 0
+	if now.Sub(p.ailed) < steady {
 		return
 	}
 	for _, d := range droplets {
 		if d.Phase == inventory.Serving && !d.UnhealthySince.IsZero() {
 			w.failf("%s is on record as down, and all is well", d.Name)
-			w.ailed = now
+			p.ailed = now
 		}
 	}
-	if isNew && w.isHealingHeld { // it stands for some minutes after droplets went down again and again
+	if isNew && p.isHealingHeld { // it stands for some minutes after droplets went down again and again
 		w.failf("all is well, and doproxy reports: %s", conditions[held].Message)
 	}
 }

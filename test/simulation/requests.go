@@ -17,22 +17,22 @@ import (
 var requests = []kind{
 	{10, func(w *world) (string, func()) {
 		n := w.random.IntN(8)
-		return fmt.Sprintf("scale web=%d", n), func() { w.scale(n) }
+		return fmt.Sprintf("scale %s=%d", w.target.name, n), func() { w.scale(w.target, n) }
 	}},
 	{6, func(w *world) (string, func()) {
 		n := 1 + w.random.IntN(2)
-		return fmt.Sprintf("create -n %d", n), func() { w.change(n, "create", "-n", strconv.Itoa(n), "--no-wait") }
+		return fmt.Sprintf("create --pool %s -n %d", w.target.name, n), func() { w.create(w.target, n) }
 	}},
 	{6, func(w *world) (string, func()) {
 		state := w.State()
-		droplets := slices.DeleteFunc(slices.Clone(state.PoolDroplets(pool)), func(d *inventory.Droplet) bool {
-			return d.Phase.Leaving() || slices.Contains(state.Pools.Get(pool).Remove, d.Name)
+		droplets := slices.DeleteFunc(slices.Clone(state.PoolDroplets(w.target.name)), func(d *inventory.Droplet) bool {
+			return d.Phase.Leaving() || slices.Contains(state.Pools.Get(d.Pool).Remove, d.Name)
 		})
 		if len(droplets) == 0 {
 			return "", nil
 		}
 		name := droplets[w.random.IntN(len(droplets))].Name
-		return "delete " + name, func() { w.delete(name) }
+		return "delete " + name, func() { w.delete(w.target, name) }
 	}},
 	{2, func(w *world) (string, func()) { return w.ask("pause") }},
 	{4, func(w *world) (string, func()) { return w.ask("resume") }},
@@ -43,20 +43,21 @@ var requests = []kind{
 
 // rollouts replace the pool's droplets.
 var rollouts = []kind{
-	{3, func(w *world) (string, func()) { return w.ask("rollout", "restart", pool, "--no-wait") }},
+	{3, func(w *world) (string, func()) { return w.ask("rollout", "restart", w.target.name, "--no-wait") }},
 	{4, (*world).applyImage},
 }
 
 // applyImage gives the pool another template.
 func (w *world) applyImage() (string, func()) {
 	image := []string{"debian-12-x64", "ubuntu-24-04-x64"}[w.random.IntN(2)]
-	return "apply image " + image, func() { w.try("apply", "--no-wait", "-f", w.file(poolWith(image))) }
-}
-
-// poolWith returns the text of a file that defines the pool with an image. Its max stays: a lower one would lower what it wants.
-func poolWith(image string) string {
-	return fmt.Sprintf("pools:\n- name: %s\n  max: 50\n  template:\n    region: nyc3\n    size: s-1vcpu-1gb\n    image: %s\n"+
-		"  backend:\n    port: 8080\n    health_path: /health\n", pool, image)
+	return "apply image " + image + " to " + w.target.name, func() {
+		w.applyPool(w.target.name, func(spec *inventory.PoolSpec) {
+			spec.Template.Image = image
+			if w.followsLoad && spec.Name == pool && !w.has("autoscaling") {
+				spec.Min, spec.Autoscaling = 0, nil
+			}
+		})
+	}
 }
 
 // file returns a file with a text.
@@ -85,22 +86,27 @@ func (w *world) ask(args ...string) (string, func()) {
 }
 
 // scale asks for a size.
-func (w *world) scale(n int) {
-	w.request(func(int) int { return n }, "scale", fmt.Sprintf("%s=%d", pool, n), "--no-wait")
+func (w *world) scale(p *poolModel, n int) {
+	w.request(p, func(int) int { return n }, "scale", fmt.Sprintf("%s=%d", p.name, n), "--no-wait")
+}
+
+// create requests more droplets.
+func (w *world) create(p *poolModel, n int) {
+	w.change(p, n, "create", "--pool", p.name, "-n", strconv.Itoa(n), "--no-wait")
 }
 
 // change asks for more droplets or fewer.
-func (w *world) change(by int, args ...string) {
-	w.request(func(before int) int { return before + by }, args...)
+func (w *world) change(p *poolModel, by int, args ...string) {
+	w.request(p, func(before int) int { return before + by }, args...)
 }
 
 // delete requests a droplet's removal. If the request is slow and the removal has begun for another reason, the pool keeps its size.
-func (w *world) delete(name string) {
+func (w *world) delete(p *poolModel, name string) {
 	began := time.Now()
 	w.mu.Lock()
-	before := slices.Clone(w.mayWant)
+	before := slices.Clone(p.mayWant)
 	w.mu.Unlock()
-	if w.change(-1, "delete", name, "--no-wait"); time.Since(began) < time.Second {
+	if w.change(p, -1, "delete", name, "--no-wait"); time.Since(began) < time.Second {
 		return
 	}
 	state := w.LastState()
@@ -108,30 +114,32 @@ func (w *world) delete(name string) {
 	defer w.mu.Unlock()
 	switch d := state.Droplets.Get(name); {
 	case d == nil || d.ReasonType == inventory.ReasonSurplus:
-		w.mayWant = append(w.mayWant, before...)
-	case d.Phase.Leaving() && !slices.Contains(state.Pools.Get(pool).Remove, name):
-		w.mayWant, w.reached[DeleteOfReplaced] = before, true
+		p.mayWant = append(p.mayWant, before...)
+	case d.Phase.Leaving() && !slices.Contains(state.Pools.Get(p.name).Remove, name):
+		p.mayWant, w.reached[DeleteOfReplaced] = before, true
 	}
 }
 
 // request asks for another size of the pool. If that fails, it may be on record all the same.
-func (w *world) request(size func(before int) int, args ...string) {
+func (w *world) request(p *poolModel, size func(before int) int, args ...string) {
 	w.mu.Lock()
 	var after []int
-	for _, n := range w.mayWant {
+	for _, n := range p.mayWant {
 		after = append(after, size(n))
 	}
-	w.mayWant = append(w.mayWant, after...)
-	w.wanted = min(w.wanted, slices.Min(w.mayWant)) // a size may last for less than the time between two checks
-	if slices.Contains(w.mayWant, 0) {
+	p.mayWant = append(p.mayWant, after...)
+	p.wanted = min(p.wanted, slices.Min(p.mayWant)) // a size may last for less than the time between two checks
+	if p.mayBeEmpty() {
 		for id := range w.serving {
-			w.dismissed[id] = time.Now()
+			if w.poolOf[id] == p {
+				w.dismissed[id] = time.Now()
+			}
 		}
 	}
 	w.mu.Unlock()
 	if w.try(args...) {
 		w.mu.Lock()
-		w.mayWant = after
+		p.mayWant = after
 		w.mu.Unlock()
 	}
 }

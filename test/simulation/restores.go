@@ -16,8 +16,12 @@ var restores = []kind{
 		return fmt.Sprintf("the store is backed up, and gets that copy again after %s", d), func() {
 			backup := w.Store.Snapshot()
 			w.mu.Lock()
-			wanted, limit := slices.Clone(w.mayWant), w.limit.droplets
+			limit := w.limit.droplets
 			var onRestore []func()
+			for _, p := range w.pools {
+				sizes := slices.Clone(p.mayWant)
+				onRestore = append(onRestore, func() { p.mayWant = sizes })
+			}
 			for _, f := range w.features {
 				if f.onBackup != nil {
 					onRestore = append(onRestore, f.onBackup())
@@ -37,7 +41,7 @@ var restores = []kind{
 				for _, restore := range onRestore {
 					restore()
 				}
-				w.mayWant, w.restored = wanted, time.Now()
+				w.restored = time.Now()
 				w.limit.droplets, w.limit.allowed, w.limit.since = limit, max(limit, w.limit.allowed), time.Now()
 			})
 		}

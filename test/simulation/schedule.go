@@ -51,8 +51,10 @@ func (w *world) runEvents() {
 	var last time.Duration
 	for _, s := range w.schedule() {
 		w.next, last = w.next.Add(s.at-last), s.at
-		w.random = s.random
+		w.random, w.target = s.random, w.pools[stream(w.seed, "pool "+s.id).IntN(len(w.pools))]
 		w.sleep(time.Until(w.next))
-		w.happen(s)
+		if !slices.Contains(w.options.Skip, s.id) {
+			w.happen(s)
+		}
 	}
 }

@@ -16,12 +16,12 @@ const (
 
 // requestLong has a client wait for an answer. It gets one, unless the droplet dies: doproxy deletes none that still has a client,
 // but at the end of its drain.
-func (w *world) requestLong(entry *agenttest.Node) {
-	if w.canServe(entry) == 0 {
+func (w *world) requestLong(entry *agenttest.Node, p *poolModel) {
+	if w.canServe(entry, p) == 0 {
 		return
 	}
 	began := time.Now()
-	_, err := entry.HAProxy.Get(w.Context(), pool, fmt.Sprintf("/slow?ms=%d", longRequest.Milliseconds()))
+	_, err := entry.HAProxy.Get(w.Context(), p.name, fmt.Sprintf("/slow?ms=%d", longRequest.Milliseconds()))
 	if err == nil {
 		return
 	}

@@ -8,18 +8,13 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
-	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/test/agenttest"
 )
-
-// pool is the pool that every history has.
-const pool = "web"
 
 // Options are what a history has.
 type Options struct {
@@ -27,6 +22,8 @@ type Options struct {
 	Events int
 	// Features names the features that the history uses: see DrawFeatures.
 	Features []string
+	// Skip has the IDs of events that are left out.
+	Skip []string
 	// LogCalls has each call of an agent to DigitalOcean in the log.
 	LogCalls bool
 }
@@ -40,7 +37,7 @@ func Run(t *testing.T, o Options) map[Situation]bool {
 	w := &world{
 		t: t, seed: o.Seed, options: o, random: random,
 		clocks: map[*agenttest.Node]bool{},
-		limit:  dropletLimit{droplets: firstLimit, allowed: firstLimit}, mayWant: []int{0},
+		limit:  dropletLimit{droplets: firstLimit, allowed: firstLimit}, poolOf: map[int]*poolModel{},
 		serving: map[int]time.Time{}, answered: map[int]time.Time{}, dismissed: map[int]time.Time{},
 		names: map[string]int{}, leaving: map[string]time.Time{}, deleted: map[string]time.Time{}, cuts: periods[link]{},
 		created: map[int]time.Time{}, existed: map[int]time.Time{}, repeats: map[int]repeats{}, addressed: map[string]time.Time{},
@@ -67,7 +64,13 @@ func Run(t *testing.T, o Options) map[Situation]bool {
 	agenttest.Run(t, options, func(c *agenttest.Cluster) {
 		w.Cluster, w.began = c, time.Now().Add(-c.Elapsed())
 		defer w.watch()()
-		w.do("scale web=3", func() { w.scale(3) })
+		for _, p := range w.pools {
+			n := 2
+			if p.name == pool {
+				n = 3
+			}
+			w.do(fmt.Sprintf("scale %s=%d", p.name, n), func() { w.scale(p, n) })
+		}
 		w.runHooks(func(h hooks) func() { return h.setup })
 		w.runEvents()
 		w.recover()
@@ -85,7 +88,9 @@ type world struct {
 	options  Options
 	features []activeFeature
 	random   *rand.Rand // of the event that is drawn
-	// followsLoad says that the pool has the size for its load, and not one that was asked for.
+	pools    []*poolModel
+	target   *poolModel // of the event that is drawn
+	// followsLoad is true if the first pool autoscales until its image changes.
 	followsLoad bool
 	// createTime is how long a call that creates droplets is on its way.
 	createTime time.Duration
@@ -100,23 +105,18 @@ type world struct {
 	// limit is how many droplets may exist, and leader who may change that.
 	limit  dropletLimit
 	leader leadership
-	// mayWant are the sizes of the pool that requests may have left on record.
-	mayWant []int
+	// poolOf has the pool of each droplet that ever existed, by ID.
+	poolOf map[int]*poolModel
 	// serving is since when each droplet's app answers, by id.
 	serving map[int]time.Time
 	// addressed is since when most nodes can check each, by name: DigitalOcean has reported its address, and they reach it.
 	addressed map[string]time.Time
 	// served says which have served on record and answered ever since, by name.
 	served map[string]bool
-	// answered is when each last did, and wanted how many there were to be.
+	// answered is when each last did.
 	answered map[int]time.Time
-	wanted   int
 	// deleted is when an agent deleted droplets, by name.
 	deleted map[string]time.Time
-	// ailed is when a load balancer or a droplet last was not well.
-	ailed time.Time
-	// isHealingHeld says that doproxy has last reported that of the pool.
-	isHealingHeld bool
 	// hasThrottled says that DigitalOcean has refused a call for its limit on requests, or will.
 	hasThrottled bool
 	// restored is when the store last got an older copy.
@@ -214,99 +214,4 @@ func (w *world) nextEnd() int {
 		}
 	}
 	return next
-}
-
-// recover ends all faults, and waits until the cluster is what was asked for.
-func (w *world) recover() {
-	for len(w.ends) > 0 {
-		i := w.nextEnd()
-		end := w.ends[i]
-		w.ends = slices.Delete(w.ends, i, i+1)
-		w.do(end.what, end.do)
-	}
-	w.do("nothing fails any more", w.endFaults)
-	w.runHooks(func(h hooks) func() { return h.repair })
-	w.Await("all droplets are on record", func() error {
-		records := w.State().Droplets
-		for _, d := range w.ExistingDroplets() {
-			if slices.Contains(d.Tags, "doproxy-pool:"+pool) && records.Get(d.Name) == nil {
-				return fmt.Errorf("%s is not", d.Name)
-			}
-		}
-		return nil
-	})
-	w.sizeByHand()
-	wanted := w.State().Pools.Get(pool).Desired
-	if !w.followsLoad && !slices.Contains(w.mayWant, wanted) {
-		w.failf("the pool wants %d droplets, and requests left %v", wanted, w.mayWant)
-	}
-	wanted = min(wanted, firstLimit*2/3) // a rollout needs room
-	// What lost records made surplus waits for a word that is given once all droplets are on record again.
-	time.Sleep(2 * time.Minute)
-	// docs/disaster-recovery.md: a person confirms that an old etcd snapshot was restored, and that all droplets were destroyed.
-	if !w.restored.IsZero() || len(w.ExistingDroplets()) == len(w.Nodes) && w.State().Droplets.Len() > 0 {
-		w.try("confirm", pool, "--yes")
-	}
-	w.Doproxy("scale", fmt.Sprintf("%s=%d", pool, wanted), "--no-wait")
-	w.awaitEnd(wanted)
-	time.Sleep(5 * time.Minute)
-	w.awaitEnd(wanted)
-	if stands := w.standing(); stands != "" {
-		w.failf("all is well, and these conditions stand:\n%s", stands)
-	}
-	if line := fmt.Sprintf("pool: web (wanted: %d, serving: %d,", wanted, wanted); !strings.Contains(w.Doproxy("status"), line) {
-		w.failf("doproxy status lacks %q:\n%s", line, w.Doproxy("status"))
-	}
-	if exist := len(w.ExistingDroplets()) - len(w.Nodes); exist != wanted {
-		w.failf("%d droplets cost money, and %d are wanted", exist, wanted)
-	}
-}
-
-// endFaults ends what no time ends, and asks for what people ask for after an incident.
-func (w *world) endFaults() {
-	w.must(w.Cloud.ClearFaults(w.Context()))
-	w.must(w.Cloud.ClearNextCreates(w.Context()))
-	for _, d := range w.ExistingDroplets() {
-		no := false
-		_, _ = w.Cloud.SetDroplet(w.Context(), d.ID, dosim.DropletChange{NoApp: &no, NeverBoot: &no, Unhealthy: &no}) // it may be gone
-	}
-	for _, n := range w.Nodes {
-		if w.clocks[n] { // docs/troubleshooting.md#the-leaders-clock-jumped
-			n.SetClock(0)
-			n.Stop()
-			n.Start()
-		}
-	}
-	state := w.State()
-	if state.Pause != nil {
-		w.Doproxy("resume")
-	}
-	w.Doproxy("resume", pool)
-	w.setLimit(firstLimit) // a request for another one that failed may be on record
-	for _, n := range w.Nodes {
-		if m := state.Members.Get(n.Name); m != nil && !m.Drained.IsZero() {
-			w.Doproxy("node", "undrain", n.Name)
-		}
-	}
-}
-
-// awaitEnd waits until as many droplets serve, all of the pool's template.
-func (w *world) awaitEnd(wanted int) {
-	isResumed := false
-	w.Await("the rollout is over", func() error {
-		state := w.State()
-		if r := state.Rollouts.Get(pool); r != nil && r.Phase != inventory.RolloutComplete {
-			if r.Paused != nil && r.Paused.Reason == inventory.PausedFailed && !isResumed { // faults have hit its new droplets
-				isResumed = w.try("rollout", "resume", pool, "--no-wait")
-			}
-			return fmt.Errorf("it is %s; conditions:\n%s", r.Phase, w.standing())
-		}
-		for _, d := range state.PoolDroplets(pool) { // adopted ones stay as they are
-			if d.Image != state.Pools.Get(pool).Template.Image && !d.Adopted {
-				return fmt.Errorf("%s is of %s; conditions:\n%s", d.Name, d.Image, w.standing())
-			}
-		}
-		return nil
-	})
-	w.AwaitServing(pool, wanted)
 }

@@ -29,7 +29,11 @@ func (w *world) watch() (stop func()) {
 		var waiting sync.WaitGroup
 		defer close(ended)
 		defer waiting.Wait()
-		isReported := map[*agenttest.Node]bool{} // that its clients get no answer, since one last did
+		type route struct {
+			entry *agenttest.Node
+			pool  *poolModel
+		}
+		isReported := map[route]bool{} // that its clients get no answer, since one last did
 		for tick, n := time.Tick(requestEvery), 0; ; n++ {
 			select {
 			case <-end:
@@ -42,16 +46,18 @@ func (w *world) watch() (stop func()) {
 				w.lookAtCloud()
 				w.checkFailover(entry)
 			}
-			if n%longEvery == 0 && entry != nil {
-				waiting.Go(func() { w.requestLong(entry) })
-			}
-			err := w.Request(entry, pool)
-			w.noteForeignDeletes()
-			if err == nil {
-				isReported[entry] = false
-			} else if could := w.canServe(entry); could != 0 && !isReported[entry] {
-				w.failf("a client got no answer, and droplet %d could have given one: %v", could, err)
-				isReported[entry] = true
+			for _, p := range w.pools {
+				if n%longEvery == 0 && entry != nil {
+					waiting.Go(func() { w.requestLong(entry, p) })
+				}
+				err := w.Request(entry, p.name)
+				w.noteForeignDeletes()
+				if err == nil {
+					isReported[route{entry, p}] = false
+				} else if could := w.canServe(entry, p); could != 0 && !isReported[route{entry, p}] {
+					w.failf("a client got no answer, and droplet %d could have given one: %v", could, err)
+					isReported[route{entry, p}] = true
+				}
 			}
 		}
 	}()
@@ -64,7 +70,8 @@ func (w *world) lookAtCloud() {
 	defer w.mu.Unlock()
 	now, serving, count := time.Now(), map[int]time.Time{}, 0
 	for _, d := range w.ExistingDroplets() {
-		if !slices.Contains(d.Tags, "doproxy-pool:"+pool) {
+		p := w.findPool(&d)
+		if p == nil {
 			continue
 		}
 		count++
@@ -81,14 +88,14 @@ func (w *world) lookAtCloud() {
 			if since, was := w.serving[d.ID]; was {
 				serving[d.ID] = since
 			}
-			if slices.Contains(w.mayWant, 0) {
+			if p.mayBeEmpty() {
 				w.dismissed[d.ID] = now
 			}
 		}
 	}
 	w.serving = serving
 	state := w.LastState()
-	for _, d := range state.PoolDroplets(pool) {
+	for _, d := range w.records(state) {
 		if _, isKnown := w.addressed[d.Name]; d.PrivateIPv4.IsValid() && (!isKnown || d.Phase == inventory.Booting && w.lacksQuorum(d.Name)) {
 			w.addressed[d.Name] = now
 		}
@@ -98,11 +105,13 @@ func (w *world) lookAtCloud() {
 	// One whose record vanished while it did not serve is adopted only when DigitalOcean says whose it is.
 	maps.DeleteFunc(w.addressed, func(name string, _ time.Time) bool { return !w.served[name] && state.Droplets.Get(name) == nil })
 	w.noteLeader(state.Leader.Name)
-	w.dismiss(state)
 	w.noteSituations(state)
 	w.noteRotation(state)
-	w.checkLeaving(state)
-	w.checkReportedDown(state)
+	for _, p := range w.pools {
+		w.dismiss(state, p)
+		w.checkLeaving(state, p)
+		w.checkReportedDown(state, p)
+	}
 	w.checkLimit(count)
 	for _, f := range w.features {
 		if f.check != nil {
@@ -127,11 +136,11 @@ func (w *world) lacksQuorum(droplet string) bool {
 
 // canServe returns a droplet that clients of a load balancer can expect an answer from, as it has been well for some time; 0 if there is
 // none, or the load balancer itself has failed. Names lead to no load balancer that is out of touch.
-func (w *world) canServe(entry *agenttest.Node) int {
+func (w *world) canServe(entry *agenttest.Node, p *poolModel) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
-	if slices.Contains(w.mayWant, 0) || now.Before(w.excusedUntil.Add(2*w.slowest[entry])) || entry == nil || entry == w.outage.node ||
+	if p.mayBeEmpty() || now.Before(w.excusedUntil.Add(2*w.slowest[entry])) || entry == nil || entry == w.outage.node ||
 		!w.ReservedIP.IsValid() && now.Before(w.away.end(entry).Add(steady)) {
 		return 0
 	}
@@ -145,6 +154,9 @@ func (w *world) canServe(entry *agenttest.Node) int {
 		}
 	}
 	for name, id := range w.names {
+		if w.poolOf[id] != p {
+			continue
+		}
 		since, answers := w.serving[id]
 		addressed, isAddressed := w.addressed[name]
 		if answers && isAddressed && min(now.Sub(since), now.Sub(addressed)) >= steady && w.dismissed[id].IsZero() && w.reaches(entry, name) &&

@@ -1,0 +1,149 @@
+package simulation
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// recover ends all faults, and checks that the cluster converges to what was requested.
+func (w *world) recover() {
+	for len(w.ends) > 0 {
+		i := w.nextEnd()
+		end := w.ends[i]
+		w.ends = slices.Delete(w.ends, i, i+1)
+		w.do(end.what, end.do)
+	}
+	w.do("nothing fails any more", w.endFaults)
+	w.runHooks(func(h hooks) func() { return h.repair })
+	w.await("all droplets are recorded", func() error {
+		records := w.State().Droplets
+		for _, p := range w.pools {
+			for _, name := range w.Droplets(p.name) {
+				if records.Get(name) == nil {
+					return fmt.Errorf("%s is not", name)
+				}
+			}
+		}
+		return nil
+	})
+	sizes := w.requestFinalSizes()
+	w.awaitEnd(sizes)
+	time.Sleep(5 * time.Minute)
+	w.awaitEnd(sizes)
+	if active := w.standing(); active != "" {
+		w.failf("all is well, and these conditions are active:\n%s", active)
+	}
+	status, total := w.Doproxy("status"), 0
+	for name, size := range sizes {
+		if line := fmt.Sprintf("pool: %s (wanted: %d, serving: %[2]d,", name, size); !strings.Contains(status, line) {
+			w.failf("doproxy status lacks %q:\n%s", line, status)
+		}
+		total += size
+	}
+	if exist := len(w.ExistingDroplets()) - len(w.Nodes); exist != total {
+		w.failf("%d droplets cost money, and %d are wanted", exist, total)
+	}
+}
+
+// requestFinalSizes checks each pool's stored size, and requests sizes that fit the limit. It returns them by pool.
+func (w *world) requestFinalSizes() map[string]int {
+	sizes := map[string]int{}
+	for _, p := range w.pools {
+		desired := w.State().Pools.Get(p.name).Desired
+		if !p.isAutoscaled && !slices.Contains(p.mayWant, desired) {
+			w.failf("pool %s wants %d droplets, and requests left %v", p.name, desired, p.mayWant)
+		}
+		sizes[p.name] = min(desired, firstLimit*2/3/len(w.pools)) // a rollout needs room
+		if p.isAutoscaled {
+			w.Doproxy("apply", "--no-wait", "-f", w.poolFile(p.name, stopAutoscaling))
+		}
+	}
+	// Droplets that lost records made surplus stay until a size is requested after all are recorded again.
+	time.Sleep(2 * time.Minute)
+	for _, p := range w.pools {
+		// docs/disaster-recovery.md: a person confirms that an old etcd snapshot was restored, and that all droplets were destroyed.
+		if !w.restored.IsZero() || len(w.ExistingDroplets()) == len(w.Nodes) && w.State().Droplets.Len() > 0 {
+			w.try("confirm", p.name, "--yes")
+		}
+		w.Doproxy("scale", fmt.Sprintf("%s=%d", p.name, sizes[p.name]), "--no-wait")
+	}
+	return sizes
+}
+
+// endFaults ends the faults that have no duration, and requests what operators request after an incident.
+func (w *world) endFaults() {
+	w.must(w.Cloud.ClearFaults(w.Context()))
+	w.must(w.Cloud.ClearNextCreates(w.Context()))
+	for _, d := range w.ExistingDroplets() {
+		no := false
+		_, _ = w.Cloud.SetDroplet(w.Context(), d.ID, dosim.DropletChange{NoApp: &no, NeverBoot: &no, Unhealthy: &no}) // it may be gone
+	}
+	for _, n := range w.Nodes {
+		if w.clocks[n] { // docs/troubleshooting.md#the-leaders-clock-jumped
+			n.SetClock(0)
+			n.Stop()
+			n.Start()
+		}
+	}
+	state := w.State()
+	if state.Pause != nil {
+		w.Doproxy("resume")
+	}
+	for _, p := range w.pools {
+		w.Doproxy("resume", p.name)
+	}
+	w.setLimit(firstLimit) // a request for another one that failed may be stored
+	for _, n := range w.Nodes {
+		if m := state.Members.Get(n.Name); m != nil && !m.Drained.IsZero() {
+			w.Doproxy("node", "undrain", n.Name)
+		}
+	}
+}
+
+// awaitLimit is how long the cluster may take for one step of its convergence.
+const awaitLimit = 30 * time.Minute
+
+// await waits until check returns nil, and ends the history if that takes too long.
+func (w *world) await(what string, check func() error) {
+	for deadline := time.Now().Add(awaitLimit); ; time.Sleep(time.Second) {
+		err := check()
+		if err == nil {
+			return
+		}
+		if time.Now().After(deadline) {
+			w.failf("waited %s until %s: %v; conditions:\n%s", awaitLimit, what, err, w.standing())
+			w.t.FailNow()
+		}
+	}
+}
+
+// awaitEnd waits until each pool has its size, and all its droplets have its template.
+func (w *world) awaitEnd(sizes map[string]int) {
+	isResumed := map[string]bool{}
+	w.await("the rollouts are complete", func() (err error) {
+		state := w.State()
+		for _, p := range w.pools {
+			if r := state.Rollouts.Get(p.name); r != nil && r.Phase != inventory.RolloutComplete {
+				if r.Paused != nil && r.Paused.Reason == inventory.PausedFailed && !isResumed[p.name] { // faults have hit its new droplets
+					isResumed[p.name] = w.try("rollout", "resume", p.name, "--no-wait")
+				}
+				err = fmt.Errorf("that of %s is %s", p.name, r.Phase)
+				continue
+			}
+			for _, d := range state.PoolDroplets(p.name) { // adopted ones stay as they are
+				if d.Image != state.Pools.Get(p.name).Template.Image && !d.Adopted {
+					err = fmt.Errorf("%s has image %s", d.Name, d.Image)
+				}
+			}
+		}
+		return err
+	})
+	for _, p := range w.pools {
+		w.await(fmt.Sprintf("%d droplets of %s serve", sizes[p.name], p.name), func() error { return w.CheckServing(p.name, sizes[p.name]) })
+	}
+}
