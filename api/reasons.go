@@ -184,6 +184,8 @@ const (
 	ReasonInventoryNotReady = "INVENTORY_NOT_READY"
 	// ReasonCloudUnavailable says that DigitalOcean does not answer what the request needs; nothing was changed.
 	ReasonCloudUnavailable = "CLOUD_UNAVAILABLE"
+	// ReasonRegistryUnavailable means that a container registry is unreachable, failing or rate-limiting; nothing was changed.
+	ReasonRegistryUnavailable = "REGISTRY_UNAVAILABLE"
 	// ReasonShuttingDown says that the node stops; the work that the call followed goes on.
 	ReasonShuttingDown = "SHUTTING_DOWN"
 )

@@ -31,9 +31,11 @@ type Container struct {
 	AppliedImage string   `json:"applied_image,omitempty" none:"" check:"container_image" changes:"nothing"`
 	Command      []string `json:"command,omitempty" none:"the image's" check:"argument" twice:"ok"`
 	// Port is the same in the container and on the droplet's private address. A server keeps it equal to Backend.Port.
-	Port     uint16            `json:"port,omitempty" none:"the port that the image exposes" min:"1" max:"65535"`
-	Env      map[string]string `json:"env,omitempty" none:"" check:"env" most:"200"`
-	Registry *Registry         `json:"registry,omitempty" changes:"nothing"`
+	Port uint16 `json:"port,omitempty" none:"the port that the image exposes" min:"1" max:"65535"`
+	// PortDetected is set by a server if Port came from the image. The port then follows later images.
+	PortDetected bool              `json:"port_detected,omitempty" changes:"nothing"`
+	Env          map[string]string `json:"env,omitempty" none:"" check:"env" most:"200"`
+	Registry     *Registry         `json:"registry,omitempty" changes:"nothing"`
 	// ReleaseCommand runs at most once per release, before any of its droplets starts the application.
 	ReleaseCommand []string `json:"release_command,omitempty" none:"" check:"argument" twice:"ok"`
 	ReleaseTimeout Duration `json:"release_timeout,omitempty" default:"10m" min:"1s" max:"6h" step:"1s"`
@@ -122,6 +124,15 @@ func (t Template) WithCredentialsOf(current *Template) Template {
 		t.Container = &c
 	}
 	return t
+}
+
+// RolloutWithDefaults returns the pool's rollout policy. Containers are deployed often, so by default all replacements boot together.
+func (s *PoolSpec) RolloutWithDefaults() RolloutPolicy {
+	policy := s.Rollout.WithDefaults()
+	if s.Template.Container != nil && (s.Rollout == nil || s.Rollout.MaxSurge == nil) {
+		policy.MaxSurge = &Amount{N: 100, IsPercent: true}
+	}
+	return policy
 }
 
 // Violations implements schema.Checker.

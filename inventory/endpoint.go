@@ -70,8 +70,11 @@ func (p *Pool) RestoreTemplate(g *Generation) {
 	}
 	p.Backend = p.BackendOf(&Droplet{TemplateHash: g.Template.Hashes()[0]})
 	project := p.Template.Project // it belongs to no generation
-	p.Template = g.Template
+	p.Template = g.Template.WithCredentialsOf(&p.Template)
 	p.Template.Project = project
+	if c := p.Template.Container; c != nil && c.Port != 0 {
+		p.Backend.Port = c.Port
+	}
 }
 
 // KeepEndpoints has next, which is to take the place of the pool of its name in the state, remember the endpoints of former templates. A

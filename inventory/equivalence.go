@@ -15,7 +15,7 @@ func (t *Template) Hash() string {
 	hashed.Project = ""
 	if t.Container != nil {
 		hashed.Container = new(*t.Container)
-		hashed.Container.Registry, hashed.Container.AppliedImage = nil, ""
+		hashed.Container.Registry, hashed.Container.AppliedImage, hashed.Container.PortDetected = nil, "", false
 	}
 	data, err := json.Marshal(&hashed)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"net/netip"
 	"time"
 
@@ -52,6 +53,9 @@ type Options struct {
 
 	// Statistics serves traffic statistics and the access log. If it is nil, those methods return UNIMPLEMENTED.
 	Statistics pb.StatisticsServiceServer
+
+	// Registry sends requests to container registries. Nil uses the network.
+	Registry http.RoundTripper
 
 	// Webhooks sends test events.
 	Webhooks webhook.Sender

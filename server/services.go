@@ -23,7 +23,7 @@ import (
 // buildServices gives each service its dependencies. A row in s.services serves it over gRPC, over HTTP and to sessions.
 func (s *Server) buildServices(o *Options, store *txn.Store) {
 	views := new(view.Builder)
-	editor := &edit.Editor{Store: store, Secrets: o.Secrets, Logger: o.Logger}
+	editor := &edit.Editor{Store: store, Registry: o.Registry, Secrets: o.Secrets, Logger: o.Logger}
 	forecaster := &forecast.Forecaster{Keys: o.Keys, Logger: o.Logger, Preflight: o.Preflight}
 
 	s.pools = &poolservice.Service{Store: store, Editor: editor, Forecaster: forecaster, Views: views}

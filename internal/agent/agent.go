@@ -90,6 +90,8 @@ type Options struct {
 	Certificate *authority.NodeCertificate
 	// Cloud sends the requests to DigitalOcean's API; nil: over the network.
 	Cloud http.RoundTripper
+	// Registry sends requests to container registries; nil: over the network.
+	Registry http.RoundTripper
 	// Webhooks sends events to the receivers of webhooks; nil: over the network.
 	Webhooks http.RoundTripper
 	// Authority issues the certificates that clients see, and Locator finds out where their names lead; nil: over the network.
@@ -362,7 +364,7 @@ func (a *agent) newServer(local server.Local, trail *audit.Trail) (*server.Serve
 		Cluster: a.cfg.Cluster, Node: a.cfg.Node, Store: a.store, Leaser: a.store, Keys: a.keys,
 		Mirror: a.mirror, Journal: a.journal, Local: local, Logger: a.logger, Target: ingress.Target,
 		StoreName: a.cfg.Store, Conditions: a.conditions, Webhooks: a.webhooks, Trail: trail, Quotas: a.metrics.quotas,
-		Roles: a.cfg.API.Roles, Worker: a.cfg.HAProxy.Global.User, Statistics: a.statistics,
+		Roles: a.cfg.API.Roles, Worker: a.cfg.HAProxy.Global.User, Statistics: a.statistics, Registry: a.o.Registry,
 		PageURL: a.pageURL(), Certificate: a.o.Certificate, OnAuthorities: a.reporter.SetAuthorities, Sealer: a.sealer(), Secrets: a.secrets,
 		VerifyConditions: append([]inventory.EventType{failover.EventUnavailable, EventTokenMissingScopes}, certificates.VerifyConditions...),
 	}

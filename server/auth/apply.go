@@ -15,9 +15,10 @@ import (
 // grantedFields lists, by section, the fields of a pool that Identity.AllowApply may change. Every other field is denied, including new
 // ones. Add a field only if it cannot attract another pool's requests, send requests elsewhere, read a secret, or widen network access.
 var grantedFields = map[string]string{
-	"":                  "min max",
-	"template":          "region size image ssh_keys user_data ipv6 monitoring backups",
-	"template.variants": "name region size image user_data capacity weight share priority",
+	"":                   "min max",
+	"template":           "region size image ssh_keys user_data ipv6 monitoring backups",
+	"template.container": "image digest applied_image command port port_detected env registry release_command release_timeout secrets",
+	"template.variants":  "name region size image user_data capacity weight share priority",
 	"backend": "generation_cookie " +
 		"port balance health_path health_host health_port health_status health_protocol health_plaintext check_interval fall rise " +
 		"maxconn https_only protocol sticky_cookie timeout slow_start request_headers response_headers error_page locality",

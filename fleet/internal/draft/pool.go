@@ -48,7 +48,7 @@ func NewPool(view *observe.View, notes *Notes, observed *observe.Pool) *Pool {
 	record := observed.Record
 	p := &Pool{
 		View: view, Notes: notes, Regions: observed.Regions,
-		Policy: record.Policy.WithDefaults(), Healing: record.Healing.WithDefaults(), RolloutPolicy: record.Rollout.WithDefaults(),
+		Policy: record.Policy.WithDefaults(), Healing: record.Healing.WithDefaults(), RolloutPolicy: record.RolloutWithDefaults(),
 		stored: record, record: record, steady: observed.Steady, strays: observed.Strays, isQuarantined: observed.IsQuarantined,
 		rollout: view.State.Rollouts.Get(record.Name), fallback: view.State.StableGeneration(record), variants: map[int64][]Variant{},
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/registry"
 	"github.com/doproxy/doproxy/internal/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -295,6 +296,8 @@ type applyResult struct {
 	// hasDesired records, by pool name, whether the file sets the size.
 	hasDesired map[string]bool
 	requested  *doproxyv1.Settings // as in the file
+	// isDeploy makes a paused rollout an error even if only the credentials changed.
+	isDeploy bool
 }
 
 // hasChanges reports whether any pool or setting changed.
@@ -328,6 +331,11 @@ func applyAll(s *session.Session, reqs []*doproxyv1.ApplyRequest, validate bool,
 	answers := map[string]*doproxyv1.ApplyResponse{}
 	e := client.Changing // Apply is idempotent
 	e.Attempt += time.Duration(len(reqs)) * client.AnswerTime / 100
+	for _, req := range reqs {
+		if req.GetPool().GetTemplate().GetContainer() != nil {
+			e.Attempt += registry.Timeout
+		}
+	}
 	err := s.Try(s.Ctx, e, func(ctx context.Context, _ func()) error {
 		stream, err := s.Apply(ctx)
 		if err != nil {

@@ -27,7 +27,7 @@ func awaitApplied(s *session.Session, done applyResult) error {
 			return progress.WaitError(s, err, progress.StatusHint)
 		}
 	}
-	hasChanges := done.hasChanges()
+	hasChanges := done.hasChanges() && !done.isDeploy
 	for i, res := range done.pools {
 		s.Op = verb + " " + output.PoolID(res.GetPool().GetName())
 		if err := awaitPool(s, res, stored[i], hasChanges, done.hasDesired[res.GetPool().GetName()]); err != nil {

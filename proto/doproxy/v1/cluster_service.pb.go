@@ -1520,7 +1520,10 @@ type ApplyRequest struct {
 	FromBackup bool `protobuf:"varint,10,opt,name=from_backup,json=fromBackup,proto3" json:"from_backup,omitempty"`
 	// Names to remove from the pool's template.container.secrets. Other secrets that the request
 	// omits are kept.
-	UnsetSecrets  []string `protobuf:"bytes,20,rep,name=unset_secrets,json=unsetSecrets,proto3" json:"unset_secrets,omitempty"`
+	UnsetSecrets []string `protobuf:"bytes,20,rep,name=unset_secrets,json=unsetSecrets,proto3" json:"unset_secrets,omitempty"`
+	// Deploy an image to an existing pool: resolve its tag even if the name is unchanged. Only the
+	// pool's name and the image, port, registry and secrets of template.container are read.
+	Deploy        bool `protobuf:"varint,21,opt,name=deploy,proto3" json:"deploy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1620,6 +1623,13 @@ func (x *ApplyRequest) GetUnsetSecrets() []string {
 		return x.UnsetSecrets
 	}
 	return nil
+}
+
+func (x *ApplyRequest) GetDeploy() bool {
+	if x != nil {
+		return x.Deploy
+	}
+	return false
 }
 
 type isApplyRequest_Object interface {
@@ -2996,7 +3006,7 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\x06filter\x18\x03 \x01(\v2\x17.doproxy.v1.EventFilterB\x03\xe0A\x01R\x06filter\"X\n" +
 	"\x13WatchEventsResponse\x12)\n" +
 	"\x06events\x18\x01 \x03(\v2\x11.doproxy.v1.EventR\x06events\x12\x16\n" +
-	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\xcb\x02\n" +
+	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\xe8\x02\n" +
 	"\fApplyRequest\x12&\n" +
 	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolH\x00R\x04pool\x122\n" +
 	"\bsettings\x18\x02 \x01(\v2\x14.doproxy.v1.SettingsH\x00R\bsettings\x12\x17\n" +
@@ -3008,7 +3018,8 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\vfrom_backup\x18\n" +
 	" \x01(\bB\x03\xe0A\x01R\n" +
 	"fromBackup\x12(\n" +
-	"\runset_secrets\x18\x14 \x03(\tB\x03\xe0A\x01R\funsetSecretsB\b\n" +
+	"\runset_secrets\x18\x14 \x03(\tB\x03\xe0A\x01R\funsetSecrets\x12\x1b\n" +
+	"\x06deploy\x18\x15 \x01(\bB\x03\xe0A\x01R\x06deployB\b\n" +
 	"\x06object\"\xa6\x01\n" +
 	"\rApplyResponse\x12,\n" +
 	"\x04pool\x18\x01 \x01(\v2\x16.doproxy.v1.PoolChangeH\x00R\x04pool\x128\n" +

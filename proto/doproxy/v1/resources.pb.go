@@ -1238,7 +1238,7 @@ type Container struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// An image for linux/amd64, such as nginx:1.27 or registry.example.com/shop/web:v2.
 	Image string `protobuf:"bytes,1,opt,name=image,proto3" json:"image,omitempty"`
-	// The digest that droplets pull. doproxy sets it when the image changes.
+	// The digest that droplets pull. Set by doproxy; to choose one, append @sha256:… to image.
 	Digest string `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`
 	// Set by a deploy to the image that was last applied. Applying that image again keeps the
 	// deployed one.
@@ -1256,7 +1256,9 @@ type Container struct {
 	// Time limit of the release command.
 	ReleaseTimeout *durationpb.Duration `protobuf:"bytes,9,opt,name=release_timeout,json=releaseTimeout,proto3" json:"release_timeout,omitempty"`
 	// Encrypted environment variables, shown as hashes. If omitted, the stored ones are kept.
-	Secrets       map[string]string `protobuf:"bytes,10,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Secrets map[string]string `protobuf:"bytes,10,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Set by doproxy if port came from the image. The port then follows later images.
+	PortDetected  bool `protobuf:"varint,11,opt,name=port_detected,json=portDetected,proto3" json:"port_detected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1359,6 +1361,13 @@ func (x *Container) GetSecrets() map[string]string {
 		return x.Secrets
 	}
 	return nil
+}
+
+func (x *Container) GetPortDetected() bool {
+	if x != nil {
+		return x.PortDetected
+	}
+	return false
 }
 
 // Credentials for a container registry. Changing them does not replace droplets.
@@ -6285,7 +6294,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\bvariants\x18\v \x03(\v2\x13.doproxy.v1.VariantB\x03\xe0A\x01R\bvariants\x12\x1d\n" +
 	"\abackups\x18\f \x01(\bB\x03\xe0A\x01R\abackups\x12\x1d\n" +
 	"\aproject\x18\r \x01(\tB\x03\xe0A\x01R\aproject\x128\n" +
-	"\tcontainer\x18\x0e \x01(\v2\x15.doproxy.v1.ContainerB\x03\xe0A\x01R\tcontainer\"\xc1\x04\n" +
+	"\tcontainer\x18\x0e \x01(\v2\x15.doproxy.v1.ContainerB\x03\xe0A\x01R\tcontainer\"\xeb\x04\n" +
 	"\tContainer\x12\x19\n" +
 	"\x05image\x18\x01 \x01(\tB\x03\xe0A\x02R\x05image\x12\x1b\n" +
 	"\x06digest\x18\x02 \x01(\tB\x03\xe0A\x01R\x06digest\x12(\n" +
@@ -6297,7 +6306,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x0frelease_command\x18\b \x03(\tB\x03\xe0A\x01R\x0ereleaseCommand\x12G\n" +
 	"\x0frelease_timeout\x18\t \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\x0ereleaseTimeout\x12A\n" +
 	"\asecrets\x18\n" +
-	" \x03(\v2\".doproxy.v1.Container.SecretsEntryB\x03\xe0A\x01R\asecrets\x1a6\n" +
+	" \x03(\v2\".doproxy.v1.Container.SecretsEntryB\x03\xe0A\x01R\asecrets\x12(\n" +
+	"\rport_detected\x18\v \x01(\bB\x03\xe0A\x01R\fportDetected\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +

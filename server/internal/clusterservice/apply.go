@@ -110,7 +110,7 @@ type applyPlan struct {
 func receiveApply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.ApplyResponse]) (applyRequest, error) {
 	var a applyRequest
 	var v api.Violations
-	seen, size := map[string]bool{}, 0
+	seen, size, lookups := map[string]bool{}, 0, edit.Lookups{}
 	for n := 0; ; n++ {
 		req, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
@@ -129,11 +129,12 @@ func receiveApply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.ApplyRespo
 		case *pb.ApplyRequest_Pool:
 			name = object.Pool.GetName()
 			prefix := name + "."
-			v.CheckPool(object.Pool, prefix)
+			edit.CheckApply(&v, req, prefix)
 			w := edit.NewPoolRequest(object.Pool, prefix)
 			w.ETag, w.OrSame, w.IsInitial, w.AtOnce = req.GetEtag(), true, true, req.GetAtOnce()
 			w.ResetShift = req.GetResetShift()
 			w.IsFromBackup = req.GetFromBackup()
+			w.ImageMode, w.Lookups = edit.ImageMode(req), lookups
 			a.pools, a.poolNames = append(a.pools, w), append(a.poolNames, w.Spec.Name)
 		case *pb.ApplyRequest_Settings:
 			v.CheckSettings(object.Settings, "settings.")
@@ -203,6 +204,9 @@ func (s *Service) decideApply(ctx context.Context, st *inventory.State, a applyR
 		p := st.Pools.Get(next.Name)
 		response, event := edit.DescribeChange(st, p, next)
 		response.Pool.Warnings = warning.ForPoolChange(st, settings, p, next)
+		if w := a.pools[i]; !w.IsDeploy() {
+			response.Pool.Warnings = append(response.Pool.Warnings, warning.ForAppliedImage(st, w.Spec.Template.Container, p, next)...)
+		}
 		m := &pb.ApplyResponse{PreviousEtag: api.NoPool, Object: &pb.ApplyResponse_Pool{Pool: response}}
 		if p != nil {
 			m.PreviousEtag = api.PoolETag(st.Meta, p)

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net/http"
 	"reflect"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/registry"
 	"github.com/doproxy/doproxy/internal/secrets"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/scalein"
@@ -26,9 +28,11 @@ import (
 
 // Editor adds pool changes to transactions.
 type Editor struct {
-	Store   *txn.Store
-	Logger  *slog.Logger
-	Secrets *secrets.Keeper
+	Store  *txn.Store
+	Logger *slog.Logger
+	// Registry sends requests to container registries. Nil uses the network.
+	Registry http.RoundTripper
+	Secrets  *secrets.Keeper
 }
 
 // PoolRequest is a requested pool specification.
@@ -43,6 +47,9 @@ type PoolRequest struct {
 	OrSame bool
 	// AtOnce applies a backend change to all nodes without staging it.
 	AtOnce bool
+	// ImageMode and Lookups apply to a pool with a container.
+	ImageMode registry.Mode
+	Lookups   Lookups
 	// IsFromBackup keeps the release command from running.
 	IsFromBackup bool
 	// ResetShift ends a traffic shift that leads away from the weights of Spec.
@@ -51,12 +58,15 @@ type PoolRequest struct {
 
 // NewPoolRequest converts a pool message. prefix precedes field names in errors.
 func NewPoolRequest(m *pb.Pool, prefix string) *PoolRequest {
-	w := &PoolRequest{Spec: api.SpecFromProto(m), Prefix: prefix}
+	w := &PoolRequest{Spec: api.SpecFromProto(m), Prefix: prefix, Lookups: Lookups{}}
 	if m != nil && m.Desired != nil {
 		w.desired = new(int(m.GetDesired()))
 	}
 	return w
 }
+
+// IsDeploy reports whether Spec has only the parts of a container that a deploy changes.
+func (w *PoolRequest) IsDeploy() bool { return w.ImageMode == registry.Deploy }
 
 // withSecretsOf replaces the request's hashes with the secrets of p, which may be nil.
 func (w *PoolRequest) withSecretsOf(meta *inventory.Meta, p *inventory.Pool) (*PoolRequest, error) {
@@ -111,8 +121,14 @@ func describeNewPool(p *inventory.Pool) string {
 // PlanPool adds a pool to a transaction and returns its record. It does not check claims.
 func (e *Editor) PlanPool(ctx context.Context, st *inventory.State, w *PoolRequest, tx *inventory.Txn) (*inventory.Pool, error) {
 	p := st.Pools.Get(w.Spec.Name)
-	w, err := w.withSecretsOf(st.Meta, p)
+	w, err := w.expandDeploy(p)
 	if err != nil {
+		return nil, err
+	}
+	if w, err = w.withSecretsOf(st.Meta, p); err != nil {
+		return nil, err
+	}
+	if err := e.completeContainer(ctx, st, p, w); err != nil {
 		return nil, err
 	}
 	if p == nil {

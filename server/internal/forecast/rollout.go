@@ -47,7 +47,7 @@ func addRolloutForecast(m *pb.Forecast, st, after *inventory.State, next *invent
 func Rollout(st *inventory.State, next *inventory.Pool, start *inventory.RolloutStart) (
 	*pb.RolloutForecast, []fleet.PlacedVariant,
 ) {
-	r, policy := start.Rollout, next.Rollout.WithDefaults()
+	r, policy := start.Rollout, next.RolloutWithDefaults()
 	m := &pb.RolloutForecast{Generation: r.Generation}
 	if r.Phase == inventory.RolloutComplete {
 		return m, nil

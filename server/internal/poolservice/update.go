@@ -24,11 +24,13 @@ func (s *Service) UpdatePool(ctx context.Context, req *pb.UpdatePoolRequest) (*p
 	}
 	m := txn.Mutation{Target: "update pool " + name, DryRun: req.GetValidateOnly()}
 	var changed *pb.PoolChange
+	lookups := edit.Lookups{}
 	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.Pool], err error) {
 		wanted, err := s.mergedPool(st, name, req)
 		if err != nil {
 			return d, err
 		}
+		wanted.Lookups = lookups
 		next, err := s.Editor.PlanPool(ctx, st, wanted, &d.Txn)
 		if err != nil {
 			return d, err

@@ -66,7 +66,7 @@ func poolLosses(before, next *inventory.Pool) (all []*pb.PoolWarning) {
 		add("desired", "without autoscaling the pool shrinks from %d droplets to %d. To keep its size, omit desired or set it to %[1]d, "+
 			"within max", before.Desired, next.Desired)
 	}
-	if hasUserData(&before.Template) && !hasUserData(&next.Template) {
+	if hasUserData(&before.Template) && !hasUserData(&next.Template) && next.Template.Container == nil {
 		add("template.user_data", "the user data is removed: every droplet is replaced by one that boots without it. To prevent this, "+
 			"keep the current value of template.user_data")
 	}

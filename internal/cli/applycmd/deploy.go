@@ -1,0 +1,103 @@
+package applycmd
+
+import (
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/internal/config"
+	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+type deployOptions struct {
+	port                   uint16
+	username, passwordFile string
+	dryRun                 bool
+	wait                   func() bool
+}
+
+func deployCommand(c *session.CLI) *cobra.Command {
+	var opts deployOptions
+	cmd := &cobra.Command{
+		Use: "deploy POOL IMAGE", GroupID: command.GroupPools,
+		Short: "Deploy a container image to a pool",
+		Long: `Resolve an image's tag to a digest, roll it out, and wait until the pool serves it. Droplets
+created later run the same digest, even if the tag moves. An unknown image, a wrong password
+or an image without linux/amd64 is an error before any droplet is created.
+
+Deploying the same digest again changes nothing, and waits for its rollout. Ctrl-C stops
+waiting but does not cancel the rollout. To roll back, run "doproxy rollout undo POOL".
+
+Credentials are stored for later droplets and deploys, so use a long-lived read-only token.`,
+		Example: "  doproxy deploy web registry.example.com/shop/web:v2\n" +
+			"  doproxy deploy web registry.example.com/shop/web:v2 --username ci --password-file -",
+	}
+	f := cmd.Flags()
+	f.Uint16Var(&opts.port, "port", 0, "`PORT` that the application listens on (default: the pool's setting, or the port that IMAGE exposes)")
+	f.StringVar(&opts.username, "username", "", "`USER` at the image's registry (default: the stored credentials)")
+	f.StringVar(&opts.passwordFile, "password-file", "", "`FILE` with the registry password, or - for standard input")
+	command.DryRunFlag(cmd, &opts.dryRun, "check the image and show the rollout and its cost")
+	opts.wait = command.WaitFlags(cmd)
+	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
+		if f.Changed("port") && opts.port == 0 {
+			return clierr.Usagef("--port 0: must be 1 to 65535")
+		}
+		return deploy(s, output.PoolID(args[0]), args[1], &opts)
+	})
+	return cmd
+}
+
+func deploy(s *session.Session, pool, image string, opts *deployOptions) error {
+	credentials, err := opts.readCredentials(s.In)
+	if err != nil {
+		return err
+	}
+	container := &doproxyv1.Container{Image: image, Port: uint32(opts.port), Registry: credentials}
+	req := &doproxyv1.ApplyRequest{Deploy: true, Object: &doproxyv1.ApplyRequest_Pool{
+		Pool: &doproxyv1.Pool{Name: api.PoolName(pool), Template: &doproxyv1.Template{Container: container}},
+	}}
+	done, err := applyAll(s, []*doproxyv1.ApplyRequest{req}, opts.dryRun, s.Print)
+	if err != nil {
+		return err
+	}
+	if !opts.dryRun && opts.wait() {
+		done.isDeploy = true
+		if err := awaitApplied(s, done); err != nil {
+			return err
+		}
+	}
+	return s.Show(done.json(opts.dryRun), "")
+}
+
+// readCredentials returns nil if the flags give none.
+func (o *deployOptions) readCredentials(in io.Reader) (*doproxyv1.Registry, error) {
+	switch {
+	case (o.username == "") != (o.passwordFile == ""):
+		return nil, clierr.Usagef("--username and --password-file require each other")
+	case o.username == "":
+		return nil, nil
+	case o.passwordFile != "-":
+		f, err := os.Open(o.passwordFile)
+		if err != nil {
+			return nil, clierr.Usagef("--password-file: %v", err)
+		}
+		defer f.Close()
+		in = f
+	}
+	data, err := io.ReadAll(io.LimitReader(in, config.MaxFile))
+	if err != nil {
+		return nil, clierr.Usagef("--password-file: %v", err)
+	}
+	password := strings.TrimRight(string(data), "\r\n")
+	if password == "" {
+		return nil, clierr.Usagef("--password-file %s is empty: put the registry's password or token in it", o.passwordFile)
+	}
+	return &doproxyv1.Registry{Username: o.username, Password: password}, nil
+}

@@ -1,0 +1,154 @@
+package registry
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// Mode selects how a requested image relates to the stored one.
+type Mode int
+
+const (
+	// Update resolves the image if its name changes.
+	Update Mode = iota
+	// Apply is Update, except that a file's unchanged image does not replace a deployed one.
+	Apply
+	// Deploy always resolves the image, because its tag may have moved.
+	Deploy
+	// Restore keeps the request's digest, so it works while the registry is down. Other modes ignore that digest: it is stale when a
+	// user exports a pool and edits the image.
+	Restore
+)
+
+// Change is a request to create or change a pool.
+type Change struct {
+	Mode   Mode
+	Stored *inventory.Pool // nil for a new pool
+	Region string          // the default for a new pool
+	// Lookup gets a container with a decrypted password.
+	Lookup func(*inventory.Container) (Image, error)
+	// Decrypt returns the plain text of a password, which may already be plain. Nil leaves passwords unchanged.
+	Decrypt func(password string) (string, error)
+}
+
+// Complete returns a valid, normalized specification with its container's digest, port, credentials and region filled in. It calls
+// Lookup only for a new image or new credentials.
+func (ch Change) Complete(spec inventory.PoolSpec) (inventory.PoolSpec, error) {
+	if spec.Template.Container == nil {
+		return spec, nil
+	}
+	t, c := &spec.Template, new(*spec.Template.Container)
+	t.Container = c
+	stored := &cmp.Or(ch.Stored, new(inventory.Pool)).Template
+	old := cmp.Or(stored.Container, new(inventory.Container))
+	if t.Region == "" && len(t.Variants) == 0 {
+		t.Region, t.VPC = cmp.Or(stored.Region, ch.Region), cmp.Or(t.VPC, stored.VPC)
+		if t.Region == "" {
+			return spec, invalid("region", nil, "is missing, and the load balancers have no common region: set one, such as nyc3")
+		}
+	}
+	if ch.Mode == Restore && c.Digest != "" {
+		return spec, inheritCredentials(c, old)
+	}
+	ch.chooseImage(c, old)
+	if c.Port == 0 || c.PortDetected && c.Port == old.Port {
+		c.Port, c.PortDetected = old.Port, old.PortDetected || old.Port == 0
+	} else {
+		c.PortDetected = false
+	}
+	if err := inheritCredentials(c, old); err != nil {
+		return spec, err
+	}
+	if err := ch.pin(c, old); err != nil {
+		return spec, err
+	}
+	spec.Backend.Port = c.Port
+	return spec, nil
+}
+
+// chooseImage sets Image and AppliedImage, and sets Digest if the stored one stays.
+func (ch Change) chooseImage(c, old *inventory.Container) {
+	c.Digest = ""
+	switch {
+	case ch.Mode == Deploy:
+		if c.AppliedImage = cmp.Or(old.AppliedImage, old.Image); c.AppliedImage == c.Image {
+			c.AppliedImage = ""
+		}
+	case ch.Mode == Apply && c.Image == old.AppliedImage:
+		c.Image, c.Digest, c.AppliedImage = old.Image, old.Digest, old.AppliedImage
+		if c.Credentials() == nil && old.Credentials() != nil { // the file's are for its own image's registry
+			c.Registry = old.Registry
+		}
+	case c.Image == old.Image:
+		if c.Digest = old.Digest; c.AppliedImage != old.AppliedImage {
+			c.AppliedImage = ""
+		}
+	default:
+		c.AppliedImage = ""
+	}
+}
+
+// inheritCredentials keeps omitted credentials, but never moves the stored password to another registry. Empty ones remove it.
+func inheritCredentials(c, old *inventory.Container) error {
+	switch r, known := c.Registry, cmp.Or(old.Registry, new(inventory.Registry)); {
+	case r == nil:
+		c.Registry = old.Registry
+	case *r == inventory.Registry{}:
+		c.Registry = nil
+	case r.Password != "" && (r.Password != known.Password || r.Server == known.Server):
+	case r.Server == known.Server && r.Username == known.Username:
+		c.Registry = known
+	default:
+		return invalid("container.registry.password", nil, "is not stored for this user at %s: set password_file or password", r.Server)
+	}
+	return nil
+}
+
+// pin resolves an image without a digest, and verifies new credentials.
+func (ch Change) pin(c, old *inventory.Container) error {
+	if c.Digest != "" && c.Registry == old.Registry {
+		return nil
+	}
+	credentials, err := ch.plainCredentials(c)
+	if err != nil {
+		return err
+	}
+	// A stored password that cannot be decrypted can still be replaced.
+	if known, err := ch.plainCredentials(old); err == nil && c.Digest != "" && credentials == known {
+		return nil
+	}
+	image, err := ch.Lookup(&inventory.Container{Image: c.Image, Digest: c.Digest, Registry: &credentials})
+	if err != nil {
+		return err
+	}
+	if c.Digest = image.Digest; c.PortDetected {
+		return detectPort(c, image.Ports)
+	}
+	return nil
+}
+
+func (ch Change) plainCredentials(c *inventory.Container) (r inventory.Registry, err error) {
+	if r = *cmp.Or(c.Credentials(), &r); r.Password != "" && ch.Decrypt != nil {
+		r.Password, err = ch.Decrypt(r.Password)
+	}
+	return r, err
+}
+
+// detectPort chooses among the ports that an image exposes. c.Port is that of the previous image, or zero.
+func detectPort(c *inventory.Container, exposed []uint16) error {
+	const fix = "set the port that the application listens on"
+	switch {
+	case slices.Contains(exposed, c.Port), len(exposed) == 0 && c.Port != 0:
+	case len(exposed) == 1:
+		c.Port = exposed[0]
+	case slices.Contains(exposed, 80):
+		c.Port = 80
+	case len(exposed) == 0:
+		return invalid("container.port", nil, "is missing, and %s exposes no TCP port: "+fix, c.Image)
+	default:
+		return invalid("container.port", nil, "is missing, and %s exposes several ports %v: "+fix, c.Image, exposed[:min(len(exposed), 10)])
+	}
+	return nil
+}

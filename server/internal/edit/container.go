@@ -1,0 +1,109 @@
+package edit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/registry"
+	"github.com/doproxy/doproxy/internal/secrets"
+	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/apierror"
+)
+
+// Lookups remembers the registry's responses during one call. Every attempt of its transaction, and every pool with the same image and
+// credentials, then gets the same digest.
+type Lookups map[lookupKey]func() (registry.Image, error)
+
+type lookupKey struct {
+	image       string
+	credentials inventory.Registry
+}
+
+// ImageMode returns how an Apply treats a pool's image.
+func ImageMode(req *pb.ApplyRequest) registry.Mode {
+	switch {
+	case req.GetDeploy():
+		return registry.Deploy
+	case req.GetFromBackup():
+		return registry.Restore
+	}
+	return registry.Apply
+}
+
+// CheckApply validates the pool of an Apply. A deploy has only a name and a container.
+func CheckApply(v *api.Violations, req *pb.ApplyRequest, prefix string) {
+	m := req.GetPool()
+	if req.GetDeploy() {
+		m = &pb.Pool{Name: m.GetName(), Max: 1, Template: &pb.Template{Container: cmp.Or(m.GetTemplate().GetContainer(), new(pb.Container))}}
+	}
+	v.CheckPool(m, prefix)
+}
+
+// expandDeploy turns a deploy, which has only parts of a container, into a request for the whole pool p. Other requests are unchanged.
+func (w *PoolRequest) expandDeploy(p *inventory.Pool) (*PoolRequest, error) {
+	switch {
+	case !w.IsDeploy():
+		return w, nil
+	case p == nil:
+		return nil, apierror.PoolNotFound(w.Spec.Name)
+	}
+	given := w.Spec.Template.Container
+	c := *cmp.Or(p.Template.Container, &inventory.Container{Port: p.Backend.Port})
+	c.Image, c.Registry, c.Secrets = given.Image, given.Registry, given.Secrets
+	if given.Port != 0 {
+		c.Port, c.PortDetected = given.Port, false
+	}
+	whole := *w
+	whole.Spec, whole.desired = p.PoolSpec, nil
+	whole.Spec.Template.Container, whole.Spec.Backend.Port = &c, c.Port
+	var v api.Violations
+	if v.CheckPool(api.SpecToProto(whole.Spec), w.Prefix); len(v) > 0 && p.Template.Container == nil {
+		v.Check(false, w.Prefix+"template.container", nil, "is not set: add it to the pool's file and run `doproxy apply` first")
+	}
+	return &whole, v.Err()
+}
+
+// completeContainer pins the image of w.Spec and fills in the defaults of its container. p is nil for a new pool.
+func (e *Editor) completeContainer(ctx context.Context, st *inventory.State, p *inventory.Pool, w *PoolRequest) (err error) {
+	w.Spec, err = registry.Change{
+		Mode: w.ImageMode, Stored: p, Region: commonRegion(st),
+		Decrypt: func(text string) (string, error) {
+			return e.Secrets.Decrypt(ctx, st, w.Spec.Name, secrets.RegistryPassword, text)
+		},
+		Lookup: func(c *inventory.Container) (registry.Image, error) {
+			key := lookupKey{c.PinnedImage(), *c.Registry}
+			if w.Lookups[key] == nil {
+				w.Lookups[key] = sync.OnceValues(func() (registry.Image, error) { return registry.Lookup(ctx, e.Registry, c) })
+			}
+			return w.Lookups[key]()
+		},
+	}.Complete(w.Spec)
+	switch failure, ok := errors.AsType[*registry.Error](err); {
+	case !ok:
+		return err
+	case failure.IsTemporary: // UNAVAILABLE would make clients retry against a rate limit
+		return &api.Error{
+			Code: codes.FailedPrecondition, Reason: api.ReasonRegistryUnavailable, Subject: api.PoolName(w.Spec.Name),
+			Message: fmt.Sprintf("pool %s: %v", w.Spec.Name, failure), Claim: api.NothingChanged,
+		}
+	default:
+		return api.Invalid(w.Prefix+failure.Field, failure.Value, failure.Fix)
+	}
+}
+
+// commonRegion returns the load balancers' region, or "" if it is unknown or they are in several.
+func commonRegion(st *inventory.State) (region string) {
+	for n := range st.Members.Values() {
+		if region = cmp.Or(region, n.Region); n.Region != "" && n.Region != region {
+			return ""
+		}
+	}
+	return region
+}
