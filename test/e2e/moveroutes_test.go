@@ -44,14 +44,15 @@ func awaitPool(t *testing.T, nodes []node, pool string) {
 }
 
 // TestRoutesMoveWhenTheirPoolServes: a new pool takes a host from another pool, a path below a host, and a host from the catch-all pool. No
-// request fails on any node, although the leader is killed and its agent restarts before the pool has a droplet.
+// request fails on any node, although the leader is killed and its agent restarts before the pool has a droplet. Meanwhile, one route
+// is shifted to another pool in steps.
 func TestRoutesMoveWhenTheirPoolServes(t *testing.T) {
 	t.Parallel()
 	c := start(t, "--nodes", "3", "--desired", "1")
 	c.follows(1)
 	pool := func(name string, desired int, routes string) string {
 		return fmt.Sprintf("  - {name: %s, desired: %d, max: 2, template: {region: nyc3, size: s-1vcpu-1gb, image: debian-13-x64},\n"+
-			"     backend: {port: 8080, health_path: /health, %s}}\n", name, desired, routes)
+			"     rollout: {canary: {duration: 10s}}, backend: {port: 8080, health_path: /health, %s}}\n", name, desired, routes)
 	}
 	apply := func(pools ...string) {
 		c.ok(0, "apply", "-f", c.file("pools.yml", "pools:\n"+strings.Join(pools, "")))
@@ -62,8 +63,11 @@ func TestRoutesMoveWhenTheirPoolServes(t *testing.T) {
 	load := startLoad(t, slices.Concat(host, path, other), 20)
 
 	// In one apply, with droplets.
-	apply(pool("blue", 1, "hosts: [b.test]"), pool("green", 2, "hosts: [a.test, c.test]"))
+	apply(pool("blue", 1, "hosts: [b.test]"), pool("green", 2, "hosts: [a.test], routes: [{host: c.test, split: true}], split: [{pool: blue}]"))
 	awaitPool(t, slices.Concat(host, other), "green")
+
+	shift := []string{"traffic", "green", "blue=100", "--steps", "50"}
+	c.ok(0, append(shift, "--no-wait")...)
 
 	// In two steps: the pool first, and its droplets later.
 	apply(pool("api", 0, "hosts: [b.test], paths: [/api]"))
@@ -76,6 +80,12 @@ func TestRoutesMoveWhenTheirPoolServes(t *testing.T) {
 	awaitPool(t, path, "blue")
 	c.ok(0, "scale", "api=1")
 	awaitPool(t, path, "api")
+
+	c.ok(0, shift...)
+	awaitPool(t, other, "blue")
+	awaitPool(t, host, "green")
+	c.ok(0, "traffic", "green", "--rollback")
+	awaitPool(t, other, "green")
 	load.more(100)
 	load.end()
 }

@@ -1,8 +1,11 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"math"
+	"net/http"
+	"net/http/cookiejar"
 	"slices"
 	"strings"
 	"testing"
@@ -17,7 +20,7 @@ const replacedPool = `name: web
 min: 2
 max: 30
 template: {region: nyc3, size: s-1vcpu-1gb, image: %s}
-backend: {port: 8080, health_path: /health, check_interval: 1s}
+backend: {port: 8080, health_path: /health, check_interval: 1s, generation_cookie: GEN}
 healing: {unhealthy_after: 5s}
 rollout: {min_healthy_time: 1s, weight_ramp: 1s}
 `
@@ -39,6 +42,7 @@ func TestReplacements(t *testing.T) {
 	counted := c.countDroplets()
 
 	old := c.droplets()
+	checkAffinity := c.browse(old)
 	apply("ubuntu-24-04-x64")
 	c.requested(size)
 	c.killLeader()
@@ -48,6 +52,7 @@ func TestReplacements(t *testing.T) {
 		}
 		return nil
 	})
+	checkAffinity()
 
 	// They fail their health check. One that ends cuts off the requests that it is answering, which nobody can prevent.
 	dead := c.droplets()[:2]
@@ -68,6 +73,36 @@ func TestReplacements(t *testing.T) {
 		t.Errorf("there were %d droplets at most, and may be %d; %d served at least", e.most, size+surge, e.fewest)
 	}
 	l.end()
+}
+
+// browse sends requests with cookies during a rollout. The returned function checks that they left the old droplets once and for all.
+func (c *cluster) browse(old []string) (check func()) {
+	jar, _ := cookiejar.New(nil) // it has no errors
+	client, url := &http.Client{Jar: jar, Timeout: patience}, c.Nodes[0].HTTP
+	ctx, stop := context.WithCancel(c.t.Context())
+	var wasOld []bool
+	visit := func() {
+		if response, err := client.Head(url); err == nil { // the load reports failures
+			response.Body.Close()
+			wasOld = append(wasOld, slices.Contains(old, response.Header.Get("X-Droplet-Name")))
+		}
+	}
+	visit()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for tick := time.Tick(100 * time.Millisecond); ctx.Err() == nil; <-tick {
+			visit()
+		}
+	}()
+	return func() {
+		stop()
+		<-done
+		visit()
+		if got := slices.Compact(wasOld); !slices.Equal(got, []bool{true, false}) {
+			c.t.Errorf("a client changed generations %d times, want once", len(got)-1)
+		}
+	}
 }
 
 // killLeader kills the leader's agent, and starts it again when another one leads.
