@@ -109,7 +109,7 @@ func (a *agent) lead(ctx context.Context, term election.Term) error {
 	}
 	droplets, err := fleet.New(fleet.Options{
 		Keys: a.keys, UID: state.Meta.UID, Batches: cloud, Sizes: cloud, SSHKeys: cloud,
-		Cloud:    firewalledCloud{defaultKeyCloud{cloud, a.mirror, a.logger}, a.mirror, state.Meta.UID},
+		Cloud:    containerCloud{firewalledCloud{defaultKeyCloud{cloud, a.mirror, a.logger}, a.mirror, state.Meta.UID}, a.mirror, a.secrets},
 		Floor:    func() map[string]int64 { return a.mirror.State().Floor },
 		Settings: a.cfg.Fleet,
 	})

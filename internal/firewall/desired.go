@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/container/unit"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -82,6 +83,9 @@ func poolOf(s *inventory.State, p *inventory.Pool) pool {
 		}
 	}
 	use(p.Backend)
+	if p.Template.Container != nil {
+		out.ports = append(out.ports, unit.Port)
+	}
 	if staged := s.StagedBackends.Get(p.Name); staged.IsPending() {
 		use(staged.Former)
 	}

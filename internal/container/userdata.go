@@ -1,0 +1,45 @@
+package container
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/container/unit"
+	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/inventory/schema"
+)
+
+const (
+	maxUserData = 64 << 10 // DigitalOcean API v2, POST /v2/droplets, "user_data"
+	// reserve is left for the token and for a longer unit in a later version, so that an upgrade never keeps a pool from healing.
+	reserve = 6 << 10
+)
+
+// UserData returns the cloud-init configuration for a droplet of a pool. stored is the container of the droplet's template, and plain its
+// copy with decrypted secrets. The result contains them, so it must not be stored or logged.
+func UserData(meta *inventory.Meta, p *inventory.Pool, stored, plain *inventory.Container) string {
+	c := configOf(plain)
+	c.Token, c.ReleaseID, c.Wait = Token(meta, p.Name), stored.ReleaseID(), !p.IsReleased(stored)
+	return c.UserData()
+}
+
+// SizeViolation returns a violation if a container with decrypted secrets does not fit into user data, and nil otherwise.
+func SizeViolation(plain *inventory.Container) *inventory.Violation {
+	size := len(configOf(plain).UserData()) + reserve
+	if size <= maxUserData {
+		return nil
+	}
+	return &inventory.Violation{Field: "template.container", Value: fmt.Sprintf("%d bytes", size), Fix: fmt.Sprintf(
+		"exceeds DigitalOcean's limit of 64 KiB for user data: remove about %d bytes from env, secrets or the commands", size-maxUserData)}
+}
+
+func configOf(plain *inventory.Container) *unit.Config {
+	c := &unit.Config{
+		Name: plain.Image, Image: plain.PinnedImage(), Command: plain.Command, Port: plain.Port, Env: plain.Env, Secrets: plain.Secrets,
+		ReleaseCommand: plain.ReleaseCommand, ReleaseSeconds: int(time.Duration(schema.WithDefaults(*plain).ReleaseTimeout).Seconds()),
+	}
+	if r := plain.Credentials(); r != nil {
+		c.Username, c.Password = r.Username, r.Password
+	}
+	return c
+}
