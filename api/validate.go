@@ -66,7 +66,8 @@ func PoolViolations(spec *inventory.PoolSpec, isGiven func(field string) bool) [
 		found = slices.DeleteFunc(found, func(v inventory.Violation) bool { return v.Field == "max" || strings.HasPrefix(v.Field, "template.") })
 	}
 	for i, v := range found {
-		if strings.Contains(v.Field, ".basic_auth") { // it may be a password in place of its hash
+		// basic_auth may have a password in place of its hash.
+		if strings.Contains(v.Field, ".basic_auth") || strings.HasPrefix(v.Field, secretsField+".") {
 			found[i].Value = "***"
 		}
 	}

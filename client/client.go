@@ -60,6 +60,7 @@ func (o *Options) setDefaults() {
 type Client struct {
 	doproxyv1.AccessServiceClient
 	doproxyv1.CloudTokenServiceClient
+	doproxyv1.AppLogServiceClient
 	doproxyv1.ClusterServiceClient
 	doproxyv1.CustomCertificateServiceClient
 	doproxyv1.DropletServiceClient
@@ -103,6 +104,7 @@ func Open(options Options) (*Client, error) {
 	}
 	c.AccessServiceClient, c.ClusterServiceClient = doproxyv1.NewAccessServiceClient(c), doproxyv1.NewClusterServiceClient(c)
 	c.DropletServiceClient, c.NodeServiceClient = doproxyv1.NewDropletServiceClient(c), doproxyv1.NewNodeServiceClient(c)
+	c.AppLogServiceClient = doproxyv1.NewAppLogServiceClient(c)
 	c.CloudTokenServiceClient = doproxyv1.NewCloudTokenServiceClient(c)
 	c.OperationServiceClient, c.PoolServiceClient = doproxyv1.NewOperationServiceClient(c), doproxyv1.NewPoolServiceClient(c)
 	c.CustomCertificateServiceClient = doproxyv1.NewCustomCertificateServiceClient(c)

@@ -40,7 +40,7 @@ type Container struct {
 	ReleaseCommand []string `json:"release_command,omitempty" none:"" check:"argument" twice:"ok"`
 	ReleaseTimeout Duration `json:"release_timeout,omitempty" default:"10m" min:"1s" max:"6h" step:"1s"`
 	// Secrets are environment variables with encrypted values.
-	Secrets map[string]string `json:"secrets,omitempty" none:"" check:"env" most:"200"`
+	Secrets map[string]string `json:"secrets,omitempty" none:"" check:"env" most:"200" file:"secrets_file"`
 }
 
 // Registry holds the credentials for one registry. They are not part of Template.Hash, so rotating them replaces no droplet.
@@ -146,9 +146,10 @@ func (c *Container) Violations() []Violation {
 		fmt.Sprintf("exceeds the limit of %d KiB for env and the commands together: put large values into the image", maxContainerText>>10))
 	all.check(c.ReleaseTimeout == 0 || len(c.ReleaseCommand) > 0, "release_timeout", c.ReleaseTimeout.String(),
 		"has no effect without release_command: remove it")
+	all.checkSecrets(c)
 	if r := c.Registry; r != nil {
 		all.check(r.Password == "" || r.Username != "", "registry.username", "", "is missing: set the user that the password belongs to")
-		all.check(len(r.Password) <= 8<<10, "registry.password", fmt.Sprintf("%d bytes", len(r.Password)), "is too long: at most 8 KiB")
+		all.check(plainSize(r.Password) <= 8<<10, "registry.password", fmt.Sprintf("%d bytes", len(r.Password)), "is too long: at most 8 KiB")
 	}
 	return all
 }

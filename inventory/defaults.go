@@ -56,6 +56,7 @@ var DefaultTTL = schema.Declared[DNSName, int]("ttl", "default")
 // Normalize gives a specification the one form in which it is kept, so that equal ones can be compared.
 func (s *PoolSpec) Normalize() {
 	s.normalizeContainer()
+	s.normalizeWorker()
 	s.Template.NameVariants()
 	s.Backend.normalizeRoutes()
 	if s.Members != nil {

@@ -89,6 +89,9 @@ type Droplet struct {
 	// Boot is set while a container droplet boots.
 	Boot *Boot `json:"boot,omitempty"`
 
+	// Stopped explains why a draining worker has no more work to finish. It is empty until then.
+	Stopped string `json:"stopped,omitempty"`
+
 	// Protected says that the droplet stays until an operator takes the protection
 	// away: no scale-in, no deadline and no delete request ends it.
 	Protected bool `json:"protected,omitempty"`

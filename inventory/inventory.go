@@ -150,6 +150,8 @@ type PoolSpec struct {
 	Rollout *RolloutPolicy `json:"rollout,omitempty"`
 	// Firewall is nil for a pool that admits only the load balancers.
 	Firewall *PoolFirewall `json:"firewall,omitempty"`
+	// Worker pools take no requests. It cannot change after the pool is created.
+	Worker bool `json:"worker,omitempty"`
 	// Members is nil for a pool whose droplets doproxy creates from Template.
 	Members *PoolMembers `json:"members,omitempty" none:"none" changes:"haproxy"`
 }

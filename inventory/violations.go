@@ -37,6 +37,9 @@ func (s *PoolSpec) Violations() []Violation {
 	if s.Backend.TCPPort != 0 {
 		all.checkTCPPool(s)
 	}
+	if s.Worker {
+		all.checkWorker(s)
+	}
 	if s.Template.Container != nil {
 		all.checkContainer(s)
 	}

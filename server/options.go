@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/container"
 	"github.com/doproxy/doproxy/internal/secrets"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -80,6 +81,8 @@ type Options struct {
 	Sealer inventory.Sealer
 	// Secrets encrypts the pools' secrets. Nil protects their key with Sealer alone.
 	Secrets *secrets.Keeper
+	// Units reads the containers' output.
+	Units container.Client
 	// Certificate has the certificate and trusted CAs of the node's TLS listeners. It is nil without such listeners.
 	Certificate *authority.NodeCertificate
 	// OnAuthorities is called when the CA status for the node's report changes. It must not block.

@@ -5,6 +5,7 @@ import (
 
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/accessservice"
+	"github.com/doproxy/doproxy/server/internal/applogservice"
 	"github.com/doproxy/doproxy/server/internal/cloudtokenservice"
 	"github.com/doproxy/doproxy/server/internal/clusterservice"
 	"github.com/doproxy/doproxy/server/internal/dropletservice"
@@ -57,6 +58,7 @@ func (s *Server) buildServices(o *Options, store *txn.Store) {
 		{&pb.StoreService_ServiceDesc, s.storeRPCs},
 		{&pb.AccessService_ServiceDesc, s.accessRPCs},
 		{&pb.CloudTokenService_ServiceDesc, &cloudtokenservice.Service{Store: store, Tokens: o.CloudTokens}},
+		{&pb.AppLogService_ServiceDesc, &applogservice.Service{Store: store, Units: o.Units}},
 		{&pb.OperationService_ServiceDesc, s.operationRPCs},
 		{&pb.StatisticsService_ServiceDesc, cmp.Or[pb.StatisticsServiceServer](o.Statistics, pb.UnimplementedStatisticsServiceServer{})},
 	}

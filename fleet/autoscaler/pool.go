@@ -78,6 +78,9 @@ func (p *pool) decide(v control.View, record *inventory.Pool, isHeld bool) bool 
 		p.history, p.measured = p.next, v.Now
 		p.measurement = p.load.measure(v.State, v.Now)
 		p.measurement.external = p.external.loads(v.Now)
+		if record.Worker {
+			p.measurement = workerMeasurement(record, p.measurement.external)
+		}
 		isMeasured = true
 	case !p.unwritten:
 		return false
@@ -112,6 +115,16 @@ func (p *pool) decide(v control.View, record *inventory.Pool, isHeld bool) bool 
 		p.learn(v.State, record, composition, v.Now)
 	}
 	return true
+}
+
+// workerMeasurement ignores the nodes' samples, which count requests. Metrics of droplets are zero, not missing, in an empty pool.
+func workerMeasurement(record *inventory.Pool, loads []inventory.ScalingLoad) measurement {
+	for i, l := range loads {
+		if l.Metric != inventory.MetricPrometheus && record.Desired == 0 {
+			loads[i] = inventory.ScalingLoad{Metric: l.Metric, Capacity: l.Capacity}
+		}
+	}
+	return measurement{external: loads}
 }
 
 // headroom returns how many more droplets the operator's limits allow, and which limit allows no more; empty is none.

@@ -365,7 +365,8 @@ func (a *agent) newServer(local server.Local, trail *audit.Trail) (*server.Serve
 		Mirror: a.mirror, Journal: a.journal, Local: local, Logger: a.logger, Target: ingress.Target,
 		StoreName: a.cfg.Store, Conditions: a.conditions, Webhooks: a.webhooks, Trail: trail, Quotas: a.metrics.quotas,
 		Roles: a.cfg.API.Roles, Worker: a.cfg.HAProxy.Global.User, Statistics: a.statistics, Registry: a.o.Registry,
-		PageURL: a.pageURL(), Certificate: a.o.Certificate, OnAuthorities: a.reporter.SetAuthorities, Sealer: a.sealer(), Secrets: a.secrets,
+		PageURL: a.pageURL(), Certificate: a.o.Certificate, OnAuthorities: a.reporter.SetAuthorities, Sealer: a.sealer(),
+		Secrets: a.secrets, Units: a.o.Units,
 		VerifyConditions: append([]inventory.EventType{failover.EventUnavailable, EventTokenMissingScopes}, certificates.VerifyConditions...),
 	}
 	if len(a.cfg.Token) > 0 {

@@ -22,6 +22,7 @@ import (
 	"github.com/doproxy/doproxy/internal/incident"
 	"github.com/doproxy/doproxy/internal/project"
 	"github.com/doproxy/doproxy/internal/shift"
+	"github.com/doproxy/doproxy/internal/worker"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/node"
 	"github.com/doproxy/doproxy/restart"
@@ -163,6 +164,7 @@ func (a *agent) lead(ctx context.Context, term election.Term) error {
 		Node: a.cfg.Node, Keys: a.keys, Mirror: a.mirror, Budget: &a.budget, Journal: a.journal,
 		Logger: a.logger, Metrics: a.metrics.control, Wall: a.o.Now,
 	}, droplets, entry, sizes, templates, sites, restarts, webhooks, a.balancers(cloud),
+		a.secrets.Controller(), worker.New(a.keys, a.o.Units),
 		failover.New(cloud, members.Members),
 		incident.NewTracker(a.keys, a.health), incident.NewHeartbeat(a.health, a.webhooks.Ping),
 		firewall.New(a.keys, account), project.New(account), shift.New(a.keys))

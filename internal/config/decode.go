@@ -35,9 +35,10 @@ type decoder struct {
 
 // namedText is a text that stands in another file.
 type namedText struct {
-	key, file string  // the key that names the file
-	field     string  // the key that the text could have stood at
-	text      *string // where it belongs
+	key, file string             // the key that names the file
+	field     string             // the key that the text could have stood at
+	text      *string            // where it belongs
+	variables *map[string]string // in place of text, for an env file
 }
 
 // decode fills the struct that v points to with a document. It returns the texts that others files have.
@@ -208,7 +209,9 @@ func (d *decoder) mapping(path string, n *yaml.Node, v reflect.Value, depth int)
 		}
 		into := v.FieldByIndex(f.Index)
 		if f.isFile {
-			t := namedText{key: at, field: join(path, f.Name), text: into.Addr().Interface().(*string)}
+			t := namedText{key: at, field: join(path, f.Name)}
+			t.text, _ = reflect.TypeAssert[*string](into.Addr())
+			t.variables, _ = reflect.TypeAssert[*map[string]string](into.Addr())
 			d.value(at, value, reflect.ValueOf(&t.file).Elem(), new(schema.Field), depth+1)
 			d.texts = append(d.texts, t)
 			return

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/envfile"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -76,7 +77,9 @@ func (r *resolver) readTexts(texts []namedText) {
 			continue
 		case r.has(t.field + "_source"):
 			r.addf(t.field+"_source", "conflicts with %s: set only one", t.key[strings.LastIndex(t.key, ".")+1:])
-		case *t.text != "":
+		case t.variables != nil && len(*t.variables) == 0:
+			*t.variables = r.envFile(t.key, t.file)
+		case t.variables != nil, *t.text != "":
 			r.addf(t.key, "%s conflicts with %s: set only one", show(t.file), t.field[strings.LastIndex(t.field, ".")+1:])
 		case strings.HasSuffix(t.field, "user_data"):
 			*t.text = r.userDataFile(t.key, t.file)
@@ -86,6 +89,16 @@ func (r *resolver) readTexts(texts []namedText) {
 		}
 		r.fileKeys[t.field] = t.key
 	}
+}
+
+// envFile returns the variables in the file that a key names.
+func (r *resolver) envFile(key, name string) map[string]string {
+	data, ok := r.contents(key, name)
+	variables, err := envfile.Parse(data)
+	if ok && err != nil {
+		r.addf(key, "%s: %v", show(r.path(name)), err)
+	}
+	return variables
 }
 
 // warnUnused warns of what a pool says of its variants without effect.

@@ -15,16 +15,9 @@ import (
 // RegistryPassword is the name under which a registry's password is encrypted. No environment variable can have it.
 const RegistryPassword = "registry.password"
 
-const (
-	// prefix starts an encrypted value. The key's ID, a colon and the ciphertext in base64 follow.
-	prefix = "doproxy-encrypted:"
-	// overhead is the size of AES-GCM's nonce and tag.
-	overhead = 12 + 16
-)
-
 // parse splits an encrypted value. id is empty for plain text.
 func parse(text string) (id string, ciphertext []byte) {
-	rest, ok := strings.CutPrefix(text, prefix)
+	rest, ok := strings.CutPrefix(text, inventory.EncryptedPrefix)
 	if !ok {
 		return "", nil
 	}
@@ -37,14 +30,6 @@ func parse(text string) (id string, ciphertext []byte) {
 func IsEncrypted(text string) bool {
 	id, _ := parse(text)
 	return id != ""
-}
-
-// Size returns the length of a value's plain text.
-func Size(text string) int {
-	if id, ciphertext := parse(text); id != "" {
-		return len(ciphertext) - overhead
-	}
-	return len(text)
 }
 
 // Values returns a container's secrets and its registry password, by name. c may be nil.
@@ -133,7 +118,7 @@ func (k *Keeper) Seal(ctx context.Context, st *inventory.State, pool string, c *
 			}
 		}
 		ciphertext, err := inventory.EncryptKey(key, []byte(text), pool+"/"+name)
-		return prefix + keyID(key) + ":" + base64.RawStdEncoding.EncodeToString(ciphertext), err
+		return inventory.EncryptedPrefix + keyID(key) + ":" + base64.RawStdEncoding.EncodeToString(ciphertext), err
 	})
 }
 

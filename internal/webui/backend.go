@@ -15,6 +15,9 @@ type fact struct{ Label, Text string }
 
 func (c poolCard) routes() (all []string) {
 	spec := api.SpecFromProto(c.Pool)
+	if spec.Worker {
+		return []string{"none (worker pool)"}
+	}
 	if spec.Backend.TargetOnly {
 		return []string{"only through traffic splits"}
 	}

@@ -92,6 +92,7 @@ func newRecorder() *recorder {
 	pb.RegisterMemberServiceServer(r, pb.UnimplementedMemberServiceServer{})
 	pb.RegisterRouteServiceServer(r, pb.UnimplementedRouteServiceServer{})
 	pb.RegisterStatisticsServiceServer(r, pb.UnimplementedStatisticsServiceServer{})
+	pb.RegisterAppLogServiceServer(r, pb.UnimplementedAppLogServiceServer{})
 	pb.RegisterCloudTokenServiceServer(r, pb.UnimplementedCloudTokenServiceServer{})
 	pb.RegisterOperationServiceServer(r, pb.UnimplementedOperationServiceServer{})
 	pb.RegisterPoolServiceServer(r, pb.UnimplementedPoolServiceServer{})

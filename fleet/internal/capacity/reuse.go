@@ -71,6 +71,9 @@ func reopenRollout(p *draft.Proposal, m *draft.Droplet) {
 
 // reuseOrder returns the eligible droplets, most recently drained first.
 func reuseOrder(p *draft.Pool, mayReturn func(*draft.Pool, *draft.Droplet) bool) []*draft.Droplet {
+	if p.Record().Worker { // it may have received SIGTERM
+		return nil
+	}
 	var all []*draft.Droplet
 	for _, m := range p.Droplets() {
 		if mayReturn(p, m) {

@@ -58,7 +58,7 @@ func evict(p *draft.Proposal, m *draft.Droplet, reason inventory.DropletReason, 
 	case p.MayServeUnseen(m):
 		p.SetPhase(m, inventory.Draining, reason, message)
 	case m.State() == observe.Creating, m.State() == observe.Gone, !observe.HasAddress(d),
-		d.Phase == inventory.Booting && !p.MayServe(m):
+		d.Phase == inventory.Booting && !p.MayServe(m) && !p.Record().Worker: // a worker takes jobs before it is healthy
 		p.SetPhase(m, inventory.Deleting, reason, message)
 	default:
 		p.SetPhase(m, inventory.Draining, reason, message)

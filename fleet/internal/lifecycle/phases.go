@@ -113,7 +113,7 @@ func (pr *poolReconciler) removeBooting(m *draft.Droplet, reason inventory.Dropl
 	pr.pool.WriteWithPool(m)
 }
 
-// advanceDraining waits until no session is left, up to the deadline.
+// advanceDraining waits until no session is left, or a worker has stopped, up to the deadline.
 func (pr *poolReconciler) advanceDraining(m *draft.Droplet) {
 	p := pr.pool
 	if pr.view.MayBeRestored(m.Droplet) {
@@ -126,7 +126,9 @@ func (pr *poolReconciler) advanceDraining(m *draft.Droplet) {
 	isAwaited := p.Stored().Backend.StickyCookie != "" && !pr.view.Nodes.HasQuorum(m.Droplet, inventory.Down) &&
 		!pr.view.State.IsFaulty(m.Droplet)
 	isDrained := !observe.HasAddress(m.Droplet) && !pr.view.Nodes.IsHeld(m.Droplet) || !isAwaited && pr.view.Nodes.IsDrained(m.Droplet)
-	if isDrained && (observe.HasAddress(m.Droplet) || p.MayServeUnseen(m)) {
+	if p.Stored().Worker {
+		isDrained = (m.Stopped != "" || !observe.HasAddress(m.Droplet)) && !pr.view.Nodes.IsHeld(m.Droplet)
+	} else if isDrained && (observe.HasAddress(m.Droplet) || p.MayServeUnseen(m)) {
 		if unresponsive := pr.view.UnresponsiveNodes(within); len(unresponsive) > 0 {
 			isDrained = false
 			pr.notes.WakeAt(unresponsive[0].Until)
@@ -138,7 +140,7 @@ func (pr *poolReconciler) advanceDraining(m *draft.Droplet) {
 	switch {
 	case isDrained:
 		p.SetPhase(m, inventory.Deleting, m.ReasonType, m.Reason)
-		p.SetMessage(m, "all sessions have closed")
+		p.SetMessage(m, cmp.Or(m.Stopped, "all sessions have closed"))
 	case !pr.view.Now.Before(deadline):
 		p.SetPhase(m, inventory.Deleting, m.ReasonType, m.Reason)
 		p.SetMessage(m, fmt.Sprintf("drain deadline of %s exceeded", within))

@@ -58,6 +58,12 @@ func analyzeCanary(p *draft.Proposal, evidence *Evidence) {
 	}
 	p.Notes.WakeAt(p.View.Now.Add(analysisInterval))
 	result := h.Judge(*policy, p.View.Now)
+	if p.Record().Worker { // it has no requests to compare, and failOnCrashes fails it
+		result.Measures, result.Verdict = nil, inventory.VerdictPending
+		if p.View.Now.Sub(h.Since) >= time.Duration(policy.Duration) {
+			result.Verdict = inventory.VerdictPassed
+		}
+	}
 	if result.Verdict == inventory.VerdictPassed && hasOpenCrash(p.Pool) { // a canary that is down gets no requests that could fail
 		result.Verdict = inventory.VerdictPending
 	}

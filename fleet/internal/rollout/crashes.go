@@ -95,7 +95,8 @@ func observeCrashes(p *draft.Pool) map[string]inventory.Crash {
 			}
 			deadline := p.View.Deadline(c.Since, time.Duration(p.Healing.UnhealthyAfter))
 			p.Notes.WakeAt(deadline)
-			c.IsFatal = c.Count >= crashLoop || !p.View.Now.Before(deadline)
+			isWorkerCanary := p.Record().Worker && p.Rollout().Phase == inventory.RolloutCanary // a restart is its only symptom
+			c.IsFatal = isWorkerCanary || c.Count >= crashLoop || !p.View.Now.Before(deadline)
 		}
 		if c.Count > 0 {
 			crashes[d.Name] = c

@@ -28,22 +28,28 @@ func logsCommand(c *session.CLI) *cobra.Command {
 	var pool string
 	var statuses []string
 	var lines int
+	var isApp bool
 	req := &doproxyv1.GetAccessLogRequest{}
 	cmd := &cobra.Command{
 		Use: "logs", GroupID: command.GroupCluster,
-		Short: "Show or follow the access log of all load balancers",
+		Short: "Show or follow the access log, or the application's output",
 		Long: `Show recent requests from all load balancers, oldest first. Each keeps about 3,000 in memory.
 Busy pools log every 5xx response and a sample of the rest, or everything while you follow them.
 
 Columns: time, load balancer, client, pool, droplet, status, duration, method, path, and why
-the request ended early. Requires the operator role.`,
-		Example: "  doproxy logs -f\n  doproxy logs --pool web --status 5xx\n  doproxy logs -f --client 203.0.113.0/24 --path /api -o json",
+the request ended early. Requires the operator role.
+
+With --app, show the output of a pool's containers instead, with secrets masked. --lines
+counts per droplet, and --follow includes droplets that start later.`,
+		Example: "  doproxy logs -f\n  doproxy logs --app --pool web -f\n" +
+			"  doproxy logs --pool web --status 5xx\n  doproxy logs -f --client 203.0.113.0/24 --path /api -o json",
 	}
 	flags := cmd.Flags()
-	flags.BoolVarP(&req.Follow, "follow", "f", false, "stream new requests until Ctrl-C")
-	flags.IntVarP(&lines, "lines", "n", 100, "number of recent requests to show")
-	flags.StringVar(&pool, "pool", "", "only requests to this pool")
-	flags.StringVar(&req.Droplet, "droplet", "", "only requests to the droplet with this hostname")
+	flags.BoolVarP(&req.Follow, "follow", "f", false, "stream new lines until Ctrl-C")
+	flags.BoolVar(&isApp, "app", false, "show the containers' output instead of requests")
+	flags.IntVarP(&lines, "lines", "n", 100, "number of recent lines to show")
+	flags.StringVar(&pool, "pool", "", "only this pool")
+	flags.StringVar(&req.Droplet, "droplet", "", "only the droplet with this hostname")
 	flags.StringSliceVar(&statuses, "status", nil, "only these status codes or classes, such as 404,5xx")
 	flags.StringVar(&req.Path, "path", "", "only paths with this prefix")
 	flags.StringVar(&req.Client, "client", "", "only requests from this IP address or network")
@@ -53,6 +59,9 @@ the request ended early. Requires the operator role.`,
 			return clierr.Usagef("--lines %d is out of range: use 0 to %d", lines, maxLogLines)
 		}
 		req.Pool, req.Status, req.Limit = output.PoolName(pool), strings.Join(statuses, ","), int32(lines)
+		if isApp {
+			return runAppLogs(s, req)
+		}
 		return runLogs(s, req)
 	})
 	return cmd
@@ -74,7 +83,14 @@ func runLogs(s *session.Session, req *doproxyv1.GetAccessLogRequest) error {
 	switch {
 	case req.Follow:
 		req.Cursor, req.Limit = res.GetCursor(), maxLogLines
-		return followLogs(p, req)
+		return followLogs(s, func(ctx context.Context) error {
+			res, err := s.GetAccessLog(ctx, req)
+			if err == nil {
+				req.Cursor = res.GetCursor()
+				p.print(res)
+			}
+			return err
+		})
 	case res.GetSampled():
 		s.Noticef("busy pools log only a sample of their responses below 500: use --follow to see all")
 	case len(res.GetEntries()) == 0:
@@ -84,8 +100,8 @@ func runLogs(s *session.Session, req *doproxyv1.GetAccessLogRequest) error {
 }
 
 // followLogs polls for new entries. The cursor is valid on every node, so a reconnect neither skips nor repeats any.
-func followLogs(p *logPrinter, req *doproxyv1.GetAccessLogRequest) error {
-	s, isRetrying := p.s, false
+func followLogs(s *session.Session, poll func(context.Context) error) error {
+	isRetrying := false
 	retry := client.Retry{Repeat: true, Persist: true, Forever: true, Notify: func(err error, _ time.Duration) {
 		if !isRetrying {
 			s.Noticef("logs: %s; retrying", (&clierr.Failure{Err: err}).Error())
@@ -94,13 +110,11 @@ func followLogs(p *logPrinter, req *doproxyv1.GetAccessLogRequest) error {
 	}}
 	err := s.Try(s.Ctx, retry, func(ctx context.Context, contact func()) error {
 		for tick := time.Tick(logPollInterval); s.Out.Err() == nil; {
-			res, err := s.GetAccessLog(ctx, req)
-			if err != nil {
+			if err := poll(ctx); err != nil {
 				return err
 			}
 			contact()
-			req.Cursor, isRetrying = res.GetCursor(), false
-			p.print(res)
+			isRetrying = false
 			select {
 			case <-ctx.Done():
 				return ctx.Err()

@@ -310,7 +310,9 @@ type Pool struct {
 	// Why new container droplets do not start, if they do not. Set by GetStatus, GetPool and ListPools.
 	StartFailure *StartFailure `protobuf:"bytes,70,opt,name=start_failure,json=startFailure,proto3" json:"start_failure,omitempty"`
 	// Existing servers to balance, instead of a template.
-	Members       *PoolMembers `protobuf:"bytes,60,opt,name=members,proto3" json:"members,omitempty"`
+	Members *PoolMembers `protobuf:"bytes,60,opt,name=members,proto3" json:"members,omitempty"`
+	// The pool takes no requests, like a queue worker. It cannot be changed later.
+	Worker        bool `protobuf:"varint,75,opt,name=worker,proto3" json:"worker,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -616,6 +618,13 @@ func (x *Pool) GetMembers() *PoolMembers {
 		return x.Members
 	}
 	return nil
+}
+
+func (x *Pool) GetWorker() bool {
+	if x != nil {
+		return x.Worker
+	}
+	return false
 }
 
 // Selects existing servers, which doproxy never creates, changes or deletes.
@@ -6185,7 +6194,7 @@ var File_doproxy_v1_resources_proto protoreflect.FileDescriptor
 const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\n" +
 	"\x1adoproxy/v1/resources.proto\x12\n" +
-	"doproxy.v1\x1a\x1cdoproxy/v1/autoscaling.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xac\x10\n" +
+	"doproxy.v1\x1a\x1cdoproxy/v1/autoscaling.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc9\x10\n" +
 	"\x04Pool\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12/\n" +
 	"\x0fhostname_prefix\x18\x02 \x01(\tB\x06\xe0A\x01\xe0A\x05R\x0ehostnamePrefix\x12\"\n" +
@@ -6230,7 +6239,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\bfirewall\x18( \x01(\v2\x18.doproxy.v1.PoolFirewallB\x03\xe0A\x01R\bfirewall\x12C\n" +
 	"\x0ftraffic_problem\x182 \x01(\v2\x15.doproxy.v1.ConditionB\x03\xe0A\x03R\x0etrafficProblem\x12B\n" +
 	"\rstart_failure\x18F \x01(\v2\x18.doproxy.v1.StartFailureB\x03\xe0A\x03R\fstartFailure\x126\n" +
-	"\amembers\x18< \x01(\v2\x17.doproxy.v1.PoolMembersB\x03\xe0A\x01R\amembers:,\xeaA)\n" +
+	"\amembers\x18< \x01(\v2\x17.doproxy.v1.PoolMembersB\x03\xe0A\x01R\amembers\x12\x1b\n" +
+	"\x06worker\x18K \x01(\bB\x03\xe0A\x01R\x06worker:,\xeaA)\n" +
 	"\fdoproxy/Pool\x12\fpools/{pool}*\x05pools2\x04poolB\n" +
 	"\n" +
 	"\b_desired\"G\n" +

@@ -39,6 +39,10 @@ func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory
 		}
 	case serving == 0 && (!isFailing || p.StartsOnDemand()) && isStarting(st, p, now):
 		return found(inventory.EventPoolEmpty, "no droplet is serving yet", "")
+	case p.Worker && serving == unhealthy:
+		return found(inventory.EventPoolDown, "no worker is running", "see `doproxy logs --app --pool "+p.Name+"`")
+	case p.Worker && unhealthy > 0:
+		return found(inventory.EventPoolDegraded, fmt.Sprintf("%d of %d workers are not running", unhealthy, serving), "")
 	case serving == unhealthy && isBypassed(st, p):
 		return found(inventory.EventPoolDegraded, "no droplet is healthy, but other pools serve all clients", inspect)
 	case serving == unhealthy:

@@ -1,0 +1,70 @@
+package clustercmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
+	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+const maxAppLogLines = 1000
+
+// runAppLogs shows the containers' output. flags holds the options that it shares with the access log.
+func runAppLogs(s *session.Session, flags *doproxyv1.GetAccessLogRequest) error {
+	switch {
+	case flags.GetStatus()+flags.GetPath()+flags.GetClient() != "":
+		return clierr.Usagef("--status, --path and --client filter requests: omit them, or --app")
+	case flags.GetLimit() > maxAppLogLines:
+		return clierr.Usagef("--lines %d is out of range: use 0 to %d with --app", flags.GetLimit(), maxAppLogLines)
+	}
+	req := &doproxyv1.GetAppLogRequest{Pool: flags.GetPool(), Droplet: flags.GetDroplet(), Limit: &flags.Limit}
+	var last *doproxyv1.GetAppLogResponse
+	poll := func(ctx context.Context) error {
+		res, err := s.GetAppLog(ctx, req)
+		if err != nil {
+			return err
+		}
+		for _, droplet := range slices.Sorted(maps.Keys(res.GetErrors())) {
+			if last.GetErrors()[droplet] == "" {
+				s.Warnf("%s: %s", droplet, res.GetErrors()[droplet])
+			}
+		}
+		for _, e := range res.GetEntries() {
+			printAppLine(s, e)
+		}
+		last, req.Cursor = res, res.GetCursor()
+		return nil
+	}
+	switch err := poll(s.Ctx); {
+	case err != nil:
+		return s.Fail(err)
+	case last.GetDroplets() == 0 && len(last.GetErrors()) > 0 && !flags.GetFollow():
+		return s.Fail(errors.New("no droplet responded"), "check `doproxy status`")
+	case len(last.GetEntries()) == 0 && flags.GetLimit() > 0:
+		s.Noticef("no container has written any output yet")
+	}
+	if flags.GetFollow() {
+		return followLogs(s, poll)
+	}
+	return nil
+}
+
+func printAppLine(s *session.Session, e *doproxyv1.AppLogEntry) {
+	if s.Format == "json" {
+		_ = output.WriteJSONLine(s.Out, output.ProtoJSON(e))
+		return
+	}
+	e = output.Sanitized(e)
+	at := e.GetTime().AsTime()
+	origin := at.Format("2006-01-02T15:04:05.000Z") + " " + e.GetDroplet()
+	if s.Format == "table" {
+		origin = s.Style.Dim(at.In(s.Options.Now().Location()).Format("15:04:05.000") + " " + e.GetDroplet())
+	}
+	s.Print(fmt.Sprintln(origin, e.GetText()))
+}

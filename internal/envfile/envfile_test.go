@@ -1,0 +1,44 @@
+package envfile_test
+
+import (
+	"maps"
+	"strings"
+	"testing"
+
+	"github.com/doproxy/doproxy/internal/envfile"
+)
+
+func TestParse(t *testing.T) {
+	got, err := envfile.Parse([]byte("\ufeff# comment\r\n\r\nexport URL = postgres://a:b#c@db/x?y=z # comment\r\n" + `HASH=$2b$10$ABC
+EMPTY=
+COMMENTED= # nothing
+COLOR=#fff
+ESCAPED="a\nb \"c\" \\n ${HOME} # d" # comment
+PEM='one\n
+two
+'
+JSON={"a": "b"}`))
+	want := map[string]string{
+		"URL": "postgres://a:b#c@db/x?y=z", "HASH": "$2b$10$ABC", "EMPTY": "", "COMMENTED": "", "COLOR": "#fff",
+		"ESCAPED": "a\nb \"c\" \\n ${HOME} # d", "PEM": "one\\n\ntwo\n", "JSON": `{"a": "b"}`,
+	}
+	if err != nil || !maps.Equal(got, want) {
+		t.Errorf("got %q, %v; want %q", got, err, want)
+	}
+}
+
+func TestErrorsOmitValues(t *testing.T) {
+	for text, want := range map[string]string{
+		"A='1\n2'\nhunter2":  "line 3 is not NAME=value",
+		"1A=hunter2":         "line 1 is not NAME=value",
+		"A=\"hunter2\nB=1":   "line 1 has a value that starts with a quote",
+		"A='hunter2'x":       "line 1 has a value that starts with a quote",
+		"A=hunter2\n\nA=two": "line 3 sets A again",
+		"A=hunter2\xff":      "not UTF-8",
+		"# hunter2":          "no variables",
+	} {
+		if _, err := envfile.Parse([]byte(text)); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter") {
+			t.Errorf("%q: got %v, want %q", text, err, want)
+		}
+	}
+}

@@ -1,0 +1,48 @@
+package inventory
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+
+	"github.com/doproxy/doproxy/inventory/schema"
+)
+
+// workerBackend has no routes, and checks the droplet's status unit. That fails for at least five seconds after the container exits, so
+// two checks notice every restart.
+var workerBackend = Backend{TargetOnly: true, HealthPort: 7439, HealthPath: "/health", Fall: 2}
+
+// workerOptions are the backend options that a worker pool may set freely.
+var workerOptions = []string{"port", "check_interval", "fall", "rise", "remote_address", "variables"}
+
+func (s *PoolSpec) normalizeWorker() {
+	if b := &s.Backend; s.Worker {
+		b.TargetOnly, b.Fall = true, cmp.Or(b.Fall, workerBackend.Fall)
+		b.HealthPort, b.HealthPath = cmp.Or(b.HealthPort, workerBackend.HealthPort), cmp.Or(b.HealthPath, workerBackend.HealthPath)
+	}
+}
+
+// checkWorker rejects the settings that need requests.
+func (all *violations) checkWorker(s *PoolSpec) {
+	const fix = "does not apply to a worker pool, which takes no requests: remove it"
+	all.check(s.Template.Container != nil, "worker", true,
+		"requires template.container: set it, or use backend.target_only for droplets with their own health endpoint")
+	for _, f := range schema.Of(reflect.TypeFor[Backend]()) {
+		given, implied := reflect.ValueOf(s.Backend).FieldByIndex(f.Index), reflect.ValueOf(workerBackend).FieldByIndex(f.Index)
+		isAllowed := slices.Contains(workerOptions, f.Name) || reflect.DeepEqual(given.Interface(), implied.Interface())
+		all.check(given.IsZero() || isAllowed, "backend."+f.Name, "", fix)
+	}
+	if r := s.Rollout; r != nil && r.Canary != nil {
+		all.check(r.Canary.MinRequests == 0, "rollout.canary.min_requests", r.Canary.MinRequests, fix)
+	}
+	a := s.Autoscaling
+	if a == nil {
+		return
+	}
+	const useMetrics = fix + ", and use autoscaling.metrics of type cpu or prometheus"
+	all.check(a.RequestsPerSecond == 0, "autoscaling.requests_per_second", a.RequestsPerSecond, useMetrics)
+	all.check(a.Concurrency == 0, "autoscaling.concurrency", a.Concurrency, useMetrics)
+	canWake := len(a.Schedules) > 0 || slices.ContainsFunc(a.Metrics, func(m ScalingMetric) bool { return m.Type == MetricPrometheus })
+	all.check(!s.StartsOnDemand() || canWake, "min", s.Min,
+		"must be 1 or more: only a prometheus metric or a schedule can scale a worker pool up from zero")
+}

@@ -1,0 +1,158 @@
+// Package applogservice implements AppLogService.
+package applogservice
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/container"
+	"github.com/doproxy/doproxy/internal/container/unit"
+	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/phrase"
+	"github.com/doproxy/doproxy/server/internal/scope"
+	"github.com/doproxy/doproxy/server/internal/txn"
+)
+
+const (
+	defaultLines = 100
+	// readTimeout is how long an unresponsive droplet delays the output of the others.
+	readTimeout        = 2 * time.Second
+	maxConcurrentReads = 100
+	// maxResponseBytes keeps a response below gRPC's default limit. Each line counts lineOverhead for its time and framing.
+	maxResponseBytes = 3 << 20
+	lineOverhead     = 32
+)
+
+// Service implements pb.AppLogServiceServer.
+type Service struct {
+	pb.UnimplementedAppLogServiceServer
+
+	Store *txn.Store
+	Units container.Client
+}
+
+// reading is one droplet's part of a response.
+type reading struct {
+	page unit.LogPage
+	err  error
+}
+
+// GetAppLog implements pb.AppLogServiceServer. Its cursor is a URL query of each droplet's own cursor, so nodes keep no state.
+func (s *Service) GetAppLog(ctx context.Context, req *pb.GetAppLogRequest) (*pb.GetAppLogResponse, error) {
+	lines := defaultLines
+	if req.Limit != nil {
+		lines = int(req.GetLimit())
+	}
+	if lines < 0 || lines > unit.MaxLines {
+		return nil, api.Invalid("limit", lines, "must be 0 to "+strconv.Itoa(unit.MaxLines))
+	}
+	cursors, err := url.ParseQuery(req.GetCursor())
+	if err != nil {
+		return nil, api.Invalid("cursor", "", "is malformed: send that of the previous response")
+	}
+	if len(cursors) > 0 { // a droplet without a cursor is new, so all of its output follows
+		lines = unit.MaxLines
+	}
+	st, err := s.Store.State()
+	if err != nil {
+		return nil, err
+	}
+	droplets, err := s.selectDroplets(scope.Visible(ctx, st), req)
+	if err != nil {
+		return nil, err
+	}
+	readings := make([]reading, len(droplets))
+	var reads errgroup.Group
+	reads.SetLimit(maxConcurrentReads)
+	for i, d := range droplets {
+		reads.Go(func() error {
+			readings[i] = s.read(ctx, container.TargetOf(st, d), cursors.Get(d.Name), lines, maxResponseBytes/len(droplets), len(d.Name))
+			return nil
+		})
+	}
+	_ = reads.Wait() // errors are per droplet
+	return merge(droplets, readings), nil
+}
+
+// selectDroplets returns the droplets that a request names. st has only the caller's pools.
+func (s *Service) selectDroplets(st *inventory.State, req *pb.GetAppLogRequest) (droplets []*inventory.Droplet, err error) {
+	var name string
+	if req.GetPool() != "" {
+		if name, err = api.ParsePool("pool", req.GetPool()); err != nil {
+			return nil, err
+		}
+	}
+	switch d := st.Droplets.Get(req.GetDroplet()); {
+	case d != nil && (name == "" || name == d.Pool):
+		name, droplets = d.Pool, []*inventory.Droplet{d}
+	case req.GetDroplet() != "":
+		return nil, api.Invalid("droplet", req.GetDroplet(), "does not exist, was deleted or is in another pool: see `doproxy print`")
+	case name == "":
+		names := slices.Sorted(st.Pools.Keys())
+		if len(names) != 1 {
+			return nil, api.Invalid("pool", "", "is missing: name one of the pools ("+phrase.ShortList(names)+") or a droplet")
+		}
+		name = names[0]
+		fallthrough
+	default:
+		droplets = st.PoolDroplets(name)
+	}
+	p, err := s.Store.FindPool(st, name, "")
+	if err == nil && p.Template.Container == nil {
+		err = api.Invalid("pool", name, "has no template.container, so doproxy cannot read its application's output: use SSH")
+	}
+	return droplets, err
+}
+
+// read returns the lines after a cursor, or the last ones without it. Of more than maxBytes, it drops the oldest.
+func (s *Service) read(ctx context.Context, t container.Target, cursor string, lines, maxBytes, nameBytes int) (r reading) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	if cursor == "" {
+		r.page, r.err = s.Units.Tail(ctx, t, unit.AppLog, lines)
+	} else {
+		r.page, r.err = s.Units.After(ctx, t, unit.AppLog, cursor)
+	}
+	if r.err != nil {
+		r.page = unit.LogPage{Cursor: cursor}
+	}
+	for i, line := range slices.Backward(r.page.Lines) {
+		if maxBytes -= len(line.Text) + nameBytes + lineOverhead; maxBytes < 0 {
+			r.page.Lines, r.page.Dropped = r.page.Lines[i+1:], r.page.Dropped+i+1
+			break
+		}
+	}
+	return r
+}
+
+func merge(droplets []*inventory.Droplet, readings []reading) *pb.GetAppLogResponse {
+	res := &pb.GetAppLogResponse{Errors: map[string]string{}}
+	cursors := url.Values{"_": {""}} // an empty pool has a cursor too
+	for i, d := range droplets {
+		r := &readings[i]
+		cursors.Set(d.Name, r.page.Cursor)
+		switch {
+		case r.err == nil:
+			res.Droplets++
+		case d.Phase == inventory.Serving:
+			res.Errors[d.Name] = r.err.Error()
+		}
+		if r.page.Dropped > 0 {
+			res.Errors[d.Name] = fmt.Sprintf("%d lines were skipped, because there is too much output", r.page.Dropped)
+		}
+		for _, line := range r.page.Lines {
+			res.Entries = append(res.Entries, &pb.AppLogEntry{Time: api.Timestamp(line.Time), Droplet: d.Name, Text: line.Text})
+		}
+	}
+	slices.SortStableFunc(res.Entries, func(a, b *pb.AppLogEntry) int { return a.GetTime().AsTime().Compare(b.GetTime().AsTime()) })
+	res.Cursor = cursors.Encode()
+	return res
+}
