@@ -19,7 +19,7 @@ var phases = map[inventory.Phase]pb.Phase{
 func (r *Reports) Droplet(d *inventory.Droplet) *pb.Droplet {
 	m := &pb.Droplet{
 		Name:              DropletName(d.Pool, d.Name),
-		Hostname:          d.Name,
+		Hostname:          Hostname(d),
 		Pool:              PoolName(d.Pool),
 		Phase:             phases[d.Phase], // unspecified for one that this program does not know
 		PhaseTime:         Timestamp(d.Since),
@@ -51,6 +51,15 @@ func (r *Reports) Droplet(d *inventory.Droplet) *pb.Droplet {
 	if d.Boot != nil && d.Phase == inventory.Booting {
 		m.BootMessage = d.Boot.Message
 	}
+	if u := d.Upstream; u != nil {
+		m.Status = StatusMember
+		if u.Tag == "" {
+			m.Id = 0
+		}
+		if u.IsRemoved {
+			m.ReasonType = string(inventory.ReasonRemoved)
+		}
+	}
 	if d.Replaces != "" {
 		m.Replaces = DropletName(d.Pool, d.Replaces)
 	}
@@ -59,6 +68,17 @@ func (r *Reports) Droplet(d *inventory.Droplet) *pb.Droplet {
 			Reason: d.Ejection.Reason}
 	}
 	return m
+}
+
+// StatusMember is the status of an existing server in a pool with members.
+const StatusMember = "member"
+
+// Hostname returns the name by which users know a droplet or a member.
+func Hostname(d *inventory.Droplet) string {
+	if d.Upstream != nil {
+		return d.Upstream.Name
+	}
+	return d.Name
 }
 
 func addressToProto(a netip.Addr) string {

@@ -3,6 +3,8 @@ package api
 import (
 	"fmt"
 
+	"google.golang.org/grpc/codes"
+
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -10,6 +12,14 @@ import (
 func SurplusProtected(pool string, wanted, kept int32) error {
 	return OperationStopped(pool, fmt.Sprintf("the desired size is %d, but %d droplets remain because they are protected from deletion: "+
 		"run `doproxy unprotect NAME` to allow deleting one", wanted, kept))
+}
+
+// PoolHasMembers rejects a request that needs a template. pool is the pool's ID.
+func PoolHasMembers(pool string) error {
+	return &Error{Code: codes.FailedPrecondition, Reason: ReasonPoolHasMembers, Subject: PoolName(pool),
+		Message: "pool " + pool + " consists of existing servers, which doproxy does not create, change or delete",
+		Metadata: map[string]string{"fix": "to add or remove one, change its tag or members.addresses\n" +
+			"to deploy, run your own tool between `doproxy drain` and `doproxy undrain`"}}
 }
 
 // BackendReverted returns why a pool does not have the backend that was asked for.

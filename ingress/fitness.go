@@ -196,7 +196,7 @@ func servesWithout(s *inventory.State, node *inventory.Node) bool {
 // not up.
 func servesMost(s *inventory.State, node *inventory.Node) bool {
 	lead := map[string]int{} // by pool: droplets that are up, less the others
-	for d := range s.Droplets.Values() {
+	for d := range s.WithUpstreams().Droplets.Values() {
 		switch {
 		case d.Phase != inventory.Serving:
 		case node.Health(d).Health == inventory.Up:
@@ -228,7 +228,7 @@ type serverCounts struct{ up, down, unchecked int }
 
 func countServers(s *inventory.State, node *inventory.Node) map[string]serverCounts {
 	counts := map[string]serverCounts{}
-	for d := range s.Droplets.Values() {
+	for d := range s.WithUpstreams().Droplets.Values() {
 		if d.Phase != inventory.Serving {
 			continue
 		}
@@ -250,7 +250,7 @@ func countServers(s *inventory.State, node *inventory.Node) map[string]serverCou
 // record. State.Inventory is not it: that is the revision of the listing if there
 // was none since, which no node has to come to.
 func (f *Facts) lastChange(s *inventory.State) inventory.Revision {
-	last := f.newest.update(s.SortedDroplets())
+	last := f.newest.update(s.WithUpstreams().SortedDroplets())
 	for p := range s.Pools.Values() {
 		last = max(last, p.Mod)
 	}

@@ -166,6 +166,7 @@ func (b *Balancer) apply(state *inventory.State) {
 		return
 	}
 	next, holds := scalein.KeepServing(b.applied.state, state, b.health)
+	next = keepUpstreams(b.applied.state, next)
 	if len(holds) > 0 {
 		b.recheck = time.After(holdInterval)
 	}

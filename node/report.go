@@ -56,6 +56,9 @@ type ReporterOptions struct {
 	Journal Journal
 	Logger  *slog.Logger
 	Now     func() time.Time // the wall clock
+
+	// CheckTimeout is that of HAProxy's health checks. Zero is the default.
+	CheckTimeout time.Duration
 }
 
 // Reporter keeps this node's report in the store. The other parts of the node give
@@ -233,7 +236,7 @@ func (r *Reporter) reportOnLease(ctx context.Context, succeeded func()) error {
 	wake, cancel := r.o.Mirror.Subscribe()
 	defer cancel()
 	var last writtenReport
-	var droplets dropletReport
+	droplets := dropletReport{servers: serverStates{checkTimeout: r.o.CheckTimeout}}
 	for {
 		state, facts := r.o.Mirror.State(), r.current()
 		reported := r.basisOf(state, &facts)
@@ -310,6 +313,7 @@ type dropletReport struct {
 
 // report returns what this node has to report.
 func (r *Reporter) report(state *inventory.State, f *facts, droplets *dropletReport) *inventory.Node {
+	state = state.WithUpstreams()
 	self, status := r.o.Self, f.status
 	n := &inventory.Node{
 		Name: self.Name, Version: self.Version, Features: inventory.KnownFeatures(), Started: r.started, Supervisor: self.Supervisor,

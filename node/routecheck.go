@@ -122,6 +122,7 @@ func (c *RouteCheck) IsDue(state *inventory.State) bool {
 
 // examples returns a request for each route that is to be tried. c.mu is held.
 func (c *RouteCheck) examples(state *inventory.State) []routing.RouteExample {
+	state = state.WithUpstreams()
 	pools := state.PoolsOf(c.o.Node)
 	if !inventory.IsServedAlike(c.pools, pools) {
 		c.routes, c.serves = routing.Examples(routing.Routes(routing.PoolsOf(pools))), map[string]bool{}

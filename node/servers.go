@@ -21,6 +21,9 @@ type serverStates struct {
 
 	droplets []*inventory.Droplet // that are named
 	states   map[string]inventory.ServerState
+
+	checkTimeout time.Duration
+	rechecks     map[string]recheck
 }
 
 func (s *serverStates) update(state *inventory.State, sample haproxy.Sample) map[string]inventory.ServerState {
@@ -45,7 +48,8 @@ func (s *serverStates) isDrainBetween(a, b inventory.Revision) bool {
 }
 
 func (s *serverStates) read(st *inventory.State, droplets []*inventory.Droplet, sample haproxy.Sample) {
-	s.droplets, s.states = nil, nil
+	rechecks := s.rechecks
+	s.droplets, s.states, s.rechecks = nil, nil, map[string]recheck{}
 	for _, d := range droplets {
 		if d.ID == 0 || d.Phase == inventory.Requested || d.Phase == inventory.Deleting ||
 			d.Phase == inventory.Booting && !d.PrivateIPv4.IsValid() && !d.PublicIPv4.IsValid() {
@@ -64,6 +68,15 @@ func (s *serverStates) read(st *inventory.State, droplets []*inventory.Droplet, 
 		}
 		if p := st.Pools.Get(d.Pool); p != nil && strings.HasPrefix(state.Check, "L7STS") { // many applications go by the Host header
 			state.Check += ", Host: " + haproxy.HealthCheckHost(new(p.BackendOf(d)))
+		}
+		if p := st.Pools.Get(d.Pool); p != nil && d.Upstream != nil && d.Upstream.IsDrained && d.Phase == inventory.Booting && h.Up {
+			r := rechecks[d.Name]
+			if r.revision != d.Mod {
+				r = recheck{d.Mod, time.Now()}
+			}
+			if s.rechecks[d.Name] = r; sample.At.Sub(r.since) >= recheckTime(p.Backend, s.checkTimeout) {
+				state.Rechecked = d.Mod
+			}
 		}
 		if s.states == nil {
 			s.states = map[string]inventory.ServerState{}

@@ -28,6 +28,9 @@ const (
 // Check asks the cloud about pools, as they are or as they would be, and returns what would keep their next droplets from being made
 // or reached.
 func Check(ctx context.Context, c cloud.Templates, s *inventory.State, pools ...*inventory.Pool) ([]inventory.Condition, error) {
+	if pools = withTemplates(pools); len(pools) == 0 {
+		return nil, nil
+	}
 	a, err := ask(ctx, c, s, pools, nil)
 	if err != nil {
 		return nil, err
@@ -37,6 +40,10 @@ func Check(ctx context.Context, c cloud.Templates, s *inventory.State, pools ...
 		all = append(all, a.conditions(s, p)...)
 	}
 	return all, nil
+}
+
+func withTemplates(pools []*inventory.Pool) []*inventory.Pool {
+	return slices.DeleteFunc(slices.Clone(pools), func(p *inventory.Pool) bool { return p.Members != nil })
 }
 
 // New returns the controller that checks all pools now and then, for one term of leadership. It changes nothing.
@@ -66,7 +73,7 @@ func (c *controller) plan(v control.View) control.Plan {
 		return control.Plan{Next: v.Now.Add(minInterval)}
 	}
 	plan := control.Plan{Report: &control.Report{}}
-	pools := s.SortedPools()
+	pools := withTemplates(s.SortedPools())
 	if c.answer != nil {
 		for _, p := range pools {
 			plan.Report.Conditions = append(plan.Report.Conditions, c.answer.conditions(s, p)...)

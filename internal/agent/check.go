@@ -164,6 +164,9 @@ func (c *checker) templates(ctx context.Context) {
 	}
 	api, err := c.digitalOcean()
 	for _, p := range c.cfg.Pools {
+		if p.Members != nil {
+			continue
+		}
 		c.userData(&p)
 		if api != nil {
 			ctx, cancel := context.WithTimeout(ctx, checkWithin)

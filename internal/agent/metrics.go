@@ -114,7 +114,7 @@ func (c *fleetCollector) Collect(out chan<- prometheus.Metric) {
 		phase inventory.Phase
 	}
 	counts, costs := map[cell]int{}, map[string]inventory.MicroDollars{}
-	for d := range state.Droplets.Values() {
+	for d := range state.WithUpstreams().Droplets.Values() {
 		counts[cell{d.Pool, d.Phase}]++
 		costs[d.Pool] += d.PriceHourly
 	}
@@ -122,7 +122,11 @@ func (c *fleetCollector) Collect(out chan<- prometheus.Metric) {
 		gauge := func(desc *prometheus.Desc, value float64) {
 			out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, p.Name)
 		}
-		gauge(desiredDesc, float64(p.Desired))
+		desired := p.Desired
+		if p.Members != nil { // so that the same alerts apply
+			desired = max(1, counts[cell{p.Name, inventory.Serving}]+counts[cell{p.Name, inventory.Booting}])
+		}
+		gauge(desiredDesc, float64(desired))
 		gauge(healthyDesc, float64(counts[cell{p.Name, inventory.Serving}]-int(server.CountUnhealthy(state, p.Name))))
 		costs[p.Name] += 0
 		for _, phase := range phases {

@@ -41,7 +41,7 @@ func (a *agent) newNode() (*nodeParts, error) {
 		TLSAddresses: cfg.TLSAddresses,
 	}
 	n := &nodeParts{reporter: node.NewReporter(node.ReporterOptions{
-		Self: self, Keys: a.keys, Mirror: a.mirror, Store: a.store, Leaser: a.store, TTL: a.cfg.NodeTTL,
+		Self: self, Keys: a.keys, Mirror: a.mirror, Store: a.store, Leaser: a.store, TTL: a.cfg.NodeTTL, CheckTimeout: cfg.Timeouts.Check,
 		Journal: a.journal, Logger: a.logger, Now: a.o.Now,
 	})}
 	sampled := make(chan struct{}, 1)

@@ -113,7 +113,7 @@ func (p *planner) unready(m inventory.Machine) string {
 	}
 	for _, name := range slices.Sorted(maps.Keys(n.Servers)) { // reports list a serving droplet only while it is not up
 		_, isDownForLeader := leader.Servers[name]
-		if d := p.state.Droplets.Get(name); d != nil && d.Phase == inventory.Serving && !isDownForLeader {
+		if d := p.state.WithUpstreams().Droplets.Get(name); d != nil && d.Phase == inventory.Serving && !isDownForLeader {
 			return "it cannot reach droplet " + name
 		}
 	}

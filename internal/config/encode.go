@@ -98,6 +98,9 @@ func isOmitted(f *schema.Field, v reflect.Value) bool {
 	if v.Kind() == reflect.Slice && v.Len() == 0 && strings.Contains(f.Tag.Get("json"), "omitempty") {
 		return true
 	}
+	if f.Name == "max" && v.IsZero() { // a pool with members has none
+		return true
+	}
 	isMeant := isWritten(v) && f.Default.IsValid() // zero is no default then
 	return v.IsZero() && !isMeant && (f.IsOptional() || v.Kind() == reflect.Pointer)
 }

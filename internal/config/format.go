@@ -80,7 +80,7 @@ func poolFile(p *Pool) PoolFile {
 			f.Template.Variants[i].Name = ""
 		}
 	}
-	if p.DesiredSet {
+	if p.DesiredSet && p.Members == nil {
 		f.Desired = new(p.Desired)
 	}
 	return f

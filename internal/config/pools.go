@@ -49,6 +49,9 @@ func (r *resolver) pool(f *PoolFile, at func(field string) string) Pool {
 		p.Desired = *f.Desired
 		found = append(found, api.DesiredViolations(&p.PoolSpec, p.Desired)...)
 	}
+	if p.Members != nil && r.has(at("max")) {
+		r.addf(at("max"), "%d does not apply to a pool with members: remove it", p.Max)
+	}
 	for _, v := range found {
 		if v.Field == "name" && f.Name == "" {
 			v.Fix = "is not set: use a name such as web"

@@ -36,6 +36,8 @@ type node struct {
 type pool struct {
 	name, digest string
 	isPaused     bool
+	// hasMembers means that the servers are not doproxy's, so the pool gets no firewall.
+	hasMembers bool
 	// ports are on the droplets, and tcpPorts on the load balancers. Both include those of a previous backend that is still in use.
 	ports, tcpPorts []uint16
 	// tcpPort is that of the current backend.
@@ -74,7 +76,7 @@ func desiredOf(s *inventory.State) *desired {
 func poolOf(s *inventory.State, p *inventory.Pool) pool {
 	out := pool{
 		name: p.Name, digest: s.FirewallDigest(p), isPaused: p.Paused != nil || s.Pause != nil,
-		tcpPort: p.Backend.TCPPort,
+		tcpPort: p.Backend.TCPPort, hasMembers: p.Members != nil,
 	}
 	use := func(b inventory.Backend) {
 		out.ports = append(out.ports, b.DropletPorts()...)

@@ -86,7 +86,7 @@ func plan(in *input) (out result) {
 	}
 	for _, p := range in.pools {
 		var own progress
-		if in.isManaged {
+		if in.isManaged && !p.hasMembers {
 			own = in.withObstacle(in.planPool(p), p.isPaused, p.name)
 			out.add(own, p.isPaused, p.name)
 		}

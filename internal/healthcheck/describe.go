@@ -46,6 +46,14 @@ func Describe(result string, port uint16) string {
 // IsConnectError reports whether a check got no connection, which is normal until a new droplet has started its application.
 func IsConnectError(result string) bool { return result == "L4CON" || result == "L4TOUT" }
 
+// MemberFix is Fix for an existing server.
+func MemberFix(result string) string {
+	if IsConnectError(result) {
+		return "check backend.port, that the application listens on the private address, and that the firewall admits the load balancers"
+	}
+	return Fix(result)
+}
+
 // Fix returns what to look at when a check keeps failing with this result.
 func Fix(result string) string {
 	switch {

@@ -93,7 +93,7 @@ func IsPaused(st *inventory.State, p *inventory.Pool) bool { return st.Pause != 
 
 // IsHealthy reports whether a pool has a serving droplet that most nodes do not report as down.
 func IsHealthy(st *inventory.State, pool string) bool {
-	return slices.ContainsFunc(st.PoolDroplets(pool), func(d *inventory.Droplet) bool {
+	return slices.ContainsFunc(st.PoolServers(pool), func(d *inventory.Droplet) bool {
 		return d.Phase == inventory.Serving && st.CountDown(d) <= st.Nodes.Len()/2
 	})
 }

@@ -60,7 +60,7 @@ func (c *Collector) addTotals(p *Period, state *inventory.State) {
 }
 
 func dropletsWithMetrics(state *inventory.State) []*inventory.Droplet {
-	if state.Droplets.Len() > maxDropletMetrics {
+	if state = state.WithUpstreams(); state.Droplets.Len() > maxDropletMetrics {
 		return nil
 	}
 	return state.SortedDroplets()

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/healthcheck"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -17,6 +18,8 @@ import (
 func DropletState(d *pb.Droplet) Cell {
 	c := Cell{Text: Word(d.GetPhase()), Tone: Busy}
 	switch {
+	case d.GetStatus() == api.StatusMember && d.GetPhase() != pb.Phase_PHASE_SERVING:
+		c.Text = memberPhase(d)
 	case d.GetPhase() == pb.Phase_PHASE_DRAINING:
 		c.Text = "draining"
 	case d.GetPhase() == pb.Phase_PHASE_DELETING:
@@ -173,7 +176,7 @@ func causes(droplets []*pb.Droplet, why func(*pb.Droplet) string) (all []cause) 
 // failingCheck says why a booting or serving droplet fails its health check. It returns "" if no node has seen a check fail.
 func failingCheck(d *pb.Droplet) string {
 	isBooting := d.GetPhase() == pb.Phase_PHASE_BOOTING
-	if !isBooting && d.GetPhase() != pb.Phase_PHASE_SERVING || d.GetStatus() != "active" {
+	if !isBooting && d.GetPhase() != pb.Phase_PHASE_SERVING || d.GetStatus() != "active" && d.GetStatus() != api.StatusMember {
 		return ""
 	}
 	why, nodes := "", []string(nil)

@@ -13,8 +13,8 @@ import (
 // PoolState says how a pool's size is now.
 func PoolState(p *pb.Pool) Cell {
 	healthy := max(0, p.GetServing()-p.GetUnhealthy())
-	c := Cell{Text: fmt.Sprintf("%s of %s serving", Number(int64(healthy)), Count(p.GetDesired(), "droplet")), Tone: Good}
-	if healthy > p.GetDesired() {
+	c := Cell{Text: fmt.Sprintf("%s of %s serving", Number(int64(healthy)), Count(PoolSize(p), ServerNoun(p))), Tone: Good}
+	if healthy > PoolSize(p) {
 		c.Text = Count(healthy, "droplet") + " serving, " + Number(int64(p.GetDesired())) + " desired"
 	}
 	switch problem := p.GetTrafficProblem(); {
@@ -36,8 +36,8 @@ var PoolColumns = []Column[*pb.Pool]{
 	some("Starting", (*pb.Pool).GetStarting).spare(),
 	some("Leaving", (*pb.Pool).GetLeaving).spare(),
 	some("Protected", (*pb.Pool).GetProtected).spare(),
-	text("Bounds", func(p *pb.Pool) string { return fmt.Sprintf("%d–%d", p.GetMin(), p.GetMax()) }).spare(),
-	text("Cost", func(p *pb.Pool) string { return Hourly(p.GetCostHourlyMicros()) }).spare(),
+	text("Bounds", func(p *pb.Pool) string { return ifManaged(p, fmt.Sprintf("%d–%d", p.GetMin(), p.GetMax())) }).spare(),
+	text("Cost", func(p *pb.Pool) string { return ifManaged(p, Hourly(p.GetCostHourlyMicros())) }).spare(),
 	text("Region", func(p *pb.Pool) string { return fieldOf(p.GetTemplate(), made.GetRegion) }).spare(),
 	text("Size", func(p *pb.Pool) string { return fieldOf(p.GetTemplate(), made.GetSize) }).spare(),
 }
@@ -75,7 +75,7 @@ func poolStatusLine(now time.Time, p *pb.Pool, shown []*pb.Condition) string {
 	if stop != nil {
 		failures = p.GetCreateBackoff().GetFailures()
 	}
-	return line("pool: "+ID(p.GetName()), "wanted", p.GetDesired(), "serving", p.GetServing(), "healthy", healthyOf(p), "starting",
+	return line("pool: "+ID(p.GetName()), "wanted", PoolSize(p), "serving", p.GetServing(), "healthy", healthyOf(p), "starting",
 		p.GetStarting(), "leaving", p.GetLeaving(), "min", p.GetMin(), "max", p.GetMax(), "protected", positive(p.GetProtected()),
 		"held back", backoffReason(now, p), "stopped since", stampIf(stop), "failures", failures, "rewound since", stampIf(p.GetRestoreTime())) +
 		Each([][2]string{{"autoscaler", AutoscalerLine(p)}, {"variants", variantsLine(now, p, shown)}, {"droplets", rolloutLine(p)},
@@ -89,6 +89,9 @@ func poolStatusLine(now time.Time, p *pb.Pool, shown []*pb.Condition) string {
 
 // PoolLine is a pool as `pools` has it for programs, and lines for what goes on in it.
 func PoolLine(now time.Time, p *pb.Pool) string {
+	if p.GetMembers() != nil {
+		return memberPoolLine(p)
+	}
 	t, healthy := p.GetTemplate(), healthyOf(p)
 	if healthy != "" {
 		healthy = ", healthy " + healthy

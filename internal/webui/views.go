@@ -241,11 +241,15 @@ func (p *Page) pool(r *http.Request, conn grpc.ClientConnInterface) (any, error)
 		return nil, err
 	}
 	isOfAll := func(c view.Column[*pb.Droplet]) bool { return c.Head == "Pool" }
-	columns := slices.DeleteFunc(view.DropletColumns(droplets.GetDroplets()), isOfAll)
-	v.Droplets = view.NewTable(droplets.GetDroplets(), (*pb.Droplet).GetHostname, columns)
-	v.Own = append(v.Own, view.DropletFindings(droplets.GetDroplets(), c.Status.GetPools())...)
+	servers, columnsOf := droplets.GetDroplets(), view.DropletColumns
+	if pool.GetMembers() != nil {
+		servers, columnsOf = droplets.GetMembers(), view.PoolMemberColumns
+	}
+	columns := slices.DeleteFunc(columnsOf(servers), isOfAll)
+	v.Droplets = view.NewTable(servers, (*pb.Droplet).GetHostname, columns)
+	v.Own = append(v.Own, view.DropletFindings(servers, c.Status.GetPools())...)
 	v.addTraffic(r.Context(), conn, span, p.Now())
-	v.DropletTraffic = v.Traffic.DropletTable(droplets.GetDroplets())
+	v.DropletTraffic = v.Traffic.DropletTable(servers)
 	v.More = droplets.GetNextPageToken() != ""
 	v.Measures = view.NewTable(v.Rollout.GetAnalysis().GetMeasures(), (*pb.CanaryMeasure).GetName, view.MeasureColumns)
 	v.Samples = view.NewTable(autoscaler.GetSamples(), (*pb.LoadSample).GetNode, view.SampleColumns)

@@ -156,11 +156,15 @@ func reportEjections(p *draft.Pool, ejected []*draft.Droplet, left []outlier) {
 		outliers[i] = o.m
 	}
 	first := outliers[0].Droplet
+	remove := "delete " + first.Name
+	if first.Upstream != nil {
+		remove = "drain " + first.Upstream.Name
+	}
 	p.Notes.AddCondition("outliers "+p.Name(), event.OutliersLeft, p.Name(), "", fmt.Sprintf(
 		"pool %s: %s %s far worse than the other droplets but still %s requests, because %s. %s: %s",
 		p.Name(), text.FirstNames(namesOf(outliers)),
 		text.Plural(len(left), "performs", "perform"), text.Plural(len(left), "gets", "get"), whyNotEjected(p, first), first.Name,
-		outlierReason(left[0].vote))).Fix = "check the application's log on the droplet; `doproxy delete " + first.Name + "` removes it"
+		outlierReason(left[0].vote))).Fix = "check the application's log on the droplet; `doproxy " + remove + "` removes it"
 }
 
 func namesOf(droplets []*draft.Droplet) []string {

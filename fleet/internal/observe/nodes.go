@@ -151,12 +151,17 @@ func (n *Nodes) IsObserved(d *inventory.Droplet) (isObserved, isChecked bool) {
 // without a live node.
 func (n *Nodes) IsDrained(d *inventory.Droplet) bool {
 	for _, node := range n.live {
-		s, ok := node.Servers[d.Name]
-		if !ok || node.Seen < d.Mod || s.Sessions > 0 || s.Replaced > 0 || s.IsUsed {
+		if !IsDrainedOn(node, d) {
 			return false
 		}
 	}
 	return len(n.live) > 0 && !n.IsHeld(d)
+}
+
+// IsDrainedOn is IsDrained for one node.
+func IsDrainedOn(node *inventory.Node, d *inventory.Droplet) bool {
+	s, ok := node.Servers[d.Name]
+	return ok && node.Seen >= d.Mod && s.Sessions == 0 && s.Replaced == 0 && !s.IsUsed
 }
 
 // IsHeld reports whether a node's scale-in guard keeps a droplet in rotation.

@@ -145,7 +145,7 @@ func countDownOnFirst(s *inventory.State, staged *inventory.StagedBackend) (down
 	others := *s
 	others.Nodes.Delete(staged.Node)
 	nodes := observe.NewNodes(&others)
-	for _, d := range s.PoolDroplets(staged.Pool) {
+	for _, d := range s.PoolServers(staged.Pool) {
 		if d.Phase == inventory.Serving && first.Health(d).Health == inventory.Down && nodes.HasQuorum(d, inventory.Up) {
 			down++
 		}

@@ -45,7 +45,7 @@ func reasonToKeepRoutes(p *draft.Pool, keepers []string) (why, fix string) {
 	var serving []*inventory.Droplet
 	starting := 0
 	isServing := func(pool string) bool { return hasServing(p.View, pool) }
-	for _, d := range p.View.State.PoolDroplets(p.Name()) {
+	for _, d := range p.View.State.PoolServers(p.Name()) {
 		switch {
 		case d.Phase == inventory.Serving:
 			serving = append(serving, d)
@@ -56,7 +56,7 @@ func reasonToKeepRoutes(p *draft.Pool, keepers []string) (why, fix string) {
 	switch {
 	case p.Record().AcceptsRequestsEmpty(), len(serving) > 0 && !slices.ContainsFunc(keepers, isServing):
 		return "", ""
-	case p.Record().Desired == 0:
+	case p.Record().Desired == 0 && p.Record().Members == nil:
 		return "it is scaled to 0", fmt.Sprintf("add droplets with `doproxy scale %s=N`", p.Name())
 	case len(serving) == 0 || len(serving) < starting:
 		return "its droplets are not ready", ""
@@ -76,5 +76,5 @@ func reasonToKeepRoutes(p *draft.Pool, keepers []string) (why, fix string) {
 }
 
 func hasServing(view *observe.View, pool string) bool {
-	return slices.ContainsFunc(view.State.PoolDroplets(pool), func(d *inventory.Droplet) bool { return d.Phase == inventory.Serving })
+	return slices.ContainsFunc(view.State.PoolServers(pool), func(d *inventory.Droplet) bool { return d.Phase == inventory.Serving })
 }

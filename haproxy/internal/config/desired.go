@@ -114,7 +114,7 @@ func HealthCheckHost(b *inventory.Backend) string {
 // serverOf is the server of a droplet that should be in its backend in a configuration with all of base.
 func serverOf(state *inventory.State, d *inventory.Droplet, base *Config) (Server, bool) {
 	p := state.Pools.Get(d.Pool)
-	if p == nil || d.Phase == inventory.Requested || d.Phase == inventory.Deleting {
+	if p == nil || d.Upstream != nil && p.Members == nil || d.Phase == inventory.Requested || d.Phase == inventory.Deleting {
 		return Server{}, false
 	}
 	region, backend := base.Region, &p.Backend
@@ -127,8 +127,11 @@ func serverOf(state *inventory.State, d *inventory.Droplet, base *Config) (Serve
 	}
 	s := Server{
 		Name: ServerName(d.ID), Address: address, Port: backend.WithDefaults().Port, Own: ownSettings(p, backend, base.File),
-		ServerID: d.ServerID, ID: d.ID, Hostname: d.Name, Generation: d.Generation,
+		ServerID: d.ServerID, ID: d.ID, Hostname: hostnameOf(d), Generation: d.Generation,
 		IsFaulty: (p.Backend.StickyCookie != "" || p.Backend.GenerationCookie != "") && state.IsFaulty(d),
+	}
+	if d.Upstream != nil {
+		s.Port = cmp.Or(d.Upstream.Port, s.Port)
 	}
 	if s.ServerID > MaxServerID { // the leader gives it another
 		s.ServerID = 0
@@ -146,7 +149,7 @@ func serverOf(state *inventory.State, d *inventory.Droplet, base *Config) (Serve
 	if d.IsRemote(region) {
 		switch p.Backend.Locality {
 		case inventory.LocalityPrefer:
-			if p.Template.HasRegion(region) { // otherwise there is none to favour
+			if p.Template.HasRegion(region) || p.Members != nil { // otherwise there is none to favour
 				s.Weight = uint16(inventory.RemoteWeight(int(s.Weight)))
 			}
 		case inventory.LocalityBackup:
@@ -154,6 +157,15 @@ func serverOf(state *inventory.State, d *inventory.Droplet, base *Config) (Serve
 		}
 	}
 	return s, true
+}
+
+// hostnameOf returns the name of a droplet, or that of a member without its port.
+func hostnameOf(d *inventory.Droplet) string {
+	if d.Upstream == nil {
+		return d.Name
+	}
+	host, _, _ := strings.Cut(d.Upstream.Name, ":")
+	return host
 }
 
 // weightOf returns the weight of a droplet that serves. A record that was written by hand may have any.

@@ -23,6 +23,7 @@ func NewTracker(base Config) *Tracker { return &Tracker{base: base} }
 
 // Wanted returns what Wanted returns for the state's pools and droplets on a node in a region; empty is not known.
 func (t *Tracker) Wanted(state *inventory.State, region string) Config {
+	state = state.WithUpstreams()
 	droplets := state.SortedDroplets()
 	if !t.begun || !inventory.IsServedAlike(t.pools, state.Pools) || region != t.base.Region {
 		t.base.Region = region
@@ -78,7 +79,7 @@ func removeServer(b *Backend, d *inventory.Droplet) {
 	if b == nil || d.ID == 0 {
 		return
 	}
-	if i, ok := FindServer(b, ServerName(d.ID)); ok && b.Servers[i].Hostname == d.Name {
+	if i, ok := FindServer(b, ServerName(d.ID)); ok && b.Servers[i].Hostname == hostnameOf(d) {
 		b.Servers = slices.Delete(b.Servers, i, i+1)
 	}
 }

@@ -56,7 +56,7 @@ func awaitPool(s *session.Session, res *doproxyv1.PoolChange, stored *doproxyv1.
 	if pause != nil {
 		s.Print(pool + ": " + api.ConditionText(output.Sanitized(pause)) + "\n")
 	}
-	if !isChanged && hasDesiredDroplets(stored) && isBackendApplied(stored) && !awaitsFirewall(stored) {
+	if !isChanged && stored.GetMembers() == nil && hasDesiredDroplets(stored) && isBackendApplied(stored) && !awaitsFirewall(stored) {
 		return nil
 	}
 	// A file that changes nothing may be the retry of the very change that a pause holds, so it is never unrelated.
@@ -75,7 +75,7 @@ func awaitPool(s *session.Session, res *doproxyv1.PoolChange, stored *doproxyv1.
 		if err := awaitRollout(s, pool, generation); err != nil {
 			return err
 		}
-	} else if pause != nil && isUnrelated && !isResized && !hasDesiredDroplets(stored) {
+	} else if pause != nil && stored.GetMembers() == nil && isUnrelated && !isResized && !hasDesiredDroplets(stored) {
 		s.Print(pool + ": its droplets do not match the file yet, and stay as they are until the pause ends.\n")
 		_, err := progress.FollowWith(s, progress.PollPool(s, stored.GetName(), progress.BackendOnly), "", nil, progress.StatusHint)
 		return err
@@ -87,6 +87,8 @@ func awaitPool(s *session.Session, res *doproxyv1.PoolChange, stored *doproxyv1.
 			return "template"
 		case !proto.Equal(now.GetBackend(), stored.GetBackend()):
 			return "backend"
+		case !proto.Equal(now.GetMembers(), stored.GetMembers()):
+			return "members"
 		case hasDesired && !progress.IsAutoscaled(now) && now.GetDesired() < stored.GetDesired():
 			return "desired"
 		}

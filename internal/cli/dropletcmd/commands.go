@@ -8,5 +8,6 @@ import (
 
 // Add adds this package's commands to root.
 func Add(c *session.CLI, root *cobra.Command) {
-	root.AddCommand(printCommand(c), createCommand(c), deleteCommand(c), protectCommand(c), unprotectCommand(c), importCommand(c))
+	root.AddCommand(printCommand(c), createCommand(c), deleteCommand(c), protectCommand(c), unprotectCommand(c), importCommand(c),
+		drainCommand(c), undrainCommand(c))
 }

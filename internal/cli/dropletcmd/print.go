@@ -45,12 +45,26 @@ func printDroplets(s *session.Session, pool string) error {
 	if s.Format == "json" {
 		return output.WriteJSON(s.Out, dropletsJSON(list))
 	}
-	held := heldPools(s, pool)
+	held, members := heldPools(s, pool), list.GetMembers()
+	showsDroplets := len(list.GetDroplets()) > 0 || len(members) == 0
 	if s.Format == "table" {
-		s.Print(render.DropletsTable(s.Style, now, list.GetDroplets(), held, list.GetStoreError()))
+		var tables []string
+		if showsDroplets || len(held) > 0 || list.GetStoreError() != "" {
+			tables = append(tables, render.DropletsTable(s.Style, now, list.GetDroplets(), held, list.GetStoreError()))
+		}
+		if len(members) > 0 {
+			tables = append(tables, s.Style.Table(now, output.TableOf(members, view.PoolMemberColumns(members)), true),
+				s.Style.Findings(now, view.DropletFindings(members, nil)))
+		}
+		s.Print(output.JoinParagraphs(tables...))
 		return nil
 	}
-	s.Print(render.DropletsPlain(list.GetDroplets()))
+	if showsDroplets {
+		s.Print(render.DropletsPlain(list.GetDroplets()))
+	}
+	for _, m := range members {
+		s.Print(view.PoolMemberLine(output.Sanitized(m)))
+	}
 	if list.GetStoreError() != "" {
 		s.Warnf("the store is unreachable; showing the last known inventory: %s", output.Sanitize(list.GetStoreError()))
 	}
@@ -82,11 +96,16 @@ func dropletsJSON(list *doproxyv1.ListDropletsResponse) any {
 	for i, d := range list.GetDroplets() {
 		droplets[i] = json.RawMessage(fmt.Sprintf(`{"index":%d,%s`, i, output.ProtoJSON(d)[1:]))
 	}
+	var members []json.RawMessage
+	for _, m := range list.GetMembers() {
+		members = append(members, output.ProtoJSON(m))
+	}
 	cost, _ := view.CostOf(list.GetDroplets())
 	return struct {
 		Etag       string            `json:"etag"`
 		StoreError string            `json:"store_error"`
 		CostHourly int64             `json:"cost_hourly_micros"`
 		Droplets   []json.RawMessage `json:"droplets"`
-	}{list.GetEtag(), list.GetStoreError(), cost, droplets}
+		Members    []json.RawMessage `json:"members,omitempty"`
+	}{list.GetEtag(), list.GetStoreError(), cost, droplets, members}
 }

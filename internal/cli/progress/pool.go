@@ -16,6 +16,9 @@ import (
 // poolReadyText returns the final message for a pool. wanted is its desired size at the start of the wait.
 func poolReadyText(pool *doproxyv1.Pool, wanted int32) string {
 	name, has := output.PoolID(output.Sanitize(pool.GetName())), "has "+view.Counted(pool.GetDesired(), "droplet")+", all serving"
+	if pool.GetMembers() != nil {
+		return fmt.Sprintf("Success: %s has %d of %s serving.\n", name, pool.GetServing(), view.Counted(view.PoolSize(pool), "member"))
+	}
 	if pool.GetActiveRollout() != nil && pool.GetServing() != pool.GetDesired() {
 		return fmt.Sprintf("%s has %s serving, and will have %d after its rollout.\n", name, view.Counted(pool.GetServing(), "droplet"),
 			pool.GetDesired())

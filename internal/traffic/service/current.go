@@ -30,7 +30,7 @@ func (s *Service) GetTraffic(ctx context.Context, req *pb.GetTrafficRequest) (*p
 				to.add(n.Value.Pools[name], n.Value.Seconds)
 			}
 		}
-		droplets := dropletTraffic(state.PoolDroplets(name), nodes)
+		droplets := dropletTraffic(state.PoolServers(name), nodes)
 		if !req.GetAllDroplets() {
 			droplets = slices.DeleteFunc(droplets, func(d *pb.DropletTraffic) bool { return !d.Slow })
 		}

@@ -32,7 +32,7 @@ const (
 
 // GetAccessLog implements pb.StatisticsServiceServer.
 func (s *Service) GetAccessLog(ctx context.Context, req *pb.GetAccessLogRequest) (*pb.GetAccessLogResponse, error) {
-	state := s.state()
+	state := s.state().WithUpstreams()
 	query, err := parseLogRequest(req)
 	if err != nil {
 		return nil, err
@@ -43,7 +43,7 @@ func (s *Service) GetAccessLog(ctx context.Context, req *pb.GetAccessLogRequest)
 	nodes, coverage := splitResults(state, s.log(ctx, query))
 	hostnames := map[string]string{}
 	for d := range state.Droplets.Values() {
-		hostnames[haproxy.ServerName(d.ID)] = d.Name
+		hostnames[haproxy.ServerName(d.ID)] = api.Hostname(d)
 	}
 	resp := &pb.GetAccessLogResponse{Coverage: coverage}
 	for _, n := range nodes {
@@ -102,10 +102,14 @@ func selectLogSource(ctx context.Context, state *inventory.State, req *pb.GetAcc
 	if pools, err = selectPools(ctx, state, req.GetPool()); err != nil || req.GetDroplet() == "" {
 		return pools, "", err
 	}
+	var sharing []string // a member may be in several pools
 	for d := range state.Droplets.Values() {
-		if d.Name == req.GetDroplet() && slices.Contains(pools, d.Pool) {
-			return []string{d.Pool}, haproxy.ServerName(d.ID), nil
+		if api.Hostname(d) == req.GetDroplet() && slices.Contains(pools, d.Pool) {
+			sharing, server = append(sharing, d.Pool), haproxy.ServerName(d.ID)
 		}
+	}
+	if server != "" {
+		return sharing, server, nil
 	}
 	return nil, "", &api.Error{
 		Code: codes.NotFound, Reason: api.ReasonDropletNotFound,

@@ -225,6 +225,10 @@ func (r *rebuilder) restoreKnown(known *inventory.State) []*pb.Pool {
 		}
 		out = append(out, api.PoolSummary(known.Meta, &next, nil, api.PoolETag(known.Meta, &next)))
 	}
+	for u := range known.Upstreams.Values() {
+		op := inventory.Overwrite(keys, u, 0)
+		r.txn.Add(inventory.Guard{Key: op.Key, Mod: r.stored[op.Key].Mod}, op)
+	}
 	r.deleteRollouts(known.Pools)
 	if known.Settings.Mod != 0 {
 		next := *known.Settings

@@ -54,7 +54,7 @@ func (s *Service) GetStatus(ctx context.Context, req *pb.GetStatusRequest) (*pb.
 		resp.InventoryRevision = max(resp.InventoryRevision, int64(p.Mod))
 	}
 	resp.CostHourlyMicros = int64(api.Cost(st))
-	for d := range st.Droplets.Values() {
+	for d := range st.WithUpstreams().Droplets.Values() {
 		resp.InventoryRevision = max(resp.InventoryRevision, int64(d.Mod))
 	}
 	resp.Events = api.EventsToProto(s.lastEvents(ctx, own, int(cmp.Or(req.GetEvents(), 10))))

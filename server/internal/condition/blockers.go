@@ -131,7 +131,7 @@ func RejectingNodes(st *inventory.State, p *inventory.Pool) []inventory.Conditio
 			return isReported && s.Health != inventory.Unchecked
 		})
 	}
-	if !slices.ContainsFunc(st.PoolDroplets(p.Name), isUnchecked) {
+	if !slices.ContainsFunc(st.PoolServers(p.Name), isUnchecked) {
 		return nil
 	}
 	return FailingHAProxies(nodes)

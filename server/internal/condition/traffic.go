@@ -14,6 +14,8 @@ const (
 	minErrorsPerSecond = 0.5
 	// firstBootTime is how long an idle pool may wait for its first droplet before it is down.
 	firstBootTime = 10 * time.Minute
+	// firstCheckTime is the same for a new pool of existing servers.
+	firstCheckTime = 2 * time.Minute
 )
 
 // OfTraffic returns the worst problem that a pool's clients have, or nil.
@@ -28,25 +30,29 @@ func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory
 	rate := errorRate(st, p.Name)
 	failed := rate.AppErrors + rate.ProxyErrors
 	isFailing := failed >= minErrorsPerSecond && failed >= minErrorRatio*rate.Requests
+	noun := "droplet"
+	if p.Members != nil {
+		noun = "member"
+	}
 	inspect := "see `doproxy print --pool " + p.Name + "`"
 	switch {
 	case p.Backend.Maintenance != nil && p.Backend.Maintenance.Enabled:
 		return found(inventory.EventPoolMaintenance, "in maintenance: clients get the maintenance page",
 			"set backend.maintenance.enabled to false")
-	case serving == 0 && p.Desired == 0:
+	case serving == 0 && p.Desired == 0 && p.Members == nil:
 		if isFailing && !p.StartsOnDemand() {
 			return found(inventory.EventPoolEmpty, "scaled to zero, but clients still send requests", "`doproxy scale "+p.Name+"=1`")
 		}
 	case serving == 0 && (!isFailing || p.StartsOnDemand()) && isStarting(st, p, now):
-		return found(inventory.EventPoolEmpty, "no droplet is serving yet", "")
+		return found(inventory.EventPoolEmpty, "no "+noun+" is serving yet", "")
 	case p.Worker && serving == unhealthy:
 		return found(inventory.EventPoolDown, "no worker is running", "see `doproxy logs --app --pool "+p.Name+"`")
 	case p.Worker && unhealthy > 0:
 		return found(inventory.EventPoolDegraded, fmt.Sprintf("%d of %d workers are not running", unhealthy, serving), "")
 	case serving == unhealthy && isBypassed(st, p):
-		return found(inventory.EventPoolDegraded, "no droplet is healthy, but other pools serve all clients", inspect)
+		return found(inventory.EventPoolDegraded, "no "+noun+" is healthy, but other pools serve all clients", inspect)
 	case serving == unhealthy:
-		return found(inventory.EventPoolDown, "no droplet is healthy: clients get errors", inspect)
+		return found(inventory.EventPoolDown, "no "+noun+" is healthy: clients get errors", inspect)
 	case isFailing:
 		source := "application"
 		if rate.ProxyErrors > rate.AppErrors {
@@ -55,7 +61,7 @@ func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory
 		return found(inventory.EventPoolErrors, fmt.Sprintf("%.0f%% of requests fail with 5xx from the %s",
 			100*failed/max(failed, rate.Requests), source), "see `doproxy logs --pool "+p.Name+" --status 5xx`")
 	case unhealthy > 0:
-		return found(inventory.EventPoolDegraded, fmt.Sprintf("%d of %d droplets are unhealthy and receive no requests", unhealthy, serving), "")
+		return found(inventory.EventPoolDegraded, fmt.Sprintf("%d of %d %ss are unhealthy and receive no requests", unhealthy, serving, noun), "")
 	}
 	return nil
 }
@@ -65,7 +71,10 @@ func isStarting(st *inventory.State, p *inventory.Pool, now time.Time) bool {
 	if len(p.PendingRoutes) > 0 { // another pool still has its clients
 		return true
 	}
-	return p.Failures == 0 && !slices.ContainsFunc(st.PoolDroplets(p.Name), func(d *inventory.Droplet) bool {
+	if p.Members != nil {
+		return now.Sub(p.Created) < firstCheckTime
+	}
+	return p.Failures == 0 && !slices.ContainsFunc(st.PoolServers(p.Name), func(d *inventory.Droplet) bool {
 		return !d.Phase.Leaving() && (d.Replaces != "" || now.Sub(d.Created) > firstBootTime)
 	})
 }
@@ -83,7 +92,7 @@ func errorRate(st *inventory.State, pool string) (sum inventory.ErrorRate) {
 // CountServing counts a pool's serving droplets, and those of them that are down on most nodes or on all that report.
 func CountServing(st *inventory.State, pool string) (serving, unhealthy int32) {
 	enough := max(1, min(st.Nodes.Len(), max(st.Nodes.Len(), st.Members.Len())/2+1))
-	for _, d := range st.PoolDroplets(pool) {
+	for _, d := range st.PoolServers(pool) {
 		if d.Phase != inventory.Serving {
 			continue
 		}

@@ -64,7 +64,17 @@ func (s *Service) ListDroplets(ctx context.Context, req *pb.ListDropletsRequest)
 	if err != nil {
 		return nil, err
 	}
-	return &pb.ListDropletsResponse{Droplets: droplets, NextPageToken: next, Etag: listingETag(own), StoreError: condition.StoreError(st)}, nil
+	resp := &pb.ListDropletsResponse{Droplets: droplets, NextPageToken: next, Etag: listingETag(own), StoreError: condition.StoreError(st)}
+	if req.GetPageToken() == "" && own.Upstreams.Len() > 0 {
+		servers, _ := dropletsOf(own.WithUpstreams(), req.GetParent()) // the parent was checked above
+		reports := api.ReportsOf(st, nil)
+		for _, d := range servers {
+			if d.Upstream != nil {
+				resp.Members = append(resp.Members, reports.Droplet(d))
+			}
+		}
+	}
+	return resp, nil
 }
 
 // GetDroplet implements pb.DropletServiceServer.
@@ -110,7 +120,7 @@ func (s *Service) resolvePool(ctx context.Context, whole *inventory.State, paren
 		if err != nil {
 			return nil, err
 		}
-		return s.Store.FindPool(whole, name, "")
+		return s.Store.FindManagedPool(whole, name, "")
 	}
 	st := scope.Visible(ctx, whole)
 	for _, key := range slices.Sorted(maps.Keys(st.Unreadable)) {
@@ -122,7 +132,7 @@ func (s *Service) resolvePool(ctx context.Context, whole *inventory.State, paren
 	case 0:
 		return nil, api.Invalid("parent", nil, "is missing, and no pool exists yet: create one with doproxy apply")
 	case 1:
-		return st.Pools.Get(names[0]), nil
+		return s.Store.FindManagedPool(st, names[0], "")
 	default:
 		return nil, api.Invalid("parent", nil, "is missing, and there are several pools: name one of "+strings.Join(names, ", "))
 	}
@@ -193,7 +203,7 @@ func unknownIDs(st *inventory.State, into *inventory.Pool, ids []int64) ([]int64
 			where[id] = p.Name
 		}
 	}
-	for d := range st.Droplets.Values() {
+	for d := range st.WithUpstreams().Droplets.Values() {
 		if d.ID != 0 {
 			where[d.ID] = d.Pool
 		}

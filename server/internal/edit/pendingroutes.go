@@ -83,7 +83,7 @@ func dropsAccessRule(before, after *inventory.Pool) bool {
 
 // serves reports whether a pool has a serving droplet now.
 func (p routePlan) serves(pool string) bool {
-	return slices.ContainsFunc(p.st.PoolDroplets(pool), func(d *inventory.Droplet) bool { return d.Phase == inventory.Serving })
+	return slices.ContainsFunc(p.st.PoolServers(pool), func(d *inventory.Droplet) bool { return d.Phase == inventory.Serving })
 }
 
 // record returns a pool after the change, with its pending routes.

@@ -109,6 +109,9 @@ func DescribeChange(st *inventory.State, p, next *inventory.Pool) (*pb.PoolChang
 
 // describeNewPool returns the event message for a pool that was just created.
 func describeNewPool(p *inventory.Pool) string {
+	if p.Members != nil {
+		return "created pool " + p.Name + " of existing servers"
+	}
 	var kinds []string
 	for _, v := range p.Template.Resolve() {
 		if kind := v.Size + " in " + v.Region; !slices.Contains(kinds, kind) {
@@ -121,6 +124,9 @@ func describeNewPool(p *inventory.Pool) string {
 // PlanPool adds a pool to a transaction and returns its record. It does not check claims.
 func (e *Editor) PlanPool(ctx context.Context, st *inventory.State, w *PoolRequest, tx *inventory.Txn) (*inventory.Pool, error) {
 	p := st.Pools.Get(w.Spec.Name)
+	if err := w.checkMembers(st, p); err != nil {
+		return nil, err
+	}
 	w, err := w.expandDeploy(p)
 	if err != nil {
 		return nil, err

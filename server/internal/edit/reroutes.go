@@ -65,7 +65,7 @@ func (p routePlan) isKept(r routing.Reroute) bool {
 
 func (p routePlan) describeKept(r routing.Reroute) string {
 	text := fmt.Sprintf("pool %s keeps them until pool %s serves", r.From, r.To)
-	if p.pools.Get(r.To).Desired == 0 {
+	if isScaledToZero(p.pools.Get(r.To)) {
 		text += fmt.Sprintf(", which is scaled to 0: add droplets with `doproxy scale %s=N`", r.To)
 	}
 	return text
@@ -82,7 +82,7 @@ func (p routePlan) failure(r routing.Reroute) string {
 	}
 	until := fmt.Sprintf("%s until pool %s serves", fail, r.To)
 	switch isKept := p.isKept(r); {
-	case isKept && from.Desired == 0:
+	case isKept && isScaledToZero(from):
 		return fmt.Sprintf("%s, because the desired size of pool %s is 0: scale it to 0 after the move", until, r.From)
 	case isKept:
 		return ""
@@ -90,7 +90,7 @@ func (p routePlan) failure(r routing.Reroute) string {
 		return fmt.Sprintf("they will get the maintenance page of pool %s", r.To)
 	case to.Desired == 0 && to.StartsOnDemand():
 		return until + ", which starts on demand: set its desired to 1 to avoid that"
-	case to.Desired == 0:
+	case isScaledToZero(to):
 		return fmt.Sprintf("%s, because pool %s is scaled to 0", fail, r.To)
 	case p.serves(r.To):
 		return ""

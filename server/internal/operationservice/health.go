@@ -47,6 +47,9 @@ func (w *healthWait) check(st *inventory.State, p *inventory.Pool, m *pb.Progres
 			"correct the pool or the load balancer's configuration, then run the command again")
 	}
 	w.rejectedSince = time.Time{}
+	if p.Members != nil {
+		return w.checkMembers(st, p, m, now)
+	}
 	name, result := firstDown(st, p)
 	if name == "" || m.GetServing() >= m.GetTotal() {
 		w.downSince = time.Time{}
@@ -71,7 +74,7 @@ func (w *healthWait) check(st *inventory.State, p *inventory.Pool, m *pb.Progres
 // Droplets serve once most nodes agree, and the others respond with 503 until their own checks pass. A node that takes longer than that
 // is cut off, which failover handles.
 func (w *healthWait) slowNodeDeadline(st *inventory.State, p *inventory.Pool, now time.Time) time.Time {
-	droplets := st.PoolDroplets(p.Name)
+	droplets := st.PoolServers(p.Name)
 	for n := range st.Nodes.Values() {
 		isUp := func(d *inventory.Droplet) bool { return n.Health(d).Health == inventory.Up }
 		if len(droplets) == 0 || isInMaintenance(p) || n.HAProxy != "running" || slices.ContainsFunc(droplets, isUp) {
@@ -90,16 +93,16 @@ func (w *healthWait) slowNodeDeadline(st *inventory.State, p *inventory.Pool, no
 // firstDown returns a serving droplet of the pool that fails its health check, and the check's result if a node reports one.
 func firstDown(st *inventory.State, p *inventory.Pool) (name, result string) {
 	reports := api.ReportsOf(st, nil)
-	for _, d := range st.PoolDroplets(p.Name) {
+	for _, d := range st.PoolServers(p.Name) {
 		if !failsCheck(p, d, reports) {
 			continue
 		}
 		for _, n := range reports.Nodes {
 			if check := n.Health(d).Check; healthcheck.Describe(check, 0) != "" {
-				return d.Name, check
+				return api.Hostname(d), check
 			}
 		}
-		return d.Name, ""
+		return api.Hostname(d), ""
 	}
 	return "", ""
 }

@@ -111,6 +111,8 @@ func (s *Service) operationNamed(ctx context.Context, name string) (operation, e
 		if slices.Contains([]string{api.OperationSize, api.OperationApply, api.OperationRebalance}, parts[1]) {
 			return s.poolOperation(parts[0], parts[1]), nil
 		}
+	case collection == "pools" && len(parts) == 3 && (parts[1] == api.OperationDrain || parts[1] == progress.OperationUndrain):
+		return (&progress.MemberFollower{Pool: parts[0], ID: parts[2], IsUndrain: parts[1] == progress.OperationUndrain}).Operation, nil
 	case collection == "pools" && len(parts) == 2:
 		return s.rolloutOperation(parts[0], 0), nil
 	case collection == "pools" && len(parts) == 3 && parts[1] == api.OperationRollout:

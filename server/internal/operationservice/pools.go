@@ -33,13 +33,13 @@ func (s *Service) poolOperation(pool, kind string) operation {
 		if hadToWait && progress.Done && kind != api.OperationRebalance {
 			if end := health.slowNodeDeadline(st, p, now); now.Before(end) {
 				progress.Done = false
-				return api.SizeOperation(progress), end, nil
+				return sizeOperation(progress), end, nil
 			}
 		}
 		if kind == api.OperationRebalance {
 			m = api.RebalanceOperation(progress)
 		} else {
-			m = api.SizeOperation(progress)
+			m = sizeOperation(progress)
 		}
 		hadToWait = hadToWait || !progress.Done
 		if kind == api.OperationApply {
@@ -89,6 +89,10 @@ func poolProgress(st *inventory.State, p *inventory.Pool, kind string) *pb.Progr
 	conditions = condition.TrialBackoffLast(st, p, append(conditions, condition.CloudBlockers(st)...))
 	m := &pb.Progress{Pool: view.PoolSummary(st, p), Total: int32(progress.AwaitedSize(st, p)), NodesLive: int32(len(reports.Nodes)),
 		Conditions: api.ConditionsToProto(condition.DelayingFirst(conditions, kind))}
+	if p.Members != nil {
+		countMembers(m, st, p, reports)
+		return m
+	}
 	isLeaving := false
 	for _, d := range st.PoolDroplets(p.Name) {
 		isServing := getsRequests(p, d, reports)

@@ -45,7 +45,7 @@ func (s *Service) GetAutoscaler(_ context.Context, req *pb.GetAutoscalerRequest)
 
 // autoscaledPool finds a pool that has an active autoscaler.
 func (s *Service) autoscaledPool(st *inventory.State, name string) (*inventory.Pool, error) {
-	p, err := s.Store.FindPool(st, name, "")
+	p, err := s.Store.FindManagedPool(st, name, "")
 	if err != nil {
 		return nil, err
 	}

@@ -42,7 +42,7 @@ func (s *Service) SetSizeOverride(ctx context.Context, req *pb.SetSizeOverrideRe
 	}
 	m := txn.Mutation{Target: "override the size of " + name, DryRun: req.GetValidateOnly()}
 	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.Pool], err error) {
-		p, err := s.Store.FindPool(st, name, "")
+		p, err := s.Store.FindManagedPool(st, name, "")
 		if err != nil {
 			return d, err
 		}

@@ -38,7 +38,7 @@ func (s *Service) GetPool(ctx context.Context, req *pb.GetPoolRequest) (*pb.Pool
 	if err != nil {
 		return nil, err
 	}
-	m := api.PoolToProto(st.Meta, p, st.PoolDroplets(name), req.GetSecrets())
+	m := api.PoolToProto(st.Meta, p, st.PoolServers(name), req.GetSecrets())
 	view.SetHeldGeneration(m, st, p)
 	m.Conditions = api.ConditionsToProto(
 		slices.Concat(condition.Blockers(st, p), condition.ReportedFor(st, name), condition.RejectingNodes(st, p),
@@ -149,7 +149,7 @@ func (s *Service) PoolSizes() (all []*pb.Pool) {
 	st := s.Store.Mirror.State()
 	for _, p := range st.SortedPools() {
 		m := &pb.Pool{Name: api.PoolName(p.Name), Desired: new(int32(p.Desired)), Unhealthy: view.CountUnhealthy(st, p.Name)}
-		for _, d := range st.PoolDroplets(p.Name) {
+		for _, d := range st.PoolServers(p.Name) {
 			if d.Phase == inventory.Serving {
 				m.Serving++
 			}

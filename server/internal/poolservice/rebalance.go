@@ -22,7 +22,7 @@ func (s *Service) RebalancePool(ctx context.Context, req *pb.RebalancePoolReques
 	m := txn.Mutation{RequestID: req.GetRequestId(), Target: "rebalance " + name, DryRun: req.GetValidateOnly()}
 	type answer = txn.ProtoResult[pb.RebalancePoolResponse, *pb.RebalancePoolResponse]
 	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[answer], err error) {
-		p, err := s.Store.FindPool(st, name, req.GetEtag())
+		p, err := s.Store.FindManagedPool(st, name, req.GetEtag())
 		if err != nil {
 			return d, err
 		}

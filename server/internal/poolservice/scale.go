@@ -62,7 +62,7 @@ func (s *Service) ScalePool(ctx context.Context, req *pb.ScalePoolRequest) (*pb.
 func (s *Service) decideScale(
 	ctx context.Context, st *inventory.State, name string, req *pb.ScalePoolRequest,
 ) (d txn.Decision[scaled], err error) {
-	p, err := s.Store.FindPool(st, name, req.GetEtag())
+	p, err := s.Store.FindManagedPool(st, name, req.GetEtag())
 	if err != nil {
 		return d, err
 	}

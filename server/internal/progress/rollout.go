@@ -52,7 +52,7 @@ type RolloutFollower struct {
 // Progress returns the rollout's state, and when it stalls if nothing changes. The message is nil while this node lags behind the
 // request. An error explains why the rollout cannot continue.
 func (f *RolloutFollower) Progress(st *inventory.State, now time.Time) (m *pb.WatchRolloutResponse, next time.Time, err error) {
-	p, err := f.Store.FindPool(st, f.Pool, "")
+	p, err := f.Store.FindManagedPool(st, f.Pool, "")
 	if err != nil {
 		return nil, next, err
 	}

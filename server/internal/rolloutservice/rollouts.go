@@ -36,7 +36,7 @@ func (s *Service) GetRollout(_ context.Context, req *pb.GetRolloutRequest) (*pb.
 	if err != nil {
 		return nil, err
 	}
-	p, err := s.Store.FindPool(st, name, "")
+	p, err := s.Store.FindManagedPool(st, name, "")
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +80,7 @@ func (s *Service) ListGenerations(ctx context.Context, req *pb.ListGenerationsRe
 	if err != nil {
 		return nil, err
 	}
-	p, err := s.Store.FindPool(st, name, "")
+	p, err := s.Store.FindManagedPool(st, name, "")
 	if err != nil {
 		return nil, err
 	}
@@ -176,7 +176,7 @@ func changeRollout[T any, M interface {
 	}
 	m := txn.Mutation{RequestID: req.GetRequestId(), Target: "rollout " + name + ": " + target, DryRun: req.GetValidateOnly()}
 	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[txn.ProtoResult[T, M]], err error) {
-		p, err := s.Store.FindPool(st, name, "")
+		p, err := s.Store.FindManagedPool(st, name, "")
 		if err != nil {
 			return d, err
 		}

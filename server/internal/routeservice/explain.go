@@ -121,7 +121,7 @@ func (e *explanation) addOutcome(p *inventory.Pool, d *routing.Decision) {
 		e.respondf(http.StatusServiceUnavailable, "the pool is in maintenance, except for clients in backend.maintenance.allow")
 	case p.Backend.Splits(d.Entry()):
 		e.notef("splits clients between the healthy pools of %s (backend.split)", p.SplitWeights())
-	case !slices.ContainsFunc(e.st.PoolDroplets(p.Name), func(d *inventory.Droplet) bool { return d.Phase == inventory.Serving }):
+	case !slices.ContainsFunc(e.st.PoolServers(p.Name), func(d *inventory.Droplet) bool { return d.Phase == inventory.Serving }):
 		e.respondf(http.StatusServiceUnavailable, "the pool has no serving droplet")
 	}
 }

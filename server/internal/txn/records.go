@@ -35,6 +35,15 @@ func (s *Store) FindPool(st *inventory.State, name, etag string) (*inventory.Poo
 	return p, nil
 }
 
+// FindManagedPool is FindPool for requests that create, replace or delete droplets.
+func (s *Store) FindManagedPool(st *inventory.State, name, etag string) (*inventory.Pool, error) {
+	p, err := s.FindPool(st, name, etag)
+	if err == nil && p.Members != nil {
+		return nil, api.PoolHasMembers(name)
+	}
+	return p, err
+}
+
 // PutPool adds the replacement of p by next to a transaction. If they are equal, it adds only the guard.
 func (s *Store) PutPool(tx *inventory.Txn, p, next *inventory.Pool) {
 	guard, op := inventory.Put(s.Keys, next)

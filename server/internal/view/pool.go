@@ -50,7 +50,7 @@ func (e *poolETags) of(st *inventory.State, p *inventory.Pool) knownETag {
 func (b *Builder) ListedPool(st *inventory.State, p *inventory.Pool) *pb.Pool {
 	known, bare := b.etags.of(st, p), *p
 	bare.Template = p.Template.WithUserData(func(string) string { return "" })
-	m := api.PoolSummary(st.Meta, &bare, st.PoolDroplets(p.Name), known.etag)
+	m := api.PoolSummary(st.Meta, &bare, st.PoolServers(p.Name), known.etag)
 	m.Template = proto.CloneOf(known.template)
 	SetHeldGeneration(m, st, p)
 	m.Unhealthy = CountUnhealthy(st, p.Name)
@@ -83,7 +83,7 @@ func TrafficProblem(st *inventory.State, p *inventory.Pool) *pb.Condition {
 
 // PoolSummary returns a pool as responses to changes show it. p need not be in st.
 func PoolSummary(st *inventory.State, p *inventory.Pool) *pb.Pool {
-	m := api.PoolSummary(st.Meta, p, st.PoolDroplets(p.Name), api.PoolETag(st.Meta, p))
+	m := api.PoolSummary(st.Meta, p, st.PoolServers(p.Name), api.PoolETag(st.Meta, p))
 	SetHeldGeneration(m, st, p)
 	return m
 }
@@ -98,7 +98,7 @@ func SetHeldGeneration(m *pb.Pool, st *inventory.State, p *inventory.Pool) {
 // LaggingNodes returns the nodes whose running HAProxy lacks the pool's latest change or its routes.
 func LaggingNodes(st *inventory.State, p *inventory.Pool) []*pb.LaggingNode {
 	last := p.Mod
-	for _, d := range st.PoolDroplets(p.Name) {
+	for _, d := range st.PoolServers(p.Name) {
 		if d.Phase == inventory.Serving {
 			last = max(last, d.Mod)
 		}

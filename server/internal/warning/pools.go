@@ -110,7 +110,8 @@ func unusedFirewall(settings *inventory.Settings, p *inventory.Pool) []*pb.PoolW
 
 // missingSSHKey warns of a new template whose droplets get no SSH key.
 func missingSSHKey(settings *inventory.Settings, before, next *inventory.Pool) []*pb.PoolWarning {
-	if len(next.Template.SSHKeys) > 0 || len(settings.DefaultSSHKeys()) > 0 || before != nil && before.Template.IsEquivalent(&next.Template) {
+	if next.Members != nil || len(next.Template.SSHKeys) > 0 || len(settings.DefaultSSHKeys()) > 0 ||
+		before != nil && before.Template.IsEquivalent(&next.Template) {
 		return nil
 	}
 	return []*pb.PoolWarning{{Field: "template.ssh_keys", Message: "droplets without an SSH key get an expired root password by email, " +

@@ -18,6 +18,9 @@ func ForPool(st *inventory.State, p *inventory.Pool) []*pb.PoolWarning {
 			"balancer's region cross the internet in plain text, where they can be read and modified. Set backend.tls, or " +
 			"backend.remote_address: private if the regions' VPCs are peered"})
 	}
+	if p.Members != nil {
+		return all
+	}
 	return append(all, unknownSlugs(st, &p.Template)...)
 }
 

@@ -1,0 +1,22 @@
+package members
+
+import "github.com/doproxy/doproxy/inventory"
+
+const (
+	// EventAdded means that an existing server joined a pool. It gets requests once it passes its health check.
+	EventAdded inventory.EventType = "member.added"
+	// EventServing means that a member passed its health check and gets requests.
+	EventServing inventory.EventType = "member.serving"
+	// EventRemoved means that a server was drained and left its pool. It keeps running.
+	EventRemoved inventory.EventType = "member.removed"
+	// EventListFailed is a condition: a pool's tag cannot be listed, or selects no usable droplet. The pool keeps its members.
+	EventListFailed inventory.EventType = "member.list_failed"
+	// EventExcluded is a condition: a server cannot be a member, for example because it is in another VPC.
+	EventExcluded inventory.EventType = "member.excluded"
+	// EventKept is a condition: a server that is no longer selected keeps serving until the selected ones are healthy.
+	EventKept inventory.EventType = "member.kept"
+	// EventUnhealthy is a condition: a new or undrained member fails its health check. Check its application and firewall.
+	EventUnhealthy inventory.EventType = "member.unhealthy"
+	// EventStillDrained is a condition: a member has been drained for 30 minutes. Run `doproxy undrain`.
+	EventStillDrained inventory.EventType = "member.still_drained"
+)
