@@ -41,6 +41,7 @@ import (
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/registry/registrysim"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/inventorytest"
 	"github.com/doproxy/doproxy/inventory/mirror"
@@ -85,6 +86,8 @@ type Cluster struct {
 	Cloud dosim.Admin
 	// API calls the simulated DigitalOcean as another user of the account does.
 	API *godo.Client
+	// Registry is every container registry. By default it has any image, which exposes the port of simulated droplets.
+	Registry *registrysim.Registry
 	// Store is the test's own connection to the store.
 	Store *inventorytest.Memory
 	// ReservedIP is the zero Addr unless Options ask for one.
@@ -138,6 +141,7 @@ func start(t *testing.T, o Options) *Cluster {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &Cluster{
 		t: t, options: o, dir: shortTempDir(t), network: newNetwork(), ctx: ctx, begun: time.Now(), Store: inventorytest.NewMemory(),
+		Registry: registrysim.New(dosim.DefaultDropletPort),
 		machines: &machines{}, agents: &sync.WaitGroup{},
 	}
 	c.logger = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {

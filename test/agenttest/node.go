@@ -157,7 +157,7 @@ func (n *Node) runAgent(ctx context.Context, b Binary, store *inventorytest.Memo
 	ca := authority{c.options.CertificateFault, c.options.CertificateLife}
 	o := agent.Options{
 		Config: n.config, Version: b.Version, Logger: c.logger.With("node", n.Name),
-		Store: connection{store, &n.held}, Cloud: observed{n, c.client},
+		Store: connection{store, &n.held}, Cloud: observed{n, c.client}, Registry: c.Registry,
 		Authority: ca, Locator: ca,
 		API: []net.Listener{auth.AsPeer(api, auth.SocketPeer{})}, HTTP: localListener{health},
 		Peer: peers, PeerAddress: peerAddress, DialPeer: c.dialNode,
