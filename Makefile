@@ -57,18 +57,23 @@ test: test-programs ## every test, on real etcd and real HAProxy
 	$(TEST) -run '$(RUNBOOKS)' ./test/e2e; runbooks=$$?; \
 	wait $$computing && exit $$((idle | e2e | others | timed | launched | runbooks))
 
-# cobra keeps the flags of every command that has run. Without a limit, a thousand histories would take 11 GB.
-SIMULATE = GOGC=800 GOMEMLIMIT=4GiB $(GO) test -vet=off -count=1 -timeout 2h ./test/simulation
 # The nodes' files are in memory: a simulated crash loses nothing that was written, synced or not.
+SIMULATE = GOGC=800 GOMEMLIMIT=2GiB $(GO) test -vet=off -count=1 -timeout 0 -exec 'env TMPDIR=/dev/shm' ./test/simulation
 .PHONY: simulate
 simulate: SEED = 1
 simulate: SEEDS = 100
-simulate: ## histories of a whole cluster in simulated time: as many as SEEDS, from SEED on; FLAGS=-calls logs calls to DigitalOcean
-	$(SIMULATE) -exec 'env TMPDIR=/dev/shm' -run Histories -seed $(SEED) -seeds $(SEEDS) $(FLAGS)
+simulate: ## replay SEEDS histories of a whole cluster from SEED on, with the logs of those that fail; FLAGS=-calls adds API calls
+	$(SIMULATE) -run Histories -seed $(SEED) -seeds $(SEEDS) $(FLAGS)
+
+.PHONY: simulate-explore
+simulate-explore: SEED = $$(date +%s)0000
+simulate-explore: SEEDS = 500
+simulate-explore: ## run SEEDS new histories on all cores; stop at the first failure, shrink it and say how to replay it
+	$(SIMULATE) -run Explore -v -explore -seed $(SEED) -seeds $(SEEDS) $(FLAGS)
 
 .PHONY: simulate-regressions
-simulate-regressions: ## put faults back that doproxy had, and name the first seed that finds each
-	$(SIMULATE) -run Regressions -v -regressions 300
+simulate-regressions: ## put bugs back that doproxy had, and name the seed that finds each
+	$(SIMULATE) -exec '' -run Regressions -v -regressions 300 $(FLAGS)
 
 .PHONY: bench
 bench: haproxy build bin/etcd ## the measurements that the documentation quotes

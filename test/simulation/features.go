@@ -14,6 +14,13 @@ import (
 // features are the parts of the product that a history may use. Their hooks run in this order.
 var features = []feature{
 	{"pools", 3, startPools},
+	{"variants", 4, startVariants},
+	{"autoscaling", 4, startAutoscaling},
+	{"canaries", 4, startCanaries},
+	{"releases", 4, startReleases},
+	{"tags", 4, startLostTags},
+	{"purchases", 0, startPurchaseBound},
+	{"calls", 0, startCallBound},
 }
 
 // feature is a part of the product, or an invariant, with its own events and checks.

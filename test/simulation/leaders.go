@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"net/http"
+	"regexp"
 	"time"
 
 	"github.com/doproxy/doproxy/test/agenttest"
@@ -9,6 +10,8 @@ import (
 
 // handover is for how long an agent that gave the leadership up may still send what it began.
 const handover = 5 * time.Second
+
+var catalogPath = regexp.MustCompile(`^/v2/(sizes|regions|images|vpcs)\b`)
 
 // leadership is who holds the leader key, and since when.
 type leadership struct {
@@ -25,6 +28,9 @@ func (w *world) noteLeader(name string) {
 
 // checkCaller: only the leader calls DigitalOcean, and whoever led before has stopped by the time that another one leads.
 func (w *world) checkCaller(c *agenttest.Cluster, n *agenttest.Node, r *http.Request) {
+	if r.Method == http.MethodGet && catalogPath.MatchString(r.URL.Path) && w.isRequesting.Load() {
+		return // the node that serves a request checks its template
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if l := w.leader; l.name != "" && l.name != n.Name && time.Since(l.since) > handover && c.LeaderOnRecord() == l.name {

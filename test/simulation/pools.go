@@ -29,7 +29,8 @@ type poolModel struct {
 	// isHealingHeld is true if the last report had that condition.
 	isHealingHeld bool
 	// ailed is when a load balancer or one of its droplets last had a fault.
-	ailed time.Time
+	ailed     time.Time
+	purchases purchases
 }
 
 // mayBeEmpty reports whether the pool may have been scaled to zero.
@@ -108,6 +109,7 @@ func (w *world) poolFile(name string, change func(*inventory.PoolSpec)) string {
 	var spec inventory.PoolSpec
 	w.must(json.Unmarshal(stored, &spec))
 	change(&spec)
+	w.allowReplacement(name)
 	text, err := config.FormatDocument([]config.Pool{{PoolSpec: spec}}, nil, "")
 	w.must(err)
 	return w.file(string(text))

@@ -52,14 +52,16 @@ func (w *world) recover() {
 
 // requestFinalSizes checks each pool's stored size, and requests sizes that fit the limit. It returns them by pool.
 func (w *world) requestFinalSizes() map[string]int {
-	sizes := map[string]int{}
+	sizes, isSizedByLoad := map[string]int{}, map[string]bool{}
 	for _, p := range w.pools {
 		desired := w.State().Pools.Get(p.name).Desired
 		if !p.isAutoscaled && !slices.Contains(p.mayWant, desired) {
 			w.failf("pool %s wants %d droplets, and requests left %v", p.name, desired, p.mayWant)
 		}
 		sizes[p.name] = min(desired, firstLimit*2/3/len(w.pools)) // a rollout needs room
-		if p.isAutoscaled {
+		if isSizedByLoad[p.name] = w.isSizedByLoad(p); isSizedByLoad[p.name] {
+			w.setLoadFor(p, sizes[p.name])
+		} else if p.isAutoscaled {
 			w.Doproxy("apply", "--no-wait", "-f", w.poolFile(p.name, stopAutoscaling))
 		}
 	}
@@ -70,7 +72,14 @@ func (w *world) requestFinalSizes() map[string]int {
 		if !w.restored.IsZero() || len(w.ExistingDroplets()) == len(w.Nodes) && w.State().Droplets.Len() > 0 {
 			w.try("confirm", p.name, "--yes")
 		}
-		w.Doproxy("scale", fmt.Sprintf("%s=%d", p.name, sizes[p.name]), "--no-wait")
+		if isSizedByLoad[p.name] {
+			w.Doproxy("scale", p.name+"=1", "--no-wait") // it replaces earlier overrides
+		} else {
+			w.Doproxy("scale", fmt.Sprintf("%s=%d", p.name, sizes[p.name]), "--no-wait")
+		}
+		if w.hasFlawedAdoptee(p) {
+			w.try("rollout", "restart", p.name, "--no-wait")
+		}
 	}
 	return sizes
 }
@@ -115,7 +124,7 @@ func (w *world) await(what string, check func() error) {
 		if err == nil {
 			return
 		}
-		if time.Now().After(deadline) {
+		if time.Now().After(deadline) || w.t.Failed() {
 			w.failf("waited %s until %s: %v; conditions:\n%s", awaitLimit, what, err, w.standing())
 			w.t.FailNow()
 		}
@@ -131,6 +140,9 @@ func (w *world) awaitEnd(sizes map[string]int) {
 			if r := state.Rollouts.Get(p.name); r != nil && r.Phase != inventory.RolloutComplete {
 				if r.Paused != nil && r.Paused.Reason == inventory.PausedFailed && !isResumed[p.name] { // faults have hit its new droplets
 					isResumed[p.name] = w.try("rollout", "resume", p.name, "--no-wait")
+				}
+				if r.Paused != nil && r.Paused.Reason == inventory.PausedInconclusive { // the clients send few requests
+					w.try("rollout", "promote", p.name, "--no-wait")
 				}
 				err = fmt.Errorf("that of %s is %s", p.name, r.Phase)
 				continue

@@ -74,6 +74,11 @@ func (w *world) try(args ...string) bool {
 	if !slices.ContainsFunc(w.Nodes, (*agenttest.Node).IsRunning) {
 		return false
 	}
+	if args[0] == "rollout" || args[0] == "rebalance" {
+		w.allowReplacement(args...)
+	}
+	w.isRequesting.Store(true)
+	defer w.isRequesting.Store(false)
 	_, errs, exit := w.Try(append(args, "--timeout", "20s")...)
 	if exit != cli.ExitOK {
 		w.t.Logf("%9s  … which failed: %s", w.Elapsed(), errs)
@@ -128,6 +133,7 @@ func (w *world) request(p *poolModel, size func(before int) int, args ...string)
 		after = append(after, size(n))
 	}
 	p.mayWant = append(p.mayWant, after...)
+	p.purchases.earnEach(max(0, slices.Max(after)-slices.Min(p.mayWant)))
 	p.wanted = min(p.wanted, slices.Min(p.mayWant)) // a size may last for less than the time between two checks
 	if p.mayBeEmpty() {
 		for id := range w.serving {

@@ -53,7 +53,10 @@ func (w *world) runEvents() {
 		w.next, last = w.next.Add(s.at-last), s.at
 		w.random, w.target = s.random, w.pools[stream(w.seed, "pool "+s.id).IntN(len(w.pools))]
 		w.sleep(time.Until(w.next))
-		if !slices.Contains(w.options.Skip, s.id) {
+		if w.t.Failed() {
+			w.t.FailNow()
+		}
+		if w.options.Only == nil || slices.Contains(w.options.Only, s.id) {
 			w.happen(s)
 		}
 	}

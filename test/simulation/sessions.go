@@ -22,7 +22,7 @@ func (w *world) requestLong(entry *agenttest.Node, p *poolModel) {
 	}
 	began := time.Now()
 	_, err := entry.HAProxy.Get(w.Context(), p.name, fmt.Sprintf("/slow?ms=%d", longRequest.Milliseconds()))
-	if err == nil {
+	if err == nil || isReleaseError(err) {
 		return
 	}
 	w.mu.Lock()

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,8 +23,8 @@ type Options struct {
 	Events int
 	// Features names the features that the history uses: see DrawFeatures.
 	Features []string
-	// Skip has the IDs of events that are left out.
-	Skip []string
+	// Only has the IDs of the events to run; nil runs all.
+	Only []string
 	// LogCalls has each call of an agent to DigitalOcean in the log.
 	LogCalls bool
 }
@@ -101,10 +102,16 @@ type world struct {
 	isAnyOff  bool      // a load balancer serves nobody, or takes no changes
 	isAnyLate bool      // what one writes is held up
 
+	isRequesting atomic.Bool // a command is running
+
 	mu sync.Mutex // guards the rest, which clients read at any time
 	// limit is how many droplets may exist, and leader who may change that.
 	limit  dropletLimit
 	leader leadership
+	// existing are the droplets of all pools at the last check.
+	existing []dosim.DropletView
+	// allowances raise the bound on calls.
+	allowances []allowance
 	// poolOf has the pool of each droplet that ever existed, by ID.
 	poolOf map[int]*poolModel
 	// serving is since when each droplet's app answers, by id.
@@ -161,8 +168,11 @@ func (w *world) must(err error) {
 	}
 }
 
-// failf records that doproxy has broken a promise.
+// failf records that doproxy has broken a promise. Only the first failure is reported: the others tend to be its consequences.
 func (w *world) failf(format string, args ...any) {
+	if w.t.Failed() {
+		return
+	}
 	w.t.Errorf("seed %d fails at %s: %s", w.seed, time.Since(w.began).Round(time.Millisecond), fmt.Sprintf(format, args...))
 }
 
@@ -182,6 +192,9 @@ type ending struct {
 func (w *world) do(what string, f func()) {
 	if what != "" {
 		w.t.Logf("%9s  %s", w.Elapsed(), what)
+		w.mu.Lock()
+		w.allowCalls(callsPerEvent, workLife)
+		w.mu.Unlock()
 	}
 	f()
 }

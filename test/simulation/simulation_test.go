@@ -1,59 +1,110 @@
 package simulation_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
+	"os"
+	"runtime"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/doproxy/doproxy/test/simulation"
 )
 
-var (
-	first    = flag.Uint64("seed", 1, "the first seed")
-	count    = flag.Uint64("seeds", 20, "how many seeds")
-	calls    = flag.Bool("calls", false, "log the calls to DigitalOcean")
-	features = flag.String("features", "drawn", "the features of each history, separated by commas")
-	events   = flag.Int("events", 25, "how many events a history has")
+const (
+	seedsFile     = "testdata/seeds.txt"
+	defaultEvents = 25
 )
 
-// TestHistories: whatever happens, doproxy keeps its promises, and comes to what was asked for.
+var (
+	first    = flag.Uint64("seed", 1, "the first seed")
+	count    = flag.Uint64("seeds", 0, "how many seeds")
+	calls    = flag.Bool("calls", false, "log the calls to DigitalOcean")
+	events   = flag.Int("events", defaultEvents, "how many events a history has, besides those of its features")
+	features = flag.String("features", "drawn", "the features of each history, separated by commas, or none")
+	only     = flag.String("only", "all", "the IDs of the events to run, separated by commas, or none")
+)
+
+// history identifies one run.
+type history struct {
+	seed     uint64
+	features []string
+	only     []string // nil: all events
+}
+
+func splitList(list string) []string {
+	if list == "none" || list == "" {
+		return []string{}
+	}
+	return strings.Split(list, ",")
+}
+
+func joinList(list []string) string { return cmp.Or(strings.Join(list, ","), "none") }
+
+// String returns the history as a line of seedsFile.
+func (h history) String() string { return fmt.Sprint(h.seed, " ", joinList(h.features)) }
+
+func (h history) flags() []string {
+	flags := []string{"-features=" + joinList(h.features)}
+	if h.only != nil {
+		flags = append(flags, "-only="+joinList(h.only))
+	}
+	return flags
+}
+
+// run runs the history on one thread, which is faster and keeps the order of goroutines more stable.
+func (h history) run(t *testing.T, events int) map[simulation.Situation]bool {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("Replay it: make simulate SEED=%d SEEDS=1 FLAGS='%s'", h.seed, strings.Join(h.flags(), " "))
+		}
+	})
+	return simulation.Run(t, simulation.Options{Seed: h.seed, Events: events, Features: h.features, Only: h.only, LogCalls: *calls})
+}
+
+// TestHistories runs the seeds that the flags select.
 func TestHistories(t *testing.T) {
+	if *count == 0 {
+		t.Skip("`make simulate` runs it")
+	}
 	for seed := *first; seed < *first+*count; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			t.Parallel()
-			o := simulation.Options{Seed: seed, Events: *events, LogCalls: *calls, Features: simulation.DrawFeatures(seed)}
-			if *features != "drawn" {
-				o.Features = strings.FieldsFunc(*features, func(r rune) bool { return r == ',' })
+			h := history{seed: seed, features: featuresOf(seed)}
+			if *only != "all" {
+				h.only = splitList(*only)
 			}
-			for situation := range simulation.Run(t, o) {
+			for situation := range h.run(t, *events) {
 				t.Logf("seed %d reaches: %s", seed, situation)
-			}
-			if t.Failed() {
-				t.Logf("seed %d fails. The same history again: make simulate SEED=%[1]d SEEDS=1", seed)
 			}
 		})
 	}
 }
 
-// TestPinnedSeeds runs the seeds that once failed. A history depends on doproxy's timing, so each must also still reach its situation.
-func TestPinnedSeeds(t *testing.T) {
-	for seed, situation := range map[uint64]simulation.Situation{
-		810327:     simulation.DeleteOfReplaced,
-		820367:     simulation.RecoveryAtEviction,
-		820508:     simulation.LateForeignDelete,
-		830890:     simulation.RestoredLeaderKey,
-		840364:     simulation.SingleVoter,
-		860465:     simulation.StaleReport,
-		880656:     simulation.RejectionWithoutAgent,
-		880699:     simulation.DeleteAfterScaleIn,
-		900988:     simulation.SlowReturn,
-		1798347725: simulation.BriefSickness,
-		1798371634: simulation.CreateAfterRestore,
-	} {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			t.Parallel()
-			if !simulation.Run(t, simulation.Options{Seed: seed, Events: 25})[situation] {
+// TestFixedSeeds runs the histories of seedsFile.
+func TestFixedSeeds(t *testing.T) {
+	text, err := os.ReadFile(seedsFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(text)) {
+		line, _, _ = strings.Cut(line, "#")
+		fields := strings.Fields(line)
+		if len(fields) == 0 {
+			continue
+		}
+		seed, err := strconv.ParseUint(fields[0], 10, 64)
+		if err != nil || len(fields) < 2 {
+			t.Fatalf("%s: %q is not a seed followed by its features", seedsFile, line)
+		}
+		h, situation := history{seed: seed, features: splitList(fields[1])}, simulation.Situation(strings.Join(fields[2:], " "))
+		if fields[1] == "drawn" {
+			h.features = simulation.DrawFeatures(seed)
+		}
+		t.Run(fields[0], func(t *testing.T) {
+			if reached := h.run(t, defaultEvents); situation != "" && !reached[situation] {
 				t.Errorf("the history no longer reaches %q: find a seed that does with `make simulate FLAGS=-v`", situation)
 			}
 		})

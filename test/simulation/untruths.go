@@ -14,7 +14,7 @@ var untruths = []kind{
 		if w.isAnyAway() { // it would come back to an empty inventory, and hold nothing
 			return "", nil
 		}
-		return "the records of droplets vanish", func() { w.DeleteRecords("droplets/") }
+		return "the records of droplets vanish", func() { w.allowReplacement(); w.DeleteRecords("droplets/") }
 	}},
 	{2, func(w *world) (string, func()) {
 		return "two lists of droplets are empty", func() { w.editAnswers(emptyLists, 2) }

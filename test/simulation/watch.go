@@ -52,7 +52,7 @@ func (w *world) watch() (stop func()) {
 				}
 				err := w.Request(entry, p.name)
 				w.noteForeignDeletes()
-				if err == nil {
+				if err == nil || isReleaseError(err) {
 					isReported[route{entry, p}] = false
 				} else if could := w.canServe(entry, p); could != 0 && !isReported[route{entry, p}] {
 					w.failf("a client got no answer, and droplet %d could have given one: %v", could, err)
@@ -68,13 +68,14 @@ func (w *world) watch() (stop func()) {
 func (w *world) lookAtCloud() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	now, serving, count := time.Now(), map[int]time.Time{}, 0
+	now, serving := time.Now(), map[int]time.Time{}
+	w.existing = w.existing[:0]
 	for _, d := range w.ExistingDroplets() {
 		p := w.findPool(&d)
 		if p == nil {
 			continue
 		}
-		count++
+		w.existing = append(w.existing, d)
 		if id, isKnown := w.names[d.Name]; isKnown && id != d.ID && !w.isForgotten(id) {
 			w.failf("%s was created twice, as %d and %d", d.Name, id, d.ID)
 		}
@@ -112,7 +113,7 @@ func (w *world) lookAtCloud() {
 		w.checkLeaving(state, p)
 		w.checkReportedDown(state, p)
 	}
-	w.checkLimit(count)
+	w.checkLimit(len(w.existing))
 	for _, f := range w.features {
 		if f.check != nil {
 			f.check(state)
