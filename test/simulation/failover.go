@@ -31,7 +31,7 @@ var comebacks = []kind{
 			w.endAfter(d, "the agent of "+n.Name+" starts with a slow HAProxy, and the others crash", func() {
 				w.slowDown(n, 8*time.Second, time.Minute)
 				n.Start()
-				for _, other := range w.Nodes {
+				for _, other := range w.CurrentNodes() {
 					if other != n && other.IsRunning() {
 						w.crash(other, 10*time.Second)
 					}
@@ -121,7 +121,7 @@ func (w *world) canFailOver() bool {
 		return false
 	}
 	hasSuccessor := false
-	for _, n := range w.Nodes {
+	for _, n := range w.CurrentNodes() {
 		_, isRefusing := w.refusing[n]
 		if isOff := n == w.outage.node && w.outage.isOff; isRefusing || !isOff && now.Before(w.away.end(n)) {
 			return false

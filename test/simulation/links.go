@@ -71,12 +71,12 @@ func (w *world) reaches(n *agenttest.Node, droplet string) bool {
 // isReachedByMost says whether half of the load balancers or more have reached a droplet for some time. w.mu is held.
 func (w *world) isReachedByMost(droplet string) bool {
 	cut := 0
-	for _, n := range w.Nodes {
+	for _, n := range w.CurrentNodes() {
 		if n == w.outage.node || time.Now().Before(w.cuts.end(link{n, droplet}).Add(steady)) {
 			cut++
 		}
 	}
-	return 2*cut <= len(w.Nodes)
+	return 2*cut <= len(w.CurrentNodes())
 }
 
 // nameOf returns the name of a droplet.
@@ -98,12 +98,12 @@ const reportTime = 2 * time.Second
 func (w *world) noteRotation(state *inventory.State) {
 	for _, d := range w.records(state) {
 		users := 0
-		for _, n := range w.Nodes {
+		for _, n := range w.CurrentNodes() {
 			if _, getsRequests := n.HAProxy.State(d.Pool, d.Name); getsRequests {
 				users++
 			}
 		}
-		if 2*users <= len(w.Nodes) {
+		if 2*users <= len(w.CurrentNodes()) {
 			delete(w.inRotation, d.Name)
 		} else if w.inRotation[d.Name].IsZero() {
 			w.inRotation[d.Name] = time.Now()

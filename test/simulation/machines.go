@@ -155,7 +155,7 @@ func (w *world) withAwaited(c *agenttest.Cluster) *agenttest.Cluster {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	awaited := *c
-	awaited.Nodes = slices.DeleteFunc(slices.Clone(c.Nodes), w.isGivenUp)
+	awaited.Nodes = slices.DeleteFunc(slices.Clone(c.CurrentNodes()), w.isGivenUp)
 	return &awaited
 }
 

@@ -45,7 +45,7 @@ func (w *world) recover() {
 		}
 		total += size
 	}
-	if exist := len(w.ExistingDroplets()) - len(w.Nodes); exist != total {
+	if exist := len(w.ExistingDroplets()) - len(w.CurrentNodes()); exist != total {
 		w.failf("%d droplets cost money, and %d are wanted", exist, total)
 	}
 }
@@ -69,7 +69,7 @@ func (w *world) requestFinalSizes() map[string]int {
 	time.Sleep(2 * time.Minute)
 	for _, p := range w.pools {
 		// docs/disaster-recovery.md: a person confirms that an old etcd snapshot was restored, and that all droplets were destroyed.
-		if !w.restored.IsZero() || len(w.ExistingDroplets()) == len(w.Nodes) && w.State().Droplets.Len() > 0 {
+		if !w.restored.IsZero() || len(w.ExistingDroplets()) == len(w.CurrentNodes()) && w.State().Droplets.Len() > 0 {
 			w.try("confirm", p.name, "--yes")
 		}
 		if isSizedByLoad[p.name] {
@@ -92,7 +92,7 @@ func (w *world) endFaults() {
 		no := false
 		_, _ = w.Cloud.SetDroplet(w.Context(), d.ID, dosim.DropletChange{NoApp: &no, NeverBoot: &no, Unhealthy: &no}) // it may be gone
 	}
-	for _, n := range w.Nodes {
+	for _, n := range w.CurrentNodes() {
 		if w.clocks[n] { // docs/troubleshooting.md#the-leaders-clock-jumped
 			n.SetClock(0)
 			n.Stop()
@@ -107,7 +107,7 @@ func (w *world) endFaults() {
 		w.Doproxy("resume", p.name)
 	}
 	w.setLimit(firstLimit) // a request for another one that failed may be stored
-	for _, n := range w.Nodes {
+	for _, n := range w.CurrentNodes() {
 		if m := state.Members.Get(n.Name); m != nil && !m.Drained.IsZero() {
 			w.Doproxy("node", "undrain", n.Name)
 		}

@@ -22,7 +22,8 @@ func (w *world) checkReportedDown(state *inventory.State, p *poolModel) {
 	}
 	isAway := func(n *agenttest.Node) bool { return now.Before(w.away.end(n)) }
 	droplets := state.PoolDroplets(p.name)
-	if len(w.refusing) > 0 || now.Sub(w.restored) < steady || slices.ContainsFunc(droplets, isAiling) || slices.ContainsFunc(w.Nodes, isAway) {
+	if len(w.refusing) > 0 || now.Sub(w.restored) < steady || slices.ContainsFunc(droplets, isAiling) ||
+		slices.ContainsFunc(w.CurrentNodes(), isAway) {
 		p.ailed = now
 	}
 	var conditions []inventory.Condition

@@ -67,11 +67,14 @@ func (w *world) file(text string) string {
 	return file
 }
 
-func (w *world) anyNode() *agenttest.Node { return w.Nodes[w.random.IntN(len(w.Nodes))] }
+func (w *world) anyNode() *agenttest.Node {
+	nodes := w.CurrentNodes()
+	return nodes[w.random.IntN(len(nodes))]
+}
 
 // try runs a command, which may fail or take too long, and says whether it went well.
 func (w *world) try(args ...string) bool {
-	if !slices.ContainsFunc(w.Nodes, (*agenttest.Node).IsRunning) {
+	if !slices.ContainsFunc(w.CurrentNodes(), (*agenttest.Node).IsRunning) {
 		return false
 	}
 	if args[0] == "rollout" || args[0] == "rebalance" {

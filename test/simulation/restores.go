@@ -15,6 +15,7 @@ var restores = []kind{
 		d := time.Duration(1+w.random.IntN(240)) * time.Second
 		return fmt.Sprintf("the store is backed up, and gets that copy again after %s", d), func() {
 			backup := w.Store.Snapshot()
+			w.snapshots++
 			w.mu.Lock()
 			limit := w.limit.droplets
 			var onRestore []func()
@@ -33,6 +34,7 @@ var restores = []kind{
 				w.allowReplacement()
 				before := w.LeaderOnRecord()
 				w.Store.Restore(backup)
+				w.snapshots--
 				after := w.LeaderOnRecord()
 				w.mu.Lock()
 				defer w.mu.Unlock()

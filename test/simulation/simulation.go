@@ -99,6 +99,7 @@ type world struct {
 	next      time.Time // when the last event was due, or the time that it has to itself is over
 	ends      []ending  // of faults that stand, in no order
 	ended     []int     // droplets whose app has ended
+	snapshots int       // of the store, which are yet to be restored
 	isAnyOff  bool      // a load balancer serves nobody, or takes no changes
 	isAnyLate bool      // what one writes is held up
 
@@ -128,6 +129,8 @@ type world struct {
 	hasThrottled bool
 	// restored is when the store last got an older copy.
 	restored time.Time
+	// allLost is when the store and all load balancers were last lost together.
+	allLost time.Time
 	// leaving is since when each droplet is on its way out on record, and left when it last was, by name.
 	leaving, left map[string]time.Time
 	// dismissed are the droplets on which no client can count any more, though they answer, and when that was last found: see dismiss.

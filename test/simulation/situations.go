@@ -37,11 +37,11 @@ func (w *world) noteSituations(state *inventory.State) {
 		answering[d.Phase] = answering[d.Phase] || !w.serving[int(d.ID)].IsZero()
 	}
 	_, isBooting := answering[inventory.Booting]
-	if isBooting && len(w.refusing) > 0 && state.Nodes.Len() < len(w.Nodes) {
+	if isBooting && len(w.refusing) > 0 && state.Nodes.Len() < len(w.CurrentNodes()) {
 		w.reached[SingleVoter] = true
 	}
 	isUp, exists := answering[inventory.Serving]
-	if exists && !isUp && answering[inventory.Draining] && slices.ContainsFunc(w.Nodes, isStale) {
+	if exists && !isUp && answering[inventory.Draining] && slices.ContainsFunc(w.CurrentNodes(), isStale) {
 		w.reached[StaleReport] = true
 	}
 	for name, id := range w.names {

@@ -40,5 +40,5 @@ func (w *world) editAnswers(f dosim.Fault, count int) string {
 func (w *world) isAnyAway() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return slices.ContainsFunc(w.Nodes, func(n *agenttest.Node) bool { return !n.IsRunning() || time.Now().Before(w.away.end(n)) })
+	return slices.ContainsFunc(w.CurrentNodes(), func(n *agenttest.Node) bool { return !n.IsRunning() || time.Now().Before(w.away.end(n)) })
 }

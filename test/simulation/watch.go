@@ -124,7 +124,7 @@ func (w *world) lookAtCloud() {
 // lacksQuorum says whether half of the nodes that report may be unable to check a droplet. w.mu is held.
 func (w *world) lacksQuorum(droplet string) bool {
 	reporting, checking := 0, 0
-	for _, n := range w.Nodes {
+	for _, n := range w.CurrentNodes() {
 		if _, isRefusing := w.refusing[n]; time.Now().After(w.away.end(n)) {
 			reporting++
 			if !isRefusing && n != w.outage.node && time.Now().After(w.cuts.end(link{n, droplet})) {
@@ -176,7 +176,7 @@ func (w *world) canReturn(entry *agenttest.Node) bool {
 		return (n == entry || n.Name == w.leader.name) && w.away.end(n).After(lately)
 	}
 	return !isRefusing && w.leader.name != "" && w.leader.since.Before(lately) && w.restored.Before(lately) &&
-		!slices.ContainsFunc(w.Nodes, isAway)
+		!slices.ContainsFunc(w.CurrentNodes(), isAway)
 }
 
 // standing returns the conditions that stand, each on a line.
