@@ -1,10 +1,12 @@
 package e2e
 
 import (
+	"crypto/tls"
 	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"net/http"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -65,6 +67,9 @@ func (e *everything) checkIntact(before snapshot, column string) {
 	e.checkFailover()
 	renewed()
 	e.checkCredentials()
+	for _, b := range e.balancers() {
+		eventually(e.t, b.name+" has its rules and TLS settings", func() error { return errors.Join(e.checkRules(b), e.checkTLS(b)) })
+	}
 	after := e.snapshot()
 	if after.backup != before.backup {
 		e.t.Errorf("the backup was\n%s\nand is\n%s", before.backup, after.backup)
@@ -81,6 +86,46 @@ func (e *everything) checkIntact(before snapshot, column string) {
 			e.t.Errorf("%s: the agent's user does not own\n%s", b.name, foreign)
 		}
 	}
+}
+
+// checkRules returns an error unless a load balancer applies the shifted split and the access rules.
+func (e *everything) checkRules(b balancer) error {
+	for url, want := range map[string]string{
+		"www.shop.test/": "200 web-", "www.shop.test/next": "200 api-", "www.shop.test/office": "403",
+		"www.shop.test/admin": "401", "alice:open%20sesame@www.shop.test/admin": "200 web-",
+	} {
+		response, err := e.client(b.public).Get("https://" + url)
+		if err != nil {
+			return err
+		}
+		response.Body.Close()
+		if got := fmt.Sprint(response.StatusCode, " ", response.Header.Get("X-Droplet-Name")); !strings.HasPrefix(got, want) {
+			return fmt.Errorf("%s: got %q, want %q", url, got, want)
+		}
+	}
+	return nil
+}
+
+// checkTLS returns an error unless a load balancer serves the custom certificate, and only with modern ciphers.
+func (e *everything) checkTLS(b balancer) error {
+	for cipher, want := range map[uint16]string{
+		tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256: "Origin CA", tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA: "handshake failure",
+	} {
+		client := e.client(b.public)
+		client.Transport.(*http.Transport).TLSClientConfig = &tls.Config{
+			InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12, CipherSuites: []uint16{cipher},
+		}
+		response, err := client.Get("https://example.com")
+		got := fmt.Sprint(err)
+		if err == nil {
+			response.Body.Close()
+			got = response.TLS.PeerCertificates[0].Issuer.CommonName
+		}
+		if !strings.Contains(got, want) {
+			return fmt.Errorf("%s: got %q, want %q", tls.CipherSuiteName(cipher), got, want)
+		}
+	}
+	return nil
 }
 
 // certificate returns the certificate that an address presents for a name, as PEM.

@@ -37,7 +37,15 @@ notifications:
 pools:
   - name: web
     desired: 2
-    backend: {port: 8080, health_path: /health, hosts: [www.shop.test]}
+    backend:
+      port: 8080
+      health_path: /health
+      hosts: [www.shop.test]
+      routes: [{path: /next, split: true}]
+      split: [{pool: api}]
+      access:
+        - {path: /office, allow: [192.0.2.0/24]}
+        - {path: /admin, basic_auth: {alice: "$2b$04$abcdefghijklmnopqrstuu/LVz6MZlItEy42I2juLihZ66HnQx/cy"}} # open sesame
     template:
       region: nyc3
       size: s-1vcpu-1gb
@@ -101,6 +109,8 @@ func startEverything(t *testing.T) *everything {
 	e.ca = startHubCA(t, hub, e.address, 8*time.Minute)
 	e.write("shop.yml", everythingFile+fmt.Sprintf(everythingIngress, e.ca.directory, e.ca.serverPEM))
 	e.must("apply", "-f", file)
+	e.must("traffic", "web", "api=100", "--force")
+	e.must(originCertificate(t, e.write, 1, 365*24*time.Hour)...)
 	e.must("protect", "db-0")
 	e.token = strings.TrimSpace(e.output("token", "create", "--name", "ci", "--role", "operator"))
 	e.must("certs", "issue", "--name", "alice", "--role", "viewer", "--out", filepath.Join(e.home, "alice"))

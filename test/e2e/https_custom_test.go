@@ -22,21 +22,21 @@ import (
 )
 
 // originCertificate writes a certificate like Cloudflare's, for example.com and its wildcard. It returns the command that adds it.
-func (c *cluster) originCertificate(serial int64, left time.Duration) []string {
-	c.t.Helper()
+func originCertificate(t testing.TB, file func(name, text string) string, serial int64, left time.Duration) []string {
+	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		c.t.Fatal(err)
+		t.Fatal(err)
 	}
 	leaf := &x509.Certificate{SerialNumber: big.NewInt(serial), Subject: pkix.Name{CommonName: "Origin Certificate"},
 		DNSNames: []string{"*.example.com", "example.com"}, NotBefore: time.Now().AddDate(-int(serial), 0, 0), NotAfter: time.Now().Add(left)}
 	der, err := x509.CreateCertificate(rand.Reader, leaf, &x509.Certificate{Subject: pkix.Name{CommonName: "Origin CA"}}, key.Public(), key)
 	keyDER, keyErr := x509.MarshalPKCS8PrivateKey(key)
 	if err := errors.Join(err, keyErr); err != nil {
-		c.t.Fatal(err)
+		t.Fatal(err)
 	}
 	write := func(suffix, kind string, der []byte) string {
-		return c.file(fmt.Sprint(serial, suffix), string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})))
+		return file(fmt.Sprint(serial, suffix), string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})))
 	}
 	return []string{"https", "add", write(".pem", "CERTIFICATE", der), "--key-file", write(".key", "PRIVATE KEY", keyDER)}
 }
@@ -70,13 +70,13 @@ func TestCustomCertificate(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	first, second := c.originCertificate(1, 24*time.Hour), c.originCertificate(2, 15*365*24*time.Hour)
+	first, second := originCertificate(t, c.file, 1, 24*time.Hour), originCertificate(t, c.file, 2, 15*365*24*time.Hour)
 	c.ok(0, first...)
 	serves(1)
 	c.says(0, `custom certificate of \S+ expires`)
 	reloads := c.reloads()
 	for want, args := range map[string][]string{
-		"expired on":     c.originCertificate(3, -time.Hour),
+		"expired on":     originCertificate(t, c.file, 3, -time.Hour),
 		"no PEM key":     first[:3],
 		"does not match": {"https", "add", first[2], "--key-file", second[4]},
 		"at its CA":      {"https", "renew", "example.com"},
@@ -129,7 +129,7 @@ func TestCustomCertificateAndACME(t *testing.T) {
 	s := startSecured(t, certificatestest.Options{}, site, "example.com")
 	s.served(0, site, len(s.Nodes))
 	s.served(0, "example.com", len(s.Nodes))
-	s.ok(0, s.originCertificate(1, time.Hour)...) // an ACME certificate would be due for renewal
+	s.ok(0, originCertificate(t, s.file, 1, time.Hour)...) // an ACME certificate would be due for renewal
 	eventually(t, "the wildcard replaces the exact name", func() error { return s.presents(site, 1) })
 	s.says(0, `custom certificate of \S+ expires`)
 	if n, err := s.authority.Count("Issued certificate serial"), s.presents("example.com", 1); n != 2 || err != nil {

@@ -24,6 +24,7 @@ var storeRunbooks = func() []runbook {
 		{name: "backup and restore", sections: []string{backupTitle}, column: routine, run: func(e *everything) {
 			e.operator("doproxy backup --secrets -f doproxy-backup.yml")
 			e.must("apply", "-f", e.write("limits.yml", "limits: {cost_hourly: 2}"))
+			e.must("traffic", "web", "--rollback")
 			e.operator("doproxy restore -f doproxy-backup.yml")
 			e.operator("doproxy restore -f doproxy-backup.yml")
 		}},
