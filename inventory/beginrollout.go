@@ -165,6 +165,8 @@ func BeginRollout(st *State, next *Pool, trigger RolloutTrigger, cause *Cause, n
 	switch {
 	case trigger == TriggerRestart:
 		r.ReplaceBefore = number
+	case trigger == TriggerTemplate && former.Template.Container != nil && st.HasAdopted(next.Name):
+		r.ReplaceBefore = number // they would keep running the previous image
 	case trigger == TriggerTemplate && before.Phase != RolloutComplete:
 		r.ReplaceBefore = before.ReplaceBefore // a restart that is not over
 	}
@@ -187,6 +189,13 @@ func BeginRollout(st *State, next *Pool, trigger RolloutTrigger, cause *Cause, n
 		}
 	}
 	return &RolloutStart{Rollout: r, Generations: []*Generation{begun, ended}, Expired: expired(history, begun, ended, r.Stable)}
+}
+
+// HasAdopted reports whether a pool keeps an unprotected droplet whose template is unknown, as after a rebuild.
+func (s *State) HasAdopted(pool string) bool {
+	return slices.ContainsFunc(s.PoolDroplets(pool), func(d *Droplet) bool {
+		return d.ID != 0 && d.TemplateHash == "" && !d.Protected && !d.Phase.Leaving()
+	})
 }
 
 // hasHealthy says whether a pool has a droplet that works, with which a canary can be compared.

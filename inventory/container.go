@@ -12,7 +12,7 @@ import (
 // Defaults of a template with a container. Its region defaults to that of the load balancers.
 const (
 	DefaultContainerSize  = "s-1vcpu-1gb"
-	DefaultContainerImage = "ubuntu-24-04-x64"
+	DefaultContainerImage = "debian-13-x64"
 )
 
 // DockerHub is the registry of images whose name has no host.
@@ -171,7 +171,7 @@ func (s *PoolSpec) normalizeContainer() {
 		return
 	}
 	c := *t.Container
-	t.Container, t.Size, t.Image = &c, cmp.Or(t.Size, DefaultContainerSize), cmp.Or(t.Image, DefaultContainerImage)
+	t.Container, t.Size = &c, cmp.Or(t.Size, DefaultContainerSize)
 	c.Port, s.Backend.Port = cmp.Or(c.Port, s.Backend.Port), cmp.Or(s.Backend.Port, c.Port)
 	if r := c.Registry; r != nil && *r != (Registry{}) {
 		c.Registry = &Registry{registryHost(cmp.Or(r.Server, c.Reference().Host)), r.Username, strings.TrimRight(r.Password, "\r\n")}

@@ -251,6 +251,7 @@ func (a *agent) parts() ([]part, error) {
 	}
 	a.metrics.register(a.mirror, a.store, n.haproxy, api.StandingConditions)
 	a.health = incident.Sources{Problems: api.Problems, StoreProblem: a.storeProblem}
+	a.bootstrap.pools = api
 	browsers := a.newPage(api)
 	return []part{
 		{"mirror", a.mirror.Run},

@@ -16,6 +16,7 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/mirror"
 	"github.com/doproxy/doproxy/node"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
 const (
@@ -32,6 +33,7 @@ type bootstrap struct {
 	mirror  *mirror.Mirror
 	journal *inventory.Journal
 	cloud   func(uid string) (*digitalocean.Client, error)
+	pools   pb.PoolServiceServer
 	logger  *slog.Logger
 	now     func() time.Time
 
@@ -50,6 +52,7 @@ func (b *bootstrap) run(ctx context.Context) error {
 		err := b.writeFirstRecords(ctx)
 		if err == nil {
 			b.done.Store(true)
+			b.createContainerPools(ctx)
 			return nil
 		}
 		if ctx.Err() != nil {
@@ -110,9 +113,7 @@ func (b *bootstrap) writeFirstRecords(ctx context.Context) error {
 		return fmt.Errorf("store the initial limits and ingress: %w", err)
 	}
 	for _, p := range b.cfg.Pools {
-		// A pool that was, or whose droplets are there, is not new: its record
-		// was deleted, by a request or by accident.
-		if b.known.Pools.Get(p.Name) != nil || state.Pools.Get(p.Name) != nil || len(state.PoolDroplets(p.Name)) > 0 {
+		if p.Template.Container != nil || !b.isNewPool(state, p.Name) {
 			continue
 		}
 		if err := b.createPool(ctx, state, p, meta.Mod); err != nil {
@@ -120,6 +121,11 @@ func (b *bootstrap) writeFirstRecords(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// isNewPool is false for a pool that existed or has droplets, even if its record was deleted by a request or by accident.
+func (b *bootstrap) isNewPool(state *inventory.State, name string) bool {
+	return b.known.Pools.Get(name) == nil && state.Pools.Get(name) == nil && len(state.PoolDroplets(name)) == 0
 }
 
 // createPool creates a pool that never was: not one whose deletion left its

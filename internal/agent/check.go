@@ -23,6 +23,7 @@ import (
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/registry"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/raft"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -168,6 +169,9 @@ func (c *checker) templates(ctx context.Context) {
 			continue
 		}
 		c.userData(&p)
+		if !c.completeContainer(ctx, &p) {
+			continue
+		}
 		if api != nil {
 			ctx, cancel := context.WithTimeout(ctx, checkWithin)
 			faults, failed := api.CheckTemplate(ctx, p.Template)
@@ -186,6 +190,20 @@ func (c *checker) templates(ctx context.Context) {
 			c.Warnf("pool %s: %s: %s", p.Name, f.Field, f.Message)
 		}
 	}
+}
+
+// completeContainer looks up a pool's image, if it has one, and reports whether its template is complete.
+func (c *checker) completeContainer(ctx context.Context, p *config.Pool) bool {
+	t := &p.Template
+	if t.Container != nil && len(t.Variants) == 0 && t.Region == "" && c.cfg.Advertise.Region == "" {
+		c.Uncheckedf("the template of pool %s, whose region depends on the cluster: use `doproxy apply --dry-run`", p.Name)
+		return false
+	}
+	var err error
+	if p.PoolSpec, err = registry.Preview(ctx, nil, p.PoolSpec, c.cfg.Advertise.Region); err != nil {
+		c.Warnf("pool %s: %v", p.Name, err)
+	}
+	return err == nil
 }
 
 // userData reads each place that a pool's template or one of its variants names.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/registry"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -59,7 +60,7 @@ func comparePool(cfg *config.Config, meta *inventory.Meta, p config.Pool, have *
 	if have == nil {
 		return []filePart{pool}
 	}
-	want := &inventory.Pool{PoolSpec: p.PoolSpec, Desired: have.Desired}
+	want := &inventory.Pool{PoolSpec: withStoredContainer(p.PoolSpec, have), Desired: have.Desired}
 	if p.Name == config.OldPool && cfg.InventoryFile != "" {
 		want.Max = max(want.Max, have.Max) // it was made large enough for the old inventory
 	}
@@ -75,6 +76,21 @@ func comparePool(cfg *config.Config, meta *inventory.Meta, p config.Pool, have *
 		}
 	}
 	return []filePart{desired, pool}
+}
+
+// withStoredContainer fills in what an apply keeps of a stored container, without asking the registry. Encrypted values are not compared.
+func withStoredContainer(spec inventory.PoolSpec, have *inventory.Pool) inventory.PoolSpec {
+	stored := have.Template.Container
+	if stored == nil || spec.Template.Container == nil {
+		return spec
+	}
+	c := *spec.Template.Container
+	spec.Template.Container, c.Registry, c.Secrets = &c, nil, stored.Secrets
+	offline := func(*inventory.Container) (registry.Image, error) { return registry.Image{Digest: stored.Digest}, nil }
+	if whole, err := (registry.Change{Mode: registry.Apply, Stored: have, Lookup: offline}).Complete(spec); err == nil {
+		return whole
+	}
+	return spec
 }
 
 func digest(part any) string {

@@ -111,6 +111,11 @@ func Run(ctx context.Context, o Options, ready func(*Cluster) error) (err error)
 	if err != nil {
 		return err
 	}
+	stopRegistry, err := cluster.serveRegistry(ctx)
+	if err != nil {
+		return err
+	}
+	defer stopRegistry()
 	if err := cluster.write(); err != nil {
 		return err
 	}

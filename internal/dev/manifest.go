@@ -32,6 +32,8 @@ type Cluster struct {
 	// Entry are the URLs of the reserved IPs, Name is the name in DNS.
 	Entry []string `json:"entry"`
 	Name  string   `json:"name"`
+	// Registry is the host:port of a simulated container registry.
+	Registry string `json:"registry"`
 	// PID is the supervisor's.
 	PID int `json:"pid"`
 

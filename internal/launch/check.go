@@ -115,7 +115,12 @@ func (l *launcher) checkPoolTemplates(ctx context.Context) error {
 	var errs []error
 	for i := range l.shared.Pools {
 		pool := &l.shared.Pools[i]
-		faults, err := l.account.CheckTemplate(ctx, pool.Template)
+		spec, err := l.checkContainer(ctx, pool.PoolSpec)
+		if err != nil {
+			errs = append(errs, fmt.Errorf("pool %s: %w", pool.Name, err))
+			continue
+		}
+		faults, err := l.account.CheckTemplate(ctx, spec.Template)
 		if len(faults) == 0 && err != nil {
 			return err
 		}

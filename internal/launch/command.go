@@ -350,6 +350,7 @@ func (l *launcher) planLaunch(ctx context.Context, q *request) (*plan, error) {
 	if l.spec.template.Region == "" {
 		return nil, misused("--region is missing", "choose the region closest to your clients, such as --region nyc3, fra1 or sgp1")
 	}
+	l.placeContainerPools()
 	if !l.isNew {
 		if err := l.prepareLogin(ctx, q); err != nil {
 			return nil, err

@@ -2,6 +2,8 @@ package registry
 
 import (
 	"cmp"
+	"context"
+	"net/http"
 	"slices"
 
 	"github.com/doproxy/doproxy/inventory"
@@ -43,6 +45,10 @@ func (ch Change) Complete(spec inventory.PoolSpec) (inventory.PoolSpec, error) {
 	t.Container = c
 	stored := &cmp.Or(ch.Stored, new(inventory.Pool)).Template
 	old := cmp.Or(stored.Container, new(inventory.Container))
+	if stored.Container != nil { // a later version's default must not replace the droplets
+		t.Image = cmp.Or(t.Image, stored.Image)
+	}
+	t.Image = cmp.Or(t.Image, inventory.DefaultContainerImage)
 	if t.Region == "" && len(t.Variants) == 0 {
 		t.Region, t.VPC = cmp.Or(stored.Region, ch.Region), cmp.Or(t.VPC, stored.VPC)
 		if t.Region == "" {
@@ -66,6 +72,11 @@ func (ch Change) Complete(spec inventory.PoolSpec) (inventory.PoolSpec, error) {
 	}
 	spec.Backend.Port = c.Port
 	return spec, nil
+}
+
+// Preview returns a new pool as a cluster in a region would complete it. transport is that of Lookup.
+func Preview(ctx context.Context, transport http.RoundTripper, spec inventory.PoolSpec, region string) (inventory.PoolSpec, error) {
+	return Change{Region: region, Lookup: func(c *inventory.Container) (Image, error) { return Lookup(ctx, transport, c) }}.Complete(spec)
 }
 
 // chooseImage sets Image and AppliedImage, and sets Digest if the stored one stays.

@@ -57,7 +57,7 @@ func PoolNotes(now time.Time, p *pb.Pool, shown []*pb.Condition) string {
 }
 
 func poolNotes(now time.Time, p *pb.Pool, shown []*pb.Condition, autoscaler string) string {
-	return lines(variantsLine(now, p, shown), autoscaler, rolloutLine(p), connectionsLine(p))
+	return lines(imageLine(p), variantsLine(now, p, shown), autoscaler, rolloutLine(p), connectionsLine(p))
 }
 
 // connectionsLine says what a limit of connections comes to; empty without one.
@@ -79,7 +79,7 @@ func poolStatusLine(now time.Time, p *pb.Pool, shown []*pb.Condition) string {
 		p.GetStarting(), "leaving", p.GetLeaving(), "min", p.GetMin(), "max", p.GetMax(), "protected", positive(p.GetProtected()),
 		"held back", backoffReason(now, p), "stopped since", stampIf(stop), "failures", failures, "rewound since", stampIf(p.GetRestoreTime())) +
 		Each([][2]string{{"autoscaler", AutoscalerLine(p)}, {"variants", variantsLine(now, p, shown)}, {"droplets", rolloutLine(p)},
-			{"connections", connectionsLine(p)}}, func(note [2]string) string {
+			{"connections", connectionsLine(p)}, {"container", imageLine(p)}}, func(note [2]string) string {
 			if note[1] == "" {
 				return ""
 			}

@@ -146,7 +146,11 @@ func generationState(g *pb.Generation) Cell {
 // GenerationText says what a generation is about, in one line: "image debian-12-x64 → debian-13-x64, user data changed". To that it adds
 // what was worse about a canary that failed.
 func GenerationText(m *pb.GenerationTemplate) string {
-	return templateChange(m) + Each(m.GetGeneration().GetAnalysis().GetMeasures(), func(x *pb.CanaryMeasure) string {
+	change := templateChange(m)
+	if image := ImageText(m.GetTemplate()); image != "" {
+		change = strings.TrimSuffix(image+", "+change, ", ")
+	}
+	return change + Each(m.GetGeneration().GetAnalysis().GetMeasures(), func(x *pb.CanaryMeasure) string {
 		if x.GetVerdict() != "failed" {
 			return ""
 		}
@@ -170,6 +174,8 @@ func templateChange(m *pb.GenerationTemplate) string {
 	for _, c := range m.GetChanges() {
 		name := strings.ReplaceAll(c.GetField(), "_", " ")
 		switch {
+		case t.GetContainer() != nil && (name == "container.image" || name == "container.digest"):
+			continue // GenerationText begins with them
 		case !strings.HasSuffix(c.GetField(), "user_data"):
 			name += " " + cmp.Or(c.GetBefore(), "none") + " → " + cmp.Or(c.GetAfter(), "none")
 		case c.GetBefore() == "":

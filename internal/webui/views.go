@@ -130,6 +130,9 @@ func (p *Page) card(pool *pb.Pool, span time.Duration, changes []*pb.ScalingDeci
 	return card
 }
 
+// Image returns the container image of the pool's latest generation, or "".
+func (c poolCard) Image() string { return view.ImageText(c.GetTemplate()) }
+
 func (c poolCard) withSplit(splits []*pb.Split) poolCard {
 	for _, s := range splits {
 		if s.GetName() == c.GetName() {

@@ -272,7 +272,7 @@ func TestLaunch(t *testing.T) {
 	t.Parallel()
 	l := newLaptop(t)
 	before := l.account()
-	file := simulatorAddress + documented(t, "README.md", yamlBlock)
+	file := simulatorAddress + documented(t, "docs/pools.md", userDataBlock)
 	project := l.createProject()
 	args := []string{"launch", "--yes", "--project", "shop", l.write("web.yml", file)}
 	l.interrupt(": booting", args...)

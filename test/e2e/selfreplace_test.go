@@ -38,7 +38,7 @@ func TestSelfReplacement(t *testing.T) {
 		perMinute = 250
 	}
 	s := &launchedSite{laptop: newLimitedLaptop(t, perMinute)}
-	before, file := s.account(), simulatorAddress+documented(t, "README.md", yamlBlock)
+	before, file := s.account(), simulatorAddress+documented(t, "docs/pools.md", userDataBlock)
 	s.must("launch", "--yes", s.write("web.yml", file))
 	s.address = s.account()["addresses"][0]
 	s.ca = startHubCA(t, s.hub, s.address, 90*24*time.Hour)

@@ -133,6 +133,8 @@ else:
     time.sleep(5)`)
 }
 
+var userDataBlock = regexp.MustCompile("(?s)## User data.*?```yaml\n(.*?)```")
+
 var yamlBlock = regexp.MustCompile("(?s)## First steps on DigitalOcean.*?```yaml\n(.*?)```")
 
 // documented returns the first group of a pattern in a file of the repository.
@@ -149,11 +151,11 @@ func documented(t *testing.T, file string, pattern *regexp.Regexp) string {
 	return string(found[1])
 }
 
-// firstPool is the file of the README's first steps, with what a simulated DigitalOcean takes beside it.
+// firstPool is the manual's example of user data, with what a simulated DigitalOcean takes beside it.
 func (n *newMachines) firstPool() string {
 	n.t.Helper()
 	return fmt.Sprintf("digitalocean: {url: %q, allow_addresses: [198.18.0.0/15], metadata_url: %q}\ningress: {reserved_ips: [%s]}\n%s",
-		machine.CloudURL+"/", machine.MetadataURL, n.ip, documented(n.t, "README.md", yamlBlock))
+		machine.CloudURL+"/", machine.MetadataURL, n.ip, documented(n.t, "docs/pools.md", userDataBlock))
 }
 
 // TestSetup: three Debian machines become load balancers by one command each and serve at a reserved IP, also when one loses power. Another

@@ -47,7 +47,7 @@ func fileText(t *testing.T, path string) string {
 func launchForUpgrade(t *testing.T, flags ...string) *upgrading {
 	t.Helper()
 	l := newLaptop(t)
-	l.must(append([]string{"launch", "--yes", l.write("web.yml", simulatorAddress+documented(t, "README.md", yamlBlock))}, flags...)...)
+	l.must(append([]string{"launch", "--yes", l.write("web.yml", simulatorAddress+documented(t, "docs/pools.md", userDataBlock))}, flags...)...)
 	u := &upgrading{laptop: l, cluster: &packaged{T: t, cloud: l.cloud, address: l.account()["addresses"][0]}}
 	u.findMachines()
 	return u

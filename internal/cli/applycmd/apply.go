@@ -389,5 +389,5 @@ func applyAll(s *session.Session, reqs []*doproxyv1.ApplyRequest, validate bool,
 		}
 		report(text)
 	}
-	return done, err
+	return done, explainOlderNode(s, reqs, err)
 }

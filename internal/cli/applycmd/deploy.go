@@ -1,11 +1,15 @@
 package applycmd
 
 import (
+	"errors"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	"google.golang.org/grpc/status"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/cli/clierr"
@@ -74,6 +78,25 @@ func deploy(s *session.Session, pool, image string, opts *deployOptions) error {
 		}
 	}
 	return s.Show(done.json(opts.dryRun), "")
+}
+
+// explainOlderNode replaces the error of a node that predates containers. It ignores them, and so misses the droplets' image.
+func explainOlderNode(s *session.Session, reqs []*doproxyv1.ApplyRequest, err error) error {
+	for _, detail := range status.Convert(err).Details() {
+		request, _ := detail.(*errdetails.BadRequest)
+		for _, v := range request.GetFieldViolations() {
+			if slices.ContainsFunc(reqs, func(req *doproxyv1.ApplyRequest) bool {
+				t := req.GetPool().GetTemplate()
+				return t.GetContainer() != nil && t.GetImage() == "" && v.GetField() == objectName(req)+".template.image"
+			}) {
+				return &clierr.Failure{
+					Op: s.Op, Err: errors.New("the node's version of doproxy does not support containers; nothing was changed"),
+					Exit: clierr.ExitRefused, Fix: []string{"run `doproxy upgrade` first"},
+				}
+			}
+		}
+	}
+	return err
 }
 
 // readCredentials returns nil if the flags give none.

@@ -1108,7 +1108,7 @@ type Template struct {
 	// Default: defaults.project.
 	Project string `protobuf:"bytes,13,opt,name=project,proto3" json:"project,omitempty"`
 	// The container that each droplet runs, instead of user data. With it, size defaults to
-	// s-1vcpu-1gb, image to ubuntu-24-04-x64, and region to that of the load balancers.
+	// s-1vcpu-1gb, image to debian-13-x64, and region to that of the load balancers.
 	Container     *Container `protobuf:"bytes,14,opt,name=container,proto3" json:"container,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -70,6 +70,18 @@ func (w *PoolRequest) expandDeploy(p *inventory.Pool) (*PoolRequest, error) {
 	return &whole, v.Err()
 }
 
+// rolloutTrigger makes a deploy a restart if adopted droplets, whose image is unknown, would otherwise stay.
+func (w *PoolRequest) rolloutTrigger(st *inventory.State, p, next *inventory.Pool) inventory.RolloutTrigger {
+	if !w.IsDeploy() || !st.HasAdopted(p.Name) {
+		return inventory.TriggerTemplate
+	}
+	isIdle := inventory.CurrentRollout(st, p).Phase == inventory.RolloutComplete
+	if p.Template.Container == nil || p.Template.IsEquivalent(&next.Template) && isIdle {
+		return inventory.TriggerRestart
+	}
+	return inventory.TriggerTemplate
+}
+
 // completeContainer pins the image of w.Spec and fills in the defaults of its container. p is nil for a new pool.
 func (e *Editor) completeContainer(ctx context.Context, st *inventory.State, p *inventory.Pool, w *PoolRequest) (err error) {
 	w.Spec, err = registry.Change{

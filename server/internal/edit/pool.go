@@ -164,7 +164,7 @@ func (e *Editor) PlanPool(ctx context.Context, st *inventory.State, w *PoolReque
 	inventory.KeepSizing(st, next)
 	e.Store.PutPool(tx, p, next)
 	e.StageBackend(tx, st, next, w.AtOnce, now)
-	if start := inventory.BeginRollout(st, next, inventory.TriggerTemplate, trail.CauseOf(ctx), now); start != nil {
+	if start := inventory.BeginRollout(st, next, w.rolloutTrigger(st, p, next), trail.CauseOf(ctx), now); start != nil {
 		start.AddTo(tx, e.Store.Keys)
 	}
 	return next, nil

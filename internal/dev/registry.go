@@ -1,0 +1,33 @@
+package dev
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/registry/registrysim"
+)
+
+// serveRegistry serves a simulated container registry, which has every image, until stop is called.
+func (c *Cluster) serveRegistry(ctx context.Context) (stop func(), err error) {
+	node, err := netip.ParseAddrPort(strings.TrimPrefix(c.Nodes[0].HTTP, "http://")) // simulated droplets use the same port
+	if err != nil {
+		return nil, err
+	}
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(node.Addr().String(), "0"))
+	if err != nil {
+		return nil, fmt.Errorf("starting the simulated registry: %w", err)
+	}
+	c.Registry = listener.Addr().String()
+	server := &http.Server{Handler: registrysim.New(node.Port()), ReadHeaderTimeout: 10 * time.Second}
+	done := make(chan error)
+	go func() { done <- server.Serve(listener) }()
+	return func() {
+		_ = server.Close()
+		<-done
+	}, nil
+}
