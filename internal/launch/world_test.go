@@ -46,6 +46,8 @@ const testUID = "01TESTUID"
 
 // world is a simulated DigitalOcean whose droplets answer over SSH in this process, as far as launch speaks to them.
 type world struct {
+	registry string // host:port of a container registry, if the test has one
+
 	t     *testing.T
 	sim   dosim.Admin
 	home  string // of the user
@@ -283,7 +285,7 @@ func (w *world) refuses(code int, args []string, want ...string) string {
 
 // dial is the only network that the command has: the simulator and its machines. There is no way to any other address.
 func (w *world) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	if "http://"+address == w.sim.URL {
+	if "http://"+address == w.sim.URL || address == w.registry {
 		return (&net.Dialer{}).DialContext(ctx, network, address)
 	}
 	host, port, err := net.SplitHostPort(address)

@@ -59,7 +59,7 @@ func (ch Change) Complete(spec inventory.PoolSpec) (inventory.PoolSpec, error) {
 		return spec, inheritCredentials(c, old)
 	}
 	ch.chooseImage(c, old)
-	if c.Port == 0 || c.PortDetected && c.Port == old.Port {
+	if !spec.Worker && (c.Port == 0 || c.PortDetected && c.Port == old.Port) {
 		c.Port, c.PortDetected = old.Port, old.PortDetected || old.Port == 0
 	} else {
 		c.PortDetected = false
