@@ -1,0 +1,174 @@
+package container_test
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/container"
+	"github.com/doproxy/doproxy/internal/container/unit"
+	"github.com/doproxy/doproxy/internal/freeport"
+)
+
+// driver runs the unit with short delays, and with the test's files instead of the system's.
+const driver = `
+import os, pathlib, sys
+sys.path.insert(0, "unit")
+import unit
+root = pathlib.Path(os.environ["ROOT"])
+unit.CLOUD_INIT_LOG, unit.MEMINFO = root / "cloud-init.log", root / "meminfo"
+unit.FIRST_DELAY, unit.MAX_DELAY, unit.HEALTHY_AFTER = 0.01, 0.05, 0.1
+unit.main(root / "config.json", sys.argv[1], "podman")
+`
+
+// droplet runs the real unit on loopback. Its PATH has only testdata/tool.sh and a few harmless programs.
+type droplet struct {
+	t                    *testing.T
+	root, port, metadata string
+	client               container.Client
+	target               container.Target
+	process              *exec.Cmd
+}
+
+func newDroplet(t *testing.T, c unit.Config) *droplet {
+	t.Helper()
+	metadata := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "127.0.0.1") }))
+	t.Cleanup(metadata.Close)
+	c.Token, c.Name, c.Image = "the-token", "shop:v1", "registry.example.com/shop:v1"
+	d := &droplet{
+		t: t, root: t.TempDir(), port: strconv.Itoa(freeport.Port(t)), metadata: metadata.URL + "/",
+		target: container.Target{Address: netip.MustParseAddr("127.0.0.1"), Token: c.Token},
+	}
+	d.client.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, "127.0.0.1:"+d.port)
+	}
+	for _, dir := range []string{"bin", "state", "run"} {
+		d.check(os.Mkdir(filepath.Join(d.root, dir), 0o700))
+	}
+	tool, err := filepath.Abs("testdata/tool.sh")
+	d.check(err)
+	for name := range strings.FieldsSeq("podman apt-get dpkg nft sysctl sync fallocate mkswap swapon") {
+		d.check(os.Symlink(tool, filepath.Join(d.root, "bin", name)))
+	}
+	for name := range strings.FieldsSeq("bash sh cat env seq sleep timeout") {
+		path, err := exec.LookPath(name)
+		d.check(err)
+		d.check(os.Symlink(path, filepath.Join(d.root, "bin", name)))
+	}
+	config, err := json.Marshal(c)
+	d.check(err)
+	d.write("config.json", string(config))
+	d.write("meminfo", "MemTotal: 980000 kB\nSwapTotal: 0 kB\n")
+	t.Cleanup(d.powerOff)
+	return d
+}
+
+// boot starts the unit, after a power cut if it is running.
+func (d *droplet) boot() {
+	d.t.Helper()
+	d.powerOff()
+	// The python3 in PATH may be a wrapper that needs other programs.
+	python, err := exec.CommandContext(d.t.Context(), "python3", "-Sc", "import sys; print(sys.executable, end='')").Output()
+	d.check(err)
+	cmd := exec.CommandContext(d.t.Context(), string(python), "-ISB", "-X", "utf8", "-c", driver, d.port)
+	cmd.Env = []string{
+		"ROOT=" + d.root, "PATH=" + d.root + "/bin", "METADATA_URL=" + d.metadata,
+		"STATE_DIRECTORY=" + d.root + "/state", "RUNTIME_DIRECTORY=" + d.root + "/run",
+	}
+	cmd.Stderr, cmd.SysProcAttr = d.t.Output(), &syscall.SysProcAttr{Setpgid: true}
+	d.check(cmd.Start())
+	d.process = cmd
+}
+
+func (d *droplet) powerOff() {
+	if d.process != nil {
+		_ = syscall.Kill(-d.process.Process.Pid, syscall.SIGKILL)
+		_ = d.process.Wait()
+		d.process = nil
+	}
+}
+
+func (d *droplet) check(err error) {
+	d.t.Helper()
+	if err != nil {
+		d.t.Fatal(err)
+	}
+}
+
+func (d *droplet) write(name, text string) {
+	d.t.Helper()
+	d.check(os.WriteFile(filepath.Join(d.root, name), []byte(text), 0o600))
+}
+
+func (d *droplet) remove(name string) {
+	d.t.Helper()
+	d.check(os.Remove(filepath.Join(d.root, name)))
+}
+
+// read returns a file's text, which is empty if it does not exist.
+func (d *droplet) read(name string) string {
+	text, _ := os.ReadFile(filepath.Join(d.root, name))
+	return string(text)
+}
+
+func (d *droplet) await(holds func(unit.Status) bool) unit.Status {
+	d.t.Helper()
+	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(30 * time.Millisecond) {
+		status, err := d.client.Status(d.t.Context(), d.target)
+		if err == nil && holds(status) {
+			return status
+		}
+		if time.Now().After(deadline) {
+			d.t.Fatalf("the status is still %+v (%v)", status, err)
+		}
+	}
+}
+
+func (d *droplet) awaitState(state unit.State) unit.Status {
+	d.t.Helper()
+	return d.await(func(s unit.Status) bool { return s.State == state })
+}
+
+// awaitLine returns the end of a log once it has a line.
+func (d *droplet) awaitLine(source unit.Source, line string) (page unit.LogPage) {
+	d.t.Helper()
+	d.await(func(unit.Status) bool {
+		page, _ = d.client.Tail(d.t.Context(), d.target, source, unit.MaxLines)
+		return slices.Contains(page.Texts(), line)
+	})
+	return page
+}
+
+func (d *droplet) do(action unit.Action) unit.Status {
+	d.t.Helper()
+	status, err := d.client.Do(d.t.Context(), d.target, action)
+	d.check(err)
+	return status
+}
+
+func (d *droplet) isHealthy() bool {
+	d.t.Helper()
+	request, err := http.NewRequestWithContext(d.t.Context(), http.MethodGet, "http://127.0.0.1:"+d.port+unit.HealthPath, http.NoBody)
+	d.check(err)
+	response, err := new(http.Transport).RoundTrip(request)
+	d.check(err)
+	defer response.Body.Close()
+	return response.StatusCode == http.StatusOK
+}
+
+func shell(script string, args ...string) []string {
+	return append([]string{"sh", "-c", `cd "$ROOT"; await() { until [ -e $1 ]; do sleep 0.05; done; }; ` + script}, args...)
+}
