@@ -13,13 +13,26 @@ const EncryptedPrefix = "doproxy-encrypted:"
 // MaxSecretBytes bounds the names and values of a container's secrets and its registry password together. They must fit into user data.
 const MaxSecretBytes = 32 << 10
 
+// ParseEncrypted splits an encrypted value. keyID is empty for plain text.
+func ParseEncrypted(value string) (keyID string, ciphertext []byte) {
+	rest, ok := strings.CutPrefix(value, EncryptedPrefix)
+	keyID, encoded, _ := strings.Cut(rest, ":")
+	ciphertext, err := base64.RawStdEncoding.DecodeString(encoded)
+	if !ok || err != nil || len(ciphertext) < nonceAndTag {
+		return "", nil
+	}
+	return keyID, ciphertext
+}
+
+// nonceAndTag is how many bytes EncryptKey adds.
+const nonceAndTag = 12 + 16
+
 // plainSize returns the length of a value before it was encrypted.
 func plainSize(value string) int {
-	const nonceAndTag = 12 + 16
-	if !strings.HasPrefix(value, EncryptedPrefix) {
-		return len(value)
+	if keyID, ciphertext := ParseEncrypted(value); keyID != "" {
+		return len(ciphertext) - nonceAndTag
 	}
-	return base64.RawStdEncoding.DecodedLen(len(value)-strings.LastIndex(value, ":")-1) - nonceAndTag
+	return len(value)
 }
 
 func (all *violations) checkSecrets(c *Container) {

@@ -51,7 +51,7 @@ func (c *controller) plan(v control.View) control.Plan {
 	for _, p := range v.State.SortedPools() {
 		var lost []string
 		for name, text := range Values(p.Template.Container) {
-			id, _ := parse(text)
+			id, _ := inventory.ParseEncrypted(text)
 			if id != "" && !slices.Contains(ids, id) { // its records are gone, but this node may have opened it before
 				ids = append(ids, id)
 			}

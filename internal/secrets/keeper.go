@@ -63,6 +63,14 @@ func (k *Keeper) openKey(ctx context.Context, st *inventory.State, id string) (k
 	if known, ok := k.opened.Load(id); ok {
 		return known.([]byte), nil
 	}
+	if key, err = k.readKey(ctx, st, id); err == nil {
+		k.opened.Store(id, key)
+	}
+	return key, err
+}
+
+// readKey is openKey without the cache.
+func (k *Keeper) readKey(ctx context.Context, st *inventory.State, id string) (key []byte, err error) {
 	if r, token := st.RecoveryKeys.Get(id), k.token(); r != nil {
 		// Without a copy for this token, the sealed key is tried.
 		key, _ = inventory.DecryptKey(inventory.RecoverySecret(token), r.Copies[inventory.CloudFingerprint(token)], id)
@@ -74,10 +82,9 @@ func (k *Keeper) openKey(ctx context.Context, st *inventory.State, id string) (k
 			return nil, fmt.Errorf("unseal the key of the pools' secrets: %w", err)
 		}
 	}
-	if keyID(key) != id {
+	if key == nil || keyID(key) != id {
 		return nil, inventory.ErrSecretLost
 	}
-	k.opened.Store(id, key)
 	return key, nil
 }
 
@@ -121,20 +128,29 @@ func (k *Keeper) updatedRecoveryKey(st *inventory.State, key []byte) *inventory.
 	return &next
 }
 
-// storeKey adds a key's missing or outdated records to a transaction, unless it has them already.
-func (k *Keeper) storeKey(ctx context.Context, st *inventory.State, key []byte, tx *inventory.Txn) (err error) {
-	add := func(guard inventory.Guard, op inventory.Op) {
-		if !slices.Contains(tx.Guards, guard) {
-			tx.Add(guard, op)
-		}
-	}
-	if r := k.updatedRecoveryKey(st, key); r != nil {
-		add(inventory.Put(k.keys, r))
-	}
-	next := inventory.SecretKey{ID: keyID(key)}
-	if !k.needsSealing(st, next.ID) {
+// storeKey adds a key's missing or outdated records to a transaction.
+func (k *Keeper) storeKey(ctx context.Context, st *inventory.State, key []byte, tx *inventory.Txn) error {
+	if k.putRecoveryKey(st, key, tx); !k.needsSealing(st, keyID(key)) {
 		return nil
 	}
+	return k.putSealedKey(ctx, st, key, tx)
+}
+
+// put adds a record to a transaction, unless another pool's change has added it.
+func (k *Keeper) put(r inventory.Record, tx *inventory.Txn) {
+	if guard, op := inventory.Put(k.keys, r); !slices.Contains(tx.Guards, guard) {
+		tx.Add(guard, op)
+	}
+}
+
+func (k *Keeper) putRecoveryKey(st *inventory.State, key []byte, tx *inventory.Txn) {
+	if r := k.updatedRecoveryKey(st, key); r != nil {
+		k.put(r, tx)
+	}
+}
+
+func (k *Keeper) putSealedKey(ctx context.Context, st *inventory.State, key []byte, tx *inventory.Txn) (err error) {
+	next := inventory.SecretKey{ID: keyID(key)}
 	if r := st.SecretKeys.Get(next.ID); r != nil {
 		next = *r
 	}
@@ -143,6 +159,6 @@ func (k *Keeper) storeKey(ctx context.Context, st *inventory.State, key []byte, 
 	if next.Sealed, err = k.sealer.Seal(ctx, key); err != nil {
 		return fmt.Errorf("seal the key of the pools' secrets: %w", err)
 	}
-	add(inventory.Put(k.keys, &next))
+	k.put(&next, tx)
 	return nil
 }

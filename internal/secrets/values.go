@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -15,20 +14,12 @@ import (
 // RegistryPassword is the name under which a registry's password is encrypted. No environment variable can have it.
 const RegistryPassword = "registry.password"
 
-// parse splits an encrypted value. id is empty for plain text.
-func parse(text string) (id string, ciphertext []byte) {
-	rest, ok := strings.CutPrefix(text, inventory.EncryptedPrefix)
-	if !ok {
-		return "", nil
-	}
-	id, encoded, _ := strings.Cut(rest, ":")
-	ciphertext, _ = base64.RawStdEncoding.DecodeString(encoded) // a damaged value fails to decrypt
-	return id, ciphertext
-}
+// ErrMisplaced means that a value was altered, or encrypted for another pool or name.
+var ErrMisplaced = errors.New("it was encrypted for another pool or name")
 
-// IsEncrypted reports whether a value has the form that Seal gives it.
-func IsEncrypted(text string) bool {
-	id, _ := parse(text)
+// isEncrypted reports whether a value has the form that Seal gives it.
+func isEncrypted(text string) bool {
+	id, _ := inventory.ParseEncrypted(text)
 	return id != ""
 }
 
@@ -68,9 +59,9 @@ func replaceValues(c *inventory.Container, replace func(name, text string) (stri
 }
 
 // Decrypt returns the value of a pool's secret. Plain text is returned unchanged. A value decrypts only under the pool and name that it
-// was encrypted for. The error is inventory.ErrSecretLost if retrying cannot help.
+// was encrypted for. The error is inventory.ErrSecretLost or ErrMisplaced if retrying cannot help.
 func (k *Keeper) Decrypt(ctx context.Context, st *inventory.State, pool, name, text string) (string, error) {
-	id, ciphertext := parse(text)
+	id, ciphertext := inventory.ParseEncrypted(text)
 	if id == "" {
 		return text, nil
 	}
@@ -79,7 +70,7 @@ func (k *Keeper) Decrypt(ctx context.Context, st *inventory.State, pool, name, t
 		if plain, err := inventory.DecryptKey(key, ciphertext, pool+"/"+name); err == nil {
 			return string(plain), nil
 		}
-		err = inventory.ErrSecretLost
+		err = ErrMisplaced
 	}
 	return "", fmt.Errorf("cannot decrypt %s of pool %s: %w", name, pool, err)
 }
@@ -97,15 +88,15 @@ func (k *Keeper) Seal(ctx context.Context, st *inventory.State, pool string, c *
 	var key []byte
 	history := storedValues(st, pool)
 	return replaceValues(c, func(name, text string) (_ string, err error) {
-		if IsEncrypted(text) {
+		if isEncrypted(text) {
 			return text, nil
 		}
 		for _, values := range history {
 			switch plain, err := k.Decrypt(ctx, st, pool, name, values[name]); {
-			case errors.Is(err, inventory.ErrSecretLost):
+			case errors.Is(err, inventory.ErrSecretLost), errors.Is(err, ErrMisplaced):
 			case err != nil:
 				return "", err
-			case plain == text && IsEncrypted(values[name]):
+			case plain == text && isEncrypted(values[name]):
 				return values[name], nil
 			}
 		}

@@ -37,8 +37,8 @@ It does not list droplets: doproxy rebuild recovers them from DigitalOcean.
 By default, secrets such as user data are replaced by hashes. A restore then keeps the
 secrets of pools that still have them, but cannot recreate the other pools. For disaster
 recovery use --secrets, which also includes the ACME account, the TLS certificates and
-keys of ingress.https, the hashes of API tokens and client certificates, and which
-droplets are protected.`,
+keys of ingress.https, the key of the pools' secrets, the hashes of API tokens and client
+certificates, and which droplets are protected.`,
 		Example: "  doproxy backup --secrets -f doproxy-backup.yml\n  doproxy backup --secrets | age -R ops.pub > backup.age",
 	}
 	cmd.Flags().StringVarP(&file, "file", "f", "-", "file to write, or - for standard output")
@@ -65,6 +65,7 @@ func backup(s *session.Session, file string, secrets bool) error {
 		s.Warnf("the backup lacks the certificates of ingress.https: the node cannot decrypt their keys now, or runs an older version; see " +
 			"`doproxy status`, and keep the previous backup")
 	}
+	warnOfMissingKeys(s, doc)
 	body, err := s.Options.Format(*doc)
 	if err != nil {
 		return err

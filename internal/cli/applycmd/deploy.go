@@ -23,6 +23,7 @@ import (
 type deployOptions struct {
 	port                   uint16
 	username, passwordFile string
+	secretsFile            string
 	dryRun                 bool
 	wait                   func() bool
 }
@@ -47,6 +48,7 @@ Credentials are stored for later droplets and deploys, so use a long-lived read-
 	f.Uint16Var(&opts.port, "port", 0, "`PORT` that the application listens on (default: the pool's setting, or the port that IMAGE exposes)")
 	f.StringVar(&opts.username, "username", "", "`USER` at the image's registry (default: the stored credentials)")
 	f.StringVar(&opts.passwordFile, "password-file", "", "`FILE` with the registry password, or - for standard input")
+	f.Var((*oneFile)(&opts.secretsFile), "secrets-file", "`FILE` of NAME=value secrets to set in the same release, or - for standard input")
 	command.DryRunFlag(cmd, &opts.dryRun, "check the image and show the rollout and its cost")
 	opts.wait = command.WaitFlags(cmd)
 	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
@@ -59,13 +61,27 @@ Credentials are stored for later droplets and deploys, so use a long-lived read-
 }
 
 func deploy(s *session.Session, pool, image string, opts *deployOptions) error {
+	switch {
+	case image == "":
+		return clierr.Usagef("IMAGE is empty: name one, such as registry.example.com/shop/web:v2")
+	case opts.passwordFile == "-" && opts.secretsFile == "-":
+		return clierr.Usagef("--password-file and --secrets-file cannot both read standard input")
+	}
 	credentials, err := opts.readCredentials(s.In)
 	if err != nil {
 		return err
 	}
 	container := &doproxyv1.Container{Image: image, Port: uint32(opts.port), Registry: credentials}
-	req := &doproxyv1.ApplyRequest{Deploy: true, Object: &doproxyv1.ApplyRequest_Pool{
-		Pool: &doproxyv1.Pool{Name: api.PoolName(pool), Template: &doproxyv1.Template{Container: container}},
+	if container.Secrets, err = readSecretsFile(s, opts.secretsFile); err != nil {
+		return err
+	}
+	return sendDeploy(s, api.PoolName(pool), container, nil, opts)
+}
+
+// sendDeploy changes parts of a pool's container, and follows the rollout.
+func sendDeploy(s *session.Session, pool string, container *doproxyv1.Container, unsetSecrets []string, opts *deployOptions) error {
+	req := &doproxyv1.ApplyRequest{Deploy: true, UnsetSecrets: unsetSecrets, Object: &doproxyv1.ApplyRequest_Pool{
+		Pool: &doproxyv1.Pool{Name: pool, Template: &doproxyv1.Template{Container: container}},
 	}}
 	done, err := applyAll(s, []*doproxyv1.ApplyRequest{req}, opts.dryRun, s.Print)
 	if err != nil {

@@ -41,7 +41,7 @@ func restoreSecrets(s *session.Session, doc *session.Document, validate bool) (h
 	return hasChanges, nil
 }
 
-// sendRecoveryData is sendCertificates for tokens, client certificates and protected droplets.
+// sendRecoveryData is sendCertificates for secret keys, tokens, client certificates and protected droplets.
 func sendRecoveryData(s *session.Session, doc *session.Document, validate bool) (string, error) {
 	var res *doproxyv1.RestoreRecoveryDataResponse
 	if doc.RecoveryData == "" {
@@ -51,9 +51,15 @@ func sendRecoveryData(s *session.Session, doc *session.Document, validate bool) 
 		res, err = s.RestoreRecoveryData(ctx, &doproxyv1.RestoreRecoveryDataRequest{Secret: doc.RecoveryData, ValidateOnly: validate})
 		return err
 	})
+	var restored []string
+	if res.GetSecretKeysRestored() {
+		restored = []string{"the key of the pools' secrets"}
+	}
 	if res = output.Sanitized(res); err != nil || !res.GetRestored() {
-		doc.RecoveryData = "" // it was not restored
-		return "", err
+		if !validate || restored == nil {
+			doc.RecoveryData = "" // the hash key was not restored
+		}
+		return strings.Join(restored, ""), err
 	}
 	if missing := res.GetMissingDroplets(); len(missing) > 0 && !validate {
 		s.Warnf("the cluster does not have these protected droplets: %s. If they appear, run `doproxy protect`", strings.Join(missing, ", "))
@@ -64,10 +70,10 @@ func sendRecoveryData(s *session.Session, doc *session.Document, validate bool) 
 		}
 		return view.CountedAs(len(names), one, many) + " (" + output.ShortList(names) + ")"
 	}
-	return view.List([]string{
+	return view.List(append(restored,
 		named(res.GetTokens(), "API token", "API tokens"), named(res.GetClientCertificates(), "client certificate", "client certificates"),
 		named(res.GetProtectedDroplets(), "protected droplet", "protected droplets"),
-	}), nil
+	)), nil
 }
 
 // sendCertificates restores or validates a backup's certificates, and describes the changes, if any.

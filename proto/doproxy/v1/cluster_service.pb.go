@@ -689,7 +689,7 @@ func (x *RestoreRecoveryDataRequest) GetValidateOnly() bool {
 
 type RestoreRecoveryDataResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Whether the cluster was waiting for this data. If false, the other fields are empty.
+	// Whether the cluster was waiting for this data. If false, the lists are empty.
 	Restored bool `protobuf:"varint,1,opt,name=restored,proto3" json:"restored,omitempty"`
 	// The names of the restored tokens.
 	Tokens []string `protobuf:"bytes,2,rep,name=tokens,proto3" json:"tokens,omitempty"`
@@ -699,8 +699,10 @@ type RestoreRecoveryDataResponse struct {
 	ProtectedDroplets []string `protobuf:"bytes,4,rep,name=protected_droplets,json=protectedDroplets,proto3" json:"protected_droplets,omitempty"`
 	// Droplets that were protected, and that the cluster does not have.
 	MissingDroplets []string `protobuf:"bytes,5,rep,name=missing_droplets,json=missingDroplets,proto3" json:"missing_droplets,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Whether the cluster lacked a key of the pools' secrets. Keys are restored to any cluster.
+	SecretKeysRestored bool `protobuf:"varint,6,opt,name=secret_keys_restored,json=secretKeysRestored,proto3" json:"secret_keys_restored,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *RestoreRecoveryDataResponse) Reset() {
@@ -766,6 +768,13 @@ func (x *RestoreRecoveryDataResponse) GetMissingDroplets() []string {
 		return x.MissingDroplets
 	}
 	return nil
+}
+
+func (x *RestoreRecoveryDataResponse) GetSecretKeysRestored() bool {
+	if x != nil {
+		return x.SecretKeysRestored
+	}
+	return false
 }
 
 type GetStatusRequest struct {
@@ -1523,6 +1532,7 @@ type ApplyRequest struct {
 	UnsetSecrets []string `protobuf:"bytes,20,rep,name=unset_secrets,json=unsetSecrets,proto3" json:"unset_secrets,omitempty"`
 	// Deploy an image to an existing pool: resolve its tag even if the name is unchanged. Only the
 	// pool's name and the image, port, registry and secrets of template.container are read.
+	// Without an image, only the secrets change.
 	Deploy        bool `protobuf:"varint,21,opt,name=deploy,proto3" json:"deploy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2927,13 +2937,14 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\vcertificate\x18\x01 \x01(\v2\x1b.doproxy.v1.SiteCertificateR\vcertificate\"c\n" +
 	"\x1aRestoreRecoveryDataRequest\x12\x1b\n" +
 	"\x06secret\x18\x01 \x01(\tB\x03\xe0A\x02R\x06secret\x12(\n" +
-	"\rvalidate_only\x18\x02 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\xdc\x01\n" +
+	"\rvalidate_only\x18\x02 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\x8e\x02\n" +
 	"\x1bRestoreRecoveryDataResponse\x12\x1a\n" +
 	"\brestored\x18\x01 \x01(\bR\brestored\x12\x16\n" +
 	"\x06tokens\x18\x02 \x03(\tR\x06tokens\x12/\n" +
 	"\x13client_certificates\x18\x03 \x03(\tR\x12clientCertificates\x12-\n" +
 	"\x12protected_droplets\x18\x04 \x03(\tR\x11protectedDroplets\x12)\n" +
-	"\x10missing_droplets\x18\x05 \x03(\tR\x0fmissingDroplets\"/\n" +
+	"\x10missing_droplets\x18\x05 \x03(\tR\x0fmissingDroplets\x120\n" +
+	"\x14secret_keys_restored\x18\x06 \x01(\bR\x12secretKeysRestored\"/\n" +
 	"\x10GetStatusRequest\x12\x1b\n" +
 	"\x06events\x18\x01 \x01(\x05B\x03\xe0A\x01R\x06events\"\xd5\a\n" +
 	"\x11GetStatusResponse\x12\x18\n" +

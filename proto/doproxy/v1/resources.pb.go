@@ -1264,7 +1264,7 @@ type Container struct {
 	ReleaseCommand []string `protobuf:"bytes,8,rep,name=release_command,json=releaseCommand,proto3" json:"release_command,omitempty"`
 	// Time limit of the release command.
 	ReleaseTimeout *durationpb.Duration `protobuf:"bytes,9,opt,name=release_timeout,json=releaseTimeout,proto3" json:"release_timeout,omitempty"`
-	// Encrypted environment variables, shown as hashes. If omitted, the stored ones are kept.
+	// Encrypted environment variables, shown as hashes. Stored ones that are omitted are kept.
 	Secrets map[string]string `protobuf:"bytes,10,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Set by doproxy if port came from the image. The port then follows later images.
 	PortDetected  bool `protobuf:"varint,11,opt,name=port_detected,json=portDetected,proto3" json:"port_detected,omitempty"`

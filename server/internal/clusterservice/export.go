@@ -39,7 +39,7 @@ func (s *Service) Export(req *pb.ExportRequest, stream grpc.ServerStreamingServe
 		all = append(all, s.exportCertificates(stream.Context(), st)...)
 	}
 	if req.GetSecrets() && req.GetRecoveryData() && st.Meta != nil {
-		all = append(all, exportRecoveryData(st))
+		all = append(all, exportRecoveryData(st, s.Editor.Secrets.Export(stream.Context(), st)))
 	}
 	for _, m := range all {
 		m.Cluster, m.Revision, m.Node, m.StoreError = s.Cluster, int64(st.Revision), api.NodeName(s.Store.Node), condition.StoreError(st)

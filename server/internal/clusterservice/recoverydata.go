@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/secrets"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth/authority"
@@ -35,10 +36,13 @@ type recoveryData struct {
 	Protected map[string]int64 `json:"protected,omitempty"`
 	// DNS has the addresses in the records of ingress.dns. They are the lost nodes', and DigitalOcean gives them to other customers.
 	DNS []*inventory.DNSRecords `json:"dns,omitempty"`
+	// SecretKeys decrypt the secrets of the backup's pools.
+	SecretKeys secrets.Backup `json:"secret_keys,omitempty"`
 }
 
-func exportRecoveryData(st *inventory.State) *pb.ExportResponse {
+func exportRecoveryData(st *inventory.State, keys secrets.Backup) *pb.ExportResponse {
 	data := recoveryData{UID: st.Meta.UID, HashKey: st.Meta.HashKey, Rebuilt: st.Meta.Rebuilt, Protected: map[string]int64{}}
+	data.SecretKeys = keys
 	data.ModernCiphers = &st.Meta.ModernCiphers
 	for _, name := range slices.Sorted(st.Tokens.Keys()) {
 		data.Tokens = append(data.Tokens, st.Tokens.Get(name))
@@ -94,7 +98,8 @@ func (s *Service) RestoreRecoveryData(ctx context.Context, req *pb.RestoreRecove
 		}
 		hasMore = hasMore && !m.DryRun
 	}
-	return first, nil
+	first.SecretKeysRestored, err = s.restoreSecretKeys(ctx, data.SecretKeys, req.GetValidateOnly())
+	return first, err
 }
 
 // parseRecoveryData returns the data if all of its records are valid.
@@ -126,7 +131,7 @@ func (s *Service) parseRecoveryData(text string) (*recoveryData, error) {
 		_, invalid := inventory.Decode[inventory.DNSRecords](s.Store.Keys, stored(name))
 		err = cmp.Or(err, invalid)
 	}
-	return data, err
+	return data, cmp.Or(err, data.SecretKeys.Check())
 }
 
 // decideRecovery writes the missing records, and the meta record last.

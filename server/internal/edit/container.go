@@ -39,6 +39,11 @@ func ImageMode(req *pb.ApplyRequest) registry.Mode {
 
 // CheckApply validates the pool of an Apply. A deploy has only a name and a container.
 func CheckApply(v *api.Violations, req *pb.ApplyRequest, prefix string) {
+	if changesOnlySecrets(req) {
+		_, err := api.ParsePool("name", req.GetPool().GetName())
+		v.Check(err == nil, prefix+"name", req.GetPool().GetName(), "must be pools/{pool}")
+		return
+	}
 	m := req.GetPool()
 	if req.GetDeploy() {
 		m = &pb.Pool{Name: m.GetName(), Max: 1, Template: &pb.Template{Container: cmp.Or(m.GetTemplate().GetContainer(), new(pb.Container))}}
@@ -53,6 +58,8 @@ func (w *PoolRequest) expandDeploy(p *inventory.Pool) (*PoolRequest, error) {
 		return w, nil
 	case p == nil:
 		return nil, apierror.PoolNotFound(w.Spec.Name)
+	case w.Spec.Template.Container == nil || w.Spec.Template.Container.Image == "":
+		return w.expandSecrets(p)
 	}
 	given := w.Spec.Template.Container
 	c := *cmp.Or(p.Template.Container, &inventory.Container{Port: p.Backend.Port})
@@ -87,7 +94,8 @@ func (e *Editor) completeContainer(ctx context.Context, st *inventory.State, p *
 	w.Spec, err = registry.Change{
 		Mode: w.ImageMode, Stored: p, Region: commonRegion(st),
 		Decrypt: func(text string) (string, error) {
-			return e.Secrets.Decrypt(ctx, st, w.Spec.Name, secrets.RegistryPassword, text)
+			plain, err := e.Secrets.Decrypt(ctx, st, w.Spec.Name, secrets.RegistryPassword, text)
+			return plain, undecryptable(w.Prefix, secrets.RegistryPassword, err)
 		},
 		Lookup: func(c *inventory.Container) (registry.Image, error) {
 			key := lookupKey{c.PinnedImage(), *c.Registry}

@@ -54,6 +54,9 @@ type PoolRequest struct {
 	IsFromBackup bool
 	// ResetShift ends a traffic shift that leads away from the weights of Spec.
 	ResetShift bool
+	// UnsetSecrets are removed from the container. With ReplacesSecrets, so are all that Spec omits.
+	UnsetSecrets    []string
+	ReplacesSecrets bool
 }
 
 // NewPoolRequest converts a pool message. prefix precedes field names in errors.
@@ -134,7 +137,14 @@ func (e *Editor) PlanPool(ctx context.Context, st *inventory.State, w *PoolReque
 	if w, err = w.withSecretsOf(st.Meta, p); err != nil {
 		return nil, err
 	}
+	// A pool that was rebuilt from tags has no application yet.
+	if p != nil && p.Worker != w.Spec.Worker && (p.Template.Container != nil || p.Template.UserDataSize() > 0) {
+		return nil, api.Invalid(w.Prefix+"worker", w.Spec.Worker, "cannot be changed after the pool is created: keep it, or create another pool")
+	}
 	if err := e.completeContainer(ctx, st, p, w); err != nil {
+		return nil, err
+	}
+	if err := e.sealSecrets(ctx, st, p, w, tx); err != nil {
 		return nil, err
 	}
 	if p == nil {

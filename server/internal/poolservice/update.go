@@ -2,6 +2,7 @@ package poolservice
 
 import (
 	"context"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -88,5 +89,6 @@ func (s *Service) mergedPool(st *inventory.State, name string, req *pb.UpdatePoo
 	}
 	wanted := edit.NewPoolRequest(merged, "pool.")
 	wanted.ETag, wanted.AtOnce = req.GetPool().GetEtag(), req.GetAtOnce()
+	wanted.ReplacesSecrets = slices.Contains(req.GetUpdateMask().GetPaths(), "template.container.secrets")
 	return wanted, nil
 }
