@@ -21,6 +21,7 @@ import (
 	"github.com/doproxy/doproxy/internal/firewall"
 	"github.com/doproxy/doproxy/internal/incident"
 	"github.com/doproxy/doproxy/internal/project"
+	"github.com/doproxy/doproxy/internal/release"
 	"github.com/doproxy/doproxy/internal/shift"
 	"github.com/doproxy/doproxy/internal/worker"
 	"github.com/doproxy/doproxy/inventory"
@@ -167,7 +168,7 @@ func (a *agent) lead(ctx context.Context, term election.Term) error {
 		a.secrets.Controller(), worker.New(a.keys, a.o.Units),
 		failover.New(cloud, members.Members),
 		incident.NewTracker(a.keys, a.health), incident.NewHeartbeat(a.health, a.webhooks.Ping),
-		firewall.New(a.keys, account), project.New(account), shift.New(a.keys), fleet.NewMembers(a.keys, account))
+		firewall.New(a.keys, account), project.New(account), shift.New(a.keys), release.New(a.keys, a.o.Units), fleet.NewMembers(a.keys, account))
 }
 
 // defaultAuthority returns the directory of the authority that issues certificates if the settings name none. With a simulated

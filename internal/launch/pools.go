@@ -7,8 +7,12 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc/codes"
+
+	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/cloud/digitalocean"
+	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/provision"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -27,6 +31,12 @@ func poolID(p *pb.Pool) string { return strings.TrimPrefix(p.Name, "pools/") }
 
 // poolObstacle returns why the pool will not get its droplets without the user's help, or nil.
 func poolObstacle(p *pb.Pool) error {
+	if f := p.StartFailure; f != nil && p.Serving == 0 && (p.Starting == 0 || p.CreateBackoff.GetFailures() > 1) {
+		cause := &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonOperationStopped, Subject: p.Name,
+			Message: "pool " + poolID(p) + ": " + f.Message, Metadata: map[string]string{api.MetadataLog: strings.Join(f.Log, "\n")}}
+		return &cli.Failure{Op: op, Err: cause, Fix: []string{fmt.Sprintf(
+			"deploy a fixed image with `doproxy deploy %s IMAGE`; `doproxy rollout status %[1]s` shows this log again", poolID(p))}}
+	}
 	why := fmt.Sprintf("pool %s has %d of %d droplets: %s", poolID(p), p.Serving, p.GetDesired(), p.CreateBackoff.GetMessage())
 	var fix []string
 	switch {

@@ -145,6 +145,7 @@ func applyFile(s *session.Session, opts *applyOptions) error {
 	reqs := applyRequests(doc)
 	for _, req := range reqs {
 		req.AtOnce, req.ResetShift = opts.atOnce, s.Op == "restore"
+		req.FromBackup = s.Op == "restore" && req.GetPool().GetTemplate().GetContainer() != nil
 	}
 	if s.Op != "restore" {
 		if doc.Certificates != nil {

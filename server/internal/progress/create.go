@@ -93,6 +93,9 @@ func (f *CreateFollower) Progress(st *inventory.State) (*pb.Progress, error) {
 	}
 	m.Droplets = append(m.Droplets, f.failed...)
 	m.Conditions = api.ConditionsToProto(f.blockers(st, p, full, m.Requested > m.Serving, len(ours) < f.Count))
+	if err := view.StartError(st, p); err != nil && int(m.Serving) < f.Count {
+		return m, err
+	}
 	isBlocked := func(d *inventory.Droplet) bool { return d.ID == 0 && (trial == 0 || !p.IsFailing(trial)) }
 	if len(ours) < f.Count || slices.ContainsFunc(ours, isBlocked) {
 		if err := api.CreatesBlocked(m.Pool); err != nil {

@@ -1,0 +1,19 @@
+package release
+
+import "github.com/doproxy/doproxy/inventory"
+
+const (
+	// EventStarted is an event: a release command was started on the named droplet.
+	EventStarted inventory.EventType = "release.started"
+	// EventSucceeded is an event: a release command succeeded, so the release's droplets start.
+	EventSucceeded inventory.EventType = "release.succeeded"
+	// EventFailed is an event and a condition: a release command failed or timed out. `doproxy rollout status` shows its log.
+	EventFailed inventory.EventType = "release.failed"
+	// EventUnknown is an event and a condition: a release command may or may not have taken effect. Check that, then retry or skip it.
+	EventUnknown inventory.EventType = "release.unknown"
+)
+
+var eventTypes = map[inventory.ReleaseState]inventory.EventType{
+	inventory.ReleaseRunning: EventStarted, inventory.ReleaseSucceeded: EventSucceeded,
+	inventory.ReleaseFailed: EventFailed, inventory.ReleaseUnknown: EventUnknown,
+}

@@ -1,0 +1,65 @@
+package release
+
+import (
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/doproxy/doproxy/internal/container/unit"
+	"github.com/doproxy/doproxy/inventory/secret"
+)
+
+// These bound a stored log. It must fit into the trailer of a gRPC error, which many clients limit to 8 KiB.
+const (
+	maxLogLines = 50
+	maxLogBytes = 4000
+	maxLineSize = 400
+)
+
+// logSource returns the log that explains a status, and whether that status is a failure.
+func logSource(s unit.Status) (source unit.Source, isFailing bool) {
+	switch {
+	case hasStarted(s):
+		return unit.AppLog, s.Restarts > 0
+	case s.Release.State == unit.ReleaseFailed || s.Release.State == unit.ReleaseUnknown:
+		return unit.ReleaseLog, true
+	}
+	return unit.BootLog, s.State == unit.Failed
+}
+
+// excerpt returns the last lines that fit the bounds. Output that a crash loop repeats is kept once.
+func excerpt(lines []string) (out []string) {
+	lines = lines[max(0, len(lines)-maxLogLines):]
+	for period := 1; 2*period <= len(lines); period++ {
+		if slices.Equal(lines[period:], lines[:len(lines)-period]) {
+			lines = lines[len(lines)-period:]
+		}
+	}
+	size := 0
+	for _, line := range slices.Backward(lines) {
+		line = sanitize(line)
+		if size += len(line) + 1; size > maxLogBytes {
+			break
+		}
+		out = append(out, line)
+	}
+	slices.Reverse(out)
+	return out
+}
+
+// sanitize makes a droplet's text safe to store and display. The unit has already masked the pool's secrets.
+func sanitize(text string) string {
+	text = secret.Hide(strings.Map(func(r rune) rune {
+		switch {
+		case unicode.IsSpace(r):
+			return ' '
+		case unicode.IsControl(r), unicode.Is(unicode.Bidi_Control, r):
+			return -1
+		}
+		return r
+	}, text))
+	if len(text) > maxLineSize {
+		return strings.ToValidUTF8(text[:maxLineSize], "") + "..."
+	}
+	return text
+}

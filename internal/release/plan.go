@@ -1,0 +1,159 @@
+package release
+
+import (
+	"slices"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/container/unit"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+const (
+	// pollInterval applies to booting droplets and runners, and witnessInterval to other droplets that have not responded yet.
+	pollInterval    = time.Second
+	witnessInterval = 10 * time.Second
+	// maxWrites bounds the droplets in one transaction. The next plan writes the rest.
+	maxWrites = 64
+)
+
+// response is the result of a request.
+type response struct {
+	status unit.Status
+	log    []string
+	err    error
+}
+
+// observation is what this term knows about a droplet's unit. After an error, it keeps the previous status and log.
+type observation struct {
+	response
+
+	sent, heard time.Time // the last request, and the last response
+	runSent     time.Time // the first unit.RunRelease
+	hasRun      bool      // it once reported a run, which it forgets if its disk is rebuilt
+	isBusy      bool
+}
+
+// isCurrent reports whether the last request that ended got a response.
+func (o observation) isCurrent() bool { return o.err == nil && !o.heard.IsZero() }
+
+// isReady reports whether the droplet could begin the command of a release.
+func (o observation) isReady(id string) bool {
+	return o.isCurrent() && o.status.ReleaseID == id && o.status.State == unit.Waiting && !o.hasRun
+}
+
+func hasStarted(s unit.Status) bool {
+	return s.State == unit.Running || s.State == unit.Crashed || s.State == unit.Stopping
+}
+
+// input is everything that a pool's plan depends on.
+type input struct {
+	began, now time.Time
+	state      *inventory.State
+	pool       *inventory.Pool
+	seen       map[string]observation
+	unheard    []*inventory.Droplet // those of inheritedDroplets that have not responded
+}
+
+// request is a call to a unit. Without an action it gets the status.
+type request struct {
+	droplet  *inventory.Droplet
+	action   unit.Action
+	needsLog bool
+}
+
+// decision has the writes of one transaction, and requests that rely only on what is already stored.
+type decision struct {
+	pool      *inventory.Pool // nil if it is unchanged
+	droplets  []*inventory.Droplet
+	events    []inventory.Event
+	requests  []request
+	isWaiting bool // the next plan may differ although the state does not
+}
+
+// plan decides a pool's next step. It is pure.
+func plan(in input) (d decision) {
+	if t, ok := in.nextTransition(); ok {
+		return in.apply(t)
+	}
+	runner, witnesses := in.pool.RunningRelease().Runner, in.witnesses()
+	d.isWaiting = slices.ContainsFunc(in.pool.Releases, isUnsettled)
+	for _, droplet := range in.droplets() {
+		o, interval := in.seen[droplet.Name], pollInterval
+		switch {
+		case droplet.Phase == inventory.Booting && in.containerOf(droplet) != nil:
+			if next := in.withBoot(droplet, in.bootOf(droplet)); next != droplet && len(d.droplets) < maxWrites {
+				d.droplets = append(d.droplets, next)
+			}
+		case droplet.Name == runner:
+		case o.heard.IsZero() && slices.Contains(witnesses, droplet):
+			interval = witnessInterval
+		default:
+			continue
+		}
+		d.isWaiting = true
+		if droplet.PrivateIPv4.IsValid() && !o.isBusy && in.now.Sub(o.sent) >= interval {
+			d.requests = append(d.requests, request{droplet, in.actionFor(droplet), in.isNearDeadline(droplet)})
+		}
+	}
+	return d
+}
+
+// actionFor returns what a waiting droplet should do, or "".
+func (in input) actionFor(d *inventory.Droplet) unit.Action {
+	o := in.seen[d.Name]
+	switch r := in.pool.Release(o.status.ReleaseID); {
+	case !o.isCurrent() || o.status.State != unit.Waiting || isSpent(d) || in.sharesAddress(d):
+	case r.State == inventory.ReleaseRunning && r.Runner == d.Name && o.isReady(r.ID):
+		return unit.RunRelease
+	case r.State.IsDone() && in.isWanted(r.ID):
+		return unit.StartApp
+	}
+	return ""
+}
+
+// sharesAddress reports whether a request could reach another droplet, which got the address after this one was deleted.
+func (in input) sharesAddress(d *inventory.Droplet) bool {
+	return slices.ContainsFunc(in.droplets(), func(other *inventory.Droplet) bool {
+		return other.PrivateIPv4 == d.PrivateIPv4 && other.Created.After(d.Created)
+	})
+}
+
+func (in input) droplets() []*inventory.Droplet { return in.state.PoolDroplets(in.pool.Name) }
+
+// isWanted reports whether a release is that of the pool's current or stable template.
+func (in input) isWanted(id string) bool {
+	return id == in.pool.Template.Container.ReleaseID() || id == stableContainer(in.state, in.pool).ReleaseID()
+}
+
+func stableContainer(st *inventory.State, p *inventory.Pool) *inventory.Container {
+	if r := st.Rollouts.Get(p.Name); r != nil {
+		if g := st.Generation(p.Name, r.Stable); g != nil {
+			return g.Template.Container
+		}
+	}
+	return nil
+}
+
+// containerOf returns the container that a droplet was created with, or the pool's if that is unknown.
+func (in input) containerOf(d *inventory.Droplet) *inventory.Container {
+	if g := in.state.Generation(d.Pool, max(d.Generation, 1)); g != nil && !d.Adopted {
+		return g.Template.Container
+	}
+	return in.pool.Template.Container
+}
+
+// isSpent reports whether a droplet is being removed, or is about to be.
+func isSpent(d *inventory.Droplet) bool {
+	return d.Phase.Leaving() || d.Boot != nil && (d.Boot.State == inventory.BootAbandoned || d.Boot.State == inventory.BootFailed)
+}
+
+// elapsed returns how long this term has lasted since the last of some times. It ignores those that another node's clock put in the future.
+func (in input) elapsed(since ...time.Time) time.Duration {
+	shortest := in.now.Sub(in.began)
+	for _, t := range since {
+		if !t.After(in.now.Add(time.Second)) {
+			shortest = min(shortest, in.now.Sub(t))
+		}
+	}
+	return shortest
+}
