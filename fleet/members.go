@@ -7,6 +7,9 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
+// EventMemberUnhealthy is the condition of a new or undrained member that fails its health check.
+const EventMemberUnhealthy = members.EventUnhealthy
+
 // MemberCloud is the read-only part of the cloud that pools with members need.
 type MemberCloud = members.Cloud
 

@@ -153,7 +153,7 @@ type PoolSpec struct {
 	// Worker pools take no requests. It cannot change after the pool is created.
 	Worker bool `json:"worker,omitempty"`
 	// Members is nil for a pool whose droplets doproxy creates from Template.
-	Members *PoolMembers `json:"members,omitempty" none:"none" changes:"haproxy"`
+	Members *PoolMembers `json:"members,omitempty" before:"backend" none:"none" changes:"haproxy"`
 }
 
 // Pool is what is wanted of one tier of droplets, and how far that has come.

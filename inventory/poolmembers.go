@@ -50,6 +50,7 @@ func (all *violations) checkMembers(s *PoolSpec) {
 	}
 	const fix = "applies only to droplets that doproxy creates: remove it, or members"
 	all.check(reflect.ValueOf(s.Template).IsZero(), "template", "", fix)
+	all.check(!s.Worker, "worker", s.Worker, fix)
 	all.check(s.Min == 0, "min", s.Min, fix)
 	all.check(s.Autoscaling == nil, "autoscaling", "", fix)
 	all.check(s.Firewall == nil, "firewall", "", fix)

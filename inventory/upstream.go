@@ -26,6 +26,8 @@ type Upstream struct {
 	// unique in the pool.
 	ID   int64  `json:"id"`
 	Name string `json:"name"`
+	// PoolCreated tells the pool from a deleted one of the same name.
+	PoolCreated time.Time `json:"pool_created,omitzero"`
 	// Tag is the tag by which the server was found, or empty for an address.
 	Tag        string     `json:"tag,omitempty"`
 	Address    netip.Addr `json:"address,omitzero"`
@@ -61,9 +63,15 @@ func (u *Upstream) check() error {
 	return errors.Join(ValidName(u.Pool), validAddress("address", u.Address), validAddress("public_ipv4", u.PublicIPv4))
 }
 
+// BelongsTo reports whether the record is of this pool, which may be nil. The records of a deleted pool outlast it briefly.
+func (u *Upstream) BelongsTo(p *Pool) bool {
+	return p != nil && p.Members != nil && p.Created.Equal(u.PoolCreated)
+}
+
 // IsSelectedBy reports whether the record stems from the pool's current tag or addresses.
-func (u *Upstream) IsSelectedBy(m *PoolMembers) bool {
-	return u.Tag == m.Tag && (m.Tag != "" || slices.Contains(m.Addresses, u.Name))
+func (u *Upstream) IsSelectedBy(p *Pool) bool {
+	m := p.Members
+	return u.BelongsTo(p) && u.Tag == m.Tag && (m.Tag != "" || slices.Contains(m.Addresses, u.Name))
 }
 
 // Server returns the upstream in the form that HAProxy's configuration, node reports and health rules take. Its name, "web-1@shop",

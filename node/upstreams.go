@@ -16,7 +16,9 @@ func keepUpstreams(last, state *inventory.State) *inventory.State {
 	if last == nil || last.Upstreams == state.Upstreams {
 		return state
 	}
-	isAdmitted := func(d *inventory.Droplet) bool { return d.Phase != inventory.Booting || d.Upstream != nil && d.Upstream.IsDrained }
+	isAdmitted := func(d *inventory.Droplet) bool {
+		return d.Phase != inventory.Booting || d.Upstream != nil && d.Upstream.IsDrained
+	}
 	next := *state
 	for key := range state.Upstreams.Changed(last.Upstreams) {
 		old := last.Upstreams.Get(key)
@@ -24,7 +26,7 @@ func keepUpstreams(last, state *inventory.State) *inventory.State {
 			continue
 		}
 		p := state.Pools.Get(old.Pool)
-		if p != nil && p.Members != nil && old.IsSelectedBy(p.Members) && !slices.ContainsFunc(state.PoolServers(p.Name), isAdmitted) {
+		if p != nil && old.IsSelectedBy(p) && !slices.ContainsFunc(state.PoolServers(p.Name), isAdmitted) {
 			next.Upstreams.Set(key, old)
 		}
 	}

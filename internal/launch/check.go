@@ -115,6 +115,9 @@ func (l *launcher) checkPoolTemplates(ctx context.Context) error {
 	var errs []error
 	for i := range l.shared.Pools {
 		pool := &l.shared.Pools[i]
+		if pool.Members != nil {
+			continue
+		}
 		spec, err := l.checkContainer(ctx, pool.PoolSpec)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("pool %s: %w", pool.Name, err))

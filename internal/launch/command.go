@@ -347,6 +347,11 @@ func (l *launcher) planLaunch(ctx context.Context, q *request) (*plan, error) {
 	if err := checkNotExisting(q.name, l.folder.path, &known, s); err != nil {
 		return nil, err
 	}
+	if known.Region == "" {
+		if err := l.placeBesideMembers(ctx); err != nil {
+			return nil, err
+		}
+	}
 	if l.spec.template.Region == "" {
 		return nil, misused("--region is missing", "choose the region closest to your clients, such as --region nyc3, fra1 or sgp1")
 	}

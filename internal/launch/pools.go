@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"github.com/doproxy/doproxy/cloud/digitalocean"
 	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/provision"
+	"github.com/doproxy/doproxy/internal/view"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -61,20 +63,21 @@ func (l *launcher) awaitPools(ctx context.Context, member *provision.Remote) err
 		for i := 0; s != nil && i < len(s.Pools); i++ {
 			l.hasPools = true
 			p := s.Pools[i]
+			size := awaitedSize(p)
 			p.Serving -= p.Unhealthy
-			place, state := "pool "+poolID(p), fmt.Sprintf("%d of %d droplets serving", p.Serving, p.GetDesired())
-			if p.Serving >= p.GetDesired() {
+			place, state := "pool "+poolID(p), fmt.Sprintf("%d of %d %ss serving", p.Serving, size, view.ServerNoun(p))
+			if p.Serving >= size {
 				l.steps.Done(place, state)
 				continue
 			}
-			if err := poolObstacle(p); err != nil {
+			if err := cmp.Or(poolObstacle(p), l.memberObstacle(p, s.Conditions)); err != nil {
 				l.steps.Failed(place, state)
 				return err
 			}
 			if why := poolDelay(p, s.Conditions); why != "" {
 				state += ": " + why
 			}
-			if p.CreateBackoff.GetMessage() == "" && p.Starting > 0 { // the pool's own boot deadline bounds this
+			if p.CreateBackoff.GetMessage() == "" && p.Starting > 0 && p.Members == nil { // the pool's own boot deadline bounds this
 				deadline = time.Now().Add(bootTime)
 			}
 			missing = append(missing, place+": "+state)

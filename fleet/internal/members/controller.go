@@ -79,8 +79,7 @@ func (c *controller) plan(v control.View) (plan control.Plan) {
 // deleteOrphans deletes the records of deleted pools.
 func (c *controller) deleteOrphans(s *inventory.State) (tx inventory.Txn) {
 	for u := range s.Upstreams.Values() {
-		p := s.Pools.Get(u.Pool)
-		if (p == nil || p.Members == nil) && s.Unreadable[c.keys.Pool(u.Pool)] == "" && len(tx.Ops) < maxWrites {
+		if !u.BelongsTo(s.Pools.Get(u.Pool)) && s.Unreadable[c.keys.Pool(u.Pool)] == "" && len(tx.Ops) < maxWrites {
 			tx.Add(inventory.Delete(c.keys, u))
 		}
 	}

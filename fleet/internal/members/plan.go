@@ -39,7 +39,7 @@ type planner struct {
 func (p *planner) plan(l listing) control.Group {
 	p.names, p.serverIDs = map[string]int64{}, map[uint32]bool{}
 	for _, d := range p.view.State.PoolDroplets(p.pool.Name) {
-		if d.Upstream != nil {
+		if d.Upstream != nil && d.Upstream.BelongsTo(p.pool) {
 			p.servers = append(p.servers, d)
 			p.names[d.Upstream.Name], p.serverIDs[d.ServerID] = d.ID, true
 		}
@@ -115,7 +115,7 @@ func (p *planner) eject() map[int64]*inventory.Ejection {
 }
 
 func (p *planner) addIfNew(id int64, want *inventory.Upstream) {
-	u := &inventory.Upstream{Pool: p.pool.Name, ID: id, ServerID: uint32(id%inventory.MaxServerID) + 1}
+	u := &inventory.Upstream{Pool: p.pool.Name, PoolCreated: p.pool.Created, ID: id, ServerID: uint32(id%inventory.MaxServerID) + 1}
 	if p.view.State.Upstreams.Get(u.Key()) != nil || len(p.group.Writes.Ops) == maxWrites {
 		return
 	}

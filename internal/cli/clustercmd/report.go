@@ -47,7 +47,7 @@ func (q statusQuery) fetch(s *session.Session) (r statusReport, err error) {
 		return r, err
 	}
 	list, err := s.Droplets(q.pool)
-	r.droplets = list.GetDroplets()
+	r.droplets = append(list.GetDroplets(), list.GetMembers()...)
 	return r, err
 }
 

@@ -143,7 +143,8 @@ type ListDropletsResponse struct {
 	// Why the node cannot reach the store, in which case the response holds the last data it read.
 	// Empty if the store is reachable.
 	StoreError string `protobuf:"bytes,4,opt,name=store_error,json=storeError,proto3" json:"store_error,omitempty"`
-	// The existing servers of pools with members, on the first page only. They have no resource name.
+	// The existing servers of pools with members, on the first page only. Their status is "member",
+	// and the other methods of this service do not accept them.
 	Members       []*Droplet `protobuf:"bytes,20,rep,name=members,proto3" json:"members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -18,7 +18,7 @@ func countMembers(m *pb.Progress, st *inventory.State, p *inventory.Pool, report
 	missing := max(1, len(p.Members.Addresses))
 	for _, d := range st.PoolServers(p.Name) {
 		u := d.Upstream
-		if u == nil || u.IsRemoved || !u.IsSelectedBy(p.Members) {
+		if u == nil || u.IsRemoved || !u.IsSelectedBy(p) {
 			m.Droplets = append(m.Droplets, reports.Droplet(d))
 			continue
 		}

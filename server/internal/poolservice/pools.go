@@ -121,8 +121,8 @@ func (s *Service) DeletePool(ctx context.Context, req *pb.DeletePoolRequest) (*e
 		if droplets := st.PoolDroplets(name); len(droplets) > 0 || p.Desired > 0 || len(p.Import) > 0 {
 			return d, poolNotEmpty(p, droplets)
 		}
-		if m.DryRun {
-			return d, nil
+		if err := checkMembersUnused(st, p); err != nil || m.DryRun {
+			return d, err
 		}
 		guard, was, err := s.Editor.ReadOrdinals(ctx, p.HostnamePrefix)
 		if err != nil {

@@ -195,7 +195,7 @@ func (s *Service) checkAbandon(ctx context.Context, admin StoreAdmin) error {
 	st := s.Store.Mirror.State()
 	canRead := st.Listed && st.Err == nil
 	switch {
-	case canRead && st.Droplets.Len() == 0, errors.Is(st.Err, inventory.ErrWiped), errors.Is(st.Err, inventory.ErrMoved),
+	case canRead && st.Droplets.Len()+st.Upstreams.Len() == 0, errors.Is(st.Err, inventory.ErrWiped), errors.Is(st.Err, inventory.ErrMoved),
 		!s.isOnlyMember(ctx, admin):
 		return nil
 	case !canRead:
@@ -203,7 +203,7 @@ func (s *Service) checkAbandon(ctx context.Context, admin StoreAdmin) error {
 			"try again", s.Store.Node))
 	}
 	return storeRefused(s.Store.Node, fmt.Sprintf("the single-node store on %s has %d droplets that would be orphaned: "+
-		"scale its pools to 0 first", s.Store.Node, st.Droplets.Len()))
+		"scale its pools to 0 first", s.Store.Node, st.Droplets.Len()+st.Upstreams.Len()))
 }
 
 // isOnlyMember reports whether this node is the store's only member, ignoring absent ones.
