@@ -42,8 +42,9 @@ func (s *PoolSpec) Violations() []Violation {
 	}
 	if s.Template.Container != nil {
 		all.checkContainer(s)
+		all.checkContainerHost(s)
 	}
-	if x := RemoteViolation(&s.Template, &s.Backend); x != nil {
+	if x := RemoteViolation(&s.Template, &s.Backend); x != nil && s.Template.Container == nil {
 		all.check(false, "backend."+x.Field, x.Value, x.Fix)
 	}
 	return all

@@ -10,7 +10,7 @@ import (
 
 // workerBackend has no routes, and checks the droplet's status unit. That fails for at least five seconds after the container exits, so
 // two checks notice every restart.
-var workerBackend = Backend{TargetOnly: true, HealthPort: 7439, HealthPath: "/health", Fall: 2}
+var workerBackend = Backend{TargetOnly: true, HealthPort: statusUnitPort, HealthPath: "/health", Fall: 2}
 
 // workerOptions are the backend options that a worker pool may set freely.
 var workerOptions = []string{"port", "check_interval", "fall", "rise", "remote_address", "variables"}
