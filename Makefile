@@ -36,7 +36,7 @@ TIMED := ./inventory/raft ./haproxy ./server ./server/internal/transport ./inven
 # These end-to-end tests mostly wait, for a name's time to live or a certificate's, and so run beside the others.
 IDLE := ^Test(Surge|RollingRestart|OldSnapshot|OlderCluster|HTTPSByItself|Entry|MigrateStore)$$
 # These change launched clusters under load and fail on lost requests, so no other test competes with them.
-LAUNCHED := ^Test(SelfReplacement|UpgradeCommand|AccessOnMachines)$$
+LAUNCHED := ^Test(SelfReplacement|UpgradeCommand|Containers|AccessOnMachines)$$
 # This one runs nine whole machines and fails on a single lost request, so it runs last.
 RUNBOOKS := ^TestRunbooks$$
 

@@ -63,8 +63,9 @@ type node struct {
 	Socket        string
 	Health        string
 
-	dial  func(ctx context.Context, network, address string) (net.Conn, error) // nil: as usual
-	fresh bool                                                                 // a new connection for each request of a load
+	dial      func(ctx context.Context, network, address string) (net.Conn, error) // nil: as usual
+	transport http.RoundTripper                                                    // replaces that of a load
+	fresh     bool                                                                 // a new connection for each request of a load
 }
 
 func program(t testing.TB, name string) string {

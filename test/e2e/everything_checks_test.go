@@ -94,7 +94,7 @@ func (e *everything) checkRules(b balancer) error {
 		"www.shop.test/": "200 web-", "www.shop.test/next": "200 api-", "www.shop.test/office": "403",
 		"www.shop.test/admin": "401", "alice:open%20sesame@www.shop.test/admin": "200 web-",
 	} {
-		response, err := e.client(b.public).Get("https://" + url)
+		response, err := e.ca.client(b.public).Get("https://" + url)
 		if err != nil {
 			return err
 		}
@@ -111,7 +111,7 @@ func (e *everything) checkTLS(b balancer) error {
 	for cipher, want := range map[uint16]string{
 		tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256: "Origin CA", tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA: "handshake failure",
 	} {
-		client := e.client(b.public)
+		client := e.ca.client(b.public)
 		client.Transport.(*http.Transport).TLSClientConfig = &tls.Config{
 			InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12, CipherSuites: []uint16{cipher},
 		}
@@ -130,7 +130,7 @@ func (e *everything) checkTLS(b balancer) error {
 
 // certificate returns the certificate that an address presents for a name, as PEM.
 func (e *everything) certificate(address, name string) (string, error) {
-	response, err := e.client(address).Get("https://" + name)
+	response, err := e.ca.client(address).Get("https://" + name)
 	if err != nil {
 		return "", err
 	}

@@ -23,9 +23,9 @@ const (
 )
 
 // client returns a client that trusts the CA, and reaches every name at an address.
-func (e *everything) client(address string) *http.Client {
+func (ca *hubCA) client(address string) *http.Client {
 	roots := x509.NewCertPool()
-	text, _ := os.ReadFile(e.ca.roots) // without it every request fails
+	text, _ := os.ReadFile(ca.roots) // without it every request fails
 	roots.AppendCertsFromPEM(text)
 	return &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{
 		TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, DisableKeepAlives: true,
@@ -33,14 +33,14 @@ func (e *everything) client(address string) *http.Client {
 			_, port, _ := net.SplitHostPort(to)
 			ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 			defer cancel()
-			return e.hub.Dial(ctx, network, net.JoinHostPort(address, port))
+			return ca.hub.Dial(ctx, network, net.JoinHostPort(address, port))
 		},
 	}}
 }
 
 // visit sends a request to each name by HTTPS, and one through the TCP pool.
 func (e *everything) visit(address string) error {
-	client := e.client(address)
+	client := e.ca.client(address)
 	for _, url := range []string{"https://" + everythingNames[0], "https://" + everythingNames[1], "http://db:5432"} {
 		if err := post(client, url); err != nil {
 			return fmt.Errorf("%s at %s: %w", url, address, err)

@@ -44,25 +44,34 @@ type laptop struct {
 	hub   *machinetest.Hub
 	cloud *machinetest.Cloud
 	home  string
+	env   []string // added to that of commands
 }
 
 func newLaptop(t *testing.T) *laptop {
 	t.Helper()
-	return newLimitedLaptop(t, 250)
+	return newLaptopWith(t, func(*dosim.Options) {})
 }
 
 // newLimitedLaptop is newLaptop with another limit of API requests per minute.
 func newLimitedLaptop(t *testing.T, perMinute int) *laptop {
 	t.Helper()
+	return newLaptopWith(t, func(o *dosim.Options) { o.RateLimitMinute = perMinute })
+}
+
+// newLaptopWith is newLaptop with changed options for the simulator.
+func newLaptopWith(t *testing.T, change func(*dosim.Options)) *laptop {
+	t.Helper()
 	if testing.Short() {
 		t.Skip("boots whole machines")
 	}
 	hub := machinetest.Start(t)
-	return &laptop{t: t, hub: hub, home: t.TempDir(), cloud: hub.StartCloud(dosim.Options{
+	o := dosim.Options{
 		DropletPort: 80, BootDelay: time.Second, ListLag: time.Second, GetLag: 2 * time.Second, FirewallDelay: 4 * time.Second,
-		RateLimitMinute: perMinute, RateLimitHour: 5000, WithdrawnImages: []string{"debian-12-x64"},
+		RateLimitMinute: 250, RateLimitHour: 5000, WithdrawnImages: []string{"debian-12-x64"},
 		LimitedTokens: map[string][]string{launchToken: strings.Fields(documented(t, "docs/configuration.md", launchScopes))},
-	})}
+	}
+	change(&o)
+	return &laptop{t: t, hub: hub, home: t.TempDir(), cloud: hub.StartCloud(o)}
 }
 
 // write writes a file of the user's, and returns its path.
@@ -78,6 +87,7 @@ func (l *laptop) write(name, text string) string {
 func (l *laptop) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := l.hub.Command(ctx, program(l.t, "doproxy"), args...)
 	cmd.Env = append(os.Environ(), "HOME="+l.home, "DIGITALOCEAN_ACCESS_TOKEN="+launchToken)
+	cmd.Env = append(cmd.Env, l.env...)
 	return cmd
 }
 

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,7 +48,7 @@ func startLoad(t testing.TB, nodes []node, rate int) *load {
 			IdleConnTimeout: idleTimeout,
 		}
 		t.Cleanup(transport.CloseIdleConnections)
-		client := &http.Client{Transport: transport, Timeout: 30 * time.Second}
+		client := &http.Client{Transport: cmp.Or[http.RoundTripper](n.transport, transport), Timeout: 30 * time.Second}
 		for w := range workers {
 			l.wg.Go(func() {
 				every := time.Second * workers / time.Duration(rate)

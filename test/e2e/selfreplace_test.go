@@ -210,7 +210,7 @@ func (s *launchedSite) hasVoters(droplet, count int) bool {
 // its connection, and only if the address moves while it is open or its holder is destroyed.
 func (s *launchedSite) underLoad(name string, change func()) {
 	s.t.Helper()
-	web := (&everything{laptop: s.laptop, ca: s.ca}).client(s.address)
+	web := s.ca.client(s.address)
 	ctx, stop := context.WithCancel(s.t.Context())
 	var requests sync.WaitGroup
 	var sent, failed atomic.Int64

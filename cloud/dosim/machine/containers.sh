@@ -12,7 +12,7 @@ done >Packages
 
 cd "$2/etc"
 echo 'deb [trusted=yes] file:/srv/containers ./' >apt/sources.list.d/containers.list
-printf '[Service]\nEnvironment=METADATA_URL=%s\n' "$3" >systemd/system/doproxy-container.service.d/dosim.conf
+printf '[Service]\nEnvironment=METADATA_URL=%s PODMAN_IGNORE_CGROUPSV1_WARNING=1\n' "$3" >systemd/system/doproxy-container.service.d/dosim.conf
 
 # The disk is an overlay already, and a machine has neither kernel keyrings nor cgroup controllers, and cannot raise its limits.
 cat >containers/storage.conf <<'END'

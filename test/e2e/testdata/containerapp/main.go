@@ -1,0 +1,54 @@
+// Command containerapp is the application in the images of TestContainers. Its argument is serve, migrate or work.
+package main
+
+import (
+	"fmt"
+	"log"
+	"net/http"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+	"time"
+)
+
+var (
+	version = os.Getenv("VERSION")
+	client  = http.Client{Timeout: 30 * time.Second}
+)
+
+func main() {
+	log.SetFlags(0)
+	role := os.Args[1]
+	if role == "serve" && version == "crashing" {
+		log.Fatal("fatal: the database rejects password ", os.Getenv("PASSWORD"))
+	}
+	stop := make(chan os.Signal, 1)
+	signal.Notify(stop, syscall.SIGTERM)
+	if _, err := client.Get(os.Getenv("SIMULATED_METADATA") + "user-data"); err == nil {
+		report("read the user data")
+	}
+	report(role)
+	switch role {
+	case "migrate":
+		return
+	case "serve":
+		go func() { log.Fatal(http.ListenAndServe(":"+os.Getenv("PORT"), http.HandlerFunc(serve))) }()
+	}
+	<-stop
+	report(role + " stopped")
+}
+
+func serve(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path != "/" {
+		fmt.Println(r.URL.Path, "with", os.Getenv("PASSWORD"))
+	}
+	fmt.Fprintf(w, "%s|%s|%s", version, os.Getenv("PASSWORD"), os.Getenv("TEXT"))
+}
+
+// report tells the test about an event, which needs DNS and outbound traffic.
+func report(event string) {
+	if _, err := client.Post(os.Getenv("DATABASE"), "text/plain", strings.NewReader(version+" "+event)); err != nil {
+		log.Fatal(err)
+	}
+}
