@@ -133,4 +133,8 @@ func TestPortsStayOpenWhileInUse(t *testing.T) {
 	if got := poolOf(s, p).ports; !slices.Equal(got, []uint16{80, 81, 83, 84}) {
 		t.Errorf("ports %v", got)
 	}
+	p.Template.Container = &inventory.Container{Image: "shop"}
+	if got := poolOf(s, p).ports; !slices.Equal(got, []uint16{80, 81, 83, 84, 7439}) {
+		t.Errorf("ports with a container: %v", got)
+	}
 }
