@@ -94,6 +94,8 @@ type Options struct {
 	Registry http.RoundTripper
 	// Webhooks sends events to the receivers of webhooks; nil: over the network.
 	Webhooks http.RoundTripper
+	// Prometheus sends the autoscaler's queries; nil: over the network.
+	Prometheus http.RoundTripper
 	// Authority issues the certificates that clients see, and Locator finds out where their names lead; nil: over the network.
 	Authority certificates.Authority
 	Locator   certificates.Locator

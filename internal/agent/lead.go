@@ -129,7 +129,8 @@ func (a *agent) lead(ctx context.Context, term election.Term) error {
 	scopes.Go(func() { a.watchScopes(scopesCtx, cloud) })
 	defer a.metrics.autoscaler.Reset()
 	sizes, err := autoscaler.New(autoscaler.Options{
-		Keys: a.keys, Droplets: cloud, Prometheus: prometheus.Client{Credentials: a.cfg.MetricsCredentials}, Metrics: a.metrics.autoscaler,
+		Keys: a.keys, Droplets: cloud, Metrics: a.metrics.autoscaler,
+		Prometheus: prometheus.Client{Transport: a.o.Prometheus, Credentials: a.cfg.MetricsCredentials},
 	})
 	if err != nil {
 		return err

@@ -162,6 +162,7 @@ func (n *Node) runAgent(ctx context.Context, b Binary, store *inventorytest.Memo
 		API: []net.Listener{auth.AsPeer(api, auth.SocketPeer{})}, HTTP: localListener{health},
 		Peer: peers, PeerAddress: peerAddress, DialPeer: c.dialNode,
 		Units:          container.Client{Dial: c.dialNode},
+		Prometheus:     &http.Transport{DialContext: c.network.Dial, DisableKeepAlives: true},
 		Webhooks:       &http.Transport{DialContext: c.network.Dial, DisableKeepAlives: true},
 		Now:            func() time.Time { return time.Now().Add(time.Duration(n.clockOffset.Load())) },
 		IsShuttingDown: func(context.Context) bool { return n.isShuttingDown.Load() },

@@ -105,7 +105,7 @@ func (s *Service) selectDroplets(st *inventory.State, req *pb.GetAppLogRequest) 
 	default:
 		droplets = st.PoolDroplets(name)
 	}
-	p, err := s.Store.FindPool(st, name, "")
+	p, err := s.Store.FindManagedPool(st, name, "")
 	if err == nil && p.Template.Container == nil {
 		err = api.Invalid("pool", name, "has no template.container, so doproxy cannot read its application's output: use SSH")
 	}

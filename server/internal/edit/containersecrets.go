@@ -24,6 +24,9 @@ func changesOnlySecrets(req *pb.ApplyRequest) bool {
 
 // expandSecrets is expandDeploy for a request that changes only secrets. The pool keeps its digest.
 func (w *PoolRequest) expandSecrets(p *inventory.Pool) (*PoolRequest, error) {
+	if p.Members != nil {
+		return nil, api.PoolHasMembers(p.Name)
+	}
 	if p.Template.Container == nil {
 		return nil, api.Invalid(w.Prefix+"template.container", nil,
 			"is not set, and only containers get secrets: add it to the pool's file, or put them into template.user_data")
