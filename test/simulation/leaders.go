@@ -26,6 +26,14 @@ func (w *world) noteLeader(name string) {
 	}
 }
 
+// allowReads lets any node read from DigitalOcean for the next command, as a dry run and a rebuild do.
+func (w *world) allowReads() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.readsUntil = time.Now().Add(callLife)
+	w.allowCalls(callsPerEvent*len(w.pools), workLife)
+}
+
 // checkCaller: only the leader calls DigitalOcean, and whoever led before has stopped by the time that another one leads.
 func (w *world) checkCaller(c *agenttest.Cluster, n *agenttest.Node, r *http.Request) {
 	if r.Method == http.MethodGet && catalogPath.MatchString(r.URL.Path) && w.isRequesting.Load() {
@@ -33,6 +41,9 @@ func (w *world) checkCaller(c *agenttest.Cluster, n *agenttest.Node, r *http.Req
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if r.Method == http.MethodGet && time.Now().Before(w.readsUntil) {
+		return
+	}
 	if l := w.leader; l.name != "" && l.name != n.Name && time.Since(l.since) > handover && c.LeaderOnRecord() == l.name {
 		w.failf("%s sends %s %s, and %s leads for %s", n.Name, r.Method, r.URL.Path, l.name, time.Since(l.since))
 	}
