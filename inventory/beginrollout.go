@@ -55,7 +55,7 @@ func (s *State) StableGeneration(p *Pool) *Generation {
 	case p.IsFailing(r.Stable) && strings.HasPrefix(p.RefusedField, "template.") && r.Phase == RolloutProgressing && r.Paused == nil:
 		return nil // such as when its image was deleted
 	}
-	if begun := s.Generation(p.Name, r.Generation); begun != nil && begun.Restored > 0 {
+	if begun := s.Generation(p.Name, r.Generation); begun != nil && begun.Restored > 0 && p.IsReleased(p.Template.Container) {
 		if restored := s.Generation(p.Name, begun.Restored); restored != nil && !restored.Completed.IsZero() {
 			return nil
 		}

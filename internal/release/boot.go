@@ -17,7 +17,9 @@ const (
 	crashLoop = 5
 	// silenceGrace is how long a unit may be unreachable before that is reported.
 	silenceGrace = 90 * time.Second
-	// diagnosisLead is how long before its boot deadline a droplet's log is stored.
+	// startGrace is how long after a container starts its failing health checks are not shown.
+	startGrace = 10 * time.Second
+	// diagnosisLead is how long before its boot or rollout deadline a droplet's log is stored.
 	diagnosisLead = 20 * time.Second
 )
 
@@ -81,12 +83,12 @@ func (in input) reportedBoot(d *inventory.Droplet, o observation) *inventory.Boo
 		boot.Message = "installing the container runtime"
 	case s.State == unit.Pulling:
 		boot.Message = "pulling the image"
-	case s.State == unit.Waiting:
-		boot.Message = "starting the container"
 	case s.Restarts > 0:
 		boot.Message = fmt.Sprintf("the container exited with code %d%s", s.ExitCode, exitHints[s.ExitCode])
-	case in.isNearDeadline(d):
+	case in.isNearDeadline(d) && s.State != unit.Waiting:
 		boot.Message = "the container is " + sanitize(string(s.State))
+	case s.State == unit.Waiting || d.Boot != nil && in.now.Sub(o.notStarted) < startGrace:
+		boot.Message = "starting the container"
 	default:
 		return nil
 	}
@@ -113,7 +115,7 @@ func (in input) servesTemplate(d *inventory.Droplet) bool {
 func isHeld(b *inventory.Boot) bool { return b != nil && b.State == inventory.BootHeld }
 
 func (in input) isNearDeadline(d *inventory.Droplet) bool {
-	within := time.Duration(in.pool.Policy.WithDefaults().BootDeadline)
+	within := time.Duration(min(in.pool.Policy.WithDefaults().BootDeadline, in.pool.Rollout.WithDefaults().HealthyDeadline))
 	return d.Phase == inventory.Booting && !isHeld(d.Boot) && in.now.Sub(d.Since) >= within-min(diagnosisLead, within/2)
 }
 

@@ -116,6 +116,9 @@ func (c *controller) call(target container.Target, r request) control.Call {
 			if o.isBusy, o.err = false, a.Value.err; o.err == nil {
 				o.response, o.heard = a.Value, a.Ended
 				o.hasRun = o.hasRun || o.status.Release.State != ""
+				if !hasStarted(o.status) {
+					o.notStarted = a.Ended
+				}
 			}
 			c.seen[name] = o
 		})

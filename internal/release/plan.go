@@ -28,6 +28,7 @@ type observation struct {
 	response
 
 	sent, heard time.Time // the last request, and the last response
+	notStarted  time.Time // the last response before the application started
 	runSent     time.Time // the first unit.RunRelease
 	hasRun      bool      // it once reported a run, which it forgets if its disk is rebuilt
 	isBusy      bool

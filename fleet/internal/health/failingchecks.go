@@ -48,8 +48,12 @@ func ReportFailingChecks(p *draft.Pool) {
 		p.Notes.WakeAt(due)
 		return
 	}
+	fix := healthcheck.Fix(result)
+	if p.Record().Template.Container != nil {
+		fix = "check the port, backend.health_path and that the application listens on 0.0.0.0; see `doproxy logs " + p.Name() + " --app`"
+	}
 	backend := p.Record().BackendOf(first).WithDefaults()
 	p.Notes.AddCondition("check failing "+p.Name(), event.CheckFailing, p.Name(), "", fmt.Sprintf(
 		"pool %s: new droplet %s fails its health check: %s", p.Name(), first.Name,
-		healthcheck.Describe(result, cmp.Or(backend.HealthPort, backend.Port)))).Fix = healthcheck.Fix(result)
+		healthcheck.Describe(result, cmp.Or(backend.HealthPort, backend.Port)))).Fix = fix
 }

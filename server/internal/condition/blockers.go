@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/release"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/server/internal/phrase"
 )
@@ -61,7 +62,7 @@ func poolBlockers(p *inventory.Pool) (out []inventory.Condition) {
 func Reported(st *inventory.State) (out []inventory.Condition) {
 	if st.Report != nil {
 		for _, c := range st.Report.Conditions {
-			if !isStaleStall(st, c) {
+			if !isStaleStall(st, c) && !isStaleRelease(st, c) {
 				out = append(out, c)
 			}
 		}
@@ -80,10 +81,21 @@ func isStaleStall(st *inventory.State, c inventory.Condition) bool {
 	return c.Type == fleet.EventRolloutStalled && r != nil && (c.Since.Before(r.Since) || c.Since.Before(r.Progressed))
 }
 
-// Delaying returns a pool's reported conditions, except routine healing and ejection, which delay nothing.
+func isOfRelease(c inventory.Condition) bool {
+	return c.Type == release.EventFailed || c.Type == release.EventUnknown
+}
+
+// isStaleRelease reports whether c is about a release command that has since been retried, skipped or superseded.
+func isStaleRelease(st *inventory.State, c inventory.Condition) bool {
+	p := st.Pools.Get(c.Pool)
+	return isOfRelease(c) && p != nil && !p.CurrentRelease().State.NeedsOperator()
+}
+
+// Delaying returns a pool's reported conditions, except routine healing and ejection, which delay nothing, and a failed release command,
+// which the rollout itself shows.
 func Delaying(st *inventory.State, pool string) []inventory.Condition {
 	return slices.DeleteFunc(ReportedFor(st, pool), func(c inventory.Condition) bool {
-		return c.Type == fleet.EventHealing || c.Type == fleet.EventEjected
+		return c.Type == fleet.EventHealing || c.Type == fleet.EventEjected || isOfRelease(c)
 	})
 }
 

@@ -31,6 +31,14 @@ func StartFailure(st *inventory.State, p *inventory.Pool) *pb.StartFailure {
 	if f := p.BootFailure; f != nil {
 		return &pb.StartFailure{Message: f.Message, Log: f.Log}
 	}
+	if p.Template.Container == nil {
+		return nil
+	}
+	for _, d := range st.PoolDroplets(p.Name) {
+		if d.Phase == inventory.Booting && d.Boot != nil && len(d.Boot.Log) > 0 {
+			return &pb.StartFailure{Message: d.Name + " is not healthy yet: " + d.Boot.Message, Log: d.Boot.Log}
+		}
+	}
 	return nil
 }
 
@@ -40,7 +48,10 @@ func ReleaseError(st *inventory.State, p *inventory.Pool) error {
 	if !release.State.NeedsOperator() {
 		return nil
 	}
-	fixes := append([]string{api.ReleaseFix(p.Name, string(release.State))}, undoFix(st, p)...)
+	fixes := []string{api.ReleaseFix(p.Name, string(release.State))}
+	if st.StableGeneration(p) != nil && UndoGeneration(st, p, inventory.CurrentRollout(st, p)) > 0 {
+		fixes = append(fixes, "or roll back with `doproxy rollout undo "+p.Name+"`")
+	}
 	return WithLog(api.OperationStopped(api.PoolName(p.Name), release.Message, fixes...), release.Log)
 }
 
@@ -54,15 +65,7 @@ func StartError(st *inventory.State, p *inventory.Pool) error {
 		return err
 	}
 	fix := fmt.Sprintf("deploy a fixed image or configuration, or retry now with `doproxy resume %s`", p.Name)
-	return WithLog(api.OperationStopped(api.PoolName(p.Name), f.Message, append([]string{fix}, undoFix(st, p)...)...), f.Log)
-}
-
-func undoFix(st *inventory.State, p *inventory.Pool) []string {
-	g, err := UndoTarget(st, p, inventory.CurrentRollout(st, p), 0)
-	if err != nil || !p.IsReleased(g.Template.Container) {
-		return nil
-	}
-	return []string{"or roll back with `doproxy rollout undo " + p.Name + "`"}
+	return WithLog(api.OperationStopped(api.PoolName(p.Name), f.Message, fix), f.Log)
 }
 
 // WithLog adds log lines to an API error, which may be nil.

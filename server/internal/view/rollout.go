@@ -88,7 +88,7 @@ func (b *Builder) Rollout(st *inventory.State, p *inventory.Pool, r *inventory.R
 // StallTime returns when a rollout counts as stalled, or zero if no deadline applies.
 func (b *Builder) StallTime(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) time.Time {
 	released, isReleasing := p.ReleaseProgressed()
-	if r.Phase != inventory.RolloutProgressing || r.Paused != nil || isReleasing {
+	if r.Phase != inventory.RolloutProgressing || r.Paused != nil || isReleasing || st.FatalBootFailure(p) != nil {
 		return time.Time{}
 	}
 	last := slices.MaxFunc([]time.Time{r.Since, r.Progressed, released}, time.Time.Compare)
@@ -98,7 +98,7 @@ func (b *Builder) StallTime(st *inventory.State, p *inventory.Pool, r *inventory
 	for _, d := range st.PoolDroplets(p.Name) {
 		at := d.Served
 		switch {
-		case p.Template.Container != nil && d.Phase == inventory.Booting && d.Generation == r.Generation && d.Reason == "" && p.Failures == 0:
+		case p.Template.Container != nil && d.Phase == inventory.Booting && d.Generation == r.Generation && p.Failures < 2:
 			// Its boot deadline explains more than a stall, and by default expires at about the same time.
 			at = d.Since.Add(bootVerdictWait)
 		case !fleet.RolloutAwaits(r, d, hashes):
@@ -136,7 +136,7 @@ func (b *Builder) WatchedRollout(st *inventory.State, p *inventory.Pool, r *inve
 	}
 	reports, hashes := api.ReportsOf(st, nil), b.hashes.of(p)
 	for _, d := range st.PoolDroplets(p.Name) {
-		isStarting := d.Phase != inventory.Serving && !r.IsOutdated(d, hashes)
+		isStarting := d.Phase != inventory.Serving && !r.IsOutdated(d, hashes) || d.Name == p.RunningRelease().Runner
 		if (isStarting || d.Phase.Leaving()) && len(m.Moving) < maxMoving {
 			m.Moving = append(m.Moving, reports.Droplet(d))
 		}
