@@ -84,8 +84,8 @@ func (c *comparison) compare(path string, before, after reflect.Value) {
 		case f.Name == "applied_image" || f.Name == "port_detected": // the server's bookkeeping
 		case f.Type == variantType:
 			c.compareVariants(at, before.Interface().(inventory.Template), after.Interface().(inventory.Template))
-		case at == secretsField:
-			c.compareSecrets(a.Interface().(map[string]string), b.Interface().(map[string]string))
+		case at == secretsField, "template."+at == secretsField:
+			c.compareSecrets(at, a.Interface().(map[string]string), b.Interface().(map[string]string))
 		case f.IsStruct() && a.Kind() != reflect.Slice:
 			c.compare(at+".", orEmpty(a), orEmpty(b))
 		default:
@@ -101,12 +101,12 @@ func (c *comparison) compare(path string, before, after reflect.Value) {
 const secretsField = "template.container.secrets"
 
 // compareSecrets reports each changed secret by name. Their hashes are omitted, because they differ between a dry run and the change.
-func (c *comparison) compareSecrets(before, after map[string]string) {
+func (c *comparison) compareSecrets(path string, before, after map[string]string) {
 	const hidden = "***"
 	names := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		switch field := secretsField + "." + name; {
+		switch field := path + "." + name; {
 		case before[name] == after[name]:
 		case before[name] == "":
 			c.report(field, "", hidden)

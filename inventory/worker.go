@@ -9,15 +9,15 @@ import (
 )
 
 // workerBackend has no routes, and checks the droplet's status unit. That fails for at least five seconds after the container exits, so
-// two checks notice every restart.
-var workerBackend = Backend{TargetOnly: true, HealthPort: statusUnitPort, HealthPath: "/health", Fall: 2}
+// two checks notice a restart. Rise keeps the droplet down until the nodes have reported that.
+var workerBackend = Backend{TargetOnly: true, HealthPort: statusUnitPort, HealthPath: "/health", Fall: 2, Rise: 4}
 
 // workerOptions are the backend options that a worker pool may set freely.
 var workerOptions = []string{"port", "check_interval", "fall", "rise", "remote_address", "variables"}
 
 func (s *PoolSpec) normalizeWorker() {
 	if b := &s.Backend; s.Worker {
-		b.TargetOnly, b.Fall = true, cmp.Or(b.Fall, workerBackend.Fall)
+		b.TargetOnly, b.Fall, b.Rise = true, cmp.Or(b.Fall, workerBackend.Fall), cmp.Or(b.Rise, workerBackend.Rise)
 		b.HealthPort, b.HealthPath = cmp.Or(b.HealthPort, workerBackend.HealthPort), cmp.Or(b.HealthPath, workerBackend.HealthPath)
 	}
 }

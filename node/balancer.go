@@ -86,6 +86,7 @@ type savedRecords struct {
 	members      inventory.Map[string, *inventory.Member]
 	tokens       inventory.Map[string, *inventory.Token]
 	certificates inventory.Map[string, *inventory.Certificate]
+	recoveryKeys inventory.Map[string, *inventory.RecoveryKey]
 }
 
 // NewBalancer returns a Balancer that does nothing until Run. The mirror has still what was saved: the scale-in guard compares what the
@@ -155,7 +156,7 @@ func (b *Balancer) apply(state *inventory.State) {
 	want := applied{
 		revision: state.Inventory, closing: isDrained(state, b.o.Node), nodes: clusterNodes(state), canaries: canaries(state),
 		region: regionOf(b.o.Base, state, b.o.Node), entrance: entranceOf(state), held: scalein.HeldByNodes(state),
-		saved: savedRecords{state.Meta, state.Settings, state.Members, state.Tokens, state.Certificates},
+		saved: savedRecords{state.Meta, state.Settings, state.Members, state.Tokens, state.Certificates, state.RecoveryKeys},
 	}
 	// HTTPS starts with the certificates that the store already has, as after a restore, and not with the self-signed fallback.
 	if want.entrance.https != nil && b.applied.entrance.https == nil && state.SiteCertificates.Len() > 0 &&

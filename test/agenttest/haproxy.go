@@ -265,7 +265,8 @@ func (h *HAProxy) apply(cfg haproxy.Config) error {
 			if known == nil || known.address != address {
 				known = &server{pool: b.Name, name: s.Name, address: address, isNew: true}
 			}
-			known.hostname, known.healthURL = s.Hostname, "http://"+address+b.For(&s).HealthCheckPath
+			checked := netip.AddrPortFrom(s.Address, cmp.Or(b.For(&s).HealthCheckPort, s.Port))
+			known.hostname, known.healthURL = s.Hostname, "http://"+checked.String()+b.For(&s).HealthCheckPath
 			known.health.Weight, known.interval = int(s.Weight), cmp.Or(b.CheckInter, checkInterval)
 			servers[key] = known
 		}
