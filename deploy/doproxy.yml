@@ -451,3 +451,25 @@ pools:
     #  unhealthy_after: 1m
     #  powered_off: power-on
     #  outliers: eject
+  # Examples of other kinds of pools: docs/containers.md and docs/existing-servers.md.
+  ##- name: shop
+  ##  worker: false
+  ##  template:
+  ##    container:
+  ##      image: registry.example.com/shop/web:v1
+  ##      command: [bin/server]
+  ##      port: 3000
+  ##      env: {LOG_LEVEL: info}
+  ##      registry:
+  ##        server: registry.example.com
+  ##        username: ci
+  ##        password_file: registry.token
+  ##      release_command: [bin/migrate]
+  ##      release_timeout: 10m
+  ##      secrets_file: shop.env
+  ##  backend: {hosts: [shop.example.com]}
+  ##- name: blog
+  ##  members:
+  ##    tag: blog
+  ##    addresses: []
+  ##  backend: {hosts: [blog.example.com]}

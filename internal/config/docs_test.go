@@ -25,6 +25,7 @@ const (
 func docsWorld() world {
 	return testWorld(map[string]string{
 		"token": testToken, "etcd-password": "p", "web.yml": "#cloud-config\n", "user-data.yml": "#cloud-config\n",
+		"registry.token": "p", "shop.env": "A=b\n",
 		"inventory": "4202645\n", "haproxy.cfg.erb": "<% %>", "haproxy.tmpl": "global\n",
 		"app-ca.pem": inventorytest.CA, "maintenance.html": "<h1>Back at ten</h1>", "error.html": "<h1>Sorry</h1>",
 	})
@@ -54,9 +55,15 @@ func TestExample(t *testing.T) {
 
 	option := regexp.MustCompile(`(?m)^( *)#((?: *- |(?:  +)?[a-z_0-9]+:).*|  +#.*)$`)
 	text := option.ReplaceAllString(string(data), "$1$2")
+	withOtherPools := strings.ReplaceAll(text, "##", "")
+	if pools := mustParse(t, withOtherPools, docsWorld()).Pools; len(pools) != 3 {
+		t.Errorf("the example has %d pools", len(pools))
+	}
+	// The example has an alternative to each of these, or doproxy sets them.
+	omitted := []string{"user_data_file", "user_data_source", "ca", "password", "secrets", "digest", "applied_image", "port_detected"}
 	for _, key := range keysOf(reflect.TypeFor[File](), "") {
 		last := key[strings.LastIndex(key, ".")+1:]
-		if !slices.Contains(oldKeys, strings.SplitN(key, ".", 2)[0]) && key != "token" && last != "user_data_file" && last != "user_data_source" && last != "ca" && !regexp.MustCompile(`(?m)^[- ]*`+last+`:`).MatchString(text) {
+		if !slices.Contains(oldKeys, strings.SplitN(key, ".", 2)[0]) && key != "token" && !slices.Contains(omitted, last) && !regexp.MustCompile(`(?m)^[- ]*`+last+`:`).MatchString(withOtherPools) {
 			t.Errorf("the example lacks %s", key)
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"sync"
 
 	"google.golang.org/grpc/codes"
@@ -52,12 +54,16 @@ func CheckApply(v *api.Violations, req *pb.ApplyRequest, prefix string) {
 }
 
 // expandDeploy turns a deploy, which has only parts of a container, into a request for the whole pool p. Other requests are unchanged.
-func (w *PoolRequest) expandDeploy(p *inventory.Pool) (*PoolRequest, error) {
+func (w *PoolRequest) expandDeploy(st *inventory.State, p *inventory.Pool) (*PoolRequest, error) {
 	switch {
 	case !w.IsDeploy():
 		return w, nil
 	case p == nil:
 		return nil, apierror.PoolNotFound(w.Spec.Name)
+	case p.Members != nil:
+		return nil, api.PoolHasMembers(p.Name)
+	case p.Template.Container == nil && runsApplication(st, p):
+		return nil, api.Invalid(w.Prefix+"template.container", nil, "is not set: add it to the pool's file and run `doproxy apply` first")
 	case w.Spec.Template.Container == nil || w.Spec.Template.Container.Image == "":
 		return w.expandSecrets(p)
 	}
@@ -71,19 +77,23 @@ func (w *PoolRequest) expandDeploy(p *inventory.Pool) (*PoolRequest, error) {
 	whole.Spec, whole.desired = p.PoolSpec, nil
 	whole.Spec.Template.Container, whole.Spec.Backend.Port = &c, c.Port
 	var v api.Violations
-	if v.CheckPool(api.SpecToProto(whole.Spec), w.Prefix); len(v) > 0 && p.Template.Container == nil {
-		v.Check(false, w.Prefix+"template.container", nil, "is not set: add it to the pool's file and run `doproxy apply` first")
-	}
+	v.CheckPool(api.SpecToProto(whole.Spec), w.Prefix)
 	return &whole, v.Err()
+}
+
+// runsApplication reports whether a pool has user data, a snapshot, or adopted droplets. The latter may run a container whose settings
+// are yet to be restored.
+func runsApplication(st *inventory.State, p *inventory.Pool) bool {
+	return st.HasAdopted(p.Name) || slices.ContainsFunc(p.Template.Resolve(), func(v inventory.Variant) bool {
+		isSnapshot := strings.Trim(v.Image, "0123456789") == ""
+		return isSnapshot || v.UserData != "" || v.UserDataSource != ""
+	})
 }
 
 // rolloutTrigger makes a deploy a restart if adopted droplets, whose image is unknown, would otherwise stay.
 func (w *PoolRequest) rolloutTrigger(st *inventory.State, p, next *inventory.Pool) inventory.RolloutTrigger {
-	if !w.IsDeploy() || !st.HasAdopted(p.Name) {
-		return inventory.TriggerTemplate
-	}
-	isIdle := inventory.CurrentRollout(st, p).Phase == inventory.RolloutComplete
-	if p.Template.Container == nil || p.Template.IsEquivalent(&next.Template) && isIdle {
+	if w.IsDeploy() && st.HasAdopted(p.Name) && p.Template.IsEquivalent(&next.Template) &&
+		inventory.CurrentRollout(st, p).Phase == inventory.RolloutComplete {
 		return inventory.TriggerRestart
 	}
 	return inventory.TriggerTemplate

@@ -130,7 +130,7 @@ func (e *Editor) PlanPool(ctx context.Context, st *inventory.State, w *PoolReque
 	if err := w.checkMembers(st, p); err != nil {
 		return nil, err
 	}
-	w, err := w.expandDeploy(p)
+	w, err := w.expandDeploy(st, p)
 	if err != nil {
 		return nil, err
 	}
