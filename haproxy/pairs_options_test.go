@@ -107,10 +107,10 @@ var pairOptions = []pairOption{
 	}},
 	{"backend.split of a route", func(p *scenePool) {
 		p.splitToOthers()
-		p.Routes = append(p.Routes, inventory.Route{Host: p.pool.Name + ".split.test", Split: len(p.Split) > 0})
+		p.Routes = append(p.Routes, inventory.Route{Host: p.pool.Name + "-split.routed.test", Split: len(p.Split) > 0})
 	}, func(p *scenePool) {
 		p.checkCookie("doproxy_split_"+p.pool.Name, false)
-		cookies := p.ok(pairRequest{host: p.pool.Name + ".split.test"}).header["Set-Cookie"]
+		cookies := p.ok(pairRequest{host: p.pool.Name + "-split.routed.test"}).header["Set-Cookie"]
 		p.equal("the route is split", strings.Contains(strings.Join(cookies, " "), "doproxy_split_"), len(p.Split) > 0)
 	}},
 	{"backend.generation_cookie", func(p *scenePool) { p.GenerationCookie = "GEN_" + p.pool.Name }, func(p *scenePool) {
