@@ -83,6 +83,7 @@ func (r *Reporter) SetRoutes(c *RouteCheck) { r.routes = c }
 
 // facts are what the other parts of the node have given the Reporter.
 type facts struct {
+	times       timesCheck
 	version     int // grows with each change of the rest
 	status      haproxy.Status
 	sample      haproxy.Sample
@@ -112,7 +113,7 @@ func (r *Reporter) SetSample(s haproxy.Sample) {
 	var before time.Time
 	r.set(func(f *facts) {
 		before, f.sample = f.sample.Counted, s
-		f.conditions[SourceResponseTimes] = missingTimes(r.o.Self.Name, s, f.conditions[SourceResponseTimes])
+		f.conditions[SourceResponseTimes] = f.times.missingTimes(r.o.Self.Name, s, f.conditions[SourceResponseTimes])
 	})
 	if !s.Counted.Equal(before) {
 		signal(r.counted)

@@ -12,16 +12,31 @@ import (
 // untimedRequests is how many requests droplets must have got until it is odd that none of their answers was logged.
 const untimedRequests = 20
 
+// timesCheck finds the pools for which HAProxy logs no response times.
+type timesCheck struct {
+	// earlier has each pool's requests in its first sample. They may predate the logging, or this agent.
+	earlier map[string]int64
+}
+
 // missingTimes returns a condition for each pool that has a canary and of which HAProxy logs no response times. before are
 // the conditions that it returned last.
-func missingTimes(node string, sample haproxy.Sample, before []inventory.Condition) (all []inventory.Condition) {
+func (t *timesCheck) missingTimes(node string, sample haproxy.Sample, before []inventory.Condition) (all []inventory.Condition) {
+	earlier := t.earlier
+	t.earlier = map[string]int64{}
 	for _, pool := range slices.Sorted(maps.Keys(sample.Pools)) {
+		if len(sample.Pools[pool].Generations) == 0 {
+			continue
+		}
 		var requests, timed int64
 		for _, generation := range sample.Pools[pool].Generations {
 			requests += generation.Requests - generation.ConnectErrors - generation.ResponseErrors
 			timed += generation.ResponseTimes.Count()
 		}
-		if requests < untimedRequests || timed > 0 {
+		t.earlier[pool] = requests
+		if first, isKnown := earlier[pool]; isKnown {
+			t.earlier[pool] = first
+		}
+		if requests-t.earlier[pool] < untimedRequests || timed > 0 {
 			continue
 		}
 		c := inventory.Condition{

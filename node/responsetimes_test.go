@@ -25,6 +25,7 @@ func TestMissingResponseTimes(t *testing.T) {
 		"the canary is silent": {generations{1: {Requests: 19}, 2: {Requests: 1}}, true},
 	} {
 		r := NewReporter(ReporterOptions{Self: Identity{Name: "lb-1"}, Now: time.Now})
+		r.SetSample(haproxy.Sample{Pools: map[string]inventory.PoolSample{"web": {Generations: generations{1: {}}}}})
 		for i := range 2 {
 			at := begin.Add(time.Duration(i) * time.Second)
 			r.SetSample(haproxy.Sample{At: at, Counted: at, Pools: map[string]inventory.PoolSample{"web": {Generations: test.generations}}})
@@ -39,6 +40,10 @@ func TestMissingResponseTimes(t *testing.T) {
 		r.SetSample(haproxy.Sample{})
 		if left := r.Conditions(SourceResponseTimes); len(left) > 0 {
 			t.Errorf("%s: %+v is left after the canary", name, left)
+		}
+		r.SetSample(haproxy.Sample{Pools: map[string]inventory.PoolSample{"web": {Generations: test.generations}}})
+		if found := r.Conditions(SourceResponseTimes); len(found) > 0 {
+			t.Errorf("%s: %+v, although the requests predate the next canary", name, found)
 		}
 	}
 }
