@@ -22,7 +22,8 @@ func NewDemand(target rollout.Target) Demand { return Demand{target: target} }
 // CanReplace reports whether a pool is running and its droplets are known well enough to replace any.
 func CanReplace(p *draft.Pool) bool {
 	v := p.View
-	return !v.IsPaused(p.Name()) && v.HasList() && v.ListTrust != observe.ListSuspect && p.Record().RestoredAt.IsZero() && !v.IsRebuilding()
+	isAdopting := v.IsJustRebuilt() || v.IsRebuilding() && len(p.Strays()) > 0
+	return !v.IsPaused(p.Name()) && v.HasList() && v.ListTrust != observe.ListSuspect && p.Record().RestoredAt.IsZero() && !isAdopting
 }
 
 // Replace returns the demand for replacing the candidates. A droplet that is proposed twice keeps its first reason. A rebalance only gets

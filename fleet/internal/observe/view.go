@@ -12,6 +12,9 @@ import (
 // rebuildFor is how long after a rebuild tags substitute for missing records.
 const rebuildFor = time.Hour
 
+// adoptFor is how long after a rebuild lists may still omit droplets whose creation the lost store had begun.
+const adoptFor = 2 * time.Minute
+
 // View is everything that is known at one instant. The planning stages only read it.
 type View struct {
 	Input
@@ -104,6 +107,9 @@ func (v *View) IsListed(id int64) bool { return v.List.Find(id) != nil }
 
 // IsThrottled reports whether the cloud's rate limit blocks calls.
 func (v *View) IsThrottled() bool { return v.Now.Before(v.ThrottledUntil) }
+
+// IsJustRebuilt reports whether droplets that the rebuilt inventory does not know may still appear.
+func (v *View) IsJustRebuilt() bool { return v.IsRecent(v.State.Meta.Rebuilt, adoptFor) }
 
 // IsRebuilding reports whether the inventory was rebuilt recently.
 func (v *View) IsRebuilding() bool { return v.IsRecent(v.State.Meta.Rebuilt, rebuildFor) }
