@@ -267,6 +267,7 @@ func (a *agent) parts() ([]part, error) {
 		{"traffic", n.traffic.Run},
 		{"peers", a.servePeers},
 		{"watchdog", a.newWatchdog().Run},
+		{"incidents", a.newLedger().Run},
 		{"journal", a.journal.Run},
 		{"bootstrap", a.bootstrap.run},
 		{"configuration", func(ctx context.Context) error { return a.watchConfig(ctx, n.reporter) }},

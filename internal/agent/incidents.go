@@ -14,6 +14,13 @@ func (a *agent) newWatchdog() *incident.Watchdog {
 	})
 }
 
+func (a *agent) newLedger() *incident.Ledger {
+	return &incident.Ledger{
+		Node: a.cfg.Node, Path: filepath.Join(a.cfg.StateDir, "incidents.json"), Mirror: a.mirror, Store: a.store, Keys: a.keys,
+		Sources: a.health, Logger: a.logger,
+	}
+}
+
 // storeProblem returns why no leader can record an incident, as this node sees it, or nil.
 func (a *agent) storeProblem() *inventory.Condition {
 	const effect = ": traffic is still served, but scaling, healing and failover are suspended"
