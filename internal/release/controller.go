@@ -62,7 +62,7 @@ func (c *controller) plan(v control.View) (out control.Plan) {
 			return !c.seen[d.Name].heard.IsZero() || p.CurrentRelease().State != inventory.ReleasePending
 		})
 		d := plan(input{began: v.Began, now: v.Now, state: st, pool: p, seen: c.seen, unheard: c.inherited[p.Name]})
-		if d.pool != nil || len(d.droplets) > 0 {
+		if d.pool != nil || len(d.droplets)+len(d.crashes) > 0 {
 			out.Groups = append(out.Groups, c.transaction(st, p, d))
 		}
 		for _, r := range d.requests {
@@ -96,6 +96,9 @@ func (c *controller) transaction(st *inventory.State, p *inventory.Pool, d decis
 	for _, droplet := range d.droplets {
 		g.Writes.Add(inventory.Put(c.keys, droplet))
 	}
+	for _, record := range d.crashes {
+		g.Writes.Add(inventory.Put(c.keys, record))
+	}
 	return g
 }
 
@@ -111,17 +114,7 @@ func (c *controller) call(target container.Target, r request) control.Call {
 			c.seen[name] = o
 		},
 		func(ctx context.Context) (response, error) { return c.query(ctx, target, r), nil },
-		func(a control.Answer[response]) {
-			o := c.seen[name]
-			if o.isBusy, o.err = false, a.Value.err; o.err == nil {
-				o.response, o.heard = a.Value, a.Ended
-				o.hasRun = o.hasRun || o.status.Release.State != ""
-				if !hasStarted(o.status) {
-					o.notStarted = a.Ended
-				}
-			}
-			c.seen[name] = o
-		})
+		func(a control.Answer[response]) { c.seen[name] = c.seen[name].with(a.Value, a.Ended) })
 }
 
 func (c *controller) query(ctx context.Context, target container.Target, r request) (out response) {

@@ -12,6 +12,6 @@
 // Stored state may be older than the droplets, after a restore or a rebuild. What a droplet reports therefore overrides it, and a release
 // that was pending then is unverified: it becomes unknown unless a droplet knows its outcome.
 //
-// This package creates and deletes no droplets, and does not change rollouts. Package fleet does that, based on Pool.Releases and
-// Droplet.Boot.
+// This package creates and deletes no droplets, and stops no rollouts. Package fleet does that, based on Pool.Releases, Droplet.Boot
+// and Rollout.Crashes.
 package release

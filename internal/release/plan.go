@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// pollInterval applies to booting droplets and runners, and witnessInterval to other droplets that have not responded yet.
+	// pollInterval applies to new droplets and runners, and witnessInterval to other droplets that have not responded yet.
 	pollInterval    = time.Second
 	witnessInterval = 10 * time.Second
 	// maxWrites bounds the droplets in one transaction. The next plan writes the rest.
@@ -27,11 +27,27 @@ type response struct {
 type observation struct {
 	response
 
-	sent, heard time.Time // the last request, and the last response
-	notStarted  time.Time // the last response before the application started
-	runSent     time.Time // the first unit.RunRelease
-	hasRun      bool      // it once reported a run, which it forgets if its disk is rebuilt
+	sent, heard time.Time   // the last request, and the last response
+	notStarted  time.Time   // the last response before the application started
+	runSent     time.Time   // the first unit.RunRelease
+	exits       []time.Time // when the last exits of the application were noticed
+	hasRun      bool        // it once reported a run, which it forgets if its disk is rebuilt
 	isBusy      bool
+}
+
+// with returns the observation after a request has ended.
+func (o observation) with(r response, now time.Time) observation {
+	if o.isBusy, o.err = false, r.err; r.err != nil {
+		return o
+	}
+	if !hasStarted(r.status) {
+		o.notStarted = now
+	}
+	if !o.heard.IsZero() && r.status.Restarts > o.status.Restarts {
+		o.exits = append([]time.Time{now}, o.exits[:min(len(o.exits), fatalExits-1)]...)
+	}
+	o.response, o.heard, o.hasRun = r, now, o.hasRun || r.status.Release.State != ""
+	return o
 }
 
 // isCurrent reports whether the last request that ended got a response.
@@ -66,6 +82,7 @@ type request struct {
 type decision struct {
 	pool      *inventory.Pool // nil if it is unchanged
 	droplets  []*inventory.Droplet
+	crashes   []inventory.Record
 	events    []inventory.Event
 	requests  []request
 	isWaiting bool // the next plan may differ although the state does not
@@ -88,12 +105,16 @@ func plan(in input) (d decision) {
 		case droplet.Name == runner:
 		case o.heard.IsZero() && slices.Contains(witnesses, droplet):
 			interval = witnessInterval
+		case in.isOnTrial(droplet):
+			if len(d.crashes) == 0 {
+				d.crashes = in.crashRecords(droplet)
+			}
 		default:
 			continue
 		}
 		d.isWaiting = true
 		if droplet.PrivateIPv4.IsValid() && !o.isBusy && in.now.Sub(o.sent) >= interval {
-			d.requests = append(d.requests, request{droplet, in.actionFor(droplet), in.isNearDeadline(droplet)})
+			d.requests = append(d.requests, request{droplet, in.actionFor(droplet), in.isNearDeadline(droplet) || in.hasCrashed(droplet)})
 		}
 	}
 	return d

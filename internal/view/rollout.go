@@ -40,7 +40,8 @@ func rolloutLine(p *pb.Pool) string {
 
 // IsUntried reports whether a rollout is complete only because its pool has no droplet to try the template on.
 func IsUntried(r *pb.Rollout) bool {
-	return r.GetPhase() == "complete" && r.GetNextGeneration() > 0 && r.GetNextGeneration() != r.GetGeneration()
+	isDeferred := r.GetDesired() == 0 && r.GetReleaseCommandState() == "pending"
+	return r.GetPhase() == "complete" && (isDeferred || r.GetNextGeneration() > 0 && r.GetNextGeneration() != r.GetGeneration())
 }
 
 // RolloutOutcome says what a rollout that is complete has brought.

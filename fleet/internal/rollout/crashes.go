@@ -45,6 +45,9 @@ func failOnCrashes(p *draft.Proposal) {
 		return
 	}
 	why := fmt.Sprintf("%s served and then failed the health check%s", text.FirstNames(dead), check)
+	if check == "" && p.Record().Template.Container != nil {
+		why = text.FirstNames(dead) + " served and then crashed"
+	}
 	if r.Phase == inventory.RolloutCanary || p.RolloutPolicy.Canary != nil && p.Fallback() != nil {
 		rollBack(p, nil, why)
 		return
@@ -56,7 +59,11 @@ func failOnCrashes(p *draft.Proposal) {
 func pauseFailed(p *draft.Proposal, why string, log []string) {
 	r := p.EditRollout()
 	r.Paused, r.Crashes = &inventory.RolloutPause{Since: p.View.Now, Reason: inventory.PausedFailed, Message: why}, nil
-	p.EditGeneration(func(g *inventory.Generation) { g.Failure, g.FailureLog = why, log })
+	p.EditGeneration(func(g *inventory.Generation) {
+		if g.Failure = why; log != nil { // the release controller stores the log of a crash
+			g.FailureLog = log
+		}
+	})
 }
 
 // fatalCrashes returns how many dead droplets fail a release. One may be bad luck, unless it is a canary or nothing would replace it.
