@@ -22,6 +22,9 @@ func PoolChanges(meta *inventory.Meta, before, after *inventory.Pool) []*pb.Fiel
 	}
 	now := after.PoolSpec
 	found := changes(withHashes(meta, old), withHashes(meta, now))
+	if after.Members != nil { // doproxy neither names nor counts them
+		return slices.DeleteFunc(found, func(c *pb.FieldChange) bool { return c.Field == "hostname_prefix" })
+	}
 	if size := fmt.Sprint(after.Desired); size != desired { // it stands behind the names
 		i := 0
 		if len(found) > 0 && found[0].Field == "hostname_prefix" {

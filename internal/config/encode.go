@@ -39,7 +39,7 @@ func (e *encoder) mapping(v reflect.Value, path string, depth int) {
 	fields := schema.Of(v.Type())
 	for i := range fields {
 		f, value := &fields[i], v.FieldByIndex(fields[i].Index)
-		if isOmitted(f, value) {
+		if isOmitted(f, value) || f.Name == "max" && hasNoMax(v) {
 			continue
 		}
 		if !first {
@@ -98,11 +98,14 @@ func isOmitted(f *schema.Field, v reflect.Value) bool {
 	if v.Kind() == reflect.Slice && v.Len() == 0 && strings.Contains(f.Tag.Get("json"), "omitempty") {
 		return true
 	}
-	if f.Name == "max" && v.IsZero() { // a pool with members has none
-		return true
-	}
 	isMeant := isWritten(v) && f.Default.IsValid() // zero is no default then
 	return v.IsZero() && !isMeant && (f.IsOptional() || v.Kind() == reflect.Pointer)
+}
+
+// hasNoMax reports whether a struct is a pool with members, whose max is unset or only the default.
+func hasNoMax(v reflect.Value) bool {
+	p, isPool := reflect.TypeAssert[PoolFile](v)
+	return isPool && p.Members != nil && (p.Max == 0 || p.Max == DefaultMax)
 }
 
 func allOmitted(v reflect.Value) bool {

@@ -147,8 +147,9 @@ func (s *Shared) Ports() []int {
 
 // Template returns what all pools have in common of region and VPC, as far as they do.
 func (s *Shared) Template() (t inventory.Template) {
-	for i := range s.Pools {
-		region, vpc := s.Pools[i].Template.Region, s.Pools[i].Template.VPC
+	pools := slices.DeleteFunc(slices.Clone(s.Pools), func(p Pool) bool { return p.Members != nil })
+	for i := range pools {
+		region, vpc := pools[i].Template.Region, pools[i].Template.VPC
 		if i == 0 {
 			t.Region, t.VPC = region, vpc
 		}

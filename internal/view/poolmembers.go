@@ -59,7 +59,9 @@ func memberPhase(d *pb.Droplet) string {
 func PoolMemberColumns(members []*pb.Droplet) []Column[*pb.Droplet] {
 	columns := DropletColumns(members)
 	columns[0].Head = "Member"
-	return slices.DeleteFunc(columns, func(c Column[*pb.Droplet]) bool { return c.Head == "Status" || c.Head == "Created" })
+	return slices.DeleteFunc(columns, func(c Column[*pb.Droplet]) bool {
+		return slices.Contains([]string{"Status", "Created", "Variant", "Size"}, c.Head)
+	})
 }
 
 // PoolMemberLine describes an existing server for programs.

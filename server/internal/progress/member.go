@@ -60,36 +60,45 @@ func (f *MemberFollower) Operation(st *inventory.State, now time.Time) (*pb.Oper
 	if elapsed := now.Sub(f.began); f.IsUndrain {
 		err = followUndrain(m, st, p, u.Server(), elapsed)
 	} else {
-		err = followDrain(m, st, p, u.Server(), now, elapsed)
+		err = followDrain(m, st, u.Server(), now, elapsed)
 	}
 	return m, now.Add(time.Second), err
 }
 
 // followDrain waits until no node sends requests to a member. Like a droplet's drain, it waits for open sessions and for unresponsive nodes
 // until the drain deadline.
-func followDrain(m *pb.Operation, st *inventory.State, p *inventory.Pool, d *inventory.Droplet, now time.Time, elapsed time.Duration) error {
+func followDrain(m *pb.Operation, st *inventory.State, d *inventory.Droplet, now time.Time, elapsed time.Duration) error {
+	p := st.Pools.Get(d.Pool)
 	deadline := time.Duration(p.Policy.WithDefaults().DrainDeadline)
-	var unconfirmed, busy []string
+	var unconfirmed, busy, ignored []string
 	for _, n := range st.SortedNodes() {
 		switch s := n.Health(d); {
 		case n.HAProxy == "failed":
-		case n.Seen < d.Mod || s.IsUsed || p.Backend.StickyCookie != "" && n.Applied < d.Mod: // a cookie overrides the weight
+		case n.Seen < d.Mod || s.IsUsed:
 			unconfirmed = append(unconfirmed, n.Name+" has not applied the drain")
 		case !fleet.IsDrainedOn(n, d):
 			busy = append(busy, fmt.Sprintf("open sessions on %s: %d", n.Name, max(1, s.Sessions)))
 		}
 	}
 	for _, name := range slices.Sorted(st.Members.Keys()) {
-		if since := st.Members.Get(name).Silent; st.Nodes.Get(name) == nil && (since.IsZero() || now.Sub(since) < deadline) {
-			busy = append(busy, name+" is unresponsive, and its HAProxy may still be serving")
+		text := name + " is unresponsive, and its HAProxy may still be serving"
+		isHolder := func(a *inventory.Assignment) bool { return a.Node == name }
+		switch since := st.Members.Get(name).Silent; {
+		case st.Nodes.Get(name) != nil:
+		case slices.ContainsFunc(slices.Collect(st.Assignments.Values()), isHolder): // clients still go there
+			unconfirmed = append(unconfirmed, text)
+		case since.IsZero() || now.Sub(since) < deadline:
+			busy = append(busy, text)
+		default:
+			ignored = append(ignored, text)
 		}
 	}
 	if st.Err != nil || st.Nodes.Len() == 0 {
 		unconfirmed = []string{"no current node reports are available"}
 	}
-	m.Title, m.Message = "Draining "+d.Upstream.Name+" in "+p.Name, strings.Join(slices.Concat(unconfirmed, busy), "; ")
+	m.Title, m.Message = "Draining "+d.Upstream.Name+" in "+p.Name, strings.Join(slices.Concat(unconfirmed, busy, ignored), "; ")
 	switch {
-	case m.Message == "":
+	case len(unconfirmed)+len(busy) == 0:
 		m.State = pb.Operation_STATE_SUCCEEDED
 	case len(unconfirmed) == 0 && elapsed >= deadline:
 		m.State, m.Message = pb.Operation_STATE_SUCCEEDED, "policy.drain_deadline has passed; "+m.Message
