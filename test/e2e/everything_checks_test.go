@@ -69,6 +69,7 @@ func (e *everything) checkIntact(before snapshot, column string) {
 	e.checkCredentials()
 	for _, b := range e.balancers() {
 		eventually(e.t, b.name+" has its rules and TLS settings", func() error { return errors.Join(e.checkRules(b), e.checkTLS(b)) })
+		eventually(e.t, b.name+" decrypts the secrets", func() error { return e.checkSecrets(b) })
 	}
 	after := e.snapshot()
 	if after.backup != before.backup {

@@ -112,6 +112,7 @@ func startEverything(t *testing.T) *everything {
 	e.must("traffic", "web", "api=100", "--force")
 	e.must(originCertificate(t, e.write, 1, 365*24*time.Hour)...)
 	e.must("protect", "db-0")
+	e.addSecrets()
 	e.token = strings.TrimSpace(e.output("token", "create", "--name", "ci", "--role", "operator"))
 	e.must("certs", "issue", "--name", "alice", "--role", "viewer", "--out", filepath.Join(e.home, "alice"))
 	e.awaitServing()
