@@ -7,6 +7,7 @@ import (
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/internal/container"
 	"github.com/doproxy/doproxy/internal/secrets"
+	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/mirror"
 )
 
@@ -22,7 +23,11 @@ type containerCloud struct {
 func (c containerCloud) Create(ctx context.Context, r cloud.CreateRequest) (_ []cloud.Droplet, err error) {
 	if r.Template.Container != nil {
 		if r.Template.UserData, err = c.userData(ctx, r); err != nil {
-			return nil, &cloud.RefusedError{ID: "no_user_data", Message: "cannot generate the container's user data: " + err.Error()}
+			refused := &cloud.RefusedError{ID: "no_user_data", Message: "cannot generate the container's user data: " + err.Error()}
+			if errors.Is(err, inventory.ErrSecretLost) || errors.Is(err, secrets.ErrMisplaced) { // a rollout must not fall back to this template
+				refused.Field = "template.container.secrets"
+			}
+			return nil, refused
 		}
 	}
 	return c.Droplets.Create(ctx, r)

@@ -31,7 +31,7 @@ func logsCommand(c *session.CLI) *cobra.Command {
 	var isApp bool
 	req := &doproxyv1.GetAccessLogRequest{}
 	cmd := &cobra.Command{
-		Use: "logs", GroupID: command.GroupCluster,
+		Use: "logs [POOL]", GroupID: command.GroupCluster,
 		Short: "Show or follow the access log, or the application's output",
 		Long: `Show recent requests from all load balancers, oldest first. Each keeps about 3,000 in memory.
 Busy pools log every 5xx response and a sample of the rest, or everything while you follow them.
@@ -41,7 +41,7 @@ the request ended early. Requires the operator role.
 
 With --app, show the output of a pool's containers instead, with secrets masked. --lines
 counts per droplet, and --follow includes droplets that start later.`,
-		Example: "  doproxy logs -f\n  doproxy logs --app --pool web -f\n" +
+		Example: "  doproxy logs -f\n  doproxy logs web --app -f\n" +
 			"  doproxy logs --pool web --status 5xx\n  doproxy logs -f --client 203.0.113.0/24 --path /api -o json",
 	}
 	flags := cmd.Flags()
@@ -54,7 +54,13 @@ counts per droplet, and --follow includes droplets that start later.`,
 	flags.StringVar(&req.Path, "path", "", "only paths with this prefix")
 	flags.StringVar(&req.Client, "client", "", "only requests from this IP address or network")
 	_ = cmd.RegisterFlagCompletionFunc("droplet", command.CompleteDroplets(c))
-	cmd.RunE = c.Run(func(s *session.Session, _ []string) error {
+	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
+		if len(args) > 0 {
+			if pool != "" {
+				return clierr.Usagef("POOL and --pool both name the pool: omit one")
+			}
+			pool = args[0]
+		}
 		if lines < 0 || lines > maxLogLines {
 			return clierr.Usagef("--lines %d is out of range: use 0 to %d", lines, maxLogLines)
 		}
