@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/doproxy/doproxy/internal/container/unit"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -69,6 +70,9 @@ func (ch Change) Complete(spec inventory.PoolSpec) (inventory.PoolSpec, error) {
 	}
 	if err := ch.pin(c, old); err != nil {
 		return spec, err
+	}
+	if isReservedPort(c.Port) {
+		return spec, invalid("container.port", nil, "is %d, which droplets use for SSH or their status: choose another", c.Port)
 	}
 	spec.Backend.Port = c.Port
 	return spec, nil
@@ -135,7 +139,7 @@ func (ch Change) pin(c, old *inventory.Container) error {
 		return err
 	}
 	if c.Digest = image.Digest; c.PortDetected {
-		return detectPort(c, image.Ports)
+		return detectPort(c, slices.DeleteFunc(slices.Clone(image.Ports), isReservedPort))
 	}
 	return nil
 }
@@ -146,6 +150,8 @@ func (ch Change) plainCredentials(c *inventory.Container) (r inventory.Registry,
 	}
 	return r, err
 }
+
+func isReservedPort(port uint16) bool { return port == 22 || port == unit.Port }
 
 // detectPort chooses among the ports that an image exposes. c.Port is that of the previous image, or zero.
 func detectPort(c *inventory.Container, exposed []uint16) error {

@@ -81,7 +81,9 @@ func TestTokenServiceAndRedirect(t *testing.T) {
 func complete(mode registry.Mode, stored *inventory.Container, c inventory.Container, ports ...uint16) (*inventory.Container, error) {
 	spec, err := registry.Change{
 		Mode: mode, Region: "nyc3", Stored: &inventory.Pool{PoolSpec: inventory.PoolSpec{Template: inventory.Template{Container: stored}}},
-		Lookup: func(*inventory.Container) (registry.Image, error) { return registry.Image{Digest: "new", Ports: ports}, nil },
+		Lookup: func(*inventory.Container) (registry.Image, error) {
+			return registry.Image{Digest: "new", Ports: ports}, nil
+		},
 	}.Complete(inventory.PoolSpec{Template: inventory.Template{Container: &c}})
 	return spec.Template.Container, err
 }
@@ -97,6 +99,8 @@ func TestPort(t *testing.T) {
 		"none":             {},
 		"several":          {exposed: []uint16{3000, 9090}},
 		"HTTP and HTTPS":   {exposed: []uint16{80, 443}, want: 80},
+		"SSH is skipped":   {exposed: []uint16{22, 3000}, want: 3000},
+		"reserved":         {given: 22},
 		"given":            {stored: detected, exposed: []uint16{3000}, given: 82, want: 82},
 		"follows":          {stored: detected, exposed: []uint16{3000}, want: 3000},
 		"still exposed":    {stored: detected, exposed: []uint16{80, 81}, want: 81},
@@ -104,7 +108,7 @@ func TestPort(t *testing.T) {
 		"given previously": {stored: explicit, exposed: []uint16{3000}, want: 81},
 	} {
 		c, err := complete(registry.Apply, test.stored, inventory.Container{Image: "web", Port: test.given}, test.exposed...)
-		if c.Port != test.want || (err != nil) != (test.want == 0) {
+		if err == nil && c.Port != test.want || (err != nil) != (test.want == 0) {
 			t.Errorf("%s: port %d, %v", name, c.Port, err)
 		}
 	}

@@ -390,5 +390,5 @@ func applyAll(s *session.Session, reqs []*doproxyv1.ApplyRequest, validate bool,
 		}
 		report(text)
 	}
-	return done, explainOlderNode(s, reqs, err)
+	return done, err
 }

@@ -1,15 +1,12 @@
 package applycmd
 
 import (
-	"errors"
 	"io"
 	"os"
-	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/genproto/googleapis/rpc/errdetails"
-	"google.golang.org/grpc/status"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/cli/clierr"
@@ -63,7 +60,7 @@ Credentials are stored for later droplets and deploys, so use a long-lived read-
 func deploy(s *session.Session, pool, image string, opts *deployOptions) error {
 	switch {
 	case image == "":
-		return clierr.Usagef("IMAGE is empty: name one, such as registry.example.com/shop/web:v2")
+		return clierr.Usagef("IMAGE is empty or not UTF-8: name one, such as registry.example.com/shop/web:v2")
 	case opts.passwordFile == "-" && opts.secretsFile == "-":
 		return clierr.Usagef("--password-file and --secrets-file cannot both read standard input")
 	}
@@ -96,25 +93,6 @@ func sendDeploy(s *session.Session, pool string, container *doproxyv1.Container,
 	return s.Show(done.json(opts.dryRun), "")
 }
 
-// explainOlderNode replaces the error of a node that predates containers. It ignores them, and so misses the droplets' image.
-func explainOlderNode(s *session.Session, reqs []*doproxyv1.ApplyRequest, err error) error {
-	for _, detail := range status.Convert(err).Details() {
-		request, _ := detail.(*errdetails.BadRequest)
-		for _, v := range request.GetFieldViolations() {
-			if slices.ContainsFunc(reqs, func(req *doproxyv1.ApplyRequest) bool {
-				t := req.GetPool().GetTemplate()
-				return t.GetContainer() != nil && t.GetImage() == "" && v.GetField() == objectName(req)+".template.image"
-			}) {
-				return &clierr.Failure{
-					Op: s.Op, Err: errors.New("the node's version of doproxy does not support containers; nothing was changed"),
-					Exit: clierr.ExitRefused, Fix: []string{"run `doproxy upgrade` first"},
-				}
-			}
-		}
-	}
-	return err
-}
-
 // readCredentials returns nil if the flags give none.
 func (o *deployOptions) readCredentials(in io.Reader) (*doproxyv1.Registry, error) {
 	switch {
@@ -135,8 +113,8 @@ func (o *deployOptions) readCredentials(in io.Reader) (*doproxyv1.Registry, erro
 		return nil, clierr.Usagef("--password-file: %v", err)
 	}
 	password := strings.TrimRight(string(data), "\r\n")
-	if password == "" {
-		return nil, clierr.Usagef("--password-file %s is empty: put the registry's password or token in it", o.passwordFile)
+	if password == "" || !utf8.ValidString(password) {
+		return nil, clierr.Usagef("--password-file %s is empty or not UTF-8: put the registry's password or token in it", o.passwordFile)
 	}
 	return &doproxyv1.Registry{Username: o.username, Password: password}, nil
 }

@@ -127,11 +127,11 @@ func describeNewPool(p *inventory.Pool) string {
 // PlanPool adds a pool to a transaction and returns its record. It does not check claims.
 func (e *Editor) PlanPool(ctx context.Context, st *inventory.State, w *PoolRequest, tx *inventory.Txn) (*inventory.Pool, error) {
 	p := st.Pools.Get(w.Spec.Name)
-	if err := w.checkMembers(st, p); err != nil {
-		return nil, err
-	}
 	w, err := w.expandDeploy(st, p)
 	if err != nil {
+		return nil, err
+	}
+	if err := w.checkMembers(st, p); err != nil {
 		return nil, err
 	}
 	if w, err = w.withSecretsOf(st.Meta, p); err != nil {
