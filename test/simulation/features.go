@@ -14,6 +14,13 @@ import (
 // features are the parts of the product that a history may use. Their hooks run in this order.
 var features = []feature{
 	{"pools", 3, startPools},
+	{"splits", 6, startSplits},
+	{"runbooks", 5, startRunbooks},
+	{"upgrades", 6, startUpgrades},
+	{"balancers", 6, startBalancers},
+	{"certificates", 4, startCertificates},
+	{"neighbors", 5, startNeighbors},
+	{"incidents", 5, startIncidents},
 	{"variants", 4, startVariants},
 	{"autoscaling", 4, startAutoscaling},
 	{"canaries", 4, startCanaries},
@@ -50,6 +57,8 @@ type hooks struct {
 	onBackup func() (onRestore func())
 	// repair does what an operator does once all faults have ended.
 	repair func()
+	// attend runs every second while the pools converge, and makes the decisions that doproxy leaves to an operator.
+	attend func()
 	// verify runs last, when the pools have converged.
 	verify func()
 }

@@ -2,7 +2,6 @@ package simulation
 
 import (
 	"net/http"
-	"regexp"
 	"time"
 
 	"github.com/doproxy/doproxy/test/agenttest"
@@ -10,8 +9,6 @@ import (
 
 // handover is for how long an agent that gave the leadership up may still send what it began.
 const handover = 5 * time.Second
-
-var catalogPath = regexp.MustCompile(`^/v2/(sizes|regions|images|vpcs)\b`)
 
 // leadership is who holds the leader key, and since when.
 type leadership struct {
@@ -26,24 +23,13 @@ func (w *world) noteLeader(name string) {
 	}
 }
 
-// allowReads lets any node read from DigitalOcean for the next command, as a dry run and a rebuild do.
-func (w *world) allowReads() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.readsUntil = time.Now().Add(callLife)
-	w.allowCalls(callsPerEvent*len(w.pools), workLife)
-}
-
 // checkCaller: only the leader calls DigitalOcean, and whoever led before has stopped by the time that another one leads.
 func (w *world) checkCaller(c *agenttest.Cluster, n *agenttest.Node, r *http.Request) {
-	if r.Method == http.MethodGet && catalogPath.MatchString(r.URL.Path) && w.isRequesting.Load() {
-		return // the node that serves a request checks its template
+	if r.Method == http.MethodGet && w.isRequesting.Load() {
+		return // the node that serves a request reads, to check a template or to rebuild
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if r.Method == http.MethodGet && time.Now().Before(w.readsUntil) {
-		return
-	}
 	if l := w.leader; l.name != "" && l.name != n.Name && time.Since(l.since) > handover && c.LeaderOnRecord() == l.name {
 		w.failf("%s sends %s %s, and %s leads for %s", n.Name, r.Method, r.URL.Path, l.name, time.Since(l.since))
 	}

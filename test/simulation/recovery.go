@@ -120,6 +120,7 @@ const awaitLimit = 30 * time.Minute
 // await waits until check returns nil, and ends the history if that takes too long.
 func (w *world) await(what string, check func() error) {
 	for deadline := time.Now().Add(awaitLimit); ; time.Sleep(time.Second) {
+		w.runHooks(func(h hooks) func() { return h.attend })
 		err := check()
 		if err == nil {
 			return

@@ -109,8 +109,6 @@ type world struct {
 	// limit is how many droplets may exist, and leader who may change that.
 	limit  dropletLimit
 	leader leadership
-	// readsUntil is how long nodes that do not lead may read from DigitalOcean.
-	readsUntil time.Time
 	// existing are the droplets of all pools at the last check.
 	existing []dosim.DropletView
 	// allowances raise the bound on calls.

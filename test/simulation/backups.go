@@ -1,0 +1,69 @@
+package simulation
+
+import (
+	"os"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/config"
+)
+
+// backup is a file from `doproxy backup --secrets`.
+type backup struct {
+	file      string
+	sizes     map[string]int
+	limit     int
+	onRestore []func() // of the features
+}
+
+// takeBackup returns nil if the command fails.
+func (w *world) takeBackup() *backup {
+	b := &backup{file: w.file(""), sizes: map[string]int{}}
+	if !w.try("backup", "--secrets", "-f", b.file) {
+		return nil
+	}
+	text, err := os.ReadFile(b.file)
+	w.must(err)
+	doc, err := config.ParseProto(b.file, text)
+	w.must(err)
+	for _, p := range doc.Pools {
+		b.sizes[path.Base(p.GetName())] = int(p.GetDesired())
+	}
+	b.limit = int(doc.Settings.GetLimits().GetDroplets())
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, f := range w.features {
+		if f.onBackup != nil {
+			b.onRestore = append(b.onRestore, f.onBackup())
+		}
+	}
+	return b
+}
+
+// restoreBackup runs `doproxy restore`, and reports whether it succeeded. If it did not, it may still have had its effect.
+func (w *world) restoreBackup(b *backup) bool {
+	// A pool that was saved without droplets keeps its size.
+	pools := slices.DeleteFunc(slices.Clone(w.pools), func(p *poolModel) bool { return b.sizes[p.name] == 0 })
+	w.locked(func() {
+		for _, p := range pools {
+			p.mayWant, p.wanted = append(p.mayWant, b.sizes[p.name]), min(p.wanted, b.sizes[p.name])
+		}
+		w.limit.droplets, w.limit.allowed = max(w.limit.droplets, b.limit), max(w.limit.allowed, b.limit)
+	})
+	w.allowReplacement()
+	w.allowReads()
+	if !w.try("restore", "--yes", "--no-wait", "-f", b.file) {
+		return false
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, p := range pools {
+		p.mayWant = []int{b.sizes[p.name]}
+	}
+	w.limit.droplets, w.limit.since = b.limit, time.Now()
+	for _, restore := range b.onRestore {
+		restore()
+	}
+	return true
+}

@@ -1,0 +1,105 @@
+package simulation
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/webhook"
+)
+
+// pagerAddress is on the simulated network.
+const pagerAddress = "10.9.9.9:80"
+
+// pager receives the cluster's incidents. w.mu guards its fields.
+type pager struct {
+	w      *world
+	isDown bool
+	// open has the start of each unresolved incident, by key.
+	open map[string]page
+}
+
+type page struct {
+	event    inventory.Event
+	received time.Time
+}
+
+func startIncidents(w *world, _ *rand.Rand) hooks {
+	p := &pager{w: w, open: map[string]page{}}
+	return hooks{
+		configure: func(_ string, f *config.File) {
+			f.Notifications = &inventory.Notifications{Webhooks: []inventory.Webhook{
+				{Name: "pager", URL: "http://" + pagerAddress, Incidents: "warning", Secret: "whsec_YW4gZXhhbXBsZTogbWFrZSB5b3VyIG93biE="},
+			}}
+		},
+		setup:  func() { w.Serve(pagerAddress, p) },
+		events: 2, kinds: []kind{{1, p.fail}, {1, (*world).loseStoreEverywhere}},
+		verify: p.verify,
+	}
+}
+
+func (p *pager) ServeHTTP(response http.ResponseWriter, r *http.Request) {
+	var body struct{ Data inventory.Event }
+	err := json.NewDecoder(r.Body).Decode(&body)
+	p.w.mu.Lock()
+	defer p.w.mu.Unlock()
+	if p.isDown || err != nil {
+		response.WriteHeader(http.StatusServiceUnavailable)
+		return
+	}
+	key := body.Data.Parameters[webhook.ParameterKey]
+	p.w.t.Logf("%9s  … the pager gets %s %s", p.w.Elapsed(), body.Data.Type, key)
+	if delete(p.open, key); body.Data.Type == webhook.EventIncidentStarted {
+		p.open[key] = page{body.Data, time.Now()}
+	}
+}
+
+func (p *pager) fail(w *world) (string, func()) {
+	d := w.span() / 4
+	return fmt.Sprintf("the pager is down for %s", d), func() {
+		w.locked(func() { p.isDown = true })
+		w.endAfter(d, "the pager works", func() { w.locked(func() { p.isDown = false }) })
+	}
+}
+
+// loseStoreEverywhere causes the one incident that nodes report without a leader.
+func (w *world) loseStoreEverywhere() (string, func()) {
+	d := time.Duration(10+w.random.IntN(80)) * time.Second
+	return fmt.Sprintf("all nodes lose the store for %s", d), func() {
+		for _, n := range w.CurrentNodes() {
+			n.Store.Partition()
+			w.isAway(n, d)
+			w.endAfter(d, n.Name+" has the store", n.Store.Heal)
+		}
+	}
+}
+
+// verify checks that the pager was told the end of every incident whose problem `doproxy status` no longer has.
+func (p *pager) verify() {
+	w := p.w
+	var unresolved []string
+	for deadline := time.Now().Add(15 * time.Minute); time.Now().Before(deadline); time.Sleep(retryPause) {
+		var status struct {
+			Health struct{ Problems []struct{ Type string } }
+		}
+		out, _, _ := w.Try("status", "-o", "json")
+		w.must(json.Unmarshal([]byte(out), &status))
+		w.locked(func() {
+			unresolved = slices.DeleteFunc(slices.Sorted(maps.Keys(p.open)), func(key string) bool {
+				cause := struct{ Type string }{p.open[key].event.Parameters[webhook.ParameterCondition]}
+				// docs/disaster-recovery.md: after the loss of all nodes, the operator resolves the incidents that were open.
+				return slices.Contains(status.Health.Problems, cause) || p.open[key].received.Before(w.allLost)
+			})
+		})
+		if len(unresolved) == 0 {
+			return
+		}
+	}
+	w.failf("the causes of these incidents have ended, but they were never resolved: %q", unresolved)
+}
