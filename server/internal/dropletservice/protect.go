@@ -96,6 +96,11 @@ func findAll(st *inventory.State, refs []api.DropletRef) ([]*inventory.Droplet, 
 	var missing []string
 	for _, ref := range refs {
 		if d := find(st, ref); d == nil {
+			for u := range st.Upstreams.Values() {
+				if u.Name == ref.Hostname || u.ID == ref.ID {
+					return nil, api.PoolHasMembers(u.Pool)
+				}
+			}
 			missing = append(missing, ref.Text)
 		} else if !slices.Contains(found, d) {
 			found = append(found, d)

@@ -15,7 +15,7 @@ import (
 func (w *PoolRequest) checkMembers(st *inventory.State, p *inventory.Pool) error {
 	m := w.Spec.Members
 	if p != nil && (p.Members == nil) != (m == nil) {
-		return api.Invalid(w.Prefix+"members", "", "cannot be added to or removed from an existing pool: create a second pool, and move the "+
+		return api.Invalid(w.Prefix+"members", nil, "cannot be added to or removed from an existing pool: create a second pool, and move the "+
 			"traffic with backend.split or backend.hosts")
 	}
 	if m == nil {
