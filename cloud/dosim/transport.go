@@ -76,6 +76,20 @@ func (t *Transport) callAPI(r *http.Request) (*http.Response, error) {
 	}
 }
 
+// ServeIfWell counts a GET of / or /health and returns true, if the application at an address and port would respond with 200 immediately.
+// Otherwise the caller must send the request. This is much cheaper for callers that need no body.
+func (s *Sim) ServeIfWell(host, path string) bool {
+	if path != "/" && path != healthPath {
+		return false
+	}
+	a, _ := s.appAt(host)
+	if a == nil || a.link.outage.Load() != nil || a.link.latency.Load() != 0 || a.responses.Load().behaviour != (Behaviour{}) {
+		return false
+	}
+	a.requests.Add(1)
+	return true
+}
+
 // appAt returns the application that serves HTTP at an address and port, and a context that ends when it closes; nil if there is none.
 func (s *Sim) appAt(host string) (*app, context.Context) {
 	at, err := netip.ParseAddrPort(host)

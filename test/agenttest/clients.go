@@ -74,7 +74,7 @@ func (c *Cluster) Request(entry *Node, pool string) error {
 	if entry == nil {
 		return errors.New("the reserved IP leads to no node")
 	}
-	if _, err := entry.HAProxy.Get(c.ctx, pool, "/"); err != nil {
+	if _, err := entry.HAProxy.get(c.ctx, pool, "/", false); err != nil {
 		return fmt.Errorf("%s: %w", entry.Name, err)
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/haproxy/runtime"
 	"github.com/doproxy/doproxy/inventory"
@@ -24,11 +25,12 @@ import (
 // are healthy and have a weight. Like the real one it serves on while its agent is away.
 type HAProxy struct {
 	client http.RoundTripper
+	sim    *dosim.Sim
 
 	mu      sync.Mutex
 	config  haproxy.Config
 	servers map[string]*server // by backend/server
-	all     []*server          // the same, which a slice has faster than a map
+	all     []*server          // the same, sorted by hostname
 	busy    map[string]*server // that were taken out while clients wait for their answers, likewise
 	loads   map[string]*load   // by pool
 	turn    int                // counts the requests of all pools
@@ -36,8 +38,8 @@ type HAProxy struct {
 	refusal error              // of changes; nil: they are taken
 	isBad   func(haproxy.Backend) bool
 	stopped bool
-	delay   time.Duration // of changes
-	log     []string      // see logRequest
+	delay   time.Duration   // of changes
+	log     strings.Builder // see logRequest
 
 	sampled     map[string]haproxy.ServerHealth // the last sample; nil since the servers were changed
 	errorShares map[string]float64              // see SetErrorShare; nil: nobody called it
@@ -70,9 +72,9 @@ const (
 	checkFall     = 3 // failed checks in a row after which a server is down
 )
 
-func newHAProxy(client http.RoundTripper) *HAProxy {
+func newHAProxy(client http.RoundTripper, sim *dosim.Sim) *HAProxy {
 	return &HAProxy{
-		client:  client,
+		client: client, sim: sim,
 		servers: map[string]*server{}, busy: map[string]*server{}, loads: map[string]*load{}, cut: map[string]bool{},
 	}
 }
@@ -108,6 +110,11 @@ func (h *HAProxy) call(ctx context.Context, s *server, url string) (string, erro
 		return "", syscall.ECONNREFUSED
 	}
 	return get(ctx, h.client, url)
+}
+
+// serveIfWell is the shortcut of dosim.Sim.ServeIfWell for a server that HAProxy reaches. h.mu is held.
+func (h *HAProxy) serveIfWell(s *server, path string) bool {
+	return !h.isCutOff && !h.cut[s.hostname] && h.sim.ServeIfWell(s.address, path)
 }
 
 // SetDelay has HAProxy take so long for each change.
@@ -146,10 +153,11 @@ func (h *HAProxy) State(pool, droplet string) (isThere, getsRequests bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, s := range h.all {
-		isThere = isThere || s.pool == pool && s.hostname == droplet
+		if s.hostname == droplet && s.pool == pool {
+			isThere, getsRequests = true, getsRequests || !h.stopped && s.isServing()
+		}
 	}
-	isServing := func(s *server) bool { return s.hostname == droplet }
-	return isThere, !h.stopped && slices.ContainsFunc(h.serving(pool), isServing)
+	return isThere, getsRequests
 }
 
 // IsRunning reports whether HAProxy accepts connections.
@@ -181,6 +189,10 @@ func (h *HAProxy) RefuseBackends(isBad func(haproxy.Backend) bool) {
 // Get sends a client's request to a pool, and returns the answer of the droplet that got
 // it. A server that takes no connection is passed over, as HAProxy's redispatch does.
 func (h *HAProxy) Get(ctx context.Context, pool, path string) (answer string, err error) {
+	return h.get(ctx, pool, path, true)
+}
+
+func (h *HAProxy) get(ctx context.Context, pool, path string, needsBody bool) (answer string, err error) {
 	done := h.countRequest(pool)
 	began, chosen := time.Now(), "<NOSRV>"
 	defer func() {
@@ -195,11 +207,13 @@ func (h *HAProxy) Get(ctx context.Context, pool, path string) (answer string, er
 	if stopped {
 		return "", errors.New("HAProxy does not run")
 	}
-	err = fmt.Errorf("503: pool %s has no healthy server", pool)
+	if len(serving) == 0 {
+		return "", fmt.Errorf("503: pool %s has no healthy server", pool)
+	}
 	for i := range serving {
 		s := serving[(turn+i)%len(serving)]
 		chosen = s.name
-		answer, err = h.forward(ctx, s, path)
+		answer, err = h.forward(ctx, s, path, needsBody)
 		if !errors.Is(err, syscall.ECONNREFUSED) {
 			return answer, err
 		}
@@ -207,11 +221,16 @@ func (h *HAProxy) Get(ctx context.Context, pool, path string) (answer string, er
 	return "", err
 }
 
-func (h *HAProxy) forward(ctx context.Context, s *server, path string) (string, error) {
+func (h *HAProxy) forward(ctx context.Context, s *server, path string, needsBody bool) (string, error) {
 	began := time.Now()
 	h.mu.Lock()
-	s.health.Sessions++
 	s.counts.Requests++
+	if !needsBody && h.serveIfWell(s, path) {
+		s.countAnswer(0, nil)
+		h.mu.Unlock()
+		return "", nil
+	}
+	s.health.Sessions++
 	h.mu.Unlock()
 	answer, err := h.call(ctx, s, "http://"+s.address+path)
 	h.mu.Lock()
@@ -224,15 +243,18 @@ func (h *HAProxy) forward(ctx context.Context, s *server, path string) (string, 
 	return answer, err
 }
 
+func (s *server) isServing() bool {
+	return (s.health.Checked || !s.isNew) && s.health.Up && s.health.Weight > 0
+}
+
 // serving returns the servers of a pool that get new requests. h.mu is held.
 func (h *HAProxy) serving(pool string) []*server {
-	var serving []*server
+	serving := make([]*server, 0, min(len(h.all), 16))
 	for _, s := range h.all {
-		if s.pool == pool && (s.health.Checked || !s.isNew) && s.health.Up && s.health.Weight > 0 {
+		if s.pool == pool && s.isServing() {
 			serving = append(serving, s)
 		}
 	}
-	slices.SortFunc(serving, func(a, b *server) int { return strings.Compare(a.hostname, b.hostname) })
 	return serving
 }
 
@@ -278,6 +300,7 @@ func (h *HAProxy) apply(cfg haproxy.Config) error {
 	}
 	maps.DeleteFunc(h.busy, func(key string, s *server) bool { return servers[key] != nil || s.health.Sessions == 0 })
 	h.config, h.servers, h.all, h.sampled = cfg, servers, slices.Collect(maps.Values(servers)), nil
+	slices.SortFunc(h.all, func(a, b *server) int { return strings.Compare(a.hostname, b.hostname) })
 	return nil
 }
 
@@ -295,6 +318,10 @@ func (h *HAProxy) run(ctx context.Context) {
 				s.nextCheck = now.Add(s.interval)
 			}
 			url, worker := s.healthURL, h.worker
+			if h.serveIfWell(s, strings.TrimPrefix(url, "http://"+s.address)) {
+				s.recordCheck(nil)
+				continue
+			}
 			checks.Go(func() { h.check(ctx, s, url, worker) })
 		}
 		h.mu.Unlock()
@@ -316,6 +343,11 @@ func (h *HAProxy) check(ctx context.Context, s *server, url string, worker int) 
 	if h.worker != worker {
 		return // the new one does not know of it
 	}
+	s.recordCheck(err)
+}
+
+// recordCheck records the outcome of a health check. HAProxy.mu is held.
+func (s *server) recordCheck(err error) {
 	if err != nil {
 		s.failures++
 		s.health.Up = s.health.Up && s.failures < checkFall

@@ -50,7 +50,7 @@ const clusterName = "test"
 var keys = inventory.KeysOf(clusterName)
 
 func newNode(c *Cluster, name string) *Node {
-	n := &Node{Name: name, index: c.machines.nextIndex(), HAProxy: newHAProxy(c.client), cluster: c, ended: make(chan struct{})}
+	n := &Node{Name: name, index: c.machines.nextIndex(), HAProxy: newHAProxy(c.client, c.sim), cluster: c, ended: make(chan struct{})}
 	n.life, n.endLife = context.WithCancel(c.ctx)
 	n.Install(Binary{Version: "test"})
 	close(n.ended)
@@ -157,7 +157,7 @@ func (n *Node) runAgent(ctx context.Context, b Binary, store *inventorytest.Memo
 	ca := authority{c.options.CertificateFault, c.options.CertificateLife}
 	o := agent.Options{
 		Config: n.config, Version: b.Version, Logger: c.logger.With("node", n.Name),
-		Store: connection{store, &n.held}, Cloud: observed{n, c.client}, Registry: c.Registry,
+		Store: connection{store, &n.held, c.options.StoreLatency > 0}, Cloud: observed{n, c.client}, Registry: c.Registry,
 		Authority: ca, Locator: ca,
 		API: []net.Listener{auth.AsPeer(api, auth.SocketPeer{})}, HTTP: localListener{health},
 		Peer: peers, PeerAddress: peerAddress, DialPeer: c.dialNode,

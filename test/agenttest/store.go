@@ -3,6 +3,8 @@ package agenttest
 import (
 	"context"
 	"fmt"
+	"hash/crc32"
+	"strings"
 	"sync"
 	"time"
 
@@ -57,10 +59,15 @@ func (h *heldCommits) hold(txn inventory.Txn) bool {
 // connection is an agent's way to the store.
 type connection struct {
 	*inventorytest.Memory
-	held *heldCommits
+	held      *heldCommits
+	isOrdered bool
 }
 
 func (c connection) Commit(ctx context.Context, txn inventory.Txn) (inventory.Revision, error) {
+	if c.isOrdered && len(txn.Ops) > 0 { // concurrent commits of one agent arrive in the same order in every run
+		kind, _, _ := strings.Cut(strings.TrimPrefix(txn.Ops[0].Key, keys.Prefix()), "/")
+		time.Sleep(time.Duration(crc32.ChecksumIEEE([]byte(kind))) % time.Microsecond)
+	}
 	if !c.held.hold(txn) {
 		return c.Memory.Commit(ctx, txn)
 	}

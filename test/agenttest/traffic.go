@@ -12,8 +12,8 @@ import (
 	"github.com/doproxy/doproxy/haproxy/runtime"
 )
 
-// logLines is the size of the log buffer.
-const logLines = 500
+// logSize is how many bytes of its log HAProxy keeps at least.
+const logSize = 80 << 10
 
 // statusOf returns the status that a client gets for the outcome of a request, and whether it came from the application.
 func statusOf(err error) (status int, isFromApp bool) {
@@ -35,9 +35,15 @@ func (h *HAProxy) logRequest(pool, server, path string, took time.Duration, err 
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.log = append(h.log[max(0, len(h.log)-logLines):], fmt.Sprintf(
-		`<134>1 %s - haproxy 1 - - 198.51.100.7:%d [-] doproxy %s/%s 0/0/0/%d/%d %d 100 - - %s-- 1/1/0/0/0 0/0 "GET %s HTTP/1.1"`,
-		time.Now().Format(time.RFC3339Nano), uint16(h.turn), pool, server, latency, took.Milliseconds(), status, termination, path))
+	if log := h.log.String(); len(log) > 2*logSize {
+		_, kept, _ := strings.Cut(log[logSize:], "\n")
+		h.log.Reset()
+		h.log.Grow(2*logSize + logSize/10)
+		h.log.WriteString(kept)
+	}
+	fmt.Fprintf(&h.log,
+		`<134>1 %s - haproxy 1 - - 198.51.100.7:%d [-] doproxy %s/%s 0/0/0/%d/%d %d 100 - - %s-- 1/1/0/0/0 0/0 "GET %s HTTP/1.1"`+"\n",
+		time.Now().Format(time.RFC3339Nano), uint16(h.turn), pool, server, latency, took.Milliseconds(), status, termination, path)
 }
 
 // countTraffic updates the traffic counters of a sample while HAProxy runs. d.mu is held.
@@ -66,7 +72,7 @@ func (d *driver) ReadLogs(context.Context) (map[int]string, error) {
 	if h.stopped {
 		return nil, errors.New("HAProxy is not running")
 	}
-	return map[int]string{1: strings.Join(h.log, "\n")}, nil
+	return map[int]string{1: h.log.String()}, nil
 }
 
 // SampleLog accepts any sampling, and still logs every request.

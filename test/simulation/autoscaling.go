@@ -52,6 +52,7 @@ func startAutoscaling(w *world, random *rand.Rand) hooks {
 func drawAutoscaling(random *rand.Rand) *inventory.Autoscaling {
 	policy := &inventory.Autoscaling{
 		Mode: inventory.AutoscalingOn, RequestsPerSecond: dropletLoad, TargetUtilization: targetUtilization,
+		Tolerance:           0.01, // with more, two sizes would fit the final load
 		StabilizationWindow: inventory.Duration(time.Duration(20+random.IntN(160)) * time.Second),
 	}
 	switch random.IntN(6) {

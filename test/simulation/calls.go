@@ -1,8 +1,12 @@
 package simulation
 
 import (
+	"hash/crc32"
+	"io"
 	"net/http"
 	"path"
+	"regexp"
+	"slices"
 	"strconv"
 	"time"
 
@@ -38,6 +42,23 @@ func (w *world) onCall(c *agenttest.Cluster, n *agenttest.Node, r *http.Request)
 	if r.Method == http.MethodPost && r.URL.Path == "/v2/droplets" {
 		time.Sleep(w.createTime)
 	}
+	time.Sleep(latencyOf(r))
+}
+
+// callIdentity matches the parts of a call that are the same in every run: unlike tags, they contain nothing random.
+var callIdentity = regexp.MustCompile(`^\w+ /v2/\w+(/[\d.]+)?|"(names?|resource_id)":\[?"[\w-]+`)
+
+// latencyOf gives each call its own short latency. Concurrent calls then arrive in the same order in every run, which decides which one
+// gets a fault or the next droplet ID.
+func latencyOf(r *http.Request) time.Duration {
+	text := []byte(r.Method + " " + r.URL.Path + " ")
+	if r.GetBody != nil {
+		if body, err := r.GetBody(); err == nil {
+			data, _ := io.ReadAll(io.LimitReader(body, 100)) // it is in memory
+			text = append(text, data...)
+		}
+	}
+	return time.Duration(crc32.ChecksumIEEE(slices.Concat(callIdentity.FindAll(text, -1)...))) % (50 * time.Microsecond)
 }
 
 // checkRepeats: the account's calls are not spent on a droplet that is gone.

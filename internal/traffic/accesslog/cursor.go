@@ -27,14 +27,13 @@ func (c Cursor) Read(logs map[int]string) (entries []Entry, next Cursor, hasGap 
 			}
 			continue
 		}
-		lines := strings.Split(log, "\n")
-		first := len(lines)
-		next[pid] = hashLine(lines[first-1])
-		for first > 0 && hashLine(lines[first-1]) != last {
-			first--
+		next[pid] = hashLine(lastLine(log))
+		read := log
+		for read != "" && hashLine(lastLine(read)) != last {
+			read = read[:max(0, strings.LastIndexByte(read, '\n'))]
 		}
-		hasGap = hasGap || isKnown && first == 0
-		for _, line := range lines[first:] {
+		hasGap = hasGap || isKnown && read == ""
+		for line := range strings.SplitSeq(log[len(read):], "\n") {
 			if e, ok := Parse(line); ok {
 				entries = append(entries, e)
 			}
@@ -43,6 +42,8 @@ func (c Cursor) Read(logs map[int]string) (entries []Entry, next Cursor, hasGap 
 	slices.SortStableFunc(entries, func(a, b Entry) int { return a.Time.Compare(b.Time) })
 	return entries, next, hasGap
 }
+
+func lastLine(text string) string { return text[strings.LastIndexByte(text, '\n')+1:] }
 
 func hashLine(line string) uint64 {
 	h := fnv.New64a()

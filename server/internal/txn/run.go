@@ -62,7 +62,9 @@ func Run[A any](ctx context.Context, s *Store, m Mutation, decide func(*inventor
 		fresh := try > 0 || st.Err != nil || !st.Listed
 		if fresh {
 			if try > 1 {
-				if err := Sleep(ctx, time.Duration(rand.Int64N(int64(5*time.Millisecond)*int64(min(try, 10))))); err != nil {
+				// As in inventory.Backoff, the clock is the seed, so that tests in simulated time are reproducible.
+				jitter := rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), 0))
+				if err := Sleep(ctx, time.Duration(jitter.Int64N(int64(5*time.Millisecond)*int64(min(try, 10))))); err != nil {
 					return none, err
 				}
 			}
