@@ -82,14 +82,18 @@ func times(n int, d time.Duration) time.Duration { return time.Duration(int64(n)
 // Get requests a lookup of a droplet, unless one has succeeded since the given time.
 func (q *Queue) Get(id int64, since time.Time) {
 	lookup := q.view.Lookup(id)
-	if !lookup.SentAt.IsZero() && lookup.Result != observe.Retagged && !lookup.SentAt.Before(since) {
-		if lookup.Failures == 0 {
-			return
+	isCurrent := !lookup.SentAt.IsZero() && lookup.Result != observe.Retagged && !lookup.SentAt.Before(since)
+	if lookup.Failures > 0 {
+		wait := q.view.Backoff(lookup.Failures)
+		if !isCurrent { // a new reason, such as each list that omits the droplet, only shortens the backoff
+			wait = min(wait, q.view.Settings.PollIdle/2)
 		}
-		if again := lookup.SentAt.Add(q.view.Backoff(lookup.Failures)); q.view.Now.Before(again) {
+		if again := lookup.SentAt.Add(wait); q.view.Now.Before(again) {
 			q.notes.WakeAt(again)
 			return
 		}
+	} else if isCurrent {
+		return
 	}
 	switch {
 	case q.view.IsBusy(id):
