@@ -21,7 +21,7 @@ func CreatesBlocked(p *pb.Pool) error {
 		return nil
 	case field == inventory.TokenField:
 		message = "DigitalOcean rejects requests with doproxy's token: " + backoff.GetMessage()
-	case field != "":
+	case field != "" && field != secretsField: // doproxy itself rejects secrets that it cannot decrypt
 		message = "DigitalOcean rejected creating droplets in pool " + pool + ": " + backoff.GetMessage()
 	}
 	wants := fmt.Sprintf("the desired size stays %d, and the droplets are created after the fix; change it with `doproxy scale %s=N`",

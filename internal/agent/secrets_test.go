@@ -216,7 +216,7 @@ func TestSecretKeyRecovery(t *testing.T) {
 
 		loseKey := func(size int) {
 			c.restartWithout("secret-keys/", "recovery-keys/")
-			c.expect(4, "cannot decrypt A", "", fmt.Sprint("scale shop=", size+1))
+			c.expect(4, "are stopped: cannot generate", "", fmt.Sprint("scale shop=", size+1))
 			awaitStatus(c.Cluster, "the key of its secrets is lost (A, registry.password)")
 			time.Sleep(time.Minute)
 			if got := c.Droplets("shop"); len(got) != size {

@@ -22,7 +22,7 @@ func (s *Service) restoreSecretKeys(ctx context.Context, keys secrets.Backup, dr
 		d.Result = true
 		const maxRetried = 16 // large pools must fit into the transaction; others retry after their backoff
 		for _, p := range st.SortedPools() {
-			if p.Failures > 0 && len(secrets.Values(p.Template.Container)) > 0 && len(d.Txn.Ops) < maxRetried {
+			if p.Failures+len(p.RefusedVariants) > 0 && len(secrets.Values(p.Template.Container)) > 0 && len(d.Txn.Ops) < maxRetried {
 				next := *p
 				next.ClearFailures()
 				s.Store.PutPool(&d.Txn, p, &next)
