@@ -445,20 +445,20 @@ func describeWrite(s *inventory.State, w Write) string {
 	switch {
 	case w.Pool != nil:
 		guard, op = inventory.Put(goldenKeys, w.Pool)
-		after = members(w.Pool, poolReason(w.Pool))
+		after = membersOf(w.Pool, poolReason(w.Pool))
 		if was := s.Pools.Get(w.Pool.Name); was != nil {
-			before = members(was, poolReason(was))
+			before = membersOf(was, poolReason(was))
 		}
 	case w.Member != nil:
 		guard, op = inventory.Put(goldenKeys, w.Member)
-		before, after = members(s.Members.Get(w.Member.Name), ""), members(w.Member, "")
+		before, after = membersOf(s.Members.Get(w.Member.Name), ""), membersOf(w.Member, "")
 	case w.Delete:
 		guard, op = inventory.Delete(goldenKeys, w.Droplet)
 	default:
 		guard, op = inventory.Put(goldenKeys, w.Droplet)
-		after = members(w.Droplet, dropletReason(w.Droplet))
+		after = membersOf(w.Droplet, dropletReason(w.Droplet))
 		if was := s.Droplets.Get(w.Droplet.Name); was != nil && w.Droplet.Mod != 0 {
-			before = members(was, dropletReason(was))
+			before = membersOf(was, dropletReason(was))
 		}
 	}
 	key := fmt.Sprintf("%s@%d", strings.TrimPrefix(op.Key, goldenKeys.Prefix()), guard.Mod)
@@ -475,9 +475,9 @@ func describeWrite(s *inventory.State, w Write) string {
 	return out
 }
 
-// members are those of a record, with the type of its reason instead of the words,
+// membersOf returns the members of a record, with the type of its reason instead of the words,
 // and money in millionths of a dollar.
-func members(record any, reason string) map[string]any {
+func membersOf(record any, reason string) map[string]any {
 	data, err := json.Marshal(record)
 	if err != nil {
 		panic(err)

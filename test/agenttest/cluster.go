@@ -111,6 +111,9 @@ type Cluster struct {
 // Elapsed is the simulated time since the cluster began.
 func (c *Cluster) Elapsed() time.Duration { return time.Since(c.begun).Round(time.Millisecond) }
 
+// T returns the test that runs in simulated time. Only it may be ended with FailNow.
+func (c *Cluster) T() *testing.T { return c.t }
+
 // Context ends with the cluster.
 func (c *Cluster) Context() context.Context { return c.ctx }
 

@@ -12,7 +12,7 @@ func (w *world) insist(goal string, step func() bool) {
 	for deadline := time.Now().Add(patience); !step(); w.sleep(retryPause) {
 		if time.Now().After(deadline) {
 			w.failf("gave up after %s waiting until %s; conditions:\n%s", patience, goal, w.standing())
-			w.t.FailNow()
+			w.T().FailNow()
 		}
 	}
 }

@@ -127,7 +127,7 @@ func (w *world) await(what string, check func() error) {
 		}
 		if time.Now().After(deadline) || w.t.Failed() {
 			w.failf("waited %s until %s: %v; conditions:\n%s", awaitLimit, what, err, w.standing())
-			w.t.FailNow()
+			w.T().FailNow()
 		}
 	}
 }

@@ -54,7 +54,7 @@ func (w *world) runEvents() {
 		w.random, w.target = s.random, w.pools[stream(w.seed, "pool "+s.id).IntN(len(w.pools))]
 		w.sleep(time.Until(w.next))
 		if w.t.Failed() {
-			w.t.FailNow()
+			w.T().FailNow()
 		}
 		if w.options.Only == nil || slices.Contains(w.options.Only, s.id) {
 			w.happen(s)

@@ -167,7 +167,8 @@ type world struct {
 
 func (w *world) must(err error) {
 	if err != nil {
-		w.t.Fatal(err)
+		w.failf("the simulation cannot continue: %v", err)
+		w.T().FailNow()
 	}
 }
 
