@@ -151,12 +151,14 @@ func (gr *grower) requestCreates() {
 	p := gr.pool
 	pool := p.Record()
 	var waiting []*draft.Droplet
+	isRetry := pool.Failures > 0 && p.IsBackoffPoolWide()
 	for _, m := range p.Droplets() {
 		if m.State() != observe.Queued || !m.IsStaying() || m.Phase != inventory.Requested {
 			continue
 		}
 		if generation, _ := p.GenerationOf(m.Droplet); !isInBackoff(p.Pool, generation) {
 			waiting = append(waiting, m)
+			isRetry = isRetry || pool.IsFailing(generation)
 		}
 	}
 	if len(waiting) == 0 {
@@ -167,7 +169,7 @@ func (gr *grower) requestCreates() {
 		return
 	}
 	slots, size := gr.view.Settings.CreateParallel, cloud.MaxCreate
-	if pool.Failures > 0 && p.IsBackoffPoolWide() {
+	if isRetry { // the account's droplet limit rejects a whole call, even if part of it fits
 		slots, size = 1, max(1, cloud.MaxCreate>>min(pool.Failures, 8))
 	}
 	slots -= gr.view.CreateCalls(pool.Name)
