@@ -13,7 +13,9 @@ ingress:
     custom_only: true
 pools:
   - name: legacy-lb
-    max: 0
+    members:
+      addresses:
+        - "10.1.1.1"
     backend:
       port: 443
       balance: leastconn
@@ -29,6 +31,3 @@ pools:
       tls:
         accept_any: true
       proxy_protocol: v1
-    members:
-      addresses:
-        - "10.1.1.1"

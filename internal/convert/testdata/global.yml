@@ -13,9 +13,8 @@ ingress:
     ciphers: compatible
 pools:
   - name: global
-    max: 0
+    members:
+      tag: global
     backend:
       port: 8080
       timeout: 1m
-    members:
-      tag: global

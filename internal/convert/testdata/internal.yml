@@ -4,7 +4,8 @@
 # - ip: the address stays with DigitalOcean: update DNS once doproxy serves
 pools:
   - name: internal
-    max: 0
+    members:
+      tag: internal
     backend:
       port: 80
       timeout: 1m
@@ -13,10 +14,9 @@ pools:
             - "0.0.0.0/0"
         - allow:
             - "10.1.0.0/18"
+  - name: internal-5432
     members:
       tag: internal
-  - name: internal-5432
-    max: 0
     backend:
       port: 5432
       tcp_port: 5432
@@ -25,5 +25,3 @@ pools:
             - "0.0.0.0/0"
         - allow:
             - "10.1.0.0/18"
-    members:
-      tag: internal

@@ -10,7 +10,8 @@ ingress:
     ciphers: compatible
 pools:
   - name: passthrough
-    max: 0
+    members:
+      tag: passthrough
     backend:
       port: 443
       health_status: "200-499"
@@ -21,5 +22,3 @@ pools:
       timeout: 1m
       tls:
         accept_any: true
-    members:
-      tag: passthrough

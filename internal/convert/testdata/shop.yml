@@ -17,7 +17,8 @@ ingress:
     ciphers: modern
 pools:
   - name: shop
-    max: 0
+    members:
+      tag: shop
     backend:
       port: 8080
       health_path: /up
@@ -34,10 +35,9 @@ pools:
             - "198.51.100.9"
       sticky_cookie_options:
         max_age: 5m
+  - name: shop-1883
     members:
       tag: shop
-  - name: shop-1883
-    max: 0
     backend:
       port: 1883
       health_path: /up
@@ -51,5 +51,3 @@ pools:
             - "198.51.100.0/24"
           deny:
             - "198.51.100.9"
-    members:
-      tag: shop
