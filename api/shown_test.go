@@ -39,6 +39,8 @@ func fillAll(v reflect.Value, path string) {
 	case *netip.Addr:
 		*value = netip.AddrFrom4([4]byte{10, 0, 0, byte(n)})
 		return
+	case **inventory.Upstream: // no droplet record has one
+		return
 	case *inventory.Phase:
 		*value = inventory.Serving
 		return

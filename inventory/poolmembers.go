@@ -55,7 +55,7 @@ func (all *violations) checkMembers(s *PoolSpec) {
 	all.check(s.Autoscaling == nil, "autoscaling", "", fix)
 	all.check(s.Firewall == nil, "firewall", "", fix)
 	if h := s.Healing; h != nil {
-		all.check(h.Outliers != ActionReplace, "healing.outliers", h.Outliers, fix)
+		all.check(h.Outliers != ActionReplace, "healing", "outliers: "+h.Outliers, fix)
 		all.check(h.PoweredOff == "" || h.PoweredOff == ActionNone, "healing.powered_off", h.PoweredOff, fix)
 	}
 }

@@ -3,11 +3,11 @@ package members
 import "github.com/doproxy/doproxy/inventory"
 
 const (
-	// EventAdded means that an existing server joined a pool. It gets requests once it passes its health check.
+	// EventAdded is an event: an existing server joined a pool. It gets requests once it passes its health check.
 	EventAdded inventory.EventType = "member.added"
-	// EventServing means that a member passed its health check and gets requests.
+	// EventServing is an event: a member passed its health check and gets requests.
 	EventServing inventory.EventType = "member.serving"
-	// EventRemoved means that a server was drained and left its pool. It keeps running.
+	// EventRemoved is an event: a server was drained and left its pool. It keeps running.
 	EventRemoved inventory.EventType = "member.removed"
 	// EventListFailed is a condition: a pool's tag cannot be listed, or selects no usable droplet. The pool keeps its members.
 	EventListFailed inventory.EventType = "member.list_failed"
