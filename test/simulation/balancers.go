@@ -54,7 +54,7 @@ func startBalancers(w *world, random *rand.Rand) hooks {
 		},
 		setup:  r.createFirewall,
 		events: 3, kinds: []kind{{3, r.deleteDroplet}, {3, r.resize}, {1, r.failSSH}},
-		onCall: r.checkCall, check: r.check, repair: r.awaitSettings, verify: r.awaitSettings,
+		onCall: r.checkCall, check: r.check, converge: r.awaitSettings, verify: r.awaitSettings,
 	}
 }
 

@@ -59,6 +59,8 @@ type hooks struct {
 	repair func()
 	// attend runs every second while the pools converge, and makes the decisions that doproxy leaves to an operator.
 	attend func()
+	// converge waits for work that needs room under the limits, once the pools have their final sizes.
+	converge func()
 	// verify runs last, when the pools have converged.
 	verify func()
 }

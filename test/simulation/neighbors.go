@@ -41,7 +41,7 @@ func startNeighbors(w *world, _ *rand.Rand) hooks {
 			f.Firewalls = &inventory.FirewallSettings{Managed: new(true)}
 		},
 		check: func(*inventory.State) { w.allowCalls(callsForNeighbors, checkLife) },
-		setup: n.create, onCall: n.checkCall, repair: n.deleteStrayRecords, verify: n.verify,
+		setup: n.create, onCall: n.checkCall, converge: n.deleteStrayRecords, verify: n.verify,
 	}
 }
 

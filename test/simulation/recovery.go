@@ -33,6 +33,7 @@ func (w *world) recover() {
 	})
 	sizes := w.requestFinalSizes()
 	w.awaitEnd(sizes)
+	w.runHooks(func(h hooks) func() { return h.converge })
 	time.Sleep(5 * time.Minute)
 	w.awaitEnd(sizes)
 	if active := w.standing(); active != "" {

@@ -74,8 +74,16 @@ func (r *runbooks) wipe() {
 	r.w.allowReplacement()
 }
 
-// canWipe reports whether nothing is due to reach the old store later.
-func (r *runbooks) canWipe() bool { return !r.w.isAnyLate && r.w.snapshots == 0 }
+// canWipe reports whether nothing is due to reach the old store later, and every droplet has the tags by which a rebuild finds it.
+func (r *runbooks) canWipe() bool {
+	w, clusterTag := r.w, "doproxy:"+r.w.State().Meta.UID
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return !w.isAnyLate && w.snapshots == 0 && !slices.ContainsFunc(w.ExistingDroplets(), func(d dosim.DropletView) bool {
+		p := w.findPool(&d)
+		return p != nil && (!slices.Contains(d.Tags, clusterTag) || !slices.Contains(d.Tags, poolTag+p.name))
+	})
+}
 
 // survivor draws a node that is up to date, or returns nil.
 func (r *runbooks) survivor() *agenttest.Node {
