@@ -88,10 +88,11 @@ bench-autoscale: ## the figures of the autoscaling policy, with the traces in th
 verify: lint breaking race ## what a change must pass beside the tests
 
 .PHONY: lint
-lint: bin/golangci-lint bin/buf bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openapiv2 ## linters, formatting, imports, retired names, stale generated files
+lint: bin/golangci-lint bin/pyflakes bin/buf bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openapiv2 ## linters, formatting, imports, retired names, stale generated files
 	$(GO) mod tidy -diff
 	$(TEST) ./docs ./proto ./internal/config
 	bin/buf lint
+	git ls-files '*.py' | PYTHONPATH=bin xargs python3 -m pyflakes
 	bin/golangci-lint run
 
 # gosec is one of the linters. Known vulnerabilities are looked up at vuln.go.dev: where that cannot be reached, this says so and
@@ -194,16 +195,23 @@ test-launched-haproxy: $(LAUNCHED_HAPROXY)/haproxy ## the tests of HAProxy on De
 bin/haproxy-%/haproxy: tools/haproxy/unpack.sh
 	tools/haproxy/unpack.sh $* $(@D)
 
+DOWNLOAD_DEB = mkdir -p $@.d; cd $@.d && sudo=$$([ $$(id -u) = 0 ] || echo sudo); \
+  apt-get -qq download $(DEB) 2>/dev/null || { $$sudo apt-get update -qq && apt-get -qq download $(DEB); }
+
 # Programs out of Debian's packages, which are not installed because they would start services: the oldest etcd that people run,
 # promtool for the tests of alerts and dashboard, and a container registry.
 bin/etcd-debian: DEB = etcd-server
 bin/promtool: DEB = prometheus
 bin/docker-registry: DEB = docker-registry
 bin/etcd-debian bin/promtool bin/docker-registry:
-	@mkdir -p $@.d; cd $@.d && sudo=$$([ $$(id -u) = 0 ] || echo sudo); \
-	apt-get -qq download $(DEB) 2>/dev/null || { $$sudo apt-get update -qq && apt-get -qq download $(DEB); }
+	@$(DOWNLOAD_DEB)
 	dpkg-deb --fsys-tarfile $@.d/*.deb | tar -xO ./usr/bin/$(@F:-debian=) >$@.d/program
 	chmod +x $@.d/program && mv $@.d/program $@ && rm -r $@.d
+
+bin/pyflakes: DEB = python3-pyflakes
+bin/pyflakes:
+	@$(DOWNLOAD_DEB)
+	dpkg-deb -x $@.d/*.deb $@.d && mv $@.d/usr/lib/python3/dist-packages/pyflakes $@ && rm -r $@.d
 
 .PHONY: clean
 clean: ## remove what was built

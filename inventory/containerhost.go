@@ -16,7 +16,8 @@ func (all *violations) checkContainerHost(s *PoolSpec) {
 	for i := range t.Variants {
 		all.check(!unsupportedHost.MatchString(t.Variants[i].Image), VariantField(i, "template.image"), t.Variants[i].Image, useDebian)
 	}
-	all.check(t.Container.Port != statusUnitPort, "template.container.port", t.Container.Port, "is used by the droplet's status unit: choose another port")
+	all.check(t.Container.Port != statusUnitPort, "template.container.port", t.Container.Port,
+		"is used by the droplet's status unit: choose another port")
 	all.check(!b.UsesPublicAddresses() && RemoteViolation(t, b) == nil, "backend.remote_address", b.RemoteAddress,
 		"must be private, because containers listen only on private addresses: set it, and peer the VPCs of different regions")
 }

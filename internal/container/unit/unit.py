@@ -140,8 +140,9 @@ class Log:
 
     def page(self, tail, after):
         def fitting(lines):
-            size = 0
-            return [line for line in lines if (size := size + len(line[1])) <= MAX_PAGE]
+            lines = list(lines)
+            sizes = itertools.accumulate(len(text) for _, text in lines)
+            return [line for line, size in zip(lines, sizes) if size <= MAX_PAGE]
 
         with self.lock:
             if after is None:
