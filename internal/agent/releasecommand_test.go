@@ -393,7 +393,9 @@ func TestReleaseCommandAfterSnapshot(t *testing.T) {
 					time.Sleep(time.Minute)
 					c.Try("resume")
 					c.expect(0, "scale shop=2 --no-wait")
-					c.expect(tt.exit, "rollout status shop --watch")
+					if out := c.expect(tt.exit, "rollout status shop --watch"); tt.exit != 0 && !strings.Contains(out, "is unknown") {
+						t.Error("the rollout stopped for another reason")
+					}
 					c.wantRuns("v1 succeeded", tt.run)
 				})
 			})

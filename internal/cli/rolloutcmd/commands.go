@@ -121,7 +121,8 @@ A failed release command runs again. If its outcome is unknown, --release-comman
 		Example: "  doproxy rollout resume web\n  doproxy rollout resume web --release-command skip",
 	}
 	cmd.Flags().StringVar(&req.ReleaseCommand, "release-command", "", "`ACTION` for a release command that did not succeed: retry or skip")
-	_ = cmd.RegisterFlagCompletionFunc("release-command", cobra.FixedCompletions([]string{"retry", "skip"}, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("release-command",
+		cobra.FixedCompletions([]string{"retry", "skip"}, cobra.ShellCompDirectiveNoFileComp))
 	steer := addChangeFlags(cmd, &req.ValidateOnly, command.WaitFlags(cmd))
 	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
 		req.Name = api.RolloutName(output.PoolID(args[0]))
