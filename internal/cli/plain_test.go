@@ -77,6 +77,7 @@ func crowded() *fake {
 	f.conditions = append(f.conditions, whole(&doproxyv1.Condition{}))
 	f.ips, f.records = append(f.ips, whole(&doproxyv1.ReservedIp{})), append(f.records, whole(&doproxyv1.DnsRecord{}))
 	f.pools = append(f.pools, whole(&doproxyv1.Pool{Name: "pools/full"}))
+	f.pools[len(f.pools)-1].Members = nil // they exclude a template
 	f.droplets = append(f.droplets, whole(&doproxyv1.Droplet{Hostname: "full-0", Pool: "pools/full"}))
 	f.nodes = append(f.nodes, whole(&doproxyv1.Node{Name: "nodes/full"}), whole(&doproxyv1.Node{Name: "nodes/failed", Haproxy: "failed"}))
 	f.events = append(f.events, whole(&doproxyv1.Event{}))
