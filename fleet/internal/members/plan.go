@@ -92,7 +92,8 @@ func (p *planner) guardSuccessor(selected selection) bool {
 		case !isSelected:
 		case d.Upstream.IsDrained:
 			needed--
-		case d.Phase == inventory.Serving && p.view.Nodes.Health(d) == inventory.Up && !p.view.Nodes.IsPartlyUnreachable(d):
+		case d.Phase == inventory.Serving && p.view.Nodes.Health(d) == inventory.Up && !p.view.Nodes.IsPartlyUnreachable(d) &&
+			!p.awaitsCheck(d):
 			healthy = append(healthy, d.Upstream)
 		}
 	}
@@ -102,6 +103,13 @@ func (p *planner) guardSuccessor(selected selection) bool {
 	guard, _ := inventory.Put(p.keys, healthy[0])
 	p.group.Writes.Guards = append(p.group.Writes.Guards, guard)
 	return true
+}
+
+// awaitsCheck reports whether a working node has yet to check a member, and so cannot send it requests.
+func (p *planner) awaitsCheck(d *inventory.Droplet) bool {
+	return slices.ContainsFunc(p.view.Nodes.Running, func(n *inventory.Node) bool {
+		return n.Error == "" && n.Health(d).Health == inventory.Unchecked
+	})
 }
 
 // eject returns each member's ejection after the rules for droplets have run.
