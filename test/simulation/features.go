@@ -15,6 +15,8 @@ import (
 var features = []feature{
 	{"pools", 3, startPools},
 	{"splits", 6, startSplits},
+	{"containers", 5, startContainers},
+	{"members", 6, startMembers},
 	{"runbooks", 5, startRunbooks},
 	{"upgrades", 6, startUpgrades},
 	{"balancers", 6, startBalancers},

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/internal/config"
@@ -28,6 +29,18 @@ type pager struct {
 type page struct {
 	event    inventory.Event
 	received time.Time
+}
+
+// problem is an active condition in the output of `doproxy status`.
+type problem struct {
+	Type inventory.EventType
+	Pool string
+}
+
+// isCausedBy reports whether a problem keeps the incident open. A pool's outage continues while clients find it empty.
+func (p page) isCausedBy(c problem) bool {
+	return strings.TrimPrefix(c.Pool, "pools/") == p.event.Pool && (string(c.Type) == p.event.Parameters[webhook.ParameterCondition] ||
+		c.Type == inventory.EventPoolEmpty && p.event.Parameters[webhook.ParameterKey] == "outage/pool/"+p.event.Pool)
 }
 
 func startIncidents(w *world, _ *rand.Rand) hooks {
@@ -86,15 +99,14 @@ func (p *pager) verify() {
 	var unresolved []string
 	for deadline := time.Now().Add(15 * time.Minute); time.Now().Before(deadline); time.Sleep(retryPause) {
 		var status struct {
-			Health struct{ Problems []struct{ Type string } }
+			Health struct{ Problems []problem }
 		}
 		out, _, _ := w.Try("status", "-o", "json")
 		w.must(json.Unmarshal([]byte(out), &status))
 		w.locked(func() {
 			unresolved = slices.DeleteFunc(slices.Sorted(maps.Keys(p.open)), func(key string) bool {
-				cause := struct{ Type string }{p.open[key].event.Parameters[webhook.ParameterCondition]}
 				// docs/disaster-recovery.md: after the loss of all nodes, the operator resolves the incidents that were open.
-				return slices.Contains(status.Health.Problems, cause) || p.open[key].received.Before(w.allLost)
+				return slices.ContainsFunc(status.Health.Problems, p.open[key].isCausedBy) || p.open[key].received.Before(w.allLost)
 			})
 		})
 		if len(unresolved) == 0 {

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -51,7 +52,19 @@ func (r *runbooks) backUp() bool {
 	return b != nil
 }
 
-func (r *runbooks) check(*inventory.State) {
+func (r *runbooks) check(state *inventory.State) {
+	r.markAway()
+	for _, p := range r.w.pools { // a size that was restored together with a template is rolled back with it
+		for _, c := range cmp.Or(state.Pools.Get(p.name), new(inventory.Pool)).SizingChanges {
+			if c.Field == "desired" && slices.Contains(p.mayWant, int(c.To)) && !slices.Contains(p.mayWant, int(c.From)) {
+				p.mayWant = append(p.mayWant, int(c.From))
+			}
+		}
+	}
+}
+
+// markAway records that no node reports while the store is lost. w.mu is held.
+func (r *runbooks) markAway() {
 	if r.isStoreLost {
 		for _, n := range r.w.CurrentNodes() {
 			r.w.away.prolong(n, rereadTime)
@@ -62,7 +75,7 @@ func (r *runbooks) check(*inventory.State) {
 func (r *runbooks) setStoreLost(isLost bool) {
 	r.w.locked(func() {
 		r.isStoreLost = isLost
-		r.check(nil)
+		r.markAway()
 	})
 }
 
