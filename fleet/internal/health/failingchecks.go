@@ -50,7 +50,7 @@ func ReportFailingChecks(p *draft.Pool) {
 	}
 	fix := healthcheck.Fix(result)
 	if p.Record().Template.Container != nil {
-		fix = "check the port, backend.health_path and that the application listens on 0.0.0.0; see `doproxy logs " + p.Name() + " --app`"
+		fix = "check the port, backend.health_path and that the application listens on 0.0.0.0; see `doproxy logs --app --pool " + p.Name() + "`"
 	}
 	backend := p.Record().BackendOf(first).WithDefaults()
 	p.Notes.AddCondition("check failing "+p.Name(), event.CheckFailing, p.Name(), "", fmt.Sprintf(

@@ -85,8 +85,11 @@ func isOfRelease(c inventory.Condition) bool {
 	return c.Type == release.EventFailed || c.Type == release.EventUnknown
 }
 
-// isStaleRelease reports whether c is about a release command that has since been retried, skipped or superseded.
+// isStaleRelease reports whether c is about a failed rollout or release command that has since been retried, skipped or superseded.
 func isStaleRelease(st *inventory.State, c inventory.Condition) bool {
+	if r := st.Rollouts.Get(c.Pool); c.Type == fleet.EventRolloutFailed {
+		return r != nil && r.Paused == nil
+	}
 	p := st.Pools.Get(c.Pool)
 	return isOfRelease(c) && p != nil && !p.CurrentRelease().State.NeedsOperator()
 }
