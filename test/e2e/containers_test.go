@@ -37,8 +37,9 @@ func TestContainers(t *testing.T) {
 		return strings.Replace(file, "image: nginx", container, 1)
 	}
 	https := fmt.Sprintf("ingress: {https: {names: [%s], directory: %q, directory_ca: %q}}\n", site, s.ca.directory, s.ca.serverPEM)
-	s.must("launch", "--yes", "--nodes", "1", s.write("web.yml", simulatorAddress+https+readme(container)))
-	eventually(t, "the image serves HTTPS", func() error { return s.expect("v1||") })
+	s.write("first.env", "PASSWORD=before-the-first-boot\n")
+	s.must("launch", "--yes", "--nodes", "1", s.write("web.yml", simulatorAddress+https+readme(container+", secrets_file: first.env")))
+	eventually(t, "the image serves HTTPS", func() error { return s.expect("v1|before-the-first-boot|") })
 	visitors := startLoad(t, []node{{Name: site, HTTP: "https://" + site + "/", transport: s.client.Transport}}, 40)
 	defer visitors.end()
 
