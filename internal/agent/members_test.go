@@ -130,7 +130,6 @@ func TestMembersDrain(t *testing.T) {
 		e.apply(0, "1 of 2 members serving", memberPool("shop", "tag: app", ""))
 		e.expect("print -o table", 0, "drained")
 
-		// HAProxy's last check still says that the server is up.
 		e.check(e.Cloud.KillApp(e.Context(), a.ID))
 		e.expect("undrain app-0", cli.ExitTimeout, "connection refused")
 		e.Nodes[2].HAProxy.Cut("app-0", true)
@@ -164,6 +163,17 @@ func TestMembersDrain(t *testing.T) {
 		e.expect("drain app-0 --force", 0, "")
 		e.expect("drain app-1 --force", 0, "")
 		e.expect("status", 0, "no member is healthy")
+	})
+}
+
+// TestMembersUndrainNeedsFreshChecks stops an application between two checks, so that HAProxy still takes it for healthy.
+func TestMembersUndrainNeedsFreshChecks(t *testing.T) {
+	withMembers(t, 2, func(e *existing) {
+		e.apply(0, "", memberPool("slow", "tag: app", ", check_interval: 30s"))
+		e.expect("drain app-0", 0, "")
+		e.check(e.Cloud.KillApp(e.Context(), e.servers[0].ID))
+		e.expect("undrain app-0 --pool slow --timeout 20s", cli.ExitTimeout, "waiting for fresh health checks")
+		e.check(e.serves("slow", "app-1"))
 	})
 }
 

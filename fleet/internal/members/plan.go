@@ -70,7 +70,7 @@ func (p *planner) plan(l listing) control.Group {
 			next.IsRemoved = true
 			p.setPhase(&next, inventory.Draining)
 		case p.isPast(p.lastChange(), unhealthyGrace):
-			p.report(EventKept, "see `doproxy print`", "%s is no longer selected, but serves until the other members are healthy", next.Name)
+			p.reportf(EventKept, "see `doproxy print`", "%s is no longer selected, but serves until the other members are healthy", next.Name)
 		}
 		if next.Phase == d.Phase {
 			p.advance(d, &next, ejections[d.ID])
@@ -169,7 +169,7 @@ func (p *planner) advance(d *inventory.Droplet, next *inventory.Upstream, ejecti
 		}
 	case d.Phase == inventory.Draining:
 		if !next.IsRemoved && p.isPast(d.Since, drainedGrace) {
-			p.report(EventStillDrained, "`doproxy undrain "+next.Name+"`", "%s is still drained", next.Name)
+			p.reportf(EventStillDrained, "`doproxy undrain "+next.Name+"`", "%s is still drained", next.Name)
 		}
 	case nodes.IsHealthyOnQuorum(d) && (!next.IsDrained || p.isRechecked(d)):
 		next.IsDrained = false
@@ -177,7 +177,7 @@ func (p *planner) advance(d *inventory.Droplet, next *inventory.Upstream, ejecti
 		p.record(EventServing, next, "is healthy and serving")
 	case nodes.FailedCheck(d) != "" && p.isPast(d.Since, unhealthyGrace):
 		b := p.pool.Backend.WithDefaults()
-		p.report(EventUnhealthy, healthcheck.MemberFix(nodes.FailedCheck(d)), "%s fails its health check: %s", next.Name,
+		p.reportf(EventUnhealthy, healthcheck.MemberFix(nodes.FailedCheck(d)), "%s fails its health check: %s", next.Name,
 			healthcheck.Describe(nodes.FailedCheck(d), cmp.Or(b.HealthPort, next.Port, b.Port)))
 	}
 }
@@ -218,7 +218,7 @@ func (p *planner) record(kind inventory.EventType, u *inventory.Upstream, what s
 	p.group.Events = append(p.group.Events, inventory.Event{Type: kind, Pool: u.Pool, Message: "member " + u.Name + " " + what})
 }
 
-// report raises a condition. A pool has one of each type, which names the first server.
-func (p *planner) report(kind inventory.EventType, fix, format string, args ...any) {
+// reportf raises a condition. A pool has one of each type, which names the first server.
+func (p *planner) reportf(kind inventory.EventType, fix, format string, args ...any) {
 	p.notes.AddCondition(string(kind)+" "+p.pool.Name, kind, p.pool.Name, "", "pool "+p.pool.Name+": "+fmt.Sprintf(format, args...)).Fix = fix
 }

@@ -38,7 +38,8 @@ func (p *planner) selectAddresses() selection {
 func (p *planner) selectTagged(l listing) selection {
 	tag, all, rejected := p.pool.Members.Tag, selection{}, slices.Clone(l.gone)
 	if l.failures > 1 || l.failures > 0 && len(p.servers) == 0 {
-		p.report(EventListFailed, "check the token and DigitalOcean's status", "cannot list tag %s, so the members do not change: %v", tag, l.err)
+		p.reportf(EventListFailed, "check the token and DigitalOcean's status",
+			"cannot list tag %s, so the members do not change: %v", tag, l.err)
 	}
 	if !l.isKnown {
 		return nil
@@ -48,18 +49,18 @@ func (p *planner) selectTagged(l listing) selection {
 		case p.isManaged(d):
 			rejected = append(rejected, d.ID)
 		case d.Problem != "":
-			p.report(EventExcluded, "", "the list's entry for %s is ignored: %s", d.Name, d.Problem)
+			p.reportf(EventExcluded, "", "the list's entry for %s is ignored: %s", d.Name, d.Problem)
 		case !d.PrivateIPv4.IsValid(): // it is still being created
 		case !p.isReachable(d, l):
 			rejected = append(rejected, d.ID)
-			p.report(EventExcluded, "remove its tag, or set backend.remote_address to private if the VPCs are peered",
+			p.reportf(EventExcluded, "remove its tag, or set backend.remote_address to private if the VPCs are peered",
 				"%s has the tag %s, but is not in the load balancers' VPC", d.Name, tag)
 		default:
 			all[d.ID] = inventory.Upstream{Name: d.Name, Tag: tag, Address: d.PrivateIPv4, PublicIPv4: d.PublicIPv4, Region: d.Region}
 		}
 	}
 	if len(all) == 0 || len(all) > maxMembers {
-		p.report(EventListFailed, fmt.Sprintf("tag 1 to %d droplets, or correct members.tag", maxMembers),
+		p.reportf(EventListFailed, fmt.Sprintf("tag 1 to %d droplets, or correct members.tag", maxMembers),
 			"tag %s selects %d usable droplets, so the members do not change", tag, len(all))
 		return nil
 	}

@@ -93,7 +93,9 @@ func (s *Service) guard(tx *inventory.Txn, u *inventory.Upstream) {
 func (s *Service) guardRemaining(tx *inventory.Txn, st *inventory.State, u *inventory.Upstream, drained []*inventory.Upstream) error {
 	servers := st.PoolServers(u.Pool)
 	for _, n := range st.SortedNodes() {
-		isUsable := func(d *inventory.Droplet) bool { return d.Phase == inventory.Serving && n.Health(d).Health != inventory.Down }
+		isUsable := func(d *inventory.Droplet) bool {
+			return d.Phase == inventory.Serving && n.Health(d).Health != inventory.Down
+		}
 		if !isUsable(u.Server()) {
 			continue
 		}
