@@ -178,6 +178,18 @@ func TestCopyFromBeforeTheCreate(t *testing.T) {
 	}
 }
 
+// TestCreateWaitsAfterRebuild: the first lists may omit droplets that the lost store had requested.
+func TestCreateWaitsAfterRebuild(t *testing.T) {
+	for ago, isCreated := range map[time.Duration]bool{5 * time.Second: false, 90 * time.Second: true} {
+		s := newScene(inventory.Requested)
+		s.unmade(time.Time{})
+		s.State.Meta.Rebuilt = noon.Add(-ago)
+		if got := story(Plan(s.Input)); strings.Contains(got, "create web-1") != isCreated {
+			t.Errorf("%s after the rebuild: %s", ago, got)
+		}
+	}
+}
+
 // TestCopiedRequestWaitsForList: the copy has a droplet as waiting, and no name was taken since. Its create may have been sent all the same.
 func TestCopiedRequestWaitsForList(t *testing.T) {
 	for restores, isCreated := range map[int]bool{0: true, 1: false} {

@@ -17,6 +17,7 @@ const (
 	callsPerDroplet = 4  // that changes its phase
 	callsPerEvent   = 10
 	callsPerLeader  = 25 // a new one reads everything
+	callsForOrders  = 20 // DNS challenges, while certificates are being ordered
 	// workLife is for how long a piece of work raises the bound.
 	workLife = 2 * time.Minute
 )
@@ -38,6 +39,9 @@ type callRate struct {
 	phases map[string]inventory.Phase
 	leader inventory.Leader
 	busy   time.Time // when a pool was last not settled
+	// ordering is when the record of a certificate last changed, and certificates is that revision.
+	ordering     time.Time
+	certificates inventory.Revision
 }
 
 type sentCall struct {
@@ -66,6 +70,13 @@ func (r *callRate) observeWork(w *world, state *inventory.State) {
 		r.leader = state.Leader
 		w.allowCalls(callsPerLeader, workLife)
 	}
+	var latest inventory.Revision
+	for c := range state.SiteCertificates.Values() {
+		latest = max(latest, c.Mod)
+	}
+	if latest != r.certificates {
+		r.certificates, r.ordering = latest, time.Now()
+	}
 	for _, p := range w.pools {
 		if stored := state.Pools.Get(p.name); stored == nil || !isSettled(state, stored) {
 			r.busy = time.Now()
@@ -85,6 +96,9 @@ func (r *callRate) check(w *world) {
 	w.allowances = slices.DeleteFunc(w.allowances, func(a allowance) bool { return now.After(a.until) })
 	if now.Sub(r.busy) < workLife {
 		allowed += callsWhenBusy
+	}
+	if now.Sub(r.ordering) < workLife {
+		allowed += callsForOrders
 	}
 	for _, a := range w.allowances {
 		allowed += a.calls

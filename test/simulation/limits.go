@@ -2,7 +2,11 @@ package simulation
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
+
+	"github.com/doproxy/doproxy/inventory"
 )
 
 const (
@@ -44,6 +48,21 @@ func (w *world) setLimit(droplets int) {
 		w.limit.droplets, w.limit.since = droplets, time.Now()
 		w.mu.Unlock()
 	}
+}
+
+// countLimited counts the droplets that the limit covers. Nothing links one to the cluster that has lost both its record and the
+// cluster's tag, so its place may be taken. w.mu is held.
+func (w *world) countLimited(state *inventory.State) (n int) {
+	for _, d := range w.existing {
+		switch {
+		case slices.Contains(w.disowned, d.ID):
+		case state.Droplets.Get(d.Name) == nil && !slices.ContainsFunc(d.Tags, func(tag string) bool { return strings.HasPrefix(tag, clusterTag) }):
+			w.disowned = append(w.disowned, d.ID)
+		default:
+			n++
+		}
+	}
+	return n
 }
 
 // checkLimit: never more droplets than allowed, and none is added while there are more than the limit. w.mu is held.

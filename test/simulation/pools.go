@@ -13,8 +13,9 @@ import (
 
 const (
 	// pool is the pool that every history has.
-	pool    = "web"
-	poolTag = "doproxy-pool:"
+	pool       = "web"
+	poolTag    = "doproxy-pool:"
+	clusterTag = "doproxy:"
 )
 
 // poolModel is what the checks know about a pool. The world's mu guards all but the name.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/doproxy/doproxy/cloud/dosim"
 )
 
 // rereadTime is how long the leader needs to find out what became of droplets since the copy was made.
@@ -49,6 +51,21 @@ var restores = []kind{
 			})
 		}
 	}},
+}
+
+// isUnavoidableDuplicate reports whether a droplet repeats a create that a restore has erased, that no list could show yet, and that
+// the leader was away for. doproxy must delete it, which the final count checks. w.mu is held.
+func (w *world) isUnavoidableDuplicate(d *dosim.DropletView) bool {
+	if slices.Contains(w.duplicates, d.ID) {
+		return true
+	}
+	first, isKnown := w.names[d.Name]
+	if !isKnown || first == d.ID || w.isForgotten(first) || time.Since(w.restored) > callLife || time.Since(w.created[first]) > callLife ||
+		w.away.end(w.Node(w.leader.name)).Before(w.restored) {
+		return false
+	}
+	w.duplicates = append(w.duplicates, d.ID)
+	return true
 }
 
 // isForgotten says whether a droplet is gone, and the store was restored since it came: a copy may have its name as one that is to be

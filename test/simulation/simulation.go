@@ -111,6 +111,8 @@ type world struct {
 	leader leadership
 	// existing are the droplets of all pools at the last check.
 	existing []dosim.DropletView
+	// duplicates are those that isUnavoidableDuplicate has accepted, and disowned those that had neither a record nor the cluster's tag.
+	duplicates, disowned []int
 	// allowances raise the bound on calls.
 	allowances []allowance
 	// poolOf has the pool of each droplet that ever existed, by ID.

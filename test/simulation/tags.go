@@ -40,7 +40,7 @@ func startLostTags(w *world, _ *rand.Rand) hooks {
 }
 
 func (lost lostTags) remove(w *world) (string, func()) {
-	id, prefix := w.anyDroplet(), []string{poolTag, "doproxy:"}[w.random.IntN(2)]
+	id, prefix := w.anyDroplet(), []string{poolTag, clusterTag}[w.random.IntN(2)]
 	for _, d := range w.ExistingDroplets() {
 		i := slices.IndexFunc(d.Tags, func(tag string) bool { return strings.HasPrefix(tag, prefix) })
 		if d.ID != id || i < 0 || lost[id] != "" {

@@ -72,7 +72,7 @@ func (w *world) lookAtCloud() {
 	w.existing = w.existing[:0]
 	for _, d := range w.ExistingDroplets() {
 		p := w.findPool(&d)
-		if p == nil {
+		if p == nil || w.isUnavoidableDuplicate(&d) {
 			continue
 		}
 		w.existing = append(w.existing, d)
@@ -113,7 +113,7 @@ func (w *world) lookAtCloud() {
 		w.checkLeaving(state, p)
 		w.checkReportedDown(state, p)
 	}
-	w.checkLimit(len(w.existing))
+	w.checkLimit(w.countLimited(state))
 	for _, f := range w.features {
 		if f.check != nil {
 			f.check(state)

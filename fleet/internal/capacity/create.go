@@ -23,7 +23,7 @@ const (
 	createSuspended
 	createThrottled
 	createAfterCompleteList
-	// createAfterRestore: the list may omit droplets that the backup does not know, so no name is certainly free.
+	// createAfterRestore: the list may omit droplets that a restored or rebuilt store lacks, so no name is certainly free.
 	createAfterRestore
 	createAfterFailure
 )
@@ -39,7 +39,7 @@ func createDelay(p *draft.Pool) creationDelay {
 		return createThrottled
 	case p.View.AwaitsCompleteList(pool):
 		return createAfterCompleteList
-	case p.View.IsRestoreRecent(pool):
+	case p.View.IsRestoreRecent(pool), p.View.IsRebuildRecent():
 		return createAfterRestore
 	case isOfPool && p.View.Now.Before(pool.RetryAt):
 		return createAfterFailure
@@ -55,7 +55,7 @@ func (gr *grower) awaitCreates(pool *inventory.Pool, delay creationDelay) {
 	case createAfterCompleteList:
 		reportPartialList(gr.view, gr.notes, pool)
 	case createAfterRestore:
-		gr.notes.AwaitList(gr.view.RestoredAt(pool))
+		gr.notes.AwaitList(observe.Later(gr.view.RestoredAt(pool), gr.view.Term))
 	case createAfterFailure:
 		gr.notes.WakeAt(pool.RetryAt)
 	}

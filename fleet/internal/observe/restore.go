@@ -22,6 +22,15 @@ func (v *View) IsRestoreRecent(pool *inventory.Pool) bool {
 	return v.List == nil || !v.List.Sent.After(visible) || v.AwaitsCompleteList(pool)
 }
 
+// IsRebuildRecent is IsRestoreRecent for a rebuilt inventory, which knows no droplet at first.
+func (v *View) IsRebuildRecent() bool {
+	if !v.IsRebuilding() {
+		return false
+	}
+	visible := v.RecordedTime(v.State.Meta.Rebuilt.Add(-v.Ahead)).Add(v.Settings.CreateTimeout + v.Settings.RecreateDelay)
+	return v.List == nil || !v.List.Sent.After(visible)
+}
+
 // RestoredAt returns when a restore of the pool was last detected, even if a request has accepted it since. The result never precedes
 // the term, because the recording node's clock may be behind.
 func (v *View) RestoredAt(pool *inventory.Pool) time.Time {
