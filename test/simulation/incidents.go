@@ -6,8 +6,8 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net/http"
+	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/internal/config"
@@ -39,8 +39,9 @@ type problem struct {
 
 // isCausedBy reports whether a problem keeps the incident open. A pool's outage continues while clients find it empty.
 func (p page) isCausedBy(c problem) bool {
-	return strings.TrimPrefix(c.Pool, "pools/") == p.event.Pool && (string(c.Type) == p.event.Parameters[webhook.ParameterCondition] ||
-		c.Type == inventory.EventPoolEmpty && p.event.Parameters[webhook.ParameterKey] == "outage/pool/"+p.event.Pool)
+	name := path.Base(c.Pool)
+	return name == path.Base(p.event.Pool) && (string(c.Type) == p.event.Parameters[webhook.ParameterCondition] ||
+		c.Type == inventory.EventPoolEmpty && p.event.Parameters[webhook.ParameterKey] == "outage/pool/"+name)
 }
 
 func startIncidents(w *world, _ *rand.Rand) hooks {

@@ -87,9 +87,12 @@ func (n *neighbors) create() {
 	}
 	for _, f := range []godo.FirewallRequest{
 		{Name: "doproxy-" + pool + "-" + otherUID, Tags: []string{"doproxy-fw:" + otherUID + ":" + pool}},
+		{Name: "doproxy-empty-" + otherUID, Tags: []string{"doproxy-fw:" + otherUID + ":empty"}},
 		{Name: "other-lb", Tags: []string{"doproxy-lb:other"}},
 	} {
 		f.InboundRules = []godo.InboundRule{{Protocol: "tcp", PortRange: "9100", Sources: &godo.Sources{Addresses: []string{"10.0.0.0/8"}}}}
+		_, _, err := w.API.Tags.Create(ctx, &godo.TagCreateRequest{Name: f.Tags[0]})
+		w.must(err)
 		created, _, err := w.API.Firewalls.Create(ctx, &f)
 		w.must(err)
 		paths = append(paths, "/v2/firewalls/"+created.ID, "/v2/tags/"+f.Tags[0])
