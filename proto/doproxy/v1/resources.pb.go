@@ -1253,8 +1253,10 @@ type Container struct {
 	// deployed one.
 	AppliedImage string `protobuf:"bytes,3,opt,name=applied_image,json=appliedImage,proto3" json:"applied_image,omitempty"`
 	// Replaces the image's CMD.
+	// Default: the image's.
 	Command []string `protobuf:"bytes,4,rep,name=command,proto3" json:"command,omitempty"`
 	// The port that the application listens on. Also sets backend.port.
+	// Values: 1 to 65535. Default: the port that the image exposes.
 	Port uint32 `protobuf:"varint,5,opt,name=port,proto3" json:"port,omitempty"`
 	// Environment variables. At most 16 KiB, together with the commands.
 	Env map[string]string `protobuf:"bytes,6,rep,name=env,proto3" json:"env,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
@@ -1263,6 +1265,7 @@ type Container struct {
 	// Runs at most once per release, before any new droplet serves.
 	ReleaseCommand []string `protobuf:"bytes,8,rep,name=release_command,json=releaseCommand,proto3" json:"release_command,omitempty"`
 	// Time limit of the release command.
+	// Values: 1s to 6h. Default: 10m.
 	ReleaseTimeout *durationpb.Duration `protobuf:"bytes,9,opt,name=release_timeout,json=releaseTimeout,proto3" json:"release_timeout,omitempty"`
 	// Encrypted environment variables, shown as hashes. Stored ones that are omitted are kept.
 	Secrets map[string]string `protobuf:"bytes,10,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
@@ -1383,6 +1386,7 @@ func (x *Container) GetPortDetected() bool {
 type Registry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The only registry that receives the credentials.
+	// Default: the image's registry.
 	Server string `protobuf:"bytes,1,opt,name=server,proto3" json:"server,omitempty"`
 	// The user name.
 	Username string `protobuf:"bytes,2,opt,name=username,proto3" json:"username,omitempty"`
