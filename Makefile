@@ -198,7 +198,7 @@ bin/haproxy-%/haproxy: tools/haproxy/unpack.sh
 DOWNLOAD_DEB = mkdir -p $@.d; cd $@.d && sudo=$$([ $$(id -u) = 0 ] || echo sudo); \
   apt-get -qq download $(DEB) 2>/dev/null || { $$sudo apt-get update -qq && apt-get -qq download $(DEB); }
 
-# Programs out of Debian's packages, which are not installed because they would start services: the oldest etcd that people run,
+# Programs out of Debian's packages, which are not installed because they would start services: the oldest etcd in common use,
 # promtool for the tests of alerts and dashboard, and a container registry.
 bin/etcd-debian: DEB = etcd-server
 bin/promtool: DEB = prometheus

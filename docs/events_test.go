@@ -8,6 +8,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -39,17 +40,22 @@ func TestEventTable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const begin = "| type | meaning | parameters |\n| --- | --- | --- |\n"
+	const begin = "make generate. -->\n"
 	intro, table, ok := strings.Cut(string(page), begin)
 	if !ok {
 		t.Fatal("events.md has no table of types")
 	}
-	var want bytes.Buffer
+	rows := map[string]string{}
 	for _, e := range eventTypes(t) {
+		section, meaning := eventSection(e.meaning)
 		if level := severity.Of(inventory.EventType(e.value)); level != severity.Warning {
-			e.meaning += " Severity: **" + level.String() + "**."
+			meaning += " Severity: **" + level.String() + "**."
 		}
-		fmt.Fprintf(&want, "| `%s` | %s | %s |\n", e.value, e.meaning, parametersOf(e.value))
+		rows[section] += fmt.Sprintf("| `%s` | %s | %s |\n", e.value, meaning, parametersOf(e.value))
+	}
+	var want bytes.Buffer
+	for _, section := range slices.Sorted(maps.Keys(rows)) {
+		fmt.Fprintf(&want, "\n## %s\n\n| type | meaning | parameters |\n| --- | --- | --- |\n%s", section, rows[section])
 	}
 	if table == want.String() {
 		return
@@ -60,6 +66,29 @@ func TestEventTable(t *testing.T) {
 	if err := os.WriteFile("events.md", []byte(intro+begin+want.String()), 0o644); err != nil {
 		t.Fatal(err)
 	}
+}
+
+var (
+	kindPrefix = regexp.MustCompile(`^(Recorded when|(An event|A condition|An event and a condition|A difference):) `)
+	// keyOrName matches text whose first word must stay in lower case.
+	keyOrName = regexp.MustCompile(`^(doproxy|\w+\.\w)`)
+)
+
+// eventSection returns the heading under which a type is listed, and its meaning without the words that the heading replaces.
+func eventSection(meaning string) (section, rest string) {
+	rest = kindPrefix.ReplaceAllString(meaning, "")
+	if !keyOrName.MatchString(rest) {
+		rest = strings.ToUpper(rest[:1]) + rest[1:]
+	}
+	switch {
+	case strings.HasPrefix(meaning, "A condition"):
+		return "Conditions", rest
+	case strings.HasPrefix(meaning, "An event and a condition"):
+		return "Conditions that are also events", rest
+	case strings.HasPrefix(meaning, "A difference"):
+		return "Differences", rest
+	}
+	return "Events", rest
 }
 
 // parametersOf lists the parameters of a type. The planners' golden tests hold the lists against what is emitted.

@@ -75,7 +75,7 @@ type row struct {
 	field, declared string
 }
 
-var tablePattern = regexp.MustCompile(`(?m)^(<!-- make generate: (\S+) -->\n\n)(?:\|.*\n)*\n?`)
+var tablePattern = regexp.MustCompile(`(?m)^(<!-- make generate: (\S+) -->\n\n)(?:A change to any .*\n\n)?(?:\|.*\n)*\n?`)
 
 // withTables returns a page with its tables written anew.
 func withTables(page string, rows []row) string {
@@ -101,8 +101,11 @@ func formatTable(rows []row) string {
 	for _, r := range rows {
 		lines = append(lines, []string{"`" + strings.TrimPrefix(r.key, "pools[].") + "`", r.values, r.unset, r.changes, r.meaning})
 	}
-	hasChanges := slices.ContainsFunc(rows, func(r row) bool { return r.changes != "" })
+	hasChanges := slices.ContainsFunc(rows, func(r row) bool { return r.changes != rows[0].changes })
 	var out strings.Builder
+	if !hasChanges && len(rows) > 0 && rows[0].changes != "" {
+		fmt.Fprintf(&out, "A change to any of these keys %s.\n\n", rows[0].changes)
+	}
 	for _, cells := range lines {
 		if !hasChanges {
 			cells = slices.Delete(cells, 3, 4)
@@ -223,7 +226,7 @@ func (w *rowWriter) object(path string, of reflect.Type, m protoreflect.MessageD
 		w.rows = append(w.rows, r)
 		if file := f.Tag.Get("file"); file != "" {
 			w.rows = append(w.rows, row{key: join(path, file), values: "file", changes: effects[effect],
-				meaning: fmt.Sprintf("Reads `%s` from a file when the configuration is loaded.", f.Name)})
+				meaning: fmt.Sprintf("Reads `%s` from a file.", f.Name)})
 		}
 	}
 }
@@ -282,7 +285,7 @@ func valuesOf(f *schema.Field, isList bool) string {
 	case bounds(f) != "":
 		return bounds(f)
 	case f.Type.Kind() == reflect.Bool:
-		return "true or false"
+		return "boolean"
 	case kind == "" && f.Type.Kind() == reflect.Struct:
 		return strings.ToLower(f.Type.Name())
 	case f.Tag.Get("path") != "":
@@ -291,6 +294,8 @@ func valuesOf(f *schema.Field, isList bool) string {
 		return "list"
 	case kind == "":
 		return map[bool]string{true: "mapping", false: "text"}[f.Type.Kind() == reflect.Map]
+	case isList && strings.HasSuffix(kind, "s"):
+		return kind + "es"
 	case isList || f.Type.Kind() == reflect.Map:
 		return kind + "s"
 	}

@@ -125,7 +125,7 @@ func (e *ledgerEntry) isResolvedBy(event inventory.Event) bool {
 		event.Parameters[webhook.ParameterKey] == e.Incident.Condition.Key
 }
 
-// isDelivered reports whether every webhook that wants one of the recorded events is past it.
+// isDelivered reports whether every webhook subscribed to one of the recorded events is past it.
 func isDelivered(st *inventory.State, events []inventory.Event, e inventory.Event) bool {
 	return !slices.ContainsFunc(st.Settings.Webhooks(), func(w inventory.Webhook) bool {
 		progress := st.Webhooks.Get(w.Name)

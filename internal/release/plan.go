@@ -35,7 +35,7 @@ type observation struct {
 	isBusy      bool
 }
 
-// with returns the observation after a request has ended.
+// with returns the observation after a request completes.
 func (o observation) with(r response, now time.Time) observation {
 	if o.isBusy, o.err = false, r.err; r.err != nil {
 		return o
@@ -50,7 +50,7 @@ func (o observation) with(r response, now time.Time) observation {
 	return o
 }
 
-// isCurrent reports whether the last request that ended got a response.
+// isCurrent reports whether the last completed request got a response.
 func (o observation) isCurrent() bool { return o.err == nil && !o.heard.IsZero() }
 
 // isReady reports whether the droplet could begin the command of a release.

@@ -28,7 +28,7 @@ func (t ServerTimes) add(r runtime.Response) {
 // more have come since it was read, the others are left out. Its zero value is ready.
 type ResponseLogs struct {
 	last   map[int]string // the last line that each worker's log had, by pid; it begins with a time in microseconds
-	times  ServerTimes    // that nobody has taken yet
+	times  ServerTimes    // not collected yet
 	splits map[splitSide]inventory.GenerationSample
 }
 

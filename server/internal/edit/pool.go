@@ -52,7 +52,7 @@ type PoolRequest struct {
 	Lookups   Lookups
 	// IsFromBackup keeps the release command from running.
 	IsFromBackup bool
-	// ResetShift ends a traffic shift that leads away from the weights of Spec.
+	// ResetShift cancels a traffic shift that departs from the weights of Spec.
 	ResetShift bool
 	// UnsetSecrets are removed from the container. With ReplacesSecrets, so are all that Spec omits.
 	UnsetSecrets    []string
