@@ -201,13 +201,16 @@ func (s *sites) missingName(state *inventory.State, n *agenttest.Node, others []
 	return ""
 }
 
-// repair ends the backoff of failed orders, which may last for hours: see docs/https.md#renewal.
+// repair ends the backoff of failed orders and registrations, which may last for hours: see docs/https.md#renewal.
 func (s *sites) repair() {
 	w := s.w
 	w.locked(func() { s.life = longLife })
 	w.insist("every wanted name has a certificate", func() bool {
 		state := w.State()
-		if !slices.ContainsFunc(state.SiteNames(), func(name string) bool {
+		isCAFailing := slices.ContainsFunc(w.Conditions(), func(c inventory.Condition) bool {
+			return c.Type == certificates.EventAuthorityUnavailable
+		})
+		if !isCAFailing && !slices.ContainsFunc(state.SiteNames(), func(name string) bool {
 			c := state.SiteCertificates.Get(name)
 			return !c.IsValid(time.Now()) || c.Failures > 0
 		}) {

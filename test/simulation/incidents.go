@@ -12,6 +12,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/test/agenttest"
 	"github.com/doproxy/doproxy/webhook"
 )
 
@@ -29,6 +30,8 @@ type pager struct {
 type page struct {
 	event    inventory.Event
 	received time.Time
+	// witnesses are the nodes that had the store at that time.
+	witnesses []*agenttest.Node
 }
 
 // problem is an active condition in the output of `doproxy status`.
@@ -70,7 +73,9 @@ func (p *pager) ServeHTTP(response http.ResponseWriter, r *http.Request) {
 	key := body.Data.Parameters[webhook.ParameterKey]
 	p.w.t.Logf("%9s  … the pager gets %s %s", p.w.Elapsed(), body.Data.Type, key)
 	if delete(p.open, key); body.Data.Type == webhook.EventIncidentStarted {
-		p.open[key] = page{body.Data, time.Now()}
+		p.open[key] = page{body.Data, time.Now(), slices.DeleteFunc(slices.Clone(p.w.CurrentNodes()), func(n *agenttest.Node) bool {
+			return time.Now().Before(p.w.away.end(n)) && key != "outage/store" && n.Name != p.w.leader.name
+		})}
 	}
 }
 
@@ -94,6 +99,12 @@ func (w *world) loseStoreEverywhere() (string, func()) {
 	}
 }
 
+// isUntraceable reports whether both the store's record of an incident and all nodes that saw it are lost. The operator then resolves it:
+// see docs/disaster-recovery.md. w.mu is held.
+func (p *pager) isUntraceable(i page) bool {
+	return i.received.Before(p.w.restored) && !slices.ContainsFunc(i.witnesses, func(n *agenttest.Node) bool { return !n.IsExpelled() })
+}
+
 // verify checks that the pager was told the end of every incident whose problem `doproxy status` no longer has.
 func (p *pager) verify() {
 	w := p.w
@@ -106,8 +117,7 @@ func (p *pager) verify() {
 		w.must(json.Unmarshal([]byte(out), &status))
 		w.locked(func() {
 			unresolved = slices.DeleteFunc(slices.Sorted(maps.Keys(p.open)), func(key string) bool {
-				// docs/disaster-recovery.md: after the loss of all nodes, the operator resolves the incidents that were open.
-				return slices.ContainsFunc(status.Health.Problems, p.open[key].isCausedBy) || p.open[key].received.Before(w.allLost)
+				return slices.ContainsFunc(status.Health.Problems, p.open[key].isCausedBy) || p.isUntraceable(p.open[key])
 			})
 		})
 		if len(unresolved) == 0 {

@@ -20,7 +20,7 @@ func (w *world) checkLeaving(state *inventory.State, p *poolModel) {
 			answering++
 		}
 	}
-	var fresh, named []*inventory.Droplet
+	var fresh, named, failed []*inventory.Droplet
 	for _, d := range state.PoolDroplets(p.name) {
 		_, isKnown := w.leaving[d.Name]
 		_, answers := w.answered[int(d.ID)]
@@ -35,6 +35,8 @@ func (w *world) checkLeaving(state *inventory.State, p *poolModel) {
 			w.leaving[d.Name] = now
 			w.checkDown(d)
 			switch since, serves := w.serving[int(d.ID)]; {
+			case !serves && answers:
+				failed = append(failed, d)
 			case !serves || d.Served.IsZero() || now.Sub(since) < steady || !w.isReachedByMost(d.Name):
 			case d.ReasonType == inventory.ReasonRemoved:
 				named = append(named, d)
@@ -47,6 +49,11 @@ func (w *world) checkLeaving(state *inventory.State, p *poolModel) {
 	if stored := state.Pools.Get(p.name); stored != nil {
 		wanted = min(wanted, stored.Desired, p.wanted)
 		p.wanted = stored.Desired
+	}
+	for _, d := range failed { // it still counted as healthy when the others left
+		if len(fresh) > 0 && !slices.ContainsFunc(fresh, func(other *inventory.Droplet) bool { return !other.Since.Before(d.Since) }) {
+			answering++
+		}
 	}
 	if answering <= 0 {
 		fresh = append(fresh, named...)

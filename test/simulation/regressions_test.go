@@ -75,6 +75,32 @@ var regressions = []regression{
 		{"fleet/internal/observe/facts.go", `isListed && f.List.Sent.After(c.tagging.Sent) && entry.Pool != ""`, "isListed && entry.ID == id"},
 		{"fleet/internal/calls/shares.go", "n <= left/requestsEach", "true"},
 	}},
+	{"recovery_loses_certificates", 3003000, "runbooks,certificates", []edit{
+		{"node/heldcertificates.go", "} else if h.isUnwanted {", "} else {"},
+		{"node/certificates.go", "; !isCovered {", "; !isCovered && false {"},
+	}},
+	{"lost_incident_stays_open", 3003100, "runbooks,incidents", []edit{
+		{"internal/incident/ledger.go", "len(due) == 0", "true"},
+	}},
+	{"foreign_firewall_is_deleted", 3003200, "neighbors", []edit{
+		{"internal/firewall/rules.go", "admitsBalancers || containsFold(uids, uid)", "admitsBalancers || true"},
+	}},
+	{"release_command_is_repeated", 3003302, "containers", []edit{
+		{"internal/release/command.go", "inventory.ReleaseUnverified, nil, r.Runner", "inventory.ReleasePending, nil, r.Runner"},
+	}},
+	{"last_member_is_removed", 3003403, "members", []edit{
+		{"fleet/internal/members/plan.go", "case mayRemove ||", "case mayRemove || true ||"},
+	}},
+	{"shift_continues_to_dead_pool", 3003523, "splits", []edit{
+		{"internal/shift/controller.go", "!IsHealthy(v.State, s.Candidate)", "false"},
+	}},
+	{"broken_upgrade_stays", 3003604, "upgrades", []edit{
+		{"internal/upgrade/installer.go", "case !state.Unfinished:", "case true:"},
+	}},
+	{"balancer_is_deleted_with_its_ip", 3003702, "balancers", []edit{
+		{"internal/balancers/choose.go", "size or image\", inventory.MachineDraining", "size or image\", inventory.MachineDeleting"},
+		{"internal/balancers/remove.go", "member != nil && member.Drained.IsZero()", "false"},
+	}},
 }
 
 // TestRegressions: each fault that is put back is found. Without -regressions it checks only that they can be put back.
