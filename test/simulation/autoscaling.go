@@ -77,5 +77,5 @@ func (w *world) isSizedByLoad(p *poolModel) bool {
 
 // setLoadFor gives a pool the load that needs a number of droplets.
 func (w *world) setLoadFor(p *poolModel, droplets int) {
-	w.SetLoad(p.name, (float64(droplets)-0.5)*dropletLoad*targetUtilization, 0)
+	w.setLoad(p, (float64(droplets)-0.5)*dropletLoad*targetUtilization)
 }

@@ -22,6 +22,12 @@ const (
 	workLife = 2 * time.Minute
 )
 
+// One path may get maxBurst calls within burstTime.
+const (
+	maxBurst  = 30
+	burstTime = 5 * time.Second
+)
+
 // allowance raises the bound on calls until some time.
 type allowance struct {
 	calls int
@@ -56,12 +62,26 @@ func startCallBound(w *world, _ *rand.Rand) hooks {
 		onCall: func(_ *agenttest.Node, r *http.Request) {
 			w.mu.Lock()
 			defer w.mu.Unlock()
-			rate.recent = append(rate.recent, sentCall{time.Now(), r.Method + " " + r.URL.Path})
+			rate.add(w, r.Method+" "+r.URL.Path)
 		},
 		check: func(state *inventory.State) {
 			rate.observeWork(w, state)
 			rate.check(w)
 		},
+	}
+}
+
+// add counts a call. No amount of work justifies repeating one in a loop.
+func (r *callRate) add(w *world, what string) {
+	r.recent = append(r.recent, sentCall{time.Now(), what})
+	repeats := 0
+	for _, c := range r.recent {
+		if c.what == what && time.Since(c.at) < burstTime {
+			repeats++
+		}
+	}
+	if repeats > maxBurst {
+		w.failf("%s is sent %d times within %s", what, repeats, burstTime)
 	}
 }
 

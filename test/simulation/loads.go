@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -16,8 +17,24 @@ var loads = []kind{
 			return "", nil
 		}
 		n := w.random.IntN(8 * dropletLoad)
-		return fmt.Sprintf("clients send %s %d requests a second", w.target.name, n), func() { w.SetLoad(w.target.name, float64(n), 0) }
+		return fmt.Sprintf("clients send %s %d requests a second", w.target.name, n), func() { w.setLoad(w.target, float64(n)) }
 	}},
+}
+
+// setLoad sets the requests per second of a pool.
+func (w *world) setLoad(p *poolModel, load float64) {
+	w.locked(func() { p.load = load })
+	w.SetLoad(p.name, load, 0)
+}
+
+// spreadLoads moves the load to the current load balancers, if they have changed. w.mu is held.
+func (w *world) spreadLoads() {
+	if nodes := w.CurrentNodes(); !slices.Equal(nodes, w.loaded) {
+		w.loaded = nodes
+		for _, p := range w.pools {
+			w.SetLoad(p.name, p.load, 0)
+		}
+	}
 }
 
 func stopAutoscaling(spec *inventory.PoolSpec) {

@@ -32,6 +32,7 @@ type poolModel struct {
 	// ailed is when a load balancer or one of its droplets last had a fault.
 	ailed     time.Time
 	purchases purchases
+	load      float64 // requests per second
 }
 
 // mayBeEmpty reports whether the pool may have been scaled to zero.

@@ -26,52 +26,52 @@ type regression struct {
 type edit struct{ file, right, wrong string }
 
 var regressions = []regression{
-	{"create_is_repeated_too_early", 1, "none", []edit{
+	{"create_is_repeated_too_early", 4, "none", []edit{
 		{"fleet/internal/observe/listtrust.go", "sent.After(v.CreateVisibleAt(asked))", "!sent.IsZero()"},
 	}},
-	{"list_without_tags_is_believed", 1, "none", []edit{
+	{"list_without_tags_is_believed", 5, "none", []edit{
 		{"fleet/internal/observe/state.go", "!v.isListedWithoutPool(d)", "true"},
 	}},
-	{"empty_list_is_believed", 1, "none", []edit{
+	{"empty_list_is_believed", 4, "none", []edit{
 		{"fleet/internal/observe/listtrust.go", "v.ListTrust != ListComplete", "false"},
 	}},
-	{"silent_node_is_not_awaited", 1, "none", []edit{
+	{"silent_node_is_not_awaited", 7, "none", []edit{
 		{"fleet/internal/lifecycle/phases.go", "len(unresponsive) > 0", "false"},
 	}},
-	{"droplet_is_deleted_while_in_haproxy", 1, "none", []edit{
+	{"droplet_is_deleted_while_in_haproxy", 24, "none", []edit{
 		{"fleet/internal/lifecycle/phases.go", "pr.view.MayBeRestored(d) || !pr.view.Nodes.IsRemoved(d)", "pr.view.MayBeRestored(d)"},
 	}},
-	{"last_serving_droplet_leaves", 1, "none", []edit{
+	{"last_serving_droplet_leaves", 2, "none", []edit{
 		{"fleet/internal/disrupt/evict.go", "keepLastServing(p.Pool, candidates)", "candidates"},
 	}},
-	{"last_draining_droplet_does_not_return", 1, "none", []edit{
+	{"last_draining_droplet_does_not_return", 8, "none", []edit{
 		{"fleet/plan.go", "pool.With(capacity.ReuseLast(pool))", "pool"},
 	}},
-	{"unchecked_counts_as_up", 1, "none", []edit{
+	{"unchecked_counts_as_up", 9, "none", []edit{
 		{"fleet/internal/observe/nodes.go", "return v.Up\n", "return v.Up + v.unchecked\n"},
 	}},
 	{"unchecked_counts_as_down", 1, "none", []edit{
 		{"fleet/internal/observe/nodes.go", "return v.Down\n", "return v.Down + v.unchecked\n"},
 	}},
-	{"drain_ends_by_another_clock", 1, "none", []edit{
+	{"drain_ends_by_another_clock", 142, "none", []edit{
 		{"fleet/internal/observe/clock.go", "Later(v.RecordedTime(since), v.Term).Add(within)", "v.Deadline(since, within)"},
 	}},
-	{"leader_writes_without_fence", 1, "none", []edit{
+	{"leader_writes_without_fence", 13, "none", []edit{
 		{"election/term.go", "append(guards, t.Fence())", "guards"},
 	}},
-	{"vanished_records_leave_haproxy", 1, "none", []edit{
+	{"vanished_records_leave_haproxy", 10, "none", []edit{
 		{"inventory/scalein/servers.go", "if last == nil {", "if true {"},
 	}},
-	{"cut_off_node_keeps_address", 1, "none", []edit{
+	{"cut_off_node_keeps_address", 102, "none", []edit{
 		{"ingress/reach.go", "node != nil && s.IsCutOff(node)", "false"},
 	}},
-	{"address_goes_to_node_without_servers", 1, "none", []edit{
+	{"address_goes_to_node_without_servers", 11, "none", []edit{
 		{"ingress/fitness.go", "!h.catchingUp.IsZero() && !servesWithout(p.State, st.node)", "false"},
 	}},
-	{"late_crash_is_bought_for_ever", 1, "releases", []edit{
+	{"late_crash_is_bought_for_ever", 16, "releases", []edit{
 		{"fleet/internal/rollout/rollout.go", "failOnCrashes(p)", ""},
 	}},
-	{"lost_tag_uses_up_the_budget", 1, "tags", []edit{
+	{"lost_tag_uses_up_the_budget", 3, "tags", []edit{
 		{"fleet/internal/observe/facts.go", `isListed && f.List.Sent.After(c.tagging.Sent) && entry.Pool != ""`, "isListed && entry.ID == id"},
 		{"fleet/internal/calls/shares.go", "n <= left/requestsEach", "true"},
 	}},

@@ -113,6 +113,8 @@ type world struct {
 	existing []dosim.DropletView
 	// duplicates are those that isUnavoidableDuplicate has accepted, and disowned those that had neither a record nor the cluster's tag.
 	duplicates, disowned []int
+	// loaded are the nodes that share the pools' loads.
+	loaded []*agenttest.Node
 	// allowances raise the bound on calls.
 	allowances []allowance
 	// poolOf has the pool of each droplet that ever existed, by ID.

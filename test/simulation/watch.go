@@ -106,6 +106,7 @@ func (w *world) lookAtCloud() {
 	// One whose record vanished while it did not serve is adopted only when DigitalOcean says whose it is.
 	maps.DeleteFunc(w.addressed, func(name string, _ time.Time) bool { return !w.served[name] && state.Droplets.Get(name) == nil })
 	w.noteLeader(state.Leader.Name)
+	w.spreadLoads()
 	w.noteSituations(state)
 	w.noteRotation(state)
 	for _, p := range w.pools {
