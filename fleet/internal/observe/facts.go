@@ -140,12 +140,16 @@ func (f *Facts) Prune(s *inventory.State) {
 	if len(f.droplets) == 0 {
 		return
 	}
-	recorded := f.recordedIDs(s)
+	recorded, vanished := f.recordedIDs(s), map[int64]bool{}
+	for _, d := range f.vanished {
+		vanished[d.ID] = true
+	}
 	for id, c := range f.droplets {
 		entry := f.List.Find(id)
 		isRecorded, isListed := recorded[id] != "", entry != nil
 		isAwaited := !isRecorded && isImporting(s, id)
-		isObsolete := !isRecorded && !isListed && !isAwaited
+		isRetried := vanished[id] && c.lookup.Failures > 0 // its backoff must outlast the list
+		isObsolete := !isRecorded && !isListed && !isAwaited && !isRetried
 
 		// A 404 must be remembered until a later list omits the droplet.
 		if f.List != nil && f.List.Sent.After(c.lookup.SentAt) && (isObsolete || isRecorded && isListed && c.lookup.Result == Found) {
