@@ -224,7 +224,7 @@ func (d *decoder) mapping(path string, n *yaml.Node, v reflect.Value, depth int)
 // table decodes a mapping whose keys are the operator's own, of text to text.
 func (d *decoder) table(path string, n *yaml.Node, v reflect.Value, f *schema.Field, depth int) {
 	if n.Kind != yaml.MappingNode {
-		d.addAt(n.Line, path, got(n, false)+" is not a mapping: add one name: value pair per line below it")
+		d.addAt(n.Line, path, got(n, f.Name == "secrets")+" is not a mapping: add one name: value pair per line below it")
 		return
 	}
 	out := reflect.MakeMap(v.Type())
@@ -264,6 +264,9 @@ func (d *decoder) list(path string, n *yaml.Node, v reflect.Value, f *schema.Fie
 		return
 	case n.Kind == yaml.ScalarNode && f.IsStruct():
 		d.addShape(n.Line, path, got(n, false)+" is not a list: begin each entry with \"- \"")
+		return
+	case n.Kind == yaml.ScalarNode && f.Tag.Get("check") == "argument" && len(strings.Fields(n.Value)) > 1:
+		d.addAt(n.Line, path, got(n, false)+` is not split into arguments: use a list, such as [npm, run, migrate] or [sh, -c, "a && b"]`)
 		return
 	case n.Kind == yaml.ScalarNode:
 		items = []*yaml.Node{n}

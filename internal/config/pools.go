@@ -52,7 +52,12 @@ func (r *resolver) pool(f *PoolFile, at func(field string) string) Pool {
 	if p.Members != nil && r.has(at("max")) {
 		r.addf(at("max"), "%d does not apply to a pool with members: remove it", p.Max)
 	}
+	// The decoder drops a section that has an error. Without these two, the rules for another kind of pool would apply.
+	isKindUnknown := p.Template.Container == nil && r.has(at("template.container")) || p.Members == nil && r.has(at("members"))
 	for _, v := range found {
+		if isKindUnknown && (strings.HasPrefix(v.Field, "template") || v.Field == "worker") {
+			continue
+		}
 		if v.Field == "name" && f.Name == "" {
 			v.Fix = "is not set: use a name such as web"
 		}
