@@ -134,6 +134,21 @@ func TestDeployRejectsBadImages(t *testing.T) {
 	})
 }
 
+func TestUnpublishedPortsAreRejected(t *testing.T) {
+	runDeployTest(t, agenttest.Options{}, func(d deployTest) {
+		d.Doproxy("apply", "-f", d.file("shop:v1, port: 8080, env: {PORT: 3000}")) // a proxy in the container may forward to PORT
+		file := func(backend, container string) string {
+			return writeFile(t, "{name: shop, backend: {hosts: [a.test], "+backend+"}, template: {container: {image: shop, "+container+"}}}")
+		}
+		d.expect(2, "backend.health_port: 9090", "apply", "-f", file("health_port: 9090", ""))
+		d.expect(2, "variable PORT", "apply", "-f", file("", "env: {PORT: 3000}"))
+		d.expect(0, "created", "apply", "-f", file("health_port: 8080", "env: {PORT: 8080}"))
+		d.expect(2, "variable PORT", "secret", "set", "shop", "-f", writeFile(t, "PORT=3000"))
+		d.expect(0, "changed", "secret", "set", "shop", "-f", writeFile(t, "PORT=8080"))
+		d.expect(2, "backend.health_port: 8080", "deploy", "shop", "shop:v2", "--port", "3000")
+	})
+}
+
 func TestRotateRegistryPassword(t *testing.T) {
 	runDeployTest(t, agenttest.Options{}, func(d deployTest) {
 		d.Registry.SetPassword("private.test", "first")

@@ -3,8 +3,10 @@ package registry
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 
 	"github.com/doproxy/doproxy/internal/container/unit"
 	"github.com/doproxy/doproxy/inventory"
@@ -71,11 +73,24 @@ func (ch Change) Complete(spec inventory.PoolSpec) (inventory.PoolSpec, error) {
 	if err := ch.pin(c, old); err != nil {
 		return spec, err
 	}
-	if isReservedPort(c.Port) {
-		return spec, invalid("container.port", nil, "is %d, which droplets use for SSH or their status: choose another", c.Port)
-	}
 	spec.Backend.Port = c.Port
-	return spec, nil
+	return spec, checkPorts(c, spec.Backend.HealthPort)
+}
+
+// checkPorts rejects a completed container that health checks could not reach. Droplets publish only c.Port.
+func checkPorts(c *inventory.Container, healthPort uint16) error {
+	variable, _ := strconv.Atoi(cmp.Or(c.Secrets["PORT"], c.Env["PORT"])) // zero for a secret that is already encrypted
+	switch {
+	case isReservedPort(c.Port):
+		return invalid("container.port", nil, "is %d, which droplets use for SSH or their status: choose another", c.Port)
+	case c.PortDetected && variable != 0 && variable != int(c.Port):
+		return invalid("container.port", nil, "is missing, and the variable PORT differs from the image's port %d: set the port that "+
+			"the application listens on, or remove PORT from env and the secrets", c.Port)
+	case healthPort != 0 && healthPort != c.Port && healthPort != unit.Port:
+		return &Error{Violation: inventory.Violation{Field: "backend.health_port", Fix: fmt.Sprintf(
+			"%d is unreachable, because the container publishes only port %d: remove it", healthPort, c.Port)}}
+	}
+	return nil
 }
 
 // Preview returns a new pool as a cluster in a region would complete it. transport is that of Lookup.
