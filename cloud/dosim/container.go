@@ -167,7 +167,7 @@ func (s *Sim) startRelease(d *droplet, now time.Time) {
 	s.state.ReleaseRuns = append(s.state.ReleaseRuns, ReleaseRun{
 		Droplet: d.Name, DropletID: d.ID, Image: c.Config.Name, ReleaseID: c.Config.ReleaseID, Started: now, State: string(unit.ReleaseRunning),
 	})
-	c.log(unit.ReleaseLog).print(now, d.Behaviour.Container.ReleaseLog)
+	c.log(unit.AppLog).print(now, d.Behaviour.Container.ReleaseLog)
 	end, _ := s.releaseResult(d)
 	s.scheduleAdvance(end, d.ID)
 }
@@ -199,7 +199,7 @@ type containerLog struct {
 
 func (c *container) log(source unit.Source) *containerLog {
 	if c.logs == nil {
-		c.logs = map[unit.Source]*containerLog{unit.BootLog: {}, unit.AppLog: {}, unit.ReleaseLog: {}}
+		c.logs = map[unit.Source]*containerLog{unit.BootLog: {}, unit.AppLog: {}}
 	}
 	return c.logs[source]
 }

@@ -182,6 +182,16 @@ func TestFailedReleaseCommand(t *testing.T) {
 	}
 }
 
+func TestLogsShowReleaseCommand(t *testing.T) {
+	runMigrations(t, 1, func(c migrationRig) {
+		c.startV2("", dosim.ContainerBehaviour{ReleaseTime: slowMigration.ReleaseTime, ReleaseLog: "adding an index", Log: "listening"})
+		line := c.awaitRun(2).Droplet + " adding an index"
+		c.expect(0, "logs shop --app", line)
+		c.expect(0, "deploy shop shop:v2")
+		c.expect(0, "logs shop --app", line, "listening")
+	})
+}
+
 func TestChangedSecretIsNewRelease(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		c.startV2("", brokenMigration)

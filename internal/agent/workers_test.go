@@ -167,6 +167,7 @@ func TestAppLogs(t *testing.T) {
 			t.Errorf("want the plain text of one droplet: %q", out)
 		}
 		c.expect(0, `"droplet":"jobs-0"`, "", "logs jobs --app -o json")
+		c.expect(0, "jobs-0 started", "", "logs jobs")
 		other := as("operator", "web")
 		c.expect(8, "", "", "logs --app --pool jobs"+as("viewer", "jobs"))
 		c.expect(8, "", "", "logs --app --pool jobs"+other)

@@ -97,7 +97,7 @@ func TestUnitRunsReleaseCommandOnce(t *testing.T) {
 			d.do(unit.RunRelease)
 			d.do(unit.RunRelease)
 			if test.want.State == unit.ReleaseUnknown {
-				d.awaitLine(unit.ReleaseLog, "migrating")
+				d.awaitLine(unit.AppLog, "migrating")
 			} else {
 				d.await(func(s unit.Status) bool { return s.Release == test.want })
 			}

@@ -22,7 +22,7 @@ func logSource(s unit.Status) (source unit.Source, isFailing bool) {
 	case hasStarted(s):
 		return unit.AppLog, s.Restarts > 0
 	case s.Release.State == unit.ReleaseFailed || s.Release.State == unit.ReleaseUnknown:
-		return unit.ReleaseLog, true
+		return unit.AppLog, true
 	}
 	return unit.BootLog, s.State == unit.Failed
 }
@@ -33,6 +33,11 @@ func excerpt(lines []string) (out []string) {
 	for period := 1; 2*period <= len(lines); period++ {
 		if slices.Equal(lines[period:], lines[:len(lines)-period]) {
 			lines = lines[len(lines)-period:]
+		}
+	}
+	for period := len(lines) / 2; period > 0; period-- { // a release command's output may precede the loop
+		for n := len(lines); n >= 2*period && slices.Equal(lines[n-period:], lines[n-2*period:n-period]); n = len(lines) {
+			lines = lines[:n-period]
 		}
 	}
 	size := 0

@@ -103,9 +103,10 @@ func TestReleaseIDIsStable(t *testing.T) {
 
 func TestExcerpt(t *testing.T) {
 	for log, want := range map[string]string{
-		"a|b|c":                    "a|b|c",
-		"error|up|error|up|error":  "up|error",
-		"a\tb\r\n\x1b\u009b\u202e": "a b  ",
+		"migrated|up|error|up|error|up|error": "migrated|up|error",
+		"a|b|c":                               "a|b|c",
+		"error|up|error|up|error":             "up|error",
+		"a\tb\r\n\x1b\u009b\u202e":            "a b  ",
 	} {
 		if got := strings.Join(excerpt(strings.Split(log, "|")), "|"); got != want {
 			t.Errorf("%q: got %q, want %q", log, got, want)

@@ -39,8 +39,8 @@ Busy pools log every 5xx response and a sample of the rest, or everything while 
 Columns: time, load balancer, client, pool, droplet, status, duration, method, path, and why
 the request ended early. Requires the operator role.
 
-With --app, show the output of a pool's containers instead, with secrets masked. --lines
-counts per droplet, and --follow includes droplets that start later.`,
+With --app, or for a worker pool, show the containers' output instead, with secrets masked.
+--lines counts per droplet, and --follow includes droplets that start later.`,
 		Example: "  doproxy logs -f\n  doproxy logs web --app -f\n" +
 			"  doproxy logs --pool web --status 5xx\n  doproxy logs -f --client 203.0.113.0/24 --path /api -o json",
 	}
@@ -77,6 +77,11 @@ func runLogs(s *session.Session, req *doproxyv1.GetAccessLogRequest) error {
 	res, err := s.GetAccessLog(s.Ctx, req)
 	if err != nil {
 		return s.Fail(err)
+	}
+	if len(res.GetEntries()) == 0 && req.GetPool() != "" && !filtersRequests(req) {
+		if pool, err := s.Pool(req.GetPool(), false); err == nil && pool.GetWorker() {
+			return runAppLogs(s, req)
+		}
 	}
 	if res.GetCoverage().GetNodes() == 0 {
 		return s.Fail(fmt.Errorf("no access log is available: %s", res.GetCoverage().GetMessage()))

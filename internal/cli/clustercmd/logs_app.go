@@ -18,7 +18,7 @@ const maxAppLogLines = 1000
 // runAppLogs shows the containers' output. flags holds the options that it shares with the access log.
 func runAppLogs(s *session.Session, flags *doproxyv1.GetAccessLogRequest) error {
 	switch {
-	case flags.GetStatus()+flags.GetPath()+flags.GetClient() != "":
+	case filtersRequests(flags):
 		return clierr.Usagef("--status, --path and --client filter requests: omit them, or --app")
 	case flags.GetLimit() > maxAppLogLines:
 		return clierr.Usagef("--lines %d is out of range: use 0 to %d with --app", flags.GetLimit(), maxAppLogLines)
@@ -53,6 +53,10 @@ func runAppLogs(s *session.Session, flags *doproxyv1.GetAccessLogRequest) error 
 		return followLogs(s, poll)
 	}
 	return nil
+}
+
+func filtersRequests(flags *doproxyv1.GetAccessLogRequest) bool {
+	return flags.GetStatus()+flags.GetPath()+flags.GetClient() != ""
 }
 
 func printAppLine(s *session.Session, e *doproxyv1.AppLogEntry) {

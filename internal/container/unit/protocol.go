@@ -81,9 +81,8 @@ type Source string
 
 // The logs.
 const (
-	BootLog    Source = "boot" // the output of cloud-init, apt and the pull
-	AppLog     Source = "app"
-	ReleaseLog Source = "release"
+	BootLog Source = "boot" // the output of cloud-init, apt and the pull
+	AppLog  Source = "app"  // the output of the release command, if it ran here, and then of the application
 )
 
 // MaxLines is the largest number of lines in a LogPage.

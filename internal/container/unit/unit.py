@@ -279,7 +279,7 @@ class Unit:
     def __init__(self, config, packages):
         secrets = secret_forms([config["token"], config.get("password", ""), login(config), *config.get("secrets", {}).values()])
         self.config = config
-        self.logs = {source: Log(secrets) for source in ("boot", "app", "release")}
+        self.logs = {source: Log(secrets) for source in ("boot", "app")}
         self.host = Host(config, packages, self.logs["boot"])
         self.lock = threading.Condition()
         self.state, self.message, self.restarts, self.exit_code = "installing", "", 0, 0
@@ -335,7 +335,7 @@ class Unit:
             return bool(self.release)
 
     def run_release(self):
-        log, deadline = self.logs["release"], float("inf")
+        log, deadline = self.logs["app"], float("inf")
         try:
             self.host.create("release", self.config["release_command"], publish=False)
             deadline = time.monotonic() + self.config["release_seconds"]
