@@ -70,6 +70,22 @@ func TestRestartsStopRollout(t *testing.T) {
 	}
 }
 
+func TestBackupWarnsOfFailedRelease(t *testing.T) {
+	for _, b := range []dosim.ContainerBehaviour{crashingImage, brokenMigration} {
+		runMigrations(t, 1, func(c migrationRig) {
+			const warning = "keep the previous backup"
+			c.startV2("", b)
+			c.expect(cli.ExitRefused, "deploy shop shop:v2")
+			time.Sleep(time.Minute)
+			c.expect(0, "backup --secrets", warning, "rollout undo shop")
+			c.expect(0, "rollout undo shop")
+			if out := c.expect(0, "backup --secrets", "shop:v1"); strings.Contains(out, warning) {
+				t.Error("the backup warns after the rollback")
+			}
+		})
+	}
+}
+
 func TestFailedFirstBoot(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		c.SetContainer("shop:v1", crashingImage)

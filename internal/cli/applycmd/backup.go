@@ -66,6 +66,12 @@ func backup(s *session.Session, file string, secrets bool) error {
 			"`doproxy status`, and keep the previous backup")
 	}
 	warnOfMissingKeys(s, doc)
+	for _, p := range doc.Pools {
+		if p.GetStartFailure() != nil {
+			s.Warnf("the backup has the image and secrets of pool %s's failed release, not those that serve: keep the previous backup, or "+
+				"run `doproxy rollout undo %[1]s` and back up again", output.Sanitize(output.PoolID(p.GetName())))
+		}
+	}
 	body, err := s.Options.Format(*doc)
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
 	"github.com/doproxy/doproxy/server/internal/scope"
+	"github.com/doproxy/doproxy/server/internal/view"
 )
 
 // Export implements pb.ClusterServiceServer.
@@ -64,6 +65,9 @@ func exported(kind *inventory.Kind, st *inventory.State, secrets bool) (objects 
 			pool.Desired = new(int32(min(max(p.SizeWithoutBounds(), p.Min), p.Max))) // schedules bound it again, and overrides end
 			for _, target := range pool.GetBackend().GetSplit() {
 				target.Weight = int32(p.StableWeights()[target.GetPool()])
+			}
+			if paused := inventory.CurrentRollout(st, p).Paused; paused != nil && paused.Reason == inventory.PausedFailed {
+				pool.StartFailure = view.StartFailure(st, p)
 			}
 			objects = append(objects, &pb.ExportResponse{Object: &pb.ExportResponse_Pool{Pool: pool}})
 		}
