@@ -60,7 +60,9 @@ func networks(field string, entries []string) (all []string, err error) {
 		if kind != "ip" && kind != "cidr" || new(inventory.Network).UnmarshalText([]byte(value)) != nil {
 			return nil, fmt.Errorf("%s %q: only ip: and cidr: entries can be translated: write the pool file by hand", field, entry)
 		}
-		all = append(all, value)
+		if !slices.Contains(all, value) {
+			all = append(all, value)
+		}
 	}
 	return all, nil
 }

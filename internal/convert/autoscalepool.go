@@ -85,5 +85,5 @@ func (c *conversion) setScaling(spec *inventory.PoolSpec, from *godo.DropletAuto
 	cooldown := min(int(cmp.Or(from.CooldownMinutes, defaultCooldown)), maxCooldown)
 	spec.Autoscaling.StabilizationWindow = seconds(60 * cooldown)
 	c.notef("cooldown_minutes", "doproxy waits %d minutes to scale in, but scales out immediately", cooldown)
-	c.notef("min_instances", "the pool starts with %d droplets: scale it to your current size before you move traffic", spec.Min)
+	c.notef("min_instances", "the pool starts at its minimum of %d: scale it to your current size before you move traffic", spec.Min)
 }

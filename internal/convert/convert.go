@@ -124,6 +124,13 @@ func (c *conversion) result(from source) (*Result, error) {
 	return &Result{File: string(file), Notes: c.notes}, nil
 }
 
+// isValid reports whether a pool file may have this backend.
+func isValid(b inventory.Backend) bool {
+	spec := inventory.PoolSpec{Name: "web", Members: &inventory.PoolMembers{Tag: "web"}, Backend: b}
+	_, err := (&conversion{pools: []config.Pool{{PoolSpec: spec}}}).result(source{})
+	return err == nil
+}
+
 var nameSeparators = regexp.MustCompile(`[^a-z0-9]+`)
 
 // poolName returns a valid name, with room to append a port.

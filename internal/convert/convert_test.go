@@ -103,7 +103,7 @@ func (a *account) convert(t *testing.T, args ...string) (stdout, stderr string, 
 
 func TestPoolFiles(t *testing.T) {
 	a := newAccount(t)
-	for _, name := range []string{"shop", "01.Legacy_LB", "passthrough", "internal", "global", "shop-pool", "unbalanced"} {
+	for _, name := range []string{"shop", "01.Legacy_LB", "passthrough", "internal", "global", "unusual", "shop-pool", "unbalanced"} {
 		got, stderr, exit := a.convert(t, name)
 		if exit != 0 || strings.Count(stderr, "warning: ") != strings.Count(got, "\n# - ") {
 			t.Errorf("%s: exit %d, want 0 and a warning for each note:\n%s", name, exit, stderr)

@@ -90,11 +90,11 @@ func isPassthrough(r *godo.ForwardingRule) bool { return r.TlsPassthrough || r.E
 
 func (c *conversion) tcpBackend(r *godo.ForwardingRule) (b inventory.Backend, ok bool) {
 	b = inventory.Backend{TCPPort: uint16(r.EntryPort), Port: uint16(r.TargetPort)}
-	switch violations := (&inventory.PoolSpec{Backend: b}).Violations(); {
+	switch {
 	case !isPassthrough(r):
 		// As a TCP pool, it would let clients forge the X-Forwarded-For header by which the application may restrict them.
 		c.noteRule(r, "is omitted: add a pool with hosts or paths on the standard ports, or one with tcp_port")
-	case slices.ContainsFunc(violations, func(v inventory.Violation) bool { return v.Field == "backend.tcp_port" }):
+	case !isValid(b):
 		c.noteRule(r, "is omitted, because doproxy's load balancers use that port: add a pool with another tcp_port")
 	default:
 		return b, true
@@ -123,6 +123,10 @@ func (c *conversion) httpBackend(lb *godo.LoadBalancer, plain, secure *godo.Forw
 	if s := lb.StickySessions; s != nil && s.Type == "cookies" {
 		b.StickyCookie, b.StickyCookieOptions = s.CookieName, &inventory.CookieOptions{MaxAge: seconds(s.CookieTtlSeconds)}
 		c.notef("sticky_sessions", "existing cookies are not recognized, so each client may change its droplet once")
+		if !isValid(inventory.Backend{StickyCookie: s.CookieName}) {
+			b.StickyCookie = "SRV"
+			c.notef("sticky_sessions.cookie_name", "doproxy does not accept %q, so the cookie is named %s", s.CookieName, b.StickyCookie)
+		}
 	}
 	if !lb.EnableBackendKeepalive {
 		c.notef("enable_backend_keepalive", "it is off, but doproxy reuses connections unless the droplet closes them")
@@ -150,6 +154,10 @@ func (c *conversion) setHealthCheck(b *inventory.Backend, h *godo.HealthCheck) {
 		if b.Protocol == inventory.HTTP2 && hasOwnPort {
 			b.HealthProtocol = "http/1.1"
 		}
+	}
+	if !isValid(inventory.Backend{HealthPath: b.HealthPath}) {
+		b.HealthPath = "/"
+		c.notef("health_check.path", "doproxy does not accept %q, so it checks /: set backend.health_path", h.Path)
 	}
 	if hasOwnPort {
 		b.HealthPort = uint16(h.Port)

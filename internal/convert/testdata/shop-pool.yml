@@ -12,7 +12,7 @@
 # - tags: load balancer "shop" follows "shop", so it also sends requests to the new droplets, without draining them
 # - forwarding_rules: port 1883 is omitted, because a pool has one port: copy its pool from `doproxy convert 00000000-0000-4000-8000-000000000003`
 # - cooldown_minutes: doproxy waits 5 minutes to scale in, but scales out immediately
-# - min_instances: the pool starts with 2 droplets: scale it to your current size before you move traffic
+# - min_instances: the pool starts at its minimum of 2: scale it to your current size before you move traffic
 # - droplet_template: doproxy creates new droplets named after the pool: both sets are billed until you delete the autoscale pool
 # - user_data: it is copied in full: check it for secrets before you commit the file
 ingress:
