@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/digitalocean/godo"
 
@@ -73,7 +74,7 @@ func (a *Account) Tagged(ctx context.Context, tag string) ([]cloud.Droplet, erro
 	}
 	all := make([]cloud.Droplet, len(answer))
 	for i := range answer {
-		if !slices.Contains(answer[i].value.Tags, tag) {
+		if !slices.ContainsFunc(answer[i].value.Tags, func(t string) bool { return strings.EqualFold(t, tag) }) {
 			return nil, fmt.Errorf("listing droplets: the response includes droplet %d, which lacks the tag %s", answer[i].value.ID, tag)
 		}
 		all[i] = a.c.dropletOf(&answer[i].value, answer[i].err)

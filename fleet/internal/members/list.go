@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
@@ -71,9 +72,10 @@ func (q query) run(ctx context.Context, c Cloud) (listing, error) {
 	}
 	slices.Sort(omitted)
 	omitted = slices.Compact(omitted)
+	isTag := func(tag string) bool { return strings.EqualFold(tag, q.tag) }
 	for _, id := range omitted[:min(len(omitted), q.lookups)] {
 		switch d, err := c.Droplet(ctx, id); {
-		case errors.Is(err, cloud.ErrNotFound), err == nil && !slices.Contains(d.Tags, q.tag):
+		case errors.Is(err, cloud.ErrNotFound), err == nil && !slices.ContainsFunc(d.Tags, isTag):
 			l.gone = append(l.gone, id)
 		case err != nil:
 			return listing{}, err
