@@ -133,8 +133,8 @@ func (p *planner) addIfNew(id int64, want *inventory.Upstream) {
 	p.serverIDs[u.ServerID] = true
 	p.identify(u, want)
 	p.setPhase(u, inventory.Booting)
-	for _, d := range p.servers { // a drain outlasts a change between a tag and addresses
-		if old := d.Upstream; old.IsDrained && old.Address == u.Address && old.Tag != u.Tag {
+	for _, d := range p.servers { // a drain outlasts a change of how the pool selects the server
+		if old := d.Upstream; old.IsDrained && old.Address == u.Address && !old.IsSelectedBy(p.pool) {
 			u.Phase, u.IsDrained = old.Phase, true
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -54,7 +55,12 @@ func (s *Service) find(ctx context.Context, st *inventory.State, ref, pool strin
 	case d != nil && identity.Covers(d.Pool):
 		return nil, 0, notFound(ref, "doproxy manages this droplet, and drains it during a rollout or `doproxy delete`")
 	}
-	return nil, 0, notFound(ref, "`doproxy print` lists the members")
+	for _, other := range slices.Sorted(maps.Keys(otherPools)) {
+		if identity.Covers(other) {
+			return nil, 0, notFound(ref, "it is in pool "+other+", not in "+pool+": change or omit --pool")
+		}
+	}
+	return nil, 0, notFound(ref, "`doproxy print` lists the members; give an entry of members.addresses exactly as listed")
 }
 
 // resolve returns the addresses of the server with a name, ID or address. One pool may know it by its tag, and another by either address.

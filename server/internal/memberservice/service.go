@@ -26,6 +26,11 @@ type Service struct {
 
 // DrainMember implements pb.MemberServiceServer.
 func (s *Service) DrainMember(ctx context.Context, req *pb.DrainMemberRequest) (*pb.DrainMemberResponse, error) {
+	if !req.GetForce() {
+		if err := s.awaitChecks(ctx, req); err != nil {
+			return nil, err
+		}
+	}
 	m := txn.Mutation{Target: "drain " + req.GetMember(), DryRun: req.GetValidateOnly()}
 	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.DrainMemberResponse], err error) {
 		found, others, err := s.find(ctx, st, req.GetMember(), req.GetPool())
@@ -49,6 +54,23 @@ func (s *Service) DrainMember(ctx context.Context, req *pb.DrainMemberRequest) (
 		return d, nil
 	})
 	return out.Result, err
+}
+
+// awaitChecks waits briefly while a serving member of the affected pools has no check result on any node, as after a reload.
+// guardRemaining cannot rely on such a member.
+func (s *Service) awaitChecks(ctx context.Context, req *pb.DrainMemberRequest) error {
+	const limit = 10 * time.Second
+	end := time.Now().Add(limit)
+	return s.Store.FollowUntil(ctx, func(st *inventory.State) (time.Time, bool, error) {
+		isUnchecked := func(d *inventory.Droplet) bool {
+			return d.Phase == inventory.Serving && st.Reports().CountUp(d)+st.CountDown(d) == 0
+		}
+		found, _, _ := s.find(ctx, st, req.GetMember(), req.GetPool()) // the transaction reports the error
+		isPending := slices.ContainsFunc(found, func(u *inventory.Upstream) bool {
+			return slices.ContainsFunc(st.PoolServers(u.Pool), isUnchecked)
+		})
+		return end, !isPending || !time.Now().Before(end), nil
+	})
 }
 
 // UndrainMember implements pb.MemberServiceServer.

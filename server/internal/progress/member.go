@@ -76,16 +76,17 @@ func followDrain(m *pb.Operation, st *inventory.State, d *inventory.Droplet, now
 		case n.HAProxy == "failed":
 		case n.Seen < d.Mod || s.IsUsed:
 			unconfirmed = append(unconfirmed, n.Name+" has not applied the drain")
+		case s.Sessions == 0 && s.Replaced > 0:
+			busy = append(busy, n.Name+" has client connections from before a reload, which may still use the server")
 		case !fleet.IsDrainedOn(n, d):
 			busy = append(busy, fmt.Sprintf("open sessions on %s: %d", n.Name, max(1, s.Sessions)))
 		}
 	}
 	for _, name := range slices.Sorted(st.Members.Keys()) {
 		text := name + " is unresponsive, and its HAProxy may still be serving"
-		isHolder := func(a *inventory.Assignment) bool { return a.Node == name }
 		switch since := st.Members.Get(name).Silent; {
 		case st.Nodes.Get(name) != nil:
-		case slices.ContainsFunc(slices.Collect(st.Assignments.Values()), isHolder): // clients still go there
+		case getsClients(st, name):
 			unconfirmed = append(unconfirmed, text)
 		case since.IsZero() || now.Sub(since) < deadline:
 			busy = append(busy, text)
@@ -100,12 +101,22 @@ func followDrain(m *pb.Operation, st *inventory.State, d *inventory.Droplet, now
 	switch {
 	case len(unconfirmed)+len(busy) == 0:
 		m.State = pb.Operation_STATE_SUCCEEDED
-	case len(unconfirmed) == 0 && elapsed >= deadline:
+	case len(unconfirmed) == 0 && max(elapsed, now.Sub(d.Since)) >= deadline: // a command follows its pools one after another
 		m.State, m.Message = pb.Operation_STATE_SUCCEEDED, "policy.drain_deadline has passed; "+m.Message
 	case elapsed >= deadline+confirmTime:
 		return api.OperationStalled(d.Upstream.Name+" may still get requests: "+m.Message, "see `doproxy status`")
 	}
 	return nil
+}
+
+// getsClients reports whether a reserved IP or a DNS record leads to a node.
+func getsClients(st *inventory.State, node string) bool {
+	for name := range st.DNS.Values() {
+		if slices.ContainsFunc(name.Records, func(r inventory.DNSRecord) bool { return r.Node == node }) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(slices.Collect(st.Assignments.Values()), func(a *inventory.Assignment) bool { return a.Node == node })
 }
 
 // followUndrain waits until a member serves on every node that reaches any server.
