@@ -1,6 +1,8 @@
 package simulation
 
 import (
+	"crypto/x509"
+	"encoding/pem"
 	"os"
 	"path"
 	"slices"
@@ -11,15 +13,17 @@ import (
 
 // backup is a file from `doproxy backup --secrets`.
 type backup struct {
-	file      string
-	sizes     map[string]int
-	limit     int
+	file  string
+	sizes map[string]int
+	limit int
+	// expiries has the end of each TLS certificate in the file, by name.
+	expiries  map[string]time.Time
 	onRestore []func() // of the features
 }
 
 // takeBackup returns nil if the command fails.
 func (w *world) takeBackup() *backup {
-	b := &backup{file: w.file(""), sizes: map[string]int{}}
+	b := &backup{file: w.file(""), sizes: map[string]int{}, expiries: map[string]time.Time{}}
 	if !w.try("backup", "--secrets", "-f", b.file) {
 		return nil
 	}
@@ -30,6 +34,13 @@ func (w *world) takeBackup() *backup {
 	for _, p := range doc.Pools {
 		b.sizes[path.Base(p.GetName())] = int(p.GetDesired())
 	}
+	for _, c := range doc.Certificates.GetSiteCertificates() {
+		if block, _ := pem.Decode([]byte(c.GetChain())); block != nil {
+			leaf, err := x509.ParseCertificate(block.Bytes)
+			w.must(err)
+			b.expiries[leaf.DNSNames[0]] = leaf.NotAfter
+		}
+	}
 	b.limit = int(doc.Settings.GetLimits().GetDroplets())
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -39,6 +50,16 @@ func (w *world) takeBackup() *backup {
 		}
 	}
 	return b
+}
+
+// checkRestoredCertificates verifies that a new cluster has got the backup's valid certificates, and so does not depend on the CA.
+func (w *world) checkRestoredCertificates(b *backup) {
+	for name, ends := range b.expiries {
+		c := w.State().SiteCertificates.Get(name)
+		if time.Now().Before(ends) && (c == nil || !c.Ends.Equal(ends) && time.Until(ends) > shortLife) {
+			w.failf("the certificate of %s is in the backup, but was not restored", name)
+		}
+	}
 }
 
 // restoreBackup runs `doproxy restore`, and reports whether it succeeded. If it did not, it may still have had its effect.

@@ -214,6 +214,7 @@ func (r *runbooks) loseAll(w *world) (string, func()) {
 			}
 		})
 		w.do("restore the last backup", func() { w.insist("the backup is restored", func() bool { return w.restoreBackup(r.backup) }) })
+		w.checkRestoredCertificates(r.backup)
 	})
 }
 
