@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/doproxy/doproxy/api"
@@ -148,7 +149,8 @@ func generationState(g *pb.Generation) Cell {
 // what was worse about a canary that failed.
 func GenerationText(m *pb.GenerationTemplate) string {
 	change := templateChange(m)
-	if image := ImageText(m.GetTemplate()); image != "" {
+	keepsImage := len(m.GetChanges()) > 0 && !slices.ContainsFunc(m.GetChanges(), changesImage)
+	if image := ImageText(m.GetTemplate()); image != "" && !keepsImage {
 		change = strings.TrimSuffix(image+", "+change, ", ")
 	}
 	return change + Each(m.GetGeneration().GetAnalysis().GetMeasures(), func(x *pb.CanaryMeasure) string {
@@ -157,6 +159,10 @@ func GenerationText(m *pb.GenerationTemplate) string {
 		}
 		return fmt.Sprintf("; canary: %s %s, others %s", measureName(x), measure(x, x.GetCanary()), measure(x, x.GetStable()))
 	})
+}
+
+func changesImage(c *pb.FieldChange) bool {
+	return c.GetField() == "container.image" || c.GetField() == "container.digest"
 }
 
 func templateChange(m *pb.GenerationTemplate) string {
@@ -175,7 +181,7 @@ func templateChange(m *pb.GenerationTemplate) string {
 	for _, c := range m.GetChanges() {
 		name := strings.ReplaceAll(c.GetField(), "_", " ")
 		switch {
-		case t.GetContainer() != nil && (name == "container.image" || name == "container.digest"):
+		case t.GetContainer() != nil && changesImage(c):
 			continue // GenerationText begins with them
 		case !strings.HasSuffix(c.GetField(), "user_data"):
 			name += " " + cmp.Or(c.GetBefore(), "none") + " → " + cmp.Or(c.GetAfter(), "none")
