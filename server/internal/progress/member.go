@@ -109,7 +109,7 @@ func followDrain(m *pb.Operation, st *inventory.State, d *inventory.Droplet, now
 	return nil
 }
 
-// getsClients reports whether a reserved IP or a DNS record leads to a node.
+// getsClients reports whether a reserved IP or a DNS record routes to a node.
 func getsClients(st *inventory.State, node string) bool {
 	for name := range st.DNS.Values() {
 		if slices.ContainsFunc(name.Records, func(r inventory.DNSRecord) bool { return r.Node == node }) {
