@@ -32,12 +32,12 @@ func TestExplore(t *testing.T) {
 	if found == nil {
 		return
 	}
-	t.Errorf("%s\nReplay it: make simulate SEED=%d SEEDS=1", found.message, found.seed)
 	whole := history{seed: found.seed, features: featuresOf(found.seed)}
+	t.Errorf("%s\n%s", found.message, whole.replay())
 	short, found := shrink(whole, found, func(h history) *failure { return runHistories(t, os.Args[0], h.seed, 1, h.flags()...) })
-	t.Logf("The shortest history that fails alike:\n%s\n%s\nReplay it: make simulate SEED=%d SEEDS=1 FLAGS='%s'\n"+
+	t.Logf("The shortest history that fails alike:\n%s\n%s\n%s\n"+
 		"After the fix, add this line to test/simulation/%s:\n%s",
-		strings.Join(found.story, "\n"), found.message, short.seed, strings.Join(short.flags(), " "), seedsFile, whole)
+		strings.Join(found.story, "\n"), found.message, short.replay(), seedsFile, whole)
 }
 
 // findFailure runs seeds with a test program until one fails; nil if none does.

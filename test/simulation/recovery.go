@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -128,8 +129,18 @@ func (w *world) await(what string, check func() error) {
 		}
 		if time.Now().After(deadline) || w.t.Failed() {
 			w.failf("waited %s until %s: %v; conditions:\n%s", awaitLimit, what, err, w.standing())
+			w.logPools()
 			w.T().FailNow()
 		}
+	}
+}
+
+// logPools logs the records that explain why a pool does not converge.
+func (w *world) logPools() {
+	state := w.State()
+	for _, p := range w.pools {
+		text, _ := json.Marshal([]any{state.Pools.Get(p.name), state.Rollouts.Get(p.name), state.Autoscalers.Get(p.name), state.PoolDroplets(p.name)})
+		w.t.Logf("records of %s: %s", p.name, text)
 	}
 }
 

@@ -54,12 +54,16 @@ func (h history) flags() []string {
 	return flags
 }
 
+func (h history) replay() string {
+	return fmt.Sprintf("Replay it: make simulate SEED=%d SEEDS=1 FLAGS='%s'", h.seed, strings.Join(h.flags(), " "))
+}
+
 // run runs the history on one thread, which is faster and keeps the order of goroutines more stable.
 func (h history) run(t *testing.T, events int) map[simulation.Situation]bool {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("Replay it: make simulate SEED=%d SEEDS=1 FLAGS='%s'", h.seed, strings.Join(h.flags(), " "))
+			t.Log(h.replay())
 		}
 	})
 	return simulation.Run(t, simulation.Options{Seed: h.seed, Events: events, Features: h.features, Only: h.only, LogCalls: *calls})
