@@ -88,7 +88,7 @@ func Decide(in Input, h History) (inventory.ScalingDecision, History) {
 	d := inventory.ScalingDecision{
 		Time: in.Now, Size: in.Pool.Desired, Serving: in.Serving, Boot: inventory.Duration(in.Boot), Loads: in.Loads, Blocked: in.Blocked,
 	}
-	h = h.withCapacities(in.Loads).after(in.Now, time.Duration(p.StabilizationWindow)).withSize(in.Now, d.Size)
+	h = h.withoutFuture(in.Now).withCapacities(in.Loads).after(in.Now, time.Duration(p.StabilizationWindow)).withSize(in.Now, d.Size)
 	h.Responses = h.Responses.observe(in, p.TargetUtilization)
 	if h.Responses.isSlow() {
 		d.Loads = withoutConcurrency(d.Loads)

@@ -246,3 +246,13 @@ func appendNeed(needs []need, n need) []need {
 	}
 	return slices.Concat(needs[:end], []need{n})
 }
+
+// withoutFuture restarts the windows of a history that ends in the future. The previous leader's clock was ahead, and its peaks would
+// block scale-in until this clock reaches them.
+func (h History) withoutFuture(now time.Time) History {
+	if !h.Size.At.After(now) {
+		return h
+	}
+	h.Rises.Due = time.Time{}
+	return History{Rises: h.Rises, Season: h.Season, Capacities: h.Capacities}
+}
