@@ -242,7 +242,7 @@ func TestUnknownReleaseOutcome(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			runMigrations(t, 1, func(c migrationRig) {
-				c.startV2("", slowMigration)
+				c.startV2("min: 2", slowMigration)
 				tt.interrupt(c, c.awaitRun(2))
 				c.expect(cli.ExitRefused, "rollout status shop --watch", "is unknown", "--release-command skip")
 				c.SetContainer("shop:v2", dosim.ContainerBehaviour{})

@@ -130,7 +130,11 @@ func (s *Service) decideDelete(ctx context.Context, st *inventory.State, refs []
 	var described []string
 	for _, name := range slices.Sorted(maps.Keys(taken)) {
 		p := st.Pools.Get(name)
-		if next[name], err = edit.Resize(st, p, int64(p.Desired-len(taken[name]))); err != nil {
+		desired := p.Desired - len(taken[name])
+		if slices.Contains(taken[name], p.RunningRelease().Runner) { // aborting a release command must not cost a serving droplet
+			desired++
+		}
+		if next[name], err = edit.Resize(st, p, int64(desired)); err != nil {
 			return d, err
 		}
 		next[name].Overrides = edit.WithRequestAtMost(next[name].Overrides, next[name].Desired)
