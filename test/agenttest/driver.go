@@ -109,6 +109,10 @@ func (d *driver) takeSample() {
 		sample.Pools = d.counters.Pools(now, pools, nil)
 		d.counters.AddGenerations(sample.Pools, &d.wanted, times)
 	}
+	sample.Sessions = 0
+	for _, s := range servers {
+		sample.Sessions += s.Sessions
+	}
 	d.countTraffic(&sample)
 	d.haproxy.addFigures(&sample)
 	d.sample, d.sampled = sample, d.status.ServersApplied
