@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 	"net/netip"
@@ -101,11 +102,19 @@ func (d driver) observeDroplets(ctx context.Context, s *inventory.State, o *obse
 			o.deleted[id] = true
 		case err != nil:
 			return err
+		case isWronglyUnlisted(s, droplet): // the list may then also hide an unrecorded droplet, whose name would be used again
+			return fmt.Errorf("DigitalOcean's list of load balancers is incomplete: it omits %s", droplet.Name)
 		default:
 			o.droplets[id], o.cluster = droplet, cmp.Or(o.cluster, provision.ClusterOf(droplet))
 		}
 	}
 	return nil
+}
+
+// isWronglyUnlisted reports whether the list by tag should have had a droplet that was found only by its ID.
+func isWronglyUnlisted(s *inventory.State, d cloud.Droplet) bool {
+	return s.Machines != nil && s.Machines.Changing() == "" && isServing(s, d.Name) && time.Since(d.Created) > listLag &&
+		slices.Contains(d.Tags, provision.Tag(s.Machines.Cluster))
 }
 
 // clientPorts returns the ports on which the live nodes accept clients.
