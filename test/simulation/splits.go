@@ -109,6 +109,9 @@ func (w *world) areNodesWell() bool {
 // verify checks that the last shift ends at weights that were requested, and that every HAProxy has them.
 func (s *splits) verify() {
 	w := s.w
+	// With few requests, each step would take until its deadline.
+	defer w.StartClients(pool).Stop()
+	defer w.StartClients(splitTarget).Stop()
 	w.await("the split has requested weights on all nodes", func() error {
 		p := w.State().Pools.Get(pool)
 		if p.Shift.IsActive() || !slices.Contains(s.requested, p.SplitWeights()[splitTarget]) {
