@@ -38,6 +38,7 @@ func (demand Demand) lacksStable(p *draft.Pool) bool {
 	missing := 0
 	if p.IsRolling() {
 		missing = demand.maxUnavailable
+		proved += p.CountLatest(p.IsAvailable) // the rollout would remove a stable droplet that was added in their place
 	}
 	return proved < demand.target.Desired(p)-missing
 }

@@ -24,8 +24,8 @@ func (t Target) planTrial(p *draft.Proposal) Target {
 	case hasProved(p.Pool):
 		p.DropFallback()
 		return t
-	default:
-		t.MaxLatest = max(1, policy.MaxSurge.Of(size), policy.MaxUnavailable.Of(size))
+	default: // after a failure in the middle of a rollout, the droplets that work are no longer on trial
+		t.MaxLatest = p.CountLatest(p.IsAvailable) + max(1, policy.MaxSurge.Of(size), policy.MaxUnavailable.Of(size))
 		if p.IsRolling() && !servesOld(p.Pool) {
 			t.Probes = min(1, size, policy.MaxSurge.Of(size))
 		}
