@@ -19,7 +19,13 @@ const (
 // checkRenewals finds out, long before certificates are due, whether they can be renewed: the CA must accept the account, and each name
 // must resolve to the load balancers. Half of the slots are left to orders.
 func (p *planner) checkRenewals() {
-	if !p.isReady || len(p.current) == 0 {
+	if !p.isReady {
+		return
+	}
+	if len(p.current) == 0 {
+		if r := p.f.registered[p.directory]; r != nil && r.n > 0 && p.usesCA() { // only a success ends its condition
+			p.register(p.directory, r)
+		}
 		return
 	}
 	shortest := checkInterval
@@ -43,6 +49,12 @@ func (p *planner) checkRenewals() {
 	if p.isRegistered(p.directory) && (r.n > 0 || p.waitUntil(r.checked.Add(shortest))) {
 		p.register(p.directory, r)
 	}
+}
+
+// usesCA reports whether the settings allow orders.
+func (p *planner) usesCA() bool {
+	https := p.State.Settings.Ingress.HTTPS
+	return https != nil && !https.CustomOnly
 }
 
 // checkAgain has the next plan repeat the checks that succeeded.

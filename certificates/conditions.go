@@ -107,7 +107,7 @@ func (p *planner) reportHolds() {
 	for _, directory := range slices.Sorted(maps.Keys(p.f.registered)) {
 		r := p.f.registered[directory]
 		switch {
-		case https == nil || directory != p.directory: // orders do not depend on a staging environment
+		case !p.usesCA() || directory != p.directory: // orders do not depend on a staging environment
 		case r.refused != "":
 			p.condition(EventAuthorityUnavailable, "", AuthorityName(directory)+" rejected the cluster's ACME account: "+r.refused).Fix =
 				"correct ingress.https.email or ingress.https.directory with `doproxy apply`; if the CA has deactivated the account, " +
