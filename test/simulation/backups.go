@@ -5,7 +5,6 @@ import (
 	"encoding/pem"
 	"os"
 	"path"
-	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/internal/config"
@@ -64,11 +63,14 @@ func (w *world) checkRestoredCertificates(b *backup) {
 
 // restoreBackup runs `doproxy restore`, and reports whether it succeeded. If it did not, it may still have had its effect.
 func (w *world) restoreBackup(b *backup) bool {
-	// A pool that was saved without droplets keeps its size.
-	pools := slices.DeleteFunc(slices.Clone(w.pools), func(p *poolModel) bool { return b.sizes[p.name] == 0 })
 	w.locked(func() {
-		for _, p := range pools {
+		for _, p := range w.pools {
 			p.mayWant, p.wanted = append(p.mayWant, b.sizes[p.name]), min(p.wanted, b.sizes[p.name])
+		}
+		for id := range w.serving {
+			if w.poolOf[id].mayBeEmpty() {
+				w.dismissed[id] = time.Now()
+			}
 		}
 		w.limit.droplets, w.limit.allowed = max(w.limit.droplets, b.limit), max(w.limit.allowed, b.limit)
 	})
@@ -79,7 +81,7 @@ func (w *world) restoreBackup(b *backup) bool {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, p := range pools {
+	for _, p := range w.pools {
 		p.mayWant = []int{b.sizes[p.name]}
 	}
 	w.limit.droplets, w.limit.since = b.limit, time.Now()

@@ -83,6 +83,18 @@ func (w *world) balancerDroplets() []dosim.DropletView {
 	return slices.DeleteFunc(w.ExistingDroplets(), func(d dosim.DropletView) bool { return !strings.HasPrefix(d.Name, prefix) })
 }
 
+// awaitListedBalancers delays the rewind of a store until new load balancers are in DigitalOcean's lists. Here a rewind takes no time, but
+// recovering Raft, which replacement requires, takes longer than that.
+func (w *world) awaitListedBalancers() {
+	isNew := func(d dosim.DropletView) bool { return time.Since(d.CreatedAt) < checkTime }
+	isRequested := func(m inventory.Machine) bool { return m.Phase == inventory.MachineRequested }
+	for end := time.Now().Add(callLife); w.has("balancers") && time.Now().Before(end); time.Sleep(time.Second) {
+		if !slices.ContainsFunc(w.State().Machines.All(), isRequested) && !slices.ContainsFunc(w.balancerDroplets(), isNew) {
+			return
+		}
+	}
+}
+
 // destroy ends load balancers permanently, and deletes their droplets.
 func (w *world) destroy(nodes ...*agenttest.Node) {
 	w.excuse()

@@ -32,6 +32,7 @@ var restores = []kind{
 			}
 			w.mu.Unlock()
 			w.endAfter(d, "the store has what it had "+d.String()+" ago", func() {
+				w.awaitListedBalancers()
 				backup.BumpRevision(w.State().Revision + 1_000_000) // docs/disaster-recovery.md#restore-an-etcd-snapshot
 				w.allowReplacement()
 				before := w.LeaderOnRecord()

@@ -126,6 +126,7 @@ func (r *runbooks) loseStore(w *world) (string, func()) {
 	}
 	return fmt.Sprintf("the store is lost, and is rebuilt on %s after %s (agents restart: %t)", n.Name, d, restarts), r.procedure(func() {
 		w.sleep(reportTime) // the node has seen the last request
+		w.awaitListedBalancers()
 		uid := w.State().Meta.UID
 		r.wipe()
 		w.sleep(d)
@@ -207,12 +208,6 @@ func (r *runbooks) loseAll(w *world) (string, func()) {
 			}
 		})
 		r.rebuild(w.anyNode(), uid)
-		state := w.State()
-		w.locked(func() {
-			for _, p := range w.pools {
-				p.mayWant = append(p.mayWant, state.Pools.Get(p.name).Desired)
-			}
-		})
 		w.do("restore the last backup", func() { w.insist("the backup is restored", func() bool { return w.restoreBackup(r.backup) }) })
 		w.checkRestoredCertificates(r.backup)
 	})
