@@ -69,10 +69,10 @@ func (w *world) createDomain() {
 }
 
 // applySection applies one section of the cluster's settings.
-func (w *world) applySection(key string, value any) bool {
+func (w *world) applySection(key string, value any) {
 	text, err := json.Marshal(value)
 	w.must(err)
-	return w.try("apply", "--no-wait", "-f", w.file(fmt.Sprintf("%s: %s\n", key, text)))
+	w.try("apply", "--no-wait", "-f", w.file(fmt.Sprintf("%s: %s\n", key, text)))
 }
 
 func (s *sites) faultOf(step string) error {

@@ -124,7 +124,7 @@ func shrink(h history, found *failure, run func(history) *failure) (history, *fa
 	}
 	for isShorter := true; isShorter; {
 		before := len(h.features) + len(found.events)
-		for i := len(h.features) - 1; i >= 0; i-- {
+		for i := range slices.Backward(h.features) {
 			try(slices.Concat(h.features[:i], h.features[i+1:]), found.events)
 		}
 		for size := (len(found.events) + 1) / 2; size > 0; size /= 2 {

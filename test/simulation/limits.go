@@ -53,10 +53,11 @@ func (w *world) setLimit(droplets int) {
 // countLimited counts the droplets that the limit covers. Nothing links one to the cluster that has lost both its record and the
 // cluster's tag, so its place may be taken. w.mu is held.
 func (w *world) countLimited(state *inventory.State) (n int) {
+	isClusterTag := func(tag string) bool { return strings.HasPrefix(tag, clusterTag) }
 	for _, d := range w.existing {
 		switch {
 		case slices.Contains(w.disowned, d.ID):
-		case state.Droplets.Get(d.Name) == nil && !slices.ContainsFunc(d.Tags, func(tag string) bool { return strings.HasPrefix(tag, clusterTag) }):
+		case state.Droplets.Get(d.Name) == nil && !slices.ContainsFunc(d.Tags, isClusterTag):
 			w.disowned = append(w.disowned, d.ID)
 		default:
 			n++

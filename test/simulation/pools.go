@@ -100,9 +100,9 @@ func (w *world) records(state *inventory.State) []*inventory.Droplet {
 	return all
 }
 
-// applyPool applies a pool's stored settings with a change, and reports whether that succeeded.
-func (w *world) applyPool(name string, change func(*inventory.PoolSpec)) bool {
-	return w.try("apply", "--no-wait", "-f", w.poolFile(name, change))
+// applyPool applies a pool's stored settings with a change. The request may fail.
+func (w *world) applyPool(name string, change func(*inventory.PoolSpec)) {
+	w.try("apply", "--no-wait", "-f", w.poolFile(name, change))
 }
 
 // poolFile returns a file that has a pool's stored settings with a change.

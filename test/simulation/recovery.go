@@ -139,7 +139,8 @@ func (w *world) await(what string, check func() error) {
 func (w *world) logPools() {
 	state := w.State()
 	for _, p := range w.pools {
-		text, _ := json.Marshal([]any{state.Pools.Get(p.name), state.Rollouts.Get(p.name), state.Autoscalers.Get(p.name), state.PoolDroplets(p.name)})
+		records := []any{state.Pools.Get(p.name), state.Rollouts.Get(p.name), state.Autoscalers.Get(p.name), state.PoolDroplets(p.name)}
+		text, _ := json.Marshal(records) // they were decoded from JSON
 		w.t.Logf("records of %s: %s", p.name, text)
 	}
 }

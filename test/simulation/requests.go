@@ -136,6 +136,7 @@ func (w *world) request(p *poolModel, size func(before int) int, args ...string)
 		after = append(after, size(n))
 	}
 	p.mayWant = append(p.mayWant, after...)
+	p.purchases.size = max(p.purchases.size, slices.Max(after))
 	p.purchases.earnEach(max(0, slices.Max(after)-slices.Min(p.mayWant)))
 	p.wanted = min(p.wanted, slices.Min(p.mayWant)) // a size may last for less than the time between two checks
 	if p.mayBeEmpty() {

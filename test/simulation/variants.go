@@ -118,7 +118,8 @@ func (w *world) checkVariants() {
 			continue
 		}
 		variants := state.Pools.Get(record.Pool).Template.Variants
-		if len(variants) > 0 && !slices.ContainsFunc(variants, func(v inventory.Variant) bool { return v.Region == d.Region && v.Size == d.Size }) {
+		matches := func(v inventory.Variant) bool { return v.Region == d.Region && v.Size == d.Size }
+		if len(variants) > 0 && !slices.ContainsFunc(variants, matches) {
 			w.failf("%s is %s in %s, which is not a variant of its pool", d.Name, d.Size, d.Region)
 		}
 	}
