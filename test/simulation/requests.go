@@ -105,7 +105,12 @@ func (w *world) create(p *poolModel, n int) {
 
 // change asks for more droplets or fewer.
 func (w *world) change(p *poolModel, by int, args ...string) {
-	w.request(p, func(before int) int { return before + by }, args...)
+	w.request(p, func(before int) int {
+		if before+by < 0 && !p.isAutoscaled { // a surplus droplet was deleted
+			return 0
+		}
+		return before + by
+	}, args...)
 }
 
 // delete requests a droplet's removal. If the request is slow and the removal has begun for another reason, the pool keeps its size.
