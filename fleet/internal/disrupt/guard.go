@@ -2,6 +2,7 @@ package disrupt
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/inventory"
@@ -17,7 +18,7 @@ func guardSurplus(p *draft.Proposal, candidates []draft.Candidate) []draft.Candi
 	if len(unrequested) == 0 {
 		return may
 	}
-	if p.View.IsRebuilding() && p.Record().RestoredAt.IsZero() {
+	if p.View.IsRebuilding() && p.Record().RestoredAt.IsZero() && !isSizedSinceAdoption(p.Pool) {
 		p.EditPool().RestoredAt = p.View.Now // its record came from a node's cache or from tags
 	}
 	restored := !p.Record().RestoredAt.IsZero()
@@ -47,6 +48,13 @@ func guardSurplus(p *draft.Proposal, candidates []draft.Candidate) []draft.Candi
 		reportHeldSurplus(p.Pool, held, serving)
 	}
 	return may
+}
+
+// isSizedSinceAdoption reports whether a rebuilt pool's size was set after all its droplets were adopted, so that it is not stale.
+func isSizedSinceAdoption(p *draft.Pool) bool {
+	at := p.Record().DesiredAt
+	return at.After(p.View.State.Meta.Rebuilt) && !at.After(p.View.Now) &&
+		!slices.ContainsFunc(p.Droplets(), func(m *draft.Droplet) bool { return m.Adopted && m.IsStaying() && !at.After(m.Since) })
 }
 
 // accountForSurplus separates the candidates that may be removed from the surplus that no request accounts for. leaving is the surplus
