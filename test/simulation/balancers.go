@@ -54,7 +54,7 @@ func startBalancers(w *world, random *rand.Rand) hooks {
 		},
 		setup:  r.createFirewall,
 		events: 3, kinds: []kind{{3, r.deleteDroplet}, {3, r.resize}, {1, r.failSSH}},
-		onCall: r.checkCall, check: r.check, converge: r.awaitSettings, verify: r.awaitSettings,
+		onCall: r.checkCall, check: r.check, attend: r.deleteKept, converge: r.awaitSettings, verify: r.awaitSettings,
 	}
 }
 
@@ -178,20 +178,28 @@ func (r *replacements) check(state *inventory.State) {
 	}
 }
 
-// awaitSettings waits until the load balancers match the settings. It follows the fix of those that the leader reports as kept.
+// deleteKept follows the fix for dead load balancers that the leader keeps. They also suspend scale-in.
+func (r *replacements) deleteKept() {
+	w := r.w
+	for _, d := range w.balancerDroplets() {
+		if n := w.Node(d.Name); (n == nil || n.IsExpelled()) && slices.ContainsFunc(w.Conditions(), func(c inventory.Condition) bool {
+			return c.Type == balancers.EventKept && c.Parameters["name"] == d.Name
+		}) {
+			w.do("the operator deletes "+d.Name, func() { w.deleteBalancer(d.ID) })
+		}
+	}
+}
+
+// awaitSettings waits until the load balancers match the settings.
 func (r *replacements) awaitSettings() {
 	w := r.w
 	w.insist("the load balancers match their settings", func() bool {
+		r.deleteKept()
 		state, droplets := w.State(), w.balancerDroplets()
 		want := state.Settings.LoadBalancers
 		isDone := len(droplets) == want.Count && state.Members.Len() == want.Count && state.Machines.Changing() == "" && w.Holder() != nil
 		for _, d := range droplets {
 			isDone = isDone && state.Nodes.Get(d.Name) != nil && (want.Size == "" || d.Size == want.Size)
-			if n := w.Node(d.Name); (n == nil || n.IsExpelled()) && slices.ContainsFunc(w.Conditions(), func(c inventory.Condition) bool {
-				return c.Type == balancers.EventKept && c.Parameters["name"] == d.Name
-			}) {
-				w.do("the operator deletes "+d.Name, func() { w.deleteBalancer(d.ID) })
-			}
 		}
 		return isDone
 	})

@@ -18,10 +18,12 @@ type purchases struct {
 	desired int // at the last check
 	// size is the largest that the pool has been since it was last settled.
 	size int
+	// ordered is how many droplets earlier work had requested at the last check, and not yet been charged for.
+	ordered int
 }
 
 // earn adds credit. Unused credit does not pile up: no backlog is larger than replacing the pool and rolling that back.
-func (a *purchases) earn(droplets int) { a.credit = min(a.credit+droplets, 2*a.size+2) }
+func (a *purchases) earn(droplets int) { a.credit = min(a.credit+droplets, 2*a.size+2+a.ordered) }
 
 // earnEach adds credit for droplets that are needed. During a rollout, each may be bought from the stable template first.
 func (a *purchases) earnEach(droplets int) { a.earn(2 * droplets) }
@@ -53,6 +55,12 @@ func (p *poolModel) followSize(state *inventory.State) {
 	a, stored := &p.purchases, state.Pools.Get(p.name)
 	if stored == nil {
 		return
+	}
+	a.ordered = 0
+	for _, d := range state.PoolDroplets(p.name) {
+		if d.Phase == inventory.Requested {
+			a.ordered++
+		}
 	}
 	if a.size = max(a.size, stored.Desired); isSettled(state, stored) {
 		a.size = stored.Desired
