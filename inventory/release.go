@@ -83,7 +83,8 @@ func (p *Pool) RunningRelease() Release {
 	return Release{}
 }
 
-// ReleaseProgressed returns when a release last changed its state. A rollout's deadlines restart then, and do not apply while a command runs.
+// ReleaseProgressed returns when a release last changed its state. A rollout's deadlines restart then, and do not apply while a
+// command runs.
 func (p *Pool) ReleaseProgressed() (last time.Time, isRunning bool) {
 	if len(p.Releases) > 0 {
 		last = p.Releases[len(p.Releases)-1].Since

@@ -111,12 +111,12 @@ func (s *Sim) advanceContainer(d *droplet, now time.Time) {
 	if c.Status.State != before {
 		switch c.Status.State {
 		case unit.Pulling:
-			c.log(unit.BootLog).print(now, "pulling "+c.Config.Image)
+			c.log(unit.BootLog).add(now, "pulling "+c.Config.Image)
 		case unit.Failed:
-			c.log(unit.BootLog).print(now, b.PullError)
+			c.log(unit.BootLog).add(now, b.PullError)
 		case unit.Running, unit.Crashed:
 			c.Started, c.ticks = now, 0
-			c.log(unit.AppLog).print(now, b.Log)
+			c.log(unit.AppLog).add(now, b.Log)
 		}
 	}
 	if c.Status.State == unit.Crashed {
@@ -126,7 +126,7 @@ func (s *Sim) advanceContainer(d *droplet, now time.Time) {
 		due := int(now.Sub(c.Started) / every)
 		for c.ticks = max(c.ticks, due-unit.MaxLines); c.ticks < due; {
 			c.ticks++
-			c.log(unit.AppLog).print(c.Started.Add(time.Duration(c.ticks)*every), fmt.Sprintf("line %d", c.ticks))
+			c.log(unit.AppLog).add(c.Started.Add(time.Duration(c.ticks)*every), fmt.Sprintf("line %d", c.ticks))
 		}
 	}
 }
@@ -167,7 +167,7 @@ func (s *Sim) startRelease(d *droplet, now time.Time) {
 	s.state.ReleaseRuns = append(s.state.ReleaseRuns, ReleaseRun{
 		Droplet: d.Name, DropletID: d.ID, Image: c.Config.Name, ReleaseID: c.Config.ReleaseID, Started: now, State: string(unit.ReleaseRunning),
 	})
-	c.log(unit.AppLog).print(now, d.Behaviour.Container.ReleaseLog)
+	c.log(unit.AppLog).add(now, d.Behaviour.Container.ReleaseLog)
 	end, _ := s.releaseResult(d)
 	s.scheduleAdvance(end, d.ID)
 }
@@ -204,7 +204,7 @@ func (c *container) log(source unit.Source) *containerLog {
 	return c.logs[source]
 }
 
-func (l *containerLog) print(now time.Time, text string) {
+func (l *containerLog) add(now time.Time, text string) {
 	for line := range strings.Lines(text) {
 		l.lines = append(l.lines, unit.Line{Time: now, Text: strings.TrimSuffix(line, "\n")})
 	}

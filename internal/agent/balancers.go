@@ -11,7 +11,9 @@ import (
 
 // balancers returns the controller that replaces load balancers.
 func (a *agent) balancers(c *digitalocean.Client) control.Controller {
-	o := balancers.Options{Keys: a.keys, Account: c.Account(), Store: a.o.Membership, Installer: a.o.Installer, Dial: (&net.Dialer{}).DialContext}
+	o := balancers.Options{
+		Keys: a.keys, Account: c.Account(), Store: a.o.Membership, Installer: a.o.Installer, Dial: (&net.Dialer{}).DialContext,
+	}
 	if a.o.DialPeer != nil {
 		o.Dial = provision.Dialer(a.o.DialPeer)
 	}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/doproxy/doproxy/internal/registry/registrysim"
@@ -24,10 +25,10 @@ func (c *Cluster) serveRegistry(ctx context.Context) (stop func(), err error) {
 	}
 	c.Registry = listener.Addr().String()
 	server := &http.Server{Handler: registrysim.New(node.Port()), ReadHeaderTimeout: 10 * time.Second}
-	done := make(chan error)
-	go func() { done <- server.Serve(listener) }()
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = server.Serve(listener) })
 	return func() {
 		_ = server.Close()
-		<-done
+		serving.Wait()
 	}, nil
 }

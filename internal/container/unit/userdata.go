@@ -50,7 +50,7 @@ const configKey = "  - path: /etc/doproxy-container.json\n    permissions: '0600
 // UserData returns the cloud-init configuration that installs and starts the unit. The user's text is encoded, so no YAML parser,
 // template engine or shell interprets it.
 func (c *Config) UserData() string {
-	config, _ := json.Marshal(c) // strings and numbers cannot fail
+	config, _ := json.Marshal(c) //nolint:gosec // the droplet needs the password; strings and numbers cannot fail
 	return strings.NewReplacer("$NAME", strconv.QuoteToASCII(c.Name), "$CONFIG", pack(config), "$SCRIPT", packedScript(),
 		"$PORT", strconv.Itoa(Port), "$PACKAGES", Packages).Replace(cloudConfig)
 }
