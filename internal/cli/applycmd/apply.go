@@ -144,8 +144,10 @@ func applyFile(s *session.Session, opts *applyOptions) error {
 	}
 	reqs := applyRequests(doc)
 	for _, req := range reqs {
-		req.AtOnce, req.ResetShift = opts.atOnce, s.Op == "restore"
-		req.FromBackup = s.Op == "restore" && req.GetPool().GetTemplate().GetContainer() != nil
+		req.AtOnce = opts.atOnce
+		p := req.GetPool()
+		// Older nodes reject this field, so it is set only where it has an effect.
+		req.FromBackup = s.Op == "restore" && (p.GetTemplate().GetContainer() != nil || len(p.GetBackend().GetSplit()) > 0)
 	}
 	if s.Op != "restore" {
 		if doc.Certificates != nil {

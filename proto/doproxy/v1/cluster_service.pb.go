@@ -1523,9 +1523,8 @@ type ApplyRequest struct {
 	ValidateOnly bool `protobuf:"varint,4,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
 	// Apply a backend change to all nodes simultaneously instead of staging it on one node first.
 	AtOnce bool `protobuf:"varint,5,opt,name=at_once,json=atOnce,proto3" json:"at_once,omitempty"`
-	// Put the weights of backend.split into effect, even if a traffic shift has overridden them.
-	ResetShift bool `protobuf:"varint,6,opt,name=reset_shift,json=resetShift,proto3" json:"reset_shift,omitempty"`
 	// The pool comes from a backup, so its release command may have run already and is not started.
+	// The weights of backend.split take effect even if a traffic shift has overridden them.
 	FromBackup bool `protobuf:"varint,10,opt,name=from_backup,json=fromBackup,proto3" json:"from_backup,omitempty"`
 	// Names to remove from the pool's template.container.secrets. Other secrets that the request
 	// omits are kept.
@@ -1610,13 +1609,6 @@ func (x *ApplyRequest) GetValidateOnly() bool {
 func (x *ApplyRequest) GetAtOnce() bool {
 	if x != nil {
 		return x.AtOnce
-	}
-	return false
-}
-
-func (x *ApplyRequest) GetResetShift() bool {
-	if x != nil {
-		return x.ResetShift
 	}
 	return false
 }
@@ -3017,15 +3009,13 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\x06filter\x18\x03 \x01(\v2\x17.doproxy.v1.EventFilterB\x03\xe0A\x01R\x06filter\"X\n" +
 	"\x13WatchEventsResponse\x12)\n" +
 	"\x06events\x18\x01 \x03(\v2\x11.doproxy.v1.EventR\x06events\x12\x16\n" +
-	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\xe8\x02\n" +
+	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\xc2\x02\n" +
 	"\fApplyRequest\x12&\n" +
 	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolH\x00R\x04pool\x122\n" +
 	"\bsettings\x18\x02 \x01(\v2\x14.doproxy.v1.SettingsH\x00R\bsettings\x12\x17\n" +
 	"\x04etag\x18\x03 \x01(\tB\x03\xe0A\x01R\x04etag\x12(\n" +
 	"\rvalidate_only\x18\x04 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\x1c\n" +
 	"\aat_once\x18\x05 \x01(\bB\x03\xe0A\x01R\x06atOnce\x12$\n" +
-	"\vreset_shift\x18\x06 \x01(\bB\x03\xe0A\x01R\n" +
-	"resetShift\x12$\n" +
 	"\vfrom_backup\x18\n" +
 	" \x01(\bB\x03\xe0A\x01R\n" +
 	"fromBackup\x12(\n" +

@@ -132,7 +132,6 @@ func receiveApply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.ApplyRespo
 			edit.CheckApply(&v, req, prefix)
 			w := edit.NewPoolRequest(object.Pool, prefix)
 			w.ETag, w.OrSame, w.IsInitial, w.AtOnce = req.GetEtag(), true, true, req.GetAtOnce()
-			w.ResetShift = req.GetResetShift()
 			w.IsFromBackup, w.UnsetSecrets = req.GetFromBackup(), req.GetUnsetSecrets()
 			w.ImageMode, w.Lookups = edit.ImageMode(req), lookups
 			a.pools, a.poolNames = append(a.pools, w), append(a.poolNames, w.Spec.Name)

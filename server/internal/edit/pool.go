@@ -50,10 +50,8 @@ type PoolRequest struct {
 	// ImageMode and Lookups apply to a pool with a container.
 	ImageMode registry.Mode
 	Lookups   Lookups
-	// IsFromBackup keeps the release command from running.
+	// IsFromBackup keeps the release command from running, and cancels a traffic shift that departs from the weights of Spec.
 	IsFromBackup bool
-	// ResetShift cancels a traffic shift that departs from the weights of Spec.
-	ResetShift bool
 	// UnsetSecrets are removed from the container. With ReplacesSecrets, so are all that Spec omits.
 	UnsetSecrets    []string
 	ReplacesSecrets bool
@@ -194,7 +192,7 @@ func changedPool(st *inventory.State, p *inventory.Pool, w *PoolRequest) (*inven
 	spec.Template = spec.Template.WithSpellingOf(&p.Template, keyIDs)
 	next := *p
 	next.PoolSpec, next.Shift = spec, p.ShiftAfter(&spec)
-	if w.ResetShift && (next.Shift.IsActive() || !maps.Equal(next.SplitWeights(), inventory.WeightsOf(p.Name, spec.Backend.Split))) {
+	if w.IsFromBackup && (next.Shift.IsActive() || !maps.Equal(next.SplitWeights(), inventory.WeightsOf(p.Name, spec.Backend.Split))) {
 		next.Shift = nil
 	}
 	desired := w.desired
