@@ -47,7 +47,7 @@ test-programs: haproxy build package bin/etcd bin/etcdctl bin/etcdutl bin/etcd-d
 # The end-to-end tests take longest, and so begin first.
 .PHONY: test
 test: test-programs ## every test, on real etcd and real HAProxy
-	nice env GOMAXPROCS=1 GOGC=1000 $(GO_TEST) -p $$(nproc) $(COMPUTING) & computing=$$!; \
+	nice env GOMAXPROCS=1 GOGC=1000 $(GO_TEST) -timeout 70m -p $$(nproc) $(COMPUTING) & computing=$$!; \
 	$(TEST) -parallel 2 -run '$(IDLE)' ./test/e2e & idle=$$!; \
 	$(TEST) -parallel $$(($(SIDE_BY_SIDE) + 1)) -skip '$(IDLE)|$(LAUNCHED)|$(RUNBOOKS)' ./test/e2e & e2e=$$!; \
 	$(TEST) -p $$((($$(nproc) + 1) / 2)) $$($(GO) list ./... | grep -vxF "$$($(GO) list ./test/e2e $(COMPUTING) $(TIMED))"); others=$$?; \

@@ -116,7 +116,6 @@ func TestRotateTokenWithDifferentTokens(t *testing.T) {
 	agenttest.Run(t, o, func(c *agenttest.Cluster) {
 		c.Doproxy("scale", "web=1")
 		rotateToken(t, c, secondToken, cli.ExitFailed, c.Nodes[2].Name+" did not switch")
-		slices.Reverse(c.Nodes) // the command calls the first
-		rotateToken(t, c, secondToken, 0, "You can revoke the old one")
+		rotateToken(t, c, secondToken, 0, "You can revoke the old one", "--server", c.Nodes[2].APIAddress())
 	})
 }

@@ -243,7 +243,7 @@ func (c *Cluster) execute(nodes []*Node, answer string, args []string) (stdout, 
 	})
 	var servers []string
 	for _, n := range nodes {
-		servers = append(servers, n.apiAddress())
+		servers = append(servers, n.APIAddress())
 	}
 	var out, errs bytes.Buffer
 	root.SetIn(strings.NewReader(answer))

@@ -11,7 +11,7 @@ import (
 // Connect returns an administrator's connection to the node's API, which is closed with the cluster.
 func (n *Node) Connect() *grpc.ClientConn {
 	c := n.cluster
-	conn, err := grpc.NewClient("passthrough:///"+n.apiAddress(), grpc.WithTransportCredentials(insecure.NewCredentials()),
+	conn, err := grpc.NewClient("passthrough:///"+n.APIAddress(), grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
 			return c.network.Dial(ctx, "tcp", address)
 		}))

@@ -107,7 +107,8 @@ func (n *Node) configure(change func(*config.File)) {
 	n.config.Supervisor = c.options.Supervisor
 }
 
-func (n *Node) apiAddress() string { return n.address.String() + ":7475" }
+// APIAddress returns the value of --server that selects this node.
+func (n *Node) APIAddress() string { return n.address.String() + ":7475" }
 
 func (n *Node) httpAddress() string { return n.address.String() + ":7476" }
 
@@ -147,7 +148,7 @@ func (n *Node) Start() {
 // runAgent runs one agent process. It calls started once its ports are open.
 func (n *Node) runAgent(ctx context.Context, b Binary, store *inventorytest.Memory, started func()) error {
 	c, peerAddress := n.cluster, n.address.String()+":7478"
-	api, apiErr := c.network.Listen(n.apiAddress())
+	api, apiErr := c.network.Listen(n.APIAddress())
 	health, healthErr := c.network.Listen(n.httpAddress())
 	peers, peersErr := c.network.Listen(peerAddress)
 	started()
