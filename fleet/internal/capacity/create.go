@@ -39,7 +39,7 @@ func createDelay(p *draft.Pool) creationDelay {
 		return createThrottled
 	case p.View.AwaitsCompleteList(pool):
 		return createAfterCompleteList
-	case p.View.IsRestoreRecent(pool), p.View.IsRebuildRecent():
+	case p.View.IsRestoreRecent(pool), p.View.MayOmitLostCreates():
 		return createAfterRestore
 	case isOfPool && p.View.Now.Before(pool.RetryAt):
 		return createAfterFailure

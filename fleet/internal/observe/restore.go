@@ -22,23 +22,35 @@ func (v *View) IsRestoreRecent(pool *inventory.Pool) bool {
 	return v.List == nil || !v.List.Sent.After(visible) || v.AwaitsCompleteList(pool)
 }
 
-// IsRebuildRecent is IsRestoreRecent for a rebuilt inventory, which knows no droplet at first.
-func (v *View) IsRebuildRecent() bool {
-	if !v.IsRebuilding() {
-		return false
+// MayOmitLostCreates reports whether the list may still omit droplets whose records a rebuild or a restore has erased. That concerns
+// every pool, because they share the limits.
+func (v *View) MayOmitLostCreates() bool {
+	if v.recordsLost == nil {
+		var at time.Time
+		if v.IsRebuilding() {
+			at = v.RecordedTime(v.State.Meta.Rebuilt.Add(-v.Ahead))
+		}
+		for pool := range v.State.Pools.Values() {
+			at = Later(at, v.RecordedTime(v.restoreMark(pool)))
+		}
+		v.recordsLost = &at
 	}
-	visible := v.RecordedTime(v.State.Meta.Rebuilt.Add(-v.Ahead)).Add(v.Settings.CreateTimeout + v.Settings.RecreateDelay)
-	return v.List == nil || !v.List.Sent.After(visible)
+	visible := v.recordsLost.Add(v.Settings.CreateTimeout + v.Settings.RecreateDelay)
+	return !v.recordsLost.IsZero() && (v.List == nil || !v.List.Sent.After(visible))
 }
 
 // RestoredAt returns when a restore of the pool was last detected, even if a request has accepted it since. The result never precedes
 // the term, because the recording node's clock may be behind.
 func (v *View) RestoredAt(pool *inventory.Pool) time.Time {
-	at := Later(Later(pool.RestoredAt, pool.AcceptedRestore), v.facts.pools[pool.Name].restoredAt)
+	at := v.restoreMark(pool)
 	if at.IsZero() {
 		return at
 	}
 	return Later(v.RecordedTime(at), v.Term)
+}
+
+func (v *View) restoreMark(pool *inventory.Pool) time.Time {
+	return Later(Later(pool.RestoredAt, pool.AcceptedRestore), v.facts.pools[pool.Name].restoredAt)
 }
 
 // observeRestoredRequests marks pools as restored if the backup has queued droplets for them, since those may have been created later.

@@ -32,6 +32,8 @@ type View struct {
 
 	facts *Facts
 	names map[int64]string // built on first use by RecordOf
+	// recordsLost caches the time that MayOmitLostCreates finds.
+	recordsLost *time.Time
 }
 
 // Input is what a View needs besides the Facts. See fleet.Input.
