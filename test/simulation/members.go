@@ -103,13 +103,13 @@ func (m *members) check(*inventory.State) {
 	w.allowCalls(callsForMembers, checkLife)
 	for _, n := range w.CurrentNodes() {
 		serving := n.HAProxy.Servers(memberPool)
-		if n == w.outage.node {
+		if n == w.outage.node || now.Sub(w.restored) < rereadTime { // a snapshot may have only members that need a first health check
 			m.disturbed[n] = now
 		}
 		if m.hasServed[n] && len(serving) == 0 && now.Sub(m.disturbed[n]) > checkTime {
 			w.failf("%s has no server for pool %s, although all its members are healthy", n.Name, memberPool)
 		}
-		m.hasServed[n] = len(serving) > 0
+		m.hasServed[n] = m.hasServed[n] || len(serving) > 0
 		for _, name := range serving {
 			// An older copy of the store does not have the drain.
 			if since := m.drained[name]; since.After(w.restored) && since.After(w.allLost) && now.After(w.away.end(n)) {

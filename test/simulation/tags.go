@@ -25,7 +25,7 @@ func startLostTags(w *world, _ *rand.Rand) hooks {
 		kinds:  []kind{{1, lost.remove}},
 		repair: func() {
 			for _, d := range lost.untagged(w) {
-				if w.State().Droplets.Get(d.Name) == nil { // without its record and its tag, only an operator knows whose it is
+				if r := w.State().Droplets.Get(d.Name); r == nil || r.ID == 0 { // without its ID and its tag, only an operator knows whose it is
 					_, err := w.API.Tags.TagResources(w.Context(), lost[d.ID], &godo.TagResourcesRequest{Resources: dropletResource(d.ID)})
 					w.must(err)
 				}
