@@ -132,7 +132,11 @@ contexts:
 		if c.asked == prod {
 			other = dev
 		}
-		if seen := c.asked.take(); got.exit != 0 || got.err != "" || len(seen) != 1 || seen[0] != want {
+		seen := c.asked.take()
+		if strings.Contains(c.env, ",") { // the client uses whichever server connects first
+			seen = append(seen, other.take()...)
+		}
+		if got.exit != 0 || got.err != "" || len(seen) != 1 || seen[0] != want {
 			t.Errorf("%s: exit %d, stderr %q, the server saw %q, want %q", c.name, got.exit, got.err, seen, want)
 		}
 		if seen := other.take(); len(seen) > 0 {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"syscall"
 	"testing"
 )
 
@@ -38,6 +39,9 @@ func Address(t testing.TB) string {
 }
 
 func isFree(address string) bool {
+	// A process that is forked meanwhile would hold the probe's sockets open until it calls exec.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	stream, err := net.Listen("tcp", address)
 	if err != nil {
 		return false
