@@ -59,7 +59,8 @@ func startVariants(w *world, random *rand.Rand) hooks {
 				}
 			}
 		},
-		verify: w.checkVariants,
+		converge: w.awaitRegions,
+		verify:   w.checkVariants,
 	}
 }
 
@@ -107,6 +108,20 @@ func (f *variantFaults) failRegion(w *world) (string, func()) {
 		set(map[int]bool{})
 		w.endAfter(d, remoteRegion+" is reachable", func() { set(nil) })
 	}
+}
+
+// awaitRegions waits for the end of each outage, which takes at least 10 minutes after its region is reachable.
+func (w *world) awaitRegions() {
+	w.await("all regions are stable", func() error {
+		for p := range w.State().Pools.Values() {
+			for _, o := range p.Outages {
+				if o.EndedAt.IsZero() {
+					return fmt.Errorf("%s of pool %s is not", o.Region, p.Name)
+				}
+			}
+		}
+		return nil
+	})
 }
 
 // checkVariants: every droplet that doproxy created is one of its pool's variants.

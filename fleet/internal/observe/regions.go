@@ -12,6 +12,7 @@ type RegionHealth struct {
 	up, down int // on a quorum of the nodes
 	Unknown  int // neither
 	late     int // booting for unusually long
+	excused  int // those of down that their release may explain
 
 	// UnreachableSince is when the last droplet went down, or zero until that is recorded for all.
 	UnreachableSince time.Time
@@ -23,7 +24,7 @@ const minUnreachable = 2
 
 // isUnreachable reports whether none of a region's droplets can be reached.
 func (h *RegionHealth) isUnreachable() bool {
-	return h != nil && h.down > 0 && h.up+h.Unknown == 0 && h.down+h.late >= minUnreachable
+	return h != nil && h.down > 0 && h.up+h.Unknown == 0 && h.down+h.late >= max(minUnreachable, h.excused+1)
 }
 
 // IsStillDown reports whether a region's outage continues.
@@ -44,6 +45,7 @@ func (h *RegionHealth) add(others RegionHealth) {
 	h.down += others.down
 	h.Unknown += others.Unknown
 	h.late += others.late
+	h.excused += others.excused
 }
 
 // regionHealthOf returns one droplet's contribution to the health of its region.
@@ -60,10 +62,28 @@ func (v surveyor) regionHealthOf(pool *inventory.Pool, d *inventory.Droplet) (h 
 		}
 	case v.Nodes.WasDown(d):
 		h.down, h.UnreachableSince = 1, d.UnhealthySince
+		if v.mayBeBadRelease(pool, d) {
+			h.excused = 1
+		}
 	default:
 		h.Unknown = 1
 	}
 	return h
+}
+
+// mayBeBadRelease reports whether a rollout is replacing a droplet whose generation works nowhere, while the new one does. Such droplets
+// alone do not start an outage, which would keep them and stall the rollout. If the region is at fault, their replacements show it.
+func (v surveyor) mayBeBadRelease(pool *inventory.Pool, d *inventory.Droplet) bool {
+	r := v.State.Rollouts.Get(pool.Name)
+	if r == nil || r.Phase != inventory.RolloutProgressing || r.Paused != nil || !r.IsOutdated(d, pool.Template.Hashes()) {
+		return false
+	}
+	works := func(generation int64) bool {
+		return slices.ContainsFunc(v.State.PoolDroplets(pool.Name), func(other *inventory.Droplet) bool {
+			return other.Generation == generation && v.Nodes.HasQuorum(other, inventory.Up)
+		})
+	}
+	return !works(d.Generation) && works(r.Generation)
 }
 
 // Elsewhere is the health of a pool outside its failed regions.
