@@ -63,13 +63,26 @@ func misplaced(p *draft.Pool, usage *Usage) []*draft.Droplet {
 	for i := range options {
 		staying += options[i].Droplets
 	}
-	surplus := placement.Misplaced(p.Policy.Placement, options, min(staying, p.Record().Desired))
+	surplus := placement.Misplaced(p.Policy.Placement, options, min(staying, placesForVariants(p)))
 	oldest := func(a, b *draft.Droplet) int { return draft.NewestFirst(b.Droplet, a.Droplet) }
 	var all []*draft.Droplet
 	for i := range variants {
 		all = append(all, stayingOf(p, &variants[i], oldest)[:surplus[i]]...)
 	}
 	return all
+}
+
+// placesForVariants returns the desired size without the adopted droplets that stay, which belong to no variant. Counting their places
+// would make a rebalance's own surge look like growth.
+func placesForVariants(p *draft.Pool) int {
+	n := p.Record().Desired
+	for _, m := range p.Droplets() {
+		if m.IsStaying() && m.Adopted && m.TemplateHash == "" && !m.IsBeingReplaced() &&
+			(p.Rollout() == nil || m.Generation >= p.Rollout().ReplaceBefore) {
+			n--
+		}
+	}
+	return max(0, n)
 }
 
 // stayingOf returns a variant's staying droplets that are not being replaced, sorted by first, with protected ones last.
