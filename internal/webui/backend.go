@@ -3,11 +3,14 @@ package webui
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/routing"
 	"github.com/doproxy/doproxy/internal/view"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // fact is a labeled value.
@@ -63,7 +66,15 @@ func (c poolCard) Routing() []fact {
 	case given.GetHealthProtocol() == "grpc":
 		check = "gRPC " + b.HealthPath
 	}
-	return append(all, fact{"Droplet port", fmt.Sprintf("%d (%s, %s)", b.Port, protocol, b.Balance)},
-		fact{"Health check", fmt.Sprintf("%s on port %d, every %v; down after %s", check, cmp.Or(b.HealthPort, b.Port), b.CheckInterval,
+	port := strconv.Itoa(int(b.Port))
+	if slices.ContainsFunc(c.GetMembers().GetAddresses(), func(a string) bool { return inventory.ParseMemberAddress(a).Port() != 0 }) {
+		port += " unless the address has one"
+	}
+	checkPort := port
+	if b.HealthPort != 0 {
+		checkPort = strconv.Itoa(int(b.HealthPort))
+	}
+	return append(all, fact{"Droplet port", fmt.Sprintf("%s (%s, %s)", port, protocol, b.Balance)},
+		fact{"Health check", fmt.Sprintf("%s on port %s, every %v; down after %s", check, checkPort, b.CheckInterval,
 			view.Counted(b.Fall, "failure"))})
 }

@@ -23,3 +23,13 @@ func TestPoolWithMembers(t *testing.T) {
 		}
 	}
 }
+
+func TestMemberWithItsOwnPort(t *testing.T) {
+	s := newSite(t)
+	s.api.answers["GetPool"] = &pb.Pool{Name: "pools/web", Members: &pb.PoolMembers{Addresses: []string{"10.0.0.5:3000"}}}
+	s.api.answers["ListDroplets"] = &pb.ListDropletsResponse{}
+	s.logIn()
+	if body := s.do("GET", "/pools/web", nil).Body.String(); strings.Count(body, "80 unless the address has one") != 2 {
+		t.Errorf("the page claims port 80 for requests or health checks:\n%s", body)
+	}
+}
