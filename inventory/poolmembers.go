@@ -55,7 +55,8 @@ func isServerAddress(a netip.Addr) bool {
 
 const publicMemberFix = "is a public address: use the private one, or set backend.tls or backend.plaintext_over_internet"
 
-func (b *Backend) maySendTo(a netip.Addr) bool {
+// MaySendTo reports whether a listed member may get requests at an address. A public one needs TLS, or consent to plaintext.
+func (b *Backend) MaySendTo(a netip.Addr) bool {
 	return !a.IsGlobalUnicast() || a.IsPrivate() || b.TLS != nil || b.PlaintextOverInternet
 }
 
@@ -72,7 +73,7 @@ func (s *State) MemberProblem(b *Backend, a netip.Addr, port uint16) string {
 	case isFrontend && (s.LoadBalancer(0, a) != "" || slices.Contains(s.Settings.Ingress.ReservedIPs, a) || a.IsLoopback()):
 		return "is a load balancer of this cluster, so requests would loop: remove it"
 	}
-	return unless(b.maySendTo(a), publicMemberFix)
+	return unless(b.MaySendTo(a), publicMemberFix)
 }
 
 // hasOnlyIPv4 reports whether the JSON of PoolMembers.Addresses has neither host names nor IPv6 addresses.
@@ -96,7 +97,7 @@ func (all *violations) checkMembers(s *PoolSpec) {
 		a, field := fmt.Sprint(host, " ", cmp.Or(port, s.Backend.WithDefaults().Port)), fmt.Sprintf("members.addresses[%d]", i)
 		all.check(seen[a] == "" || seen[a] == text, field, text, "is the same server as "+seen[a]+": remove one")
 		seen[a] = text
-		all.check(s.Backend.maySendTo(ParseMemberAddress(text).Addr()), field, text, publicMemberFix)
+		all.check(s.Backend.MaySendTo(ParseMemberAddress(text).Addr()), field, text, publicMemberFix)
 	}
 	const fix = "applies only to droplets that doproxy creates: remove it, or members"
 	all.check(reflect.ValueOf(s.Template).IsZero(), "template", "", fix)

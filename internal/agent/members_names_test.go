@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -157,5 +158,29 @@ func TestPublicMembersWaitForStagedTLS(t *testing.T) {
 		time.Sleep(time.Minute)
 		e.expect("print", 0, "public.test=203.0.113.5")
 		e.expect(withTLS("203.0.113.5"), 0, "")
+	})
+}
+
+// A removed member stays until its successors are healthy, which may outlast backend.tls.
+func TestRemovedPublicMemberGetsNoPlaintext(t *testing.T) {
+	withMembers(t, 2, func(e *existing) {
+		const public = "203.0.113.5"
+		a := e.servers[0].Address
+		apply := func(entries, backend string) {
+			e.expect("apply --no-wait --at-once -f "+e.file("pools: ["+memberPool("shop", "addresses: ["+entries+"]", backend)+"]"), 0, "")
+			time.Sleep(time.Minute)
+		}
+		isConfigured := func() bool { return strings.Contains(fmt.Sprint(e.Nodes[0].HAProxy.Backend("shop").Servers), public) }
+		if apply(public, ", tls: {accept_any: true}"); !isConfigured() {
+			t.Fatal("HAProxy lacks the member")
+		}
+		if apply("typo.test", ""); isConfigured() {
+			t.Error("HAProxy keeps the public member without TLS")
+		}
+		apply(a, "")
+		if all := e.State().PoolServers("shop"); len(all) != 1 {
+			t.Errorf("the pool has %d members", len(all))
+		}
+		e.check(e.serves("shop", a))
 	})
 }

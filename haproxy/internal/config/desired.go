@@ -126,6 +126,9 @@ func serverOf(state *inventory.State, d *inventory.Droplet, base *Config) (Serve
 	if !ok {
 		return Server{}, false
 	}
+	if u := d.Upstream; u != nil && u.Tag == "" && !backend.MaySendTo(address) { // a removed member can outlast backend.tls
+		return Server{}, false
+	}
 	s := Server{
 		Name: ServerName(d.ID), Address: address, Port: backend.WithDefaults().Port, Own: ownSettings(p, backend, base.File),
 		ServerID: d.ServerID, ID: d.ID, Hostname: hostnameOf(d), Generation: d.Generation,
