@@ -35,6 +35,11 @@ func (pl *planner) prepare(ctx context.Context, q *request) error {
 		pl.console.Warnf("%s", warning)
 	}
 	known := pl.folder.read()
+	if known.UID == "" && pl.backup == nil { // a conflict must not block a repair or a recovery
+		if err := pl.checkConflicts(q.file); err != nil {
+			return err
+		}
+	}
 	if fromFile := pl.shared.Settings.LoadBalancers; fromFile != nil && known.UID == "" {
 		q.nodes, q.region = cmp.Or(q.nodes, fromFile.Count), cmp.Or(q.region, fromFile.Region)
 		q.size, q.image = cmp.Or(q.size, fromFile.Size), cmp.Or(q.image, fromFile.Image)

@@ -53,6 +53,8 @@ func FindAfter(current, st *inventory.State) []Conflict {
 		f.checkSplit(p)
 		f.checkBootDeadline(p)
 		f.checkSchedules(p)
+		f.checkMonitoring(p)
+		f.checkRegistry(p)
 	}
 	f.checkRedirectLoops()
 	f.checkMatcherCount(names)

@@ -2,7 +2,6 @@ package warning
 
 import (
 	"fmt"
-	"regexp"
 
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -35,15 +34,4 @@ func ForAppliedImage(st *inventory.State, requested *inventory.Container, before
 		}
 	}
 	return nil
-}
-
-var ecrHost = regexp.MustCompile(`^\d{12}\.dkr[.-]ecr|^public\.ecr\.aws$`)
-
-// expiringPassword warns of a registry that has no lasting passwords.
-func expiringPassword(c *inventory.Container) []*pb.PoolWarning {
-	if c == nil || c.Credentials() == nil || !ecrHost.MatchString(c.Reference().Host) {
-		return nil
-	}
-	return []*pb.PoolWarning{{Field: "template.container.registry", Message: "Amazon ECR passwords expire after 12 hours, and then the " +
-		"pool cannot scale up or heal. Deploy a new password on a schedule, or use another registry"}}
 }

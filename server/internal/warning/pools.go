@@ -13,8 +13,7 @@ import (
 // after the change.
 func ForPoolChange(st *inventory.State, settings *inventory.Settings, before, next *inventory.Pool) []*pb.PoolWarning {
 	return slices.Concat(ForPool(st, next), changedUnits(st, before, next), changedLimit(st, before, next), poolLosses(before, next),
-		skippedHosts(st, settings, before, next), unusedFirewall(settings, next), missingMonitoring(next),
-		expiringPassword(next.Template.Container),
+		skippedHosts(st, settings, before, next), unusedFirewall(settings, next),
 		missingSSHKey(settings, before, next), ForScaleToZero(st, before, next), failedBefore(st, before, next), maxBelowLoad(st, before, next))
 }
 
@@ -117,18 +116,4 @@ func missingSSHKey(settings *inventory.Settings, before, next *inventory.Pool) [
 	}
 	return []*pb.PoolWarning{{Field: "template.ssh_keys", Message: "droplets without an SSH key get an expired root password by email, " +
 		"which breaks some package scripts. Set template.ssh_keys, or defaults.ssh_keys for all pools"}}
-}
-
-// missingMonitoring warns of a metric that needs DigitalOcean's agent. It is no error, because user data can install the agent.
-func missingMonitoring(p *inventory.Pool) []*pb.PoolWarning {
-	if p.Autoscaling == nil || p.Template.Monitoring {
-		return nil
-	}
-	for _, m := range p.Autoscaling.Metrics {
-		if m.Type != inventory.MetricPrometheus {
-			return []*pb.PoolWarning{{Field: "template.monitoring", Message: "DigitalOcean reports no " + m.Type +
-				" metric without its agent, and a missing metric blocks scale-in. Set template.monitoring to true"}}
-		}
-	}
-	return nil
 }
