@@ -6,7 +6,10 @@ inputs:
   image:
     description: Container image to deploy.
   file:
-    description: Pool file to apply, instead of pool and image. Without any of the three, doproxy is only installed.
+    description: Pool file to apply, instead of pool and image.
+  install-only:
+    description: Set to true to install doproxy without deploying.
+    default: "false"
   timeout:
     description: Time limit for the rollout.
     default: 30m
@@ -27,6 +30,7 @@ runs:
         INPUT_POOL: ${{ inputs.pool }}
         INPUT_IMAGE: ${{ inputs.image }}
         INPUT_FILE: ${{ inputs.file }}
+        INPUT_INSTALL_ONLY: ${{ inputs.install-only }}
         INPUT_TIMEOUT: ${{ inputs.timeout }}
         INPUT_VERSION: ${{ inputs.version }}
         INPUT_FROM: ${{ inputs.from }}

@@ -7,11 +7,12 @@ fail() {
   exit 2
 }
 
-case ${INPUT_POOL:+pool},${INPUT_IMAGE:+image},${INPUT_FILE:+file} in
-  pool,image,) set -- deploy --timeout "$INPUT_TIMEOUT" -- "$INPUT_POOL" "$INPUT_IMAGE" ;;
-  ,,file) set -- apply --timeout "$INPUT_TIMEOUT" --yes -f "$INPUT_FILE" ;;
-  ,,) set -- version --client ;;
-  *) fail "set both pool and image, or only file (pool is '$INPUT_POOL', image is '$INPUT_IMAGE', file is '$INPUT_FILE')" ;;
+# An unset variable gives an empty input, so empty inputs alone must not pass for a successful deploy.
+case ${INPUT_POOL:+pool},${INPUT_IMAGE:+image},${INPUT_FILE:+file},$INPUT_INSTALL_ONLY in
+  pool,image,,false) set -- deploy --timeout "$INPUT_TIMEOUT" -- "$INPUT_POOL" "$INPUT_IMAGE" ;;
+  ,,file,false) set -- apply --timeout "$INPUT_TIMEOUT" --yes -f "$INPUT_FILE" ;;
+  ,,,true) set -- version --client ;;
+  *) fail "set both pool and image, only file, or only install-only: true (pool is '$INPUT_POOL', image is '$INPUT_IMAGE', file is '$INPUT_FILE', install-only is '$INPUT_INSTALL_ONLY')" ;;
 esac
 
 if [ -z "$INPUT_FROM" ]; then

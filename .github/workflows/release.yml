@@ -33,6 +33,7 @@ jobs:
       - uses: ./
         with:
           from: bin/package
+          install-only: true
       - name: Check the installed version
         run: |
           test "$(doproxy version --client)" = "client: $GITHUB_REF_NAME"

@@ -68,10 +68,11 @@ func TestAction(t *testing.T) {
 		code   int
 		output string
 	}{
-		{"main", nil, 2, "'main' is not a release"},
+		{"v1.2.0", with{"file": ""}, 2, "set both pool and image"},
+		{"main", with{"file": file}, 2, "'main' is not a release"},
 		{"v1.2.0", with{"pool": "web"}, 2, "set both pool and image"},
-		{"v1.2.0", with{"sha256": "abc"}, 1, "nothing was installed"},
-		{"main", with{"version": "v1.2.0"}, 0, "client: "},
+		{"v1.2.0", with{"file": file, "sha256": "abc"}, 1, "nothing was installed"},
+		{"main", with{"version": "v1.2.0", "install-only": "true"}, 0, "client: "},
 		{"main", with{"from": github.URL + release, "file": file}, 0, "web"},
 		{"v1.2.0", with{"pool": "absent", "image": c.Registry + "/app:v2"}, 3, "absent"},
 		{"v1.2.0", with{"pool": "web", "image": c.Registry + "/app:v2"}, 0, "app:v2"},
