@@ -181,7 +181,7 @@ func TestPagesKeepSecrets(t *testing.T) {
 				t.Errorf("%s: exit %d: %s", fields, exit, errs)
 			}
 		}
-		for _, command := range []string{"status -o json", "events", "audit -o json", "store get settings"} {
+		for _, command := range []string{"status -o json", "events", "audit -o json", "store get settings", "webhook list -o json"} {
 			shown += p.Doproxy(strings.Fields(command)...)
 		}
 		if leaks := regexp.MustCompile(".*geheim.*").FindAllString(shown, -1); leaks != nil {

@@ -1,6 +1,8 @@
 package clustercmd
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -12,16 +14,19 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/command"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/internal/ui/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
 func webhookCommand(c *session.CLI) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "webhook", GroupID: command.GroupCluster,
-		Short: "Test webhook notifications",
-		Long:  "Test the webhooks in notifications.webhooks, which receive events from the leader.",
+		Short: "List and test webhook notifications",
+		Long:  "List and test the webhooks in notifications.webhooks, which receive events from the leader.",
 	}
 	command.Add(c, cmd, []command.Spec{{
+		Use: "list", Short: "List webhooks, and whether delivery is failing", Example: "  doproxy webhook list", Run: listWebhooks,
+	}, {
 		Use:   "test NAME",
 		Short: "Send a test event and show the response",
 		Long: `Send a webhook.test event to a webhook, regardless of its event filter, and show the
@@ -31,6 +36,30 @@ receiver's response. The connected node sends the event once, without retries.`,
 		Run:      testWebhook,
 	}})
 	return cmd
+}
+
+func listWebhooks(s *session.Session, _ []string) error {
+	st, err := s.Status(1)
+	if err != nil {
+		return err
+	}
+	if why := st.GetStoreError(); why != "" {
+		return errors.New("cannot list webhooks, because the store is unreachable: " + why)
+	}
+	failures := map[string]string{}
+	for _, c := range output.Sanitized(st).GetConditions() {
+		failures[c.GetParameters()["webhook"]] = c.GetMessage()
+	}
+	return session.ShowList(s, "webhooks", st.GetSettings().GetNotifications().GetWebhooks(), []view.Column[*doproxyv1.Webhook]{
+		{Head: "Name", Cell: func(w *doproxyv1.Webhook) view.Cell { return view.Cell{Text: w.GetName()} }},
+		{Head: "Format", Cell: func(w *doproxyv1.Webhook) view.Cell {
+			return view.Cell{Text: view.Word(cmp.Or(w.GetFormat(), doproxyv1.WebhookFormat_WEBHOOK_FORMAT_STANDARD))}
+		}},
+		{Head: "Sends", Cell: func(w *doproxyv1.Webhook) view.Cell {
+			return view.Cell{Text: output.If(w.GetIncidents() == 0, "events", "incidents: "+view.Word(w.GetIncidents()))}
+		}},
+		{Head: "Problem", Cell: func(w *doproxyv1.Webhook) view.Cell { return view.Cell{Text: failures[w.GetName()]} }},
+	}, nil, "No webhooks. Add one to notifications.webhooks with `doproxy apply`.")
 }
 
 func testWebhook(s *session.Session, args []string) error {

@@ -40,7 +40,7 @@ func rolloutStatusCommand(c *session.CLI) *cobra.Command {
 	var watch bool
 	var generation int64
 	cmd := &cobra.Command{
-		Use: "status POOL", Short: "Show a rollout's progress and what blocks it",
+		Use: "status POOL", Aliases: []string{"show"}, Short: "Show a rollout's progress and what blocks it",
 		Long: `Show the progress of a pool's rollout and what blocks it.
 
 With --follow, wait for it to finish. The exit code is 4 if the rollout needs manual action, 5 if
@@ -86,7 +86,7 @@ func warnOfDivergence(s *session.Session, pool string) {
 func rolloutHistoryCommand(c *session.CLI) *cobra.Command {
 	var secrets bool
 	cmd := &cobra.Command{
-		Use: "history POOL", Short: "List a pool's recent templates: who changed what, and the outcome",
+		Use: "history POOL", Aliases: []string{"list"}, Short: "List a pool's recent templates: who changed what, and the outcome",
 		Example: "  doproxy rollout history web\n  doproxy rollout history web -o json | jq '.generations[0].template'",
 	}
 	cmd.Flags().BoolVar(&secrets, "secrets", false, "with -o json, include user data instead of its hash")
