@@ -204,5 +204,10 @@ func (s *State) ReserveRestart(m *Member, agent time.Time, cause *Cause, now tim
 // Undrain puts a node back into service.
 func (m *Member) Undrain() {
 	m.Drained, m.Reason, m.DrainedForRestart, m.Leaving = time.Time{}, "", false, time.Time{}
+	m.EndRestart()
+}
+
+// EndRestart clears a node's restart, so that a later outage or drain does not count as part of it.
+func (m *Member) EndRestart() {
 	m.Restarting, m.RestartSince, m.Restarter = time.Time{}, time.Time{}, ""
 }

@@ -184,6 +184,39 @@ func TestIncidentOfDeadLoadBalancer(t *testing.T) {
 	})
 }
 
+func TestFinishedRestartExcusesNoOutage(t *testing.T) {
+	runOnCall(t, agenttest.Options{Supervisor: "systemd"}, func(c *onCall) {
+		n := c.Nodes[2]
+		c.Doproxy("node", "restart", "--yes", n.Name)
+		time.Sleep(5 * time.Second)
+		n.PowerOff()
+		c.expectPages("incident.started outage/node/" + n.Name)
+	})
+}
+
+func TestLaterDrainIsNoRestart(t *testing.T) {
+	agenttest.Run(t, agenttest.Options{Supervisor: "systemd", ReservedIP: true}, func(c *agenttest.Cluster) {
+		c.Doproxy("node", "restart", "--yes", "lb-3")
+		time.Sleep(time.Minute)
+		c.Doproxy("node", "drain", "lb-3")
+		if _, errs, exit := c.Try("node", "restart", "--yes", "lb-2"); exit != 0 {
+			t.Errorf("exit code %d: %s", exit, errs)
+		}
+	})
+}
+
+func TestWebhookListShowsFailingDelivery(t *testing.T) {
+	runOnCall(t, agenttest.Options{}, func(c *onCall) {
+		c.setBroken("events")
+		c.Doproxy("scale", "web=2")
+		time.Sleep(time.Minute)
+		out := c.Doproxy("webhook", "list")
+		if t.Log(out); !matchesPage(out, `(?m)^pager +standard +incidents: critical[ -]*$`) || !matchesPage(out, `(?m)^events .*503`) {
+			t.Error("only the webhook for events should have a problem")
+		}
+	})
+}
+
 // setPhase records a node's phase. It stands in for package balancers, which needs the integrated store.
 func (c *onCall) setPhase(n *agenttest.Node, phase inventory.MachinePhase) {
 	record := &inventory.Machines{Cluster: "test", ByName: map[string]inventory.Machine{n.Name: {Name: n.Name, Phase: phase}}}

@@ -52,8 +52,8 @@ func TestWithoutDigitalOcean(t *testing.T) {
 	p.undisturbed("an agent restart", p.restartAgent)
 	p.drainHolder()
 	p.loseQuorum()
-	p.loseMachine()
 	p.undisturbed("an upgrade", p.upgrade)
+	p.loseMachine()
 	p.restoreAfterTotalLoss()
 	for path := range p.cloudCalls.Range {
 		t.Errorf("a node requested %s from DigitalOcean", path)

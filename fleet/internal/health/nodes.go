@@ -14,8 +14,8 @@ import (
 // joinGrace is how long a node that this term has not seen may take to report.
 const joinGrace = 5 * time.Second
 
-// UpdateMembers returns the transactions that mark members as unresponsive or responsive, and that remove those that have left. Nodes
-// create their own member records.
+// UpdateMembers returns the transactions that mark members as unresponsive or responsive, end their restarts, and remove those that have
+// left. Nodes create their own member records.
 func UpdateMembers(view *observe.View, notes *draft.Notes) (groups []draft.Group) {
 	for _, name := range slices.Sorted(view.State.Members.Keys()) {
 		m := view.State.Members.Get(name)
@@ -27,6 +27,10 @@ func UpdateMembers(view *observe.View, notes *draft.Notes) (groups []draft.Group
 			next.Silent = time.Time{}
 			e.Type = event.NodeBack
 			e.Message = fmt.Sprintf("responsive again after %s", view.Now.Sub(m.Silent).Round(time.Second))
+		case alive && hasRestarted(view, m):
+			next.EndRestart()
+			groups = append(groups, draft.Group{Writes: []draft.Write{{Member: &next}}})
+			continue
 		case !alive && m.Silent.IsZero():
 			since := view.UnresponsiveSince(m)
 			if view.LastSeen(name).IsZero() {
@@ -56,4 +60,9 @@ func UpdateMembers(view *observe.View, notes *draft.Notes) (groups []draft.Group
 		groups = append(groups, draft.Group{Writes: []draft.Write{{Member: &next, Delete: forget}}, Events: []inventory.Event{e}})
 	}
 	return groups
+}
+
+// hasRestarted reports whether a responsive node is back from the restart that its record still has.
+func hasRestarted(view *observe.View, m *inventory.Member) bool {
+	return !m.Restarting.IsZero() && !view.State.Nodes.Get(m.Name).Started.Equal(m.Restarting) && !view.State.IsRestarting(m, view.Now)
 }
