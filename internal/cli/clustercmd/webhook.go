@@ -20,7 +20,7 @@ import (
 
 func webhookCommand(c *session.CLI) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "webhook", GroupID: command.GroupCluster,
+		Use: "webhook", Aliases: []string{"webhooks"}, GroupID: command.GroupCluster,
 		Short: "List and test webhook notifications",
 		Long:  "List and test the webhooks in notifications.webhooks, which receive events from the leader.",
 	}

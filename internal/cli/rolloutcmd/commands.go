@@ -25,7 +25,7 @@ func Add(c *session.CLI, root *cobra.Command) {
 
 func rolloutCommand(c *session.CLI) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "rollout", GroupID: command.GroupPools,
+		Use: "rollout", Aliases: []string{"rollouts"}, GroupID: command.GroupPools,
 		Short: "Follow and control rolling updates and canaries",
 		Long: `Changing a pool's template starts a rollout (rolling update): outdated droplets are replaced
 a few at a time while the others keep serving. See docs/deployments.md for examples.`,
