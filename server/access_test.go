@@ -567,17 +567,13 @@ func TestGuessedSecrets(t *testing.T) {
 	c.apply(pool)
 	pool.Template.UserData = "password: hunter3\n"
 	c.apply(pool)
-	waitEvent(t, r.node, "pool.applied")
+	waitEventWith(t, r.node, "pool.applied", "pool changed")
 	viewer := r.as(t, "viewer", pb.Role_ROLE_VIEWER)
 	pools, clusters := pb.NewPoolServiceClient(r.tcp), pb.NewClusterServiceClient(r.tcp)
 	got := must(pools.GetPool(viewer, &pb.GetPoolRequest{Name: "pools/web"}))
-	seen := ""
-	for deadline := time.Now().Add(10 * time.Second); !strings.Contains(seen, "template.user_data sha256:"); { // events come after the answer
-		if time.Now().After(deadline) {
-			t.Fatalf("the events do not say that user data changed: %s", seen)
-		}
-		seen = got.String() + must(clusters.ListEvents(viewer, &pb.ListEventsRequest{})).String()
-		time.Sleep(20 * time.Millisecond) // within the viewer's quota
+	seen := got.String() + must(clusters.ListEvents(viewer, &pb.ListEventsRequest{})).String()
+	if !strings.Contains(seen, "template.user_data sha256:") {
+		t.Fatalf("the events do not say that user data changed: %s", seen)
 	}
 	// What is computed without the cluster's key, as an attacker would.
 	guess := *c.pool("web")

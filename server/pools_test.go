@@ -74,19 +74,26 @@ func TestScalePool(t *testing.T) {
 
 func waitEvent(t tb, n *node, kind inventory.EventType) {
 	t.Helper()
+	waitEventWith(t, n, kind, "")
+}
+
+// waitEventWith waits for an event whose message contains a text. Events are written after the response, so one of the same type may
+// be from an earlier request.
+func waitEventWith(t tb, n *node, kind inventory.EventType, text string) {
+	t.Helper()
 	wake, cancel := n.mirror.Subscribe()
 	defer cancel()
 	late := time.After(10 * time.Second)
 	for {
 		for _, e := range n.mirror.State().Events {
-			if e.Type == kind {
+			if e.Type == kind && strings.Contains(e.Message, text) {
 				return
 			}
 		}
 		select {
 		case <-wake:
 		case <-late:
-			t.Fatalf("no event %s", kind)
+			t.Fatalf("no event %s with %q", kind, text)
 		}
 	}
 }

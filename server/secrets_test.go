@@ -65,9 +65,10 @@ func TestNoAnswerHasUserData(t *testing.T) {
 	c, r := newRemote(t)
 	pool := secretPool()
 	c.apply(pool)
+	waitEvent(t, r.node, "pool.applied")
 	pool.Template.Variants[0].UserData += "#"
 	c.apply(pool)
-	waitEvent(t, r.node, "pool.applied")
+	waitEventWith(t, r.node, "pool.applied", "pool changed")
 	callers := map[string]context.Context{"viewer": r.as(t, "viewer", pb.Role_ROLE_VIEWER), "admin": r.as(t, "admin", pb.Role_ROLE_ADMIN)}
 	isRead := regexp.MustCompile(`^(Get|List|Watch|Export|Verify)`)
 	var hashed []string
