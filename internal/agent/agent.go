@@ -263,7 +263,7 @@ func (a *agent) parts() ([]part, error) {
 		return nil, err
 	}
 	a.metrics.register(a.mirror, a.store, n.haproxy, api.StandingConditions)
-	a.health = incident.Sources{Problems: api.Problems, StoreProblem: a.storeProblem}
+	a.health = incident.Sources{Problems: api.Problems, Conditions: api.StandingConditions, StoreProblem: a.storeProblem}
 	a.bootstrap.pools = api
 	a.wireBackups(api)
 	browsers := a.newPage(api)

@@ -230,3 +230,42 @@ func TestPagesAreSilenced(t *testing.T) {
 		n.HAProxy.SetRunning(true)
 	})
 }
+
+func TestPagesDoNotResolveWhatGetsWorse(t *testing.T) {
+	// expectEscalation waits for the worse problem, repairs it, and wants the first one resolved only then.
+	expectEscalation := func(p *pages, wait time.Duration, first, worse string, repair func()) {
+		p.t.Helper()
+		resolved := first + " web: resolved"
+		if got := strings.Join(p.after(wait), "\n"); !strings.Contains(got, worse) || strings.Contains(got, resolved) {
+			p.t.Errorf("want %s, and no resolution of %s", worse, first)
+		}
+		repair()
+		if got := strings.Join(p.after(5*time.Minute), "\n"); !strings.Contains(got, resolved) {
+			p.t.Errorf("%s is not resolved after the repair", first)
+		}
+	}
+	t.Run("creates stop", func(t *testing.T) {
+		withPages(t, agenttest.Options{Cloud: dosim.Options{DropletLimit: 4}}, chatWebhook, func(p *pages) {
+			p.Doproxy("scale", "web=6", "--no-wait")
+			expectEscalation(p, time.Hour, "pool.backoff", "pool.stopped", func() {
+				p.Doproxy("scale", "web=1", "--no-wait")
+				p.Doproxy("resume", "web")
+			})
+		})
+	})
+	t.Run("the last server fails", func(t *testing.T) {
+		withPages(t, agenttest.Options{Configure: func(_ string, f *config.File) { f.Pools = nil }}, chatWebhook, func(p *pages) {
+			p.CreateServer("app-0", "app")
+			p.CreateServer("app-1", "app")
+			p.Doproxy("apply", "-f", writeFile(t, memberPool("web", "tag: app", "")))
+			haproxy := p.Nodes[0].HAProxy
+			haproxy.Cut("app-0", true)
+			p.expectAfter(3*time.Minute, "WARNING pool.degraded")
+			haproxy.CutAll(true)
+			expectEscalation(p, 5*time.Minute, "pool.degraded", "pool.down", func() {
+				haproxy.CutAll(false)
+				haproxy.Cut("app-0", false)
+			})
+		})
+	})
+}

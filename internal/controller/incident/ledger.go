@@ -105,13 +105,13 @@ func (l *Ledger) resolveAbsent(ctx context.Context) error {
 		return err
 	}
 	defer l.save()
-	problems := l.Sources.Problems()
+	conditions := l.Sources.Conditions()
 	for _, e := range due {
 		e.absentSince = time.Now()
 		switch i := slices.IndexFunc(events, e.isResolvedBy); {
 		case i >= 0 && isDelivered(st, events, events[i]):
 			l.entries = slices.DeleteFunc(l.entries, func(other *ledgerEntry) bool { return other == e })
-		case i < 0 && !slices.ContainsFunc(problems, func(c inventory.Condition) bool { return keyOf(c) == e.Incident.Condition.Key }):
+		case i < 0 && !isUnresolved(e.Incident.Condition, conditions):
 			if err := l.resolve(ctx, st, &e.Incident); err != nil {
 				return err
 			}

@@ -60,8 +60,13 @@ func keyOf(c inventory.Condition) string {
 	if kind := outages[c.Type]; kind != "" {
 		return path.Join("outage", kind, c.Pool, c.Node)
 	}
+	return path.Join(string(c.Type), subjectOf(c))
+}
+
+// subjectOf returns what a condition is about, or "" for the whole cluster.
+func subjectOf(c inventory.Condition) string {
 	p := c.Parameters
-	return path.Join(string(c.Type), c.Pool, c.Node, p[certificates.ParameterHost], p[inventory.ParameterAddress], p[webhook.ParameterWebhook])
+	return path.Join(c.Pool, c.Node, p[certificates.ParameterHost], p[inventory.ParameterAddress], p[webhook.ParameterWebhook])
 }
 
 func newIncident(st *inventory.State, key string, c inventory.Condition, since time.Time) *inventory.Incident {

@@ -2,11 +2,13 @@ package incident
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/oklog/ulid/v2"
 
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
@@ -30,6 +32,14 @@ func resolution(v control.View, i *inventory.Incident, s *sighting) (e inventory
 		return e, absence >= verdict.Expiry
 	}
 	return e, absence >= min(max(minPoolDelay, 2*s.longestPause), maxPoolDelay)
+}
+
+// isUnresolved reports whether an incident's condition is active, or may be hidden by a critical one of the same subject.
+func isUnresolved(c inventory.Condition, conditions []inventory.Condition) bool {
+	subject, isCritical := subjectOf(c), condition.SeverityOf(c.Type) == condition.Critical
+	return slices.ContainsFunc(conditions, func(o inventory.Condition) bool {
+		return keyOf(o) == c.Key || !isCritical && subject != "" && subjectOf(o) == subject && condition.SeverityOf(o.Type) == condition.Critical
+	})
 }
 
 // hadErrors reports whether a pool failed requests while its health checks passed, so that they cannot show its recovery.

@@ -3,6 +3,7 @@ package incident
 import (
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/oklog/ulid/v2"
@@ -25,6 +26,8 @@ const (
 type Sources struct {
 	// Problems returns the conditions behind the cluster's verdict.
 	Problems func() []inventory.Condition
+	// Conditions also returns those that Problems omits, because another one explains them.
+	Conditions func() []inventory.Condition
 	// StoreProblem returns why no leader can record an incident, or nil.
 	StoreProblem func() *inventory.Condition
 }
@@ -67,10 +70,10 @@ func (t *tracker) plan(v control.View) control.Plan {
 			active[keyOf(c)] = append(active[keyOf(c)], c)
 		}
 	}
-	open := map[string]bool{}
+	open, conditions := map[string]bool{}, sync.OnceValue(t.sources.Conditions)
 	for i := range v.State.Incidents.Values() {
 		open[i.Condition.Key] = true
-		plan.Groups = append(plan.Groups, t.update(v, i, active)...)
+		plan.Groups = append(plan.Groups, t.update(v, i, active, conditions)...)
 	}
 	for key := range lists.ByKey(active) {
 		if !open[key] {
@@ -91,10 +94,12 @@ func (t *tracker) observe(key string, now time.Time) *sighting {
 }
 
 // update follows an open incident, and resolves it when that is due.
-func (t *tracker) update(v control.View, i *inventory.Incident, active map[string][]inventory.Condition) []control.Group {
+func (t *tracker) update(
+	v control.View, i *inventory.Incident, active map[string][]inventory.Condition, conditions func() []inventory.Condition,
+) []control.Group {
 	key := i.Condition.Key
 	s := t.seen[key]
-	if s == nil || active[key] != nil || mayPersist(v, i.Condition, active) {
+	if s == nil || active[key] != nil || mayPersist(v, i.Condition, active) || isUnresolved(i.Condition, conditions()) {
 		s = t.observe(key, v.Now)
 	}
 	if latest := verdict.ReportOf(v.State, i.Condition.Pool).Latest(); latest != verdict.Unknown {
