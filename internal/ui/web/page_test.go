@@ -157,7 +157,7 @@ var views = []string{"/", "/pools/web", "/balancers", "/events"}
 func TestStrangers(t *testing.T) {
 	s := newSite(t)
 	for _, path := range views {
-		if w := s.do("GET", path, nil); w.Code != http.StatusUnauthorized || !strings.Contains(w.Body.String(), "doproxy page") ||
+		if w := s.do("GET", path, nil); w.Code != http.StatusUnauthorized || !strings.Contains(w.Body.String(), "doproxy ui") ||
 			strings.Contains(w.Body.String(), "203.0.113.9") {
 			t.Errorf("%s: %d\n%s", path, w.Code, w.Body)
 		}
