@@ -23,6 +23,8 @@ func PoolState(p *pb.Pool) Cell {
 		c.Tone = severityTone(problem)
 	case p.GetUnhealthy() > 0:
 		c.Tone = Bad
+	case healthy < p.GetDesired() && p.GetCreateBackoff().GetMessage() != "":
+		c.Tone = Warn
 	case healthy < p.GetDesired() || p.GetStarting()+p.GetLeaving() > 0:
 		c.Tone = Busy
 	}

@@ -1,6 +1,8 @@
 package web
 
 import (
+	"cmp"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/internal/ui/view"
@@ -23,11 +25,13 @@ type subject struct {
 	cluster
 	name string // such as "pools/web"; empty is the cluster
 	size int32  // that is wanted
+	// generation is the completed one to roll back, or 0 for that of the rollout in progress.
+	generation int64
 }
 
 // rollout returns the name of the pool's rollout, and the generation that it brings.
 func (s subject) rollout() (name string, generation int64) {
-	return s.name + "/rollout", s.pool(s.name).GetActiveRollout().GetGeneration()
+	return s.name + "/rollout", cmp.Or(s.generation, s.pool(s.name).GetActiveRollout().GetGeneration())
 }
 
 var actions = map[string]action{
@@ -54,7 +58,7 @@ var actions = map[string]action{
 	},
 	"resume": {
 		label:   "Resume %s",
-		About:   "Changes that were queued during the pause are applied now.",
+		About:   "Changes that were queued during a pause, or stopped after failures, are applied now.",
 		method:  pb.ClusterService_Resume_FullMethodName,
 		request: func(s subject) proto.Message { return &pb.ResumeRequest{Pool: s.name} },
 	},
@@ -142,7 +146,7 @@ func (c cluster) Remedies(name string) (all []offer) {
 		add(n.GetDrainTime() != nil, n.GetName(), "undrain")
 	}
 	for _, p := range c.Status.GetPools() {
-		add(p.GetPause() != nil, p.GetName(), "resume")
+		add(p.GetPause() != nil || p.GetCreateBackoff().GetStopTime() != nil, p.GetName(), "resume")
 		add(len(c.held(p.GetName())) > 0, p.GetName(), "confirm")
 		add(p.GetActiveRollout().GetPause() != nil, p.GetName(), "resume-rollout")
 	}

@@ -63,7 +63,8 @@ func (p *Page) planChange(r *http.Request, conn grpc.ClientConnInterface) (any, 
 		v.Refusal = fmt.Sprintf("%q is not a valid number of droplets: enter an integer.", v.Size)
 		return v, nil
 	}
-	request := a.request(subject{c, v.Name, int32(size)})
+	generation, _ := strconv.ParseInt(r.FormValue("generation"), 10, 64)
+	request := a.request(subject{c, v.Name, int32(size), generation})
 	set(request, "validate_only", protoreflect.ValueOfBool(true))
 	answer := newMessage(a.method, protoreflect.MethodDescriptor.Output)
 	if err := conn.Invoke(r.Context(), a.method, request, answer); err != nil {

@@ -2,6 +2,7 @@ package web_test
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -197,4 +198,32 @@ func TestRecentEventsKeepTheirCauses(t *testing.T) {
 	s.api.answers["GetStatus"] = m
 	wantText(t, s.get("/"), "exited with code 1", "none is replaced", "DigitalOcean rejected a create: web-3, web-4: droplet limit", "web-5, web-6")
 	wantNoText(t, s.get("/"), "on 1 node", "settings changed: settings changed")
+}
+
+func TestRollbackOfFailingRelease(t *testing.T) {
+	s := newContainerSite(t)
+	pool := s.api.answers["GetPool"].(*pb.Pool)
+	s.api.answers["ListGenerations"].(*pb.ListGenerationsResponse).Generations[0].Generation.Trigger = "template"
+	pool.ActiveRollout = nil
+	wantNoText(t, s.get("/pools/web"), "Roll back web")
+
+	pool.TrafficProblem = &pb.Condition{Type: "pool.errors"}
+	wantText(t, s.get("/"), "Clients of web get errors.")
+	wantText(t, s.get("/pools/web"), "Roll back web", "change/undo?name=pools/web&amp;generation=2")
+	s.api.answers["UndoRollout"] = &pb.UndoRolloutResponse{}
+	if page := s.get("/change/undo?name=pools/web&generation=2"); !regexp.MustCompile(`generation&#34;: ?&#34;2`).MatchString(page) {
+		t.Errorf("the request could undo a later deploy:\n%s", page)
+	}
+	s.api.answers["GetIdentity"].(*pb.Identity).Role = pb.Role_ROLE_VIEWER
+	wantNoText(t, s.get("/pools/web"), "Roll back web")
+}
+
+func TestRejectedCreatesAreNotStarting(t *testing.T) {
+	s := newContainerSite(t)
+	pool := s.api.answers["GetPool"].(*pb.Pool)
+	pool.Unhealthy, pool.CreateBackoff = 0, &pb.CreateBackoff{Message: "droplet limit", StopTime: timestamppb.Now()}
+	for _, path := range []string{"/", "/pools/web"} {
+		wantText(t, s.get(path), "1 pending", "Resume web")
+		wantNoText(t, s.get(path), "1 starting", "Starting: 1", `busy">2`)
+	}
 }

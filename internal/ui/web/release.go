@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"google.golang.org/grpc"
@@ -58,6 +59,19 @@ func (r *release) markUnverified(ctx context.Context, conn grpc.ClientConnInterf
 		r.Unverified, cells[state].Text, cells[state].Tone = guard.GetMessage(), "unverified", view.Warn
 	}
 	return err
+}
+
+// RollbackOffers returns the rollback of a failing pool's completed deploy. It names the generation, so that it cannot undo a later one.
+func (v poolView) RollbackOffers() []offer {
+	g := v.Release.Latest
+	if !v.IsFailing() || v.Rollout != nil || g.GetNumber() < 2 || g.GetTrigger() != string(inventory.TriggerTemplate) {
+		return nil
+	}
+	offers := v.offers(v.Name, "undo")
+	for i := range offers {
+		offers[i].Path += fmt.Sprint("&generation=", g.GetNumber())
+	}
+	return offers
 }
 
 // lastRun returns a job's latest run, or nil.

@@ -152,6 +152,14 @@ func (p *Page) card(pool *pb.Pool, span time.Duration, changes []*pb.ScalingDeci
 // Image returns the container image of the pool's latest generation, or "".
 func (c poolCard) Image() string { return view.ImageText(c.GetTemplate()) }
 
+// StartingText describes the droplets that do not serve yet. While creates fail, they may not exist.
+func (c poolCard) StartingText() string {
+	if c.GetCreateBackoff().GetMessage() != "" {
+		return view.Number(int64(c.GetStarting())) + " pending"
+	}
+	return view.Number(int64(c.GetStarting())) + " starting"
+}
+
 func (c poolCard) withSplit(splits []*pb.Split) poolCard {
 	for _, s := range splits {
 		if s.GetName() == c.GetName() {
@@ -164,8 +172,15 @@ func (c poolCard) withSplit(splits []*pb.Split) poolCard {
 // judge says in a few words how the cluster is, and in a sentence what it does.
 func judge(c cluster) verdict {
 	var serving, starting, leaving int32
+	var failing []string
 	for _, p := range c.Status.GetPools() {
-		serving, starting, leaving = serving+p.GetServing()-p.GetUnhealthy(), starting+p.GetStarting(), leaving+p.GetLeaving()
+		serving, leaving = serving+p.GetServing()-p.GetUnhealthy(), leaving+p.GetLeaving()
+		if p.GetCreateBackoff().GetMessage() == "" {
+			starting += p.GetStarting()
+		}
+		if (poolCard{Pool: p}).IsFailing() {
+			failing = append(failing, view.ID(p.GetName()))
+		}
 	}
 	balancers := 0
 	for _, n := range c.Status.GetNodes() {
@@ -184,6 +199,9 @@ func judge(c cluster) verdict {
 	}
 	if leaving > 0 {
 		v.Long += " Being removed: " + view.Number(int64(leaving)) + "."
+	}
+	if len(failing) > 0 {
+		v.Long = "Clients of " + view.Few(failing) + " get errors. " + v.Long
 	}
 	if c.Status.GetStoreError() != "" {
 		v.Long = "Pools and droplets show their last known state."
