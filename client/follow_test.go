@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"context"
 	"net"
 	"path/filepath"
 	"strings"
@@ -8,6 +9,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/doproxy/doproxy/client"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -73,3 +76,26 @@ func TestServerRestartsBeforeItIsFollowed(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// A server resets a stream at its deadline, which the client may see just before its own.
+func TestNoRetryIsAnnouncedAtTheDeadline(t *testing.T) {
+	c, err := client.Open(client.Options{Servers: []string{"unix://" + filepath.Join(t.TempDir(), "s")}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	r := client.Retry{Repeat: true, Persist: true, Notify: func(err error, _ time.Duration) { t.Errorf("a retry is announced: %v", err) }}
+	attempts := 0
+	_ = c.Try(pastDeadline{t.Context()}, r, func(_ context.Context, contact func()) error {
+		if contact(); attempts > 0 {
+			return nil
+		}
+		attempts++
+		return status.Error(codes.Canceled, "stream terminated by RST_STREAM")
+	})
+}
+
+// pastDeadline is a context whose timer has not fired yet.
+type pastDeadline struct{ context.Context }
+
+func (pastDeadline) Deadline() (time.Time, bool) { return time.Now(), true }

@@ -241,7 +241,7 @@ func (t *trial) persists(ctx context.Context, err error) bool {
 	case !t.r.Persist, left <= 0 && !isBound, isAway && !isLost:
 		return false
 	}
-	if t.r.Notify != nil {
+	if t.r.Notify != nil && (!isBound || left > t.wait) { // otherwise the deadline comes first, and may have caused err
 		t.r.Notify(err, left)
 	}
 	return true
