@@ -86,6 +86,8 @@ main() {
   if dpkg-query --search "$prefix/bin/doproxy" >/dev/null 2>&1; then
     fail "$prefix/bin/doproxy belongs to a Debian package: install the release's .deb file instead"
   fi
+  [ ! -d "$prefix/bin/doproxy" ] || fail "$prefix/bin/doproxy is a directory: remove it, or pass another --prefix"
+  command -v sha256sum >/dev/null || command -v shasum >/dev/null || fail "cannot verify the download: install sha256sum or shasum"
   umask 022
   work=$(mktemp -d)
   trap 'rm -rf "$work"' EXIT

@@ -110,3 +110,12 @@ func TestInstallScriptOnFullDisk(t *testing.T) {
 		t.Errorf("%v: it leaves\n%s", err, left)
 	}
 }
+
+func TestInstallScriptOverDirectory(t *testing.T) {
+	prefix := t.TempDir()
+	writeExecutable(t, prefix+"/bin/doproxy/notes", "")
+	out, err := exec.Command("sh", "install.sh", "--prefix", prefix, "--from", smallRelease(t, "amd64", "arm64")).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "is a directory") {
+		t.Errorf("%v\n%s", err, out)
+	}
+}

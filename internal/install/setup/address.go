@@ -25,6 +25,9 @@ func ownAddress(flag string) (netip.Addr, error) {
 	if flag == "" && len(all) == 1 {
 		return all[0], nil
 	}
-	return netip.Addr{}, refuse("choose the one at which the other load balancers reach it",
-		"--address must be one of this machine's IPv4 addresses %v, but is %q", all, flag)
+	const fix = "choose the one at which the other load balancers reach it"
+	if flag == "" {
+		return netip.Addr{}, refuse(fix, "--address is required, because this machine has the IPv4 addresses %v", all)
+	}
+	return netip.Addr{}, refuse(fix, "--address must be one of this machine's IPv4 addresses %v, but is %q", all, flag)
 }
