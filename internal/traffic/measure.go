@@ -121,7 +121,7 @@ func addMarkers(p *Period, at time.Time, before, now *inventory.State) {
 	}
 	for name, pool := range now.Pools.All() {
 		old := before.Pools.Get(name)
-		if old == nil {
+		if old == nil || !before.Listed { // the copy on disk has no generations
 			continue
 		}
 		for _, m := range []Marker{

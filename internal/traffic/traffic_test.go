@@ -131,3 +131,14 @@ func TestSumOfPools(t *testing.T) {
 		t.Errorf("%+v", sum)
 	}
 }
+
+// The copy that an agent starts with has pools, but not their generations.
+func TestNoMarkersAfterStart(t *testing.T) {
+	saved, listed, p := inventory.NewState(), inventory.NewState(), newPeriod(time.Time{})
+	saved.Pools.Set("web", &inventory.Pool{})
+	listed.Pools, listed.Listed = saved.Pools, true
+	listed.Rollouts.Set("web", &inventory.Rollout{Generation: 4})
+	if addMarkers(p, time.Time{}, saved, listed); len(p.Pools) > 0 {
+		t.Errorf("the start is marked: %+v", p.Pools)
+	}
+}
