@@ -16,16 +16,20 @@ type findingGroup struct {
 }
 
 // groupFindings folds findings of one type into the first, if they are many or share their subject, so that a wide outage does not hide
-// other problems.
+// other problems. A message that many share is a group of its own.
 func groupFindings(all []view.Finding) (groups []*findingGroup) {
 	const many = 4
 	counts, first := map[string]int{}, map[string]*findingGroup{}
 	kind := func(f view.Finding) string { return string(f.Tone) + cmp.Or(f.Type, f.Message) }
 	for _, f := range all {
 		counts[kind(f)]++
+		counts[kind(f)+" "+f.Message]++
 	}
 	for _, f := range all {
 		key := kind(f)
+		if counts[key+" "+f.Message] >= many {
+			key += " " + f.Message
+		}
 		f.Message = strings.TrimPrefix(f.Message, "pool "+view.ID(f.About)+": ") // the link names it
 		if g := first[key]; g != nil && (counts[key] >= many || f.About != "" && f.About == g.About) {
 			g.Similar = append(g.Similar, f)

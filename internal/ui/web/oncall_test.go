@@ -227,3 +227,12 @@ func TestRejectedCreatesAreNotStarting(t *testing.T) {
 		wantNoText(t, s.get(path), "1 starting", "Starting: 1", `busy">2`)
 	}
 }
+
+func TestWideOutageIsNotHiddenByAnotherCause(t *testing.T) {
+	s := newLargeSite(t, 30)
+	for _, c := range s.api.answers["GetStatus"].(*pb.GetStatusResponse).Health.Problems[1:] {
+		c.Message = "the shared server is down"
+	}
+	visible := regexp.MustCompile(`(?s)<details data-key="similar">.*?</details>`).ReplaceAllString(s.get("/"), "")
+	wantText(t, visible, "cleanup failed in pools/p170", "the shared server is down")
+}
