@@ -68,6 +68,8 @@ func encodeNtfy(req *http.Request, cluster string, _ *inventory.Webhook, e inven
 	req.Header.Set("Title", "doproxy "+cluster)
 	if e.Type == EventIncidentStarted && e.Parameters[ParameterSeverity] == "critical" {
 		req.Header.Set("Priority", "urgent")
+	} else if e.Type == EventIncidentResolved {
+		req.Header.Set("Title", "doproxy "+cluster+": resolved")
 	}
 	return []byte(clip(textOf(e), maxNtfyText)), nil
 }

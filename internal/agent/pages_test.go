@@ -269,3 +269,26 @@ func TestPagesDoNotResolveWhatGetsWorse(t *testing.T) {
 		})
 	})
 }
+
+func TestApplyWarnsOfLostPages(t *testing.T) {
+	withPages(t, agenttest.Options{}, pagerDutyWebhook, func(p *pages) {
+		apply := func(fields, want string) {
+			t.Helper()
+			out, errs, _ := p.Try("apply", "--dry-run", "-f", writeFile(t, "limits: {droplets: 8}\n"+webhookFile(fields)))
+			if got := out + errs; !strings.Contains(got, want) || want == "" && strings.Contains(got, "webhook pager") {
+				t.Errorf("%s: want %q in:\n%s", fields, want, got)
+			}
+		}
+		apply(pagerDutyWebhook+", types: [pool.down]", "add pool.errors")
+		apply(pagerDutyWebhook+", types: [pool, node.silent]", "add haproxy.down")
+		apply(pagerDutyWebhook+", types: [pool.down, pool.errors]", "")
+
+		otherKey := strings.Replace(pagerDutyWebhook, "01x", "01y", 1)
+		apply(otherKey, "")
+		p.Doproxy("scale", "web=1")
+		p.Nodes[0].HAProxy.CutAll(true)
+		p.expectAfter(time.Minute, "trigger")
+		apply(pagerDutyWebhook, "")
+		apply(otherKey, "does not get the open incidents (outage/pool/web)")
+	})
+}

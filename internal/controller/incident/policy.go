@@ -49,6 +49,11 @@ var outages = map[inventory.EventType]string{
 	fleet.EventNodeSilent: "node", inventory.EventHAProxyDown: "node",
 }
 
+// OtherForms returns the conditions that an incident which began as this one also covers.
+func OtherForms(t inventory.EventType) []inventory.EventType {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(outages)), func(o inventory.EventType) bool { return o == t || outages[o] != outages[t] })
+}
+
 // needsAction lists the incidents that webhooks with needs_action get, because no event with a fix announces them.
 var needsAction = []inventory.EventType{
 	fleet.EventNodeSilent, inventory.EventHAProxyDown, inventory.EventPoolDown, inventory.EventPoolErrors,
@@ -135,7 +140,7 @@ func startedEvent(i *inventory.Incident, id string, now time.Time) inventory.Eve
 func resolvedEvent(i *inventory.Incident, id string, now time.Time) inventory.Event {
 	e := startedEvent(i, id, now)
 	e.Type, e.Fix = webhook.EventIncidentResolved, ""
-	e.Message = fmt.Sprintf("resolved after %s: %s", max(0, now.Sub(i.Condition.Since)).Round(time.Second), e.Message)
+	e.Message = fmt.Sprintf("resolved after %s, was: %s", max(0, now.Sub(i.Condition.Since)).Round(time.Second), e.Message)
 	delete(e.Parameters, webhook.ParameterNeedsAction)
 	return e
 }

@@ -33,6 +33,7 @@ func ForSettings(st *inventory.State, next *inventory.Settings) []*pb.SettingsWa
 	w.loadBalancers(st, next.LoadBalancers)
 	w.replacement(st.Settings, next)
 	w.skippedNames(st, next)
+	w.movedWebhooks(st, next)
 	hookName := func(h inventory.Webhook) string { return h.Name }
 	w.removed("notifications.webhooks", missing(st.Settings.Webhooks(), next.Webhooks(), hookName),
 		"events are no longer sent to webhook %s")

@@ -6,12 +6,15 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/api/suggest"
+	"github.com/doproxy/doproxy/internal/controller/incident"
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/phrase"
+	"github.com/doproxy/doproxy/webhook"
 )
 
-// ForWebhooks warns of filters that match no event. They are not errors: the pool, or a version with the type, may come later.
+// ForWebhooks warns of filters that match no event, or miss some outages. They are not errors: the pool, or a version with the type, may come later.
 // applied are the names of the pools in the same request.
 func ForWebhooks(st *inventory.State, settings *pb.Settings, applied []string) (all []*pb.SettingsWarning) {
 	types, pools := condition.Types(), slices.Clone(applied)
@@ -23,21 +26,46 @@ func ForWebhooks(st *inventory.State, settings *pb.Settings, applied []string) (
 		warn := func(key, problem string) {
 			all = append(all, &pb.SettingsWarning{
 				Field:   fmt.Sprintf("notifications.webhooks[%d].%s", i, key),
-				Message: fmt.Sprintf("a filter of webhook %s matches nothing: %s", w.GetName(), problem),
+				Message: fmt.Sprintf("a filter of webhook %s %s", w.GetName(), problem),
 			})
 		}
 		for _, name := range w.GetTypes() {
 			if len(matchingTypes(types, name)) == 0 {
-				warn("types", "there is no event type "+name+suggestEventType(types, name))
+				warn("types", "matches nothing: there is no event type "+name+suggestEventType(types, name))
+			}
+			for _, other := range incident.OtherForms(inventory.EventType(name)) {
+				if w.GetIncidents() != pb.Severity_SEVERITY_UNSPECIFIED && !other.IsAmong(w.GetTypes()) {
+					warn("types", fmt.Sprintf("misses an outage that begins as %s and becomes %s, which is one incident: add %[1]s", other, name))
+				}
 			}
 		}
 		for _, name := range w.GetPools() {
 			if !slices.Contains(pools, name) {
-				warn("pools", "there is no pool "+name+suggest.Question(name, pools))
+				warn("pools", "matches nothing: there is no pool "+name+suggest.Question(name, pools))
 			}
 		}
 	}
 	return all
+}
+
+// movedWebhooks warns of a new destination while incidents are open, because it gets only their resolutions.
+func (w *warningList) movedWebhooks(st *inventory.State, next *inventory.Settings) {
+	for i, hook := range next.Webhooks() {
+		isMoved := slices.ContainsFunc(st.Settings.Webhooks(), func(old inventory.Webhook) bool {
+			return old.Name == hook.Name && (old.URL != hook.URL || old.RoutingKey != hook.RoutingKey)
+		})
+		var keys []string
+		for open := range st.Incidents.Values() {
+			if e := webhook.IncidentEvent(open, "", open.Condition.Since); isMoved && webhook.Wants(&hook, &e) {
+				keys = append(keys, open.Condition.Key)
+			}
+		}
+		if len(keys) > 0 && hook.Format != inventory.FormatAlertmanager { // that gets them again every minute
+			*w = append(*w, &pb.SettingsWarning{Field: fmt.Sprintf("notifications.webhooks[%d]", i), Message: fmt.Sprintf(
+				"the new destination of webhook %s does not get the open incidents (%s) that the old one accepted: resolve them there yourself",
+				hook.Name, phrase.ShortList(keys))})
+		}
+	}
 }
 
 func matchingTypes(types []string, filter string) []string {
