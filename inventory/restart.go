@@ -166,15 +166,17 @@ func (s *State) OtherRestarting(node string, now time.Time) *Member {
 	return nil
 }
 
-// IsLastInService says whether clients are served by this node and by no other, as far as operators want it.
+// IsLastInService says whether clients are served by this node and by no other, as far as operators want it. Another node that is cut
+// off from the droplets does not count.
 func (s *State) IsLastInService(node string) bool {
 	isLast := false
 	for n := range s.Nodes.Values() {
 		if m := s.Members.Get(n.Name); n.HAProxy == "running" && (m == nil || m.Drained.IsZero()) {
-			if n.Name != node {
+			if n.Name == node {
+				isLast = true
+			} else if !s.IsCutOff(n) {
 				return false
 			}
-			isLast = true
 		}
 	}
 	return isLast

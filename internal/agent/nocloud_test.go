@@ -176,3 +176,21 @@ func TestNoCloudDrainWaitsForHAProxy(t *testing.T) {
 		e.expect("node drain lb-2 --timeout 1m", 0, "safe to restart")
 	})
 }
+
+// A token does not end the use of keepalived on machines that are not droplets.
+func TestDrainWaitsForKeepalivedWithToken(t *testing.T) {
+	withoutToken(t, 2, setToken, func(e *existing, addresses string) {
+		e.apply(0, "", memberPool("shop", addresses, ""))
+		e.expect("node drain lb-2", 0, "keepalived")
+	})
+}
+
+func TestDrainKeepsTheOnlyNodeThatReachesServers(t *testing.T) {
+	withoutToken(t, 2, setNoCloud, func(e *existing, addresses string) {
+		e.apply(0, "", memberPool("shop", addresses, ""))
+		e.Nodes[1].HAProxy.CutAll(true)
+		time.Sleep(time.Minute)
+		e.expect("node drain lb-1", cli.ExitRefused, "only serving node")
+		e.expect("node drain lb-2", 0, "safe to restart")
+	})
+}

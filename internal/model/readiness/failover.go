@@ -13,10 +13,10 @@ const externalFailoverTime = 5 * time.Second
 // ever. node is nil if it is unresponsive.
 func ExternalFailover(m *inventory.Member, node *inventory.Node, now time.Time) (why string, next time.Time) {
 	switch moved := m.Drained.Add(externalFailoverTime); {
-	case !m.NoCloud:
+	case !m.NoCloud && m.Droplet != 0: // keepalived does not work on droplets
 	case now.Before(moved):
 		return "keepalived, if it is used, may still be moving its address", moved
-	case node != nil && node.HAProxy == "running" && node.Error != "" && len(node.RejectedItems) == 0:
+	case m.NoCloud && node != nil && node.HAProxy == "running" && node.Error != "" && len(node.RejectedItems) == 0:
 		why = "keepalived may not see the drain, because HAProxy keeps its previous configuration: " + node.Error
 	}
 	return why, next

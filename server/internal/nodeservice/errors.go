@@ -16,7 +16,7 @@ import (
 func lastNode(node string) error {
 	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonLastNode, Subject: api.NodeName(node),
 		Message: fmt.Sprintf("%s is the only serving node, so draining it would stop all traffic: "+
-			"undrain another node first (doproxy node undrain)", node),
+			"undrain another node first (doproxy node undrain), or repair one (doproxy status)", node),
 		Metadata: map[string]string{"node": node}}
 }
 
