@@ -36,7 +36,8 @@ func SplitMember(entry string) (host string, port uint16) {
 	}
 	host, digits, hasPort := strings.Cut(entry, ":")
 	n, err := strconv.ParseUint(digits, 10, 16)
-	if hasPort && (err != nil || n == 0) || !isLookedUp(strings.TrimSuffix(host, ".")) || !strings.ContainsFunc(host, unicode.IsLetter) {
+	name := strings.ReplaceAll(strings.TrimSuffix(host, "."), "_", "x") // resolvers accept underscores, and Docker's names have them
+	if hasPort && (err != nil || n == 0) || !isLookedUp(name) || !strings.ContainsFunc(host, unicode.IsLetter) {
 		return "", 0
 	}
 	return strings.ToLower(host), uint16(n)
@@ -63,17 +64,25 @@ func (b *Backend) MaySendTo(a netip.Addr) bool {
 // MemberProblem returns why a listed or resolved address cannot be a member, or "". Port 0 is the backend's.
 func (s *State) MemberProblem(b *Backend, a netip.Addr, port uint16) string {
 	port = cmp.Or(port, b.WithDefaults().Port)
-	isFrontend := port == 80 || port == 443 || port == b.TCPPort
+	isFrontend, isBound := port == 80 || port == 443 || port == b.TCPPort, false
 	for n := range s.Nodes.Values() {
 		isFrontend = isFrontend || slices.ContainsFunc(n.Binds, func(bind netip.AddrPort) bool { return bind.Port() == port })
+		isBound = isBound || n.listensOn(a, port)
 	}
 	switch {
 	case !isServerAddress(a):
 		return "is not a server's address"
-	case isFrontend && (s.LoadBalancer(0, a) != "" || slices.Contains(s.Settings.Ingress.ReservedIPs, a) || a.IsLoopback()):
+	case isBound, isFrontend && (s.LoadBalancer(0, a) != "" || slices.Contains(s.Settings.Ingress.ReservedIPs, a) || a.IsLoopback()):
 		return "is a load balancer of this cluster, so requests would loop: remove it"
 	}
 	return unless(b.MaySendTo(a), publicMemberFix)
+}
+
+// listensOn reports whether the node's HAProxy accepts connections to a port of one of its machine's addresses.
+func (n *Node) listensOn(a netip.Addr, port uint16) bool {
+	return slices.Contains(n.Addresses, a) && slices.ContainsFunc(n.Binds, func(bind netip.AddrPort) bool {
+		return bind.Port() == port && (bind.Addr() == a || bind.Addr().IsUnspecified() && bind.Addr().Is4() == a.Is4())
+	})
 }
 
 // hasOnlyIPv4 reports whether the JSON of PoolMembers.Addresses has neither host names nor IPv6 addresses.

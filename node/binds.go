@@ -7,20 +7,26 @@ import (
 	"strings"
 )
 
-// bindReport keeps inventory.Node.Binds, which is computed again only when HAProxy's binds change.
+// maxAddresses limits inventory.Node.Addresses.
+const maxAddresses = 32
+
+// bindReport keeps inventory.Node.Binds and Addresses, which are computed again only when HAProxy's binds change.
 type bindReport struct {
-	status string // haproxy.Status.Binds
-	binds  []netip.AddrPort
+	status    string // haproxy.Status.Binds
+	binds     []netip.AddrPort
+	addresses []netip.Addr
 }
 
 // update returns the binds to report. A public IPv4 address that is on no interface reaches the machine through NAT, so any IPv4 bind may
 // be the one that serves it.
-func (b *bindReport) update(status string, public netip.Addr, isLocal func(netip.Addr) bool) []netip.AddrPort {
+func (b *bindReport) update(status string, public netip.Addr, local func() []netip.Addr) []netip.AddrPort {
 	if status == b.status {
 		return b.binds
 	}
-	*b = bindReport{status: status}
-	isTranslated := public.IsValid() && !isLocal(public)
+	own := local()
+	isTranslated := public.IsValid() && !slices.Contains(own, public)
+	own = slices.DeleteFunc(own, func(a netip.Addr) bool { return !a.IsGlobalUnicast() })
+	*b = bindReport{status: status, addresses: own[:min(len(own), maxAddresses)]}
 	for text := range strings.FieldsSeq(status) {
 		bind, err := netip.ParseAddrPort(text)
 		if err != nil {
@@ -34,11 +40,13 @@ func (b *bindReport) update(status string, public netip.Addr, isLocal func(netip
 	return b.binds
 }
 
-// isLocalAddress says whether an interface of this machine has the address.
-func isLocalAddress(a netip.Addr) bool {
-	all, _ := net.InterfaceAddrs()
-	return slices.ContainsFunc(all, func(own net.Addr) bool {
-		prefix, err := netip.ParsePrefix(own.String())
-		return err == nil && prefix.Addr() == a
-	})
+// localAddresses returns the addresses of this machine's interfaces.
+func localAddresses() (all []netip.Addr) {
+	assigned, _ := net.InterfaceAddrs()
+	for _, own := range assigned {
+		if prefix, err := netip.ParsePrefix(own.String()); err == nil {
+			all = append(all, prefix.Addr())
+		}
+	}
+	return all
 }

@@ -346,7 +346,7 @@ func (r *Reporter) report(state *inventory.State, f *facts, droplets *dropletRep
 		PublicIPv4: self.PublicIPv4, PublicIPv6: self.PublicIPv6, PrivateIPv4: self.PrivateIPv4,
 		Droplet:        self.Droplet,
 		HTTP:           self.URLs,
-		Binds:          droplets.binds.update(status.Binds, self.PublicIPv4, isLocalAddress),
+		Binds:          droplets.binds.update(status.Binds, self.PublicIPv4, localAddresses),
 		Applied:        inventory.Revision(status.Applied),
 		ServersApplied: inventory.Revision(status.ServersApplied),
 		HAProxy:        string(status.State),
@@ -372,7 +372,7 @@ func (r *Reporter) report(state *inventory.State, f *facts, droplets *dropletRep
 	if seen := inventory.Revision(f.sample.Revision); droplets.servers.isDrainBetween(droplets.seen, seen) { // each change is a write
 		droplets.seen = seen
 	}
-	n.Seen = droplets.seen
+	n.Seen, n.Addresses = droplets.seen, droplets.binds.addresses
 	n.RedirectedChecks = droplets.redirects.update(state, f.sample)
 	if status.RejectedItems != "" {
 		n.RejectedItems, n.OthersApplied = strings.Fields(status.RejectedItems), inventory.Revision(status.OthersApplied)

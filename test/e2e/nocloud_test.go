@@ -135,6 +135,9 @@ func (p *premises) useFeatures() {
 		p.t.Errorf("the access rule does not apply: %v", err)
 	}
 	p.rejects(first, "doproxy apply -f tag.yml", "DigitalOcean is required")
+	p.write(first, "/root/loop.yml", fmt.Sprintf("pools: [{name: loop, members: {addresses: [%s]}, backend: {plaintext_over_internet: true}}]\n",
+		p.nodes[1].Addresses[0])) // not the address that setup was given
+	p.rejects(first, "doproxy apply -f loop.yml", "requests would loop")
 	p.undisturbed("drains of the servers", func() {
 		for _, server := range []string{"10.0.0.5", "10.0.0.6"} {
 			p.sh(first, "doproxy drain "+server)
