@@ -91,6 +91,9 @@ func TestOthersFirewallRulesStay(t *testing.T) {
 	before := w.firewall()
 	for _, network := range []string{"198.51.100.0/24", "198.51.100.128/25"} {
 		_, errs := w.must("--yes", "--nodes", "1", "--admin-from", network, w.file(`haproxy: {bind: [":80", ":1883"]}`))
+		if !strings.Contains(errs, "must include this machine's public address") {
+			t.Errorf("there is no warning of a lockout: %s", errs)
+		}
 		want, got := *before, w.firewall()
 		want.InboundRules = slices.Concat(theirs, before.InboundRules[len(theirs)+2:], []godo.InboundRule{
 			rule("22", "allow", godo.Sources{Addresses: []string{network}}),

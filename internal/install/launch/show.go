@@ -61,6 +61,10 @@ func (pl *planner) showPlan(p *plan) {
 	if len(p.keep) > 0 {
 		pl.console.Printf("%s has %s: %s.\n", pl.cluster, counted(len(p.keep), "load balancer"), strings.Join(names(p.keep), ", "))
 	}
+	if p.firewall != nil && pl.adminFrom != nil {
+		pl.console.Warnf("--admin-from must include this machine's public address, or you lose SSH and API access until you run launch " +
+			"with a network that does")
+	}
 	if len(p.otherAdmins) > 0 {
 		pl.console.Warnf("firewall rules that launch did not create still admit %s to SSH or the API", strings.Join(p.otherAdmins, ", "))
 	}
