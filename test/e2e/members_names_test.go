@@ -69,7 +69,7 @@ func TestMembersByName(t *testing.T) {
 		return
 	}
 	mountText(t, "/etc/resolv.conf", "nameserver 127.0.0.1\n")
-	mountText(t, "/etc/hosts", "127.0.0.1 localhost\n127.0.0.4 static.test\n")
+	mountText(t, "/etc/hosts", "127.0.0.1 localhost\n127.0.0.4 static_1.test\n")
 	var addresses atomic.Pointer[[]string]
 	addresses.Store(&[]string{"127.0.0.2", "127.0.0.3"})
 	dns := serveDNS(t, &addresses)
@@ -88,7 +88,7 @@ func TestMembersByName(t *testing.T) {
 	c := start(t, "--nodes", "1", "--desired", "0")
 	c.ok(0, "apply", "-f", c.file("pools.yml", `pools:
   - {name: shop, members: {addresses: [app.test]}, backend: {port: 3000, hosts: [shop.test]}}
-  - {name: cart, members: {addresses: ["[::1]:3000", "static.test:3000"]}, backend: {hosts: [cart.test], sticky_cookie: SRV}}
+  - {name: cart, members: {addresses: ["[::1]:3000", "static_1.test:3000"]}, backend: {hosts: [cart.test], sticky_cookie: SRV}}
 `))
 	awaitOutput := func(text string, isWanted bool, args ...string) {
 		eventually(t, fmt.Sprintf("%v prints %q: %t", args, text, isWanted), func() error {
@@ -102,7 +102,7 @@ func TestMembersByName(t *testing.T) {
 	awaitPool(t, shop, "127.0.0.2:3000")
 	awaitPool(t, shop, "127.0.0.3:3000")
 	awaitPool(t, cart, "127.0.0.4:3000")
-	c.ok(0, "drain", "static.test")
+	c.ok(0, "drain", "static_1.test")
 	awaitPool(t, cart, "[::1]:3000")
 
 	load := startLoad(t, shop, 20)
