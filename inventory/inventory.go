@@ -241,8 +241,8 @@ type Node struct {
 	// Binds are the addresses at which HAProxy accepts connections from other machines, according to the file that it runs. Nil is
 	// unknown, as in the reports of older agents.
 	Binds []netip.AddrPort `json:"binds,omitzero"`
-	// Addresses are those of the machine's interfaces when Binds last changed, up to 32.
-	Addresses []netip.Addr `json:"addresses,omitempty"`
+	// InterfaceIPs are the addresses of the machine's interfaces when Binds last changed, up to 32.
+	InterfaceIPs []netip.Addr `json:"interface_ips,omitempty"`
 
 	PublicIPv4  netip.Addr `json:"public_ipv4,omitzero"`
 	PublicIPv6  netip.Addr `json:"public_ipv6,omitzero"`

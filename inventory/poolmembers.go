@@ -80,7 +80,7 @@ func (s *State) MemberProblem(b *Backend, a netip.Addr, port uint16) string {
 
 // listensOn reports whether the node's HAProxy accepts connections to a port of one of its machine's addresses.
 func (n *Node) listensOn(a netip.Addr, port uint16) bool {
-	return slices.Contains(n.Addresses, a) && slices.ContainsFunc(n.Binds, func(bind netip.AddrPort) bool {
+	return slices.Contains(n.InterfaceIPs, a) && slices.ContainsFunc(n.Binds, func(bind netip.AddrPort) bool {
 		return bind.Port() == port && (bind.Addr() == a || bind.Addr().IsUnspecified() && bind.Addr().Is4() == a.Is4())
 	})
 }

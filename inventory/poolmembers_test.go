@@ -49,7 +49,7 @@ func TestMemberProblem(t *testing.T) {
 func TestMemberAtOtherAddressOfLoadBalancer(t *testing.T) {
 	st, other := NewState(), netip.MustParseAddr("10.9.0.1")
 	for bind, isLoop := range map[string]bool{"0.0.0.0:80": true, "10.9.0.1:80": true, "10.0.0.11:80": false, "0.0.0.0:8080": false} {
-		st.Nodes.Set("lb-1", &Node{Name: "lb-1", Binds: []netip.AddrPort{netip.MustParseAddrPort(bind)}, Addresses: []netip.Addr{other}})
+		st.Nodes.Set("lb-1", &Node{Name: "lb-1", Binds: []netip.AddrPort{netip.MustParseAddrPort(bind)}, InterfaceIPs: []netip.Addr{other}})
 		if got := st.MemberProblem(&Backend{}, other, 80); strings.Contains(got, "loop") != isLoop {
 			t.Errorf("with the bind %s: %q", bind, got)
 		}

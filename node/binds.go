@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// maxAddresses limits inventory.Node.Addresses.
+// maxAddresses limits inventory.Node.InterfaceIPs.
 const maxAddresses = 32
 
-// bindReport keeps inventory.Node.Binds and Addresses, which are computed again only when HAProxy's binds change.
+// bindReport keeps inventory.Node.Binds and InterfaceIPs, which are computed again only when HAProxy's binds change.
 type bindReport struct {
 	status    string // haproxy.Status.Binds
 	binds     []netip.AddrPort

@@ -372,7 +372,7 @@ func (r *Reporter) report(state *inventory.State, f *facts, droplets *dropletRep
 	if seen := inventory.Revision(f.sample.Revision); droplets.servers.isDrainBetween(droplets.seen, seen) { // each change is a write
 		droplets.seen = seen
 	}
-	n.Seen, n.Addresses = droplets.seen, droplets.binds.addresses
+	n.Seen, n.InterfaceIPs = droplets.seen, droplets.binds.addresses
 	n.RedirectedChecks = droplets.redirects.update(state, f.sample)
 	if status.RejectedItems != "" {
 		n.RejectedItems, n.OthersApplied = strings.Fields(status.RejectedItems), inventory.Revision(status.OthersApplied)

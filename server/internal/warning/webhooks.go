@@ -14,8 +14,8 @@ import (
 	"github.com/doproxy/doproxy/webhook"
 )
 
-// ForWebhooks warns of filters that match no event, or miss some outages. They are not errors: the pool, or a version with the type, may come later.
-// applied are the names of the pools in the same request.
+// ForWebhooks warns of filters that match no event, or miss some outages. They are not errors: the pool, or a version with the
+// type, may come later. applied are the names of the pools in the same request.
 func ForWebhooks(st *inventory.State, settings *pb.Settings, applied []string) (all []*pb.SettingsWarning) {
 	types, pools := condition.Types(), slices.Clone(applied)
 	for p := range st.Pools.Values() {
