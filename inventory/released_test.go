@@ -108,9 +108,14 @@ func rewritten(t *testing.T, key string, value []byte) []byte {
 		t.Fatalf("%s is of no kind", key)
 	}
 	r := reflect.New(reflect.TypeOf(recordTypes[kind]).Elem()).Interface().(Record)
-	var lost unknown
-	if err := decodeKeeping(value, r, &lost); err != nil || lost != "" || r.check() != nil {
-		t.Errorf("%s: this version does not know %s: %v, %v", key, lost, err, r.check())
+	if err := decodeStored(value, r); err != nil {
+		t.Errorf("%s cannot be read: %v", key, err)
+	}
+	if _, lost := r.header(); *lost != "" {
+		t.Errorf("%s: this version does not know %s", key, *lost)
+	}
+	if err := r.check(); err != nil {
+		t.Errorf("%s is invalid: %v", key, err)
 	}
 	if folder, name := r.place(); folder+name != key {
 		t.Errorf("%s is stored as %s", key, folder+name)
@@ -194,6 +199,7 @@ var words = map[string]string{
 	"start": "manual", "powered_off": "replace", "outliers": "eject", "health_status": "200-299", "protocol": "h2",
 	"path": "/b", "replace_prefix": "/c", "health_protocol": "h2", "header": "X-Preview: green", "cookie": "preview=green", "by_name": "name",
 	"allow": "10.1.0.0/16", "deny": "10.1.2.0/24", "to": "https://example.net/", "proxy_protocol": "v2", "same_site": "lax",
+	"except": "/b/public", "satisfy": "any", "methods": "POST", "matcher": string(NewMatcher(MatchTerm{Kind: MethodTerm, Value: "POST"})),
 	"basic_auth": "$2y$05$ywt7Xl3cPyE1dlS068SWbu8la1CWjpbt9Njhfr5xyeFYu6dzcUt5C",
 }
 
@@ -235,6 +241,7 @@ func setAll(t *testing.T, v reflect.Value, name string) {
 	case *json.RawMessage:
 		*value = json.RawMessage("{}") // of whom the record is for
 		return
+	case *AccessRule: // Its JSON has the names of its fields.
 	case encoding.TextUnmarshaler, json.Unmarshaler:
 		if v.Kind() != reflect.Int64 {
 			t.Fatalf("%s: setAll needs a value for a %s", name, v.Type())
