@@ -68,12 +68,12 @@ func checksum(v reflect.Value) (sum uint64) {
 	mix := func(a, b uint64) uint64 { return (a ^ a>>29 ^ b + 1) * 0x9e3779b97f4a7c15 }
 	switch kind := v.Kind(); {
 	case kind == reflect.Struct:
-		for _, field := range v.Fields() {
-			sum = mix(sum, checksum(field))
+		for i := range v.NumField() { //nolint:modernize // Value.Fields also describes each field, which takes longer
+			sum = mix(sum, checksum(v.Field(i)))
 		}
 	case kind == reflect.Map:
-		for key, value := range v.Seq2() {
-			sum += mix(checksum(key), checksum(value))
+		for entries := v.MapRange(); entries.Next(); {
+			sum += mix(checksum(entries.Key()), checksum(entries.Value()))
 		}
 	case kind == reflect.Pointer && !v.IsNil() && strings.Contains(v.Type().Elem().PkgPath(), "/fleet"):
 		return checksum(v.Elem())

@@ -82,7 +82,8 @@ func (n *Node) configure(change func(*config.File)) {
 		Cluster: clusterName, Node: n.Name, StateDir: dir,
 		Token: Token, DigitalOcean: config.DigitalOcean{URL: "http://" + cloudAddress},
 		Store: config.StoreEtcd, Etcd: config.Etcd{Endpoints: []string{"http://127.0.0.1:2379"}}, // it is not asked
-		HAProxy: config.HAProxy{Mode: config.Managed},
+		// The default binds depend on the sockets of this machine, which take long to read.
+		HAProxy: config.HAProxy{Mode: config.Managed, Bind: []string{"0.0.0.0:80"}},
 		Advertise: config.Advertise{
 			PublicIPv4: n.address, PrivateIPv4: n.address, Droplet: int64(n.droplet), Region: region,
 		},

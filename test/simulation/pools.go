@@ -61,7 +61,6 @@ func startPools(_ *world, random *rand.Rand) hooks {
 // configure completes a node's doproxy.yml. The pools of the first node are those that get events and checks.
 func (w *world) configure(node string, f *config.File) {
 	f.Limits = inventory.Limits{Droplets: new(firstLimit)}
-	f.HAProxy.Bind = []string{"0.0.0.0:80"} // the default depends on the sockets of this machine, which take long to read
 	if w.followsLoad {
 		f.Pools[0].Min = 1
 		f.Pools[0].Autoscaling = &inventory.Autoscaling{Mode: inventory.AutoscalingOn, RequestsPerSecond: dropletLoad}
