@@ -15,9 +15,11 @@ linters:
 
     # Length is bounded by funlen; these count the same thing in other units.
     - cyclop
-    - gocognit
     - gocyclo
     - maintidx
+
+    # `make lint-density` runs them on new lines only.
+    - gocognit
     - nestif
 
     # They prescribe where blank lines and declarations go, and gofmt is enough.
@@ -93,6 +95,8 @@ linters:
       lines: 100
       statements: -1
       ignore-comments: true
+    gocognit:
+      min-complexity: 15 # the highest that passes; the functions in internal/model/readiness have up to 10
     gocritic:
       disabled-checks:
         - ifElseChain
@@ -110,6 +114,8 @@ linters:
     lll:
       line-length: 140
       tab-width: 1
+    nestif:
+      min-complexity: 4 # the lowest that fails; three nested ifs have 3
     nolintlint:
       require-explanation: true
       require-specific: true

@@ -4,19 +4,25 @@ VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS := -s -w -X main.version=$(VERSION)
 .DEFAULT_GOAL := build
 
+GO_PROBLEM := $(if $(filter-out help clean,$(or $(MAKECMDGOALS),build)),$(shell tools/check-go $(GO)))
+$(if $(GO_PROBLEM),$(error $(GO_PROBLEM)))
+
 # One set of flags for programs, packages, tests and linters, so that each dependency is compiled once. The race detector alone needs
 # cgo, and so has everything compiled for itself. Debugging information would be stripped by the linker.
-export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS) -trimpath -gcflags=github.com/doproxy/...=-dwarf=false)
+export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath -gcflags=all=-dwarf=false)
 export CGO_ENABLED := 0
 
+# With more memory, the compiler takes a fifth less time. It is not exported, because the demo and the benchmarks would obey it.
+COMPILE = GOGC=400 $(GO)
+
 CORES := $(shell nproc)
-HALF_OF_CORES := $(shell echo $$((($(CORES) + 1) / 2)))
 # Tests of processes and stores wait most of the time, so that each core has two.
 SIDE_BY_SIDE := $(shell echo $$((2 * $(CORES))))
 
-# Tests that `make lint` has run with these flags are not run again by `make test`. golangci-lint vets.
-TEST = GOGC=400 $(GO_TEST)
-GO_TEST = RAPID_CHECKS=50 DOPROXY_PROGRAMS_REQUIRED=yes DOPROXY_BIN=$(CURDIR)/bin $(GO) test -vet=off -timeout 40m -parallel $(SIDE_BY_SIDE)
+CAN_BOOT = $(shell tools/can-boot-machines 2>/dev/null && echo yes)
+TEST_FOLDERS = DOPROXY_BIN=$(CURDIR)/bin $(addprefix TMPDIR=,$(shell tools/memory-dir))
+TEST_ENV = RAPID_CHECKS=50 DOPROXY_PROGRAMS_REQUIRED=yes $(TEST_FOLDERS)
+TEST = $(TEST_ENV) $(COMPILE) test -vet=off -timeout 40m -parallel $(SIDE_BY_SIDE)
 
 .PHONY: help
 help: ## list the targets
@@ -24,7 +30,7 @@ help: ## list the targets
 
 .PHONY: build
 build: ## bin/doproxy and bin/dosim
-	$(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/ ./cmd/doproxy ./cmd/dosim
+	$(COMPILE) build -trimpath -ldflags '$(LDFLAGS)' -o bin/ ./cmd/doproxy ./cmd/dosim
 
 .PHONY: demo
 demo: haproxy build ## a whole cluster on this machine against a simulated DigitalOcean
@@ -34,68 +40,64 @@ demo: haproxy build ## a whole cluster on this machine against a simulated Digit
 test-short: ## the quick tests, for use while editing
 	$(GO) test -short ./...
 
-# Both run every stage that they are given, even after one has failed.
-TOGETHER = @MAKEFLAGS= $(MAKE) --no-print-directory --keep-going --jobs
-IN_ORDER = @MAKEFLAGS= $(MAKE) --no-print-directory --keep-going
+# Each test declares its tier and its schedule beside its code: see CONTRIBUTING.md.
+PACKAGES = ./...
 
-# After `make test-programs`, each stage can also be run alone.
-.PHONY: test test-real-time test-bulk test-simulated test-packages test-e2e test-e2e-idle test-timed test-latency test-launched test-runbooks
-test: test-programs ## every test, on real etcd and real HAProxy
-	$(TOGETHER) test-simulated test-real-time
-test-real-time:
-	$(IN_ORDER) test-bulk test-timed test-latency test-launched test-runbooks
-test-bulk:
-	$(TOGETHER) test-packages test-e2e test-e2e-idle
+.PHONY: test
+test: test-core-programs ## the core tier: the packages' tests and a few whole clusters, on real etcd and HAProxy; PACKAGES=./haproxy selects
+	@$(TEST_ENV) bin/runtests -tier core $(PACKAGES)
 
-# These packages run in simulated time and never wait, so they get the CPU time that the others leave. A second thread would cost them
-# a sixth more.
-SIMULATED := ./fleet/... ./ingress ./internal/agent ./test/simulation
-test-simulated:
-	nice env GOMAXPROCS=1 GOGC=1000 $(GO_TEST) -timeout 70m -p $(CORES) $(SIMULATED)
+.PHONY: test-all
+test-all: test ## both tiers
+	@$(MAKE) --no-print-directory test-full
 
-OTHER_PACKAGES = $(filter-out $(shell $(GO) list ./test/e2e $(SIMULATED) $(TIMED)),$(shell $(GO) list ./...))
-test-packages:
-	@$(TEST) -p $(HALF_OF_CORES) $(OTHER_PACKAGES)
+# On a host that can boot machines, no test that needs them may skip.
+.PHONY: test-full
+test-full: test-programs ## only what test-all adds: whole machines, a browser, old releases, root and the slow tests
+	@$(TEST_ENV) DOSIM_MACHINES_REQUIRED=$(or $(CAN_BOOT),no) bin/runtests -tier full $(PACKAGES)
 
-test-e2e:
-	$(TEST) -skip '$(IDLE)|$(LATENCY)|$(LAUNCHED)|$(RUNBOOKS)' ./test/e2e
+CORE_TOOLS := etcd etcd-debian promtool alertmanager pebble pebble-challtestsrv apicheck protoc-gen-go protoc-gen-go-grpc protoc-gen-openapiv2
+FULL_TOOLS := etcdctl etcdutl docker-registry versitygw grpcurl
 
-# These mostly wait for a DNS record or a certificate to expire.
-IDLE := ^Test(Surge|RollingRestart|OldSnapshot|OlderCluster|HTTPSByItself|Entry|MigrateStore)$$
-test-e2e-idle:
-	$(TEST) -parallel 2 -run '$(IDLE)' ./test/e2e
+# The tests are compiled before the first one runs, so that the compiler takes no time from their deadlines.
+.PHONY: test-core-programs
+test-core-programs: test-core-dependencies build bin/runtests $(CORE_TOOLS:%=bin/%)
+	@echo "Compiling the tests"
+	@$(COMPILE) list -test -deps -export $(PACKAGES) >/dev/null
 
-# These have leases and health checks of a second or two, which would expire on a busy machine.
-TIMED := ./inventory/raft ./haproxy ./server ./server/internal/transport ./inventory/etcd ./inventory/raft/... ./haproxy/... ./election/...
-test-timed:
-	$(TEST) -p $(SIDE_BY_SIDE) $(TIMED)
-
-# This one compares the response times of two nodes, which other tests would disturb.
-LATENCY := ^TestStrangers$$
-test-latency:
-	$(TEST) -run '$(LATENCY)' ./test/e2e
-
-# These change launched clusters under load, and fail on a single lost request.
-LAUNCHED := ^Test(SelfReplacement|UpgradeCommand|Containers|AccessOnMachines)$$
-test-launched:
-	$(TEST) -run '$(LAUNCHED)' ./test/e2e
-
-# So does this one, on nine whole machines.
-RUNBOOKS := ^TestRunbooks$$
-test-runbooks:
-	$(TEST) -run '$(RUNBOOKS)' ./test/e2e
-
-TEST_TOOLS := etcd etcdctl etcdutl etcd-debian docker-registry promtool pebble pebble-challtestsrv versitygw grpcurl apicheck \
-  protoc-gen-go protoc-gen-go-grpc protoc-gen-openapiv2 alertmanager
 .PHONY: test-programs
 test-programs: ARCHITECTURES = $(shell $(GO) env GOARCH)
-test-programs: test-dependencies build package released $(TEST_TOOLS:%=bin/%) ## install and build every program that tests run
+test-programs: test-dependencies ## install and build everything that the tests of both tiers need
+	@$(MAKE) --no-print-directory --jobs=2 test-disks test-full-programs ARCHITECTURES='$(ARCHITECTURES)'
+
+# One after the other: concurrent go commands would compile the same packages twice.
+.PHONY: test-full-programs
+test-full-programs:
+	@MAKEFLAGS= $(MAKE) --no-print-directory ARCHITECTURES='$(ARCHITECTURES)' \
+	  test-core-programs package released bin/doproxy-later $(FULL_TOOLS:%=bin/%)
+
+.PHONY: test-disks
+test-disks:
+	@if [ -n "$(CAN_BOOT)" ]; then $(COMPILE) run ./internal/testutil/makedisks; \
+	else echo "This host cannot boot whole machines, which takes root outside a container. The tests that need them will be skipped."; fi
+
+.PHONY: test-core-dependencies
+test-core-dependencies:
+	@tools/install-missing haproxy curl git python3
 
 # The second line is for whole machines. Debian 13 is signed with keys that early point releases of Debian 12 lack.
 .PHONY: test-dependencies
-test-dependencies: haproxy
-	@tools/install-missing chromium git python3 pgrep:procps systemd-analyze:systemd openssl ssh:openssh-client ip:iproute2 \
+test-dependencies: test-core-dependencies
+	@tools/install-missing chromium pgrep:procps systemd-analyze:systemd openssl ssh:openssh-client ip:iproute2 \
 	  mmdebstrap nft:nftables systemd-nspawn:systemd-container '/usr/share/keyrings/debian-archive-trixie-*:debian-archive-keyring'
+
+bin/runtests: $(wildcard internal/testutil/runtests/*.go internal/testutil/need/*.go)
+	$(COMPILE) build -o $@ ./internal/testutil/runtests
+
+# The same code under another version, to which tests upgrade.
+.PHONY: bin/doproxy-later
+bin/doproxy-later:
+	$(COMPILE) build -ldflags '-s -w -X main.version=later' -o $@ ./cmd/doproxy
 
 .PHONY: test-no-cloud
 test-no-cloud: ARCHITECTURES = $(shell go env GOARCH)
@@ -163,11 +165,21 @@ bench-autoscale: ## the figures of the autoscaling policy, with the traces in th
 verify: lint lint-scripts vet-macos breaking race ## what a change must pass beside the tests
 
 .PHONY: lint
-lint: lint-python bin/golangci-lint bin/buf bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openapiv2 ## linters, formatting, imports, retired names, stale generated files
-	$(GO) mod tidy -diff
+lint: linters bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openapiv2 ## linters, formatting, imports, retired names, stale generated files
 	$(TEST) ./internal/testutil/docs ./proto ./internal/config
+
+# What `make lint` has beside tests of the core tier.
+.PHONY: linters
+linters: lint-python lint-density bin/golangci-lint bin/buf
+	$(GO) mod tidy -diff
 	bin/buf lint
 	bin/golangci-lint run
+
+# Functions and conditions up to this commit are exempt. golangci-lint can exempt old lines only from all linters of a run.
+DENSITY_SINCE := f54b7f77
+.PHONY: lint-density
+lint-density: bin/golangci-lint ## the complexity and nesting of new code
+	bin/golangci-lint run --enable-only gocognit,nestif --new-from-rev $(DENSITY_SINCE)
 
 # The examples' frameworks are not installed, so mypy checks only their own code.
 MYPY := mypy --cache-dir=bin/mypy-cache
@@ -187,14 +199,14 @@ lint-scripts: bin/actionlint ## actionlint on the GitHub workflows, and shellche
 	git grep -nE '^#!.*[/ ](ba)?sh$$' ':!*/testdata/*' ':!*.tmpl' | sed -n 's/:1:.*//p' | xargs shellcheck --severity=warning
 
 # No file is specific to an architecture, so one is enough. Tests run only on Linux, so an overlay hides them from vet.
-MACOS_GO = GOOS=darwin GOARCH=arm64 $(GO)
+MACOS_GO = GOOS=darwin GOARCH=arm64 $(COMPILE)
 .PHONY: vet-macos
 vet-macos: ## cross-compile and vet doproxy for macOS
 	$(MACOS_GO) build -ldflags '-s -w' -o bin/macos/ ./cmd/doproxy
 	echo "{\"Replace\": {$$(find . -name '*_test.go' -printf '"%p": ""\n' | paste -sd ,)}}" >bin/macos/overlay.json
 	$(MACOS_GO) vet -overlay bin/macos/overlay.json $$($(MACOS_GO) list -deps ./cmd/doproxy | grep '^github.com/doproxy/')
 
-# It does not rebuild bin/package, which other tests may be reading. TestAction needs a cluster, and is part of test-e2e.
+# It does not rebuild bin/package, which other tests may be reading. TestAction needs a cluster, and is in test/e2e.
 .PHONY: test-install
 test-install: ## after `make test-programs`: the install script, against that snapshot on a local server
 	$(TEST) -run InstallScript ./deploy
@@ -253,23 +265,24 @@ RACED = $$({ printf './%s\n' server inventory/etcd certificates; \
   grep -rlE '^\s*go [a-zA-Z_.]+\(|\.Go\(' --include='*.go' --exclude-dir=e2e --exclude-dir=simulation . | xargs -n1 dirname | sort -u; \
   } | grep -vxE './(haproxy|inventory/raft)')
 # Properties are those of one goroutine, and so drawn once: -short has rapid draw a fifth.
-RACE = CGO_ENABLED=1 GOGC=400 RAPID_CHECKS=5 DOPROXY_BIN=$(CURDIR)/bin $(GO) test -race -vet=off -short -timeout 20m
+RACE_ENV = CGO_ENABLED=1 RAPID_CHECKS=5 $(TEST_FOLDERS) DOSIM_MACHINES_REQUIRED=$(if $(CAN_BOOT),,no)
+RACE = $(RACE_ENV) $(COMPILE) test -race -vet=off -short -timeout 20m
 
 # The tests of haproxy take longest, and run beside the others: one for each core, or health checks would time out.
-# Of inventory/raft itself, unlike its parts, only those run that change no member's address: hashicorp/raft 1.8.0 has a data race then.
-# They run one by one and before the others, or else members would have too little time to answer one another.
+# Of inventory/raft itself, unlike its parts, only those with //test:race run. They change no member's address: hashicorp/raft 1.8.0 has
+# a data race then. They run one by one and before the others, or else members would have too little time to answer one another.
 .PHONY: race
-race: haproxy bin/etcd ## the packages that start goroutines, under the race detector
-	@command -v gcc >/dev/null || { echo "the race detector needs a C compiler: apt-get install gcc libc6-dev"; exit 1; }
+race: race-compiled haproxy bin/etcd bin/runtests ## the packages that start goroutines, under the race detector
 	$(RACE) -parallel $$(nproc) ./haproxy & haproxy=$$!; \
-	$(RACE) -parallel 1 -run '^(TestConformance|TestCloseUnderRequests|TestAnswerLost)$$' ./inventory/raft; raft=$$?; \
+	$(RACE_ENV) bin/runtests -race ./inventory/raft; raft=$$?; \
 	$(RACE) -p $(SIDE_BY_SIDE) -parallel $(SIDE_BY_SIDE) $(RACED); others=$$?; \
 	wait $$haproxy && exit $$((raft | others))
 
 # What `make race` needs is compiled, and nothing run. .ci/run does so while other tests wait.
 .PHONY: race-compiled
 race-compiled:
-	CGO_ENABLED=1 $(GO) list -race -test -deps -export $(RACED) ./haproxy ./inventory/raft >/dev/null
+	@tools/install-missing gcc /usr/include/stdlib.h:libc6-dev
+	CGO_ENABLED=1 $(COMPILE) list -race -test -deps -export $(RACED) ./haproxy ./inventory/raft >/dev/null
 
 # HAProxy is the one part that comes from the distribution, with curl, which a node's set-up uses.
 .PHONY: haproxy
@@ -338,23 +351,31 @@ bin/versitygw: PACKAGE = github.com/versity/versitygw/cmd/versitygw
 .PHONY: released
 released: $(RELEASED:%=bin/released/%/doproxy) ## bin/released: the programs of each released version, from which tests upgrade
 
-# doproxy is built last, so that an interrupted build is repeated.
-bin/released/%/doproxy:
+# A released commit never changes, so all checkouts share its programs, and `make clean` keeps them.
+RELEASE_CACHE := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/doproxy/released/$(shell uname -m)
+.PRECIOUS: $(RELEASE_CACHE)/%/doproxy
+bin/released/%/doproxy: $(RELEASE_CACHE)/%/doproxy
+	@mkdir -p bin/released && rm -rf $(@D) && ln -s $(<D) $(@D)
+
+# doproxy arrives last, so that an interrupted build is repeated.
+$(RELEASE_CACHE)/%/doproxy:
 	@git cat-file -e '$*^{commit}' || { echo "commit $* is missing, and the upgrade tests need it: git fetch --unshallow"; exit 1; }
-	source=$$(mktemp -d) && trap 'rm -rf "$$source"' EXIT && git archive $* | tar -xC "$$source" && cd "$$source" && \
-	$(GO) test -c -vet=off -trimpath -ldflags '-s -w' -o $(CURDIR)/$(@D)/raft.test ./inventory/raft && \
-	$(GO) build -trimpath -ldflags '-s -w -X main.version=$(shell cut -c-8 <<<$*)' -o $(CURDIR)/$(@D)/ ./cmd/dosim && \
-	$(GO) build -trimpath -ldflags '-s -w -X main.version=$(shell cut -c-8 <<<$*)' -o $(CURDIR)/$(@D)/ ./cmd/doproxy
+	@echo "Building release $(shell cut -c-8 <<<$*) into $(RELEASE_CACHE)"
+	@mkdir -p $(@D) && source=$$(mktemp -d $(@D)/source.XXXXXX) && trap 'rm -rf "$$source"' EXIT && \
+	git archive $* | tar -xC "$$source" && cd "$$source" && \
+	$(COMPILE) test -c -vet=off -buildvcs=false -ldflags '-s -w' -o built/raft.test ./inventory/raft && \
+	$(COMPILE) build -buildvcs=false -ldflags '-s -w -X main.version=$(shell cut -c-8 <<<$*)' -o built/ ./cmd/dosim ./cmd/doproxy && \
+	mv built/raft.test built/dosim built/doproxy $(@D)
 
 bin/protoc-gen-%: tools/protoc/go.sum
-	cd tools/protoc && $(GO) build -trimpath -ldflags '-s -w' -o ../../$@ $(PACKAGE)
+	cd tools/protoc && $(COMPILE) build -trimpath -ldflags '-s -w' -o ../../$@ $(PACKAGE)
 bin/pebble bin/pebble-challtestsrv: tools/pebble/go.sum
-	cd tools/pebble && $(GO) build -trimpath -ldflags '-s -w' -o ../../$@ $(PACKAGE)
+	cd tools/pebble && $(COMPILE) build -trimpath -ldflags '-s -w' -o ../../$@ $(PACKAGE)
 bin/etcdctl bin/etcdutl: tools/etcd/go.sum
-	cd tools/etcd && $(GO) build -trimpath -ldflags '-s -w' -o ../../$@ $(PACKAGE)
+	cd tools/etcd && $(COMPILE) build -trimpath -ldflags '-s -w' -o ../../$@ $(PACKAGE)
 bin/apicheck: tools/apidiff/main.go tools/apidiff/go.sum
-	cd tools/apidiff && $(GO) build -trimpath -ldflags '-s -w' -o ../../$@ .
+	cd tools/apidiff && $(COMPILE) build -trimpath -ldflags '-s -w' -o ../../$@ .
 bin/sbom: tools/sbom/main.go tools/sbom/go.sum
-	cd tools/sbom && $(GO) build -trimpath -ldflags '-s -w' -o ../../$@ .
+	cd tools/sbom && $(COMPILE) build -trimpath -ldflags '-s -w' -o ../../$@ .
 bin/%: tools/%/go.sum
-	cd tools/$* && $(GO) build -trimpath -ldflags '-s -w' -o ../../$@ $(PACKAGE)
+	cd tools/$* && $(COMPILE) build -trimpath -ldflags '-s -w' -o ../../$@ $(PACKAGE)

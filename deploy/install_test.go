@@ -89,6 +89,8 @@ func TestInstallScript(t *testing.T) {
 }
 
 // TestInstallScriptFromSnapshot pipes the script of `make package` to a shell, and runs what it installs.
+//
+//test:tier full (a release package)
 func TestInstallScriptFromSnapshot(t *testing.T) {
 	url := serveRelease(t, filepath.Dir(need.Built(t, "package/install.sh")))
 	const script = `curl -fsSL "$1/install.sh" | sh -s -- --from "$1" --prefix "$2" && "$2/bin/doproxy" version --client`

@@ -14,6 +14,8 @@ import (
 // TestExposure: `systemd-analyze security` finds little that the units leave open. Its
 // figures go from 0 to 100 here, which it prints as 0.0 to 10.0. HAProxy's own unit is
 // judged with doproxy's drop-in.
+//
+//test:tier full (systemd)
 func TestExposure(t *testing.T) {
 	analyze := need.Installed(t, "systemd-analyze")
 	root := t.TempDir()

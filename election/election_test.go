@@ -1,3 +1,4 @@
+//test:schedule quiet
 package election_test
 
 import (

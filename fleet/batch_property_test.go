@@ -105,6 +105,8 @@ func (w *world) UntagBatch(_ context.Context, name string) error {
 
 // TestBatchesLoseNothing deletes most droplets in batches while everything goes wrong, leaders die at each call among it.
 // In the end all is as wanted, and no tag and no batch is left.
+//
+//test:tier full (slow)
 func TestBatchesLoseNothing(t *testing.T) {
 	need.Time(t)
 	batched := 0

@@ -121,6 +121,8 @@ func (w *world) serve(seconds int) {
 
 // TestCanaryDecides lets everything go wrong while templates change: a bad one never gets beyond its canary, and comes back
 // by itself, a good one gets everywhere.
+//
+//test:tier full (slow)
 func TestCanaryDecides(t *testing.T) {
 	need.Time(t)
 	rapid.Check(t, func(t *rapid.T) {

@@ -192,6 +192,8 @@ func (w *world) votes(s *inventory.State) map[string]inventory.OutlierVote {
 
 // TestEjectionsKeepCapacity: whatever else happens, at most a tenth of a pool's droplets is ejected, and no ejection lasts once
 // the droplet answers well.
+//
+//test:tier full (slow)
 func TestEjectionsKeepCapacity(t *testing.T) {
 	need.Time(t)
 	rapid.Check(t, func(t *rapid.T) {

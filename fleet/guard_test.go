@@ -307,6 +307,8 @@ func TestUnreadableHoldsItsPoolAlone(t *testing.T) {
 // TestOldCopyRestored goes back to an earlier copy of the store at some moment,
 // while the cloud does not. From then on nobody asks for anything: nothing that
 // serves may go. In the end, once an operator confirmed, all must be as wanted.
+//
+//test:tier full (slow)
 func TestOldCopyRestored(t *testing.T) {
 	need.Time(t)
 	rapid.Check(t, func(t *rapid.T) {

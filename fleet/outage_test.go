@@ -452,6 +452,8 @@ func (w *world) waitForRegions() {
 }
 
 // TestRegionOutages lets regions have outages, and everything else go wrong.
+//
+//test:tier full (slow)
 func TestRegionOutages(t *testing.T) {
 	need.Time(t)
 	rapid.Check(t, func(t *rapid.T) {
@@ -491,6 +493,8 @@ func TestRegionOutages(t *testing.T) {
 
 // TestOutageBuysOnce has a region come and go, with leaders that die. No more droplets are created than it has, and
 // none there leaves. In the end the pool has as many droplets as it wants.
+//
+//test:tier full (slow)
 func TestOutageBuysOnce(t *testing.T) {
 	need.Time(t)
 	rapid.Check(t, func(t *rapid.T) {

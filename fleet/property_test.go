@@ -17,6 +17,8 @@ import (
 // TestStrangersComeHome lets everything go wrong for a while, and then nothing: in the end the pool must be as wanted, with no droplet
 // unknown or left over. Somebody puts droplets at the cloud that no record has, some by names that are taken, takes records away, and
 // imports.
+//
+//test:tier full (slow)
 func TestStrangersComeHome(t *testing.T) {
 	need.Time(t)
 	rapid.Check(t, func(t *rapid.T) {

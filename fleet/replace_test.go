@@ -307,6 +307,8 @@ func (w *world) checkReplacements(in Input, d Decision) {
 }
 
 // TestReplacementsKeepCapacity lets everything go wrong while templates change and applications fail.
+//
+//test:tier full (slow)
 func TestReplacementsKeepCapacity(t *testing.T) {
 	need.Time(t)
 	rapid.Check(t, func(t *rapid.T) {

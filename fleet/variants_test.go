@@ -329,6 +329,8 @@ func TestUnknownSize(t *testing.T) {
 }
 
 // TestMixedPool lets sizes sell out and come back, prices matter, and everything else go wrong.
+//
+//test:tier full (slow)
 func TestMixedPool(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newWorld(t)

@@ -8,10 +8,15 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/doproxy/doproxy/internal/testutil/need"
 )
 
 // TestRenewalOnAFullDisk: clients get the next certificate all the same, the reason is said, and HAProxy starts again with the one before.
+//
+//test:tier full (root)
 func TestRenewalOnAFullDisk(t *testing.T) {
+	need.Root(t, "mount a small disk")
 	t.Parallel()
 	r := newSecuredRig(t)
 	folder := r.managed.ConfigFile + ".https"

@@ -13,11 +13,17 @@ jobs:
     timeout-minutes: 150
     container:
       image: golang:1.26-bookworm
-      options: --init
+      # TestAgentIsNotRoot gives HAProxy's check the capabilities of its systemd unit, and Docker does not grant this one.
+      options: --init --cap-add DAC_READ_SEARCH
     steps:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0 # upgrade tests build the released commits
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/cache@v4
+        with:
+          path: ~/.cache/doproxy/released
+          key: released-${{ hashFiles('internal/testutil/released/commits.txt') }}
+          restore-keys: released-
       - run: .ci/run

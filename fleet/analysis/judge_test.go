@@ -1,3 +1,4 @@
+//test:schedule background
 package analysis_test
 
 import (
@@ -171,6 +172,8 @@ func inconclusive(n int) map[inventory.Verdict]int {
 }
 
 // TestTableOfTrials judges canaries of many kinds, and holds the table in docs/performance.md against the outcome.
+//
+//test:tier full (slow)
 func TestTableOfTrials(t *testing.T) {
 	need.Time(t)
 	policy := inventory.Canary{Duration: inventory.Duration(2 * time.Minute), MinRequests: 100, Deadline: inventory.Duration(10 * time.Minute)}

@@ -225,6 +225,8 @@ var figures = []struct {
 
 // TestAlerts has clusters fail in simulated time, and Debian's promtool say which alerts of deploy/alerts.yml fire then. What happens
 // every day fires none.
+//
+//test:tier full (slow)
 func TestAlerts(t *testing.T) {
 	if testing.Short() {
 		t.Skip("its clusters live in simulated time, and the rest is promtool")

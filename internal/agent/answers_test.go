@@ -14,6 +14,8 @@ import (
 
 // TestBadAnswers: whatever DigitalOcean, or something on the way, answers about the droplets, each of them serves on, and the status says
 // what is wrong.
+//
+//test:tier full (slow)
 func TestBadAnswers(t *testing.T) {
 	ctx := context.Background() // that of t belongs to real time
 	edit := func(set map[string]any) dosim.Fault { return dosim.Fault{Kind: dosim.FaultEdit, Set: set} }

@@ -32,6 +32,8 @@ func awaitDesired(c *agenttest.Cluster, what string, isRight func(desired int) b
 
 // TestPoolFollowsLoad: three times the load brings more droplets at once, and when it is over they go
 // after the window.
+//
+//test:tier full (slow)
 func TestPoolFollowsLoad(t *testing.T) {
 	agenttest.Run(t, followLoad("on"), func(c *agenttest.Cluster) {
 		c.SetLoad("web", 420, 0)
@@ -124,6 +126,8 @@ func TestAdvise(t *testing.T) {
 }
 
 // TestAgentAway: the HAProxy of an agent that is away serves on, with a part of the load that nobody sees.
+//
+//test:tier full (slow)
 func TestAgentAway(t *testing.T) {
 	agenttest.Run(t, followLoad("on"), func(c *agenttest.Cluster) {
 		c.SetLoad("web", 420, 0)

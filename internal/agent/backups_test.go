@@ -182,6 +182,8 @@ func TestBackupsSurviveRebuild(t *testing.T) {
 }
 
 // Every node is replaced twice: first without a bucket, then with one.
+//
+//test:tier full (slow)
 func TestReplacementKeepsAuditLogs(t *testing.T) {
 	runWithBucket(t, agenttest.Options{Launched: true, ReservedIP: true}, func(c *backupRig) {
 		for _, n := range c.Nodes {
@@ -204,6 +206,7 @@ func TestReplacementKeepsAuditLogs(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestReplacementReportsLostAuditLog(t *testing.T) {
 	runWithSecrets(t, agenttest.Options{Launched: true, ReservedIP: true}, func(c secretRig) {
 		for _, n := range c.Nodes {

@@ -63,6 +63,8 @@ func scaleInAll(t *testing.T, c *agenttest.Cluster, droplets int, meanwhile func
 
 // TestScaleInInBulk removes 298 droplets with at most 3 % of the calls that it takes to delete them one by one, which is what
 // happens when the token may not delete tags.
+//
+//test:tier full (slow)
 func TestScaleInInBulk(t *testing.T) {
 	const droplets, some = 300, 42
 	least := digitalocean.LeastScopes()
@@ -101,6 +103,8 @@ func TestScaleInInBulk(t *testing.T) {
 
 // TestLeaderDiesDuringBulkScaleIn ends the leader's agent while droplets are tagged, listed, deleted, or their tag is. The
 // next leader ends the work, deletes nothing else, and leaves no tag.
+//
+//test:tier full (slow)
 func TestLeaderDiesDuringBulkScaleIn(t *testing.T) {
 	for name, call := range map[string]dosim.CallCount{
 		"tag":    {Method: http.MethodPost, Path: "/v2/tags/{tag_id}/resources", Count: 1},

@@ -79,6 +79,8 @@ func awaitHealing(t *testing.T, c *agenttest.Cluster) {
 }
 
 // TestLostPoolTag: a droplet that loses its pool's tag is tagged once, or with backoff while DigitalOcean rejects that.
+//
+//test:tier full (slow)
 func TestLostPoolTag(t *testing.T) {
 	const tagging = "/v2/tags/{tag_id}/resources"
 	for name, test := range map[string]struct{ status, tags int }{
@@ -107,6 +109,8 @@ func TestLostPoolTag(t *testing.T) {
 
 // TestFailingDNSStarvesNothing: while DigitalOcean fails the create of every record of ten names, droplets are listed
 // and healed and the reserved IP fails over.
+//
+//test:tier full (slow)
 func TestFailingDNSStarvesNothing(t *testing.T) {
 	agenttest.Run(t, agenttest.Options{ReservedIP: true}, func(c *agenttest.Cluster) {
 		c.Doproxy("scale", "web=3")
@@ -133,6 +137,8 @@ func TestFailingDNSStarvesNothing(t *testing.T) {
 
 // TestFailingDeletesStarveNothing: deletes outrank lists and creates. Even without a backoff to speak of they get only their share, so
 // that lists continue.
+//
+//test:tier full (slow)
 func TestFailingDeletesStarveNothing(t *testing.T) {
 	agenttest.Run(t, agenttest.Options{Nodes: 1, Configure: func(_ string, file *config.File) {
 		file.Fleet.RetryMin, file.Fleet.RetryMax = time.Second, time.Second

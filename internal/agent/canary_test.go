@@ -16,6 +16,8 @@ import (
 
 // TestCanaryIsJudgedByWhatNodesCount: a template whose droplets answer with errors or slowly is taken back, and another one is
 // rolled out, by nothing but the figures that the nodes report.
+//
+//test:tier full (slow)
 func TestCanaryIsJudgedByWhatNodesCount(t *testing.T) {
 	const stable, next = "debian-12-x64", "ubuntu-24-04-x64"
 	usual := dosim.Behaviour{Slow: dosim.Duration(20 * time.Millisecond), SlowSpread: 1.5}

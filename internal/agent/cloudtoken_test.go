@@ -46,6 +46,7 @@ func awaitToken(c *agenttest.Cluster, token string) {
 	})
 }
 
+//test:tier full (slow)
 func TestRotateToken(t *testing.T) {
 	agenttest.Run(t, rotationOptions(), func(c *agenttest.Cluster) {
 		c.Doproxy("scale", "web=1")

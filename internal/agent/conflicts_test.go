@@ -21,6 +21,8 @@ func poolsWith(keys ...string) string {
 }
 
 // TestSettingsThatCannotWork checks that apply and its dry run reject them or warn of them, and are silent about similar ones that work.
+//
+//test:tier full (slow)
 func TestSettingsThatCannotWork(t *testing.T) {
 	const httpsOnly, https = "backend: {hosts: [a.example.com], https_only: true}", "ingress: {https: {}}\n"
 	const proxied = "ingress: {trusted_proxies: [10.0.0.0/8]}\n"

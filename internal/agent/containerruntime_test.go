@@ -91,6 +91,7 @@ func TestOOMKillsAreReported(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestDeletionWaitsForOneOffCommands(t *testing.T) {
 	t.Run("a deploy, until it ends", func(t *testing.T) {
 		runMigrations(t, 3, func(c migrationRig) {

@@ -21,6 +21,8 @@ func creates(t *testing.T, c *agenttest.Cluster) int {
 
 // TestRefusedCreates: those of a template that DigitalOcean refuses end, until it is changed. While the account is full they are tried later
 // and later, and succeed when there is room.
+//
+//test:tier full (slow)
 func TestRefusedCreates(t *testing.T) {
 	agenttest.Run(t, agenttest.Options{Nodes: 1, Cloud: dosim.Options{DropletLimit: 5}}, func(c *agenttest.Cluster) {
 		applyEdited(t, c, "template:", "template:\n      ssh_keys: [163420]")
@@ -51,6 +53,8 @@ func TestRefusedCreates(t *testing.T) {
 }
 
 // TestAmbiguousCreates: creates whose answer is lost, before or after they are done. Nothing is made twice, and nothing forgotten.
+//
+//test:tier full (slow)
 func TestAmbiguousCreates(t *testing.T) {
 	agenttest.Run(t, agenttest.Options{}, func(c *agenttest.Cluster) {
 		want := 0

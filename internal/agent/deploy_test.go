@@ -216,6 +216,8 @@ func TestDeployToVariants(t *testing.T) {
 }
 
 // TestDeployOfTen counts the droplets that boot together.
+//
+//test:tier full (slow)
 func TestDeployOfTen(t *testing.T) {
 	const boot = 2 * time.Minute
 	for name, test := range map[string]struct {

@@ -13,6 +13,8 @@ import (
 
 // TestRequestsEnd: a command that follows a pool ends though DigitalOcean refuses the pool's template, or that of the rollout before. It
 // succeeds if the pool gets what it wants by another template, and otherwise says what to change.
+//
+//test:tier full (slow)
 func TestRequestsEnd(t *testing.T) {
 	const goodSize, retiredSize, retiredImage = "s-1vcpu-1gb", "s-4vcpu-8gb", "ubuntu-14-04-x64"
 	ctx := context.Background() // that of t belongs to real time

@@ -23,6 +23,8 @@ func (p pipeline) reserve() (address, file string) {
 }
 
 // TestExitCodeContractForSettings is TestExitCodeContract for the ingress section.
+//
+//test:tier full (slow)
 func TestExitCodeContractForSettings(t *testing.T) {
 	const apply = "apply -f"
 	for name, run := range map[string]func(p pipeline){

@@ -72,6 +72,8 @@ func (p pipeline) behave(image string, b dosim.Behaviour) {
 
 // TestExitCodeContract checks that a waiting command exits 0 only when the cluster serves what was requested, whoever requested it and
 // however often, and that any other exit names the reason. Each case starts with two serving droplets.
+//
+//test:tier full (slow)
 func TestExitCodeContract(t *testing.T) {
 	const apply, watch, refused = "apply -f", "rollout status web --watch", "connection refused"
 	for name, run := range map[string]func(p pipeline){

@@ -11,6 +11,8 @@ import (
 )
 
 // TestRolloutContinuesAfterOneFailedBoot checks that the surge is not filled with droplets of the stable template, which are outdated.
+//
+//test:tier full (slow)
 func TestRolloutContinuesAfterOneFailedBoot(t *testing.T) {
 	agenttest.Run(t, agenttest.Options{Nodes: 1}, func(c *agenttest.Cluster) {
 		c.Doproxy("scale", "web=4")

@@ -11,6 +11,7 @@ import (
 
 var crashingImage = dosim.ContainerBehaviour{ExitCode: 2, Log: "booting\x1b\a\u202e\nKeyError: DATABASE_URL"}
 
+//test:tier full (slow)
 func TestFailedBootExplainsItself(t *testing.T) {
 	for name, tt := range map[string]struct {
 		behaviour dosim.Behaviour
@@ -57,6 +58,8 @@ func TestFailedBootExplainsItself(t *testing.T) {
 }
 
 // TestRestartsStopRollout crashes serving containers too briefly for their health checks to fail.
+//
+//test:tier full (slow)
 func TestRestartsStopRollout(t *testing.T) {
 	for keys, exit := range map[string]int{"": cli.ExitRefused, "rollout: {canary: {}}": cli.ExitStale} {
 		runMigrations(t, 1, func(c migrationRig) {
@@ -74,6 +77,7 @@ func TestRestartsStopRollout(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestBackupWarnsOfFailedRelease(t *testing.T) {
 	for _, b := range []dosim.ContainerBehaviour{crashingImage, brokenMigration} {
 		runMigrations(t, 1, func(c migrationRig) {

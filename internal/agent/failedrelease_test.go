@@ -81,6 +81,7 @@ func (c releaseRig) hasCondition(kind inventory.EventType) bool {
 	return slices.ContainsFunc(c.Conditions(), func(c inventory.Condition) bool { return c.Type == kind })
 }
 
+//test:tier full (slow)
 func TestReleaseDiesLate(t *testing.T) {
 	for name, test := range map[string]struct {
 		size     int
@@ -179,6 +180,7 @@ func TestReleaseDiesAfterRollout(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestReleaseRollsBackItsNumbers(t *testing.T) {
 	const autoscaled = "min: 1, max: 20, autoscaling: {mode: on, target_utilization: 1, stabilization_window: 10s, requests_per_second: "
 	for name, test := range map[string]struct{ before, after string }{
@@ -213,6 +215,8 @@ func TestReleaseRollsBackItsNumbers(t *testing.T) {
 }
 
 // TestReleaseKeepsCapacity replaces six droplets with three that count double, and rolls that back.
+//
+//test:tier full (slow)
 func TestReleaseKeepsCapacity(t *testing.T) {
 	for _, surge := range []string{"1", "25%", "100%"} {
 		t.Run(surge, func(t *testing.T) {
@@ -269,6 +273,7 @@ func TestReleaseKeepsSizeAfterDelete(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestReleaseOnPoolAtZero(t *testing.T) {
 	for broken, working := range map[string]string{nextImage: formerImage, formerImage: nextImage, "neither": nextImage} {
 		t.Run(broken+" is broken", func(t *testing.T) {
@@ -295,6 +300,7 @@ func TestReleaseOnPoolAtZero(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestReleaseOnPoolAtZeroHasCanary(t *testing.T) {
 	for name, test := range map[string]struct {
 		prepare func(releaseRig)
@@ -331,6 +337,7 @@ func TestReleaseOnPoolAtZeroHasCanary(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestReleaseAfterImageWasDeleted(t *testing.T) {
 	grow := func(c releaseRig) { c.Doproxy("scale", "web=4", "--no-wait") }
 	first := func(c releaseRig) int { return int(c.State().Droplets.Get("web-0").ID) }

@@ -16,6 +16,8 @@ import (
 
 // TestHAProxyMetrics: the agent adds what HAProxy counts to its metrics, without the figures of each server. Without an HAProxy there
 // is nothing to add, which is no error.
+//
+//test:schedule normal (real HAProxy)
 func TestHAProxyMetrics(t *testing.T) {
 	if found := haproxyMetricNames(t, freeport.Address(t)); len(found) != 0 {
 		t.Errorf("without HAProxy there are the metrics %v", found)

@@ -80,6 +80,8 @@ func TestReloadDuringHealing(t *testing.T) {
 
 // TestDeadDropletsAreNoCapacity: when all droplets of a pool are down, new ones that work prove that it is not the application, and the
 // others are replaced.
+//
+//test:tier full (slow)
 func TestDeadDropletsAreNoCapacity(t *testing.T) {
 	agenttest.Run(t, agenttest.Options{}, func(c *agenttest.Cluster) {
 		c.Doproxy("create", "-n", "4")
@@ -103,6 +105,8 @@ func TestDeadDropletsAreNoCapacity(t *testing.T) {
 
 // TestFlappingDropletIsReplaced: a droplet that comes up for a moment and goes down again is replaced like one that is down for long. If most
 // of the pool do that, it is the application.
+//
+//test:tier full (slow)
 func TestFlappingDropletIsReplaced(t *testing.T) {
 	agenttest.Run(t, agenttest.Options{}, func(c *agenttest.Cluster) {
 		c.Doproxy("create", "-n", "4")

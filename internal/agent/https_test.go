@@ -36,6 +36,8 @@ func (silentJournal) Record(inventory.Event) {}
 
 // TestHTTPSFromAuthorityToClient: the leader's controller, an authority, and a node with a real HAProxy. The authority is answered by HAProxy,
 // which shows its certificate, and then sends clients to HTTPS.
+//
+//test:schedule normal (real HAProxy)
 func TestHTTPSFromAuthorityToClient(t *testing.T) {
 	need.Installed(t, "haproxy")
 	dir, err := os.MkdirTemp("", "dp") // short, for the Unix sockets

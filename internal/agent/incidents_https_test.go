@@ -35,6 +35,7 @@ func (c *onCall) expectReceived(path, want string) {
 	})
 }
 
+//test:tier full (slow)
 func TestIncidentOfFailedRenewal(t *testing.T) {
 	for condition, fault := range map[string]struct {
 		step string

@@ -270,6 +270,7 @@ func TestReplacedNodePagesOnce(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestIncidentOfLostQuorum(t *testing.T) {
 	runOnCall(t, agenttest.Options{Nodes: 5}, func(c *onCall) {
 		restart := func(nodes ...*agenttest.Node) {
@@ -329,6 +330,7 @@ func TestIncidentOfLostQuorum(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestIncidentsIgnoreRoutineWork(t *testing.T) {
 	options := agenttest.Options{ReservedIP: true, Configure: func(_ string, f *config.File) { f.Pools[0].Max = 600 }}
 	options.Cloud.DropletLimit = 1000

@@ -143,6 +143,7 @@ func TestJobsSurviveLeaderChanges(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestJobsRunOnServingRelease(t *testing.T) {
 	runJobs(t, 1, everyMinute, "rollout: {canary: {duration: 20m}}", func(c jobRig) {
 		wantImage := func(image string) {
@@ -168,6 +169,7 @@ func TestJobsRunOnServingRelease(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestJobsDelayDeletion(t *testing.T) {
 	for name, tt := range map[string]struct{ pool, command string }{
 		"kept":     {"rollout: {keep_previous: 1m}", "deploy shop shop:v2"},
@@ -187,6 +189,7 @@ func TestJobsDelayDeletion(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestJobsLoseTheirDroplet(t *testing.T) {
 	for name, interrupt := range map[string]func(jobRig, int){
 		"deleted": func(c jobRig, id int) { c.check(c.DeleteDroplet(id)) },
@@ -237,6 +240,8 @@ func TestJobsAfterOutageAndAtZero(t *testing.T) {
 }
 
 // TestJobsAfterRecovery makes the store forget a run that lasts beyond the next due time.
+//
+//test:tier full (slow)
 func TestJobsAfterRecovery(t *testing.T) {
 	for _, name := range []string{"snapshot", "snapshot without the droplet", "rebuild"} {
 		t.Run(name, func(t *testing.T) {

@@ -77,6 +77,7 @@ func (c keptRig) undo(within time.Duration, want ...string) {
 	}
 }
 
+//test:tier full (slow)
 func TestUndoRestoresKeptDroplets(t *testing.T) {
 	for name, test := range map[string]struct {
 		v1   dosim.ContainerBehaviour
@@ -159,6 +160,7 @@ func TestKeptDropletsAreHiddenAndExpire(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestKeptDropletsYield(t *testing.T) {
 	limit := func(c keptRig, limits string) { c.Doproxy("apply", "-f", writeFile(c.t, "limits: {"+limits+"}")) }
 	const grown = "(web-1) web-2 web-3 web-4"
@@ -202,6 +204,7 @@ func TestKeptDropletsYield(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestContainersStopBeforeDeletion(t *testing.T) {
 	for name, test := range map[string]struct {
 		v1    dosim.ContainerBehaviour
@@ -243,6 +246,8 @@ func TestUndoRestoresWorkers(t *testing.T) {
 }
 
 // Without a container, kept droplets still pass health checks.
+//
+//test:tier full (slow)
 func TestKeptDropletsAreNotAdopted(t *testing.T) {
 	for _, loss := range []string{"nothing", "records", "store", "disks"} {
 		t.Run(loss, func(t *testing.T) {

@@ -36,6 +36,8 @@ func awaitStatus(c *agenttest.Cluster, words string) {
 
 // TestLimits: what the operator set is not exceeded, also by the next leader. The status says which limit holds work up, and a dry run
 // says so beforehand, with the cost.
+//
+//test:tier full (slow)
 func TestLimits(t *testing.T) {
 	agenttest.Run(t, agenttest.Options{}, func(c *agenttest.Cluster) {
 		limit := func(text string) { t.Helper(); c.Doproxy("apply", "-f", writeFile(t, "limits: "+text+"\n")) }

@@ -45,6 +45,7 @@ func (c migrationRig) wantCreated(pool string, want int64) {
 	}
 }
 
+//test:tier full (slow)
 func TestLinkedPoolsShareReleases(t *testing.T) {
 	runMigrations(t, 2, func(c migrationRig) {
 		file := c.groupFile("v1", linkedWorker)
@@ -84,6 +85,7 @@ func TestLinkedPoolsShareReleases(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestLinkedPoolsRollBackTogether(t *testing.T) {
 	crashes := dosim.Behaviour{Container: dosim.ContainerBehaviour{ExitCode: 1, Log: "no such queue"}}
 	for name, tt := range map[string]struct {
@@ -110,6 +112,7 @@ func TestLinkedPoolsRollBackTogether(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestLinkRules(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		worker := func(name, container string) string {
@@ -142,6 +145,7 @@ func TestLinkRules(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestLinkedPoolsSurviveRecovery(t *testing.T) {
 	agenttest.Run(t, bareNode, func(cluster *agenttest.Cluster) {
 		c, disaster := migrationRig{cluster, t}, secretRig{cluster, t}
@@ -158,6 +162,7 @@ func TestLinkedPoolsSurviveRecovery(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestUnlinkedWorkerWaitsForMigration(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		apply := func(version string) string {
@@ -173,6 +178,7 @@ func TestUnlinkedWorkerWaitsForMigration(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestStaleFileKeepsRotatedSecret(t *testing.T) {
 	runWithSecrets(t, agenttest.Options{Nodes: 1}, func(c secretRig) {
 		c.createPool()
@@ -215,6 +221,7 @@ func TestRejectedReleaseStaysAway(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestSingletonWorkerNeverOverlaps(t *testing.T) {
 	for _, most := range []string{"1", "5"} {
 		runMigrations(t, 1, func(c migrationRig) {

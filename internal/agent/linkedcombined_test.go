@@ -42,6 +42,7 @@ func TestLinkedPoolDropsCommandOfFailedRelease(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestLongJobDelaysNoOtherReplacement(t *testing.T) {
 	for name, pool := range map[string]string{
 		"surge":      "desired: 3, max: 9, rollout: {keep_previous: 0s, max_surge: 1}",

@@ -97,6 +97,8 @@ func TestDeletedSettings(t *testing.T) {
 
 // TestDisruptiveApply: a file that takes something away is accepted. The dry run and the result name the consequence, and a terminal
 // asks first.
+//
+//test:tier full (slow)
 func TestDisruptiveApply(t *testing.T) {
 	const pool = "name: api\nmax: 8\ntemplate: {region: nyc3, size: s-1vcpu-1gb, image: debian-13-x64%s}\nbackend: {port: 8080, %s}\n%s\n"
 	const hosts, scaling = "hosts: [api.test]", "autoscaling: {mode: on, requests_per_second: 10}"

@@ -9,6 +9,8 @@ import (
 
 // TestApplyManyPools: the calls of an apply do not grow with its pools. Simulated time stands still during a command, so one call per
 // pool would exhaust the request quota.
+//
+//test:tier full (slow)
 func TestApplyManyPools(t *testing.T) {
 	withMembers(t, 2, func(e *existing) {
 		pools := make([]string, 130)

@@ -39,6 +39,7 @@ func (e *existing) list(exit int, want, entries string) {
 	e.apply(exit, want, memberPool("shop", "addresses: ["+entries+"]", ""))
 }
 
+//test:tier full (slow)
 func TestMembersFollowTheirName(t *testing.T) {
 	withMembers(t, 3, func(e *existing) {
 		a, b, c := e.servers[0].Address, e.servers[1].Address, e.servers[2].Address

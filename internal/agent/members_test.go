@@ -115,6 +115,7 @@ func (e *existing) setTag(id int, isSet bool) {
 	e.check(err)
 }
 
+//test:tier full (slow)
 func TestMembersDrain(t *testing.T) {
 	withMembers(t, 2, func(e *existing) {
 		a, b := e.servers[0], e.servers[1]
@@ -179,6 +180,7 @@ func TestMembersUndrainNeedsFreshChecks(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestMembersDrainWaits(t *testing.T) {
 	withMembers(t, 2, func(e *existing) {
 		e.Nodes[2].HAProxy.RefuseChanges(os.ErrInvalid)
@@ -197,6 +199,7 @@ func TestMembersDrainWaits(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestMembersFollowTheirTag(t *testing.T) {
 	withMembers(t, 2, func(e *existing) {
 		clients := e.StartClients("shop")
@@ -242,6 +245,7 @@ func TestMembersFollowTheirTag(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestMembersAreEjectedAndShown(t *testing.T) {
 	withMembers(t, 5, func(e *existing) {
 		defer e.StartClients("shop").Stop()
@@ -283,6 +287,7 @@ func TestMembersAreEjectedAndShown(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestMembersRejectedRequests(t *testing.T) {
 	withMembers(t, 2, func(e *existing) {
 		for _, command := range []string{"scale shop=3", "create", "rollout restart shop", "rollout undo shop", "deploy shop app.test/shop:2"} {
@@ -313,6 +318,7 @@ func TestMembersRejectedRequests(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestMembersSurviveTheStore(t *testing.T) {
 	withMembers(t, 2, func(e *existing) {
 		clients, backup := e.StartClients("shop"), e.file(e.Doproxy("backup"))
@@ -339,6 +345,7 @@ func TestMembersSurviveTheStore(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestMembersMigrateToDroplets(t *testing.T) {
 	withMembers(t, 2, func(e *existing) {
 		managed := func(backend string) string {

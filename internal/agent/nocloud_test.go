@@ -51,6 +51,7 @@ func (e *existing) applyText(exit int, want, text string) {
 	e.expect("apply -f "+file, exit, want)
 }
 
+//test:tier full (slow)
 func TestNoCloudRunsHealthy(t *testing.T) {
 	withoutToken(t, 3, setNoCloud, func(e *existing, addresses string) {
 		e.apply(0, "2 of 2 members serving", memberPool("shop", addresses, ""))

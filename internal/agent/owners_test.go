@@ -6,14 +6,15 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/doproxy/doproxy/internal/testutil/need"
 	"github.com/doproxy/doproxy/inventory"
 )
 
 // TestOwners: files that root writes for another user belong to that user afterwards, and root's own files stay root's.
+//
+//test:tier full (root)
 func TestOwners(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root can write another user's files")
-	}
+	need.Root(t, "write another user's files")
 	const user = 4711
 	dir, outside := t.TempDir(), t.TempDir()
 	check := func(err error) {

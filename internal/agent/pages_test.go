@@ -63,6 +63,7 @@ func (p *pages) expectAfter(d time.Duration, patterns ...string) {
 
 func matchesPage(page, pattern string) bool { return regexp.MustCompile(pattern).MatchString(page) }
 
+//test:tier full (slow)
 func TestPagesNameTheCause(t *testing.T) {
 	failRequests := func(p *pages) {
 		if err := p.Cloud.SetBehaviour(p.Context(), dosim.Selector{UserData: "shop:v2"}, dosim.Behaviour{ErrorRate: 1}); err != nil {
@@ -231,6 +232,7 @@ func TestPagesAreSilenced(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestPagesDoNotResolveWhatGetsWorse(t *testing.T) {
 	// expectEscalation waits for the worse problem, repairs it, and wants the first one resolved only then.
 	expectEscalation := func(p *pages, wait time.Duration, first, worse string, repair func()) {

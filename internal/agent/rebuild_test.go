@@ -8,6 +8,7 @@ import (
 	"github.com/doproxy/doproxy/test/agenttest"
 )
 
+//test:tier full (slow)
 func TestRebuildResolvesIncidentsAndRollsOut(t *testing.T) {
 	runOnCall(t, agenttest.Options{}, func(c *onCall) {
 		c.Nodes[2].Crash()

@@ -66,6 +66,7 @@ func (n stoppedNode) recover(t *testing.T, args ...string) (exit int, out, errs 
 	return exit, stdout.String(), stderr.String()
 }
 
+//test:tier full (slow)
 func TestRecoverCommand(t *testing.T) {
 	lb1, lb2 := newStoppedNode(t, "lb-1"), newStoppedNode(t, "lb-2")
 	first := lb1.open(t)

@@ -134,6 +134,7 @@ func (c migrationRig) asCI() string {
 	return " --token-file " + token
 }
 
+//test:tier full (slow)
 func TestReleaseCommandRunsOncePerRelease(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		c.startV2("", slowMigration)
@@ -158,6 +159,7 @@ func TestReleaseCommandRunsOncePerRelease(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestFailedReleaseCommand(t *testing.T) {
 	for name, keys := range map[string]string{"rolling": "", "canary": "rollout: {canary: {}}"} {
 		t.Run(name, func(t *testing.T) {
@@ -216,6 +218,7 @@ func TestRollbackNeverRunsReleaseCommand(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestUnknownReleaseOutcome(t *testing.T) {
 	for name, tt := range map[string]struct {
 		interrupt func(c migrationRig, run dosim.ReleaseRun)
@@ -278,6 +281,7 @@ func TestReleaseCommandSurvivesLeaderChanges(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestReleaseCommandIsNotInterrupted(t *testing.T) {
 	for command, more := range map[string][]string{
 		"deploy shop shop:v3": {"v3 succeeded"}, "rollout undo shop": nil, "rollout restart shop": nil, "scale shop=0": nil,
@@ -307,6 +311,7 @@ func TestQueuedReleaseStopsAfterUnknownOutcome(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestReleaseCommandOutlastsDeadlines(t *testing.T) {
 	for name, keys := range map[string]string{"rolling": "healthy_deadline: 90s", "canary": "canary: {duration: 10s, deadline: 1m}"} {
 		t.Run(name, func(t *testing.T) {
@@ -328,6 +333,7 @@ func TestReleaseCommandOutlastsDeadlines(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestReleaseCommandWaitsForPause(t *testing.T) {
 	for _, form := range []string{"%s", "%s shop", "rollout %s shop"} {
 		t.Run(fmt.Sprintf(form, "pause"), func(t *testing.T) {
@@ -345,6 +351,7 @@ func TestReleaseCommandWaitsForPause(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestFirstReleaseAndEmptyPool(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		c.SetContainer("shop:v1", brokenMigration)
@@ -367,6 +374,8 @@ func TestFirstReleaseAndEmptyPool(t *testing.T) {
 }
 
 // TestReleaseCommandAfterSnapshot restores a snapshot in which the command has not started yet.
+//
+//test:tier full (slow)
 func TestReleaseCommandAfterSnapshot(t *testing.T) {
 	for name, tt := range map[string]struct {
 		behaviour dosim.ContainerBehaviour
@@ -430,6 +439,7 @@ func TestReleaseCommandAfterRebuild(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestReleaseCommandAfterBackup(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		c.Doproxy("apply", "-f", c.file("v1", "desired: 1"))

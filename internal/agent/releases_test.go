@@ -44,6 +44,8 @@ func awaitImages(c *agenttest.Cluster, image string, count int) {
 }
 
 // TestStableGrowth: what a pool needs is of the template that works, until the next one has proved itself.
+//
+//test:tier full (slow)
 func TestStableGrowth(t *testing.T) {
 	ctx := context.Background() // that of t belongs to real time
 	for name, test := range map[string]struct {
@@ -127,6 +129,8 @@ func TestStableGrowth(t *testing.T) {
 
 // TestReleaseOnAnotherPort: a release whose application answers on another port and at another health path is rolled out and taken back
 // without a failed request.
+//
+//test:tier full (slow)
 func TestReleaseOnAnotherPort(t *testing.T) {
 	agenttest.Run(t, agenttest.Options{}, func(c *agenttest.Cluster) {
 		behaviour := dosim.Behaviour{Port: 8081, HealthPath: "/ready"}

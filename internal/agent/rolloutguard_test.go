@@ -75,6 +75,7 @@ func (c guardRig) wantOnlyOld() {
 	}
 }
 
+//test:tier full (slow)
 func TestGuardRejectsFailingRelease(t *testing.T) {
 	const busy, checksHome = 50 * time.Millisecond, "backend: {hosts: [shop.test]}"
 	for name, test := range map[string]struct {
@@ -156,6 +157,7 @@ func TestGuardPausesFailingRestart(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestGuardDoesNotSlowGoodRelease(t *testing.T) {
 	for _, every := range []time.Duration{0, 100 * time.Millisecond} {
 		took := map[string]time.Duration{}
@@ -211,6 +213,7 @@ func TestGuardReportsUnverifiedRelease(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestGuardRespectsOperator(t *testing.T) {
 	runGuarded(t, "min: 2, rollout: {guard: none}, "+checksHealth, func(c guardRig) {
 		c.script("shop:v2", failsAll)

@@ -12,6 +12,8 @@ import (
 )
 
 // TestFlappingPool: a pool that is scaled out and in again and again hardly has droplets created.
+//
+//test:tier full (slow)
 func TestFlappingPool(t *testing.T) {
 	agenttest.Run(t, agenttest.Options{}, func(c *agenttest.Cluster) {
 		c.Doproxy("create", "-n", "4")

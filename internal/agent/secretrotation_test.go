@@ -17,6 +17,7 @@ func (c secretRig) keyOf(name string) string {
 	return id
 }
 
+//test:tier full (slow)
 func TestRotateSecretKey(t *testing.T) {
 	var leakedBackup, laterBackup, current string
 	runWithSecrets(t, agenttest.Options{Nodes: 2}, func(c secretRig) {
@@ -75,6 +76,7 @@ func TestRotateSecretKey(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestRestoreManySecretKeys(t *testing.T) {
 	var backup string
 	runWithSecrets(t, agenttest.Options{Nodes: 1}, func(c secretRig) {

@@ -108,6 +108,7 @@ func (c secretRig) restartWithout(prefixes ...string) {
 	c.Leader()
 }
 
+//test:tier full (slow)
 func TestSecretsBelongToReleases(t *testing.T) {
 	runWithSecrets(t, agenttest.Options{Nodes: 2}, func(c secretRig) {
 		c.expect(0, "", "", "apply --dry-run -f "+c.poolFile("registry: {username: ci, password: hunter0}"))
@@ -192,6 +193,7 @@ func TestInvalidSecrets(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestSecretKeyRecovery(t *testing.T) {
 	var backup string
 	o := rotationOptions()

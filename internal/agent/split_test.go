@@ -25,6 +25,7 @@ const blueGreen = `pools:
     backend: {port: 8080, health_path: /health, target_only: true}
 `
 
+//test:tier full (slow)
 func TestTrafficShift(t *testing.T) {
 	agenttest.Run(t, agenttest.Options{}, func(c *agenttest.Cluster) {
 		expect := func(command string, succeeds bool, want string) {
@@ -95,6 +96,7 @@ func TestTrafficShift(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestSplitSurvivesRestore(t *testing.T) {
 	var backup string
 	runOnCall(t, agenttest.Options{Nodes: 1}, func(c *onCall) {

@@ -145,6 +145,8 @@ func TestStagedBackendIsBad(t *testing.T) {
 
 // TestFirstNodeLeaves: the change is neither lost nor stuck when the node that has it first dies or is drained, and neither
 // when the leader dies.
+//
+//test:tier full (slow)
 func TestFirstNodeLeaves(t *testing.T) {
 	for name, leave := range map[string]func(c *agenttest.Cluster, first *agenttest.Node){
 		"it is powered off": func(_ *agenttest.Cluster, first *agenttest.Node) { first.PowerOff() },

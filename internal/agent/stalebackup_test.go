@@ -51,6 +51,7 @@ func (c secretRig) plainPool(name, backend, userData string) string {
 		"template: {region: nyc3, size: s-1vcpu-1gb, image: debian-12-x64, user_data: '#!/bin/"+userData+"'}\n")
 }
 
+//test:tier full (slow)
 func TestStaleBackupLacksPoolAndTemplate(t *testing.T) {
 	runWithSecrets(t, bareNode, func(c secretRig) {
 		c.Doproxy("apply", "-f", c.plainPool("web", "", "v1"))
@@ -77,6 +78,7 @@ func TestStaleBackupLacksPoolAndTemplate(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestStaleBackupLacksDeployAndSecret(t *testing.T) {
 	runWithSecrets(t, bareNode, func(c secretRig) {
 		c.createPool()
@@ -118,6 +120,7 @@ func TestRestoreWithoutSecretsNamesRemedy(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestReleaseTags(t *testing.T) {
 	runWithSecrets(t, bareNode, func(c secretRig) {
 		c.Doproxy("apply", "-f", c.plainPool("web", "", "v1"))
@@ -160,6 +163,7 @@ func (c secretRig) checkUserData(version string) {
 	}
 }
 
+//test:tier full (slow)
 func TestRolloutReplacesRecoveredDroplets(t *testing.T) {
 	runWithSecrets(t, bareNode, func(c secretRig) {
 		c.recoverStale()
@@ -188,6 +192,7 @@ func TestRolloutReplacesRecoveredDroplets(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestHealingRevertsNoReleaseSilently(t *testing.T) {
 	runWithSecrets(t, bareNode, func(c secretRig) {
 		c.recoverStale()

@@ -93,6 +93,7 @@ func TestTrafficHistorySurvivesRestarts(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestLogs(t *testing.T) {
 	agenttest.Run(t, agenttest.Options{}, func(c *agenttest.Cluster) {
 		c.Doproxy("create", "-n", "2")

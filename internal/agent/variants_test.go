@@ -56,6 +56,8 @@ func replaceLeader(c *agenttest.Cluster) {
 
 // TestMixedPool: a pool of three variants grows and shrinks, its large size is sold out and back, what was made meanwhile is rebalanced,
 // and one of its two regions is lost and back. The leader crashes in the middle of each, and clients notice the lost region alone.
+//
+//test:tier full (slow)
 func TestMixedPool(t *testing.T) {
 	ctx := context.Background() // that of t belongs to real time
 	agenttest.Run(t, agenttest.Options{}, func(c *agenttest.Cluster) {
@@ -117,6 +119,8 @@ func TestMixedPool(t *testing.T) {
 
 // TestMixedPoolFollowsItsLoad: while the large size is sold out, a pool whose load doubles gets twice as many small droplets as it would
 // get large ones. When these can be had again, none is replaced. When the load has gone, the small ones go.
+//
+//test:tier full (slow)
 func TestMixedPoolFollowsItsLoad(t *testing.T) {
 	const pool = `name: web
 min: 2

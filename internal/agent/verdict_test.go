@@ -35,6 +35,7 @@ func (c *onCall) expectCommand(command string, succeeds bool, want string) {
 	}
 }
 
+//test:tier full (slow)
 func TestVerdictOfQuietSite(t *testing.T) {
 	for _, test := range []struct{ nodes, requests, seconds int }{{1, 12, 4}, {3, 15, 4}, {1, 5, 60}, {3, 6, 60}} {
 		t.Run(fmt.Sprint(test), func(t *testing.T) {
@@ -53,6 +54,7 @@ func TestVerdictOfQuietSite(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestVerdictOfCrashLoop(t *testing.T) {
 	for _, test := range []struct{ down, up time.Duration }{{14 * time.Second, 12 * time.Second}, {32 * time.Second, 38 * time.Second}} {
 		t.Run(test.down.String(), func(t *testing.T) {

@@ -47,6 +47,7 @@ func awaitContainer(c *agenttest.Cluster, droplet, want string) {
 	})
 }
 
+//test:tier full (slow)
 func TestWorkersFinishTheirJobs(t *testing.T) {
 	runWithSecrets(t, agenttest.Options{}, func(c secretRig) {
 		const job = 2 * time.Minute

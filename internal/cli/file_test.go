@@ -8,9 +8,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/doproxy/doproxy/internal/testutil/need"
 )
 
-// backup writes through links and into pipes and devices, and what it makes or
+// backup writes through links and into pipes, and what it makes or
 // replaces its owner alone can read.
 func TestBackupFile(t *testing.T) {
 	b := newBench(t)
@@ -77,16 +79,25 @@ func TestBackupFile(t *testing.T) {
 	if info, err := os.Lstat(at("pipe")); err != nil || info.Mode()&fs.ModeNamedPipe == 0 {
 		t.Errorf("the pipe is none any more: %v, %v", info, err)
 	}
+}
+
+// TestBackupToDevice: a backup is written to a device, and does not replace it.
+//
+//test:tier full (root)
+func TestBackupToDevice(t *testing.T) {
+	need.Root(t, "make devices")
+	b := newBench(t)
+	device := filepath.Join(t.TempDir(), "null")
 
 	const null = 1<<8 | 3 // as /dev/null (null(4))
-	if err := syscall.Mknod(at("null"), syscall.S_IFCHR|0o600, null); errors.Is(err, syscall.EPERM) {
-		t.Skip("only root makes devices")
+	if err := syscall.Mknod(device, syscall.S_IFCHR|0o600, null); errors.Is(err, syscall.EPERM) {
+		t.Skip("root cannot make devices here: ", err)
 	} else if err != nil {
 		t.Fatal(err)
 	}
-	if got := b.run("backup", "--secrets", "-f", at("null")); strings.Contains(got.err, "permission denied") {
+	if got := b.run("backup", "--secrets", "-f", device); strings.Contains(got.err, "permission denied") {
 		t.Log("the file system has no devices") // mounted with nodev
-	} else if info, err := os.Lstat(at("null")); got.exit != 0 || err != nil || info.Mode()&fs.ModeCharDevice == 0 {
+	} else if info, err := os.Lstat(device); got.exit != 0 || err != nil || info.Mode()&fs.ModeCharDevice == 0 {
 		t.Errorf("%+v; the device is none any more: %v, %v", got, info, err)
 	}
 }

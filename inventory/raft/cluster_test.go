@@ -305,6 +305,8 @@ func (c compacter) Compact(_ context.Context, rev inventory.Revision) error {
 }
 
 // TestConformance runs the suite through the leader and through a follower.
+//
+//test:race
 func TestConformance(t *testing.T) {
 	t.Parallel()
 	for _, through := range []string{"leader", "follower"} {

@@ -301,6 +301,8 @@ func TestDamagedSnapshot(t *testing.T) {
 
 // TestAnswerLost: the connection to the leader is cut after a write went out on
 // it. It is sent again, and done once.
+//
+//test:race
 func TestAnswerLost(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -363,6 +365,8 @@ func TestAnswerLost(t *testing.T) {
 }
 
 // TestCloseUnderRequests: a member that leads closes while it is asked.
+//
+//test:race
 func TestCloseUnderRequests(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)

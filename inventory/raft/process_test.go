@@ -1,3 +1,4 @@
+//test:schedule quiet
 package raft
 
 import (
@@ -273,6 +274,8 @@ func (all processes) leader() int {
 
 // TestKilled is TestHistories with processes of their own, which are killed
 // or stopped for a while.
+//
+//test:tier full (slow)
 func TestKilled(t *testing.T) {
 	t.Parallel()
 	pause := func(d time.Duration) { time.Sleep(d) }
@@ -436,6 +439,8 @@ func TestBackSoon(t *testing.T) {
 
 // TestDiskFull: a member whose disk is full is away until there is room. That of
 // a follower disturbs nobody; the leader's makes another lead.
+//
+//test:tier full (root)
 func TestDiskFull(t *testing.T) {
 	t.Parallel()
 	disk := smallDisk(t)
@@ -490,6 +495,8 @@ func TestDiskFull(t *testing.T) {
 
 // TestFullDiskAtStart: a node that starts with a full disk is up, and says why it
 // has no part in the store; once there is room it has.
+//
+//test:tier full (root)
 func TestFullDiskAtStart(t *testing.T) {
 	t.Parallel()
 	disk := smallDisk(t)
@@ -523,9 +530,7 @@ func TestFullDiskAtStart(t *testing.T) {
 // smallDisk is a file system of 64 MB.
 func smallDisk(t *testing.T) (dir string) {
 	t.Helper()
-	if os.Getuid() != 0 {
-		t.Skip("it takes root to mount a small disk")
-	}
+	need.Root(t, "mount a small disk")
 	dir = t.TempDir()
 	if err := syscall.Mount("none", dir, "tmpfs", 0, "size=64m"); err != nil {
 		t.Skip("no small disk: ", err)

@@ -12,6 +12,8 @@ import (
 
 // TestUpgrade: members of each released version form one store with a member of this one, whichever leads, and each keeps its data when
 // it is upgraded. A released member is the test binary of this package at that commit.
+//
+//test:tier full (old releases)
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	for _, version := range released.Versions() {

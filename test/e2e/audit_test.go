@@ -12,6 +12,7 @@ import (
 // TestAuditTrail: who changes something and who is refused is known to all nodes, and a trail that is cut while its agent is
 // down is found by the others.
 func TestAuditTrail(t *testing.T) {
+	t.Parallel()
 	c := start(t, "--nodes", "3", "--desired", "1")
 	c.ok(0, "pause")
 	c.ok(0, "resume")

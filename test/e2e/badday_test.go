@@ -101,6 +101,8 @@ func (c *cluster) requested(n int) {
 
 // TestLeaderKilledDuringCreate: kill -9 of the leading agent in the middle of `create -n 20`, which it was asked for. Another leads, and the
 // command goes on at another node with the same request id: exactly 20 more exist.
+//
+//test:tier core
 func TestLeaderKilledDuringCreate(t *testing.T) {
 	t.Parallel()
 	c := start(t, "--boot-delay", "1s")

@@ -1,6 +1,8 @@
 // Package e2e runs the built programs as an operator would: the cluster that
 // `doproxy dev` makes, of separate processes with real etcd and real HAProxy,
 // against a simulated DigitalOcean. DOPROXY_BIN is where the programs are.
+//
+//test:tier full (but for a core of tests)
 package e2e
 
 import (

@@ -26,6 +26,8 @@ const (
 // TestContainers launches the README's first file with HTTPS and a private image. Under load, it then sets a secret, deploys an image
 // with a migration, undoes that, and deploys one that crashes and one that fails every request. All use the default rollout settings.
 // A worker on Debian 12 is rebooted and stopped. Both pools run consoles. No container can read the user data.
+//
+//test:schedule alone (one lost request fails it)
 func TestContainers(t *testing.T) {
 	t.Parallel()
 	s := newContainerSite(t)
@@ -101,11 +103,6 @@ type containerSite struct {
 func newContainerSite(t *testing.T) *containerSite {
 	t.Helper()
 	s := &containerSite{laptop: newLaptopWith(t, func(o *dosim.Options) { o.WithdrawnImages = nil })}
-	for _, suite := range []string{machine.Debian12, machine.Debian13} { // downloads must not count against a boot deadline
-		if _, err := machine.BuildContainerLayer(t.Context(), machine.DefaultCache(), suite); err != nil {
-			t.Fatal(err)
-		}
-	}
 	s.registry, s.ca = startHubRegistry(t, s.hub), startHubCA(t, s.hub, firstReservedIP, 90*24*time.Hour)
 	s.env, s.client = []string{"SSL_CERT_FILE=" + s.registry.certificate}, s.ca.client(firstReservedIP)
 	host := machine.HubAddress.String()

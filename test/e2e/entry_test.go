@@ -209,6 +209,9 @@ func (c *cluster) haproxy(i int) (pid int) {
 }
 
 // TestEntry: reserved IP and DNS name follow the nodes that are fit.
+//
+//test:tier core
+//test:schedule idle
 func TestEntry(t *testing.T) {
 	t.Parallel()
 	c := start(t)
@@ -378,6 +381,8 @@ func (b *breakableHAProxy) fix() {
 // TestRollingRestart drains, stops and starts three nodes, agents and HAProxies,
 // one after the other, while clients come by the reserved IP and by name over
 // kept connections: no request fails.
+//
+//test:schedule idle
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	c := start(t)

@@ -15,6 +15,7 @@ import (
 
 // TestRotateACMEAccount tries the account key of a backup at the CA, before and after the rotation.
 func TestRotateACMEAccount(t *testing.T) {
+	t.Parallel()
 	s := startSecuredWith(t, certificatestest.Options{}, []string{"--nodes", "1", "--desired", "0"}, site)
 	s.served(0, site, 1)
 	you := newPerson(t, "--server", "unix://"+s.Nodes[0].Socket)

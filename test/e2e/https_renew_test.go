@@ -13,6 +13,7 @@ import (
 // TestRenewAndRevoke: when either command returns, every node serves a new key. The cluster also has the longest possible name, and one
 // that no CA accepts.
 func TestRenewAndRevoke(t *testing.T) {
+	t.Parallel()
 	long := strings.Repeat(strings.Repeat("a", 63)+".", 3) + strings.Repeat("b", 57) + ".com"
 	s := startSecured(t, certificatestest.Options{}, site, long, "my_app.example.com")
 	s.served(0, site, len(s.Nodes))
@@ -51,6 +52,7 @@ func TestRenewAndRevoke(t *testing.T) {
 
 // TestSkippedHostIsNotedOnce applies a file twice that both turns HTTPS on and brings a host that no CA accepts.
 func TestSkippedHostIsNotedOnce(t *testing.T) {
+	t.Parallel()
 	c, file := start(t, "--nodes", "1"), filepath.Join(t.TempDir(), "pools.yml")
 	if err := os.WriteFile(file, []byte(`ingress: {https: {}}
 pools:

@@ -127,7 +127,11 @@ func fetch(client *http.Client, name string) (ends time.Time, err error) {
 
 // TestHTTPSByItself gets a certificate that lives for a minute and has it renewed while clients use it and one node's agent is away.
 // A name that the CA rejects is reported as served with the self-signed fallback.
+//
+//test:tier core
+//test:schedule idle
 func TestHTTPSByItself(t *testing.T) {
+	t.Parallel()
 	const rejected = "www.blocked.example"
 	s := startSecured(t, certificatestest.Options{
 		Validity: 75 * time.Second, Blocked: []string{"blocked.example"}, Environment: []string{"PEBBLE_WFE_NONCEREJECT=20"},

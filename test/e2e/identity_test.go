@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/testutil/need"
 )
 
 // agentUID is the agent's user and group here. No other process has it, and no name.
@@ -169,9 +170,7 @@ func (s *single) presents(name string) {
 // commands a HAProxy whose keys only root reads, and takes over renewed ones. HAProxy's
 // worker can neither command HAProxy or the agent nor read the token.
 func TestAgentIsNotRoot(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root can start processes of other users")
-	}
+	need.Root(t, "start processes of other users")
 	worker, err := user.Lookup("haproxy")
 	if err != nil {
 		t.Skip("HAProxy's package, which creates its user, is not installed: ", err)

@@ -17,6 +17,8 @@ import (
 
 // TestAccessOnMachines invites a colleague, recovers access with the token alone, and revokes the colleague. Its app droplets are Debian
 // machines, because the simulator's other images have no SSH.
+//
+//test:schedule alone (one lost request fails it)
 func TestAccessOnMachines(t *testing.T) {
 	t.Parallel()
 	s := &launchedSite{laptop: newLaptop(t)}

@@ -10,6 +10,8 @@ import (
 
 // TestOlderCluster: the command line of this version follows its work to the end on a cluster of each released version. The nodes of
 // the oldest do not know operations.
+//
+//test:schedule idle
 func TestOlderCluster(t *testing.T) {
 	t.Parallel()
 	for _, version := range released.Versions() {

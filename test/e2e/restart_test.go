@@ -43,10 +43,7 @@ func restartFrom(t *testing.T, previous string) {
 		}
 	}
 	install(installed, previous)
-	out, err := exec.Command("go", "build", "-trimpath", "-ldflags", "-s -w -X main.version=later", "-o", next, "../../cmd/doproxy").CombinedOutput()
-	if err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
+	install(next, program(t, "doproxy-later"))
 	if err := os.Symlink(program(t, "dosim"), filepath.Join(dir, "dosim")); err != nil {
 		t.Fatal(err)
 	}

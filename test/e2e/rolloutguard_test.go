@@ -28,6 +28,8 @@ func (c *cluster) editWeb(keys, backendKeys string) {
 }
 
 // TestReadmeDeploys runs the README's deploy, rejected deploy and undo, and checks what its comments promise.
+//
+//test:tier core
 func TestReadmeDeploys(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../../README.md")

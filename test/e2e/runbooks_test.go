@@ -32,8 +32,10 @@ var runbooks = map[string][]runbook{"nodes": nodeRunbooks, "disasters": disaster
 var onlyRunbooks = flag.String("runbooks", "", "a regular expression for the names of the runbooks to run")
 
 // TestRunbooks follows the docs on a cluster that uses everything, under load.
+//
+//test:schedule alone (one lost request fails it)
 func TestRunbooks(t *testing.T) {
-	t.Parallel()
+	// It does not call t.Parallel, because its nine machines need every core.
 	for name, list := range runbooks {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

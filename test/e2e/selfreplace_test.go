@@ -31,6 +31,8 @@ type launchedSite struct {
 
 // TestSelfReplacement destroys all three load balancers of a launched cluster, one after another and under load, without any action in
 // between. During the last replacement the leader is killed at each step. It also checks that a context outlives the nodes.
+//
+//test:schedule alone (one lost request fails it)
 func TestSelfReplacement(t *testing.T) {
 	t.Parallel()
 	perMinute := 5000 // with a new leader every few seconds, DigitalOcean's limit adds a minute of waiting

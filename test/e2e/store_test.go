@@ -79,6 +79,8 @@ func (c *cluster) leadsStore() (leader int) {
 // The inventory moves from etcd into the agents and back, while clients are served
 // and without a change to any droplet. Before, etcd is full for a while, and it has
 // passwords from then on, which it checks once for each agent that starts.
+//
+//test:schedule idle
 func TestMigrateStore(t *testing.T) {
 	t.Parallel()
 	c := start(t, "--store", "etcd", "--etcd-members", "1")

@@ -23,6 +23,8 @@ const mostMemory = 150 << 20
 // fill its memory nor its table of files, nor slow other clients down. These come
 // from the same address, and connect anew for each call. The other node, which
 // nobody attacks, shows what a call takes on this machine at that time.
+//
+//test:schedule alone (it compares the response times of two nodes)
 func TestStrangers(t *testing.T) {
 	c := start(t, "--nodes", "2", "--desired", "100")
 	c.follows(100)

@@ -27,6 +27,8 @@ autoscaling: {mode: on, requests_per_second: 20, scale_in_percent: 100, stabiliz
 // TestSurge triples the load of a pool that follows it. The leader is killed after it has asked for the first
 // droplet and before it learns of its id: the next one goes on, and creates nothing twice. That one is killed when
 // the pool has grown: the third does not know the whole load at first, and removes nothing.
+//
+//test:schedule idle
 func TestSurge(t *testing.T) {
 	t.Parallel()
 	start(t, "--desired", "2", "--boot-delay", "2s").surge()

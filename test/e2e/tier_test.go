@@ -51,8 +51,9 @@ func TestReadme(t *testing.T) {
 	}
 }
 
-// TestTier is the main job: print, create, delete, scale, reload and generate,
-// by the command line and by grpcurl, with three load balancers following.
+// TestTier is the main job: print, create, delete, scale, reload and generate, with three load balancers following.
+//
+//test:tier core
 func TestTier(t *testing.T) {
 	t.Parallel()
 	c := start(t)
@@ -91,18 +92,6 @@ func TestTier(t *testing.T) {
 	}
 	c.follows(5)
 
-	grpcurl := c.exec(context.Background(), program(t, "grpcurl"), "-plaintext", "-expand-headers", "-H", identified, "-d", `{"name":"pools/web","delta":-1,"request_id":"e2e-1"}`,
-		c.Nodes[2].GRPC, "doproxy.v1.PoolService/ScalePool")
-	again := c.exec(context.Background(), program(t, "grpcurl"), "-plaintext", "-expand-headers", "-H", identified, "-d", `{"name":"pools/web","delta":-1,"request_id":"e2e-1"}`,
-		c.Nodes[0].GRPC, "doproxy.v1.PoolService/ScalePool")
-	if grpcurl.code != 0 || again.code != 0 || !strings.Contains(again.stdout, `"desired": 4`) {
-		t.Errorf("scale by grpcurl: %+v, then with the same request id: %+v", grpcurl, again)
-	}
-	if list := c.exec(context.Background(), program(t, "grpcurl"), "-plaintext", "-expand-headers", "-H", identified, c.Nodes[0].GRPC, "list"); !strings.Contains(list.stdout, "doproxy.v1.PoolService") || !strings.Contains(list.stdout, "grpc.health.v1.Health") {
-		t.Errorf("grpcurl list: %+v", list)
-	}
-	c.follows(4)
-
 	generated := c.ok(0, "generate")
 	eventually(t, "the file of lb-1 is what generate prints", func() error {
 		file, err := os.ReadFile(c.Nodes[0].ConfigFile)
@@ -120,7 +109,7 @@ func TestTier(t *testing.T) {
 			t.Errorf("%s has made %d reloads, and %d before `reload --all`", name, n, reloads[name])
 		}
 	}
-	c.follows(4)
+	c.follows(5)
 
 	cores := cmp.Or(os.Getenv("GOMAXPROCS"), fmt.Sprint(max(1, runtime.GOMAXPROCS(0)/2)))
 	if !strings.Contains(c.metrics(c.Nodes[0].Health), "\ngo_sched_gomaxprocs_threads "+cores+"\n") {

@@ -177,6 +177,8 @@ func (u *upgrading) checkRejectedDowngrades() {
 
 // TestUpgradeCommand upgrades a launched cluster from the last release under load. A broken version is rolled back, and a good one is
 // installed although the command and the leader are killed.
+//
+//test:schedule alone (one lost request fails it)
 func TestUpgradeCommand(t *testing.T) {
 	t.Parallel()
 	previous, current := program(t, released.Newest().Program("doproxy")), program(t, "doproxy")

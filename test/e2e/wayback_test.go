@@ -142,6 +142,8 @@ func (c *cluster) savedWith(n int) {
 // TestOldSnapshot: etcd comes back as it was some time ago: records of droplets
 // deleted since, droplets created since, ordinals run back. What serves stays, and
 // no name is used twice.
+//
+//test:schedule idle
 func TestOldSnapshot(t *testing.T) {
 	t.Parallel()
 	c := start(t, "--store", "etcd")

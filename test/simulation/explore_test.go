@@ -23,6 +23,8 @@ var explore = flag.Bool("explore", false, "run TestExplore")
 const batch = 20
 
 // TestExplore runs many seeds, one process per core. It stops at the first failure, and prints the shortest history that fails alike.
+//
+//test:tier full (it runs only on request)
 func TestExplore(t *testing.T) {
 	if !*explore {
 		t.Skip("`make simulate-explore` runs it")

@@ -1,3 +1,4 @@
+//test:schedule background
 package simulation_test
 
 import (
@@ -70,6 +71,8 @@ func (h history) run(t *testing.T, events int) map[simulation.Situation]bool {
 }
 
 // TestHistories runs the seeds that the flags select.
+//
+//test:tier full (it runs only on request)
 func TestHistories(t *testing.T) {
 	if *count == 0 {
 		t.Skip("`make simulate` runs it")
@@ -87,12 +90,25 @@ func TestHistories(t *testing.T) {
 	}
 }
 
-// TestSample runs arbitrary histories, which guard no particular bug.
+// coreSeeds is the number of arbitrary histories that the core tier runs.
+const coreSeeds = 2
+
+// TestSmallSample runs the first arbitrary histories, which guard no particular bug.
+func TestSmallSample(t *testing.T) {
+	for seed := uint64(1); seed <= coreSeeds; seed++ {
+		h := history{seed: seed, features: simulation.DrawFeatures(seed)}
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { h.run(t, defaultEvents) })
+	}
+}
+
+// TestSample runs the arbitrary histories that follow those of TestSmallSample.
+//
+//test:tier full (slow)
 func TestSample(t *testing.T) {
 	run := func(seed uint64, features ...string) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { history{seed: seed, features: features}.run(t, defaultEvents) })
 	}
-	for seed := uint64(1); seed <= 20; seed++ {
+	for seed := uint64(coreSeeds + 1); seed <= 20; seed++ {
 		run(seed, simulation.DrawFeatures(seed)...)
 	}
 	run(21, "errors")
@@ -101,6 +117,8 @@ func TestSample(t *testing.T) {
 }
 
 // TestFixedSeeds runs the histories of seedsFile, each of which must reach its situation.
+//
+//test:tier full (slow)
 func TestFixedSeeds(t *testing.T) {
 	text, err := os.ReadFile(seedsFile)
 	if err != nil {

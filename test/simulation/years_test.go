@@ -32,6 +32,8 @@ var growth = map[string]float64{
 // TestTwoYears: each week people scale a pool and make a token. Each month they roll out, get a certificate and upgrade, and each quarter
 // they replace the cluster's keys. The site always has a certificate, and the second year leaves no more on record, on disk and in memory
 // than the first. Agents run only while there is work: a day of rest would take as long to simulate as all of this.
+//
+//test:tier full (slow)
 func TestTwoYears(t *testing.T) {
 	options := agenttest.Options{ReservedIP: true, Configure: func(_ string, f *config.File) {
 		f.Ingress.HTTPS = &inventory.HTTPS{Names: []string{site}, Directory: "https://authority.example/directory"}
@@ -88,6 +90,8 @@ pools:
 
 // TestYearOfNeglect has no operator, only a pipeline that deploys. Machines expire and die, and certificates are renewed. Requests fail
 // only in the seconds after a death, and no machine outlives the first window after its max_age.
+//
+//test:tier full (slow)
 func TestYearOfNeglect(t *testing.T) {
 	agenttest.Run(t, launched(0), func(c *agenttest.Cluster) {
 		t, saturday, answered := c.T(), time.Now(), 0

@@ -18,6 +18,8 @@ mkdir -p "$tree/sys" && mount -t tmpfs -o ro tmpfs "$tree/sys" && touch "$TMPDIR
 `
 
 // An interrupted build leaves no mount behind, which would make every later build fail to remove the unfinished tree.
+//
+//test:tier full (whole machines)
 func TestInterruptedBuild(t *testing.T) {
 	machinetest.Require(t)
 	bin, cache := t.TempDir(), t.TempDir()

@@ -19,6 +19,8 @@ import (
 )
 
 // A droplet is a machine from its creation to its end: user data, SSH key, addresses, actions, reserved IP and firewall.
+//
+//test:tier full (whole machines)
 func TestDropletIsMachine(t *testing.T) {
 	need.Time(t)
 	t.Parallel()

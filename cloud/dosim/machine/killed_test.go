@@ -16,6 +16,8 @@ import (
 const victim = "DOSIM_TEST_VICTIM"
 
 // Nothing of a hub goes on when its process is killed, and the next hub removes what is left on disk.
+//
+//test:tier full (whole machines)
 func TestKilledHub(t *testing.T) {
 	if cache := os.Getenv(victim); cache != "" {
 		hub, err := machine.Start(t.Context(), machine.Options{Cache: cache})

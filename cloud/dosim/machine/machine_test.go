@@ -8,6 +8,7 @@ import (
 	"github.com/doproxy/doproxy/cloud/dosim/machine/machinetest"
 )
 
+//test:tier full (whole machines)
 func TestMachines(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it boots machines")

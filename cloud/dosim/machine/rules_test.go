@@ -13,6 +13,8 @@ import (
 
 // Firewalls go by tags in both directions, a reserved IP moves and can be asked by its own holder, and a rebuilt droplet is
 // a new machine at the old addresses.
+//
+//test:tier full (whole machines)
 func TestTrafficBetweenDroplets(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it boots machines")

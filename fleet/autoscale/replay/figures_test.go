@@ -1,3 +1,4 @@
+//test:schedule background
 package replay
 
 import (

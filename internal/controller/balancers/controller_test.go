@@ -26,6 +26,9 @@ func (w *world) setDown(name string, isDown bool) {
 }
 
 // TestLeaderKilledAtEveryStep repeats each change with the leader killed before and after each of its writes and calls in turn.
+//
+//test:tier full (slow)
+//test:schedule background
 func TestLeaderKilledAtEveryStep(t *testing.T) {
 	for name, c := range map[string]struct {
 		change         func(*world)

@@ -100,6 +100,7 @@ func TestBadFlagsAreRefused(t *testing.T) {
 	}
 }
 
+//test:tier full (whole machines)
 func TestMachines(t *testing.T) {
 	machinetest.Require(t)
 	file := filepath.Join(t.TempDir(), "ready.json")

@@ -31,6 +31,8 @@ const busyFirstBoot = `runcmd:
 
 // TestHostKeys logs in to a machine with cloud-init and OpenSSH: it is known before the first connection, and the key that everybody on it
 // can read in its user data is soon worth nothing. Packages are installed although the machine is still busy.
+//
+//test:tier full (whole machines)
 func TestHostKeys(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it boots a machine")

@@ -39,6 +39,7 @@ func TestOpen(t *testing.T) {
 	}
 }
 
+//test:tier full (an S3 server, which takes minutes to build)
 func TestFetchFromServer(t *testing.T) {
 	ctx, server := t.Context(), s3test.Start(t, exec.CommandContext, freeport.Address(t))
 	w, location := Workstation{Getenv: func(name string) string { return s3test.Env[name] }}, server.URL+"/shop"

@@ -25,6 +25,10 @@ func Installed(tb testing.TB, name string) string {
 // Built returns the absolute path of a file that the Makefile puts into bin/, or of the same file in $DOPROXY_BIN.
 func Built(tb testing.TB, name string) string {
 	tb.Helper()
+	if strings.HasPrefix(name, "released/") {
+		FullTier(tb, "old releases")
+	}
+
 	path, err := filepath.Abs(filepath.Join(binDir(), name))
 	if err == nil {
 		_, err = os.Stat(path)

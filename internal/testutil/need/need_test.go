@@ -23,6 +23,7 @@ func (r *recorder) Fatalf(format string, args ...any) {
 
 func TestMissingProgram(t *testing.T) {
 	t.Setenv("DOPROXY_BIN", t.TempDir())
+	t.Setenv(need.TierVariable, "")
 	for required, want := range map[string]string{"": "skip", "yes": "fail"} {
 		t.Setenv("DOPROXY_PROGRAMS_REQUIRED", required)
 		for _, c := range []struct {
@@ -39,6 +40,21 @@ func TestMissingProgram(t *testing.T) {
 			if !strings.HasPrefix(r.outcome, want) || !strings.HasSuffix(r.outcome, "`make "+c.target+"`") {
 				t.Errorf("%s: got %q, want a %s that names make %s", c.name, r.outcome, want, c.target)
 			}
+		}
+	}
+}
+
+func TestCoreTierRejectsWhatItLacks(t *testing.T) {
+	for tier, want := range map[string]string{
+		"core": "fail: this test needs a browser, which the core tier lacks: put `//test:tier full (a browser)` above it",
+		"full": "",
+		"":     "",
+	} {
+		t.Setenv(need.TierVariable, tier)
+		r := &recorder{TB: t}
+		need.FullTier(r, "a browser")
+		if r.outcome != want {
+			t.Errorf("in the tier %q: got %q, want %q", tier, r.outcome, want)
 		}
 	}
 }

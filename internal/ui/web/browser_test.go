@@ -21,6 +21,7 @@ import (
 // visitor on each view.
 func browse(t *testing.T, s *site, visit string, flags ...string) string {
 	t.Helper()
+	need.FullTier(t, "a browser")
 	browser := need.Installed(t, "chromium")
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/page.js" {
@@ -59,6 +60,8 @@ func wantText(t *testing.T, page string, all ...string) {
 
 // TestBrowser: in a real browser a link logs in by itself, and the page follows the cluster without being loaded again. Markup in names
 // and messages is text there, too.
+//
+//test:tier full (a browser)
 func TestBrowser(t *testing.T) {
 	s := newSite(t)
 	s.api.onStatus = func(calls int, m *pb.GetStatusResponse) {
@@ -70,6 +73,8 @@ func TestBrowser(t *testing.T) {
 }
 
 // TestFieldInUse: while somebody changes a number, the page around it goes on, what is above ends, and the number and the focus stay.
+//
+//test:tier full (a browser)
 func TestFieldInUse(t *testing.T) {
 	s := newSite(t)
 	s.api.answers["GetIdentity"] = &pb.Identity{Name: "token:ci", Role: pb.Role_ROLE_OPERATOR}
@@ -90,6 +95,8 @@ func TestFieldInUse(t *testing.T) {
 }
 
 // TestTokenEndsMeanwhile: an open page whose token ends shows nothing of the cluster any more, and leads back after the next login.
+//
+//test:tier full (a browser)
 func TestTokenEndsMeanwhile(t *testing.T) {
 	s := newSite(t)
 	s.api.onStatus = func(calls int, _ *pb.GetStatusResponse) {

@@ -55,6 +55,8 @@ func TestPoolFilter(t *testing.T) {
 }
 
 // The filter applies while the user types. Refreshes keep its focus, and leave expanded problems open.
+//
+//test:tier full (a browser)
 func TestFilterInBrowser(t *testing.T) {
 	page := browse(t, newLargeSite(t, 5), `
 		const field = document.querySelector('[name=q]');
@@ -153,6 +155,8 @@ func TestLogs(t *testing.T) {
 }
 
 // No page scrolls sideways on a phone. Headless Chromium's window is at least 500 pixels wide, so the body is narrowed.
+//
+//test:tier full (a browser)
 func TestPhoneWidth(t *testing.T) {
 	wantText(t, browse(t, newContainerSite(t), `
 		if ('live' in document.body.dataset) {

@@ -93,6 +93,8 @@ func TestUnavailablePageKeepsRefreshing(t *testing.T) {
 }
 
 // A shared URL opens in the browser's own session, whose path stays out of the address bar.
+//
+//test:tier full (a browser)
 func TestSharedURL(t *testing.T) {
 	wantText(t, browse(t, newSite(t), `
 		if (document.querySelector('.flow')) location.assign('/events?by=ann');

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud/dosim/machine"
+	"github.com/doproxy/doproxy/internal/testutil/disks"
+	"github.com/doproxy/doproxy/internal/testutil/need"
 )
 
 // Required is the environment variable that has tests fail that cannot boot machines. Without it they are skipped, and if it is "no"
@@ -29,9 +31,12 @@ type Machine struct {
 	t *testing.T
 }
 
-// Require skips the test where machines cannot be booted.
+// Require skips the test where machines cannot be booted. Elsewhere it builds their disks if they are missing, before the test starts
+// any deadline.
 func Require(t *testing.T) {
 	t.Helper()
+	need.FullTier(t, "whole machines")
+
 	required := os.Getenv(Required)
 	if required == "no" {
 		t.Skipf("%s is %s", Required, required)
@@ -41,6 +46,10 @@ func Require(t *testing.T) {
 			t.Fatalf("%s is set: %v", Required, err)
 		}
 		t.Skipf("%v (`make test-dependencies` installs the packages)", err)
+	}
+
+	if err := disks.Build(t.Context()); err != nil {
+		t.Fatal(err)
 	}
 }
 

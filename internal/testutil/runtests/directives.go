@@ -1,0 +1,117 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"go/ast"
+	"go/token"
+	"slices"
+	"strings"
+)
+
+// directivePrefix starts a line of a doc comment that declares how tests run. Above a test function, a directive applies to that test.
+// Above the package clause of a test file, it sets the default for the whole package. A reason in parentheses may follow:
+//
+//	//test:tier full (whole machines)
+//	//test:schedule alone
+//	//test:race
+const directivePrefix = "//test:"
+
+// tier says which make target runs a test.
+type tier string
+
+const (
+	// core is the default. Its tests are quick, and need no whole machines, browser, old release or root.
+	core tier = "core"
+	// full has all other tests.
+	full tier = "full"
+)
+
+var tiers = []tier{core, full}
+
+func (t tier) other() tier {
+	if t == core {
+		return full
+	}
+	return core
+}
+
+func (t tier) command() string {
+	if t == core {
+		return "make test"
+	}
+	return "make test-all"
+}
+
+// schedule says what may run beside a test.
+type schedule string
+
+const (
+	// normal is the default: the test tolerates a busy machine.
+	normal schedule = "normal"
+	// idle tests mostly wait, so they run beside the normal ones without taking their turns.
+	idle schedule = "idle"
+	// quiet tests have leases or health checks of a second or two, so they start when the normal and idle ones have ended.
+	quiet schedule = "quiet"
+	// alone tests run last, one package at a time. They overlap only if they call t.Parallel.
+	alone schedule = "alone"
+	// background tests only compute, as in simulated time, so they get the CPU time that all others leave.
+	background schedule = "background"
+)
+
+var schedules = []schedule{normal, idle, quiet, alone, background}
+
+// traits are what directives declare.
+type traits struct {
+	tier     tier
+	schedule schedule
+	// isRaced selects a test for the race detector in a package that cannot run under it as a whole.
+	isRaced bool
+}
+
+var defaultTraits = traits{tier: core, schedule: normal}
+
+// applyComment applies the directives of a doc comment, which may be nil.
+func (t *traits) applyComment(files *token.FileSet, doc *ast.CommentGroup) error {
+	for _, line := range directivesIn(doc) {
+		if err := t.apply(line.Text); err != nil {
+			return fmt.Errorf("%s: %w", files.Position(line.Pos()), err)
+		}
+	}
+	return nil
+}
+
+func (t *traits) apply(line string) error {
+	directive, _, _ := strings.Cut(strings.TrimPrefix(line, directivePrefix), " (")
+	name, value, _ := strings.Cut(directive, " ")
+
+	switch name {
+	case "tier":
+		return setOneOf(&t.tier, name, tier(value), tiers)
+	case "schedule":
+		return setOneOf(&t.schedule, name, schedule(value), schedules)
+	case "race":
+		if value != "" {
+			return errors.New(directivePrefix + "race takes no value: put a reason in parentheses")
+		}
+		t.isRaced = true
+		return nil
+	default:
+		return fmt.Errorf("%s%s is unknown: use tier, schedule or race", directivePrefix, name)
+	}
+}
+
+func setOneOf[T ~string](field *T, name string, value T, allowed []T) error {
+	if !slices.Contains(allowed, value) {
+		return fmt.Errorf("%s%s is %q: use one of %q", directivePrefix, name, value, allowed)
+	}
+	*field = value
+	return nil
+}
+
+func directivesIn(comment *ast.CommentGroup) []*ast.Comment {
+	if comment == nil {
+		return nil
+	}
+	return filter(comment.List, func(line *ast.Comment) bool { return strings.HasPrefix(line.Text, directivePrefix) })
+}

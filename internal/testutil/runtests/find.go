@@ -1,0 +1,129 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"go/ast"
+	"go/doc"
+	"go/parser"
+	"go/token"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+)
+
+// testID names a test, an example or a fuzz target. The go command's events have the same two members.
+type testID struct {
+	Package string
+	Test    string
+}
+
+type test struct {
+	testID
+	traits
+}
+
+// listedPackage is a package as `go list` describes it.
+type listedPackage struct {
+	ImportPath   string
+	Dir          string
+	TestGoFiles  []string
+	XTestGoFiles []string
+}
+
+// findTests returns everything that `go test` would run in the packages.
+func findTests(ctx context.Context, dir string, patterns []string) ([]test, error) {
+	list := exec.CommandContext(ctx, "go", append([]string{"list", "-json=ImportPath,Dir,TestGoFiles,XTestGoFiles"}, patterns...)...)
+	list.Dir = dir
+	list.Stderr = os.Stderr
+	out, err := list.Output()
+	if err != nil {
+		return nil, fmt.Errorf("list the packages: %w", err)
+	}
+
+	var all []test
+	for packages := json.NewDecoder(bytes.NewReader(out)); packages.More(); {
+		var p listedPackage
+		if err := packages.Decode(&p); err != nil {
+			return nil, fmt.Errorf("read the list of packages: %w", err)
+		}
+		tests, err := p.readTests()
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, tests...)
+	}
+	return all, nil
+}
+
+func (p listedPackage) readTests() ([]test, error) {
+	positions := token.NewFileSet()
+	defaults := defaultTraits
+
+	var functions []*ast.FuncDecl
+	for _, name := range slices.Concat(p.TestGoFiles, p.XTestGoFiles) {
+		file, err := parser.ParseFile(positions, filepath.Join(p.Dir, name), nil, parser.ParseComments)
+		if err != nil {
+			return nil, err
+		}
+		if err := defaults.applyComment(positions, file.Doc); err != nil {
+			return nil, err
+		}
+		inFile := testFunctions(file)
+		if err := rejectStrayDirectives(positions, file, inFile); err != nil {
+			return nil, err
+		}
+		functions = append(functions, inFile...)
+	}
+
+	var tests []test
+	for _, f := range functions {
+		t := test{testID{p.ImportPath, f.Name.Name}, defaults}
+		if err := t.applyComment(positions, f.Doc); err != nil {
+			return nil, err
+		}
+		tests = append(tests, t)
+	}
+	return tests, nil
+}
+
+// testName is the go command's rule for the names of tests and fuzz targets.
+var testName = regexp.MustCompile(`^(Test|Fuzz)(\P{Ll}|$)`)
+
+func testFunctions(file *ast.File) (functions []*ast.FuncDecl) {
+	hasOutput := map[string]bool{} // An example without an output comment is only compiled.
+	for _, example := range doc.Examples(file) {
+		hasOutput["Example"+example.Name] = example.Output != "" || example.EmptyOutput
+	}
+
+	for _, declaration := range file.Decls {
+		f, isFunction := declaration.(*ast.FuncDecl)
+		if !isFunction || f.Recv != nil {
+			continue
+		}
+		isTest := testName.MatchString(f.Name.Name) && f.Name.Name != "TestMain"
+		if isTest || hasOutput[f.Name.Name] {
+			functions = append(functions, f)
+		}
+	}
+	return functions
+}
+
+// rejectStrayDirectives fails on a directive that would have no effect.
+func rejectStrayDirectives(positions *token.FileSet, file *ast.File, tests []*ast.FuncDecl) error {
+	for _, comment := range file.Comments {
+		isAboveTest := slices.ContainsFunc(tests, func(f *ast.FuncDecl) bool { return f.Doc == comment })
+		if isAboveTest || comment == file.Doc {
+			continue
+		}
+		if stray := directivesIn(comment); len(stray) > 0 {
+			return fmt.Errorf("%s: %s applies to nothing: put it directly above a test function or the package clause",
+				positions.Position(stray[0].Pos()), stray[0].Text)
+		}
+	}
+	return nil
+}

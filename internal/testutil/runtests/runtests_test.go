@@ -1,0 +1,218 @@
+package main
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+// module is a Go module whose tests the runner runs with the real go command.
+type module struct {
+	t   *testing.T
+	dir string
+}
+
+// newModule writes a package for each source, which follows the imports.
+func newModule(t *testing.T, sources map[string]string) module {
+	t.Helper()
+	m := module{t, t.TempDir()}
+	m.write("go.mod", "module m\n\ngo 1.26\n")
+
+	for pkg, source := range sources {
+		m.write(pkg+"/source_test.go", `package p
+
+import (
+	"fmt"
+	"os"
+	"testing"
+)
+
+func record(t *testing.T) {
+	f, _ := os.OpenFile("../ran", os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
+	fmt.Fprintln(f, t.Name(), os.Getenv("DOPROXY_TEST_TIER"))
+	f.Close()
+}
+
+`+source)
+	}
+	return m
+}
+
+func (m module) write(name, text string) {
+	m.t.Helper()
+	path := filepath.Join(m.dir, name)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+func (m module) run(tier tier) (string, error) {
+	var out strings.Builder
+	err := run(m.t.Context(), options{tier: tier, dir: m.dir, cores: 2}, &out)
+	return out.String(), err
+}
+
+func (m module) mustRun(tier tier) string {
+	m.t.Helper()
+	out, err := m.run(tier)
+	if err != nil {
+		m.t.Fatalf("the %s tier: %v\n%s", tier, err, out)
+	}
+	return out
+}
+
+// ran returns the tests that have called record, in order, each with the tier that it saw.
+func (m module) ran() []string {
+	m.t.Helper()
+	text, err := os.ReadFile(filepath.Join(m.dir, "ran"))
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	return strings.Split(strings.TrimSpace(string(text)), "\n")
+}
+
+func wantText(t *testing.T, got string, wanted ...string) {
+	t.Helper()
+	for _, want := range wanted {
+		if !strings.Contains(got, want) {
+			t.Errorf("got\n%s\nwant it to contain %q", got, want)
+		}
+	}
+}
+
+func TestTiersRunEachTestOnce(t *testing.T) {
+	t.Parallel()
+	m := newModule(t, map[string]string{
+		"mixed": `
+func TestSame(t *testing.T) { record(t) }
+
+// TestSameAndSlow has another test's name as its prefix.
+//
+//test:tier full (it is slow)
+func TestSameAndSlow(t *testing.T) { record(t) }
+
+func TestSkips(t *testing.T) { t.Skip("no IPv6") }
+
+func Testify() {}
+
+func Example() {
+	fmt.Println("hello")
+	// Output: hello
+}
+
+func Example_compiled() {}
+`,
+		"slow": `
+func TestSame(t *testing.T) { record(t) }
+
+//test:tier core
+func TestSample(t *testing.T) { record(t) }
+`,
+	})
+	m.write("slow/zzz_test.go", "//test:tier full\n//test:schedule background\npackage p\n")
+
+	wantText(t, m.mustRun(core), "m/mixed TestSkips: source_test.go:", "no IPv6",
+		"Left to the full tier (make test-all): 2 tests.\n3 passed, 0 failed, 1 skipped\n")
+	wantText(t, m.mustRun(full), "Left to the core tier (make test): 4 tests.\n2 passed, 0 failed, 0 skipped\n")
+
+	want := []string{"TestSame core", "TestSame full", "TestSameAndSlow full", "TestSample core"}
+	if diff := cmp.Diff(want, slices.Sorted(slices.Values(m.ran()))); diff != "" {
+		t.Errorf("the tests that ran (-want +got):\n%s", diff)
+	}
+}
+
+func TestQuietTestsWaitForTheOthers(t *testing.T) {
+	t.Parallel()
+	m := newModule(t, map[string]string{"p": `
+//test:schedule alone
+func TestAlone(t *testing.T) { record(t) }
+
+//test:schedule quiet
+func TestQuiet(t *testing.T) { record(t) }
+
+func TestNormal(t *testing.T) { record(t) }
+`})
+	m.mustRun(core)
+
+	if diff := cmp.Diff([]string{"TestNormal core", "TestQuiet core", "TestAlone core"}, m.ran()); diff != "" {
+		t.Errorf("the order of the tests (-want +got):\n%s", diff)
+	}
+}
+
+func TestEveryFailureFailsTheRun(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		source string
+		want   []string
+	}{
+		"a subtest fails": {
+			`func TestA(t *testing.T) { t.Run("b", func(t *testing.T) { t.Error("got 1, want 2") }) }`,
+			[]string{"--- FAIL: m/p TestA/b", "got 1, want 2", "Failed:\n  m/p TestA\n", "0 passed, 1 failed"},
+		},
+		"the process exits in a test": {
+			`func TestA(t *testing.T) { fmt.Println("last words"); os.Exit(3) }; func TestB(t *testing.T) {}`,
+			[]string{"last words", "did not finish", "0 passed"},
+		},
+		"TestMain fails after the tests": {
+			`func TestMain(m *testing.M) { m.Run(); fmt.Println("a goroutine leaked"); os.Exit(1) }; func TestA(t *testing.T) {}`,
+			[]string{"a goroutine leaked", "m/p failed outside its tests", "1 passed, 1 failed"},
+		},
+		"TestMain runs no test": {
+			`func TestMain(m *testing.M) {}; func TestA(t *testing.T) {}`,
+			[]string{"m/p: 1 test did not finish", "0 passed, 1 failed"},
+		},
+		"the package does not compile": {
+			`func TestA(t *testing.T) { missing() }`,
+			[]string{"undefined: missing", "m/p: 1 test did not finish"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			out, err := newModule(t, map[string]string{"p": c.source}).run(core)
+			if !errors.Is(err, errFailed) {
+				t.Errorf("got error %v, want %v", err, errFailed)
+			}
+			wantText(t, out, c.want...)
+		})
+	}
+}
+
+func TestBadDirectivesAreRejected(t *testing.T) {
+	t.Parallel()
+	for directive, want := range map[string]string{
+		"//test:tier all":      `source_test.go:15:1: //test:tier is "all": use one of ["core" "full"]`,
+		"//test:schedule":      `//test:schedule is ""`,
+		"//test:teir full":     "//test:teir is unknown",
+		"//test:race no":       "//test:race takes no value",
+		"//test:tier full\n\n": "//test:tier full applies to nothing",
+	} {
+		_, err := newModule(t, map[string]string{"p": directive + "\nfunc TestA(t *testing.T) {}"}).run(core)
+		if err == nil {
+			t.Errorf("%q: got no error, want %q", directive, want)
+			continue
+		}
+		wantText(t, err.Error(), want)
+	}
+}
+
+func TestSilenceIsExplained(t *testing.T) {
+	var out strings.Builder
+	r := newReport(&out, nil)
+	events := r.newTracker()
+	events.handle(event{testID: testID{"p", "TestWaitsForItsTurn"}, Action: actionRun})
+	events.handle(event{testID: testID{"p", "TestWaitsForItsTurn"}, Action: actionPause})
+	events.handle(event{testID: testID{"p", "TestRuns"}, Action: actionRun})
+
+	r.remind() // The run has just printed its first line.
+	r.remind()
+
+	wantText(t, out.String(), "waiting for p TestRuns (")
+	if got := strings.Count(out.String(), " p Test"); got != 1 {
+		t.Errorf("got %d names of tests, want 1:\n%s", got, &out)
+	}
+}
