@@ -198,7 +198,7 @@ func TestBodyLimitInCustomTemplates(t *testing.T) {
 		if again, _, _ := config.RenderServers(must(haproxy.ParseTemplate(text)), &cfg); !bytes.Equal(again, file) {
 			t.Errorf("template %d: a change of servers writes another file", i)
 		}
-		if err := haproxy.CheckRendering(t.Context(), "haproxy", cfg, file); err != nil {
+		if err := haproxy.CheckRendering(t.Context(), needHAProxy(t), cfg, file); err != nil {
 			t.Errorf("template %d: %v", i, err)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/haproxy/runtime"
+	"github.com/doproxy/doproxy/internal/testutil/need"
 )
 
 const (
@@ -269,7 +270,10 @@ func TestTemplateThatCutsDoproxyOff(t *testing.T) {
 
 // A file that passes haproxy -c and over which HAProxy ends costs a moment, once:
 // HAProxy starts again with the file from before.
+//
+//test:tier full (root)
 func TestTemplateThatEndsHAProxy(t *testing.T) {
+	need.Root(t, "have HAProxy change its root folder")
 	t.Parallel()
 	r := newRig(t)
 	write := r.template(edited())
