@@ -149,6 +149,8 @@ func TestApplyWhatWasShown(t *testing.T) {
 
 // What one transaction does not take is done in several, and an error says how
 // far it came.
+//
+//test:tier full (slow)
 func TestApplyMuch(t *testing.T) {
 	if testing.Short() {
 		t.Skip("megabytes of user data take too long under the race detector")

@@ -132,6 +132,8 @@ func TestTemplateChange(t *testing.T) {
 }
 
 // One Apply changes the templates of as many pools as there can be, however long their histories are.
+//
+//test:tier full (slow)
 func TestManyTemplateChanges(t *testing.T) {
 	if testing.Short() {
 		t.Skip("27 MB of templates take too long under the race detector")

@@ -103,9 +103,13 @@ func (j job) command(ctx context.Context, o options) *exec.Cmd {
 	if j.schedule == idle {
 		parallel = o.cores
 	}
+	packages := o.cores
+	if j.schedule == quiet {
+		packages = 2 * o.cores
+	}
 
 	// golangci-lint vets.
-	args := []string{"go", "test", "-json", "-vet=off", "-timeout=70m", "-p=" + strconv.Itoa(o.cores)}
+	args := []string{"go", "test", "-json", "-vet=off", "-timeout=70m", "-p=" + strconv.Itoa(packages)}
 	if o.race {
 		args = append(args, "-race", "-short")
 		parallel = 1
