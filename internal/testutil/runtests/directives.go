@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"go/ast"
 	"go/token"
+	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 // directivePrefix starts a line of a doc comment that declares how tests run. Above a test function, a directive applies to that test.
@@ -16,6 +18,9 @@ import (
 //	//test:schedule alone
 //	//test:race
 const directivePrefix = "//test:"
+
+// directiveLike matches directives, and those that a space after the slashes would turn into ordinary comments.
+var directiveLike = regexp.MustCompile(`^(//test:|// test:(tier|schedule|race)\b)`)
 
 // tier says which make target runs a test.
 type tier string
@@ -29,18 +34,13 @@ const (
 
 var tiers = []tier{core, full}
 
-func (t tier) other() tier {
+// timeout limits the time of one package, so that a hung test ends with its stack traces. It is generous, because background tests
+// get little CPU time on a busy machine.
+func (t tier) timeout() time.Duration {
 	if t == core {
-		return full
+		return 20 * time.Minute
 	}
-	return core
-}
-
-func (t tier) command() string {
-	if t == core {
-		return "make test"
-	}
-	return "make test-all"
+	return 70 * time.Minute
 }
 
 // schedule says what may run beside a test.
@@ -82,7 +82,11 @@ func (t *traits) applyComment(files *token.FileSet, doc *ast.CommentGroup) error
 }
 
 func (t *traits) apply(line string) error {
-	directive, _, _ := strings.Cut(strings.TrimPrefix(line, directivePrefix), " (")
+	directive, hasPrefix := strings.CutPrefix(line, directivePrefix)
+	if !hasPrefix {
+		return fmt.Errorf("%q is an ordinary comment: remove the space after the slashes", line)
+	}
+	directive, _, _ = strings.Cut(directive, " (")
 	name, value, _ := strings.Cut(directive, " ")
 
 	switch name {
@@ -113,5 +117,5 @@ func directivesIn(comment *ast.CommentGroup) []*ast.Comment {
 	if comment == nil {
 		return nil
 	}
-	return filter(comment.List, func(line *ast.Comment) bool { return strings.HasPrefix(line.Text, directivePrefix) })
+	return filter(comment.List, func(line *ast.Comment) bool { return directiveLike.MatchString(line.Text) })
 }

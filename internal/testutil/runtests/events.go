@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -33,33 +34,36 @@ const (
 // slowTest is the duration from which a test that passes gets a line of its own.
 const slowTest = 20 * time.Second
 
-// framing matches the lines that `go test -v` puts around a test's own output.
-var framing = regexp.MustCompile(`^\s*(=== (RUN|PAUSE|CONT|NAME) |--- (PASS|FAIL|SKIP): )`)
+// framing matches the lines that `go test -v` puts around a test's own output. Its last group is the test's name.
+var framing = regexp.MustCompile(`^\s*(?:=== (?:RUN|PAUSE|CONT|NAME) +|--- (?:PASS|FAIL|SKIP): )(\S+)`)
 
 // tracker turns the events of one job into results. It keeps each test's output until the test ends, and shows it only for a failure.
 type tracker struct {
 	report *report
-	// output has an entry for each package, test and subtest that has begun and not ended.
-	output map[testID]*strings.Builder
-	// failedPackages have a failed test, which explains the failure of the package.
-	failedPackages map[string]bool
+	// output has the lines of the packages, tests and subtests that have not ended.
+	output map[testID][]string
+	// running has the tests and subtests that have begun, and neither ended nor paused to wait for their turn.
+	running map[testID]bool
 }
 
 func (r *report) newTracker() *tracker {
-	return &tracker{report: r, output: map[testID]*strings.Builder{}, failedPackages: map[string]bool{}}
+	return &tracker{report: r, output: map[testID][]string{}, running: map[testID]bool{}}
 }
 
 func (t *tracker) handle(e event) {
 	switch e.Action {
 	case actionBuildOutput:
-		t.report.printf("%s", strings.TrimSuffix(e.Output, "\n"))
+		t.report.printf("%s", e.Output)
 	case actionRun, actionContinue:
-		t.addOutput(e.testID, "")
+		t.running[e.testID] = true
 		t.report.markRunning(e.testID)
 	case actionPause:
+		delete(t.running, e.testID)
 		t.report.markPaused(e.testID)
 	case actionOutput:
-		t.addOutput(e.testID, e.Output)
+		if !e.isFraming() {
+			t.output[e.testID] = append(t.output[e.testID], e.Output)
+		}
 	case actionPass, actionFail, actionSkip:
 		if e.Test == "" {
 			t.endPackage(e)
@@ -69,70 +73,75 @@ func (t *tracker) handle(e event) {
 	}
 }
 
-func (t *tracker) addOutput(id testID, line string) {
-	if framing.MatchString(line) {
-		return
-	}
-	if t.output[id] == nil {
-		t.output[id] = &strings.Builder{}
-	}
-	t.output[id].WriteString(line)
-}
-
 // takeOutput returns what a test or package has printed, and forgets it.
 func (t *tracker) takeOutput(id testID) string {
-	t.addOutput(id, "")
-	text := t.output[id].String()
+	text := strings.Join(t.output[id], "")
 	delete(t.output, id)
 	return strings.TrimRight(text, "\n")
 }
 
 func (t *tracker) endTest(e event) {
 	output := t.takeOutput(e.testID)
+	delete(t.running, e.testID)
 	t.report.setResult(e.testID, e.Action)
 
-	switch isSlow := e.duration() >= slowTest; {
-	case e.Action == actionFail:
-		t.failedPackages[e.Package] = true
+	switch e.Action {
+	case actionFail:
 		t.report.printf("--- FAIL: %s (%s)\n%s", e.testID, e.duration(), output)
-	case e.Action == actionSkip:
+	case actionSkip:
 		lastLine := output[strings.LastIndex(output, "\n")+1:]
 		t.report.addSkip(e.testID, strings.TrimSpace(lastLine))
-	case isSlow && !e.isSubtest():
-		t.report.printProgress(fmt.Sprintf("ok    %s (%s)", e.testID, e.duration()))
+	default:
+		t.keepDirectOutput(e.Package, output)
+		if e.duration() >= slowTest && !e.isSubtest() {
+			t.report.printProgress(fmt.Sprintf("ok    %s (%s)", e.testID, e.duration()))
+		}
+	}
+}
+
+// keepDirectOutput moves what a passed test wrote without t.Log, which indents, to its package. The go command attributes such lines to
+// whichever parallel test spoke last, so they may explain the failure of another.
+func (t *tracker) keepDirectOutput(pkg, output string) {
+	id := testID{Package: pkg}
+	for line := range strings.Lines(output) {
+		if !strings.HasPrefix(line, "    ") {
+			t.output[id] = append(t.output[id], strings.TrimSuffix(line, "\n")+"\n")
+		}
 	}
 }
 
 func (t *tracker) endPackage(e event) {
-	// A panic or a timeout ends the package in the middle of its tests.
-	for id := range t.output {
-		if id.Package == e.Package && id.Test != "" {
-			t.endInterruptedTest(id)
-		}
-	}
-
+	t.endInterruptedTests(e.Package)
 	output := t.takeOutput(e.testID)
-	if e.Action != actionFail {
-		took := e.duration().String()
-		if strings.Contains(output, "(cached)") {
-			took = "cached"
-		}
-		t.report.printProgress(fmt.Sprintf("ok    %s (%s)", e.testID, took))
-		return
-	}
 
-	t.report.printf("%s", output)
-	if !t.failedPackages[e.Package] {
-		t.report.addError(e.testID.String() + " failed outside its tests")
+	switch {
+	case e.Action == actionFail:
+		t.report.printf("%s", output)
+		t.report.failPackage(e.Package, "it failed outside its tests")
+	case !t.report.hasResults(e.Package): // TestMain has ended it early, and may have said why.
+		t.report.printf("%s", output)
+	case strings.Contains(output, "\t(cached)"):
+		t.report.printProgress(fmt.Sprintf("ok    %s (cached)", e.testID))
+	default:
+		t.report.printProgress(fmt.Sprintf("ok    %s (%s)", e.testID, e.duration()))
 	}
 }
 
-// endInterruptedTest shows what a test without a result has printed. A test that only waited for its turn has printed nothing.
-func (t *tracker) endInterruptedTest(id testID) {
-	t.report.markPaused(id)
-	if output := t.takeOutput(id); output != "" {
-		t.report.printf("--- FAIL: %s (did not finish)\n%s", id, output)
+// endInterruptedTests fails the tests that were running when a panic, a timeout or a signal ended their package.
+func (t *tracker) endInterruptedTests(packages ...string) {
+	for id := range t.running {
+		if slices.Contains(packages, id.Package) {
+			delete(t.running, id)
+			t.report.setResult(id, actionFail)
+			t.report.printf("--- FAIL: %s (interrupted)\n%s", id, t.takeOutput(id))
+		}
 	}
+}
+
+// isFraming reports whether the output is the go command's own line about this test. A test may also quote such lines.
+func (e event) isFraming() bool {
+	match := framing.FindStringSubmatch(e.Output)
+	return match != nil && match[1] == e.Test
 }
 
 func (e event) duration() time.Duration {
@@ -140,6 +149,12 @@ func (e event) duration() time.Duration {
 }
 
 func (id testID) isSubtest() bool { return strings.Contains(id.Test, "/") }
+
+// root returns the top-level test of a subtest, and a top-level test itself.
+func (id testID) root() testID {
+	id.Test, _, _ = strings.Cut(id.Test, "/")
+	return id
+}
 
 // String returns the package's folder and the test's name.
 func (id testID) String() string {

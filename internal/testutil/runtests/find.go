@@ -62,22 +62,25 @@ func findTests(ctx context.Context, dir string, patterns []string) ([]test, erro
 
 func (p listedPackage) readTests() ([]test, error) {
 	positions := token.NewFileSet()
-	defaults := defaultTraits
 
+	var files []*ast.File
 	var functions []*ast.FuncDecl
 	for _, name := range slices.Concat(p.TestGoFiles, p.XTestGoFiles) {
 		file, err := parser.ParseFile(positions, filepath.Join(p.Dir, name), nil, parser.ParseComments)
 		if err != nil {
 			return nil, err
 		}
-		if err := defaults.applyComment(positions, file.Doc); err != nil {
-			return nil, err
-		}
 		inFile := testFunctions(file)
 		if err := rejectStrayDirectives(positions, file, inFile); err != nil {
 			return nil, err
 		}
+		files = append(files, file)
 		functions = append(functions, inFile...)
+	}
+
+	defaults, err := readDefaults(positions, files)
+	if err != nil {
+		return nil, err
 	}
 
 	var tests []test
@@ -86,9 +89,30 @@ func (p listedPackage) readTests() ([]test, error) {
 		if err := t.applyComment(positions, f.Doc); err != nil {
 			return nil, err
 		}
+		// The go command selects by name, and allows the same name in a package and in its external tests.
+		if slices.ContainsFunc(tests, func(other test) bool { return other.Test == t.Test }) {
+			return nil, fmt.Errorf("%s: this folder has two tests named %s: rename one", positions.Position(f.Pos()), t.Test)
+		}
 		tests = append(tests, t)
 	}
 	return tests, nil
+}
+
+// readDefaults returns the traits of a package's tests that have no directives of their own.
+func readDefaults(positions *token.FileSet, files []*ast.File) (traits, error) {
+	defaults := defaultTraits
+	declaring := filter(files, func(file *ast.File) bool { return len(directivesIn(file.Doc)) > 0 })
+
+	switch len(declaring) {
+	case 0:
+		return defaults, nil
+	case 1:
+		err := defaults.applyComment(positions, declaring[0].Doc)
+		return defaults, err
+	default:
+		return defaults, fmt.Errorf("%s: directives above a package clause apply to the whole package, and %s has some too: keep them in one file",
+			positions.Position(declaring[1].Package), positions.Position(declaring[0].Package))
+	}
 }
 
 // testName is the go command's rule for the names of tests and fuzz targets.

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
-	"fmt"
 	"io"
 	"iter"
 	"os"
@@ -13,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/doproxy/doproxy/internal/testutil/need"
 )
@@ -109,7 +109,10 @@ func (j job) command(ctx context.Context, o options) *exec.Cmd {
 	}
 
 	// golangci-lint vets.
-	args := []string{"go", "test", "-json", "-vet=off", "-timeout=70m", "-p=" + strconv.Itoa(packages)}
+	args := []string{"go", "test", "-json", "-vet=off", "-p=" + strconv.Itoa(packages)}
+	if !strings.Contains(os.Getenv("GOFLAGS"), "-timeout") {
+		args = append(args, "-timeout="+o.tier.timeout().String())
+	}
 	if o.race {
 		args = append(args, "-race", "-short")
 		parallel = 1
@@ -129,10 +132,12 @@ func (j job) command(ctx context.Context, o options) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Dir = o.dir
 	cmd.Env = env
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // so that it removes its temporary files
+	cmd.WaitDelay = 5 * time.Second
 	return cmd
 }
 
-// run passes the job's events to the report. A failure of the go command itself becomes an error there.
+// run passes the job's events to the report. A failure of the go command itself counts against the first package.
 func (j job) run(ctx context.Context, o options, r *report) {
 	cmd := j.command(ctx, o)
 	output, input := io.Pipe()
@@ -152,9 +157,10 @@ func (j job) run(ctx context.Context, o options, r *report) {
 		tracker.handle(e)
 		hasReportedFailure = hasReportedFailure || e.Action == actionFail
 	}
+	tracker.endInterruptedTests(j.packages...)
 
 	if err := <-ended; err != nil && !hasReportedFailure {
-		r.addError(fmt.Sprintf("go test %s: %v", strings.Join(j.packages, " "), err))
+		r.failPackage(j.packages[0], "go test: "+err.Error())
 	}
 }
 

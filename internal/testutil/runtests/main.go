@@ -13,8 +13,10 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
 	"runtime"
 	"slices"
+	"syscall"
 )
 
 // options are the command's flags and arguments.
@@ -35,12 +37,19 @@ func main() {
 	flag.Parse()
 
 	o := options{tier: tier(*tierName), race: *race, patterns: flag.Args(), cores: runtime.NumCPU()}
-	if err := run(context.Background(), o, os.Stdout); err != nil {
-		if !errors.Is(err, errFailed) {
-			fmt.Fprintln(os.Stderr, "runtests:", err)
-		}
-		os.Exit(1)
+
+	// An interrupted run still shows the output of its running tests, and its counts.
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := run(ctx, o, os.Stdout)
+	stop()
+
+	if err == nil {
+		return
 	}
+	if !errors.Is(err, errFailed) {
+		fmt.Fprintln(os.Stderr, "runtests:", err)
+	}
+	os.Exit(1)
 }
 
 func run(ctx context.Context, o options, out io.Writer) error {
@@ -56,6 +65,9 @@ func run(ctx context.Context, o options, out io.Writer) error {
 		return err
 	}
 	selected := filter(all, o.selects)
+	if o.race && len(selected) == 0 {
+		return fmt.Errorf("no test in %q has %srace", o.patterns, directivePrefix)
+	}
 
 	r := newReport(out, selected)
 	stopReminding := r.remindEvery(reminderInterval)
@@ -77,11 +89,14 @@ func (o options) selects(t test) bool {
 
 // describeLeft says where the tests run that were not selected.
 func (o options) describeLeft(n int) string {
-	if o.race {
+	switch {
+	case o.race:
 		return fmt.Sprintf("Without %srace: %s.", directivePrefix, countTests(n))
+	case o.tier == core:
+		return fmt.Sprintf("Left to the full tier (make test-all): %s.", countTests(n))
+	default:
+		return fmt.Sprintf("In the core tier (make test): %s.", countTests(n))
 	}
-	other := o.tier.other()
-	return fmt.Sprintf("Left to the %s tier (%s): %s.", other, other.command(), countTests(n))
 }
 
 func filter[T any](all []T, keep func(T) bool) []T {

@@ -24,11 +24,15 @@ type report struct {
 	results    map[testID]action
 	running    map[testID]time.Time
 	skips      []string
-	errors     []string
+	// packageFailures has the reasons for which packages failed as a whole.
+	packageFailures map[string]string
 }
 
 func newReport(out io.Writer, planned []test) *report {
-	r := &report{began: time.Now(), out: out, planned: planned, results: map[testID]action{}, running: map[testID]time.Time{}}
+	r := &report{
+		began: time.Now(), out: out, planned: planned,
+		results: map[testID]action{}, running: map[testID]time.Time{}, packageFailures: map[string]string{},
+	}
 	r.printf("Running %s", countTests(len(planned)))
 	return r
 }
@@ -81,10 +85,26 @@ func (r *report) setResult(id testID, result action) {
 	defer r.mu.Unlock()
 
 	delete(r.running, id)
-	// With -count, a test has several results.
-	if hasFailed := r.results[id] == actionFail; !hasFailed && !id.isSubtest() {
+
+	// With -count, a test has several results, and a failure outweighs the others.
+	hasFailedBefore := r.results[id] == actionFail
+	if result == actionFail {
+		r.results[id.root()] = actionFail
+	} else if !hasFailedBefore && !id.isSubtest() {
 		r.results[id] = result
 	}
+}
+
+func (r *report) hasResults(pkg string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	for id := range r.results {
+		if id.Package == pkg {
+			return true
+		}
+	}
+	return false
 }
 
 func (r *report) addSkip(id testID, reason string) {
@@ -94,12 +114,11 @@ func (r *report) addSkip(id testID, reason string) {
 	r.skips = append(r.skips, id.String()+": "+reason)
 }
 
-// addError records a failure that belongs to no test.
-func (r *report) addError(message string) {
+func (r *report) failPackage(pkg, reason string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	r.errors = append(r.errors, message)
+	r.packageFailures[pkg] = reason
 }
 
 // remindEvery names the running tests after each interval without output, until the returned function is called.
@@ -141,32 +160,35 @@ func (r *report) remind() {
 		names = append(names, fmt.Sprintf("%s (%s)", id, since(running[id])))
 	}
 	if len(names) == 0 {
-		names = []string{"the compiler"}
+		names = []string{"the go command"}
 	}
 	r.printProgress("waiting for " + strings.Join(names, ", "))
 }
 
-// summarize prints what was skipped, what failed and the counts, and reports whether the run passed. A planned test without a result
-// has failed. All jobs must have ended.
+// summarize prints what was skipped, what failed and the counts, and reports whether the run passed. All jobs must have ended.
 func (r *report) summarize(left string) bool {
-	counts := map[action]int{actionFail: len(r.errors)}
-	failures := slices.Clone(r.errors)
-	unfinished := map[testID]int{} // by package
+	counts := map[action]int{}
+	var failures []string
+	unexplained := maps.Clone(r.packageFailures) // by a failure of the package's tests
 
-	for _, t := range r.planned {
-		result, hasResult := r.results[t.testID]
-		if !hasResult {
-			unfinished[testID{Package: t.Package}]++
-			counts[actionFail]++
-			continue
-		}
+	for id, result := range r.results {
 		counts[result]++
 		if result == actionFail {
-			failures = append(failures, t.String())
+			failures = append(failures, id.String())
+			delete(unexplained, id.Package)
 		}
 	}
-	for pkg, n := range unfinished {
-		failures = append(failures, fmt.Sprintf("%s: %s did not finish", pkg, countTests(n)))
+
+	withoutResult := filter(r.planned, func(t test) bool { return r.results[t.testID] == "" })
+	for pkg, names := range namesByPackage(withoutResult) {
+		counts[actionFail] += len(names)
+		failures = append(failures, fmt.Sprintf("%s: %s did not run", testID{Package: pkg}, countTests(len(names))))
+		delete(unexplained, pkg)
+	}
+
+	for pkg, reason := range unexplained {
+		counts[actionFail]++
+		failures = append(failures, fmt.Sprintf("%s: %s", testID{Package: pkg}, reason))
 	}
 
 	r.printList("Skipped", r.skips)

@@ -118,7 +118,7 @@ func TestSample(t *testing.T) { record(t) }
 
 	wantText(t, m.mustRun(core), "m/mixed TestSkips: source_test.go:", "no IPv6",
 		"Left to the full tier (make test-all): 2 tests.\n3 passed, 0 failed, 1 skipped\n")
-	wantText(t, m.mustRun(full), "Left to the core tier (make test): 4 tests.\n2 passed, 0 failed, 0 skipped\n")
+	wantText(t, m.mustRun(full), "In the core tier (make test): 4 tests.\n2 passed, 0 failed, 0 skipped\n")
 
 	want := []string{"TestSame core", "TestSame full", "TestSameAndSlow full", "TestSample core"}
 	if diff := cmp.Diff(want, slices.Sorted(slices.Values(m.ran()))); diff != "" {
@@ -156,19 +156,33 @@ func TestEveryFailureFailsTheRun(t *testing.T) {
 		},
 		"the process exits in a test": {
 			`func TestA(t *testing.T) { fmt.Println("last words"); os.Exit(3) }; func TestB(t *testing.T) {}`,
-			[]string{"last words", "did not finish", "0 passed"},
+			[]string{"last words", "Failed:\n  m/p TestA\n  m/p: 1 test did not run\n", "0 passed, 2 failed"},
 		},
 		"TestMain fails after the tests": {
 			`func TestMain(m *testing.M) { m.Run(); fmt.Println("a goroutine leaked"); os.Exit(1) }; func TestA(t *testing.T) {}`,
-			[]string{"a goroutine leaked", "m/p failed outside its tests", "1 passed, 1 failed"},
+			[]string{"a goroutine leaked", "m/p: it failed outside its tests", "1 passed, 1 failed"},
 		},
 		"TestMain runs no test": {
-			`func TestMain(m *testing.M) {}; func TestA(t *testing.T) {}`,
-			[]string{"m/p: 1 test did not finish", "0 passed, 1 failed"},
+			`func TestMain(m *testing.M) { fmt.Println("no database") }; func TestA(t *testing.T) {}`,
+			[]string{"no database", "m/p: 1 test did not run", "0 passed, 1 failed"},
 		},
 		"the package does not compile": {
 			`func TestA(t *testing.T) { missing() }`,
-			[]string{"undefined: missing", "m/p: 1 test did not finish"},
+			[]string{"undefined: missing", "m/p: 1 test did not run", "0 passed, 1 failed"},
+		},
+		"a test that was not planned fails": {
+			`func TestMain(t *testing.T) { t.Fail() }; func TestA(t *testing.T) {}`,
+			[]string{"Failed:\n  m/p TestMain\n", "1 passed, 1 failed"},
+		},
+		"the cause is attributed to a parallel test": {
+			`var spoke, printed = make(chan bool), make(chan bool)
+			func TestA(t *testing.T) { t.Parallel(); <-spoke; fmt.Println("the cause"); close(printed); t.Fail() }
+			func TestB(t *testing.T) { t.Parallel(); t.Log("hello"); close(spoke); <-printed }`,
+			[]string{"the cause", "1 passed, 1 failed"},
+		},
+		"a message quotes another test": {
+			`func TestA(t *testing.T) { t.Error("a child said:\n--- FAIL: TestChild (0.00s)") }`,
+			[]string{"--- FAIL: TestChild", "0 passed, 1 failed"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -185,11 +199,13 @@ func TestEveryFailureFailsTheRun(t *testing.T) {
 func TestBadDirectivesAreRejected(t *testing.T) {
 	t.Parallel()
 	for directive, want := range map[string]string{
-		"//test:tier all":      `source_test.go:15:1: //test:tier is "all": use one of ["core" "full"]`,
-		"//test:schedule":      `//test:schedule is ""`,
-		"//test:teir full":     "//test:teir is unknown",
-		"//test:race no":       "//test:race takes no value",
-		"//test:tier full\n\n": "//test:tier full applies to nothing",
+		"//test:tier all":             `source_test.go:15:1: //test:tier is "all": use one of ["core" "full"]`,
+		"//test:schedule":             `//test:schedule is ""`,
+		"//test:teir full":            "//test:teir is unknown",
+		"// test:tier full":           "remove the space after the slashes",
+		"func TestA(t *testing.T) {}": "two tests named TestA",
+		"//test:race no":              "//test:race takes no value",
+		"//test:tier full\n\n":        "//test:tier full applies to nothing",
 	} {
 		_, err := newModule(t, map[string]string{"p": directive + "\nfunc TestA(t *testing.T) {}"}).run(core)
 		if err == nil {
@@ -215,4 +231,20 @@ func TestSilenceIsExplained(t *testing.T) {
 	if got := strings.Count(out.String(), " p Test"); got != 1 {
 		t.Errorf("got %d names of tests, want 1:\n%s", got, &out)
 	}
+}
+
+// With -count, a subtest can fail and its package crash after its parent has passed once.
+func TestEarlierPassHidesNoFailure(t *testing.T) {
+	var out strings.Builder
+	parent := testID{"p", "TestA"}
+	r := newReport(&out, []test{{testID: parent}})
+	events := r.newTracker()
+	events.handle(event{testID: parent, Action: actionPass})
+	events.handle(event{testID: testID{"p", "TestA/b"}, Action: actionFail})
+	events.handle(event{testID: testID{Package: "p"}, Action: actionFail})
+
+	if r.summarize("") {
+		t.Error("got a run that passed, want one that failed")
+	}
+	wantText(t, out.String(), "0 passed, 1 failed")
 }
