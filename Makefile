@@ -7,9 +7,14 @@ LDFLAGS := -s -w -X main.version=$(VERSION)
 GO_PROBLEM := $(if $(filter-out help clean,$(or $(MAKECMDGOALS),build)),$(shell tools/check-go $(GO)))
 $(if $(GO_PROBLEM),$(error $(GO_PROBLEM)))
 
+# Scripts and tests take the go command from the PATH.
+ifneq ($(findstring /,$(GO)),)
+export PATH := $(abspath $(dir $(GO))):$(PATH)
+endif
+
 # One set of flags for programs, packages, tests and linters, so that each dependency is compiled once. The race detector alone needs
 # cgo, and so has everything compiled for itself. Debugging information would be stripped by the linker.
-export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath -gcflags=all=-dwarf=false)
+override export GOFLAGS := $(sort $(GOFLAGS) $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath -gcflags=all=-dwarf=false)
 export CGO_ENABLED := 0
 
 # With more memory, the compiler takes a fifth less time. It is not exported, because the demo and the benchmarks would obey it.
@@ -308,23 +313,20 @@ test-launched-haproxy: $(LAUNCHED_HAPROXY)/haproxy ## the tests of HAProxy on De
 bin/haproxy-%/haproxy: tools/haproxy/unpack.sh
 	tools/haproxy/unpack.sh $* $(@D)
 
-DOWNLOAD_DEB = mkdir -p $@.d; cd $@.d && sudo=$$([ $$(id -u) = 0 ] || echo sudo); \
-  apt-get -qq download $(DEB) 2>/dev/null || { $$sudo apt-get update -qq && apt-get -qq download $(DEB); }
-
 # Programs out of Debian's packages, which are not installed because they would start services: the oldest etcd in common use,
-# promtool for the tests of alerts and dashboard, and a container registry.
+# promtool for the tests of alerts and dashboard, and a container registry. Debian 12 has promtool in the package prometheus.
 bin/etcd-debian: DEB = etcd-server
-bin/promtool: DEB = prometheus
+bin/promtool: DEB = promtool prometheus
 bin/docker-registry: DEB = docker-registry
 bin/etcd-debian bin/promtool bin/docker-registry:
-	@$(DOWNLOAD_DEB)
+	@rm -rf $@.d && tools/download-deb $@.d $(DEB)
 	dpkg-deb --fsys-tarfile $@.d/*.deb | tar -xO ./usr/bin/$(@F:-debian=) >$@.d/program
 	chmod +x $@.d/program && mv $@.d/program $@ && rm -r $@.d
 
 # Debian's Alertmanager reads its templates from a fixed path. A relative one of the same length lets it run from this folder.
 bin/alertmanager: DEB = prometheus-alertmanager
 bin/alertmanager:
-	@$(DOWNLOAD_DEB)
+	@rm -rf $@.d && tools/download-deb $@.d $(DEB)
 	dpkg-deb -x $@.d/*.deb $@.d/root
 	LC_ALL=C sed -i 's|/usr/share/prometheus/|usr//share/prometheus/|g' $@.d/root/usr/bin/$(DEB)
 	rm -r $@.d/root/usr/share/doc && mv $@.d/root $@ && rm -r $@.d
