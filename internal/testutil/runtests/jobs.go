@@ -126,7 +126,8 @@ func (j job) command(ctx context.Context, o options) *exec.Cmd {
 	env := append(os.Environ(), need.TierVariable+"="+string(o.tier), "GOGC=400")
 	if j.schedule == background {
 		args = append([]string{"nice"}, args...)
-		env = append(env, "GOMAXPROCS=1", "GOGC=1000") // A second thread would cost simulated time a sixth more.
+		// A second thread would cost simulated time a sixth more. Rare garbage collections are faster, but need a bound.
+		env = append(env, "GOMAXPROCS=1", "GOGC=1000", "GOMEMLIMIT=2GiB")
 	}
 
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
