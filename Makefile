@@ -229,7 +229,7 @@ security: build bin/golangci-lint bin/govulncheck bin/sbom ## known vulnerabilit
 
 .PHONY: package
 package: bin/nfpm bin/sbom ## bin/package: a release for Linux and macOS, or only for ARCHITECTURES="amd64 darwin-arm64"
-	deploy/package/build '$(VERSION)' $(ARCHITECTURES)
+	GOGC=400 deploy/package/build '$(VERSION)' $(ARCHITECTURES)
 
 .PHONY: format
 format: bin/golangci-lint ## format the Go code
