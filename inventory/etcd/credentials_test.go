@@ -32,6 +32,9 @@ import (
 	"github.com/doproxy/doproxy/inventory/inventorytest"
 )
 
+// cheapPasswords is a flag of etcd. At its default cost, a busy machine takes a good part of a short lease to check a password.
+const cheapPasswords = "--bcrypt-cost=4"
+
 // enableAuth has etcd ask for a user from now on: root, and doproxy, who may read
 // and write, and reader, who may read.
 func enableAuth(t *testing.T, cluster *inventorytest.Etcd) *clientv3.Client {
@@ -128,7 +131,7 @@ func work(t *testing.T, store *etcd.Store, lasts time.Duration) {
 // has to check once for each store.
 func TestStoreWithPasswords(t *testing.T) {
 	t.Parallel()
-	cluster := inventorytest.StartEtcd(t, 1)
+	cluster := inventorytest.StartEtcd(t, 1, cheapPasswords)
 	root := enableAuth(t, cluster)
 	before := authentications(t, cluster)
 	var dialed atomic.Int32
@@ -150,7 +153,9 @@ func TestStoreWithPasswords(t *testing.T) {
 
 // TestTokenEnds: a token whose life is over is replaced, for calls, leases and
 // watches, and so is one that etcd forgot.
-func TestTokenEnds(t *testing.T) { // not beside others: its lease is short
+//
+//test:schedule alone (its lease and its tokens last two seconds)
+func TestTokenEnds(t *testing.T) {
 	dir := t.TempDir()
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
@@ -162,7 +167,7 @@ func TestTokenEnds(t *testing.T) { // not beside others: its lease is short
 	}
 	writePEM(t, filepath.Join(dir, "key"), "RSA PRIVATE KEY", x509.MarshalPKCS1PrivateKey(key))
 	writePEM(t, filepath.Join(dir, "pub"), "PUBLIC KEY", public)
-	cluster := inventorytest.StartEtcd(t, 1, "--auth-token", fmt.Sprintf("jwt,pub-key=%s,priv-key=%s,sign-method=RS256,ttl=2s", filepath.Join(dir, "pub"), filepath.Join(dir, "key")))
+	cluster := inventorytest.StartEtcd(t, 1, cheapPasswords, "--auth-token", fmt.Sprintf("jwt,pub-key=%s,priv-key=%s,sign-method=RS256,ttl=2s", filepath.Join(dir, "pub"), filepath.Join(dir, "key")))
 	enableAuth(t, cluster)
 	before, began := authentications(t, cluster), time.Now()
 	work(t, dialAs(t, cluster, "secret"), 7*time.Second)
