@@ -110,7 +110,7 @@ func readDefaults(positions *token.FileSet, files []*ast.File) (traits, error) {
 		err := defaults.applyComment(positions, declaring[0].Doc)
 		return defaults, err
 	default:
-		return defaults, fmt.Errorf("%s: directives above a package clause apply to the whole package, and %s has some too: keep them in one file",
+		return defaults, fmt.Errorf("%s: these directives apply to the whole package, and so do those of %s: keep them in one file",
 			positions.Position(declaring[1].Package), positions.Position(declaring[0].Package))
 	}
 }
