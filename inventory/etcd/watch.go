@@ -61,6 +61,8 @@ type watch struct {
 	at      inventory.Revision // all up to here was delivered
 	cluster uint64
 	failed  error // of each
+	// probedAt is what at was when the stream was last asked for its progress, and 0 before the first time.
+	probedAt inventory.Revision
 }
 
 func (w *watch) run() error {
@@ -121,6 +123,7 @@ func (w *watch) run() error {
 func (w *watch) probe(within time.Duration) {
 	ctx, cancel := context.WithTimeout(w.ctx, within)
 	defer cancel()
+	w.probedAt = w.at
 	_ = w.client.RequestProgress(ctx)
 }
 
@@ -135,6 +138,11 @@ func (w *watch) deliver(resp clientv3.WatchResponse) (delivered bool, err error)
 	header := inventory.Revision(resp.Header.Revision)
 	if w.cluster != 0 && resp.Header.ClusterId != 0 && resp.Header.ClusterId != w.cluster {
 		return false, fmt.Errorf("%w: the etcd cluster changed since the last list", inventory.ErrCompacted)
+	}
+	// Old versions of etcd queue progress apart from events, so later events can arrive first.
+	answersLastProbe := resp.IsProgressNotify() && w.probedAt != 0 && header >= w.probedAt
+	if header < w.at && answersLastProbe {
+		return false, nil
 	}
 	if header < w.at {
 		return false, fmt.Errorf("%w: the store is only at revision %d", inventory.ErrCompacted, header)
