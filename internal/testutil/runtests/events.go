@@ -118,7 +118,7 @@ func (t *tracker) endPackage(e event) {
 	case e.Action == actionFail:
 		t.report.printf("%s", output)
 		t.report.failPackage(e.Package, "it failed outside its tests")
-	case !t.report.hasResults(e.Package): // TestMain has ended it early, and may have said why.
+	case !t.report.hasResults(e.Package): // TestMain exited early, and may have said why.
 		t.report.printf("%s", output)
 	case strings.Contains(output, "\t(cached)"):
 		t.report.printProgress(fmt.Sprintf("ok    %s (cached)", e.testID))
