@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -66,6 +67,18 @@ func TestUnitsOnSystemd(t *testing.T) {
 	})
 }
 
+// ownControlGroup returns a name for a machine's control group, and removes that group when the test ends.
+func ownControlGroup(t *testing.T) string {
+	name := "doproxy-test-" + rand.Text()
+	t.Cleanup(func() {
+		remove := "mount -t cgroup2 cgroup2 /mnt && find /mnt/" + name + " -depth -type d -delete"
+		if out, err := exec.Command("unshare", append(isolated, "sh", "-c", remove)...).CombinedOutput(); err != nil {
+			t.Logf("the control group %s remains: %v: %s", name, err, out)
+		}
+	})
+	return name
+}
+
 // probeUnitsOn boots a copy of the system in a folder, and checks what testdata/systemd/probe.sh finds there.
 func probeUnitsOn(t *testing.T, system string) {
 	if out, err := exec.Command("unshare", append(isolated, "mount", "-t", "tmpfs", "tmpfs", "/mnt")...).CombinedOutput(); err != nil {
@@ -115,7 +128,7 @@ func probeUnitsOn(t *testing.T, system string) {
 	defer metadata.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "unshare", append(isolated, "bash", "testdata/systemd/boot.sh", dir, system)...)
+	cmd := exec.CommandContext(ctx, "unshare", append(isolated, "bash", "testdata/systemd/boot.sh", dir, system, ownControlGroup(t))...)
 	cmd.Env = append(os.Environ(), "METADATA_URL="+metadata.URL)
 	out, err := cmd.CombinedOutput()
 	log, _ := os.ReadFile(filepath.Join(dir, "result/log"))

@@ -1,7 +1,8 @@
 #!/bin/bash
-# boot.sh DIR SYSTEM starts systemd as process 1 of its own namespaces, on a copy of the folder
+# boot.sh DIR SYSTEM GROUP starts systemd as process 1 of its own namespaces, on a copy of the folder
 # SYSTEM whose changes are gone afterwards, and runs DIR/probe.sh there. DIR/root is copied over
-# the files first. TestUnitsOnSystemd calls it within new namespaces.
+# the files first. TestUnitsOnSystemd calls it within new namespaces, and removes the control
+# group GROUP afterwards. Machines that shared one would remove one another's services from it.
 set -eu
 dir=$1 root=$1/machine
 mount --make-rprivate /
@@ -11,7 +12,11 @@ mkdir "$dir/layer/upper" "$dir/layer/work"
 mount -t overlay overlay -o "lowerdir=$2,upperdir=$dir/layer/upper,workdir=$dir/layer/work" "$root"
 mount -t proc proc "$root/proc"
 mount -t sysfs -o ro sysfs "$root/sys"
-mount -t cgroup2 cgroup2 "$root/sys/fs/cgroup"
+mkdir "$dir/layer/groups"
+mount -t cgroup2 cgroup2 "$dir/layer/groups"
+mkdir "$dir/layer/groups/$3"
+echo 0 >"$dir/layer/groups/$3/cgroup.procs"
+unshare --cgroup mount -t cgroup2 cgroup2 "$root/sys/fs/cgroup"
 mount -t tmpfs tmpfs "$root/tmp"
 mount -t tmpfs -o mode=755 tmpfs "$root/run"
 mount -t tmpfs -o mode=755 tmpfs "$root/dev"
@@ -39,7 +44,7 @@ chroot "$root" /usr/local/sbin/doproxy-node-setup --node lb
 
 cd "$root"
 pivot_root . before
-exec env -i container=test PATH="$PATH" unshare --net /bin/bash -c '
+exec env -i container=test PATH="$PATH" unshare --net --cgroup /bin/bash -c '
 	umount -l /before
 	mount --make-rshared /
 	ip link set lo up
