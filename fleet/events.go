@@ -1,6 +1,9 @@
 package fleet
 
-import "github.com/doproxy/doproxy/fleet/internal/event"
+import (
+	"github.com/doproxy/doproxy/fleet/internal/event"
+	"github.com/doproxy/doproxy/internal/model/release"
+)
 
 // Types of events, conditions and differences. docs/events.md describes each.
 const (
@@ -58,11 +61,11 @@ const (
 	EventHealingRepeated     = event.HealingRepeated
 	EventEjected             = event.Ejected
 	EventOutliersLeft        = event.OutliersLeft
-	EventRolloutComplete     = event.RolloutComplete
-	EventRolloutPassed       = event.RolloutPassed
-	EventRolloutReverted     = event.RolloutReverted
-	EventRolloutInconclusive = event.RolloutInconclusive
-	EventRolloutFailed       = event.RolloutFailed
+	EventRolloutComplete     = release.EventComplete
+	EventRolloutPassed       = release.EventCanaryPassed
+	EventRolloutReverted     = release.EventReverted
+	EventRolloutInconclusive = release.EventInconclusive
+	EventRolloutFailed       = release.EventRolloutFailed
 	EventRolloutStalled      = event.RolloutStalled
 
 	EventBackendStaged    = event.BackendStaged

@@ -11,6 +11,7 @@ import (
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -48,9 +49,8 @@ func Predict(now time.Time, before, after *inventory.State) Prediction {
 // PredictRollout returns what would delay or prevent a rollout, assuming that it has started without a canary. after must have the pool's
 // new template.
 func PredictRollout(now time.Time, after *inventory.State, rollout *inventory.Rollout) []inventory.Condition {
-	s, r := *after, *rollout
-	r.Phase, r.Paused = inventory.RolloutProgressing, nil
-	s.Rollouts.Set(r.Pool, &r)
+	s := *after
+	s.Rollouts.Set(rollout.Pool, release.Unobstructed(rollout))
 	return newForecast(now, &s).run(rolloutRounds).result(after).Conditions
 }
 
@@ -95,9 +95,7 @@ func newForecast(now time.Time, after *inventory.State) *forecast {
 	}
 	for p := range after.Pools.Values() {
 		if p.IsAwaiting() {
-			released := *p
-			released.Awaits = inventory.AwaitedRelease{}
-			s.Pools.Set(p.Name, &released)
+			s.Pools.Set(p.Name, release.WithoutHold(p))
 		}
 	}
 	for r := range s.Rollouts.Values() {

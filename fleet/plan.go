@@ -37,7 +37,7 @@ func Plan(in Input) Decision {
 	for i := range pools {
 		pool, plan := assess(pools[i].Expand(), &in.evidence, usage, queue)
 		plan.removals = plan.demand.ProposeRemovals(pool, plan.health, usage, pools)
-		deferred, evictions := disrupt.Admit(pool, plan.target.SpareOld(pool, plan.removals.Candidates))
+		deferred, evictions := disrupt.Admit(pool, rollout.SpareOld(pool, plan.removals.Candidates))
 		plan.obstacles = rollout.Obstacles{DeferredRemovals: deferred, UnresponsiveNodes: reconciled.DrainBlockers[pool.Name()]}
 		pools[i], plans[i] = pool.With(evictions), plan
 	}
@@ -79,7 +79,7 @@ func assess(pool *draft.Pool, evidence *rollout.Evidence, usage *capacity.Usage,
 	if pool.IsQuarantined() {
 		return pool, poolPlan{}
 	}
-	pool = pool.With(rollout.Reopen(pool))
+	pool = pool.With(rollout.Wake(pool))
 	pool = pool.With(capacity.UpdateVariants(pool, usage))
 
 	status, proposal := health.Assess(pool)
@@ -89,7 +89,8 @@ func assess(pool *draft.Pool, evidence *rollout.Evidence, usage *capacity.Usage,
 
 	target, proposal = rollout.Evaluate(pool, target, evidence)
 	pool = pool.With(proposal)
-	pool = pool.With(capacity.Restore(pool))
+	pool = pool.With(capacity.Restore(pool, target))
+	pool = pool.With(capacity.ReuseLast(pool)) // before the demand, so that a droplet that returns makes no other one surplus
 
 	demand := capacity.NewDemand(target)
 	if capacity.CanReplace(pool) {
@@ -100,8 +101,7 @@ func assess(pool *draft.Pool, evidence *rollout.Evidence, usage *capacity.Usage,
 	}
 
 	progress, proposal := rollout.Advance(pool, target, evidence)
-	pool = pool.With(proposal)
-	return pool.With(capacity.ReuseLast(pool)), poolPlan{health: status, target: target, progress: progress, demand: demand}
+	return pool.With(proposal), poolPlan{health: status, target: target, progress: progress, demand: demand}
 }
 
 // growthOrder returns the order in which pools use the shared limits. Those below their size go first, so that no surge takes the place of
@@ -125,7 +125,7 @@ func grow(pool *draft.Pool, plan poolPlan, usage *capacity.Usage, queue *calls.Q
 
 	plan.obstacles.Limit, plan.obstacles.LimitFix = limit.Reason, limit.Fix
 	rollout.ReportStalled(pool, plan.progress, plan.obstacles)
-	rollout.ReportFailedRelease(pool)
+	rollout.Report(pool)
 	disrupt.ReportDeferred(pool, plan.obstacles.DeferredRemovals)
 	health.ReportFailingChecks(pool)
 	return pool, limit

@@ -16,7 +16,8 @@ func TestProposalIsPrivate(t *testing.T) {
 	s := canaryScene(t)
 	edit := func(pool *draft.Pool, n int) *draft.Pool {
 		p := pool.Propose()
-		p.EditPool().Desired, p.EditRollout().Stable, p.Edit(pool.Droplets()[0]).Weight = n, int64(n), n
+		p.EditPool().Desired, p.Edit(pool.Droplets()[0]).Weight = n, n
+		p.SetRollout(&inventory.Rollout{Pool: "web", Stable: int64(n)})
 		p.Drop(pool.Droplets()[n], "gone")
 		p.AddQueued(&inventory.Droplet{Name: fmt.Sprint("new-", n)})
 		p.AddEvent(EventPoolRecovered, fmt.Sprint(n))

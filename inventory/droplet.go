@@ -88,6 +88,8 @@ type Droplet struct {
 	// HasRamp says that the droplet gets its whole share of requests only some time after it began to serve: a rollout made
 	// it, or it took the place of another one.
 	HasRamp bool `json:"ramp,omitempty"`
+	// IsOnTrial marks a replacement for max_age or rebalancing until it has proved itself. No working droplet leaves for it before.
+	IsOnTrial bool `json:"on_trial,omitempty"`
 	// Ejection is the last one; nil if there was none lately.
 	Ejection *Ejection `json:"ejection,omitempty"`
 

@@ -51,6 +51,9 @@ func (n *Node) knownFeatures() int {
 	return releasedFeatures
 }
 
+// KnowsFeature reports whether the node's version knows a line of features.txt.
+func (n *Node) KnowsFeature(name string) bool { return n.knownFeatures() >= featureNumbers[name] }
+
 // VersionSkew is what live nodes of older versions ignore, because they do not know it.
 type VersionSkew struct {
 	Features []string // for people: "backend.timeout of pool web"
@@ -248,6 +251,7 @@ var requestFeatures = map[string]string{
 	"rolling-restart/steps": "a rolling restart of agents",
 	"rollouts/generation":   "the rollout of pool",
 	"rollouts/paused":       "the pause of the rollout of pool",
+	"rollouts/skip_guard":   "the skipped rollout guard of pool",
 
 	"site-certificates/custom":       "the custom certificate of",
 	"site-certificates/renew_number": "the requested renewal of the certificate of",

@@ -130,6 +130,8 @@ const (
 type Boot struct {
 	State   BootState `json:"state"`
 	Message string    `json:"message"`
+	// HasExited means that the application has exited at least once.
+	HasExited bool `json:"exited,omitempty"`
 	// Log has the last lines of the relevant log, once the boot has failed or is close to its deadline.
 	Log []string `json:"log,omitempty"`
 }

@@ -115,8 +115,18 @@ type Rollout struct {
 	IsUntried bool `json:"untried,omitempty"`
 	// IsStableRejected is set while the cloud rejects the stable generation's template, for example because its image was deleted.
 	IsStableRejected bool `json:"stable_rejected,omitempty"`
-	// Crashes has the droplets of this generation that went down after they had served, by name.
+	// Crashes has the new droplets that went down after they had served, by name.
 	Crashes map[string]Crash `json:"crashes,omitempty"`
+	// Proven is when the first droplet of this generation passed its trial; zero until then.
+	Proven time.Time `json:"proven,omitzero"`
+	// Baseline is how the pool worked when the rollout began or was last resumed.
+	Baseline Baseline `json:"baseline,omitzero"`
+	// Outage is set while the old and the new droplets both fail. It stays set if the rollout fails for that reason.
+	Outage *RolloutOutage `json:"outage,omitempty"`
+	// SkipsGuard turns off the rollout guard for this generation.
+	SkipsGuard bool `json:"skip_guard,omitempty"`
+	// ReplacementStop is set after a bad replacement for max_age or rebalancing. It stops both until the next rollout or a resume.
+	ReplacementStop *RolloutPause `json:"replacement_stop,omitempty"`
 
 	Mod Revision `json:"-"`
 
@@ -131,6 +141,28 @@ type Crash struct {
 	Count int `json:"count"`
 	// IsFatal is set once it was down long or often enough to count against its generation.
 	IsFatal bool `json:"fatal,omitempty"`
+	// Recovered is when it last came up again.
+	Recovered time.Time `json:"recovered,omitzero"`
+}
+
+// Baseline is how a pool worked before a rollout. The zero value is a pool without known problems.
+type Baseline struct {
+	// IsDown means that most droplets failed their health check or were in a crash loop.
+	IsDown bool `json:"down,omitempty"`
+	// ErrorPercent is the share of the clients' requests that failed.
+	ErrorPercent int `json:"error_percent,omitempty"`
+}
+
+// RolloutOutage is a failure that the new droplets share with the old ones.
+type RolloutOutage struct {
+	Since time.Time `json:"since"`
+	// Reason is the kind of evidence, and Message has its numbers.
+	Reason  string `json:"reason"`
+	Message string `json:"message"`
+	// IsPrior means that the old droplets already failed before the rollout.
+	IsPrior bool `json:"prior,omitempty"`
+	// Recovered is when the old droplets passed their health checks again; zero while they do not.
+	Recovered time.Time `json:"recovered,omitzero"`
 }
 
 // RolloutPause says why a rollout does not go on.
@@ -173,8 +205,12 @@ type Generation struct {
 	Analysis *Analysis `json:"analysis,omitempty"`
 	// Failure is why the leader stopped or rolled back this generation; empty if it did not.
 	Failure string `json:"failure,omitempty"`
+	// FailureReason is the kind of evidence behind Failure. Older records lack it.
+	FailureReason string `json:"failure_reason,omitempty"`
 	// FailureLog has the last log lines of the droplet that Failure names.
 	FailureLog []string `json:"failure_log,omitempty"`
+	// Guard is the Rollout.Guard of a generation that has ended.
+	Guard *GuardResult `json:"guard,omitempty"`
 
 	Mod Revision `json:"-"`
 

@@ -6,12 +6,18 @@ type GuardResult struct {
 	Verdict Verdict `json:"verdict"`
 	// Message has the evidence.
 	Message string `json:"message,omitempty"`
+	// IsOutage means that most requests fail, although they succeeded before the rollout.
+	IsOutage bool `json:"outage,omitempty"`
 }
 
 // IsRolloutGuarded reports whether a pool's rollout is running, and is stopped if its requests fail. A rollback never is.
 func (s *State) IsRolloutGuarded(pool string) bool {
 	p, r := s.Pools.Get(pool), s.Rollouts.Get(pool)
-	if p == nil || r == nil || r.Phase == RolloutComplete || r.Paused != nil || p.Worker || p.Rollout != nil && p.Rollout.Guard == ActionNone {
+	if p == nil || r == nil || r.Phase == RolloutComplete || r.Paused != nil {
+		return false
+	}
+	isTurnedOff := r.SkipsGuard || (p.Rollout != nil && p.Rollout.Guard == ActionNone)
+	if p.Worker || isTurnedOff {
 		return false
 	}
 	g := s.Generation(pool, r.Generation)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/model/lists"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -74,8 +75,8 @@ func regionOf(base haproxy.Config, state *inventory.State, node string) string {
 // comparedPools returns the pools whose requests are counted by generation, sorted.
 func comparedPools(state *inventory.State) []string {
 	pools := canaries(state)
-	for name := range state.Rollouts.Keys() {
-		if state.IsRolloutGuarded(name) {
+	for name, p := range state.Pools.All() {
+		if release.IsWatched(state, p) {
 			pools = append(pools, name)
 		}
 	}

@@ -284,7 +284,9 @@ func TestRolloutRequests(t *testing.T) {
 		t.Errorf("a droplet of the former template: %v", d[0])
 	}
 	// Asked for once more in a hurry, it does not bring the bad template back.
-	refused(api.ReasonNothingToUndo, codes.FailedPrecondition, func() error { return undo(0) })
+	if err := undo(0); err != nil || c.rollout().Generation != 3 {
+		t.Errorf("a repeated undo: got generation %d and error %v, want it to join generation 3", c.rollout().Generation, err)
+	}
 	if err := undo(2); err != nil || c.pool("web").Template.Image != "debian-13-x64" {
 		t.Errorf("undo to a named generation: %v", err)
 	}

@@ -14,6 +14,7 @@ func TestSamplesOfGenerations(t *testing.T) {
 	agenttest.Run(t, agenttest.Options{}, func(c *agenttest.Cluster) {
 		c.Doproxy("create", "-n", "3")
 		c.AwaitServing("web", 3)
+		c.Doproxy("pause", "web") // so that the leader leaves the canary alone
 		keys := inventory.KeysOf("test")
 		commit := func(txn inventory.Txn) {
 			t.Helper()

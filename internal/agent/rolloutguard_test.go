@@ -185,7 +185,7 @@ func TestGuardIgnoresSharedOutage(t *testing.T) {
 			c.awaitNewServing()
 			c.script("shop:", failsAll)
 		}()
-		if strings.Contains(c.expect(0, "deploy shop shop:v2", "unverified", "no old droplet did better"), "Success") {
+		if strings.Contains(c.expect(4, "deploy shop shop:v2", "the old droplets fail too"), "Success") {
 			t.Error("the command reports success, while every request fails")
 		}
 	})
@@ -223,7 +223,7 @@ func TestGuardRespectsOperator(t *testing.T) {
 		defer c.load(100 * time.Millisecond)()
 		c.expect(0, "deploy shop shop:v2")
 		c.script("shop:v1", failsAll)
-		c.expect(0, "rollout undo shop")
+		c.expect(4, "rollout undo shop", "fails most of its requests")
 		time.Sleep(time.Minute)
 		if g := c.State().PoolGenerations("shop")[0]; g.Trigger != inventory.TriggerUndo {
 			t.Errorf("the undo was reversed: %+v", g)

@@ -158,7 +158,7 @@ func TestMoveByEditedSplit(t *testing.T) {
 		c.expectGreenWeight(100)
 		c.Doproxy("scale", "blue=0")
 		file := c.file(strings.Replace(text, ", split: [{pool: green}]", "", 1))
-		c.expectCommand("apply --dry-run -f "+file, true, "will fail, because pool blue has no healthy droplet")
+		c.expectCommand("apply --dry-run -f "+file, false, "it would fail: pool blue has no healthy droplet")
 	})
 }
 

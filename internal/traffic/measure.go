@@ -116,9 +116,6 @@ func share(total int64, i, parts int) int64 {
 
 // addMarkers marks the pools whose generation or desired size differs between two states.
 func addMarkers(p *Period, at time.Time, before, now *inventory.State) {
-	generation := func(st *inventory.State, pool string) int64 {
-		return cmp.Or(st.Rollouts.Get(pool), &inventory.Rollout{Generation: 1}).Generation
-	}
 	for name, pool := range now.Pools.All() {
 		old := before.Pools.Get(name)
 		if old == nil || !before.Listed { // the copy on disk has no generations
@@ -126,11 +123,27 @@ func addMarkers(p *Period, at time.Time, before, now *inventory.State) {
 		}
 		for _, m := range []Marker{
 			{Time: at, From: int64(old.Desired), To: int64(pool.Desired)},
-			{Time: at, From: generation(before, name), To: generation(now, name), IsDeploy: true},
+			releaseMarker(at, before, now, name),
 		} {
 			if m.From != m.To {
 				p.Pools.add(name, Counts{Markers: []Marker{m}})
 			}
 		}
 	}
+}
+
+// releaseMarker returns the change of a pool's generation between two states.
+func releaseMarker(at time.Time, before, now *inventory.State, pool string) Marker {
+	generation := func(st *inventory.State) int64 {
+		if r := st.Rollouts.Get(pool); r != nil {
+			return r.Generation
+		}
+		return 1
+	}
+	m := Marker{Time: at, From: generation(before), To: generation(now), IsDeploy: true}
+	if g := now.Generation(pool, m.To); g != nil {
+		m.Trigger = g.Trigger
+		m.Image = cmp.Or(g.Template.Container, new(inventory.Container)).Image
+	}
+	return m
 }

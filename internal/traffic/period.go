@@ -30,6 +30,9 @@ type Marker struct {
 	IsDeploy bool      `json:"deploy,omitempty"`
 	From     int64     `json:"from"`
 	To       int64     `json:"to"`
+	// Trigger and Image describe a new generation.
+	Trigger inventory.RolloutTrigger `json:"trigger,omitempty"`
+	Image   string                   `json:"image,omitempty"`
 }
 
 // Table has Counts by name. Names without traffic are omitted.

@@ -353,7 +353,7 @@ func (s *server) recordCheck(err error) {
 		s.failures++
 		s.health.Up = s.health.Up && s.failures < checkFall
 		s.health.Check = "L4CON"
-		if status, ok := errors.AsType[*statusError](err); ok && status.code < http.StatusInternalServerError {
+		if status, ok := errors.AsType[*statusError](err); ok {
 			s.health.Check = fmt.Sprint("L7STS/", status.code)
 		}
 	} else {

@@ -74,8 +74,10 @@ func (gr *grower) awaitCreates(pool *inventory.Pool, delay creationDelay) {
 // addMissing fills a shortfall, first by reusing draining droplets and then by reserving new names within the limits.
 func (gr *grower) addMissing() {
 	p := gr.pool
-	want := gr.demand.target.Desired(p.Pool) + countStranded(p.Pool) + gr.demand.surgeHeadroom(p.Pool) - p.Count().Staying
-	want -= countStopping(p.Pool)
+	want := gr.demand.target.Desired(p.Pool) + countStranded(p.Pool) - p.Count().Staying - countStopping(p.Pool)
+	if !p.Permit().StopsSurge {
+		want += gr.demand.surgeHeadroom(p.Pool)
+	}
 	if gr.demand.target.ResizeFrom > 0 && p.Fallback() == nil { // only the new size applies to the new template
 		want = min(want, p.Record().Desired+countStranded(p.Pool)-p.CountLatest(func(m *draft.Droplet) bool { return !m.IsBeingReplaced() }))
 	}
@@ -83,7 +85,7 @@ func (gr *grower) addMissing() {
 		// A droplet that returned to take a canary's place would be surplus again immediately.
 		want -= reuseDraining(p, min(want, gr.demand.surplusAbove(p.Pool)+countStranded(p.Pool)-p.Count().Staying))
 	}
-	if want <= 0 || len(restorable(p.Pool)) > 0 {
+	if want <= 0 || len(restorable(p.Pool, gr.demand.target)) > 0 {
 		return
 	}
 	c, pool := p.Count(), p.Record()

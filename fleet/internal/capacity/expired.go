@@ -7,18 +7,20 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/health"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/internal/model/maintenance"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
 // proposeExpired returns the droplets to replace because of policy.max_age. Replacements start only in the maintenance window, and only
-// while nothing else changes the pool. Those that have started continue.
+// while the pool works and nothing else changes it. Those that have started continue.
 func proposeExpired(p *draft.Pool, status health.Status, isBusy bool) (all []draft.Candidate) {
-	if p.Policy.MaxAge == 0 {
+	if p.Policy.MaxAge == 0 || release.AreReplacementsStopped(p.Rollout()) {
 		return nil
 	}
 	now, next := p.View.Now, successors(p)
-	isBusy = isBusy || status.IsPanicking || p.IsAnyRegionDown() || p.Record().Rebalance != nil ||
-		p.Rollout() != nil && p.Rollout().Phase != inventory.RolloutComplete
+	isChanging := p.Record().Rebalance != nil || (p.Rollout() != nil && p.Rollout().Phase != inventory.RolloutComplete)
+	isFailing := status.IsPanicking || p.IsAnyRegionDown() || !release.MayStartReplacement(p.View.State, p.Record())
+	isBusy = isBusy || isChanging || isFailing
 	isOpen := maintenance.IsOpen(p.Policy.MaintenanceWindow, now)
 	for _, m := range p.Droplets() {
 		if !p.MayBeReplaced(m) || m.Adopted || m.Phase != inventory.Serving {

@@ -70,7 +70,8 @@ func MakeRoom(view *observe.View, pools []*draft.Pool, limits []Limit, usage *Us
 		cluster.cost = usage.CostHourly - most
 	}
 	for i, p := range pools {
-		own := excess{droplets: p.Count().Existing - p.Record().Max}
+		surge := p.RolloutPolicy.MaxSurge.Of(p.Record().Desired) // the rollout that kept them had it too
+		own := excess{droplets: p.Count().Existing - p.Record().Max - surge}
 		if c := limits[i].claim; c.isOfPool {
 			own.droplets = max(own.droplets, c.n)
 		} else {

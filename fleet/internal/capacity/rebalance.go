@@ -11,12 +11,18 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/rollout"
 	"github.com/doproxy/doproxy/fleet/placement"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
 // proposeMisplaced returns the droplets that a rebalance can replace now.
 func proposeMisplaced(p *draft.Pool, target rollout.Target, usage *Usage) (all []draft.Candidate) {
-	if p.Record().Rebalance == nil || target.Canaries > 0 {
+	if p.Record().Rebalance == nil || target.Canaries > 0 || release.AreReplacementsStopped(p.Rollout()) {
+		return nil
+	}
+	if !slices.ContainsFunc(p.Droplets(), p.IsOnTrial) && !release.MayStartReplacement(p.View.State, p.Record()) {
+		p.Notes.AddCondition("rebalance "+p.Name(), event.RebalanceWaiting, p.Name(), "",
+			fmt.Sprintf("pool %s: the rebalance is waiting until its requests no longer fail", p.Name()))
 		return nil
 	}
 	if p.IsAnyRegionDown() { // any placement would be temporary
@@ -38,8 +44,12 @@ func endRebalance(p *draft.Proposal, target rollout.Target, usage *Usage) {
 	if p.Record().Rebalance == nil || target.Canaries > 0 || p.IsAnyRegionDown() {
 		return
 	}
+	if !release.MayStartReplacement(p.View.State, p.Record()) || release.AreReplacementsStopped(p.Rollout()) {
+		return
+	}
 	for _, m := range p.Droplets() {
-		if !m.IsDropped() && (m.ReasonType == inventory.ReasonMisplaced || m.IsStaying() && m.Phase != inventory.Serving) {
+		isStarting := m.IsStaying() && (m.Phase != inventory.Serving || p.IsOnTrial(m))
+		if !m.IsDropped() && (m.ReasonType == inventory.ReasonMisplaced || isStarting) {
 			return
 		}
 	}

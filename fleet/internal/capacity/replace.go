@@ -41,8 +41,9 @@ func (demand Demand) surgeLimits(p *draft.Pool, status health.Status) (surge, ma
 	return min(surge, len(demand.candidates)), maxUnavailable
 }
 
-// sortCandidates orders the candidates: booting droplets, which serve no traffic, then unhealthy ones, then the rest.
-func sortCandidates(candidates []draft.Candidate) {
+// sortCandidates orders the candidates: booting droplets, which serve no traffic, then unhealthy ones, then those of a rejected release, then
+// the rest.
+func sortCandidates(p *draft.Pool, candidates []draft.Candidate) {
 	rank := func(c draft.Candidate) int {
 		switch {
 		case c.Phase == inventory.Booting:
@@ -51,8 +52,10 @@ func sortCandidates(candidates []draft.Candidate) {
 			return 1
 		case !c.UnhealthySince.IsZero():
 			return 2
+		case p.IsRejected(c.Droplet):
+			return 3
 		}
-		return 3
+		return 4
 	}
 	slices.SortFunc(candidates, func(a, b draft.Candidate) int {
 		return cmp.Or(rank(a)-rank(b), draft.NewestFirst(b.Record(), a.Record()))
@@ -169,6 +172,7 @@ func (gr *grower) nextReplaced(isStable bool) *draft.Candidate {
 func linkReplacement(p *draft.Pool, d *inventory.Droplet, c *draft.Candidate) {
 	old := c.Record()
 	d.Replaces, d.Replacements = old.Name, slices.Clone(health.RecentReplacements(p.View, old))
+	d.IsOnTrial = c.Reason == inventory.ReasonMisplaced || c.Reason == inventory.ReasonExpired
 	switch {
 	case c.Reason == inventory.ReasonMisplaced:
 		d.Cause = p.Record().Rebalance.Cause

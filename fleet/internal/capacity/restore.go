@@ -3,55 +3,112 @@ package capacity
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/fleet/internal/rollout"
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// Restore proposes to bring back the draining and kept droplets that a rollback needs. They keep their Served time, so that each takes its
-// full share as soon as it passes a health check.
-func Restore(pool *draft.Pool) *draft.Proposal {
-	if pool.IsRolledBack() || len(restorable(pool)) == 0 { // the rollback's own transaction may be full
+// Restore proposes to bring back the draining and kept droplets that the pool needs: those of its latest template, and otherwise those of
+// the stable one in the place of rejected droplets.
+func Restore(pool *draft.Pool, target rollout.Target) *draft.Proposal {
+	if pool.IsRolledBack() || len(restorable(pool, target)) == 0 { // the rollback's own transaction may be full
 		return nil
 	}
 	p := pool.Propose()
-	all := restorable(p.Pool)
+	all := restorable(p.Pool, target)
 	for _, m := range all[:max(0, min(len(all), draft.MaxWrites-p.TransactionSize()))] {
-		const message = "restored by a rollback"
-		if m.IsDraining() && !p.Record().Worker && p.View.Nodes.HasQuorum(m.Droplet, inventory.Up) {
-			p.ReturnToService(m, message)
-		} else {
-			p.SetPhase(m, inventory.Booting, "", "")
-			p.SetMessage(m, message)
-			p.Edit(m).NeedsStart = p.Record().Template.Container != nil && (!m.IsDraining() || p.Record().Worker)
-		}
-		d := p.Edit(m)
-		d.RestoredBy, d.HasRamp = p.Rollout().Generation, false
+		restore(p, m)
 		p.EditPool() // a concurrent scale-in must count it
 		p.WriteWithPool(m)
 	}
 	return p
 }
 
-// restorable returns as many droplets as a rollback lacks, starting with those that still run.
-func restorable(p *draft.Pool) (all []*draft.Droplet) {
-	if !p.IsRolling() || !p.IsRestoring() || !CanReplace(p) || !p.Record().IsReleased(p.Record().Template.Container) {
+// restore brings a droplet back. In a rollback it keeps its Served time, so that it takes its full share as soon as it passes a health
+// check. In a deploy it is judged like a droplet that was created for it.
+func restore(p *draft.Proposal, m *draft.Droplet) {
+	r := p.Rollout()
+	isDeployed := !p.IsRestoring() && !r.IsOutdated(m.Droplet, p.TemplateHashes())
+	message := "restored by a rollback"
+	if isDeployed {
+		message = "reused, because it has the template that is deployed"
+	}
+
+	served := p.View.Now
+	if m.IsDraining() && !p.Record().Worker && p.View.Nodes.HasQuorum(m.Droplet, inventory.Up) {
+		p.ReturnToService(m, message)
+	} else {
+		served = time.Time{}
+		p.SetPhase(m, inventory.Booting, "", "")
+		p.SetMessage(m, message)
+		p.Edit(m).NeedsStart = p.Record().Template.Container != nil && (!m.IsDraining() || p.Record().Worker)
+	}
+
+	d := p.Edit(m)
+	d.RestoredBy = r.Generation
+	d.HasRamp = isDeployed
+	if isDeployed {
+		d.Generation = r.Generation
+		d.Served = served
+	}
+}
+
+// restorable returns the droplets to bring back, starting with those that still run.
+func restorable(p *draft.Pool, target rollout.Target) []*draft.Droplet {
+	r := p.Rollout()
+	if r == nil || r.Phase == inventory.RolloutComplete || !CanReplace(p) {
 		return nil
 	}
-	lacking, hashes := p.Record().Desired-countStopping(p), p.TemplateHashes()
-	for _, m := range p.Droplets() {
-		switch isCurrent := !p.Rollout().IsOutdated(m.Droplet, hashes); {
-		case m.IsStaying() && m.State() != observe.Queued && (isCurrent || m.Protected || stopsFirst(p)):
-			lacking--
-		case isCurrent && canRestore(p, m):
-			all = append(all, m)
-		}
+	all := slices.DeleteFunc(slices.Clone(p.Droplets()), func(m *draft.Droplet) bool { return !canRestore(p, m) })
+	if len(all) == 0 {
+		return nil
 	}
 	slices.SortFunc(all, func(a, b *draft.Droplet) int {
 		return cmp.Or(cmp.Compare(a.KeptBy, b.KeptBy), draft.NewestFirst(a.Droplet, b.Droplet))
 	})
-	return all[:max(0, min(len(all), lacking))]
+
+	hashes := p.TemplateHashes()
+	isCurrent := func(m *draft.Droplet) bool { return !r.IsOutdated(m.Droplet, hashes) }
+	if latest := takeLacking(p, all, latestToRestore(p, target), isCurrent); len(latest) > 0 {
+		return latest
+	}
+
+	stable := p.Fallback()
+	hasRejected := slices.ContainsFunc(p.Droplets(), func(m *draft.Droplet) bool { return m.IsStaying() && p.IsRejected(m) })
+	if stable == nil || !hasRejected {
+		return nil
+	}
+	return takeLacking(p, all, target.Desired(p), func(m *draft.Droplet) bool {
+		isUsable := draft.IsOfTemplate(m.Droplet, p.VariantsOf(stable.Number, &stable.Template)) || (isCurrent(m) && p.IsAvailable(m))
+		return isUsable && !p.IsRejected(m)
+	})
+}
+
+// latestToRestore returns how many droplets of its latest template a pool may start now.
+func latestToRestore(p *draft.Pool, target rollout.Target) int {
+	switch {
+	case !p.Record().IsReleased(p.Record().Template.Container) || p.Permit().StopsSurge:
+		return 0
+	case p.IsRolling():
+		return p.Record().Desired
+	}
+	return target.Canaries
+}
+
+// takeLacking returns as many candidates of a kind as the pool lacks to have desired droplets of it.
+func takeLacking(p *draft.Pool, candidates []*draft.Droplet, desired int, isOfKind func(*draft.Droplet) bool) []*draft.Droplet {
+	lacking := desired - countStopping(p)
+	for _, m := range p.Droplets() {
+		takesPlace := m.Protected || stopsFirst(p) || isOfKind(m)
+		if m.IsStaying() && m.State() != observe.Queued && takesPlace {
+			lacking--
+		}
+	}
+	found := slices.DeleteFunc(slices.Clone(candidates), func(m *draft.Droplet) bool { return !isOfKind(m) })
+	return found[:max(0, min(len(found), lacking))]
 }
 
 // canRestore reports whether a droplet was replaced by a rollout, and probably still works.
@@ -65,10 +122,10 @@ func canRestore(p *draft.Pool, m *draft.Droplet) bool {
 	case p.Record().Worker:
 		return m.Stopped != "" // its last job may take longer than a boot
 	}
-	return !p.View.State.IsFaulty(m.Droplet) && !p.View.Nodes.WasDown(m.Droplet)
+	return !m.IsEjected() && m.UnhealthySince.IsZero() && !p.View.Nodes.WasDown(m.Droplet)
 }
 
-// restoredSurge returns how far a rollback's restored droplets take a pool above its size. max_surge does not apply to them, because they
+// restoredSurge returns how far restored droplets take a pool above its size. max_surge does not apply to them, because they
 // exist anyway.
 func restoredSurge(p *draft.Pool, size int) int {
 	isRestored := func(m *draft.Droplet) bool { return m.IsStaying() && m.RestoredBy == p.Rollout().Generation }

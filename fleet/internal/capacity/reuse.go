@@ -6,6 +6,7 @@ import (
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -81,8 +82,7 @@ func starvedNodes(p *draft.Pool) (starved []*inventory.Node) {
 // plan would notice.
 func reopenRollout(p *draft.Proposal, m *draft.Droplet) {
 	if r := p.Rollout(); r != nil && r.Phase == inventory.RolloutComplete && r.IsOutdated(m.Droplet, p.TemplateHashes()) {
-		r = p.EditRollout()
-		r.Phase, r.Since = inventory.RolloutProgressing, p.View.Now
+		p.SetRollout(release.Reopen(r, p.View.Now))
 		p.WriteWithPool(m)
 		p.WriteRolloutWithPool()
 	}

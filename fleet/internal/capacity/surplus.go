@@ -9,6 +9,7 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/rollout"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -32,12 +33,36 @@ func (demand Demand) proposeSurplus(p *draft.Pool, usage *Usage) (all []draft.Ca
 	if desired < 0 || surplus <= 0 {
 		return nil
 	}
+	spare := countInRotation(p) - demand.target.Desired(p)
 	for _, m := range surplusOrder(p, demand.target, usage)[:surplus] {
-		if !keepStarting(p.View, p.Notes, m) {
-			all = append(all, draft.Candidate{Droplet: m, Reason: inventory.ReasonSurplus, Text: "scaled in"})
+		text := "scaled in"
+		if p.IsRejected(m) {
+			text = "removed because its release was rejected"
+			if isInRotation(p, m) && spare <= 0 { // it stays until the droplets that boot can take its place
+				continue
+			}
+		} else if keepStarting(p.View, p.Notes, m) {
+			continue
 		}
+		if isInRotation(p, m) {
+			spare--
+		}
+		all = append(all, draft.Candidate{Droplet: m, Reason: inventory.ReasonSurplus, Text: text})
 	}
 	return all
+}
+
+func isInRotation(p *draft.Pool, m *draft.Droplet) bool {
+	return m.IsStaying() && m.IsInRotation() && !p.View.Nodes.WasDown(m.Droplet)
+}
+
+func countInRotation(p *draft.Pool) (n int) {
+	for _, m := range p.Droplets() {
+		if isInRotation(p, m) {
+			n++
+		}
+	}
+	return n
 }
 
 // surplusOrder returns the stored, staying droplets in scale-in order.
@@ -81,8 +106,10 @@ func evictionCost(p *draft.Pool, m *draft.Droplet, canaries []*draft.Droplet) in
 	const (
 		waiting = iota
 		gone
+		rejectedAndNotWorking
 		healed
 		notWorking
+		rejected
 		requested
 		booting
 		doubtful
@@ -98,6 +125,10 @@ func evictionCost(p *draft.Pool, m *draft.Droplet, canaries []*draft.Droplet) in
 		return waiting
 	case m.State() == observe.Gone:
 		return gone
+	case p.IsRejected(m) && !isInRotation(p, m):
+		return rejectedAndNotWorking
+	case p.IsRejected(m):
+		return rejected
 	case m.State() == observe.Creating:
 		return requested
 	case m.Phase == inventory.Booting:
@@ -115,11 +146,12 @@ func evictionCost(p *draft.Pool, m *draft.Droplet, canaries []*draft.Droplet) in
 	r := p.Rollout()
 	isUnderWay := r != nil && r.Phase != inventory.RolloutComplete
 	isNew := isUnderWay && m.Generation == r.Generation
+	isWaiting := !p.IsRolling() || p.Permit().Removal == release.NotYet
 	switch {
-	case slices.Contains(canaries, m):
+	case slices.Contains(canaries, m), p.IsOnTrial(m):
 		return unproved
-	case isNew && r.Phase == inventory.RolloutProgressing && (r.Paused != nil || !p.IsAvailable(m)):
-		return unproved // it may be the reason for the pause
+	case isNew && r.Phase == inventory.RolloutProgressing && (isWaiting || !p.IsAvailable(m)):
+		return unproved // it may be the reason for the wait
 	case isNew:
 		return proved
 	case isUnderWay, m.TemplateHash != "" && !draft.IsOfTemplate(m.Droplet, p.CurrentVariants()):

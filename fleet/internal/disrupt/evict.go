@@ -4,6 +4,7 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/capacity"
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -21,6 +22,7 @@ func Admit(pool *draft.Pool, candidates []draft.Candidate) (deferred int, p *dra
 	candidates = exemptUnchecked(p.View.Nodes, candidates)
 	candidates = keepLastServing(p.Pool, candidates)
 	candidates = keepLastReachable(p.Pool, candidates)
+	candidates = awaitFirstChecks(p.Pool, candidates)
 	admitted := limitRemovals(p.Pool, candidates)
 	for _, c := range admitted {
 		remove(p, c)
@@ -38,7 +40,7 @@ func remove(p *draft.Proposal, c draft.Candidate) {
 		p.EditPool() // this may be the last droplet, so the write must fail if the pool has grown
 		p.WriteWithPool(c.Droplet)
 	case c.Reason == inventory.ReasonOutdated:
-		p.EditRollout().Progressed = p.View.Now
+		p.SetRollout(release.WithProgress(p.Rollout(), p.View.Now))
 	}
 	evict(p, c.Droplet, c.Reason, c.Text)
 	cause := p.Record().Cause

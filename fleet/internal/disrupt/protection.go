@@ -127,3 +127,27 @@ func keepLastReachable(p *draft.Pool, candidates []draft.Candidate) []draft.Cand
 	}
 	return candidates
 }
+
+// awaitFirstChecks keeps a droplet for each node that has yet to check the remaining ones. That takes one check interval at most, so it
+// raises no condition. The node would otherwise hold the droplet itself, and raise its scale-in guard.
+func awaitFirstChecks(p *draft.Pool, candidates []draft.Candidate) []draft.Candidate {
+	if scalein.Required(p.Record()) <= 0 || p.Steady() != nil {
+		return candidates
+	}
+	isLeaving := map[*draft.Droplet]bool{}
+	for _, c := range candidates {
+		isLeaving[c.Droplet] = true
+	}
+	for _, node := range p.View.Nodes.Running {
+		isUp := func(m *draft.Droplet) bool { return m.IsInRotation() && node.Health(m.Droplet).Health == inventory.Up }
+		hasOther := slices.ContainsFunc(p.Droplets(), func(m *draft.Droplet) bool { return !isLeaving[m] && isUp(m) })
+		if hasOther || node.Error != "" { // a node that rejects changes may never check them
+			continue
+		}
+		if i := slices.IndexFunc(candidates, func(c draft.Candidate) bool { return isUp(c.Droplet) }); i >= 0 {
+			isLeaving[candidates[i].Droplet] = false
+			candidates = slices.Delete(slices.Clone(candidates), i, i+1)
+		}
+	}
+	return candidates
+}

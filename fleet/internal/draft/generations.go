@@ -1,9 +1,11 @@
 package draft
 
 import (
+	"sync"
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -14,15 +16,27 @@ func (p *Pool) Rollout() *inventory.Rollout { return p.rollout }
 func (p *Pool) Fallback() *inventory.Generation { return p.fallback }
 
 // IsRolledBack reports whether this plan starts a rollback.
-func (p *Pool) IsRolledBack() bool { return p.rolloutWrites.rollback != nil }
+func (p *Pool) IsRolledBack() bool { return p.rolloutWrites.isRolledBack }
 
 // IsRestoring reports whether the last rollout is a rollback to a template that needs no trial.
 func (p *Pool) IsRestoring() bool {
-	if p.rollout == nil || p.fallback != nil {
-		return false
-	}
-	g := p.View.State.Generation(p.Name(), p.rollout.Generation)
-	return p.IsRolledBack() || g != nil && g.Restored > 0
+	return p.IsRolledBack() || release.IsRestoring(p.View.State, p.rollout, p.fallback)
+}
+
+// Permit returns what the release state machine allows in this plan.
+func (p *Pool) Permit() release.Permit { return p.permit }
+
+// IsRejected reports whether a droplet runs a release that failed or was rolled back.
+func (p *Pool) IsRejected(m *Droplet) bool { return p.rejections().Has(m.Droplet) }
+
+func (p *Pool) resetRejections() {
+	st, record, rollout := p.View.State, p.record, p.rollout
+	p.rejections = sync.OnceValue(func() release.Rejections { return release.RejectionsOf(st, record, rollout) })
+}
+
+// IsOnTrial reports whether a droplet is a replacement for max_age or rebalancing that has yet to prove itself.
+func (p *Pool) IsOnTrial(m *Droplet) bool {
+	return m.IsOnTrial && (p.rollout == nil || p.rollout.Phase == inventory.RolloutComplete)
 }
 
 // IsCanary reports whether a droplet is subject to canary analysis.
@@ -79,21 +93,20 @@ func (p *Pool) GenerationOf(d *inventory.Droplet) (int64, inventory.Template) {
 // MinHealthyTime.
 func (p *Pool) IsAvailable(m *Droplet) bool {
 	d := m.Droplet
-	if d.Phase != inventory.Serving || m.state != observe.Exists || !d.UnhealthySince.IsZero() || d.IsEjected() ||
-		p.View.Nodes.Health(d) != inventory.Up {
+	if m.state != observe.Exists || !release.IsUp(d, p.View.Nodes.Health(d)) || p.IsOnTrial(m) {
 		return false
 	}
 	if d.Replaces == "" && d.Generation == 0 {
 		return true
 	}
-	reliable := p.View.RecordedTime(d.Served).Add(p.MinHealthyTime(d))
-	p.Notes.WakeAt(reliable)
-	return !p.View.Now.Before(reliable)
+	since, isHealthy := release.HealthySince(p.rollout, d)
+	return isHealthy && !p.Notes.WaitUntil(p.View.RecordedTime(since).Add(p.MinHealthyTime(d)))
 }
 
-// MinHealthyTime returns how long a droplet must serve to count. The template that a rollback restores has already proved itself.
+// MinHealthyTime returns how long a droplet must serve to count.
 func (p *Pool) MinHealthyTime(d *inventory.Droplet) time.Duration {
-	if p.IsRolling() && p.IsRestoring() && !p.rollout.IsOutdated(d, p.TemplateHashes()) {
+	needsNoProof := p.IsRestoring() || p.permit.Removal == release.WhenHealthy
+	if p.IsRolling() && needsNoProof && !p.rollout.IsOutdated(d, p.TemplateHashes()) {
 		return 0
 	}
 	return time.Duration(p.RolloutPolicy.MinHealthyTime)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -26,7 +27,10 @@ type Pool struct {
 
 	rollout  *inventory.Rollout
 	fallback *inventory.Generation
+	permit   release.Permit
 	variants map[int64][]Variant // a cache, by generation
+	// rejections is computed when it is first needed, because that hashes every template in the history.
+	rejections func() release.Rejections
 
 	events        []inventory.Event
 	rolloutWrites rolloutWrites
@@ -36,11 +40,11 @@ type Pool struct {
 
 // rolloutWrites are the pending changes to a pool's rollout.
 type rolloutWrites struct {
-	isChanged   bool
-	withPool    bool // in the pool's transaction
-	events      []inventory.Event
-	generations []Write
-	rollback    *inventory.RolloutStart
+	isChanged    bool
+	withPool     bool // in the pool's transaction
+	isRolledBack bool // this plan begins a rollback
+	events       []inventory.Event
+	generations  []Write
 }
 
 // NewPool returns the first version of an observed pool. Its droplets are in the observed order.
@@ -52,6 +56,7 @@ func NewPool(view *observe.View, notes *Notes, observed *observe.Pool) *Pool {
 		stored: record, record: record, steady: observed.Steady, strays: observed.Strays, isQuarantined: observed.IsQuarantined,
 		rollout: view.State.Rollouts.Get(record.Name), fallback: view.State.StableGeneration(record), variants: map[int64][]Variant{},
 	}
+	p.resetRejections()
 	for _, d := range observed.Droplets {
 		p.add(&Droplet{
 			Droplet: d.Record, stored: d.Record, state: d.State,

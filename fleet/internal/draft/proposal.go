@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -53,20 +54,55 @@ func (p *Proposal) EditPool() *inventory.Pool {
 	return p.record
 }
 
-// EditRollout returns the rollout's record for modification.
-func (p *Proposal) EditRollout() *inventory.Rollout {
-	if p.rollout == p.base.rollout {
-		p.rollout, p.rolloutWrites.isChanged = new(*p.rollout), true
-	}
-	return p.rollout
+// SetRollout replaces the rollout's record with one that package release has returned.
+func (p *Proposal) SetRollout(r *inventory.Rollout) {
+	p.rollout = r
+	p.rolloutWrites.isChanged = true
 }
 
 // WriteRolloutWithPool moves the rollout's changes into the pool's transaction.
 func (p *Proposal) WriteRolloutWithPool() { p.rolloutWrites.withPool = true }
 
-// StartRollback replaces the rollout. The pool's record must already have the restored template.
-func (p *Proposal) StartRollback(start *inventory.RolloutStart) {
-	p.rollout, p.rolloutWrites.rollback, p.variants = start.Rollout, start, map[int64][]Variant{}
+// Accept takes over a step of the release state machine.
+func (p *Proposal) Accept(step release.Step) {
+	p.permit = step.Permit
+	p.Notes.WakeAt(step.WakeAt)
+	for _, m := range p.droplets {
+		if slices.Contains(step.Accepted, m.Name) {
+			p.Edit(m).IsOnTrial = false
+		}
+	}
+	if step.Pool != nil {
+		*p.EditPool() = *step.Pool
+		p.WriteRolloutWithPool()
+	}
+	if step.Staged != nil {
+		p.SetStagedBackend(Write{StagedBackend: step.Staged})
+	}
+	if step.Rollout != nil {
+		p.acceptRollout(step.Writes)
+	}
+}
+
+func (p *Proposal) acceptRollout(w release.Writes) {
+	writes := &p.rolloutWrites
+	if writes.isRolledBack = p.rollout != nil && w.Rollout.Generation != p.rollout.Generation; writes.isRolledBack {
+		p.variants = map[int64][]Variant{}
+		p.DropFallback()
+	}
+	p.SetRollout(w.Rollout)
+	p.resetRejections()
+
+	for _, g := range w.Generations {
+		writes.generations = append(writes.generations, Write{Generation: g})
+	}
+	for _, g := range w.Expired {
+		writes.generations = append(writes.generations, Write{Generation: g, Delete: true})
+	}
+	for _, e := range w.Events {
+		e.Time = p.View.Now
+		writes.events = append(writes.events, e)
+	}
 }
 
 // DropFallback makes all new droplets use the latest template.
@@ -78,23 +114,8 @@ func (p *Proposal) SetStagedBackend(w Write) { p.staged = &w }
 // AddCreate plans a create call, which is sent once its droplets' records are committed.
 func (p *Proposal) AddCreate(c observe.Create) { p.creates = append(p.creates, c) }
 
-// EditGeneration changes the record of the rollout's generation, in the rollout's transaction.
-func (p *Proposal) EditGeneration(edit func(*inventory.Generation)) {
-	if known := p.View.State.Generation(p.Name(), p.rollout.Generation); known != nil {
-		g := *known
-		edit(&g)
-		p.rolloutWrites.generations = append(p.rolloutWrites.generations, Write{Generation: &g})
-	}
-}
-
 // AddEvent adds an event to the pool's transaction.
 func (p *Proposal) AddEvent(kind inventory.EventType, message string) *inventory.Event {
 	p.events = append(p.events, inventory.Event{Time: p.View.Now, Type: kind, Pool: p.Name(), Message: message})
 	return &p.events[len(p.events)-1]
-}
-
-// AddRolloutEvent adds an event to the rollout's transaction.
-func (p *Proposal) AddRolloutEvent(kind inventory.EventType, message string) *inventory.Event {
-	p.rolloutWrites.events = append(p.rolloutWrites.events, inventory.Event{Time: p.View.Now, Type: kind, Pool: p.Name(), Message: message})
-	return &p.rolloutWrites.events[len(p.rolloutWrites.events)-1]
 }

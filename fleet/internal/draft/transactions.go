@@ -48,7 +48,7 @@ func Transactions(pools []*Pool) (groups []Group) {
 	}
 	for _, p := range pools {
 		var g Group
-		if w := &p.rolloutWrites; w.isChanged && w.rollback == nil {
+		if w := &p.rolloutWrites; w.isChanged {
 			g = Group{Writes: append([]Write{{Rollout: p.rollout}}, w.generations...), Events: w.events}
 			if !w.withPool {
 				groups, g = append(groups, g), Group{}
@@ -65,24 +65,12 @@ func (p *Pool) poolTransactions(g Group) (groups []Group) {
 	changed := p.changed()
 	withPool := map[string]bool{}
 	if p.record != p.stored {
-		g.Writes = append(g.Writes, Write{Pool: p.record})
+		g.Writes = slices.Insert(g.Writes, 0, Write{Pool: p.record})
 	}
 	if p.staged != nil {
 		g.Writes = append(g.Writes, *p.staged)
 	}
-	if p.rolloutWrites.rollback != nil {
-		g.Writes = append(g.Writes, Write{Rollout: p.rollout})
-		for _, generation := range p.rolloutWrites.rollback.Generations {
-			g.Writes = append(g.Writes, Write{Generation: generation})
-		}
-		for _, generation := range p.rolloutWrites.rollback.Expired {
-			g.Writes = append(g.Writes, Write{Generation: generation, Delete: true})
-		}
-	}
 	g.Events = append(g.Events, p.events...)
-	if p.rolloutWrites.rollback != nil {
-		g.Events = append(g.Events, p.rolloutWrites.events...)
-	}
 	// New records must be in this transaction, because the pool's record counts them. The next plan repeats others that do not fit.
 	for _, fresh := range []bool{true, false} {
 		for _, m := range changed {

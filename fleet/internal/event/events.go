@@ -188,20 +188,6 @@ const (
 	// OutliersLeft is a condition: outliers cannot be ejected and still receive traffic.
 	// Severity: warning. Fix: Check the application's log on the droplet.
 	OutliersLeft inventory.EventType = "healing.outliers"
-	// RolloutComplete is recorded when all droplets run the current template.
-	RolloutComplete inventory.EventType = "rollout.complete"
-	// RolloutUnverified is recorded when a rollout completes without evidence that its requests succeed. Check the application.
-	RolloutUnverified inventory.EventType = "rollout.unverified"
-	// RolloutPassed is recorded when a canary passes analysis and the rollout continues.
-	RolloutPassed inventory.EventType = "rollout.passed"
-	// RolloutReverted is an event and a condition: a failed release is rolled back.
-	// Severity: warning. Fix: Apply a fixed template.
-	RolloutReverted inventory.EventType = "rollout.reverted"
-	// RolloutInconclusive is recorded when canary analysis is inconclusive. Promote or undo the rollout.
-	RolloutInconclusive inventory.EventType = "rollout.inconclusive"
-	// RolloutFailed is a condition: new droplets crashed or failed requests, so the rollout is paused.
-	// Severity: warning. Fix: Apply a fixed template, or roll back with doproxy rollout undo POOL.
-	RolloutFailed inventory.EventType = "rollout.failed"
 	// RolloutStalled is a condition: a rollout is stalled.
 	// Severity: warning. Fix: See doproxy rollout status POOL.
 	RolloutStalled inventory.EventType = "rollout.stalled"

@@ -48,8 +48,11 @@ func ReportFailingChecks(p *draft.Pool) {
 		return
 	}
 	fix := healthcheck.Fix(result)
-	if p.Record().Template.Container != nil {
-		fix = "check the port, backend.health_path and that the application listens on 0.0.0.0; see `doproxy logs --app --pool " + p.Name() + "`"
+	if logs := "; see `doproxy logs --app --pool " + p.Name() + "`"; p.Record().Template.Container != nil {
+		fix = "check the port, backend.health_path and that the application listens on 0.0.0.0" + logs
+		if healthcheck.IsErrorResponse(result) { // it listens
+			fix = cmp.Or(healthcheck.Suggest(result), "check backend.health_path") + logs
+		}
 	}
 	backend := p.Record().BackendOf(first).WithDefaults()
 	p.Notes.AddCondition("check failing "+p.Name(), event.CheckFailing, p.Name(), "", fmt.Sprintf(

@@ -95,8 +95,12 @@ func updateOutage(p *draft.Proposal, o *inventory.RegionOutage) (stays bool) {
 	case !health.IsReachable(): // unknown
 	case o.BackSince.IsZero():
 		o.BackSince = p.View.Now
-		p.AddEvent(event.RegionBack, fmt.Sprintf("droplets in %s are reachable again after %s", o.Region,
-			p.View.Now.Sub(p.View.RecordedTime(o.Since)).Round(time.Second)))
+		message := fmt.Sprintf("droplets in %s are reachable again after %s", o.Region,
+			p.View.Now.Sub(p.View.RecordedTime(o.Since)).Round(time.Second))
+		if !health.HasDropletUp() {
+			message = fmt.Sprintf("no droplet is left in %s to check, so it is tried again in %s", o.Region, stabilizationOf(o))
+		}
+		p.AddEvent(event.RegionBack, message)
 	case !o.InterruptedAt.IsZero():
 		o.BackSince, o.InterruptedAt = p.View.Now, time.Time{}
 	default:

@@ -8,6 +8,7 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -62,7 +63,7 @@ func (pr *poolReconciler) addFailure(reason string, kind inventory.EventType, d 
 // setStableRejected records whether the cloud rejects the stable template, if the droplet is of that template.
 func setStableRejected(p *draft.Proposal, d *inventory.Droplet, isRejected bool) {
 	if r := p.Rollout(); p.Fallback() != nil && d.Generation <= r.Stable && r.IsStableRejected != isRejected {
-		p.EditRollout().IsStableRejected = isRejected
+		p.SetRollout(release.WithStableRejected(r, isRejected))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -204,9 +205,10 @@ func (pr *poolReconciler) advanceDeleting(m *draft.Droplet) {
 	}
 }
 
-// isBootDeadlineSuspended reports whether a booting droplet is in a failed region, or probes whether there is an outage.
+// isBootDeadlineSuspended reports whether a booting droplet is in a failed region, probes whether there is an outage, or waits for one
+// to end.
 func isBootDeadlineSuspended(p *draft.Pool, d *inventory.Droplet) bool {
-	return p.IsRegionDown(d.Region) || p.Regions.Elsewhere == observe.ElsewhereUnknown
+	return p.IsRegionDown(d.Region) || p.Regions.Elsewhere == observe.ElsewhereUnknown || release.IsInOutage(p.Rollout())
 }
 
 // bootsSince returns when a droplet's boot deadline starts, and whether an outage postponed that.

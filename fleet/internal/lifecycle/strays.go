@@ -58,11 +58,21 @@ func (rc *reconciler) probeVanished(vanished []*cloud.Droplet) {
 	list, requested := rc.view.List, 0
 	for _, c := range vanished {
 		rc.notes.AwaitList(c.Created)
-		if c.ID != 0 && list != nil && requested < probes && rc.view.Lookup(c.ID).SentAt.Before(list.Sent) {
+		if c.ID != 0 && list != nil && requested < probes && rc.needsLookup(c.ID) {
 			rc.calls.Get(c.ID, list.Sent)
 			requested++
 		}
 	}
+}
+
+// needsLookup reports whether the last list calls for another lookup of a vanished droplet. Wrong lists come every few seconds, and say
+// nothing new about a droplet that was just found.
+func (rc *reconciler) needsLookup(id int64) bool {
+	lookup := rc.view.Lookup(id)
+	if lookup.Result == observe.Found && rc.view.ListTrust == observe.ListSuspect {
+		return lookup.SentAt.Before(rc.view.LookupCutoff())
+	}
+	return lookup.SentAt.Before(rc.view.List.Sent)
 }
 
 // reviewStray adopts or deletes a listed stray of the pool, once that is safe.

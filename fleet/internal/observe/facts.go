@@ -150,7 +150,8 @@ func (f *Facts) Prune(s *inventory.State) {
 		entry := f.List.Find(id)
 		isRecorded, isListed := recorded[id] != "", entry != nil
 		isAwaited := !isRecorded && isImporting(s, id)
-		isRetried := vanished[id] && c.lookup.Failures > 0 // its backoff must outlast the list
+		// Its backoff, or the proof that the list is wrong, must outlast the list.
+		isRetried := vanished[id] && (c.lookup.Failures > 0 || c.lookup.Result == Found)
 		isObsolete := !isRecorded && !isListed && !isAwaited && !isRetried
 
 		// A 404 must be remembered until a later list omits the droplet.

@@ -37,6 +37,9 @@ func (h *RegionHealth) IsDownByRelease(wasBack bool) bool {
 	return h.IsStillDown() && h.late+h.Unknown == 0 && (h.unproven == h.down || wasBack && h.excused == h.down)
 }
 
+// HasDropletUp reports whether a droplet in the region is up.
+func (h *RegionHealth) HasDropletUp() bool { return h != nil && h.up > 0 }
+
 // IsReachable reports whether a droplet in the region is up, or none is left to check.
 func (h *RegionHealth) IsReachable() bool {
 	return h == nil || h.up > 0 || h.down+h.late+h.Unknown == 0

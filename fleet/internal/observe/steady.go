@@ -161,7 +161,7 @@ func canBeSteady(pool *inventory.Pool, rollout *inventory.Rollout) bool {
 
 // isSteady reports whether a droplet serves, is healthy and needs no action.
 func (v *View) isSteady(d *inventory.Droplet) bool {
-	return d.Phase == inventory.Serving && d.UnhealthySince.IsZero() && d.Ejection == nil && v.PriorDowntime(d) == 0 &&
+	return d.Phase == inventory.Serving && d.UnhealthySince.IsZero() && d.Ejection == nil && v.PriorDowntime(d) == 0 && !d.IsOnTrial &&
 		d.ServerID > 0 && d.ServerID <= inventory.MaxServerID && d.Variant == "" && d.Capacity == 0 && d.Weight == 0 &&
 		!v.IsLateCreate(d) && len(v.Nodes.Running) > 0 && d.Mod <= v.Nodes.runningApplied && !v.Nodes.isException(d.Name) && v.matchesList(d)
 }

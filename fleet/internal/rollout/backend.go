@@ -10,6 +10,7 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/text"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -136,7 +137,7 @@ func stagedFault(p *draft.Pool, evidence *Evidence, staged *inventory.StagedBack
 	}
 	result := known.history.Judge(inventory.Canary{Deadline: inventory.Duration(time.Hour)}, p.View.Now)
 	if result.Verdict == inventory.VerdictFailed {
-		return fmt.Sprintf("%s has a higher error rate than the other nodes: %s", first.Name, describeFailure(result))
+		return fmt.Sprintf("%s has a higher error rate than the other nodes: %s", first.Name, release.DescribeAnalysis(result))
 	}
 	return ""
 }
@@ -161,7 +162,7 @@ func confirmBackend(p *draft.Proposal, evidence *Evidence, staged *inventory.Sta
 	due := p.View.Deadline(staged.Applied, max(stagedTime, checkTime(p.Stored().Backend)))
 	switch {
 	case isServing && p.View.Now.Before(due):
-		p.Notes.WakeAt(p.View.Now.Add(analysisInterval))
+		p.Notes.WakeAt(p.View.Now.Add(release.AnalysisInterval))
 	case evidence.backends[p.Name()].downSince.IsZero():
 		endStaged(p, staged, staged.Node+" tested it successfully")
 	}

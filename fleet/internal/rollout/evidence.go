@@ -7,6 +7,7 @@ import (
 
 	"github.com/doproxy/doproxy/fleet/analysis"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
@@ -14,7 +15,7 @@ import (
 
 // Evidence accumulates the nodes' samples for the guard, canaries and staged backends during a term. The zero value is empty.
 type Evidence struct {
-	watches  map[string]*Watch           // by pool
+	watches  map[string]*release.Watch   // by pool
 	canaries map[string]analysis.History // by pool
 	backends map[string]backendEvidence  // by pool
 }
@@ -24,10 +25,28 @@ func (e *Evidence) Observe(s *inventory.State, now time.Time) {
 	if e.canaries == nil {
 		e.canaries, e.backends = map[string]analysis.History{}, map[string]backendEvidence{}
 	}
-	e.observeGuarded(s, now)
+	e.observeWatched(s, now)
 	e.observeCanaries(s, now)
 	e.observeStagedBackends(s, now)
 }
+
+// observeWatched adds the nodes' samples to the watch of each pool whose new droplets are judged by their requests.
+func (e *Evidence) observeWatched(s *inventory.State, now time.Time) {
+	known := e.watches
+	e.watches = nil
+	for p := range s.Pools.Values() {
+		if !release.IsWatched(s, p) {
+			continue
+		}
+		if e.watches == nil {
+			e.watches = map[string]*release.Watch{}
+		}
+		e.watches[p.Name] = known[p.Name].Observe(s, p, now)
+	}
+}
+
+// Watches returns the watches, by pool.
+func (e *Evidence) Watches() map[string]*release.Watch { return e.watches }
 
 // Canary returns the history of a pool's canary, and false if none has served yet.
 func (e *Evidence) Canary(pool string) (analysis.History, bool) {

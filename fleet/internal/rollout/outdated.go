@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -32,4 +33,16 @@ func (t Target) isOutdated(p *draft.Pool, d *inventory.Droplet) bool {
 		return stable != nil && !draft.IsOfTemplate(d, p.VariantsOf(stable.Number, &stable.Template))
 	}
 	return p.IsRolling() && p.Rollout().IsOutdated(d, p.TemplateHashes())
+}
+
+// SpareOld drops the working old droplets from the candidates for removal, while the release state machine still needs them.
+func SpareOld(p *draft.Pool, candidates []draft.Candidate) []draft.Candidate {
+	if p.Permit().Removal != release.NotYet || p.Record().Desired == 0 {
+		return candidates
+	}
+	return slices.DeleteFunc(slices.Clone(candidates), func(c draft.Candidate) bool {
+		isWorking := c.Phase == inventory.Serving && !p.View.Nodes.WasDown(c.Record()) && !p.IsRejected(c.Droplet)
+		isForRollout := c.Reason == inventory.ReasonOutdated || c.Reason == inventory.ReasonSurplus
+		return isForRollout && isWorking && !p.IsLatest(c.Droplet)
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/text"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -16,14 +17,6 @@ type Obstacles struct {
 	UnresponsiveNodes []string // that delay drains
 	DeferredRemovals  int      // by limits.leave_percent
 	Limit, LimitFix   string   // the limit that blocks creates, if any
-}
-
-// undoAdvice says how to abandon the rollout. Undoing a rollback requires --to.
-func undoAdvice(p *draft.Pool) string {
-	if isRollback(p) {
-		return "this is already a rollback: `doproxy rollout undo " + p.Name() + " --to N` selects another generation"
-	}
-	return "`doproxy rollout undo " + p.Name() + "` rolls back"
 }
 
 // ReportStalled reports that a rollout makes no progress, and why.
@@ -35,7 +28,7 @@ func ReportStalled(p *draft.Pool, progress Progress, o Obstacles) {
 	p.Notes.AddCondition("rollout "+p.Name(), event.RolloutStalled, p.Name(), "", fmt.Sprintf(
 		"the rollout of generation %d in pool %s has made no progress for %s, and %d outdated %s left: %s",
 		p.Rollout().Generation, p.Name(), p.RolloutPolicy.HealthyDeadline, progress.outdated,
-		text.Plural(progress.outdated, "droplet is", "droplets are"), why)).Fix = fix + "; " + undoAdvice(p)
+		text.Plural(progress.outdated, "droplet is", "droplets are"), why)).Fix = fix + "; " + release.UndoAdvice(p.View.State, p.Rollout())
 }
 
 // explainStall returns what a rollout waits for, and the fix.

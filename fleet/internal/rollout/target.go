@@ -15,8 +15,6 @@ type Target struct {
 	ResizeFrom int // the stable generation's desired size
 	ResizeSize int // the desired size now
 	Updated    int // new droplets that have taken over their share
-
-	holdsOld bool // see SpareOld
 }
 
 // NewTarget returns a pool's target before any trial. If a rollout also changes the size, as when six small droplets become three large

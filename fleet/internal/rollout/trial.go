@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
@@ -35,6 +36,19 @@ func (t Target) planTrial(p *draft.Proposal) Target {
 	return t
 }
 
+// canarySize returns how many canaries the pool needs. A paused rollout gets no more than it has.
+func (t Target) canarySize(p *draft.Pool) int {
+	policy := p.RolloutPolicy.Canary
+	if policy == nil || p.Rollout().Phase != inventory.RolloutCanary || p.Record().IsAwaiting() {
+		return 0
+	}
+	n := policy.Size(min(t.Desired(p), p.Record().Desired))
+	if p.Rollout().Paused != nil {
+		return min(n, p.CountLatest(isRequested))
+	}
+	return n
+}
+
 func isRequested(m *draft.Droplet) bool { return m.State() != observe.Queued }
 
 // fillTrial gives the trial the names that wait for a rejected stable template. They would otherwise hold the surge that it needs.
@@ -67,9 +81,15 @@ func inheritQueued(p *draft.Proposal) {
 	}
 }
 
-// hasProved reports whether a droplet of the latest template is available and that generation has no failures.
+// hasProved reports whether new droplets may use the latest template. A reload or a short outage does not undo its proof, and a failed
+// create, a failed boot or a crash does, until another of its droplets is available.
 func hasProved(p *draft.Pool) bool {
-	return !p.Record().IsFailing(p.Rollout().Generation) && p.CountLatest(p.IsAvailable) > 0
+	r := p.Rollout()
+	if p.Record().IsFailing(r.Generation) {
+		return false
+	}
+	hasCrashed := slices.ContainsFunc(slices.Collect(maps.Values(r.Crashes)), func(c inventory.Crash) bool { return c.IsFatal })
+	return (!r.Proven.IsZero() && !hasCrashed) || p.CountLatest(p.IsAvailable) > 0
 }
 
 // limitTrial moves queued droplets that exceed the trial to the stable generation.

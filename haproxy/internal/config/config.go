@@ -261,6 +261,8 @@ type Server struct {
 	Hostname string
 	// Generation is the droplet's; see inventory.Droplet.
 	Generation int64
+	// IsOnTrial has the server's requests counted apart from those of its generation.
+	IsOnTrial bool
 }
 
 // MaxServerID is the highest ServerID. HAProxy takes higher ones, but those that

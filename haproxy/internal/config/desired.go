@@ -131,7 +131,7 @@ func serverOf(state *inventory.State, d *inventory.Droplet, base *Config) (Serve
 	}
 	s := Server{
 		Name: ServerName(d.ID), Address: address, Port: backend.WithDefaults().Port, Own: ownSettings(p, backend, base.File),
-		ServerID: d.ServerID, ID: d.ID, Hostname: hostnameOf(d), Generation: d.Generation,
+		ServerID: d.ServerID, ID: d.ID, Hostname: hostnameOf(d), Generation: d.Generation, IsOnTrial: d.IsOnTrial,
 		IsFaulty: (p.Backend.StickyCookie != "" || p.Backend.GenerationCookie != "") && state.IsFaulty(d),
 	}
 	if d.Upstream != nil {

@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"github.com/doproxy/doproxy/haproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -47,9 +48,13 @@ func (c *Counters) AddGenerations(
 func (g *generationTotals) update(backend *config.Backend, totals map[string]total, times map[string]inventory.ResponseTimes) {
 	for i := range backend.Servers {
 		s := &backend.Servers[i]
-		g.servers[s.Name] = generationServer{s.Generation, g.servers[s.Name].counted}
-		if _, isKnown := g.sums[s.Generation]; !isKnown { // each generation is in the result, without a request too
-			g.sums[s.Generation] = inventory.GenerationSample{}
+		generation := s.Generation
+		if s.IsOnTrial {
+			generation = release.TrialGeneration
+		}
+		g.servers[s.Name] = generationServer{generation, g.servers[s.Name].counted}
+		if _, isKnown := g.sums[generation]; !isKnown { // each generation is in the result, without a request too
+			g.sums[generation] = inventory.GenerationSample{}
 		}
 	}
 	for name, s := range g.servers {

@@ -52,6 +52,7 @@ first, and to the others after 30 s without problems. Otherwise it is rolled bac
 	opts.flags(cmd)
 	cmd.Flags().BoolVar(&opts.ask, "ask", false, "show the plan as --dry-run does, ask for confirmation, then apply exactly that plan")
 	command.YesFlag(cmd, &opts.yes)
+	opts.guard.flags(cmd)
 	cmd.Flags().BoolVar(&opts.atOnce, "at-once", false, "change the backend on all load balancers at the same time")
 	cmd.Flags().BoolVar(&opts.poolsOnly, "wait-pools-only", false, "do not wait for cluster settings")
 	_ = cmd.Flags().MarkHidden("wait-pools-only")
@@ -120,6 +121,7 @@ type applyOptions struct {
 	atOnce   bool // skip the staging of backend changes
 	// poolsOnly skips the wait for settings, which may need nodes that `doproxy setup` has yet to add.
 	poolsOnly bool
+	guard guardOptions
 }
 
 func (a *applyOptions) flags(cmd *cobra.Command) {
@@ -137,6 +139,9 @@ func applyFile(s *session.Session, opts *applyOptions) error {
 		return clierr.Usagef("%s -f - cannot prompt while it reads the file from standard input: preview with --dry-run, then %s", s.Op,
 			opts.noTerminalFix)
 	}
+	if err := opts.guard.check(opts.wait()); err != nil {
+		return err
+	}
 	doc, err := readBackup(s, opts)
 	if err != nil {
 		return &clierr.Failure{Op: s.Op, Err: err, Exit: clierr.ExitUsage}
@@ -151,6 +156,7 @@ func applyFile(s *session.Session, opts *applyOptions) error {
 	for _, req := range reqs {
 		req.AtOnce = opts.atOnce
 		p := req.GetPool()
+		req.SkipGuard = opts.guard.skip && p != nil
 		// Older nodes reject this field, so it is set only where it has an effect.
 		req.FromBackup = s.Op == "restore" && (p.GetTemplate().GetContainer() != nil || len(p.GetBackend().GetSplit()) > 0)
 	}

@@ -23,6 +23,7 @@ type deployOptions struct {
 	secretsFile            string
 	dryRun                 bool
 	wait                   func() bool
+	guard guardOptions
 }
 
 func deployCommand(c *session.CLI) *cobra.Command {
@@ -48,6 +49,7 @@ Credentials are stored for later droplets and deploys, so use a long-lived read-
 	f.Var((*oneFile)(&opts.secretsFile), "secrets-file", "`FILE` of NAME=value secrets to set in the same release, or - for standard input")
 	command.DryRunFlag(cmd, &opts.dryRun, "check the image and show the rollout and its cost")
 	opts.wait = command.WaitFlags(cmd)
+	opts.guard.flags(cmd)
 	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
 		if f.Changed("port") && opts.port == 0 {
 			return clierr.Usagef("--port 0: must be 1 to 65535")
@@ -77,7 +79,10 @@ func deploy(s *session.Session, pool, image string, opts *deployOptions) error {
 
 // sendDeploy changes parts of a pool's container, and follows the rollout.
 func sendDeploy(s *session.Session, pool string, container *doproxyv1.Container, unsetSecrets []string, opts *deployOptions) error {
-	req := &doproxyv1.ApplyRequest{Deploy: true, UnsetSecrets: unsetSecrets, Object: &doproxyv1.ApplyRequest_Pool{
+	if err := opts.guard.check(opts.wait()); err != nil {
+		return err
+	}
+	req := &doproxyv1.ApplyRequest{Deploy: true, UnsetSecrets: unsetSecrets, SkipGuard: opts.guard.skip, Object: &doproxyv1.ApplyRequest_Pool{
 		Pool: &doproxyv1.Pool{Name: pool, Template: &doproxyv1.Template{Container: container}},
 	}}
 	done, err := applyAll(s, []*doproxyv1.ApplyRequest{req}, opts.dryRun, s.Print)
@@ -87,6 +92,9 @@ func sendDeploy(s *session.Session, pool string, container *doproxyv1.Container,
 	if !opts.dryRun && opts.wait() {
 		done.isDeploy = true
 		if err := awaitApplied(s, done); err != nil {
+			return err
+		}
+		if err := opts.guard.verify(s, done); err != nil {
 			return err
 		}
 	}

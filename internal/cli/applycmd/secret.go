@@ -56,6 +56,7 @@ break, is the value of one NAME. Values are never arguments, which shells record
 	cmd.Flags().VarP((*oneFile)(&opts.secretsFile), "file", "f", "`FILE` of NAME=value lines, or - for standard input")
 	command.DryRunFlag(cmd, &opts.dryRun, "show which secrets would change")
 	opts.wait = command.WaitFlags(cmd)
+	opts.guard.flags(cmd)
 	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
 		if err := checkSecretArguments(args); err != nil {
 			return err
@@ -91,6 +92,7 @@ func secretUnsetCommand(c *session.CLI) *cobra.Command {
 	}
 	command.DryRunFlag(cmd, &opts.dryRun, "show which secrets would be removed")
 	opts.wait = command.WaitFlags(cmd)
+	opts.guard.flags(cmd)
 	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
 		if err := checkSecretArguments(args); err != nil {
 			return err

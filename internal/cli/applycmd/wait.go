@@ -15,6 +15,7 @@ import (
 	"github.com/doproxy/doproxy/internal/ui/view"
 	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/internal/model/release"
 )
 
 // awaitApplied waits until the cluster serves every pool of a file. That includes unchanged pools: an earlier run may have stored a
@@ -31,7 +32,8 @@ func awaitApplied(s *session.Session, done applyResult) error {
 	hasChanges := done.hasChanges() && !done.isDeploy
 	for i, res := range done.pools {
 		s.Op = verb + " " + output.PoolID(res.GetPool().GetName())
-		if err := awaitPool(s, survey, res, stored[i], hasChanges, done.hasDesired[res.GetPool().GetName()]); err != nil {
+		asked := request{hasChanges: hasChanges, hasDesired: done.hasDesired[res.GetPool().GetName()], isDeploy: done.isDeploy}
+		if err := awaitPool(s, survey, res, stored[i], asked); err != nil {
 			return err
 		}
 	}
@@ -39,7 +41,7 @@ func awaitApplied(s *session.Session, done applyResult) error {
 		for _, linked := range done.pools[0].GetLinkedPools() {
 			p, err := s.Pool(linked, false)
 			if r := p.GetActiveRollout(); r != nil {
-				_, err = awaitRollout(s, output.PoolID(linked), r.GetGeneration(), false)
+				err = awaitLinked(s, done.pools[0], r)
 			}
 			if err != nil {
 				return err
@@ -48,6 +50,41 @@ func awaitApplied(s *session.Session, done applyResult) error {
 	}
 	warnIgnoredSettings(s)
 	return nil
+}
+
+// awaitLinked waits for the rollout of a linked pool. One that failed before the deploy does not block it, and is reported instead.
+func awaitLinked(s *session.Session, source *doproxyv1.PoolChange, r *doproxyv1.Rollout) (err error) {
+	switch {
+	case r.GetState() != string(release.PriorOutage):
+		_, err = awaitRollout(s, view.RolloutPool(r), r.GetGeneration(), false)
+	case source.GetGeneration() == 0: // otherwise the source's rollout has reported it
+		s.Warnf("pool %s does not run this release yet, because its droplets already failed before: see `doproxy rollout status %[1]s`",
+			output.Sanitize(view.RolloutPool(r)))
+	}
+	return err
+}
+
+// request is what a command asked of a pool.
+type request struct {
+	hasChanges bool // the file changed anything at all
+	hasDesired bool // it sets this pool's size
+	isDeploy   bool // it sets only the template
+}
+
+// overriddenField returns a field of the request that another change has replaced between two versions of the pool, or "".
+func (r request) overriddenField(stored, now *doproxyv1.Pool) string {
+	switch {
+	case !proto.Equal(now.GetTemplate(), stored.GetTemplate()):
+		return "template"
+	case r.isDeploy:
+	case !proto.Equal(now.GetBackend(), stored.GetBackend()):
+		return "backend"
+	case !proto.Equal(now.GetMembers(), stored.GetMembers()):
+		return "members"
+	case r.hasDesired && !progress.IsAutoscaled(now) && now.GetDesired() < stored.GetDesired():
+		return "desired"
+	}
+	return ""
 }
 
 // warnIgnoredSettings names the settings that have no effect with the nodes' custom HAProxy templates.
@@ -60,15 +97,17 @@ func warnIgnoredSettings(s *session.Session) {
 	}
 }
 
-// awaitPool waits for one pool of a file, and updates res. stored is the pool right after the apply. hasChanges says that the file
-// changed anything at all, and hasDesired that it sets this pool's size.
-func awaitPool(
-	s *session.Session, survey *poolSurvey, res *doproxyv1.PoolChange, stored *doproxyv1.Pool, hasChanges, hasDesired bool,
-) error {
+// awaitPool waits for one pool of a file, and updates res. stored is the pool right after the apply.
+func awaitPool(s *session.Session, survey *poolSurvey, res *doproxyv1.PoolChange, stored *doproxyv1.Pool, asked request) error {
 	pool, isChanged := output.PoolID(output.Sanitize(stored.GetName())), res.GetCreated() || len(res.GetChanges()) > 0
 	pause := pauseOf(stored)
 	if pause != nil {
 		s.Print(pool + ": " + api.ConditionText(output.Sanitized(pause)) + "\n")
+	}
+	if res.GetGeneration() == 0 && stored.GetActiveRollout() == nil && hasOutage(stored) { // an earlier run took the site down
+		if _, err := progress.FollowRollout(s, pool, 0); err != nil {
+			return err
+		}
 	}
 	if !isChanged && stored.GetMembers() == nil && hasDesiredDroplets(stored) && isBackendApplied(stored) && !awaitsFirewall(stored) {
 		return nil
@@ -78,7 +117,7 @@ func awaitPool(
 		return awaitDiverged(s, stored)
 	}
 	// A file that changes nothing may be the retry of the very change that a pause holds, so it is never unrelated.
-	isUnrelated := hasChanges && res.GetGeneration() == 0 && !res.GetCreated()
+	isUnrelated := asked.hasChanges && res.GetGeneration() == 0 && !res.GetCreated()
 	generation, rollout := res.GetGeneration(), stored.GetActiveRollout()
 	switch {
 	case generation > 0:
@@ -108,19 +147,7 @@ func awaitPool(
 	} else {
 		applied = survey.appliedPool(stored.GetName())
 	}
-	overridden := func(now *doproxyv1.Pool) string {
-		switch {
-		case !proto.Equal(now.GetTemplate(), stored.GetTemplate()):
-			return "template"
-		case !proto.Equal(now.GetBackend(), stored.GetBackend()):
-			return "backend"
-		case !proto.Equal(now.GetMembers(), stored.GetMembers()):
-			return "members"
-		case hasDesired && !progress.IsAutoscaled(now) && now.GetDesired() < stored.GetDesired():
-			return "desired"
-		}
-		return ""
-	}
+	overridden := func(now *doproxyv1.Pool) string { return asked.overriddenField(stored, now) }
 	var err error
 	if applied != nil {
 		res.Pool, err = progress.ConfirmPool(s, res.GetPool(), applied, overridden)
@@ -129,7 +156,7 @@ func awaitPool(
 	}
 	if err == nil && rollout == nil && stored.GetServing() == 0 && res.GetPool().GetActiveRollout() != nil {
 		// The pool grew from zero with its previous template, and only now tries the one in the file.
-		return awaitPool(s, survey, res, res.GetPool(), hasChanges, hasDesired)
+		return awaitPool(s, survey, res, res.GetPool(), asked)
 	}
 	return err
 }

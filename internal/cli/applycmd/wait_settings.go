@@ -16,6 +16,9 @@ func awaitFile(s *session.Session, done applyResult, opts *applyOptions) error {
 		return err
 	}
 	s.Op = verb
+	if err := opts.guard.verify(s, done); err != nil {
+		return err
+	}
 	if done.requested.GetFirewalls().GetManaged() {
 		if err := awaitSettings(s, "firewalls"); err != nil {
 			return err

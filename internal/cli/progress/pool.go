@@ -11,6 +11,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/internal/model/release"
 )
 
 // poolReadyText returns the final message for a pool. wanted is its desired size at the start of the wait.
@@ -96,5 +97,17 @@ func FollowRollout(s *session.Session, pool string, generation int64) (*doproxyv
 	}
 	req := &doproxyv1.WatchRolloutRequest{Name: api.RolloutName(pool), Generation: generation}
 	last, err := Follow(s, name, FromRequest(s, s.WatchRollout, req), "resume waiting with `doproxy rollout status "+pool+" --follow`")
+	if err == nil {
+		warnOfOutages(s, last.GetRollout())
+	}
 	return last.GetRollout(), err
+}
+
+// warnOfOutages reports the linked pools that a rollout has not waited for, because they failed before it.
+func warnOfOutages(s *session.Session, m *doproxyv1.WatchRolloutResponse) {
+	for _, c := range m.GetConditions() {
+		if c.GetType() == string(release.EventOutage) {
+			s.Warnf("%s", api.ConditionText(output.Sanitized(c)))
+		}
+	}
 }

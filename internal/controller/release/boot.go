@@ -9,6 +9,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/container"
 	"github.com/doproxy/doproxy/internal/container/unit"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -75,7 +76,9 @@ func (in input) silentBoot(d *inventory.Droplet, o observation) *inventory.Boot 
 
 // reportedBoot translates the status of a droplet that no release command delays.
 func (in input) reportedBoot(d *inventory.Droplet, o observation) *inventory.Boot {
-	boot, s := &inventory.Boot{State: inventory.BootProgressing}, o.status
+	s := o.status
+	boot := &inventory.Boot{State: inventory.BootProgressing, HasExited: s.Restarts > 0}
+	check, isRejected := in.rejectedCheck(d)
 	switch {
 	case s.Message != "":
 		boot.Message = sanitize(s.Message)
@@ -85,8 +88,8 @@ func (in input) reportedBoot(d *inventory.Droplet, o observation) *inventory.Boo
 		boot.Message = "pulling the image"
 	case isOOMKilled(s):
 		boot.Message = "the container ran out of memory: " + memoryFix
-	case o.rejections >= int(rejectionLimit/pollInterval) && in.rejection(d) != "":
-		return &inventory.Boot{State: inventory.BootFailed, Message: in.rejection(d), Log: o.log}
+	case o.rejections >= int(rejectionLimit/pollInterval) && isRejected:
+		return &inventory.Boot{State: inventory.BootFailed, Message: describeRejection(check), Log: o.log}
 	case s.Restarts > 0:
 		boot.Message = fmt.Sprintf("the container exited with code %d%s", s.ExitCode, exitHints[s.ExitCode])
 	case in.isNearDeadline(d) && s.State != unit.Waiting:
@@ -96,8 +99,7 @@ func (in input) reportedBoot(d *inventory.Droplet, o observation) *inventory.Boo
 	default:
 		return nil
 	}
-	// If the same template serves, the cause is probably an outage of a registry or database, and a new droplet would do no better.
-	isFatal := (s.State == unit.Failed || s.State == unit.Crashed && s.Restarts >= crashLoop) && !d.Adopted && !in.servesTemplate(d)
+	isFatal := (s.State == unit.Failed || in.keepsExiting(o)) && !d.Adopted && !in.isExcused(d)
 	if isFatal {
 		boot.State = inventory.BootFailed
 	}
@@ -110,10 +112,19 @@ func (in input) reportedBoot(d *inventory.Droplet, o observation) *inventory.Boo
 // exitHints explain the exit codes that usually come without an error in the log.
 var exitHints = map[int]string{0: " (its command must stay in the foreground)", 137: " (killed, probably for lack of memory)"}
 
-func (in input) servesTemplate(d *inventory.Droplet) bool {
-	return slices.ContainsFunc(in.droplets(), func(other *inventory.Droplet) bool {
+// keepsExiting reports whether a booting container is in a crash loop. In a rollout, the old droplets first get time to show the same.
+func (in input) keepsExiting(o observation) bool {
+	isCompared := release.StateOf(in.state, in.pool).HasEnded() || in.now.Sub(o.firstExit) >= release.ComparisonDelay
+	return o.status.State == unit.Crashed && o.status.Restarts >= crashLoop && isCompared
+}
+
+// isExcused reports whether a droplet's failure to start probably has an outside cause, such as a registry or a database, so that a
+// new droplet would do no better: the same template serves, or the old droplets fail too. A replacement on trial has the first by nature.
+func (in input) isExcused(d *inventory.Droplet) bool {
+	servesTemplate := slices.ContainsFunc(in.droplets(), func(other *inventory.Droplet) bool {
 		return other.Phase == inventory.Serving && other.TemplateHash == d.TemplateHash
 	})
+	return (servesTemplate && !d.IsOnTrial) || release.IsInOutage(in.state.Rollouts.Get(d.Pool))
 }
 
 func isHeld(b *inventory.Boot) bool { return b != nil && b.State == inventory.BootHeld }
@@ -127,7 +138,7 @@ func (in input) isNearDeadline(d *inventory.Droplet) bool {
 func (in input) withBoot(d *inventory.Droplet, boot *inventory.Boot) *inventory.Droplet {
 	old := d.Boot
 	if old == boot || old != nil && boot != nil && old.State == boot.State && old.Message == boot.Message &&
-		(len(old.Log) > 0 || len(boot.Log) == 0) {
+		old.HasExited == boot.HasExited && (len(old.Log) > 0 || len(boot.Log) == 0) {
 		return d
 	}
 	next := *d

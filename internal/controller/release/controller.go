@@ -61,20 +61,22 @@ func (c *controller) plan(v control.View) (out control.Plan) {
 		if _, isQuarantined := st.Unreadable[c.keys.Pool(p.Name)]; isQuarantined {
 			continue
 		}
-		if change := planLink(st, p, v.Now); len(change.records) > 0 {
-			out.Groups = append(out.Groups, c.linkTransaction(change))
+		if writes := release.Follow(st, p, v.Now); !writes.IsEmpty() {
+			group := control.Group{Events: writes.Events}
+			writes.AddTo(&group.Writes, c.keys)
+			out.Groups = append(out.Groups, group)
 			continue
 		}
-		if why, fix := release.Obstacle(st, p); fix != "" {
+		if hold := release.HoldOf(st, p); hold.NeedsOperator() {
 			out.Report.Conditions = append(out.Report.Conditions, inventory.Condition{
-				Key: "blocked " + p.Name, Type: release.EventBlocked, Pool: p.Name, Message: why, Fix: fix,
+				Key: "blocked " + p.Name, Type: release.EventBlocked, Pool: p.Name, Message: hold.Message(), Fix: hold.Fix(),
 			})
 		}
 		c.inherited[p.Name] = slices.DeleteFunc(c.inherited[p.Name], func(d *inventory.Droplet) bool {
 			return !c.seen[d.Name].heard.IsZero() || p.CurrentRelease().State != inventory.ReleasePending
 		})
 		d := plan(input{began: v.Began, now: v.Now, state: st, pool: p, seen: c.seen, unheard: c.inherited[p.Name]})
-		if d.pool != nil || len(d.droplets)+len(d.crashes) > 0 {
+		if d.pool != nil || len(d.droplets) > 0 || !d.exits.IsEmpty() {
 			out.Groups = append(out.Groups, c.transaction(st, p, d))
 		}
 		for _, r := range d.requests {
@@ -109,20 +111,7 @@ func (c *controller) transaction(st *inventory.State, p *inventory.Pool, d decis
 	for _, droplet := range d.droplets {
 		g.Writes.Add(inventory.Put(c.keys, droplet))
 	}
-	for _, record := range d.crashes {
-		g.Writes.Add(inventory.Put(c.keys, record))
-	}
-	return g
-}
-
-func (c *controller) linkTransaction(change linkChange) control.Group {
-	g := control.Group{Events: change.events}
-	for _, record := range change.records {
-		g.Writes.Add(inventory.Put(c.keys, record))
-	}
-	if change.start != nil {
-		change.start.AddTo(&g.Writes, c.keys)
-	}
+	d.exits.AddTo(&g.Writes, c.keys)
 	return g
 }
 

@@ -12,8 +12,7 @@
 // Stored state may be older than the droplets, after a restore or a rebuild. What a droplet reports therefore overrides it, and a release
 // that was pending then is unverified: it becomes unknown unless a droplet knows its outcome.
 //
-// It also keeps linked pools on their source's release, and rolls the source back if that release fails in any of them.
+// It also reports the exits of new containers, and commits the steps that keep linked pools on their source's release.
 //
-// This package creates and deletes no droplets, and stops no rollouts. Package fleet does that, based on Pool.Releases, Pool.Awaits,
-// Droplet.Boot and Rollout.Crashes.
+// This package creates and deletes no droplets, and judges no release. What it records is evidence for internal/model/release.
 package release

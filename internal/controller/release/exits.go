@@ -33,12 +33,15 @@ func (c *controller) watchExits(v control.View, out *control.Plan) {
 	known, reports := c.exits, v.State.Reports()
 	c.exits = map[string]*exitWatch{}
 	for _, p := range containerPools(v.State) {
+		isCompared := len(inventory.CurrentRollout(v.State, p).Crashes) > 0 // the old droplets may exit just as the new ones do
 		for _, d := range v.State.PoolDroplets(p.Name) {
 			if d.Phase != inventory.Serving || v.State.ContainerOf(p, d) == nil {
 				continue
 			}
 			w, interval := cmp.Or(known[d.Name], &exitWatch{}), exitInterval
-			if c.exits[d.Name] = w; reports.CountDown(d) > 0 || !d.UnhealthySince.IsZero() || v.Now.Sub(w.exitedAt) < exitInterval {
+			c.exits[d.Name] = w
+			isFailing := reports.CountDown(d) > 0 || !d.UnhealthySince.IsZero() || v.Now.Sub(w.exitedAt) < exitInterval
+			if isFailing || isCompared {
 				interval = downInterval
 			}
 			tick := v.Began.Add(v.Now.Sub(v.Began).Truncate(interval)) // one pass polls all droplets

@@ -6,6 +6,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/container"
 	"github.com/doproxy/doproxy/internal/container/unit"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -15,6 +16,8 @@ const (
 	witnessInterval = 10 * time.Second
 	// maxWrites bounds the droplets in one transaction. The next plan writes the rest.
 	maxWrites = 64
+	// maxExits bounds the exits that are remembered of a container.
+	maxExits = 32
 )
 
 // response is the result of a request.
@@ -31,7 +34,8 @@ type observation struct {
 	sent, heard time.Time   // the last request, and the last response
 	notStarted  time.Time   // the last response before the application started
 	runSent     time.Time   // the first unit.RunRelease
-	exits       []time.Time // when the last exits of the application were noticed
+	exits       []time.Time // when the last exits of the application were noticed, oldest first
+	firstExit   time.Time   // when the unit first reported any
 	hasRun      bool        // it once reported a run, which it forgets if its disk is rebuilt
 	rejections  int         // consecutive requests during which the application rejected its health check
 	isBusy      bool
@@ -46,7 +50,10 @@ func (o observation) with(r response, now time.Time) observation {
 		o.notStarted = now
 	}
 	if !o.heard.IsZero() && r.status.Restarts > o.status.Restarts {
-		o.exits = append([]time.Time{now}, o.exits[:min(len(o.exits), fatalExits-1)]...)
+		o.exits = append(slices.Clone(o.exits[max(0, len(o.exits)+1-maxExits):]), now)
+	}
+	if o.firstExit.IsZero() && r.status.Restarts > 0 {
+		o.firstExit = now
 	}
 	o.response, o.heard, o.hasRun = r, now, o.hasRun || r.status.Release.State != ""
 	return o
@@ -85,7 +92,7 @@ type request struct {
 type decision struct {
 	pool      *inventory.Pool // nil if it is unchanged
 	droplets  []*inventory.Droplet
-	crashes   []inventory.Record
+	exits     release.Writes
 	events    []inventory.Event
 	requests  []request
 	isWaiting bool // the next plan may differ although the state does not
@@ -108,21 +115,30 @@ func plan(in input) (d decision) {
 		case droplet.Name == runner:
 		case o.heard.IsZero() && slices.Contains(witnesses, droplet):
 			interval = witnessInterval
-		case in.isOnTrial(droplet):
-			if len(d.crashes) == 0 {
-				d.crashes = in.crashRecords(droplet)
+		case in.isJudged(droplet):
+			if d.exits.IsEmpty() {
+				d.exits = release.RecordExits(in.state, in.pool, droplet, o.exits, o.log, in.now)
 			}
 		default:
 			continue
 		}
 		d.isWaiting = true
 		if droplet.PrivateIPv4.IsValid() && !o.isBusy && in.now.Sub(o.sent) >= interval {
-			isRejected := in.rejection(droplet) != ""
+			_, isRejected := in.rejectedCheck(droplet)
 			needsLog := isRejected || in.isNearDeadline(droplet) || in.hasCrashed(droplet)
 			d.requests = append(d.requests, request{droplet, in.actionFor(droplet), needsLog, isRejected})
 		}
 	}
 	return d
+}
+
+// isJudged reports whether the exits of a serving container count against its release.
+func (in input) isJudged(d *inventory.Droplet) bool {
+	return d.Phase == inventory.Serving && in.pool.Template.Container != nil && release.IsJudged(in.state, in.pool, d)
+}
+
+func (in input) hasCrashed(d *inventory.Droplet) bool {
+	return in.isJudged(d) && inventory.CurrentRollout(in.state, in.pool).Crashes[d.Name] != inventory.Crash{}
 }
 
 // actionFor returns what a waiting droplet should do, or "".

@@ -11,6 +11,7 @@ import (
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/internal/container"
 	"github.com/doproxy/doproxy/internal/container/unit"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -69,9 +70,7 @@ func (c *controller) plan(v control.View) control.Plan {
 			var g control.Group
 			g.Writes.Add(inventory.Put(c.keys, next))
 			if r := v.State.Rollouts.Get(d.Pool); goal == finishCommands && r != nil && r.Phase != inventory.RolloutComplete {
-				r = new(*r)
-				r.Progressed = v.Now // otherwise the wait would now count as a stall
-				g.Writes.Add(inventory.Put(c.keys, r))
+				g.Writes.Add(inventory.Put(c.keys, release.WithProgress(r, v.Now))) // otherwise the wait would now count as a stall
 			}
 			plan.Groups = append(plan.Groups, g)
 		case !v.Now.Before(due):

@@ -61,19 +61,36 @@ func Fix(result string) string {
 		return "if the application should be running by now, check backend.port, the firewall, and /var/log/cloud-init-output.log on the droplet"
 	case strings.HasPrefix(result, "L6"):
 		return "check backend.tls and the droplet's TLS certificate"
-	case strings.HasPrefix(result, "L7STS"):
+	case IsErrorResponse(result):
 		return "check backend.health_path, backend.health_host, backend.health_status and the application's log"
 	}
 	return "check backend.protocol, backend.tls and the application's log"
 }
 
-// Suggest returns the setting to change if the application rejects the check's request, which waiting rarely cures. Otherwise it is "".
+// IsErrorResponse reports whether the application runs, and responds to a check with an error.
+func IsErrorResponse(result string) bool { return strings.HasPrefix(result, "L7STS") }
+
+// rejections has the statuses that waiting rarely cures, each with what to change. Servers respond with 502, 503 and 504 while they start.
+var rejections = map[string]string{
+	"L7STS/401": fixPath, "L7STS/404": fixPath, "L7STS/405": fixPath,
+	"L7STS/400": fixHost, "L7STS/403": fixHost, "L7STS/421": fixHost,
+	"L7STS/500": "fix the error in the application's log, or " + fixPath,
+}
+
+const (
+	fixPath = "set backend.health_path to a path that returns 200"
+	fixHost = "set backend.health_host and backend.health_path to a URL that the application allows"
+)
+
+// IsRejection reports whether the application rejects the check's request in a way that waiting rarely cures.
+func IsRejection(result string) bool {
+	code, _, _ := strings.Cut(result, ",")
+	_, isRejection := rejections[code]
+	return isRejection
+}
+
+// Suggest returns what to change about a rejection, and "" for any other result.
 func Suggest(result string) string {
-	switch code, _, _ := strings.Cut(result, ","); code {
-	case "L7STS/401", "L7STS/404", "L7STS/405":
-		return "set backend.health_path to a path that returns 200"
-	case "L7STS/400", "L7STS/403", "L7STS/421":
-		return "set backend.health_host and backend.health_path to a URL that the application allows"
-	}
-	return ""
+	code, _, _ := strings.Cut(result, ",")
+	return rejections[code]
 }

@@ -1,4 +1,3 @@
-// Package release has the rules about releases that the API and the leader share.
 package release
 
 import "github.com/doproxy/doproxy/inventory"
@@ -17,6 +16,9 @@ const (
 	// EventBlocked is a condition: a pool's release waits for that of another pool, which needs an operator.
 	// Severity: warning. Fix: Complete or undo the other pool's rollout.
 	EventBlocked inventory.EventType = "release.blocked"
+	// EventAwaitsSource is a condition: a linked pool keeps its old droplets until its source has served the release.
+	// Severity: info. Fix: Wait, or see the source's rollout.
+	EventAwaitsSource inventory.EventType = "release.awaits_source"
 	// EventInherited is an event: a linked pool took the release of its source.
 	EventInherited inventory.EventType = "release.inherited"
 	// EventOutOfMemory is a condition: the kernel killed a process on a container droplet in the last hour.
@@ -25,6 +27,28 @@ const (
 	// EventCrashLoop is a condition: the container of a serving droplet keeps exiting.
 	// Severity: warning. Fix: See `doproxy logs --app`.
 	EventCrashLoop inventory.EventType = "droplet.crash_loop"
+
+	// EventComplete is recorded when all droplets run the current template.
+	EventComplete inventory.EventType = "rollout.complete"
+	// EventUnverified is recorded when a rollout completes without evidence that its requests succeed. Check the application.
+	EventUnverified inventory.EventType = "rollout.unverified"
+	// EventCanaryPassed is recorded when a canary passes analysis and the rollout continues.
+	EventCanaryPassed inventory.EventType = "rollout.passed"
+	// EventInconclusive is recorded when canary analysis is inconclusive. Promote or undo the rollout.
+	EventInconclusive inventory.EventType = "rollout.inconclusive"
+	// EventReverted is an event and a condition: a failed release is rolled back.
+	// Severity: warning. Fix: Apply a fixed template.
+	EventReverted inventory.EventType = "rollout.reverted"
+	// EventRolloutFailed is a condition: new droplets crashed or failed requests, so the rollout is paused.
+	// Severity: warning. Fix: Apply a fixed template, or roll back with doproxy rollout undo POOL.
+	EventRolloutFailed inventory.EventType = "rollout.failed"
+	// EventOutage is a condition: the old and the new droplets both fail, so the rollout waits. Or it has completed, and most
+	// requests fail.
+	// Severity: warning. Fix: Check what they share, such as a database or a queue.
+	EventOutage inventory.EventType = "rollout.outage"
+	// EventReplacementsStopped is a condition: a replacement for max_age or rebalancing failed, so no further droplet is replaced.
+	// Severity: warning. Fix: Fix the template, or retry with doproxy resume POOL.
+	EventReplacementsStopped inventory.EventType = "rollout.replacements_stopped"
 )
 
 // EventTypes has the event of each state that has one.

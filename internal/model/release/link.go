@@ -2,7 +2,6 @@ package release
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"reflect"
 	"slices"
@@ -48,31 +47,4 @@ func IsBehind(p, source *inventory.Pool) bool {
 // LeavesSource reports whether returning to a generation would separate a linked pool from its source's release.
 func LeavesSource(p *inventory.Pool, g *inventory.Generation) bool {
 	return p.Template.Source() != "" && g.Template.Source() == p.Template.Source() && !Same(p.Template.Container, g.Template.Container)
-}
-
-// Obstacle says why a pool must still await another's release, or returns "". There is a fix if only an operator can end the wait.
-func Obstacle(st *inventory.State, p *inventory.Pool) (why, fix string) {
-	source := st.Pools.Get(p.Awaits.Pool)
-	if !p.IsAwaiting() || source == nil || source.Template.Container == nil {
-		return "", ""
-	}
-	why = fmt.Sprintf("pool %s waits for pool %s, ", p.Name, source.Name)
-	status := "see `doproxy rollout status " + source.Name + "`"
-	switch run, r := source.CurrentRelease(), inventory.CurrentRollout(st, source); {
-	case p.Template.Source() != "" && IsBehind(p, source):
-		return why + "whose release has changed", ""
-	case source.Template.Container.Digest != p.Awaits.Digest:
-		return why + "which now has another image", fmt.Sprintf("run `doproxy deploy %s %s`", p.Name, source.Template.Container.Image)
-	case run.State.NeedsOperator():
-		return why + "where " + run.Message, status
-	case r.Paused != nil:
-		return why + "whose rollout is paused", status
-	case !run.State.IsDone() && source.Desired == 0:
-		return why + "which has no droplet for its release command", "run `doproxy scale " + source.Name + "=1`"
-	case !run.State.IsDone():
-		return why + "which runs the release command first", ""
-	case r.Phase == inventory.RolloutCanary:
-		return why + "whose canary must pass first", ""
-	}
-	return "", ""
 }

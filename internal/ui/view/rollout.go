@@ -123,27 +123,44 @@ var GenerationColumns = []Column[*pb.GenerationTemplate]{
 	text("By", func(m *pb.GenerationTemplate) string { return m.GetGeneration().GetIdentity() }).spare(),
 	text("Droplets", func(m *pb.GenerationTemplate) string { return fmt.Sprint(m.GetGeneration().GetDroplets()) }).spare(),
 	{Head: "State", Cell: func(m *pb.GenerationTemplate) Cell { return generationState(m.GetGeneration()) }},
-	text("Change", GenerationText),
+	text("Change", generationTextWithReason),
 }
 
 // GenerationLine is a generation as programs read it.
 func GenerationLine(m *pb.GenerationTemplate) string {
 	g := m.GetGeneration()
 	return fmt.Sprintf("%d: %s by %s, %s, droplets %d: %s\n", g.GetNumber(), Stamp(g.GetCreateTime()), dash(g.GetIdentity()),
-		generationState(g).PipedText(), g.GetDroplets(), GenerationText(m))
+		generationState(g).PipedText(), g.GetDroplets(), generationTextWithReason(m))
 }
 
-// generationState says in a word or two what became of a generation.
+// generationState says in a word or two what became of a generation. Piped output has only the four states that scripts know.
 func generationState(g *pb.Generation) Cell {
+	var state Cell
 	switch {
 	case g.GetAnalysis().GetVerdict() == "failed":
 		return Cell{Text: "canary failed", Tone: Warn}
 	case g.GetCompleteTime() != nil:
-		return Cell{Text: "complete", Tone: Good}
+		state = Cell{Text: "complete", Tone: Good}
 	case g.GetEndTime() == nil:
-		return Cell{Text: "in progress", Piped: "under way", Tone: Busy}
+		state = Cell{Text: "in progress", Piped: "under way", Tone: Busy}
+	default:
+		state = Cell{Text: "not finished", Tone: Warn}
 	}
-	return Cell{Text: "not finished", Tone: Warn}
+	if g.GetOutcomeReason() == "" { // there is nothing to explain, or the node has an older version
+		return state
+	}
+	return Cell{Text: outcomeText(g), Piped: state.PipedText(), Tone: Warn}
+}
+
+func outcomeText(g *pb.Generation) string { return strings.ReplaceAll(g.GetOutcome(), "-", " ") }
+
+// generationTextWithReason is GenerationText with the reason for the generation's outcome.
+func generationTextWithReason(m *pb.GenerationTemplate) string {
+	g := m.GetGeneration()
+	if g.GetOutcomeReason() == "" || g.GetAnalysis().GetVerdict() == "failed" { // GenerationText has the canary's metrics
+		return GenerationText(m)
+	}
+	return GenerationText(m) + "; " + outcomeText(g) + ": " + g.GetOutcomeReason()
 }
 
 // GenerationText says what a generation is about, in one line: "image debian-12-x64 → debian-13-x64, user data changed". To that it adds
@@ -171,6 +188,8 @@ func templateChange(m *pb.GenerationTemplate) string {
 	switch {
 	case g.GetTrigger() == "restart":
 		return "restart: new droplets of the same template"
+	case g.GetSameAs() > 0 && g.GetTrigger() == "revert" && g.GetOutcome() != "": // the row of the failed generation has the reason
+		return fmt.Sprintf("revert: the template of generation %d again", g.GetSameAs())
 	case g.GetSameAs() > 0 && g.GetTrigger() == "revert":
 		return fmt.Sprintf("revert: the template of generation %d again, %s", g.GetSameAs(), cmp.Or(g.GetRevertReason(), "the canary was worse"))
 	case g.GetSameAs() > 0 && g.GetTrigger() == "undo":

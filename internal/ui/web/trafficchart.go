@@ -118,15 +118,31 @@ func newTimeline(res *pb.GetTrafficHistoryResponse, points []*pb.TrafficPoint, n
 
 func (t *timeline) addMarkers(pool string, markers []*pb.TrafficMarker) {
 	for _, m := range markers {
-		kind, format := "scaling", "scaled from %d to %d"
-		if m.GetKind() == pb.TrafficMarker_KIND_DEPLOY {
-			kind, format = "deploy", "deploy: generation %d to %d"
-		}
 		if at := m.GetTime().AsTime(); !at.Before(t.Since) {
-			t.Markers = append(t.Markers,
-				marker{X: t.x(at), Kind: kind, Pool: pool, Text: fmt.Sprintf(format, m.GetPrevious(), m.GetCurrent()), Time: at})
+			kind, text := describeMarker(m)
+			t.Markers = append(t.Markers, marker{X: t.x(at), Kind: kind, Pool: pool, Text: text, Time: at})
 		}
 	}
+}
+
+// describeMarker returns a marker's CSS class and its label.
+func describeMarker(m *pb.TrafficMarker) (kind, text string) {
+	if m.GetKind() != pb.TrafficMarker_KIND_DEPLOY {
+		return "scaling", fmt.Sprintf("scaled from %d to %d", m.GetPrevious(), m.GetCurrent())
+	}
+	subject := fmt.Sprintf("generation %d", m.GetCurrent())
+	if image, _, _ := strings.Cut(m.GetImage(), "@"); image != "" {
+		subject = image + " (" + subject + ")"
+	}
+	switch m.GetTrigger() {
+	case "revert":
+		return "rollback", "automatic rollback to " + subject
+	case "undo":
+		return "rollback", "rollback to " + subject
+	case "restart":
+		return "deploy", "restart of " + subject
+	}
+	return "deploy", "deploy of " + subject
 }
 
 func (t *timeline) x(at time.Time) string {

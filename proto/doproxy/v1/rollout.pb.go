@@ -363,7 +363,11 @@ type Rollout struct {
 	// "unverified" (the leader is finding out whether it ran) or "unknown". Empty if there is none.
 	ReleaseCommandState string `protobuf:"bytes,30,opt,name=release_command_state,json=releaseCommandState,proto3" json:"release_command_state,omitempty"`
 	// Why the last requested template does not start, if it does not.
-	StartFailure  *StartFailure `protobuf:"bytes,31,opt,name=start_failure,json=startFailure,proto3" json:"start_failure,omitempty"`
+	StartFailure *StartFailure `protobuf:"bytes,31,opt,name=start_failure,json=startFailure,proto3" json:"start_failure,omitempty"`
+	// The rollout's situation. It has ended in "complete" and "untried". It continues automatically in
+	// "held", "migrating", "canary", "progressing", "rolling-back", "shared-outage" and "prior-outage".
+	// It waits for an operator in "awaiting-start", "paused", "inconclusive" and "failed".
+	State         string `protobuf:"bytes,41,opt,name=state,proto3" json:"state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -566,6 +570,13 @@ func (x *Rollout) GetStartFailure() *StartFailure {
 	return nil
 }
 
+func (x *Rollout) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
 // A failure of a container or its release command.
 type StartFailure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -715,7 +726,12 @@ type Generation struct {
 	Analysis *CanaryAnalysis `protobuf:"bytes,11,opt,name=analysis,proto3" json:"analysis,omitempty"`
 	// Why the leader rolled back the previous generation, unless its canary analysis failed. Set only
 	// by ListGenerations.
-	RevertReason  string `protobuf:"bytes,12,opt,name=revert_reason,json=revertReason,proto3" json:"revert_reason,omitempty"`
+	RevertReason string `protobuf:"bytes,12,opt,name=revert_reason,json=revertReason,proto3" json:"revert_reason,omitempty"`
+	// What became of the generation: "complete", "unverified", "rolled-back", "failed" or "superseded".
+	// The current one has Rollout.state until it is complete. Set only by ListGenerations.
+	Outcome string `protobuf:"bytes,13,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	// Human-readable reason for the outcome. Empty if there is nothing to explain.
+	OutcomeReason string `protobuf:"bytes,14,opt,name=outcome_reason,json=outcomeReason,proto3" json:"outcome_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -830,6 +846,20 @@ func (x *Generation) GetAnalysis() *CanaryAnalysis {
 func (x *Generation) GetRevertReason() string {
 	if x != nil {
 		return x.RevertReason
+	}
+	return ""
+}
+
+func (x *Generation) GetOutcome() string {
+	if x != nil {
+		return x.Outcome
+	}
+	return ""
+}
+
+func (x *Generation) GetOutcomeReason() string {
+	if x != nil {
+		return x.OutcomeReason
 	}
 	return ""
 }
@@ -1116,7 +1146,9 @@ type GuardResult struct {
 	// clients' requests fail).
 	Verdict string `protobuf:"bytes,1,opt,name=verdict,proto3" json:"verdict,omitempty"`
 	// The evidence, such as "0 of 120 requests failed".
-	Message       string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	// Whether most requests failed, although they succeeded before the rollout.
+	Outage        bool `protobuf:"varint,3,opt,name=outage,proto3" json:"outage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1165,6 +1197,13 @@ func (x *GuardResult) GetMessage() string {
 	return ""
 }
 
+func (x *GuardResult) GetOutage() bool {
+	if x != nil {
+		return x.Outage
+	}
+	return false
+}
+
 var File_doproxy_v1_rollout_proto protoreflect.FileDescriptor
 
 const file_doproxy_v1_rollout_proto_rawDesc = "" +
@@ -1192,7 +1231,7 @@ const file_doproxy_v1_rollout_proto_rawDesc = "" +
 	"\bdroplets\x18\x01 \x01(\tB\x03\xe0A\x01R\bdroplets\x12:\n" +
 	"\bduration\x18\x02 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\bduration\x12&\n" +
 	"\fmin_requests\x18\x03 \x01(\x05B\x03\xe0A\x01R\vminRequests\x12:\n" +
-	"\bdeadline\x18\x04 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\bdeadline\"\xa2\t\n" +
+	"\bdeadline\x18\x04 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\bdeadline\"\xbd\t\n" +
 	"\aRollout\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12#\n" +
 	"\n" +
@@ -1224,7 +1263,8 @@ const file_doproxy_v1_rollout_proto_rawDesc = "" +
 	"\x0fdoproxy/DropletR\x11protectedDroplets\x12,\n" +
 	"\x0fnext_generation\x18\x15 \x01(\x03B\x03\xe0A\x03R\x0enextGeneration\x127\n" +
 	"\x15release_command_state\x18\x1e \x01(\tB\x03\xe0A\x03R\x13releaseCommandState\x12B\n" +
-	"\rstart_failure\x18\x1f \x01(\v2\x18.doproxy.v1.StartFailureB\x03\xe0A\x03R\fstartFailure:=\xeaA:\n" +
+	"\rstart_failure\x18\x1f \x01(\v2\x18.doproxy.v1.StartFailureB\x03\xe0A\x03R\fstartFailure\x12\x19\n" +
+	"\x05state\x18) \x01(\tB\x03\xe0A\x03R\x05state:=\xeaA:\n" +
 	"\x0fdoproxy/Rollout\x12\x14pools/{pool}/rollout*\brollouts2\arollout\"D\n" +
 	"\fStartFailure\x12\x1d\n" +
 	"\amessage\x18\x01 \x01(\tB\x03\xe0A\x03R\amessage\x12\x15\n" +
@@ -1233,7 +1273,7 @@ const file_doproxy_v1_rollout_proto_rawDesc = "" +
 	"\n" +
 	"start_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x03R\tstartTime\x12\x1b\n" +
 	"\x06reason\x18\x02 \x01(\tB\x03\xe0A\x03R\x06reason\x12\x1d\n" +
-	"\amessage\x18\x03 \x01(\tB\x03\xe0A\x03R\amessage\"\xe9\x04\n" +
+	"\amessage\x18\x03 \x01(\tB\x03\xe0A\x03R\amessage\"\xb4\x05\n" +
 	"\n" +
 	"Generation\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12\x1b\n" +
@@ -1250,7 +1290,9 @@ const file_doproxy_v1_rollout_proto_rawDesc = "" +
 	"\bdroplets\x18\n" +
 	" \x01(\x05B\x03\xe0A\x03R\bdroplets\x12;\n" +
 	"\banalysis\x18\v \x01(\v2\x1a.doproxy.v1.CanaryAnalysisB\x03\xe0A\x03R\banalysis\x12(\n" +
-	"\rrevert_reason\x18\f \x01(\tB\x03\xe0A\x03R\frevertReason:W\xeaAT\n" +
+	"\rrevert_reason\x18\f \x01(\tB\x03\xe0A\x03R\frevertReason\x12\x1d\n" +
+	"\aoutcome\x18\r \x01(\tB\x03\xe0A\x03R\aoutcome\x12*\n" +
+	"\x0eoutcome_reason\x18\x0e \x01(\tB\x03\xe0A\x03R\routcomeReason:W\xeaAT\n" +
 	"\x12doproxy/Generation\x12%pools/{pool}/generations/{generation}*\vgenerations2\n" +
 	"generation\"\xe0\x01\n" +
 	"\x0eCanaryAnalysis\x123\n" +
@@ -1276,10 +1318,11 @@ const file_doproxy_v1_rollout_proto_rawDesc = "" +
 	"\fpause_reason\x18\x05 \x01(\tB\x03\xe0A\x03R\vpauseReason\x12<\n" +
 	"\x18cost_hourly_surge_micros\x18\x06 \x01(\x03B\x03\xe0A\x03R\x15costHourlySurgeMicros\x12>\n" +
 	"\x19cost_hourly_change_micros\x18\a \x01(\x03B\x03\xe0A\x03R\x16costHourlyChangeMicros\x12!\n" +
-	"\tprotected\x18\b \x01(\x05B\x03\xe0A\x03R\tprotected\"K\n" +
+	"\tprotected\x18\b \x01(\x05B\x03\xe0A\x03R\tprotected\"h\n" +
 	"\vGuardResult\x12\x1d\n" +
 	"\averdict\x18\x01 \x01(\tB\x03\xe0A\x03R\averdict\x12\x1d\n" +
-	"\amessage\x18\x02 \x01(\tB\x03\xe0A\x03R\amessageB7Z5github.com/doproxy/doproxy/proto/doproxy/v1;doproxyv1b\x06proto3"
+	"\amessage\x18\x02 \x01(\tB\x03\xe0A\x03R\amessage\x12\x1b\n" +
+	"\x06outage\x18\x03 \x01(\bB\x03\xe0A\x03R\x06outageB7Z5github.com/doproxy/doproxy/proto/doproxy/v1;doproxyv1b\x06proto3"
 
 var (
 	file_doproxy_v1_rollout_proto_rawDescOnce sync.Once

@@ -48,15 +48,15 @@ type RolloutServiceClient interface {
 	// Pauses a rollout. Scaling and the replacement of failed droplets continue. Returns
 	// FAILED_PRECONDITION if no rollout is in progress.
 	PauseRollout(ctx context.Context, in *PauseRolloutRequest, opts ...grpc.CallOption) (*Rollout, error)
-	// Resumes or starts a paused rollout. An inconclusive canary is evaluated again. Returns
-	// FAILED_PRECONDITION if the rollout is not paused.
+	// Resumes or starts a paused rollout, or the replacements that a bad one has stopped. An
+	// inconclusive canary is evaluated again. Returns FAILED_PRECONDITION if nothing is paused.
 	ResumeRollout(ctx context.Context, in *ResumeRolloutRequest, opts ...grpc.CallOption) (*Rollout, error)
 	// Promotes a canary regardless of its metrics, and resumes the rollout if it is paused. Returns
 	// FAILED_PRECONDITION if there is no canary.
 	PromoteRollout(ctx context.Context, in *PromoteRolloutRequest, opts ...grpc.CallOption) (*Rollout, error)
 	// Rolls back to an earlier template as a new generation. The rollback starts immediately and
-	// without a canary, even if the rollout is paused. Returns FAILED_PRECONDITION if there is
-	// nothing to roll back.
+	// without a canary, even if the rollout is paused. While a rollback is in progress, the same
+	// request returns that one. Returns FAILED_PRECONDITION if there is nothing to roll back.
 	UndoRollout(ctx context.Context, in *UndoRolloutRequest, opts ...grpc.CallOption) (*UndoRolloutResponse, error)
 	// Replaces all of a pool's droplets using the same template, as a new generation without a
 	// canary.
@@ -179,15 +179,15 @@ type RolloutServiceServer interface {
 	// Pauses a rollout. Scaling and the replacement of failed droplets continue. Returns
 	// FAILED_PRECONDITION if no rollout is in progress.
 	PauseRollout(context.Context, *PauseRolloutRequest) (*Rollout, error)
-	// Resumes or starts a paused rollout. An inconclusive canary is evaluated again. Returns
-	// FAILED_PRECONDITION if the rollout is not paused.
+	// Resumes or starts a paused rollout, or the replacements that a bad one has stopped. An
+	// inconclusive canary is evaluated again. Returns FAILED_PRECONDITION if nothing is paused.
 	ResumeRollout(context.Context, *ResumeRolloutRequest) (*Rollout, error)
 	// Promotes a canary regardless of its metrics, and resumes the rollout if it is paused. Returns
 	// FAILED_PRECONDITION if there is no canary.
 	PromoteRollout(context.Context, *PromoteRolloutRequest) (*Rollout, error)
 	// Rolls back to an earlier template as a new generation. The rollback starts immediately and
-	// without a canary, even if the rollout is paused. Returns FAILED_PRECONDITION if there is
-	// nothing to roll back.
+	// without a canary, even if the rollout is paused. While a rollback is in progress, the same
+	// request returns that one. Returns FAILED_PRECONDITION if there is nothing to roll back.
 	UndoRollout(context.Context, *UndoRolloutRequest) (*UndoRolloutResponse, error)
 	// Replaces all of a pool's droplets using the same template, as a new generation without a
 	// canary.

@@ -946,7 +946,11 @@ type TrafficMarker struct {
 	// The previous generation or size.
 	Previous int64 `protobuf:"varint,3,opt,name=previous,proto3" json:"previous,omitempty"`
 	// The new generation or size.
-	Current       int64 `protobuf:"varint,4,opt,name=current,proto3" json:"current,omitempty"`
+	Current int64 `protobuf:"varint,4,opt,name=current,proto3" json:"current,omitempty"`
+	// For a new generation, its Generation.trigger, which tells a deploy from a rollback.
+	Trigger string `protobuf:"bytes,5,opt,name=trigger,proto3" json:"trigger,omitempty"`
+	// For a new generation, its container image, if it has one.
+	Image         string `protobuf:"bytes,6,opt,name=image,proto3" json:"image,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1007,6 +1011,20 @@ func (x *TrafficMarker) GetCurrent() int64 {
 		return x.Current
 	}
 	return 0
+}
+
+func (x *TrafficMarker) GetTrigger() string {
+	if x != nil {
+		return x.Trigger
+	}
+	return ""
+}
+
+func (x *TrafficMarker) GetImage() string {
+	if x != nil {
+		return x.Image
+	}
+	return ""
 }
 
 type GetAccessLogRequest struct {
@@ -1435,12 +1453,14 @@ const file_doproxy_v1_statistics_service_proto_rawDesc = "" +
 	"\n" +
 	"statistics\x18\x02 \x01(\v2\x1d.doproxy.v1.TrafficStatisticsR\n" +
 	"statistics\x12\x14\n" +
-	"\x05nodes\x18\x03 \x01(\x05R\x05nodes\"\xe8\x01\n" +
+	"\x05nodes\x18\x03 \x01(\x05R\x05nodes\"\x98\x02\n" +
 	"\rTrafficMarker\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x122\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1e.doproxy.v1.TrafficMarker.KindR\x04kind\x12\x1a\n" +
 	"\bprevious\x18\x03 \x01(\x03R\bprevious\x12\x18\n" +
-	"\acurrent\x18\x04 \x01(\x03R\acurrent\"=\n" +
+	"\acurrent\x18\x04 \x01(\x03R\acurrent\x12\x18\n" +
+	"\atrigger\x18\x05 \x01(\tR\atrigger\x12\x14\n" +
+	"\x05image\x18\x06 \x01(\tR\x05image\"=\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vKIND_DEPLOY\x10\x01\x12\x0e\n" +

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/internal/container/registry"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -62,7 +61,7 @@ func (s *Service) Apply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.Appl
 	}
 	for i, next := range all.Result.pools {
 		a.pools[i].After = releaser.MigratingPool(st, next, all.Result.pools)
-		if err := releaser.CheckReturn(st, next, all.Result.responses); err != nil && a.pools[i].Mode == registry.Apply {
+		if err := releaser.CheckReturn(st, next, all.Result.responses); err != nil && a.pools[i].IsFile {
 			return err
 		}
 	}
@@ -139,11 +138,7 @@ func receiveApply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.ApplyRespo
 		switch object := req.GetObject().(type) {
 		case *pb.ApplyRequest_Pool:
 			name = object.Pool.GetName()
-			prefix := name + "."
-			releaser.CheckApply(&v, req, prefix)
-			w := edit.NewPoolRequest(object.Pool, prefix)
-			w.ETag, w.OrSame, w.IsInitial, w.AtOnce = req.GetEtag(), true, true, req.GetAtOnce()
-			w.Mode, w.FromBackup, w.Lookups, w.UnsetSecrets = releaser.ImageMode(req), req.GetFromBackup(), lookups, req.GetUnsetSecrets()
+			w := edit.FromApply(&v, req, lookups)
 			a.pools, a.poolNames = append(a.pools, w), append(a.poolNames, w.Spec.Name)
 		case *pb.ApplyRequest_Settings:
 			v.CheckSettings(object.Settings, "settings.")
@@ -218,11 +213,11 @@ func (s *Service) decideApply(ctx context.Context, st *inventory.State, a applyR
 		p := st.Pools.Get(next.Name)
 		response, event := edit.DescribeChange(st, p, next)
 		response.Pool.Warnings = append(warning.ForPoolChange(st, settings, p, next), a.pools[i].Result.Warnings...)
-		if w := a.pools[i]; !w.IsDeploy() && next.Template.Source() == "" {
+		if w := a.pools[i]; w.Deploy == nil && next.Template.Source() == "" {
 			response.Pool.Warnings = append(response.Pool.Warnings, warning.ForAppliedImage(st, w.Spec.Template.Container, p, next)...)
 		}
-		response.Pool.Warnings = append(response.Pool.Warnings, warning.ForRecovery(st, p, next, a.pools[i].FromBackup)...)
-		if !dryRun && !a.pools[i].IsDeploy() { // a restore is previewed before the cluster has the backup's key
+		response.Pool.Warnings = append(response.Pool.Warnings, warning.ForRecovery(st, p, next, a.pools[i].IsRestore())...)
+		if !dryRun && a.pools[i].Deploy == nil { // a restore is previewed before the cluster has the backup's key
 			response.Pool.Warnings = append(response.Pool.Warnings, warning.ForLostUnitToken(st, next)...)
 		}
 		for _, linked := range release.Linked(scope.Visible(ctx, st), next.Name) {

@@ -112,7 +112,7 @@ func (s *Service) resume(ctx context.Context) func(*inventory.State) (txn.Decisi
 	}
 }
 
-// resumePool ends a pool's pause and clears its create backoff.
+// resumePool ends a pool's pause and the stop of its replacements, and clears its create backoff.
 func (s *Service) resumePool(pool string) func(*inventory.State) (txn.Decision[bool], error) {
 	return func(st *inventory.State) (d txn.Decision[bool], err error) {
 		p, err := s.Store.FindPool(st, pool, "")
@@ -123,6 +123,7 @@ func (s *Service) resumePool(pool string) func(*inventory.State) (txn.Decision[b
 		next.Paused = nil
 		next.ClearFailures()
 		s.Store.PutPool(&d.Txn, p, &next)
+		s.Editor.ResumeReplacements(st, pool, &d.Txn)
 		d.Result = len(d.Txn.Ops) > 0
 		d.Event = &inventory.Event{Type: eventtype.PoolResumed, Pool: pool, Message: "resumed, by request"}
 		return d, nil

@@ -14,7 +14,6 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/eventtype"
-	"github.com/doproxy/doproxy/server/internal/releaser"
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
@@ -94,8 +93,8 @@ func (s *Service) decideReencryption(ctx context.Context, st *inventory.State, p
 	if !next.Template.IsEquivalent(&p.Template) {
 		inheritReleases(st, p, &next)
 	}
-	start, err := s.Editor.Begin(ctx, st, &next, releaser.Origin{}, timing.StampNow(), &d.Txn)
-	result.ReplacesDroplets = start != nil && start.Rollout.Phase != inventory.RolloutComplete
+	writes, err := s.Editor.Begin(ctx, st, release.Intent{Kind: release.Reencrypt, Pool: &next}, timing.StampNow(), &d.Txn)
+	result.ReplacesDroplets = writes.Rollout != nil && writes.Rollout.Phase != inventory.RolloutComplete
 	if isPreview {
 		d.Txn = inventory.Txn{} // it has plain values
 	}

@@ -31,6 +31,15 @@ func DelayingFirst(conditions []inventory.Condition, kind string) (sorted []inve
 	return slices.Concat(sorted, symptoms, others)
 }
 
+// OutageFirst sorts first the outage that a rollout waits for, because the other conditions of its pool are symptoms of it.
+func OutageFirst(all []inventory.Condition) []inventory.Condition {
+	i := slices.IndexFunc(all, func(c inventory.Condition) bool { return c.Type == release.EventOutage })
+	if i < 0 {
+		return all
+	}
+	return slices.Concat(all[i:i+1], all[:i], all[i+1:])
+}
+
 // isOfApplication reports whether a condition is about work inside of containers, which delays no operation.
 func isOfApplication(c inventory.Condition) bool {
 	return c.Type == release.EventOutOfMemory || c.Type == job.EventFailed || c.Type == job.EventMissed

@@ -10,6 +10,7 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/txn"
+	"github.com/doproxy/doproxy/internal/model/release"
 )
 
 // RestartDeadlines restarts rollout.healthy_deadline of a pool's rollout, or of all rollouts if pool is empty. It follows a change that
@@ -24,9 +25,7 @@ func (e *Editor) RestartDeadlines(ctx context.Context, pool string) {
 		}
 		_, err := txn.Run(ctx, e.Store, txn.Mutation{Target: "rollout " + name}, func(st *inventory.State) (d txn.Decision[bool], err error) {
 			if r := st.Rollouts.Get(name); isRunning(r) {
-				next := *r
-				next.Progressed = timing.StampNow()
-				d.Txn.Add(inventory.Put(e.Store.Keys, &next))
+				d.Txn.Add(inventory.Put(e.Store.Keys, release.WithProgress(r, timing.StampNow())))
 			}
 			return d, nil
 		})
@@ -34,6 +33,13 @@ func (e *Editor) RestartDeadlines(ctx context.Context, pool string) {
 			e.Logger.Warn("cannot restart the deadline of a rollout", "pool", name, "error", err)
 			return
 		}
+	}
+}
+
+// ResumeReplacements adds the end of a pool's stop for max_age and rebalancing to a transaction, if it has one.
+func (e *Editor) ResumeReplacements(st *inventory.State, pool string, tx *inventory.Txn) {
+	if r := release.ResumeReplacements(st.Rollouts.Get(pool)); r != nil {
+		tx.Add(inventory.Put(e.Store.Keys, r))
 	}
 }
 

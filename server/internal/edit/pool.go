@@ -49,8 +49,23 @@ type PoolRequest struct {
 
 // NewPoolRequest converts a pool message. prefix precedes field names in errors.
 func NewPoolRequest(m *pb.Pool, prefix string) *PoolRequest {
-	w := &PoolRequest{Request: releaser.Request{Spec: api.SpecFromProto(m), Prefix: prefix, Lookups: releaser.Lookups{}}}
-	if m != nil && m.Desired != nil {
+	return newPoolRequest(m, releaser.Request{Spec: api.SpecFromProto(m), Prefix: prefix, Lookups: releaser.Lookups{}})
+}
+
+// FromApply validates and converts the pool of an ApplyRequest. All pools of one call share their lookups.
+func FromApply(v *api.Violations, req *pb.ApplyRequest, lookups releaser.Lookups) *PoolRequest {
+	w := newPoolRequest(req.GetPool(), releaser.FromApply(v, req))
+	w.Lookups = lookups
+	w.ETag = req.GetEtag()
+	w.OrSame = true
+	w.IsInitial = true
+	w.AtOnce = req.GetAtOnce()
+	return w
+}
+
+func newPoolRequest(m *pb.Pool, request releaser.Request) *PoolRequest {
+	w := &PoolRequest{Request: request}
+	if m != nil && m.Desired != nil && request.Deploy == nil {
 		w.desired = new(int(m.GetDesired()))
 	}
 	return w
@@ -64,12 +79,11 @@ func (w *PoolRequest) withSecretsOf(meta *inventory.Meta, p *inventory.Pool) (*P
 	}
 	var v api.Violations
 	whole := *w
-	if w.IsDeploy() { // it ignores all other fields, and so their hashes
-		c := cmp.Or(w.Spec.Template.Container, new(inventory.Container))
-		whole.Spec = inventory.PoolSpec{Name: w.Spec.Name}
-		whole.Spec.Template.Container = &inventory.Container{Image: c.Image, Port: c.Port, Registry: c.Registry, Secrets: c.Secrets}
+	if w.Deploy != nil {
+		whole.Deploy = new(withSecretsOf(meta, known, *w.Deploy, w.Prefix, &v))
+		return &whole, v.Err()
 	}
-	if w.FromBackup && w.Spec.Template.Source() != "" { // only its source needs the secrets
+	if w.IsRestore() && w.Spec.Template.Source() != "" { // only its source needs the secrets
 		whole.Spec = release.Inherit(w.Spec, new(inventory.Container))
 	}
 	whole.Spec = withSecretsOf(meta, known, whole.Spec, w.Prefix, &v)
@@ -124,10 +138,10 @@ func (e *Editor) PlanPool(ctx context.Context, st *inventory.State, asked *PoolR
 	if err != nil {
 		return nil, err
 	}
-	if w.IsDeploy() {
-		w.desired = nil
-	} else if err := w.checkKind(st, p); err != nil {
-		return nil, err
+	if w.Deploy == nil {
+		if err := w.checkKind(st, p); err != nil {
+			return nil, err
+		}
 	}
 	if w.Result, err = e.Resolve(ctx, st, p, &w.Request, tx); err != nil {
 		return nil, err
@@ -153,11 +167,12 @@ func (e *Editor) PlanPool(ctx context.Context, st *inventory.State, asked *PoolR
 		next = p
 	}
 	now := timing.StampNow()
-	if _, err := e.Begin(ctx, st, next, releaser.Origin{Mode: w.Mode, FromBackup: w.FromBackup}, now, tx); err != nil {
+	writes, err := e.Begin(ctx, st, release.Intent{Kind: w.Kind, Pool: next, SkipsGuard: w.SkipsGuard}, now, tx)
+	if err != nil {
 		return nil, err
 	}
-	e.StageBackend(tx, st, next, w.AtOnce || p.AwaitsSpec(), now)
-	return next, nil
+	e.StageBackend(tx, st, writes.Pool, w.AtOnce || p.AwaitsSpec(), now)
+	return writes.Pool, nil
 }
 
 func changedPool(st *inventory.State, p *inventory.Pool, w *PoolRequest) (*inventory.Pool, error) {
@@ -171,13 +186,15 @@ func changedPool(st *inventory.State, p *inventory.Pool, w *PoolRequest) (*inven
 	if st.Report != nil {
 		keyIDs = st.Report.Sizes.SSHKeys
 	}
-	spec.Template = st.WithRuntimeVersion(p, spec.Template.WithSpellingOf(&p.Template, keyIDs), w.FromBackup)
+	spec.Template = st.WithRuntimeVersion(p, spec.Template.WithSpellingOf(&p.Template, keyIDs), w.IsRestore())
 	next := *p
 	next.PoolSpec, next.Shift = spec, p.ShiftAfter(&spec)
-	if w.FromBackup && (next.Shift.IsActive() || !maps.Equal(next.SplitWeights(), inventory.WeightsOf(p.Name, spec.Backend.Split))) {
+	if w.IsRestore() && (next.Shift.IsActive() || !maps.Equal(next.SplitWeights(), inventory.WeightsOf(p.Name, spec.Backend.Split))) {
 		next.Shift = nil
 	}
-	holdWeights(st, p, &next)
+	if obstacle := holdWeights(st, p, &next); obstacle != nil && !w.IsRestore() { // a restore is previewed, with a warning
+		return nil, trafficWouldFail(&next, obstacle)
+	}
 	w.Result.AddTo(&next)
 	desired := w.desired
 	if p.Autoscaling.ChangesSize() && spec.Autoscaling.ChangesSize() {
@@ -213,13 +230,13 @@ func changedPool(st *inventory.State, p *inventory.Pool, w *PoolRequest) (*inven
 func (e *Editor) newPool(ctx context.Context, st *inventory.State, w *PoolRequest, tx *inventory.Txn) (*inventory.Pool, error) {
 	spec := w.Spec
 	spec.HostnamePrefix = cmp.Or(spec.HostnamePrefix, spec.Name)
-	spec.Template = st.WithRuntimeVersion(nil, spec.Template, w.FromBackup)
+	spec.Template = st.WithRuntimeVersion(nil, spec.Template, w.IsRestore())
 	next := &inventory.Pool{PoolSpec: spec, Desired: spec.Min, Created: timing.StampNow()}
 	if w.desired != nil {
 		next.Desired = max(*w.desired, spec.Min)
 	}
-	if w.FromBackup {
-		releaser.DistrustRestored(nil, next, next.Created)
+	if w.IsRestore() {
+		release.DistrustRestored(nil, next, next.Created)
 	}
 	w.Result.AddTo(next)
 	guard, taken, err := e.ReadOrdinals(ctx, spec.HostnamePrefix)

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/doproxy/doproxy/internal/container/registry"
+	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -34,8 +34,8 @@ func TestDeployIgnoresPlaceholdersInUnreadFields(t *testing.T) {
 		{"env", &pb.Template{Container: &pb.Container{Env: values}}, false},
 		{"secrets", &pb.Template{Container: &pb.Container{Secrets: values}}, true},
 	} {
-		w := NewPoolRequest(&pb.Pool{Name: "pools/shop", Template: c.template}, "pool.")
-		w.Mode = registry.Deploy
+		req := &pb.ApplyRequest{Deploy: true, Object: &pb.ApplyRequest_Pool{Pool: &pb.Pool{Name: "pools/shop", Template: c.template}}}
+		w := FromApply(new(api.Violations), req, nil)
 		if _, err := w.withSecretsOf(new(inventory.Meta), new(inventory.Pool)); (err != nil) != c.isRead {
 			t.Errorf("%s: got error %v, want one: %t", c.name, err, c.isRead)
 		}

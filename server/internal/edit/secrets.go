@@ -15,7 +15,7 @@ type secretHolder[T any] interface {
 }
 
 // withSecretsOf replaces the hashes in wanted with the matching secrets of known. prefix precedes field names in violations.
-func withSecretsOf[T secretHolder[T]](meta *inventory.Meta, known, wanted T, prefix string, v *api.Violations) T {
+func withSecretsOf[K secretHolder[K], T secretHolder[T]](meta *inventory.Meta, known K, wanted T, prefix string, v *api.Violations) T {
 	var secrets []string
 	known.WithSecrets(func(_, text string) string {
 		secrets = append(secrets, text)

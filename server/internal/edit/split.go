@@ -6,30 +6,50 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/grpc/codes"
+
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// holdWeights keeps a pool's current weights in effect if those of next would fail its clients. The leader ends the hold.
-func holdWeights(st *inventory.State, p, next *inventory.Pool) {
+// holdWeights keeps a pool's current weights in effect if those of next would fail its clients. The leader ends the hold. It returns the
+// obstacle if the weights cannot be held.
+func holdWeights(st *inventory.State, p, next *inventory.Pool) *serving.Obstacle {
 	current := p.SplitWeights()
 	if maps.Equal(current, next.SplitWeights()) {
-		return
+		return nil
 	}
 	o := serving.CheckMove(st, p.Name, current, next.SplitWeights())
 	if o == nil {
-		return
+		return nil
 	}
+	if target := st.Pools.Get(o.Pool); target != nil && target.StartsOnDemand() && target.Desired == 0 { // only requests wake it
+		return nil
+	}
+
 	isRemoved := func(pool string) bool { return current[pool] > 0 && !slices.Contains(next.SplitPools(), pool) }
-	isOlder := func(n *inventory.Node) bool { return n.Features < inventory.KnownFeatures() }
-	switch target := st.Pools.Get(o.Pool); {
-	case target != nil && target.StartsOnDemand() && target.Desired == 0: // only requests wake it
-	case slices.ContainsFunc(p.SplitPools(), isRemoved):
-	case slices.ContainsFunc(st.SortedNodes(), isOlder): // as the leader, it might never end the hold
-	default:
+	cannotEndHold := func(n *inventory.Node) bool { return !n.KnowsFeature(holdFeature) } // as the leader
+	switch {
+	case !slices.ContainsFunc(p.SplitPools(), isRemoved) && !slices.ContainsFunc(st.SortedNodes(), cannotEndHold):
 		next.Shift = &inventory.Shift{Started: time.Now().UTC(), Weights: current, Previous: current, IsHeld: true}
+		return nil
+	case serving.IsInMaintenance(next): // its clients get the maintenance page at any weights
+		return nil
+	}
+	return o
+}
+
+// holdFeature is the last feature of the first version that ends holds.
+const holdFeature = "members/silence"
+
+// trafficWouldFail rejects weights that would take a site down.
+func trafficWouldFail(next *inventory.Pool, o *serving.Obstacle) error {
+	return &api.Error{
+		Code: codes.FailedPrecondition, Reason: api.ReasonOperationStopped, Subject: api.PoolName(next.Name), Claim: api.NothingChanged,
+		Message:  fmt.Sprintf("backend.split of pool %s would move its traffic to %s, where it would fail: %s", next.Name, next.SplitWeights(), o),
+		Metadata: map[string]string{"fix": o.Fix + ", and then apply this change"},
 	}
 }
 

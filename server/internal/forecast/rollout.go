@@ -18,7 +18,7 @@ func addRolloutForecast(m *pb.Forecast, st, after *inventory.State, next *invent
 		return
 	}
 	var placed []fleet.PlacedVariant
-	m.Rollout, placed = Rollout(st, next, &inventory.RolloutStart{Rollout: r})
+	m.Rollout, placed = Rollout(st, next, r)
 	if m.Rollout.Replaces > 0 && (r.Phase != inventory.RolloutProgressing || r.Paused != nil) { // what would delay it later
 		for _, c := range fleet.PredictRollout(time.Now().UTC(), after, r) {
 			isKnown := slices.ContainsFunc(m.Conditions, func(known *pb.Condition) bool { return known.GetKey() == c.Key })
@@ -44,10 +44,8 @@ func addRolloutForecast(m *pb.Forecast, st, after *inventory.State, next *invent
 }
 
 // Rollout predicts the rollout to next, and the variants of its new droplets.
-func Rollout(st *inventory.State, next *inventory.Pool, start *inventory.RolloutStart) (
-	*pb.RolloutForecast, []fleet.PlacedVariant,
-) {
-	r, policy := start.Rollout, next.RolloutWithDefaults()
+func Rollout(st *inventory.State, next *inventory.Pool, r *inventory.Rollout) (*pb.RolloutForecast, []fleet.PlacedVariant) {
+	policy := next.RolloutWithDefaults()
 	m := &pb.RolloutForecast{Generation: r.Generation}
 	if r.Phase == inventory.RolloutComplete {
 		return m, nil

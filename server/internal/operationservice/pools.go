@@ -67,7 +67,10 @@ func (s *Service) poolOperation(pool, kind string) operation {
 		if !hadToWait {
 			m.Message = ""
 		}
-		if progress.Done || kind == api.OperationRebalance && p.Rebalance != nil {
+		if kind == api.OperationRebalance && p.Rebalance != nil {
+			return m, next, replacementsStopped(st, p, now)
+		}
+		if progress.Done {
 			return m, next, nil
 		}
 		if err := s.sizeBlocked(st, p); err != nil {
@@ -183,6 +186,7 @@ func stagedText(staged *inventory.StagedBackend) string {
 func (s *Service) rolloutOperation(pool string, generation int64) operation {
 	f := progress.RolloutFollower{Store: s.Store, Views: s.Views, Pool: pool, Generation: generation}
 	size := s.poolOperation(pool, api.OperationSize)
+	wasFollowed := false
 	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
 		m, next, err := f.Progress(st, now)
 		if m == nil {
@@ -194,6 +198,10 @@ func (s *Service) rolloutOperation(pool string, generation int64) operation {
 			err = view.WithLog(api.RolloutStopped(m), m.GetRollout().GetStartFailure().GetLog())
 		}
 		op := api.RolloutOperation(m)
+		wasFollowed = wasFollowed || op.State != pb.Operation_STATE_SUCCEEDED
+		if err == nil {
+			err = outageError(st, st.Pools.Get(pool), wasFollowed, now)
+		}
 		if err != nil || op.State != pb.Operation_STATE_SUCCEEDED {
 			return op, next, err
 		}

@@ -7,6 +7,8 @@ import (
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/server/internal/view"
 )
 
 // releaseOperation follows a pool's rollout, and then those of its linked pools.
@@ -26,13 +28,16 @@ func (s *Service) releaseOperation(pool string, generation int64) operation {
 		if _, failed := release.GroupFailure(st, cmp.Or(source, p)); failed != nil || release.IsBehind(p, source) {
 			return wait("waiting for the leader to change the release")
 		}
-		if why, fix := release.Obstacle(st, p); err == nil && fix == "" && p.IsAwaiting() {
-			return wait(cmp.Or(why, op.GetMessage()))
+		if hold := release.HoldOf(st, p); err == nil && !hold.NeedsOperator() && p.IsAwaiting() {
+			return wait(cmp.Or(hold.Message(), op.GetMessage()))
 		}
 		if err != nil || source != nil || op.GetState() != pb.Operation_STATE_SUCCEEDED {
 			return op, next, err
 		}
 		for _, linked := range release.Linked(st, pool) {
+			if release.StateOf(st, linked) == release.PriorOutage && !release.IsBehind(linked, p) { // op has its condition
+				continue
+			}
 			current := inventory.CurrentRollout(st, linked).Generation
 			name := inventory.GenerationName(linked.Name, current)
 			if others[name] == nil {
@@ -44,4 +49,28 @@ func (s *Service) releaseOperation(pool string, generation int64) operation {
 		}
 		return op, next, nil
 	}
+}
+
+// outageError returns an error if a rollout cannot succeed because of an outage: its pool failed before and still does, or it has
+// completed with most requests failing. wasFollowed means that the caller has seen it in progress, and so gets that result as it was.
+func outageError(st *inventory.State, p *inventory.Pool, wasFollowed bool, now time.Time) error {
+	r := inventory.CurrentRollout(st, p)
+	if release.StateOf(st, p) == release.PriorOutage {
+		c := release.Conditions(st, p, r, now)[0]
+		return view.WithLog(api.OperationStopped(api.PoolName(p.Name), c.Message, c.Fix), view.StartFailure(st, p).GetLog())
+	}
+	if (wasFollowed && release.EndedInOutage(r)) || release.IsSiteDown(st, r, now) {
+		return api.OperationStopped(api.PoolName(p.Name), release.SiteDownMessage(r), release.ReturnAdvice(st, r))
+	}
+	return nil
+}
+
+// replacementsStopped returns an error if a bad replacement has stopped a pool's rebalance.
+func replacementsStopped(st *inventory.State, p *inventory.Pool, now time.Time) error {
+	r := st.Rollouts.Get(p.Name)
+	if !release.AreReplacementsStopped(r) {
+		return nil
+	}
+	c := release.Conditions(st, p, r, now)[0]
+	return api.OperationStopped(api.PoolName(p.Name), c.Message, c.Fix)
 }

@@ -33,6 +33,7 @@ func (s *Service) RebalancePool(ctx context.Context, req *pb.RebalancePoolReques
 		next.ClearFailures() // a rejected variant may be available again
 		next.Rebalance = &inventory.Rebalance{Since: timing.StampNow(), Cause: trail.CauseOf(ctx)}
 		s.Store.PutPool(&d.Txn, p, &next)
+		s.Editor.ResumeReplacements(st, name, &d.Txn)
 		d.Result.Message = &pb.RebalancePoolResponse{Pool: view.PoolSummary(st, &next)}
 		if req.GetValidateOnly() {
 			d.Result.Message.Forecast = s.Forecaster.Combined(st, &d.Txn, &next)

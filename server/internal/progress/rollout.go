@@ -13,6 +13,7 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/txn"
 	"github.com/doproxy/doproxy/server/internal/view"
+	"github.com/doproxy/doproxy/internal/model/release"
 )
 
 // SupersededBy reports that a generation replaced the followed one. former may be nil.
@@ -37,8 +38,11 @@ func SupersededBy(pool string, followed int64, by, former *inventory.Generation)
 	case inventory.TriggerUndo:
 		message = fmt.Sprintf("generation %d in pool %s was undone: generation %d rolls back to %s", followed, pool, by.Number, template)
 	}
-	return view.WithLog(&api.Error{Code: codes.Aborted, Reason: api.ReasonOverridden, Message: message,
-		Metadata: map[string]string{"pool": pool, "generation": fmt.Sprint(by.Number), "trigger": string(by.Trigger)}}, log)
+	metadata := map[string]string{"pool": pool, "generation": fmt.Sprint(by.Number), "trigger": string(by.Trigger)}
+	if by.Trigger == inventory.TriggerRevert && former != nil && release.Reason(former.FailureReason).IsOfGuard() {
+		metadata["fix"] = "if these failures are expected, repeat the command with --skip-guard, or set rollout.guard to none"
+	}
+	return view.WithLog(&api.Error{Code: codes.Aborted, Reason: api.ReasonOverridden, Message: message, Metadata: metadata}, log)
 }
 
 // RolloutFollower tracks a pool's rollout.
@@ -99,5 +103,7 @@ func superseded(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, fo
 			return SupersededBy(p.Name, followed, g, st.Generation(p.Name, followed))
 		}
 	}
-	return SupersededBy(p.Name, followed, &inventory.Generation{Number: r.Generation}, nil)
+	return &api.Error{Code: codes.Aborted, Reason: api.ReasonOverridden, // that generation's record is lost
+		Message:  fmt.Sprintf("generation %d superseded generation %d in pool %s", r.Generation, followed, p.Name),
+		Metadata: map[string]string{"pool": p.Name, "generation": fmt.Sprint(r.Generation), "trigger": ""}}
 }

@@ -6,38 +6,75 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/internal/container/registry"
 	"github.com/doproxy/doproxy/internal/model/running"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/apierror"
+	"github.com/doproxy/doproxy/internal/model/release"
 )
 
-// CheckApply validates the pool of an Apply. A deploy has only a name and a container.
-func CheckApply(v *api.Violations, req *pb.ApplyRequest, prefix string) {
-	if changesOnlySecrets(req) {
-		_, err := api.ParsePool("name", req.GetPool().GetName())
-		v.Check(err == nil, prefix+"name", req.GetPool().GetName(), "must be pools/{pool}")
-		return
-	}
-	m := req.GetPool()
-	if req.GetDeploy() {
-		m = &pb.Pool{Name: m.GetName(), Max: 1, Template: &pb.Template{Container: cmp.Or(m.GetTemplate().GetContainer(), new(pb.Container))}}
-	}
-	v.CheckPool(m, prefix)
+// Deploy changes parts of a pool's container. Zero members keep their stored values, so without an image it changes only secrets.
+type Deploy struct {
+	Image    string
+	Port     uint16
+	Registry *inventory.Registry
+	Secrets  map[string]string
 }
 
-// changesOnlySecrets reports whether a request is a deploy without an image. Its secrets are validated with the stored ones.
+// WithSecrets returns the deploy with each of its secrets replaced, like inventory.PoolSpec.WithSecrets.
+func (d Deploy) WithSecrets(replace func(field, text string) string) Deploy {
+	var spec inventory.PoolSpec
+	spec.Template.Container = &inventory.Container{Image: d.Image, Registry: d.Registry, Secrets: d.Secrets}
+	c := spec.WithSecrets(replace).Template.Container
+	return Deploy{Image: d.Image, Port: d.Port, Registry: c.Registry, Secrets: c.Secrets}
+}
+
+// FromApply validates the pool of an ApplyRequest, and translates the request's flags into what it asks for.
+func FromApply(v *api.Violations, req *pb.ApplyRequest) Request {
+	w := Request{Prefix: req.GetPool().GetName() + ".", UnsetSecrets: req.GetUnsetSecrets(), SkipsGuard: req.GetSkipGuard()}
+	w.Spec = api.SpecFromProto(req.GetPool())
+
+	switch given := req.GetPool().GetTemplate().GetContainer(); {
+	case !req.GetDeploy():
+		v.CheckPool(req.GetPool(), w.Prefix)
+		w.IsFile = !req.GetFromBackup()
+	case changesOnlySecrets(req): // they are validated with the stored ones
+		_, err := api.ParsePool("name", req.GetPool().GetName())
+		v.Check(err == nil, w.Prefix+"name", req.GetPool().GetName(), "must be pools/{pool}")
+		w.Kind = release.SetSecrets
+	default:
+		v.CheckPool(&pb.Pool{Name: req.GetPool().GetName(), Max: 1, Template: &pb.Template{Container: cmp.Or(given, new(pb.Container))}}, w.Prefix)
+		w.Kind = release.Deploy
+	}
+
+	if req.GetDeploy() { // it ignores all other fields
+		c := cmp.Or(w.Spec.Template.Container, new(inventory.Container))
+		w.Deploy = &Deploy{Image: c.Image, Port: c.Port, Registry: c.Registry, Secrets: c.Secrets}
+		w.Spec = inventory.PoolSpec{Name: w.Spec.Name}
+	}
+	if req.GetFromBackup() {
+		w.Kind = release.Restore
+	}
+	return w
+}
+
 func changesOnlySecrets(req *pb.ApplyRequest) bool {
 	c := req.GetPool().GetTemplate().GetContainer()
-	return req.GetDeploy() && c.GetImage() == "" && c.GetPort() == 0 && c.GetRegistry() == nil &&
-		len(c.GetSecrets())+len(req.GetUnsetSecrets()) > 0
+	changesImage := c.GetImage() != "" || c.GetPort() != 0 || c.GetRegistry() != nil
+	return !changesImage && len(c.GetSecrets())+len(req.GetUnsetSecrets()) > 0
 }
 
-// expandDeploy turns a deploy, which has only parts of a container, into a request for the whole pool p. Without an image, it changes
-// only secrets, and the pool keeps its digest.
+// image returns the image that the request names, or "".
+func (w *Request) image() string {
+	if w.Deploy != nil {
+		return w.Deploy.Image
+	}
+	return cmp.Or(w.Spec.Template.Container, new(inventory.Container)).Image
+}
+
+// expandDeploy makes Spec the whole pool p, with the changes of Deploy.
 func (w *Request) expandDeploy(st *inventory.State, p *inventory.Pool) error {
-	given := cmp.Or(w.Spec.Template.Container, new(inventory.Container))
+	given := w.Deploy
 	switch field := w.Prefix + "template.container"; {
 	case p == nil:
 		return apierror.PoolNotFound(w.Spec.Name)
@@ -57,7 +94,6 @@ func (w *Request) expandDeploy(st *inventory.State, p *inventory.Pool) error {
 	w.Spec = p.PoolSpec
 	w.Spec.Template.Container, c.Secrets = &c, given.Secrets
 	if given.Image == "" {
-		w.Mode = registry.Update
 		return nil
 	}
 	if given.Port != 0 {
@@ -80,7 +116,7 @@ func runsApplication(st *inventory.State, p *inventory.Pool) bool {
 
 // checkKeepsRunning rejects a deploy that would revert what it does not mention. A deploy takes the rest from the stored pool, which may
 // come from a backup that is older than the droplets.
-func (w *Request) checkKeepsRunning(c running.Comparison, given *inventory.Container) error {
+func (w *Request) checkKeepsRunning(c running.Comparison, given *Deploy) error {
 	var field string
 	switch {
 	case c.Image && given.Image == "":

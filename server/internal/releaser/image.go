@@ -13,7 +13,6 @@ import (
 	"github.com/doproxy/doproxy/internal/container/registry"
 	"github.com/doproxy/doproxy/internal/keyring/secrets"
 	"github.com/doproxy/doproxy/inventory"
-	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/apierror"
 )
 
@@ -26,15 +25,19 @@ type lookupKey struct {
 	credentials inventory.Registry
 }
 
-// ImageMode returns how an Apply treats a pool's image.
-func ImageMode(req *pb.ApplyRequest) registry.Mode {
+// imageMode returns how the request treats the pool's image.
+func (w *Request) imageMode() registry.Mode {
 	switch {
-	case req.GetDeploy():
+	case w.Deploy != nil && w.Deploy.Image != "":
 		return registry.Deploy
-	case req.GetFromBackup():
+	case w.Deploy != nil:
+		return registry.Update
+	case w.IsRestore():
 		return registry.Restore
+	case w.IsFile:
+		return registry.Apply
 	}
-	return registry.Apply
+	return registry.Update
 }
 
 // completeContainer pins the image of w.Spec and fills in the defaults of its container. p is nil for a new pool.
@@ -44,7 +47,7 @@ func (r *Releaser) completeContainer(ctx context.Context, st *inventory.State, p
 		return apierror.CloudRequired(nodes, "template of pool "+w.Spec.Name)
 	}
 	w.Spec, err = registry.Change{
-		Mode: w.Mode, Stored: p, Source: source, Region: commonRegion(st),
+		Mode: w.imageMode(), Stored: p, Source: source, Region: commonRegion(st),
 		Decrypt: func(text string) (string, error) {
 			plain, err := r.Secrets.Decrypt(ctx, st, w.Spec.Name, secrets.RegistryPassword, text)
 			return plain, undecryptable(w.Prefix, secrets.RegistryPassword, err)

@@ -36,7 +36,7 @@ func (r *Releaser) resolveLink(ctx context.Context, st *inventory.State, p *inve
 		source = w.Planned[i]
 	}
 	shared := containerOf(source)
-	isCopy := w.FromBackup || release.Same(given, shared) || stored.From != "" && release.Same(given, stored) // as in an exported pool
+	isCopy := w.IsRestore() || release.Same(given, shared) || stored.From != "" && release.Same(given, stored) // as in an exported pool
 	switch {
 	case source == nil || source.Name == w.Spec.Name || !release.CanShare(&source.Template):
 		return res, api.Invalid(w.Prefix+fromField, given.From, "must name another pool that has a container with its own image")

@@ -27,7 +27,7 @@ func (r *Releaser) sealSecrets(ctx context.Context, st *inventory.State, p *inve
 			continue
 		}
 		switch _, err := r.Secrets.Decrypt(ctx, st, w.Spec.Name, name, after[name]); {
-		case errors.Is(err, inventory.ErrSecretLost) && w.FromBackup: // a restore is previewed before the cluster has the backup's key
+		case errors.Is(err, inventory.ErrSecretLost) && w.IsRestore(): // a restore is previewed before the cluster has the backup's key
 		case err != nil:
 			return undecryptable(w.Prefix, name, err)
 		}
@@ -54,7 +54,7 @@ func (r *Releaser) checkSpec(ctx context.Context, st *inventory.State, spec inve
 // mergedSecrets returns the secrets after the request. Files cannot be expected to repeat them, so omitted ones are kept.
 func (w *Request) mergedSecrets(stored *inventory.Container) map[string]string {
 	merged := map[string]string{}
-	if !w.FromBackup && !w.ReplacesSecrets {
+	if !w.IsRestore() && !w.ReplacesSecrets {
 		maps.Copy(merged, stored.Secrets)
 	}
 	maps.Copy(merged, w.Spec.Template.Container.Secrets)

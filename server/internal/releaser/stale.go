@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/internal/container/registry"
 	"github.com/doproxy/doproxy/internal/keyring/secrets"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
@@ -26,7 +25,7 @@ const maxReplacedSecrets = 400
 func (r *Releaser) dropReplacedSecrets(ctx context.Context, st *inventory.State, p *inventory.Pool, w *Request, res *Result) error {
 	res.replaced = map[string]string{}
 	maps.Copy(res.replaced, cmp.Or(p, new(inventory.Pool)).ReplacedSecrets)
-	if w.Mode != registry.Apply || w.Spec.Template.Container == nil {
+	if !w.IsFile || w.Spec.Template.Container == nil {
 		return nil
 	}
 	c := *w.Spec.Template.Container
@@ -84,10 +83,10 @@ func (res *Result) warnOfUnfinishedSecrets(st *inventory.State, p *inventory.Poo
 
 // withoutFailedImage returns p with the template that still serves and its latest secrets, if a request would retry a failed image
 // that it does not name. Otherwise it returns nil.
-func withoutFailedImage(st *inventory.State, p *inventory.Pool, asked, resolved *inventory.Template) *inventory.Pool {
+func withoutFailedImage(st *inventory.State, p *inventory.Pool, askedImage string, resolved *inventory.Template) *inventory.Pool {
 	failed := containerOf(p)
-	if resolved.Container == nil || resolved.Container.Image != failed.Image || resolved.IsEquivalent(&p.Template) ||
-		asked.Container != nil && asked.Container.Image == failed.Image {
+	keepsImage := resolved.Container != nil && resolved.Container.Image == failed.Image
+	if !keepsImage || askedImage == failed.Image || resolved.IsEquivalent(&p.Template) {
 		return nil
 	}
 	g := release.Survivor(st, p)

@@ -15,7 +15,6 @@ import (
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
-	"github.com/doproxy/doproxy/inventory/scalein"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/apierror"
 	"github.com/doproxy/doproxy/server/internal/eventtype"
@@ -97,6 +96,9 @@ func (s *Service) ListGenerations(ctx context.Context, req *pb.ListGenerationsRe
 		if g.Number == r.Generation && r.Phase == inventory.RolloutComplete && !r.IsUntried && g.Completed.IsZero() {
 			m.Generation.CompleteTime = api.Timestamp(r.Since) // stored only when the next generation begins
 		}
+		outcome, reason := release.OutcomeOf(st, p, g)
+		m.Generation.Outcome = string(outcome)
+		m.Generation.OutcomeReason = reason
 		m.Generation.Droplets = droplets[g.Number]
 		m.Generation.SameAs = cmp.Or(g.Restored, sameTemplate(history[i+1:], g))
 		if i+1 < len(history) {
@@ -166,6 +168,16 @@ type rolloutChange struct {
 	event *inventory.Event
 }
 
+// put adds the rollout that a command has returned to the transaction. It reports false for nil, which changes nothing.
+func (c *rolloutChange) put(s *Service, next *inventory.Rollout) bool {
+	if next == nil {
+		return false
+	}
+	c.rollout = next
+	c.txn.Add(inventory.Put(s.Store.Keys, next))
+	return true
+}
+
 // changeRollout runs a transaction on a pool's rollout. target describes the change, to detect a reused request ID.
 func changeRollout[T any, M interface {
 	*T
@@ -210,14 +222,11 @@ func (s *Service) PauseRollout(ctx context.Context, req *pb.PauseRolloutRequest)
 		if c.rollout.Phase == inventory.RolloutComplete {
 			return nil, noRollout(c.rollout, "pause")
 		}
-		next := *c.rollout
-		if next.Paused == nil {
-			next.Paused = &inventory.RolloutPause{Since: c.now, Reason: inventory.PausedByRequest, Message: req.GetReason()}
-			c.txn.Add(inventory.Put(s.Store.Keys, &next))
-			c.event = &inventory.Event{Type: eventtype.RolloutPaused, Pool: next.Pool,
-				Message: fmt.Sprintf("the rollout of generation %d is paused, by request%s", next.Generation, phrase.Because(req.GetReason()))}
+		if c.put(s, release.Pause(c.rollout, req.GetReason(), c.now)) {
+			c.event = &inventory.Event{Type: eventtype.RolloutPaused, Pool: c.pool.Name,
+				Message: fmt.Sprintf("the rollout of generation %d is paused, by request%s", c.rollout.Generation, phrase.Because(req.GetReason()))}
 		}
-		return s.Views.Rollout(c.st, c.pool, &next, c.now), nil
+		return s.Views.Rollout(c.st, c.pool, c.rollout, c.now), nil
 	})
 }
 
@@ -228,38 +237,28 @@ func (s *Service) ResumeRollout(ctx context.Context, req *pb.ResumeRolloutReques
 		switch {
 		case err != nil:
 			return nil, err
-		case c.rollout.Paused == nil && decided == "":
+		case c.rollout.Paused == nil && decided == "" && !release.AreReplacementsStopped(c.rollout):
 			return nil, rolloutNotPaused(c.rollout)
 		case decided != "" || pool.BootFailure != nil:
 			pool.ClearFailures()
 			s.Store.PutPool(&c.txn, c.pool, pool)
 		}
-		next := *c.rollout
-		if next.Paused != nil && next.Paused.Reason == inventory.PausedInconclusive {
-			next.Analysis, next.History = nil, nil // restart the analysis
-		}
-		if next.Phase != inventory.RolloutComplete || next.Paused != nil { // a pool's first release has no rollout
-			next.Paused, next.Since = nil, c.now // paused time does not count toward deadlines
-			c.txn.Add(inventory.Put(s.Store.Keys, &next))
-		}
-		c.event = &inventory.Event{Type: eventtype.RolloutResumed, Pool: next.Pool,
-			Message: fmt.Sprintf("the rollout of generation %d was resumed, by request%s", next.Generation, decided)}
-		return s.Views.Rollout(c.st, pool, &next, c.now), nil
+		c.put(s, release.Resume(c.st, c.pool, c.now))
+		c.event = &inventory.Event{Type: eventtype.RolloutResumed, Pool: c.pool.Name,
+			Message: fmt.Sprintf("the rollout of generation %d was resumed, by request%s", c.rollout.Generation, decided)}
+		return s.Views.Rollout(c.st, pool, c.rollout, c.now), nil
 	})
 }
 
 // PromoteRollout implements pb.RolloutServiceServer.
 func (s *Service) PromoteRollout(ctx context.Context, req *pb.PromoteRolloutRequest) (*pb.Rollout, error) {
 	return changeRollout(ctx, s, req, "promote", func(c *rolloutChange) (*pb.Rollout, error) {
-		if c.rollout.Phase != inventory.RolloutCanary {
+		if !c.put(s, release.Promote(c.rollout, c.now)) {
 			return nil, noCanary(c.rollout)
 		}
-		next := *c.rollout
-		next.Phase, next.Paused, next.Since = inventory.RolloutProgressing, nil, c.now
-		c.txn.Add(inventory.Put(s.Store.Keys, &next))
-		c.event = &inventory.Event{Type: eventtype.RolloutPromoted, Pool: next.Pool,
-			Message: fmt.Sprintf("the canary of generation %d was promoted by request: replacing all droplets", next.Generation)}
-		return s.Views.Rollout(c.st, c.pool, &next, c.now), nil
+		c.event = &inventory.Event{Type: eventtype.RolloutPromoted, Pool: c.pool.Name,
+			Message: fmt.Sprintf("the canary of generation %d was promoted by request: replacing all droplets", c.rollout.Generation)}
+		return s.Views.Rollout(c.st, c.pool, c.rollout, c.now), nil
 	})
 }
 
@@ -271,6 +270,9 @@ func (s *Service) UndoRollout(ctx context.Context, req *pb.UndoRolloutRequest) (
 	}
 	rejected := s.checkUndo(ctx, req)
 	return changeRollout(ctx, s, req, target, func(c *rolloutChange) (*pb.UndoRolloutResponse, error) {
+		if g := release.RollbackInProgress(c.st, c.pool, req.GetToGeneration()); g != nil {
+			return &pb.UndoRolloutResponse{RestoredGeneration: g.Restored, Rollout: s.Views.Rollout(c.st, c.pool, c.rollout, c.now)}, nil
+		}
 		restored, err := view.UndoTarget(c.st, c.pool, c.rollout, req.GetToGeneration())
 		if err != nil {
 			return nil, err
@@ -289,7 +291,7 @@ func (s *Service) UndoRollout(ctx context.Context, req *pb.UndoRolloutRequest) (
 				m.Changes = append(m.Changes, change)
 			}
 		}
-		if m.Rollout, m.Forecast, err = s.beginRollout(ctx, c, &next, inventory.TriggerUndo, restored.Number); err != nil {
+		if m.Rollout, m.Forecast, err = s.beginRollout(ctx, c, release.Intent{Kind: release.Undo, Pool: c.pool, Target: restored}); err != nil {
 			return nil, err
 		}
 		c.event = &inventory.Event{Type: eventtype.RolloutUndone, Pool: next.Name, Message: fmt.Sprintf(
@@ -307,12 +309,11 @@ func (s *Service) RestartRollout(ctx context.Context, req *pb.RestartRolloutRequ
 		if r := c.rollout; r.Phase == inventory.RolloutCanary || r.Phase == inventory.RolloutProgressing && r.Paused != nil {
 			return nil, rolloutPending(r, view.UndoGeneration(c.st, c.pool, r) > 0)
 		}
-		next := *c.pool
 		m := new(pb.RestartRolloutResponse)
-		if m.Rollout, m.Forecast, err = s.beginRollout(ctx, c, &next, inventory.TriggerRestart, 0); err != nil {
+		if m.Rollout, m.Forecast, err = s.beginRollout(ctx, c, release.Intent{Kind: release.Restart, Pool: c.pool}); err != nil {
 			return nil, err
 		}
-		c.event = &inventory.Event{Type: eventtype.RolloutRestarted, Pool: next.Name,
+		c.event = &inventory.Event{Type: eventtype.RolloutRestarted, Pool: c.pool.Name,
 			Message: fmt.Sprintf("replacing all droplets with generation %d, by request", m.Rollout.Generation)}
 		if !req.GetValidateOnly() {
 			m.Forecast = nil
@@ -321,26 +322,20 @@ func (s *Service) RestartRollout(ctx context.Context, req *pb.RestartRolloutRequ
 	})
 }
 
-// beginRollout adds next and its new rollout to the transaction. restored is the generation that a rollback restores, or zero for a
-// restart.
-func (s *Service) beginRollout(ctx context.Context, c *rolloutChange, next *inventory.Pool, trigger inventory.RolloutTrigger,
-	restored int64,
-) (*pb.Rollout, *pb.RolloutForecast, error) {
-	next.ClearFailures() // the template changed, or a retry was requested
-	if next.Desired != c.pool.Desired {
-		scalein.Allow(next, c.st.PoolDroplets(next.Name))
-	}
-	start, err := s.Editor.Begin(ctx, c.st, next, releaser.Origin{Trigger: trigger, Restored: restored}, c.now, &c.txn)
+// beginRollout adds the writes of a rollback or a restart to the transaction.
+func (s *Service) beginRollout(ctx context.Context, c *rolloutChange, in release.Intent) (*pb.Rollout, *pb.RolloutForecast, error) {
+	w, err := s.Editor.Begin(ctx, c.st, in, c.now, &c.txn)
 	if err != nil {
 		return nil, nil, err
 	}
-	s.Editor.StageBackend(&c.txn, c.st, next, false, c.now)
-	m := s.Views.Rollout(c.st, next, start.Rollout, c.now)
-	begun := api.GenerationToProto(start.Generations[0]) // which the state does not have yet
-	m.Trigger, m.Identity, m.UndoGeneration = begun.Trigger, begun.Identity, 0
-	if trigger == inventory.TriggerRestart && start.Rollout.Phase != inventory.RolloutComplete {
-		m.UndoGeneration = start.Rollout.Stable
+	s.Editor.StageBackend(&c.txn, c.st, w.Pool, false, c.now)
+
+	m := s.Views.Rollout(w.ApplyTo(c.st), w.Pool, w.Rollout, c.now)
+	m.NextGeneration = w.Rollout.Generation
+	m.UndoGeneration = 0
+	if in.Kind == release.Restart && w.Rollout.Phase != inventory.RolloutComplete {
+		m.UndoGeneration = w.Rollout.Stable
 	}
-	f, _ := forecast.Rollout(c.st, next, start)
+	f, _ := forecast.Rollout(c.st, w.Pool, w.Rollout)
 	return m, f, nil
 }

@@ -99,7 +99,9 @@ func mergeMarkers(pool string, nodes []peer.Result[[]traffic.Period]) (merged []
 		if m.IsDeploy {
 			kind = pb.TrafficMarker_KIND_DEPLOY
 		}
-		merged = append(merged, &pb.TrafficMarker{Time: timestamppb.New(m.Time), Kind: kind, Previous: m.From, Current: m.To})
+		merged = append(merged, &pb.TrafficMarker{
+			Time: timestamppb.New(m.Time), Kind: kind, Previous: m.From, Current: m.To, Trigger: string(m.Trigger), Image: m.Image,
+		})
 	}
 	return merged
 }

@@ -45,8 +45,8 @@ func StartFailure(st *inventory.State, p *inventory.Pool) *pb.StartFailure {
 
 // ReleaseError returns an error if a pool's release command, or a release that it awaits, needs an operator.
 func ReleaseError(st *inventory.State, p *inventory.Pool) error {
-	if why, fix := release.Obstacle(st, p); fix != "" {
-		return api.OperationStopped(api.PoolName(p.Name), why, fix)
+	if hold := release.HoldOf(st, p); hold.NeedsOperator() {
+		return api.OperationStopped(api.PoolName(p.Name), hold.Message(), hold.Fix())
 	}
 	run := p.CurrentRelease()
 	if !run.State.NeedsOperator() {

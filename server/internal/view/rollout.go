@@ -12,6 +12,7 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
+	"github.com/doproxy/doproxy/internal/model/release"
 )
 
 // maxMoving bounds the droplets in one message of WatchRollout.
@@ -53,6 +54,7 @@ func (b *Builder) IsOutdated(st *inventory.State, d *inventory.Droplet) bool {
 // Rollout returns a rollout with its droplet counts. p and r need not be in st.
 func (b *Builder) Rollout(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, now time.Time) *pb.Rollout {
 	m := api.RolloutToProto(r, st.Generation(p.Name, r.Generation))
+	m.State = string(release.StateWith(st, p, r))
 	hashes := b.hashes.of(p)
 	m.Desired, m.UndoGeneration = int32(p.Desired), UndoGeneration(st, p, r)
 	for _, d := range st.PoolDroplets(p.Name) {
@@ -73,8 +75,8 @@ func (b *Builder) Rollout(st *inventory.State, p *inventory.Pool, r *inventory.R
 			m.Starting++
 		}
 	}
-	if release := p.CurrentRelease(); release.ID != "" {
-		m.ReleaseCommandState = string(release.State)
+	if run := p.CurrentRelease(); run.ID != "" {
+		m.ReleaseCommandState = string(run.State)
 	}
 	m.NextGeneration = r.Generation
 	if st.Rollouts.Get(p.Name) == r {
@@ -88,12 +90,12 @@ func (b *Builder) Rollout(st *inventory.State, p *inventory.Pool, r *inventory.R
 
 // StallTime returns when a rollout counts as stalled, or zero if no deadline applies.
 func (b *Builder) StallTime(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) time.Time {
-	released, isReleasing := p.ReleaseProgressed()
-	if r.Phase != inventory.RolloutProgressing || r.Paused != nil || isReleasing || p.IsAwaiting() || st.AwaitsCommand(p.Name) ||
-		st.FatalBootFailure(p) != nil {
+	start, isSuspended := release.DeadlineStart(st, p, r)
+	isRunning := r.Phase == inventory.RolloutProgressing && r.Paused == nil && !p.IsAwaiting()
+	if !isRunning || isSuspended || st.AwaitsCommand(p.Name) || st.FatalBootFailure(p) != nil {
 		return time.Time{}
 	}
-	last := slices.MaxFunc([]time.Time{r.Since, r.Progressed, released}, time.Time.Compare)
+	last := timing.Later(start, r.Progressed)
 	hashes := b.hashes.of(p)
 	isReported := slices.ContainsFunc(condition.ReportedFor(st, p.Name),
 		func(c inventory.Condition) bool { return c.Type == fleet.EventRolloutStalled })
@@ -132,8 +134,9 @@ func (b *Builder) WatchedRollout(st *inventory.State, p *inventory.Pool, r *inve
 	m := &pb.WatchRolloutResponse{Rollout: b.Rollout(st, p, r, now)}
 	m.Rollout.StartFailure = StartFailure(st, p)
 	if r.Phase != inventory.RolloutComplete {
-		m.Conditions = api.ConditionsToProto(append(condition.Blockers(st, p), condition.Delaying(st, p.Name)...))
+		m.Conditions = api.ConditionsToProto(append(condition.Blockers(st, p), condition.OutageFirst(condition.Delaying(st, p.Name))...))
 	}
+	m.Conditions = append(m.Conditions, api.ConditionsToProto(release.GroupConditions(st, p, now))...)
 	reports, hashes := api.ReportsOf(st, nil), b.hashes.of(p)
 	for _, d := range st.PoolDroplets(p.Name) {
 		isStarting := d.Phase != inventory.Serving && !r.IsOutdated(d, hashes) || d.Name == p.RunningRelease().Runner

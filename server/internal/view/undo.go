@@ -20,9 +20,12 @@ func UndoTarget(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, to
 		switch {
 		case g.Number == r.Generation:
 			present = g
-		case target == nil && (g.Number == to || to == 0 && !g.Completed.IsZero() && (g.Template.Container == nil || !release.IsRejected(st, g))):
+		case g.Number == to:
 			target = g
 		}
+	}
+	if to == 0 {
+		target = release.LastGood(st, r)
 	}
 	hasRestart := present != nil && present.Trigger == inventory.TriggerRestart && r.Phase != inventory.RolloutComplete
 	wentBack := origin != nil && (origin.Trigger == inventory.TriggerUndo || origin.Trigger == inventory.TriggerRevert)

@@ -1,4 +1,4 @@
-package rollout
+package release
 
 import (
 	"errors"
@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/verdict"
-	"github.com/doproxy/doproxy/inventory"
 )
 
 const (
@@ -69,7 +68,7 @@ func (m errorModel) newDroplet(random *rand.Rand) modelDroplet {
 // isRejected runs one rollout through the guard, with Poisson arrivals and round robin. Odd droplets are new.
 func isRejected(random *rand.Rand, perSecond float64, droplets []modelDroplet) bool {
 	start, phase := time.Unix(1_800_000_000, 0), time.Duration(random.IntN(20))*modelStep
-	w := &Watch{since: start, clients: verdict.Begin(start, 1)}
+	w := newWatch(start)
 	var counts [2]verdict.Counts
 	arrival, turn, isSuspect := random.ExpFloat64()/perSecond, random.IntN(len(droplets)), false
 	for at := time.Duration(0); at < modelRollout || isSuspect; at += modelStep {
@@ -79,7 +78,7 @@ func isRejected(random *rand.Rand, perSecond float64, droplets []modelDroplet) b
 				counts[turn%2].Failures++
 			}
 		}
-		switch at % analysisInterval {
+		switch at % AnalysisInterval {
 		case phase:
 			w.clients.Baseline, w.clients.Subject = w.clients.Baseline.Add(now, counts[0]), w.clients.Subject.Add(now, counts[1])
 			counts = [2]verdict.Counts{}
@@ -88,28 +87,33 @@ func isRejected(random *rand.Rand, perSecond float64, droplets []modelDroplet) b
 			continue
 		}
 		if w.needsProbes(now) {
-			round := make([]Probe, 2*probesPerRound)
-			for i := range round {
-				round[i] = Probe{Droplet: &modelRecords[i%2], IsKnown: true}
-				if droplets[(w.rounds*len(round)+i)%len(droplets)](at) {
-					round[i].Failure = errors.New("status 500")
+			var round Round
+			for i := range 2 * probesPerRound {
+				probe := Probe{IsKnown: true}
+				if droplets[(w.rounds*2*probesPerRound+i)%len(droplets)](at) {
+					probe.Failure = errors.New("status 500")
 				}
+				side := []*[]Probe{&round.Old, &round.New}[i%2]
+				*side = append(*side, probe)
 			}
-			w.StartProbes(now)
+			w.StartProbes(round, now)
 			w.EndProbes(round, now)
 		}
-		var why string
-		if why, isSuspect = w.judge(now, false); why != "" {
+		decision := w.judge(now, situation{hasBaseline: true})
+		if decision.Verdict == Bad {
 			return true
 		}
+		isSuspect = decision.Verdict == Pending
 	}
 	return false
 }
 
-var (
-	modelRecords = [2]inventory.Droplet{{Generation: 0}, {Generation: 1}}
-	modelRates   = []float64{0, 0.2, 10, 1000}
-)
+var modelRates = []float64{0, 0.2, 10, 1000}
+
+// newWatch returns a watch whose new droplets have just begun to serve, after the old ones passed their probes.
+func newWatch(start time.Time) *Watch {
+	return &Watch{since: start, clients: verdict.Begin(start, newKey), before: verdict.Counts{Requests: probesPerRound}}
+}
 
 func (m errorModel) countRejected(perSecond float64, rollouts int) (rejected int) {
 	random, droplets := rand.New(rand.NewPCG(1, 2)), make([]modelDroplet, 2*m.droplets)
@@ -154,22 +158,25 @@ func TestGuardVerdicts(t *testing.T) {
 func TestGuardRejectsStalledResponses(t *testing.T) {
 	const timeout = 30 * time.Second
 	start, sent := time.Unix(1_800_000_000, 0), map[time.Duration]bool{}
-	w := &Watch{since: start, clients: verdict.Begin(start, 1)}
-	round := slices.Repeat([]Probe{{&modelRecords[1], true, verdict.ErrStalled}, {&modelRecords[0], true, nil}}, probesPerRound)
-	for at := time.Duration(0); at < 2*timeout; at += analysisInterval {
+	w := newWatch(start)
+	round := Round{
+		New: slices.Repeat([]Probe{{IsKnown: true, Failure: verdict.ErrStalled}}, probesPerRound),
+		Old: slices.Repeat([]Probe{{IsKnown: true}}, probesPerRound),
+	}
+	for at := time.Duration(0); at < 2*timeout; at += AnalysisInterval {
 		now := start.Add(at)
 		w.clients.Subject = w.clients.Subject.Add(now, verdict.Counts{Requests: 100})
 		if sent[at-timeout] {
 			w.EndProbes(round, now)
 		}
 		if sent[at] = w.needsProbes(now); sent[at] {
-			w.StartProbes(now)
+			w.StartProbes(round, now)
 		}
-		why, isSuspect := w.judge(now, false)
-		if why != "" {
+		decision := w.judge(now, situation{hasBaseline: true})
+		if decision.Verdict == Bad {
 			return
 		}
-		if !isSuspect && !w.awaitsResponse() {
+		if decision.Verdict != Pending && !w.awaitsResponse() {
 			t.Fatalf("after %s, the old droplets may be removed", at)
 		}
 	}

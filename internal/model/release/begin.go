@@ -1,0 +1,200 @@
+package release
+
+import (
+	"slices"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/model/running"
+	"github.com/doproxy/doproxy/internal/model/verdict"
+	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/inventory/scalein"
+)
+
+// Kind is why a pool's release changes.
+type Kind int
+
+// The kinds of intents. The last two are the leader's.
+const (
+	Apply        Kind = iota // a whole specification, from a file or UpdatePool
+	Deploy                   // another image
+	SetSecrets               // other secrets for the same image
+	Reencrypt                // the same secrets under a new key
+	Restore                  // a specification from a backup
+	Undo                     // an earlier generation, by request
+	Restart                  // new droplets of the same template
+	Revert                   // an earlier generation, because the release failed
+	FollowSource             // the release of a linked pool's source
+)
+
+// Intent asks for a change of an existing pool's release.
+type Intent struct {
+	Kind Kind
+	// Pool is the pool as requested. For Undo and Revert it still has its current template.
+	Pool *inventory.Pool
+	// Target is the generation that Undo and Revert restore.
+	Target *inventory.Generation
+	// Source is the pool that FollowSource follows.
+	Source *inventory.Pool
+	Cause  *inventory.Cause
+	// SkipsGuard turns off the rollout guard for this release.
+	SkipsGuard bool
+}
+
+// Begin returns all writes of an intent. They always have the pool, and have generations only if a rollout begins. A rollout in progress
+// ends then. An intent that leaves the template as it is joins that rollout instead.
+func Begin(st *inventory.State, in Intent, now time.Time) Writes {
+	current := st.Pools.Get(in.Pool.Name)
+	next, origin := resolve(st, in)
+	prepare(st, in.Kind, next, now)
+
+	start := startRollout(st, in, next, origin.trigger, now)
+	if start == nil {
+		return Writes{Pool: next, Rollout: join(st, in)}
+	}
+
+	begun, ended := start.Generations[0], start.Generations[1]
+	begun.Restored = origin.restored
+	endGeneration(st, current, ended)
+	start.Rollout.SkipsGuard = in.SkipsGuard
+	start.Rollout.Baseline = baselineOf(st, current)
+
+	w := Writes{Pool: next, Rollout: start.Rollout, Generations: start.Generations, Expired: start.Expired}
+	if in.Kind == Revert || in.Kind == FollowSource { // the API stages backends itself
+		w.Staged = withEndpoint(st.StagedBackends.Get(next.Name), next)
+	}
+	return w
+}
+
+// origin is how the history describes a new generation.
+type origin struct {
+	trigger  inventory.RolloutTrigger
+	restored int64 // the generation that a rollback restores
+}
+
+// resolve returns a copy of the pool with the template that the intent asks for.
+func resolve(st *inventory.State, in Intent) (*inventory.Pool, origin) {
+	next := new(*in.Pool)
+	switch in.Kind {
+	case Undo:
+		next.RestoreTemplate(in.Target)
+		return next, origin{inventory.TriggerUndo, in.Target.Number}
+	case Revert:
+		next.RestoreTemplate(in.Target)
+		return next, origin{inventory.TriggerRevert, in.Target.Number}
+	case FollowSource:
+		return next, takeRelease(st, next, in.Source)
+	case Restart:
+		return next, origin{trigger: inventory.TriggerRestart}
+	case Deploy:
+		// Adopted droplets, whose image is unknown, would stay if the template did not change.
+		current := st.Pools.Get(next.Name)
+		isRepeated := current.Template.IsEquivalent(&next.Template) && StateOf(st, current).HasEnded()
+		if isRepeated && st.HasAdopted(next.Name) {
+			return next, origin{trigger: inventory.TriggerRestart}
+		}
+	}
+	return next, origin{trigger: inventory.TriggerTemplate}
+}
+
+// prepare records in next what changes together with its template.
+func prepare(st *inventory.State, kind Kind, next *inventory.Pool, now time.Time) {
+	current := st.Pools.Get(next.Name)
+	if !current.AwaitsSpec() { // such a pool has no backend to keep or to return to
+		inventory.KeepEndpoints(st, next, now)
+	}
+	inventory.KeepSizing(st, next)
+
+	switch kind {
+	case Restore:
+		DistrustRestored(current, next, now)
+	case Undo, Restart, Revert, FollowSource: // the API does this for a specification
+		if next.Desired != current.Desired {
+			scalein.Allow(next, st.PoolDroplets(next.Name))
+		}
+		next.ClearFailures()
+	}
+}
+
+// startRollout returns the records of a new rollout, or nil if the template needs none.
+func startRollout(st *inventory.State, in Intent, next *inventory.Pool, trigger inventory.RolloutTrigger, now time.Time,
+) *inventory.RolloutStart {
+	// The first file after a rebuild may be as stale as a backup.
+	isFirstSpec := st.Pools.Get(next.Name).AwaitsSpec() && trigger == inventory.TriggerTemplate
+	if in.Kind != Restore && !isFirstSpec {
+		return inventory.BeginRollout(st, next, trigger, in.Cause, now)
+	}
+
+	start := inventory.BeginRestore(st, next, in.Cause, now)
+	if start != nil {
+		start.Rollout.RecoveredRelease = running.Compare(st, next).Release()
+	}
+	return start
+}
+
+// join returns the rollout in progress as a repeated intent changes it, or nil if it stays as it is.
+func join(st *inventory.State, in Intent) *inventory.Rollout {
+	r := st.Rollouts.Get(in.Pool.Name)
+	isInProgress := r != nil && r.Phase != inventory.RolloutComplete
+	if !isInProgress || !in.SkipsGuard || r.SkipsGuard {
+		return nil
+	}
+	next := *r
+	next.SkipsGuard = true
+	return &next
+}
+
+// endGeneration records the outcome of the generation that a new one follows. Only a release that has served counts as complete.
+func endGeneration(st *inventory.State, p *inventory.Pool, ended *inventory.Generation) {
+	ended.Guard = inventory.CurrentRollout(st, p).Guard
+	if ended.Failure != "" && StateOf(st, p) != Failed { // an operator has resumed it since
+		clearFailure(ended)
+	}
+
+	droplets := st.PoolDroplets(p.Name)
+	hasServed := slices.ContainsFunc(droplets, func(d *inventory.Droplet) bool { return d.Phase == inventory.Serving || !d.Served.IsZero() })
+	if hasFailedToStart := p.BootFailure != nil || p.CurrentRelease().State.NeedsOperator(); hasFailedToStart && !hasServed {
+		ended.Completed = time.Time{}
+	}
+}
+
+// baselineOf returns how a pool works now, according to the nodes' reports.
+func baselineOf(st *inventory.State, p *inventory.Pool) (b inventory.Baseline) {
+	serving, failing := 0, 0
+	for _, d := range st.PoolDroplets(p.Name) {
+		if d.Phase != inventory.Serving {
+			continue
+		}
+		serving++
+		if 2*st.CountDown(d) > st.Nodes.Len() || isInCrashLoop(st, d) {
+			failing++
+		}
+	}
+	b.IsDown = 2*failing > serving
+
+	if report := verdict.ReportOf(st, p.Name); report.IsBad(verdict.Health) {
+		b.ErrorPercent = int(100 * report.Ratio())
+	}
+	return b
+}
+
+// withEndpoint returns a pending backend change that follows the pool's new endpoint, or nil if none is pending.
+func withEndpoint(staged *inventory.StagedBackend, p *inventory.Pool) *inventory.StagedBackend {
+	if !staged.IsPending() {
+		return nil
+	}
+	next := *staged
+	next.Former = next.Former.WithEndpoint(p.Backend.Endpoint())
+	return &next
+}
+
+// DistrustRestored keeps the release command of a restored template from running if the cluster has no record of it. Backups do
+// not say whether it ran. before is nil for a new pool.
+func DistrustRestored(before, next *inventory.Pool, now time.Time) {
+	run := next.CurrentRelease()
+	isNewRelease := before == nil || before.CurrentRelease().ID != run.ID
+	if run.State == inventory.ReleasePending && isNewRelease {
+		next.SetRelease(inventory.Release{
+			ID: run.ID, Runner: run.Runner, State: inventory.ReleaseUnverified, Since: now, Message: "the pool was restored from a backup",
+		})
+	}
+}

@@ -1,0 +1,79 @@
+package release
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/model/verdict"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// Conditions returns what a pool's rollout or its replacements wait for, if an operator should know. r may be nil. A release command
+// and a hold have conditions of their own.
+func Conditions(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, now time.Time) []inventory.Condition {
+	if r == nil {
+		return nil
+	}
+	found := func(key string, kind inventory.EventType, message, fix string) []inventory.Condition {
+		return []inventory.Condition{{Key: key + " " + p.Name, Type: kind, Pool: p.Name, Message: message, Fix: fix}}
+	}
+	subject := fmt.Sprintf("the rollout of generation %d in pool %s", r.Generation, p.Name)
+	checkShared := "check what they share, such as a database or a queue; see `doproxy logs --app --pool " + p.Name + "`"
+
+	switch state := StateWith(st, p, r); {
+	case state == Failed && !p.CurrentRelease().State.NeedsOperator():
+		return found("rollout failed", EventRolloutFailed, subject+" failed: "+r.Paused.Message, fmt.Sprintf(
+			"apply a fixed template, roll back with `doproxy rollout undo %s`, or retry with `doproxy rollout resume %[1]s`", p.Name))
+	case state == SharedOutage, state == PriorOutage:
+		return found("rollout outage", EventOutage, subject+" waits: "+r.Outage.Message, checkShared)
+	case AreReplacementsStopped(r) && replacesRoutinely(p):
+		message := "pool " + p.Name + ": replacements are stopped for max_age and rebalancing: " + r.ReplacementStop.Message
+		return found("replacements", EventReplacementsStopped, message, "apply a fixed template, or retry with `doproxy resume "+p.Name+"`")
+	case IsSiteDown(st, r, now):
+		return found("rollout outage", EventOutage, SiteDownMessage(r), ReturnAdvice(st, r))
+	case state == Complete && r.Outage != nil:
+		return found("rollout outage", EventOutage, "a replacement in pool "+p.Name+" waits: "+r.Outage.Message, checkShared)
+	}
+	return nil
+}
+
+// GroupConditions returns what a pool's rollout should say about the other pools of its group: that it waits for its source, or that a
+// linked pool fails as it did before.
+func GroupConditions(st *inventory.State, p *inventory.Pool, now time.Time) (all []inventory.Condition) {
+	if StateOf(st, p) == Progressing && AwaitsSource(st, p) {
+		all = append(all, inventory.Condition{Key: "source " + p.Name, Type: EventAwaitsSource, Pool: p.Name,
+			Message: fmt.Sprintf("pool %s keeps its old droplets until pool %s has served the release", p.Name, p.Template.Source())})
+	}
+	for _, linked := range Linked(st, p.Name) {
+		if StateOf(st, linked) == PriorOutage {
+			all = append(all, Conditions(st, linked, st.Rollouts.Get(linked.Name), now)...)
+		}
+	}
+	return all
+}
+
+// suspectTime is for how long failing requests are attributed to a rollout that ended with them.
+const suspectTime = time.Hour
+
+// EndedInOutage reports whether a rollout completed with most requests failing, although they succeeded before it.
+func EndedInOutage(r *inventory.Rollout) bool {
+	return r.Phase == inventory.RolloutComplete && r.Guard != nil && r.Guard.IsOutage
+}
+
+// IsSiteDown reports whether a rollout has recently EndedInOutage, and the nodes still report that.
+func IsSiteDown(st *inventory.State, r *inventory.Rollout, now time.Time) bool {
+	return EndedInOutage(r) && now.Sub(r.Since) < suspectTime && verdict.ReportOf(st, r.Pool).IsBad(verdict.Gross)
+}
+
+// SiteDownMessage describes a rollout that EndedInOutage.
+func SiteDownMessage(r *inventory.Rollout) string {
+	return fmt.Sprintf("generation %d of pool %s is in service, and fails most of its requests: %s", r.Generation, r.Pool, r.Guard.Message)
+}
+
+// ReturnAdvice says how to return to the release before a rollout that has completed.
+func ReturnAdvice(st *inventory.State, r *inventory.Rollout) string {
+	if IsRollback(st, r) {
+		return fmt.Sprintf("return to the previous release with `doproxy rollback %s --to %d`", r.Pool, r.Generation-1)
+	}
+	return "return to the previous release with `doproxy rollback " + r.Pool + "`"
+}

@@ -1,0 +1,125 @@
+package release
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// reject ends a rollout whose release is bad. The old droplets stay in either case.
+func (m *machine) reject(decision Decision) {
+	stable := m.State.Generation(m.Pool.Name, m.Rollout.Stable)
+	hasBetterTemplate := stable != nil && !stable.Template.IsEquivalent(&m.Pool.Template) // a restart has none
+
+	// Follow rolls back a linked pool's source, and so the whole group.
+	if m.isRolledBackFor(decision.Reason) && hasBetterTemplate && !LeavesSource(m.Pool, stable) {
+		m.revert(stable, decision)
+		return
+	}
+	m.editRollout().Outage = nil
+	m.fail(decision)
+}
+
+// isRolledBackFor reports whether a failure rolls the pool back. Otherwise the rollout pauses, so that an operator can retry it.
+func (m *machine) isRolledBackFor(reason Reason) bool {
+	switch {
+	case reason == CommandFailed:
+		return false
+	case reason.IsOfGuard(), m.Rollout.Phase == inventory.RolloutCanary:
+		return true
+	}
+	return reason == Crashed && m.policy.Canary != nil && m.Fallback != nil
+}
+
+// revert begins the rollback to a generation.
+func (m *machine) revert(target *inventory.Generation, decision Decision) {
+	if boot := m.Pool.BootFailure; len(decision.Log) == 0 && boot != nil && boot.Generation == m.Rollout.Generation {
+		decision.Log = boot.Log
+	}
+	m.step.Writes = revert(m.State, m.Pool, target, decision, m.Now)
+}
+
+// revert returns the writes that roll a pool back, with the reason in the history of the generation that failed.
+func revert(st *inventory.State, p *inventory.Pool, target *inventory.Generation, decision Decision, now time.Time) Writes {
+	w := Begin(st, Intent{Kind: Revert, Pool: p, Target: target, Cause: &inventory.Cause{Identity: inventory.CauseRollout}}, now)
+	failed := w.Generations[1]
+	recordFailure(failed, decision)
+	failed.Analysis = nil
+	if decision.Reason == CanaryIsWorse {
+		failed.Analysis = decision.Analysis
+	}
+	w.addEvent(EventReverted, p.Name, fmt.Sprintf("generation %d was rolled back: %s", failed.Number, failed.Failure), "")
+	return w
+}
+
+// fail pauses the rollout. Its droplets now run a rejected release, so they are the first to be removed.
+func (m *machine) fail(decision Decision) {
+	r := m.editRollout()
+	r.Paused = &inventory.RolloutPause{Since: m.Now, Reason: inventory.PausedFailed, Message: decision.Message}
+	r.Crashes = nil
+	r.Proven = time.Time{}
+	recordFailure(m.editGeneration(), decision)
+}
+
+func recordFailure(g *inventory.Generation, decision Decision) {
+	g.Failure = decision.Message
+	g.FailureReason = string(decision.Reason)
+	if len(decision.Log) > 0 { // otherwise RecordExits may have stored one
+		g.FailureLog = decision.Log
+	}
+}
+
+func clearFailure(g *inventory.Generation) {
+	g.Failure = ""
+	g.FailureReason = ""
+	g.FailureLog = nil
+}
+
+// awaitOutage holds a rollout while its old and new droplets both fail. The release may be the cause, so it fails at healthy_deadline,
+// unless the failure is older than the rollout. No pool is rolled back for it.
+func (m *machine) awaitOutage(decision Decision) {
+	m.recordOutage(decision)
+	if !m.isOutageOverdue() {
+		m.step.Permit = Permit{Removal: NotYet, StopsSurge: true}
+		return
+	}
+	m.fail(m.overdue(decision))
+}
+
+// recordOutage stores the start of an outage. The failures so far say nothing about the release, so they are forgotten.
+func (m *machine) recordOutage(decision Decision) {
+	if m.Rollout.Outage != nil {
+		return
+	}
+	r := m.editRollout()
+	r.Outage = &inventory.RolloutOutage{Since: m.Now, Reason: string(decision.Reason), Message: decision.Message, IsPrior: decision.IsPrior}
+	r.Crashes = nil
+	if m.Pool.BootFailure != nil {
+		m.editPool().ClearFailures()
+	}
+}
+
+func (m *machine) isOutageOverdue() bool {
+	outage := m.Rollout.Outage
+	return !outage.IsPrior && m.hasPassed(m.Clock.Deadline(outage.Since, time.Duration(m.policy.HealthyDeadline)))
+}
+
+// overdue returns the decision about an outage that has outlasted healthy_deadline.
+func (m *machine) overdue(decision Decision) Decision {
+	decision.Reason = OutageLasted
+	decision.Message = fmt.Sprintf("%s; that has lasted for %s", m.Rollout.Outage.Message, m.policy.HealthyDeadline)
+	return decision
+}
+
+// endOutage continues a rollout after an outage, which does not count toward its deadlines.
+func (m *machine) endOutage() {
+	if m.Rollout.Outage == nil {
+		return
+	}
+	r := m.editRollout()
+	r.Outage = nil
+	if r.Phase != inventory.RolloutComplete {
+		r.Since = m.Now
+	}
+}

@@ -1,0 +1,78 @@
+package release
+
+import "github.com/doproxy/doproxy/inventory"
+
+// Verdict is what the evidence says about new droplets, compared with the old ones over the same period.
+type Verdict int
+
+// The verdicts.
+const (
+	Unknown Verdict = iota // waiting would not tell more, so the replacement proceeds as unverified
+	Pending                // it is unknown so far, and evidence that may decide is on its way
+	Proven                 // their requests succeed
+	Bad                    // they fail, and the old droplets do not
+	Outage                 // they fail, and the old droplets do too
+)
+
+// Reason is the kind of evidence behind Bad or Outage. Its values are stored.
+type Reason string
+
+// The reasons.
+const (
+	CommandFailed    Reason = "release-command"   // the release command failed, or its outcome is unknown
+	TemplateRejected Reason = "template-rejected" // DigitalOcean does not create the canary
+	BootFailed       Reason = "boot"              // they never passed their health check
+	Crashed          Reason = "crashes"           // they served, and then exited or failed their health check
+	Unhealthy        Reason = "health-checks"     // they exit or fail their health check now
+	RequestsFail     Reason = "requests"          // most requests of clients fail
+	ProbesFail       Reason = "probes"            // most probes fail
+	CanaryIsWorse    Reason = "canary"            // canary analysis found more errors or slower responses
+	OutageLasted     Reason = "outage"            // an outage has outlasted healthy_deadline
+	SourceReverted   Reason = "source"            // the pool's source was rolled back
+)
+
+// IsOfGuard reports whether the evidence comes from the rollout guard, which an operator can turn off.
+func (r Reason) IsOfGuard() bool { return r == RequestsFail || r == ProbesFail }
+
+// Decision is the judge's result. Programs decide by its other members, never by Message.
+type Decision struct {
+	Verdict Verdict
+	Reason  Reason
+	// Message has the evidence for people, and Log the application's last lines if they are known.
+	Message string
+	Log     []string
+
+	// IsPrior means that an Outage began before the rollout.
+	IsPrior bool
+	// AreOldBroken means that the old droplets fail nearly every request.
+	AreOldBroken bool
+	// Guard is what a rollout that completes now records about its requests. It is nil if none were watched.
+	Guard *inventory.GuardResult
+	// Analysis is the comparison of a canary, if one serves.
+	Analysis *inventory.Analysis
+}
+
+// decide collects the evidence about the new droplets, and judges it.
+func (m *machine) decide() Decision {
+	if !m.IsFrozen {
+		m.recordHealth()
+	}
+	m.step.Decision = m.judge()
+	return m.step.Decision
+}
+
+// judge is the one decision about new droplets. The first kind of evidence that finds them failing decides, in the order in which a
+// release gets to show it.
+func (m *machine) judge() Decision {
+	if run := m.Pool.CurrentRelease(); run.State.NeedsOperator() {
+		return Decision{Verdict: Bad, Reason: CommandFailed, Message: run.Message}
+	}
+	if health := m.judgeHealth(); health.Verdict != Unknown {
+		return health
+	}
+	requests := m.judgeRequests()
+	if requests.Verdict == Bad || requests.Verdict == Outage {
+		return requests
+	}
+	return m.withCanary(requests)
+}

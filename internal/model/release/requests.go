@@ -1,0 +1,265 @@
+package release
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/model/verdict"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// Clients' requests and probes are judged separately, because a home page that works says nothing about the paths that clients use.
+
+var (
+	// broken is the threshold for new droplets. docs/performance.md shows how often a burst of errors reaches it.
+	broken = verdict.Threshold{Ratio: 0.6, MinFailures: 5, MinIntervals: 4, MinRequests: 10, Span: 30 * time.Second}
+	// working is what old droplets must meet to be worth a rollback, and new ones to be proven.
+	working = verdict.Threshold{Ratio: 0.25, MinFailures: 2, MinIntervals: 1, MinRequests: probesPerRound, Span: 30 * time.Second}
+	// down finds a site that fails most of its requests.
+	down = verdict.Threshold{Ratio: 0.5, MinFailures: 5, MinIntervals: 2, MinRequests: 5, Span: 30 * time.Second}
+	// useless finds old droplets that fail nearly every request.
+	useless = verdict.Threshold{Ratio: 0.9, MinFailures: 5, MinIntervals: 2, MinRequests: 5, Span: 7 * time.Second}
+)
+
+const (
+	// firstEvidence is how long the nodes take to report the first requests.
+	firstEvidence = 5 * time.Second
+	// maxSuspicion is how long failures that are too few for a verdict keep the decision pending.
+	maxSuspicion = 90 * time.Second
+	// maxSimilarRise keeps a site that failed half of its requests from being similar to one that fails all.
+	maxSimilarRise = 0.25
+)
+
+// judgeRequests compares the requests and probes of the new droplets with those of the old ones.
+func (m *machine) judgeRequests() Decision {
+	w := m.Watch
+	if w == nil || w.since.IsZero() {
+		return Decision{}
+	}
+	outage := m.Rollout.Outage
+	isInOutage := outage != nil && Reason(outage.Reason) != Unhealthy
+	m.wakeAt(w.nextRound)
+	m.wakeAt(m.Now.Add(AnalysisInterval))
+
+	decision := w.judge(m.Now, situation{
+		errorsBefore: float64(m.baseline().ErrorPercent) / 100,
+		isCanary:     m.Rollout.Phase == inventory.RolloutCanary,
+		isInOutage:   isInOutage,
+		hasBaseline:  m.isAnyUp(false) && !m.isRollingBack(), // a rollback is watched, and never stopped
+	})
+	isInformed := m.hasPassed(w.since.Add(min(firstEvidence, time.Duration(m.policy.MinHealthyTime)))) && !w.awaitsResponse()
+	isFailing := decision.Verdict == Bad || decision.Verdict == Outage
+	switch {
+	case isFailing && (m.IsFrozen || !m.isAnyUp(true)): // judgeHealth decides about droplets that are down
+		return Decision{Verdict: Pending}
+	case isFailing:
+		return decision
+	case isInOutage && (!isInformed || decision.Verdict == Pending): // as for a new leader, which has no evidence yet
+		return Decision{Verdict: Outage, Reason: Reason(outage.Reason), Message: outage.Message}
+	case !isInformed || outage != nil: // the watch starts again after an outage
+		decision.Verdict = Pending
+	}
+	return decision
+}
+
+// isAnyUp reports whether one of the new droplets, or of the old ones, is in service and passes its health check.
+func (m *machine) isAnyUp(isNew bool) bool {
+	return slices.ContainsFunc(m.Droplets, func(d Droplet) bool {
+		isInService := d.Phase == inventory.Serving || (d.Phase == inventory.Draining && !isNew)
+		return m.isNew(d) == isNew && isInService && !d.WasDown
+	})
+}
+
+// situation is what the records add to a watch.
+type situation struct {
+	errorsBefore float64 // the share of clients' requests that failed before the rollout
+	isCanary     bool
+	isInOutage   bool
+	hasBaseline  bool // old droplets could take the traffic back
+}
+
+// judge decides by clients' requests, and by probes while too few of those succeed.
+func (w *Watch) judge(now time.Time, s situation) Decision {
+	clients := w.clientResponses()
+	byClients := clients.compare(now, s.errorsBefore, s.hasBaseline)
+	byProbes := w.compareProbes(now, s)
+	if s.isCanary && byClients == worse { // canary analysis judges those requests
+		byClients = suspect
+	}
+
+	switch {
+	case byClients == worse:
+		return Decision{Verdict: Bad, Reason: RequestsFail, Message: clients.describe(now), Log: w.log}
+	case byProbes == worse && clients.streak().Since(w.since).Failures >= broken.MinRequests: // what clients got matters more
+		return Decision{Verdict: Bad, Reason: RequestsFail, Message: clients.describeSince(clients.streak()[0].Time), Log: w.log}
+	case byProbes == worse:
+		return Decision{Verdict: Bad, Reason: ProbesFail, Message: w.describeProbes(now), Log: w.log}
+	case byClients == shared:
+		return Decision{Verdict: Outage, Reason: RequestsFail, Message: "the old droplets fail too: " + clients.describe(now), Log: w.log}
+	case byProbes == shared:
+		return Decision{Verdict: Outage, Reason: ProbesFail, Message: "the old droplets fail too: " + w.describeProbes(now), Log: w.log}
+	}
+
+	decision := Decision{Guard: w.result(now, s), AreOldBroken: w.areOldBroken(now)}
+	if byClients == suspect || byProbes == suspect {
+		decision.Verdict = Pending
+	} else if decision.Guard.Verdict == inventory.VerdictPassed {
+		decision.Verdict = Proven
+	}
+	return decision
+}
+
+// compareProbes returns what probes show. Clients' successes outweigh them: enough of those void the probes, and fewer postpone them.
+func (w *Watch) compareProbes(now time.Time, s situation) comparison {
+	hasCanaryRequests := s.isCanary && w.clients.Canary.Requests >= broken.MinRequests && !w.isStalling()
+	if w.servesClients(now) || hasCanaryRequests {
+		return harmless
+	}
+
+	found := w.probes.compare(now, 0, s.hasBaseline)
+	isOldFailing := w.probes.old.Since(w.since).Ratio() >= working.Ratio
+	hasWorked := w.passedBefore() || s.isInOutage // without a first probe, nothing shows that this path ever did
+	if !hasWorked && (found == shared || (found == suspect && isOldFailing)) {
+		return harmless
+	}
+	if found != harmless && w.mayServeClients() && now.Sub(w.since) < maxSuspicion {
+		return suspect
+	}
+	return found
+}
+
+func (w *Watch) describeProbes(now time.Time) string {
+	return fmt.Sprintf("%s, in probes of %s", w.probes.describe(now), w.probeFailure)
+}
+
+// servesClients reports whether enough of the clients' requests succeed to make probes irrelevant.
+func (w *Watch) servesClients(now time.Time) bool {
+	return broken.Judge(w.clients.Subject, now).Verdict == verdict.Good && !w.isStalling()
+}
+
+// mayServeClients reports whether the new droplets have had requests from clients, and none has failed.
+func (w *Watch) mayServeClients() bool {
+	all := w.clients.Subject.Since(time.Time{})
+	return all.Requests > 0 && all.Failures == 0 && !w.isStalling()
+}
+
+// areOldBroken reports whether the old droplets fail nearly every request. Probes decide only if no client has had a good response.
+func (w *Watch) areOldBroken(now time.Time) bool {
+	clients := useless.Judge(w.clients.Baseline, now)
+	if clients.Verdict == verdict.Bad {
+		return true
+	}
+	return clients.Counts.Requests == clients.Counts.Failures && useless.Judge(w.probes.old, now).Verdict == verdict.Bad
+}
+
+// result returns what is known about the requests of new droplets that were not rejected.
+func (w *Watch) result(now time.Time, s situation) *inventory.GuardResult {
+	passed := func(message string) *inventory.GuardResult {
+		return &inventory.GuardResult{Verdict: inventory.VerdictPassed, Message: message}
+	}
+	unverified := func(message string) *inventory.GuardResult {
+		return &inventory.GuardResult{Verdict: inventory.VerdictInconclusive, Message: message}
+	}
+	clients, probes := working.Judge(w.clients.Subject, now), working.Judge(w.probes.latest, now)
+	clientsDown, probesDown := down.Judge(w.clients.Subject, now), down.Judge(w.probes.latest, now)
+
+	switch {
+	case clientsDown.Verdict == verdict.Bad:
+		isOutage := !isSimilar(s.errorsBefore, clientsDown.Counts)
+		return &inventory.GuardResult{Verdict: inventory.VerdictFailed, Message: clientsDown.Counts.String(), IsOutage: isOutage}
+	case clients.Verdict == verdict.Bad:
+		return &inventory.GuardResult{Verdict: inventory.VerdictFailed, Message: clients.Counts.String()}
+	case w.isStalling():
+		return unverified("probes failed (" + w.probeFailure.Error() + ")")
+	case clients.Verdict == verdict.Good:
+		return passed(clients.Counts.String())
+	case probes.Verdict == verdict.Good:
+		return passed(probes.Counts.String() + " (probes)")
+	case probesDown.Verdict == verdict.Bad && w.passedBefore() && !w.mayServeClients():
+		message := fmt.Sprintf("%s, in probes of %s", probesDown.Counts, w.probeFailure)
+		return &inventory.GuardResult{Verdict: inventory.VerdictFailed, Message: message, IsOutage: true}
+	case w.probeFailure != nil:
+		return unverified("it got too few requests, and probes failed (" + w.probeFailure.Error() + ")")
+	}
+	return unverified("it got too few requests, and could not be probed")
+}
+
+// comparison is how one kind of request fares on the new droplets.
+type comparison int
+
+const (
+	harmless comparison = iota // they succeed, fail as they did before the rollout, or have nothing to be compared with
+	suspect                    // they have begun to fail, and it is too early to say more
+	worse                      // they fail where those to the old droplets succeed
+	shared                     // they fail on the old droplets too, which is new
+)
+
+// responses are the outcomes of one kind of request, on the new droplets and on the old ones.
+type responses struct{ latest, old verdict.Window }
+
+// compare judges the requests since the new droplets began to fail. The old ones' earlier successes are not enough to blame them,
+// because a database outage may have begun since.
+func (r responses) compare(now time.Time, errorsBefore float64, hasBaseline bool) comparison {
+	streak := r.streak()
+	if len(streak) == 0 {
+		return harmless
+	}
+	began := streak[0].Time
+	result, recentOld := broken.Judge(r.latest, now), r.old.Since(began)
+	isBroken := result.Verdict == verdict.Bad
+	isComparable := isBroken && recentOld.Requests >= working.MinRequests
+
+	// Old droplets that had errors before still count as working, while they fail as they did and the new ones fail far more.
+	isFailing := func(old verdict.Counts) bool {
+		isBetter := isSimilar(errorsBefore, old) && !isSimilar(old.Ratio(), result.Counts)
+		return old.Ratio() >= working.Ratio && !isBetter
+	}
+	isOldFailing := isFailing(recentOld)
+	isAsBefore := isOldFailing && isSimilar(errorsBefore, streak.Since(began))
+
+	switch {
+	case isBroken && !hasBaseline:
+		return harmless
+	case isComparable && !isOldFailing && !isFailing(r.old.Since(result.Start)):
+		return worse
+	case isAsBefore && r.haveOldRecovered():
+		return suspect
+	case isAsBefore:
+		return harmless
+	case isComparable && isOldFailing:
+		return shared
+	case now.Sub(began) < maxSuspicion && streak.Since(began).Failures >= working.MinFailures:
+		return suspect
+	}
+	return harmless
+}
+
+// haveOldRecovered reports whether the old droplets' last requests succeeded.
+func (r responses) haveOldRecovered() bool {
+	return len(r.old) > 0 && r.old[len(r.old)-1].Ratio() < working.Ratio
+}
+
+// isSimilar reports whether the share of failures has at most doubled, and has risen by at most maxSimilarRise.
+func isSimilar(before float64, now verdict.Counts) bool {
+	return now.Ratio() <= min(2*before, before+maxSimilarRise)
+}
+
+// streak returns the new droplets' last intervals, as far back as all of them fail.
+func (r responses) streak() verdict.Window {
+	first := len(r.latest)
+	for first > 0 && r.latest[first-1].Ratio() >= broken.Ratio {
+		first--
+	}
+	return r.latest[first:]
+}
+
+// describe returns the numbers by which the new droplets were judged.
+func (r responses) describe(now time.Time) string {
+	return r.describeSince(broken.Judge(r.latest, now).Start)
+}
+
+func (r responses) describeSince(start time.Time) string {
+	old := r.old.Since(start)
+	return fmt.Sprintf("%s on the new droplets, and %d of %d on the old ones", r.latest.Since(start), old.Failures, old.Requests)
+}

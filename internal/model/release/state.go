@@ -1,0 +1,94 @@
+package release
+
+import "github.com/doproxy/doproxy/inventory"
+
+// State is the situation of a pool's latest rollout. It is derived from the records, which older versions of doproxy read too.
+type State string
+
+// The states of a rollout that has ended.
+const (
+	Complete State = "complete" // no droplet is left to replace
+	Untried  State = "untried"  // the pool has no droplet to try the template on; the rollout continues when it grows
+)
+
+// The states of a rollout that continues automatically.
+const (
+	Held         State = "held"          // another pool must release the image first, so no new droplet is created
+	Migrating    State = "migrating"     // the release command has not succeeded yet
+	Canary       State = "canary"        // the first new droplets are compared with the old ones
+	Progressing  State = "progressing"   // old droplets leave as new ones prove themselves
+	RollingBack  State = "rolling-back"  // an earlier template returns, and needs no proof
+	SharedOutage State = "shared-outage" // old and new droplets began to fail; it waits until healthy_deadline
+	PriorOutage  State = "prior-outage"  // a linked pool failed before the rollout and still does; it waits without a deadline
+)
+
+// The states of a rollout that waits for an operator.
+const (
+	AwaitingStart State = "awaiting-start" // rollout.start is manual
+	Paused        State = "paused"         // by request
+	Inconclusive  State = "inconclusive"   // the canary neither passed nor failed in time
+	Failed        State = "failed"         // the new droplets do not work, and the pool was not rolled back
+)
+
+// StateOf returns the state of a pool's latest rollout.
+func StateOf(st *inventory.State, p *inventory.Pool) State {
+	return StateWith(st, p, inventory.CurrentRollout(st, p))
+}
+
+// StateWith is StateOf for records that may be newer than st.
+func StateWith(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) State {
+	switch {
+	case r.IsUntried:
+		return Untried
+	case r.Phase == inventory.RolloutComplete:
+		return Complete
+	case r.Paused != nil:
+		return stateOfPause(r.Paused.Reason)
+	case p.IsAwaiting():
+		return Held
+	case !p.CurrentRelease().State.IsDone():
+		return Migrating
+	case r.Outage != nil && r.Outage.IsPrior:
+		return PriorOutage
+	case r.Outage != nil:
+		return SharedOutage
+	case r.Phase == inventory.RolloutCanary:
+		return Canary
+	case IsRollback(st, r):
+		return RollingBack
+	}
+	return Progressing
+}
+
+func stateOfPause(reason inventory.PauseReason) State {
+	switch reason {
+	case inventory.PausedManualStart:
+		return AwaitingStart
+	case inventory.PausedInconclusive:
+		return Inconclusive
+	case inventory.PausedFailed:
+		return Failed
+	}
+	return Paused
+}
+
+// HasEnded reports whether no rollout is in progress.
+func (s State) HasEnded() bool { return s == Complete || s == Untried }
+
+// NeedsOperator reports whether only a command ends the state.
+func (s State) NeedsOperator() bool {
+	return s == AwaitingStart || s == Paused || s == Inconclusive || s == Failed
+}
+
+// IsRollback reports whether an operator or the leader began the rollout to restore an earlier template.
+func IsRollback(st *inventory.State, r *inventory.Rollout) bool {
+	return isRollback(st.Generation(r.Pool, r.Generation))
+}
+
+func isRollback(g *inventory.Generation) bool {
+	return g != nil && (g.Trigger == inventory.TriggerUndo || g.Trigger == inventory.TriggerRevert)
+}
+
+// IsInOutage reports whether a rollout, which may be nil, waits for an outage to end. Its droplets' boots do not fail meanwhile, because
+// other droplets would do no better.
+func IsInOutage(r *inventory.Rollout) bool { return r != nil && r.Outage != nil && r.Paused == nil }

@@ -1,0 +1,271 @@
+package release
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/doproxy/doproxy/fleet/analysis"
+	"github.com/doproxy/doproxy/internal/model/verdict"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+const (
+	// AnalysisInterval is how often evidence is collected and judged. It matches the nodes' sampling interval.
+	AnalysisInterval = 2 * time.Second
+
+	// The new and the old droplets each get minProbeRounds rounds of probes, and up to maxProbeRounds until the probes decide.
+	probesPerRound = 3
+	minProbeRounds = 3
+	maxProbeRounds = int(maxSuspicion / AnalysisInterval)
+
+	// oldKey and newKey stand for generations in the samples that a watch compares.
+	oldKey, newKey = 0, 1
+)
+
+// IsWatched reports whether the requests to a pool's new droplets are compared with those to its old ones. A rollback by request is
+// watched too, so that its command can report the result.
+func IsWatched(st *inventory.State, p *inventory.Pool) bool {
+	isTurnedOff := p.Rollout != nil && p.Rollout.Guard == inventory.ActionNone
+	if p.Worker || isTurnedOff {
+		return false
+	}
+	r := st.Rollouts.Get(p.Name)
+	if r == nil || r.Phase == inventory.RolloutComplete {
+		return HasTrial(st, p)
+	}
+	g := st.Generation(p.Name, r.Generation)
+	isUndo := g != nil && g.Trigger == inventory.TriggerUndo
+	return st.IsRolloutGuarded(p.Name) || (isUndo && r.Paused == nil)
+}
+
+// Watch collects the requests and probes of one pool. It is not stored, because a new leader collects enough within seconds.
+type Watch struct {
+	subject string    // identifies the new droplets
+	since   time.Time // when this watch first saw one of them serve, or zero
+	clients verdict.Comparison
+
+	// before are the probes of the old droplets before a new one served.
+	before       verdict.Counts
+	probes       responses
+	probeFailure error // the last one of a new droplet
+	// Rounds overlap, so that a release that hangs is rejected after one timeout.
+	rounds, endedRounds int
+	nextRound           time.Time
+	hasAskedBefore      bool
+	isInOutage          bool
+
+	log          []string // of a new droplet, while requests fail
+	isReadingLog bool
+	nextLog      time.Time
+}
+
+// Observe returns the watch with the nodes' latest samples of a pool. w may be nil. The result is another watch if the new droplets are
+// others, or an outage has ended.
+func (w *Watch) Observe(st *inventory.State, p *inventory.Pool, now time.Time) *Watch {
+	r := inventory.CurrentRollout(st, p)
+	serving := servingNew(st, r)
+	subject := fmt.Sprint(r.Generation)
+	if r.Phase == inventory.RolloutComplete { // each replacement may boot another build of the image
+		subject = fmt.Sprint(r.Generation, serving)
+	}
+
+	hasOutageEnded := w != nil && w.isInOutage && r.Outage == nil
+	if w == nil || w.subject != subject || hasOutageEnded {
+		w = w.next(subject, r, now)
+	}
+	w.isInOutage = r.Outage != nil
+	if w.since.IsZero() && len(serving) > 0 {
+		w.since = now
+	}
+
+	samples := make(map[string]inventory.PoolSample, st.Samples.Len())
+	for node, of := range st.Samples.All() {
+		samples[node] = splitSample(st, r, of.Pools[p.Name])
+	}
+	w.clients = w.clients.Observe(now, samples)
+	return w
+}
+
+// next returns an empty watch. It keeps the first probes of w, which may be nil, unless another rollout has begun.
+func (w *Watch) next(subject string, r *inventory.Rollout, now time.Time) *Watch {
+	next := &Watch{subject: subject, clients: verdict.Begin(now, newKey)}
+	if w != nil && (w.subject == subject || r.Phase == inventory.RolloutComplete) {
+		next.before = w.before
+		next.hasAskedBefore = w.hasAskedBefore
+	}
+	return next
+}
+
+// servingNew returns the names of a pool's new droplets that serve.
+func servingNew(st *inventory.State, r *inventory.Rollout) (names []string) {
+	for _, d := range st.PoolDroplets(r.Pool) {
+		if d.Phase == inventory.Serving && IsNew(st, r, d) {
+			names = append(names, d.Name)
+		}
+	}
+	return names
+}
+
+// splitSample sums a node's counts by generation into those of the new and the old droplets.
+func splitSample(st *inventory.State, r *inventory.Rollout, sample inventory.PoolSample) inventory.PoolSample {
+	if len(sample.Generations) == 0 {
+		return sample
+	}
+	latest, old := map[int64]inventory.GenerationSample{}, map[int64]inventory.GenerationSample{}
+	for generation, counts := range sample.Generations {
+		if IsNew(st, r, &inventory.Droplet{Generation: generation, IsOnTrial: generation == TrialGeneration}) {
+			latest[generation] = counts
+		} else {
+			old[generation] = counts
+		}
+	}
+	sample.Generations = map[int64]inventory.GenerationSample{
+		newKey: analysis.Total(inventory.PoolSample{Generations: latest}),
+		oldKey: analysis.Total(inventory.PoolSample{Generations: old}),
+	}
+	return sample
+}
+
+func (w *Watch) clientResponses() responses { return responses{w.clients.Subject, w.clients.Baseline} }
+
+// passedBefore reports whether the old droplets passed their probes before a new one served.
+func (w *Watch) passedBefore() bool { return w.before.Requests > 0 && w.before.Ratio() < down.Ratio }
+
+// isFailing reports whether the new droplets' last requests failed.
+func (w *Watch) isFailing(now time.Time) bool {
+	areProbesFailing := len(w.probes.streak()) > 0 && !w.servesClients(now)
+	return len(w.clientResponses().streak()) > 0 || areProbesFailing
+}
+
+// awaitsResponse reports whether the first probes are still in progress.
+func (w *Watch) awaitsResponse() bool { return w.rounds > 0 && w.endedRounds == 0 }
+
+// isStalling reports whether the last probes stalled, in which case the clients' successes may not be real.
+func (w *Watch) isStalling() bool {
+	return errors.Is(w.probeFailure, verdict.ErrStalled) && len(w.probes.streak()) > 0
+}
+
+func (w *Watch) needsProbes(now time.Time) bool {
+	switch {
+	case now.Before(w.nextRound):
+		return false
+	case w.endedRounds == 0: // even in a busy pool, because only probes notice a response that stalls
+		return w.rounds < broken.MinIntervals
+	case w.servesClients(now):
+		return false
+	case w.rounds < minProbeRounds, w.isInOutage:
+		return true
+	}
+	isUnproven := w.probeFailure != nil && working.Judge(w.probes.latest, now).Verdict != verdict.Good
+	return w.rounds < maxProbeRounds && (w.isFailing(now) || isUnproven)
+}
+
+// Probe is one request to a droplet. The caller that sends it sets its outcome.
+type Probe struct {
+	Droplet *inventory.Droplet
+	IsKnown bool
+	Failure error
+}
+
+// Round has the probes that are sent together. The first round of a rollout has only the old droplets.
+type Round struct{ New, Old []Probe }
+
+// IsEmpty reports whether there is nothing to send.
+func (r Round) IsEmpty() bool { return len(r.New)+len(r.Old) == 0 }
+
+// DueProbes returns the probes to send now. The droplets of each side take turns.
+func (w *Watch) DueProbes(st *inventory.State, p *inventory.Pool, now time.Time) Round {
+	take := func(droplets []*inventory.Droplet) (probes []Probe) {
+		for i := 0; i < probesPerRound && len(droplets) > 0; i++ {
+			probes = append(probes, Probe{Droplet: droplets[(w.rounds*probesPerRound+i)%len(droplets)]})
+		}
+		return probes
+	}
+
+	isRoundDue := !w.since.IsZero() && w.needsProbes(now)
+	if w.hasAskedBefore && !isRoundDue {
+		return Round{}
+	}
+
+	switch latest, old := reachable(st, p); {
+	case !w.hasAskedBefore && len(old) > 0:
+		return Round{Old: take(old)}
+	case isRoundDue && len(latest) > 0:
+		return Round{New: take(latest), Old: take(old)}
+	}
+	return Round{}
+}
+
+// reachable returns the new and the old droplets that pass the leader's own health check.
+func reachable(st *inventory.State, p *inventory.Pool) (latest, old []*inventory.Droplet) {
+	self, r := st.Nodes.Get(st.Leader.Name), inventory.CurrentRollout(st, p)
+	for _, d := range st.PoolDroplets(p.Name) {
+		isInService := d.Phase == inventory.Serving || d.Phase == inventory.Draining
+		switch {
+		case !isInService || self == nil || self.Health(d).Health == inventory.Down:
+		case !IsNew(st, r, d) && !st.IsFaulty(d):
+			old = append(old, d)
+		case IsNew(st, r, d) && d.Phase == inventory.Serving:
+			latest = append(latest, d)
+		}
+	}
+	return latest, old
+}
+
+// StartProbes records that a round is being sent.
+func (w *Watch) StartProbes(round Round, now time.Time) {
+	w.hasAskedBefore = true
+	if len(round.New) > 0 {
+		w.rounds++
+		w.nextRound = now.Add(AnalysisInterval)
+	}
+}
+
+// EndProbes records the outcome of a round.
+func (w *Watch) EndProbes(round Round, now time.Time) {
+	if len(round.New) == 0 {
+		w.before = countProbes(round.Old)
+		return
+	}
+	w.endedRounds++
+	w.nextRound = now.Add(AnalysisInterval)
+	w.probes.latest = w.probes.latest.Add(now, countProbes(round.New))
+	w.probes.old = w.probes.old.Add(now, countProbes(round.Old))
+	if i := slices.IndexFunc(round.New, func(p Probe) bool { return p.IsKnown && p.Failure != nil }); i >= 0 {
+		w.probeFailure = round.New[i].Failure
+	}
+}
+
+func countProbes(probes []Probe) (sum verdict.Counts) {
+	for _, probe := range probes {
+		if probe.IsKnown {
+			sum = sum.Add(verdict.CountProbe(probe.Failure))
+		}
+	}
+	return sum
+}
+
+// DueLog returns the droplet whose log to read now, or nil. It is read from the first failures on, so that no rollback waits for it.
+func (w *Watch) DueLog(st *inventory.State, p *inventory.Pool, now time.Time) *inventory.Droplet {
+	isDue := !w.isReadingLog && !now.Before(w.nextLog)
+	if !isDue || !w.isFailing(now) || p.Template.Container == nil {
+		return nil
+	}
+	latest, _ := reachable(st, p)
+	return cmp.Or(latest...)
+}
+
+// StartLog records that a log is being read.
+func (w *Watch) StartLog(time.Time) { w.isReadingLog = true }
+
+// EndLog records the last lines of the application's log, if there are any.
+func (w *Watch) EndLog(lines []string, now time.Time) {
+	w.isReadingLog = false
+	w.nextLog = now.Add(AnalysisInterval)
+	if len(lines) > 0 {
+		w.log = lines
+	}
+}

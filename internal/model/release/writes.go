@@ -1,0 +1,60 @@
+package release
+
+import "github.com/doproxy/doproxy/inventory"
+
+// Writes are the records that change together, in one transaction. Nil members are unchanged.
+type Writes struct {
+	Pool    *inventory.Pool
+	Rollout *inventory.Rollout
+	// Generations are stored, and Expired ones are deleted. After Begin, the first is the new one and the second has ended.
+	Generations, Expired []*inventory.Generation
+	Staged               *inventory.StagedBackend
+	Events               []inventory.Event
+}
+
+// IsEmpty reports whether no record changes.
+func (w Writes) IsEmpty() bool { return w.Pool == nil && w.Rollout == nil && len(w.Generations) == 0 }
+
+// AddTo adds the records to a transaction, each guarded by its revision.
+func (w Writes) AddTo(txn *inventory.Txn, keys inventory.Keys) {
+	if w.Pool != nil {
+		txn.Add(inventory.Put(keys, w.Pool))
+	}
+	if w.Staged != nil {
+		txn.Add(inventory.Put(keys, w.Staged))
+	}
+	if w.Rollout != nil {
+		txn.Add(inventory.Put(keys, w.Rollout))
+	}
+	for _, g := range w.Generations {
+		txn.Add(inventory.Put(keys, g))
+	}
+	for _, g := range w.Expired {
+		txn.Add(inventory.Delete(keys, g))
+	}
+}
+
+// ApplyTo returns a copy of a state with the writes.
+func (w Writes) ApplyTo(st *inventory.State) *inventory.State {
+	next := *st
+	if w.Pool != nil {
+		next.Pools.Set(w.Pool.Name, w.Pool)
+	}
+	if w.Staged != nil {
+		next.StagedBackends.Set(w.Staged.Pool, w.Staged)
+	}
+	if w.Rollout != nil {
+		next.Rollouts.Set(w.Rollout.Pool, w.Rollout)
+	}
+	for _, g := range w.Generations {
+		next.Generations.Set(inventory.GenerationName(g.Pool, g.Number), g)
+	}
+	for _, g := range w.Expired {
+		next.Generations.Delete(inventory.GenerationName(g.Pool, g.Number))
+	}
+	return &next
+}
+
+func (w *Writes) addEvent(kind inventory.EventType, pool, message, fix string) {
+	w.Events = append(w.Events, inventory.Event{Type: kind, Pool: pool, Message: message, Fix: fix})
+}
