@@ -45,9 +45,9 @@ func startCanaries(w *world, random *rand.Rand) hooks {
 	}
 }
 
-// isReleaseError reports whether a request reached a droplet, and its release failed it.
+// isReleaseError reports whether a request reached a droplet, and its application failed it.
 func isReleaseError(err error) bool {
-	return strings.Contains(err.Error(), http.StatusText(flawStatus))
+	return strings.Contains(err.Error(), http.StatusText(flawStatus)) || strings.Contains(err.Error(), http.StatusText(outageStatus))
 }
 
 // checkCanaries: a release that fails half of its requests never passes its analysis. w.mu is held.

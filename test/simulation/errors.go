@@ -36,7 +36,7 @@ func startQuiet(w *world, random *rand.Rand) hooks {
 func (w *world) checkVerified(state *inventory.State) {
 	for _, d := range w.existing {
 		record := state.Droplets.Get(d.Name)
-		if record == nil || record.Adopted || record.Phase != inventory.Serving || d.Behaviour.ErrorRate < 1 {
+		if record == nil || record.Adopted || record.Phase != inventory.Serving || d.Behaviour.ErrorRate < 1 || w.failing[d.ID] {
 			continue
 		}
 		r, g := state.Rollouts.Get(record.Pool), state.Generation(record.Pool, record.Generation)

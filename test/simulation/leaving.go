@@ -81,7 +81,9 @@ func (w *world) dismiss(state *inventory.State, p *poolModel) {
 	})
 	for _, d := range droplets {
 		isNamed := slices.Contains(state.Pools.Get(p.name).Remove, d.Name)
-		if d.Phase == inventory.Deleting && (isAnyServing || p.mayBeEmpty()) || isNamed && d.Served.IsZero() {
+		startedTooLate := d.Served.IsZero() && w.serving[int(d.ID)].After(d.Since)
+		isGivenUp := d.Phase == inventory.Deleting && (isAnyServing || p.mayBeEmpty() || startedTooLate)
+		if isGivenUp || (isNamed && d.Served.IsZero()) {
 			w.dismissed[int(d.ID)] = time.Now()
 		}
 	}

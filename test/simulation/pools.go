@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"encoding/json"
 	"math/rand/v2"
 	"slices"
@@ -115,4 +116,15 @@ func (w *world) poolFile(name string, change func(*inventory.PoolSpec)) string {
 	text, err := config.FormatDocument([]config.Pool{{PoolSpec: spec}}, nil, "")
 	w.must(err)
 	return w.file(string(text))
+}
+
+// noteSizingChanges adds the sizes that a rollback may restore, because they were set together with a template. w.mu is held.
+func (w *world) noteSizingChanges(state *inventory.State) {
+	for _, p := range w.pools {
+		for _, c := range cmp.Or(state.Pools.Get(p.name), new(inventory.Pool)).SizingChanges {
+			if c.Field == "desired" && slices.Contains(p.mayWant, int(c.To)) && !slices.Contains(p.mayWant, int(c.From)) {
+				p.mayWant = append(p.mayWant, int(c.From))
+			}
+		}
+	}
 }

@@ -99,7 +99,8 @@ func (w *world) allowReplacement(names ...string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, p := range w.pools {
-		if len(names) == 0 || slices.Contains(names, p.name) {
+		followsNamed := p.name == linkedPool && slices.Contains(names, pool)
+		if len(names) == 0 || slices.Contains(names, p.name) || followsNamed {
 			p.purchases.earnEach(p.purchases.size + 1)
 		}
 	}

@@ -69,7 +69,7 @@ var regressions = []regression{
 		{"ingress/fitness.go", "!h.catchingUp.IsZero() && !servesWithout(p.State, st.node)", "false"},
 	}},
 	{"late_crash_is_bought_for_ever", 16, "releases", []edit{
-		{"fleet/internal/rollout/rollout.go", "failOnCrashes(p)", ""},
+		{"internal/model/release/health.go", "len(crashed) < m.crashLimit()", "true"},
 	}},
 	{"lost_tag_uses_up_the_budget", 3, "tags", []edit{
 		{"fleet/internal/observe/facts.go", `isListed && f.List.Sent.After(c.tagging.Sent) && entry.Pool != ""`, "isListed && entry.ID == id"},

@@ -164,4 +164,8 @@ func (w *world) request(p *poolModel, size func(before int) int, args ...string)
 		p.mayWant = after
 		w.mu.Unlock()
 	}
+	if w.has("runbooks") { // a rollback may follow before the next check
+		state := w.State()
+		w.locked(func() { w.noteSizingChanges(state) })
+	}
 }

@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -54,13 +53,7 @@ func (r *runbooks) backUp() bool {
 
 func (r *runbooks) check(state *inventory.State) {
 	r.markAway()
-	for _, p := range r.w.pools { // a size that was restored together with a template is rolled back with it
-		for _, c := range cmp.Or(state.Pools.Get(p.name), new(inventory.Pool)).SizingChanges {
-			if c.Field == "desired" && slices.Contains(p.mayWant, int(c.To)) && !slices.Contains(p.mayWant, int(c.From)) {
-				p.mayWant = append(p.mayWant, int(c.From))
-			}
-		}
-	}
+	r.w.noteSizingChanges(state)
 }
 
 // markAway records that no node reports while the store is lost. w.mu is held.

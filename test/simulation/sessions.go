@@ -17,7 +17,9 @@ const (
 // requestLong has a client wait for an answer. It gets one, unless the droplet dies: doproxy deletes none that still has a client,
 // but at the end of its drain.
 func (w *world) requestLong(entry *agenttest.Node, p *poolModel) {
-	if w.canServe(entry, p) == 0 {
+	member := w.LastState().Members.Get(entry.Name)
+	isDrained := member != nil && !member.Drained.IsZero() // its new clients go elsewhere, so that its sessions end
+	if isDrained || w.canServe(entry, p) == 0 {
 		return
 	}
 	began := time.Now()

@@ -46,6 +46,7 @@ func Run(t *testing.T, o Options) map[Situation]bool {
 		away: periods[*agenttest.Node]{}, refusing: map[*agenttest.Node]time.Time{},
 		delays: map[*agenttest.Node]time.Duration{}, frozen: map[*agenttest.Node]period{}, reached: map[Situation]bool{},
 		sickened: map[int]time.Time{}, foreignDeletes: map[int]time.Time{}, inRotation: map[string]time.Time{},
+		failing: map[int]bool{},
 	}
 	options := agenttest.Options{
 		ReservedIP: random.IntN(2) == 0, StoreLatency: time.Duration(100+random.IntN(400)) * time.Microsecond,
@@ -171,6 +172,8 @@ type world struct {
 	// inRotation is since when most HAProxies send requests to a droplet, by name.
 	inRotation map[string]time.Time
 	reached    map[Situation]bool
+	// failing are the droplets whose requests fail for a reason other than their release, by ID.
+	failing map[int]bool
 }
 
 func (w *world) must(err error) {

@@ -26,6 +26,10 @@ const (
 	CreateAfterRestore    Situation = "a create takes effect after a restore has erased its record"
 	DeleteOfRunner        Situation = "a delete aborts a release command"
 	KeptRestored          Situation = "a rollback restores a kept droplet"
+	GroupRolledBack       Situation = "a linked pool rolls back its source"
+	OutageAwaited         Situation = "a rollout waits for a shared outage"
+	FlappingAwaited       Situation = "a rollout waits for new droplets that flap"
+	AgeingStopped         Situation = "a broken image stops the replacements for max_age"
 	CanaryPassed          Situation = "a canary passes its analysis"
 )
 
