@@ -73,9 +73,10 @@ func TestReturnedDropletDisplacesNoNewOne(t *testing.T) {
 
 	s.d.Phase, s.d.ReasonType, s.d.Since = inventory.Draining, inventory.ReasonOutdated, noon
 	s.sees(3, inventory.ServerState{Health: inventory.Up, Sessions: 1})
-	first := s.State.Nodes.Get("lb-3") // to notice the outage
-	first.Servers["web-0"] = inventory.ServerState{Health: inventory.Down}
-	first.Servers["web-2"] = inventory.ServerState{Health: inventory.Down}
+	for n := range s.State.Nodes.Values() {
+		n.Servers["web-2"] = inventory.ServerState{Health: inventory.Down}
+	}
+	s.State.Nodes.Get("lb-3").Servers["web-0"] = inventory.ServerState{Health: inventory.Down} // the other nodes check it later
 
 	got := story(Plan(s.Input))
 	if !strings.Contains(got, "web-1 serving") {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/inventory"
+	"regexp"
 )
 
 // These tests show when working droplets leave for new ones.
@@ -48,6 +49,7 @@ func TestBadReplacementForAgeStopsFurtherOnes(t *testing.T) {
 		created int64
 	}{
 		"it fails requests":            {failsAll, fiveASecond, 4},
+		"it fails some requests":       {dosim.Behaviour{ErrorRate: 0.4}, fiveASecond, 4},
 		"it fails probes":              {failsAll, 0, 4},
 		"it fails only clients' paths": {dosim.Behaviour{ErrorRate: 1, HealthPath: "/"}, fiveASecond, 4},
 	} {
@@ -269,7 +271,7 @@ func TestRequireVerified(t *testing.T) {
 		c.expect(4, "deploy shop shop:v2 --require-verified", "unverified", "requests failed")
 		c.expect(4, "deploy shop shop:v2 --require-verified", "unverified")
 		c.expect(0, "deploy shop shop:v2")
-		c.expect(0, "rollout history shop", "unverified")
+		c.expect(0, "rollout history shop -o table", "unverified")
 	})
 	runGuarded(t, "min: 2, "+checksHealth, func(c guardRig) {
 		c.expect(2, "deploy shop shop:v2 --require-verified --skip-guard", "--skip-guard")
@@ -347,13 +349,12 @@ func TestHistoryHasEachOutcome(t *testing.T) {
 		c.expect(0, "deploy shop shop:v3")
 		c.expect(0, "rollback shop")
 
-		rows := strings.Split(c.Doproxy("rollout", "history", "shop"), "\n")
-		for row, want := range map[int]string{1: "; rolled back: by request", 3: "; rolled back: 12 of 12 requests failed"} {
-			if !strings.Contains(rows[row], want) {
-				t.Errorf("row %d is %q, want %q in it", row, rows[row], want)
-			}
+		// A row of the table may wrap.
+		got := strings.Join(strings.Fields(c.Doproxy("rollout", "history", "shop", "-o", "table")), " ")
+		want := regexp.MustCompile(`undo: .*; rolled back: by request .* revert: .* generation 1 again; .*; rolled back: 12 of 12 requests failed`)
+		if !want.MatchString(got) {
+			t.Errorf("got %s\nwant %s", got, want)
 		}
-		c.wantWithout(rows[2], "requests failed")
 	})
 }
 

@@ -33,7 +33,8 @@ type Observation struct {
 	IsFrozen bool
 }
 
-// Permit says what package fleet may do for a rollout. The zero value lets it proceed.
+// Permit says what package fleet may do for a rollout that replaces droplets. The zero value lets it proceed. A rollout that is Held or
+// needs an operator replaces none, and a droplet on trial displaces none until it is accepted.
 type Permit struct {
 	Removal Removal
 	// StopsSurge means that no replacement is created. The pool still keeps its desired size.

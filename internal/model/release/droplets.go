@@ -68,13 +68,13 @@ func IsUp(d *inventory.Droplet, health string) bool {
 }
 
 // HealthySince returns when a droplet's min_healthy_time began: when it first served, or last recovered from a failed health check or an
-// exit. isHealthy is false if it has crashed, or its recovery is not recorded yet. r may be nil.
+// exit. isHealthy is false until its recovery is recorded. r may be nil.
 func HealthySince(r *inventory.Rollout, d *inventory.Droplet) (since time.Time, isHealthy bool) {
 	if r == nil {
 		return d.Served, true
 	}
 	crash := r.Crashes[d.Name]
-	return timing.Later(d.Served, crash.Recovered), crash.Since.IsZero() || crash.IsFatal
+	return timing.Later(d.Served, crash.Recovered), crash.Since.IsZero()
 }
 
 // isAvailable reports whether an old droplet could leave for this one.

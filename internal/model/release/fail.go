@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/inventory"
+	"maps"
 )
 
 // reject ends a rollout whose release is bad. The old droplets stay in either case.
@@ -17,11 +18,12 @@ func (m *machine) reject(decision Decision) {
 		m.revert(stable, decision)
 		return
 	}
-	m.editRollout().Outage = nil
+	m.editRollout().Outage = nil // a failure that keeps its outage blames no release
 	m.fail(decision)
 }
 
-// isRolledBackFor reports whether a failure rolls the pool back. Otherwise the rollout pauses, so that an operator can retry it.
+// isRolledBackFor reports whether a failure rolls the pool back. Otherwise the rollout pauses, so that an operator can retry it. A group
+// must not stay on two releases, so Follow rolls it back from that pause: see GroupFailure.
 func (m *machine) isRolledBackFor(reason Reason) bool {
 	switch {
 	case reason == CommandFailed:
@@ -87,14 +89,18 @@ func (m *machine) awaitOutage(decision Decision) {
 	m.fail(m.overdue(decision))
 }
 
-// recordOutage stores the start of an outage. The failures so far say nothing about the release, so they are forgotten.
+// recordOutage stores the start of an outage. The failures so far say nothing about the release, so they only restart their
+// droplets' min_healthy_time.
 func (m *machine) recordOutage(decision Decision) {
 	if m.Rollout.Outage != nil {
 		return
 	}
 	r := m.editRollout()
 	r.Outage = &inventory.RolloutOutage{Since: m.Now, Reason: string(decision.Reason), Message: decision.Message, IsPrior: decision.IsPrior}
-	r.Crashes = nil
+	r.Crashes = maps.Clone(r.Crashes)
+	for name := range r.Crashes {
+		r.Crashes[name] = inventory.Crash{Recovered: m.Now}
+	}
 	if m.Pool.BootFailure != nil {
 		m.editPool().ClearFailures()
 	}

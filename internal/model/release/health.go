@@ -183,7 +183,12 @@ func (m *machine) areMostOldDown() bool {
 // isDown reports whether a new droplet fails its health check or keeps exiting.
 func (m *machine) isDown(d Droplet) bool {
 	crash := m.Rollout.Crashes[d.Name]
-	return d.WasDown || !crash.Since.IsZero() || crash.IsFatal
+	if d.WasDown || !crash.Since.IsZero() || crash.IsFatal {
+		return true
+	}
+	// An outage does not end each time that a container restarts.
+	isRecovering := m.healthOutage() != nil && !crash.Recovered.IsZero()
+	return isRecovering && !m.hasPassed(m.Clock.Deadline(crash.Recovered, time.Duration(m.policy.MinHealthyTime)))
 }
 
 // healthOutage returns the stored outage if health checks show it, and otherwise nil.
@@ -238,15 +243,14 @@ func (m *machine) nextCrash(d Droplet, areOldDown bool) inventory.Crash {
 	c := m.Rollout.Crashes[d.Name]
 	wasDown := !c.Since.IsZero()
 	switch {
-	case c.IsFatal:
 	case d.Phase != inventory.Serving:
-		c.IsFatal = wasDown && d.ReasonType == inventory.ReasonDown
+		c.IsFatal = c.IsFatal || (wasDown && d.ReasonType == inventory.ReasonDown)
 		c.Since = time.Time{}
 	case d.Health == inventory.Up && wasDown:
 		c.Since = time.Time{}
 		c.Recovered = m.Now
 	case d.Health != inventory.Down:
-	case areOldDown && !d.HasReplacement:
+	case c.IsFatal, areOldDown && !d.HasReplacement:
 		c.Since = cmp.Or(c.Since, m.Now)
 	default:
 		if !wasDown {
@@ -284,9 +288,10 @@ func RecordExits(st *inventory.State, p *inventory.Pool, d *inventory.Droplet, e
 	exits = slices.DeleteFunc(slices.Clone(exits), func(at time.Time) bool { return !at.After(timing.Later(d.Served, r.Since)) })
 
 	crash := stored
-	if len(exits) > 0 && !stored.IsFatal && r.Outage == nil {
+	if len(exits) > 0 {
+		isBlamed := r.Outage == nil && len(exits) >= fatalExits && now.Sub(exits[0]) >= ComparisonDelay
 		crash.Recovered = timing.Later(crash.Recovered, exits[len(exits)-1])
-		crash.IsFatal = len(exits) >= fatalExits && now.Sub(exits[0]) >= ComparisonDelay
+		crash.IsFatal = crash.IsFatal || isBlamed
 	}
 	if crash != stored {
 		w.Rollout = new(*r)

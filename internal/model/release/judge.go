@@ -46,6 +46,8 @@ type Decision struct {
 	IsPrior bool
 	// AreOldBroken means that the old droplets fail nearly every request.
 	AreOldBroken bool
+	// AreNewWorse means that the new droplets fail too many requests to be proven and too few to be bad, and the old ones work.
+	AreNewWorse bool
 	// Guard is what a rollout that completes now records about its requests. It is nil if none were watched.
 	Guard *inventory.GuardResult
 	// Analysis is the comparison of a canary, if one serves.

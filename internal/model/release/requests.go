@@ -102,6 +102,10 @@ func (w *Watch) judge(now time.Time, s situation) Decision {
 	}
 
 	decision := Decision{Guard: w.result(now, s), AreOldBroken: w.areOldBroken(now)}
+	doOldWork := working.Judge(clients.old, now).Verdict == verdict.Good
+	if decision.AreNewWorse = doOldWork && decision.Guard.Verdict == inventory.VerdictFailed; decision.AreNewWorse {
+		decision.Message = clients.describe(now)
+	}
 	if byClients == suspect || byProbes == suspect {
 		decision.Verdict = Pending
 	} else if decision.Guard.Verdict == inventory.VerdictPassed {

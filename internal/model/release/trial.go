@@ -56,8 +56,19 @@ func (m *machine) advanceTrial() {
 		m.endOutage()
 	case Proven, Unknown:
 		m.endOutage()
-		m.step.Accepted = m.namesOf(func(d Droplet) bool { return m.isNew(d) && m.hasServedLongEnough(d) })
+		m.concludeTrial(decision)
 	}
+}
+
+// concludeTrial accepts the replacements that have served long enough. A deploy would report ones that are only worse, and continue. No
+// operator waits for this result, so they stop the replacements.
+func (m *machine) concludeTrial(decision Decision) {
+	served := m.namesOf(func(d Droplet) bool { return m.isNew(d) && m.hasServedLongEnough(d) })
+	if len(served) > 0 && decision.AreNewWorse {
+		m.stopReplacements(decision)
+		return
+	}
+	m.step.Accepted = served
 }
 
 // stopReplacements stores the stop, so that no later leader buys the same droplet again. Those on trial are then the first to be removed.

@@ -130,7 +130,7 @@ var GenerationColumns = []Column[*pb.GenerationTemplate]{
 func GenerationLine(m *pb.GenerationTemplate) string {
 	g := m.GetGeneration()
 	return fmt.Sprintf("%d: %s by %s, %s, droplets %d: %s\n", g.GetNumber(), Stamp(g.GetCreateTime()), dash(g.GetIdentity()),
-		generationState(g).PipedText(), g.GetDroplets(), generationTextWithReason(m))
+		generationState(g).PipedText(), g.GetDroplets(), GenerationText(m))
 }
 
 // generationState says in a word or two what became of a generation. Piped output has only the four states that scripts know.
@@ -156,11 +156,14 @@ func outcomeText(g *pb.Generation) string { return strings.ReplaceAll(g.GetOutco
 
 // generationTextWithReason is GenerationText with the reason for the generation's outcome.
 func generationTextWithReason(m *pb.GenerationTemplate) string {
-	g := m.GetGeneration()
-	if g.GetOutcomeReason() == "" || g.GetAnalysis().GetVerdict() == "failed" { // GenerationText has the canary's metrics
-		return GenerationText(m)
+	g, text := m.GetGeneration(), GenerationText(m)
+	if g.GetOutcome() != "" && g.GetTrigger() == "revert" { // the row of the failed generation has that reason
+		text = strings.TrimSuffix(text, ", "+revertReason(g))
 	}
-	return GenerationText(m) + "; " + outcomeText(g) + ": " + g.GetOutcomeReason()
+	if g.GetOutcomeReason() == "" || g.GetAnalysis().GetVerdict() == "failed" { // the text has the canary's metrics
+		return text
+	}
+	return text + "; " + outcomeText(g) + ": " + g.GetOutcomeReason()
 }
 
 // GenerationText says what a generation is about, in one line: "image debian-12-x64 → debian-13-x64, user data changed". To that it adds
@@ -179,6 +182,10 @@ func GenerationText(m *pb.GenerationTemplate) string {
 	})
 }
 
+func revertReason(g *pb.Generation) string {
+	return cmp.Or(g.GetRevertReason(), "the canary was worse")
+}
+
 func changesImage(c *pb.FieldChange) bool {
 	return c.GetField() == "container.image" || c.GetField() == "container.digest"
 }
@@ -188,10 +195,8 @@ func templateChange(m *pb.GenerationTemplate) string {
 	switch {
 	case g.GetTrigger() == "restart":
 		return "restart: new droplets of the same template"
-	case g.GetSameAs() > 0 && g.GetTrigger() == "revert" && g.GetOutcome() != "": // the row of the failed generation has the reason
-		return fmt.Sprintf("revert: the template of generation %d again", g.GetSameAs())
 	case g.GetSameAs() > 0 && g.GetTrigger() == "revert":
-		return fmt.Sprintf("revert: the template of generation %d again, %s", g.GetSameAs(), cmp.Or(g.GetRevertReason(), "the canary was worse"))
+		return fmt.Sprintf("revert: the template of generation %d again, %s", g.GetSameAs(), revertReason(g))
 	case g.GetSameAs() > 0 && g.GetTrigger() == "undo":
 		return fmt.Sprintf("undo: the template of generation %d again", g.GetSameAs())
 	case len(m.GetChanges()) == 0:
