@@ -6,7 +6,7 @@ type GuardResult struct {
 	Verdict Verdict `json:"verdict"`
 	// Message has the evidence.
 	Message string `json:"message,omitempty"`
-	// IsOutage means that most requests fail, although they succeeded before the rollout.
+	// IsOutage means that most requests fail, after a rollback or although they succeeded before the rollout.
 	IsOutage bool `json:"outage,omitempty"`
 }
 

@@ -277,6 +277,8 @@ func TestRequireVerified(t *testing.T) {
 		c.expect(2, "deploy shop shop:v2 --require-verified --skip-guard", "--skip-guard")
 		c.expect(2, "deploy shop shop:v2 --require-verified --no-wait", "--no-wait")
 		c.expect(0, "deploy shop shop:v2 --require-verified", "Success")
+		c.expect(0, "deploy shop shop:v3 --skip-guard")
+		c.expect(4, "deploy shop shop:v3 --require-verified", "the guard was skipped")
 	})
 }
 
@@ -290,12 +292,56 @@ func TestRollbackToBrokenReleaseFails(t *testing.T) {
 				c.script("shop:v1", failsAll)
 
 				c.wantWithout(c.expect(4, "rollback shop", "requests failed", "--to 2"), "Success")
+				c.expect(4, "rollback shop", "already a rollback", "--to N): 2;")
 				time.Sleep(time.Minute)
 				c.expect(0, "rollback shop --to 2", "Success")
 				c.wantServing(working...)
 			})
 		})
 	}
+}
+
+func TestRollbackThatLeavesSiteDownFails(t *testing.T) {
+	for name, prepare := range map[string]func(c guardRig){
+		"just after a fix": func(c guardRig) {
+			c.script("shop:v1", failsAll)
+			c.expect(0, "deploy shop shop:v2")
+		},
+		"during an outage": func(c guardRig) {
+			c.Doproxy("deploy", "shop", "shop:v2", "--no-wait")
+			c.awaitNewServing()
+			c.script("shop:", failsAll)
+			time.Sleep(30 * time.Second)
+		},
+		"with no droplet to replace": func(c guardRig) {
+			c.script("shop:v2", dosim.Behaviour{Container: dosim.ContainerBehaviour{PullError: "denied"}})
+			c.expect(4, "deploy shop shop:v2")
+			c.script("shop:v1", failsAll)
+			time.Sleep(time.Minute)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runGuarded(t, "min: 2, "+checksHealth, func(c guardRig) {
+				defer c.load(fiveASecond)()
+				prepare(c)
+				c.wantWithout(c.expect(4, "rollback shop", "fails most of its requests"), "Success")
+			})
+		})
+	}
+}
+
+func TestSecondDeployInheritsOutage(t *testing.T) {
+	runGuarded(t, "min: 2, rollout: {healthy_deadline: 90s}, "+checksHealth, func(c guardRig) {
+		defer c.load(fiveASecond)()
+		c.Doproxy("deploy", "shop", "shop:v2", "--no-wait")
+		c.awaitNewServing()
+		c.script("shop:", failsAll)
+		time.Sleep(30 * time.Second)
+		c.expect(4, "deploy shop shop:v3", "fail")
+
+		c.script("shop:v4", dosim.Behaviour{})
+		c.expect(0, "deploy shop shop:v4", "Success")
+	})
 }
 
 func TestRepeatedRollbackJoins(t *testing.T) {

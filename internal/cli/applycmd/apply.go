@@ -121,7 +121,7 @@ type applyOptions struct {
 	atOnce   bool // skip the staging of backend changes
 	// poolsOnly skips the wait for settings, which may need nodes that `doproxy setup` has yet to add.
 	poolsOnly bool
-	guard guardOptions
+	guard     guardOptions
 }
 
 func (a *applyOptions) flags(cmd *cobra.Command) {

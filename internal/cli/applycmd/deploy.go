@@ -23,7 +23,7 @@ type deployOptions struct {
 	secretsFile            string
 	dryRun                 bool
 	wait                   func() bool
-	guard guardOptions
+	guard                  guardOptions
 }
 
 func deployCommand(c *session.CLI) *cobra.Command {

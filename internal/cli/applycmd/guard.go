@@ -53,7 +53,7 @@ func (g *guardOptions) verify(s *session.Session, done applyResult) error {
 			}
 			if why := whyUnverified(output.Sanitized(r)); why != "" {
 				message := fmt.Sprintf("generation %d of pool %s is unverified: %s", r.GetGeneration(), output.PoolID(pool), why)
-				return s.Fail(api.OperationStopped(pool, message, "it stays in effect: check the application, or roll back"))
+				return s.Fail(api.OperationStopped(pool, message, "nothing was rolled back: check the application, or roll back"))
 			}
 		}
 	}
@@ -66,7 +66,7 @@ func whyUnverified(r *doproxyv1.Rollout) string {
 	case view.IsUntried(r):
 		return "the pool has no droplets to try it on"
 	case r.GetPhase() != string(inventory.RolloutComplete):
-		return "its rollout is " + r.GetState()
+		return "its rollout has not completed"
 	case guard != nil && guard.GetVerdict() != string(inventory.VerdictPassed):
 		return guard.GetMessage()
 	}

@@ -12,10 +12,10 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/progress"
 	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
-	"github.com/doproxy/doproxy/internal/model/release"
 )
 
 // awaitApplied waits until the cluster serves every pool of a file. That includes unchanged pools: an earlier run may have stored a

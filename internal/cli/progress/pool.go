@@ -9,9 +9,9 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
-	"github.com/doproxy/doproxy/internal/model/release"
 )
 
 // poolReadyText returns the final message for a pool. wanted is its desired size at the start of the wait.

@@ -56,13 +56,21 @@ func Begin(st *inventory.State, in Intent, now time.Time) Writes {
 	begun.Restored = origin.restored
 	endGeneration(st, current, ended)
 	start.Rollout.SkipsGuard = in.SkipsGuard
-	start.Rollout.Baseline = baselineOf(st, current)
+	start.Rollout.Baseline = inheritBaseline(st, current, now)
+	if needsWatch(st, in, start.Rollout) {
+		start.Rollout = Reopen(start.Rollout, now)
+	}
 
 	w := Writes{Pool: next, Rollout: start.Rollout, Generations: start.Generations, Expired: start.Expired}
 	if in.Kind == Revert || in.Kind == FollowSource { // the API stages backends itself
 		w.Staged = withEndpoint(st.StagedBackends.Get(next.Name), next)
 	}
 	return w
+}
+
+// needsWatch reports whether a rollback has nothing to replace, and so would succeed although the pool's requests fail.
+func needsWatch(st *inventory.State, in Intent, r *inventory.Rollout) bool {
+	return in.Kind == Undo && r.Phase == inventory.RolloutComplete && verdict.ReportOf(st, r.Pool).IsBad(verdict.Gross)
 }
 
 // origin is how the history describes a new generation.
@@ -173,6 +181,19 @@ func baselineOf(st *inventory.State, p *inventory.Pool) (b inventory.Baseline) {
 
 	if report := verdict.ReportOf(st, p.Name); report.IsBad(verdict.Health) {
 		b.ErrorPercent = int(100 * report.Ratio())
+	}
+	return b
+}
+
+// inheritBaseline is baselineOf without the failed requests that belong to the pool's last rollout.
+func inheritBaseline(st *inventory.State, p *inventory.Pool, now time.Time) inventory.Baseline {
+	b, last := baselineOf(st, p), inventory.CurrentRollout(st, p)
+	hasJustPassed := last.Guard != nil && last.Guard.Verdict == inventory.VerdictPassed && now.Sub(last.Since) < working.Span
+	switch {
+	case hasJustPassed: // the reports may still count the droplets that it replaced
+		b.ErrorPercent = 0
+	case last.Phase != inventory.RolloutComplete && last.Outage != nil: // the pool worked until that rollout
+		b.ErrorPercent = last.Baseline.ErrorPercent
 	}
 	return b
 }

@@ -30,6 +30,9 @@ func (m *machine) completeIfDone(decision Decision) {
 
 	r.Stable = r.Generation
 	r.Guard = decision.Guard
+	if r.SkipsGuard && !m.Pool.Worker {
+		r.Guard = &inventory.GuardResult{Verdict: inventory.VerdictInconclusive, Message: "the guard was skipped"}
+	}
 	if g := m.State.Generation(r.Pool, r.Generation); g != nil && g.Failure != "" { // it succeeded after a resume
 		clearFailure(m.editGeneration())
 	}

@@ -55,7 +55,7 @@ func GroupConditions(st *inventory.State, p *inventory.Pool, now time.Time) (all
 // suspectTime is for how long failing requests are attributed to a rollout that ended with them.
 const suspectTime = time.Hour
 
-// EndedInOutage reports whether a rollout completed with most requests failing, although they succeeded before it.
+// EndedInOutage reports whether a rollout completed with most requests failing, as a rollback or although they succeeded before it.
 func EndedInOutage(r *inventory.Rollout) bool {
 	return r.Phase == inventory.RolloutComplete && r.Guard != nil && r.Guard.IsOutage
 }

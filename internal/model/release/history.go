@@ -23,6 +23,8 @@ func OutcomeOf(st *inventory.State, p *inventory.Pool, g *inventory.Generation) 
 	switch {
 	case g.Number == r.Generation:
 		return currentOutcome(StateOf(st, p), r)
+	case isRollback(next) && g.Failure == "" && g.Guard != nil && g.Guard.Verdict == inventory.VerdictFailed:
+		return RolledBack, "by request, after " + g.Guard.Message
 	case isRollback(next) && g.Failure == "":
 		return RolledBack, "by request"
 	case isRollback(next):

@@ -46,6 +46,7 @@ func (m *machine) judgeRequests() Decision {
 		errorsBefore: float64(m.baseline().ErrorPercent) / 100,
 		isCanary:     m.Rollout.Phase == inventory.RolloutCanary,
 		isInOutage:   isInOutage,
+		isRollback:   m.isRollingBack(),
 		hasBaseline:  m.isAnyUp(false) && !m.isRollingBack(), // a rollback is watched, and never stopped
 	})
 	isInformed := m.hasPassed(w.since.Add(min(firstEvidence, time.Duration(m.policy.MinHealthyTime)))) && !w.awaitsResponse()
@@ -76,6 +77,7 @@ type situation struct {
 	errorsBefore float64 // the share of clients' requests that failed before the rollout
 	isCanary     bool
 	isInOutage   bool
+	isRollback   bool
 	hasBaseline  bool // old droplets could take the traffic back
 }
 
@@ -170,7 +172,7 @@ func (w *Watch) result(now time.Time, s situation) *inventory.GuardResult {
 
 	switch {
 	case clientsDown.Verdict == verdict.Bad:
-		isOutage := !isSimilar(s.errorsBefore, clientsDown.Counts)
+		isOutage := s.isRollback || !isSimilar(s.errorsBefore, clientsDown.Counts) // a rollback is meant to end the failures
 		return &inventory.GuardResult{Verdict: inventory.VerdictFailed, Message: clientsDown.Counts.String(), IsOutage: isOutage}
 	case clients.Verdict == verdict.Bad:
 		return &inventory.GuardResult{Verdict: inventory.VerdictFailed, Message: clients.Counts.String()}

@@ -6,11 +6,11 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/txn"
-	"github.com/doproxy/doproxy/internal/model/release"
 )
 
 // RestartDeadlines restarts rollout.healthy_deadline of a pool's rollout, or of all rollouts if pool is empty. It follows a change that

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
-	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/server/internal/view"
 )
 

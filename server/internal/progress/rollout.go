@@ -9,11 +9,11 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/txn"
 	"github.com/doproxy/doproxy/server/internal/view"
-	"github.com/doproxy/doproxy/internal/model/release"
 )
 
 // SupersededBy reports that a generation replaced the followed one. former may be nil.

@@ -6,11 +6,11 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/running"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/apierror"
-	"github.com/doproxy/doproxy/internal/model/release"
 )
 
 // Deploy changes parts of a pool's container. Zero members keep their stored values, so without an image it changes only secrets.

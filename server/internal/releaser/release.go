@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/keyring/secrets"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/trail"
 	"github.com/doproxy/doproxy/server/internal/txn"
-	"github.com/doproxy/doproxy/internal/model/release"
 )
 
 // Releaser plans releases. It commits nothing.

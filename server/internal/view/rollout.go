@@ -8,11 +8,11 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
-	"github.com/doproxy/doproxy/internal/model/release"
 )
 
 // maxMoving bounds the droplets in one message of WatchRollout.

@@ -35,8 +35,10 @@ func UndoTarget(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, to
 	case to != 0 && to != r.Generation && target == nil:
 		return nil, generationNotFound(p.Name, to, history)
 	case to == 0 && wentBack:
-		return nil, nothingToUndo(p, withoutUndone(history, origin), fmt.Sprintf("generation %d is already a rollback",
-			origin.Number))
+		if !release.EndedInOutage(r) { // otherwise the template that it removed may be the one that works
+			history = withoutUndone(history, origin)
+		}
+		return nil, nothingToUndo(p, history, fmt.Sprintf("generation %d is already a rollback", origin.Number))
 	case target == nil && len(history) < 2:
 		return nil, nothingToUndo(p, history, "its template never changed")
 	case target == nil && to == 0:
