@@ -404,6 +404,7 @@ func TestOutageForecast(t *testing.T) {
 
 // newRegionalWorld is a world whose pool may have droplets in two regions. Whatever happens, none is created in a region of
 // which an outage is on record, and none there leaves, unless a request says so or the cloud does not have it.
+// A pool in which no droplet works may give up one at a time, to make room under a limit.
 func newRegionalWorld(t *rapid.T, size int) *world {
 	w := newWorld(t)
 	w.prices, w.vcpus = mixedSizes.Prices, mixedSizes.VCPUs
@@ -416,6 +417,9 @@ func newRegionalWorld(t *rapid.T, size int) *world {
 		isOut := func(region string) bool {
 			return slices.ContainsFunc(pool.Outages, func(o inventory.RegionOutage) bool { return o.Region == region && o.BackSince.IsZero() })
 		}
+		mayMakeRoom := !slices.ContainsFunc(in.State.PoolDroplets("web"), func(d *inventory.Droplet) bool {
+			return d.Phase == inventory.Serving && 2*in.State.CountDown(d) <= in.State.Nodes.Len()
+		})
 		for _, g := range d.Groups {
 			for _, c := range g.Creates {
 				if isOut(c.Template.Region) {
@@ -430,7 +434,10 @@ func newRegionalWorld(t *rapid.T, size int) *world {
 				if was == nil || was.ID == 0 || was.Phase.Leaving() || !write.Droplet.Phase.Leaving() || !isOut(was.Region) || pool.Desired == 0 {
 					continue
 				}
-				if why := write.Droplet.ReasonType; why != inventory.ReasonRemoved && why != inventory.ReasonLost {
+				why := write.Droplet.ReasonType
+				makesRoom := why == inventory.ReasonDown && mayMakeRoom
+				mayMakeRoom = mayMakeRoom && !makesRoom
+				if why != inventory.ReasonRemoved && why != inventory.ReasonLost && !makesRoom {
 					t.Fatalf("%s leaves, which is %s in %s", was.Name, why, was.Region)
 				}
 			}

@@ -28,9 +28,12 @@ func startLinked(w *world, _ *rand.Rand) hooks {
 	g := &group{w: w, served: map[string]bool{}}
 	return hooks{
 		configure: func(_ string, f *config.File) {
+			first := f.Pools[0] // earlier features have configured it
 			f.Pools = append(f.Pools, config.PoolFile{PoolSpec: inventory.PoolSpec{
-				Name: linkedPool, Max: f.Pools[0].Max, Template: f.Pools[0].Template, Rollout: f.Pools[0].Rollout,
-				Backend: inventory.Backend{Port: dosim.DefaultDropletPort, HealthPath: "/health", Paths: []string{"/" + linkedPool}},
+				Name: linkedPool, Min: first.Min, Max: first.Max, Template: first.Template, Rollout: first.Rollout, Autoscaling: first.Autoscaling,
+				Backend: inventory.Backend{
+					Port: dosim.DefaultDropletPort, HealthPath: "/health", Paths: []string{"/" + linkedPool}, RemoteAddress: first.Backend.RemoteAddress,
+				},
 			}})
 		},
 		setup:  g.link,
