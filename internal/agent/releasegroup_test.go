@@ -157,3 +157,15 @@ func TestSourceGetsTheLastRoomFirst(t *testing.T) {
 		c.expect(0, "deploy shop shop:v2")
 	})
 }
+
+func TestLinkedPoolScalesInWhileItAwaitsSource(t *testing.T) {
+	runMigrations(t, 1, func(c migrationRig) {
+		c.Doproxy("apply", "-f", writeFile(t, "limits: {droplets: 4}\npools:\n- "+linkedWorker+"\n"+
+			"- {name: shop, min: 1, "+checksHealth+", template: {container: {image: 'shop:v1', port: 8080}}}"))
+		c.expect(0, "scale jobs=3")
+		c.expect(0, "deploy shop shop:v2 --no-wait")
+		time.Sleep(time.Minute)
+		c.expect(0, "scale jobs=1 --no-wait") // which frees the room that the source needs
+		c.expect(0, "deploy shop shop:v2")
+	})
+}

@@ -35,14 +35,32 @@ func (t Target) isOutdated(p *draft.Pool, d *inventory.Droplet) bool {
 	return p.IsRolling() && p.Rollout().IsOutdated(d, p.TemplateHashes())
 }
 
-// SpareOld drops the working old droplets from the candidates for removal, while the release state machine still needs them.
-func SpareOld(p *draft.Pool, candidates []draft.Candidate) []draft.Candidate {
+// SpareOld drops the working old droplets from the candidates for removal, while the release state machine still needs them. It needs no
+// more than the pool's size, so a scale-in proceeds.
+func SpareOld(p *draft.Pool, candidates []draft.Candidate) (rest []draft.Candidate) {
 	if p.Permit().Removal != release.NotYet || p.Record().Desired == 0 {
 		return candidates
 	}
-	return slices.DeleteFunc(slices.Clone(candidates), func(c draft.Candidate) bool {
-		isWorking := c.Phase == inventory.Serving && !p.View.Nodes.WasDown(c.Record()) && !p.IsRejected(c.Droplet)
+	excess := -max(p.Record().Desired, p.View.State.StableDesired(p.Record()))
+	for _, m := range p.Droplets() {
+		if m.IsStaying() && isWorkingOld(p, m) {
+			excess++
+		}
+	}
+
+	for _, c := range candidates {
 		isForRollout := c.Reason == inventory.ReasonOutdated || c.Reason == inventory.ReasonSurplus
-		return isForRollout && isWorking && !p.IsLatest(c.Droplet)
-	})
+		switch {
+		case !isWorkingOld(p, c.Droplet):
+			rest = append(rest, c)
+		case !isForRollout, c.Reason == inventory.ReasonSurplus && excess > 0:
+			rest = append(rest, c)
+			excess--
+		}
+	}
+	return rest
+}
+
+func isWorkingOld(p *draft.Pool, m *draft.Droplet) bool {
+	return m.Phase == inventory.Serving && !p.View.Nodes.WasDown(m.Droplet) && !p.IsRejected(m) && !p.IsLatest(m)
 }
