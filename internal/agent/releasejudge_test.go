@@ -1,6 +1,7 @@
 package agent_test
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -10,14 +11,13 @@ import (
 
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/inventory"
-	"regexp"
 )
 
 // These tests show when working droplets leave for new ones.
 
 const (
-	fiveASecond = 200 * time.Millisecond
-	hourlyAge   = "min: 2, policy: {max_age: 1h}, " + checksHealth
+	fiveHertz = 200 * time.Millisecond
+	hourlyAge = "min: 2, policy: {max_age: 1h}, " + checksHealth
 )
 
 func (c guardRig) wantServing(want ...string) {
@@ -48,10 +48,10 @@ func TestBadReplacementForAgeStopsFurtherOnes(t *testing.T) {
 		every   time.Duration
 		created int64
 	}{
-		"it fails requests":            {failsAll, fiveASecond, 4},
-		"it fails some requests":       {dosim.Behaviour{ErrorRate: 0.4}, fiveASecond, 4},
+		"it fails requests":            {failsAll, fiveHertz, 4},
+		"it fails some requests":       {dosim.Behaviour{ErrorRate: 0.4}, fiveHertz, 4},
 		"it fails probes":              {failsAll, 0, 4},
-		"it fails only clients' paths": {dosim.Behaviour{ErrorRate: 1, HealthPath: "/"}, fiveASecond, 4},
+		"it fails only clients' paths": {dosim.Behaviour{ErrorRate: 1, HealthPath: "/"}, fiveHertz, 4},
 	} {
 		t.Run(name, func(t *testing.T) {
 			keys := hourlyAge
@@ -96,7 +96,7 @@ func TestReplacementForAgeThatNeverStartsIsNotBoughtInALoop(t *testing.T) {
 func TestNoReplacementForAgeStartsWhileRequestsFail(t *testing.T) {
 	runGuarded(t, hourlyAge, func(c guardRig) {
 		time.Sleep(57 * time.Minute)
-		defer c.load(fiveASecond)()
+		defer c.load(fiveHertz)()
 		c.script("shop:", failsAll)
 		time.Sleep(6 * time.Minute)
 		c.wantCreated("shop", 2)
@@ -175,7 +175,7 @@ func TestClientsOutweighProbes(t *testing.T) {
 
 func TestBrokenDropletsLeaveAsSoonAsTheFixWorks(t *testing.T) {
 	runGuarded(t, "min: 2, "+checksHealth, func(c guardRig) {
-		defer c.load(fiveASecond)()
+		defer c.load(fiveHertz)()
 		c.script("shop:v1", failsAll)
 		time.Sleep(20 * time.Second)
 		c.Doproxy("deploy", "shop", "shop:v2", "--no-wait")
@@ -216,7 +216,7 @@ func TestSharedOutageHoldsTheRollout(t *testing.T) {
 		fault dosim.Behaviour
 		every time.Duration
 	}{
-		"requests fail":      {failsAll, fiveASecond},
+		"requests fail":      {failsAll, fiveHertz},
 		"probes fail":        {failsAll, 0},
 		"health checks fail": {dosim.Behaviour{Unhealthy: true}, 0},
 	} {
@@ -252,7 +252,7 @@ func TestSharedOutageHoldsTheRollout(t *testing.T) {
 }
 
 func TestFailuresFromBeforeDoNotBlock(t *testing.T) {
-	for name, every := range map[string]time.Duration{"requests": fiveASecond, "probes": 0} {
+	for name, every := range map[string]time.Duration{"requests": fiveHertz, "probes": 0} {
 		t.Run(name, func(t *testing.T) {
 			runGuarded(t, "min: 2, "+checksHealth, func(c guardRig) {
 				defer c.load(every)()
@@ -283,7 +283,7 @@ func TestRequireVerified(t *testing.T) {
 }
 
 func TestRollbackToBrokenReleaseFails(t *testing.T) {
-	for name, every := range map[string]time.Duration{"requests": fiveASecond, "probes": 0} {
+	for name, every := range map[string]time.Duration{"requests": fiveHertz, "probes": 0} {
 		t.Run(name, func(t *testing.T) {
 			runGuarded(t, "min: 2, "+checksHealth, func(c guardRig) {
 				defer c.load(every)()
@@ -322,7 +322,7 @@ func TestRollbackThatLeavesSiteDownFails(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			runGuarded(t, "min: 2, "+checksHealth, func(c guardRig) {
-				defer c.load(fiveASecond)()
+				defer c.load(fiveHertz)()
 				prepare(c)
 				c.wantWithout(c.expect(4, "rollback shop", "fails most of its requests"), "Success")
 			})
@@ -332,7 +332,7 @@ func TestRollbackThatLeavesSiteDownFails(t *testing.T) {
 
 func TestSecondDeployInheritsOutage(t *testing.T) {
 	runGuarded(t, "min: 2, rollout: {healthy_deadline: 90s}, "+checksHealth, func(c guardRig) {
-		defer c.load(fiveASecond)()
+		defer c.load(fiveHertz)()
 		c.Doproxy("deploy", "shop", "shop:v2", "--no-wait")
 		c.awaitNewServing()
 		c.script("shop:", failsAll)

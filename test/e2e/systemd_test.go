@@ -71,7 +71,7 @@ func TestUnitsOnSystemd(t *testing.T) {
 func ownControlGroup(t *testing.T) string {
 	name := "doproxy-test-" + rand.Text()
 	t.Cleanup(func() {
-		remove := "mount -t cgroup2 cgroup2 /mnt && find /mnt/" + name + " -depth -type d -delete"
+		remove := "mount -t cgroup2 none /mnt && find /mnt/" + name + " -depth -type d -delete"
 		if out, err := exec.Command("unshare", append(isolated, "sh", "-c", remove)...).CombinedOutput(); err != nil {
 			t.Logf("the control group %s remains: %v: %s", name, err, out)
 		}

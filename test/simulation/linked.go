@@ -19,6 +19,7 @@ const linkedPool = "admin"
 type group struct {
 	w      *world
 	images int
+	flawed []dosim.Selector
 	// served has the images that the source has run, or had while it was empty.
 	served map[string]bool
 }
@@ -66,7 +67,9 @@ func (g *group) deploy(w *world) (string, func()) {
 	wait := time.Duration(w.random.IntN(3)) * time.Minute
 	return fmt.Sprintf("deploy %s (flawed in %q: %+v), and wait %s", image, flawed, flaw.ErrorRate == 1, wait), func() {
 		if flawed != "" {
-			w.must(w.Cloud.SetBehaviour(w.Context(), dosim.Selector{Tag: poolTag + flawed, UserData: image}, flaw))
+			selector := dosim.Selector{Tag: poolTag + flawed, UserData: image}
+			g.flawed = append(g.flawed, selector)
+			w.must(w.Cloud.SetBehaviour(w.Context(), selector, flaw))
 		}
 		w.allowReplacement(pool, linkedPool)
 		w.try("deploy", pool, image, "--no-wait")
@@ -102,8 +105,14 @@ func (g *group) check(state *inventory.State) {
 	}
 }
 
-// repair deploys an image that works.
+// repair deploys an image that works. The flaws end, because an adopted droplet that never starts is only deleted on request.
 func (g *group) repair() {
+	for _, selector := range g.flawed {
+		g.w.must(g.w.Cloud.SetBehaviour(g.w.Context(), selector, dosim.Behaviour{}))
+	}
+	if source := g.w.State().Pools.Get(pool); source != nil && source.Desired == 0 { // docs/ci-cd.md: a release command needs a droplet
+		g.w.scale(g.w.pools[0], 1)
+	}
 	g.w.allowReplacement(pool, linkedPool)
 	g.w.try("deploy", pool, g.nextImage(), "--no-wait")
 	for _, name := range []string{pool, linkedPool} {
@@ -113,7 +122,8 @@ func (g *group) repair() {
 
 func (g *group) verify() {
 	state := g.w.State()
-	if source, linked := state.Pools.Get(pool), state.Pools.Get(linkedPool); linked.Template.Source() == pool && release.IsBehind(linked, source) {
+	source, linked := state.Pools.Get(pool), state.Pools.Get(linkedPool)
+	if linked.Template.Source() == pool && release.IsBehind(linked, source) {
 		g.w.failf("%s runs %s, and its source %s", linkedPool, linked.Template.Container.Image, source.Template.Container.Image)
 	}
 }

@@ -16,19 +16,7 @@ func (demand Demand) proposeHopeless(p *draft.Pool, usage *Usage) []draft.Candid
 	if (len(p.Record().Outages) == 0 && !p.IsRolling()) || !CanReplace(p) || p.Permit().StopsSurge {
 		return nil
 	}
-	var stranded, outdated []draft.Candidate
-	for _, m := range p.Droplets() {
-		if !isHopeless(p, m) {
-			continue
-		}
-		if isStranded(p, m) {
-			const why = "unreachable, and a limit leaves no other room"
-			stranded = append(stranded, draft.Candidate{Droplet: m, Reason: inventory.ReasonDown, Text: why})
-		}
-		if p.IsRolling() && p.Rollout().IsOutdated(m.Droplet, p.TemplateHashes()) {
-			outdated = append(outdated, draft.Candidate{Droplet: m, Reason: inventory.ReasonOutdated, Text: "down, and outdated"})
-		}
-	}
+	stranded, outdated := hopelessDroplets(p)
 	if len(stranded)+len(outdated) == 0 {
 		return nil
 	}
@@ -44,6 +32,23 @@ func (demand Demand) proposeHopeless(p *draft.Pool, usage *Usage) []draft.Candid
 		return stranded[:1]
 	}
 	return nil
+}
+
+// hopelessDroplets returns those in a failed region, and those that the rollout would replace. A droplet may be both.
+func hopelessDroplets(p *draft.Pool) (stranded, outdated []draft.Candidate) {
+	for _, m := range p.Droplets() {
+		if !isHopeless(p, m) {
+			continue
+		}
+		if isStranded(p, m) {
+			const why = "unreachable, and a limit leaves no other room"
+			stranded = append(stranded, draft.Candidate{Droplet: m, Reason: inventory.ReasonDown, Text: why})
+		}
+		if p.IsRolling() && p.Rollout().IsOutdated(m.Droplet, p.TemplateHashes()) {
+			outdated = append(outdated, draft.Candidate{Droplet: m, Reason: inventory.ReasonOutdated, Text: "down, and outdated"})
+		}
+	}
+	return stranded, outdated
 }
 
 func isHopeless(p *draft.Pool, m *draft.Droplet) bool {

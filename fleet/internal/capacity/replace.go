@@ -41,8 +41,8 @@ func (demand Demand) surgeLimits(p *draft.Pool, status health.Status) (surge, ma
 	return min(surge, len(demand.candidates)), maxUnavailable
 }
 
-// sortCandidates orders the candidates: booting droplets, which serve no traffic, then unhealthy ones, then those of a rejected release, then
-// the rest.
+// sortCandidates orders the candidates: booting droplets, which serve no traffic, then unhealthy ones, then those of a rejected release,
+// then the rest.
 func sortCandidates(p *draft.Pool, candidates []draft.Candidate) {
 	rank := func(c draft.Candidate) int {
 		switch {

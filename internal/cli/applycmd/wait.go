@@ -104,12 +104,10 @@ func awaitPool(s *session.Session, survey *poolSurvey, res *doproxyv1.PoolChange
 	if pause != nil {
 		s.Print(pool + ": " + api.ConditionText(output.Sanitized(pause)) + "\n")
 	}
-	if res.GetGeneration() == 0 && stored.GetActiveRollout() == nil && hasOutage(stored) { // an earlier run took the site down
-		if _, err := progress.FollowRollout(s, pool, 0); err != nil {
-			return err
-		}
+	if err := repeatOutage(s, res, stored); err != nil {
+		return err
 	}
-	if !isChanged && stored.GetMembers() == nil && hasDesiredDroplets(stored) && isBackendApplied(stored) && !awaitsFirewall(stored) {
+	if !isChanged && isSettled(stored) {
 		return nil
 	}
 	if strings.HasPrefix(s.Op, "restore") && isDiverged(stored) && stored.GetActiveRollout() == nil {
@@ -118,46 +116,72 @@ func awaitPool(s *session.Session, survey *poolSurvey, res *doproxyv1.PoolChange
 	}
 	// A file that changes nothing may be the retry of the very change that a pause holds, so it is never unrelated.
 	isUnrelated := asked.hasChanges && res.GetGeneration() == 0 && !res.GetCreated()
-	generation, rollout := res.GetGeneration(), stored.GetActiveRollout()
-	switch {
-	case generation > 0:
+	generation := generationToAwait(s, res, stored, isUnrelated)
+	isResized := slices.ContainsFunc(res.GetChanges(), func(c *doproxyv1.FieldChange) bool { return c.GetField() == "desired" })
+	isHeldByPause := pause != nil && stored.GetMembers() == nil && isUnrelated && !isResized && !hasDesiredDroplets(stored)
+	if generation == 0 && isHeldByPause {
+		s.Print(pool + ": its droplets do not match the file yet, and stay as they are until the pause ends.\n")
+		_, err := progress.FollowWith(s, progress.PollPool(s, stored.GetName(), progress.BackendOnly), "", nil, progress.StatusHint)
+		survey.isStale = true
+		return err
+	}
+
+	overridden := func(now *doproxyv1.Pool) string { return asked.overriddenField(stored, now) }
+	err := awaitDroplets(s, survey, res, stored, generation, overridden)
+	if err == nil && stored.GetActiveRollout() == nil && stored.GetServing() == 0 && res.GetPool().GetActiveRollout() != nil {
+		// The pool grew from zero with its previous template, and only now tries the one in the file.
+		return awaitPool(s, survey, res, res.GetPool(), asked)
+	}
+	return err
+}
+
+// repeatOutage returns the error of an earlier run that took the site down, while that lasts.
+func repeatOutage(s *session.Session, res *doproxyv1.PoolChange, stored *doproxyv1.Pool) error {
+	if res.GetGeneration() > 0 || stored.GetActiveRollout() != nil || !hasOutage(stored) {
+		return nil
+	}
+	_, err := progress.FollowRollout(s, output.PoolID(output.Sanitize(stored.GetName())), 0)
+	return err
+}
+
+func isSettled(p *doproxyv1.Pool) bool {
+	return p.GetMembers() == nil && hasDesiredDroplets(p) && isBackendApplied(p) && !awaitsFirewall(p)
+}
+
+// generationToAwait returns the generation whose rollout an apply waits for, or 0. It prints why it leaves a paused one alone.
+func generationToAwait(s *session.Session, res *doproxyv1.PoolChange, stored *doproxyv1.Pool, isUnrelated bool) int64 {
+	pool, isChanged := output.PoolID(output.Sanitize(stored.GetName())), res.GetCreated() || len(res.GetChanges()) > 0
+	switch rollout := stored.GetActiveRollout(); {
+	case res.GetGeneration() > 0:
+		return res.GetGeneration()
 	case isPauseAcceptable(rollout.GetPause(), isUnrelated, isChanged):
 		s.Print(fmt.Sprintf("%s: the rollout of generation %d is still paused: %s. Continue with `doproxy rollout resume %s`.\n", pool,
 			rollout.GetGeneration(), api.RolloutPauseText(output.Sanitized(rollout.GetPause())), pool))
-	case rollout.GetPause() != nil || pause == nil || !isUnrelated:
-		generation = rollout.GetGeneration()
+	case rollout.GetPause() != nil || pauseOf(stored) == nil || !isUnrelated:
+		return rollout.GetGeneration()
 	}
-	isResized := slices.ContainsFunc(res.GetChanges(), func(c *doproxyv1.FieldChange) bool { return c.GetField() == "desired" })
+	return 0
+}
+
+// awaitDroplets waits for the rollout of a generation, unless that is 0, and then for the pool's droplets. It updates res.
+func awaitDroplets(s *session.Session, survey *poolSurvey, res *doproxyv1.PoolChange, stored *doproxyv1.Pool, generation int64,
+	overridden func(*doproxyv1.Pool) string,
+) (err error) {
 	follow := progress.FollowPoolUnless
-	var applied *doproxyv1.Pool
 	if generation > 0 {
 		survey.isStale = true
-		last, err := awaitRollout(s, pool, generation, keepsAdopted(stored))
+		last, err := awaitRollout(s, output.PoolID(output.Sanitize(stored.GetName())), generation, keepsAdopted(stored))
 		if err != nil {
 			return err
 		}
 		if last.GetGuard().GetVerdict() == string(inventory.VerdictFailed) { // serving errors is no success
 			follow = progress.AwaitPoolUnless
 		}
-	} else if pause != nil && stored.GetMembers() == nil && isUnrelated && !isResized && !hasDesiredDroplets(stored) {
-		s.Print(pool + ": its droplets do not match the file yet, and stay as they are until the pause ends.\n")
-		_, err := progress.FollowWith(s, progress.PollPool(s, stored.GetName(), progress.BackendOnly), "", nil, progress.StatusHint)
-		survey.isStale = true
-		return err
-	} else {
-		applied = survey.appliedPool(stored.GetName())
-	}
-	overridden := func(now *doproxyv1.Pool) string { return asked.overriddenField(stored, now) }
-	var err error
-	if applied != nil {
+	} else if applied := survey.appliedPool(stored.GetName()); applied != nil {
 		res.Pool, err = progress.ConfirmPool(s, res.GetPool(), applied, overridden)
-	} else {
-		res.Pool, err = follow(s, api.OperationApply, res.GetPool(), overridden)
+		return err
 	}
-	if err == nil && rollout == nil && stored.GetServing() == 0 && res.GetPool().GetActiveRollout() != nil {
-		// The pool grew from zero with its previous template, and only now tries the one in the file.
-		return awaitPool(s, survey, res, res.GetPool(), asked)
-	}
+	res.Pool, err = follow(s, api.OperationApply, res.GetPool(), overridden)
 	return err
 }
 

@@ -94,7 +94,8 @@ func (m *machine) announceCompletion() {
 	unprotect := "`doproxy unprotect " + strings.Join(protected, " ") + "`, then " + restart
 	switch {
 	case len(protected) == 1:
-		m.step.addEvent(EventComplete, pool, except(protected, "it is protected and keeps its previous template"), "to replace it too: "+unprotect)
+		message := except(protected, "it is protected and keeps its previous template")
+		m.step.addEvent(EventComplete, pool, message, "to replace it too: "+unprotect)
 	case len(protected) > 1:
 		message := except(protected, "they are protected and keep their previous template")
 		m.step.addEvent(EventComplete, pool, message, "to replace them too: "+unprotect)

@@ -82,7 +82,7 @@ func (w *world) undo() bool {
 		return false
 	}
 	if image := target.Template.Container.Image; !w.servedImages[image] {
-		w.violate(4, "%s is the target of a rollback, and never served", image)
+		w.violatef(4, "%s is the target of a rollback, and never served", image)
 	}
 	return w.begin(Intent{Kind: Undo, Pool: web, Target: target})
 }
@@ -154,13 +154,13 @@ func (w *world) checkReplacement(d *inventory.Droplet, successors []*inventory.D
 	for _, next := range successors {
 		t := w.truths[next.Name]
 		if !w.isWorking(next) || (w.now.Sub(t.upSince) < minHealthyTime && !oldWereBroken) {
-			w.violate(1, "%s works, and leaves for %s (%s), which has been up for %s", d.Name, next.Name, t.image, w.now.Sub(t.upSince))
+			w.violatef(1, "%s works, and leaves for %s (%s), which has been up for %s", d.Name, next.Name, t.image, w.now.Sub(t.upSince))
 		}
 		if d.Pool == "jobs" && !w.servedImages[t.image] {
-			w.violate(3, "%s stops for %s, which web has not served", d.Name, t.image)
+			w.violatef(3, "%s stops for %s, which web has not served", d.Name, t.image)
 		}
 		if d.Pool == "jobs" && w.has(next, failsRequests) && !w.has(d, failsRequests) && w.workedAtBegin && !w.isDatabaseDown {
-			w.violate(3, "%s stops for %s, which fails in web", d.Name, t.image)
+			w.violatef(3, "%s stops for %s, which fails in web", d.Name, t.image)
 		}
 	}
 }
@@ -172,7 +172,7 @@ func (w *world) checkRemoval(d *inventory.Droplet) {
 	}
 	for _, other := range w.droplets(d.Pool) {
 		if release := w.truths[other.Name].release; w.rejected[release] {
-			w.violate(5, "%s works and is removed, and %s stays with the rejected %s", d.Name, other.Name, release)
+			w.violatef(5, "%s works and is removed, and %s stays with the rejected %s", d.Name, other.Name, release)
 		}
 	}
 }
@@ -180,7 +180,7 @@ func (w *world) checkRemoval(d *inventory.Droplet) {
 // checkPurchase checks rules 2 and 6.
 func (w *world) checkPurchase(name string) {
 	if state := w.state(name); state == SharedOutage || state == PriorOutage {
-		w.violate(2, "%s buys a droplet in state %s", name, state)
+		w.violatef(2, "%s buys a droplet in state %s", name, state)
 	}
 	broken := 0
 	for _, t := range w.truths {
@@ -190,7 +190,7 @@ func (w *world) checkPurchase(name string) {
 	}
 	// Each action may allow one more attempt. During an outage that began before, the judge cannot tell.
 	if broken > len(w.trace)+w.pool("web").Desired {
-		w.violate(6, "%d broken replacements were bought", broken)
+		w.violatef(6, "%d broken replacements were bought", broken)
 	}
 }
 
@@ -203,7 +203,7 @@ func (w *world) noteBegin(before *world, name string) {
 	g := w.st.Generation("web", w.rollout("web").Generation)
 	isOnlyWorker := w.isQueueDown && len(before.droplets("jobs")) == 1 // its crash has nothing to be compared with
 	if g.Trigger == inventory.TriggerRevert && strings.HasPrefix(previous, works) && w.flaps == 0 && !isOnlyWorker {
-		w.violate(2, "%s was rolled back: %s", previous, w.st.Generation("web", g.Number-1).Failure)
+		w.violatef(2, "%s was rolled back: %s", previous, w.st.Generation("web", g.Number-1).Failure)
 	}
 	w.rejected[previous] = w.rejected[previous] || isRollback(g)
 	delete(w.rejected, current)
@@ -220,12 +220,12 @@ func (w *world) checkTransition(name string, to State) {
 		return
 	}
 	if !w.servedImages[image] {
-		w.violate(4, "%s is complete, and never served", image)
+		w.violatef(4, "%s is complete, and never served", image)
 	}
 	isDown := !w.failsSince.IsZero() && w.now.Sub(w.failsSince) >= actionTime
 	isWatched := w.st.Generation("web", w.rollout("web").Generation).Trigger != inventory.TriggerRevert
 	if isDown && isWatched && w.workedAtBegin && !EndedInOutage(w.rollout("web")) {
-		w.violate(8, "%s completes with %+v, and the site has been down for %s", image, w.rollout("web").Guard, w.now.Sub(w.failsSince))
+		w.violatef(8, "%s completes with %+v, and the site has been down for %s", image, w.rollout("web").Guard, w.now.Sub(w.failsSince))
 	}
 }
 
@@ -233,7 +233,7 @@ func (w *world) checkTransition(name string, to State) {
 func (w *world) settle() {
 	for start := w.now; !w.isAtRest() && w.violation == nil; w.pass(tick) {
 		if w.now.Sub(start) > maxSuspicion+2*deadline {
-			w.violate(7, "web is still %s, and jobs %s", w.state("web"), w.state("jobs"))
+			w.violatef(7, "web is still %s, and jobs %s", w.state("web"), w.state("jobs"))
 		}
 	}
 }
@@ -250,7 +250,7 @@ func (w *world) repair() {
 	w.settle()
 	for _, name := range []string{"web", "jobs"} {
 		if state := w.state(name); state != Complete {
-			w.violate(7, "%s ends as %s", name, state)
+			w.violatef(7, "%s ends as %s", name, state)
 		}
 	}
 }

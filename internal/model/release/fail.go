@@ -2,10 +2,10 @@ package release
 
 import (
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/doproxy/doproxy/inventory"
-	"maps"
 )
 
 // reject ends a rollout whose release is bad. The old droplets stay in either case.

@@ -22,7 +22,8 @@ func Follow(st *inventory.State, p *inventory.Pool, now time.Time) Writes {
 		return followSource(st, p, source, now)
 	}
 	if target, failed := GroupFailure(st, p); failed != nil {
-		decision := Decision{Reason: Reason(failed.FailureReason), Message: "in pool " + failed.Pool + ", " + failed.Failure, Log: failed.FailureLog}
+		message := "in pool " + failed.Pool + ", " + failed.Failure
+		decision := Decision{Reason: Reason(failed.FailureReason), Message: message, Log: failed.FailureLog}
 		return revert(st, p, target, decision, now)
 	}
 	if mustHoldAgain(st, p) {

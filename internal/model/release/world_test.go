@@ -121,7 +121,7 @@ func (w *world) rollout(name string) *inventory.Rollout {
 
 func (w *world) state(name string) State { return StateOf(w.st, w.pool(name)) }
 
-func (w *world) violate(rule int, format string, args ...any) {
+func (w *world) violatef(rule int, format string, args ...any) {
 	if w.violation == nil {
 		w.violation = fmt.Errorf("rule %d: %s", rule, fmt.Sprintf(format, args...))
 	}

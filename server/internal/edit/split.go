@@ -48,7 +48,8 @@ const holdFeature = "members/silence"
 func trafficWouldFail(next *inventory.Pool, o *serving.Obstacle) error {
 	return &api.Error{
 		Code: codes.FailedPrecondition, Reason: api.ReasonOperationStopped, Subject: api.PoolName(next.Name), Claim: api.NothingChanged,
-		Message:  fmt.Sprintf("backend.split of pool %s would move its traffic to %s, where it would fail: %s", next.Name, next.SplitWeights(), o),
+		Message: fmt.Sprintf("backend.split of pool %s would move its traffic to %s, where it would fail: %s",
+			next.Name, next.SplitWeights(), o),
 		Metadata: map[string]string{"fix": o.Fix + ", and then apply this change"},
 	}
 }

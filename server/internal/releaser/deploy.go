@@ -43,7 +43,8 @@ func FromApply(v *api.Violations, req *pb.ApplyRequest) Request {
 		v.Check(err == nil, w.Prefix+"name", req.GetPool().GetName(), "must be pools/{pool}")
 		w.Kind = release.SetSecrets
 	default:
-		v.CheckPool(&pb.Pool{Name: req.GetPool().GetName(), Max: 1, Template: &pb.Template{Container: cmp.Or(given, new(pb.Container))}}, w.Prefix)
+		template := &pb.Template{Container: cmp.Or(given, new(pb.Container))}
+		v.CheckPool(&pb.Pool{Name: req.GetPool().GetName(), Max: 1, Template: template}, w.Prefix)
 		w.Kind = release.Deploy
 	}
 
