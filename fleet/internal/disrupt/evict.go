@@ -1,6 +1,8 @@
 package disrupt
 
 import (
+	"slices"
+
 	"github.com/doproxy/doproxy/fleet/internal/capacity"
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
@@ -41,6 +43,9 @@ func remove(p *draft.Proposal, c draft.Candidate) {
 		p.WriteWithPool(c.Droplet)
 	case c.Reason == inventory.ReasonOutdated:
 		p.SetRollout(release.WithProgress(p.Rollout(), p.View.Now))
+		if hasJustRestored(p.Pool) && p.TransactionSize() < draft.MaxWrites { // its drain must not be stored without that return
+			p.WriteWithPool(c.Droplet)
+		}
 	}
 	evict(p, c.Droplet, c.Reason, c.Text)
 	cause := p.Record().Cause
@@ -49,6 +54,14 @@ func remove(p *draft.Proposal, c draft.Candidate) {
 	}
 	p.Edit(c.Droplet).Cause = cause
 	capacity.PreserveCreateCount(p, c.Droplet)
+}
+
+// hasJustRestored reports whether this plan returns a draining droplet to service for the rollout.
+func hasJustRestored(p *draft.Pool) bool {
+	return slices.ContainsFunc(p.Droplets(), func(m *draft.Droplet) bool {
+		isRestored := m.RestoredBy == p.Rollout().Generation && m.Phase == inventory.Serving
+		return isRestored && m.Stored() != nil && m.Stored().RestoredBy != m.RestoredBy
+	})
 }
 
 // evict starts a droplet's removal. It skips the drain only if the droplet cannot have clients.

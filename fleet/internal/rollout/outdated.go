@@ -50,10 +50,11 @@ func SpareOld(p *draft.Pool, candidates []draft.Candidate) (rest []draft.Candida
 
 	for _, c := range candidates {
 		isForRollout := c.Reason == inventory.ReasonOutdated || c.Reason == inventory.ReasonSurplus
+		freesRoom := c.Reason == inventory.ReasonSurplus || p.Permit().StopsSurge // the pool's source may need it
 		switch {
 		case !isWorkingOld(p, c.Droplet):
 			rest = append(rest, c)
-		case !isForRollout, c.Reason == inventory.ReasonSurplus && excess > 0:
+		case !isForRollout, freesRoom && excess > 0:
 			rest = append(rest, c)
 			excess--
 		}
