@@ -55,6 +55,10 @@ func Begin(st *inventory.State, in Intent, now time.Time) Writes {
 	begun, ended := start.Generations[0], start.Generations[1]
 	begun.Restored = origin.restored
 	endGeneration(st, current, ended)
+	if current.IsAwaiting() && start.Rollout.Stable == ended.Number { // as after a rebuild: no droplet may fall back to it
+		start.Rollout.Stable = 0
+		ended.Completed = time.Time{}
+	}
 	start.Rollout.SkipsGuard = in.SkipsGuard
 	start.Rollout.Baseline = inheritBaseline(st, current, now)
 	if needsWatch(st, in, start.Rollout) {
