@@ -21,7 +21,8 @@ func (demand Demand) proposeHopeless(p *draft.Pool, usage *Usage) []draft.Candid
 		return nil
 	}
 
-	available, working := p.CountLatest(p.IsAvailable), countWorking(p)
+	available := p.CountLatest(p.IsAvailable)
+	working := countWorking(p)
 	needsRoom := working < demand.target.Desired(p) && demand.isFull(p, usage)
 	switch {
 	case len(outdated) > 0 && available >= demand.target.Desired(p): // they would be replaced on their return

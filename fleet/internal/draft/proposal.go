@@ -86,7 +86,8 @@ func (p *Proposal) Accept(step release.Step) {
 
 func (p *Proposal) acceptRollout(w release.Writes) {
 	writes := &p.rolloutWrites
-	if writes.isRolledBack = p.rollout != nil && w.Rollout.Generation != p.rollout.Generation; writes.isRolledBack {
+	writes.isRolledBack = p.rollout != nil && w.Rollout.Generation != p.rollout.Generation
+	if writes.isRolledBack {
 		p.variants = map[int64][]Variant{}
 		p.DropFallback()
 	}

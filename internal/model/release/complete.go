@@ -24,7 +24,8 @@ func (m *machine) completeIfDone(decision Decision) {
 	r.Since = m.Now
 	r.Crashes = nil
 	r.IsStableRejected = false
-	if r.IsUntried = m.Pool.Desired == 0 && m.Fallback != nil; r.IsUntried {
+	r.IsUntried = m.Pool.Desired == 0 && m.Fallback != nil
+	if r.IsUntried {
 		return
 	}
 
