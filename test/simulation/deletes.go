@@ -46,11 +46,14 @@ func (w *world) checkDelete(c *agenttest.Cluster, n *agenttest.Node, id int) {
 	}
 }
 
-// shortestDrain is how long doproxy waits at least before it deletes a droplet that may get requests. A leader follows a clock that was set
-// by a tenth of the time that passes. w.mu is held.
-func (w *world) shortestDrain() time.Duration {
+// shortestDrain is how long doproxy waits at least before it deletes a droplet that may get requests. w.mu is held.
+func (w *world) shortestDrain() time.Duration { return w.shortest(drainDeadline) }
+
+// shortest returns how long a leader's wait takes at least. A leader follows a clock that was set by a tenth of the time that passes.
+// w.mu is held.
+func (w *world) shortest(wait time.Duration) time.Duration {
 	if len(w.clocks) > 0 {
-		return drainDeadline * 9 / 10
+		return wait * 9 / 10
 	}
-	return drainDeadline
+	return wait
 }

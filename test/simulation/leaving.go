@@ -40,6 +40,7 @@ func (w *world) checkLeaving(state *inventory.State, p *poolModel) {
 			case !serves || d.Served.IsZero() || now.Sub(since) < steady || !w.isReachedByMost(d.Name):
 			case d.ReasonType == inventory.ReasonRemoved:
 				named = append(named, d)
+			case d.ReasonType == inventory.ReasonSurplus && w.isOfFlawedRelease(d): // it is worth no more than one that is down
 			default:
 				fresh = append(fresh, d)
 			}

@@ -97,6 +97,9 @@ func (g *group) check(state *inventory.State) {
 	if g.served[image] || source.Desired == 0 || stable == nil || release.IsRollback(state, r) {
 		return
 	}
+	if countOldServing(state, r) >= linked.Desired { // those that leave were scaled in
+		return
+	}
 	for _, d := range state.PoolDroplets(linkedPool) {
 		isReplaced := d.Phase == inventory.Draining && d.ReasonType == inventory.ReasonOutdated && d.Since.After(r.Started)
 		if isReplaced && d.Generation == stable.Number && w.served[d.Name] && w.isReachedByMost(d.Name) {
@@ -105,7 +108,17 @@ func (g *group) check(state *inventory.State) {
 	}
 }
 
-// repair deploys an image that works. The flaws end, because an adopted droplet that never starts is only deleted on request.
+// countOldServing counts the serving droplets that are older than a rollout.
+func countOldServing(state *inventory.State, r *inventory.Rollout) (n int) {
+	for _, d := range state.PoolDroplets(r.Pool) {
+		if d.Phase == inventory.Serving && d.Generation != r.Generation {
+			n++
+		}
+	}
+	return n
+}
+
+// repair deploys an image that works.
 func (g *group) repair() {
 	for _, selector := range g.flawed {
 		g.w.must(g.w.Cloud.SetBehaviour(g.w.Context(), selector, dosim.Behaviour{}))

@@ -1,8 +1,11 @@
 package simulation
 
 import (
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/doproxy/doproxy/inventory"
 )
 
 const (
@@ -42,4 +45,16 @@ func (w *world) locked(f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	f()
+}
+
+// deleteUnhealthyAdoptees does what `status` advises for adopted droplets that have never been healthy, and then restores the pool's size.
+func (w *world) deleteUnhealthyAdoptees(p *poolModel, size int) {
+	state := w.State()
+	for _, d := range state.PoolDroplets(p.name) {
+		isGivenUp := d.Adopted && d.Phase == inventory.Booting && d.ReasonType == inventory.ReasonUnhealthy
+		if isGivenUp && !slices.Contains(state.Pools.Get(p.name).Remove, d.Name) {
+			w.delete(p, d.Name)
+			w.scale(p, size)
+		}
+	}
 }

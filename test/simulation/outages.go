@@ -134,7 +134,7 @@ func (o *outages) checkBlame(state *inventory.State, pool string) {
 // checkFlap: no working droplet leaves for new ones that have just failed their health check, if the leader has seen that.
 func (o *outages) checkFlap(state *inventory.State, pool string) {
 	f, r := o.flaps[pool], state.Rollouts.Get(pool)
-	if len(f.droplets) == 0 || r == nil || r.Generation != f.generation || time.Since(f.began) > flapTime+minHealthyTime {
+	if len(f.droplets) == 0 || r == nil || r.Generation != f.generation || time.Since(f.began) > flapTime+o.w.shortest(minHealthyTime) {
 		return
 	}
 	hasOtherNew := slices.ContainsFunc(state.PoolDroplets(pool), func(d *inventory.Droplet) bool {

@@ -159,6 +159,7 @@ func (w *world) awaitEnd(sizes map[string]int) {
 				if r.Paused != nil && r.Paused.Reason == inventory.PausedInconclusive { // the clients send few requests
 					w.try("rollout", "promote", p.name, "--no-wait")
 				}
+				w.deleteUnhealthyAdoptees(p, sizes[p.name])
 				err = fmt.Errorf("that of %s is %s", p.name, r.Phase)
 				continue
 			}

@@ -54,7 +54,11 @@ func SpareOld(p *draft.Pool, candidates []draft.Candidate) (rest []draft.Candida
 		switch {
 		case !isWorkingOld(p, c.Droplet):
 			rest = append(rest, c)
-		case !isForRollout, freesRoom && excess > 0:
+		case !isForRollout:
+			rest = append(rest, c)
+			excess--
+		case freesRoom && excess > 0:
+			c.Text = "scaled in" // nothing has replaced it
 			rest = append(rest, c)
 			excess--
 		}
