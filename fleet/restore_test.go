@@ -329,3 +329,17 @@ func TestLookupBackoffOutlastsLists(t *testing.T) {
 		})
 	}
 }
+
+// TestRestoredBootingDrains: the nodes' reports are restored too, so they do not show that the droplet has served since.
+func TestRestoredBootingDrains(t *testing.T) {
+	s := newScene(inventory.Booting)
+	s.pool.Desired = 2
+	s.pool.Remove = []string{"web-1"}
+	s.sees(3, inventory.ServerState{Health: inventory.Down})
+	s.State.Restored = 1
+	s.State.ListedAt = s.d.Mod
+
+	if got, want := story(Plan(s.Input)), "web-1 draining"; !strings.Contains(got, want) {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

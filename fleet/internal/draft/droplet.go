@@ -61,11 +61,13 @@ func (m *Droplet) IsStale(pool *inventory.Pool) bool {
 	return m.stored != nil && m.IsStaying() && m.Phase == inventory.Requested && m.stored.Created.Before(pool.RestoredAt)
 }
 
-// MayServeUnseen reports whether an unresponsive node may route to a droplet that is not Serving, because its record may have been
-// restored before this term.
+// MayServeUnseen reports whether a node may route to a droplet that is not Serving, because its record may have been restored before this
+// term. The reports that say otherwise may be as old as the record, and an unresponsive node sends none.
 func (p *Pool) MayServeUnseen(m *Droplet) bool {
-	return m.state == observe.Exists && !p.View.RecordedTime(m.Created).After(p.View.Term) &&
-		len(p.View.UnresponsiveNodes(time.Duration(p.Policy.DrainDeadline))) > 0
+	if m.state != observe.Exists || p.View.RecordedTime(m.Created).After(p.View.Term) {
+		return false
+	}
+	return p.View.State.Restored > 0 || len(p.View.UnresponsiveNodes(time.Duration(p.Policy.DrainDeadline))) > 0
 }
 
 // IsDraining reports whether a droplet exists and is stored as Draining. Every HAProxy then still has it, at weight 0.

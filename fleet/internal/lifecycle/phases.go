@@ -130,7 +130,9 @@ func (pr *poolReconciler) advanceDraining(m *draft.Droplet) {
 	// Sticky clients return without holding a connection.
 	isAwaited := p.Stored().Backend.StickyCookie != "" && !pr.view.Nodes.HasQuorum(m.Droplet, inventory.Down) &&
 		!pr.view.State.IsFaulty(m.Droplet)
-	isDrained := !observe.HasAddress(m.Droplet) && !pr.view.Nodes.IsHeld(m.Droplet) || !isAwaited && pr.view.Nodes.IsDrained(m.Droplet)
+	// A restored record may lack an address that the nodes have.
+	mayHaveAddress := observe.HasAddress(m.Droplet) || pr.view.State.Restored > 0 && p.MayServeUnseen(m)
+	isDrained := !mayHaveAddress && !pr.view.Nodes.IsHeld(m.Droplet) || !isAwaited && pr.view.Nodes.IsDrained(m.Droplet)
 	if p.Stored().Worker {
 		isDrained = (m.Stopped != "" || !observe.HasAddress(m.Droplet)) && !pr.view.Nodes.IsHeld(m.Droplet)
 	} else if isDrained && (observe.HasAddress(m.Droplet) || p.MayServeUnseen(m)) {
