@@ -115,8 +115,11 @@ func (d driver) observeDroplets(ctx context.Context, s *inventory.State, o *obse
 
 // isWronglyUnlisted reports whether the list by tag should have had a droplet that was found only by its ID.
 func isWronglyUnlisted(s *inventory.State, d cloud.Droplet) bool {
-	return s.Machines != nil && s.Machines.Changing() == "" && isServing(s, d.Name) && time.Since(d.Created) > listLag &&
-		slices.Contains(d.Tags, provision.Tag(s.Machines.Cluster))
+	if s.Machines == nil || s.Machines.Changing() != "" {
+		return false
+	}
+	isAlive := s.Nodes.Get(d.Name) != nil
+	return isAlive && time.Since(d.Created) > listLag && slices.Contains(d.Tags, provision.Tag(s.Machines.Cluster))
 }
 
 // clientPorts returns the ports on which the live nodes accept clients.

@@ -4,7 +4,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/internal/remote/provision"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // TestIncompleteListChangesNothing: it may also hide an unrecorded load balancer, whose name would be used again.
@@ -21,4 +24,14 @@ func TestIncompleteListChangesNothing(t *testing.T) {
 		w.check(w.admin.ClearFaults(w.t.Context()))
 		w.awaitFull(3, large)
 	})
+}
+
+// TestListThatOmitsLiveNodeIsIncomplete: its HAProxy may be restarting, while all other nodes are down.
+func TestListThatOmitsLiveNodeIsIncomplete(t *testing.T) {
+	s := &inventory.State{Machines: &inventory.Machines{Cluster: "test"}}
+	s.Nodes.Set("lb-1", &inventory.Node{Name: "lb-1", HAProxy: "failed"})
+	droplet := cloud.Droplet{Droplet: inventory.Droplet{Name: "lb-1"}, Tags: []string{provision.Tag("test")}}
+	if !isWronglyUnlisted(s, droplet) {
+		t.Error("got a complete list, want an incomplete one")
+	}
 }
