@@ -303,6 +303,9 @@ type Report struct {
 	unknown unknown
 }
 
+// MaxUnrecorded limits Report.Unrecorded.
+const MaxUnrecorded = 1000
+
 // UnrecordedDroplet is a droplet that may exist and has no record.
 type UnrecordedDroplet struct {
 	Name string `json:"name"`

@@ -135,7 +135,7 @@ var (
 	reportKind = &Kind{
 		Layout:   reportKey,
 		Value:    "the leader's report: active conditions, usage of limits, prices, differences",
-		Writer:   "the leader, fenced",
+		Writer:   "the leader, fenced; `rebuild`",
 		Lifetime: Kept,
 		field:    one(func(s *State) **Report { return &s.Report }),
 	}

@@ -13,9 +13,6 @@ import (
 // Losing a record does not delete a droplet. One that a leader has seen, in a record or a list, counts toward its pool until it is
 // recorded again or a GET denies it. Lists are no proof: they omit new droplets and can be wrong.
 
-// maxUnrecorded limits the unrecorded droplets in the leader's report.
-const maxUnrecorded = 1000
-
 // Inherit takes over the unrecorded droplets from the previous leader's report, which may be nil.
 func (f *Facts) Inherit(last *inventory.Report) {
 	if last == nil {
@@ -46,7 +43,7 @@ func (v surveyor) unrecorded() (sorted []inventory.UnrecordedDroplet) {
 			}
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(all))[:min(len(all), maxUnrecorded)] {
+	for _, name := range slices.Sorted(maps.Keys(all))[:min(len(all), inventory.MaxUnrecorded)] {
 		sorted = append(sorted, all[name])
 	}
 	return sorted

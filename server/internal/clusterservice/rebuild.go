@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/api"
@@ -244,7 +245,23 @@ func (r *rebuilder) restoreKnown(known *inventory.State) []*pb.Pool {
 		}
 	}
 	r.putCredentials(known)
+	r.expectDroplets(known)
 	return out
+}
+
+// expectDroplets leaves the next leader a report with the droplets that the node remembers. It then looks up those that a list omits,
+// instead of replacing them.
+func (r *rebuilder) expectDroplets(known *inventory.State) {
+	report := &inventory.Report{Node: r.s.Store.Node}
+	for _, d := range known.SortedDroplets() {
+		if d.ID != 0 && d.Phase != inventory.Deleting && len(report.Unrecorded) < inventory.MaxUnrecorded {
+			report.Unrecorded = append(report.Unrecorded, inventory.UnrecordedDroplet{Name: d.Name, Pool: d.Pool, ID: d.ID, Size: d.Size})
+		}
+	}
+	slices.SortFunc(report.Unrecorded, func(a, b inventory.UnrecordedDroplet) int { return strings.Compare(a.Name, b.Name) })
+	if op := inventory.Overwrite(r.s.Store.Keys, report, 0); r.stored[op.Key].Mod == 0 && len(report.Unrecorded) > 0 {
+		r.txn.Add(inventory.Guard{Key: op.Key}, op)
+	}
 }
 
 // putCredentials writes back the tokens, client certificates, API CA and ACME account that the node remembers, unless the store has others
