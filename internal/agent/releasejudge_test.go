@@ -1,6 +1,7 @@
 package agent_test
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -430,5 +431,55 @@ func TestRemovingSplitDoesNotTakeSiteDown(t *testing.T) {
 		}
 		c.expect(0, "scale blue=1")
 		c.expect(0, "apply -f "+file(""))
+	})
+}
+
+// twoVariants has one droplet of each, unless one is sold out.
+const twoVariants = `name: shop
+min: %d
+template:
+  container: {image: 'shop:v1', port: 8080}
+  variants:
+    - {name: large, region: fra1, size: s-4vcpu-8gb}
+    - {name: small, region: fra1, size: s-2vcpu-4gb}
+policy: {placement: shares}
+` + checksHealth + "\n"
+
+//test:tier full (slow)
+func TestBadReplacementStopsRebalance(t *testing.T) {
+	runMigrations(t, 3, func(m migrationRig) {
+		c := guardRig{migrationRig: m}
+		c.check(c.Cloud.SetSoldOut(c.Context(), dosim.SoldOut{Size: "s-4vcpu-8gb", Region: "fra1"}))
+		c.Doproxy("apply", "-f", writeFile(t, fmt.Sprintf(twoVariants, 2)))
+		c.old = c.serving()
+		c.check(c.Cloud.SetSoldOut(c.Context()))
+		created := c.pool().NextOrdinal
+
+		defer c.load(fiveHertz)()
+		c.check(c.Cloud.NextCreates(c.Context(), 5, failsAll))
+		c.Doproxy("rebalance", "shop", "--no-wait")
+		time.Sleep(10 * time.Minute)
+
+		c.wantServing(c.old...)
+		c.expect(0, "status", "replacements are stopped", "requests failed on the new droplets")
+		if got, want := c.pool().NextOrdinal, created+1; got != want {
+			t.Errorf("the next ordinal is %d, want %d after one replacement", got, want)
+		}
+	})
+}
+
+//test:tier full (slow)
+func TestRebalanceOfPoolAtZeroEnds(t *testing.T) {
+	runMigrations(t, 3, func(m migrationRig) {
+		c := guardRig{migrationRig: m}
+		c.Doproxy("apply", "-f", writeFile(t, fmt.Sprintf(twoVariants, 0)))
+		defer c.load(fiveHertz)()
+		time.Sleep(time.Minute)
+
+		c.Doproxy("rebalance", "shop", "--no-wait")
+		time.Sleep(time.Minute)
+		if got := c.pool().Rebalance; got != nil {
+			t.Errorf("the rebalance is %+v, want it complete:\n%s", got, c.Doproxy("status"))
+		}
 	})
 }

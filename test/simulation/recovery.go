@@ -168,7 +168,7 @@ func (w *world) awaitEnd(sizes map[string]int) {
 				err = fmt.Errorf("%s has adopted a flawed release", p.name)
 			}
 			for _, d := range state.PoolDroplets(p.name) { // adopted ones stay as they are
-				if d.Image != state.Pools.Get(p.name).Template.Image && !d.Adopted {
+				if d.Image != state.Pools.Get(p.name).Template.Image && !d.Adopted && !d.IsKept() {
 					err = fmt.Errorf("%s has image %s", d.Name, d.Image)
 				}
 			}

@@ -114,7 +114,10 @@ func (s *splits) verify() {
 	defer w.StartClients(splitTarget).Stop()
 	w.await("the split has requested weights on all nodes", func() error {
 		p := w.State().Pools.Get(pool)
-		if p.Shift.IsActive() || !slices.Contains(s.requested, p.SplitWeights()[splitTarget]) {
+		// A failed shift does not return traffic to a pool that was scaled to zero meanwhile.
+		cannotReturn := p.Shift != nil && p.Shift.RollbackReason != "" && (p.Desired == 0 || w.State().Pools.Get(splitTarget).Desired == 0)
+		isRequested := slices.Contains(s.requested, p.SplitWeights()[splitTarget])
+		if p.Shift.IsActive() || (!isRequested && !cannotReturn) {
 			return fmt.Errorf("it has %s, the requests were %v, and the shift is %+v", p.SplitWeights(), s.requested, p.Shift)
 		}
 		for _, n := range w.CurrentNodes() {

@@ -27,10 +27,11 @@ func replacesRoutinely(p *inventory.Pool) bool { return p.Policy.MaxAge != 0 || 
 func AreReplacementsStopped(r *inventory.Rollout) bool { return r != nil && r.ReplacementStop != nil }
 
 // MayStartReplacement reports whether a pool works well enough to start a replacement for max_age or rebalancing. While its requests
-// fail, there would be nothing to compare the new droplet with.
+// fail, there would be nothing to compare the new droplet with. A pool at zero fails every request, and has nothing to lose.
 func MayStartReplacement(st *inventory.State, p *inventory.Pool) bool {
 	r := st.Rollouts.Get(p.Name)
-	return !AreReplacementsStopped(r) && !IsInOutage(r) && !verdict.ReportOf(st, p.Name).IsBad(verdict.Health)
+	failsRequests := p.Desired > 0 && verdict.ReportOf(st, p.Name).IsBad(verdict.Health)
+	return !AreReplacementsStopped(r) && !IsInOutage(r) && !failsRequests
 }
 
 // advanceTrial accepts the replacements that have proved themselves, or stops further ones.
