@@ -47,6 +47,8 @@ type Behaviour struct {
 	HideAddresses string `json:"hide_addresses"`
 	// HideFor is how long after it became active they are kept out; 0 is for good.
 	HideFor Duration `json:"hide_for"`
+	// VendorDelay is how long the vendor's script, which installs the console agent, takes on a machine. cloud-init's runcmd waits for it.
+	VendorDelay Duration `json:"vendor_delay,omitempty"`
 	// Container applies to droplets of a pool with template.container.
 	Container ContainerBehaviour `json:"container,omitzero"`
 }
@@ -71,6 +73,9 @@ func (b Behaviour) validate() error {
 	}
 	if c := b.Container; c.LogEvery < 0 || c.StopTime < 0 || c.ReleaseTime < 0 {
 		return errors.New("container has a negative log_every, stop_time or release_time: give a duration of 0 or more")
+	}
+	if b.VendorDelay < 0 {
+		return fmt.Errorf("vendor_delay is %s: give a duration of 0 or more", b.VendorDelay)
 	}
 	if b.Slow < 0 {
 		return fmt.Errorf("slow is %s: give a duration of 0 or more", b.Slow)

@@ -19,8 +19,9 @@ import (
 type ContainerBehaviour struct {
 	// PullError makes the image's pull fail with this message.
 	PullError string `json:"pull_error,omitempty"`
-	// ExitCode, unless it is 0, makes the application crash once per second.
-	ExitCode int `json:"exit_code,omitempty"`
+	// ExitCode, unless it is 0, makes the application crash immediately, and then every CrashEvery (by default every second).
+	ExitCode   int      `json:"exit_code,omitempty"`
+	CrashEvery Duration `json:"crash_every,omitempty"`
 	// Log is what the application prints when it starts. With LogEvery, it then prints "line 1", "line 2" and so on at that interval.
 	Log      string   `json:"log,omitempty"`
 	LogEvery Duration `json:"log_every,omitempty"`
@@ -151,7 +152,8 @@ func (s *Sim) advanceContainer(d *droplet, now time.Time) {
 		}
 	}
 	if c.Status.State == unit.Crashed {
-		c.Status.ExitCode, c.Status.Restarts = b.ExitCode, 1+int(now.Sub(c.Started)/time.Second)
+		c.Status.ExitCode = b.ExitCode
+		c.Status.Restarts = 1 + int(now.Sub(c.Started)/cmp.Or(time.Duration(b.CrashEvery), time.Second))
 	}
 	if every := time.Duration(b.LogEvery); every > 0 && c.isRunning() {
 		due := int(now.Sub(c.Started) / every)
@@ -235,6 +237,7 @@ type containerLog struct {
 func (c *container) log(source unit.Source) *containerLog {
 	if c.logs == nil {
 		c.logs = map[unit.Source]*containerLog{unit.BootLog: {}, unit.AppLog: {}}
+		c.logs[unit.CrashLog] = c.logs[unit.AppLog] // a crashing application prints nothing after its first exit
 	}
 	return c.logs[source]
 }

@@ -37,6 +37,8 @@ type Machine struct {
 	Image    string // the slug
 	UserData string
 	Keys     []string // of root, as in authorized_keys
+	// VendorDelay is how long the vendor's script takes.
+	VendorDelay time.Duration
 
 	Private, Public, Anchor netip.Addr // Public and Anchor are the zero Addr if it has no public address
 	ReservedIP              netip.Addr // the zero Addr if it holds none
@@ -129,7 +131,7 @@ func (s *Sim) applyMachines() {
 			w := Machine{
 				ID: d.ID, Name: m.hostname, Region: d.Region, Image: m.image, UserData: d.UserData, Keys: m.keys,
 				Private: d.Private, Public: d.Public, Anchor: d.anchor(), ReservedIP: held[d.ID],
-				Disk: m.disk, Boots: m.boots, Off: m.off, Abrupt: m.abrupt,
+				Disk: m.disk, Boots: m.boots, Off: m.off, Abrupt: m.abrupt, VendorDelay: time.Duration(d.Behaviour.VendorDelay),
 			}
 			s.filter(d, &w)
 			wanted.Machines = append(wanted.Machines, w)

@@ -180,7 +180,7 @@ func (d *droplet) stop(ctx context.Context, abrupt bool) error {
 func spec(w dosim.Machine) Spec {
 	return Spec{
 		Name: w.Name, Suite: images[w.Image], UserData: w.UserData, Keys: w.Keys,
-		ID: fmt.Sprintf("%d-%d", w.ID, w.Disk), Addresses: w.Addresses(), expiresPassword: len(w.Keys) == 0,
+		ID: fmt.Sprintf("%d-%d", w.ID, w.Disk), Addresses: w.Addresses(), expiresPassword: len(w.Keys) == 0, vendorDelay: w.VendorDelay,
 	}
 }
 

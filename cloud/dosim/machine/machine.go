@@ -15,6 +15,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 )
 
 // Spec says what a machine is made from.
@@ -33,7 +34,8 @@ type Spec struct {
 	// ID is cloud-init's name for the machine: another one makes it do the work of a first boot again. "" is one of the hub's.
 	ID string
 
-	expiresPassword bool // root gets an expired password, as on a droplet without an SSH key
+	expiresPassword bool          // root gets an expired password, as on a droplet without an SSH key
+	vendorDelay     time.Duration // how long the vendor's script takes
 }
 
 // Machine is a Debian machine with a disk and a network interface, on or off. Its methods that change it may be called

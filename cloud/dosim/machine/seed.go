@@ -3,6 +3,7 @@ package machine
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 )
@@ -20,16 +21,12 @@ func (m *Machine) seed(s Spec) error {
 	if err := os.MkdirAll(m.Path(seed), 0o700); err != nil {
 		return err
 	}
-	vendorData := "#cloud-config\n{}\n"
-	if s.expiresPassword {
-		vendorData = "#cloud-config\nchpasswd: {expire: true, users: [{name: root, type: RANDOM}]}\n"
-	}
 	for name, text := range map[string]string{
 		"/etc/hostname":      s.Name + "\n",
 		"/etc/hosts":         "127.0.0.1 localhost\n127.0.1.1 " + s.Name + "\n::1 localhost\n",
 		seed + "meta-data":   string(meta),
 		seed + "user-data":   s.UserData,
-		seed + "vendor-data": vendorData,
+		seed + "vendor-data": s.vendorData(),
 	} {
 		mode := os.FileMode(0o644)
 		if filepath.Dir(name) != "/etc" {
@@ -40,6 +37,32 @@ func (m *Machine) seed(s Spec) error {
 		}
 	}
 	return m.writeHubFiles()
+}
+
+// vendorParts is vendor data as DigitalOcean sends it: a configuration, and a script that cloud-init runs before the user's commands.
+const vendorParts = `Content-Type: multipart/mixed; boundary="part"
+MIME-Version: 1.0
+
+--part
+Content-Type: text/cloud-config
+
+#cloud-config
+%s
+
+--part
+Content-Type: text/x-shellscript
+
+#!/bin/sh
+sleep %.0f
+--part--
+`
+
+func (s Spec) vendorData() string {
+	config := "{}"
+	if s.expiresPassword {
+		config = "chpasswd: {expire: true, users: [{name: root, type: RANDOM}]}"
+	}
+	return fmt.Sprintf(vendorParts, config, s.vendorDelay.Seconds())
 }
 
 // AddFile puts a file, such as /etc/resolv.conf or a CA's certificate, on the disk of every machine that is created later.
