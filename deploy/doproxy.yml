@@ -328,6 +328,7 @@ pools:
     #  balance: roundrobin
     #  health_path: /
     #  health_host: localhost
+    #  health_as_client: false
     #  health_port: 80
     #  health_status: 200-399
     #  check_interval: 2s
@@ -366,6 +367,7 @@ pools:
     #      header: "X-Preview: green"
     #      cookie: preview=green
     #  target_only: false
+    #  generation_affinity: false
     #  generation_cookie: ""
     #  sticky_cookie: SRV
     #  sticky_cookie_options:
@@ -420,6 +422,7 @@ pools:
     #policy:
     #  boot_deadline: 10m
     #  drain_deadline: 5m
+    #  stream_drain_deadline: 30s
     #  scale_in_order: newest
     #  # How the next droplet's variant is chosen: priority (default), cheapest, shares or spread.
     #  placement: shares
@@ -508,6 +511,10 @@ pools:
   ##      release_command: [bin/migrate]
   ##      release_timeout: 10m
   ##      secrets_file: shop.env
+  ##      host_scripts:
+  ##        setup: apt-get install -y rsyslog
+  ##        shutdown: systemctl restart rsyslog
+  ##        secrets: []
   ##      jobs:
   ##        - name: cleanup
   ##          cron: "0 3 * * *"

@@ -116,6 +116,9 @@ var pairOptions = []pairOption{
 	{"backend.generation_cookie", func(p *scenePool) { p.GenerationCookie = "GEN_" + p.pool.Name }, func(p *scenePool) {
 		p.checkCookie(p.GenerationCookie, true)
 	}},
+	{"backend.generation_affinity", func(p *scenePool) { p.GenerationAffinity = new(true) }, func(p *scenePool) {
+		p.checkCookie("doproxy_generation_"+p.pool.Name, false) // its droplets have one image
+	}},
 	{"backend.sticky_cookie", func(p *scenePool) { p.StickyCookie = "SRV" }, func(p *scenePool) {
 		first := p.browse().seen.Get("Droplet")
 		for range 4 {
@@ -201,6 +204,9 @@ var pairOptions = []pairOption{
 	}},
 	{"backend.health_host", func(p *scenePool) { p.HealthHost = "health.test:8080" }, func(p *scenePool) {
 		p.equal("the check's host", p.lastCheck().Host, p.HealthHost)
+	}},
+	{"backend.health_as_client", func(p *scenePool) { p.HealthAsClient, p.HTTPSOnly = new(true), true }, func(p *scenePool) {
+		p.equal("the check's scheme", p.lastCheck().Header.Get("X-Forwarded-Proto"), "https")
 	}},
 	{"backend.health_status", func(p *scenePool) { p.HealthStatus = "418" }, func(p *scenePool) { p.lastCheck() }},
 	{"backend.health_port", func(p *scenePool) { p.HealthPort, p.HealthPath = pairPort(p.t), "/ready" }, func(p *scenePool) {

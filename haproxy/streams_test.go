@@ -1,84 +1,116 @@
 package haproxy_test
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/protobuf/types/known/emptypb"
-
-	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/haproxy"
 )
 
-const (
-	streamTimeout = time.Second // stands for the default of 30 s
-	streamPause   = 5 * streamTimeout / 2
-)
-
-// backend.timeout limits silence during a response too, so raising it keeps idle server-sent events open.
-func TestIdleEventStream(t *testing.T) {
-	t.Parallel()
-	a := newHandlerApp(t, "", false, false, func(w http.ResponseWriter, req *http.Request) {
-		pause, _ := time.ParseDuration(req.URL.RawQuery)
-		io.WriteString(w, "data: first\n\n")
-		w.(http.Flusher).Flush()
-		select {
-		case <-time.After(pause):
-			io.WriteString(w, "data: second\n\n")
-		case <-req.Context().Done():
+// newStreamRig serves a pool whose streams are closed within a time of a drain. Its responses never end, and have the type in the query.
+func newStreamRig(t *testing.T, within time.Duration) *rig {
+	r, ended := newRig(t), make(chan struct{})
+	a := newHandlerApp(t, "www-1", false, false, func(w http.ResponseWriter, req *http.Request) {
+		switch req.URL.Path {
+		case "/echo":
+			echo(w)
+		case "/endless":
+			w.Header().Set("Content-Type", req.URL.RawQuery)
+			w.(http.Flusher).Flush()
+			<-ended
 		}
 	})
-	r := newRig(t)
-	r.cfg.Timeouts.Server, r.cfg.Timeouts.Client = streamTimeout, streamTimeout
-	r.serve(a, inventory.Backend{})
-	r.eventually("a stream that is cut", func() error {
-		if _, err := r.get("/?1h"); !errors.Is(err, io.ErrUnexpectedEOF) {
-			return fmt.Errorf("got %v", err)
+	t.Cleanup(func() { close(ended) })
+	r.cfg.Backends[0].StreamDrain = within
+	r.cfg.Backends[0].Servers = []haproxy.Server{a.server(100)}
+	r.start()
+	r.apply()
+	return r
+}
+
+// open begins a response that never ends. The channel is closed when its connection is.
+func (r *rig) open(method, contentType string) <-chan struct{} {
+	request := must(http.NewRequestWithContext(r.t.Context(), method, "http://"+r.front+"/endless?"+contentType, strings.NewReader("")))
+	response := must(newClient(true).Transport.RoundTrip(request)) //nolint:bodyclose // the goroutine does
+	return whenClosed(response.Body)
+}
+
+func whenClosed(body io.ReadCloser) <-chan struct{} {
+	closed := make(chan struct{})
+	go func() {
+		defer close(closed)
+		defer body.Close()
+		_, _ = io.Copy(io.Discard, body)
+	}()
+	return closed
+}
+
+func countClosed(all ...<-chan struct{}) (n int) {
+	for _, closed := range all {
+		select {
+		case <-closed:
+			n++
+		default:
+		}
+	}
+	return n
+}
+
+func (r *rig) drainFirstServer() {
+	b := &r.cfg.Backends[0]
+	b.Servers[0].Weight = 0
+	b.Servers[0].IsDraining = true
+	b.Servers = append(b.Servers, newApp(r.t, "www-2").server(100))
+	r.apply()
+}
+
+func (r *rig) awaitClosed(want int, all ...<-chan struct{}) {
+	r.t.Helper()
+	r.eventually("streams are closed", func() error {
+		if got := countClosed(all...); got < want {
+			return fmt.Errorf("got %d, want %d", got, want)
 		}
 		return nil
 	})
-	r.cfg.Backends[0].TimeoutServer = time.Hour
-	r.apply()
-	r.eventually("a stream that survives", func() error {
-		_, err := r.get("/?" + streamPause.String())
-		return err
-	})
 }
 
-// A server stream needs backend.timeout. A stream whose client side stays open also needs haproxy.timeouts.client from HAProxy 3.0 on.
-func TestIdleGRPCStream(t *testing.T) {
+func TestDrainClosesOnlyStreams(t *testing.T) {
 	t.Parallel()
-	for name, clientTimeout := range map[string]time.Duration{"server": streamTimeout, "bidirectional": time.Hour} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			a, _ := newGRPCApp(t, "", grpc.UnknownServiceHandler(func(_ any, s grpc.ServerStream) error {
-				_ = s.SendMsg(&emptypb.Empty{})
-				time.Sleep(streamPause)
-				return s.SendMsg(&emptypb.Empty{})
-			}))
-			r := newRig(t)
-			r.cfg.Timeouts.Server, r.cfg.Timeouts.Client = streamTimeout, clientTimeout
-			r.serve(a, inventory.Backend{Protocol: "h2", HealthProtocol: "grpc", Timeout: inventory.Duration(time.Hour)})
-			conn, err := grpc.NewClient(r.front, grpc.WithTransportCredentials(insecure.NewCredentials()))
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer conn.Close()
-			r.eventually("a stream that survives", func() error {
-				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-				defer cancel()
-				s, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: name == "bidirectional"}, "/test.Feed/Follow")
-				if err != nil {
-					return err
-				}
-				return errors.Join(s.SendMsg(&emptypb.Empty{}), s.RecvMsg(&emptypb.Empty{}), s.RecvMsg(&emptypb.Empty{}))
-			})
-		})
+	r := newStreamRig(t, time.Second)
+	var streams, others []<-chan struct{}
+	for _, reloads := range []bool{true, false} { // the first ones stay in an old worker
+		socket, _ := r.tunnel()
+		streams = append(streams, whenClosed(socket), r.open(http.MethodGet, "text/event-stream"))
+		others = append(others, r.open(http.MethodPost, "text/event-stream"), r.open(http.MethodGet, "application/zip"))
+		if reloads {
+			r.reload()
+		}
+	}
+
+	r.drainFirstServer()
+	r.awaitClosed(len(streams), streams...)
+	r.sampled("only the other requests remain", func(h haproxy.ServerHealth, _ haproxy.Sample) bool { return h.Sessions == len(others) })
+	if got := countClosed(others...); got != 0 {
+		t.Errorf("got %d other requests closed, want 0", got)
+	}
+}
+
+func TestDrainSpreadsTheClosingOfStreams(t *testing.T) {
+	t.Parallel()
+	r := newStreamRig(t, time.Hour)
+	streams := make([]<-chan struct{}, 200)
+	for i := range streams {
+		socket, _ := r.tunnel()
+		streams[i] = whenClosed(socket)
+	}
+
+	r.drainFirstServer()
+	r.awaitClosed(1, streams...)
+	if got := countClosed(streams...); got > len(streams)/4 {
+		t.Errorf("got %d of %d streams closed together, want a few", got, len(streams))
 	}
 }

@@ -53,11 +53,16 @@ type Backend struct {
 	HealthProtocol  string `json:"health_protocol,omitempty" oneof:"http/1.1 h2 grpc" none:"protocol" traits:"endpoint deployer public tcp backend"`
 	HealthPlaintext bool   `json:"health_plaintext,omitempty" traits:"endpoint deployer public tcp backend"`
 
+	// HealthAsClient gives health checks the site's name and scheme.
+	HealthAsClient *bool `json:"health_as_client,omitempty" none:"false" traits:"staged deployer public http backend"`
+
 	// StickyCookie is the name of a cookie by which clients come back to their droplet.
 	StickyCookie string `json:"sticky_cookie,omitempty" none:"none" check:"cookie" like:"SRV" traits:"staged deployer public http frontend"`
 
 	// GenerationCookie is the name of a cookie that keeps a client on one generation during a rollout.
 	GenerationCookie string `json:"generation_cookie,omitempty" none:"none" check:"cookie" like:"GEN" traits:"staged deployer public http frontend"`
+	// GenerationAffinity does the same with a cookie that is set only during a deploy. See HasAffinity.
+	GenerationAffinity *bool `json:"generation_affinity,omitempty" none:"false" traits:"staged deployer public http backend"`
 	// Split sends shares of the pool's requests to other pools. A pool that is TargetOnly has no routes of its own.
 	Split      []SplitTarget `json:"split,omitempty" none:"none" most:"8" traits:"immediate admin public http frontend"`
 	TargetOnly bool          `json:"target_only,omitempty" traits:"immediate admin public http frontend"`

@@ -51,6 +51,8 @@ type Container struct {
 	Secrets map[string]string `json:"secrets,omitempty" none:"" check:"env" most:"200" file:"secrets_file"`
 	// Jobs are part of the release, because a droplet runs only the commands that it was created with.
 	Jobs []Job `json:"jobs,omitempty" none:"" most:"20"`
+	// HostScripts is nil if the droplets run only the container.
+	HostScripts *HostScripts `json:"host_scripts,omitempty"`
 }
 
 // Registry holds the credentials for one registry. They are not part of Template.Hash, so rotating them replaces no droplet.

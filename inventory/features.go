@@ -54,6 +54,12 @@ func (n *Node) knownFeatures() int {
 // KnowsFeature reports whether the node's version knows a line of features.txt.
 func (n *Node) KnowsFeature(name string) bool { return n.knownFeatures() >= featureNumbers[name] }
 
+// IsKnownToAll reports whether every live node's version knows a line of features.txt.
+func (s *State) IsKnownToAll(feature string) bool {
+	_, known := s.olderNodes()
+	return known >= featureNumbers[feature]
+}
+
 // VersionSkew is what live nodes of older versions ignore, because they do not know it.
 type VersionSkew struct {
 	Features []string // for people: "backend.timeout of pool web"
@@ -123,7 +129,9 @@ func (s *State) Skew() *VersionSkew {
 // FeaturesBeyond names the settings in use that a version which knows this many features ignores.
 func (s *State) FeaturesBeyond(known int) []string {
 	found := s.ignoredBy(known)
-	delete(found, featureNumbers[runtimeFeature]) // users cannot remove it, so it would rule out a downgrade
+	for _, feature := range append([]string{runtimeFeature}, poolDefaultFeatures...) {
+		delete(found, featureNumbers[feature]) // users cannot remove it, so it would rule out a downgrade
+	}
 	return found.texts()
 }
 

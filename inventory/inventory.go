@@ -52,6 +52,9 @@ type Policy struct {
 
 	MaxAge            Duration           `json:"max_age,omitempty" none:"no limit" zero:"no limit" min:"1h" max:"8760h"`
 	MaintenanceWindow *MaintenanceWindow `json:"maintenance_window,omitempty" none:"any time"`
+
+	// StreamDrainDeadline replaces DrainDeadline for WebSockets and event streams. See PoolSpec.StreamDrainTime.
+	StreamDrainDeadline Duration `json:"stream_drain_deadline,omitempty" before:"scale_in_order" none:"drain_deadline" min:"1s" max:"168h" changes:"haproxy"` //nolint:lll // a tag cannot be wrapped
 }
 
 // PoolSpec is what an operator writes about a pool.

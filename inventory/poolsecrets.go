@@ -57,6 +57,12 @@ func (t Template) WithSecrets(replace func(field, text string) string) Template 
 	for name, value := range c.Secrets {
 		c.Secrets[name] = replace("template.container.secrets."+name, value)
 	}
+	if c.HostScripts != nil {
+		c.HostScripts = new(*c.HostScripts)
+		for name, script := range map[string]*string{"setup": &c.HostScripts.Setup, "shutdown": &c.HostScripts.Shutdown} {
+			*script = secret.Replace(*script, func(text string) string { return replace("template.container.host_scripts."+name, text) })
+		}
+	}
 	if c.Registry != nil && c.Registry.Password != "" {
 		c.Registry = new(*c.Registry)
 		c.Registry.Password = replace("template.container.registry.password", c.Registry.Password)

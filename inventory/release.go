@@ -97,7 +97,7 @@ type AwaitedRelease struct {
 	Digest string `json:"digest"`
 }
 
-// IsAwaiting reports whether Awaits applies to the pool's template. No droplet is created from it until that ends.
+// IsAwaiting reports whether Awaits applies to the pool's template. No droplet starts it until that ends.
 func (p *Pool) IsAwaiting() bool {
 	return p.Awaits.Pool != "" && p.Template.Container != nil && p.Template.Container.Digest == p.Awaits.Digest
 }
@@ -121,7 +121,7 @@ type BootState string
 // The states of a boot.
 const (
 	BootProgressing BootState = "progressing" // the boot deadline applies
-	BootHeld        BootState = "held"        // it runs or waits for a release command, so the deadline does not apply
+	BootHeld        BootState = "held"        // it runs a release command, or waits for one or for its source, so the deadline does not apply
 	BootFailed      BootState = "failed"      // it will not become healthy
 	BootAbandoned   BootState = "abandoned"   // its release will not start
 )
@@ -132,7 +132,7 @@ type Boot struct {
 	Message string    `json:"message"`
 	// HasExited means that the application has exited at least once.
 	HasExited bool `json:"exited,omitempty"`
-	// Log has the last lines of the relevant log, once the boot has failed or is close to its deadline.
+	// Log is an excerpt of the relevant log, once the application has exited, or the boot has failed or is close to its deadline.
 	Log []string `json:"log,omitempty"`
 }
 

@@ -87,7 +87,8 @@ func withStoredContainer(spec inventory.PoolSpec, have *inventory.Pool) inventor
 	c := *spec.Template.Container
 	spec.Template.Container, c.Registry, c.Secrets = &c, nil, stored.Secrets
 	offline := func(*inventory.Container) (registry.Image, error) { return registry.Image{Digest: stored.Digest}, nil }
-	if whole, err := (registry.Change{Mode: registry.Apply, Stored: have, Lookup: offline}).Complete(spec); err == nil {
+	change := registry.Change{Mode: registry.Apply, Stored: have, Lookup: offline, SiteNames: []string{have.Backend.HealthHost}}
+	if whole, err := change.Complete(spec); err == nil {
 		return whole
 	}
 	return spec

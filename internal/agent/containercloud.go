@@ -44,5 +44,5 @@ func (c containerCloud) userData(ctx context.Context, r cloud.CreateRequest) (st
 	if err != nil {
 		return "", err
 	}
-	return container.UserData(st.Meta, p, stored, plain), nil
+	return container.UserData(st, p, stored, plain), nil
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/container/unit"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/schema"
 )
@@ -18,9 +19,11 @@ const (
 
 // UserData returns the cloud-init configuration for a droplet of a pool. stored is the container of the droplet's template, and plain its
 // copy with decrypted secrets. The result contains them, so it must not be stored or logged.
-func UserData(meta *inventory.Meta, p *inventory.Pool, stored, plain *inventory.Container) string {
+func UserData(st *inventory.State, p *inventory.Pool, stored, plain *inventory.Container) string {
 	c := configOf(plain)
-	c.Token, c.ReleaseID, c.Wait = Token(meta, p.Name), stored.ReleaseID(), !p.IsReleased(stored)
+	c.Token = Token(st.Meta, p.Name)
+	c.ReleaseID = stored.ReleaseID()
+	c.Wait = release.MustWait(st, p, stored)
 	c.Runtime = stored.RuntimeVersion // it counts toward the reserve
 	return c.UserData()
 }
@@ -32,7 +35,8 @@ func SizeViolation(plain *inventory.Container) *inventory.Violation {
 		return nil
 	}
 	return &inventory.Violation{Field: "template.container", Value: fmt.Sprintf("%d bytes", size), Fix: fmt.Sprintf(
-		"exceeds DigitalOcean's limit of 64 KiB for user data: remove about %d bytes from env, secrets or the commands", size-maxUserData)}
+		"exceeds DigitalOcean's limit of 64 KiB for user data: remove about %d bytes from env, secrets, commands or scripts",
+		size-maxUserData)}
 }
 
 func configOf(plain *inventory.Container) *unit.Config {
@@ -44,6 +48,9 @@ func configOf(plain *inventory.Container) *unit.Config {
 	c.Jobs = map[string]unit.Job{}
 	for _, j := range plain.Jobs {
 		c.Jobs[j.Name] = unit.Job{Command: j.Command, Seconds: int(time.Duration(schema.WithDefaults(j).Timeout).Seconds())}
+	}
+	if s := plain.HostScripts; s != nil {
+		c.Scripts = &unit.Scripts{Setup: s.Setup, Shutdown: s.Shutdown, Secrets: s.Secrets}
 	}
 	if r := plain.Credentials(); r != nil {
 		c.Username, c.Password = r.Username, r.Password

@@ -15,7 +15,10 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-var meta = &inventory.Meta{HashKey: "key"}
+var (
+	meta  = &inventory.Meta{HashKey: "key"}
+	state = &inventory.State{Meta: meta}
+)
 
 func TestUserData(t *testing.T) {
 	stored := inventory.Container{
@@ -33,7 +36,7 @@ func TestUserData(t *testing.T) {
 		Entrypoint: stored.Entrypoint, Init: stored.Init, MemoryMiB: 1536, Runtime: 1,
 	}
 	for _, want.Wait = range []bool{true, false} {
-		text := container.UserData(meta, pool, &stored, &plain)
+		text := container.UserData(state, pool, &stored, &plain)
 		if got, _ := unit.ParseUserData(text); !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v\nwant %+v", got, want)
 		}
@@ -54,7 +57,7 @@ func TestSizeLimit(t *testing.T) {
 	ascii85.Encode(text, random)
 	for size := 32 << 10; size < len(text); size += 1 << 10 {
 		c := &inventory.Container{Image: "shop", Secrets: map[string]string{"A": string(text[:size])}}
-		switch x, rendered := container.SizeViolation(c), len(container.UserData(meta, new(inventory.Pool), c, c)); {
+		switch x, rendered := container.SizeViolation(c), len(container.UserData(state, new(inventory.Pool), c, c)); {
 		case x != nil && size == 32<<10:
 			t.Errorf("the documented 32 KiB of secrets do not fit: %v", x)
 		case x == nil && rendered > 64<<10:
@@ -80,8 +83,8 @@ func TestLargestReleasedPool(t *testing.T) {
 	if c.RuntimeVersion = 1; container.SizeViolation(c) != nil {
 		t.Error("the pool cannot get the new defaults")
 	}
-	t.Log(len(container.UserData(meta, new(inventory.Pool), c, c)), "bytes of user data")
-	if size := len(container.UserData(meta, new(inventory.Pool), c, c)); size > 64<<10 {
+	t.Log(len(container.UserData(state, new(inventory.Pool), c, c)), "bytes of user data")
+	if size := len(container.UserData(state, new(inventory.Pool), c, c)); size > 64<<10 {
 		t.Errorf("the user data has %d bytes: shorten the unit", size)
 	}
 	if got := (&inventory.Template{Container: of(8)}).Hash(); got != hash {

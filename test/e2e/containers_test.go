@@ -40,6 +40,11 @@ func TestContainers(t *testing.T) {
 		return strings.Replace(file, "image: nginx", container, 1)
 	}
 	https := fmt.Sprintf("ingress: {https: {names: [%s], directory: %q, directory_ca: %q}}\n", site, s.ca.directory, s.ca.serverPEM)
+	// The vendor's script never ends on these droplets, so nothing below may wait for it.
+	slowVendor := dosim.Behaviour{VendorDelay: dosim.Duration(time.Hour)}
+	if err := s.cloud.Admin.SetBehaviour(t.Context(), dosim.Selector{UserData: "doproxy-container"}, slowVendor); err != nil {
+		t.Fatal(err)
+	}
 	s.write("first.env", "PASSWORD=before-the-first-boot\n")
 	s.must("launch", "--yes", "--nodes", "1", s.write("web.yml", simulatorAddress+https+readme(container+", secrets_file: first.env")))
 	eventually(t, "the image serves HTTPS", func() error { return s.expect("v1|before-the-first-boot|") })

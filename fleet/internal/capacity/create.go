@@ -108,7 +108,7 @@ func (gr *grower) reserveNames(n int) {
 	if n <= 0 {
 		return
 	}
-	generation, isOpen := gr.demand.nextGeneration(p.Pool)
+	generation, isOpen := gr.nextGeneration()
 	if !isOpen {
 		return
 	}
@@ -118,7 +118,7 @@ func (gr *grower) reserveNames(n int) {
 	}
 	pool := p.EditPool()
 	for ; n > 0; n-- {
-		if generation, isOpen = gr.demand.nextGeneration(p.Pool); !isOpen {
+		if generation, isOpen = gr.nextGeneration(); !isOpen {
 			return
 		}
 		name := inventory.DropletName(pool.HostnamePrefix, pool.NextOrdinal)
@@ -138,7 +138,7 @@ func (gr *grower) reserveNames(n int) {
 		}
 		pool.Creates = addCreate(pool.Creates, gr.view.Now, gr.view.Now)
 		gr.usage.addCreates(1, gr.view.Now.Add(observe.CreateWindow))
-		isOfRollout := p.IsCanary(d)
+		isOfRollout := p.IsCanary(d) || p.BootsEarly(d)
 		if c := gr.nextReplaced(p.Fallback() != nil && generation == p.Fallback().Number); c != nil {
 			linkReplacement(p.Pool, d, c)
 			isOfRollout = isOfRollout || c.Reason == inventory.ReasonOutdated
@@ -150,7 +150,7 @@ func (gr *grower) reserveNames(n int) {
 			cause, text := rollout.Cause(p.Pool)
 			d.Cause, message = cause, strings.TrimPrefix(message+", "+text, ", ")
 		}
-		d.HasRamp = d.Replaces != "" || p.IsCanary(d) // other droplets are needed immediately
+		d.HasRamp = d.Replaces != "" || isOfRollout // other droplets are needed immediately
 		p.SetEvent(p.AddQueued(d), event.DropletRequested, message)
 	}
 }

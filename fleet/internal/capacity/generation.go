@@ -45,10 +45,10 @@ func (demand Demand) lacksStable(p *draft.Pool) bool {
 	return proved < demand.target.Desired(p)-missing
 }
 
-// isReleaseStopped reports whether droplets of the latest template could neither start nor run its release command.
+// isReleaseStopped reports whether droplets of the latest template could neither start, nor run or await a release command.
 func isReleaseStopped(p *draft.Pool) bool {
 	state := p.Record().CurrentRelease().State
-	return state.NeedsOperator() || state == inventory.ReleaseUnverified || p.Record().IsAwaiting()
+	return state.NeedsOperator() || state == inventory.ReleaseUnverified || isHeldBack(p)
 }
 
 // isInBackoff reports whether failures delay the creates of one generation.

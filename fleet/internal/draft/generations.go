@@ -116,3 +116,8 @@ func (p *Pool) MinHealthyTime(d *inventory.Droplet) time.Duration {
 func (p *Pool) IsRolling() bool {
 	return p.rollout != nil && p.rollout.Phase == inventory.RolloutProgressing && p.rollout.Paused == nil && !p.record.IsAwaiting()
 }
+
+// BootsEarly reports whether a droplet is a replacement that boots while its pool awaits another.
+func (p *Pool) BootsEarly(d *inventory.Droplet) bool {
+	return p.record.IsAwaiting() && p.fallback != nil && d.Generation == p.rollout.Generation
+}

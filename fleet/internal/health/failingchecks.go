@@ -47,15 +47,22 @@ func ReportFailingChecks(p *draft.Pool) {
 	if p.Notes.WaitUntil(p.View.RecordedTime(first.Since).Add(grace)) {
 		return
 	}
-	fix := healthcheck.Fix(result)
-	if logs := "; see `doproxy logs --app --pool " + p.Name() + "`"; p.Record().Template.Container != nil {
-		fix = "check the port, backend.health_path and that the application listens on 0.0.0.0" + logs
-		if healthcheck.IsErrorResponse(result) { // it listens
-			fix = cmp.Or(healthcheck.Suggest(result), "check backend.health_path") + logs
-		}
-	}
 	backend := p.Record().BackendOf(first).WithDefaults()
 	p.Notes.AddCondition("check failing "+p.Name(), event.CheckFailing, p.Name(), "", fmt.Sprintf(
 		"pool %s: new droplet %s fails its health check: %s", p.Name(), first.Name,
-		healthcheck.Describe(result, cmp.Or(backend.HealthPort, backend.Port)))).Fix = fix
+		healthcheck.Describe(result, cmp.Or(backend.HealthPort, backend.Port)))).Fix = checkFix(p.Record(), result)
+}
+
+// checkFix returns what to look at when a pool's new droplets fail their health check with a result.
+func checkFix(p *inventory.Pool, result string) string {
+	logs := "; see `doproxy logs --app --pool " + p.Name + "`"
+	switch {
+	case p.Template.Container == nil:
+		return healthcheck.Fix(result)
+	case p.Worker:
+		return "check that the container keeps running, and that firewalls let every load balancer reach that port" + logs
+	case healthcheck.IsErrorResponse(result): // it listens
+		return cmp.Or(healthcheck.Suggest(result), "check backend.health_path") + logs
+	}
+	return "check the port, backend.health_path and that the application listens on 0.0.0.0" + logs
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/text"
@@ -45,4 +46,18 @@ func (pr *poolReconciler) reportBlockedDrains() {
 		text.FirstNames(w.droplets), text.Plural(len(w.droplets), "drains", "drain"), w.until.UTC().Format("15:04:05Z")))
 	condition.Fix = text.UnresponsiveFix(w.nodes)
 	condition.Parameters = map[string]string{event.ParameterNodes: strings.Join(w.nodes, ",")}
+}
+
+// assetGrace is how long after a droplet's last page browsers may still request that page's assets.
+const assetGrace = 3 * time.Second
+
+// awaitsAssetRequests reports whether a droplet of a replaced image has only just begun to drain. No other droplet may have its assets.
+func (pr *poolReconciler) awaitsAssetRequests(m *draft.Droplet) bool {
+	pool, st := pr.pool.Stored(), pr.view.State
+	if !pool.Backend.KeepsClientsOnGeneration() || m.Served.IsZero() {
+		return false
+	}
+	own, latest := st.ContainerOf(pool, m.Droplet), pool.Template.Container
+	hasOwnAssets := own != nil && latest != nil && own.Digest != latest.Digest
+	return hasOwnAssets && pr.notes.WaitUntil(pr.view.RecordedTime(m.Since).Add(assetGrace))
 }

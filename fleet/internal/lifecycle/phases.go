@@ -133,6 +133,7 @@ func (pr *poolReconciler) advanceDraining(m *draft.Droplet) {
 	// A restored record may lack an address that the nodes have.
 	mayHaveAddress := observe.HasAddress(m.Droplet) || pr.view.State.Restored > 0 && p.MayServeUnseen(m)
 	isDrained := !mayHaveAddress && !pr.view.Nodes.IsHeld(m.Droplet) || !isAwaited && pr.view.Nodes.IsDrained(m.Droplet)
+	isDrained = isDrained && !pr.awaitsAssetRequests(m)
 	if p.Stored().Worker {
 		isDrained = (m.Stopped != "" || !observe.HasAddress(m.Droplet)) && !pr.view.Nodes.IsHeld(m.Droplet)
 	} else if isDrained && (observe.HasAddress(m.Droplet) || p.MayServeUnseen(m)) {

@@ -8,7 +8,7 @@ import (
 // Target is what a rollout requires of its pool's size and composition. The zero value requires nothing.
 type Target struct {
 	Canaries  int // droplets to analyze
-	Probes    int // extra droplets of the latest template, while no old droplet serves that one could replace
+	Probes    int // extra droplets of the latest template, while they can replace no old droplet
 	MaxLatest int // limit on droplets of the latest template during its trial
 
 	// These are set if the rollout also changes the pool's size.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -18,6 +19,9 @@ func (t Target) planTrial(p *draft.Proposal) Target {
 	inheritQueued(p)
 	size, policy := t.Desired(p.Pool), p.RolloutPolicy
 	switch r := p.Rollout(); {
+	case release.BootsEarly(p.View.State, p.Record()):
+		t.Probes = t.firstRound(p.Pool)
+		t.MaxLatest = t.Probes
 	case r.Paused != nil, p.Record().IsAwaiting():
 		t.MaxLatest = p.CountLatest(isRequested)
 	case r.Phase == inventory.RolloutCanary:
@@ -34,6 +38,15 @@ func (t Target) planTrial(p *draft.Proposal) Target {
 	t.limitTrial(p)
 	t.fillTrial(p)
 	return t
+}
+
+// firstRound returns how many droplets a rollout creates before any old one is removed.
+func (t Target) firstRound(p *draft.Pool) int {
+	size, policy := min(t.Desired(p), p.Record().Desired), p.RolloutPolicy
+	if policy.Canary != nil && p.Rollout().Phase == inventory.RolloutCanary {
+		return policy.Canary.Size(size)
+	}
+	return min(size, policy.MaxSurge.Of(size))
 }
 
 // canarySize returns how many canaries the pool needs. A paused rollout gets no more than it has.

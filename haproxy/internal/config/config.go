@@ -156,6 +156,8 @@ type Backend struct {
 	HealthCheckPath string `option:"backend.health_path"`
 	// HealthCheckHost is the Host header of that request. Empty: localhost.
 	HealthCheckHost string `option:"backend.health_host" derived:"yes"`
+	// ChecksAsClient adds "X-Forwarded-Proto: https" to that request if clients use HTTPS.
+	ChecksAsClient bool `option:"backend.health_as_client" derived:"yes"`
 	// HealthCheckPort is where it is sent. 0: the server's own port.
 	HealthCheckPort uint16 `option:"backend.health_port"`
 	// HealthyStatus are the codes of healthy responses, as "http-check expect status" has them. Empty: 200-399.
@@ -204,6 +206,10 @@ type Backend struct {
 	TCPPort uint16 `option:"backend.tcp_port"`
 	// StickyCookie is the name of a cookie that has the name of a client's server. Empty: none is set.
 	StickyCookie string `option:"backend.sticky_cookie"`
+	// HasAffinity keeps clients on one generation while the servers run several images.
+	HasAffinity bool `option:"backend.generation_affinity" derived:"yes"`
+	// StreamDrain is the time within which a draining server's WebSockets and event streams are closed. 0: they are not.
+	StreamDrain time.Duration
 	// Variables are the operator's, for templates; the built-in one uses none.
 	Variables map[string]string `option:"backend.variables"`
 	// TLS is how HAProxy talks to the servers, for health checks too. Nil: in plain text.
@@ -261,6 +267,10 @@ type Server struct {
 	Hostname string
 	// Generation is the droplet's; see inventory.Droplet.
 	Generation int64
+	// ImageDigest identifies the container's image. It is set only in a backend that HasAffinity.
+	ImageDigest string
+	// IsDraining tells a server that is being removed from one that boots. It is set only in backends that treat them differently.
+	IsDraining bool
 	// IsOnTrial has the server's requests counted apart from those of its generation.
 	IsOnTrial bool
 }
@@ -270,6 +280,9 @@ type Server struct {
 // 32 bits for 4,096 places of each server). What is left up to 2^20 is for servers
 // of the operator's own template.
 const MaxServerID = inventory.MaxServerID
+
+// EventStreamNice is the priority with which the template marks event streams. No other mark shows in "show sess".
+const EventStreamNice = 7
 
 // Balances are the algorithms that take servers at run time.
 var Balances = schema.OneOf[inventory.Backend]("balance")

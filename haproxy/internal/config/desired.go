@@ -63,7 +63,10 @@ func newBackend(p *inventory.Pool, base *Config) Backend {
 		Hosts:           routing.PoolOf(&p.PoolSpec).Hosts,
 		pendingRoutes:   p.PendingRoutes,
 		HealthCheckHost: HealthCheckHost(&p.Backend),
+		ChecksAsClient:  p.Backend.ChecksAsClient(),
 		HealthyStatus:   healthyStatus(p),
+		HasAffinity:     p.Backend.HasAffinity(),
+		StreamDrain:     time.Duration(p.StreamDrainTime()),
 		TimeoutServer:   time.Duration(with.Timeout),
 		LogResponses:    p.Rollout != nil && p.Rollout.Canary != nil,
 		RateLimit:       newRateLimit(p.Backend.RateLimit),
@@ -132,7 +135,11 @@ func serverOf(state *inventory.State, d *inventory.Droplet, base *Config) (Serve
 	s := Server{
 		Name: ServerName(d.ID), Address: address, Port: backend.WithDefaults().Port, Own: ownSettings(p, backend, base.File),
 		ServerID: d.ServerID, ID: d.ID, Hostname: hostnameOf(d), Generation: d.Generation, IsOnTrial: d.IsOnTrial,
-		IsFaulty: (p.Backend.StickyCookie != "" || p.Backend.GenerationCookie != "") && state.IsFaulty(d),
+		IsFaulty: (p.Backend.StickyCookie != "" || p.Backend.KeepsClientsOnGeneration()) && state.IsFaulty(d),
+	}
+	s.IsDraining = d.Phase == inventory.Draining && (p.Backend.KeepsClientsOnGeneration() || p.StreamDrainTime() > 0)
+	if c := state.ContainerOf(p, d); c != nil && p.Backend.HasAffinity() {
+		s.ImageDigest = c.Digest
 	}
 	if d.Upstream != nil {
 		s.Port = cmp.Or(d.Upstream.Port, s.Port)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -38,6 +39,20 @@ func (b *Backend) protocolOptions(isRaw bool) string {
 		options += " check-proto h1"
 	}
 	return options
+}
+
+// checksAsHTTPS reports whether health checks tell the application that the client uses HTTPS, as the requests of clients do.
+func (b *Backend) checksAsHTTPS(hasTLS bool) bool {
+	expectsRedirect := !b.IsHealthy(http.StatusOK) && slices.ContainsFunc([]int{301, 302, 307, 308}, b.IsHealthy)
+	if !b.ChecksAsClient || expectsRedirect {
+		return false
+	}
+	for name, value := range b.RequestHeaders {
+		if strings.EqualFold(name, "X-Forwarded-Proto") {
+			return value == "https"
+		}
+	}
+	return hasTLS || b.HTTPSOnly
 }
 
 // ChecksHTTP2 reports whether health checks use HTTP/2.

@@ -119,6 +119,9 @@ func newView(cfg *Config) *view {
 				bv.ExactHosts = append(bv.ExactHosts, h)
 			}
 		}
+		if b.checksAsHTTPS(v.hasTLS()) {
+			bv.HealthCheckRequest += " hdr X-Forwarded-Proto https"
+		}
 		bv.GRPCCheckRules = b.grpcCheckRules()
 		v.Backends[i] = bv
 		v.LogResponses = v.LogResponses || b.LogResponses
@@ -132,8 +135,7 @@ func newView(cfg *Config) *view {
 	v.MaxRewrite = headerReserve(cfg.Backends)
 	v.BufferSize = max(cfg.MaxHeader, defaultMaxHeader) + v.MaxRewrite
 	v.SettingsMap, v.HTTPSPort = cfg.settingsMap().Path, httpsPort(v.Binds)
-	v.ModernCiphers = (cfg.ModernCiphers || cfg.ExplicitModernCiphers) &&
-		slices.ContainsFunc(v.Binds, func(b Bind) bool { return b.Certificate != "" })
+	v.ModernCiphers = (cfg.ModernCiphers || cfg.ExplicitModernCiphers) && v.hasTLS()
 	if cfg.HTTPS != nil {
 		v.HasPlainHTTP = len(cfg.HTTPS.PlainHTTP) > 0
 		v.HTTPSMap = cfg.httpsMap().Path
@@ -142,6 +144,14 @@ func newView(cfg *Config) *view {
 	v.setRoutes(cfg)
 	return v
 }
+
+// hasTLS reports whether clients can connect with TLS.
+func (v *view) hasTLS() bool {
+	return slices.ContainsFunc(v.Binds, func(b Bind) bool { return b.Certificate != "" })
+}
+
+// EventStreamNice returns the constant of that name, for templates.
+func (*view) EventStreamNice() int { return EventStreamNice }
 
 // BindHosts returns where connections are taken, each in the form that stands before a port.
 func BindHosts(binds []Bind) (hosts []string) {

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -103,42 +102,6 @@ func (b *Backend) addSplitEntries(settings map[string]string) {
 			settings[b.Name+"/split/"+strconv.Itoa(bucket)] = pool
 			settings[b.Name+"/fallback/"+pool] = pool
 			bucket++
-		}
-	}
-}
-
-// addGenerationEntries adds each server's generation and, while several generations serve, the servers and buckets of each.
-func (b *Backend) addGenerationEntries(settings map[string]string) {
-	if b.Options.GenerationCookie == "" {
-		return
-	}
-	peers, capacity := map[int64][]string{}, map[int64]int{}
-	for i := range b.Servers {
-		s := &b.Servers[i]
-		settings[b.Name+"/generation/"+s.Name] = strconv.FormatInt(s.Generation, 10)
-		if s.Weight > 0 && !s.IsFaulty && !s.IsEjected && !s.IsBackup {
-			peers[s.Generation] = append(peers[s.Generation], s.Name)
-			capacity[s.Generation] += int(s.Weight)
-		}
-	}
-	if len(peers) < 2 {
-		return
-	}
-	set := func(value any, key string, args ...any) {
-		settings[b.Name+fmt.Sprintf(key, args...)] = fmt.Sprint(value)
-	}
-	shares := serving.Shares(capacity)
-	for i, share := range shares {
-		set(len(peers[share.Generation]), "/peers/%d", share.Generation)
-		for n, server := range peers[share.Generation] {
-			set(server, "/peer/%d/%d", share.Generation, n)
-		}
-		set(min(share.First, serving.Buckets-1), "/first_bucket/%d", share.Generation)
-		set(max(share.Count, 1), "/buckets/%d", share.Generation)
-		for _, older := range shares[i+1:] {
-			for n := range share.Count {
-				set(share.Generation, "/move/%d/%d", older.Generation, share.First+n)
-			}
 		}
 	}
 }

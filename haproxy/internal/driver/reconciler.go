@@ -47,6 +47,7 @@ type reconciler struct {
 
 	sampling sampling
 	replaced oldWorkers
+	streams  streamDrains
 	capacity capacity
 
 	reloads   []reloadRequest // wait for the next reload

@@ -27,6 +27,7 @@ type round struct {
 	counts         bool                // the figures of pools are to be renewed
 	responses      *stats.ResponseLogs // nil: the logs of response times are not read
 	sessionCleanup sessionCleanup
+	streams        streamShares
 	firstChecks    *firstChecks // nil: none are pending
 }
 
@@ -68,6 +69,7 @@ func (q *round) run(ctx context.Context) roundResult {
 			}
 		}
 	}
+	q.closeStreams(ctx)
 	return a
 }
 

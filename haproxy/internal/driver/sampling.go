@@ -144,6 +144,7 @@ func (w *reconciler) sampleIfDue(ctx context.Context) {
 		timeout: sampleTimeout, worker: w.link.worker, client: s.client, process: w.o.Process, reader: s.reader, now: w.o.Now,
 		queries: questions, isComplete: isComplete, oldWorkerQuery: w.oldWorkerQuery(isComplete), sessionCleanup: w.sessionCleanup(),
 		counts: w.desired != nil && len(w.desired.Counted) > 0 && now.Sub(s.last.Counted) >= w.o.StatsInterval/2, firstChecks: s.firstChecks,
+		streams: w.dueStreams(now),
 	}
 	if isComplete {
 		for _, has := range w.servers.lastKnown {

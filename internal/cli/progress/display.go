@@ -108,6 +108,21 @@ func (d *Display) Show(w View) {
 	}
 }
 
+// ShowLog prints a log above the progress, under a heading.
+func (d *Display) ShowLog(heading string, log []string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.quiet {
+		return
+	}
+	if d.area != nil {
+		d.area.Draw(d.s.ErrStyle, nil)
+		defer d.draw()
+	}
+	d.line(output.Sanitize(heading))
+	_, _ = io.WriteString(d.s.ErrOut, view.Each(log, output.LogLine))
+}
+
 // erase removes a frame that is no longer true.
 func (d *Display) erase() {
 	d.mu.Lock()

@@ -1,6 +1,7 @@
 package progress
 
 import (
+	"cmp"
 	"fmt"
 
 	"google.golang.org/grpc/codes"
@@ -33,8 +34,13 @@ func FollowWith(s *session.Session, watch Source, name string, older Source, fix
 	e := Idempotent
 	e.Notify = d.ShowRetry
 	req := &doproxyv1.WatchOperationRequest{Name: api.OperationName(name)}
+	hasShownLog := map[string]bool{} // by pool
 	seen := func(m *doproxyv1.Operation) (over bool) {
 		last, over = m, m.GetState() == doproxyv1.Operation_STATE_SUCCEEDED
+		if f := earlyFailure(m); f != nil && !hasShownLog[m.GetTarget()] {
+			hasShownLog[m.GetTarget()] = true
+			d.ShowLog(api.ID(m.GetTarget())+": "+f.GetMessage(), f.GetLog())
+		}
 		if m.GetMessage() != "" {
 			d.Show(render.OperationView{Operation: output.Sanitized(m)})
 		} else if over {
@@ -51,6 +57,15 @@ func FollowWith(s *session.Session, watch Source, name string, older Source, fix
 		return last, withLastReason(s, WaitError(s, err, fix...), last)
 	}
 	return last, nil
+}
+
+// earlyFailure returns the crash of a droplet that an operation still waits for, or nil. An operation that ends has it in its error.
+func earlyFailure(m *doproxyv1.Operation) *doproxyv1.StartFailure {
+	f := cmp.Or(m.GetRollout().GetRollout().GetStartFailure(), m.GetProgress().GetPool().GetStartFailure())
+	if m.GetState() != doproxyv1.Operation_STATE_RUNNING || !f.GetRetrying() || len(f.GetLog()) == 0 {
+		return nil
+	}
+	return f
 }
 
 // withLastReason adds what delayed an operation to the error of --timeout, since progress may be hidden. last may be nil.

@@ -44,6 +44,9 @@ func (s *Steps) Done(name, state string) { s.set(name, state, succeeded) }
 // Failed marks a task as failed.
 func (s *Steps) Failed(name, state string) { s.set(name, state, failed) }
 
+// ShowLog prints a log above the steps, under a heading.
+func (s *Steps) ShowLog(heading string, log []string) { s.d.ShowLog(heading, log) }
+
 // Close stops the display and keeps its last frame.
 func (s *Steps) Close() { s.d.Close() }
 

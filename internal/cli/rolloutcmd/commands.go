@@ -95,9 +95,23 @@ func rolloutHistoryCommand(c *session.CLI) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return session.ShowList(s, "generations", res.GetGenerations(), view.GenerationColumns, view.GenerationLine, "")
+		err = session.ShowList(s, "generations", res.GetGenerations(), view.GenerationColumns, view.GenerationLine, "")
+		if s.Format == "table" {
+			s.Print(lastFailureLog(res.GetGenerations()))
+		}
+		return err
 	})
 	return cmd
+}
+
+// lastFailureLog returns the log of the latest generation that has one, or "". JSON has those of all generations.
+func lastFailureLog(history []*doproxyv1.GenerationTemplate) string {
+	for _, m := range history {
+		if g := m.GetGeneration(); len(g.GetFailureLog()) > 0 {
+			return fmt.Sprintf("\nThe log of generation %d:\n", g.GetNumber()) + view.Each(g.GetFailureLog(), output.LogLine)
+		}
+	}
+	return ""
 }
 
 func listGenerations(s *session.Session, pool string, secrets bool) (*doproxyv1.ListGenerationsResponse, error) {

@@ -33,6 +33,9 @@ type Change struct {
 	Mode   Mode
 	Stored *inventory.Pool // nil for a new pool
 	Region string          // the default for a new pool
+	// HasPoolDefaults means that the cluster supports the defaults of a new pool. SiteNames are the HTTPS names that no other pool has.
+	HasPoolDefaults bool
+	SiteNames       []string
 	// Source is the container that a linked pool takes its release from. Nil keeps the stored release.
 	Source *inventory.Container
 	// Lookup gets a container with a decrypted password.
@@ -61,6 +64,10 @@ func (ch Change) Complete(spec inventory.PoolSpec) (inventory.PoolSpec, error) {
 			return spec, invalid("region", nil, "is missing, and the load balancers have no common region: set one, such as nyc3")
 		}
 	}
+	isBackup := ch.Mode == Restore && (c.Digest != "" || c.From != "")
+	if !isBackup {
+		ch.chooseDefaults(&spec)
+	}
 	if c.From != "" {
 		c.PortDetected = c.PortDetected && (old.Port == 0 || c.Port == old.Port)
 		if spec = release.Inherit(spec, cmp.Or(ch.Source, old)); ch.Source == nil {
@@ -68,10 +75,9 @@ func (ch Change) Complete(spec inventory.PoolSpec) (inventory.PoolSpec, error) {
 		}
 		return spec, checkPorts(spec.Template.Container, spec.Backend.HealthPort)
 	}
-	if ch.Mode == Restore && c.Digest != "" {
+	if isBackup {
 		return spec, inheritCredentials(c, old)
 	}
-	ch.chooseHealthHost(&spec)
 	ch.chooseImage(c, old)
 	if !spec.Worker && (c.Port == 0 || c.PortDetected && c.Port == old.Port) {
 		c.Port, c.PortDetected = old.Port, old.PortDetected || old.Port == 0

@@ -23,6 +23,7 @@ write_files:
       RuntimeDirectoryMode=0700
       SyslogIdentifier=doproxy-container
       SyslogLevelPrefix=no
+      LogRateLimitIntervalSec=0
       Restart=always
       RestartSec=1
       KillMode=mixed
@@ -40,6 +41,9 @@ write_files:
   - path: /etc/needrestart/conf.d/doproxy.conf
     content: |
       $nrconf{override_rc}{qr(^doproxy-container)} = 0;
+# runcmd follows the vendor's scripts, which may take minutes.
+bootcmd:
+  - cloud-init-per instance doproxy systemd-run --no-block -p After=cloud-config.service systemctl enable --now doproxy-container
 runcmd:
   - [systemctl, restart, systemd-journald]
   - [systemctl, enable, --now, --no-block, doproxy-container]

@@ -8,8 +8,9 @@ import "time"
 const Port = 7439
 
 // Version is that of the protocol which new droplets speak. A droplet keeps its unit for life, so a version may only add to the protocol,
-// and clients must support all earlier ones. The first units report no version. Version 2 adds KillApp, and version 3 JobPath.
-const Version = 3
+// and clients must support all earlier ones. The first units report no version. Version 2 adds KillApp, version 3 JobPath, and
+// version 4 CrashLog and the host scripts.
+const Version = 4
 
 // The unit's paths. All but HealthPath require the header "Authorization: Bearer TOKEN".
 const (
@@ -51,11 +52,12 @@ type State string
 // The states of the application.
 const (
 	Installing State = "installing" // the container runtime
+	SettingUp  State = "setting-up" // the setup script runs
 	Pulling    State = "pulling"
 	Waiting    State = "waiting" // for RunRelease or StartApp
 	Running    State = "running"
 	Crashed    State = "crashed" // it exited, and restarts after a delay
-	Failed     State = "failed"  // installing or pulling has failed repeatedly; the unit keeps trying
+	Failed     State = "failed"  // the setup script has failed, or installing or pulling repeatedly; the unit keeps trying
 	Stopping   State = "stopping"
 	Stopped    State = "stopped"
 )
@@ -82,8 +84,10 @@ type Status struct {
 	ExitCode int `json:"exit_code"`
 	// OOMKills counts the processes that the kernel killed for lack of memory in the last hour.
 	OOMKills int `json:"oom_kills,omitempty"`
-	// Busy is set while a command runs beside the application. None starts after StopApp.
+	// Busy is set while a command runs beside the application. None starts after StopApp, other than the shutdown script.
 	Busy bool `json:"busy,omitempty"`
+	// IsShuttingDown means that only the shutdown script makes the unit Busy.
+	IsShuttingDown bool `json:"shutting_down,omitempty"`
 	// ReleaseID is that of the Config.
 	ReleaseID string        `json:"release_id,omitempty"`
 	Release   ReleaseStatus `json:"release"`
@@ -91,6 +95,9 @@ type Status struct {
 
 // CanKill reports whether the unit supports KillApp.
 func (s Status) CanKill() bool { return s.Version >= 2 }
+
+// HasCrashLog reports whether the unit has a CrashLog with the application's last exit.
+func (s Status) HasCrashLog() bool { return s.Version >= 4 && s.Restarts > 0 }
 
 // ReleaseStatus describes the release command on one droplet.
 type ReleaseStatus struct {
@@ -104,8 +111,9 @@ type Source string
 
 // The logs.
 const (
-	BootLog Source = "boot" // the output of cloud-init, apt and the pull
-	AppLog  Source = "app"  // the output of the release command, if it ran here, and then of the application
+	BootLog  Source = "boot"  // the output of cloud-init, apt, the host scripts and the pull
+	AppLog   Source = "app"   // the output of the release command, if it ran here, and then of the application
+	CrashLog Source = "crash" // the end of AppLog as it was at the application's last exit, with the start of its last seconds
 )
 
 // MaxLines is the largest number of lines in a LogPage.

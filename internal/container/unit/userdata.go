@@ -39,7 +39,15 @@ type Config struct {
 	// Wait delays the application until StartApp.
 	Wait bool `json:"wait,omitempty"`
 
-	Jobs map[string]Job `json:"jobs,omitempty"` // by name
+	Jobs    map[string]Job `json:"jobs,omitempty"` // by name
+	Scripts *Scripts       `json:"scripts,omitempty"`
+}
+
+// Scripts are those of inventory.HostScripts.
+type Scripts struct {
+	Setup    string   `json:"setup,omitempty"`
+	Shutdown string   `json:"shutdown,omitempty"`
+	Secrets  []string `json:"secrets,omitempty"`
 }
 
 // Packages are what the unit installs. Debian 12, Debian 13 and Ubuntu 24.04 have them all.

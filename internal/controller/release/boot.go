@@ -16,10 +16,13 @@ import (
 const (
 	// crashLoop is how many exits fail a boot. The unit's restart delays add up to 15 s by then.
 	crashLoop = 5
+	// sharedCrashLoop is how many fail it if another droplet exits in the same way. One exit may be a race at the first start.
+	sharedCrashLoop = 2
 	// silenceGrace is how long a unit may be unreachable before that is reported.
 	silenceGrace = 90 * time.Second
-	// startGrace is how long after a container starts its failing health checks are not shown.
-	startGrace = 10 * time.Second
+	// startGrace is how long after a container starts its failing health checks are not shown. A worker passes only when it has run for
+	// five seconds, and then needs four checks.
+	startGrace, workerStartGrace = 10 * time.Second, 30 * time.Second
 	// diagnosisLead is how long before its boot or rollout deadline a droplet's log is stored.
 	diagnosisLead = 20 * time.Second
 )
@@ -55,7 +58,24 @@ func (in input) bootOf(d *inventory.Droplet) *inventory.Boot {
 	case isWaiting && !r.State.IsDone():
 		return &inventory.Boot{State: inventory.BootHeld, Message: "waiting for " + cmp.Or(in.obstacle(), "the release command")}
 	}
+	if isWaiting && r.ID == "" {
+		return cmp.Or(in.heldBoot(d), in.reportedBoot(d, o))
+	}
 	return in.reportedBoot(d, o)
+}
+
+// heldBoot returns the state of a droplet that waits although it has no release command, or nil if it may start. It has booted early.
+func (in input) heldBoot(d *inventory.Droplet) *inventory.Boot {
+	isLatest := !d.Adopted && release.Same(in.containerOf(d), in.pool.Template.Container)
+	switch hold := release.HoldOf(in.state, in.pool); {
+	case !isLatest:
+		return &bootSuperseded
+	case !in.pool.IsAwaiting():
+		return nil
+	case hold.NeedsOperator():
+		return &inventory.Boot{State: inventory.BootAbandoned, Message: "pool " + in.pool.Awaits.Pool + " does not release its image"}
+	}
+	return &inventory.Boot{State: inventory.BootHeld, Message: "ready to start, and waiting for pool " + in.pool.Awaits.Pool}
 }
 
 // silentBoot returns the state of a droplet whose unit does not respond.
@@ -84,6 +104,8 @@ func (in input) reportedBoot(d *inventory.Droplet, o observation) *inventory.Boo
 		boot.Message = sanitize(s.Message)
 	case s.State == unit.Installing:
 		boot.Message = "installing the container runtime"
+	case s.State == unit.SettingUp:
+		boot.Message = "running the setup script"
 	case s.State == unit.Pulling:
 		boot.Message = "pulling the image"
 	case isOOMKilled(s):
@@ -94,16 +116,16 @@ func (in input) reportedBoot(d *inventory.Droplet, o observation) *inventory.Boo
 		boot.Message = fmt.Sprintf("the container exited with code %d%s", s.ExitCode, exitHints[s.ExitCode])
 	case in.isNearDeadline(d) && s.State != unit.Waiting:
 		boot.Message = "the container is " + sanitize(string(s.State))
-	case s.State == unit.Waiting || d.Boot != nil && in.now.Sub(o.notStarted) < startGrace:
+	case s.State == unit.Waiting || d.Boot != nil && in.now.Sub(o.notStarted) < in.startGrace():
 		boot.Message = "starting the container"
 	default:
 		return nil
 	}
-	isFatal := (s.State == unit.Failed || in.keepsExiting(o)) && !d.Adopted && !in.isExcused(d)
+	isFatal := (s.State == unit.Failed || in.keepsExiting(d)) && !d.Adopted && !in.isExcused(d)
 	if isFatal {
 		boot.State = inventory.BootFailed
 	}
-	if isFatal || in.isNearDeadline(d) {
+	if isFatal || boot.HasExited || in.isNearDeadline(d) {
 		boot.Log = o.log
 	}
 	return boot
@@ -113,9 +135,24 @@ func (in input) reportedBoot(d *inventory.Droplet, o observation) *inventory.Boo
 var exitHints = map[int]string{0: " (its command must stay in the foreground)", 137: " (killed, probably for lack of memory)"}
 
 // keepsExiting reports whether a booting container is in a crash loop. In a rollout, the old droplets first get time to show the same.
-func (in input) keepsExiting(o observation) bool {
+func (in input) keepsExiting(d *inventory.Droplet) bool {
+	o := in.seen[d.Name]
+	isLooping := o.status.Restarts >= crashLoop || slices.ContainsFunc(in.droplets(), func(other *inventory.Droplet) bool {
+		return other != d && other.TemplateHash == d.TemplateHash && crashAlike(o.status, in.seen[other.Name].status)
+	})
 	isCompared := release.StateOf(in.state, in.pool).HasEnded() || in.now.Sub(o.firstExit) >= release.ComparisonDelay
-	return o.status.State == unit.Crashed && o.status.Restarts >= crashLoop && isCompared
+	return o.status.State == unit.Crashed && isLooping && isCompared
+}
+
+func crashAlike(a, b unit.Status) bool {
+	return min(a.Restarts, b.Restarts) >= sharedCrashLoop && a.ExitCode == b.ExitCode
+}
+
+func (in input) startGrace() time.Duration {
+	if in.pool.Worker {
+		return workerStartGrace
+	}
+	return startGrace
 }
 
 // isExcused reports whether a droplet's failure to start probably has an outside cause, such as a registry or a database, so that a

@@ -140,8 +140,8 @@ func (c *controller) query(ctx context.Context, target container.Target, r reque
 		out.status, out.err = c.units.Do(ctx, target, r.action)
 	}
 	if source, isFailing := logSource(out.status); out.err == nil && (isFailing || r.needsLog) {
-		page, err := c.units.Tail(ctx, target, source, maxLogLines)
-		out.log, out.err = excerpt(page.Texts()), err
+		page, err := c.units.Tail(ctx, target, source, unit.MaxLines)
+		out.log, out.err = excerpt(page.Lines), err
 	}
 	return out
 }

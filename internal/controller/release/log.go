@@ -22,17 +22,19 @@ const (
 // LogReader returns a function that reads the end of an application's log, ready to be stored. An unreachable droplet has none.
 func LogReader(units container.Client) func(context.Context, *inventory.State, *inventory.Droplet) []string {
 	return func(ctx context.Context, st *inventory.State, d *inventory.Droplet) []string {
-		page, err := units.Tail(ctx, container.TargetOf(st, d), unit.AppLog, maxLogLines)
+		page, err := units.Tail(ctx, container.TargetOf(st, d), unit.AppLog, unit.MaxLines)
 		if err != nil {
 			return nil
 		}
-		return excerpt(page.Texts())
+		return excerpt(page.Lines)
 	}
 }
 
 // logSource returns the log that explains a status, and whether that status is a failure.
 func logSource(s unit.Status) (source unit.Source, isFailing bool) {
 	switch {
+	case hasStarted(s) && s.HasCrashLog():
+		return unit.CrashLog, true
 	case hasStarted(s):
 		return unit.AppLog, s.Restarts > 0
 	case s.Release.State == unit.ReleaseFailed || s.Release.State == unit.ReleaseUnknown:
@@ -41,28 +43,13 @@ func logSource(s unit.Status) (source unit.Source, isFailing bool) {
 	return unit.BootLog, s.State == unit.Failed
 }
 
-// excerpt returns the last lines that fit the bounds. Output that a crash loop repeats is kept once.
-func excerpt(lines []string) []string {
-	lines = lines[max(0, len(lines)-maxLogLines):]
-	for period := 1; 2*period <= len(lines); period++ {
-		if slices.Equal(lines[period:], lines[:len(lines)-period]) {
-			lines = lines[len(lines)-period:]
-		}
-	}
-	for period := len(lines) / 2; period > 0; period-- { // a release command's output may precede the loop
-		for n := len(lines); n >= 2*period && slices.Equal(lines[n-period:], lines[n-2*period:n-period]); n = len(lines) {
-			lines = lines[:n-period]
-		}
-	}
-	return LogTail(lines)
-}
-
 // LogTail returns the last lines that fit into a stored log, made safe to display.
-func LogTail(lines []string) (out []string) {
-	size := 0
+func LogTail(lines []string) []string { return tailOf(lines, maxLogBytes) }
+
+func tailOf(lines []string, size int) (out []string) {
 	for _, line := range slices.Backward(lines) {
 		line = sanitize(line)
-		if size += len(line) + 1; size > maxLogBytes {
+		if size -= len(line) + 1; size < 0 {
 			break
 		}
 		out = append(out, line)

@@ -148,6 +148,7 @@ func (in input) actionFor(d *inventory.Droplet) unit.Action {
 	case !o.isCurrent() || o.status.State != unit.Waiting || isSpent(d) || container.SharesAddress(in.state, d):
 	case r.State == inventory.ReleaseRunning && r.Runner == d.Name && o.isReady(r.ID):
 		return unit.RunRelease
+	case r.ID == "" && in.heldBoot(d) != nil:
 	case r.State.IsDone() && in.isWanted(r.ID):
 		return unit.StartApp
 	}

@@ -108,7 +108,7 @@ func TestExcerpt(t *testing.T) {
 		"error|up|error|up|error":             "up|error",
 		"a\tb\r\n\x1b\u009b\u202e":            "a b  ",
 	} {
-		if got := strings.Join(excerpt(strings.Split(log, "|")), "|"); got != want {
+		if got := strings.Join(excerpt(linesOf(strings.Split(log, "|"))), "|"); got != want {
 			t.Errorf("%q: got %q, want %q", log, got, want)
 		}
 	}
@@ -116,7 +116,7 @@ func TestExcerpt(t *testing.T) {
 	for i := range 100 {
 		long = append(long, fmt.Sprint(i, strings.Repeat("€", 8000)))
 	}
-	got := excerpt(long)
+	got := excerpt(linesOf(long))
 	if text := strings.Join(got, "\n"); len(text) > maxLogBytes || !utf8.ValidString(text) || !strings.HasPrefix(got[len(got)-1], "99€") {
 		t.Errorf("got %d bytes: %q", len(text), text)
 	}

@@ -46,7 +46,7 @@ func (c *controller) plan(v control.View) control.Plan {
 	c.tasks = map[string]*task{}
 	for _, d := range pending(v.State) {
 		t, goal := known[d.Name], goalOf(v.State, d)
-		if goal == finishCommands && !d.IsRestorable() {
+		if goal == finishCommands && !d.IsRestorable() && !isShuttingDown(v.State, d, t) {
 			until := "its one-off command ends, or at " + d.BusySince.Add(commandWait).UTC().Format("15:04 MST")
 			if v.State.RunsJob(d.Name) {
 				until = "its job ends or times out"
@@ -81,6 +81,14 @@ func (c *controller) plan(v control.View) control.Plan {
 		}
 	}
 	return plan
+}
+
+// isShuttingDown reports whether a busy droplet may only be running its shutdown script, which is normal and brief. t may be nil.
+func isShuttingDown(st *inventory.State, d *inventory.Droplet, t *task) bool {
+	c := st.ContainerOf(st.Pools.Get(d.Pool), d)
+	hasScript := c != nil && c.HostScripts != nil && c.HostScripts.Shutdown != ""
+	hasOtherCommand := st.RunsJob(d.Name) || (t != nil && t.last.Busy && !t.last.IsShuttingDown)
+	return hasScript && !hasOtherCommand
 }
 
 // request is a call to a status unit. Its action is idempotent, so it also serves to poll.

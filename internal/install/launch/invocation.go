@@ -31,6 +31,7 @@ type progress interface {
 	Set(place, state string)
 	Done(place, state string)
 	Failed(place, state string)
+	ShowLog(heading string, log []string)
 	Close()
 }
 

@@ -16,8 +16,10 @@ import (
 // stepLog is progress in a test's log.
 type stepLog struct{ t *testing.T }
 
-func (l stepLog) Set(place, state string)    { l.t.Logf("%s: %s", place, state) }
-func (l stepLog) Done(place, state string)   { l.t.Logf("%s: %s (done)", place, state) }
+func (l stepLog) Set(place, state string)              { l.t.Logf("%s: %s", place, state) }
+func (l stepLog) Done(place, state string)             { l.t.Logf("%s: %s (done)", place, state) }
+func (l stepLog) ShowLog(heading string, log []string) { l.t.Logf("%s: %q", heading, log) }
+
 func (l stepLog) Failed(place, state string) { l.t.Logf("%s: %s (failed)", place, state) }
 func (stepLog) Close()                       {}
 

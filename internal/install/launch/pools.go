@@ -80,9 +80,10 @@ func (w *waiter) awaitPools(ctx context.Context) error {
 				w.steps.Failed(place, state)
 				return err
 			}
-			if why := poolDelay(p, s.Conditions); why != "" {
+			if why := cmp.Or(poolDelay(p, s.Conditions), w.bootStep(ctx, p)); why != "" {
 				state += ": " + why
 			}
+			w.showFirstCrash(p)
 			if p.CreateBackoff.GetMessage() == "" && p.Starting > 0 && p.Members == nil { // the pool's own boot deadline bounds this
 				deadline = time.Now().Add(bootTime)
 			}

@@ -21,6 +21,7 @@ type waiter struct {
 	hasPools    bool
 	outdated    []*pb.Condition // what has changed since the restored backup
 	unrecovered []string        // the pools that the backup cannot make serve
+	crashed     []string        // the pools whose first crash has been shown
 }
 
 // awaitReady waits until the load balancers are ready. One that is down in a managed cluster is left to the leader.

@@ -61,6 +61,8 @@ func Fix(result string) string {
 		return "if the application should be running by now, check backend.port, the firewall, and /var/log/cloud-init-output.log on the droplet"
 	case strings.HasPrefix(result, "L6"):
 		return "check backend.tls and the droplet's TLS certificate"
+	case Suggest(result) != "":
+		return Suggest(result)
 	case IsErrorResponse(result):
 		return "check backend.health_path, backend.health_host, backend.health_status and the application's log"
 	}
@@ -79,7 +81,9 @@ var rejections = map[string]string{
 
 const (
 	fixPath = "set backend.health_path to a path that returns 200"
-	fixHost = "set backend.health_host and backend.health_path to a URL that the application allows"
+	fixHost = "the application probably rejects this host name: set backend.health_host to one that it allows"
+	// Redirects pass by default, so they fail a check only with backend.health_status.
+	fixScheme = "the application probably redirects to HTTPS: serve the site over HTTPS, and set backend.health_as_client to true"
 )
 
 // IsRejection reports whether the application rejects the check's request in a way that waiting rarely cures.
@@ -89,8 +93,11 @@ func IsRejection(result string) bool {
 	return isRejection
 }
 
-// Suggest returns what to change about a rejection, and "" for any other result.
+// Suggest returns the likely cause of a rejection or a redirect, and "" for any other result.
 func Suggest(result string) string {
 	code, _, _ := strings.Cut(result, ",")
+	if strings.HasPrefix(code, "L7STS/3") {
+		return fixScheme
+	}
 	return rejections[code]
 }

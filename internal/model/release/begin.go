@@ -167,6 +167,9 @@ func endGeneration(st *inventory.State, p *inventory.Pool, ended *inventory.Gene
 	if hasFailedToStart := p.BootFailure != nil || p.CurrentRelease().State.NeedsOperator(); hasFailedToStart && !hasServed {
 		ended.Completed = time.Time{}
 	}
+	if ended.Completed.IsZero() && len(ended.FailureLog) == 0 {
+		ended.FailureLog = startLog(p, ended) // the pool's own copy is cleared now
+	}
 }
 
 // baselineOf returns how a pool works now, according to the nodes' reports.

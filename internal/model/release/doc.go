@@ -18,6 +18,7 @@
 //	requests.go  its evidence from requests and probes, which watch.go collects
 //	canary.go    its evidence from canary analysis
 //	group.go     a source and its linked pools, whose templates link.go compares
+//	earlyboot.go the droplets that a linked pool boots beside its source
 //	trial.go     replacements for max_age and rebalancing
 //	droplets.go  when a droplet counts, and which droplets are kept, reused or removed first
 //	history.go   the outcome of each generation, and the target of a rollback

@@ -12,8 +12,9 @@ import (
 // A group is a source and the pools linked to it. The source's template alone says which release the group runs, so a request changes
 // only the source, and the linked pools follow:
 //
-//  1. A linked pool takes the release, and is Held until the source's release command has succeeded and its canary has passed.
-//  2. Its new droplets start, once the source has one. Its old ones stay until the source has served the release.
+//  1. A linked pool takes the release, and is Held until the source's release command has succeeded and its canary has passed. Its new
+//     droplets boot meanwhile, once the source has one.
+//  2. They start. Its old droplets stay until the source has served the release.
 //  3. If the release is bad in any pool, the source rolls back, and the others follow that too. An outage rolls back no pool.
 
 // Follow returns a pool's next step toward one release in its group. The writes are empty if none is due.
@@ -198,11 +199,8 @@ func yieldsToSource(st *inventory.State, p *inventory.Pool) bool {
 	if !AwaitsSource(st, p) {
 		return false
 	}
-	source := st.Pools.Get(p.Template.Source())
-	r, hashes := inventory.CurrentRollout(st, source), source.Template.Hashes()
-	return !slices.ContainsFunc(st.PoolDroplets(source.Name), func(d *inventory.Droplet) bool {
-		return d.ID != 0 && !d.Phase.Leaving() && !d.Adopted && !r.IsOutdated(d, hashes)
-	})
+	latest, _ := countByRelease(st, st.Pools.Get(p.Template.Source()))
+	return latest == 0
 }
 
 // hasServedRelease reports whether a droplet of a source has proved its current release.

@@ -101,10 +101,17 @@ func (m *machine) canaryBootFailure() Decision {
 func (m *machine) failedBoot() Decision {
 	for _, d := range m.Droplets {
 		if m.isNew(d) && d.Phase == inventory.Deleting && d.ReasonType == inventory.ReasonUnhealthy {
-			return Decision{Verdict: Bad, Reason: BootFailed, Message: fmt.Sprintf("%s was %s", d.Name, d.Reason)}
+			return Decision{Verdict: Bad, Reason: BootFailed, Message: fmt.Sprintf("%s was %s", d.Name, d.Reason), Log: bootLog(d)}
 		}
 	}
 	return Decision{}
+}
+
+func bootLog(d Droplet) []string {
+	if d.Boot == nil {
+		return nil
+	}
+	return d.Boot.Log
 }
 
 // crashed returns the names of the new droplets that count as crashed, and a health check that one of them fails.

@@ -100,3 +100,27 @@ func Survivor(st *inventory.State, p *inventory.Pool) *inventory.Generation {
 	}
 	return nil
 }
+
+// FailureLog returns the excerpt of the log that explains why one of a pool's generations did not complete, or nil.
+func FailureLog(st *inventory.State, p *inventory.Pool, g *inventory.Generation) []string {
+	isCurrent := g.Number == inventory.CurrentRollout(st, p).Generation
+	switch {
+	case isCurrent && g.Failure == "":
+		return startLog(p, g)
+	case g.Failure != "", g.Completed.IsZero():
+		return g.FailureLog
+	}
+	return nil
+}
+
+// startLog returns the log with which the current generation has failed to start, or nil. A pool without an earlier template keeps
+// trying, so only the pool's record has it.
+func startLog(p *inventory.Pool, g *inventory.Generation) []string {
+	if run := p.CurrentRelease(); run.State.NeedsOperator() {
+		return run.Log
+	}
+	if f := p.BootFailure; f != nil && max(f.Generation, 1) == g.Number {
+		return f.Log
+	}
+	return nil
+}

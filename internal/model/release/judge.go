@@ -67,7 +67,7 @@ func (m *machine) decide() Decision {
 // release gets to show it.
 func (m *machine) judge() Decision {
 	if run := m.Pool.CurrentRelease(); run.State.NeedsOperator() {
-		return Decision{Verdict: Bad, Reason: CommandFailed, Message: run.Message}
+		return Decision{Verdict: Bad, Reason: CommandFailed, Message: run.Message, Log: run.Log}
 	}
 	if health := m.judgeHealth(); health.Verdict != Unknown {
 		return health

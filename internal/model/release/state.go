@@ -13,7 +13,7 @@ const (
 
 // The states of a rollout that continues automatically.
 const (
-	Held         State = "held"          // another pool must release the image first, so no new droplet is created
+	Held         State = "held"          // another pool must release the image first, so no new droplet starts
 	Migrating    State = "migrating"     // the release command has not succeeded yet
 	Canary       State = "canary"        // the first new droplets are compared with the old ones
 	Progressing  State = "progressing"   // old droplets leave as new ones prove themselves

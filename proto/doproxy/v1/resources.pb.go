@@ -1322,7 +1322,10 @@ type Container struct {
 	// Values: 0 to 1.
 	RuntimeVersion int32 `protobuf:"varint,28,opt,name=runtime_version,json=runtimeVersion,proto3" json:"runtime_version,omitempty"`
 	// Commands that run on a schedule, or with `doproxy jobs run`.
-	Jobs          []*Job `protobuf:"bytes,30,rep,name=jobs,proto3" json:"jobs,omitempty"`
+	Jobs []*Job `protobuf:"bytes,30,rep,name=jobs,proto3" json:"jobs,omitempty"`
+	// Scripts that run as root on each droplet, such as to install a log shipper. Only an admin may
+	// change them.
+	HostScripts   *HostScripts `protobuf:"bytes,31,opt,name=host_scripts,json=hostScripts,proto3" json:"host_scripts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1476,6 +1479,79 @@ func (x *Container) GetJobs() []*Job {
 	return nil
 }
 
+func (x *Container) GetHostScripts() *HostScripts {
+	if x != nil {
+		return x.HostScripts
+	}
+	return nil
+}
+
+// Scripts that run as root on a container's droplet, outside the container. Together they may have
+// 16 KiB. Without a #! line, a script is run by sh -e.
+type HostScripts struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Runs once on each new droplet, before any container. If it fails, so does the boot.
+	Setup string `protobuf:"bytes,1,opt,name=setup,proto3" json:"setup,omitempty"`
+	// Runs after the container has stopped. The droplet's deletion waits up to 2 minutes for it.
+	Shutdown string `protobuf:"bytes,2,opt,name=shutdown,proto3" json:"shutdown,omitempty"`
+	// Names of the pool's secrets that the scripts get as environment variables.
+	// Default: none.
+	Secrets       []string `protobuf:"bytes,3,rep,name=secrets,proto3" json:"secrets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HostScripts) Reset() {
+	*x = HostScripts{}
+	mi := &file_doproxy_v1_resources_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HostScripts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HostScripts) ProtoMessage() {}
+
+func (x *HostScripts) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_resources_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HostScripts.ProtoReflect.Descriptor instead.
+func (*HostScripts) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *HostScripts) GetSetup() string {
+	if x != nil {
+		return x.Setup
+	}
+	return ""
+}
+
+func (x *HostScripts) GetShutdown() string {
+	if x != nil {
+		return x.Shutdown
+	}
+	return ""
+}
+
+func (x *HostScripts) GetSecrets() []string {
+	if x != nil {
+		return x.Secrets
+	}
+	return nil
+}
+
 // A command that runs in its own container, on one droplet of the serving release.
 type Job struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1498,7 +1574,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[8]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1510,7 +1586,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[8]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1523,7 +1599,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{8}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Job) GetName() string {
@@ -1577,7 +1653,7 @@ type Registry struct {
 
 func (x *Registry) Reset() {
 	*x = Registry{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[9]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1589,7 +1665,7 @@ func (x *Registry) String() string {
 func (*Registry) ProtoMessage() {}
 
 func (x *Registry) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[9]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1602,7 +1678,7 @@ func (x *Registry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Registry.ProtoReflect.Descriptor instead.
 func (*Registry) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{9}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Registry) GetServer() string {
@@ -1673,7 +1749,7 @@ type Variant struct {
 
 func (x *Variant) Reset() {
 	*x = Variant{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1685,7 +1761,7 @@ func (x *Variant) String() string {
 func (*Variant) ProtoMessage() {}
 
 func (x *Variant) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1698,7 +1774,7 @@ func (x *Variant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Variant.ProtoReflect.Descriptor instead.
 func (*Variant) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{10}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Variant) GetName() string {
@@ -1824,7 +1900,8 @@ type Backend struct {
 	Split []*SplitTarget `protobuf:"bytes,50,rep,name=split,proto3" json:"split,omitempty"`
 	// Receive requests only through the splits of other pools.
 	TargetOnly bool `protobuf:"varint,51,opt,name=target_only,json=targetOnly,proto3" json:"target_only,omitempty"`
-	// Name of a cookie that keeps a client on one generation during a rollout.
+	// Name of a permanent cookie that keeps a client on one generation. It replaces
+	// generation_affinity, and is also set on cacheable responses.
 	// Default: none.
 	GenerationCookie string `protobuf:"bytes,52,opt,name=generation_cookie,json=generationCookie,proto3" json:"generation_cookie,omitempty"`
 	// Address used for droplets in other regions. Private addresses require VPC peering.
@@ -1913,14 +1990,22 @@ type Backend struct {
 	// Maximum request body size in MiB. Larger bodies get 413. Streamed bodies are counted as they
 	// arrive.
 	// Values: 1 to 1000000, or 0 for no limit. Default: no limit.
-	MaxBodyMib    int32 `protobuf:"varint,74,opt,name=max_body_mib,json=maxBodyMib,proto3" json:"max_body_mib,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	MaxBodyMib int32 `protobuf:"varint,74,opt,name=max_body_mib,json=maxBodyMib,proto3" json:"max_body_mib,omitempty"`
+	// Health checks send X-Forwarded-Proto: https if the site has HTTPS, and a container pool without
+	// hosts checks the site's name. A new container pool gets true, and keeps its value if it is omitted.
+	// Default: false.
+	HealthAsClient *bool `protobuf:"varint,75,opt,name=health_as_client,json=healthAsClient,proto3,oneof" json:"health_as_client,omitempty"`
+	// Keep a page and its assets on one release, with a cookie that is set only during a deploy. A new
+	// container pool gets true, and keeps its value if it is omitted.
+	// Default: false.
+	GenerationAffinity *bool `protobuf:"varint,76,opt,name=generation_affinity,json=generationAffinity,proto3,oneof" json:"generation_affinity,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Backend) Reset() {
 	*x = Backend{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1932,7 +2017,7 @@ func (x *Backend) String() string {
 func (*Backend) ProtoMessage() {}
 
 func (x *Backend) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1945,7 +2030,7 @@ func (x *Backend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backend.ProtoReflect.Descriptor instead.
 func (*Backend) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{11}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Backend) GetPort() uint32 {
@@ -2242,6 +2327,20 @@ func (x *Backend) GetMaxBodyMib() int32 {
 	return 0
 }
 
+func (x *Backend) GetHealthAsClient() bool {
+	if x != nil && x.HealthAsClient != nil {
+		return *x.HealthAsClient
+	}
+	return false
+}
+
+func (x *Backend) GetGenerationAffinity() bool {
+	if x != nil && x.GenerationAffinity != nil {
+		return *x.GenerationAffinity
+	}
+	return false
+}
+
 // A pool that receives a share of another pool's requests.
 type SplitTarget struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2262,7 +2361,7 @@ type SplitTarget struct {
 
 func (x *SplitTarget) Reset() {
 	*x = SplitTarget{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2274,7 +2373,7 @@ func (x *SplitTarget) String() string {
 func (*SplitTarget) ProtoMessage() {}
 
 func (x *SplitTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2287,7 +2386,7 @@ func (x *SplitTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitTarget.ProtoReflect.Descriptor instead.
 func (*SplitTarget) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{12}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SplitTarget) GetPool() string {
@@ -2344,7 +2443,7 @@ type Route struct {
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2356,7 +2455,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2369,7 +2468,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{13}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Route) GetHost() string {
@@ -2442,7 +2541,7 @@ type RequestMatch struct {
 
 func (x *RequestMatch) Reset() {
 	*x = RequestMatch{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2454,7 +2553,7 @@ func (x *RequestMatch) String() string {
 func (*RequestMatch) ProtoMessage() {}
 
 func (x *RequestMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2467,7 +2566,7 @@ func (x *RequestMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestMatch.ProtoReflect.Descriptor instead.
 func (*RequestMatch) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{14}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RequestMatch) GetMethods() []string {
@@ -2531,7 +2630,7 @@ type AccessRule struct {
 
 func (x *AccessRule) Reset() {
 	*x = AccessRule{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2543,7 +2642,7 @@ func (x *AccessRule) String() string {
 func (*AccessRule) ProtoMessage() {}
 
 func (x *AccessRule) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2556,7 +2655,7 @@ func (x *AccessRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessRule.ProtoReflect.Descriptor instead.
 func (*AccessRule) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{15}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AccessRule) GetPath() string {
@@ -2639,7 +2738,7 @@ type Redirect struct {
 
 func (x *Redirect) Reset() {
 	*x = Redirect{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2651,7 +2750,7 @@ func (x *Redirect) String() string {
 func (*Redirect) ProtoMessage() {}
 
 func (x *Redirect) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2664,7 +2763,7 @@ func (x *Redirect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Redirect.ProtoReflect.Descriptor instead.
 func (*Redirect) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{16}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Redirect) GetHost() string {
@@ -2727,7 +2826,7 @@ type CookieOptions struct {
 
 func (x *CookieOptions) Reset() {
 	*x = CookieOptions{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2739,7 +2838,7 @@ func (x *CookieOptions) String() string {
 func (*CookieOptions) ProtoMessage() {}
 
 func (x *CookieOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2752,7 +2851,7 @@ func (x *CookieOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CookieOptions.ProtoReflect.Descriptor instead.
 func (*CookieOptions) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{17}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CookieOptions) GetMaxAge() *durationpb.Duration {
@@ -2796,7 +2895,7 @@ type Maintenance struct {
 
 func (x *Maintenance) Reset() {
 	*x = Maintenance{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2808,7 +2907,7 @@ func (x *Maintenance) String() string {
 func (*Maintenance) ProtoMessage() {}
 
 func (x *Maintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2821,7 +2920,7 @@ func (x *Maintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Maintenance.ProtoReflect.Descriptor instead.
 func (*Maintenance) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{18}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Maintenance) GetEnabled() bool {
@@ -2872,7 +2971,7 @@ type RateLimit struct {
 
 func (x *RateLimit) Reset() {
 	*x = RateLimit{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2884,7 +2983,7 @@ func (x *RateLimit) String() string {
 func (*RateLimit) ProtoMessage() {}
 
 func (x *RateLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2897,7 +2996,7 @@ func (x *RateLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RateLimit.ProtoReflect.Descriptor instead.
 func (*RateLimit) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{19}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RateLimit) GetRequests() int32 {
@@ -2938,7 +3037,7 @@ type BackendTls struct {
 
 func (x *BackendTls) Reset() {
 	*x = BackendTls{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2950,7 +3049,7 @@ func (x *BackendTls) String() string {
 func (*BackendTls) ProtoMessage() {}
 
 func (x *BackendTls) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2963,7 +3062,7 @@ func (x *BackendTls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackendTls.ProtoReflect.Descriptor instead.
 func (*BackendTls) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{20}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *BackendTls) GetCa() string {
@@ -3010,13 +3109,17 @@ type Policy struct {
 	MaxAge *durationpb.Duration `protobuf:"bytes,30,opt,name=max_age,json=maxAge,proto3" json:"max_age,omitempty"`
 	// When replacements for max_age may start.
 	MaintenanceWindow *MaintenanceWindow `protobuf:"bytes,31,opt,name=maintenance_window,json=maintenanceWindow,proto3" json:"maintenance_window,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Time over which a draining droplet's WebSockets and server-sent event streams are closed. A new
+	// container pool without drain_deadline gets 30s, and keeps its value if it is omitted.
+	// Values: 1s to 168h. Default: drain_deadline.
+	StreamDrainDeadline *durationpb.Duration `protobuf:"bytes,32,opt,name=stream_drain_deadline,json=streamDrainDeadline,proto3" json:"stream_drain_deadline,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3028,7 +3131,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3041,7 +3144,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{21}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Policy) GetBootDeadline() *durationpb.Duration {
@@ -3086,6 +3189,13 @@ func (x *Policy) GetMaintenanceWindow() *MaintenanceWindow {
 	return nil
 }
 
+func (x *Policy) GetStreamDrainDeadline() *durationpb.Duration {
+	if x != nil {
+		return x.StreamDrainDeadline
+	}
+	return nil
+}
+
 // A recurring period in which replacements for max_age may start.
 type MaintenanceWindow struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3103,7 +3213,7 @@ type MaintenanceWindow struct {
 
 func (x *MaintenanceWindow) Reset() {
 	*x = MaintenanceWindow{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3115,7 +3225,7 @@ func (x *MaintenanceWindow) String() string {
 func (*MaintenanceWindow) ProtoMessage() {}
 
 func (x *MaintenanceWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3128,7 +3238,7 @@ func (x *MaintenanceWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaintenanceWindow.ProtoReflect.Descriptor instead.
 func (*MaintenanceWindow) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{22}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *MaintenanceWindow) GetCron() string {
@@ -3179,7 +3289,7 @@ type CreateBackoff struct {
 
 func (x *CreateBackoff) Reset() {
 	*x = CreateBackoff{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3191,7 +3301,7 @@ func (x *CreateBackoff) String() string {
 func (*CreateBackoff) ProtoMessage() {}
 
 func (x *CreateBackoff) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3204,7 +3314,7 @@ func (x *CreateBackoff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBackoff.ProtoReflect.Descriptor instead.
 func (*CreateBackoff) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{23}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CreateBackoff) GetMessage() string {
@@ -3269,7 +3379,7 @@ type LaggingNode struct {
 
 func (x *LaggingNode) Reset() {
 	*x = LaggingNode{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3281,7 +3391,7 @@ func (x *LaggingNode) String() string {
 func (*LaggingNode) ProtoMessage() {}
 
 func (x *LaggingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3294,7 +3404,7 @@ func (x *LaggingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaggingNode.ProtoReflect.Descriptor instead.
 func (*LaggingNode) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{24}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *LaggingNode) GetNode() string {
@@ -3390,7 +3500,7 @@ type Droplet struct {
 
 func (x *Droplet) Reset() {
 	*x = Droplet{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3402,7 +3512,7 @@ func (x *Droplet) String() string {
 func (*Droplet) ProtoMessage() {}
 
 func (x *Droplet) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3415,7 +3525,7 @@ func (x *Droplet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Droplet.ProtoReflect.Descriptor instead.
 func (*Droplet) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{25}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Droplet) GetName() string {
@@ -3667,7 +3777,7 @@ type Ejection struct {
 
 func (x *Ejection) Reset() {
 	*x = Ejection{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3679,7 +3789,7 @@ func (x *Ejection) String() string {
 func (*Ejection) ProtoMessage() {}
 
 func (x *Ejection) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3692,7 +3802,7 @@ func (x *Ejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ejection.ProtoReflect.Descriptor instead.
 func (*Ejection) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{26}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Ejection) GetStartTime() *timestamppb.Timestamp {
@@ -3744,7 +3854,7 @@ type ServerHealth struct {
 
 func (x *ServerHealth) Reset() {
 	*x = ServerHealth{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3756,7 +3866,7 @@ func (x *ServerHealth) String() string {
 func (*ServerHealth) ProtoMessage() {}
 
 func (x *ServerHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3769,7 +3879,7 @@ func (x *ServerHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerHealth.ProtoReflect.Descriptor instead.
 func (*ServerHealth) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{27}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ServerHealth) GetNode() string {
@@ -3884,7 +3994,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3896,7 +4006,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3909,7 +4019,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{28}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Node) GetName() string {
@@ -4155,7 +4265,7 @@ type RegionHealth struct {
 
 func (x *RegionHealth) Reset() {
 	*x = RegionHealth{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4167,7 +4277,7 @@ func (x *RegionHealth) String() string {
 func (*RegionHealth) ProtoMessage() {}
 
 func (x *RegionHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4180,7 +4290,7 @@ func (x *RegionHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionHealth.ProtoReflect.Descriptor instead.
 func (*RegionHealth) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{29}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RegionHealth) GetPool() string {
@@ -4249,7 +4359,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4261,7 +4371,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4274,7 +4384,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{30}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Condition) GetKey() string {
@@ -4381,7 +4491,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4393,7 +4503,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4406,7 +4516,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{31}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Event) GetId() string {
@@ -4501,7 +4611,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4513,7 +4623,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4526,7 +4636,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{32}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Settings) GetName() string {
@@ -4623,7 +4733,7 @@ type Backups struct {
 
 func (x *Backups) Reset() {
 	*x = Backups{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4635,7 +4745,7 @@ func (x *Backups) String() string {
 func (*Backups) ProtoMessage() {}
 
 func (x *Backups) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4648,7 +4758,7 @@ func (x *Backups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backups.ProtoReflect.Descriptor instead.
 func (*Backups) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{33}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Backups) GetUrl() string {
@@ -4715,7 +4825,7 @@ type SettingsWarning struct {
 
 func (x *SettingsWarning) Reset() {
 	*x = SettingsWarning{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4727,7 +4837,7 @@ func (x *SettingsWarning) String() string {
 func (*SettingsWarning) ProtoMessage() {}
 
 func (x *SettingsWarning) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4740,7 +4850,7 @@ func (x *SettingsWarning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsWarning.ProtoReflect.Descriptor instead.
 func (*SettingsWarning) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{34}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *SettingsWarning) GetField() string {
@@ -4802,7 +4912,7 @@ type LoadBalancers struct {
 
 func (x *LoadBalancers) Reset() {
 	*x = LoadBalancers{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4814,7 +4924,7 @@ func (x *LoadBalancers) String() string {
 func (*LoadBalancers) ProtoMessage() {}
 
 func (x *LoadBalancers) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4827,7 +4937,7 @@ func (x *LoadBalancers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadBalancers.ProtoReflect.Descriptor instead.
 func (*LoadBalancers) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{35}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *LoadBalancers) GetCount() int32 {
@@ -4917,7 +5027,7 @@ type Defaults struct {
 
 func (x *Defaults) Reset() {
 	*x = Defaults{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4929,7 +5039,7 @@ func (x *Defaults) String() string {
 func (*Defaults) ProtoMessage() {}
 
 func (x *Defaults) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4942,7 +5052,7 @@ func (x *Defaults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Defaults.ProtoReflect.Descriptor instead.
 func (*Defaults) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{36}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Defaults) GetSshKeys() []string {
@@ -4972,7 +5082,7 @@ type FirewallSettings struct {
 
 func (x *FirewallSettings) Reset() {
 	*x = FirewallSettings{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4984,7 +5094,7 @@ func (x *FirewallSettings) String() string {
 func (*FirewallSettings) ProtoMessage() {}
 
 func (x *FirewallSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4997,7 +5107,7 @@ func (x *FirewallSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirewallSettings.ProtoReflect.Descriptor instead.
 func (*FirewallSettings) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{37}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *FirewallSettings) GetManaged() bool {
@@ -5018,7 +5128,7 @@ type PoolFirewall struct {
 
 func (x *PoolFirewall) Reset() {
 	*x = PoolFirewall{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5030,7 +5140,7 @@ func (x *PoolFirewall) String() string {
 func (*PoolFirewall) ProtoMessage() {}
 
 func (x *PoolFirewall) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5043,7 +5153,7 @@ func (x *PoolFirewall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolFirewall.ProtoReflect.Descriptor instead.
 func (*PoolFirewall) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{38}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *PoolFirewall) GetInbound() []*InboundRule {
@@ -5069,7 +5179,7 @@ type InboundRule struct {
 
 func (x *InboundRule) Reset() {
 	*x = InboundRule{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5081,7 +5191,7 @@ func (x *InboundRule) String() string {
 func (*InboundRule) ProtoMessage() {}
 
 func (x *InboundRule) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5094,7 +5204,7 @@ func (x *InboundRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboundRule.ProtoReflect.Descriptor instead.
 func (*InboundRule) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{39}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *InboundRule) GetProtocol() string {
@@ -5143,7 +5253,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5155,7 +5265,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5168,7 +5278,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{40}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Limits) GetDroplets() int32 {
@@ -5261,7 +5371,7 @@ type Ingress struct {
 
 func (x *Ingress) Reset() {
 	*x = Ingress{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5273,7 +5383,7 @@ func (x *Ingress) String() string {
 func (*Ingress) ProtoMessage() {}
 
 func (x *Ingress) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5286,7 +5396,7 @@ func (x *Ingress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ingress.ProtoReflect.Descriptor instead.
 func (*Ingress) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{41}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Ingress) GetReservedIps() []string {
@@ -5433,7 +5543,7 @@ type Https struct {
 
 func (x *Https) Reset() {
 	*x = Https{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5445,7 +5555,7 @@ func (x *Https) String() string {
 func (*Https) ProtoMessage() {}
 
 func (x *Https) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5458,7 +5568,7 @@ func (x *Https) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Https.ProtoReflect.Descriptor instead.
 func (*Https) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{42}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Https) GetEmail() string {
@@ -5560,7 +5670,7 @@ type Notifications struct {
 
 func (x *Notifications) Reset() {
 	*x = Notifications{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5572,7 +5682,7 @@ func (x *Notifications) String() string {
 func (*Notifications) ProtoMessage() {}
 
 func (x *Notifications) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5585,7 +5695,7 @@ func (x *Notifications) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notifications.ProtoReflect.Descriptor instead.
 func (*Notifications) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{43}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Notifications) GetWebhooks() []*Webhook {
@@ -5646,7 +5756,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5658,7 +5768,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5671,7 +5781,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{44}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Webhook) GetName() string {
@@ -5794,7 +5904,7 @@ type SiteCertificate struct {
 
 func (x *SiteCertificate) Reset() {
 	*x = SiteCertificate{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5806,7 +5916,7 @@ func (x *SiteCertificate) String() string {
 func (*SiteCertificate) ProtoMessage() {}
 
 func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5819,7 +5929,7 @@ func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteCertificate.ProtoReflect.Descriptor instead.
 func (*SiteCertificate) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{45}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SiteCertificate) GetHost() string {
@@ -5952,7 +6062,7 @@ type DnsName struct {
 
 func (x *DnsName) Reset() {
 	*x = DnsName{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5964,7 +6074,7 @@ func (x *DnsName) String() string {
 func (*DnsName) ProtoMessage() {}
 
 func (x *DnsName) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5977,7 +6087,7 @@ func (x *DnsName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsName.ProtoReflect.Descriptor instead.
 func (*DnsName) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{46}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *DnsName) GetDomain() string {
@@ -6032,7 +6142,7 @@ type ReservedIp struct {
 
 func (x *ReservedIp) Reset() {
 	*x = ReservedIp{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6044,7 +6154,7 @@ func (x *ReservedIp) String() string {
 func (*ReservedIp) ProtoMessage() {}
 
 func (x *ReservedIp) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6057,7 +6167,7 @@ func (x *ReservedIp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReservedIp.ProtoReflect.Descriptor instead.
 func (*ReservedIp) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{47}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ReservedIp) GetName() string {
@@ -6155,7 +6265,7 @@ type DnsRecord struct {
 
 func (x *DnsRecord) Reset() {
 	*x = DnsRecord{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[48]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6167,7 +6277,7 @@ func (x *DnsRecord) String() string {
 func (*DnsRecord) ProtoMessage() {}
 
 func (x *DnsRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[48]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6180,7 +6290,7 @@ func (x *DnsRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsRecord.ProtoReflect.Descriptor instead.
 func (*DnsRecord) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{48}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *DnsRecord) GetFqdn() string {
@@ -6262,7 +6372,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[49]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6274,7 +6384,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[49]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6287,7 +6397,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{49}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Usage) GetDroplets() int32 {
@@ -6358,7 +6468,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[50]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6370,7 +6480,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[50]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6383,7 +6493,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{50}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Difference) GetType() string {
@@ -6450,7 +6560,7 @@ type Forecast struct {
 
 func (x *Forecast) Reset() {
 	*x = Forecast{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[51]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6462,7 +6572,7 @@ func (x *Forecast) String() string {
 func (*Forecast) ProtoMessage() {}
 
 func (x *Forecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[51]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6475,7 +6585,7 @@ func (x *Forecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forecast.ProtoReflect.Descriptor instead.
 func (*Forecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{51}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Forecast) GetCreates() []string {
@@ -6571,7 +6681,7 @@ type VariantForecast struct {
 
 func (x *VariantForecast) Reset() {
 	*x = VariantForecast{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[52]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6583,7 +6693,7 @@ func (x *VariantForecast) String() string {
 func (*VariantForecast) ProtoMessage() {}
 
 func (x *VariantForecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[52]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6596,7 +6706,7 @@ func (x *VariantForecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VariantForecast.ProtoReflect.Descriptor instead.
 func (*VariantForecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{52}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *VariantForecast) GetName() string {
@@ -6663,7 +6773,7 @@ type Pause struct {
 
 func (x *Pause) Reset() {
 	*x = Pause{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[53]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6675,7 +6785,7 @@ func (x *Pause) String() string {
 func (*Pause) ProtoMessage() {}
 
 func (x *Pause) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[53]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6688,7 +6798,7 @@ func (x *Pause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pause.ProtoReflect.Descriptor instead.
 func (*Pause) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{53}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Pause) GetStartTime() *timestamppb.Timestamp {
@@ -6727,7 +6837,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[54]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6739,7 +6849,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[54]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6752,7 +6862,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{54}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *FieldChange) GetField() string {
@@ -6893,7 +7003,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\bvariants\x18\v \x03(\v2\x13.doproxy.v1.VariantB\x03\xe0A\x01R\bvariants\x12\x1d\n" +
 	"\abackups\x18\f \x01(\bB\x03\xe0A\x01R\abackups\x12\x1d\n" +
 	"\aproject\x18\r \x01(\tB\x03\xe0A\x01R\aproject\x128\n" +
-	"\tcontainer\x18\x0e \x01(\v2\x15.doproxy.v1.ContainerB\x03\xe0A\x01R\tcontainer\"\xc5\x06\n" +
+	"\tcontainer\x18\x0e \x01(\v2\x15.doproxy.v1.ContainerB\x03\xe0A\x01R\tcontainer\"\x86\a\n" +
 	"\tContainer\x12\x19\n" +
 	"\x05image\x18\x01 \x01(\tB\x03\xe0A\x01R\x05image\x12\x1b\n" +
 	"\x06digest\x18\x02 \x01(\tB\x03\xe0A\x01R\x06digest\x12(\n" +
@@ -6914,14 +7024,19 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x06memory\x18\x1a \x01(\tB\x03\xe0A\x01R\x06memory\x12\x1c\n" +
 	"\x04init\x18\x1b \x01(\bB\x03\xe0A\x01H\x00R\x04init\x88\x01\x01\x12,\n" +
 	"\x0fruntime_version\x18\x1c \x01(\x05B\x03\xe0A\x01R\x0eruntimeVersion\x12(\n" +
-	"\x04jobs\x18\x1e \x03(\v2\x0f.doproxy.v1.JobB\x03\xe0A\x01R\x04jobs\x1a6\n" +
+	"\x04jobs\x18\x1e \x03(\v2\x0f.doproxy.v1.JobB\x03\xe0A\x01R\x04jobs\x12?\n" +
+	"\fhost_scripts\x18\x1f \x01(\v2\x17.doproxy.v1.HostScriptsB\x03\xe0A\x01R\vhostScripts\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\a\n" +
-	"\x05_init\"\xb2\x01\n" +
+	"\x05_init\"h\n" +
+	"\vHostScripts\x12\x19\n" +
+	"\x05setup\x18\x01 \x01(\tB\x03\xe0A\x01R\x05setup\x12\x1f\n" +
+	"\bshutdown\x18\x02 \x01(\tB\x03\xe0A\x01R\bshutdown\x12\x1d\n" +
+	"\asecrets\x18\x03 \x03(\tB\x03\xe0A\x01R\asecrets\"\xb2\x01\n" +
 	"\x03Job\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\x02R\x04name\x12\x17\n" +
 	"\x04cron\x18\x02 \x01(\tB\x03\xe0A\x01R\x04cron\x12 \n" +
@@ -6944,7 +7059,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x06weight\x18\t \x01(\x05B\x03\xe0A\x01R\x06weight\x12\x19\n" +
 	"\x05share\x18\n" +
 	" \x01(\x05B\x03\xe0A\x01R\x05share\x12\x1f\n" +
-	"\bpriority\x18\v \x01(\x05B\x03\xe0A\x01R\bpriority\"\xfd\x10\n" +
+	"\bpriority\x18\v \x01(\x05B\x03\xe0A\x01R\bpriority\"\x99\x12\n" +
 	"\aBackend\x12\x17\n" +
 	"\x04port\x18\x01 \x01(\rB\x03\xe0A\x01R\x04port\x12\x1d\n" +
 	"\abalance\x18\x02 \x01(\tB\x03\xe0A\x01R\abalance\x12$\n" +
@@ -6998,7 +7113,9 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18I \x01(\tB\x03\xe0A\x01R\trequestId\x12%\n" +
 	"\fmax_body_mib\x18J \x01(\x05B\x03\xe0A\x01R\n" +
-	"maxBodyMib\x1a<\n" +
+	"maxBodyMib\x122\n" +
+	"\x10health_as_client\x18K \x01(\bB\x03\xe0A\x01H\x00R\x0ehealthAsClient\x88\x01\x01\x129\n" +
+	"\x13generation_affinity\x18L \x01(\bB\x03\xe0A\x01H\x01R\x12generationAffinity\x88\x01\x01\x1a<\n" +
 	"\x0eVariablesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
@@ -7007,7 +7124,9 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aB\n" +
 	"\x14ResponseHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"}\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x13\n" +
+	"\x11_health_as_clientB\x16\n" +
+	"\x14_generation_affinity\"}\n" +
 	"\vSplitTarget\x12\x17\n" +
 	"\x04pool\x18\x01 \x01(\tB\x03\xe0A\x02R\x04pool\x12\x1b\n" +
 	"\x06weight\x18\x02 \x01(\x05B\x03\xe0A\x01R\x06weight\x12\x1b\n" +
@@ -7078,14 +7197,15 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\vserver_name\x18\x02 \x01(\tB\x03\xe0A\x01R\n" +
 	"serverName\x12\"\n" +
 	"\n" +
-	"accept_any\x18\x03 \x01(\bB\x03\xe0A\x01R\tacceptAny\"\xee\x02\n" +
+	"accept_any\x18\x03 \x01(\bB\x03\xe0A\x01R\tacceptAny\"\xc2\x03\n" +
 	"\x06Policy\x12C\n" +
 	"\rboot_deadline\x18\x01 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\fbootDeadline\x12E\n" +
 	"\x0edrain_deadline\x18\x02 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\rdrainDeadline\x12)\n" +
 	"\x0escale_in_order\x18\x03 \x01(\tB\x03\xe0A\x01R\fscaleInOrder\x12!\n" +
 	"\tplacement\x18\x04 \x01(\tB\x03\xe0A\x01R\tplacement\x127\n" +
 	"\amax_age\x18\x1e \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\x06maxAge\x12Q\n" +
-	"\x12maintenance_window\x18\x1f \x01(\v2\x1d.doproxy.v1.MaintenanceWindowB\x03\xe0A\x01R\x11maintenanceWindow\"\x8a\x01\n" +
+	"\x12maintenance_window\x18\x1f \x01(\v2\x1d.doproxy.v1.MaintenanceWindowB\x03\xe0A\x01R\x11maintenanceWindow\x12R\n" +
+	"\x15stream_drain_deadline\x18  \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\x13streamDrainDeadline\"\x8a\x01\n" +
 	"\x11MaintenanceWindow\x12\x17\n" +
 	"\x04cron\x18\x01 \x01(\tB\x03\xe0A\x02R\x04cron\x12:\n" +
 	"\bduration\x18\x02 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x02R\bduration\x12 \n" +
@@ -7527,7 +7647,7 @@ func file_doproxy_v1_resources_proto_rawDescGZIP() []byte {
 }
 
 var file_doproxy_v1_resources_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_doproxy_v1_resources_proto_msgTypes = make([]protoimpl.MessageInfo, 67)
+var file_doproxy_v1_resources_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
 var file_doproxy_v1_resources_proto_goTypes = []any{
 	(Phase)(0),                    // 0: doproxy.v1.Phase
 	(Severity)(0),                 // 1: doproxy.v1.Severity
@@ -7540,210 +7660,213 @@ var file_doproxy_v1_resources_proto_goTypes = []any{
 	(*StagedBackend)(nil),         // 8: doproxy.v1.StagedBackend
 	(*Template)(nil),              // 9: doproxy.v1.Template
 	(*Container)(nil),             // 10: doproxy.v1.Container
-	(*Job)(nil),                   // 11: doproxy.v1.Job
-	(*Registry)(nil),              // 12: doproxy.v1.Registry
-	(*Variant)(nil),               // 13: doproxy.v1.Variant
-	(*Backend)(nil),               // 14: doproxy.v1.Backend
-	(*SplitTarget)(nil),           // 15: doproxy.v1.SplitTarget
-	(*Route)(nil),                 // 16: doproxy.v1.Route
-	(*RequestMatch)(nil),          // 17: doproxy.v1.RequestMatch
-	(*AccessRule)(nil),            // 18: doproxy.v1.AccessRule
-	(*Redirect)(nil),              // 19: doproxy.v1.Redirect
-	(*CookieOptions)(nil),         // 20: doproxy.v1.CookieOptions
-	(*Maintenance)(nil),           // 21: doproxy.v1.Maintenance
-	(*RateLimit)(nil),             // 22: doproxy.v1.RateLimit
-	(*BackendTls)(nil),            // 23: doproxy.v1.BackendTls
-	(*Policy)(nil),                // 24: doproxy.v1.Policy
-	(*MaintenanceWindow)(nil),     // 25: doproxy.v1.MaintenanceWindow
-	(*CreateBackoff)(nil),         // 26: doproxy.v1.CreateBackoff
-	(*LaggingNode)(nil),           // 27: doproxy.v1.LaggingNode
-	(*Droplet)(nil),               // 28: doproxy.v1.Droplet
-	(*Ejection)(nil),              // 29: doproxy.v1.Ejection
-	(*ServerHealth)(nil),          // 30: doproxy.v1.ServerHealth
-	(*Node)(nil),                  // 31: doproxy.v1.Node
-	(*RegionHealth)(nil),          // 32: doproxy.v1.RegionHealth
-	(*Condition)(nil),             // 33: doproxy.v1.Condition
-	(*Event)(nil),                 // 34: doproxy.v1.Event
-	(*Settings)(nil),              // 35: doproxy.v1.Settings
-	(*Backups)(nil),               // 36: doproxy.v1.Backups
-	(*SettingsWarning)(nil),       // 37: doproxy.v1.SettingsWarning
-	(*LoadBalancers)(nil),         // 38: doproxy.v1.LoadBalancers
-	(*Defaults)(nil),              // 39: doproxy.v1.Defaults
-	(*FirewallSettings)(nil),      // 40: doproxy.v1.FirewallSettings
-	(*PoolFirewall)(nil),          // 41: doproxy.v1.PoolFirewall
-	(*InboundRule)(nil),           // 42: doproxy.v1.InboundRule
-	(*Limits)(nil),                // 43: doproxy.v1.Limits
-	(*Ingress)(nil),               // 44: doproxy.v1.Ingress
-	(*Https)(nil),                 // 45: doproxy.v1.Https
-	(*Notifications)(nil),         // 46: doproxy.v1.Notifications
-	(*Webhook)(nil),               // 47: doproxy.v1.Webhook
-	(*SiteCertificate)(nil),       // 48: doproxy.v1.SiteCertificate
-	(*DnsName)(nil),               // 49: doproxy.v1.DnsName
-	(*ReservedIp)(nil),            // 50: doproxy.v1.ReservedIp
-	(*DnsRecord)(nil),             // 51: doproxy.v1.DnsRecord
-	(*Usage)(nil),                 // 52: doproxy.v1.Usage
-	(*Difference)(nil),            // 53: doproxy.v1.Difference
-	(*Forecast)(nil),              // 54: doproxy.v1.Forecast
-	(*VariantForecast)(nil),       // 55: doproxy.v1.VariantForecast
-	(*Pause)(nil),                 // 56: doproxy.v1.Pause
-	(*FieldChange)(nil),           // 57: doproxy.v1.FieldChange
-	nil,                           // 58: doproxy.v1.Container.EnvEntry
-	nil,                           // 59: doproxy.v1.Container.SecretsEntry
-	nil,                           // 60: doproxy.v1.Backend.VariablesEntry
-	nil,                           // 61: doproxy.v1.Backend.RequestHeadersEntry
-	nil,                           // 62: doproxy.v1.Backend.ResponseHeadersEntry
-	nil,                           // 63: doproxy.v1.RequestMatch.HeadersEntry
-	nil,                           // 64: doproxy.v1.RequestMatch.HeadersContainEntry
-	nil,                           // 65: doproxy.v1.RequestMatch.QueryEntry
-	nil,                           // 66: doproxy.v1.AccessRule.BasicAuthEntry
-	nil,                           // 67: doproxy.v1.Condition.ParametersEntry
-	nil,                           // 68: doproxy.v1.Event.ParametersEntry
-	nil,                           // 69: doproxy.v1.Webhook.HeadersEntry
-	(*timestamppb.Timestamp)(nil), // 70: google.protobuf.Timestamp
-	(*Autoscaling)(nil),           // 71: doproxy.v1.Autoscaling
-	(*SizeOverride)(nil),          // 72: doproxy.v1.SizeOverride
-	(*ScalingDecision)(nil),       // 73: doproxy.v1.ScalingDecision
-	(*Healing)(nil),               // 74: doproxy.v1.Healing
-	(*RolloutPolicy)(nil),         // 75: doproxy.v1.RolloutPolicy
-	(*Rollout)(nil),               // 76: doproxy.v1.Rollout
-	(*StartFailure)(nil),          // 77: doproxy.v1.StartFailure
-	(*durationpb.Duration)(nil),   // 78: google.protobuf.Duration
-	(*AutoscalerForecast)(nil),    // 79: doproxy.v1.AutoscalerForecast
-	(*RolloutForecast)(nil),       // 80: doproxy.v1.RolloutForecast
+	(*HostScripts)(nil),           // 11: doproxy.v1.HostScripts
+	(*Job)(nil),                   // 12: doproxy.v1.Job
+	(*Registry)(nil),              // 13: doproxy.v1.Registry
+	(*Variant)(nil),               // 14: doproxy.v1.Variant
+	(*Backend)(nil),               // 15: doproxy.v1.Backend
+	(*SplitTarget)(nil),           // 16: doproxy.v1.SplitTarget
+	(*Route)(nil),                 // 17: doproxy.v1.Route
+	(*RequestMatch)(nil),          // 18: doproxy.v1.RequestMatch
+	(*AccessRule)(nil),            // 19: doproxy.v1.AccessRule
+	(*Redirect)(nil),              // 20: doproxy.v1.Redirect
+	(*CookieOptions)(nil),         // 21: doproxy.v1.CookieOptions
+	(*Maintenance)(nil),           // 22: doproxy.v1.Maintenance
+	(*RateLimit)(nil),             // 23: doproxy.v1.RateLimit
+	(*BackendTls)(nil),            // 24: doproxy.v1.BackendTls
+	(*Policy)(nil),                // 25: doproxy.v1.Policy
+	(*MaintenanceWindow)(nil),     // 26: doproxy.v1.MaintenanceWindow
+	(*CreateBackoff)(nil),         // 27: doproxy.v1.CreateBackoff
+	(*LaggingNode)(nil),           // 28: doproxy.v1.LaggingNode
+	(*Droplet)(nil),               // 29: doproxy.v1.Droplet
+	(*Ejection)(nil),              // 30: doproxy.v1.Ejection
+	(*ServerHealth)(nil),          // 31: doproxy.v1.ServerHealth
+	(*Node)(nil),                  // 32: doproxy.v1.Node
+	(*RegionHealth)(nil),          // 33: doproxy.v1.RegionHealth
+	(*Condition)(nil),             // 34: doproxy.v1.Condition
+	(*Event)(nil),                 // 35: doproxy.v1.Event
+	(*Settings)(nil),              // 36: doproxy.v1.Settings
+	(*Backups)(nil),               // 37: doproxy.v1.Backups
+	(*SettingsWarning)(nil),       // 38: doproxy.v1.SettingsWarning
+	(*LoadBalancers)(nil),         // 39: doproxy.v1.LoadBalancers
+	(*Defaults)(nil),              // 40: doproxy.v1.Defaults
+	(*FirewallSettings)(nil),      // 41: doproxy.v1.FirewallSettings
+	(*PoolFirewall)(nil),          // 42: doproxy.v1.PoolFirewall
+	(*InboundRule)(nil),           // 43: doproxy.v1.InboundRule
+	(*Limits)(nil),                // 44: doproxy.v1.Limits
+	(*Ingress)(nil),               // 45: doproxy.v1.Ingress
+	(*Https)(nil),                 // 46: doproxy.v1.Https
+	(*Notifications)(nil),         // 47: doproxy.v1.Notifications
+	(*Webhook)(nil),               // 48: doproxy.v1.Webhook
+	(*SiteCertificate)(nil),       // 49: doproxy.v1.SiteCertificate
+	(*DnsName)(nil),               // 50: doproxy.v1.DnsName
+	(*ReservedIp)(nil),            // 51: doproxy.v1.ReservedIp
+	(*DnsRecord)(nil),             // 52: doproxy.v1.DnsRecord
+	(*Usage)(nil),                 // 53: doproxy.v1.Usage
+	(*Difference)(nil),            // 54: doproxy.v1.Difference
+	(*Forecast)(nil),              // 55: doproxy.v1.Forecast
+	(*VariantForecast)(nil),       // 56: doproxy.v1.VariantForecast
+	(*Pause)(nil),                 // 57: doproxy.v1.Pause
+	(*FieldChange)(nil),           // 58: doproxy.v1.FieldChange
+	nil,                           // 59: doproxy.v1.Container.EnvEntry
+	nil,                           // 60: doproxy.v1.Container.SecretsEntry
+	nil,                           // 61: doproxy.v1.Backend.VariablesEntry
+	nil,                           // 62: doproxy.v1.Backend.RequestHeadersEntry
+	nil,                           // 63: doproxy.v1.Backend.ResponseHeadersEntry
+	nil,                           // 64: doproxy.v1.RequestMatch.HeadersEntry
+	nil,                           // 65: doproxy.v1.RequestMatch.HeadersContainEntry
+	nil,                           // 66: doproxy.v1.RequestMatch.QueryEntry
+	nil,                           // 67: doproxy.v1.AccessRule.BasicAuthEntry
+	nil,                           // 68: doproxy.v1.Condition.ParametersEntry
+	nil,                           // 69: doproxy.v1.Event.ParametersEntry
+	nil,                           // 70: doproxy.v1.Webhook.HeadersEntry
+	(*timestamppb.Timestamp)(nil), // 71: google.protobuf.Timestamp
+	(*Autoscaling)(nil),           // 72: doproxy.v1.Autoscaling
+	(*SizeOverride)(nil),          // 73: doproxy.v1.SizeOverride
+	(*ScalingDecision)(nil),       // 74: doproxy.v1.ScalingDecision
+	(*Healing)(nil),               // 75: doproxy.v1.Healing
+	(*RolloutPolicy)(nil),         // 76: doproxy.v1.RolloutPolicy
+	(*Rollout)(nil),               // 77: doproxy.v1.Rollout
+	(*StartFailure)(nil),          // 78: doproxy.v1.StartFailure
+	(*durationpb.Duration)(nil),   // 79: google.protobuf.Duration
+	(*AutoscalerForecast)(nil),    // 80: doproxy.v1.AutoscalerForecast
+	(*RolloutForecast)(nil),       // 81: doproxy.v1.RolloutForecast
 }
 var file_doproxy_v1_resources_proto_depIdxs = []int32{
 	9,   // 0: doproxy.v1.Pool.template:type_name -> doproxy.v1.Template
-	14,  // 1: doproxy.v1.Pool.backend:type_name -> doproxy.v1.Backend
-	24,  // 2: doproxy.v1.Pool.policy:type_name -> doproxy.v1.Policy
-	70,  // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
-	26,  // 4: doproxy.v1.Pool.create_backoff:type_name -> doproxy.v1.CreateBackoff
-	56,  // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
-	70,  // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
-	33,  // 7: doproxy.v1.Pool.conditions:type_name -> doproxy.v1.Condition
-	27,  // 8: doproxy.v1.Pool.lagging_nodes:type_name -> doproxy.v1.LaggingNode
-	71,  // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
-	72,  // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
-	70,  // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
-	73,  // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
-	74,  // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
-	75,  // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
-	76,  // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
+	15,  // 1: doproxy.v1.Pool.backend:type_name -> doproxy.v1.Backend
+	25,  // 2: doproxy.v1.Pool.policy:type_name -> doproxy.v1.Policy
+	71,  // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
+	27,  // 4: doproxy.v1.Pool.create_backoff:type_name -> doproxy.v1.CreateBackoff
+	57,  // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
+	71,  // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
+	34,  // 7: doproxy.v1.Pool.conditions:type_name -> doproxy.v1.Condition
+	28,  // 8: doproxy.v1.Pool.lagging_nodes:type_name -> doproxy.v1.LaggingNode
+	72,  // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
+	73,  // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
+	71,  // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
+	74,  // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
+	75,  // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
+	76,  // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
+	77,  // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
 	8,   // 16: doproxy.v1.Pool.staged_backend:type_name -> doproxy.v1.StagedBackend
 	6,   // 17: doproxy.v1.Pool.variant_statuses:type_name -> doproxy.v1.VariantStatus
-	70,  // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
+	71,  // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
 	5,   // 19: doproxy.v1.Pool.warnings:type_name -> doproxy.v1.PoolWarning
-	41,  // 20: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
-	33,  // 21: doproxy.v1.Pool.traffic_problem:type_name -> doproxy.v1.Condition
-	77,  // 22: doproxy.v1.Pool.start_failure:type_name -> doproxy.v1.StartFailure
+	42,  // 20: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
+	34,  // 21: doproxy.v1.Pool.traffic_problem:type_name -> doproxy.v1.Condition
+	78,  // 22: doproxy.v1.Pool.start_failure:type_name -> doproxy.v1.StartFailure
 	4,   // 23: doproxy.v1.Pool.members:type_name -> doproxy.v1.PoolMembers
-	70,  // 24: doproxy.v1.Pool.kept_expire_time:type_name -> google.protobuf.Timestamp
+	71,  // 24: doproxy.v1.Pool.kept_expire_time:type_name -> google.protobuf.Timestamp
 	7,   // 25: doproxy.v1.VariantStatus.refusal:type_name -> doproxy.v1.VariantRefusal
-	78,  // 26: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
-	70,  // 27: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
-	70,  // 28: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
-	70,  // 29: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
-	70,  // 30: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
-	13,  // 31: doproxy.v1.Template.variants:type_name -> doproxy.v1.Variant
+	79,  // 26: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
+	71,  // 27: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
+	71,  // 28: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
+	71,  // 29: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
+	71,  // 30: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
+	14,  // 31: doproxy.v1.Template.variants:type_name -> doproxy.v1.Variant
 	10,  // 32: doproxy.v1.Template.container:type_name -> doproxy.v1.Container
-	58,  // 33: doproxy.v1.Container.env:type_name -> doproxy.v1.Container.EnvEntry
-	12,  // 34: doproxy.v1.Container.registry:type_name -> doproxy.v1.Registry
-	78,  // 35: doproxy.v1.Container.release_timeout:type_name -> google.protobuf.Duration
-	59,  // 36: doproxy.v1.Container.secrets:type_name -> doproxy.v1.Container.SecretsEntry
-	11,  // 37: doproxy.v1.Container.jobs:type_name -> doproxy.v1.Job
-	78,  // 38: doproxy.v1.Job.timeout:type_name -> google.protobuf.Duration
-	78,  // 39: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
-	16,  // 40: doproxy.v1.Backend.routes:type_name -> doproxy.v1.Route
-	60,  // 41: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
-	15,  // 42: doproxy.v1.Backend.split:type_name -> doproxy.v1.SplitTarget
-	23,  // 43: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
-	78,  // 44: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
-	78,  // 45: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
-	61,  // 46: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
-	62,  // 47: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
-	22,  // 48: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
-	21,  // 49: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
-	18,  // 50: doproxy.v1.Backend.access:type_name -> doproxy.v1.AccessRule
-	19,  // 51: doproxy.v1.Backend.redirects:type_name -> doproxy.v1.Redirect
-	20,  // 52: doproxy.v1.Backend.sticky_cookie_options:type_name -> doproxy.v1.CookieOptions
-	17,  // 53: doproxy.v1.Route.match:type_name -> doproxy.v1.RequestMatch
-	63,  // 54: doproxy.v1.RequestMatch.headers:type_name -> doproxy.v1.RequestMatch.HeadersEntry
-	64,  // 55: doproxy.v1.RequestMatch.headers_contain:type_name -> doproxy.v1.RequestMatch.HeadersContainEntry
-	65,  // 56: doproxy.v1.RequestMatch.query:type_name -> doproxy.v1.RequestMatch.QueryEntry
-	66,  // 57: doproxy.v1.AccessRule.basic_auth:type_name -> doproxy.v1.AccessRule.BasicAuthEntry
-	78,  // 58: doproxy.v1.CookieOptions.max_age:type_name -> google.protobuf.Duration
-	78,  // 59: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
-	78,  // 60: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
-	78,  // 61: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
-	78,  // 62: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
-	78,  // 63: doproxy.v1.Policy.max_age:type_name -> google.protobuf.Duration
-	25,  // 64: doproxy.v1.Policy.maintenance_window:type_name -> doproxy.v1.MaintenanceWindow
-	78,  // 65: doproxy.v1.MaintenanceWindow.duration:type_name -> google.protobuf.Duration
-	70,  // 66: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
-	70,  // 67: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
-	0,   // 68: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
-	70,  // 69: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
-	70,  // 70: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
-	70,  // 71: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
-	30,  // 72: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
-	70,  // 73: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
-	29,  // 74: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
-	70,  // 75: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
-	70,  // 76: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
-	70,  // 77: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
-	70,  // 78: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
-	70,  // 79: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
-	70,  // 80: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
-	33,  // 81: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
-	32,  // 82: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
-	78,  // 83: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
-	67,  // 84: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
-	70,  // 85: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
-	1,   // 86: doproxy.v1.Condition.severity:type_name -> doproxy.v1.Severity
-	70,  // 87: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
-	68,  // 88: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
-	43,  // 89: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
-	44,  // 90: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
-	46,  // 91: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
-	39,  // 92: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
-	38,  // 93: doproxy.v1.Settings.load_balancers:type_name -> doproxy.v1.LoadBalancers
-	40,  // 94: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
-	36,  // 95: doproxy.v1.Settings.backups:type_name -> doproxy.v1.Backups
-	37,  // 96: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
-	78,  // 97: doproxy.v1.LoadBalancers.replace_after:type_name -> google.protobuf.Duration
-	78,  // 98: doproxy.v1.LoadBalancers.drain_timeout:type_name -> google.protobuf.Duration
-	78,  // 99: doproxy.v1.LoadBalancers.max_age:type_name -> google.protobuf.Duration
-	25,  // 100: doproxy.v1.LoadBalancers.maintenance_window:type_name -> doproxy.v1.MaintenanceWindow
-	42,  // 101: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
-	49,  // 102: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
-	78,  // 103: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
-	78,  // 104: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
-	78,  // 105: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
-	78,  // 106: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
-	45,  // 107: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
-	78,  // 108: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
-	47,  // 109: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
-	2,   // 110: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
-	1,   // 111: doproxy.v1.Webhook.incidents:type_name -> doproxy.v1.Severity
-	69,  // 112: doproxy.v1.Webhook.headers:type_name -> doproxy.v1.Webhook.HeadersEntry
-	70,  // 113: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
-	70,  // 114: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
-	70,  // 115: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
-	70,  // 116: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
-	78,  // 117: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
-	70,  // 118: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
-	70,  // 119: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
-	70,  // 120: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
-	70,  // 121: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
-	33,  // 122: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
-	79,  // 123: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
-	80,  // 124: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
-	55,  // 125: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
-	70,  // 126: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
-	127, // [127:127] is the sub-list for method output_type
-	127, // [127:127] is the sub-list for method input_type
-	127, // [127:127] is the sub-list for extension type_name
-	127, // [127:127] is the sub-list for extension extendee
-	0,   // [0:127] is the sub-list for field type_name
+	59,  // 33: doproxy.v1.Container.env:type_name -> doproxy.v1.Container.EnvEntry
+	13,  // 34: doproxy.v1.Container.registry:type_name -> doproxy.v1.Registry
+	79,  // 35: doproxy.v1.Container.release_timeout:type_name -> google.protobuf.Duration
+	60,  // 36: doproxy.v1.Container.secrets:type_name -> doproxy.v1.Container.SecretsEntry
+	12,  // 37: doproxy.v1.Container.jobs:type_name -> doproxy.v1.Job
+	11,  // 38: doproxy.v1.Container.host_scripts:type_name -> doproxy.v1.HostScripts
+	79,  // 39: doproxy.v1.Job.timeout:type_name -> google.protobuf.Duration
+	79,  // 40: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
+	17,  // 41: doproxy.v1.Backend.routes:type_name -> doproxy.v1.Route
+	61,  // 42: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
+	16,  // 43: doproxy.v1.Backend.split:type_name -> doproxy.v1.SplitTarget
+	24,  // 44: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
+	79,  // 45: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
+	79,  // 46: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
+	62,  // 47: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
+	63,  // 48: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
+	23,  // 49: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
+	22,  // 50: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
+	19,  // 51: doproxy.v1.Backend.access:type_name -> doproxy.v1.AccessRule
+	20,  // 52: doproxy.v1.Backend.redirects:type_name -> doproxy.v1.Redirect
+	21,  // 53: doproxy.v1.Backend.sticky_cookie_options:type_name -> doproxy.v1.CookieOptions
+	18,  // 54: doproxy.v1.Route.match:type_name -> doproxy.v1.RequestMatch
+	64,  // 55: doproxy.v1.RequestMatch.headers:type_name -> doproxy.v1.RequestMatch.HeadersEntry
+	65,  // 56: doproxy.v1.RequestMatch.headers_contain:type_name -> doproxy.v1.RequestMatch.HeadersContainEntry
+	66,  // 57: doproxy.v1.RequestMatch.query:type_name -> doproxy.v1.RequestMatch.QueryEntry
+	67,  // 58: doproxy.v1.AccessRule.basic_auth:type_name -> doproxy.v1.AccessRule.BasicAuthEntry
+	79,  // 59: doproxy.v1.CookieOptions.max_age:type_name -> google.protobuf.Duration
+	79,  // 60: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
+	79,  // 61: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	79,  // 62: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
+	79,  // 63: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
+	79,  // 64: doproxy.v1.Policy.max_age:type_name -> google.protobuf.Duration
+	26,  // 65: doproxy.v1.Policy.maintenance_window:type_name -> doproxy.v1.MaintenanceWindow
+	79,  // 66: doproxy.v1.Policy.stream_drain_deadline:type_name -> google.protobuf.Duration
+	79,  // 67: doproxy.v1.MaintenanceWindow.duration:type_name -> google.protobuf.Duration
+	71,  // 68: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
+	71,  // 69: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
+	0,   // 70: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
+	71,  // 71: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
+	71,  // 72: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
+	71,  // 73: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
+	31,  // 74: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
+	71,  // 75: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
+	30,  // 76: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
+	71,  // 77: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
+	71,  // 78: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
+	71,  // 79: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
+	71,  // 80: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
+	71,  // 81: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
+	71,  // 82: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
+	34,  // 83: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
+	33,  // 84: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
+	79,  // 85: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
+	68,  // 86: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
+	71,  // 87: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
+	1,   // 88: doproxy.v1.Condition.severity:type_name -> doproxy.v1.Severity
+	71,  // 89: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
+	69,  // 90: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
+	44,  // 91: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
+	45,  // 92: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
+	47,  // 93: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
+	40,  // 94: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
+	39,  // 95: doproxy.v1.Settings.load_balancers:type_name -> doproxy.v1.LoadBalancers
+	41,  // 96: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
+	37,  // 97: doproxy.v1.Settings.backups:type_name -> doproxy.v1.Backups
+	38,  // 98: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
+	79,  // 99: doproxy.v1.LoadBalancers.replace_after:type_name -> google.protobuf.Duration
+	79,  // 100: doproxy.v1.LoadBalancers.drain_timeout:type_name -> google.protobuf.Duration
+	79,  // 101: doproxy.v1.LoadBalancers.max_age:type_name -> google.protobuf.Duration
+	26,  // 102: doproxy.v1.LoadBalancers.maintenance_window:type_name -> doproxy.v1.MaintenanceWindow
+	43,  // 103: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
+	50,  // 104: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
+	79,  // 105: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
+	79,  // 106: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
+	79,  // 107: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
+	79,  // 108: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
+	46,  // 109: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
+	79,  // 110: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
+	48,  // 111: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
+	2,   // 112: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
+	1,   // 113: doproxy.v1.Webhook.incidents:type_name -> doproxy.v1.Severity
+	70,  // 114: doproxy.v1.Webhook.headers:type_name -> doproxy.v1.Webhook.HeadersEntry
+	71,  // 115: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
+	71,  // 116: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
+	71,  // 117: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
+	71,  // 118: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
+	79,  // 119: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
+	71,  // 120: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
+	71,  // 121: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
+	71,  // 122: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
+	71,  // 123: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
+	34,  // 124: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
+	80,  // 125: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
+	81,  // 126: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
+	56,  // 127: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
+	71,  // 128: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
+	129, // [129:129] is the sub-list for method output_type
+	129, // [129:129] is the sub-list for method input_type
+	129, // [129:129] is the sub-list for extension type_name
+	129, // [129:129] is the sub-list for extension extendee
+	0,   // [0:129] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_resources_proto_init() }
@@ -7755,15 +7878,16 @@ func file_doproxy_v1_resources_proto_init() {
 	file_doproxy_v1_rollout_proto_init()
 	file_doproxy_v1_resources_proto_msgTypes[0].OneofWrappers = []any{}
 	file_doproxy_v1_resources_proto_msgTypes[7].OneofWrappers = []any{}
-	file_doproxy_v1_resources_proto_msgTypes[37].OneofWrappers = []any{}
-	file_doproxy_v1_resources_proto_msgTypes[40].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[12].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[38].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[41].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doproxy_v1_resources_proto_rawDesc), len(file_doproxy_v1_resources_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   67,
+			NumMessages:   68,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

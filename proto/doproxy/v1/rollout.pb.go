@@ -582,8 +582,10 @@ type StartFailure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Human-readable description.
 	Message string `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
-	// The last lines of the log of cloud-init, the container or the release command, with secrets masked.
-	Log           []string `protobuf:"bytes,2,rep,name=log,proto3" json:"log,omitempty"`
+	// An excerpt of the log of cloud-init, the container or the release command, with secrets masked.
+	Log []string `protobuf:"bytes,2,rep,name=log,proto3" json:"log,omitempty"`
+	// The droplet keeps trying, so its boot may still succeed.
+	Retrying      bool `protobuf:"varint,3,opt,name=retrying,proto3" json:"retrying,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -630,6 +632,13 @@ func (x *StartFailure) GetLog() []string {
 		return x.Log
 	}
 	return nil
+}
+
+func (x *StartFailure) GetRetrying() bool {
+	if x != nil {
+		return x.Retrying
+	}
+	return false
 }
 
 // Why a rollout is paused.
@@ -732,6 +741,9 @@ type Generation struct {
 	Outcome string `protobuf:"bytes,13,opt,name=outcome,proto3" json:"outcome,omitempty"`
 	// Human-readable reason for the outcome. Empty if there is nothing to explain.
 	OutcomeReason string `protobuf:"bytes,14,opt,name=outcome_reason,json=outcomeReason,proto3" json:"outcome_reason,omitempty"`
+	// The part of the log that explains why the generation failed, with secrets masked. Set only by
+	// ListGenerations.
+	FailureLog    []string `protobuf:"bytes,15,rep,name=failure_log,json=failureLog,proto3" json:"failure_log,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -862,6 +874,13 @@ func (x *Generation) GetOutcomeReason() string {
 		return x.OutcomeReason
 	}
 	return ""
+}
+
+func (x *Generation) GetFailureLog() []string {
+	if x != nil {
+		return x.FailureLog
+	}
+	return nil
 }
 
 // The comparison of new droplets with old ones in the same period.
@@ -1265,15 +1284,16 @@ const file_doproxy_v1_rollout_proto_rawDesc = "" +
 	"\x15release_command_state\x18\x1e \x01(\tB\x03\xe0A\x03R\x13releaseCommandState\x12B\n" +
 	"\rstart_failure\x18\x1f \x01(\v2\x18.doproxy.v1.StartFailureB\x03\xe0A\x03R\fstartFailure\x12\x19\n" +
 	"\x05state\x18) \x01(\tB\x03\xe0A\x03R\x05state:=\xeaA:\n" +
-	"\x0fdoproxy/Rollout\x12\x14pools/{pool}/rollout*\brollouts2\arollout\"D\n" +
+	"\x0fdoproxy/Rollout\x12\x14pools/{pool}/rollout*\brollouts2\arollout\"e\n" +
 	"\fStartFailure\x12\x1d\n" +
 	"\amessage\x18\x01 \x01(\tB\x03\xe0A\x03R\amessage\x12\x15\n" +
-	"\x03log\x18\x02 \x03(\tB\x03\xe0A\x03R\x03log\"\x8a\x01\n" +
+	"\x03log\x18\x02 \x03(\tB\x03\xe0A\x03R\x03log\x12\x1f\n" +
+	"\bretrying\x18\x03 \x01(\bB\x03\xe0A\x03R\bretrying\"\x8a\x01\n" +
 	"\fRolloutPause\x12>\n" +
 	"\n" +
 	"start_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x03R\tstartTime\x12\x1b\n" +
 	"\x06reason\x18\x02 \x01(\tB\x03\xe0A\x03R\x06reason\x12\x1d\n" +
-	"\amessage\x18\x03 \x01(\tB\x03\xe0A\x03R\amessage\"\xb4\x05\n" +
+	"\amessage\x18\x03 \x01(\tB\x03\xe0A\x03R\amessage\"\xda\x05\n" +
 	"\n" +
 	"Generation\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12\x1b\n" +
@@ -1292,7 +1312,9 @@ const file_doproxy_v1_rollout_proto_rawDesc = "" +
 	"\banalysis\x18\v \x01(\v2\x1a.doproxy.v1.CanaryAnalysisB\x03\xe0A\x03R\banalysis\x12(\n" +
 	"\rrevert_reason\x18\f \x01(\tB\x03\xe0A\x03R\frevertReason\x12\x1d\n" +
 	"\aoutcome\x18\r \x01(\tB\x03\xe0A\x03R\aoutcome\x12*\n" +
-	"\x0eoutcome_reason\x18\x0e \x01(\tB\x03\xe0A\x03R\routcomeReason:W\xeaAT\n" +
+	"\x0eoutcome_reason\x18\x0e \x01(\tB\x03\xe0A\x03R\routcomeReason\x12$\n" +
+	"\vfailure_log\x18\x0f \x03(\tB\x03\xe0A\x03R\n" +
+	"failureLog:W\xeaAT\n" +
 	"\x12doproxy/Generation\x12%pools/{pool}/generations/{generation}*\vgenerations2\n" +
 	"generation\"\xe0\x01\n" +
 	"\x0eCanaryAnalysis\x123\n" +

@@ -183,8 +183,16 @@ func (s *Service) decideApply(ctx context.Context, st *inventory.State, a applyR
 		settings = new(api.SettingsFromProto(response.GetSettings().GetSettings()))
 	}
 	after := edit.ClaimsOf(st.Pools)
+	hosts := map[string][]string{}
+	for _, w := range a.pools {
+		if w.Deploy == nil {
+			hosts[w.Spec.Name] = w.Spec.Backend.ClientHosts()
+		}
+	}
 	for _, w := range a.pools {
 		w.Planned = plan.pools
+		w.Settings = settings
+		w.RequestedHosts = hosts
 		next, err := s.planPool(ctx, st, w, &d.Txn)
 		if err != nil {
 			return d, err

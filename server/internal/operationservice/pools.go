@@ -6,6 +6,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
@@ -77,7 +78,7 @@ func (s *Service) poolOperation(pool, kind string) operation {
 			return m, next, err
 		}
 		next, err = health.check(st, p, progress, now)
-		return m, next, err
+		return m, timing.Sooner(next, explainDrain(m, st, p, now)), err
 	}
 	if kind == api.OperationApply {
 		return withFirewall(pool, op)
@@ -92,6 +93,7 @@ func poolProgress(st *inventory.State, p *inventory.Pool, kind string) *pb.Progr
 	conditions = condition.TrialBackoffLast(st, p, append(conditions, condition.CloudBlockers(st)...))
 	m := &pb.Progress{Pool: view.PoolSummary(st, p), Total: int32(progress.AwaitedSize(st, p)), NodesLive: int32(len(reports.Nodes)),
 		Conditions: api.ConditionsToProto(condition.DelayingFirst(conditions, kind))}
+	m.Pool.StartFailure = view.StartFailure(st, p)
 	if p.Members != nil {
 		countMembers(m, st, p, reports)
 		return m
@@ -203,7 +205,7 @@ func (s *Service) rolloutOperation(pool string, generation int64) operation {
 			err = outageError(st, st.Pools.Get(pool), wasFollowed, now)
 		}
 		if err != nil || op.State != pb.Operation_STATE_SUCCEEDED {
-			return op, next, err
+			return op, timing.Sooner(next, explainDrain(op, st, st.Pools.Get(pool), now)), err
 		}
 		if g := st.Generation(pool, f.Generation); generation == 0 && g != nil && g.Trigger == inventory.TriggerRevert {
 			return op, next, progress.SupersededBy(pool, g.Number-1, g, st.Generation(pool, g.Number-1)) // the last requested template failed

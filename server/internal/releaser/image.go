@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 
 	"google.golang.org/grpc/codes"
@@ -48,6 +50,7 @@ func (r *Releaser) completeContainer(ctx context.Context, st *inventory.State, p
 	}
 	w.Spec, err = registry.Change{
 		Mode: w.imageMode(), Stored: p, Source: source, Region: commonRegion(st),
+		HasPoolDefaults: st.SupportsPoolDefaults(), SiteNames: w.siteNames(st),
 		Decrypt: func(text string) (string, error) {
 			plain, err := r.Secrets.Decrypt(ctx, st, w.Spec.Name, secrets.RegistryPassword, text)
 			return plain, undecryptable(w.Prefix, secrets.RegistryPassword, err)
@@ -81,4 +84,23 @@ func commonRegion(st *inventory.State) (region string) {
 		}
 	}
 	return region
+}
+
+// siteNames returns the names in ingress.https.names that no other pool has as a host, as they will be after the request.
+func (w *Request) siteNames(st *inventory.State) []string {
+	settings := cmp.Or(w.Settings, st.Settings)
+	if settings == nil || settings.Ingress.HTTPS == nil {
+		return nil
+	}
+	hosts := map[string][]string{}
+	for p := range st.Pools.Values() {
+		hosts[p.Name] = p.Backend.ClientHosts()
+	}
+	maps.Copy(hosts, w.RequestedHosts)
+	delete(hosts, w.Spec.Name)
+
+	taken := slices.Concat(slices.Collect(maps.Values(hosts))...)
+	return slices.DeleteFunc(slices.Clone(settings.Ingress.HTTPS.Names), func(name string) bool {
+		return slices.ContainsFunc(taken, func(host string) bool { return inventory.CoversHost(host, name) })
+	})
 }

@@ -41,6 +41,9 @@ type Request struct {
 	ReplacesSecrets bool
 	// Planned has the pools that precede this one in its transaction.
 	Planned []*inventory.Pool
+	// Settings and RequestedHosts, by pool, are those of the same request. Nil means that the stored ones stay.
+	Settings       *inventory.Settings
+	RequestedHosts map[string][]string
 	// After names the pool that must release the same image first.
 	After string
 }

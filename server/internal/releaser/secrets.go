@@ -47,8 +47,21 @@ func (r *Releaser) checkSpec(ctx context.Context, st *inventory.State, spec inve
 		if x := container.SizeViolation(plain); x != nil {
 			v.Check(false, prefix+x.Field, x.Value, x.Fix)
 		}
+		checkScriptSecrets(&v, plain, prefix)
 	}
 	return v.Err()
+}
+
+// checkScriptSecrets rejects host scripts that name a secret which the container lacks.
+func checkScriptSecrets(v *api.Violations, c *inventory.Container, prefix string) {
+	if c.HostScripts == nil {
+		return
+	}
+	for _, name := range c.HostScripts.Secrets {
+		_, exists := c.Secrets[name]
+		v.Check(exists, prefix+"template.container.host_scripts.secrets", name,
+			"must be one of the pool's secrets: set it with `doproxy secret set` or secrets_file, or remove it from this list")
+	}
 }
 
 // mergedSecrets returns the secrets after the request. Files cannot be expected to repeat them, so omitted ones are kept.

@@ -99,6 +99,7 @@ func (s *Service) ListGenerations(ctx context.Context, req *pb.ListGenerationsRe
 		outcome, reason := release.OutcomeOf(st, p, g)
 		m.Generation.Outcome = string(outcome)
 		m.Generation.OutcomeReason = reason
+		m.Generation.FailureLog = release.FailureLog(st, p, g)
 		m.Generation.Droplets = droplets[g.Number]
 		m.Generation.SameAs = cmp.Or(g.Restored, sameTemplate(history[i+1:], g))
 		if i+1 < len(history) {

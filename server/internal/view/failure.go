@@ -37,7 +37,7 @@ func StartFailure(st *inventory.State, p *inventory.Pool) *pb.StartFailure {
 	}
 	for _, d := range st.PoolDroplets(p.Name) {
 		if d.Phase == inventory.Booting && d.Boot != nil && len(d.Boot.Log) > 0 {
-			return &pb.StartFailure{Message: d.Name + " is not healthy yet: " + d.Boot.Message, Log: d.Boot.Log}
+			return &pb.StartFailure{Message: d.Name + " is not healthy yet: " + d.Boot.Message, Log: d.Boot.Log, Retrying: true}
 		}
 	}
 	return nil

@@ -48,6 +48,16 @@ class Log:
                 line = stream.readline(MAX_READ)
         return last
 
+    def crash(self, since: float) -> "Log":
+        """Returns the end of the lines from a time on. If the last seconds have more than a page, it keeps their start too."""
+        with self.lock:
+            lines = [line for line in self.lines if line[0] >= since]
+        start = [line for line in lines[:-900] if line[0] >= lines[-1][0] - 5][:100]
+        log = Log([])
+        log.lines.extend((at, text[:500]) for at, text in start + lines[-900:])
+        log.count = len(log.lines)
+        return log
+
     def page(self, tail: int, after: str | None) -> dict[str, object]:
         def fitting(lines: Iterable[Line]) -> list[Line]:
             lines = list(lines)

@@ -7,6 +7,7 @@ import time
 from typing import Any, Callable, Sequence, TypeVar
 
 import oneoff
+import scripts
 from host import Host, login
 from logs import Log
 from masking import secret_forms
@@ -14,7 +15,7 @@ from memory import OOMKills
 from options import stop_signal
 from system import JSON, Failure, spawn, write_synced
 
-VERSION = 3  # of the protocol
+VERSION = 4  # of the protocol
 HEALTHY_AFTER = 5  # seconds
 FIRST_DELAY, MAX_DELAY = 1, 15
 
@@ -31,12 +32,13 @@ class Unit:
     def __init__(self, config: JSON, packages: Sequence[str]) -> None:
         secrets = secret_forms([config["token"], config.get("password", ""), login(config), *config.get("secrets", {}).values()])
         self.config = config
-        self.logs = {source: Log(secrets) for source in ("boot", "app")}
+        self.logs = {source: Log(secrets) for source in ("boot", "app", "crash")}
         self.host = Host(config, packages, self.logs["boot"])
         self.oom_kills = OOMKills(self.logs["app"])
         self.lock = threading.Condition()
         self.state, self.message, self.restarts, self.exit_code = "installing", "", 0, 0
         self.started, self.is_exiting = 0.0, False
+        self.shutdowns = 0  # runs of the shutdown script that are due or in progress
         self.stop_signal: int = signal.SIGTERM
         self.desired = self.load("desired", "waiting" if config.get("wait") else "running")
         self.release = self.load("release", {})
@@ -50,9 +52,10 @@ class Unit:
 
     def status(self) -> JSON:
         with self.lock:
+            is_busy = oneoff.is_running(self.host)
             return {"state": self.state, "message": self.message, "restarts": self.restarts, "exit_code": self.exit_code,
                     "release_id": self.config.get("release_id", ""), "release": self.release, "version": VERSION,
-                    "oom_kills": self.oom_kills.poll(), "busy": oneoff.is_running(self.host)}
+                    "oom_kills": self.oom_kills.poll(), "busy": is_busy or self.shutdowns > 0, "shutting_down": not is_busy and self.shutdowns > 0}
 
     def is_healthy(self) -> bool:
         with self.lock:
@@ -79,8 +82,23 @@ class Unit:
                 self.save("desired", desired)
                 self.desired = desired
                 self.lock.notify_all()
+                if desired == "stopped" and "shutdown" in self.config.get("scripts", {}):
+                    self.shutdowns += 1
+                    spawn(self.run_shutdown)
             if desired == "stopped" and self.state == "running":
                 self.state, self.stop_signal = "stopping", stop_signal(self.host.image)
+
+    def run_shutdown(self) -> None:
+        """Runs the shutdown script once no container is left to log anything, unless a rollback needs the droplet first."""
+        while self.desired == "stopped" and (self.state in ("running", "stopping") or oneoff.is_running(self.host)):
+            time.sleep(0.2)
+        try:
+            if self.desired == "stopped" and scripts.is_set_up(self.host):
+                scripts.run(self.host, "shutdown")
+        except (Failure, OSError) as error:
+            self.logs["app"].add(f"doproxy: cannot run the shutdown script: {error}")
+        with self.lock:
+            self.shutdowns -= 1
 
     def kill(self) -> None:
         with self.lock:
@@ -118,6 +136,8 @@ class Unit:
     def supervise(self) -> None:
         self.state = "installing"
         self.retry("install podman", 12, self.host.install)
+        self.state = "setting-up"
+        self.retry("run the setup script", 1, lambda: scripts.set_up(self.host))
         self.state = "pulling"
         self.retry("pull " + self.config["name"], 6, self.host.pull)
         crashes = 0
@@ -131,12 +151,15 @@ class Unit:
                 if self.desired != "running":
                     continue
                 self.state, self.started = "running", time.monotonic()
+            began = time.time()
             code = self.host.attach("app", self.logs["app"], lambda: self.state == "stopping" and self.stop_signal)
             with self.lock:
                 self.lock.notify_all()
                 if self.state == "stopping":
                     self.state = "stopped"
                     continue
+                self.oom_kills.poll()
+                self.logs["crash"] = self.logs["app"].crash(began)
                 self.state, self.exit_code, self.restarts = "crashed", code, self.restarts + 1
                 crashes = 1 if time.monotonic() - self.started > 60 else crashes + 1
                 self.lock.wait(delay(crashes))

@@ -32,12 +32,12 @@ def write_synced(path: Path, text: str = "") -> None:
     os.close(directory)
 
 
-def execute(log: Log, args: Sequence[str | Path], timeout: int = 0, quiet: bool = False) -> tuple[int, str]:
+def execute(log: Log, args: Sequence[str | Path], timeout: int = 0, quiet: bool = False, env: JSON | None = None) -> tuple[int, str]:
     """Runs a command, and returns its exit code and its last error line. With one pipe, stderr could split a secret in stdout."""
     if timeout:
         args = ["timeout", "--verbose", "--kill-after=10", str(timeout), *args]
     stdout = subprocess.DEVNULL if quiet else subprocess.PIPE
-    with subprocess.Popen(args, stdin=subprocess.DEVNULL, stdout=stdout, stderr=subprocess.PIPE) as process:
+    with subprocess.Popen(args, stdin=subprocess.DEVNULL, stdout=stdout, stderr=subprocess.PIPE, env=env) as process:
         assert process.stderr
         reader = None if quiet else spawn(log.copy, process.stdout)
         last = log.copy(process.stderr)

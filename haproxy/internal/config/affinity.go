@@ -1,0 +1,91 @@
+package config
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/doproxy/doproxy/internal/model/serving"
+)
+
+// assetSuffix follows a generation's number in the keys for the servers that have its assets.
+const assetSuffix = "a"
+
+// AffinityCookie returns the name of the cookie that keeps a client on one generation, or "".
+func (b Backend) AffinityCookie() string {
+	if b.HasAffinity {
+		return "doproxy_generation_" + b.Name
+	}
+	return b.Options.GenerationCookie
+}
+
+// runsSeveralImages reports whether the backend's servers differ in their image. Booting ones count, so that clients have their cookie
+// before those serve.
+func (b *Backend) runsSeveralImages() bool {
+	return slices.ContainsFunc(b.Servers, func(s Server) bool { return s.ImageDigest != b.Servers[0].ImageDigest })
+}
+
+// addGenerationEntries adds each server's generation and, while several generations serve, the servers and buckets of each.
+func (b *Backend) addGenerationEntries(settings map[string]string) {
+	if b.AffinityCookie() == "" || (b.HasAffinity && !b.runsSeveralImages()) {
+		return
+	}
+	set := func(value any, key string, args ...any) {
+		settings[b.Name+fmt.Sprintf(key, args...)] = fmt.Sprint(value)
+	}
+	setPeers := func(group string, servers []string) {
+		set(len(servers), "/peers/%s", group)
+		for n, server := range servers {
+			set(server, "/peer/%s/%d", group, n)
+		}
+	}
+	if b.HasAffinity {
+		set(1, "/affinity")
+	}
+	for i := range b.Servers {
+		set(b.Servers[i].Generation, "/generation/%s", b.Servers[i].Name)
+	}
+
+	peers, assetPeers, capacity := b.generationPeers()
+	if len(assetPeers) < 2 {
+		return
+	}
+	for generation, servers := range assetPeers {
+		setPeers(strconv.FormatInt(generation, 10)+assetSuffix, servers)
+	}
+	if len(peers) < 2 {
+		return
+	}
+	shares := serving.Shares(capacity)
+	for i, share := range shares {
+		setPeers(strconv.FormatInt(share.Generation, 10), peers[share.Generation])
+		set(min(share.First, serving.Buckets-1), "/first_bucket/%d", share.Generation)
+		set(max(share.Count, 1), "/buckets/%d", share.Generation)
+		for _, older := range shares[i+1:] {
+			for n := range share.Count {
+				set(share.Generation, "/move/%d/%d", older.Generation, share.First+n)
+			}
+		}
+	}
+}
+
+// generationPeers returns, by generation, the servers that take requests, those that serve assets, and the sum of the weights. Draining
+// servers still serve the assets of the pages that they have just sent, if no others have them.
+func (b *Backend) generationPeers() (peers, assetPeers map[int64][]string, capacity map[int64]int) {
+	peers = map[int64][]string{}
+	assetPeers = map[int64][]string{}
+	capacity = map[int64]int{}
+	for i := range b.Servers {
+		switch s := &b.Servers[i]; {
+		case s.IsEjected, s.IsBackup:
+		case s.IsDraining:
+			assetPeers[s.Generation] = append(assetPeers[s.Generation], s.Name)
+		case s.Weight > 0 && !s.IsFaulty:
+			peers[s.Generation] = append(peers[s.Generation], s.Name)
+			capacity[s.Generation] += int(s.Weight)
+		}
+	}
+	maps.Copy(assetPeers, peers)
+	return peers, assetPeers, capacity
+}
