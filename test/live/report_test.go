@@ -55,7 +55,7 @@ func (r *run) writeReport() bool {
 	text := fmt.Sprintf("# %s: %s\n\n- Target: %s\n- Run: %s in %s, finished %s\n- Version: %s\n\n## Steps\n\n%s", title, outcome, target,
 		r.name, r.region, time.Now().UTC().Format(time.RFC3339), strings.TrimSpace(version), r.formatTable(step, promise))
 	if r.cleanup == "" {
-		text += "\n## Assumptions of the simulator\n\n" + r.formatTable(assumption) +
+		text += r.formatBoots() + "\n## Assumptions of the simulator\n\n" + r.formatTable(assumption) +
 			"\nThis test does not check these assumptions:\n\n- " + strings.Join(untested, "\n- ") + "\n"
 	}
 	fmt.Print("\n", text, "\n")

@@ -30,6 +30,8 @@ type run struct {
 	probe   godo.Droplet // a droplet outside the cluster
 	probed  time.Time    // when that was created
 	lost    error        // describes the failed requests of the last planned change
+
+	boots map[string][]bootStep // of the deploy, by droplet
 }
 
 type kind int

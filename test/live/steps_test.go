@@ -139,7 +139,7 @@ func (r *run) deploy(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := r.changeUnderLoad(ctx, "deploy", r.name, r.nextImage); err != nil {
+	if err := r.timeBoots(ctx, func() error { return r.changeUnderLoad(ctx, "deploy", r.name, r.nextImage) }); err != nil {
 		return err
 	}
 	for range 10 {
