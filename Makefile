@@ -117,7 +117,7 @@ bin/keepalived-debs:
 
 .PHONY: test-examples
 test-examples: EXAMPLE =
-test-examples: build bin/docker-registry bin/pebble bin/pebble-challtestsrv bin/examples/servers/bin/gitea bin/examples/django/manifest.json bin/examples/nextjs/manifest.json ## examples/ on whole machines, or only EXAMPLE=Django, NextJS or Gitea (needs root, npm, micromamba)
+test-examples: build bin/docker-registry bin/pebble bin/pebble-challtestsrv bin/examples/servers/bin/gitea bin/examples/django/manifest.json bin/examples/rails/manifest.json bin/examples/nextjs/manifest.json ## examples/ on whole machines, or only EXAMPLE=Django, Rails, NextJS or Gitea (needs root, npm, micromamba)
 	DOSIM_MACHINES_REQUIRED=yes $(TEST) -count=1 -timeout 2h -v -run '^TestExample$(EXAMPLE)' ./test/e2e -examples
 
 bin/examples/%/manifest.json: tools/examples/build.sh $(shell git ls-files examples 2>/dev/null)

@@ -4,9 +4,6 @@ ingress:
 pools:
   - name: web
     min: 2
-    backend:
-      hosts: [www.example.com]
-      health_status: "301" # SECURE_SSL_REDIRECT also redirects health checks
     template:
       region: nyc3
       container:

@@ -4,8 +4,6 @@ ingress:
 pools:
   - name: web
     min: 2
-    backend:
-      generation_cookie: release # keeps a page and its scripts on one build during a deploy
     template:
       region: nyc3
       container:

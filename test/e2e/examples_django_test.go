@@ -5,14 +5,9 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
-
-	"github.com/doproxy/doproxy/cloud/dosim/machine"
 )
-
-const postgresPort = "25060"
 
 // TestExampleDjango follows the example's README under load. No request may fail, and every order must be shipped exactly once.
 func TestExampleDjango(t *testing.T) {
@@ -71,55 +66,6 @@ class Migration(migrations.Migration):
     dependencies = [("shop", %q)]
     operations = [migrations.RunSQL(%q)]
 `, after, sql)
-}
-
-func (e djangoExample) startDatabases() {
-	host, data := machine.HubAddress.String(), e.home+"/postgres"
-	e.hub.Run("unshare", e.server("initdb", "--no-sync", "--username=postgres", "--encoding=UTF8", "--no-locale", data)...)
-	e.write("postgres/pg_hba.conf", "local all all trust\nhost all all all scram-sha-256\n") //nolint:dupword // PostgreSQL's syntax
-	e.serve(postgresPort, "postgres", "-D", data, "-F", "-h", host, "-p", postgresPort, "-k", e.home)
-	e.serve("6379", "redis-server", "--bind", host, "--protected-mode", "no", "--save", "")
-	eventually(e.t, "PostgreSQL is ready", func() error {
-		return e.hub.Command(e.t.Context(), "unshare", e.server("pg_isready", "-h", e.home, "-p", postgresPort, "-U", "postgres")...).Run()
-	})
-}
-
-// addDatabaseUser returns the user's line for a secrets file.
-func (e djangoExample) addDatabaseUser(name string) string {
-	e.sql(fmt.Sprintf("CREATE USER %s SUPERUSER PASSWORD '%[1]s-password'", name))
-	return fmt.Sprintf("DATABASE_URL=postgres://%s:%[1]s-password@db.example.com:%s/postgres\n", name, postgresPort)
-}
-
-func (e djangoExample) sql(query string) string {
-	e.t.Helper()
-	return e.hub.Run("unshare", e.server("psql", "-h", e.home, "-p", postgresPort, "-U", "postgres", "-Atc", query)...)
-}
-
-func (e djangoExample) awaitSQL(query, want string) {
-	e.t.Helper()
-	eventually(e.t, query, func() error {
-		if got := e.sql(query); got != want {
-			return fmt.Errorf("got %q, want %q", got, want)
-		}
-		return nil
-	})
-}
-
-// placeOrders keeps the worker busy for part of the time. The function that it returns stops that, and counts the accepted orders.
-func (e djangoExample) placeOrders() func() int {
-	ctx, cancel := context.WithTimeout(e.t.Context(), time.Hour)
-	var wg sync.WaitGroup
-	accepted := 0
-	wg.Go(func() {
-		for ; ctx.Err() == nil; time.Sleep(3 * time.Second) {
-			if err := post(e.client, "https://"+site+"/orders"); err != nil {
-				e.t.Errorf("an order failed: %v", err)
-			} else {
-				accepted++
-			}
-		}
-	})
-	return func() int { cancel(); wg.Wait(); return accepted }
 }
 
 // wantRelease checks the version that serves requests, and the one that ships the next three orders.

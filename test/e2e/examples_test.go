@@ -9,6 +9,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -62,7 +63,8 @@ func (e *example) poolFile(replacements ...string) string {
 	)...).Replace(string(e.read("../../examples/"+e.name+"/pools.yml"))))
 }
 
-// pushVersion pushes the built image with a VERSION and additional files. It stays one layer, because the machines copy each in full.
+// pushVersion pushes the built image with a VERSION and other files. An empty text removes the files that begin with its name. It stays one
+// layer, because the machines copy each in full.
 func (e *example) pushVersion(tag string, files map[string]string) string {
 	e.t.Helper()
 	dir := program(e.t, "examples/"+e.name)
@@ -75,17 +77,35 @@ func (e *example) pushVersion(tag string, files map[string]string) string {
 	e.check(json.Unmarshal(e.read(dir+"/manifest.json"), &manifest))
 	e.check(json.Unmarshal(blob(manifest.Config.Digest), &image))
 	env := image.Config["Env"].([]any)
-	env[slices.Index(env, "VERSION=dev")] = "VERSION=" + tag
-
-	var layer bytes.Buffer
-	archive := tar.NewWriter(&layer)
-	for name, text := range files {
-		e.check(archive.WriteHeader(&tar.Header{Name: name, Mode: 0o644, Size: int64(len(text))}))
-		_, err := io.WriteString(archive, text)
-		e.check(errors.Join(err, archive.Flush()))
+	for i, variable := range env {
+		env[i] = strings.Replace(variable.(string), "VERSION=dev", "VERSION="+tag, 1)
 	}
-	layer.Write(blob(manifest.Layers[0].Digest))
-	return e.registry.pushImage(tag, e.registry.upload(layerType, layer.Bytes()), image.Config)
+
+	return e.registry.pushImage(tag, e.registry.upload(layerType, e.withFiles(blob(manifest.Layers[0].Digest), files)), image.Config)
+}
+
+// withFiles returns a layer with the files of pushVersion.
+func (e *example) withFiles(layer []byte, files map[string]string) []byte {
+	var changed bytes.Buffer
+	in, out := tar.NewReader(bytes.NewReader(layer)), tar.NewWriter(&changed)
+	names := slices.Collect(maps.Keys(files))
+	for header, err := in.Next(); !errors.Is(err, io.EOF); header, err = in.Next() {
+		e.check(err)
+		if !slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(header.Name, name) }) {
+			e.check(out.WriteHeader(header))
+			_, err = io.CopyN(out, in, header.Size)
+			e.check(err)
+		}
+	}
+	for name, text := range files {
+		if text != "" {
+			e.check(out.WriteHeader(&tar.Header{Name: name, Mode: 0o644, Size: int64(len(text))}))
+			_, err := io.WriteString(out, text)
+			e.check(err)
+		}
+	}
+	e.check(out.Close())
+	return changed.Bytes()
 }
 
 // server returns the arguments with which unshare runs one of the servers' programs. PostgreSQL and Gitea do not run as root.
@@ -138,9 +158,11 @@ func (e *example) get(path string) string {
 	return string(body)
 }
 
-func (e *example) launch(args ...string) {
+// launch returns the command's output once the site has a certificate.
+func (e *example) launch(args ...string) string {
 	e.t.Helper()
-	e.must(append([]string{"launch", "--yes", "--nodes", "1", "--timeout", "20m"}, args...)...)
+	out, _, err := e.until("", 0, append([]string{"launch", "--yes", "--nodes", "1", "--timeout", "20m"}, args...)...)
+	e.check(err)
 	eventually(e.t, "the site has a certificate", func() error {
 		response, err := e.client.Get("https://" + site)
 		if err != nil {
@@ -148,6 +170,7 @@ func (e *example) launch(args ...string) {
 		}
 		return response.Body.Close()
 	})
+	return out
 }
 
 func (e *example) wantIn(got, want string) {

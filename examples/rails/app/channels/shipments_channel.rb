@@ -1,0 +1,5 @@
+class ShipmentsChannel < ActionCable::Channel::Base
+  def subscribed
+    stream_from "shipments"
+  end
+end

@@ -1,0 +1,3 @@
+production:
+  adapter: redis
+  url: <%= ENV["REDIS_URL"] %>

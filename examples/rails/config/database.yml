@@ -1,0 +1,3 @@
+# The rest comes from DATABASE_URL.
+production:
+  adapter: postgresql
