@@ -235,7 +235,11 @@ func (s *containerSite) checkRejected(ci *laptop) {
 // checkListeners connects from the droplet itself, so that no cloud firewall hides a public port.
 func (s *containerSite) checkListeners() {
 	s.t.Helper()
-	d, m := s.cloud.Await(s.dropletOf("web").ID)
+	d, _, err := s.cloud.API.Droplets.Get(s.t.Context(), s.dropletOf("web").ID)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	m := s.cloud.Machine(d.ID)
 	for _, network := range d.Networks.V4 {
 		for _, port := range []int{80, unit.Port} {
 			err := m.Command(s.t.Context(), "curl", "-s", "--max-time", "30", fmt.Sprint(network.IPAddress, ":", port)).Run()
