@@ -60,7 +60,8 @@ func TestExample(t *testing.T) {
 		t.Errorf("the example has %d pools", len(pools))
 	}
 	// The example has an alternative to each of these, or doproxy sets them.
-	omitted := []string{"user_data_file", "user_data_source", "ca", "password", "secrets", "digest", "applied_image", "port_detected", "runtime_version"}
+	omitted := []string{"user_data_file", "user_data_source", "ca", "password", "secrets", "digest", "applied_image", "port_detected", "runtime_version",
+		"setup_file", "shutdown_file"}
 	for _, key := range keysOf(reflect.TypeFor[File](), "") {
 		last := key[strings.LastIndex(key, ".")+1:]
 		if !slices.Contains(oldKeys, strings.SplitN(key, ".", 2)[0]) && key != "token" && !slices.Contains(omitted, last) && !regexp.MustCompile(`(?m)^[- ]*`+last+`:`).MatchString(withOtherPools) {

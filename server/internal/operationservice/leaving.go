@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -11,8 +12,9 @@ import (
 // usualDrain is how long a drain takes without long requests. It needs no explanation until then.
 const usualDrain = 5 * time.Second
 
-// explainDrain adds to an operation's message what its pool's last drain waits for, and until when. It returns when to call it again.
-func explainDrain(op *pb.Operation, st *inventory.State, p *inventory.Pool, now time.Time) (next time.Time) {
+// explainDrain adds to an operation's message what its pool's last drain waits for, and until when. It returns the operation's next
+// check, which it may bring forward.
+func explainDrain(op *pb.Operation, st *inventory.State, p *inventory.Pool, now, next time.Time) time.Time {
 	var last *inventory.Droplet
 	for _, d := range st.PoolDroplets(p.Name) {
 		if d.Phase == inventory.Draining && (last == nil || d.Since.After(last.Since)) {
@@ -20,17 +22,20 @@ func explainDrain(op *pb.Operation, st *inventory.State, p *inventory.Pool, now 
 		}
 	}
 	if last == nil || op.GetState() != pb.Operation_STATE_RUNNING {
-		return time.Time{}
+		return next
 	}
 	if due := last.Since.Add(usualDrain); now.Before(due) {
-		return due
+		return timing.Sooner(next, due)
 	}
 
-	reason, next := drainReason(st, p, last, now)
+	reason, changes := drainReason(st, p, last, now)
 	if reason != "" {
 		op.Message += "; " + last.Name + " " + reason
 	}
-	return next
+	if changes.IsZero() {
+		return next
+	}
+	return timing.Sooner(next, changes)
 }
 
 // drainReason says what a droplet's drain waits for, and when that changes. It is empty if a condition explains the wait.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/fleet"
-	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
@@ -78,7 +77,7 @@ func (s *Service) poolOperation(pool, kind string) operation {
 			return m, next, err
 		}
 		next, err = health.check(st, p, progress, now)
-		return m, timing.Sooner(next, explainDrain(m, st, p, now)), err
+		return m, explainDrain(m, st, p, now, next), err
 	}
 	if kind == api.OperationApply {
 		return withFirewall(pool, op)
@@ -205,7 +204,7 @@ func (s *Service) rolloutOperation(pool string, generation int64) operation {
 			err = outageError(st, st.Pools.Get(pool), wasFollowed, now)
 		}
 		if err != nil || op.State != pb.Operation_STATE_SUCCEEDED {
-			return op, timing.Sooner(next, explainDrain(op, st, st.Pools.Get(pool), now)), err
+			return op, explainDrain(op, st, st.Pools.Get(pool), now, next), err
 		}
 		if g := st.Generation(pool, f.Generation); generation == 0 && g != nil && g.Trigger == inventory.TriggerRevert {
 			return op, next, progress.SupersededBy(pool, g.Number-1, g, st.Generation(pool, g.Number-1)) // the last requested template failed
