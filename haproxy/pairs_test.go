@@ -24,7 +24,11 @@ var failedPairs = []string{
 	"one pool/backend.response_headers+backend.rate_limit", "one pool/backend.https_only+backend.response_headers",
 	"one pool/backend.redirect_hosts+backend.response_headers", "one pool/backend.sticky_cookie+ingress.trusted_proxies",
 	"one pool/ingress.https+ingress.trusted_proxies", "two pools/backend.sticky_cookie+backend.sticky_cookie",
+	cookieRemoved,
 }
+
+// cookieRemoved is a pair that contradicts itself.
+const cookieRemoved = "one pool/backend.generation_cookie+backend.response_headers without cookies"
 
 // optionPair is two options on one pool, or on two pools that share a host.
 type optionPair struct {
@@ -102,7 +106,7 @@ func (p optionPair) try(t *testing.T) {
 		option.set(owners[i])
 	}
 	if objections := s.objections(); len(objections) > 0 {
-		if !strings.Contains(p.String(), "tcp_port") && !strings.Contains(p.String(), "sticky_cookie") {
+		if !strings.Contains(p.String(), "tcp_port") && !strings.Contains(p.String(), "sticky_cookie") && p.String() != cookieRemoved {
 			t.Errorf("these options are meant to work together: %s", objections)
 		}
 		t.Log("apply objects: ", objections)

@@ -49,6 +49,7 @@ func FindAfter(current, st *inventory.State) []Conflict {
 		f.checkRedirects(p)
 		f.checkHTTPSOnly(p)
 		f.checkStickyCookie(p)
+		f.checkGenerationCookie(p)
 		f.checkTCP(p)
 		f.checkSplit(p)
 		f.checkBootDeadline(p)

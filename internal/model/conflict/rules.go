@@ -117,6 +117,15 @@ func (f *finder) checkStickyCookie(p *inventory.Pool) {
 	}
 }
 
+func (f *finder) checkGenerationCookie(p *inventory.Pool) {
+	for name, value := range lists.ByKey(p.Backend.ResponseHeaders) {
+		if p.Backend.GenerationCookie != "" && strings.EqualFold(name, "Set-Cookie") && value == "" {
+			f.warnf(p.Name, "backend.generation_cookie", p.Backend.GenerationCookie,
+				"never reaches clients, because backend.response_headers removes %s: remove one of them", name)
+		}
+	}
+}
+
 // sharesHost reports whether a serves only some requests of a host whose other requests may go to b.
 func sharesHost(a, b *inventory.Pool) bool {
 	hosts := map[string]bool{}
