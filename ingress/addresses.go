@@ -191,8 +191,8 @@ func (p *addressPlanner) applyManualFailover(q *plan) {
 func (p *addressPlanner) obstacle(q *plan, name string) string {
 	st := p.nodes.holderStatusFor(q, name)
 	switch {
-	case !st.fit:
-		return st.reason
+	case !st.MayTake():
+		return st.Reason
 	case st.node.Droplet == 0:
 		return name + " has an unknown droplet id"
 	case q.node() != "" && p.nodes.sameDroplet(name, q.node()):
@@ -236,7 +236,7 @@ func (p *addressPlanner) chooseNode(q *plan, not ...string) (to, why string) {
 	fit := 0
 	for _, name := range p.nodes.order {
 		st := p.nodes.holderStatus(name)
-		if !st.fit || slices.Contains(not, name) {
+		if !st.MayTake() || slices.Contains(not, name) {
 			continue
 		}
 		fit++
@@ -256,7 +256,7 @@ func (p *addressPlanner) chooseNode(q *plan, not ...string) (to, why string) {
 			continue
 		}
 		doubtful := slices.ContainsFunc(p.nodes.duplicates(name), func(d inventory.Duplicate) bool { return d.Droplet != 0 })
-		c := candidate{name: name, doubtful: doubtful, unstable: !st.stable, refused: refused, elsewhere: !q.isAt(st.node.Droplet)}
+		c := candidate{name: name, doubtful: doubtful, unstable: !st.isSettled(), refused: refused, elsewhere: !q.isAt(st.node.Droplet)}
 		for _, other := range p.plans {
 			if other != q && other.node() == name {
 				c.load++
@@ -297,7 +297,7 @@ func (p *addressPlanner) refusalLasts(q *plan, r refusal) time.Duration {
 	switch {
 	case !r.passing:
 		return p.Settings.RefusedFor
-	case q.node() != "" && p.nodes.holderStatus(q.node()).lost:
+	case q.node() != "" && p.nodes.holderStatus(q.node()).MustLeave():
 		return busyRetry
 	}
 	return min(p.Settings.RefusedFor, time.Minute)

@@ -63,10 +63,7 @@ func bindFix(a netip.Addr) string {
 func (v *nodeView) holderStatusFor(q *plan, name string) nodeStatus {
 	st := v.holderStatus(name)
 	if !bindsReservedIP(st.node, q.address) {
-		st.fit, st.stable, st.serving = false, false, false
-		if !st.lost {
-			st.lost, st.reason = true, notBound(name, q.address)
-		}
+		return st.failed(notBound(name, q.address))
 	}
 	return st
 }

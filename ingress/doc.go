@@ -4,6 +4,8 @@
 // runs during a leader's term: it commits the writes, calls the cloud, and feeds
 // the results into the next plan.
 //
+// Which nodes are fit for traffic is decided in internal/model/eligibility.
+//
 // What keeps an address where clients reach it:
 //
 //   - The node that is to hold an address is on record before the call that assigns

@@ -47,9 +47,8 @@ func (p *pass) reportDuplicates() {
 func (v *nodeView) holderStatus(name string) nodeStatus {
 	st := v.status(name)
 	for _, d := range v.duplicates(name) {
-		if other := v.status(d.Node); d.Droplet != 0 && other.lost && !st.lost {
-			st.lost, st.fit, st.stable = true, false, false
-			st.reason = fmt.Sprintf("%s has the same droplet id as %s, and %s", name, d.Node, other.reason)
+		if other := v.status(d.Node); d.Droplet != 0 && other.MustLeave() && !st.MustLeave() {
+			return st.failed(fmt.Sprintf("%s has the same droplet id as %s, and %s", name, d.Node, other.Reason))
 		}
 	}
 	return st
@@ -64,8 +63,8 @@ func (v *nodeView) sameDroplet(name, other string) bool {
 // too, and is lost. Empty is that nothing speaks against it.
 func (v *nodeView) addressConflict(name string, a netip.Addr) string {
 	for _, d := range v.duplicates(name) {
-		if other := v.status(d.Node); other.lost && slices.Contains(d.Public, a) {
-			return fmt.Sprintf("%s has the same address as %s, and %s", name, d.Node, other.reason)
+		if other := v.status(d.Node); other.MustLeave() && slices.Contains(d.Public, a) {
+			return fmt.Sprintf("%s has the same address as %s, and %s", name, d.Node, other.Reason)
 		}
 	}
 	return ""

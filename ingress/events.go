@@ -20,7 +20,7 @@ const (
 	// EventHeld is a condition: the settings or an ingress record are unreadable, so the affected resources are not managed.
 	// Severity: warning. Fix: Restore the settings with doproxy apply -f FILE. Remove another record with doproxy store delete KEY.
 	EventHeld inventory.EventType = "ingress.held"
-	// EventCutOff is a condition: a node cannot reach any droplet while others can, so its reserved IPs and DNS records fail over.
+	// EventCutOff is a condition: a node cannot reach a pool's servers while others can. Its traffic moves to a node that does better.
 	// Severity: critical. Fix: Check its VPC and the droplets' firewall.
 	EventCutOff inventory.EventType = "node.cut_off"
 	// EventStays is a condition: a reserved IP needs a node but cannot move.

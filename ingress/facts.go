@@ -10,6 +10,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -25,13 +26,7 @@ type Facts struct {
 	// Hold is the moment before which the cloud wants no call.
 	Hold time.Time
 
-	nodes     map[string]health
-	began     bool // the nodes were seen once
-	inventory inventory.Revision
-	changed   inventory.Revision // what lastChange made of that
-	newest    newestDroplet
-	// certificate is the neededCertificate.
-	certificate int64
+	nodes *eligibility.Tracker
 
 	addresses    map[netip.Addr]address
 	listing      bool
@@ -56,7 +51,7 @@ type holding []netip.Addr
 func NewFacts(now time.Time) *Facts {
 	return &Facts{
 		Term:      now,
-		nodes:     map[string]health{},
+		nodes:     eligibility.NewTracker(now),
 		addresses: map[netip.Addr]address{},
 		names:     map[string]records{},
 	}

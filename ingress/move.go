@@ -21,7 +21,7 @@ func (p *addressPlanner) evacuate(q *plan) {
 	switch late := p.lateNode(q); {
 	case late != "":
 		p.setNode(q, late, "the delayed assignment completed", false)
-	case st.lost:
+	case st.MustLeave():
 		p.moveFromLostNode(q, st)
 	case words != "":
 		p.moveFromRefusedNode(q, words)
@@ -53,7 +53,7 @@ func (p *addressPlanner) lateNode(q *plan) string {
 func (p *addressPlanner) moveFromLostNode(q *plan, st nodeStatus) {
 	a := q.assignment()
 	to, why := p.chooseNode(q, a.Node)
-	if why != "" && !st.serving && !st.drained {
+	if why != "" && !st.IsLastResort && !st.isDrained() {
 		if last := p.lastResort(q, a.Node); last != "" {
 			to, why = last, ""
 		}
@@ -63,30 +63,32 @@ func (p *addressPlanner) moveFromLostNode(q *plan, st nodeStatus) {
 		why, fix = whyPaused, inventory.ResumeFix("")
 	}
 	if why != "" {
-		p.reportStays(q, st.reason, why).Fix = fix
+		p.reportStays(q, st.Reason, why).Fix = fix
 		return
 	}
-	asked := st.drained
+	asked := st.isDrained()
 	if moves := p.recentMoves(a.Moves); !asked && len(moves) > 0 {
 		last := moves[len(moves)-1]
-		if until := last.Add(control.Backoff(len(moves), p.times.hold, holdDownMax)); !p.waitUntil(until) {
-			p.reportStays(q, st.reason, fmt.Sprintf("it moved %d times recently, so failover is suspended until %s", len(moves),
+		holdDown := time.Duration(p.State.Settings.Ingress.WithDefaults().HoldDown)
+		if until := last.Add(control.Backoff(len(moves), holdDown, holdDownMax)); !p.waitUntil(until) {
+			p.reportStays(q, st.Reason, fmt.Sprintf("it moved %d times recently, so failover is suspended until %s", len(moves),
 				until.UTC().Format(time.RFC3339)))
 			return
 		}
 	}
-	p.setNode(q, to, st.reason, !asked)
+	p.setNode(q, to, st.Reason, !asked)
 }
 
-// lastResort returns a node that serves clients although it has lacked part of the inventory for long; empty if there is none. That is
+// lastResort returns a node that serves clients although it is not eligible; empty if there is none. That is
 // better than a holder that serves nobody.
 func (p *addressPlanner) lastResort(q *plan, not string) string {
 	for _, name := range p.nodes.order {
 		st := p.nodes.holderStatusFor(q, name)
-		if _, isRefused := q.ip.refused[name]; name == not || isRefused || !st.serving || st.node.Droplet == 0 || p.nodes.sameDroplet(name, not) {
+		if _, isRefused := q.ip.refused[name]; name == not || isRefused || !st.IsLastResort {
 			continue
 		}
-		if p.otherAddressOf(q, name, st.node.Droplet) == "" {
+		isOtherDroplet := st.node.Droplet != 0 && !p.nodes.sameDroplet(name, not)
+		if isOtherDroplet && p.otherAddressOf(q, name, st.node.Droplet) == "" {
 			return name
 		}
 	}
@@ -128,7 +130,7 @@ func (p *addressPlanner) moveFromRefusedNode(q *plan, words string) {
 func (p *addressPlanner) acceptExchange(q *plan, words string) bool {
 	a := q.assignment()
 	there := p.nodes.nodeOfDroplet(q.ip.seen.droplet)
-	if there == "" || !p.nodes.holderStatusFor(q, there).fit {
+	if there == "" || !p.nodes.holderStatusFor(q, there).MayTake() {
 		return false
 	}
 	for _, other := range p.sorted() {
@@ -202,7 +204,7 @@ func (p *addressPlanner) adoptOrLeave(q *plan) bool {
 
 // canKeep says whether the node at which an address was seen may stay its holder.
 func (p *addressPlanner) canKeep(q *plan, name string) bool {
-	return name != "" && !p.nodes.holderStatus(name).lost && p.otherAddressOf(q, name, q.ip.seen.droplet) == ""
+	return name != "" && !p.nodes.holderStatus(name).MustLeave() && p.otherAddressOf(q, name, q.ip.seen.droplet) == ""
 }
 
 // adopt puts the node at which an address was seen on record as its holder.
@@ -317,7 +319,7 @@ func (p *addressPlanner) repairAddress(q *plan) {
 	case p.isPaused():
 		p.addressCondition(q.address, "differs", EventDiffers, a.Node, fmt.Sprintf("%s is %s instead of on %s, and %s",
 			q.address, where, a.Node, whyPaused)).Fix = inventory.ResumeFix("")
-	case p.nodes.holderStatus(a.Node).lost, p.State.Nodes.Get(a.Node) == nil:
+	case p.nodes.holderStatus(a.Node).MustLeave(), p.State.Nodes.Get(a.Node) == nil:
 		// Nowhere better is known. A node that has yet to report may be dead.
 	default:
 		n := q.edit()

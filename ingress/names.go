@@ -312,7 +312,7 @@ func (d *namePlanner) findSoundAddresses() {
 	}
 	for _, name := range d.nodes.order {
 		st := d.nodes.status(name)
-		if !st.fit {
+		if !st.MayTake() {
 			continue
 		}
 		for _, a := range boundAddresses(st.node) {
@@ -398,8 +398,8 @@ func (d *namePlanner) admitRemoval(r inventory.DNSRecord, reason string, isSpare
 // reasonToLeave says why a record's node is not to have it; empty is that it may.
 func (v *nodeView) reasonToLeave(r *inventory.DNSRecord) string {
 	st := v.status(r.Node)
-	if st.lost {
-		return st.reason
+	if st.MustLeave() {
+		return st.Reason
 	}
 	if why := v.addressConflict(r.Node, r.Address); why != "" || st.node == nil {
 		return why
@@ -422,7 +422,7 @@ func (v *nodeView) reasonToLeave(r *inventory.DNSRecord) string {
 func (d *namePlanner) restoreRecord(r *inventory.DNSRecord) {
 	x, there := d.listed[r.ID]
 	st := d.nodes.status(r.Node)
-	if !there || !shows(x, r.Address) || !st.stable || d.nodes.reasonToLeave(r) != "" || d.f.changing[r.ID] {
+	if !there || !shows(x, r.Address) || !st.isSettled() || d.nodes.reasonToLeave(r) != "" || d.f.changing[r.ID] {
 		return
 	}
 	if del := d.f.deletes[r.ID]; !del.sent.IsZero() || r.Since.Before(d.Facts.Term) {

@@ -82,7 +82,7 @@ func (d *namePlanner) wantedAddresses() map[netip.Addr]string {
 			found := false
 			for _, name := range d.nodes.order {
 				st := d.nodes.status(name)
-				if !st.fit || st.stable != stable {
+				if !st.MayTake() || st.isSettled() != stable {
 					continue
 				}
 				for _, a := range boundAddresses(st.node) {
@@ -100,7 +100,7 @@ func (d *namePlanner) wantedAddresses() map[netip.Addr]string {
 	// What a node has and need not lose it is to have.
 	for i := range d.next.Records {
 		r := &d.next.Records[i]
-		if _, ok := all[r.Address]; !ok && !r.Leaving && d.nodes.status(r.Node).fit && d.nodes.reasonToLeave(r) == "" {
+		if _, ok := all[r.Address]; !ok && !r.Leaving && d.nodes.status(r.Node).MayTake() && d.nodes.reasonToLeave(r) == "" {
 			all[r.Address] = r.Node
 		}
 	}

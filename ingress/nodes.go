@@ -2,41 +2,72 @@ package ingress
 
 import (
 	"slices"
+	"time"
 
+	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/inventory"
 )
 
+// Observe notes what the state says of nodes, and which inventory.Verify was asked for. Call it
+// before each Plan.
+func (f *Facts) Observe(s *inventory.State, now time.Time) {
+	if !trusted(s) {
+		return
+	}
+	f.nodes.Observe(s, now)
+	if v := s.Verify; v != nil && v.ID != f.verify {
+		f.verify, f.verifySeen = v.ID, now
+		if v.Repair {
+			f.clearBackoff()
+		}
+	}
+}
+
+// trusted says that the state may be acted upon at all.
+func trusted(s *inventory.State) bool { return s.Listed && s.Err == nil && s.Settings != nil }
+
 // nodeView answers which nodes may get clients. It decides nothing about any address or name.
 type nodeView struct {
-	state    *inventory.State
-	order    []string // of the nodes with a report, by name
-	statuses map[string]nodeStatus
-	doubles  map[string][]inventory.Duplicate // by node, those that were asked for
+	state     *inventory.State
+	order     []string // of the nodes with a report, by name
+	standings eligibility.Standings
+	doubles   map[string][]inventory.Duplicate // by node, those that were asked for
 }
 
-func newNodeView(s *inventory.State) *nodeView {
-	return &nodeView{s, slices.Sorted(s.Nodes.Keys()), map[string]nodeStatus{}, map[string][]inventory.Duplicate{}}
+func newNodeView(s *inventory.State, standings eligibility.Standings) *nodeView {
+	return &nodeView{s, slices.Sorted(s.Nodes.Keys()), standings, map[string][]inventory.Duplicate{}}
 }
 
-// nodeStatus is what Plan makes of a node.
+// nodeStatus is a node's standing, with its report or nil.
 type nodeStatus struct {
-	node *inventory.Node // its report, or nil
-	// lost says that it is to lose what it has, for this reason.
-	lost   bool
-	reason string
-	// fit nodes may get something; stable ones, which were fit for long, rather than others.
-	fit, stable bool
-	drained     bool
-	// serving says that its HAProxy finds most droplets up, though it has lacked something for long.
-	serving bool
+	eligibility.Standing
+	node *inventory.Node
 }
 
-// status returns that of a node; one that is not known is lost.
-func (v *nodeView) status(name string) nodeStatus {
-	if st, ok := v.statuses[name]; ok {
-		return st
+func (st nodeStatus) isSettled() bool { return st.State == eligibility.Eligible }
+func (st nodeStatus) isDrained() bool { return st.State == eligibility.Drained }
+
+// failed returns the status of a node that has failed for one more reason.
+func (st nodeStatus) failed(reason string) nodeStatus {
+	st.IsLastResort = false
+	if !st.MustLeave() {
+		st.State = eligibility.Failed
+		st.Reason = reason
 	}
-	return nodeStatus{reason: name + " is unknown", lost: true}
+	return st
+}
+
+// status returns that of a node. One that is not known has failed.
+func (v *nodeView) status(name string) nodeStatus {
+	standing, isKnown := v.standings[name]
+	st := nodeStatus{standing, v.state.Nodes.Get(name)}
+	switch {
+	case !isKnown:
+		return st.failed(name + " is unknown")
+	case st.node == nil && st.MayTake():
+		return st.failed(name + " is unresponsive")
+	}
+	return st
 }
 
 // nodeOfDroplet is the live node with this droplet, or empty.

@@ -27,11 +27,10 @@ func Plan(in Input) Decision {
 		p.out.Held = true
 		return p.out
 	}
-	p.times = timesOf(in.State.Settings.Ingress)
 	p.holdUnreadable()
-	p.nodes = newNodeView(in.State)
-	for name, h := range in.Facts.nodes {
-		p.nodes.statuses[name] = p.assess(name, h)
+	p.nodes = newNodeView(in.State, in.Facts.nodes.Standings(p.now))
+	for _, standing := range p.nodes.standings {
+		p.planAgainAt(standing.Next)
 	}
 	p.reportDuplicates()
 	p.reportCutOff()
@@ -51,7 +50,6 @@ type pass struct {
 	Input
 	now    time.Time
 	out    Decision
-	times  times
 	nodes  *nodeView
 	unread map[string]bool // records set aside: ip/<address>, dns/<fqdn>
 	lost   bool            // the settings cannot be read, so nothing is forgotten on their word

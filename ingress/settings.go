@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/control"
-	"github.com/doproxy/doproxy/inventory"
 )
 
 // Bounds of the hold-down: no move waits longer for the last one than
@@ -100,17 +99,4 @@ func (s Settings) Validate() error {
 // backoff is the pause after so many failures in a row.
 func (s Settings) backoff(failures int) time.Duration {
 	return control.Backoff(failures, s.RetryMin, s.RetryMax)
-}
-
-// times are the operator's, with their defaults.
-type times struct{ fail, settle, stale, hold time.Duration }
-
-func timesOf(in inventory.Ingress) times {
-	in = in.WithDefaults()
-	return times{
-		fail:   time.Duration(in.FailAfter),
-		settle: time.Duration(in.SettleAfter),
-		stale:  time.Duration(in.StaleAfter),
-		hold:   time.Duration(in.HoldDown),
-	}
 }

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -16,25 +17,10 @@ func Target(state *inventory.State, address netip.Addr, to string) (node string,
 	if !slices.Contains(state.Settings.Ingress.ReservedIPs, address) {
 		return "", fmt.Errorf("address %s is not in ingress.reserved_ips: use a listed address, or add it with `doproxy apply`", address)
 	}
-	nodes := newNodeView(state)
+	nodes := newNodeView(state, eligibility.At(state))
 	p := &addressPlanner{&pass{Input: Input{State: state, Facts: &Facts{}}, nodes: nodes}, map[netip.Addr]*plan{}}
 	for _, a := range state.Settings.Ingress.ReservedIPs {
 		p.plans[a] = &plan{address: a, was: state.Assignments.Get(a)}
-	}
-	for name, n := range state.Nodes.All() {
-		st := nodeStatus{node: n, reason: unfit(name, n)}
-		if m := state.Members.Get(name); m != nil && !m.Drained.IsZero() {
-			st.drained = true
-			if st.reason == "" {
-				st.reason = name + " is drained"
-			}
-		}
-		if st.reason == "" && state.IsCutOff(n) {
-			st.reason = name + reachesNoDroplet
-		}
-		st.fit = st.reason == ""
-		st.stable = st.fit
-		nodes.statuses[name] = st
 	}
 	q := p.plans[address]
 	if to == "" || to == inventory.AnyNode {

@@ -91,7 +91,7 @@ func (d *namePlanner) nameDifferences(since time.Time) {
 	}
 	for _, name := range d.nodes.order {
 		st := d.nodes.status(name)
-		if !st.stable {
+		if !st.isSettled() {
 			continue
 		}
 		for _, a := range boundAddresses(st.node) {

@@ -146,13 +146,13 @@ func (s *State) IsRestarting(m *Member, now time.Time) bool {
 		return true
 	}
 	n := s.Nodes.Get(m.Name)
-	return (n == nil || n.Started.Equal(m.Restarting)) && now.Sub(m.RestartSince) < maxRestart
+	return (n == nil || n.Started.Equal(m.Restarting)) && now.Sub(m.RestartSince).Abs() < maxRestart
 }
 
 // IsRestartReserved says whether the restart of a node's agent is reserved and not requested yet.
 func (s *State) IsRestartReserved(m *Member, now time.Time) bool {
 	n := s.Nodes.Get(m.Name)
-	return n != nil && n.Started.Equal(m.Restarting) && !m.Restart.Equal(m.Restarting) && now.Sub(m.RestartSince) < maxRestart
+	return n != nil && n.Started.Equal(m.Restarting) && !m.Restart.Equal(m.Restarting) && now.Sub(m.RestartSince).Abs() < maxRestart
 }
 
 // OtherRestarting returns a node beside this one that is on its way through a restart; nil if there is none. Agents restart one after
@@ -168,6 +168,8 @@ func (s *State) OtherRestarting(node string, now time.Time) *Member {
 
 // IsLastInService says whether clients are served by this node and by no other, as far as operators want it. Another node that is cut
 // off from the droplets does not count.
+//
+// Deprecated: it compares neither routes nor single pools. doproxy's own drains use internal/model/eligibility.
 func (s *State) IsLastInService(node string) bool {
 	isLast := false
 	for n := range s.Nodes.Values() {

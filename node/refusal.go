@@ -55,7 +55,8 @@ func refusal(node string, s haproxy.Status) []inventory.Condition {
 	}
 	if s.RejectedItems != "" {
 		c.Message = fmt.Sprintf("HAProxy on %s has loaded all changes except those of %s", node, s.Error)
-		c.Fix = "correct that setting with `doproxy apply`; until then its last accepted version serves, and its new protected routes are closed"
+		c.Fix = "if other nodes have loaded it, check this node's disk and files; otherwise correct that setting with `doproxy apply`; " +
+			"until then its last accepted version serves, and its new protected routes are closed"
 	}
 	if s.DiskFix != "" {
 		c.Message = fmt.Sprintf("HAProxy on %s keeps its previous configuration because the new one cannot be written: %s", node, s.Error)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/internal/model/readiness"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -111,7 +112,7 @@ func (p *planner) begin() {
 		p.write(inventory.RestartRequested) // it has restarted since, for another reason
 	case !p.work.Drain || !p.member.Drained.IsZero():
 		p.restart()
-	case p.State.IsLastInService(p.step.Node):
+	case eligibility.IsLastInService(p.State, p.step.Node):
 		p.end("it cannot be drained because no other node is serving")
 	default:
 		next := p.reserve()

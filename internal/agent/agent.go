@@ -222,6 +222,9 @@ func newAgent(o Options) (*agent, error) {
 		webhooks: webhook.NewClient(o.Config.Cluster, "doproxy/"+o.Version, o.Webhooks),
 	}
 	saved, err := inventory.LoadState(savedPath(o.Config))
+	if err := checkClusterName(o.Config, err == nil); err != nil {
+		return nil, err
+	}
 	switch {
 	case err == nil:
 		a.mirror.Preset(saved)
@@ -276,6 +279,7 @@ func (a *agent) parts() ([]part, error) {
 		{"requests", after(n.balancer.Ready(), n.requests.Run)},
 		{"routes", after(n.balancer.Ready(), n.routes.Run)},
 		{"site certificates", after(n.balancer.Ready(), n.certificates.Run)},
+		{"yield", after(n.balancer.Ready(), n.yielder.Run)},
 		{"traffic", n.traffic.Run},
 		{"peers", a.servePeers},
 		{"watchdog", a.newWatchdog().Run},

@@ -26,6 +26,7 @@ type nodeParts struct {
 	routes    *node.RouteCheck // nil where HAProxy is none
 	// certificates are nil where HAProxy is none.
 	certificates *node.Certificates
+	yielder      *node.Yielder // nil where HAProxy is none
 }
 
 func (a *agent) newNode() (*nodeParts, error) {
@@ -85,6 +86,9 @@ func (a *agent) newNode() (*nodeParts, error) {
 		n.certificates = node.NewCertificates(node.CertificatesOptions{
 			HAProxy: certified, Mirror: a.mirror, Reporter: n.reporter, Logger: a.logger, Unsealer: a.o.Membership,
 		})
+	}
+	if yielding, ok := n.haproxy.(node.YieldingHAProxy); ok {
+		n.yielder = &node.Yielder{Node: self.Name, Mirror: a.mirror, HAProxy: yielding, Logger: a.logger}
 	}
 	n.registrar = node.NewRegistrar(node.RegistrarOptions{
 		Self: self, Keys: a.keys, Mirror: a.mirror, Store: a.store, Journal: a.journal, Reporter: n.reporter, FindRegion: a.findRegion,

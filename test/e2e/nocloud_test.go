@@ -51,6 +51,7 @@ func TestWithoutDigitalOcean(t *testing.T) {
 	p.useFeatures()
 	p.undisturbed("an agent restart", p.restartAgent)
 	p.drainHolder()
+	p.cutOffHolder()
 	p.loseQuorum()
 	p.undisturbed("an upgrade", p.upgrade)
 	p.loseMachine()
@@ -185,6 +186,40 @@ func (p *premises) drainHolder() {
 		p.sh(m, "doproxy node undrain "+m.Name)
 		p.awaitHealthy()
 	})
+}
+
+// cutOffHolder takes the servers away from the node with the virtual IP, and then from all nodes.
+func (p *premises) cutOffHolder() {
+	const servers = "for host in 5 6; do ip route %s prohibit 10.0.0.$host; done"
+	m, cut := p.holder(), time.Now()
+	p.sh(m, fmt.Sprintf(servers, "add"))
+	p.await(m, "curl -fsS http://127.0.0.1:8404/serving", "503")
+	p.await(m, "ip address show to "+virtualIP, "^$")
+	eventually(p.t, "another node serves", p.visit)
+	p.t.Logf("served again %s after the cut", time.Since(cut).Round(100*time.Millisecond))
+
+	p.undisturbed("a cut-off node without its agent", func() {
+		p.sh(m, "systemctl stop doproxy")
+		p.await(m, "curl -fsS http://127.0.0.1:8404/serving", "200 OK")
+		p.sh(m, "systemctl start doproxy")
+	})
+
+	holder := p.holder()
+	for _, other := range p.others(m) {
+		p.sh(other, fmt.Sprintf(servers, "add"))
+	}
+	p.await(holder, "doproxy status", "pool.down")
+	for range 3 {
+		p.outlastChecks(holder)
+	}
+	if got := p.holder(); got != holder {
+		p.t.Errorf("while no node reaches a server: got the virtual IP on %s, want it on %s", got.Name, holder.Name)
+	}
+	for _, m := range p.nodes {
+		p.sh(m, fmt.Sprintf(servers, "del"))
+	}
+	eventually(p.t, "the site serves", p.visit)
+	p.awaitHealthy()
 }
 
 func (p *premises) upgrade() {

@@ -63,10 +63,10 @@ var regressions = []regression{
 		{"inventory/scalein/servers.go", "if last == nil {", "if true {"},
 	}},
 	{"cut_off_node_keeps_address", 102, "none", []edit{
-		{"ingress/reach.go", "node != nil && s.IsCutOff(node)", "false"},
+		{"internal/model/eligibility/checks.go", "c.run(n, f) == fails && c.isPassedByAny(f)", "false"},
 	}},
 	{"address_goes_to_node_without_servers", 11, "none", []edit{
-		{"ingress/fitness.go", "!h.catchingUp.IsZero() && !servesWithout(p.State, st.node)", "false"},
+		{"internal/model/eligibility/node.go", "!n.lag.joinedAt.IsZero() && !n.isLagExcused", "false"},
 	}},
 	{"late_crash_is_bought_for_ever", 16, "releases", []edit{
 		{"internal/model/release/health.go", "len(crashed) < m.crashLimit()", "true"},

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -56,7 +57,7 @@ func (s *Service) DrainNode(req *pb.DrainNodeRequest, stream grpc.ServerStreamin
 		if f.IsRequester {
 			next.Drained, next.Reason = timing.Stamp(now), req.GetReason()
 			next.DrainedForRestart = st.IsRestartReserved(m, now)
-			if st.IsLastInService(name) {
+			if eligibility.IsLastInService(st, name) {
 				return d, lastNode(name)
 			}
 			st.GuardOthers(&d.Txn, s.Store.Keys, name)

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
@@ -137,14 +138,16 @@ func decideFailover(st *inventory.State, address netip.Addr, to string) (progres
 
 // ineligibleReason returns why a node cannot hold an address, or "".
 func ineligibleReason(st *inventory.State, address netip.Addr, name string) string {
-	n, m := st.Nodes.Get(name), st.Members.Get(name)
-	switch {
+	n := st.Nodes.Get(name)
+	switch standing := eligibility.At(st)[name]; {
 	case n == nil:
 		return fmt.Sprintf("node %s is unresponsive", name)
-	case m != nil && !m.Drained.IsZero():
+	case standing.State == eligibility.Drained:
 		return fmt.Sprintf("node %s is drained: undrain it first (doproxy node undrain %s)", name, name)
-	case st.IsCutOff(n):
+	case standing.IsCutOff:
 		return fmt.Sprintf("node %s cannot reach any droplet: check its VPC and the droplets' firewall", name)
+	case standing.State == eligibility.Suspect:
+		return standing.Reason + ": see `doproxy status`"
 	case n.Droplet == 0:
 		return fmt.Sprintf("the droplet id of node %s is unknown: set it in the node's doproxy.yml", name)
 	}

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
@@ -63,7 +64,7 @@ func (s *Service) RestartAgents(ctx context.Context, req *pb.RestartAgentsReques
 			return d, err
 		}
 		for _, step := range next.Steps {
-			if next.Drain && st.IsLastInService(step.Node) {
+			if next.Drain && eligibility.IsLastInService(st, step.Node) {
 				return d, lastNode(step.Node)
 			}
 		}
