@@ -8,6 +8,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"slices"
 	"strconv"
@@ -20,6 +21,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/timing"
+	"github.com/doproxy/doproxy/internal/remote/outbound"
 )
 
 // pollInterval is the time between two questions for the state of an order, if the authority names none.
@@ -52,6 +54,7 @@ func (a *ACME) client(account Account) (*acme.Client, error) {
 	}
 	transport := &http.Transport{
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: security, ForceAttemptHTTP2: true,
+		DialContext:         outbound.PreferIPv4(new(net.Dialer).DialContext),
 		TLSHandshakeTimeout: 10 * time.Second, ResponseHeaderTimeout: 30 * time.Second, IdleConnTimeout: time.Minute,
 	}
 	c := &acme.Client{

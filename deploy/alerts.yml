@@ -21,7 +21,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: The cluster has no leader. Traffic is still served, but scaling, droplet replacement and reserved IP failover are suspended.
+          summary: The cluster has no leader. Scaling, droplet replacement and reserved IP failover are suspended.
           runbook_url: https://github.com/doproxy/doproxy/blob/main/docs/troubleshooting.md#the-store-has-no-leader
       - alert: DoproxyStoreReadOnly
         expr: max by (job) (doproxy_store_writable) == 0 and max by (job) (doproxy_store_in_step) == 1

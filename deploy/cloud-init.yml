@@ -45,7 +45,7 @@ write_files:
       # On first boot DigitalOcean's droplet agent may hold apt's lock, and cloud-init's own "packages" would try only once.
       export DEBIAN_FRONTEND=noninteractive
       tries=0
-      until apt-get -qq update && apt-get -qq install -y haproxy curl; do
+      until apt-get -qq update; apt-get -qq install -y haproxy curl; do
         tries=$((tries + 1))
         [ "$tries" -lt 120 ] || exit 1
         sleep 5
@@ -58,7 +58,8 @@ write_files:
       chmod 755 /usr/bin/doproxy.new
       mv /usr/bin/doproxy.new /usr/bin/doproxy
 
-      mkdir -p /etc/systemd/system/haproxy.service.d
+      mkdir -p /etc/systemd/system/haproxy.service.d /etc/needrestart/conf.d
+      get "$deploy/needrestart.conf" /etc/needrestart/conf.d/doproxy-setup.conf 644
       get "$deploy/doproxy-node-setup" /usr/local/sbin/doproxy-node-setup 755
       for unit in doproxy.service doproxy-check.socket doproxy-check@.service; do
         get "$deploy/$unit" "/etc/systemd/system/$unit" 644

@@ -8,3 +8,9 @@ const SetupMark = "# Written by doproxy setup.\n"
 func Units() []string {
 	return []string{"doproxy.service", "doproxy-check.socket", "doproxy-check@.service"}
 }
+
+// Needrestart returns the configuration that keeps automatic updates from restarting HAProxy, the agent or a pool's container.
+func Needrestart() string {
+	text, _ := Files.ReadFile("needrestart.conf") // it is embedded
+	return string(text)
+}

@@ -25,7 +25,7 @@ contents:
   - {src: deploy/doproxy-check@.service, dst: /usr/lib/systemd/system/doproxy-check@.service, file_info: {mode: 0644}}
   - {src: deploy/package/doproxy-upgrade.service, dst: /usr/lib/systemd/system/doproxy-upgrade.service, file_info: {mode: 0644}}
   - {src: deploy/package/sysusers.conf, dst: /usr/lib/sysusers.d/doproxy.conf, file_info: {mode: 0644}}
-  - {src: deploy/package/needrestart.conf, dst: /etc/needrestart/conf.d/doproxy.conf, type: config, file_info: {mode: 0644}}
+  - {src: deploy/needrestart.conf, dst: /etc/needrestart/conf.d/doproxy.conf, type: config, file_info: {mode: 0644}}
   - {dst: /etc/doproxy, type: dir, file_info: {mode: 0755}}
   - {src: "${STAGE}/bash", dst: /usr/share/bash-completion/completions/doproxy, file_info: {mode: 0644}}
   - {src: "${STAGE}/zsh", dst: /usr/share/zsh/vendor-completions/_doproxy, file_info: {mode: 0644}}

@@ -155,6 +155,18 @@ func (r *run) checkMetadata(ctx context.Context) error {
 	return expect(len(got) == 3 && got[0] == strconv.Itoa(d.ID) && got[1] == r.region && net.ParseIP(got[2]) != nil, "it has %q", got)
 }
 
+func (r *run) checkJournal(ctx context.Context) error {
+	d, err := r.holder(ctx)
+	if err != nil {
+		return err
+	}
+	out, err := r.doproxy(ctx, "ssh", d.Name, "journalctl --quiet --unit doproxy --lines 5")
+	if err != nil {
+		return err
+	}
+	return expect(strings.Contains(out, "doproxy"), "it shows %q", out)
+}
+
 // checkFirewall connects to a pool droplet's SSH port, which only load balancers may reach.
 func (r *run) checkFirewall(ctx context.Context) error {
 	all, err := r.account.tagged(ctx, r.poolTag())

@@ -35,6 +35,7 @@ func (r *run) checks() []check {
 		{assumption, "A droplet's private address is in the range of its VPC", r.checkVPC},
 		{assumption, "The API does not return user data", r.checkUserData},
 		{assumption, "The metadata service has a droplet's ID, region and anchor IP", r.checkMetadata},
+		{promise, "journalctl shows the agent's log on a new load balancer", r.checkJournal},
 		{assumption, "A firewall applies by tag, and drops other connections", r.checkFirewall},
 		{assumption, "Adding an SSH key twice gets 422", r.checkDuplicateKey},
 

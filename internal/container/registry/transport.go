@@ -1,24 +1,17 @@
 package registry
 
 import (
-	"context"
 	"net"
 	"net/http"
-	"time"
+
+	"github.com/doproxy/doproxy/internal/remote/outbound"
 )
 
 var defaultTransport http.RoundTripper = NewTransport((&net.Dialer{Timeout: Timeout}).DialContext)
 
-// NewTransport returns a transport that prefers IPv4. Docker Hub limits IPv6 clients by /64, which droplets share with other customers.
-func NewTransport(dial func(ctx context.Context, network, address string) (net.Conn, error)) *http.Transport {
+// NewTransport returns a transport that prefers IPv4.
+func NewTransport(dial outbound.Dial) *http.Transport {
 	t := http.DefaultTransport.(*http.Transport).Clone()
-	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-		first, cancel := context.WithTimeout(ctx, 3*time.Second)
-		defer cancel()
-		if conn, err := dial(first, "tcp4", address); err == nil {
-			return conn, nil
-		}
-		return dial(ctx, network, address)
-	}
+	t.DialContext = outbound.PreferIPv4(dial)
 	return t
 }

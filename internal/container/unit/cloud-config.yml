@@ -37,10 +37,8 @@ write_files:
       [Journal]
       SystemMaxUse=200M
       ForwardToSyslog=no
-  # Ubuntu's automatic updates would restart the application without draining it.
   - path: /etc/needrestart/conf.d/doproxy.conf
-    content: |
-      $nrconf{override_rc}{qr(^doproxy-container)} = 0;
+    content: $NEEDRESTART_CONF
 # runcmd follows the vendor's scripts, which may take minutes.
 bootcmd:
   - cloud-init-per instance doproxy systemd-run --no-block -p After=cloud-config.service systemctl enable --now doproxy-container

@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/doproxy/doproxy/deploy"
 )
 
 // Config is everything that the unit knows about its container. Its secrets are plain text.
@@ -71,7 +73,7 @@ const configKey = "  - path: /etc/doproxy-container.json\n    permissions: '0600
 func (c *Config) UserData() string {
 	config, _ := json.Marshal(c) //nolint:gosec // the droplet needs the password; strings and numbers cannot fail
 	return strings.NewReplacer("$NAME", strconv.QuoteToASCII(c.Name), "$CONFIG", pack(config), "$SCRIPT", packedScript(),
-		"$PORT", strconv.Itoa(Port), "$PACKAGES", Packages).Replace(cloudConfig)
+		"$PORT", strconv.Itoa(Port), "$PACKAGES", Packages, "$NEEDRESTART_CONF", strconv.Quote(deploy.Needrestart())).Replace(cloudConfig)
 }
 
 // ParseUserData returns the Config in the result of UserData, for simulators. ok is false for any other user data.

@@ -176,7 +176,7 @@ func (l *leaving) removeFiles(ctx context.Context, _ bool) error {
 			return err
 		}
 	}
-	if err := remove("/etc/sysctl.d/90-doproxy.conf"); err != nil {
+	if err := remove("/etc/sysctl.d/90-doproxy.conf", needrestartFile); err != nil {
 		return err
 	}
 	return run(ctx, "systemctl", "daemon-reload")

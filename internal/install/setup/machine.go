@@ -27,7 +27,9 @@ const (
 	packageUnits = "/usr/lib/systemd/system"
 	ownUnits     = "/etc/systemd/system"
 	dropIn       = ownUnits + "/haproxy.service.d/doproxy.conf"
-	masterSocket = "/run/haproxy-master.sock"
+	// needrestartFile is not named as the package's, which may be installed later.
+	needrestartFile = "/etc/needrestart/conf.d/doproxy-setup.conf"
+	masterSocket    = "/run/haproxy-master.sock"
 )
 
 // run runs a program of the system. Its output is in the error if it fails.
@@ -118,6 +120,9 @@ func installProgram() error {
 	}
 	// A copy that was made under a strict umask is root's alone, and the agent has its own user.
 	if err := os.Chmod(program, 0o755); err != nil { //nolint:gosec // G302: it is a program
+		return err
+	}
+	if _, err := write(needrestartFile, []byte(deploy.Needrestart()), 0o644); err != nil {
 		return err
 	}
 	for _, name := range deploy.Units() {
