@@ -13,6 +13,8 @@ type Incident struct {
 	Severity  string    `json:"severity"`
 	// HadErrors means that a pool which was down has also failed requests while its health checks passed.
 	HadErrors bool `json:"had_errors,omitempty"`
+	// Became is the other form that an outage has taken since it began, such as pool.down after pool.errors.
+	Became EventType `json:"became,omitempty"`
 	// IsSilenced means that the incident is announced again if it outlasts its silence.
 	IsSilenced bool `json:"silenced,omitempty"`
 
@@ -31,5 +33,10 @@ type Silence struct {
 	Reason string    `json:"reason,omitempty"`
 }
 
-// IsActive reports whether there is a silence that has not expired.
-func (s *Silence) IsActive(now time.Time) bool { return s != nil && now.Before(s.Until) }
+// MaxSilence is how long a silence may last.
+const MaxSilence = 30 * 24 * time.Hour
+
+// IsActive reports whether there is a silence that has not expired. One that ends too late was dated by a wrong clock, and mutes nothing.
+func (s *Silence) IsActive(now time.Time) bool {
+	return s != nil && now.Before(s.Until) && s.Until.Sub(now) <= MaxSilence+maxClockDifference
+}

@@ -67,16 +67,20 @@ type WebhookProgress struct {
 	// Dropped counts the events that waited for too long since the receiver last took one.
 	Dropped int         `json:"dropped,omitempty"`
 	Alerts  *OpenAlerts `json:"alerts,omitempty"`
+	// Receiver is a hash of the webhook's destination and filters. When it changes, the webhook gets the open incidents.
+	Receiver string `json:"receiver,omitempty"`
 
 	Mod Revision `json:"-"`
 
 	unknown unknown
 }
 
-// OpenAlerts are the alerts that a webhook which groups incidents has triggered.
+// OpenAlerts are the alerts that a webhook which groups incidents has triggered, and those that any webhook is owed.
 type OpenAlerts struct {
 	// ByKey has the keys of each alert's unresolved incidents.
 	ByKey map[string][]string `json:"by_key"`
+	// Unannounced has the sorted keys of open incidents that the webhook has not been sent.
+	Unannounced []string `json:"unannounced,omitempty"`
 }
 
 func (w *WebhookProgress) place() (folder, name string)  { return webhookFolder, w.Name }

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/prose"
+	"github.com/doproxy/doproxy/internal/remote/outbound"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -50,7 +51,7 @@ func NewTransport() *http.Transport {
 	dialer := net.Dialer{Control: checkAddress}
 	// Without keep-alive: a connection that the receiver has closed meanwhile would look like a lost answer. Without a proxy, whatever
 	// the environment says.
-	return &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true}
+	return &http.Transport{DialContext: outbound.PreferIPv4(dialer.DialContext), DisableKeepAlives: true}
 }
 
 // checkAddress refuses what a name may lead to and the settings would refuse. The dialer calls it before it connects.
@@ -74,14 +75,25 @@ type Answer struct {
 	RetryAfter time.Duration
 }
 
-// retryAfter reads the Retry-After header, which has seconds or a date.
-func retryAfter(h http.Header) time.Duration {
-	value := h.Get("Retry-After")
-	if seconds, err := strconv.ParseFloat(value, 64); err == nil && seconds > 0 {
-		return time.Duration(min(seconds, longestSuspension.Seconds()) * float64(time.Second))
+// oldDiscordAPI matches the path of a Discord webhook before version 8, which a URL without a version selects.
+var oldDiscordAPI = regexp.MustCompile(`^/api(/v[67])?/webhooks/`)
+
+// retryAfter reads the Retry-After header, which has a date or seconds. Discord's old API counts milliseconds. A receiver of incidents
+// is tried again within longestPause, whatever it asks for.
+func retryAfter(w *inventory.Webhook, path, value string) time.Duration {
+	unit, limit := time.Second, longestSuspension
+	if formatOf(w).isChat && oldDiscordAPI.MatchString(path) {
+		unit = time.Millisecond
+	}
+	if w.Incidents != "" {
+		limit = longestPause
+	}
+
+	if count, err := strconv.ParseFloat(value, 64); err == nil && count > 0 {
+		return time.Duration(min(count*float64(unit), float64(limit)))
 	}
 	if date, err := http.ParseTime(value); err == nil {
-		return max(0, min(time.Until(date), longestSuspension))
+		return max(0, min(time.Until(date), limit))
 	}
 	return 0
 }
@@ -104,7 +116,7 @@ func (c *Client) Send(ctx context.Context, w *inventory.Webhook, e inventory.Eve
 		secrets = append(secrets, strings.Fields(value)...)
 	}
 	sign(req.Header, w.SigningKey(), e.ID, time.Now(), body)
-	return c.do(req, secrets...)
+	return c.do(req, w, secrets...)
 }
 
 // Ping requests a heartbeat URL with GET, under the same restrictions as Send.
@@ -113,11 +125,11 @@ func (c *Client) Ping(ctx context.Context, target string) error {
 	if err != nil {
 		return withoutURL(err)
 	}
-	_, err = c.do(req)
+	_, err = c.do(req, &inventory.Webhook{})
 	return err
 }
 
-func (c *Client) do(req *http.Request, secrets ...string) (Answer, error) {
+func (c *Client) do(req *http.Request, w *inventory.Webhook, secrets ...string) (Answer, error) {
 	began := time.Now()
 	req.Header.Set("User-Agent", c.userAgent)
 	resp, err := c.http.Do(req)
@@ -128,7 +140,8 @@ func (c *Client) do(req *http.Request, secrets ...string) (Answer, error) {
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, 16<<10)) // more than is shown, so that no secret is cut in half
 	text := strings.Join(strings.Fields(strings.ToValidUTF8(string(body), "")), " ")
 	text = withoutSecrets(text, req.URL, secrets...)
-	a := Answer{Status: resp.StatusCode, Text: prose.Truncate(text, maxAnswer), Took: time.Since(began), RetryAfter: retryAfter(resp.Header)}
+	a := Answer{Status: resp.StatusCode, Text: prose.Truncate(text, maxAnswer), Took: time.Since(began)}
+	a.RetryAfter = retryAfter(w, req.URL.Path, resp.Header.Get("Retry-After"))
 	switch to := resp.Header.Get("Location"); {
 	case a.Status >= 200 && a.Status < 300:
 		return a, nil

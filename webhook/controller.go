@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/control"
@@ -67,7 +68,7 @@ func (c *controller) plan(v control.View) control.Plan {
 			o.webhook, o.retry = *w, retry{}
 		}
 		c.planOutbox(v, o, &plan)
-		if o.failures >= failuresToReport || o.isGone() {
+		if o.isFailing() {
 			report.Conditions = append(report.Conditions, o.condition())
 		}
 	}
@@ -89,27 +90,20 @@ func (c *controller) planOutbox(v control.View, o *outbox, plan *control.Plan) {
 	if progress == nil { // it gets what happens from now on
 		progress = &inventory.WebhookProgress{Name: o.webhook.Name}
 		o.last = newestOf(v.State.Events)
-	} else if o.last == "" {
-		o.last, o.dropped = progress.Last, progress.Dropped
-		if progress.Alerts != nil {
-			maps.Copy(o.alerts, progress.Alerts.ByKey)
-		}
+	} else if !o.isResumed {
+		o.resume(progress)
+	}
+	o.isResumed = true
+	if !o.isBusy { // what the previous receiver accepts is not announced to this one
+		o.followReceiver(v.State, progress.Mod == 0)
 	}
 	o.take(v.State)
 	o.skip(v.Now.Add(v.WallAhead))
-	due := o.due(v)
-	switch next := *progress; {
-	case progress.Mod == 0 || o.last != progress.Last || o.dropped != progress.Dropped:
-		next.Last, next.Dropped, next.Alerts = o.last, o.dropped, nil
-		if len(o.alerts) > 0 {
-			next.Alerts = &inventory.OpenAlerts{ByKey: maps.Clone(o.alerts)}
-		}
-		var g control.Group
-		g.Writes.Add(inventory.Put(c.Keys, &next))
-		if progress.Dropped > o.dropped {
-			g.Events = append(g.Events, droppedEvent(progress))
-		}
-		plan.Groups = append(plan.Groups, g)
+	o.dropEnded(v.State)
+
+	switch due := o.due(v); {
+	case progress.Mod == 0 || !o.isRecordedIn(progress):
+		plan.Groups = append(plan.Groups, c.record(o, progress))
 	case o.isBusy:
 	case v.Now.Before(due):
 		plan.Next = timing.Sooner(plan.Next, due)
@@ -117,13 +111,58 @@ func (c *controller) planOutbox(v control.View, o *outbox, plan *control.Plan) {
 		plan.Calls = append(plan.Calls, c.send(o, o.nextMessage()))
 	case !o.isWhole:
 		plan.Calls = append(plan.Calls, c.load(o, v.State))
-	case o.webhook.Format == inventory.FormatAlertmanager:
-		if m := o.nextRefresh(v.State, v.Now); m.events != nil {
-			plan.Calls = append(plan.Calls, c.send(o, m))
-		} else {
-			plan.Next = timing.Sooner(plan.Next, timing.Later(o.refreshAt, v.Now.Add(time.Second)))
-		}
+	default:
+		c.planOpenIncidents(v, o, plan)
 	}
+}
+
+// planOpenIncidents sends those that a webhook without pending events lacks, or needs again.
+func (c *controller) planOpenIncidents(v control.View, o *outbox, plan *control.Plan) {
+	m := o.nextAnnouncement(v.State, v.Now.Add(v.WallAhead))
+	if m.events == nil && o.webhook.Format == inventory.FormatAlertmanager {
+		m = o.nextRefresh(v.State, v.Now)
+		plan.Next = timing.Sooner(plan.Next, timing.Later(o.refreshAt, v.Now.Add(time.Second)))
+	}
+	if m.events != nil {
+		plan.Calls = append(plan.Calls, c.send(o, m))
+	}
+}
+
+// resume continues from where the previous leader was.
+func (o *outbox) resume(p *inventory.WebhookProgress) {
+	o.last = p.Last
+	o.dropped = p.Dropped
+	o.receiver = p.Receiver
+	if p.Alerts != nil {
+		maps.Copy(o.alerts, p.Alerts.ByKey)
+		o.unannounced = p.Alerts.Unannounced
+	}
+}
+
+func (o *outbox) isRecordedIn(p *inventory.WebhookProgress) bool {
+	var unannounced []string
+	if p.Alerts != nil {
+		unannounced = p.Alerts.Unannounced
+	}
+	isAtSameEvent := o.last == p.Last && o.dropped == p.Dropped
+	return isAtSameEvent && o.receiver == p.Receiver && slices.Equal(o.unannounced, unannounced)
+}
+
+// record returns the transaction that brings a webhook's record up to date.
+func (c *controller) record(o *outbox, stored *inventory.WebhookProgress) (g control.Group) {
+	next := *stored
+	next.Last = o.last
+	next.Dropped = o.dropped
+	next.Receiver = o.receiver
+	next.Alerts = nil
+	if len(o.alerts)+len(o.unannounced) > 0 {
+		next.Alerts = &inventory.OpenAlerts{ByKey: maps.Clone(o.alerts), Unannounced: o.unannounced}
+	}
+	g.Writes.Add(inventory.Put(c.Keys, &next))
+	if stored.Dropped > o.dropped {
+		g.Events = append(g.Events, droppedEvent(stored))
+	}
+	return g
 }
 
 // send sends a message. The call outlives the term, so that an answer is not lost when another node is to lead.

@@ -31,6 +31,9 @@ const (
 	ParameterNeedsAction = "needs_action" // present if webhooks with needs_action get it
 	ParameterSince       = "since"        // RFC 3339
 	ParameterLaunchName  = "launch_name"  // present if the cluster manages its load balancers
+	ParameterClusterUID  = "cluster_uid"  // absent if the incident began while a node ran an earlier version
+	ParameterBecame      = "became"       // the other condition that an outage has turned into
+	ParameterBeganAs     = "began_as"     // present if the event announces that change
 	ParameterKeys        = "keys"         // of a group's incidents, separated by spaces
 )
 
@@ -39,6 +42,11 @@ var EventParameters = map[inventory.EventType][]string{
 	EventFailing: {ParameterWebhook},
 	EventDropped: {ParameterWebhook, ParameterCount},
 
-	EventIncidentStarted:  {ParameterKey, ParameterCondition, ParameterSeverity, ParameterNeedsAction, ParameterSince, ParameterLaunchName},
-	EventIncidentResolved: {ParameterKey, ParameterCondition, ParameterSeverity, ParameterSince, ParameterLaunchName},
+	EventIncidentStarted: {
+		ParameterKey, ParameterCondition, ParameterSeverity, ParameterNeedsAction, ParameterSince, ParameterLaunchName, ParameterClusterUID,
+		ParameterBecame, ParameterBeganAs,
+	},
+	EventIncidentResolved: {
+		ParameterKey, ParameterCondition, ParameterSeverity, ParameterSince, ParameterLaunchName, ParameterClusterUID, ParameterBecame,
+	},
 }

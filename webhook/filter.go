@@ -11,7 +11,7 @@ import (
 func Wants(w *inventory.Webhook, e *inventory.Event) bool {
 	kind := subjectType(e)
 	switch {
-	case !kind.IsAmong(w.Types), len(w.Pools) > 0 && !slices.Contains(w.Pools, e.Pool),
+	case !matchesTypes(w, e), len(w.Pools) > 0 && !slices.Contains(w.Pools, e.Pool),
 		kind == EventFailing && e.Parameters[ParameterWebhook] == w.Name:
 		return false
 	case w.Incidents != "":
@@ -20,6 +20,31 @@ func Wants(w *inventory.Webhook, e *inventory.Event) bool {
 		return w.NeedsAction && e.Parameters[ParameterNeedsAction] != ""
 	}
 	return !w.NeedsAction || e.Fix != ""
+}
+
+// matchesTypes follows an outage from one form to the other. The change is news only to a webhook that did not get the first form, and to
+// Alertmanager, which routes by the form.
+func matchesTypes(w *inventory.Webhook, e *inventory.Event) bool {
+	isMatch := subjectType(e).IsAmong(w.Types)
+	beganAs, became := inventory.EventType(e.Parameters[ParameterBeganAs]), inventory.EventType(e.Parameters[ParameterBecame])
+	switch {
+	case !isIncident(e):
+		return isMatch
+	case beganAs != "":
+		return isMatch && (w.Format == inventory.FormatAlertmanager || !beganAs.IsAmong(w.Types))
+	}
+	return isMatch || became != "" && became.IsAmong(w.Types)
+}
+
+// GetsCritical reports whether a webhook is sent the incidents of any critical condition.
+func GetsCritical(w *inventory.Webhook) bool {
+	if w.Incidents == "" && !w.NeedsAction {
+		return false
+	}
+	return slices.ContainsFunc(condition.Types(), func(name string) bool {
+		kind := inventory.EventType(name)
+		return condition.SeverityOf(kind) == condition.Critical && kind.IsAmong(w.Types)
+	})
 }
 
 func isIncident(e *inventory.Event) bool {

@@ -77,6 +77,9 @@ func encodeNtfy(req *http.Request, cluster string, _ *inventory.Webhook, e inven
 func encodePagerDuty(_ *http.Request, cluster string, w *inventory.Webhook, e inventory.Event) ([]byte, error) {
 	const maxKey, maxSummary = 255, 1024
 	key := cluster + "/" + cmp.Or(e.Parameters[ParameterKey], e.ID)
+	if uid := e.Parameters[ParameterClusterUID]; uid != "" {
+		key = uid + "/" + key
+	}
 	if len(key) > maxKey {
 		key = fmt.Sprintf("%x", sha256.Sum256([]byte(key)))
 	}
@@ -92,10 +95,21 @@ func encodePagerDuty(_ *http.Request, cluster string, w *inventory.Webhook, e in
 	return json.Marshal(body)
 }
 
-func encodeAlertmanager(_ *http.Request, cluster string, _ *inventory.Webhook, e inventory.Event) ([]byte, error) {
+// encodeAlertmanager sends one alert for each form that an incident has taken.
+func encodeAlertmanager(_ *http.Request, cluster string, w *inventory.Webhook, e inventory.Event) ([]byte, error) {
+	var alerts []object
+	for _, kind := range []inventory.EventType{subjectType(&e), inventory.EventType(e.Parameters[ParameterBecame])} {
+		if kind != "" && (!isIncident(&e) || kind.IsAmong(w.Types)) {
+			alerts = append(alerts, alertOf(kind, cluster, e))
+		}
+	}
+	return json.Marshal(alerts)
+}
+
+func alertOf(kind inventory.EventType, cluster string, e inventory.Event) object {
 	alert := object{
 		"labels": object{ // Alertmanager drops empty ones
-			"alertname": subjectType(&e), "cluster": cluster, "pool": e.Pool, "node": e.Node,
+			"alertname": kind, "cluster": cluster, "cluster_uid": e.Parameters[ParameterClusterUID], "pool": e.Pool, "node": e.Node,
 			"severity": e.Parameters[ParameterSeverity], "key": e.Parameters[ParameterKey],
 		},
 		"annotations": object{"summary": e.Message, "description": lineOf(e)}, "startsAt": startOf(e),
@@ -106,7 +120,7 @@ func encodeAlertmanager(_ *http.Request, cluster string, _ *inventory.Webhook, e
 	case EventIncidentResolved: // the end must be past even if Alertmanager's clock is behind
 		alert["endsAt"] = timing.Later(startOf(e), e.Time.Add(-30*time.Second))
 	}
-	return json.Marshal([]object{alert})
+	return alert
 }
 
 // startOf returns when an incident's problem began, or the time of any other event.

@@ -199,3 +199,36 @@ func TestEchoedHeaderIsHidden(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestWarningsJoinTheirPoolsOutage(t *testing.T) {
+	run(t, nil, func(t *testing.T, c *cluster) {
+		to := &service{t: t}
+		defer c.leadService("pagerduty", to)()
+		c.announce(webhook.EventIncidentStarted, 0, 1, "down")
+		to.expect("outage/pool/p00")
+
+		for id, condition := range map[string]inventory.Condition{
+			"i2": {Key: "droplet.crashing/p00", Type: "droplet.crashing", Pool: "p00", Message: "it crashes"},
+			"i3": {Key: "access.expiring", Type: "access.expiring", Message: "a token expires"},
+		} {
+			warning := &inventory.Incident{ID: id, Severity: "warning", Condition: condition}
+			c.Put(inventory.Overwrite(c.Keys, warning, 0).Key, warning)
+			c.journal.Record(webhook.IncidentEvent(warning, "", time.Now()))
+		}
+		if got := to.take(); len(got) != 1 || strings.Contains(got[0], "it crashes") {
+			t.Errorf("got %q, want only the token's alert", got)
+		}
+
+		c.announce(webhook.EventIncidentResolved, 0, 1, "up")
+		to.expect(`"resolve"`, "it crashes") // it has outlasted the outage
+	})
+}
+
+func TestIncidentFromBeforeTheUpgradeKeepsItsKey(t *testing.T) {
+	run(t, nil, func(t *testing.T, c *cluster) {
+		to := &service{t: t}
+		defer c.leadService("pagerduty", to)()
+		c.announce(webhook.EventIncidentResolved, 0, 1, "up")
+		to.expect(`"dedup_key":"` + strings.Repeat("c", 63) + `/outage/pool/p00"`)
+	})
+}

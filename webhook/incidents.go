@@ -30,6 +30,9 @@ func IncidentEvent(i *inventory.Incident, id string, now time.Time) inventory.Ev
 	e.Parameters[ParameterCondition] = string(c.Type)
 	e.Parameters[ParameterSeverity] = i.Severity
 	e.Parameters[ParameterSince] = c.Since.Format(time.RFC3339)
+	if i.Became != "" {
+		e.Parameters[ParameterBecame] = string(i.Became)
+	}
 	return e
 }
 
@@ -42,12 +45,15 @@ func (o *outbox) groupIncidents(waiting []inventory.Event) (m message) {
 	if waiting[0].Type == EventIncidentResolved && !o.format().isChat {
 		return o.resolveAlerts(waiting[0])
 	}
+	if first := waiting[0]; o.joinsOutage(first) {
+		return message{ids: []string{first.ID}, withheld: []string{first.Parameters[ParameterKey]}}
+	}
 	var group []inventory.Event
 	for _, e := range waiting {
 		if e.Type != waiting[0].Type {
 			break
 		}
-		if e.Parameters[ParameterSeverity] != waiting[0].Parameters[ParameterSeverity] {
+		if !canShareAlert(e, waiting[0]) || o.joinsOutage(e) {
 			continue
 		}
 		group = append(group, e)
@@ -56,6 +62,7 @@ func (o *outbox) groupIncidents(waiting []inventory.Event) (m message) {
 			break
 		}
 		m.events, m.ids = []inventory.Event{merged}, append(m.ids, e.ID)
+		m.announced = append(m.announced, e.Parameters[ParameterKey])
 	}
 	if !o.format().isChat {
 		e := &m.events[0]
@@ -67,6 +74,12 @@ func (o *outbox) groupIncidents(waiting []inventory.Event) (m message) {
 		*e, m.alerts = withParameter(*e, ParameterKey, key), map[string][]string{key: keys}
 	}
 	return m
+}
+
+// canShareAlert reports whether two incidents are equally severe, and whether either one's resolution would name the same alert.
+func canShareAlert(a, b inventory.Event) bool {
+	isSame := func(name string) bool { return a.Parameters[name] == b.Parameters[name] }
+	return isSame(ParameterSeverity) && isSame(ParameterClusterUID)
 }
 
 // resolveAlerts removes an incident from its alerts, and resolves those that have no other.
@@ -81,7 +94,8 @@ func (o *outbox) resolveAlerts(e inventory.Event) message {
 			}
 		}
 	}
-	if len(m.alerts) == 0 && o.alerts[key] == nil { // the store may have lost its alert
+	mayHaveLostAlert := len(m.alerts) == 0 && o.alerts[key] == nil
+	if mayHaveLostAlert && !slices.Contains(o.unannounced, key) {
 		m.events = []inventory.Event{e}
 	}
 	return m

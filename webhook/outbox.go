@@ -22,6 +22,8 @@ const (
 	shortestPause, longestPause = time.Second, 5 * time.Minute
 	// failuresToReport is how many failures in a row make a condition: some seconds, which a receiver may need to restart.
 	failuresToReport = 4
+	// waitToReport is the Retry-After from which one failure makes a condition.
+	waitToReport = time.Minute
 	// longestSuspension bounds Retry-After. It is also the pause after 410 Gone, which Slack sends until an archived channel is restored.
 	longestSuspension = time.Hour
 	// maxStrikes is how often an event may get no response, or only a proxy's, right after another was accepted, before it is dropped.
@@ -38,10 +40,12 @@ type outbox struct {
 	pending []inventory.Event
 	isWhole bool
 	seen    inventory.EventCursor
-	// last, dropped and alerts are what the webhook's record is to have.
-	last    string
-	dropped int
-	alerts  map[string][]string
+	// These are what the webhook's record is to have.
+	last        string
+	dropped     int
+	alerts      map[string][]string
+	receiver    string
+	unannounced []string
 
 	// splits is how often the size limit was halved since the outbox was last empty.
 	splits int
@@ -55,6 +59,7 @@ type outbox struct {
 	acceptedAt    time.Time
 	acceptedCount int
 
+	isResumed    bool // it has what its record said
 	isBusy       bool // a call is in progress
 	isJustLoaded bool // nothing was sent since pending was read from the store
 	retry
@@ -65,6 +70,8 @@ type message struct {
 	events []inventory.Event   // each is a request
 	ids    []string            // of the pending events that it covers
 	alerts map[string][]string // those that it changes; an empty one is resolved
+	// announced are the keys of the incidents that it starts, and withheld those that it postpones.
+	announced, withheld []string
 }
 
 // retry is the state of a receiver that fails. It is zero while the receiver works.
@@ -79,6 +86,11 @@ type retry struct {
 }
 
 func (r *retry) isGone() bool { return r.response.Status == http.StatusGone }
+
+// isFailing reports whether the receiver has failed for long enough to tell an operator.
+func (r *retry) isFailing() bool {
+	return r.failures >= failuresToReport || r.isGone() || r.response.RetryAfter >= waitToReport
+}
 
 // mayBlameEvent reports whether the event may have caused the last failure, and not the state of the receiver.
 func (r *retry) mayBlameEvent() bool {
@@ -174,6 +186,7 @@ func (o *outbox) markDelivered(m message, now time.Time) {
 	for _, id := range m.ids {
 		o.delivered[id] = true
 	}
+	o.markAnnounced(m)
 	maps.Copy(o.alerts, m.alerts)
 	maps.DeleteFunc(o.alerts, func(_ string, keys []string) bool { return len(keys) == 0 })
 	if len(m.events) == 0 {
@@ -215,6 +228,9 @@ func (o *outbox) condition() inventory.Condition {
 	message := fmt.Sprintf("delivery to webhook %s is failing: %v", name, o.failure)
 	if o.isGone() {
 		message += "; delivery is suspended, with one attempt an hour, until the webhook is changed"
+	}
+	if wait := o.response.RetryAfter; wait >= waitToReport && !o.isGone() {
+		message += fmt.Sprintf("; it has asked for a pause, so the next attempt follows after %s", wait.Round(time.Minute))
 	}
 	if o.dropped > 0 {
 		message += fmt.Sprintf("; dropped events: %d", o.dropped)

@@ -25,7 +25,7 @@ func (a *agent) newLedger() *incident.Ledger {
 
 // storeProblem returns why no leader can record an incident, as this node sees it, or nil.
 func (a *agent) storeProblem() *inventory.Condition {
-	const effect = ": traffic is still served, but scaling, healing and failover are suspended"
+	const effect = ": scaling, healing and failover are suspended"
 	c := &inventory.Condition{Node: a.cfg.Node, Fix: "start the nodes that are down; if most are lost, see docs/disaster-recovery.md"}
 	switch st, readOnly := a.mirror.State(), a.storeConditions(); {
 	case st.Err != nil || !st.Listed:

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/control"
-	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/webhook"
 )
@@ -62,7 +61,7 @@ func (h *heartbeat) plan(v control.View) control.Plan {
 func (h *heartbeat) canPage(st *inventory.State) bool {
 	return h.sources.StoreProblem() == nil && !slices.ContainsFunc(h.sources.Problems(), func(c inventory.Condition) bool {
 		return c.Type == webhook.EventFailing && slices.ContainsFunc(st.Settings.Webhooks(), func(w inventory.Webhook) bool {
-			return condition.ParseSeverity(w.Incidents) == condition.Critical && w.Name == c.Parameters[webhook.ParameterWebhook]
+			return w.Name == c.Parameters[webhook.ParameterWebhook] && webhook.GetsCritical(&w)
 		})
 	})
 }

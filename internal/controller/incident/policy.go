@@ -49,10 +49,8 @@ var outages = map[inventory.EventType]string{
 	fleet.EventNodeSilent: "node", inventory.EventHAProxyDown: "node",
 }
 
-// OtherForms returns the conditions that an incident which began as this one also covers.
-func OtherForms(t inventory.EventType) []inventory.EventType {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(outages)), func(o inventory.EventType) bool { return o == t || outages[o] != outages[t] })
-}
+// uidFeature is in features.txt. An older leader would resolve an incident without the cluster's UID, and so leave its alert open.
+const uidFeature = "incidents/cluster_uid"
 
 // needsAction lists the incidents that webhooks with needs_action get, because no event with a fix announces them.
 var needsAction = []inventory.EventType{
@@ -77,11 +75,15 @@ func subjectOf(c inventory.Condition) string {
 func newIncident(st *inventory.State, key string, c inventory.Condition, since time.Time) *inventory.Incident {
 	c.Key, c.Since, c.Names = key, since.UTC(), nil
 	c.Message, c.Fix, c.Parameters = secret.Hide(c.Message), secret.Hide(c.Fix), secret.HideAll(c.Parameters)
+	parameters := map[string]string{}
 	if st.Machines != nil {
-		parameters := map[string]string{webhook.ParameterLaunchName: st.Machines.Cluster}
-		maps.Copy(parameters, c.Parameters)
-		c.Parameters = parameters
+		parameters[webhook.ParameterLaunchName] = st.Machines.Cluster
 	}
+	if st.Meta != nil && st.IsKnownToAll(uidFeature) {
+		parameters[webhook.ParameterClusterUID] = st.Meta.UID
+	}
+	maps.Copy(parameters, c.Parameters)
+	c.Parameters = parameters
 	if !strings.Contains(c.Fix, "`") { // every notification has a command
 		c.Fix = strings.TrimPrefix(c.Fix+"; see `doproxy status`", "; ")
 	}

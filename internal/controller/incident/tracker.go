@@ -110,6 +110,8 @@ func (t *tracker) update(
 		next := *i
 		next.HadErrors = true
 		g.Writes.Add(inventory.Put(t.keys, &next))
+	} else if t.hasChangedForm(v, i, c) {
+		g = t.announceForm(v, i, active)
 	} else if e, isDue := resolution(v, i, s); isDue {
 		s.reset()
 		g = t.record(e)
@@ -126,6 +128,29 @@ func (t *tracker) update(
 		return nil
 	}
 	return []control.Group{g}
+}
+
+// hasChangedForm reports whether an outage has had its other form for as long as a new incident would need.
+func (t *tracker) hasChangedForm(v control.View, i *inventory.Incident, active []inventory.Condition) bool {
+	if len(active) == 0 || active[0].Type == i.Condition.Type || i.Became != "" {
+		return false
+	}
+	return t.observe(i.Condition.Key+" "+string(active[0].Type), v.Now).duration() >= criticalDelay && !i.IsSilenced
+}
+
+// announceForm records an outage's other form, for the webhooks whose filter selects only that.
+func (t *tracker) announceForm(v control.View, i *inventory.Incident, active map[string][]inventory.Condition) control.Group {
+	key := i.Condition.Key
+	current := newIncident(v.State, key, summarize(key, active), i.Condition.Since)
+	current.Condition.Parameters = i.Condition.Parameters // pagers match the resolution by them
+	e := startedEvent(current, ulid.Make().String(), v.Now.Add(v.WallAhead))
+	e.Parameters[webhook.ParameterBeganAs] = string(i.Condition.Type)
+
+	next := *i
+	next.Became = current.Condition.Type
+	g := t.record(e)
+	g.Writes.Add(inventory.Put(t.keys, &next))
+	return g
 }
 
 func isSilenced(v control.View, c inventory.Condition) bool {

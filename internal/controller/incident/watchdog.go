@@ -14,6 +14,7 @@ import (
 	"github.com/google/renameio/v2"
 	"github.com/oklog/ulid/v2"
 
+	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/internal/remote/peer"
 	"github.com/doproxy/doproxy/inventory"
@@ -147,7 +148,8 @@ func (w *Watchdog) advance(n notice, problem *inventory.Condition, nodes []peer.
 	}
 	switch {
 	case !n.isOpen() && problem != nil && nodes[self].Value.MayOpen && now.Sub(w.workedAt) >= delay:
-		i := newIncident(w.o.State(), storeKey, *problem, w.workedAt)
+		responding := lists.Map(nodes, func(r peer.Result[peerStatus]) string { return r.Node })
+		i := newIncident(w.o.State(), storeKey, newReach(w.o.State(), responding).explain(*problem), w.workedAt)
 		return notice{Incident: i, Sender: w.o.Node, Events: []inventory.Event{startedEvent(i, idAfter(n.id(), now), now)}}
 	case n.isOpen() && n.Sender == w.o.Node && now.Sub(w.failedAt) >= resolveDelay:
 		n.Events = []inventory.Event{n.Events[0], resolvedEvent(n.Incident, idAfter(n.id(), now), now)}

@@ -3,6 +3,7 @@ package condition
 import (
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/server/internal/eventtype"
 )
@@ -14,17 +15,19 @@ const (
 	temporaryLifetime = 7 * 24 * time.Hour
 )
 
-// expiringCredentials reports the next token and the next client certificate to expire. It omits their names, which only admins may list.
+// expiringCredentials reports the next token and the next client certificate to expire, or one that has. It omits their names, which only
+// admins may list.
 func expiringCredentials(st *inventory.State, now time.Time) []inventory.Condition {
-	var token, certificate expiry
+	token := expiry{now: now, oldest: oldestReportedExpiry(st, now)}
+	certificate := token
 	for t := range st.Tokens.Values() {
 		if t.InvitationHash == "" {
-			token.consider(t.Created, t.Expires, now)
+			token.consider(t.Created, t.Expires)
 		}
 	}
 	for c := range st.Certificates.Values() {
 		if !c.IsRevoked() && len(c.Successor) == 0 {
-			certificate.consider(c.Created, c.Expires, now)
+			certificate.consider(c.Created, c.Expires)
 		}
 	}
 	return append(token.conditions("an API token", "find it with `doproxy token list`, create its replacement, and revoke it"),
@@ -32,14 +35,31 @@ func expiringCredentials(st *inventory.State, now time.Time) []inventory.Conditi
 			"find it with `doproxy certs list`; its holder runs `doproxy certs renew`, or you revoke it if it is unused")...)
 }
 
-// expiry is the earliest expiry that is due for a warning, and since when. The zero value is none.
-type expiry struct{ at, since time.Time }
+// oldestReportedExpiry returns how long ago a credential may have expired and still be reported. An open incident extends that, because
+// it must not resolve while the credential stays broken.
+func oldestReportedExpiry(st *inventory.State, now time.Time) time.Time {
+	oldest := now.Add(-expiryNotice)
+	for i := range st.Incidents.Values() {
+		if i.Condition.Type == eventtype.CredentialExpiring {
+			oldest = timing.Sooner(oldest, i.Condition.Since)
+		}
+	}
+	return oldest
+}
 
-func (e *expiry) consider(created, expires, now time.Time) {
+// expiry finds the earliest expiry that is due for a warning, and since when. at is zero if there is none.
+type expiry struct {
+	now, oldest time.Time
+	at, since   time.Time
+}
+
+func (e *expiry) consider(created, expires time.Time) {
 	lifetime := expires.Sub(created)
 	since := expires.Add(-min(expiryNotice, lifetime/4))
-	if lifetime > temporaryLifetime && now.After(since) && now.Before(expires) && (e.at.IsZero() || expires.Before(e.at)) {
-		*e = expiry{expires, since}
+	isDue := lifetime > temporaryLifetime && e.now.After(since) && expires.After(e.oldest)
+	if isDue && (e.at.IsZero() || expires.Before(e.at)) {
+		e.at = expires
+		e.since = since
 	}
 }
 
@@ -47,8 +67,12 @@ func (e *expiry) conditions(credential, fix string) []inventory.Condition {
 	if e.at.IsZero() {
 		return nil
 	}
+	verb := " expires at "
+	if !e.now.Before(e.at) {
+		verb = " expired at "
+	}
 	return []inventory.Condition{{
 		Key: string(eventtype.CredentialExpiring) + " " + credential, Type: eventtype.CredentialExpiring, Since: e.since,
-		Message: credential + " expires at " + e.at.UTC().Format(time.RFC3339), Fix: fix,
+		Message: credential + verb + e.at.UTC().Format(time.RFC3339), Fix: fix,
 	}}
 }

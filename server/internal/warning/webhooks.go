@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/api/suggest"
-	"github.com/doproxy/doproxy/internal/controller/incident"
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -32,11 +31,6 @@ func ForWebhooks(st *inventory.State, settings *pb.Settings, applied []string) (
 		for _, name := range w.GetTypes() {
 			if len(matchingTypes(types, name)) == 0 {
 				warn("types", "matches nothing: there is no event type "+name+suggestEventType(types, name))
-			}
-			for _, other := range incident.OtherForms(inventory.EventType(name)) {
-				if w.GetIncidents() != pb.Severity_SEVERITY_UNSPECIFIED && !other.IsAmong(w.GetTypes()) {
-					warn("types", fmt.Sprintf("misses an outage that begins as %s and becomes %s, which is one incident: add %[1]s", other, name))
-				}
 			}
 		}
 		for _, name := range w.GetPools() {
