@@ -43,6 +43,9 @@ func (a *agent) exportBackup(ctx context.Context, api *server.Server, st *invent
 		a.logger.Warn("the backup omits the node settings", "error", err)
 	}
 	doc := config.Objects{NodeSettings: string(shared.File)}
+	for _, n := range st.SortedNodes() {
+		doc.NodeAddresses = append(doc.NodeAddresses, config.ClientAddress(n.PublicIPv4.String(), n.HTTP)...)
+	}
 	for _, m := range exported {
 		if !doc.AddExported(m) {
 			return nil, fmt.Errorf("backup files do not support objects of kind %s", m.GetKind())

@@ -120,15 +120,18 @@ func TestBackupsFollowChanges(t *testing.T) {
 
 		c.locked(func() { c.denied = http.MethodPut })
 		c.expect(1, "AccessDenied", "", "backup enable --keep-days 7 "+backupFolder+c.keyFlag)
+		c.Doproxy("verify", "--repair")
+		time.Sleep(30 * time.Second)
 		c.expect(0, "backup.failing", "", "status -o json")
 		c.locked(func() { c.denied = "" })
 		if c.expectCount(4); strings.Contains(fmt.Sprint(c.Conditions()), "backup.failing") {
 			t.Error("the condition outlasts the failure")
 		}
+		c.expect(0, "Verified", "", "backup enable --keep-days 7 "+backupFolder+c.keyFlag)
 		c.expect(0, "Nothing to restore", "", "restore --yes -f "+backupFolder+"/"+c.names()[0]+c.keyFlag) // keep_days stays
 		c.Doproxy("backup", "disable")
 		c.Doproxy("token", "create", "--name", "other", "--role", "viewer")
-		c.expectCount(4)
+		c.expectCount(5)
 	})
 }
 
@@ -144,7 +147,7 @@ func TestBackupsExpire(t *testing.T) {
 		for days := 1; days < 40; days += 2 {
 			c.objects[aged(days, c.State().Meta.UID)] = nil
 		}
-		c.enable()
+		c.expect(0, "Verified", "", "backup enable --keep-days 30 "+backupFolder+c.keyFlag)
 		c.expectCount(3 + 15 + 1)
 		c.Skip(60 * 24 * time.Hour)
 		c.expectCount(3 + 10)
@@ -156,6 +159,7 @@ func TestBackupsSurviveRebuild(t *testing.T) {
 		c.enable()
 		c.createPool()
 		c.expect(0, "", "A=hunter2", "deploy shop registry.test/shop:v2 --secrets-file -")
+		time.Sleep(10 * time.Second) // the kept droplet gets its tag after the deploy has returned
 		count, b := len(c.names()), c.State().Settings.Backups
 		uid := c.loseEverything()
 		c.Doproxy("apply", "-f", writeFile(t, fmt.Sprintf("backups: {url: %q, access_key_id: a, secret_access_key: b, recipient: %s, signing_key: %q}",

@@ -1,9 +1,12 @@
 package config
 
 import (
+	"net"
+	"net/netip"
 	"reflect"
 	"regexp"
 	"slices"
+	"strings"
 
 	"go.yaml.in/yaml/v4"
 
@@ -15,6 +18,41 @@ type Backup struct {
 	Cluster string `json:"cluster,omitzero"`
 	UID     string `json:"uid,omitzero"`
 	Time    string `json:"time,omitzero"`
+	// Nodes has the addresses of its load balancers, separated by spaces. They are in a comment, which earlier versions ignore.
+	Nodes string `json:"-"`
+}
+
+// nodesLine matches what nodesComment writes.
+var nodesLine = regexp.MustCompile(`(?m)^# Load balancers: (.{1,1000})$`)
+
+func nodesComment(addresses []string) string {
+	if len(addresses) == 0 {
+		return ""
+	}
+	return "# Load balancers: " + strings.Join(addresses, " ") + "\n"
+}
+
+// nodesOf returns Backup.Nodes for a file.
+func nodesOf(data []byte) string {
+	if line := nodesLine.FindSubmatch(data); line != nil {
+		return string(line[1])
+	}
+	return ""
+}
+
+// ClientAddress returns the first address at which a node accepts clients, if one is known. urls are those of its binds.
+func ClientAddress(publicIPv4 string, urls []string) []string {
+	for _, text := range urls {
+		_, bind, _ := strings.Cut(text, "://")
+		host, port, err := net.SplitHostPort(bind)
+		if host == "" || host == "*" || host == "0.0.0.0" {
+			host = publicIPv4
+		}
+		if address, invalid := netip.ParseAddrPort(host + ":" + port); err == nil && invalid == nil {
+			return []string{address.String()}
+		}
+	}
+	return nil
 }
 
 // backupKey is what a backup has beside the keys of doproxy.yml.

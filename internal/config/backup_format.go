@@ -39,11 +39,11 @@ func (o *Objects) FormatBackup(cluster, uid string, now time.Time, body []byte) 
 # time: %[3]s
 # Restore it with: doproxy restore -f FILE
 # If the store is permanently lost, first run: doproxy rebuild --from-cloud --uid %[2]s
-backup:
+%[6]sbackup:
   cluster: %[4]q
   uid: %[5]q
   time: %[3]q
-`, cmp.Or(cluster, "-"), cmp.Or(uid, "-"), now.UTC().Format(time.RFC3339), cluster, uid)
+`, cmp.Or(cluster, "-"), cmp.Or(uid, "-"), now.UTC().Format(time.RFC3339), cluster, uid, nodesComment(o.NodeAddresses))
 	certificates, err := FormatCertificates(o.Certificates)
 	data := slices.Concat(header, body, certificates, FormatRecoveryData(o.RecoveryData))
 	if o.NodeSettings != "" {

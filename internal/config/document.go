@@ -65,6 +65,7 @@ func parseWithSources(file string, data []byte, w world, sources map[string]pool
 			continue
 		}
 		if b := takeKey[Backup](p, body, backupKey); b != nil {
+			b.Nodes = nodesOf(data)
 			out.Backup = b
 		}
 		if f := takeKey[certificatesFile](p, body, certificatesKey); f != nil {

@@ -25,6 +25,8 @@ type Objects struct {
 	RecoveryData string
 	// NodeSettings is empty unless the file is an automatic backup.
 	NodeSettings string
+	// NodeAddresses are for FormatBackup, and come back as Backup.Nodes.
+	NodeAddresses []string
 
 	sources map[string]poolSource // by resource ID
 }

@@ -122,6 +122,7 @@ type applyOptions struct {
 	// poolsOnly skips the wait for settings, which may need nodes that `doproxy setup` has yet to add.
 	poolsOnly bool
 	guard     guardOptions
+	origin    originOptions
 }
 
 func (a *applyOptions) flags(cmd *cobra.Command) {

@@ -77,6 +77,9 @@ func backup(s *session.Session, file string, secrets bool) error {
 	if err != nil {
 		return err
 	}
+	if status, err := s.Status(1); err == nil { // a backup without them still restores
+		doc.NodeAddresses = nodeAddresses(status)
+	}
 	now := s.Options.Now()
 	data, err := doc.FormatBackup(output.Sanitize(st.GetCluster()), output.Sanitize(st.GetUid()), now, body)
 	if err != nil {
@@ -172,31 +175,6 @@ func showBackup(
 	return err
 }
 
-// checkOrigin warns about a backup from another cluster, which would duplicate that cluster's droplets. In a terminal it also requires
-// confirmation.
-func checkOrigin(s *session.Session, doc *session.Document, opts *applyOptions) error {
-	from := doc.Backup
-	if from == nil || from.UID == "" {
-		return nil
-	}
-	here, err := s.Status(1)
-	if err != nil {
-		return err
-	}
-	if here.GetUid() == "" || here.GetUid() == from.UID {
-		return nil
-	}
-	here = output.Sanitized(here)
-	source := fmt.Sprintf("cluster %s (uid %s)", output.Sanitize(from.Cluster), output.Sanitize(from.UID))
-	target := fmt.Sprintf("cluster %s (uid %s)", here.GetCluster(), here.GetUid())
-	s.Warnf("this backup is from %s, not from %s: if the original cluster still runs, it keeps its droplets and this one creates "+
-		"duplicates. If its store was lost, adopt its droplets instead: `doproxy rebuild --from-cloud --uid %s`", source, target,
-		output.Sanitize(from.UID))
-	opts.target = fmt.Sprintf(" of %s into %s", source, target)
-	opts.ask = opts.ask || canAsk(s, opts)
-	return nil
-}
-
 func restoreCommand(c *session.CLI) *cobra.Command {
 	opts := applyOptions{question: "Restore", noTerminalFix: "add --yes", ask: true}
 	cmd := &cobra.Command{
@@ -211,11 +189,15 @@ A backup with --secrets also has the ACME account and the TLS certificates of in
 These are restored first; newer certificates are kept. API tokens, client certificates
 and droplet protection are restored only once, after all load balancers were lost.
 
+If the backup is from another cluster that still responds, that cluster keeps its DNS names,
+reserved IPs, notifications and backup folder. Use --copy to be sure of that in a drill.
+
 With --recovery-key, FILE is the URL of an automatic backup, or of their folder for the
 newest. The bucket's access key is read from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.`,
 		Example: "  doproxy restore -f doproxy-backup.yml --dry-run\n  doproxy restore -f doproxy-backup.yml",
 	}
 	opts.flags(cmd)
+	opts.origin.flags(cmd)
 	recoveryKeyFlag(cmd, &opts.recoveryKey)
 	command.YesFlag(cmd, &opts.yes)
 	cmd.RunE = c.Run(func(s *session.Session, _ []string) error { return applyFile(s, &opts) })

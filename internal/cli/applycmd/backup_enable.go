@@ -14,7 +14,10 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/progress"
 	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/remote/bucket"
+	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/inventory/schema"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -50,6 +53,10 @@ again to change the bucket or either key.`,
 }
 
 func enableBackups(s *session.Session, url, keyFile string, keepDays int32) error {
+	if workstation(s).Credentials().SessionToken != "" {
+		return clierr.Usagef("AWS_SESSION_TOKEN is set, but the cluster needs an access key that does not expire: " +
+			"create one, and unset that variable")
+	}
 	folder, names, err := listFolder(s, url)
 	if err != nil {
 		return err
@@ -61,8 +68,11 @@ func enableBackups(s *session.Session, url, keyFile string, keepDays int32) erro
 	if before.GetBackup() == nil {
 		return s.Fail(errors.New("this node's version has no automatic backups"), "run `doproxy upgrade` first")
 	}
-	if all := bucket.Backups(names...); len(all) > 0 && all[len(all)-1].UID != before.GetUid() {
-		return clierr.Usagef("%s has the backups of another cluster (uid %s): choose another folder", url, all[len(all)-1].UID)
+	if err := checkFolder(s, url, bucket.Backups(names...), before, keepDays); err != nil {
+		return err
+	}
+	if err := folder.CheckWrite(s.Ctx); err != nil {
+		return s.Fail(fmt.Errorf("%w; nothing was changed", err), "use an access key that can list, read, write and delete objects")
 	}
 	key, err := bucket.ReadKey(keyFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -89,6 +99,26 @@ func enableBackups(s *session.Session, url, keyFile string, keepDays int32) erro
 		outdated = before.GetBackup().GetUrl()
 	}
 	return verifyNextBackup(s, folder, key, outdated)
+}
+
+// checkFolder rejects a folder of another cluster, and one whose backups the default retention would begin to delete.
+func checkFolder(s *session.Session, url string, existing []bucket.Backup, cluster *doproxyv1.GetStatusResponse, keepDays int32) error {
+	if len(existing) == 0 {
+		return nil
+	}
+	if uid := existing[len(existing)-1].UID; uid != cluster.GetUid() {
+		return clierr.Usagef("%s has the backups of another cluster (uid %s): choose another folder", url, uid)
+	}
+
+	stored := cluster.GetSettings().GetBackups()
+	hasRetention := keepDays > 0 || stored.GetKeepDays() > 0 || stored.GetUrl() == url
+	days := schema.WithDefaults(inventory.Backups{}).KeepDays
+	expired := bucket.Expired(existing, bucket.Backup{Time: s.Options.Now(), UID: cluster.GetUid()}, days)
+	if !hasRetention && len(expired) > 0 {
+		return clierr.Usagef("%s has %s older than the default of %d days, which would be deleted: choose the retention with --keep-days",
+			url, prose.CountAs(len(expired), "backup", "backups"), days)
+	}
+	return nil
 }
 
 // verifyNextBackup waits for a backup after outdated, and reads it.

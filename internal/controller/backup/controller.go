@@ -12,6 +12,7 @@ import (
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/internal/remote/bucket"
 	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/inventory/schema"
 )
 
 const (
@@ -21,8 +22,6 @@ const (
 	maxBackoff = 5 * time.Minute
 	// maxDeletes bounds the expired backups that are deleted after one write.
 	maxDeletes = 200
-	// maxSkew is how far the clocks of leaders may differ. S3 rejects requests beyond it.
-	maxSkew = 15 * time.Minute
 )
 
 // Options are the dependencies of the controller.
@@ -148,7 +147,7 @@ func (o Options) write(ctx context.Context, st *inventory.State, now time.Time) 
 		return report(EventFailing, bucketFix, "backups fail: %v", err)
 	}
 	next := bucket.Backup{Time: now, UID: st.Meta.UID}
-	existing := slices.DeleteFunc(bucket.Backups(names...), func(b bucket.Backup) bool { return b.Time.After(now.Add(maxSkew)) })
+	existing := bucket.Until(bucket.Backups(names...), now)
 	if len(existing) > 0 {
 		newest := existing[len(existing)-1]
 		if why := reasonToHold(st, newest); why != "" {
@@ -167,7 +166,7 @@ func (o Options) write(ctx context.Context, st *inventory.State, now time.Time) 
 		return report(EventFailing, bucketFix, "backups fail: %v", err)
 	}
 	out.written = &inventory.LastBackup{URL: folder.URL(next.Name()), Time: next.Time, Pools: st.Pools.Len()}
-	old := expired(settings, existing, next)
+	old := bucket.Expired(existing, next, schema.WithDefaults(*settings).KeepDays)
 	for _, b := range old[:min(len(old), maxDeletes)] {
 		if err := folder.Delete(ctx, b.Name()); err != nil {
 			return report(EventFailing, "let the access key delete objects, or raise backups.keep_days", "expired backups remain: %v", err)

@@ -4,16 +4,11 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"time"
 
 	"github.com/doproxy/doproxy/internal/model/running"
 	"github.com/doproxy/doproxy/internal/remote/bucket"
 	"github.com/doproxy/doproxy/inventory"
-	"github.com/doproxy/doproxy/inventory/schema"
 )
-
-// minKept backups stay regardless of their age.
-const minKept = 10
 
 // digestOf identifies a cluster's configuration and credentials. It ignores what changes without an operator, such as autoscaled sizes.
 func digestOf(st *inventory.State) string {
@@ -71,15 +66,4 @@ func reasonToHold(st *inventory.State, newest bucket.Backup) string {
 		}
 	}
 	return ""
-}
-
-// expired returns the backups to delete after one was written. existing is sorted by time, and does not include the new one.
-func expired(settings *inventory.Backups, existing []bucket.Backup, written bucket.Backup) (old []bucket.Backup) {
-	cutoff := written.Time.Add(-time.Duration(schema.WithDefaults(*settings).KeepDays) * day)
-	for _, b := range existing[:max(len(existing)+1-minKept, 0)] {
-		if b.UID == written.UID && b.Time.Before(cutoff) {
-			old = append(old, b)
-		}
-	}
-	return old
 }

@@ -118,7 +118,7 @@ func (l *launcher) runRestore(ctx context.Context, member *provision.Remote, sta
 		}
 		return doc, err
 	}
-	if _, err := cli.Call(ctx, opts, "--context", "local", "restore", "-f", "-", "--yes", waitFlag); err != nil {
+	if _, err := cli.Call(ctx, opts, "--context", "local", "restore", "-f", "-", "--yes", "--take-over", waitFlag); err != nil {
 		l.steps.Failed("backup", explain(err))
 		return fmt.Errorf("--backup %s: %w", l.backup.path, err)
 	}

@@ -2,7 +2,12 @@ package bucket
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -26,6 +31,8 @@ func TestOpen(t *testing.T) {
 	for location, want := range map[string]string{
 		"https://ams3.digitaloceanspaces.com/acme/shop/": "ams3.digitaloceanspaces.com acme shop/",
 		"https://acme.ams3.digitaloceanspaces.com/a//b":  "ams3.digitaloceanspaces.com acme a/b/",
+		"https://acme.s3.eu-west-1.amazonaws.com/shop":   "s3.eu-west-1.amazonaws.com acme shop/",
+		"https://s3.eu-west-1.amazonaws.com/acme/shop":   "s3.eu-west-1.amazonaws.com acme shop/",
 		"http://s3.test:9000/acme":                       "s3.test:9000 acme ",
 		"https://s3.test":                                "", "s3://acme/shop": "", "https://id:key@s3.test/acme": "", "https://s3.test/acme?x": "",
 	} {
@@ -83,5 +90,29 @@ func TestFetchFromServer(t *testing.T) {
 	_, err := must(Open(location, Credentials{w.Credentials().ID, "wrong"}, nil)).List(ctx)
 	if !strings.Contains(fmt.Sprint(err), "SignatureDoesNotMatch") {
 		t.Errorf("with a wrong secret: %v", err)
+	}
+}
+
+func TestWorkstationUsesProxyAndSessionToken(t *testing.T) {
+	requests := make(chan string, 10)
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		requests <- r.Host + " " + r.Header.Get("X-Amz-Security-Token")
+		w.WriteHeader(http.StatusForbidden)
+	}))
+	defer proxy.Close()
+	env := map[string]string{"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "key", "AWS_SESSION_TOKEN": "token", "HTTP_PROXY": proxy.URL}
+	toProxy := func(ctx context.Context, network, address string) (net.Conn, error) {
+		if address != proxy.Listener.Addr().String() {
+			return nil, errors.New("it is not the proxy")
+		}
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+	folder := must(Workstation{Getenv: func(name string) string { return env[name] }, Dial: toProxy}.Open("http://s3.test/acme/shop"))
+	_, err := folder.List(t.Context())
+	if len(requests) == 0 {
+		t.Fatalf("the proxy got no request: %v", err)
+	}
+	if got, want := <-requests, "s3.test token"; got != want {
+		t.Errorf("the proxy got %q, want %q", got, want)
 	}
 }

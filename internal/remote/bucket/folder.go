@@ -30,11 +30,11 @@ const (
 	suffix = ".age"
 )
 
-// spacesHost matches the endpoint that DigitalOcean shows for a bucket, which begins with the bucket's name.
-var spacesHost = regexp.MustCompile(`^(.+)\.([a-z]+[0-9]+\.digitaloceanspaces\.com)$`)
+// bucketHost matches the endpoints that DigitalOcean and AWS show for a bucket, which begin with the bucket's name.
+var bucketHost = regexp.MustCompile(`^(.+)\.([a-z]+[0-9]+\.digitaloceanspaces\.com|s3([.-][a-z0-9.-]+)?\.amazonaws\.com)$`)
 
-// Credentials are an S3 access key.
-type Credentials struct{ ID, Secret string }
+// Credentials are an S3 access key. Temporary ones have a SessionToken.
+type Credentials struct{ ID, Secret, SessionToken string }
 
 // Folder is the place of one cluster's backups.
 type Folder struct {
@@ -66,7 +66,7 @@ func Open(location string, c Credentials, transport http.RoundTripper) (*Folder,
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.User != nil || strings.ContainsAny(location, "?#") {
 		return nil, invalid
 	}
-	if m := spacesHost.FindStringSubmatch(u.Host); m != nil {
+	if m := bucketHost.FindStringSubmatch(u.Host); m != nil {
 		u.Host, u.Path = m[2], m[1]+u.Path
 	}
 	f := &Folder{url: strings.TrimRight(location, "/") + "/"}
@@ -74,7 +74,7 @@ func Open(location string, c Credentials, transport http.RoundTripper) (*Folder,
 		return nil, invalid
 	}
 	f.client, err = minio.New(u.Host, &minio.Options{
-		Creds:  credentials.NewStaticV4(strings.TrimSpace(c.ID), strings.TrimSpace(c.Secret), ""),
+		Creds:  credentials.NewStaticV4(strings.TrimSpace(c.ID), strings.TrimSpace(c.Secret), c.SessionToken),
 		Secure: u.Scheme == "https", Transport: transport, MaxRetries: 3,
 	})
 	if err != nil {
@@ -111,6 +111,16 @@ func (f *Folder) Put(ctx context.Context, name string, data []byte) error {
 	_, err := f.client.PutObject(ctx, f.bucket, f.prefix+name, bytes.NewReader(data), int64(len(data)),
 		minio.PutObjectOptions{SendContentMd5: true, DisableMultipart: true, DisableContentSha256: true})
 	return f.failed("write", name, err)
+}
+
+// CheckWrite writes a small object, and deletes it again if it may.
+func (f *Folder) CheckWrite(ctx context.Context) error {
+	const name = "write-test"
+	if err := f.Put(ctx, name, []byte("doproxy tests its access key with this object.\n")); err != nil {
+		return err
+	}
+	_ = f.Delete(ctx, name) // backups work without that, and the leader reports those that it cannot delete
+	return nil
 }
 
 // Get reads an object. It truncates one that is too large to be valid.

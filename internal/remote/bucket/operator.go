@@ -1,14 +1,19 @@
 package bucket
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"slices"
+	"strings"
 	"time"
+
+	"golang.org/x/net/http/httpproxy"
 )
 
 // maxFallbacks bounds the search for a valid backup behind an invalid one.
@@ -22,7 +27,7 @@ type Workstation struct {
 
 // Credentials returns the access key in the variables that S3 tools share.
 func (w Workstation) Credentials() Credentials {
-	return Credentials{w.Getenv("AWS_ACCESS_KEY_ID"), w.Getenv("AWS_SECRET_ACCESS_KEY")}
+	return Credentials{w.Getenv("AWS_ACCESS_KEY_ID"), w.Getenv("AWS_SECRET_ACCESS_KEY"), w.Getenv("AWS_SESSION_TOKEN")}
 }
 
 // Open returns the folder at a URL.
@@ -31,7 +36,16 @@ func (w Workstation) Open(location string) (*Folder, error) {
 	if c.ID == "" || c.Secret == "" {
 		return nil, errors.New("the bucket's access key is missing: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 	}
-	return Open(location, c, &http.Transport{DialContext: w.Dial, DisableKeepAlives: true, ResponseHeaderTimeout: 30 * time.Second})
+	return Open(location, c, &http.Transport{
+		Proxy: w.proxy, DialContext: w.Dial, DisableKeepAlives: true, ResponseHeaderTimeout: 30 * time.Second,
+	})
+}
+
+// proxy is http.ProxyFromEnvironment for the workstation's variables.
+func (w Workstation) proxy(r *http.Request) (*url.URL, error) {
+	get := func(name string) string { return cmp.Or(w.Getenv(name), w.Getenv(strings.ToLower(name))) }
+	proxies := httpproxy.Config{HTTPProxy: get("HTTP_PROXY"), HTTPSProxy: get("HTTPS_PROXY"), NoProxy: get("NO_PROXY")}
+	return proxies.ProxyFunc()(r.URL)
 }
 
 // Fetch returns the URL and verified content of the object at a location, or of the newest backup if the location is a folder. The object
@@ -77,7 +91,11 @@ func (f *Folder) readNewest(ctx context.Context, key RecoveryKey) (url string, c
 	if err != nil {
 		return "", nil, err
 	}
-	all := Backups(names...)
+	all := Until(Backups(names...), time.Now())
+	if len(all) == 0 && len(Backups(names...)) > 0 {
+		return "", nil, fmt.Errorf("all backups in %s are dated in the future: check this machine's clock, or choose one from "+
+			"`doproxy backup list`", f.url)
+	}
 	if len(all) == 0 {
 		return "", nil, fmt.Errorf("%s has no backups: check the bucket and the folder", f.url)
 	}

@@ -85,6 +85,16 @@ func requestedSettings(st *inventory.State, m *pb.Settings, paths []string) inve
 	return wanted
 }
 
+// requestedBackups returns the backup settings after a request. Both may be nil. The retention changes only if the request names one.
+func requestedBackups(wanted, stored *inventory.Backups) *inventory.Backups {
+	if wanted == nil || stored == nil {
+		return cmp.Or(wanted, stored)
+	}
+	next := *wanted
+	next.KeepDays = cmp.Or(wanted.KeepDays, stored.KeepDays)
+	return &next
+}
+
 // putSettings adds settings to a transaction. Unset limits and hashed secrets keep their values. The event is nil if nothing changes.
 func (s *Service) putSettings(
 	st *inventory.State, wanted inventory.Settings, tx *inventory.Txn,
@@ -96,7 +106,7 @@ func (s *Service) putSettings(
 	}
 	next := *st.Settings
 	next.Limits, next.Ingress, next.Notifications = wanted.Limits.Or(st.Settings.Limits), wanted.Ingress, wanted.Notifications
-	next.Defaults, next.Backups = wanted.Defaults, cmp.Or(wanted.Backups, next.Backups)
+	next.Defaults, next.Backups = wanted.Defaults, requestedBackups(wanted.Backups, next.Backups)
 	if f := wanted.Firewalls; f != nil && f.Managed != nil { // only an explicit value changes it
 		next.Firewalls = f
 	}
