@@ -63,7 +63,7 @@ func (p *planner) beginOrder(d *draft) {
 	d.next.Order = &inventory.CertificateOrder{Directory: directory, Began: p.now, ByDNS: byDNS}
 	if directory == p.directory {
 		d.next.Orders = append(slices.DeleteFunc(slices.Clone(d.next.Orders), func(t time.Time) bool {
-			return p.now.Sub(t) >= paceWindow
+			return !p.isWithin(t, paceWindow)
 		}), p.now)
 		p.pace.add(d)
 	}

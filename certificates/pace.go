@@ -66,7 +66,7 @@ func (p *planner) countOrders() {
 			underWay++
 		}
 		for _, began := range c.Orders {
-			if ends := began.Add(paceWindow); p.now.Before(ends) {
+			if ends := began.Add(paceWindow); p.isWithin(began, paceWindow) {
 				p.pace.orders = p.pace.orders.with(ends)
 			}
 		}
@@ -74,7 +74,7 @@ func (p *planner) countOrders() {
 		if c.Chain == "" && c.Order != nil {
 			since = c.Order.Began
 		}
-		if ends := since.Add(paceNewWindow); !c.Custom && !since.IsZero() && p.now.Before(ends) {
+		if ends := since.Add(paceNewWindow); !c.Custom && p.isWithin(since, paceNewWindow) {
 			domain := registeredDomain(c.Name)
 			p.pace.fresh[domain] = p.pace.fresh[domain].with(ends)
 		}
@@ -87,6 +87,11 @@ func (p *planner) countOrders() {
 	p.slots = max(0, atOnce-underWay)
 }
 
+// isWithin reports whether a time still counts toward a limit. One far in the future comes from a wrong clock, and does not.
+func (p *planner) isWithin(t time.Time, window time.Duration) bool {
+	return p.now.Sub(t).Abs() < window
+}
+
 // allows says whether the limits leave room for another order now.
 func (l *pace) allows(p *planner, d *draft) bool {
 	if !l.isLimited {
@@ -95,7 +100,7 @@ func (l *pace) allows(p *planner, d *draft) bool {
 	domain := registeredDomain(d.next.Name)
 	var failures count
 	for _, began := range d.next.Orders {
-		if ends := began.Add(paceFailuresWindow); p.now.Before(ends) {
+		if ends := began.Add(paceFailuresWindow); p.isWithin(began, paceFailuresWindow) {
 			failures = failures.with(ends)
 		}
 	}

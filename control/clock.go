@@ -1,8 +1,12 @@
 package control
 
 import (
+	"context"
+	"errors"
 	"sync"
 	"time"
+
+	"github.com/doproxy/doproxy/internal/model/timing"
 )
 
 // follow is the share of the time that passes, as a divisor, by which a Clock may
@@ -62,4 +66,27 @@ func (c *Clock) At(t time.Time) time.Time {
 		return t
 	}
 	return c.Now().Add(time.Until(t))
+}
+
+const (
+	// farOff is a difference from the wall clock that would take days to make up.
+	farOff = 12 * time.Hour
+	// offsetInterval is how often that is checked. It must be found offsetChecks times in a row, so that NTP can undo a wrong jump first.
+	offsetInterval = 10 * time.Minute
+	offsetChecks   = 3
+)
+
+// errClockSet ends a term, so that the next one begins with the wall clock's time.
+var errClockSet = errors.New("the wall clock has been far from the term's clock for 20 minutes")
+
+// awaitFarOff waits until the wall clock has stayed far from this one. It is false if ctx ends before.
+func (c *Clock) awaitFarOff(ctx context.Context) bool {
+	for found := 0; timing.Sleep(ctx, offsetInterval) == nil; {
+		if c.Ahead().Abs() < farOff {
+			found = 0
+		} else if found++; found == offsetChecks {
+			return true
+		}
+	}
+	return false
 }

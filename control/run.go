@@ -99,6 +99,11 @@ func Run(ctx context.Context, term Committer, began inventory.Revision, o Option
 			end(ErrRestored)
 		}
 	})
+	running.Go(func() {
+		if clock.awaitFarOff(ctx) {
+			end(errClockSet)
+		}
+	})
 	running.Wait()
 	return context.Cause(ctx)
 }

@@ -3,6 +3,7 @@ package control_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -305,5 +306,24 @@ func leadCounting(c *controltest.Cluster, isUnused func(*inventory.State) bool) 
 		controller.IsUnused = isUnused
 		controller.Plan = func(v control.View) control.Plan { plans.Add(1); return m.plan(v) }
 		return controller, err
+	})
+}
+
+func TestTermEndsWhenItsClockStaysFarOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := controltest.NewCluster(t)
+		defer c.Stop()
+		corrected := time.Now().Add(time.Minute)
+		c.Wall = func() time.Time {
+			if time.Now().Before(corrected) {
+				return time.Now().AddDate(0, 0, 400)
+			}
+			return time.Now()
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		if err := control.Run(ctx, c.Store, 1, c.Options); !strings.Contains(err.Error(), "wall clock") {
+			t.Errorf("the term ended because of %v, want the wall clock", err)
+		}
 	})
 }

@@ -63,7 +63,10 @@ func (j *Journal) Record(e Event) {
 	if e.Time.IsZero() {
 		e.Time = now
 	}
-	j.last = max(j.last, ulid.Timestamp(now)) // ids grow even if the clock is set back
+	if wasFarAhead := j.last > ulid.Timestamp(now.Add(maxClockDifference)); wasFarAhead {
+		j.last = 0 // or this node's events would push those of the others out of every mirror
+	}
+	j.last = max(j.last, ulid.Timestamp(now)) // ids grow even if the clock is set back a little
 	id, err := ulid.New(j.last, j.entropy)
 	if err != nil { // 2^80 events in one millisecond
 		j.dropped++

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/keyring/pki"
+	"github.com/doproxy/doproxy/internal/model/timing"
 )
 
 const (
@@ -27,11 +28,21 @@ const (
 // Authority signs certificates.
 type Authority struct{ ca pki.CA }
 
-// New creates a cluster's CA.
+// New creates a CA that follows another. Its validity begins an hour ago, which tells when it took over.
 func New(cluster string, now time.Time) (*Authority, error) {
+	return newAuthority(cluster, now.Add(-backdated), now.AddDate(authorityYears, 0, 0))
+}
+
+// NewFirst creates a cluster's first CA. It is always valid, because a machine that has just booted may have any time.
+func NewFirst(cluster string) (*Authority, error) {
+	noExpiry := time.Date(9999, time.December, 31, 23, 59, 59, 0, time.UTC) // RFC 5280, 4.1.2.5
+	return newAuthority(cluster, time.Unix(0, 0), noExpiry)
+}
+
+func newAuthority(cluster string, begins, ends time.Time) (*Authority, error) {
 	ca, err := pki.NewCA(&x509.Certificate{
 		Subject:   pkix.Name{CommonName: cluster, OrganizationalUnit: []string{pki.APIUnit}},
-		NotBefore: now.Add(-backdated), NotAfter: now.AddDate(authorityYears, 0, 0),
+		NotBefore: begins, NotAfter: ends,
 	})
 	if err != nil {
 		return nil, err
@@ -80,13 +91,18 @@ func (a *Authority) crossSign(next *Authority) (*x509.Certificate, error) {
 	}, next.ca.Key.Public())
 }
 
+// validFrom returns when a certificate that is issued now begins: with the CA, so that one from a clock that was ahead works too.
+func (a *Authority) validFrom(now time.Time) time.Time {
+	return timing.Sooner(a.ca.Cert.NotBefore, now.Add(-backdated))
+}
+
 // IssueServer returns a certificate for a node that clients reach by these names and
 // addresses.
 func (a *Authority) IssueServer(node string, hosts []string, public *ecdsa.PublicKey, now time.Time) (*x509.Certificate, error) {
 	names, addresses := sortHosts(hosts)
 	return a.ca.Sign(&x509.Certificate{
 		Subject: pkix.Name{CommonName: node}, DNSNames: names, IPAddresses: addresses,
-		NotBefore: now.Add(-backdated), NotAfter: now.Add(Lifetime),
+		NotBefore: a.validFrom(now), NotAfter: now.Add(Lifetime),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}, public)
 }
@@ -94,7 +110,7 @@ func (a *Authority) IssueServer(node string, hosts []string, public *ecdsa.Publi
 // IssueClient issues a client certificate. Its permissions are stored separately, by serial number.
 func (a *Authority) IssueClient(name string, request *x509.CertificateRequest, now time.Time) (*x509.Certificate, error) {
 	return a.ca.Sign(&x509.Certificate{
-		Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-backdated), NotAfter: now.Add(Lifetime),
+		Subject: pkix.Name{CommonName: name}, NotBefore: a.validFrom(now), NotAfter: now.Add(Lifetime),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}, request.PublicKey)
 }

@@ -163,3 +163,17 @@ func TestRotationAfterMove(t *testing.T) {
 		}
 	}
 }
+
+func TestCertificateFromWrongClock(t *testing.T) {
+	hosts := []string{"lb1"}
+	for _, offset := range []time.Duration{400 * day, -400 * day} {
+		s := begin(must(authority.NewFirst("test")))
+		n := must(authority.OpenNodeCertificate(filepath.Join(t.TempDir(), "node.pem")))
+		if err := n.Renew(s.last(), &s.record, "lb1", hosts, epoch.Add(offset)); err != nil {
+			t.Fatal(err)
+		}
+		if isValid, isDue := recognises(s.last(), n, epoch), n.IsDue(hosts, epoch); !isValid && !isDue {
+			t.Errorf("with a clock that was off by %s: got a certificate that is neither valid nor due, want one of these", offset)
+		}
+	}
+}

@@ -122,6 +122,9 @@ func (n *NodeCertificate) IsDue(hosts []string, now time.Time) bool {
 		return true
 	}
 	leaf, least := known.pair.Leaf, renewAt
+	if isFromFuture := now.Before(leaf.NotBefore) && known.issuer.NotBefore.Before(now); isFromFuture {
+		return true
+	}
 	if known.issuer != known.bundle.signer() {
 		if known.bundle.isLinked(known.issuer) {
 			return true

@@ -40,17 +40,21 @@ func (s *Service) openCA(ctx context.Context, record *inventory.Authority) (*aut
 
 // newCA creates a CA and keeps those that this node already trusts, because a migration cannot carry over the previous key.
 func (s *Service) newCA(ctx context.Context, now time.Time) (*inventory.Authority, error) {
-	made, err := authority.New(s.Cluster, now)
+	var known authority.Bundle
+	if s.Certificate != nil {
+		known = s.Certificate.Bundle()
+	}
+	create := func() (*authority.Authority, error) { return authority.New(s.Cluster, now) }
+	if known.Len() == 0 {
+		create = func() (*authority.Authority, error) { return authority.NewFirst(s.Cluster) }
+	}
+	made, err := create()
 	if err != nil {
 		return nil, err
 	}
 	sealed, err := sealing.CA.Seal(ctx, s.Sealer, made.Key())
 	if err != nil {
 		return nil, err
-	}
-	var known authority.Bundle
-	if s.Certificate != nil {
-		known = s.Certificate.Bundle()
 	}
 	if known, err = known.Rotate(nil, made); err != nil {
 		return nil, err

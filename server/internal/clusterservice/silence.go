@@ -2,7 +2,6 @@ package clusterservice
 
 import (
 	"context"
-	"time"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/condition"
@@ -15,15 +14,13 @@ import (
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
-const maxSilence = 30 * 24 * time.Hour
-
 // Silence implements pb.ClusterServiceServer. It replaces an existing silence.
 func (s *Service) Silence(ctx context.Context, req *pb.SilenceRequest) (*pb.SilenceResponse, error) {
 	event := inventory.Event{Type: condition.Silenced, Message: "the silence was deleted"}
 	length, err := req.GetDuration().AsDuration(), apierror.CheckReason(req.GetReason())
 	switch {
 	case err != nil:
-	case length < 0 || length > maxSilence:
+	case length < 0 || length > inventory.MaxSilence:
 		err = api.Invalid("duration", length.String(), "must be between 0 and 30 days")
 	case (req.GetPool() == "") == (req.GetNode() == ""):
 		err = api.Invalid("pool", req.GetPool(), "or node is required, but not both")
