@@ -40,8 +40,8 @@ type Prober struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// Probe sends one GET request, and returns its failure, if any: 5xx, a failed connection, a cut-off response, or silence for as long as
-// HAProxy would wait. Nothing is known about a TCP pool or a pool in maintenance, or if ctx ends first.
+// Probe sends one GET request, and returns its failure, if any: 5xx, a redirect loop, a failed connection, a cut-off response, or silence
+// for as long as HAProxy would wait. Nothing is known about a TCP pool or a pool in maintenance, or if ctx ends first.
 func (p Prober) Probe(ctx context.Context, state *inventory.State, d *inventory.Droplet) (isKnown bool, failure error) {
 	pool := state.Pools.Get(d.Pool)
 	if pool == nil || pool.Backend.TCPPort != 0 || pool.Backend.Maintenance != nil && pool.Backend.Maintenance.Enabled {
@@ -127,6 +127,18 @@ func probedRoute(state *inventory.State, pool *inventory.Pool) (*inventory.Pool,
 	return owner, rule
 }
 
+// isRedirectLoop reports whether a response sends the client to the URL that it has requested. With a cookie, the next response may differ.
+func isRedirectLoop(request *http.Request, response *http.Response) bool {
+	requested := *request.URL
+	requested.Scheme = request.Header.Get("X-Forwarded-Proto")
+	requested.Host = cmp.Or(request.Host, requested.Host)
+	location := response.Header.Get("Location")
+	target, err := requested.Parse(location)
+	isRedirect := response.StatusCode/100 == 3 && location != "" && err == nil
+	isRewritten := request.Header.Get("X-Forwarded-Prefix") != ""
+	return isRedirect && !isRewritten && target.String() == requested.String() && len(response.Cookies()) == 0
+}
+
 func (p Prober) send(request *http.Request, address netip.AddrPort, b *haproxy.Backend) error {
 	if p.Dial == nil {
 		p.Dial = new(net.Dialer).DialContext
@@ -161,6 +173,9 @@ func (p Prober) send(request *http.Request, address netip.AddrPort, b *haproxy.B
 	defer response.Body.Close()
 	if response.StatusCode >= http.StatusInternalServerError {
 		return fmt.Errorf("status %d", response.StatusCode)
+	}
+	if isRedirectLoop(request, response) {
+		return fmt.Errorf("status %d, a redirect to the same URL: does the application trust X-Forwarded-Proto?", response.StatusCode)
 	}
 	if strings.HasPrefix(response.Header.Get("Content-Type"), "text/event-stream") { // it may be idle
 		return nil

@@ -93,3 +93,19 @@ func TestProbeOutcome(t *testing.T) {
 		})
 	}
 }
+
+func TestProbeFindsRedirectLoop(t *testing.T) {
+	for headers, isLoop := range map[string]bool{
+		"Location: https://a.test/":                    true,
+		"Location: /":                                  true,
+		"Location: /login":                             false,
+		"Location: https://www.a.test/":                false,
+		"Location: https://a.test/\r\nSet-Cookie: a=b": false,
+	} {
+		backend := inventory.Backend{Hosts: []string{"a.test"}, HTTPSOnly: true}
+		_, failure, _ := probeOnce(t.Context(), inventory.NewState(), backend, "HTTP/1.1 301 Moved\r\n"+headers+"\r\nContent-Length: 0\r\n\r\n")
+		if got := strings.Contains(failure, "a redirect to the same URL"); got != isLoop {
+			t.Errorf("%q: got the failure %q, want a loop: %t", headers, failure, isLoop)
+		}
+	}
+}

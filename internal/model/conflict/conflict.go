@@ -56,6 +56,7 @@ func FindAfter(current, st *inventory.State) []Conflict {
 		f.checkSchedules(p)
 		f.checkMonitoring(p)
 		f.checkRegistry(p)
+		f.checkCommands(p)
 	}
 	f.checkRedirectLoops()
 	f.checkMatcherCount(names)

@@ -31,7 +31,7 @@ func Describe(result string, port uint16) string {
 		return ""
 	case !isKnown:
 		text = result
-	case code == "L7STS" && status != "":
+	case code == "L7STS" && status != "" && status != "0": // HAProxy clears it while the next check runs
 		text = "HTTP status " + status
 	}
 	if hasHost {
