@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -26,6 +27,9 @@ var checks = func() schema.Checks {
 	all["cron"] = func(s string) string {
 		if autoscale.IsCron(s) {
 			return ""
+		}
+		if fields := strings.Fields(s); len(fields) == 5 && endsOnSunday.MatchString(fields[4]) {
+			return "has a range of weekdays that ends on Sunday: write Sunday as 7 there, as in 6-7 for the weekend"
 		}
 		return `must be a cron expression that matches a real date, with five fields (minute, hour, day, month, ` +
 			`weekday), such as "0 8 * * 1-5"`
@@ -156,3 +160,6 @@ func (v *Violations) CheckSettings(m *pb.Settings, prefix string) {
 	settings.Ingress.Normalize()
 	v.add(prefix, SettingsViolations(&settings, nil))
 }
+
+// endsOnSunday matches a range of weekdays that the cron library reads as going backward.
+var endsOnSunday = regexp.MustCompile(`(?i)-(sun|0)\b`)

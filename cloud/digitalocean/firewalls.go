@@ -40,7 +40,7 @@ func (a *Account) Firewalls(ctx context.Context) ([]Firewall, error) {
 const (
 	icmp     = "icmp"
 	allPorts = "all"
-	noPorts  = "0" // what the API wants for a protocol without ports, and how it shows allPorts
+	noPorts  = "0" // what the API wants for a protocol without ports, and for allPorts
 )
 
 func ruleOf(r godo.InboundRule) FirewallRule {
@@ -68,7 +68,7 @@ func inboundRules(rules []FirewallRule) []godo.InboundRule {
 	all := make([]godo.InboundRule, len(rules))
 	for i, r := range rules {
 		all[i] = godo.InboundRule{Protocol: r.Protocol, PortRange: r.Ports, Sources: new(r.Sources())}
-		if r.Protocol == icmp {
+		if r.Protocol == icmp || r.Ports == allPorts {
 			all[i].PortRange = noPorts
 		}
 		if r.Deny {
