@@ -87,7 +87,7 @@ func TestFetchFromServer(t *testing.T) {
 	}
 	expect(location, keyFile, "day 2")
 
-	_, err := must(Open(location, Credentials{w.Credentials().ID, "wrong"}, nil)).List(ctx)
+	_, err := must(Open(location, Credentials{ID: w.Credentials().ID, Secret: "wrong"}, nil)).List(ctx)
 	if !strings.Contains(fmt.Sprint(err), "SignatureDoesNotMatch") {
 		t.Errorf("with a wrong secret: %v", err)
 	}
