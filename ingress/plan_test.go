@@ -369,7 +369,9 @@ func TestPlanMoves(t *testing.T) {
 			s.State.Members.Get("lb-2").Drained = ago(time.Hour)
 			s.ails("lb-2", "stopped", ago(50*time.Second))
 			s.ails("lb-2", "running", ago(20*time.Second))
-			s.State.Members.Get("lb-2").Drained = time.Time{}
+			undrained := *s.State.Members.Get("lb-2") // a store never changes a record in place
+			undrained.Drained = time.Time{}
+			s.State.Members.Set("lb-2", &undrained)
 			s.vanishes("lb-1", noon)
 		}, "203.0.113.7 at lb-2 moves 1"},
 		{"not back to where it was lost just before the term", func(s *scene) {

@@ -213,13 +213,13 @@ func TestPagesAreSilenced(t *testing.T) {
 		n.Stop()
 		n.Start()
 		p.expectAfter(2 * time.Minute)
-		p.expectAfter(90*time.Second, `"test/outage/pool/web".*"trigger"`)
+		p.expectAfter(90*time.Second, `/test/outage/pool/web".*"trigger"`)
 		p.expect(0, "No silences", "silence", "list")
 
 		p.Doproxy("silence", "web") // the incident is open
 		p.expectAfter(time.Minute)
 		p.expect(0, "unmuted", "silence", "delete", "web")
-		p.expectAfter(time.Minute, `"test/outage/pool/web/\w+".*"trigger"`)
+		p.expectAfter(time.Minute, `/test/outage/pool/web/\w+".*"trigger"`)
 		p.Doproxy("silence", "web")
 		n.HAProxy.CutAll(false)
 		p.expectAfter(2*time.Minute, `web".*"resolve"`, `web/.*"resolve"`)
@@ -281,8 +281,8 @@ func TestApplyWarnsOfLostPages(t *testing.T) {
 				t.Errorf("%s: want %q in:\n%s", fields, want, got)
 			}
 		}
-		apply(pagerDutyWebhook+", types: [pool.down]", "add pool.errors")
-		apply(pagerDutyWebhook+", types: [pool, node.silent]", "add haproxy.down")
+		apply(pagerDutyWebhook+", types: [pool.down]", "") // a filter follows an outage that changes its type
+		apply(pagerDutyWebhook+", types: [pool, node.silent]", "")
 		apply(pagerDutyWebhook+", types: [pool.down, pool.errors]", "")
 
 		otherKey := strings.Replace(pagerDutyWebhook, "01x", "01y", 1)

@@ -11,11 +11,12 @@ import (
 func (s *Sync) Yield(ctx context.Context) error {
 	client := s.o.Process.Client(s.o.AdminSocket)
 	defer client.Close()
-	responses, err := client.Ask(ctx, "set var proc.doproxy_yielded date")
+	// HAProxy 2.6 calls "set var" experimental. The mode ends with the connection.
+	responses, err := client.Ask(ctx, "experimental-mode on", "set var proc.doproxy_yielded date")
 	if err != nil {
 		return err
 	}
-	if text := strings.TrimSpace(responses[0]); text != "" {
+	if text := strings.TrimSpace(responses[1]); text != "" {
 		return fmt.Errorf("HAProxy rejects the command: %s", text)
 	}
 	return nil

@@ -63,6 +63,8 @@ var (
 
 	packedScript = sync.OnceValue(func() string { return pack(zipapp()) })
 	docstring    = regexp.MustCompile(`(?m)^( *)""".*"""$`)
+
+	needrestartConf = strconv.Quote(deploy.Needrestart())
 )
 
 // configKey precedes the Config in cloudConfig.
@@ -73,7 +75,7 @@ const configKey = "  - path: /etc/doproxy-container.json\n    permissions: '0600
 func (c *Config) UserData() string {
 	config, _ := json.Marshal(c) //nolint:gosec // the droplet needs the password; strings and numbers cannot fail
 	return strings.NewReplacer("$NAME", strconv.QuoteToASCII(c.Name), "$CONFIG", pack(config), "$SCRIPT", packedScript(),
-		"$PORT", strconv.Itoa(Port), "$PACKAGES", Packages, "$NEEDRESTART_CONF", strconv.Quote(deploy.Needrestart())).Replace(cloudConfig)
+		"$PORT", strconv.Itoa(Port), "$PACKAGES", Packages, "$NEEDRESTART_CONF", needrestartConf).Replace(cloudConfig)
 }
 
 // ParseUserData returns the Config in the result of UserData, for simulators. ok is false for any other user data.
@@ -113,4 +115,4 @@ func pack(data []byte) string {
 }
 
 // FixedSize returns the bytes of user data that depend on this version of the unit, and not on its Config.
-func FixedSize() int { return len(packedScript()) + len(cloudConfig) + len(Packages) }
+func FixedSize() int { return len(packedScript()) + len(cloudConfig) + len(Packages) + len(needrestartConf) }
