@@ -58,7 +58,7 @@ func TestLinkedPoolsShareReleases(t *testing.T) {
 		c.awaitRun(2)
 		replaceLeader(c.Cluster)
 		time.Sleep(time.Minute)
-		c.wantCreated("jobs", 1)
+		c.wantContainer("jobs-1", unit.Waiting)
 		c.expect(0, "deploy shop shop:v2")
 		if old, updated := c.containers("v1", "running"), c.containers("v2", "running"); updated != 2 {
 			t.Fatalf("deploy succeeded with %d old and %d new containers", old, updated)
@@ -78,7 +78,7 @@ func TestLinkedPoolsShareReleases(t *testing.T) {
 
 		c.expect(0, "secret rotate-key --yes", "pool jobs")
 		c.expect(0, "rollout status shop --watch")
-		c.wantCreated("jobs", 7)
+		c.wantCreated("jobs", 8) // one of them booted for v3, and never started
 		c.expect(0, "apply -f "+file, "ignoring the file's KEY")
 		c.wantRelease("v1", "rotated", "shop", "jobs")
 		c.wantRuns("v1 succeeded", "v2 succeeded", "v3 failed", "v1 succeeded")
@@ -172,7 +172,8 @@ func TestUnlinkedWorkerWaitsForMigration(t *testing.T) {
 		c.SetContainer("shop:v2", brokenMigration)
 		c.expect(4, apply("v2"), "pool jobs has not started")
 		time.Sleep(time.Minute)
-		c.wantCreated("jobs", 1)
+		c.wantCreated("jobs", 2) // one booted during the migration, and no other after its failure
+		c.wantRelease("v1", "", "jobs")
 		c.expect(0, "rollout resume shop --release-command skip")
 		c.wantRelease("v2", "", "jobs")
 	})

@@ -219,7 +219,9 @@ func (p *premises) cutOffHolder() {
 		p.sh(m, fmt.Sprintf(servers, "del"))
 	}
 	eventually(p.t, "the site serves", p.visit)
+	stop := p.load() // only requests show that the pool has recovered
 	p.awaitHealthy()
+	stop("the recovery")
 }
 
 func (p *premises) upgrade() {

@@ -154,4 +154,4 @@ func (c *cluster) okWith(doproxy string, i int, args ...string) (out string) {
 }
 
 // backupTime matches the lines in which two backups of the same settings differ.
-var backupTime = regexp.MustCompile(`(?m)^(#| ) time: .*$`)
+var backupTime = regexp.MustCompile(`(?m)^(# time|  time|# Load balancers): .*\n`)

@@ -115,4 +115,6 @@ func pack(data []byte) string {
 }
 
 // FixedSize returns the bytes of user data that depend on this version of the unit, and not on its Config.
-func FixedSize() int { return len(packedScript()) + len(cloudConfig) + len(Packages) + len(needrestartConf) }
+func FixedSize() int {
+	return len(packedScript()) + len(cloudConfig) + len(Packages) + len(needrestartConf)
+}
