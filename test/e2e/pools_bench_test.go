@@ -11,11 +11,17 @@ import (
 // Each pool has one existing server and ten hosts. What idle agents use in the same time is subtracted.
 func BenchmarkManyPools(b *testing.B) {
 	const repeats, settle = 3, 6 * time.Second // for files and route checks that follow a change
-	for _, pools := range []int{25, 256} {
-		b.Run(fmt.Sprint(pools), func(b *testing.B) {
+	for _, size := range []struct {
+		pools       int
+		hasCatchAll bool // from which each pool takes its hosts
+	}{{25, false}, {250, false}, {25, true}, {250, true}} {
+		b.Run(fmt.Sprintf("pools=%d/catch-all=%t", size.pools, size.hasCatchAll), func(b *testing.B) {
 			c, port := start(b, "--nodes", "3", "--store", "raft", "--desired", "0"), serveAll(b)
 			c.ok(0, "pools", "delete", "web")
-			entries := make([]string, pools)
+			if size.hasCatchAll {
+				c.ok(0, "apply", "-f", c.file("any.yml", fmt.Sprintf("{name: any, members: {addresses: ['127.0.0.1:%d']}}", port)))
+			}
+			entries := make([]string, size.pools)
 			for i := range entries {
 				var hosts []string
 				for j := range 10 {

@@ -46,6 +46,7 @@ func Transactions(pools []*Pool) (groups []Group) {
 			p.addWrite(&groups[len(groups)-1], m)
 		}
 	}
+	var moves []Group
 	for _, p := range pools {
 		var g Group
 		if w := &p.rolloutWrites; w.isChanged {
@@ -54,9 +55,36 @@ func Transactions(pools []*Pool) (groups []Group) {
 				groups, g = append(groups, g), Group{}
 			}
 		}
-		groups = append(groups, p.poolTransactions(g)...)
+		if own := p.poolTransactions(g); p.onlyMovesRoutes(own) {
+			moves = append(moves, own...)
+		} else {
+			groups = append(groups, own...)
+		}
 	}
-	return groups
+	return append(groups, mergeMoves(moves)...)
+}
+
+// onlyMovesRoutes reports whether a pool's transactions may join those of others. The guard of a quarantined record never holds, and must
+// not block them.
+func (p *Pool) onlyMovesRoutes(own []Group) bool {
+	if len(own) != 1 || len(p.View.State.Unreadable) > 0 {
+		return false
+	}
+	g := &own[0]
+	return len(g.Writes) == 1 && len(g.Creates) == 0 && len(g.Events) == 1 && g.Events[0].Type == event.RoutesMoved
+}
+
+// mergeMoves combines moves of routes. Every node compiles all routes after each transaction, so one for each pool would make the cost of
+// adding many pools quadratic.
+func mergeMoves(moves []Group) (merged []Group) {
+	for chunk := range slices.Chunk(moves, MaxWrites) {
+		var all Group
+		for _, g := range chunk {
+			all.Writes, all.Events = append(all.Writes, g.Writes...), append(all.Events, g.Events...)
+		}
+		merged = append(merged, all)
+	}
+	return merged
 }
 
 // poolTransactions completes g with the pool's record and everything that must change with it. Create calls that do not depend on it
