@@ -61,7 +61,7 @@ test-all: test ## both tiers
 test-full: test-programs ## only what test-all adds: whole machines, a browser, old releases, root and the slow tests
 	@$(TEST_ENV) DOSIM_MACHINES_REQUIRED=$(or $(CAN_BOOT),no) bin/runtests -tier full $(PACKAGES)
 
-CORE_TOOLS := etcd etcd-debian promtool alertmanager pebble pebble-challtestsrv apicheck protoc-gen-go protoc-gen-go-grpc protoc-gen-openapiv2
+CORE_TOOLS := etcd etcd-debian nginx promtool alertmanager pebble pebble-challtestsrv apicheck protoc-gen-go protoc-gen-go-grpc protoc-gen-openapiv2
 FULL_TOOLS := etcdctl etcdutl docker-registry versitygw grpcurl
 
 # The tests are compiled before the first one runs, so that the compiler takes no time from their deadlines.
@@ -321,6 +321,12 @@ bin/docker-registry: DEB = docker-registry
 bin/etcd-debian bin/promtool bin/docker-registry:
 	@rm -rf $@.d && tools/download-deb $@.d $(DEB)
 	dpkg-deb --fsys-tarfile $@.d/*.deb | tar -xO ./usr/bin/$(@F:-debian=) >$@.d/program
+	chmod +x $@.d/program && mv $@.d/program $@ && rm -r $@.d
+
+# The tests compare doproxy with Debian's nginx. Installing it would start it on port 80.
+bin/nginx:
+	@rm -rf $@.d && tools/download-deb $@.d nginx
+	dpkg-deb --fsys-tarfile $@.d/*.deb | tar -xO ./usr/sbin/nginx >$@.d/program
 	chmod +x $@.d/program && mv $@.d/program $@ && rm -r $@.d
 
 # Debian's Alertmanager reads its templates from a fixed path. A relative one of the same length lets it run from this folder.

@@ -184,6 +184,8 @@ token_file: /etc/doproxy/token
 #  strip_proxy_headers: false
 #  # Maximum size of request headers, in KiB.
 #  max_header_kib: 15
+#  # Connections that one client may have to each load balancer. 0 is no limit.
+#  max_connections_per_client: 0
 #  # CAs of the client certificates that backend.access can require.
 #  client_ca: ""
 #  client_ca_file: ""
@@ -407,6 +409,38 @@ pools:
     #  proxy_protocol: null
     #  request_id: ""
     #  max_body_mib: 0
+    #  max_requests_per_client: 0
+    #  abort_on_close: true
+    #  request_headers_from: {X-Real-IP: client_ip}
+    #  # Options for some requests: see docs/path-rules.md.
+    #  rules:
+    #    - host: ""
+    #      path: /api
+    #      exact: false
+    #      match: {methods: [GET], headers: {}, headers_contain: {}, query: {}}
+    #      timeout: 1h
+    #      client_timeout: 10m
+    #      websocket_timeout: 1h
+    #      request_headers: {}
+    #      response_headers: {}
+    #      add_response_headers: {}
+    #      default_response_headers: {}
+    #      success_only: false
+    #      cors:
+    #        allow_origins: ["https://app.example.com"]
+    #        allow_methods: []
+    #        allow_headers: []
+    #        expose_headers: []
+    #        allow_credentials: false
+    #        max_age: 5s
+    #      max_body_mib: 100
+    #      rate_limit: {requests: 100, period: 10s, exempt: []}
+    #      deny: false
+    #    - path: /robots.txt
+    #      respond:
+    #        status: 200
+    #        body: ""
+    #        content_type: text/plain
     #  redirect_hosts: []
     #  https_only: false
     #  variables: {}
@@ -419,6 +453,7 @@ pools:
     #    ca_file: app-ca.pem
     #    server_name: app.internal
     #    accept_any: false
+    #    system_ca: false
     #policy:
     #  boot_deadline: 10m
     #  drain_deadline: 5m

@@ -106,7 +106,7 @@ func TestServerWithoutAnswers(t *testing.T) {
 // requests count all the same.
 func TestResponsesWithLogFormats(t *testing.T) {
 	t.Parallel()
-	const own = "    log ring@doproxy_responses len 1024 format rfc5424 local0\n"
+	const own = "    log ring@doproxy_responses len 1340 format rfc5424 local0\n"
 	for name, test := range map[string]struct {
 		log     string
 		changes []string

@@ -36,7 +36,7 @@ func TestClientAddressesWithBothFamilies(t *testing.T) {
 	}
 	for range 2 {
 		for _, test := range []struct{ from, to, want string }{
-			{"127.0.0.2", "127.0.0.1", "[127.0.0.2]"}, {"127.0.0.9", "127.0.0.1", "[203.0.113.1 127.0.0.9]"}, {"::1", "[::1]", "[::1]"},
+			{"127.0.0.2", "127.0.0.1", "[127.0.0.2]"}, {"127.0.0.9", "127.0.0.1", "[203.0.113.1, 127.0.0.9]"}, {"::1", "[::1]", "[::1]"},
 		} {
 			for range 10 {
 				if _, _, got, err := (visit{from: test.from, lines: "X-Forwarded-For: 203.0.113.1\r\n"}).send(test.to + port); got != test.want {

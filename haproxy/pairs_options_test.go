@@ -96,6 +96,32 @@ var pairOptions = []pairOption{
 		p.ok(pairRequest{})
 		p.send(pairRequest{lines: "Content-Length: 1048577\r\n"}, http.StatusRequestEntityTooLarge)
 	}},
+	{"backend.rules", func(p *scenePool) {
+		p.Rules = []inventory.Rule{
+			{Match: &inventory.RequestMatch{HeadersContain: map[string]string{"User-Agent": "crawler"}}, Deny: true},
+			{Match: &inventory.RequestMatch{Query: map[string]string{"fixed": ""}}, Respond: &inventory.FixedResponse{Status: http.StatusGone}},
+			{
+				RequestHeaders: map[string]string{"X-Rule": p.pool.Name}, AddResponseHeaders: map[string]string{"X-Rule": p.pool.Name},
+				CORS: &inventory.CORS{AllowOrigins: []string{"https://b.test"}},
+			},
+		}
+	}, func(p *scenePool) {
+		p.send(pairRequest{lines: "User-Agent: A Crawler\r\n"}, http.StatusForbidden)
+		p.send(pairRequest{path: "/x?fixed"}, http.StatusGone)
+		res := p.ok(pairRequest{lines: "Origin: https://b.test\r\n"})
+		p.equal("the request's header", res.seen.Get("X-Rule"), p.pool.Name)
+		p.equal("the response's header", strings.Join(res.header["X-Rule"], ","), p.pool.Name)
+		p.equal("the allowed origin", res.header.Get("Access-Control-Allow-Origin"), "https://b.test")
+	}},
+	{"backend.request_headers_from", func(p *scenePool) { p.RequestHeadersFrom = map[string]string{"X-Client": "client_ip"} },
+		func(p *scenePool) {
+			p.equal("the client", fmt.Sprint(p.ok(pairRequest{lines: "X-Client: forged\r\n"}).seen["X-Client"]), "["+pairFriend+"]")
+		}},
+	// These three must leave ordinary requests alone. TestRequestsPerClient, TestConnectionsPerClient and TestClientLeaves reach the limits.
+	{"backend.max_requests_per_client", func(p *scenePool) { p.MaxRequestsPerClient = 20 }, func(p *scenePool) { p.ok(pairRequest{}) }},
+	{"ingress.max_connections_per_client", func(p *scenePool) { p.ingress.MaxConnectionsPerClient = 20 },
+		func(p *scenePool) { p.ok(pairRequest{}) }},
+	{"backend.abort_on_close", func(p *scenePool) { p.AbortOnClose = new(true) }, func(p *scenePool) { p.ok(pairRequest{}) }},
 	{"backend.balance", func(p *scenePool) { p.Balance = "source" }, func(p *scenePool) {
 		first := p.ok(pairRequest{}).seen.Get("Droplet")
 		for range 4 {
@@ -237,7 +263,7 @@ var pairOptions = []pairOption{
 	}},
 	{"ingress.trusted_proxies", func(p *scenePool) { p.ingress.TrustedProxies = onlyAddress(pairCDN) }, func(p *scenePool) {
 		seen := p.ok(pairRequest{lines: "X-Real-IP: kept\r\n"}).seen
-		p.equal("the client", fmt.Sprint(seen["X-Real-Ip"], seen["X-Forwarded-For"]), "[kept] ["+pairFriend+" "+pairCDN+"]")
+		p.equal("the client", fmt.Sprint(seen["X-Real-Ip"], seen["X-Forwarded-For"]), "[kept] ["+pairFriend+", "+pairCDN+"]")
 		p.checkSpoofing()
 	}},
 	{"ingress.strip_proxy_headers", func(p *scenePool) { p.ingress.StripProxyHeaders = true }, (*scenePool).checkSpoofing},

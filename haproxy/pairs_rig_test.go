@@ -46,6 +46,7 @@ type scenePool struct {
 	*scene
 	*inventory.Backend
 	pool     *inventory.Pool
+	handler  http.HandlerFunc             // replaces the application, but not its health check
 	checked  atomic.Pointer[http.Request] // the last health check
 	inFlight [2]atomic.Int32
 	crowded  atomic.Bool // a droplet had two requests to /slow at the same time
@@ -86,7 +87,7 @@ func (s *scene) run() {
 	}
 	in, cfg := &s.ingress, &s.cfg
 	cfg.Binds = append(cfg.Binds, haproxy.Bind{Address: s.secure, Certificate: must(filepath.Abs("testdata/test.pem"))})
-	cfg.ClientCA = in.ClientCA
+	cfg.ClientCA, cfg.MaxClientConnections = in.ClientCA, in.MaxConnectionsPerClient
 	cfg.StripProxyHeaders, cfg.MaxHeader = in.StripProxyHeaders, in.MaxHeaderKiB<<10
 	for _, n := range in.TrustedProxies {
 		cfg.TrustedProxies = append(cfg.TrustedProxies, n.Prefix)
@@ -142,6 +143,10 @@ func (p *scenePool) healthCheck(w http.ResponseWriter, req *http.Request) {
 // application mirrors requests. The last segment of the path can make it misbehave.
 func (p *scenePool) application(droplet string, inFlight *atomic.Int32) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
+		if p.handler != nil && req.URL.Path != "/" {
+			p.handler(w, req)
+			return
+		}
 		w.Header().Set("Served-By", p.pool.Name)
 		switch path.Base(req.URL.Path) {
 		case "/", "ready":

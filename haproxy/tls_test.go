@@ -13,11 +13,13 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/haproxy/internal/config"
 )
 
 // authority signs certificates of apps.
@@ -198,5 +200,26 @@ func TestBackups(t *testing.T) {
 	r.awaitUp("www-2")
 	if got := r.shares(100, local, remote1, remote2); !areWithin(got, []float64{0, 50, 50}) {
 		t.Errorf("shares in the other region: %v", got)
+	}
+}
+
+// TestSystemCA: HAProxy loads the CAs of the operating system for servers that are added at run time, and trusts no other.
+func TestSystemCA(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	web := &r.cfg.Backends[0]
+	web.TLS = &haproxy.TLS{CAFile: config.SystemCAFile, ServerName: "app.internal"}
+	r.start()
+	r.apply()
+	web.Servers = []haproxy.Server{newAuthority(t).app("www-1", "app.internal").server(100)}
+	r.apply()
+	r.eventually("a failed handshake", func() error {
+		if h := r.health("web/www-1"); !h.Checked || h.Check != "L6RSP" {
+			return fmt.Errorf("%+v", h)
+		}
+		return nil
+	})
+	if got := r.command("show ssl ca-file")[0]; !regexp.MustCompile(`@system-ca - [1-9]`).MatchString(got) {
+		t.Errorf("got %q, want some certificates in @system-ca", got)
 	}
 }

@@ -108,4 +108,13 @@ type Backend struct {
 	RequestID string `json:"request_id,omitempty" none:"none" check:"request_id" like:"X-Request-Id" traits:"staged admin public http frontend"`
 	// MaxBodyMiB limits request bodies.
 	MaxBodyMiB int `json:"max_body_mib,omitempty" none:"no limit" zero:"no limit" min:"1" max:"1000000" traits:"staged admin public http frontend"`
+
+	// Rules have options for some of the pool's requests.
+	Rules []Rule `json:"rules,omitempty" none:"none" most:"50" traits:"immediate admin secret http frontend"`
+	// RequestHeadersFrom sets headers to a property of the request, which is one of HeaderSources.
+	RequestHeadersFrom map[string]string `json:"request_headers_from,omitempty" none:"none" check:"header_source" most:"20" traits:"staged deployer public http backend"`
+	// MaxRequestsPerClient limits the requests that each client has in progress on a node.
+	MaxRequestsPerClient int `json:"max_requests_per_client,omitempty" none:"no limit" zero:"no limit" min:"1" max:"1000000" traits:"staged deployer public http frontend"`
+	// AbortOnClose overrides Meta.AbortsOnClose.
+	AbortOnClose *bool `json:"abort_on_close,omitempty" none:"true; false in older clusters" traits:"staged deployer public http backend"`
 }

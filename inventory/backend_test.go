@@ -26,6 +26,9 @@ func TestBackendTraits(t *testing.T) {
 				f.In(&b).Set(v.Elem())
 			}
 		}
+		for i := range b.Rules {
+			b.Rules[i].RequestHeaders = map[string]string{"Authorization": "hunter2"}
+		}
 		var tcp violations
 		tcp.checkTCPOptions(&b, "")
 		hidden := PoolSpec{Backend: b}.WithSecrets(func(_, _ string) string { return "hidden" })

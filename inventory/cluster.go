@@ -81,6 +81,9 @@ type Ingress struct {
 	// MaxHeaderKiB is how long the headers of one request or answer may be, all together.
 	MaxHeaderKiB int `json:"max_header_kib,omitempty" default:"15" min:"15" max:"256"`
 
+	// MaxConnectionsPerClient limits the connections that each client has to a node. Proxies are exempt.
+	MaxConnectionsPerClient int `json:"max_connections_per_client,omitempty" none:"no limit" zero:"no limit" min:"1" max:"1000000"`
+
 	// HTTPS is nil if doproxy gets no certificates.
 	HTTPS *HTTPS `json:"https,omitempty" none:"no certificates"`
 

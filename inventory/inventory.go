@@ -413,6 +413,8 @@ type Meta struct {
 	HasRoles bool `json:"has_roles,omitempty"`
 	// ModernCiphers is the default of ingress.https.ciphers. Older clusters lack it, so that an upgrade locks out no client.
 	ModernCiphers bool `json:"modern_ciphers,omitempty"`
+	// AbortsOnClose is the default of backend.abort_on_close. Older clusters lack it, so that their clients may still half-close.
+	AbortsOnClose bool `json:"aborts_on_close,omitempty"`
 	// HashKey is the secret key of the hashes that stand for secrets, in hex: see HashSecret. A cluster that is older than
 	// it gets one from the first agent that knows it.
 	HashKey string `json:"hash_key,omitempty"`

@@ -86,7 +86,7 @@ func EnsureMeta(ctx context.Context, store Store, keys Keys) (Meta, error) {
 			return Meta{}, cmp.Or(err, errArriving)
 		}
 		m := Meta{UID: newUID(), Schema: Schema, Created: time.Now().UTC().Truncate(time.Second), HasRoles: true, HashKey: NewHashKey(),
-			ModernCiphers: true}
+			ModernCiphers: true, AbortsOnClose: true}
 		var txn Txn
 		txn.Add(Put(keys, &m))
 		txn.Guards = append(txn.Guards, Guard{Key: keys.Migration()})

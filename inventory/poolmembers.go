@@ -58,8 +58,12 @@ const publicMemberFix = "is a public address: use the private one, or set backen
 
 // MaySendTo reports whether a listed member may get requests at an address. A public one needs TLS, or consent to plaintext.
 func (b *Backend) MaySendTo(a netip.Addr) bool {
-	return !a.IsGlobalUnicast() || a.IsPrivate() || b.TLS != nil || b.PlaintextOverInternet
+	isPublic := a.IsGlobalUnicast() && !a.IsPrivate() && !sharedAddresses.Contains(a)
+	return !isPublic || b.TLS != nil || b.PlaintextOverInternet
 }
+
+// sharedAddresses are not routed on the internet (RFC 6598). Tailscale uses them.
+var sharedAddresses = netip.MustParsePrefix("100.64.0.0/10")
 
 // MemberProblem returns why a listed or resolved address cannot be a member, or "". Port 0 is the backend's.
 func (s *State) MemberProblem(b *Backend, a netip.Addr, port uint16) string {

@@ -28,6 +28,8 @@ func (s PoolSpec) WithSecrets(replace func(field, text string) string) PoolSpec 
 	}
 	for _, f := range secretOptions {
 		switch option := f.In(&s.Backend).Addr().Interface().(type) {
+		case *[]Rule:
+			*option = withHeaderSecrets(*option, replace)
 		case *[]AccessRule:
 			*option = withPasswordHashes(*option, replace)
 		case *map[string]string:

@@ -67,6 +67,8 @@ type BackendTLS struct {
 	ServerName string `json:"server_name" none:"" check:"server_name" fold:"lower"`
 	// AcceptAny takes every certificate, so that whoever can answer in a droplet's place can read the requests.
 	AcceptAny bool `json:"accept_any,omitempty"`
+	// SystemCA trusts the CAs of the load balancer's operating system, in place of CA.
+	SystemCA bool `json:"system_ca,omitempty"`
 }
 
 // MaxCA is the most bytes that BackendTLS.CA may have.

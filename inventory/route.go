@@ -23,6 +23,9 @@ type Route struct {
 // HasMatcher reports whether the route matches by more than host and path prefix.
 func (r Route) HasMatcher() bool { return r.Exact || r.Match != nil }
 
+// ExactTarget returns the path to which an exact route is rewritten.
+func (r Route) ExactTarget() string { return ExactPath(cmp.Or(r.ReplacePrefix, "/")) }
+
 // Matchers returns the alternatives of the route: one for each method, and at least one.
 func (r Route) Matchers() (all []Matcher) {
 	var terms []MatchTerm

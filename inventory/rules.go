@@ -74,8 +74,18 @@ var Checks = schema.Checks{
 	"location":      checkLocation,
 	"request_id":    checkRequestID,
 
-	"method": matches(methodPattern, "must be an HTTP method in upper case, such as POST"),
-	"header": checkMatchedHeader,
+	"method":        matches(methodPattern, "must be an HTTP method in upper case, such as POST"),
+	"header":        checkMatchedHeader,
+	"header_source": checkHeaderSource,
+	"fixed_body":    checkFixedBody,
+	"content_type":  matches(contentTypePattern, "must be a media type, such as application/json or text/html; charset=utf-8"),
+	"origin":        matches(originPattern, `must be an origin without a path, such as https://example.com or https://*.example.com, or "*"`),
+	"cors_method": func(s string) string {
+		return unless(s == "*" || methodPattern.MatchString(s), `must be an HTTP method in upper case, such as PUT, or "*"`)
+	},
+	"cors_header": func(s string) string {
+		return unless(s == "*" || headerPattern.MatchString(s), `must be the name of a header, such as Authorization, or "*"`)
+	},
 	"query_parameter": matches(parameterPattern,
 		"must have a name of 1 to 64 letters, digits and _.~:[]-, and a value of at most 256 characters on one line"),
 

@@ -189,12 +189,15 @@ func (b *Backend) Violations() []Violation {
 func (t *BackendTLS) Violations() []Violation {
 	var all violations
 	if t.AcceptAny {
+		all.check(!t.SystemCA, "system_ca", true, "is not used with accept_any: remove one of the two")
 		all.check(t.CA == "", "ca", fmt.Sprintf("%d bytes", len(t.CA)), "is not used with accept_any: remove one of the two")
 		return all
 	}
 	all.check(t.ServerName != "", "server_name", "", serverNameFix)
-	if err := CheckCA(t.CA); err != nil {
-		all.check(false, "ca", fmt.Sprintf("%d bytes", len(t.CA)), err.Error())
+	if t.SystemCA {
+		all.check(t.CA == "", "ca", fmt.Sprintf("%d bytes", len(t.CA)), "is not used with system_ca: remove one of the two")
+	} else if err := CheckCA(t.CA); err != nil {
+		all.check(false, "ca", fmt.Sprintf("%d bytes", len(t.CA)), err.Error()+"; for a public CA, set system_ca instead")
 	}
 	return all
 }

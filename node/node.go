@@ -102,6 +102,8 @@ type entrance struct {
 	modernCiphers                 bool
 	explicitCiphers               bool
 	clientCA                      string
+	maxClientConnections          int
+	abortsOnClose                 bool
 }
 
 func entranceOf(state *inventory.State) entrance {
@@ -109,6 +111,7 @@ func entranceOf(state *inventory.State) entrance {
 	return entrance{
 		prefixes(in.TrustedProxies), prefixes(in.ProxyProtocol), in.StripProxyHeaders, in.MaxHeaderKiB << 10, httpsOf(state),
 		state.UsesModernCiphers(), in.HTTPS != nil && in.HTTPS.Ciphers != "", in.ClientCA,
+		in.MaxConnectionsPerClient, state.Meta != nil && state.Meta.AbortsOnClose,
 	}
 }
 
@@ -121,6 +124,8 @@ func prefixes(networks []inventory.Network) (all []netip.Prefix) {
 
 func (e entrance) set(cfg *haproxy.Config) {
 	cfg.ClientCA = e.clientCA
+	cfg.MaxClientConnections = e.maxClientConnections
+	cfg.AbortsOnClose = e.abortsOnClose
 	cfg.TrustedProxies, cfg.ProxyProtocol, cfg.MaxHeader, cfg.HTTPS = e.trustedProxies, e.proxyProtocol, e.maxHeader, e.https
 	cfg.StripProxyHeaders = e.stripProxyHeaders
 	cfg.ModernCiphers, cfg.ExplicitModernCiphers = e.modernCiphers && !e.explicitCiphers, e.modernCiphers && e.explicitCiphers

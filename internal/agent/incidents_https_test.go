@@ -77,7 +77,7 @@ func TestIncidentOfFailedRenewal(t *testing.T) {
 
 func TestIncidentOfExpiringCustomCertificate(t *testing.T) {
 	runOnCall(t, agenttest.Options{Nodes: 1}, func(c *onCall) {
-		add := func() {
+		add := func() (warnings string) {
 			key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 			c.must(err)
 			leaf := &x509.Certificate{DNSNames: []string{"a.example.com"}, NotBefore: time.Now(), NotAfter: time.Now().Add(10 * oneDay)}
@@ -85,15 +85,21 @@ func TestIncidentOfExpiringCustomCertificate(t *testing.T) {
 			c.must(err)
 			keyDER, err := x509.MarshalPKCS8PrivateKey(key)
 			c.must(err)
-			c.Doproxy("https", "add", "--no-wait", c.file(string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))+
+			out, errs, exit := c.Try("https", "add", "--no-wait", c.file(string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))+
 				string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))))
+			if exit != 0 {
+				t.Fatalf("https add: got exit %d, want 0: %s", exit, errs)
+			}
+			return oneLine(out + errs)
 		}
 		add()
 		c.expectPages()
 		c.Skip(8 * oneDay)
 		c.expectPages("incident.started " + endingKey)
 		c.expectReceived("action", "https.ending")
-		add()
+		if got, want := add(), "it replaces the certificate of a.example.com"; !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
 		c.expectPages("incident.resolved " + endingKey)
 	})
 }

@@ -333,6 +333,8 @@ func (d *decoder) scalar(path string, n *yaml.Node, v reflect.Value, f *schema.F
 	case isDuration(v.Type()):
 		t, err := inventory.ParseDuration(n.Value)
 		switch {
+		case number && n.Value == "0" && f != nil && f.Range() != "" && !strings.HasPrefix(f.Range(), "0"):
+			wrong("a duration: use one from " + f.Range() + ", or omit the key for its default")
 		case number:
 			wrong("a duration: add a unit, such as " + n.Value + "s")
 		case !isPlain(n) || err != nil:

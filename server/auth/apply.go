@@ -25,7 +25,7 @@ var grantedFields = map[string]string{
 	"backend":             grantedOptions(),
 	"backend.rate_limit":  "requests period exempt",
 	"backend.maintenance": "enabled page retry_after allow",
-	"backend.tls":         "ca server_name accept_any",
+	"backend.tls":         "ca server_name accept_any system_ca",
 	"policy":              "boot_deadline drain_deadline stream_drain_deadline scale_in_order placement max_age",
 	"autoscaling": "mode requests_per_second concurrency target_utilization tolerance stabilization_window scale_in_percent " +
 		"scale_out_percent seasonal idle_timeout",

@@ -55,10 +55,8 @@ func (b *Backend) needsCredentials(i int) string {
 // addScope declares the ACLs of accessScope. A rule's path ignores case, as some applications do.
 func (l *ruleList) addScope(b *Backend, i int) {
 	r, name := &b.Options.Access[i], b.accessName(i)
-	if prefix := pathPrefix(r.Path); prefix != "" {
-		l.addf("acl %s_path var(txn.access_path) -i -m beg %s", name, quoteWord(prefix+"/"))
-		l.addf("acl %s_path var(txn.rewritten) -i -m beg %s", name, quoteWord(prefix+"/"))
-		l.addf("acl %s_path var(txn.unresolved) -m found", name)
+	if pathPrefix(r.Path) != "" {
+		l.addProtectedPath(name+"_path", "beg", r.Path)
 	}
 	if len(r.Except) > 0 {
 		l.addf("http-request set-var(txn.sent_path) path,concat(/) if %s !{ path -m reg %s }", b.handles(), quoteWord(access.Traversal))
@@ -66,6 +64,14 @@ func (l *ruleList) addScope(b *Backend, i int) {
 	for _, prefix := range access.ExemptPrefixes(r) {
 		l.addf("acl %s_except var(txn.sent_path) -m beg %s", name, quoteWord(prefix))
 	}
+}
+
+// addProtectedPath declares an ACL for every spelling of a path. Its method is "beg" for a prefix, or "str".
+func (l *ruleList) addProtectedPath(acl, method, path string) {
+	for _, variable := range []string{"txn.access_path", "txn.rewritten"} {
+		l.addf("acl %s var(%s) -i -m %s %s", acl, variable, method, quoteWord(pathPrefix(path)+"/"))
+	}
+	l.addf("acl %s var(txn.unresolved) -m found", acl)
 }
 
 // addClientChecks checks addresses and certificates.

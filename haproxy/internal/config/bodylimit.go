@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // HAProxy's rules cannot count a body while it streams, so a Lua filter does. A filter costs every request of its section some time, and
@@ -18,15 +20,29 @@ func (c *Config) bodyFilterFile() SideFile {
 	return newSideFile(c.File, "body", ".lua", bodyFilterScript)
 }
 
-// addBodyLimit rejects a body by its declared length, or sets the limit for the filter. In a split, the lower limit wins.
+// addBodyLimit applies the limit of the last rule that matches, or else the pool's.
 func (l *ruleList) addBodyLimit(b *Backend) {
-	limit := b.Options.MaxBodyMiB
-	if limit == 0 {
-		return
+	isOwn := b.handles()
+	if slices.ContainsFunc(b.Options.Rules, func(r inventory.Rule) bool { return r.MaxBodyMiB > 0 }) {
+		chosen := b.ruleVariable("body", 0)
+		for i := range slices.Backward(b.Options.Rules) {
+			if limit := b.Options.Rules[i].MaxBodyMiB; limit > 0 {
+				l.addf("http-request set-var(%s) int(%d) if %s !{ var(%[1]s) -m found }", chosen, i, b.isRestrictedBy(i))
+				l.limitBody(limit, fmt.Sprintf("{ var(%s) -m int %d }", chosen, i))
+			}
+		}
+		isOwn += " !{ var(" + chosen + ") -m found }"
 	}
+	if b.Options.MaxBodyMiB > 0 {
+		l.limitBody(b.Options.MaxBodyMiB, isOwn)
+	}
+}
+
+// limitBody rejects a body by its declared length, or sets the limit for the filter. In a split, the lower limit wins.
+func (l *ruleList) limitBody(limit int, condition string) {
 	l.addf("%s if %s { req.hdr_val(content-length) gt %d }",
-		respond(413, fmt.Sprintf("The request body exceeds %d MiB.", limit)), b.handles(), int64(limit)<<20)
-	unsized := b.handles() + " !{ req.hdr(content-length) -m found }"
+		respond(413, fmt.Sprintf("The request body exceeds %d MiB.", limit)), condition, int64(limit)<<20)
+	unsized := condition + " !{ req.hdr(content-length) -m found }"
 	l.addf(".if feature(LUA)")
 	for _, mayHaveBody := range []string{"{ req.hdr(transfer-encoding) -m found }", "{ fc_http_major gt 1 }"} {
 		l.addf("http-request set-var(txn.max_body_mib) int(%d) if %s %s !{ var(txn.max_body_mib) -m int lt %[1]d }", limit, unsized, mayHaveBody)
@@ -41,7 +57,7 @@ func (l *ruleList) addBodyLimit(b *Backend) {
 // bodyLimitedBackends returns the names of the backends that get requests with a body limit.
 func (c *Config) bodyLimitedBackends() (names []string) {
 	for i := range c.Backends {
-		if b := &c.Backends[i]; b.Options.MaxBodyMiB > 0 && b.TCPPort == 0 {
+		if b := &c.Backends[i]; b.Options.HasBodyLimit() && b.TCPPort == 0 {
 			names = append(names, backendView{Backend: *b}.SplitPools()...)
 		}
 	}

@@ -44,6 +44,10 @@ type Config struct {
 	ClientCA string `json:",omitempty" option:"ingress.client_ca"`
 	// TrustedProxies are networks of proxies that are believed what they say of a client.
 	TrustedProxies []netip.Prefix `option:"ingress.trusted_proxies" fix:"x-real-ip"`
+	// MaxClientConnections limits each client's connections. 0 is no limit.
+	MaxClientConnections int `json:",omitempty" option:"ingress.max_connections_per_client" ignored:"error"`
+	// AbortsOnClose is the default of backend.abort_on_close.
+	AbortsOnClose bool `json:",omitempty"`
 	// StripProxyHeaders removes the headers with which proxies describe a client. TrustedProxies implies it for all other senders.
 	StripProxyHeaders bool `option:"ingress.strip_proxy_headers"`
 	// ProxyProtocol are networks whose connections begin with a header of the PROXY protocol, which names the client.

@@ -1,9 +1,11 @@
 package config
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/model/lists"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // HeaderRules returns RequestHeaderRules and ResponseHeaderRules together.
@@ -11,8 +13,19 @@ func (b Backend) HeaderRules() (rules []string) {
 	return append(b.RequestHeaderRules(), b.ResponseHeaderRules()...)
 }
 
-// RequestHeaderRules returns the lines that set and remove request headers.
-func (b Backend) RequestHeaderRules() []string { return headerRules("http-request", b.RequestHeaders) }
+// headerSources has the sample for each of inventory.HeaderSources. The frontend has already applied the trusted proxies.
+var headerSources = map[string]string{
+	"client_ip": "src", "scheme": "req.hdr(X-Forwarded-Proto,1),lower", "host": "req.fhdr(host),host_only,lower", "port": "dst_port",
+}
+
+// RequestHeaderRules returns the lines that set and remove request headers, and those for the timeouts of rules.
+func (b Backend) RequestHeaderRules() []string {
+	var l ruleList
+	for name, source := range lists.ByKey(b.Options.RequestHeadersFrom) {
+		l.addf("http-request set-header %s %%[%s]", name, headerSources[source])
+	}
+	return slices.Concat(l, headerRules("http-request", b.RequestHeaders), b.backendRules())
+}
 
 // ResponseHeaderRules returns the lines that set and remove response headers. They belong in the frontend, because redirects and
 // rate-limited requests never reach the backend.
@@ -51,13 +64,37 @@ func headerReserve(backends []Backend) int {
 	)
 	longest := 0
 	for i := range backends {
-		for _, headers := range []map[string]string{backends[i].RequestHeaders, backends[i].ResponseHeaders} {
-			length := 0
-			for name, value := range headers {
-				length += len(name) + len(value) + 16
-			}
-			longest = max(longest, length)
+		b := &backends[i]
+		request := headersSize(b.RequestHeaders) + len(b.Options.RequestHeadersFrom)*sourcedHeaderSize
+		response := headersSize(b.ResponseHeaders)
+		for j := range b.Options.Rules { // all of them may match
+			r := &b.Options.Rules[j]
+			request += headersSize(r.RequestHeaders)
+			response += headersSize(r.ResponseHeaders, r.AddResponseHeaders, r.DefaultResponseHeaders) + corsSize(r.CORS)
 		}
+		longest = max(longest, request, response)
 	}
 	return (max(byDefault, longest+forOthers) + byDefault - 1) / byDefault * byDefault
 }
+
+// sourcedHeaderSize is the room for a header whose value comes from the request.
+const sourcedHeaderSize = 128
+
+func headersSize(all ...map[string]string) (size int) {
+	for _, headers := range all {
+		for name, value := range headers {
+			size += len(name) + len(value) + 16
+		}
+	}
+	return size
+}
+
+func corsSize(c *inventory.CORS) int {
+	if c == nil {
+		return 0
+	}
+	return 3*sourcedHeaderSize + len(strings.Join(c.ExposeHeaders, ", "))
+}
+
+// shortHeader is the size of a short header. A message may have as many headers as fit at that size.
+const shortHeader = 32

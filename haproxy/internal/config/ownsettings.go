@@ -42,12 +42,18 @@ func newOwnSettings(b *inventory.Backend, configFile string) *OwnSettings {
 	}
 }
 
+// SystemCAFile is HAProxy's name for the CAs of the operating system.
+const SystemCAFile = "@system-ca"
+
 func newTLS(t *inventory.BackendTLS, configFile string) *TLS {
 	if t == nil {
 		return nil
 	}
 	if t.AcceptAny {
 		return &TLS{ServerName: t.ServerName}
+	}
+	if t.SystemCA {
+		return &TLS{CAFile: SystemCAFile, ServerName: t.ServerName}
 	}
 	return &TLS{CA: t.CA, CAFile: caFile(configFile, t.CA), ServerName: t.ServerName}
 }

@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	_ "embed"
 	"errors"
 	"fmt"
@@ -98,13 +99,14 @@ func newView(cfg *Config) *view {
 		BindHosts:   BindHosts(cfg.Binds),
 		Closing:     cfg.Closing,
 
-		Frontend:          "doproxy",
-		TrustedProxies:    cfg.TrustedProxies,
-		StripProxyHeaders: cfg.StripProxyHeaders,
-		ProxyProtocol:     cfg.ProxyProtocol,
-		Node:              cfg.Node,
-		Nodes:             cfg.Nodes,
-		Backends:          make([]backendView, len(cfg.Backends)),
+		Frontend:             "doproxy",
+		TrustedProxies:       cfg.TrustedProxies,
+		StripProxyHeaders:    cfg.StripProxyHeaders,
+		ProxyProtocol:        cfg.ProxyProtocol,
+		MaxClientConnections: cfg.MaxClientConnections,
+		Node:                 cfg.Node,
+		Nodes:                cfg.Nodes,
+		Backends:             make([]backendView, len(cfg.Backends)),
 	}
 	if v.Global.SocketUID != 0 {
 		v.Global.AdminSocket += " uid " + strconv.Itoa(v.Global.SocketUID)
@@ -122,18 +124,24 @@ func newView(cfg *Config) *view {
 		if b.checksAsHTTPS(v.hasTLS()) {
 			bv.HealthCheckRequest += " hdr X-Forwarded-Proto https"
 		}
+		bv.AbortsOnClose = b.TCPPort == 0 && *cmp.Or(b.Options.AbortOnClose, &cfg.AbortsOnClose)
 		bv.GRPCCheckRules = b.grpcCheckRules()
 		v.Backends[i] = bv
 		v.LogResponses = v.LogResponses || b.LogResponses
+		v.AbortsOnClose = v.AbortsOnClose || bv.AbortsOnClose
 		if b.RateLimit != nil {
 			v.LimitsSocket = limitsSocket(cfg.Global.AdminSocket)
 		}
+	}
+	if len(v.LimitTables()) > 0 {
+		v.LimitsSocket = limitsSocket(cfg.Global.AdminSocket)
 	}
 	if FindBackend(cfg, v.Frontend) != nil { // HAProxy 3.3 takes no two sections of one name
 		v.Frontend = "doproxy_http"
 	}
 	v.MaxRewrite = headerReserve(cfg.Backends)
 	v.BufferSize = max(cfg.MaxHeader, defaultMaxHeader) + v.MaxRewrite
+	v.MaxHeaders = max(cfg.MaxHeader, defaultMaxHeader) / shortHeader
 	v.SettingsMap, v.HTTPSPort = cfg.settingsMap().Path, httpsPort(v.Binds)
 	v.ModernCiphers = (cfg.ModernCiphers || cfg.ExplicitModernCiphers) && v.hasTLS()
 	if cfg.HTTPS != nil {
@@ -198,34 +206,37 @@ func (v *view) execute(tmpl *template.Template, cfg *Config) ([]byte, error) {
 
 // view is what a template sees.
 type view struct {
-	Global            Global
-	LogToStream       bool
-	Timeouts          Timeouts
-	Binds             []Bind
-	BindHosts         []string // those of Binds
-	Closing           bool
-	Frontend          string // the name of the section that takes clients' requests
-	TrustedProxies    []netip.Prefix
-	StripProxyHeaders bool
-	ProxyProtocol     []netip.Prefix
-	Node              string
-	Nodes             []Node
-	Routes            []routeView
-	DefaultBackend    string
-	MatcherRules      []string
-	RouteMap          string // the file with the map of routes
-	FastMap           string // see fastpath.go; empty without a fast path
-	SettingsMap       string // the file with the map of settings
-	MaxRewrite        int    // see headerReserve
-	BufferSize        int    // of each buffer, the reserve included
-	LimitsSocket      string // where a worker hands over its counters of clients; empty: no backend has a limit
-	DomainLabels      []int  // how many labels the domains of hosts with a star have, the most first
-	HTTPSMap          string // the file with what HAProxy needs for HTTPS; empty: it is off
-	HTTPSPort         string // what follows a host's name there, such as :8443, or nothing
-	HasPlainHTTP      bool
-	ModernCiphers     bool
-	LogResponses      bool // of any backend
-	Backends          []backendView
+	Global               Global
+	LogToStream          bool
+	Timeouts             Timeouts
+	Binds                []Bind
+	BindHosts            []string // those of Binds
+	Closing              bool
+	Frontend             string // the name of the section that takes clients' requests
+	TrustedProxies       []netip.Prefix
+	StripProxyHeaders    bool
+	ProxyProtocol        []netip.Prefix
+	MaxClientConnections int
+	MaxHeaders           int  // in one request or response
+	AbortsOnClose        bool // some backend does
+	Node                 string
+	Nodes                []Node
+	Routes               []routeView
+	DefaultBackend       string
+	MatcherRules         []string
+	RouteMap             string // the file with the map of routes
+	FastMap              string // see fastpath.go; empty without a fast path
+	SettingsMap          string // the file with the map of settings
+	MaxRewrite           int    // see headerReserve
+	BufferSize           int    // of each buffer, the reserve included
+	LimitsSocket         string // where a worker hands over its counters of clients; empty: no backend has a limit
+	DomainLabels         []int  // how many labels the domains of hosts with a star have, the most first
+	HTTPSMap             string // the file with what HAProxy needs for HTTPS; empty: it is off
+	HTTPSPort            string // what follows a host's name there, such as :8443, or nothing
+	HasPlainHTTP         bool
+	ModernCiphers        bool
+	LogResponses         bool // of any backend
+	Backends             []backendView
 }
 
 type backendView struct {
@@ -235,6 +246,7 @@ type backendView struct {
 	HealthCheckRequest       string   // of "http-check send"
 	GRPCCheckRules           []string // replace the HTTP check if there are any
 	ExactHosts, HostSuffixes []string
+	AbortsOnClose            bool
 	LogSamplingRule          string // empty if every request must be logged
 }
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // ruleList collects lines of haproxy.cfg.
@@ -28,16 +30,18 @@ func (b *Backend) owns() string { return "{ var(txn.pool) -m str " + b.Name + " 
 // handles is the condition that the backend owns the request's route, or is the target of its traffic split.
 func (b *Backend) handles() string { return "handled_by_" + b.Name }
 
-// RequestRules returns the frontend's rules for request IDs, access, redirects, body limits and rewrites. Each step runs for all pools
+// RequestRules returns the frontend's rules for request IDs, access, limits, responses and rewrites. Each step runs for all pools
 // before the next, because a split request is subject to two pools.
 func (v *view) RequestRules() []string {
 	var l ruleList
-	if slices.ContainsFunc(v.Backends, func(b backendView) bool { return b.TCPPort == 0 && len(b.Options.Access) > 0 }) {
+	if slices.ContainsFunc(v.Backends, func(b backendView) bool { return b.TCPPort == 0 && b.protectsPaths() }) {
 		l.addAccessPath()
 	}
 	for _, step := range []func(*Backend){
-		l.addPoolACL, l.addRequestID, l.addRewriteSelection, func(b *Backend) { l.addClientIdentity(b, v.TrustedProxies) },
-		v.markDenials(&l, l.addClientChecks), v.markDenials(&l, l.addBasicAuth), l.addRedirects, l.addBodyLimit, l.addRewrites,
+		l.addPoolACL, l.addRequestID, l.addRewriteSelection, l.addRuleSelection, l.addClientTimeouts,
+		func(b *Backend) { l.addClientIdentity(b, v.TrustedProxies) }, v.markDenials(&l, l.addClientChecks),
+		l.addDenials, l.addConcurrencyLimit, l.addRuleRateLimits, l.addCORS, v.markDenials(&l, l.addBasicAuth),
+		l.addRedirects, l.addFixedResponses, l.addBodyLimit, l.addRewrites,
 	} {
 		for i := range v.Backends {
 			if b := &v.Backends[i].Backend; b.TCPPort == 0 {
@@ -48,8 +52,12 @@ func (v *view) RequestRules() []string {
 	return l
 }
 
+func (b *Backend) protectsPaths() bool {
+	return len(b.Options.Access) > 0 || slices.ContainsFunc(b.Options.Rules, func(r inventory.Rule) bool { return r.Restricts() })
+}
+
 func (l *ruleList) addPoolACL(b *Backend) {
-	if o := &b.Options; len(o.Access) > 0 || o.RequestID != "" || o.MaxBodyMiB > 0 {
+	if o := &b.Options; len(o.Access)+len(o.Rules) > 0 || o.RequestID != "" || o.MaxBodyMiB > 0 {
 		l.addf("acl %s var(txn.pool) -m str %s", b.handles(), b.Name)
 		l.addf("acl %s var(txn.target) -m str %s", b.handles(), b.Name)
 	}
@@ -100,23 +108,35 @@ func checkRequestRules(cfg *Config, file []byte) error {
 	for i := range cfg.Backends {
 		v.Backends[i].Backend = cfg.Backends[i]
 	}
-	needed := v.RequestRules()
+	needed := append(v.RequestRules(), v.ResponseRules()...)
 	if len(needed) > 0 {
 		needed = slices.Insert(needed, 0, "set-var(txn.normalize)", "set-var(txn.pool)")
 	}
 	if !containsInOrder(file, needed) {
-		return fmt.Errorf("the template ignores backend.access, redirects, request_id, max_body_mib or a route's rewrite: %s", templateFix)
+		return fmt.Errorf("the template ignores backend.access, redirects, request_id, max_body_mib or a route's rewrite, or "+
+			"backend.rules or max_requests_per_client: %s", templateFix)
 	}
 	for i := range v.Backends {
 		b := &v.Backends[i]
 		if rules := b.SplitRouteRules(); len(rules) > 0 && !containsInOrder(file, slices.Insert(rules, 0, v.SplitLogField())) {
 			return fmt.Errorf("the template ignores the split routes of pool %s: %s", b.Name, templateFix)
 		}
+		if !containsInOrder(file, b.ownRuleTexts()) {
+			return fmt.Errorf("the template ignores backend.rules or max_requests_per_client of pool %s: %s", b.Name, templateFix)
+		}
 		if b.TCPPort != 0 && !containsInOrder(file, b.TCPAccessRules()) {
 			return fmt.Errorf("the template ignores backend.access of pool %s: %s", b.Name, templateFix)
 		}
 	}
 	return nil
+}
+
+// ownRuleTexts returns what a file needs for a backend's rules and concurrency limit, beside the frontend's rules.
+func (b *Backend) ownRuleTexts() []string {
+	if b.Options.MaxRequestsPerClient > 0 && b.RateLimit != nil {
+		return append([]string{"table " + b.Name + " ", ",conn_cur"}, b.backendRules()...)
+	}
+	return b.backendRules()
 }
 
 func containsInOrder(file []byte, texts []string) bool {

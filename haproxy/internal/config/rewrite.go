@@ -26,16 +26,26 @@ func prefixSegments(path string) string {
 
 // matching is the condition that the backend owns a request for a host and a path.
 func (b *Backend) matching(host, path string) string {
-	condition := b.owns()
-	if name, isWildcard := strings.CutPrefix(inventory.CanonicalHost(host), "*"); isWildcard && name != "" {
-		condition += " { var(txn.host) -m end " + quoteWord(name) + " }"
-	} else if name != "" {
-		condition += " { var(txn.host) -m str " + quoteWord(name) + " }"
+	return b.owns() + onHost(host) + belowPath(path)
+}
+
+// onHost and belowPath return the condition for a declared host or path prefix, with a space before it. It is empty for any.
+func onHost(host string) string {
+	switch name, isWildcard := strings.CutPrefix(inventory.CanonicalHost(host), "*"); {
+	case name == "":
+		return ""
+	case isWildcard:
+		return " { var(txn.host) -m end " + quoteWord(name) + " }"
+	default:
+		return " { var(txn.host) -m str " + quoteWord(name) + " }"
 	}
+}
+
+func belowPath(path string) string {
 	if prefix := pathPrefix(path); prefix != "" {
-		condition += " { var(txn.path),concat(/) -m beg " + quoteWord(prefix+"/") + " }"
+		return " { var(txn.path),concat(/) -m beg " + quoteWord(prefix+"/") + " }"
 	}
-	return condition
+	return ""
 }
 
 func rewrites(r inventory.Route) bool { return r.StripPrefix || r.ReplacePrefix != "" }
@@ -79,7 +89,9 @@ func (l *ruleList) addRewrites(b *Backend) {
 		on, reject := b.onRoute(i), respond(400, "The path cannot be rewritten.")
 		l.addf("%s if %s !{ path,concat(/) -i -m reg '^%s/' }", reject, on, sentPattern(pathPrefix(r.Path)))
 		l.addf(`%s if %s { path -i -m reg '([/\\]|%%2f|%%5c)([.]|%%2e){2}($|[/;\\]|%%2f|%%5c|%%3b)' }`, reject, on)
-		if to := escapedPrefix(r.ReplacePrefix); to != "" {
+		if r.Exact {
+			l.addf("http-request set-path %s if %s", quoteFormat((&url.URL{Path: r.ExactTarget()}).EscapedPath()), on)
+		} else if to := escapedPrefix(r.ReplacePrefix); to != "" {
 			l.addf(`http-request replace-path '%s(.*)' %s if %s`, prefixSegments(r.Path), quoteFormat(to+`\1`), on)
 		} else {
 			l.addf(`http-request replace-path '%s/*(.*)' '/\1' if %s`, prefixSegments(r.Path), on)

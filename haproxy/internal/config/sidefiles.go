@@ -62,7 +62,7 @@ func SideFiles(c *Config) []SideFile {
 	}
 	for i := range c.Backends {
 		b := &c.Backends[i]
-		if b.TLS != nil && b.TLS.CAFile != "" {
+		if b.TLS != nil && b.TLS.CAFile != "" && b.TLS.CAFile != SystemCAFile {
 			files = append(files, SideFile{b.TLS.CAFile, b.TLS.CA})
 		}
 		for _, page := range []*Page{b.Maintenance.Page, b.ErrorPage} {
@@ -71,7 +71,7 @@ func SideFiles(c *Config) []SideFile {
 			}
 		}
 		for j := range b.Servers {
-			if own := b.Servers[j].Own; own != nil && own.TLS != nil && own.TLS.CAFile != "" {
+			if own := b.Servers[j].Own; own != nil && own.TLS != nil && own.TLS.CAFile != "" && own.TLS.CAFile != SystemCAFile {
 				files = append(files, SideFile{own.TLS.CAFile, own.TLS.CA})
 			}
 		}

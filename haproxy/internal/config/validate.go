@@ -147,7 +147,7 @@ func (v *Validation) backend(b *Backend) {
 	}
 	if b.TLS != nil {
 		acceptsAny := b.TLS.CAFile == "" && b.TLS.CA == ""
-		v.check(acceptsAny || filePath(b.TLS.CAFile), at("tls.ca_file"), b.TLS.CAFile, pathFix)
+		v.check(acceptsAny || b.TLS.CAFile == SystemCAFile || filePath(b.TLS.CAFile), at("tls.ca_file"), b.TLS.CAFile, pathFix)
 		v.check(acceptsAny && b.TLS.ServerName == "" || IsHostName(b.TLS.ServerName), at("tls.server_name"), b.TLS.ServerName,
 			"must be a host name")
 	}

@@ -236,6 +236,12 @@ func (p *logPrinter) line(e *doproxyv1.AccessLogEntry) string {
 	case 5:
 		status = st.Red(status)
 	}
+	if e.GetRequestId() != "" {
+		ending += " id " + e.GetRequestId()
+	}
+	if e.GetUserAgent() != "" {
+		ending += " " + strconv.Quote(e.GetUserAgent())
+	}
 	clock := at.In(p.s.Options.Now().Location()).Format("15:04:05.000")
 	return fmt.Sprintf("%s %s %3s %5dms %s%s", st.Dim(clock), strings.Join(names, " "), status, took, request, st.Dim(ending))
 }

@@ -123,10 +123,15 @@ type Gap struct {
 	Request  routing.Match
 }
 
-// Gaps returns the first gap of each rule that has a path.
+// Gaps returns the first gap of each rule. For a rule without a path, that is only a request which another pool takes by its method,
+// headers or query: any client can add those. Another pool's path is taken to be meant.
 func Gaps(st *inventory.State) (all []Gap) {
 	hasPath := func(r inventory.AccessRule) bool { return prefixOf(r.Path) != "" }
-	if !hasPool(st, func(p *inventory.Pool) bool { return slices.ContainsFunc(p.Backend.Access, hasPath) }) {
+	hasMatch := func(r inventory.Route) bool { return r.Match != nil }
+	mayHaveGap := func(p *inventory.Pool) bool {
+		return slices.ContainsFunc(p.Backend.Access, hasPath) || slices.ContainsFunc(p.Backend.Routes, hasMatch)
+	}
+	if !HasRules(st) || !hasPool(st, mayHaveGap) {
 		return nil
 	}
 	s := newSite(st, false)
@@ -145,8 +150,9 @@ func Gaps(st *inventory.State) (all []Gap) {
 				!slices.ContainsFunc(s.router.Resolve(c.Request).Candidates, func(x routing.Candidate) bool { return x.Pool == pool }) {
 				continue
 			}
+			isLedAround := s.router.Find(routing.Request{Host: c.Request.Host, Path: c.Request.Path}) == pool
 			for i, r := range b.Access {
-				if hasPath(r) && (Path{c.Path, c.Path, c.Path}).IsCoveredBy(&r) && admitted&^admittedBy(&r, false) != 0 &&
+				if (hasPath(r) || isLedAround) && (Path{c.Path, c.Path, c.Path}).IsCoveredBy(&r) && admitted&^admittedBy(&r, false) != 0 &&
 					!slices.ContainsFunc(all, func(g Gap) bool { return g.Pool == pool && g.Rule == i }) {
 					all = append(all, Gap{pool, i, servedBy, c.Match})
 				}

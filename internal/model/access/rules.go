@@ -34,3 +34,12 @@ func (p Path) IsCoveredBy(r *inventory.AccessRule) bool {
 	isExempt := slices.ContainsFunc(ExemptPrefixes(r), func(prefix string) bool { return strings.HasPrefix(p.Sent+"/", prefix) })
 	return (isBelow(p.Normalized) || isBelow(p.Rewritten)) && (!isExempt || traversal.MatchString(p.Sent))
 }
+
+// IsRestrictedBy reports whether the limits and the denial of one of a pool's rules apply to the path.
+func (p Path) IsRestrictedBy(r *inventory.Rule) bool {
+	if !r.Exact {
+		return p.IsCoveredBy(&inventory.AccessRule{Path: r.Path})
+	}
+	isSame := func(path string) bool { return strings.EqualFold(strings.TrimSuffix(path, "/"), prefixOf(r.Path)) }
+	return isSame(p.Normalized) || isSame(p.Rewritten)
+}

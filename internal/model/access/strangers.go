@@ -3,6 +3,7 @@ package access
 import (
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -59,6 +60,17 @@ func ForgetsIPv6(rules []inventory.AccessRule, i int) bool {
 	path := inventory.CanonicalPath(rules[i].Path)
 	return strangersIn(rules[i].Deny) == overIPv4 && !slices.ContainsFunc(rules, func(r inventory.AccessRule) bool {
 		return Path{path, path, path}.IsCoveredBy(&r) && admittedBy(&r, false)&overIPv6 == 0
+	})
+}
+
+// DeniesAllowed reports whether a rule allows some networks and denies the whole internet, as nginx's "allow" and "deny all" would.
+func DeniesAllowed(r *inventory.AccessRule) bool {
+	return slices.ContainsFunc(r.Allow, func(source string) bool {
+		family := overIPv4
+		if strings.Contains(source, ":") {
+			family = overIPv6
+		}
+		return strangersIn(r.Deny)&family != 0
 	})
 }
 

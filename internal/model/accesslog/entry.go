@@ -2,6 +2,7 @@
 package accesslog
 
 import (
+	"encoding/base64"
 	"fmt"
 	"net/netip"
 	"net/url"
@@ -25,6 +26,8 @@ type Entry struct {
 	Method      string     `json:"method,omitempty"`
 	Host        string     `json:"host,omitempty"`
 	Path        string     `json:"path,omitempty"`
+	UserAgent   string     `json:"user_agent,omitempty"`
+	RequestID   string     `json:"request_id,omitempty"`
 	Bytes       int64      `json:"bytes,omitempty"`
 	Termination string     `json:"termination,omitempty"` // empty if normal
 	// IsFromFrontend means that the request reached no backend.
@@ -36,7 +39,7 @@ type Entry struct {
 }
 
 // Parse reads a line in HAProxy's HTTP or TCP log format (configuration manual, 8.2), or any line with "%b/%s %TR/%Tw/%Tc/%Tr/%Ta %ST".
-// In the standard formats, those fields precede all text from the client except the host, which is URL-encoded.
+// In the standard formats, those fields precede all text from the client except the host and the User-Agent, which are encoded.
 func Parse(line string) (e Entry, ok bool) {
 	head, request, _ := strings.Cut(line, ` "`)
 	fields := strings.Fields(head)
@@ -81,6 +84,11 @@ func (e *Entry) parseHeader(header []string, client, frontend string) {
 			e.Split = value
 		case key == "checked_by":
 			e.CheckedBy = value
+		case key == "agent":
+			agent, _ := base64.RawURLEncoding.DecodeString(value)
+			e.UserAgent = printable(agent)
+		case key == "id":
+			e.RequestID = escape(value)
 		case key == "host":
 			host, _ := url.PathUnescape(value)
 			e.Host = escape(NormalizeHost(host))
@@ -118,6 +126,19 @@ func escape(text string) string {
 		case c <= ' ' || c > '~':
 			fmt.Fprintf(&out, "%%%02X", c)
 		default:
+			out.WriteByte(c)
+		}
+	}
+	return out.String()
+}
+
+// printable percent-encodes everything but printable ASCII and spaces.
+func printable(text []byte) string {
+	var out strings.Builder
+	for _, c := range text {
+		if c < ' ' || c > '~' {
+			fmt.Fprintf(&out, "%%%02X", c)
+		} else {
 			out.WriteByte(c)
 		}
 	}

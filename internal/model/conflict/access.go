@@ -14,7 +14,10 @@ func (f *finder) checkAccess(p *inventory.Pool) {
 			f.warnf(p.Name, fmt.Sprintf("backend.access[%d].client_certificates", i), "the rule",
 				"denies every request, because no CA is trusted: set ingress.client_ca")
 		}
-		if access.ForgetsIPv6(p.Backend.Access, i) {
+		if access.DeniesAllowed(&p.Backend.Access[i]) {
+			f.warnf(p.Name, fmt.Sprintf("backend.access[%d].deny", i), "the rule",
+				"also denies the clients in allow, because deny wins: remove deny, since allow alone denies all others")
+		} else if access.ForgetsIPv6(p.Backend.Access, i) {
 			f.warnf(p.Name, fmt.Sprintf("backend.access[%d].deny", i), "the rule", `denies IPv4 clients, but admits IPv6 clients: add "::/0"`)
 		}
 		if other := access.OverridingRule(p.Backend.Access, i); other >= 0 {

@@ -57,6 +57,8 @@ func FindAfter(current, st *inventory.State) []Conflict {
 		f.checkMonitoring(p)
 		f.checkRegistry(p)
 		f.checkCommands(p)
+		f.checkPlaceholders(p)
+		f.checkClientTimeouts(p)
 	}
 	f.checkRedirectLoops()
 	f.checkMatcherCount(names)

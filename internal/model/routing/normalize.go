@@ -41,6 +41,9 @@ func RulePaths(b *inventory.Backend) (paths []string) {
 	for _, r := range b.Redirects {
 		paths = append(paths, r.Path)
 	}
+	for i := range b.Rules {
+		paths = append(paths, b.Rules[i].Path)
+	}
 	return paths
 }
 

@@ -26,6 +26,12 @@ func (r *Request) withHost(host string) *Request {
 	return &other
 }
 
+// IsSelectedBy reports whether a normalized request has a route's host, path and matcher. An empty host or path is any.
+func (r *Request) IsSelectedBy(route inventory.Route) bool {
+	host := Match{Host: inventory.CanonicalHost(route.Host)}
+	return host.CoversHost(r.Host) && inventory.HasPathPrefix(r.Path, route.Path) && slices.ContainsFunc(route.Matchers(), r.satisfies)
+}
+
 // satisfies reports whether all terms of a matcher hold for a normalized request.
 func (r *Request) satisfies(m inventory.Matcher) bool {
 	for t := range m.Terms() {

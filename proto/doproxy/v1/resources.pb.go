@@ -1999,8 +1999,22 @@ type Backend struct {
 	// container pool gets true, and keeps its value if it is omitted.
 	// Default: false.
 	GenerationAffinity *bool `protobuf:"varint,76,opt,name=generation_affinity,json=generationAffinity,proto3,oneof" json:"generation_affinity,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Options for a path or other requests, at most 50. Every rule that matches applies, and a later
+	// one overrides an earlier one.
+	Rules []*Rule `protobuf:"bytes,77,rep,name=rules,proto3" json:"rules,omitempty"`
+	// Request headers that are set to a property of the request: client_ip, scheme, host or port.
+	// Default: none.
+	RequestHeadersFrom map[string]string `protobuf:"bytes,78,rep,name=request_headers_from,json=requestHeadersFrom,proto3" json:"request_headers_from,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Requests that one client may have in progress on each load balancer. Further ones get status
+	// 429.
+	// Values: 1 to 1000000, or 0 for no limit. Default: no limit.
+	MaxRequestsPerClient int32 `protobuf:"varint,79,opt,name=max_requests_per_client,json=maxRequestsPerClient,proto3" json:"max_requests_per_client,omitempty"`
+	// End a request at the application when its client closes the connection. Turn it off for clients
+	// that half-close after sending.
+	// Default: true; false in older clusters.
+	AbortOnClose  *bool `protobuf:"varint,80,opt,name=abort_on_close,json=abortOnClose,proto3,oneof" json:"abort_on_close,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Backend) Reset() {
@@ -2341,6 +2355,397 @@ func (x *Backend) GetGenerationAffinity() bool {
 	return false
 }
 
+func (x *Backend) GetRules() []*Rule {
+	if x != nil {
+		return x.Rules
+	}
+	return nil
+}
+
+func (x *Backend) GetRequestHeadersFrom() map[string]string {
+	if x != nil {
+		return x.RequestHeadersFrom
+	}
+	return nil
+}
+
+func (x *Backend) GetMaxRequestsPerClient() int32 {
+	if x != nil {
+		return x.MaxRequestsPerClient
+	}
+	return 0
+}
+
+func (x *Backend) GetAbortOnClose() bool {
+	if x != nil && x.AbortOnClose != nil {
+		return *x.AbortOnClose
+	}
+	return false
+}
+
+// Options for some of a pool's requests.
+type Rule struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The host or wildcard to match.
+	// Default: any.
+	Host string `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
+	// The path prefix to match. Limits and denials ignore its case.
+	// Default: any.
+	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	// Match only the path itself, and nothing below it.
+	Exact bool `protobuf:"varint,3,opt,name=exact,proto3" json:"exact,omitempty"`
+	// Match only requests with certain methods, headers or query parameters.
+	Match *RequestMatch `protobuf:"bytes,4,opt,name=match,proto3" json:"match,omitempty"`
+	// How long the application may send nothing.
+	// Values: 100ms to 24h. Default: backend.timeout.
+	Timeout *durationpb.Duration `protobuf:"bytes,5,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// How long the client may pause an upload or a download. It needs HAProxy 3.0.
+	// Values: 100ms to 24h. Default: haproxy.timeouts.client.
+	ClientTimeout *durationpb.Duration `protobuf:"bytes,6,opt,name=client_timeout,json=clientTimeout,proto3" json:"client_timeout,omitempty"`
+	// How long a WebSocket may be idle.
+	// Values: 100ms to 24h. Default: haproxy.timeouts.tunnel.
+	WebsocketTimeout *durationpb.Duration `protobuf:"bytes,7,opt,name=websocket_timeout,json=websocketTimeout,proto3" json:"websocket_timeout,omitempty"`
+	// Request headers to set. An empty value removes the header.
+	// Default: none.
+	RequestHeaders map[string]string `protobuf:"bytes,8,rep,name=request_headers,json=requestHeaders,proto3" json:"request_headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Response headers to set. An empty value removes the header.
+	// Default: none.
+	ResponseHeaders map[string]string `protobuf:"bytes,9,rep,name=response_headers,json=responseHeaders,proto3" json:"response_headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Response headers to add beside the application's.
+	// Default: none.
+	AddResponseHeaders map[string]string `protobuf:"bytes,10,rep,name=add_response_headers,json=addResponseHeaders,proto3" json:"add_response_headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Response headers to set only if the response has none of that name.
+	// Default: none.
+	DefaultResponseHeaders map[string]string `protobuf:"bytes,11,rep,name=default_response_headers,json=defaultResponseHeaders,proto3" json:"default_response_headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Change this rule's response headers only if the status is below 400.
+	SuccessOnly bool `protobuf:"varint,12,opt,name=success_only,json=successOnly,proto3" json:"success_only,omitempty"`
+	// Let pages of other origins call the application.
+	Cors *Cors `protobuf:"bytes,13,opt,name=cors,proto3" json:"cors,omitempty"`
+	// Maximum request body size in MiB, in place of the pool's.
+	// Values: 1 to 1000000. Default: backend.max_body_mib.
+	MaxBodyMib int32 `protobuf:"varint,14,opt,name=max_body_mib,json=maxBodyMib,proto3" json:"max_body_mib,omitempty"`
+	// A rate limit for these requests, in addition to the pool's.
+	RateLimit *RateLimit `protobuf:"bytes,15,opt,name=rate_limit,json=rateLimit,proto3" json:"rate_limit,omitempty"`
+	// Respond with status 403.
+	Deny bool `protobuf:"varint,16,opt,name=deny,proto3" json:"deny,omitempty"`
+	// Respond in place of the application, after access rules and redirects.
+	Respond       *FixedResponse `protobuf:"bytes,17,opt,name=respond,proto3" json:"respond,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Rule) Reset() {
+	*x = Rule{}
+	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Rule) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Rule) ProtoMessage() {}
+
+func (x *Rule) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Rule.ProtoReflect.Descriptor instead.
+func (*Rule) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Rule) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *Rule) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *Rule) GetExact() bool {
+	if x != nil {
+		return x.Exact
+	}
+	return false
+}
+
+func (x *Rule) GetMatch() *RequestMatch {
+	if x != nil {
+		return x.Match
+	}
+	return nil
+}
+
+func (x *Rule) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
+}
+
+func (x *Rule) GetClientTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.ClientTimeout
+	}
+	return nil
+}
+
+func (x *Rule) GetWebsocketTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.WebsocketTimeout
+	}
+	return nil
+}
+
+func (x *Rule) GetRequestHeaders() map[string]string {
+	if x != nil {
+		return x.RequestHeaders
+	}
+	return nil
+}
+
+func (x *Rule) GetResponseHeaders() map[string]string {
+	if x != nil {
+		return x.ResponseHeaders
+	}
+	return nil
+}
+
+func (x *Rule) GetAddResponseHeaders() map[string]string {
+	if x != nil {
+		return x.AddResponseHeaders
+	}
+	return nil
+}
+
+func (x *Rule) GetDefaultResponseHeaders() map[string]string {
+	if x != nil {
+		return x.DefaultResponseHeaders
+	}
+	return nil
+}
+
+func (x *Rule) GetSuccessOnly() bool {
+	if x != nil {
+		return x.SuccessOnly
+	}
+	return false
+}
+
+func (x *Rule) GetCors() *Cors {
+	if x != nil {
+		return x.Cors
+	}
+	return nil
+}
+
+func (x *Rule) GetMaxBodyMib() int32 {
+	if x != nil {
+		return x.MaxBodyMib
+	}
+	return 0
+}
+
+func (x *Rule) GetRateLimit() *RateLimit {
+	if x != nil {
+		return x.RateLimit
+	}
+	return nil
+}
+
+func (x *Rule) GetDeny() bool {
+	if x != nil {
+		return x.Deny
+	}
+	return false
+}
+
+func (x *Rule) GetRespond() *FixedResponse {
+	if x != nil {
+		return x.Respond
+	}
+	return nil
+}
+
+// A response that the load balancer sends itself.
+type FixedResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The HTTP status.
+	// Values: 200 to 599. Default: 200.
+	Status int32 `protobuf:"varint,1,opt,name=status,proto3" json:"status,omitempty"`
+	// The body, at most 4 KiB.
+	// Default: empty.
+	Body string `protobuf:"bytes,2,opt,name=body,proto3" json:"body,omitempty"`
+	// The body's media type.
+	// Default: text/plain.
+	ContentType   string `protobuf:"bytes,3,opt,name=content_type,json=contentType,proto3" json:"content_type,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FixedResponse) Reset() {
+	*x = FixedResponse{}
+	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FixedResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FixedResponse) ProtoMessage() {}
+
+func (x *FixedResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FixedResponse.ProtoReflect.Descriptor instead.
+func (*FixedResponse) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *FixedResponse) GetStatus() int32 {
+	if x != nil {
+		return x.Status
+	}
+	return 0
+}
+
+func (x *FixedResponse) GetBody() string {
+	if x != nil {
+		return x.Body
+	}
+	return ""
+}
+
+func (x *FixedResponse) GetContentType() string {
+	if x != nil {
+		return x.ContentType
+	}
+	return ""
+}
+
+// Cross-origin resource sharing. The load balancer responds to preflights, and replaces the
+// application's CORS headers.
+type Cors struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Origins such as https://app.example.com or https://*.example.com, or "*" for any.
+	AllowOrigins []string `protobuf:"bytes,1,rep,name=allow_origins,json=allowOrigins,proto3" json:"allow_origins,omitempty"`
+	// Methods that they may use, or "*" for any.
+	// Default: GET, HEAD and POST.
+	AllowMethods []string `protobuf:"bytes,2,rep,name=allow_methods,json=allowMethods,proto3" json:"allow_methods,omitempty"`
+	// Request headers that they may send, or "*" for any.
+	// Default: none.
+	AllowHeaders []string `protobuf:"bytes,3,rep,name=allow_headers,json=allowHeaders,proto3" json:"allow_headers,omitempty"`
+	// Response headers that they may read.
+	// Default: none.
+	ExposeHeaders []string `protobuf:"bytes,4,rep,name=expose_headers,json=exposeHeaders,proto3" json:"expose_headers,omitempty"`
+	// Let them send cookies and passwords. It cannot be combined with the origin "*".
+	AllowCredentials bool `protobuf:"varint,5,opt,name=allow_credentials,json=allowCredentials,proto3" json:"allow_credentials,omitempty"`
+	// How long browsers may cache a preflight.
+	// Values: 1s to 24h. Default: 5s.
+	MaxAge        *durationpb.Duration `protobuf:"bytes,6,opt,name=max_age,json=maxAge,proto3" json:"max_age,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Cors) Reset() {
+	*x = Cors{}
+	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Cors) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Cors) ProtoMessage() {}
+
+func (x *Cors) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Cors.ProtoReflect.Descriptor instead.
+func (*Cors) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *Cors) GetAllowOrigins() []string {
+	if x != nil {
+		return x.AllowOrigins
+	}
+	return nil
+}
+
+func (x *Cors) GetAllowMethods() []string {
+	if x != nil {
+		return x.AllowMethods
+	}
+	return nil
+}
+
+func (x *Cors) GetAllowHeaders() []string {
+	if x != nil {
+		return x.AllowHeaders
+	}
+	return nil
+}
+
+func (x *Cors) GetExposeHeaders() []string {
+	if x != nil {
+		return x.ExposeHeaders
+	}
+	return nil
+}
+
+func (x *Cors) GetAllowCredentials() bool {
+	if x != nil {
+		return x.AllowCredentials
+	}
+	return false
+}
+
+func (x *Cors) GetMaxAge() *durationpb.Duration {
+	if x != nil {
+		return x.MaxAge
+	}
+	return nil
+}
+
 // A pool that receives a share of another pool's requests.
 type SplitTarget struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2361,7 +2766,7 @@ type SplitTarget struct {
 
 func (x *SplitTarget) Reset() {
 	*x = SplitTarget{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2373,7 +2778,7 @@ func (x *SplitTarget) String() string {
 func (*SplitTarget) ProtoMessage() {}
 
 func (x *SplitTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2386,7 +2791,7 @@ func (x *SplitTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitTarget.ProtoReflect.Descriptor instead.
 func (*SplitTarget) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{13}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SplitTarget) GetPool() string {
@@ -2443,7 +2848,7 @@ type Route struct {
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2455,7 +2860,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2468,7 +2873,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{14}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Route) GetHost() string {
@@ -2541,7 +2946,7 @@ type RequestMatch struct {
 
 func (x *RequestMatch) Reset() {
 	*x = RequestMatch{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2553,7 +2958,7 @@ func (x *RequestMatch) String() string {
 func (*RequestMatch) ProtoMessage() {}
 
 func (x *RequestMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2566,7 +2971,7 @@ func (x *RequestMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestMatch.ProtoReflect.Descriptor instead.
 func (*RequestMatch) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{15}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RequestMatch) GetMethods() []string {
@@ -2630,7 +3035,7 @@ type AccessRule struct {
 
 func (x *AccessRule) Reset() {
 	*x = AccessRule{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2642,7 +3047,7 @@ func (x *AccessRule) String() string {
 func (*AccessRule) ProtoMessage() {}
 
 func (x *AccessRule) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2655,7 +3060,7 @@ func (x *AccessRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessRule.ProtoReflect.Descriptor instead.
 func (*AccessRule) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{16}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AccessRule) GetPath() string {
@@ -2738,7 +3143,7 @@ type Redirect struct {
 
 func (x *Redirect) Reset() {
 	*x = Redirect{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2750,7 +3155,7 @@ func (x *Redirect) String() string {
 func (*Redirect) ProtoMessage() {}
 
 func (x *Redirect) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2763,7 +3168,7 @@ func (x *Redirect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Redirect.ProtoReflect.Descriptor instead.
 func (*Redirect) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{17}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Redirect) GetHost() string {
@@ -2826,7 +3231,7 @@ type CookieOptions struct {
 
 func (x *CookieOptions) Reset() {
 	*x = CookieOptions{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2838,7 +3243,7 @@ func (x *CookieOptions) String() string {
 func (*CookieOptions) ProtoMessage() {}
 
 func (x *CookieOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2851,7 +3256,7 @@ func (x *CookieOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CookieOptions.ProtoReflect.Descriptor instead.
 func (*CookieOptions) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{18}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CookieOptions) GetMaxAge() *durationpb.Duration {
@@ -2895,7 +3300,7 @@ type Maintenance struct {
 
 func (x *Maintenance) Reset() {
 	*x = Maintenance{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2907,7 +3312,7 @@ func (x *Maintenance) String() string {
 func (*Maintenance) ProtoMessage() {}
 
 func (x *Maintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2920,7 +3325,7 @@ func (x *Maintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Maintenance.ProtoReflect.Descriptor instead.
 func (*Maintenance) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{19}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Maintenance) GetEnabled() bool {
@@ -2971,7 +3376,7 @@ type RateLimit struct {
 
 func (x *RateLimit) Reset() {
 	*x = RateLimit{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2983,7 +3388,7 @@ func (x *RateLimit) String() string {
 func (*RateLimit) ProtoMessage() {}
 
 func (x *RateLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2996,7 +3401,7 @@ func (x *RateLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RateLimit.ProtoReflect.Descriptor instead.
 func (*RateLimit) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{20}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RateLimit) GetRequests() int32 {
@@ -3024,20 +3429,22 @@ func (x *RateLimit) GetExempt() []string {
 type BackendTls struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// CA bundle that verifies droplet certificates: PEM, at most 64 KiB. Enables TLS for requests and
-	// health checks. Required unless accept_any is set.
+	// health checks. Required unless system_ca or accept_any is set.
 	Ca string `protobuf:"bytes,1,opt,name=ca,proto3" json:"ca,omitempty"`
 	// Name expected in droplet certificates. Required unless accept_any is set.
 	ServerName string `protobuf:"bytes,2,opt,name=server_name,json=serverName,proto3" json:"server_name,omitempty"`
 	// Use TLS without verification, accepting self-signed certificates. Prevents passive
 	// eavesdropping but not impersonation.
-	AcceptAny     bool `protobuf:"varint,3,opt,name=accept_any,json=acceptAny,proto3" json:"accept_any,omitempty"`
+	AcceptAny bool `protobuf:"varint,3,opt,name=accept_any,json=acceptAny,proto3" json:"accept_any,omitempty"`
+	// Trust the CAs of the load balancer's operating system instead of ca.
+	SystemCa      bool `protobuf:"varint,4,opt,name=system_ca,json=systemCa,proto3" json:"system_ca,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BackendTls) Reset() {
 	*x = BackendTls{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3049,7 +3456,7 @@ func (x *BackendTls) String() string {
 func (*BackendTls) ProtoMessage() {}
 
 func (x *BackendTls) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3062,7 +3469,7 @@ func (x *BackendTls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackendTls.ProtoReflect.Descriptor instead.
 func (*BackendTls) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{21}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *BackendTls) GetCa() string {
@@ -3082,6 +3489,13 @@ func (x *BackendTls) GetServerName() string {
 func (x *BackendTls) GetAcceptAny() bool {
 	if x != nil {
 		return x.AcceptAny
+	}
+	return false
+}
+
+func (x *BackendTls) GetSystemCa() bool {
+	if x != nil {
+		return x.SystemCa
 	}
 	return false
 }
@@ -3119,7 +3533,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3131,7 +3545,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3144,7 +3558,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{22}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Policy) GetBootDeadline() *durationpb.Duration {
@@ -3213,7 +3627,7 @@ type MaintenanceWindow struct {
 
 func (x *MaintenanceWindow) Reset() {
 	*x = MaintenanceWindow{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3225,7 +3639,7 @@ func (x *MaintenanceWindow) String() string {
 func (*MaintenanceWindow) ProtoMessage() {}
 
 func (x *MaintenanceWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3238,7 +3652,7 @@ func (x *MaintenanceWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaintenanceWindow.ProtoReflect.Descriptor instead.
 func (*MaintenanceWindow) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{23}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *MaintenanceWindow) GetCron() string {
@@ -3289,7 +3703,7 @@ type CreateBackoff struct {
 
 func (x *CreateBackoff) Reset() {
 	*x = CreateBackoff{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3301,7 +3715,7 @@ func (x *CreateBackoff) String() string {
 func (*CreateBackoff) ProtoMessage() {}
 
 func (x *CreateBackoff) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3314,7 +3728,7 @@ func (x *CreateBackoff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBackoff.ProtoReflect.Descriptor instead.
 func (*CreateBackoff) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{24}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CreateBackoff) GetMessage() string {
@@ -3379,7 +3793,7 @@ type LaggingNode struct {
 
 func (x *LaggingNode) Reset() {
 	*x = LaggingNode{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3391,7 +3805,7 @@ func (x *LaggingNode) String() string {
 func (*LaggingNode) ProtoMessage() {}
 
 func (x *LaggingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3404,7 +3818,7 @@ func (x *LaggingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaggingNode.ProtoReflect.Descriptor instead.
 func (*LaggingNode) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{25}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *LaggingNode) GetNode() string {
@@ -3500,7 +3914,7 @@ type Droplet struct {
 
 func (x *Droplet) Reset() {
 	*x = Droplet{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3512,7 +3926,7 @@ func (x *Droplet) String() string {
 func (*Droplet) ProtoMessage() {}
 
 func (x *Droplet) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3525,7 +3939,7 @@ func (x *Droplet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Droplet.ProtoReflect.Descriptor instead.
 func (*Droplet) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{26}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Droplet) GetName() string {
@@ -3777,7 +4191,7 @@ type Ejection struct {
 
 func (x *Ejection) Reset() {
 	*x = Ejection{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3789,7 +4203,7 @@ func (x *Ejection) String() string {
 func (*Ejection) ProtoMessage() {}
 
 func (x *Ejection) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3802,7 +4216,7 @@ func (x *Ejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ejection.ProtoReflect.Descriptor instead.
 func (*Ejection) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{27}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Ejection) GetStartTime() *timestamppb.Timestamp {
@@ -3854,7 +4268,7 @@ type ServerHealth struct {
 
 func (x *ServerHealth) Reset() {
 	*x = ServerHealth{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3866,7 +4280,7 @@ func (x *ServerHealth) String() string {
 func (*ServerHealth) ProtoMessage() {}
 
 func (x *ServerHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3879,7 +4293,7 @@ func (x *ServerHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerHealth.ProtoReflect.Descriptor instead.
 func (*ServerHealth) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{28}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ServerHealth) GetNode() string {
@@ -3994,7 +4408,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4006,7 +4420,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4019,7 +4433,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{29}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Node) GetName() string {
@@ -4265,7 +4679,7 @@ type RegionHealth struct {
 
 func (x *RegionHealth) Reset() {
 	*x = RegionHealth{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4277,7 +4691,7 @@ func (x *RegionHealth) String() string {
 func (*RegionHealth) ProtoMessage() {}
 
 func (x *RegionHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4290,7 +4704,7 @@ func (x *RegionHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionHealth.ProtoReflect.Descriptor instead.
 func (*RegionHealth) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{30}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RegionHealth) GetPool() string {
@@ -4359,7 +4773,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4371,7 +4785,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4384,7 +4798,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{31}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Condition) GetKey() string {
@@ -4491,7 +4905,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4503,7 +4917,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4516,7 +4930,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{32}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Event) GetId() string {
@@ -4611,7 +5025,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4623,7 +5037,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4636,7 +5050,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{33}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Settings) GetName() string {
@@ -4733,7 +5147,7 @@ type Backups struct {
 
 func (x *Backups) Reset() {
 	*x = Backups{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4745,7 +5159,7 @@ func (x *Backups) String() string {
 func (*Backups) ProtoMessage() {}
 
 func (x *Backups) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4758,7 +5172,7 @@ func (x *Backups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backups.ProtoReflect.Descriptor instead.
 func (*Backups) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{34}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Backups) GetUrl() string {
@@ -4825,7 +5239,7 @@ type SettingsWarning struct {
 
 func (x *SettingsWarning) Reset() {
 	*x = SettingsWarning{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4837,7 +5251,7 @@ func (x *SettingsWarning) String() string {
 func (*SettingsWarning) ProtoMessage() {}
 
 func (x *SettingsWarning) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4850,7 +5264,7 @@ func (x *SettingsWarning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsWarning.ProtoReflect.Descriptor instead.
 func (*SettingsWarning) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{35}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SettingsWarning) GetField() string {
@@ -4912,7 +5326,7 @@ type LoadBalancers struct {
 
 func (x *LoadBalancers) Reset() {
 	*x = LoadBalancers{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4924,7 +5338,7 @@ func (x *LoadBalancers) String() string {
 func (*LoadBalancers) ProtoMessage() {}
 
 func (x *LoadBalancers) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4937,7 +5351,7 @@ func (x *LoadBalancers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadBalancers.ProtoReflect.Descriptor instead.
 func (*LoadBalancers) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{36}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *LoadBalancers) GetCount() int32 {
@@ -5027,7 +5441,7 @@ type Defaults struct {
 
 func (x *Defaults) Reset() {
 	*x = Defaults{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5039,7 +5453,7 @@ func (x *Defaults) String() string {
 func (*Defaults) ProtoMessage() {}
 
 func (x *Defaults) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5052,7 +5466,7 @@ func (x *Defaults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Defaults.ProtoReflect.Descriptor instead.
 func (*Defaults) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{37}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Defaults) GetSshKeys() []string {
@@ -5082,7 +5496,7 @@ type FirewallSettings struct {
 
 func (x *FirewallSettings) Reset() {
 	*x = FirewallSettings{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5094,7 +5508,7 @@ func (x *FirewallSettings) String() string {
 func (*FirewallSettings) ProtoMessage() {}
 
 func (x *FirewallSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5107,7 +5521,7 @@ func (x *FirewallSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirewallSettings.ProtoReflect.Descriptor instead.
 func (*FirewallSettings) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{38}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *FirewallSettings) GetManaged() bool {
@@ -5128,7 +5542,7 @@ type PoolFirewall struct {
 
 func (x *PoolFirewall) Reset() {
 	*x = PoolFirewall{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5140,7 +5554,7 @@ func (x *PoolFirewall) String() string {
 func (*PoolFirewall) ProtoMessage() {}
 
 func (x *PoolFirewall) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5153,7 +5567,7 @@ func (x *PoolFirewall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolFirewall.ProtoReflect.Descriptor instead.
 func (*PoolFirewall) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{39}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *PoolFirewall) GetInbound() []*InboundRule {
@@ -5179,7 +5593,7 @@ type InboundRule struct {
 
 func (x *InboundRule) Reset() {
 	*x = InboundRule{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5191,7 +5605,7 @@ func (x *InboundRule) String() string {
 func (*InboundRule) ProtoMessage() {}
 
 func (x *InboundRule) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5204,7 +5618,7 @@ func (x *InboundRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboundRule.ProtoReflect.Descriptor instead.
 func (*InboundRule) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{40}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *InboundRule) GetProtocol() string {
@@ -5253,7 +5667,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5265,7 +5679,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5278,7 +5692,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{41}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Limits) GetDroplets() int32 {
@@ -5364,14 +5778,18 @@ type Ingress struct {
 	StripProxyHeaders bool `protobuf:"varint,13,opt,name=strip_proxy_headers,json=stripProxyHeaders,proto3" json:"strip_proxy_headers,omitempty"`
 	// PEM certificates of the CAs that sign client certificates for backend.access.
 	// Default: none.
-	ClientCa      string `protobuf:"bytes,60,opt,name=client_ca,json=clientCa,proto3" json:"client_ca,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ClientCa string `protobuf:"bytes,60,opt,name=client_ca,json=clientCa,proto3" json:"client_ca,omitempty"`
+	// Connections that one client may have to each load balancer. Further ones are closed. Trusted
+	// proxies are exempt.
+	// Values: 1 to 1000000, or 0 for no limit. Default: no limit.
+	MaxConnectionsPerClient int32 `protobuf:"varint,61,opt,name=max_connections_per_client,json=maxConnectionsPerClient,proto3" json:"max_connections_per_client,omitempty"`
+	unknownFields           protoimpl.UnknownFields
+	sizeCache               protoimpl.SizeCache
 }
 
 func (x *Ingress) Reset() {
 	*x = Ingress{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5383,7 +5801,7 @@ func (x *Ingress) String() string {
 func (*Ingress) ProtoMessage() {}
 
 func (x *Ingress) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5396,7 +5814,7 @@ func (x *Ingress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ingress.ProtoReflect.Descriptor instead.
 func (*Ingress) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{42}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Ingress) GetReservedIps() []string {
@@ -5497,6 +5915,13 @@ func (x *Ingress) GetClientCa() string {
 	return ""
 }
 
+func (x *Ingress) GetMaxConnectionsPerClient() int32 {
+	if x != nil {
+		return x.MaxConnectionsPerClient
+	}
+	return 0
+}
+
 // Automatic TLS certificates from an ACME CA.
 type Https struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5543,7 +5968,7 @@ type Https struct {
 
 func (x *Https) Reset() {
 	*x = Https{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5555,7 +5980,7 @@ func (x *Https) String() string {
 func (*Https) ProtoMessage() {}
 
 func (x *Https) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5568,7 +5993,7 @@ func (x *Https) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Https.ProtoReflect.Descriptor instead.
 func (*Https) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{43}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Https) GetEmail() string {
@@ -5670,7 +6095,7 @@ type Notifications struct {
 
 func (x *Notifications) Reset() {
 	*x = Notifications{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5682,7 +6107,7 @@ func (x *Notifications) String() string {
 func (*Notifications) ProtoMessage() {}
 
 func (x *Notifications) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5695,7 +6120,7 @@ func (x *Notifications) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notifications.ProtoReflect.Descriptor instead.
 func (*Notifications) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{44}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Notifications) GetWebhooks() []*Webhook {
@@ -5756,7 +6181,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5768,7 +6193,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5781,7 +6206,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{45}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Webhook) GetName() string {
@@ -5904,7 +6329,7 @@ type SiteCertificate struct {
 
 func (x *SiteCertificate) Reset() {
 	*x = SiteCertificate{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5916,7 +6341,7 @@ func (x *SiteCertificate) String() string {
 func (*SiteCertificate) ProtoMessage() {}
 
 func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5929,7 +6354,7 @@ func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteCertificate.ProtoReflect.Descriptor instead.
 func (*SiteCertificate) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{46}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SiteCertificate) GetHost() string {
@@ -6062,7 +6487,7 @@ type DnsName struct {
 
 func (x *DnsName) Reset() {
 	*x = DnsName{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6074,7 +6499,7 @@ func (x *DnsName) String() string {
 func (*DnsName) ProtoMessage() {}
 
 func (x *DnsName) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6087,7 +6512,7 @@ func (x *DnsName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsName.ProtoReflect.Descriptor instead.
 func (*DnsName) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{47}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *DnsName) GetDomain() string {
@@ -6142,7 +6567,7 @@ type ReservedIp struct {
 
 func (x *ReservedIp) Reset() {
 	*x = ReservedIp{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[48]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6154,7 +6579,7 @@ func (x *ReservedIp) String() string {
 func (*ReservedIp) ProtoMessage() {}
 
 func (x *ReservedIp) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[48]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6167,7 +6592,7 @@ func (x *ReservedIp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReservedIp.ProtoReflect.Descriptor instead.
 func (*ReservedIp) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{48}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ReservedIp) GetName() string {
@@ -6265,7 +6690,7 @@ type DnsRecord struct {
 
 func (x *DnsRecord) Reset() {
 	*x = DnsRecord{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[49]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6277,7 +6702,7 @@ func (x *DnsRecord) String() string {
 func (*DnsRecord) ProtoMessage() {}
 
 func (x *DnsRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[49]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6290,7 +6715,7 @@ func (x *DnsRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsRecord.ProtoReflect.Descriptor instead.
 func (*DnsRecord) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{49}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *DnsRecord) GetFqdn() string {
@@ -6372,7 +6797,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[50]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6384,7 +6809,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[50]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6397,7 +6822,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{50}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Usage) GetDroplets() int32 {
@@ -6468,7 +6893,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[51]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6480,7 +6905,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[51]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6493,7 +6918,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{51}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Difference) GetType() string {
@@ -6560,7 +6985,7 @@ type Forecast struct {
 
 func (x *Forecast) Reset() {
 	*x = Forecast{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[52]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6572,7 +6997,7 @@ func (x *Forecast) String() string {
 func (*Forecast) ProtoMessage() {}
 
 func (x *Forecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[52]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6585,7 +7010,7 @@ func (x *Forecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forecast.ProtoReflect.Descriptor instead.
 func (*Forecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{52}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Forecast) GetCreates() []string {
@@ -6681,7 +7106,7 @@ type VariantForecast struct {
 
 func (x *VariantForecast) Reset() {
 	*x = VariantForecast{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[53]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6693,7 +7118,7 @@ func (x *VariantForecast) String() string {
 func (*VariantForecast) ProtoMessage() {}
 
 func (x *VariantForecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[53]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6706,7 +7131,7 @@ func (x *VariantForecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VariantForecast.ProtoReflect.Descriptor instead.
 func (*VariantForecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{53}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *VariantForecast) GetName() string {
@@ -6773,7 +7198,7 @@ type Pause struct {
 
 func (x *Pause) Reset() {
 	*x = Pause{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[54]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6785,7 +7210,7 @@ func (x *Pause) String() string {
 func (*Pause) ProtoMessage() {}
 
 func (x *Pause) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[54]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6798,7 +7223,7 @@ func (x *Pause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pause.ProtoReflect.Descriptor instead.
 func (*Pause) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{54}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Pause) GetStartTime() *timestamppb.Timestamp {
@@ -6837,7 +7262,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[55]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6849,7 +7274,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[55]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6862,7 +7287,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{55}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *FieldChange) GetField() string {
@@ -7059,7 +7484,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x06weight\x18\t \x01(\x05B\x03\xe0A\x01R\x06weight\x12\x19\n" +
 	"\x05share\x18\n" +
 	" \x01(\x05B\x03\xe0A\x01R\x05share\x12\x1f\n" +
-	"\bpriority\x18\v \x01(\x05B\x03\xe0A\x01R\bpriority\"\x99\x12\n" +
+	"\bpriority\x18\v \x01(\x05B\x03\xe0A\x01R\bpriority\"\xf0\x14\n" +
 	"\aBackend\x12\x17\n" +
 	"\x04port\x18\x01 \x01(\rB\x03\xe0A\x01R\x04port\x12\x1d\n" +
 	"\abalance\x18\x02 \x01(\tB\x03\xe0A\x01R\abalance\x12$\n" +
@@ -7115,7 +7540,11 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\fmax_body_mib\x18J \x01(\x05B\x03\xe0A\x01R\n" +
 	"maxBodyMib\x122\n" +
 	"\x10health_as_client\x18K \x01(\bB\x03\xe0A\x01H\x00R\x0ehealthAsClient\x88\x01\x01\x129\n" +
-	"\x13generation_affinity\x18L \x01(\bB\x03\xe0A\x01H\x01R\x12generationAffinity\x88\x01\x01\x1a<\n" +
+	"\x13generation_affinity\x18L \x01(\bB\x03\xe0A\x01H\x01R\x12generationAffinity\x88\x01\x01\x12+\n" +
+	"\x05rules\x18M \x03(\v2\x10.doproxy.v1.RuleB\x03\xe0A\x01R\x05rules\x12b\n" +
+	"\x14request_headers_from\x18N \x03(\v2+.doproxy.v1.Backend.RequestHeadersFromEntryB\x03\xe0A\x01R\x12requestHeadersFrom\x12:\n" +
+	"\x17max_requests_per_client\x18O \x01(\x05B\x03\xe0A\x01R\x14maxRequestsPerClient\x12.\n" +
+	"\x0eabort_on_close\x18P \x01(\bB\x03\xe0A\x01H\x02R\fabortOnClose\x88\x01\x01\x1a<\n" +
 	"\x0eVariablesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
@@ -7124,9 +7553,57 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aB\n" +
 	"\x14ResponseHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aE\n" +
+	"\x17RequestHeadersFromEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x13\n" +
 	"\x11_health_as_clientB\x16\n" +
-	"\x14_generation_affinity\"}\n" +
+	"\x14_generation_affinityB\x11\n" +
+	"\x0f_abort_on_close\"\xf0\t\n" +
+	"\x04Rule\x12\x17\n" +
+	"\x04host\x18\x01 \x01(\tB\x03\xe0A\x01R\x04host\x12\x17\n" +
+	"\x04path\x18\x02 \x01(\tB\x03\xe0A\x01R\x04path\x12\x19\n" +
+	"\x05exact\x18\x03 \x01(\bB\x03\xe0A\x01R\x05exact\x123\n" +
+	"\x05match\x18\x04 \x01(\v2\x18.doproxy.v1.RequestMatchB\x03\xe0A\x01R\x05match\x128\n" +
+	"\atimeout\x18\x05 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\atimeout\x12E\n" +
+	"\x0eclient_timeout\x18\x06 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\rclientTimeout\x12K\n" +
+	"\x11websocket_timeout\x18\a \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\x10websocketTimeout\x12R\n" +
+	"\x0frequest_headers\x18\b \x03(\v2$.doproxy.v1.Rule.RequestHeadersEntryB\x03\xe0A\x01R\x0erequestHeaders\x12U\n" +
+	"\x10response_headers\x18\t \x03(\v2%.doproxy.v1.Rule.ResponseHeadersEntryB\x03\xe0A\x01R\x0fresponseHeaders\x12_\n" +
+	"\x14add_response_headers\x18\n" +
+	" \x03(\v2(.doproxy.v1.Rule.AddResponseHeadersEntryB\x03\xe0A\x01R\x12addResponseHeaders\x12k\n" +
+	"\x18default_response_headers\x18\v \x03(\v2,.doproxy.v1.Rule.DefaultResponseHeadersEntryB\x03\xe0A\x01R\x16defaultResponseHeaders\x12&\n" +
+	"\fsuccess_only\x18\f \x01(\bB\x03\xe0A\x01R\vsuccessOnly\x12)\n" +
+	"\x04cors\x18\r \x01(\v2\x10.doproxy.v1.CorsB\x03\xe0A\x01R\x04cors\x12%\n" +
+	"\fmax_body_mib\x18\x0e \x01(\x05B\x03\xe0A\x01R\n" +
+	"maxBodyMib\x129\n" +
+	"\n" +
+	"rate_limit\x18\x0f \x01(\v2\x15.doproxy.v1.RateLimitB\x03\xe0A\x01R\trateLimit\x12\x17\n" +
+	"\x04deny\x18\x10 \x01(\bB\x03\xe0A\x01R\x04deny\x128\n" +
+	"\arespond\x18\x11 \x01(\v2\x19.doproxy.v1.FixedResponseB\x03\xe0A\x01R\arespond\x1aA\n" +
+	"\x13RequestHeadersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aB\n" +
+	"\x14ResponseHeadersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aE\n" +
+	"\x17AddResponseHeadersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aI\n" +
+	"\x1bDefaultResponseHeadersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"m\n" +
+	"\rFixedResponse\x12\x1b\n" +
+	"\x06status\x18\x01 \x01(\x05B\x03\xe0A\x01R\x06status\x12\x17\n" +
+	"\x04body\x18\x02 \x01(\tB\x03\xe0A\x01R\x04body\x12&\n" +
+	"\fcontent_type\x18\x03 \x01(\tB\x03\xe0A\x01R\vcontentType\"\x9b\x02\n" +
+	"\x04Cors\x12(\n" +
+	"\rallow_origins\x18\x01 \x03(\tB\x03\xe0A\x02R\fallowOrigins\x12(\n" +
+	"\rallow_methods\x18\x02 \x03(\tB\x03\xe0A\x01R\fallowMethods\x12(\n" +
+	"\rallow_headers\x18\x03 \x03(\tB\x03\xe0A\x01R\fallowHeaders\x12*\n" +
+	"\x0eexpose_headers\x18\x04 \x03(\tB\x03\xe0A\x01R\rexposeHeaders\x120\n" +
+	"\x11allow_credentials\x18\x05 \x01(\bB\x03\xe0A\x01R\x10allowCredentials\x127\n" +
+	"\amax_age\x18\x06 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\x06maxAge\"}\n" +
 	"\vSplitTarget\x12\x17\n" +
 	"\x04pool\x18\x01 \x01(\tB\x03\xe0A\x02R\x04pool\x12\x1b\n" +
 	"\x06weight\x18\x02 \x01(\x05B\x03\xe0A\x01R\x06weight\x12\x1b\n" +
@@ -7190,14 +7667,15 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\tRateLimit\x12\x1f\n" +
 	"\brequests\x18\x01 \x01(\x05B\x03\xe0A\x02R\brequests\x126\n" +
 	"\x06period\x18\x02 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\x06period\x12\x1b\n" +
-	"\x06exempt\x18\x03 \x03(\tB\x03\xe0A\x01R\x06exempt\"k\n" +
+	"\x06exempt\x18\x03 \x03(\tB\x03\xe0A\x01R\x06exempt\"\x8d\x01\n" +
 	"\n" +
 	"BackendTls\x12\x13\n" +
 	"\x02ca\x18\x01 \x01(\tB\x03\xe0A\x01R\x02ca\x12$\n" +
 	"\vserver_name\x18\x02 \x01(\tB\x03\xe0A\x01R\n" +
 	"serverName\x12\"\n" +
 	"\n" +
-	"accept_any\x18\x03 \x01(\bB\x03\xe0A\x01R\tacceptAny\"\xc2\x03\n" +
+	"accept_any\x18\x03 \x01(\bB\x03\xe0A\x01R\tacceptAny\x12 \n" +
+	"\tsystem_ca\x18\x04 \x01(\bB\x03\xe0A\x01R\bsystemCa\"\xc2\x03\n" +
 	"\x06Policy\x12C\n" +
 	"\rboot_deadline\x18\x01 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\fbootDeadline\x12E\n" +
 	"\x0edrain_deadline\x18\x02 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\rdrainDeadline\x12)\n" +
@@ -7441,7 +7919,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x0ecreates_hourly\x18\x03 \x01(\x05B\x03\xe0A\x01H\x01R\rcreatesHourly\x88\x01\x01\x12(\n" +
 	"\rleave_percent\x18\x04 \x01(\x05B\x03\xe0A\x01R\fleavePercentB\v\n" +
 	"\t_dropletsB\x11\n" +
-	"\x0f_creates_hourly\"\xbe\x05\n" +
+	"\x0f_creates_hourly\"\x80\x06\n" +
 	"\aIngress\x12&\n" +
 	"\freserved_ips\x18\x01 \x03(\tB\x03\xe0A\x01R\vreservedIps\x12*\n" +
 	"\x03dns\x18\x02 \x03(\v2\x13.doproxy.v1.DnsNameB\x03\xe0A\x01R\x03dns\x12=\n" +
@@ -7460,7 +7938,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"pinned_ips\x18\v \x03(\tB\x03\xe0A\x01R\tpinnedIps\x121\n" +
 	"\x12clear_reserved_ips\x18\f \x01(\bB\x03\xe0A\x04R\x10clearReservedIps\x123\n" +
 	"\x13strip_proxy_headers\x18\r \x01(\bB\x03\xe0A\x01R\x11stripProxyHeaders\x12 \n" +
-	"\tclient_ca\x18< \x01(\tB\x03\xe0A\x01R\bclientCa\"\xb5\x03\n" +
+	"\tclient_ca\x18< \x01(\tB\x03\xe0A\x01R\bclientCa\x12@\n" +
+	"\x1amax_connections_per_client\x18= \x01(\x05B\x03\xe0A\x01R\x17maxConnectionsPerClient\"\xb5\x03\n" +
 	"\x05Https\x12\x19\n" +
 	"\x05email\x18\x01 \x01(\tB\x03\xe0A\x01R\x05email\x12\x19\n" +
 	"\x05names\x18\x02 \x03(\tB\x03\xe0A\x01R\x05names\x12!\n" +
@@ -7647,7 +8126,7 @@ func file_doproxy_v1_resources_proto_rawDescGZIP() []byte {
 }
 
 var file_doproxy_v1_resources_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_doproxy_v1_resources_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
+var file_doproxy_v1_resources_proto_msgTypes = make([]protoimpl.MessageInfo, 76)
 var file_doproxy_v1_resources_proto_goTypes = []any{
 	(Phase)(0),                    // 0: doproxy.v1.Phase
 	(Severity)(0),                 // 1: doproxy.v1.Severity
@@ -7665,208 +8144,230 @@ var file_doproxy_v1_resources_proto_goTypes = []any{
 	(*Registry)(nil),              // 13: doproxy.v1.Registry
 	(*Variant)(nil),               // 14: doproxy.v1.Variant
 	(*Backend)(nil),               // 15: doproxy.v1.Backend
-	(*SplitTarget)(nil),           // 16: doproxy.v1.SplitTarget
-	(*Route)(nil),                 // 17: doproxy.v1.Route
-	(*RequestMatch)(nil),          // 18: doproxy.v1.RequestMatch
-	(*AccessRule)(nil),            // 19: doproxy.v1.AccessRule
-	(*Redirect)(nil),              // 20: doproxy.v1.Redirect
-	(*CookieOptions)(nil),         // 21: doproxy.v1.CookieOptions
-	(*Maintenance)(nil),           // 22: doproxy.v1.Maintenance
-	(*RateLimit)(nil),             // 23: doproxy.v1.RateLimit
-	(*BackendTls)(nil),            // 24: doproxy.v1.BackendTls
-	(*Policy)(nil),                // 25: doproxy.v1.Policy
-	(*MaintenanceWindow)(nil),     // 26: doproxy.v1.MaintenanceWindow
-	(*CreateBackoff)(nil),         // 27: doproxy.v1.CreateBackoff
-	(*LaggingNode)(nil),           // 28: doproxy.v1.LaggingNode
-	(*Droplet)(nil),               // 29: doproxy.v1.Droplet
-	(*Ejection)(nil),              // 30: doproxy.v1.Ejection
-	(*ServerHealth)(nil),          // 31: doproxy.v1.ServerHealth
-	(*Node)(nil),                  // 32: doproxy.v1.Node
-	(*RegionHealth)(nil),          // 33: doproxy.v1.RegionHealth
-	(*Condition)(nil),             // 34: doproxy.v1.Condition
-	(*Event)(nil),                 // 35: doproxy.v1.Event
-	(*Settings)(nil),              // 36: doproxy.v1.Settings
-	(*Backups)(nil),               // 37: doproxy.v1.Backups
-	(*SettingsWarning)(nil),       // 38: doproxy.v1.SettingsWarning
-	(*LoadBalancers)(nil),         // 39: doproxy.v1.LoadBalancers
-	(*Defaults)(nil),              // 40: doproxy.v1.Defaults
-	(*FirewallSettings)(nil),      // 41: doproxy.v1.FirewallSettings
-	(*PoolFirewall)(nil),          // 42: doproxy.v1.PoolFirewall
-	(*InboundRule)(nil),           // 43: doproxy.v1.InboundRule
-	(*Limits)(nil),                // 44: doproxy.v1.Limits
-	(*Ingress)(nil),               // 45: doproxy.v1.Ingress
-	(*Https)(nil),                 // 46: doproxy.v1.Https
-	(*Notifications)(nil),         // 47: doproxy.v1.Notifications
-	(*Webhook)(nil),               // 48: doproxy.v1.Webhook
-	(*SiteCertificate)(nil),       // 49: doproxy.v1.SiteCertificate
-	(*DnsName)(nil),               // 50: doproxy.v1.DnsName
-	(*ReservedIp)(nil),            // 51: doproxy.v1.ReservedIp
-	(*DnsRecord)(nil),             // 52: doproxy.v1.DnsRecord
-	(*Usage)(nil),                 // 53: doproxy.v1.Usage
-	(*Difference)(nil),            // 54: doproxy.v1.Difference
-	(*Forecast)(nil),              // 55: doproxy.v1.Forecast
-	(*VariantForecast)(nil),       // 56: doproxy.v1.VariantForecast
-	(*Pause)(nil),                 // 57: doproxy.v1.Pause
-	(*FieldChange)(nil),           // 58: doproxy.v1.FieldChange
-	nil,                           // 59: doproxy.v1.Container.EnvEntry
-	nil,                           // 60: doproxy.v1.Container.SecretsEntry
-	nil,                           // 61: doproxy.v1.Backend.VariablesEntry
-	nil,                           // 62: doproxy.v1.Backend.RequestHeadersEntry
-	nil,                           // 63: doproxy.v1.Backend.ResponseHeadersEntry
-	nil,                           // 64: doproxy.v1.RequestMatch.HeadersEntry
-	nil,                           // 65: doproxy.v1.RequestMatch.HeadersContainEntry
-	nil,                           // 66: doproxy.v1.RequestMatch.QueryEntry
-	nil,                           // 67: doproxy.v1.AccessRule.BasicAuthEntry
-	nil,                           // 68: doproxy.v1.Condition.ParametersEntry
-	nil,                           // 69: doproxy.v1.Event.ParametersEntry
-	nil,                           // 70: doproxy.v1.Webhook.HeadersEntry
-	(*timestamppb.Timestamp)(nil), // 71: google.protobuf.Timestamp
-	(*Autoscaling)(nil),           // 72: doproxy.v1.Autoscaling
-	(*SizeOverride)(nil),          // 73: doproxy.v1.SizeOverride
-	(*ScalingDecision)(nil),       // 74: doproxy.v1.ScalingDecision
-	(*Healing)(nil),               // 75: doproxy.v1.Healing
-	(*RolloutPolicy)(nil),         // 76: doproxy.v1.RolloutPolicy
-	(*Rollout)(nil),               // 77: doproxy.v1.Rollout
-	(*StartFailure)(nil),          // 78: doproxy.v1.StartFailure
-	(*durationpb.Duration)(nil),   // 79: google.protobuf.Duration
-	(*AutoscalerForecast)(nil),    // 80: doproxy.v1.AutoscalerForecast
-	(*RolloutForecast)(nil),       // 81: doproxy.v1.RolloutForecast
+	(*Rule)(nil),                  // 16: doproxy.v1.Rule
+	(*FixedResponse)(nil),         // 17: doproxy.v1.FixedResponse
+	(*Cors)(nil),                  // 18: doproxy.v1.Cors
+	(*SplitTarget)(nil),           // 19: doproxy.v1.SplitTarget
+	(*Route)(nil),                 // 20: doproxy.v1.Route
+	(*RequestMatch)(nil),          // 21: doproxy.v1.RequestMatch
+	(*AccessRule)(nil),            // 22: doproxy.v1.AccessRule
+	(*Redirect)(nil),              // 23: doproxy.v1.Redirect
+	(*CookieOptions)(nil),         // 24: doproxy.v1.CookieOptions
+	(*Maintenance)(nil),           // 25: doproxy.v1.Maintenance
+	(*RateLimit)(nil),             // 26: doproxy.v1.RateLimit
+	(*BackendTls)(nil),            // 27: doproxy.v1.BackendTls
+	(*Policy)(nil),                // 28: doproxy.v1.Policy
+	(*MaintenanceWindow)(nil),     // 29: doproxy.v1.MaintenanceWindow
+	(*CreateBackoff)(nil),         // 30: doproxy.v1.CreateBackoff
+	(*LaggingNode)(nil),           // 31: doproxy.v1.LaggingNode
+	(*Droplet)(nil),               // 32: doproxy.v1.Droplet
+	(*Ejection)(nil),              // 33: doproxy.v1.Ejection
+	(*ServerHealth)(nil),          // 34: doproxy.v1.ServerHealth
+	(*Node)(nil),                  // 35: doproxy.v1.Node
+	(*RegionHealth)(nil),          // 36: doproxy.v1.RegionHealth
+	(*Condition)(nil),             // 37: doproxy.v1.Condition
+	(*Event)(nil),                 // 38: doproxy.v1.Event
+	(*Settings)(nil),              // 39: doproxy.v1.Settings
+	(*Backups)(nil),               // 40: doproxy.v1.Backups
+	(*SettingsWarning)(nil),       // 41: doproxy.v1.SettingsWarning
+	(*LoadBalancers)(nil),         // 42: doproxy.v1.LoadBalancers
+	(*Defaults)(nil),              // 43: doproxy.v1.Defaults
+	(*FirewallSettings)(nil),      // 44: doproxy.v1.FirewallSettings
+	(*PoolFirewall)(nil),          // 45: doproxy.v1.PoolFirewall
+	(*InboundRule)(nil),           // 46: doproxy.v1.InboundRule
+	(*Limits)(nil),                // 47: doproxy.v1.Limits
+	(*Ingress)(nil),               // 48: doproxy.v1.Ingress
+	(*Https)(nil),                 // 49: doproxy.v1.Https
+	(*Notifications)(nil),         // 50: doproxy.v1.Notifications
+	(*Webhook)(nil),               // 51: doproxy.v1.Webhook
+	(*SiteCertificate)(nil),       // 52: doproxy.v1.SiteCertificate
+	(*DnsName)(nil),               // 53: doproxy.v1.DnsName
+	(*ReservedIp)(nil),            // 54: doproxy.v1.ReservedIp
+	(*DnsRecord)(nil),             // 55: doproxy.v1.DnsRecord
+	(*Usage)(nil),                 // 56: doproxy.v1.Usage
+	(*Difference)(nil),            // 57: doproxy.v1.Difference
+	(*Forecast)(nil),              // 58: doproxy.v1.Forecast
+	(*VariantForecast)(nil),       // 59: doproxy.v1.VariantForecast
+	(*Pause)(nil),                 // 60: doproxy.v1.Pause
+	(*FieldChange)(nil),           // 61: doproxy.v1.FieldChange
+	nil,                           // 62: doproxy.v1.Container.EnvEntry
+	nil,                           // 63: doproxy.v1.Container.SecretsEntry
+	nil,                           // 64: doproxy.v1.Backend.VariablesEntry
+	nil,                           // 65: doproxy.v1.Backend.RequestHeadersEntry
+	nil,                           // 66: doproxy.v1.Backend.ResponseHeadersEntry
+	nil,                           // 67: doproxy.v1.Backend.RequestHeadersFromEntry
+	nil,                           // 68: doproxy.v1.Rule.RequestHeadersEntry
+	nil,                           // 69: doproxy.v1.Rule.ResponseHeadersEntry
+	nil,                           // 70: doproxy.v1.Rule.AddResponseHeadersEntry
+	nil,                           // 71: doproxy.v1.Rule.DefaultResponseHeadersEntry
+	nil,                           // 72: doproxy.v1.RequestMatch.HeadersEntry
+	nil,                           // 73: doproxy.v1.RequestMatch.HeadersContainEntry
+	nil,                           // 74: doproxy.v1.RequestMatch.QueryEntry
+	nil,                           // 75: doproxy.v1.AccessRule.BasicAuthEntry
+	nil,                           // 76: doproxy.v1.Condition.ParametersEntry
+	nil,                           // 77: doproxy.v1.Event.ParametersEntry
+	nil,                           // 78: doproxy.v1.Webhook.HeadersEntry
+	(*timestamppb.Timestamp)(nil), // 79: google.protobuf.Timestamp
+	(*Autoscaling)(nil),           // 80: doproxy.v1.Autoscaling
+	(*SizeOverride)(nil),          // 81: doproxy.v1.SizeOverride
+	(*ScalingDecision)(nil),       // 82: doproxy.v1.ScalingDecision
+	(*Healing)(nil),               // 83: doproxy.v1.Healing
+	(*RolloutPolicy)(nil),         // 84: doproxy.v1.RolloutPolicy
+	(*Rollout)(nil),               // 85: doproxy.v1.Rollout
+	(*StartFailure)(nil),          // 86: doproxy.v1.StartFailure
+	(*durationpb.Duration)(nil),   // 87: google.protobuf.Duration
+	(*AutoscalerForecast)(nil),    // 88: doproxy.v1.AutoscalerForecast
+	(*RolloutForecast)(nil),       // 89: doproxy.v1.RolloutForecast
 }
 var file_doproxy_v1_resources_proto_depIdxs = []int32{
 	9,   // 0: doproxy.v1.Pool.template:type_name -> doproxy.v1.Template
 	15,  // 1: doproxy.v1.Pool.backend:type_name -> doproxy.v1.Backend
-	25,  // 2: doproxy.v1.Pool.policy:type_name -> doproxy.v1.Policy
-	71,  // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
-	27,  // 4: doproxy.v1.Pool.create_backoff:type_name -> doproxy.v1.CreateBackoff
-	57,  // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
-	71,  // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
-	34,  // 7: doproxy.v1.Pool.conditions:type_name -> doproxy.v1.Condition
-	28,  // 8: doproxy.v1.Pool.lagging_nodes:type_name -> doproxy.v1.LaggingNode
-	72,  // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
-	73,  // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
-	71,  // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
-	74,  // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
-	75,  // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
-	76,  // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
-	77,  // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
+	28,  // 2: doproxy.v1.Pool.policy:type_name -> doproxy.v1.Policy
+	79,  // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
+	30,  // 4: doproxy.v1.Pool.create_backoff:type_name -> doproxy.v1.CreateBackoff
+	60,  // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
+	79,  // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
+	37,  // 7: doproxy.v1.Pool.conditions:type_name -> doproxy.v1.Condition
+	31,  // 8: doproxy.v1.Pool.lagging_nodes:type_name -> doproxy.v1.LaggingNode
+	80,  // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
+	81,  // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
+	79,  // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
+	82,  // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
+	83,  // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
+	84,  // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
+	85,  // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
 	8,   // 16: doproxy.v1.Pool.staged_backend:type_name -> doproxy.v1.StagedBackend
 	6,   // 17: doproxy.v1.Pool.variant_statuses:type_name -> doproxy.v1.VariantStatus
-	71,  // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
+	79,  // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
 	5,   // 19: doproxy.v1.Pool.warnings:type_name -> doproxy.v1.PoolWarning
-	42,  // 20: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
-	34,  // 21: doproxy.v1.Pool.traffic_problem:type_name -> doproxy.v1.Condition
-	78,  // 22: doproxy.v1.Pool.start_failure:type_name -> doproxy.v1.StartFailure
+	45,  // 20: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
+	37,  // 21: doproxy.v1.Pool.traffic_problem:type_name -> doproxy.v1.Condition
+	86,  // 22: doproxy.v1.Pool.start_failure:type_name -> doproxy.v1.StartFailure
 	4,   // 23: doproxy.v1.Pool.members:type_name -> doproxy.v1.PoolMembers
-	71,  // 24: doproxy.v1.Pool.kept_expire_time:type_name -> google.protobuf.Timestamp
+	79,  // 24: doproxy.v1.Pool.kept_expire_time:type_name -> google.protobuf.Timestamp
 	7,   // 25: doproxy.v1.VariantStatus.refusal:type_name -> doproxy.v1.VariantRefusal
-	79,  // 26: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
-	71,  // 27: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
-	71,  // 28: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
-	71,  // 29: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
-	71,  // 30: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
+	87,  // 26: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
+	79,  // 27: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
+	79,  // 28: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
+	79,  // 29: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
+	79,  // 30: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
 	14,  // 31: doproxy.v1.Template.variants:type_name -> doproxy.v1.Variant
 	10,  // 32: doproxy.v1.Template.container:type_name -> doproxy.v1.Container
-	59,  // 33: doproxy.v1.Container.env:type_name -> doproxy.v1.Container.EnvEntry
+	62,  // 33: doproxy.v1.Container.env:type_name -> doproxy.v1.Container.EnvEntry
 	13,  // 34: doproxy.v1.Container.registry:type_name -> doproxy.v1.Registry
-	79,  // 35: doproxy.v1.Container.release_timeout:type_name -> google.protobuf.Duration
-	60,  // 36: doproxy.v1.Container.secrets:type_name -> doproxy.v1.Container.SecretsEntry
+	87,  // 35: doproxy.v1.Container.release_timeout:type_name -> google.protobuf.Duration
+	63,  // 36: doproxy.v1.Container.secrets:type_name -> doproxy.v1.Container.SecretsEntry
 	12,  // 37: doproxy.v1.Container.jobs:type_name -> doproxy.v1.Job
 	11,  // 38: doproxy.v1.Container.host_scripts:type_name -> doproxy.v1.HostScripts
-	79,  // 39: doproxy.v1.Job.timeout:type_name -> google.protobuf.Duration
-	79,  // 40: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
-	17,  // 41: doproxy.v1.Backend.routes:type_name -> doproxy.v1.Route
-	61,  // 42: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
-	16,  // 43: doproxy.v1.Backend.split:type_name -> doproxy.v1.SplitTarget
-	24,  // 44: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
-	79,  // 45: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
-	79,  // 46: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
-	62,  // 47: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
-	63,  // 48: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
-	23,  // 49: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
-	22,  // 50: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
-	19,  // 51: doproxy.v1.Backend.access:type_name -> doproxy.v1.AccessRule
-	20,  // 52: doproxy.v1.Backend.redirects:type_name -> doproxy.v1.Redirect
-	21,  // 53: doproxy.v1.Backend.sticky_cookie_options:type_name -> doproxy.v1.CookieOptions
-	18,  // 54: doproxy.v1.Route.match:type_name -> doproxy.v1.RequestMatch
-	64,  // 55: doproxy.v1.RequestMatch.headers:type_name -> doproxy.v1.RequestMatch.HeadersEntry
-	65,  // 56: doproxy.v1.RequestMatch.headers_contain:type_name -> doproxy.v1.RequestMatch.HeadersContainEntry
-	66,  // 57: doproxy.v1.RequestMatch.query:type_name -> doproxy.v1.RequestMatch.QueryEntry
-	67,  // 58: doproxy.v1.AccessRule.basic_auth:type_name -> doproxy.v1.AccessRule.BasicAuthEntry
-	79,  // 59: doproxy.v1.CookieOptions.max_age:type_name -> google.protobuf.Duration
-	79,  // 60: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
-	79,  // 61: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
-	79,  // 62: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
-	79,  // 63: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
-	79,  // 64: doproxy.v1.Policy.max_age:type_name -> google.protobuf.Duration
-	26,  // 65: doproxy.v1.Policy.maintenance_window:type_name -> doproxy.v1.MaintenanceWindow
-	79,  // 66: doproxy.v1.Policy.stream_drain_deadline:type_name -> google.protobuf.Duration
-	79,  // 67: doproxy.v1.MaintenanceWindow.duration:type_name -> google.protobuf.Duration
-	71,  // 68: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
-	71,  // 69: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
-	0,   // 70: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
-	71,  // 71: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
-	71,  // 72: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
-	71,  // 73: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
-	31,  // 74: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
-	71,  // 75: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
-	30,  // 76: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
-	71,  // 77: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
-	71,  // 78: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
-	71,  // 79: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
-	71,  // 80: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
-	71,  // 81: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
-	71,  // 82: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
-	34,  // 83: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
-	33,  // 84: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
-	79,  // 85: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
-	68,  // 86: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
-	71,  // 87: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
-	1,   // 88: doproxy.v1.Condition.severity:type_name -> doproxy.v1.Severity
-	71,  // 89: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
-	69,  // 90: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
-	44,  // 91: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
-	45,  // 92: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
-	47,  // 93: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
-	40,  // 94: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
-	39,  // 95: doproxy.v1.Settings.load_balancers:type_name -> doproxy.v1.LoadBalancers
-	41,  // 96: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
-	37,  // 97: doproxy.v1.Settings.backups:type_name -> doproxy.v1.Backups
-	38,  // 98: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
-	79,  // 99: doproxy.v1.LoadBalancers.replace_after:type_name -> google.protobuf.Duration
-	79,  // 100: doproxy.v1.LoadBalancers.drain_timeout:type_name -> google.protobuf.Duration
-	79,  // 101: doproxy.v1.LoadBalancers.max_age:type_name -> google.protobuf.Duration
-	26,  // 102: doproxy.v1.LoadBalancers.maintenance_window:type_name -> doproxy.v1.MaintenanceWindow
-	43,  // 103: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
-	50,  // 104: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
-	79,  // 105: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
-	79,  // 106: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
-	79,  // 107: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
-	79,  // 108: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
-	46,  // 109: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
-	79,  // 110: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
-	48,  // 111: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
-	2,   // 112: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
-	1,   // 113: doproxy.v1.Webhook.incidents:type_name -> doproxy.v1.Severity
-	70,  // 114: doproxy.v1.Webhook.headers:type_name -> doproxy.v1.Webhook.HeadersEntry
-	71,  // 115: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
-	71,  // 116: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
-	71,  // 117: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
-	71,  // 118: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
-	79,  // 119: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
-	71,  // 120: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
-	71,  // 121: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
-	71,  // 122: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
-	71,  // 123: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
-	34,  // 124: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
-	80,  // 125: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
-	81,  // 126: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
-	56,  // 127: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
-	71,  // 128: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
-	129, // [129:129] is the sub-list for method output_type
-	129, // [129:129] is the sub-list for method input_type
-	129, // [129:129] is the sub-list for extension type_name
-	129, // [129:129] is the sub-list for extension extendee
-	0,   // [0:129] is the sub-list for field type_name
+	87,  // 39: doproxy.v1.Job.timeout:type_name -> google.protobuf.Duration
+	87,  // 40: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
+	20,  // 41: doproxy.v1.Backend.routes:type_name -> doproxy.v1.Route
+	64,  // 42: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
+	19,  // 43: doproxy.v1.Backend.split:type_name -> doproxy.v1.SplitTarget
+	27,  // 44: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
+	87,  // 45: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
+	87,  // 46: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
+	65,  // 47: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
+	66,  // 48: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
+	26,  // 49: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
+	25,  // 50: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
+	22,  // 51: doproxy.v1.Backend.access:type_name -> doproxy.v1.AccessRule
+	23,  // 52: doproxy.v1.Backend.redirects:type_name -> doproxy.v1.Redirect
+	24,  // 53: doproxy.v1.Backend.sticky_cookie_options:type_name -> doproxy.v1.CookieOptions
+	16,  // 54: doproxy.v1.Backend.rules:type_name -> doproxy.v1.Rule
+	67,  // 55: doproxy.v1.Backend.request_headers_from:type_name -> doproxy.v1.Backend.RequestHeadersFromEntry
+	21,  // 56: doproxy.v1.Rule.match:type_name -> doproxy.v1.RequestMatch
+	87,  // 57: doproxy.v1.Rule.timeout:type_name -> google.protobuf.Duration
+	87,  // 58: doproxy.v1.Rule.client_timeout:type_name -> google.protobuf.Duration
+	87,  // 59: doproxy.v1.Rule.websocket_timeout:type_name -> google.protobuf.Duration
+	68,  // 60: doproxy.v1.Rule.request_headers:type_name -> doproxy.v1.Rule.RequestHeadersEntry
+	69,  // 61: doproxy.v1.Rule.response_headers:type_name -> doproxy.v1.Rule.ResponseHeadersEntry
+	70,  // 62: doproxy.v1.Rule.add_response_headers:type_name -> doproxy.v1.Rule.AddResponseHeadersEntry
+	71,  // 63: doproxy.v1.Rule.default_response_headers:type_name -> doproxy.v1.Rule.DefaultResponseHeadersEntry
+	18,  // 64: doproxy.v1.Rule.cors:type_name -> doproxy.v1.Cors
+	26,  // 65: doproxy.v1.Rule.rate_limit:type_name -> doproxy.v1.RateLimit
+	17,  // 66: doproxy.v1.Rule.respond:type_name -> doproxy.v1.FixedResponse
+	87,  // 67: doproxy.v1.Cors.max_age:type_name -> google.protobuf.Duration
+	21,  // 68: doproxy.v1.Route.match:type_name -> doproxy.v1.RequestMatch
+	72,  // 69: doproxy.v1.RequestMatch.headers:type_name -> doproxy.v1.RequestMatch.HeadersEntry
+	73,  // 70: doproxy.v1.RequestMatch.headers_contain:type_name -> doproxy.v1.RequestMatch.HeadersContainEntry
+	74,  // 71: doproxy.v1.RequestMatch.query:type_name -> doproxy.v1.RequestMatch.QueryEntry
+	75,  // 72: doproxy.v1.AccessRule.basic_auth:type_name -> doproxy.v1.AccessRule.BasicAuthEntry
+	87,  // 73: doproxy.v1.CookieOptions.max_age:type_name -> google.protobuf.Duration
+	87,  // 74: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
+	87,  // 75: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	87,  // 76: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
+	87,  // 77: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
+	87,  // 78: doproxy.v1.Policy.max_age:type_name -> google.protobuf.Duration
+	29,  // 79: doproxy.v1.Policy.maintenance_window:type_name -> doproxy.v1.MaintenanceWindow
+	87,  // 80: doproxy.v1.Policy.stream_drain_deadline:type_name -> google.protobuf.Duration
+	87,  // 81: doproxy.v1.MaintenanceWindow.duration:type_name -> google.protobuf.Duration
+	79,  // 82: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
+	79,  // 83: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
+	0,   // 84: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
+	79,  // 85: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
+	79,  // 86: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
+	79,  // 87: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
+	34,  // 88: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
+	79,  // 89: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
+	33,  // 90: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
+	79,  // 91: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
+	79,  // 92: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
+	79,  // 93: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
+	79,  // 94: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
+	79,  // 95: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
+	79,  // 96: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
+	37,  // 97: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
+	36,  // 98: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
+	87,  // 99: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
+	76,  // 100: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
+	79,  // 101: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
+	1,   // 102: doproxy.v1.Condition.severity:type_name -> doproxy.v1.Severity
+	79,  // 103: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
+	77,  // 104: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
+	47,  // 105: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
+	48,  // 106: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
+	50,  // 107: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
+	43,  // 108: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
+	42,  // 109: doproxy.v1.Settings.load_balancers:type_name -> doproxy.v1.LoadBalancers
+	44,  // 110: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
+	40,  // 111: doproxy.v1.Settings.backups:type_name -> doproxy.v1.Backups
+	41,  // 112: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
+	87,  // 113: doproxy.v1.LoadBalancers.replace_after:type_name -> google.protobuf.Duration
+	87,  // 114: doproxy.v1.LoadBalancers.drain_timeout:type_name -> google.protobuf.Duration
+	87,  // 115: doproxy.v1.LoadBalancers.max_age:type_name -> google.protobuf.Duration
+	29,  // 116: doproxy.v1.LoadBalancers.maintenance_window:type_name -> doproxy.v1.MaintenanceWindow
+	46,  // 117: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
+	53,  // 118: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
+	87,  // 119: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
+	87,  // 120: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
+	87,  // 121: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
+	87,  // 122: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
+	49,  // 123: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
+	87,  // 124: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
+	51,  // 125: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
+	2,   // 126: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
+	1,   // 127: doproxy.v1.Webhook.incidents:type_name -> doproxy.v1.Severity
+	78,  // 128: doproxy.v1.Webhook.headers:type_name -> doproxy.v1.Webhook.HeadersEntry
+	79,  // 129: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
+	79,  // 130: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
+	79,  // 131: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
+	79,  // 132: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
+	87,  // 133: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
+	79,  // 134: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
+	79,  // 135: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
+	79,  // 136: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
+	79,  // 137: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
+	37,  // 138: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
+	88,  // 139: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
+	89,  // 140: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
+	59,  // 141: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
+	79,  // 142: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
+	143, // [143:143] is the sub-list for method output_type
+	143, // [143:143] is the sub-list for method input_type
+	143, // [143:143] is the sub-list for extension type_name
+	143, // [143:143] is the sub-list for extension extendee
+	0,   // [0:143] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_resources_proto_init() }
@@ -7879,15 +8380,15 @@ func file_doproxy_v1_resources_proto_init() {
 	file_doproxy_v1_resources_proto_msgTypes[0].OneofWrappers = []any{}
 	file_doproxy_v1_resources_proto_msgTypes[7].OneofWrappers = []any{}
 	file_doproxy_v1_resources_proto_msgTypes[12].OneofWrappers = []any{}
-	file_doproxy_v1_resources_proto_msgTypes[38].OneofWrappers = []any{}
 	file_doproxy_v1_resources_proto_msgTypes[41].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[44].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doproxy_v1_resources_proto_rawDesc), len(file_doproxy_v1_resources_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   68,
+			NumMessages:   76,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1254,7 +1254,11 @@ type AccessLogEntry struct {
 	Termination string `protobuf:"bytes,12,opt,name=termination,proto3" json:"termination,omitempty"`
 	// The requested host in lower case, without a port, truncated to 128 bytes. Empty for TCP, and if
 	// the node's version or HAProxy template does not log it.
-	Host          string `protobuf:"bytes,13,opt,name=host,proto3" json:"host,omitempty"`
+	Host string `protobuf:"bytes,13,opt,name=host,proto3" json:"host,omitempty"`
+	// The User-Agent header, truncated to 192 bytes. Bytes outside printable ASCII are percent-encoded.
+	UserAgent string `protobuf:"bytes,14,opt,name=user_agent,json=userAgent,proto3" json:"user_agent,omitempty"`
+	// The request's ID, if its pool has backend.request_id.
+	RequestId     string `protobuf:"bytes,15,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1380,6 +1384,20 @@ func (x *AccessLogEntry) GetHost() string {
 	return ""
 }
 
+func (x *AccessLogEntry) GetUserAgent() string {
+	if x != nil {
+		return x.UserAgent
+	}
+	return ""
+}
+
+func (x *AccessLogEntry) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
 var File_doproxy_v1_statistics_service_proto protoreflect.FileDescriptor
 
 const file_doproxy_v1_statistics_service_proto_rawDesc = "" +
@@ -1481,7 +1499,7 @@ const file_doproxy_v1_statistics_service_proto_rawDesc = "" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12\x18\n" +
 	"\askipped\x18\x03 \x01(\bR\askipped\x12\x18\n" +
 	"\asampled\x18\x04 \x01(\bR\asampled\x120\n" +
-	"\bcoverage\x18\x05 \x01(\v2\x14.doproxy.v1.CoverageR\bcoverage\"\x9d\x03\n" +
+	"\bcoverage\x18\x05 \x01(\v2\x14.doproxy.v1.CoverageR\bcoverage\"\xdb\x03\n" +
 	"\x0eAccessLogEntry\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x12\n" +
@@ -1496,7 +1514,11 @@ const file_doproxy_v1_statistics_service_proto_rawDesc = "" +
 	" \x01(\v2\x19.google.protobuf.DurationR\bduration\x12)\n" +
 	"\x10termination_code\x18\v \x01(\tR\x0fterminationCode\x12 \n" +
 	"\vtermination\x18\f \x01(\tR\vtermination\x12\x12\n" +
-	"\x04host\x18\r \x01(\tR\x04host2\x94\x03\n" +
+	"\x04host\x18\r \x01(\tR\x04host\x12\x1d\n" +
+	"\n" +
+	"user_agent\x18\x0e \x01(\tR\tuserAgent\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x0f \x01(\tR\trequestId2\x94\x03\n" +
 	"\x11StatisticsService\x12r\n" +
 	"\n" +
 	"GetTraffic\x12\x1d.doproxy.v1.GetTrafficRequest\x1a\x1e.doproxy.v1.GetTrafficResponse\"%\xea\xe0\x18\n" +

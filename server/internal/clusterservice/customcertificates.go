@@ -49,7 +49,8 @@ func (s *CustomCertificates) AddCustomCertificate(ctx context.Context, req *pb.A
 		if len(records) > 0 {
 			d.Event = &inventory.Event{Type: certificates.EventAdded, Message: "custom certificate added for " + strings.Join(c.names, ", ")}
 		}
-		d.Result = &pb.AddCustomCertificateResponse{Hosts: c.names, ExpireTime: api.Timestamp(c.expires), Warnings: c.warnings}
+		d.Result = &pb.AddCustomCertificateResponse{Hosts: c.names, ExpireTime: api.Timestamp(c.expires)}
+		d.Result.Warnings = slices.Concat(c.warnings, c.replacements(st))
 		if settings := *st.Settings; settings.Ingress.HTTPS == nil {
 			if settings.Mod == 0 && st.SiteCertificates.Len() > 0 {
 				return d, api.Invalid("ingress.https", "", "is lost with the cluster's settings: run `doproxy restore` or `doproxy apply` first")
@@ -60,6 +61,20 @@ func (s *CustomCertificates) AddCustomCertificate(ctx context.Context, req *pb.A
 		return d, nil
 	})
 	return out.Result, err
+}
+
+// replacements returns a warning if the certificate takes the place of another custom one.
+func (c *customCertificate) replacements(st *inventory.State) []string {
+	replaced := slices.DeleteFunc(slices.Clone(c.names), func(name string) bool {
+		stored := st.SiteCertificates.Get(name)
+		return stored == nil || !stored.Custom || stored.Chain == "" || stored.Chain == c.chain
+	})
+	if len(replaced) == 0 {
+		return nil
+	}
+	ends := st.SiteCertificates.Get(replaced[0]).Ends.Format(time.DateOnly)
+	return []string{"it replaces the certificate of " + strings.Join(replaced, ", ") + " that expires on " + ends +
+		": a name has only one, even if their key types differ"}
 }
 
 // records returns the records that store the certificate, or none if all its names have it already.

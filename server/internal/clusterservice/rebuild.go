@@ -122,7 +122,8 @@ func (r *rebuilder) plan(ctx context.Context, listing inventory.Listing, known *
 	}
 	meta := inventory.Meta{UID: uid, Schema: inventory.Schema, Created: r.now, Rebuilt: r.now, HashKey: inventory.NewHashKey()}
 	meta.ModernCiphers = known.Meta == nil || known.Meta.ModernCiphers // as in a new cluster, until a backup restores it
-	if known.Meta != nil && known.Meta.HashKey != "" {                 // hashes in backups stay valid
+	meta.AbortsOnClose = known.Meta == nil || known.Meta.AbortsOnClose
+	if known.Meta != nil && known.Meta.HashKey != "" { // hashes in backups stay valid
 		meta.HashKey = known.Meta.HashKey
 	}
 	meta.HasRoles, meta.AwaitsRestore = known.Meta != nil && known.Meta.HasRoles, r.tagged != nil

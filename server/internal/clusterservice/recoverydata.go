@@ -28,6 +28,8 @@ type recoveryData struct {
 	Rebuilt time.Time `json:"rebuilt,omitzero"`
 	// ModernCiphers is the cluster's Meta.ModernCiphers. Older backups lack it.
 	ModernCiphers *bool `json:"modern_ciphers,omitempty"`
+	// AbortsOnClose is its Meta.AbortsOnClose.
+	AbortsOnClose bool `json:"aborts_on_close,omitempty"`
 	// Tokens and Certificates have only the hashes of credentials.
 	Tokens       []*inventory.Token       `json:"tokens,omitempty"`
 	Certificates []*inventory.Certificate `json:"certificates,omitempty"`
@@ -45,6 +47,7 @@ func exportRecoveryData(st *inventory.State, keys secrets.Backup) *pb.ExportResp
 	data := recoveryData{UID: st.Meta.UID, HashKey: st.Meta.HashKey, Rebuilt: st.Meta.Rebuilt, Protected: map[string]int64{}}
 	data.SecretKeys = keys
 	data.ModernCiphers = &st.Meta.ModernCiphers
+	data.AbortsOnClose = st.Meta.AbortsOnClose
 	for _, name := range slices.Sorted(st.Tokens.Keys()) {
 		data.Tokens = append(data.Tokens, st.Tokens.Get(name))
 	}
@@ -180,6 +183,7 @@ func (s *Service) decideRecovery(st *inventory.State, data *recoveryData) (d txn
 	}
 	meta := *st.Meta
 	meta.AwaitsRestore, meta.HashKey = false, cmp.Or(data.HashKey, meta.HashKey)
+	meta.AbortsOnClose = data.AbortsOnClose
 	if data.ModernCiphers != nil {
 		meta.ModernCiphers = *data.ModernCiphers
 	}

@@ -137,6 +137,7 @@ func entryToProto(e *accesslog.Entry, node, droplet string) *pb.AccessLogEntry {
 		Time: timestamppb.New(e.Time), Node: api.NodeName(node), Pool: api.PoolName(e.Pool), Droplet: droplet, Host: e.Host,
 		Method: e.Method, Path: e.Path, Status: int32(e.Status), ResponseBytes: e.Bytes, Duration: durationpb.New(e.Duration),
 		TerminationCode: e.Termination, Termination: accesslog.DescribeTermination(e.Termination),
+		UserAgent: e.UserAgent, RequestId: e.RequestID,
 	}
 	if e.Client.IsValid() {
 		m.Client = e.Client.String()

@@ -1,0 +1,94 @@
+package config
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+)
+
+// HAProxy can track three counters. The first has a pool's rate limit and its concurrent requests, the second a rule's rate limit, and
+// the third a client's connections.
+
+const (
+	// clientKey counts an IPv6 /64 as one client.
+	clientKey        = "src,ipmask(32,64)"
+	connectionsTable = "doproxy.connections" // no pool has a dot in its name
+	tableOptions     = "type ipv6 size 100k"
+)
+
+func (b *Backend) ruleTable(i int) string { return fmt.Sprintf("%s.rule%d", b.Name, i) }
+
+// LimitTables returns the lines of the peers section for all counters but the pools' rate limits.
+func (v *view) LimitTables() []string {
+	var l ruleList
+	if v.MaxClientConnections > 0 {
+		l.addf("table %s %s expire 1m store conn_cur", connectionsTable, tableOptions)
+	}
+	for n := range v.Backends {
+		b := &v.Backends[n].Backend
+		if b.Options.MaxRequestsPerClient > 0 && b.RateLimit == nil {
+			l.addf("table %s %s expire 1m store conn_cur", b.Name, tableOptions)
+		}
+		for i := range b.Options.Rules {
+			if limit := newRateLimit(b.Options.Rules[i].RateLimit); limit != nil {
+				l.addf("table %s %s expire %s store gpc0_rate(%[3]s)", b.ruleTable(i), tableOptions, duration(limit.Period))
+			}
+		}
+	}
+	return l
+}
+
+// ConnectionRules returns a frontend's lines that limit each client's connections. A proxy's connections are those of many clients.
+func (v *view) ConnectionRules() []string {
+	if v.MaxClientConnections == 0 {
+		return nil
+	}
+	var l ruleList
+	l.addf("acl has_no_connection_limit src 127.0.0.1 ::1")
+	l.addNetworks("has_no_connection_limit", slices.Concat(v.TrustedProxies, v.ProxyProtocol))
+	l.addf("tcp-request connection track-sc2 %s table doproxy_limits/%s unless has_no_connection_limit", clientKey, connectionsTable)
+	l.addf("tcp-request connection reject if { sc_conn_cur(2) gt %d }", v.MaxClientConnections)
+	return l
+}
+
+func (l *ruleList) addNetworks(acl string, networks []netip.Prefix) {
+	for _, network := range networks {
+		l.addf("acl %s src %s", acl, network)
+	}
+}
+
+func tooManyRequests(retryAfter int) string {
+	return fmt.Sprintf("%s hdr Retry-After %d", respond(429, "Too many requests: please slow down."), retryAfter)
+}
+
+// addConcurrencyLimit rejects a client's request while it has too many others. A rate limit tracks the client already, unless it is exempt.
+func (l *ruleList) addConcurrencyLimit(b *Backend) {
+	limit := b.Options.MaxRequestsPerClient
+	if limit == 0 {
+		return
+	}
+	if b.RateLimit == nil {
+		l.addf("http-request track-sc0 %s table doproxy_limits/%s if %s !{ var(txn.asked) -m found }", clientKey, b.Name, b.owns())
+	}
+	l.addf("%s if %s { sc_conn_cur(0) gt %d }", tooManyRequests(1), b.owns(), limit)
+}
+
+// addRuleRateLimits applies that of the last rule that matches. Rejected requests do not count.
+func (l *ruleList) addRuleRateLimits(b *Backend) {
+	for i := range slices.Backward(b.Options.Rules) {
+		limit := newRateLimit(b.Options.Rules[i].RateLimit)
+		if limit == nil {
+			continue
+		}
+		table, exempt := b.ruleTable(i), "exempt_from_"+b.ruleTable(i)
+		on := "{ var(txn.limited_by) -m str " + table + " }"
+		l.addf("http-request set-var(txn.limited_by) str(%s) if %s !{ var(txn.limited_by) -m found }", table, b.isRestrictedBy(i))
+		l.addNetworks(exempt, limit.Exempt)
+		if len(limit.Exempt) > 0 {
+			on += " !" + exempt
+		}
+		l.addf("http-request track-sc1 %s table doproxy_limits/%s if %s", clientKey, table, on)
+		l.addf("%s if %s { sc_gpc0_rate(1) ge %d }", tooManyRequests(limit.RetryAfter()), on, limit.Requests)
+		l.addf("http-request sc-inc-gpc0(1) if %s", on)
+	}
+}

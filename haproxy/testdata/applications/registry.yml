@@ -1,0 +1,15 @@
+# The Docker registry with basic auth. Clients before Docker 1.6 cannot use its API.
+name: registry
+members: {addresses: [10.0.0.5]}
+backend:
+  hosts: [registry.example.com]
+  port: 5000
+  timeout: 15m
+  request_headers_from: {X-Real-IP: client_ip}
+  access:
+    - {path: /v2, basic_auth: {alice: "$2y$05$Ck1fFbLsVjcBVnKpTnqAAuVH0mVvmXbNYf0mXc8jAm0YRgPqP2n1a"}}
+  rules:
+    - {path: /v2, default_response_headers: {Docker-Distribution-Api-Version: registry/2.0}}
+    - {match: {headers_contain: {User-Agent: docker/1.3.}}, respond: {status: 404}}
+    - {match: {headers_contain: {User-Agent: docker/1.4.}}, respond: {status: 404}}
+    - {match: {headers_contain: {User-Agent: docker/1.5.}}, respond: {status: 404}}
