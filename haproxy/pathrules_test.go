@@ -233,6 +233,26 @@ func TestCORS(t *testing.T) {
 	}
 }
 
+// TestCORSOfRejections: a page can read why its request was rejected, and its preflight does not use up the limit of a rule.
+func TestCORSOfRejections(t *testing.T) {
+	t.Parallel()
+	p := poolWith(t, `
+		rate_limit: {requests: 4, period: 1h}
+		rules:
+			- {cors: {allow_origins: ["https://app.test"]}}
+			- {path: /login, rate_limit: {requests: 1, period: 1h}}
+			- {path: /internal, deny: true}`)
+	p.run()
+	const origin, allowed = "Origin: https://app.test\r\n", "Access-Control-Allow-Origin: https://app.test"
+	p.expectExchanges(
+		expect(visit{path: "/login", method: http.MethodOptions, lines: origin + "Access-Control-Request-Method: GET\r\n"}, "204"),
+		expect(visit{path: "/login", lines: origin}, "200", allowed),
+		expect(visit{path: "/login", lines: origin}, "429", allowed),
+		expect(visit{path: "/internal", lines: origin}, "403", allowed),
+		expect(visit{path: "/x", lines: origin}, "429", allowed),
+	)
+}
+
 func TestExactRewrite(t *testing.T) {
 	t.Parallel()
 	p := poolWith(t, `

@@ -21,8 +21,7 @@ func (b *Backend) followsCORS(i int) string {
 	return "{ var(txn.cors) -m str " + b.ruleVariable("rule", i) + " }"
 }
 
-// addCORS responds to preflights, which never have credentials, and so must precede basic auth.
-func (l *ruleList) addCORS(b *Backend) {
+func (l *ruleList) addCORSSelection(b *Backend) {
 	for i := range slices.Backward(b.Options.Rules) {
 		c := b.Options.Rules[i].CORS
 		if c == nil {
@@ -39,7 +38,15 @@ func (l *ruleList) addCORS(b *Backend) {
 		l.addf("http-request set-var(txn.cors_preflight) req.fhdr(access-control-request-method) if %s METH_OPTIONS "+
 			"{ req.fhdr(origin) -m found }", on)
 		l.addf("http-request set-var(txn.cors_headers) req.fhdr(access-control-request-headers) if %s %s", on, isCORSPreflight)
-		l.addf("http-request return status 204 if %s %s", on, isCORSPreflight)
+	}
+}
+
+// addPreflights responds to them. They never have credentials, and so must precede basic auth. They also use up no limit of a rule.
+func (l *ruleList) addPreflights(b *Backend) {
+	for i := range b.Options.Rules {
+		if b.Options.Rules[i].CORS != nil {
+			l.addf("http-request return status 204 if %s %s", b.followsCORS(i), isCORSPreflight)
+		}
 	}
 }
 

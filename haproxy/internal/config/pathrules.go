@@ -27,16 +27,37 @@ func (b *Backend) isRestrictedBy(i int) string {
 	return "{ var(" + b.ruleVariable("limit", i) + ") -m found }"
 }
 
-// addRuleSelection sets the variables. The agent's checks are of routes alone.
-func (l *ruleList) addRuleSelection(b *Backend) {
-	for i := range b.Options.Rules {
-		r := &b.Options.Rules[i]
-		scope := b.handles() + " !{ var(txn.asked) -m found }" + onHost(r.Host)
-		if hasOptions(*r) {
-			l.addSelection(b.ruleVariable("rule", i), scope+belowPath(r.Path), r.Route())
+// RuleSelection returns the frontend's lines that choose the options of rules. They precede the rate limits of pools, whose responses
+// get the rules' headers too.
+func (v *view) RuleSelection() []string {
+	var l ruleList
+	for n := range v.Backends {
+		if b := &v.Backends[n].Backend; len(b.Options.Rules) > 0 {
+			l.declareHandles(b)
+			l.addOptionSelection(b)
+			l.addCORSSelection(b)
 		}
-		if r.Restricts() {
-			l.addSelection(b.ruleVariable("limit", i), scope+l.addRestrictedPath(b, i), inventory.Route{Match: r.Match})
+	}
+	return l
+}
+
+// ruleScope is the condition that a request is for a rule's pool and host. The agent's checks are of routes alone.
+func (b *Backend) ruleScope(r *inventory.Rule) string {
+	return b.handles() + " !{ var(txn.asked) -m found }" + onHost(r.Host)
+}
+
+func (l *ruleList) addOptionSelection(b *Backend) {
+	for i := range b.Options.Rules {
+		if r := &b.Options.Rules[i]; hasOptions(*r) {
+			l.addSelection(b.ruleVariable("rule", i), b.ruleScope(r)+belowPath(r.Path), r.Route())
+		}
+	}
+}
+
+func (l *ruleList) addLimitSelection(b *Backend) {
+	for i := range b.Options.Rules {
+		if r := &b.Options.Rules[i]; r.Restricts() {
+			l.addSelection(b.ruleVariable("limit", i), b.ruleScope(r)+l.addRestrictedPath(b, i), inventory.Route{Match: r.Match})
 		}
 	}
 }

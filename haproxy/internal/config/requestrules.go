@@ -38,9 +38,9 @@ func (v *view) RequestRules() []string {
 		l.addAccessPath()
 	}
 	for _, step := range []func(*Backend){
-		l.addPoolACL, l.addRequestID, l.addRewriteSelection, l.addRuleSelection, l.addClientTimeouts,
+		l.addPoolACL, l.addRequestID, l.addRewriteSelection, l.addLimitSelection, l.addClientTimeouts,
 		func(b *Backend) { l.addClientIdentity(b, v.TrustedProxies) }, v.markDenials(&l, l.addClientChecks),
-		l.addDenials, l.addConcurrencyLimit, l.addRuleRateLimits, l.addCORS, v.markDenials(&l, l.addBasicAuth),
+		l.addDenials, l.addPreflights, l.addConcurrencyLimit, l.addRuleRateLimits, v.markDenials(&l, l.addBasicAuth),
 		l.addRedirects, l.addFixedResponses, l.addBodyLimit, l.addRewrites,
 	} {
 		for i := range v.Backends {
@@ -56,11 +56,16 @@ func (b *Backend) protectsPaths() bool {
 	return len(b.Options.Access) > 0 || slices.ContainsFunc(b.Options.Rules, func(r inventory.Rule) bool { return r.Restricts() })
 }
 
+// addPoolACL declares the ACL of handles, unless RuleSelection has.
 func (l *ruleList) addPoolACL(b *Backend) {
-	if o := &b.Options; len(o.Access)+len(o.Rules) > 0 || o.RequestID != "" || o.MaxBodyMiB > 0 {
-		l.addf("acl %s var(txn.pool) -m str %s", b.handles(), b.Name)
-		l.addf("acl %s var(txn.target) -m str %s", b.handles(), b.Name)
+	if o := &b.Options; len(o.Rules) == 0 && (len(o.Access) > 0 || o.RequestID != "" || o.MaxBodyMiB > 0) {
+		l.declareHandles(b)
 	}
+}
+
+func (l *ruleList) declareHandles(b *Backend) {
+	l.addf("acl %s var(txn.pool) -m str %s", b.handles(), b.Name)
+	l.addf("acl %s var(txn.target) -m str %s", b.handles(), b.Name)
 }
 
 func (l *ruleList) addRequestID(b *Backend) {
@@ -108,7 +113,7 @@ func checkRequestRules(cfg *Config, file []byte) error {
 	for i := range cfg.Backends {
 		v.Backends[i].Backend = cfg.Backends[i]
 	}
-	needed := append(v.RequestRules(), v.ResponseRules()...)
+	needed := slices.Concat(v.RuleSelection(), v.RequestRules(), v.ResponseRules())
 	if len(needed) > 0 {
 		needed = slices.Insert(needed, 0, "set-var(txn.normalize)", "set-var(txn.pool)")
 	}
