@@ -113,9 +113,10 @@ func (o *outbox) capacity() int {
 // needsReload reports whether the store may have an urgent event that belongs in the next chat message.
 func (o *outbox) needsReload() bool { return o.isChat() && !o.isWhole && !o.isJustLoaded }
 
-// isWaiting reports whether a pending event still has to be sent.
+// isWaiting reports whether a pending event still has to be sent. An open alert is resolved even if the filter has changed since.
 func (o *outbox) isWaiting(e inventory.Event) bool {
-	return !o.delivered[e.ID] && Wants(&o.webhook, &e)
+	endsOpenAlert := e.Type == EventIncidentResolved && o.hasAlertFor(e.Parameters[ParameterKey])
+	return !o.delivered[e.ID] && (endsOpenAlert || Wants(&o.webhook, &e))
 }
 
 // due returns the earliest time for the next call.

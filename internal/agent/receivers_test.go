@@ -110,6 +110,22 @@ func TestChangedReceiverGetsOpenIncidents(t *testing.T) {
 	})
 }
 
+func TestNarrowedFilterResolvesItsOpenAlerts(t *testing.T) {
+	runReceivers(t, agenttest.Options{Nodes: 1}, func(c *receivers) {
+		c.notify("webhooks: [" + pagerDuty("pager", "a", "critical", "") + "]")
+		c.setApps(dosim.Behaviour{Unhealthy: true})
+		c.wantPages("pager", "a trigger outage/pool/web")
+
+		c.notify("webhooks: [" + pagerDuty("pager", "a", "critical", ", types: [access]") + "]")
+		c.setApps(dosim.Behaviour{})
+		c.wantPages("pager", "a resolve outage/pool/web")
+
+		c.setApps(dosim.Behaviour{Unhealthy: true})
+		c.setApps(dosim.Behaviour{})
+		c.wantPages("pager")
+	})
+}
+
 func TestAlertsNameTheirCluster(t *testing.T) {
 	runReceivers(t, agenttest.Options{Nodes: 1}, func(c *receivers) {
 		c.notify("webhooks: [" + pagerDuty("pager", "a", "critical", "") +
@@ -213,7 +229,8 @@ func TestLostQuorumPageNamesTheHolder(t *testing.T) {
 
 		got := strings.Join(c.take("/pager"), "\n")
 		for _, want := range []string{
-			"Responding: " + others[1].Name, fmt.Sprintf("%s is on %s, which does not respond, so the site is probably down", c.ReservedIP, holder.Name),
+			"Responding: " + others[1].Name, "Its HAProxy was not checked",
+			fmt.Sprintf("%s is on %s, whose agent does not respond", c.ReservedIP, holder.Name),
 			fmt.Sprintf("doctl compute reserved-ip-action assign %s %d", c.ReservedIP, others[1].Droplet()),
 		} {
 			if !strings.Contains(got, want) || strings.Contains(got, "still served") {

@@ -43,8 +43,8 @@ func (r reach) explain(c inventory.Condition) inventory.Condition {
 	for _, address := range slices.SortedFunc(maps.Keys(holders), netip.Addr.Compare) {
 		switch holder := holders[address].Node; {
 		case slices.Contains(r.silent, holder):
-			sentences = append(sentences,
-				fmt.Sprintf("Reserved IP %s is on %s, which does not respond, so the site is probably down", address, holder))
+			sentences = append(sentences, fmt.Sprintf("Reserved IP %s is on %s, whose agent does not respond", address, holder),
+				"Its HAProxy was not checked: if that has stopped too, the site is down")
 			c.Fix = r.reassignFix(address) + "; " + c.Fix
 		case slices.Contains(r.responding, holder):
 			sentences = append(sentences, fmt.Sprintf("Reserved IP %s is on %s, which responds", address, holder))
