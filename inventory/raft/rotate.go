@@ -16,6 +16,9 @@ import (
 	storev1 "github.com/doproxy/doproxy/proto/doproxy/store/v1"
 )
 
+// followerWait bounds how long a member waits for the others to learn its next key.
+const followerWait = 10 * time.Second
+
 // RotateKeys has each member change its key, this one last. It is refused if one is not healthy:
 // when that one comes back, it would know none of the others.
 func (n *Node) RotateKeys(ctx context.Context) error {
@@ -47,7 +50,8 @@ func (n *Node) RotateKeys(ctx context.Context) error {
 // connection ends with the key that it began with, so that there may be no answer.
 func (n *Node) rotateKeyOf(ctx context.Context, m inventory.StoreMember) error {
 	isAsked := false
-	return n.retry(ctx, "rotating a key", func(ctx context.Context, r *replica) error {
+	limit := followerWait + 3*n.opts.Timeout // the member announces its key, waits for the followers, and registers
+	return n.retryFor(ctx, limit, "rotating a key", func(ctx context.Context, r *replica) error {
 		if !isAsked {
 			peer, err := r.peers.At(m.Address)
 			if err != nil {
@@ -123,7 +127,7 @@ func (n *Node) awaitFollowers(ctx context.Context, self string) error {
 		between = 100 * time.Millisecond
 	)
 	upToDate := map[string]int{}
-	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); { // under many writes one may seem to lag for ever
+	for deadline := time.Now().Add(followerWait); time.Now().Before(deadline); { // under many writes one may seem to lag for ever
 		all, err := n.Members(ctx)
 		if err != nil {
 			return err

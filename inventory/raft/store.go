@@ -17,10 +17,15 @@ import (
 // last try: ctx's own if that has ended, otherwise an inventory.ErrUnavailable. An error
 // that is neither ErrUnavailable nor of the context is final.
 func (n *Node) retry(ctx context.Context, op string, do func(context.Context, *replica) error) error {
+	return n.retryFor(ctx, n.opts.Timeout, op, do)
+}
+
+// retryFor is retry for an operation that takes longer than one call of the store.
+func (n *Node) retryFor(ctx context.Context, limit time.Duration, op string, do func(context.Context, *replica) error) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	callCtx, cancel := context.WithTimeout(ctx, n.opts.Timeout)
+	callCtx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	var last error
 	backoff := inventory.Backoff{Min: 2 * time.Millisecond, Max: 50 * time.Millisecond}
@@ -38,7 +43,7 @@ func (n *Node) retry(ctx context.Context, op string, do func(context.Context, *r
 			return fmt.Errorf("%s: %w", op, ctx.Err())
 		case callCtx.Err() != nil:
 			if last == nil || errors.Is(last, context.DeadlineExceeded) {
-				last = fmt.Errorf("%w: no response within %s", inventory.ErrUnavailable, n.opts.Timeout)
+				last = fmt.Errorf("%w: no response within %s", inventory.ErrUnavailable, limit)
 			}
 			return fmt.Errorf("%s: %w", op, last)
 		case !errors.Is(err, inventory.ErrUnavailable), errors.Is(err, errUnknownOutcome):
