@@ -47,9 +47,13 @@ func checkOrigin(s *session.Session, doc *session.Document, opts *applyOptions) 
 	}
 	source := fmt.Sprintf("cluster %s (uid %s)", output.Sanitize(from.Cluster), output.Sanitize(from.UID))
 	target := fmt.Sprintf("cluster %s (uid %s)", output.Sanitize(here.GetCluster()), output.Sanitize(here.GetUid()))
-	s.Warnf("this backup is from %s, not from %s: if the original cluster still runs, it keeps its droplets and this one creates "+
-		"duplicates. If its store was lost, adopt its droplets instead: `doproxy rebuild --from-cloud --uid %s`", source, target,
-		output.Sanitize(from.UID))
+	if opts.origin.isCopy {
+		s.Noticef("this backup is from %s, which keeps its droplets; %s creates its own", source, target)
+	} else {
+		s.Warnf("this backup is from %s, not from %s: if the original cluster still runs, it keeps its droplets and this one creates "+
+			"duplicates. If its store was lost, adopt its droplets instead: `doproxy rebuild --from-cloud --uid %s`", source, target,
+			output.Sanitize(from.UID))
+	}
 	opts.target = fmt.Sprintf(" of %s into %s", source, target)
 	opts.ask = opts.ask || canAsk(s, opts)
 
