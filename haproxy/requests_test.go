@@ -88,7 +88,8 @@ func TestSpoofedHeaders(t *testing.T) {
 			"X-Appengine-User-IP", "X-Remote-Addr", "X-ARR-SSL",
 		} {
 			_, seen := r.mirrored(visit{from: from, lines: name + ": forged\r\nX-Request-Id: 1\r\n"})
-			if slices.Contains(seen.Values(name), "forged") != passes || seen.Get("X-Request-Id") != "1" {
+			elements := strings.Split(strings.Join(seen.Values(name), ", "), ", ")
+			if slices.Contains(elements, "forged") != passes || seen.Get("X-Request-Id") != "1" {
 				t.Errorf("%s from %s, should pass: %v; the application got %v", name, from, passes, seen)
 			}
 		}

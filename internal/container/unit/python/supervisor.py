@@ -55,7 +55,8 @@ class Unit:
             is_busy = oneoff.is_running(self.host)
             return {"state": self.state, "message": self.message, "restarts": self.restarts, "exit_code": self.exit_code,
                     "release_id": self.config.get("release_id", ""), "release": self.release, "version": VERSION,
-                    "oom_kills": self.oom_kills.poll(), "busy": is_busy or self.shutdowns > 0, "shutting_down": not is_busy and self.shutdowns > 0}
+                    "oom_kills": self.oom_kills.poll(), "busy": is_busy or self.shutdowns > 0,
+                    "shutting_down": not is_busy and self.shutdowns > 0}
 
     def is_healthy(self) -> bool:
         with self.lock:
