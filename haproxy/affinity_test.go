@@ -3,6 +3,7 @@ package haproxy_test
 import (
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/cookiejar"
 	"slices"
@@ -30,9 +31,7 @@ func newAffinityRig(t *testing.T) *rig {
 	b.Servers = nil
 	for i, name := range []string{"old", "new"} {
 		s := newHandlerApp(t, name, false, false, func(w http.ResponseWriter, req *http.Request) {
-			for header, values := range headers[req.URL.Path] {
-				w.Header()[header] = values
-			}
+			maps.Copy(w.Header(), headers[req.URL.Path])
 			fmt.Fprint(w, name)
 		}).server(uint16(100 - 100*i))
 		s.Name, s.ServerID, s.Generation, s.ImageDigest = fmt.Sprint("www-", i+1), uint32(i+1), int64(i+1), name
@@ -46,7 +45,10 @@ func newAffinityRig(t *testing.T) *rig {
 // browse returns the response's body, and whether it sets a cookie.
 func (r *rig) browse(c *http.Client, path string) (body string, setsCookie bool) {
 	r.t.Helper()
-	response := must(c.Get("http://" + r.front + path))
+	response, err := c.Get("http://" + r.front + path)
+	if err != nil {
+		r.t.Fatal(err)
+	}
 	defer response.Body.Close()
 	return string(must(io.ReadAll(response.Body))), len(response.Cookies()) > 0
 }

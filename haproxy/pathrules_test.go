@@ -3,6 +3,7 @@ package haproxy_test
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"path"
@@ -55,9 +56,7 @@ func expect(v visit, want ...string) exchange { return exchange{v, want} }
 // respondAsAsked mirrors a request, with the status and the headers in its query.
 func respondAsAsked(w http.ResponseWriter, req *http.Request) {
 	query := req.URL.Query()
-	for name, values := range query {
-		w.Header()[name] = values
-	}
+	maps.Copy(w.Header(), query)
 	if status, err := strconv.Atoi(query.Get("status")); err == nil {
 		w.WriteHeader(status)
 	}

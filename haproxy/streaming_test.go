@@ -228,7 +228,7 @@ func TestClientLeaves(t *testing.T) {
 
 		req := must(http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+p.secure+"/idle", nil))
 		req.Host = pairHost
-		res := must(transport.RoundTrip(req))
+		res := must(transport.RoundTrip(req)) //nolint:bodyclose // closing it is how the client leaves
 		<-app.arrived
 		res.Body.Close()
 		p.equal("the end of an idle stream over "+res.Proto, receives(app.ended, time.After(20*time.Second)), true)

@@ -244,8 +244,8 @@ func TestExpiredTokenIsNotResolved(t *testing.T) {
 	runReceivers(t, agenttest.Options{Nodes: 1}, func(c *receivers) {
 		c.notify("webhooks: [" + pagerDuty("pager", "a", "warning", ", types: [access]") + "]")
 		c.Doproxy("token", "create", "--name", "ci", "--role", "viewer", "--expires", "30d")
-		for _, days := range []time.Duration{28, 3, 20} {
-			c.Skip(days * oneDay)
+		for _, pause := range []time.Duration{28 * oneDay, 3 * oneDay, 20 * oneDay} {
+			c.Skip(pause)
 			time.Sleep(5 * time.Minute)
 		}
 		c.wantPages("pager", "a trigger access.expiring")

@@ -26,9 +26,14 @@ func (b *Backend) runsSeveralImages() bool {
 	return slices.ContainsFunc(b.Servers, func(s Server) bool { return s.ImageDigest != b.Servers[0].ImageDigest })
 }
 
+// tracksGenerations reports whether clients are kept on a generation now.
+func (b *Backend) tracksGenerations() bool {
+	return b.AffinityCookie() != "" && (!b.HasAffinity || b.runsSeveralImages())
+}
+
 // addGenerationEntries adds each server's generation and, while several generations serve, the servers and buckets of each.
 func (b *Backend) addGenerationEntries(settings map[string]string) {
-	if b.AffinityCookie() == "" || (b.HasAffinity && !b.runsSeveralImages()) {
+	if !b.tracksGenerations() {
 		return
 	}
 	set := func(value any, key string, args ...any) {

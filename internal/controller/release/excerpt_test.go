@@ -28,6 +28,21 @@ func numbered(n int, format string, at time.Time) []unit.Line {
 	return lines
 }
 
+// checkExcerpt fails if the excerpt of lines is too large, or lacks their last one or any of wants.
+func checkExcerpt(t *testing.T, name string, lines []unit.Line, wants []string) {
+	t.Helper()
+	got := excerpt(lines)
+	text := strings.Join(got, "\n")
+	if len(got) > maxLogLines || len(text) > maxLogBytes {
+		t.Errorf("%s: got %d lines of %d bytes, want at most %d and %d", name, len(got), len(text), maxLogLines, maxLogBytes)
+	}
+	for _, want := range append(wants, sanitize(lines[len(lines)-1].Text)) {
+		if !strings.Contains(text, want) {
+			t.Errorf("%s: %q is missing from:\n%s", name, want, text)
+		}
+	}
+}
+
 // The files are the output of programs that crash: see testdata/README.md.
 func TestExcerptHasTheErrorOfEachRuntime(t *testing.T) {
 	crashed := time.Unix(1e9, 0)
@@ -53,16 +68,7 @@ func TestExcerptHasTheErrorOfEachRuntime(t *testing.T) {
 			"after requests": slices.Concat(requests, crash),
 			"before cleanup": slices.Concat(numbered(200, "  an earlier trace %d", crashed.Add(-time.Minute)), crash, cleanup),
 		} {
-			got := excerpt(lines)
-			text := strings.Join(got, "\n")
-			if len(got) > maxLogLines || len(text) > maxLogBytes {
-				t.Errorf("%s, %s: got %d lines of %d bytes, want at most %d and %d", runtime, situation, len(got), len(text), maxLogLines, maxLogBytes)
-			}
-			for _, want := range append(wants, sanitize(lines[len(lines)-1].Text)) {
-				if !strings.Contains(text, want) {
-					t.Errorf("%s, %s: %q is missing from:\n%s", runtime, situation, want, text)
-				}
-			}
+			checkExcerpt(t, runtime+", "+situation, lines, wants)
 		}
 	}
 }

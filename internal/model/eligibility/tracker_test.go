@@ -38,7 +38,7 @@ func newScene() *scene {
 // report gives a node faults: the pools that it does not reach, and r if it cannot load the routes.
 func (s *scene) report(name, faults string) {
 	n := &inventory.Node{Name: name, HAProxy: "running", Applied: 50, ServersApplied: 50, Servers: map[string]inventory.ServerState{}}
-	for _, fault := range strings.Split(faults, "") {
+	for fault := range strings.SplitSeq(faults, "") {
 		if fault == "r" {
 			n.Applied = 45
 			n.Error = "no space left on device"
@@ -61,6 +61,7 @@ func (s *scene) states() string {
 	return fmt.Sprint(all["lb-1"].State, " ", all["lb-2"].State, " ", all["lb-3"].State)
 }
 
+//nolint:dupword // each word is the state of one node
 func TestRanking(t *testing.T) {
 	for faults, want := range map[[3]string]string{
 		{"a", "", ""}:      "failed eligible eligible",

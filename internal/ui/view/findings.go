@@ -79,7 +79,8 @@ const storeFix = "restart the store's members; if most are lost, see docs/disast
 func clusterFindings(s *pb.GetStatusResponse, add func(Finding)) {
 	if s.GetStoreError() != "" {
 		add(Finding{ID: "store", Tone: Bad, Since: at(s.GetStoreErrorTime()), Message: "the store is unreachable: changes are rejected, " +
-			"and no address fails over, so check your site. Showing the last state that " + ID(s.GetNode()) + " saw: " + s.GetStoreError(), Fix: storeFix})
+			"and no address fails over, so check your site. Showing the last state that " + ID(s.GetNode()) + " saw: " + s.GetStoreError(),
+			Fix: storeFix})
 	}
 	if s.GetLeader() == "" {
 		add(Finding{ID: "leader", Tone: Bad,
