@@ -4,7 +4,7 @@ VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS := -s -w -X main.version=$(VERSION)
 .DEFAULT_GOAL := build
 
-GO_PROBLEM := $(if $(filter-out help clean,$(or $(MAKECMDGOALS),build)),$(shell tools/check-go $(GO)))
+GO_PROBLEM := $(if $(filter-out help clean docs docs-serve,$(or $(MAKECMDGOALS),build)),$(shell tools/check-go $(GO)))
 $(if $(GO_PROBLEM),$(error $(GO_PROBLEM)))
 
 # Scripts and tests take the go command from the PATH.
@@ -230,6 +230,14 @@ security: build bin/golangci-lint bin/govulncheck bin/sbom ## known vulnerabilit
 .PHONY: package
 package: bin/nfpm bin/sbom ## bin/package: a release for Linux and macOS, or only for ARCHITECTURES="amd64 darwin-arm64"
 	GOGC=400 deploy/package/build '$(VERSION)' $(ARCHITECTURES)
+
+.PHONY: docs docs-serve
+docs: ## bin/docs: the manual as a site, with search; a broken link fails the build
+	@tools/install-missing node:nodejs npm
+	tools/site/build
+
+docs-serve: docs ## that site, on this machine
+	cd bin/docs && python3 -m http.server --bind 127.0.0.1 8000
 
 .PHONY: format
 format: bin/golangci-lint ## format the Go code

@@ -18,7 +18,7 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-var update = flag.Bool("update", false, "write the table of trials in docs/performance.md anew")
+var update = flag.Bool("update", false, "write the table of trials in docs/benchmarks.md anew")
 
 // trials is how many canaries are judged of each kind.
 const trials = 100
@@ -171,7 +171,7 @@ func inconclusive(n int) map[inventory.Verdict]int {
 	return map[inventory.Verdict]int{inventory.VerdictInconclusive: n}
 }
 
-// TestTableOfTrials judges canaries of many kinds, and holds the table in docs/performance.md against the outcome.
+// TestTableOfTrials judges canaries of many kinds, and holds the table in docs/benchmarks.md against the outcome.
 //
 //test:tier full (slow)
 func TestTableOfTrials(t *testing.T) {
@@ -254,7 +254,7 @@ func comparePage(t *testing.T, rows string) {
 	if strings.Count(rows, "\n") < len(cases) || runtime.GOARCH != "amd64" {
 		return // only some cases ran, or the last digit of a logarithm differs
 	}
-	const path, begin = "../../docs/performance.md", "| Canary | Requests/s | Passed | Failed | Inconclusive | Median time | p95 time |\n" +
+	const path, begin = "../../docs/benchmarks.md", "| Canary | Requests/s | Passed | Failed | Inconclusive | Median time | p95 time |\n" +
 		"| --- | --- | --- | --- | --- | --- | --- |\n"
 	page, err := os.ReadFile(path)
 	if err != nil {
@@ -262,14 +262,14 @@ func comparePage(t *testing.T, rows string) {
 	}
 	intro, rest, ok := bytes.Cut(page, []byte(begin))
 	if !ok {
-		t.Fatal("performance.md has no table of trials")
+		t.Fatal("benchmarks.md has no table of trials")
 	}
 	table, outro, _ := bytes.Cut(rest, []byte("\n\n"))
 	if string(table)+"\n" == rows {
 		return
 	}
 	if !*update {
-		t.Fatalf("the table of trials in performance.md is not what the trials say: run go test ./fleet/analysis -run Table -update\n%s", rows)
+		t.Fatalf("the table of trials in benchmarks.md is not what the trials say: run go test ./fleet/analysis -run Table -update\n%s", rows)
 	}
 	if err := os.WriteFile(path, []byte(string(intro)+begin+strings.TrimSuffix(rows, "\n")+"\n\n"+string(outro)), 0o644); err != nil {
 		t.Fatal(err)

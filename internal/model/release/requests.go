@@ -12,7 +12,7 @@ import (
 // Clients' requests and probes are judged separately, because a home page that works says nothing about the paths that clients use.
 
 var (
-	// broken is the threshold for new droplets. docs/performance.md shows how often a burst of errors reaches it.
+	// broken is the threshold for new droplets. docs/benchmarks.md shows how often a burst of errors reaches it.
 	broken = verdict.Threshold{Ratio: 0.6, MinFailures: 5, MinIntervals: 4, MinRequests: 10, Span: 30 * time.Second}
 	// working is what old droplets must meet to be worth a rollback, and new ones to be proven.
 	working = verdict.Threshold{Ratio: 0.25, MinFailures: 2, MinIntervals: 1, MinRequests: probesPerRound, Span: 30 * time.Second}

@@ -1,0 +1,59 @@
+// The site's settings. The pages are the repository's Markdown files, and docs/README.md is the navigation.
+import { defineConfig } from 'vitepress'
+import { checkLinks } from './check'
+import { adaptGitHubMarkdown, slugify } from './markdown'
+import { readSidebar } from './sidebar'
+
+// Released programs and alert rules link to these pages, which only point to others.
+const redirectPages: string[] = ['docs/guide.md', 'docs/operations.md', 'docs/rollouts.md']
+const unsearchedPages: string[] = [...redirectPages, 'docs/index.md', 'docs/designs/template.md']
+
+export default defineConfig({
+  title: 'doproxy',
+  description: 'Highly available HAProxy load balancers, autoscaling and deploys on DigitalOcean',
+  base: process.env.DOCS_BASE || '/',
+  srcDir: 'pages',
+  outDir: '../docs',
+  head: [['link', { rel: 'icon', href: 'data:,' }]],
+  markdown: {
+    anchor: { slugify },
+    attrs: { disable: true },
+    languageAlias: { console: 'shellsession', haproxy: 'ini', promql: 'ini' },
+    config: adaptGitHubMarkdown,
+  },
+  buildEnd: (config) => checkLinks(config.outDir, config.site.base),
+  themeConfig: {
+    nav: [
+      { text: 'Tutorial', link: '/docs/tutorial' },
+      { text: 'Configuration', link: '/docs/configuration' },
+      { text: 'Commands', link: '/docs/commands' },
+      { text: 'Troubleshooting', link: '/docs/troubleshooting' },
+    ],
+    sidebar: readSidebar('pages/docs/index.md'),
+    outline: { level: [2, 3] },
+    search: {
+      provider: 'local',
+      options: {
+        detailedView: true,
+        _render: (source, env, md) => (unsearchedPages.includes(env.relativePath) ? '' : md.render(source, env)),
+        // These functions are sent to the browser as text, so they cannot use other names of this file.
+        miniSearch: {
+          options: {
+            processTerm: (term: string): string | null => {
+              const word = term.toLowerCase()
+              const isFiller = /^(a|an|and|are|can|do|does|for|how|i|in|is|it|my|of|on|the|to|what|when|why|with)$/.test(word)
+              return isFiller ? null : word.replace(/(?<=\w{3})(?<!s|http|statu)s$/, '')
+            },
+          },
+          searchOptions: {
+            fuzzy: 0.15,
+            boostDocument: (id: string): number => {
+              const isInternal = /\/(designs|haproxy)\/|CHANGELOG|CONTRIBUTING|architecture|benchmarks|simulator|acceptance-test/.test(id)
+              return isInternal ? 0.3 : id.includes('/commands') ? 0.6 : 1
+            },
+          },
+        },
+      },
+    },
+  },
+})
