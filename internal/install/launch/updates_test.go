@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -27,16 +28,21 @@ func checkUpdates(t *testing.T, l *launcher, name string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	run := func(command string) string {
+	// Input is only for a command that reads it: sending fails if the command has ended before.
+	runWith := func(command string, in io.Reader) string {
 		t.Helper()
-		out, err := r.Run(t.Context(), command, strings.NewReader(osupdates.Script()), nil)
+		out, err := r.Run(t.Context(), command, in, nil)
 		if err != nil {
 			t.Fatalf("%s: %v", command, err)
 		}
 		return out
 	}
+	run := func(command string) {
+		t.Helper()
+		runWith(command, nil)
+	}
 	status := func() osupdates.Status {
-		return osupdates.Parse(run(`runuser -u nobody -- sh -c "$(cat)" os-updates status`))
+		return osupdates.Parse(runWith(`runuser -u nobody -- sh -c "$(cat)" os-updates status`, strings.NewReader(osupdates.Script())))
 	}
 	run("version=1; " + publishKernel + "dpkg -i k.deb; sleep 1; version=2; " + publishKernel)
 	run(`echo 'APT::Update::Pre-Invoke {"sleep 600";};' >/etc/apt/apt.conf.d/hang`)
