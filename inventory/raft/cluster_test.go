@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -53,6 +54,9 @@ func newCluster(t *testing.T, size int, change ...func(*Options)) *cluster {
 // freeAddress returns a port of a loopback address that hardly any other program uses, so
 // that none takes it before the member does.
 func freeAddress(t testing.TB) string {
+	// A process that is forked meanwhile would hold the probe's socket open until it calls exec.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	l, err := net.Listen("tcp", fmt.Sprintf("127.%d.%d.%d:0", 128+rand.IntN(64), rand.IntN(256), 1+rand.IntN(254)))
 	if err != nil {
 		t.Fatal(err)
