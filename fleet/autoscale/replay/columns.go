@@ -3,6 +3,7 @@ package replay
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -92,20 +93,42 @@ func findColumns(names []string) (c columns, err error) {
 	if err == nil {
 		c.queued, err = findColumn(names, []string{"queued"})
 	}
-	if err != nil || c.time < 0 || c.requests >= 0 {
-		return c, err
-	}
-	for i, name := range names { // Grafana names a column after its query or legend
-		switch {
-		case i == c.time || i == c.inFlight || i == c.queued || name == "" || plainName(name) == "series":
-		case c.requests >= 0:
-			c.requests = -1
-			return c, nil
-		default:
-			c.requests, c.isGuess = i, true
+	return c, err
+}
+
+// guessRequests takes the only other column of numbers for the requests. Grafana names a column after its query or legend.
+func (c *columns) guessRequests(rows []row) {
+	var others []int
+	for i, name := range c.names {
+		isTaken := i == c.time || i == c.inFlight || i == c.queued
+		if !isTaken && name != "" && plainName(name) != "series" {
+			others = append(others, i)
 		}
 	}
-	return c, nil
+	if len(others) > 1 {
+		others = slices.DeleteFunc(others, func(place int) bool { return isText(rows, place) })
+	}
+	if len(others) == 1 {
+		c.requests, c.isGuess = others[0], true
+	}
+}
+
+// amount matches a cell that is a number, with or without a unit of one word.
+var amount = regexp.MustCompile(`^[-+]?[.,]?\d[\d.,'’eE+\-\p{Zs}]*(?:(?:Mil|[kKM])\p{Zs}*)?[a-zA-Z/%]*$`)
+
+// isText reports whether a column has remarks or labels: it is empty, or most of its values are not numbers.
+func isText(rows []row, place int) bool {
+	numbers, texts := 0, 0
+	for _, r := range rows {
+		switch {
+		case place >= len(r.cells) || slices.Contains(missingValues, strings.ToLower(r.cells[place])):
+		case amount.MatchString(r.cells[place]):
+			numbers++
+		default:
+			texts++
+		}
+	}
+	return numbers == 0 || texts > numbers
 }
 
 // findColumn returns the column that has one of the names; -1 if there is none. Our own name prevails.

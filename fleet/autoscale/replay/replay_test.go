@@ -42,6 +42,8 @@ func TestReadExports(t *testing.T) {
 		{"an American one", "date,rps\n\"Dec 8, 2025, 12:00:00 AM\",\"1,300.5\"\n\"Dec 8, 2025, 12:05:00 AM\",\"1,000\"\n\"Dec 8, 2025, 12:10:00 AM\",980.25\n"},
 		{"dates as numbers", "sep=;\ntime_s;rps\n45999;1300,5\n45999,00347;1000\n45999,00694;980,25\n"},
 		{"Grafana", "\"Time\",\"{backend=\"\"web\"\"}\"\n2025-12-08 00:00:00,1300.5\n2025-12-08 00:02:30,\n2025-12-08 00:05:00,1000\n2025-12-08 00:10:00,980.25\n"},
+		{"a column of text", "Time,Requests,Remarks\n2025-12-08 00:00,1300.5,2nd deploy today\n2025-12-08 00:05,1000\n2025-12-08 00:10,980.25,ok\n"},
+		{"text and an empty column first", "Host,Notes,Time,Requests\nlb-1,,2025-12-08 00:00,1300.5\nlb-1,,2025-12-08 00:05,1K\nlb-1,,2025-12-08 00:10,980.25\n"},
 		{"CloudWatch", "Full label,RequestCount\nPeriod,300\n2025/12/08 00:00:00,390150\n2025/12/08 00:05:00,300000\n2025/12/08 00:10:00,294075\n"},
 		{"gaps of other programs", "time_s,rps,queued\n1765152000,1300.5,0\n1765152100,NaN,0\n1765152200,#N/A,0\n1765152250,7,\n" +
 			"1765152300,1000,0\n1765152400,NA,0\n1765152500,-,0\n1765152600,980.25,0\n"},
@@ -68,6 +70,7 @@ func TestReadAmbiguous(t *testing.T) {
 		{"two marks", "time_s;rps\n0;1.5\n5;1,5\n", `line 3: rps: "1,5" uses a different decimal separator than "1.5" in line 2`},
 		{"two columns", "time_s,rps,rps\n0,1,2\n5,1,2\n", "line 1: the columns 2 and 3 may both be rps"},
 		{"several series", "Time,web,api\n2025-12-08 00:00:00,1,2\n2025-12-08 00:05:00,1,2\n", "expected time_s and rps"},
+		{"a second series with a unit", "Time,web,p95,note\n2025-12-08 00:00:00,1,2 ms,a\n2025-12-08 00:05:00,1,2 ms,b\n", "expected time_s and rps"},
 		{"a sum", "time_s,rps\n0,1\n5,2\nTotal,3\n", `line 4: time_s: "Total" is not a number`},
 		{"a comma too many", "time_s,rps\n0,1,5\n5,1,5\n", "line 2: wrong number of fields: 3, where the header has 2"},
 		{"a workbook", "PK\x03\x04\x14\x00", "save it as CSV"},

@@ -65,6 +65,9 @@ func ReadTrace(r io.Reader) (*Trace, error) {
 		return nil, fmt.Errorf("line %d: the columns are %q: %w", file.rows[0].line, file.rows[0].cells, errColumns)
 	}
 	c, err := findColumns(names)
+	if err == nil && c.requests < 0 {
+		c.guessRequests(file.rows[above:])
+	}
 	line := file.rows[max(at, 0)].line
 	if err == nil && (c.time < 0 || c.requests < 0) {
 		err = fmt.Errorf("the columns are %q: %w", names, errColumns)
