@@ -26,16 +26,14 @@ import (
 type resolver struct {
 	*problems
 	world
-	file     *File
-	dir      string // of the file; names in it are relative to this
-	warnings []string
+	file *File
+	dir  string // of the file; names in it are relative to this
 	// fileKeys are the keys that name a file with a text, by the key that the text could have stood at.
 	fileKeys map[string]string
 }
 
 func (r *resolver) warnf(key, format string, args ...any) {
-	e := Error{File: r.problems.file, Line: r.line(key), Key: key, Message: fmt.Sprintf(format, args...)}
-	r.warnings = append(r.warnings, e.Error())
+	r.warnAt(r.line(key), key, fmt.Sprintf(format, args...))
 }
 
 func (r *resolver) path(name string) string {

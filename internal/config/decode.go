@@ -13,7 +13,6 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/doproxy/doproxy/api/suggest"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/schema"
 )
@@ -31,6 +30,10 @@ type decoder struct {
 	*problems
 	nodes int
 	texts []namedText
+	// open are the mappings that are being decoded, the outermost first.
+	open []section
+	// hasPools means that the document has the key pools. hasBarePool means that a pool outside of that list was reported.
+	hasPools, hasBarePool bool
 }
 
 // namedText is a text that stands in another file.
@@ -43,7 +46,7 @@ type namedText struct {
 
 // decode fills the struct that v points to with a document. It returns the texts that others files have.
 func decode(p *problems, body *yaml.Node, v any) []namedText {
-	d := &decoder{problems: p}
+	d := &decoder{problems: p, hasPools: hasKey(body, "pools")}
 	d.value("", body, reflect.ValueOf(v).Elem(), new(schema.Field), 0)
 	return d.texts
 }
@@ -166,6 +169,8 @@ func (d *decoder) mapping(path string, n *yaml.Node, v reflect.Value, depth int)
 		b.begin()
 	}
 	schema.Begin(v)
+	d.open = append(d.open, section{path, v.Type()})
+	defer func() { d.open = d.open[:len(d.open)-1] }()
 	// What is merged comes first: the mapping's own keys prevail.
 	pairs(n, func(key, value *yaml.Node) {
 		if !isMerge(key) {
@@ -181,7 +186,7 @@ func (d *decoder) mapping(path string, n *yaml.Node, v reflect.Value, depth int)
 		}
 	})
 	seen := make(map[string]int)
-	names, keys := keysIn(v.Type())
+	_, keys := keysIn(v.Type())
 	pairs(n, func(k, value *yaml.Node) {
 		if isMerge(k) {
 			return
@@ -198,7 +203,7 @@ func (d *decoder) mapping(path string, n *yaml.Node, v reflect.Value, depth int)
 				d.addAt(k.Line, "", why)
 				return
 			}
-			d.addAt(k.Line, at, unknownKey(name, names))
+			d.reportUnknown(k, value, name)
 			return
 		}
 		if d.isRepeated(seen, name, at, k.Line) {
@@ -241,13 +246,6 @@ func (d *decoder) table(path string, n *yaml.Node, v reflect.Value, f *schema.Fi
 		out.SetMapIndex(reflect.ValueOf(key), value)
 	})
 	v.Set(out)
-}
-
-func unknownKey(key string, known []string) string {
-	if k := suggest.Nearest(key, known); k != "" {
-		return "unknown key: did you mean " + k + "?"
-	}
-	return "unknown key: use one of " + strings.Join(known, ", ")
 }
 
 func exampleKey(t reflect.Type) string {
@@ -399,6 +397,7 @@ func (d *decoder) text(path string, n *yaml.Node, v reflect.Value, f *schema.Fie
 		len(f.OneOf) > 0, f.Tag.Get("check") != "":
 		v.SetString(f.Fold(n.Value))
 		d.note(path, n.Value, v.String())
+		d.warnOfExpansion(path, n, f)
 	default:
 		d.addAt(n.Line, path, got(n, false)+" is not a string: put it in quotes")
 	}

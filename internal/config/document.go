@@ -59,6 +59,7 @@ func parseWithSources(file string, data []byte, w world, sources map[string]pool
 	for _, body := range documents(p, data) {
 		// Each document has its own keys, all of them go into one list of errors.
 		p.lines, p.begin = map[string]int{"": body.Line}, len(p.errors)
+		p.meant = nil
 		r := &resolver{problems: p, world: w, file: &File{}, dir: filepath.Dir(abs)}
 		if body.Kind != yaml.MappingNode {
 			decode(p, body, &PoolFile{}) // says what it should be
@@ -79,7 +80,7 @@ func parseWithSources(file string, data []byte, w world, sources map[string]pool
 		}
 		var pools []Pool
 		at := func(int) string { return "" }
-		if hasClusterKey(body) {
+		if !isSinglePool(body) {
 			r.readTexts(decode(p, body, r.file))
 			pools = r.pools()
 			at = func(i int) string { return index("pools", i) }
@@ -89,7 +90,6 @@ func parseWithSources(file string, data []byte, w world, sources map[string]pool
 			r.readTexts(decode(p, body, &f))
 			pools = []Pool{r.pool(&f, func(field string) string { return field })}
 		}
-		out.Warnings = append(out.Warnings, r.warnings...)
 		for i := range pools {
 			if name := pools[i].Name; name != "" {
 				p.isTaken(names, name, join(at(i), "name"))
@@ -104,6 +104,7 @@ func parseWithSources(file string, data []byte, w world, sources map[string]pool
 	if err := p.err(); err != nil {
 		return nil, err
 	}
+	out.Warnings = p.warnings
 	return out, nil
 }
 

@@ -53,10 +53,9 @@ func (r *resolver) pool(f *PoolFile, at func(field string) string) Pool {
 	if p.Members != nil && r.has(at("max")) {
 		r.addf(at("max"), "%d does not apply to a pool with members: remove it", p.Max)
 	}
-	// The decoder drops a section that has an error. Without these two, the rules for another kind of pool would apply.
-	isKindUnknown := p.Template.Container == nil && r.has(at("template.container")) || p.Members == nil && r.has(at("members"))
+	isKindKnown := r.checkKind(&p.PoolSpec, at)
 	for _, v := range found {
-		if isKindUnknown && (strings.HasPrefix(v.Field, "template") || v.Field == "worker") {
+		if !isKindKnown && (strings.HasPrefix(v.Field, "template") || v.Field == "worker") {
 			continue
 		}
 		if v.Field == "name" && f.Name == "" {
@@ -68,6 +67,43 @@ func (r *resolver) pool(f *PoolFile, at func(field string) string) Pool {
 	p.HostnamePrefix = or(p.HostnamePrefix, p.Name)
 	r.warnUnused(&p.PoolSpec, at)
 	return p
+}
+
+// checkKind returns whether it is clear what a pool runs: a container, user data or members. If not, the rules for another kind of pool
+// would add errors to the one that is reported here or by the decoder.
+func (r *resolver) checkKind(p *inventory.PoolSpec, at func(field string) string) (isKnown bool) {
+	t := &p.Template
+	// The decoder drops a section that has an error.
+	isIntended := func(field string) bool { return r.has(at(field)) || r.isMeant(at(field)) }
+
+	switch {
+	case p.Members != nil, r.has("droplet_options"):
+		return true
+	case isIntended("members"):
+		return false
+	case t.Container != nil:
+		return true
+	case isIntended("template.container"):
+		return false
+	case !r.has(at("template")) && !r.isMeant(at("template.image")):
+		r.addf(at("template"), "is missing: say what the droplets run, such as `template: {container: {image: nginx}}`")
+		return false
+	case hasContainerImage(t) && r.has(at("template.image")):
+		r.addf(at("template.image"), "%s belongs under template.container: here, image is the droplets' operating system, such as %s",
+			show(t.Image), inventory.DefaultContainerImage)
+		return false
+	}
+	return true
+}
+
+// hasContainerImage reports whether a template without a container is invalid, and its image is probably meant to be a container's.
+func hasContainerImage(t *inventory.Template) bool {
+	if _, isReference := inventory.ParseImage(t.Image); !isReference || isDropletImage(t.Image) {
+		return false
+	}
+	// A name such as nginx could be a slug too.
+	hasOnlyImage := t.Size == "" && len(t.Variants) == 0 && t.UserData == "" && t.UserDataSource == ""
+	return hasOnlyImage || strings.ContainsAny(t.Image, ":/")
 }
 
 // plainUserData gives user data that stands in the file itself the form that DigitalOcean takes.

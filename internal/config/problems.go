@@ -41,6 +41,10 @@ type problems struct {
 	errors  []*Error
 	// begin is the number of errors before those of this document.
 	begin int
+	// meant are the paths that the misspelled and misplaced keys of this document stand for.
+	meant []string
+
+	warnings []string
 }
 
 func newProblems(file string) *problems {
@@ -76,11 +80,13 @@ func (p *problems) line(key string) int {
 }
 
 // addf reports what is wrong with a value, unless it or what it is in was of
-// the wrong type.
+// the wrong type, or is only missing because its key is misspelled or misplaced.
 func (p *problems) addf(key, format string, args ...any) {
+	if p.mayBeMisplaced(key) {
+		return
+	}
 	for _, e := range p.errors[p.begin:] {
-		rest, inside := strings.CutPrefix(key, e.Key)
-		if e.Key != "" && inside && (rest == "" || rest[0] == '.' || rest[0] == '[') {
+		if e.Key != "" && isWithin(key, e.Key) {
 			return
 		}
 	}
@@ -113,8 +119,20 @@ func (p *problems) addAt(line int, key, message string) {
 	p.errors = append(p.errors, &Error{File: p.file, Line: line, Key: key, Message: message})
 }
 
-// err joins all errors in the order of lines; nil if there is none.
+func (p *problems) warnAt(line int, key, message string) {
+	e := Error{File: p.file, Line: line, Key: key, Message: message}
+	p.warnings = append(p.warnings, e.Error())
+}
+
+// err joins all errors in the order of lines; nil if there is none. Another tool's file is one error.
 func (p *problems) err() error {
+	if len(p.errors) == 0 {
+		return nil
+	}
+	if format := foreignFormat(p.data); format != "" {
+		return &Error{File: p.file, Message: "is a " + format + " file, which doproxy does not read: run `doproxy init` to write a pool file"}
+	}
+
 	slices.SortStableFunc(p.errors, func(a, b *Error) int { return a.Line - b.Line })
 	errs := make([]error, len(p.errors))
 	for i, e := range p.errors {

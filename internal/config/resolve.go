@@ -127,7 +127,7 @@ func (r *resolver) token() (Secret, string) {
 	if t, ok := r.variable("DIGITALOCEAN_TOKEN"); ok {
 		return t, "environment variable DIGITALOCEAN_TOKEN"
 	}
-	if !f.NeverLead {
+	if !f.NeverLead && !r.isMeant("token") && !r.isMeant("token_file") {
 		r.addAt(0, "", "there is no DigitalOcean token: set token_file (or token, or the environment variable DIGITALOCEAN_TOKEN), or set "+
 			"no_cloud to run without DigitalOcean, or never_lead if other nodes have a token")
 	}

@@ -57,8 +57,8 @@ func Parse(data []byte) (values map[string]string, warnings []string, err error)
 				return nil, nil, fail("has a value that starts with a quote: end it with the same quote")
 			}
 		}
-		if expansion.MatchString(m[len(m)-1]) { // the last group is empty for single quotes
-			warnings = append(warnings, atLine("has $ or backticks, which are not expanded: write the final value of "+name+", in single quotes"))
+		if IsExpandable(m[len(m)-1]) { // the last group is empty for single quotes
+			warnings = append(warnings, atLine(ExpansionWarning(name)))
 		}
 		rest = tail[len(m[0]):]
 	}
@@ -66,6 +66,14 @@ func Parse(data []byte) (values map[string]string, warnings []string, err error)
 		return nil, nil, errors.New("it has no variables: add NAME=value lines")
 	}
 	return values, warnings, nil
+}
+
+// IsExpandable reports whether a shell would replace a part of a value.
+func IsExpandable(value string) bool { return expansion.MatchString(value) }
+
+// ExpansionWarning is the warning about an expandable value. It follows the value's place in a file.
+func ExpansionWarning(name string) string {
+	return "has $ or backticks, which are not expanded: write the final value of " + name + ", in single quotes"
 }
 
 // ParseSecrets is Parse with a warning about values whose masking would garble the application's log.
