@@ -174,3 +174,33 @@ func TestWarningsOfReroutes(t *testing.T) {
 		t.Errorf("an update: %v", got)
 	}
 }
+
+// TestWarningOfEmptyPool checks that only a new pool that runs nothing by omission gets the warning.
+func TestWarningOfEmptyPool(t *testing.T) {
+	c := newCluster(t, 1)
+	isWarned := func(change func(*pb.Pool), isDryRun bool) bool {
+		p := webPool()
+		p.Min, p.Desired = 0, nil
+		change(p)
+		reqs := wants(p)
+		reqs[0].ValidateOnly = isDryRun
+		warnings := must(c.nodes[0].applyAll(t, reqs...))[0].GetPool().GetPool().GetWarnings()
+		return slices.ContainsFunc(warnings, func(w *pb.PoolWarning) bool { return strings.Contains(w.GetMessage(), "will run nothing") })
+	}
+	unchanged := func(*pb.Pool) {}
+	for _, step := range []struct {
+		name           string
+		change         func(*pb.Pool)
+		isDryRun, want bool
+	}{
+		{"min 1", func(p *pb.Pool) { p.Min = 1 }, true, false},
+		{"desired 0", func(p *pb.Pool) { p.Desired = proto.Int32(0) }, true, false},
+		{"a dry run", unchanged, true, true},
+		{"created", unchanged, false, true},
+		{"applied again", unchanged, false, false},
+	} {
+		if got := isWarned(step.change, step.isDryRun); got != step.want {
+			t.Errorf("%s: warned is %t, want %t", step.name, got, step.want)
+		}
+	}
+}

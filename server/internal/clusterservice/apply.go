@@ -221,6 +221,9 @@ func (s *Service) decideApply(ctx context.Context, st *inventory.State, a applyR
 		p := st.Pools.Get(next.Name)
 		response, event := edit.DescribeChange(st, p, next)
 		response.Pool.Warnings = append(warning.ForPoolChange(st, settings, p, next), a.pools[i].Result.Warnings...)
+		if p == nil && !a.pools[i].HasDesired() {
+			response.Pool.Warnings = append(response.Pool.Warnings, warning.ForNewPool(next)...)
+		}
 		if w := a.pools[i]; w.Deploy == nil && next.Template.Source() == "" {
 			response.Pool.Warnings = append(response.Pool.Warnings, warning.ForAppliedImage(st, w.Spec.Template.Container, p, next)...)
 		}

@@ -47,6 +47,9 @@ type PoolRequest struct {
 	Result releaser.Result
 }
 
+// HasDesired reports whether the request sets the size of the pool.
+func (w *PoolRequest) HasDesired() bool { return w.desired != nil }
+
 // NewPoolRequest converts a pool message. prefix precedes field names in errors.
 func NewPoolRequest(m *pb.Pool, prefix string) *PoolRequest {
 	return newPoolRequest(m, releaser.Request{Spec: api.SpecFromProto(m), Prefix: prefix, Lookups: releaser.Lookups{}})
