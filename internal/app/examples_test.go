@@ -73,7 +73,6 @@ func applyExample(t *testing.T, example string) {
 			t.Fatal(err)
 		}
 	}
-	withoutPools := func(_ string, file *config.File) { file.Pools = nil }
 	agenttest.Run(t, agenttest.Options{Nodes: 1, Configure: withoutPools}, func(c *agenttest.Cluster) {
 		c.Doproxy("apply", "-f", filepath.Join(dir, "example.yml"), "--yes", "--no-wait")
 	})

@@ -8,6 +8,6 @@ import (
 
 // Add adds this package's commands to root.
 func Add(c *session.CLI, root *cobra.Command) {
-	root.AddCommand(applyCommand(c), deployCommand(c),
+	root.AddCommand(initCommand(c), applyCommand(c), deployCommand(c),
 		backupCommand(c), restoreCommand(c), convertCommand(c), schemaCommand(), secretCommand(c))
 }

@@ -98,7 +98,7 @@ func (ch Change) Complete(spec inventory.PoolSpec) (inventory.PoolSpec, error) {
 func checkPorts(c *inventory.Container, healthPort uint16) error {
 	variable, _ := strconv.Atoi(cmp.Or(c.Secrets["PORT"], c.Env["PORT"])) // zero for a secret that is already encrypted
 	switch {
-	case isReservedPort(c.Port):
+	case IsReservedPort(c.Port):
 		return invalid("container.port", nil, "is %d, which droplets use for SSH or their status: choose another", c.Port)
 	case c.PortDetected && variable != 0 && variable != int(c.Port):
 		return invalid("container.port", nil, "is missing, and the variable PORT differs from the image's port %d: set the port that "+
@@ -171,7 +171,7 @@ func (ch Change) pin(c, old *inventory.Container) error {
 		return err
 	}
 	if c.Digest = image.Digest; c.PortDetected {
-		return detectPort(c, slices.DeleteFunc(slices.Clone(image.Ports), isReservedPort))
+		return detectPort(c, slices.DeleteFunc(slices.Clone(image.Ports), IsReservedPort))
 	}
 	return nil
 }
@@ -183,7 +183,8 @@ func (ch Change) plainCredentials(c *inventory.Container) (r inventory.Registry,
 	return r, err
 }
 
-func isReservedPort(port uint16) bool { return port == 22 || port == unit.Port }
+// IsReservedPort reports whether droplets use a port for SSH or their status unit, so that no container can have it.
+func IsReservedPort(port uint16) bool { return port == 22 || port == unit.Port }
 
 // detectPort chooses among the ports that an image exposes. c.Port is that of the previous image, or zero.
 func detectPort(c *inventory.Container, exposed []uint16) error {

@@ -1,0 +1,161 @@
+package scaffold
+
+import (
+	"cmp"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/doproxy/doproxy/internal/container/registry"
+)
+
+// stage is what a build stage of a Dockerfile declares. See https://docs.docker.com/reference/dockerfile/.
+type stage struct {
+	args, env map[string]string
+	exposed   []uint16
+}
+
+var (
+	escapeDirective = regexp.MustCompile("(?i)^(?:#.*=.*\n)*#[ \t]*escape[ \t]*=[ \t]*`")
+	commentOrBlank  = regexp.MustCompile(`(?m)^[ \t]*(?:#.*)?\n`)
+	heredoc         = regexp.MustCompile(`(?:^|[^<])<<-?["']?([A-Za-z_][\w.-]*)`)
+	word            = regexp.MustCompile(`(?:"(?:[^"\\]|\\.)*"|'[^']*'|\S)+`)
+	quotes          = strings.NewReplacer(`"`, "", "'", "")
+)
+
+// instructions returns the words of each instruction in a Dockerfile, without quotes, comments and here-documents.
+func instructions(text string) (all [][]string) {
+	text = strings.NewReplacer("\ufeff", "", "\r\n", "\n").Replace(text) + "\n"
+	escape := `\\`
+	if escapeDirective.MatchString(text) {
+		escape = "`"
+	}
+	text = commentOrBlank.ReplaceAllString(text, "")
+	text = regexp.MustCompile(escape+`[ \t]*\n`).ReplaceAllString(text, "")
+
+	lines := strings.Split(text, "\n")
+	for len(lines) > 0 {
+		line := lines[0]
+		lines = skipHeredocs(line, lines[1:])
+
+		words := word.FindAllString(line, -1)
+		for i := range words {
+			words[i] = quotes.Replace(words[i])
+		}
+		if len(words) > 1 {
+			all = append(all, words)
+		}
+	}
+	return all
+}
+
+// skipHeredocs returns the lines after the here-documents that an instruction opens.
+func skipHeredocs(instruction string, lines []string) []string {
+	for _, m := range heredoc.FindAllStringSubmatch(instruction, -1) {
+		end := slices.IndexFunc(lines, func(line string) bool { return strings.TrimSpace(line) == m[1] })
+		lines = lines[end+1:]
+	}
+	return lines
+}
+
+// finalStage returns the stage that `docker build` produces by default.
+func finalStage(dockerfile string) *stage {
+	global := newStage(nil)
+	current, named := global, map[string]*stage{}
+	for _, words := range instructions(dockerfile) {
+		switch operands := words[1:]; strings.ToUpper(words[0]) {
+		case "FROM": // FROM [--platform=PLATFORM] IMAGE [AS NAME]
+			operands = append(slices.DeleteFunc(operands, func(w string) bool { return strings.HasPrefix(w, "--") }), "", "", "")
+			current = newStage(named[strings.ToLower(global.expand(operands[0]))])
+			named[strings.ToLower(operands[2])] = current
+			delete(named, "")
+		case "ARG":
+			current.declare(operands, global)
+		case "ENV":
+			current.setEnv(operands)
+		case "EXPOSE":
+			current.expose(operands)
+		}
+	}
+	return current
+}
+
+// newStage returns a stage that inherits from an earlier one, or from nothing if base is nil.
+func newStage(base *stage) *stage {
+	if base == nil {
+		return &stage{args: map[string]string{}, env: map[string]string{}}
+	}
+	return &stage{args: maps.Clone(base.args), env: maps.Clone(base.env), exposed: slices.Clone(base.exposed)}
+}
+
+// declare applies ARG. An argument without a default takes the one from before the first FROM.
+func (s *stage) declare(operands []string, global *stage) {
+	for _, operand := range operands {
+		name, value, hasDefault := strings.Cut(operand, "=")
+		if hasDefault {
+			s.args[name] = s.expand(value)
+		} else if value, isGlobal := global.args[name]; isGlobal {
+			s.args[name] = value
+		}
+	}
+}
+
+// setEnv applies ENV NAME=VALUE..., or the older ENV NAME VALUE.
+func (s *stage) setEnv(operands []string) {
+	if !strings.Contains(operands[0], "=") {
+		operands = []string{operands[0] + "=" + strings.Join(operands[1:], " ")}
+	}
+	values := map[string]string{} // one instruction does not see its own values
+	for _, operand := range operands {
+		name, value, _ := strings.Cut(operand, "=")
+		values[name] = s.expand(value)
+	}
+	maps.Copy(s.env, values)
+}
+
+// expose applies EXPOSE. It leaves out UDP ports and ranges, which a pool cannot use.
+func (s *stage) expose(operands []string) {
+	for spec := range strings.FieldsSeq(s.expand(strings.Join(operands, " "))) {
+		spec = spec[strings.LastIndex(spec, ":")+1:] // Docker ignores a host port
+		if port := parsePort(strings.TrimSuffix(strings.ToLower(spec), "/tcp")); port != 0 && !slices.Contains(s.exposed, port) {
+			s.exposed = append(s.exposed, port)
+		}
+	}
+}
+
+// expand replaces $NAME, ${NAME} and ${NAME:-default}.
+func (s *stage) expand(text string) string {
+	return os.Expand(text, func(reference string) string {
+		name, fallback, _ := strings.Cut(reference, "-")
+		name = strings.TrimSuffix(name, ":")
+		value, isSet := s.env[name]
+		if !isSet {
+			value = s.args[name]
+		}
+		return cmp.Or(value, fallback)
+	})
+}
+
+// ports returns the ports on which the application may serve HTTP, the likeliest first.
+func (s *stage) ports() []uint16 {
+	variable := parsePort(s.env["PORT"])
+	switch {
+	case variable != 0 && (len(s.exposed) == 0 || slices.Contains(s.exposed, variable)):
+		return []uint16{variable}
+	case slices.Contains(s.exposed, 80):
+		return []uint16{80}
+	}
+	return s.exposed
+}
+
+// parsePort returns a port that a container may use, or zero.
+func parsePort(text string) uint16 {
+	port, err := strconv.ParseUint(text, 10, 16)
+	if err != nil || registry.IsReservedPort(uint16(port)) {
+		return 0
+	}
+	return uint16(port)
+}
