@@ -136,8 +136,8 @@ func TestSpellings(t *testing.T) {
 
 func TestOverview(t *testing.T) {
 	help, all := helpOutput(t, "--help"), helpOutput(t, "help", "--all")
-	if !regexp.MustCompile(`Common commands:\n(  .+\n){10}\n`).MatchString(help) || strings.Count(help, "\n") > 45 {
-		t.Errorf("want ten common commands, and at most 45 lines:\n%s", help)
+	if !regexp.MustCompile(`Common commands:\n(  .+\n){11}\n`).MatchString(help) || strings.Count(help, "\n") > 45 {
+		t.Errorf("want eleven common commands, and at most 45 lines:\n%s", help)
 	}
 	if wide := regexp.MustCompile(`.{81,}`).FindString(help); wide != "" {
 		t.Errorf("wider than 80 columns: %s", wide)

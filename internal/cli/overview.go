@@ -9,7 +9,7 @@ import (
 )
 
 // commonCommands lead the help, in the order in which a new user needs them.
-var commonCommands = []string{"launch", "apply", "secret", "deploy", "rollback", "scale", "status", "logs", "events", "ui"}
+var commonCommands = []string{"init", "launch", "apply", "secret", "deploy", "rollback", "scale", "status", "logs", "events", "ui"}
 
 // printOverview prints the help of root: it describes the common commands and the topics, and names the rest.
 func printOverview(root *cobra.Command) {
