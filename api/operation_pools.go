@@ -11,7 +11,7 @@ import (
 // SurplusProtected returns why a pool, of which the name is "pools/{pool}", keeps more droplets than it wants.
 func SurplusProtected(pool string, wanted, kept int32) error {
 	return OperationStopped(pool, fmt.Sprintf("the desired size is %d, but %d droplets remain because they are protected from deletion: "+
-		"run `doproxy unprotect NAME` to allow deleting one", wanted, kept))
+		"run `doproxy droplet unprotect NAME` to allow deleting one", wanted, kept))
 }
 
 // PoolHasMembers rejects a request that needs a template. pool is the pool's ID.

@@ -75,7 +75,7 @@ func RolloutStopped(m *pb.WatchRolloutResponse) error {
 	pool := ID(strings.TrimSuffix(name, "/rollout"))
 	var undo []string
 	if r.GetUndoGeneration() > 0 {
-		undo = []string{"or roll back with `doproxy rollout undo " + pool + "`"}
+		undo = []string{"or roll back with `doproxy rollback " + pool + "`"}
 	}
 	switch pause := r.GetPause(); {
 	case pause != nil:

@@ -102,7 +102,7 @@ func (p *planner) reportNodes(d *draft) {
 func (p *planner) reportHolds() {
 	if a := p.f.account; a.n > 2 {
 		p.condition(EventAccountLocked, "", "no certificate can be ordered or renewed: "+a.err).Fix =
-			"start the members of the store that are down, or remove those that are gone with `doproxy cluster remove`"
+			"start the members of the store that are down, or remove those that are gone with `doproxy cluster member delete`"
 	}
 	https := p.State.Settings.Ingress.HTTPS
 	for directory, r := range lists.ByKey(p.f.registered) {

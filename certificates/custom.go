@@ -12,7 +12,7 @@ const customNotice = 30 * 24 * time.Hour
 
 // reportCustom reports what the operator has to do about a custom certificate.
 func (p *planner) reportCustom(d *draft) {
-	const fix = "replace it with `doproxy https add`, or remove it with `doproxy https remove`"
+	const fix = "replace it with `doproxy https add`, or remove it with `doproxy https delete`"
 	switch c := &d.next; {
 	case c.Chain == "":
 		p.condition(EventNotServed, c.Name, "the key of the custom certificate of "+c.Name+" is lost").Fix = fix

@@ -29,7 +29,7 @@ const (
 	EventAuthorityUnavailable inventory.EventType = "https.authority_unavailable"
 	// EventAccountLocked is a condition: the secret that encrypts certificate keys cannot be unsealed. Retries succeed once half of the
 	// store's members are up.
-	// Severity: warning. Fix: Start the store's members that are down, or remove lost ones with doproxy cluster remove.
+	// Severity: warning. Fix: Start the store's members that are down, or remove lost ones with doproxy cluster member delete.
 	EventAccountLocked inventory.EventType = "https.account_locked"
 	// EventNotServed is a condition: nodes cannot serve a host's certificate.
 	// Severity: warning. Fix: See journalctl -u doproxy on the node.

@@ -64,8 +64,8 @@ func (c *Connection) Outdated() string {
 	if !c.isOutdated.Load() {
 		return ""
 	}
-	return "the cluster has a new CA that is missing from " + c.CAFile.Value + ", and the old CA will expire: run `doproxy certs authority " +
-		"--update`"
+	return "the cluster has a new CA that is missing from " + c.CAFile.Value + ", and the old CA will expire: " +
+		"run `doproxy client-cert authority --update`"
 }
 
 // Updated notes that the file of authorities has the one of today.
@@ -103,7 +103,7 @@ func (s *server) diagnoseTLS(ctx context.Context) (cause, fix string) {
 		return "the server does not use TLS", "omit --tls and the certificate flags"
 	case errors.As(err, &unknown):
 		return "its certificate is signed by an untrusted CA", "pass the CA certificate with --ca-file or " +
-			"DOPROXY_CA_FILE; `doproxy certs authority` on a node prints the cluster's CA, which changes after `cluster rotate-ca`"
+			"DOPROXY_CA_FILE; `doproxy client-cert authority` on a node prints the cluster's CA, which changes after `cluster rotate-ca`"
 	case errors.As(err, &host):
 		return strings.TrimPrefix(host.Error(), "x509: "), "set --server to a name or address that the node's certificate covers"
 	case errors.As(err, &invalid):
@@ -115,7 +115,7 @@ func (s *server) diagnoseTLS(ctx context.Context) (cause, fix string) {
 	case len(s.secure.Certificates) > 0:
 		return "the server rejected the client certificate: " + alert,
 			"pass a trusted certificate with --cert-file and --key-file: get one from " +
-				"`doproxy certs issue` on a node, or from the CA in the node's api.tls.client_ca_file"
+				"`doproxy client-cert issue` on a node, or from the CA in the node's api.tls.client_ca_file"
 	default:
 		return "the server requires a client certificate: " + alert, "pass one with --cert-file and --key-file, or DOPROXY_CERT_FILE and " +
 			"DOPROXY_KEY_FILE"

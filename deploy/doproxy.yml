@@ -53,7 +53,7 @@ token_file: /etc/doproxy/token
 #  listen:
 #    - 127.0.0.1:7475
 #  tls:
-#    # Use a certificate from the cluster's CA (doproxy certs authority > ca.crt), or set cert_file and key_file.
+#    # Use a certificate from the cluster's CA (doproxy client-cert authority > ca.crt), or set cert_file and key_file.
 #    auto: false
 #    names: []
 #    cert_file: ""

@@ -32,7 +32,7 @@ func TestDrainNamesSilentNode(t *testing.T) {
 	if want := "lb-4 stopped reporting, and its HAProxy may still be serving: web-1 drains until 12:"; !strings.HasPrefix(note.Message, want) {
 		t.Errorf("got %q, want %q", note.Message, want)
 	}
-	if !strings.Contains(note.Fix, "`doproxy node forget lb-4`") || note.Pool != "web" {
+	if !strings.Contains(note.Fix, "`doproxy node delete lb-4`") || note.Pool != "web" {
 		t.Errorf("pool %q, fix %q", note.Pool, note.Fix)
 	}
 

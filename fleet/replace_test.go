@@ -550,7 +550,7 @@ func TestRolloutNamesProtectedDroplets(t *testing.T) {
 		}
 	}
 	want := "generation 2 is rolled out except for web-0, web-2: they are protected and keep their previous template; to replace them too: " +
-		"`doproxy unprotect web-0 web-2`, then `doproxy rollout restart web`"
+		"`doproxy droplet unprotect web-0 web-2`, then `doproxy rollout restart web`"
 	if len(got) != 1 || got[0] != want {
 		t.Errorf("the events are %q, want %s", got, want)
 	}

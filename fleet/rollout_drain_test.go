@@ -57,7 +57,7 @@ func TestFinishedDrainIsProgress(t *testing.T) {
 func TestStalledRollbackAdvisesAGeneration(t *testing.T) {
 	s := stickyRollout(inventory.ReasonUnhealthy, time.Hour)
 	s.State.Generations.Set(inventory.GenerationName("web", 2), &inventory.Generation{Pool: "web", Number: 2, Trigger: inventory.TriggerUndo})
-	if fix := stallFix(s); !strings.Contains(fix, "undo web --to N") {
+	if fix := stallFix(s); !strings.Contains(fix, "rollback web --to N") {
 		t.Errorf("fix: %q", fix)
 	}
 }

@@ -34,7 +34,7 @@ func (p *pass) reportDuplicates() {
 				name, d.Node, strings.Join(same, " and "))
 			fix := "on the clone, run `doproxy-node-setup && systemctl restart doproxy`"
 			if p.State.Nodes.Get(d.Node) == nil {
-				fix += fmt.Sprintf(", or, if %s is permanently gone, `doproxy node forget %[1]s`", d.Node)
+				fix += fmt.Sprintf(", or, if %s is permanently gone, `doproxy node delete %[1]s`", d.Node)
 			}
 			p.condition("node "+name+" duplicate of "+d.Node, EventDuplicateNode, name, message).Fix = fix
 		}

@@ -54,7 +54,7 @@ func TestPlanDuplicates(t *testing.T) {
 	s.copied()
 	s.vanishes("lb-1", noon)
 	for _, n := range Plan(s.Input).Conditions {
-		for _, want := range []string{"droplet id 11 and public address 192.0.2.1", "doproxy-node-setup", "doproxy node forget lb-1"} {
+		for _, want := range []string{"droplet id 11 and public address 192.0.2.1", "doproxy-node-setup", "doproxy node delete lb-1"} {
 			if text := n.Message + "; " + n.Fix; !strings.Contains(text, want) {
 				t.Errorf("%q lacks %q", text, want)
 			}

@@ -75,7 +75,7 @@ const (
 	// Severity: warning. Fix: Run doproxy upgrade.
 	EventVersionSkew EventType = "node.version_skew"
 	// EventPoolDown is a condition: a pool has no healthy droplet, so its clients get errors.
-	// Severity: critical. Fix: See doproxy print for the health check results.
+	// Severity: critical. Fix: See doproxy droplet list for the health check results.
 	EventPoolDown EventType = "pool.down"
 	// EventPoolErrors is a condition: at least 5% of a pool's recent requests, and at least 5, have failed.
 	// Severity: critical. Fix: See doproxy logs.
@@ -84,7 +84,7 @@ const (
 	// Severity: warning. Fix: Send a request to the pool.
 	EventPoolRecoveryUnknown EventType = "pool.recovery_unknown"
 	// EventPoolDegraded is a condition: some of a pool's droplets fail their health check.
-	// Severity: warning. Fix: See doproxy print for the health check results.
+	// Severity: warning. Fix: See doproxy droplet list for the health check results.
 	EventPoolDegraded EventType = "pool.degraded"
 	// EventCheckRedirected is a condition: a pool's health check only gets redirects, which say little about the application.
 	// Severity: warning. Fix: Set backend.health_path or backend.health_status.

@@ -119,7 +119,7 @@ func (f *Former) missing(ctx context.Context) (why, fix string) {
 	switch {
 	case len(refused) > 0:
 		return fmt.Sprintf("some of its droplets could not be imported: %s", strings.Join(refused, ", ")),
-			fmt.Sprintf("see `doproxy watch` for the reason; import them with `doproxy import FILE`, or remove them from %s and %s and "+
+			fmt.Sprintf("see `doproxy events` for the reason; import them with `doproxy droplet import FILE`, or remove them from %s and %s and "+
 				"restart the agent", f.o.ConfigFile, f.o.InventoryFile)
 	case importing > 0:
 		return fmt.Sprintf("%d of its %d droplets are being imported", importing, len(f.droplets)), ""

@@ -35,7 +35,7 @@ func TestProtection(t *testing.T) {
 	}
 	err := remove("web-0", "web-2")
 	wantProblem(t, err, codes.FailedPrecondition, api.ReasonDropletProtected)
-	if !strings.Contains(err.Error(), "doproxy unprotect web-0)") || len(c.pool("web").Remove) != 0 {
+	if !strings.Contains(err.Error(), "doproxy droplet unprotect web-0)") || len(c.pool("web").Remove) != 0 {
 		t.Errorf("%v; asked away: %v", err, c.pool("web").Remove)
 	}
 	_, err = protect(true, "web-9")
@@ -43,7 +43,7 @@ func TestProtection(t *testing.T) {
 
 	_, err = c.nodes[0].pools.DeletePool(ctx, &pb.DeletePoolRequest{Name: "pools/web"})
 	wantProblem(t, err, codes.FailedPrecondition, api.ReasonPoolNotEmpty)
-	if !strings.HasSuffix(err.Error(), "doproxy unprotect web-0 web-1") {
+	if !strings.HasSuffix(err.Error(), "doproxy droplet unprotect web-0 web-1") {
 		t.Error(err)
 	}
 

@@ -358,7 +358,7 @@ func TestWatchRollout(t *testing.T) {
 	_, err = stream.Recv()
 	wantProblem(t, err, codes.FailedPrecondition, api.ReasonCreatesBlocked)
 	for _, detail := range status.Convert(err).Details() {
-		if info, ok := detail.(*errdetails.ErrorInfo); ok && !strings.Contains(info.GetMetadata()["fix"], "`doproxy rollout undo web`") {
+		if info, ok := detail.(*errdetails.ErrorInfo); ok && !strings.Contains(info.GetMetadata()["fix"], "`doproxy rollback web`") {
 			t.Errorf("the fix is %s", info.GetMetadata()["fix"])
 		}
 	}
@@ -479,7 +479,7 @@ func TestSecondUndo(t *testing.T) {
 	c.finish()
 	_, err := rollouts.UndoRollout(t.Context(), &pb.UndoRolloutRequest{Name: webRollout})
 	wantProblem(t, err, codes.FailedPrecondition, api.ReasonNothingToUndo)
-	if want := "generation 4 is already a rollback; to roll back to another template, name its generation (doproxy rollout undo web --to " +
+	if want := "generation 4 is already a rollback; to roll back to another template, name its generation (doproxy rollback web --to " +
 		"N): 1; nothing"; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want %s", err, want)
 	}

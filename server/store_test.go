@@ -158,7 +158,7 @@ func TestStoreErrors(t *testing.T) {
 		{fmt.Errorf("stepping down: %w", inventory.NotMember(errors.New("join anew"))), codes.Unavailable, api.ReasonStoreUnavailable, "= this node belongs to no store: join anew"},
 		{inventory.Refuse("lb9 knows better"), codes.FailedPrecondition, api.ReasonStoreRefused, "= lb9 knows better"},
 		{fmt.Errorf("removing lb2: %w", inventory.Refuse("it is busy")), codes.FailedPrecondition, api.ReasonStoreRefused, "= removing lb2: it is busy"},
-		{fmt.Errorf("%w: no leader", inventory.ErrUnavailable), codes.Unavailable, api.ReasonOutcomeUnknown, "no leader; the change may still have been made: check doproxy cluster members before retrying"},
+		{fmt.Errorf("%w: no leader", inventory.ErrUnavailable), codes.Unavailable, api.ReasonOutcomeUnknown, "no leader; the change may still have been made: check doproxy cluster member list before retrying"},
 		{errors.New("index out of range"), codes.Internal, api.ReasonInternal, "index out of range"},
 	} {
 		admin.err = c.err

@@ -30,7 +30,7 @@ func (p *pool) report(record *inventory.Pool) {
 			"see doproxy status, and the agent's log on that node", map[string]string{"nodes": strings.Join(p.measurement.late, ",")})
 	} else if silent := p.measurement.silent; hasMeasure && len(silent) > 0 {
 		add(EventMissingSample, strings.Join(silent, ", ")+" is unresponsive, and its HAProxy may still be serving: scale-in is suspended",
-			"start its agent, or doproxy node forget "+silent[0], map[string]string{"nodes": strings.Join(silent, ",")})
+			"start its agent, or doproxy node delete "+silent[0], map[string]string{"nodes": strings.Join(silent, ",")})
 	}
 	if failed := p.measurement.failedMetric(); failed != nil {
 		add(EventMissingMetric, "the metric "+failed.Metric+" is unavailable, so scale-in is suspended: "+failed.Error,

@@ -18,7 +18,7 @@ const (
 	// Severity: warning. Fix: Raise it, or accept higher utilization.
 	EventLimited inventory.EventType = "autoscaler.limited"
 	// EventMissingSample is a condition: a node sends no load samples, so scale-in is suspended.
-	// Severity: warning. Fix: Start its agent, or run doproxy node forget NODE if it is permanently gone.
+	// Severity: warning. Fix: Start its agent, or run doproxy node delete NODE if it is permanently gone.
 	EventMissingSample inventory.EventType = "autoscaler.missing_sample"
 	// EventMissingMetric is a condition: one of autoscaling.metrics cannot be read. Its last value is used, and scale-in is suspended.
 	// Severity: warning. Fix: Check the metric's source.

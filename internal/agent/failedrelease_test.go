@@ -162,11 +162,11 @@ func TestReleaseDiesAfterRollout(t *testing.T) {
 		})()
 		c.Doproxy(c.apply(nextImage, keys)...)
 		time.Sleep(5 * time.Minute)
-		if out := c.Doproxy("status"); !strings.Contains(out, "doproxy rollout undo web") {
+		if out := c.Doproxy("status"); !strings.Contains(out, "doproxy rollback web") {
 			t.Errorf("status does not suggest a rollback: %s", out)
 		}
 		_, errs, exit := c.Try(c.apply(nextImage, keys, "--timeout", "1m")...)
-		if exit == cli.ExitOK || !strings.Contains(errs, "not rolled back") || !strings.Contains(errs, "doproxy rollout undo web") {
+		if exit == cli.ExitOK || !strings.Contains(errs, "not rolled back") || !strings.Contains(errs, "doproxy rollback web") {
 			t.Errorf("second apply: exit code %d\n%s", exit, errs)
 		}
 		before := c.pool().NextOrdinal

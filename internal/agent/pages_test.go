@@ -77,7 +77,7 @@ func TestPagesNameTheCause(t *testing.T) {
 	}{
 		"bad deploy": {
 			stage: func(p *pages) { p.Doproxy("deploy", "web", "shop:v2"); failRequests(p) },
-			cause: `generation \d \(shop:v2\) was deployed at`, effect: "requests fail", command: "rollout undo web",
+			cause: `generation \d \(shop:v2\) was deployed at`, effect: "requests fail", command: "rollback web",
 		},
 		"deploy that fails requests": {
 			stage: func(p *pages) { failRequests(p); p.Try("deploy", "web", "shop:v2") },
@@ -96,7 +96,7 @@ func TestPagesNameTheCause(t *testing.T) {
 		},
 		"failing check": {
 			stage: func(p *pages) { p.Nodes[0].HAProxy.CutAll(true) },
-			cause: "pool.down.*fails its health check: connection", effect: "clients get errors", command: "print --pool web",
+			cause: "pool.down.*fails its health check: connection", effect: "clients get errors", command: "droplet list web",
 		},
 		"expired token": {
 			stage: func(p *pages) { p.RevokeToken(agenttest.Token) },

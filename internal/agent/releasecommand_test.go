@@ -166,7 +166,7 @@ func TestFailedReleaseCommand(t *testing.T) {
 			runMigrations(t, 1, func(c migrationRig) {
 				c.startV2(keys, brokenMigration)
 				ci := c.asCI()
-				c.expect(cli.ExitRefused, "deploy shop shop:v2"+ci, "exited with code 3", "  | column price does not exist", "rollout undo")
+				c.expect(cli.ExitRefused, "deploy shop shop:v2"+ci, "exited with code 3", "  | column price does not exist", "doproxy rollback")
 				c.wantHealing("v1")
 				c.expect(cli.ExitRefused, "deploy shop shop:v2 -o json"+ci, `migrating\ncolumn price`)
 				c.expect(0, "rollout status shop"+ci, "  | column price", "rollout resume shop")

@@ -39,7 +39,7 @@ func TestSilentNodeIsNamed(t *testing.T) {
 		away.Crash()
 		time.Sleep(10 * time.Second)
 
-		fix := "`doproxy node forget " + away.Name + "`"
+		fix := "`doproxy node delete " + away.Name + "`"
 		waits := func() bool {
 			return slices.ContainsFunc(c.Conditions(), func(c inventory.Condition) bool { return c.Type == fleet.EventDrainWaiting })
 		}

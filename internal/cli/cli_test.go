@@ -163,7 +163,7 @@ web: draining 1/1, removed 1/1, deleted 1/1
 	if last.GetEtag() != "auto-nginx-0/auto-nginx-1" || len(last.GetNames()) != 1 || last.GetNames()[0] != "pools/web/droplets/auto-nginx-1" {
 		t.Errorf("sent %v", last)
 	}
-	b.want(ExitStale, "", "doproxy: delete 0: the inventory has changed since it was listed: run doproxy print again; nothing was changed\n", "delete", "0")
+	b.want(ExitStale, "", "doproxy: delete 0: the inventory has changed since it was listed: run doproxy droplet list again; nothing was changed\n", "delete", "0")
 	if len(b.fake.droplets) != 1 {
 		t.Errorf("%d droplets are left, want 1", len(b.fake.droplets))
 	}
@@ -497,7 +497,7 @@ func TestProtect(t *testing.T) {
 	}
 	b.width = 0
 	b.run("protect", "auto-nginx-1")
-	b.want(ExitRefused, "web: wanted 2 → 1\n", "doproxy: scale web: the desired size is 1, but 2 droplets remain because they are protected from deletion: run `doproxy unprotect NAME` to allow deleting one\n",
+	b.want(ExitRefused, "web: wanted 2 → 1\n", "doproxy: scale web: the desired size is 1, but 2 droplets remain because they are protected from deletion: run `doproxy droplet unprotect NAME` to allow deleting one\n",
 		"scale", "web=1", "--no-progress")
 	b.want(0, "auto-nginx-0 (id: 4202645): may be deleted.\n", "", "unprotect", "0")
 	if got := b.run("unprotect", "0", "-o", "json").out; !strings.Contains(got, `"protected": false`) {

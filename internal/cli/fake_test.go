@@ -357,7 +357,7 @@ func (f *fake) deleteDroplets(req *doproxyv1.DeleteDropletsRequest, stream grpc.
 	if !again {
 		if req.GetEtag() != "" && req.GetEtag() != f.etag() {
 			f.mu.Unlock()
-			return status.Error(codes.Aborted, "the inventory has changed since it was listed: run doproxy print again; nothing was changed")
+			return status.Error(codes.Aborted, "the inventory has changed since it was listed: run doproxy droplet list again; nothing was changed")
 		}
 		for _, want := range req.GetNames() {
 			i := slices.IndexFunc(f.droplets, func(d *doproxyv1.Droplet) bool {

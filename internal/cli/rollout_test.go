@@ -85,7 +85,7 @@ func TestRolloutEnds(t *testing.T) {
 		"waits, and has nothing to undo": {args: []string{"status", "web", "--watch"}, course: []*doproxyv1.WatchRolloutResponse{watched(same)}, exit: ExitRefused,
 			want: "it was paused manually\n  fix: continue with `doproxy rollout resume web`\n$"},
 		"waits, and can be undone": {args: []string{"status", "web", "--watch"}, course: []*doproxyv1.WatchRolloutResponse{watched(old)}, exit: ExitRefused,
-			want: "`doproxy rollout resume web`\n  fix: or roll back with `doproxy rollout undo web`\n$"},
+			want: "`doproxy rollout resume web`\n  fix: or roll back with `doproxy rollback web`\n$"},
 		"stalls": {args: []string{"status", "web", "--watch"}, course: []*doproxyv1.WatchRolloutResponse{watched(stalled, condition)}, exit: ExitTimeout,
 			want: "updated 7/10, starting 1, outdated 3, leaving 1: the limit of 50 droplets is reached"},
 		"overtaken": {args: []string{"status", "web", "--watch"}, course: []*doproxyv1.WatchRolloutResponse{watched(rollingOut("canary", 1))},

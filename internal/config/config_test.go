@@ -435,7 +435,7 @@ func TestWarnings(t *testing.T) {
 	for text, want := range map[string]string{
 		"api: {http: '0.0.0.0:9100'}\n":                `:1: api.http: "0.0.0.0:9100" is reachable from other machines, and tokens sent to it can be intercepted: set api.tls`,
 		"digitalocean:\n  url: http://10.0.0.1:8080\n": `:2: digitalocean.url: "http://10.0.0.1:8080" sends the token unencrypted: use https`,
-		"inventory_file: inventory\n":                  ":1: inventory_file: \"inventory\" lists droplets: import them once with `doproxy import /etc/doproxy/inventory`, then remove this key",
+		"inventory_file: inventory\n":                  ":1: inventory_file: \"inventory\" lists droplets: import them once with `doproxy droplet import /etc/doproxy/inventory`, then remove this key",
 		"api: {roles: {'user:root': viewer}}\n":        ":1: api.roles.user:root: has no effect: root and the agent's user always have full access",
 		"api: {roles: {'user:nosuchuser': admin}}\n":   `:1: api.roles.user:nosuchuser: has no effect: there is no user "nosuchuser" on this machine`,
 		"api: {roles: {'group:nosuch': admin}}\n":      `:1: api.roles.group:nosuch: has no effect: there is no group "nosuch" on this machine`,

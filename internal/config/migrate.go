@@ -141,7 +141,7 @@ func (r *resolver) oldInventory() (path string, ids []int64) {
 	case err != nil:
 		r.warnf("inventory_file", "%s cannot be imported: %v", show(name), err)
 	case len(ids) > 0 && !r.isOldForm():
-		r.warnf("inventory_file", "%s lists droplets: import them once with `doproxy import %s`, then remove this key", show(name), path)
+		r.warnf("inventory_file", "%s lists droplets: import them once with `doproxy droplet import %s`, then remove this key", show(name), path)
 		ids = nil
 	}
 	return path, ids

@@ -150,7 +150,7 @@ func begin(ctx context.Context, o Options) (m *move, done bool, err error) {
 	case known && meta.Moved == nil && m.meta.Moved != nil:
 		return m, true, nil
 	case known && meta.Moved == nil:
-		return nil, false, inventory.Refuse("%s and %s both hold an active copy of this inventory: compare them with `doproxy print` "+
+		return nil, false, inventory.Refuse("%s and %s both hold an active copy of this inventory: compare them with `doproxy droplet list` "+
 			"before you delete the records of one", o.FromName, o.ToName)
 	case known: // the inventory moved away from there before: its records are replaced
 	case there.isOf(m):

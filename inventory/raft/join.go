@@ -92,8 +92,8 @@ func (n *Node) checkVacant(abandon bool) error {
 	}
 	switch r := s.replica; {
 	case !r.isAlone():
-		return inventory.Refuse("node %s is already a member of store %s: remove it there before joining another (`doproxy cluster remove "+
-			"%[1]s`). If it was just removed or excluded by a recovery, try again in a moment",
+		return inventory.Refuse("node %s is already a member of store %s: remove it there before joining another "+
+			"(`doproxy cluster member delete %[1]s`). If it was just removed or excluded by a recovery, try again in a moment",
 			n.opts.Name, r.id.Cluster)
 	case !abandon:
 		return inventory.Refuse("node %s is the only member of store %s: if that store was created by mistake, discard it with `doproxy "+

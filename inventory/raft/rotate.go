@@ -32,7 +32,8 @@ func (n *Node) RotateKeys(ctx context.Context) error {
 	}
 	for _, m := range all.Members {
 		if !m.Healthy && !m.Absent {
-			return inventory.Refuse("%s is not healthy and would miss the new keys: repair it first, or run `doproxy cluster remove %[1]s`", m.Node)
+			return inventory.Refuse("%s is not healthy and would miss the new keys: repair it first, or run "+
+				"`doproxy cluster member delete %[1]s`", m.Node)
 		}
 	}
 	for _, m := range all.Members {

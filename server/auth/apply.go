@@ -71,7 +71,7 @@ func (i *Identity) CheckPoolChange(before, after *inventory.PoolSpec) error {
 		return err
 	}
 	return errNotGranted(i, strings.Join(fields, ", ")+" of pool "+before.Name,
-		"keep the values from `doproxy pools get "+before.Name+" -o yaml`, or have an admin apply the file first")
+		"keep the values from `doproxy pool show "+before.Name+" -o yaml`, or have an admin apply the file first")
 }
 
 // deniedChanges returns the fields outside grantedFields that differ. It compares the stored form, so no field can be overlooked.

@@ -36,10 +36,10 @@ func identifyCertificate(st *inventory.State, c *x509.Certificate, now time.Time
 				"belongs to another cluster", c.Subject.CommonName, serial))
 		case !st.Authority.Trusts(record):
 			return unauthenticated(api.ReasonCertificateInvalid, fmt.Sprintf("the certificate %s (%s) was issued by a retired CA: issue a "+
-				"new one (doproxy certs issue)", record.Name, serial))
+				"new one (doproxy client-cert issue)", record.Name, serial))
 		case record.HasExpired(now):
 			return unauthenticated(api.ReasonCertificateInvalid, fmt.Sprintf("the certificate %s expired at %s: issue a new one (doproxy "+
-				"certs issue)", record.Name, record.Expires.UTC().Format(time.DateTime)))
+				"client-cert issue)", record.Name, record.Expires.UTC().Format(time.DateTime)))
 		}
 		return nil
 	}

@@ -306,7 +306,7 @@ func TestRotateCA(t *testing.T) {
 	}
 	alice.read(t)
 	r = c.run(asked, "--ca-file", filepath.Join(bob.dir, "ca.crt"), "--cert-file", bob.file(".crt"), "--key-file", bob.file(".key"), "whoami")
-	if r.code != 0 || !strings.Contains(r.stderr, "certs authority --update") {
+	if r.code != 0 || !strings.Contains(r.stderr, "client-cert authority --update") {
 		t.Errorf("Bob is not warned: %+v", r)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
@@ -322,7 +322,7 @@ func TestRotateCA(t *testing.T) {
 		t.Errorf("Bob's open stream ended with %v", err)
 	}
 	r = c.run(asked, "--ca-file", filepath.Join(bob.dir, "ca.crt"), "--cert-file", bob.file(".crt"), "--key-file", bob.file(".key"), "whoami")
-	if r.code == 0 || !strings.Contains(r.stderr, "certs authority") {
+	if r.code == 0 || !strings.Contains(r.stderr, "client-cert authority") {
 		t.Errorf("Bob still calls: %+v", r)
 	}
 	requests.more(200)

@@ -25,7 +25,7 @@ func reportProtectedSurplus(p *draft.Pool, n int) {
 	p.Notes.AddCondition("protected "+p.Name(), event.Held, p.Name(), "", fmt.Sprintf(
 		"pool %s is %d above its desired size of %d because these droplets are protected: %s",
 		p.Name(), n, p.Record().Desired, shown)).Fix = fmt.Sprintf(
-		"allow deletion with `doproxy unprotect NAME`, or change the desired size with `doproxy scale %s=N`", p.Name())
+		"allow deletion with `doproxy droplet unprotect NAME`, or change the desired size with `doproxy scale %s=N`", p.Name())
 }
 
 // exemptProtected drops the candidates that have deletion protection.
@@ -119,7 +119,8 @@ func keepLastReachable(p *draft.Pool, candidates []draft.Candidate) []draft.Cand
 		for i, c := range slices.Backward(candidates) {
 			if c.IsInRotation() && node.Health(c.Record()).Health != inventory.Down {
 				message := fmt.Sprintf("%s is kept because the remaining droplets of pool %s are down on %s", c.Name, p.Name(), node.Name)
-				p.Notes.AddCondition("last "+p.Name(), event.Held, p.Name(), c.Name, message).Fix = "see `doproxy print` for health check results"
+				fix := "see `doproxy droplet list` for health check results"
+				p.Notes.AddCondition("last "+p.Name(), event.Held, p.Name(), c.Name, message).Fix = fix
 				remaining, candidates = append(remaining, c.Droplet), slices.Delete(candidates, i, i+1)
 				break
 			}

@@ -39,7 +39,7 @@ func (n *Notes) SortedConditions() []inventory.Condition {
 // ReportProtected reports that deletion protection keeps a droplet.
 func (n *Notes) ReportProtected(d *inventory.Droplet, why string) {
 	n.AddCondition("protected "+d.Name, event.DropletProtected, d.Pool, d.Name, fmt.Sprintf(
-		"%s is kept because it is protected, although %s", d.Name, why)).Fix = "`doproxy unprotect " + d.Name + "` allows its deletion"
+		"%s is kept because it is protected, although %s", d.Name, why)).Fix = "`doproxy droplet unprotect " + d.Name + "` allows its deletion"
 }
 
 // WakeAt requests another plan at t, if that is in the future.

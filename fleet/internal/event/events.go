@@ -40,7 +40,7 @@ const (
 	// Severity: warning. Fix: Correct the cause in the message.
 	DropletRefused inventory.EventType = "droplet.refused"
 	// DropletProtected is a condition: deletion protection keeps a droplet.
-	// Severity: warning. Fix: Allow its deletion with doproxy unprotect NAME.
+	// Severity: warning. Fix: Allow its deletion with doproxy droplet unprotect NAME.
 	DropletProtected inventory.EventType = "droplet.protected"
 	// BatchFailed is a condition: bulk deletion failed, so droplets are deleted one by one.
 	// Severity: info. Fix: None needed.
@@ -49,7 +49,7 @@ const (
 	// Severity: warning. Fix: Finish the migration. doproxy status shows what the node waits for.
 	DropletServed inventory.EventType = "droplet.served"
 	// DropletUnhealthy is a condition: an adopted or protected droplet did not become healthy.
-	// Severity: warning. Fix: Repair it, or run doproxy delete NAME. A protected droplet needs doproxy unprotect NAME first.
+	// Severity: warning. Fix: Repair it, or run doproxy droplet delete NAME. A protected droplet needs doproxy droplet unprotect NAME first.
 	DropletUnhealthy inventory.EventType = "droplet.unhealthy"
 	// CheckFailing is a condition: a new droplet fails its health check, for example with connection refused or an HTTP status. It clears when
 	// the application has started.
@@ -177,10 +177,10 @@ const (
 	Healing inventory.EventType = "healing.replacing"
 	// HealingHeld is a condition: healing is suspended: over half of the pool is down, which points to the application or its health check, or
 	// an unresponsive node may still see a droplet as healthy.
-	// Severity: warning. Fix: See doproxy print for the health check results.
+	// Severity: warning. Fix: See doproxy droplet list for the health check results.
 	HealingHeld inventory.EventType = "healing.held"
 	// HealingRepeated is a condition: replacements keep failing, so the next is delayed.
-	// Severity: warning. Fix: Find out why they fail, then run doproxy delete NAME.
+	// Severity: warning. Fix: Find out why they fail, then run doproxy droplet delete NAME.
 	HealingRepeated inventory.EventType = "healing.repeated"
 	// Ejected is a condition: outliers are temporarily out of rotation.
 	// Severity: warning. Fix: Check the application's log on the droplet.
@@ -212,10 +212,10 @@ const (
 // Types of events and conditions of nodes, as the leader sees them.
 const (
 	// NodeSilent is a condition: a node is unresponsive. Its HAProxy may still be serving.
-	// Severity: critical. Fix: Start its agent, or run doproxy node forget NODE if it is permanently gone.
+	// Severity: critical. Fix: Start its agent, or run doproxy node delete NODE if it is permanently gone.
 	NodeSilent inventory.EventType = "node.silent"
 	// DrainWaiting is a condition: deletions wait up to policy.drain_deadline because an unresponsive node may still route to the droplets.
-	// Severity: warning. Fix: Start its agent, or run doproxy node forget NODE if it is permanently gone.
+	// Severity: warning. Fix: Start its agent, or run doproxy node delete NODE if it is permanently gone.
 	DrainWaiting inventory.EventType = "drain.waiting"
 	// NodeBack is recorded when an unresponsive node reports again.
 	NodeBack inventory.EventType = "node.back"

@@ -156,7 +156,7 @@ func reportEjections(p *draft.Pool, ejected []*draft.Droplet, left []outlier) {
 		outliers[i] = o.m
 	}
 	first := outliers[0].Droplet
-	remove := "delete " + first.Name
+	remove := "droplet delete " + first.Name
 	if first.Upstream != nil {
 		remove = "drain " + first.Upstream.Name
 	}

@@ -46,5 +46,5 @@ func isFlappingWithPool(p *draft.Pool, status Status, d *inventory.Droplet) bool
 func reportFlapping(p *draft.Pool) {
 	p.Notes.AddCondition("healing "+p.Name(), event.HealingHeld, p.Name(), "", fmt.Sprintf(
 		"pool %s: most droplets are flapping: the application or its health check is the likely cause, so none is replaced",
-		p.Name())).Fix = "see `doproxy print` for health check results"
+		p.Name())).Fix = "see `doproxy droplet list` for health check results"
 }

@@ -108,10 +108,10 @@ func reportPanic(p *draft.Pool, down []*draft.Droplet, serving int) {
 		outcome, fix = "none is replaced for that reason alone", "the rollout in progress replaces outdated droplets"
 	} else if failsAfterRelease(p) {
 		outcome += ", and the completed rollout is not rolled back automatically"
-		fix = "if the recent release is at fault, `doproxy rollout undo " + p.Name() + "` rolls it back; " + fix
+		fix = "if the recent release is at fault, `doproxy rollback " + p.Name() + "` rolls it back; " + fix
 	}
 	p.Notes.AddCondition("healing "+p.Name(), event.HealingHeld, p.Name(), "", fmt.Sprintf(
 		"pool %s: %d of %d droplets fail their health check%s: the application or the check is the likely cause, so %s",
 		p.Name(), len(down), serving, p.View.Nodes.DescribeCheck(down[0].Droplet), outcome)).Fix =
-		"see `doproxy print` for health check results; " + fix
+		"see `doproxy droplet list` for health check results; " + fix
 }

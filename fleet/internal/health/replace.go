@@ -120,7 +120,7 @@ func throttleReplacement(view *observe.View, notes *draft.Notes, d *inventory.Dr
 	notes.AddCondition("healing "+d.Name, event.HealingRepeated, d.Pool, d.Name, fmt.Sprintf(
 		"%s %s, and %d of its predecessors were replaced within an hour: the next replacement is delayed until %s",
 		d.Name, what, len(recent), next.UTC().Format("15:04Z"))).Fix =
-		"find out why they fail, then run `doproxy delete " + d.Name + "`"
+		"find out why they fail, then run `doproxy droplet delete " + d.Name + "`"
 	return true
 }
 
@@ -168,7 +168,7 @@ func reportProtectedDown(p *draft.Pool, d *inventory.Droplet) {
 	if p.Notes.WakeAt(deadline); !p.View.Now.Before(deadline) {
 		p.Notes.AddCondition("unhealthy "+d.Name, event.DropletUnhealthy, d.Pool, d.Name, fmt.Sprintf(
 			"%s is down on most nodes%s. It is protected, so it is not replaced", d.Name, p.View.Nodes.DescribeCheck(d))).Fix =
-			"repair it, or `doproxy unprotect " + d.Name + "`"
+			"repair it, or `doproxy droplet unprotect " + d.Name + "`"
 	}
 }
 

@@ -66,7 +66,7 @@ func (pr *poolReconciler) reportDrifts() {
 
 // replaceWith explains how to replace a droplet manually.
 func replaceWith(droplet string) string {
-	return "replace it with `doproxy delete " + droplet + "` and `doproxy create`"
+	return "replace it with `doproxy droplet delete " + droplet + "` and `doproxy droplet create`"
 }
 
 // maxConditions limits the per-droplet conditions of one kind.

@@ -95,7 +95,7 @@ func (pr *poolReconciler) advanceBooting(m *draft.Droplet) {
 		}
 		pr.notes.AddCondition("unhealthy "+d.Name, event.DropletUnhealthy, d.Pool, d.Name, fmt.Sprintf(
 			"%s was %s. Because it was %s, it is only deleted on request and still counts toward the pool's size",
-			d.Name, reason+pr.view.Nodes.DescribeCheck(d), kept)).Fix = "repair it, or `doproxy delete " + d.Name + "`"
+			d.Name, reason+pr.view.Nodes.DescribeCheck(d), kept)).Fix = "repair it, or `doproxy droplet delete " + d.Name + "`"
 		return
 	}
 	reason += pr.view.Nodes.DescribeCheck(d)

@@ -19,7 +19,7 @@ const (
 	// Severity: warning. Fix: Correct the cause in the message.
 	EventExcluded inventory.EventType = "member.excluded"
 	// EventKept is a condition: a server that is no longer selected keeps serving until the selected ones are healthy.
-	// Severity: warning. Fix: Check the health of the selected servers with doproxy print.
+	// Severity: warning. Fix: Check the health of the selected servers with doproxy droplet list.
 	EventKept inventory.EventType = "member.kept"
 	// EventUnhealthy is a condition: a new or undrained member fails its health check.
 	// Severity: warning. Fix: Check its application and firewall.

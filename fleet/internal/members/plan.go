@@ -72,7 +72,7 @@ func (p *planner) plan(l listing) control.Group {
 			next.IsRemoved = true
 			p.setPhase(&next, inventory.Draining)
 		case p.isPast(p.lastChange(), unhealthyGrace):
-			p.reportf(EventKept, "see `doproxy print`", "%s is no longer selected, but serves until the other members are healthy", next.Name)
+			p.reportf(EventKept, "see `doproxy droplet list`", "%s is no longer selected, but serves until the other members are healthy", next.Name)
 		}
 		if next.Phase == d.Phase {
 			p.advance(d, &next, ejections[d.ID])

@@ -69,5 +69,5 @@ func explainStall(p *draft.Pool, o Obstacles) (why, fix string) {
 	case leaving != nil:
 		return leaving.Name + " is still draining sessions", "wait, or set a shorter policy.drain_deadline with `doproxy apply`"
 	}
-	return "no droplet has been replaced", "see `doproxy print --pool " + p.Name() + "`"
+	return "no droplet has been replaced", "see `doproxy droplet list " + p.Name() + "`"
 }

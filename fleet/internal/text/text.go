@@ -28,7 +28,7 @@ func Plural(n int, one, many string) string {
 
 // UnresponsiveFix is the advice for unresponsive nodes.
 func UnresponsiveFix(nodes []string) string {
-	return fmt.Sprintf("start the agent there, or run `doproxy node forget %s` if the node is permanently gone", nodes[0])
+	return fmt.Sprintf("start the agent there, or run `doproxy node delete %s` if the node is permanently gone", nodes[0])
 }
 
 // Address formats an IP address, or returns "" for the zero value.

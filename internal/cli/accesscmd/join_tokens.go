@@ -39,7 +39,7 @@ func joinTokenRevokeCommand(c *session.CLI) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "revoke ID|TOKEN... | --all", Short: "Revoke join tokens",
 		Long: `Revoke unused join tokens. Nodes that have already joined are not affected: use
-cluster remove for those.`,
+doproxy cluster member delete for those.`,
 		Example: "  doproxy cluster token revoke 5f1d0c9a33be7a10\n  doproxy cluster token revoke --all",
 		ValidArgsFunction: command.Complete(c, 0, func(s *session.Session, _ []string) []string {
 			tokens, _ := joinTokens(s)

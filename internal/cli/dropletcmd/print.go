@@ -20,7 +20,7 @@ func printCommand(c *session.CLI) *cobra.Command {
 		Short: "List the droplets behind the load balancers",
 		Long: `List the inventory: as a table in a terminal, otherwise one line per droplet.
 
-The number before each droplet is its index, which you can pass to delete.`,
+The number before each droplet is its index, which you can pass to doproxy droplet delete.`,
 		Example: "  doproxy droplet list\n  doproxy droplet list web -o json",
 	}
 	cmd.Flags().StringVar(&pool, "pool", "", "")

@@ -22,7 +22,7 @@ func nodeCommand(c *session.CLI) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "node", Aliases: []string{"nodes"}, GroupID: command.GroupCluster,
 		Short: "List, drain, undrain, restart, replace or delete nodes",
-		Example: "  doproxy nodes\n  doproxy node drain lb-2 --reason \"kernel update\"\n  doproxy node undrain lb-2\n" +
+		Example: "  doproxy node list\n  doproxy node drain lb-2 --reason \"kernel update\"\n  doproxy node undrain lb-2\n" +
 			"  doproxy node restart --all\n  doproxy node delete lb-3",
 	}
 	cmd.AddCommand(nodeDrainCommand(c), nodeRestartCommand(c), nodeReplaceCommand(c), nodeUpgradeCommand(c))

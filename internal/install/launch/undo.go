@@ -67,7 +67,7 @@ func (u *undoer) removeAll(ctx context.Context, r *remains, member *provision.Re
 	wasChanging := false
 	if member != nil {
 		u.steps.Set("cluster", "pausing")
-		if _, err := call(ctx, member, (*client.Client).Pause, &pb.PauseRequest{Reason: "doproxy launch --undo"}, client.Changing); err != nil {
+		if _, err := call(ctx, member, (*client.Client).Pause, &pb.PauseRequest{Reason: "doproxy cluster delete"}, client.Changing); err != nil {
 			u.steps.Failed("cluster", "not paused: "+explain(err))
 		} else {
 			u.steps.Done("cluster", "paused")

@@ -50,7 +50,7 @@ func otherPorts(st *inventory.State) map[string]string {
 func (f *finder) checkSiteNames() {
 	if f.ingress.HTTPS == nil && len(f.st.CustomNames()) > 0 {
 		f.rejectf("", "ingress.https", "a custom certificate", "needs HTTPS: add `https: {custom_only: true}` to "+
-			"ingress, or run `doproxy https remove` first")
+			"ingress, or run `doproxy https delete` first")
 	}
 	if f.ingress.HTTPS != nil && len(f.siteNames) == 0 && !f.ingress.HTTPS.CustomOnly {
 		f.warnf("", "ingress.https", "automatic HTTPS", "orders no TLS certificate, because it has no public domain name: add one to "+

@@ -92,7 +92,7 @@ func (m *machine) announceCompletion() {
 		return fmt.Sprintf("generation %d is rolled out except for %s: %s", number, prose.List(names, listedNames), why)
 	}
 	restart := "`doproxy rollout restart " + pool + "`"
-	unprotect := "`doproxy unprotect " + strings.Join(protected, " ") + "`, then " + restart
+	unprotect := "`doproxy droplet unprotect " + strings.Join(protected, " ") + "`, then " + restart
 	switch {
 	case len(protected) == 1:
 		message := except(protected, "it is protected and keeps its previous template")
@@ -121,9 +121,9 @@ func (m *machine) namesOf(isSelected func(Droplet) bool) (names []string) {
 // UndoAdvice says how to abandon a rollout. Undoing a rollback requires --to.
 func UndoAdvice(st *inventory.State, r *inventory.Rollout) string {
 	if IsRollback(st, r) {
-		return "this is already a rollback: `doproxy rollout undo " + r.Pool + " --to N` selects another generation"
+		return "this is already a rollback: `doproxy rollback " + r.Pool + " --to N` selects another generation"
 	}
-	return "`doproxy rollout undo " + r.Pool + "` rolls back"
+	return "`doproxy rollback " + r.Pool + "` rolls back"
 }
 
 // DeadlineStart returns when the deadlines of a pool's rollout began. They are suspended while it waits for its release command, for its

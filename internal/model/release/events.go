@@ -40,7 +40,7 @@ const (
 	// Severity: warning. Fix: Apply a fixed template.
 	EventReverted inventory.EventType = "rollout.reverted"
 	// EventRolloutFailed is a condition: new droplets crashed or failed requests, so the rollout is paused.
-	// Severity: warning. Fix: Apply a fixed template, or roll back with doproxy rollout undo POOL.
+	// Severity: warning. Fix: Apply a fixed template, or roll back with doproxy rollback POOL.
 	EventRolloutFailed inventory.EventType = "rollout.failed"
 	// EventOutage is a condition: the old and the new droplets both fail, so the rollout waits. Or it has completed, and most
 	// requests fail.

@@ -134,7 +134,7 @@ func (c Comparison) Message() string {
 func (c Comparison) Fix() string {
 	restart := "`doproxy rollout restart " + c.pool.Name + "`"
 	if slices.ContainsFunc(c.Diverged, func(d *inventory.Droplet) bool { return d.Protected }) {
-		restart = "`doproxy unprotect NAME` and " + restart
+		restart = "`doproxy droplet unprotect NAME` and " + restart
 	}
 	keep := "deploy " + cmp.Or(c.pool.Template.Source(), c.pool.Name) + " " + cmp.Or(c.newest.Image, "IMAGE")
 	switch {

@@ -63,7 +63,7 @@ func (p *Prober) CheckNodeName(ctx context.Context, node string, servers []raft.
 		}
 		if _, err := p.Ask(ctx, s); err == nil {
 			return inventory.Refuse("a member of node %s is alive at %s: give this node another name (`node` in doproxy.yml), "+
-				"or first `doproxy cluster remove %[1]s`", node, s.Address)
+				"or first `doproxy cluster member delete %[1]s`", node, s.Address)
 		}
 	}
 	return nil

@@ -37,7 +37,7 @@ const (
 type DropletServiceClient interface {
 	// Returns a droplet.
 	GetDroplet(ctx context.Context, in *GetDropletRequest, opts ...grpc.CallOption) (*Droplet, error)
-	// Lists droplets by pool, then by age, like `doproxy print`.
+	// Lists droplets by pool, then by age, like `doproxy droplet list`.
 	ListDroplets(ctx context.Context, in *ListDropletsRequest, opts ...grpc.CallOption) (*ListDropletsResponse, error)
 	// Increases a pool's desired size by count and streams progress until the new droplets serve on
 	// all live nodes. The first message confirms that the request is stored; the work continues if
@@ -182,7 +182,7 @@ type DropletService_WatchDropletsClient = grpc.ServerStreamingClient[WatchDrople
 type DropletServiceServer interface {
 	// Returns a droplet.
 	GetDroplet(context.Context, *GetDropletRequest) (*Droplet, error)
-	// Lists droplets by pool, then by age, like `doproxy print`.
+	// Lists droplets by pool, then by age, like `doproxy droplet list`.
 	ListDroplets(context.Context, *ListDropletsRequest) (*ListDropletsResponse, error)
 	// Increases a pool's desired size by count and streams progress until the new droplets serve on
 	// all live nodes. The first message confirms that the request is stored; the work continues if

@@ -30,7 +30,7 @@ const maxCertificates = 1000
 const maxOfName = 50
 
 var errNoAuthority = &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonCertificateMissing, Subject: "authority",
-	Message: "the cluster has no API CA yet: set api.tls.auto in a node's doproxy.yml, or run doproxy certs issue"}
+	Message: "the cluster has no API CA yet: set api.tls.auto in a node's doproxy.yml, or run doproxy client-cert issue"}
 
 // GetAuthority implements pb.AccessServiceServer.
 func (s *Service) GetAuthority(context.Context, *pb.GetAuthorityRequest) (*pb.Authority, error) {
@@ -115,12 +115,12 @@ func (s *Service) issue(ctx context.Context, record *inventory.Certificate, requ
 		}
 		if valid >= maxCertificates {
 			return d, &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonInventoryFull, Subject: "certificates",
-				Message: fmt.Sprintf("the limit of %d certificates is reached: revoke unused certificates (doproxy certs list)",
+				Message: fmt.Sprintf("the limit of %d certificates is reached: revoke unused certificates (doproxy client-cert list)",
 					maxCertificates)}
 		}
 		if ofName >= maxOfName {
 			return d, &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonInventoryFull, Subject: "certificates",
-				Message: fmt.Sprintf("the limit of %d certificates for %s is reached: revoke them (doproxy certs revoke %[2]s), or use "+
+				Message: fmt.Sprintf("the limit of %d certificates for %s is reached: revoke them (doproxy client-cert revoke %[2]s), or use "+
 					"another name", maxOfName, record.Name)}
 		}
 		d.Txn.Add(inventory.Put(s.Store.Keys, record))

@@ -71,7 +71,7 @@ func (s *Service) OpenPageLink(r *http.Request, code string) (*access.Session, e
 	identity, ok := s.pageLinks.redeem(code, time.Now())
 	if !ok {
 		return nil, &api.Error{Code: codes.Unauthenticated, Reason: api.ReasonUnauthenticated,
-			Message: "this link was already used or is older than five minutes: create a new one with `doproxy page`"}
+			Message: "this link was already used or is older than five minutes: create a new one with `doproxy ui`"}
 	}
 	return s.Guard.NewSession(identity.From(r.RemoteAddr)), nil
 }

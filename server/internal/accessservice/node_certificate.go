@@ -161,7 +161,8 @@ func (s *Service) replaceLostCA(ctx context.Context, known *inventory.Authority)
 	d.Txn.Add(inventory.Put(s.Store.Keys, next))
 	d.Event = &inventory.Event{Type: eventtype.AuthorityRotated,
 		Message: "a new CA signs the certificates of the API: the key of the previous one is lost",
-		Fix:     "on each client, run `doproxy certs renew` or `doproxy certs authority --update`: until then it does not trust new nodes"}
+		Fix: "on each client, run `doproxy client-cert renew` or `doproxy client-cert authority --update`: " +
+			"until then it does not trust new nodes"}
 	return d, nil
 }
 

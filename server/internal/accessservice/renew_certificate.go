@@ -42,7 +42,7 @@ func (s *Service) RenewCertificate(ctx context.Context, req *pb.RenewCertificate
 	}
 	if public, ok := shown.PublicKey.(*ecdsa.PublicKey); !ok || !public.Equal(request.PublicKey) {
 		return nil, api.Invalid("request", "", "must use the key of the certificate being renewed: for a new key, ask an administrator for "+
-			"a new certificate (doproxy certs issue)")
+			"a new certificate (doproxy client-cert issue)")
 	}
 	now := timing.StampNow()
 	st := s.Store.Mirror.State()

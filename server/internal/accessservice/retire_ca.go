@@ -50,7 +50,7 @@ func (s *Service) RetireAuthorities(ctx context.Context, req *pb.RetireAuthoriti
 	retire := txn.Mutation{Target: "retire previous CAs"}
 	out, err = txn.Run(ctx, s.Store, retire, func(st *inventory.State) (d txn.Decision[*pb.RetireAuthoritiesResponse], err error) {
 		if st.Authority == nil || !st.Authority.Retiring || retirement(st).GetEtag() != out.Result.GetEtag() {
-			return d, authorityRefused("another request changed the CAs concurrently: see doproxy certs authority")
+			return d, authorityRefused("another request changed the CAs concurrently: see doproxy client-cert authority")
 		}
 		d.Result = retirement(st)
 		next := retired(st.Authority)

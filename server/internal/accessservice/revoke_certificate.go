@@ -33,7 +33,7 @@ func (s *Service) RevokeCertificate(ctx context.Context, req *pb.RevokeCertifica
 	_, err := s.revokeCertificates(ctx, serial, isDeleted, func(st *inventory.State) ([]*inventory.Certificate, error) {
 		if named = st.Certificates.Get(serial); named == nil {
 			return nil, &api.Error{Code: codes.NotFound, Reason: api.ReasonCertificateNotFound, Missing: []string{req.GetName()},
-				Message: fmt.Sprintf("certificate %s not found: list certificates with doproxy certs list", serial)}
+				Message: fmt.Sprintf("certificate %s not found: list certificates with doproxy client-cert list", serial)}
 		}
 		return append(renewalsOf(st, named), named), nil
 	})
@@ -62,7 +62,7 @@ func (s *Service) RevokeCertificates(ctx context.Context, req *pb.RevokeCertific
 		}
 		if len(found) == 0 && !isBegun {
 			return nil, &api.Error{Code: codes.NotFound, Reason: api.ReasonCertificateNotFound, Missing: []string{subject},
-				Message: fmt.Sprintf("no certificate found for %s: list certificates with doproxy certs list", subject)}
+				Message: fmt.Sprintf("no certificate found for %s: list certificates with doproxy client-cert list", subject)}
 		}
 		isBegun = true
 		return found, nil

@@ -63,7 +63,7 @@ func (s *Service) nextCA(ctx context.Context, known *inventory.Authority, now ti
 	}
 	if end, ok := bundle.End(); ok && bundle.Len() >= maxAuthorities {
 		return nil, authorityRefused(fmt.Sprintf("the limit of %d CAs with valid certificates is reached: rotate after %s, when the oldest "+
-			"expires, or retire the previous CAs (doproxy certs retire)", bundle.Len(), end.UTC().Format(time.DateTime)))
+			"expires, or retire the previous CAs (doproxy client-cert retire)", bundle.Len(), end.UTC().Format(time.DateTime)))
 	}
 	former, err := s.openCA(ctx, known)
 	if err != nil && !errors.Is(err, inventory.ErrSecretLost) { // without its key, the previous CA cannot cross-sign the next

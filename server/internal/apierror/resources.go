@@ -16,7 +16,7 @@ import (
 // PoolNotFound reports a missing pool.
 func PoolNotFound(pool string) error {
 	return &api.Error{Code: codes.NotFound, Reason: api.ReasonPoolNotFound,
-		Message:  fmt.Sprintf("pool %q not found: list pools with doproxy pools", pool),
+		Message:  fmt.Sprintf("pool %q not found: list pools with doproxy pool list", pool),
 		Metadata: map[string]string{"pool": pool}, Missing: []string{api.PoolName(pool)}}
 }
 

@@ -17,7 +17,7 @@ func Unreadable(key, why string) error {
 	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonRecordUnreadable, Subject: key,
 		Message: fmt.Sprintf("record %s cannot be read: %s", key, why),
 		Claim:   api.NothingChanged,
-		Advice: fmt.Sprintf("inspect it (doproxy store get %s), delete it (doproxy store delete %[1]s), or install the newer doproxy that "+
+		Advice: fmt.Sprintf("inspect it (doproxy store show %s), delete it (doproxy store delete %[1]s), or install the newer doproxy that "+
 			"wrote it", key),
 		Metadata: map[string]string{"key": key, "error": why}}
 }

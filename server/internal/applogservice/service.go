@@ -94,7 +94,7 @@ func (s *Service) selectDroplets(st *inventory.State, req *pb.GetAppLogRequest) 
 	case d != nil && (name == "" || name == d.Pool):
 		name, droplets = d.Pool, []*inventory.Droplet{d}
 	case req.GetDroplet() != "":
-		return nil, api.Invalid("droplet", req.GetDroplet(), "does not exist, was deleted or is in another pool: see `doproxy print`")
+		return nil, api.Invalid("droplet", req.GetDroplet(), "does not exist, was deleted or is in another pool: see `doproxy droplet list`")
 	case name == "":
 		names := slices.Sorted(st.Pools.Keys())
 		if len(names) != 1 {

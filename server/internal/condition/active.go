@@ -43,7 +43,7 @@ func unresponsiveNodes(st *inventory.State) (out []inventory.Condition) {
 		if st.Nodes.Get(name) == nil && !isRetiring(st, name) {
 			out = append(out, inventory.Condition{Key: string(fleet.EventNodeSilent) + " " + name, Type: fleet.EventNodeSilent, Node: name,
 				Since: st.Members.Get(name).Silent, Message: "this load balancer is unresponsive; its HAProxy may still be serving",
-				Fix: "check its agent with `systemctl status doproxy`; if the node is permanently lost: `doproxy node forget " + name + "`"})
+				Fix: "check its agent with `systemctl status doproxy`; if the node is permanently lost: `doproxy node delete " + name + "`"})
 		}
 	}
 	return out

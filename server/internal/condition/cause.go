@@ -46,7 +46,7 @@ func addCauses(st *inventory.State, problems []inventory.Condition, now time.Tim
 		default:
 			c.Message += "; " + describeGeneration(g) + " was deployed at " + prose.Time(g.Created)
 			if c.Fix != "" && g.Trigger == inventory.TriggerTemplate {
-				c.Fix += "; roll back with `doproxy rollout undo " + p.Name + "`"
+				c.Fix += "; roll back with `doproxy rollback " + p.Name + "`"
 			}
 		}
 	}

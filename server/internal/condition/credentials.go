@@ -32,7 +32,7 @@ func expiringCredentials(st *inventory.State, now time.Time) []inventory.Conditi
 	}
 	return append(token.conditions("an API token", "find it with `doproxy token list`, create its replacement, and revoke it"),
 		certificate.conditions("a client certificate",
-			"find it with `doproxy certs list`; its holder runs `doproxy certs renew`, or you revoke it if it is unused")...)
+			"find it with `doproxy client-cert list`; its holder runs `doproxy client-cert renew`, or you revoke it if it is unused")...)
 }
 
 // oldestReportedExpiry returns how long ago a credential may have expired and still be reported. An open incident extends that, because

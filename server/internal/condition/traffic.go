@@ -32,7 +32,7 @@ func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory
 	if p.Members != nil {
 		noun = "member"
 	}
-	inspect := "see `doproxy print --pool " + p.Name + "`"
+	inspect := "see `doproxy droplet list " + p.Name + "`"
 	switch {
 	case p.Backend.Maintenance != nil && p.Backend.Maintenance.Enabled:
 		return found(inventory.EventPoolMaintenance, "in maintenance: clients get the maintenance page",

@@ -32,7 +32,7 @@ func (s *Service) AnnounceCommand(_ context.Context, req *pb.AnnounceCommandRequ
 			return nil, api.Invalid("pool", name, "has no droplet that serves its current release: scale it up, or name a droplet")
 		}
 	case d == nil || d.Pool != name:
-		return nil, api.Invalid("droplet", req.GetDroplet(), "is not in pool "+name+": see `doproxy print`")
+		return nil, api.Invalid("droplet", req.GetDroplet(), "is not in pool "+name+": see `doproxy droplet list`")
 	}
 	return &pb.AnnounceCommandResponse{Droplet: d.Name}, nil
 }

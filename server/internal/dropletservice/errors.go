@@ -18,13 +18,13 @@ func dropletNotFound(names []string) error {
 		}
 	}
 	return &api.Error{Code: codes.NotFound, Reason: api.ReasonDropletNotFound, Claim: api.NothingChanged,
-		Message: fmt.Sprintf("droplet %s not found: list droplets with doproxy print",
+		Message: fmt.Sprintf("droplet %s not found: list droplets with doproxy droplet list",
 			strings.Join(quoted, ", ")),
 		Metadata: map[string]string{"droplets": strings.Join(names, " ")}, Missing: missing}
 }
 
 func inventoryChanged(have string) error {
 	return &api.Error{Code: codes.Aborted, Reason: api.ReasonInventoryChanged, Claim: api.NothingChanged,
-		Message:  "the inventory changed since it was printed: run doproxy print again",
+		Message:  "the inventory changed since it was printed: run doproxy droplet list again",
 		Metadata: map[string]string{"etag": have}}
 }

@@ -115,7 +115,7 @@ func findAll(st *inventory.State, refs []api.DropletRef) ([]*inventory.Droplet, 
 func dropletsProtected(names []string) error {
 	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonDropletProtected, Subject: strings.Join(names, " "),
 		Message: "protected from deletion: " + phrase.List(names), Claim: api.NothingChanged,
-		Advice:   fmt.Sprintf("remove the protection first (doproxy unprotect %s)", strings.Join(names, " ")),
+		Advice:   fmt.Sprintf("remove the protection first (doproxy droplet unprotect %s)", strings.Join(names, " ")),
 		Metadata: map[string]string{"droplets": strings.Join(names, " ")}}
 }
 

@@ -56,14 +56,14 @@ func (s *Service) find(ctx context.Context, st *inventory.State, ref, pool strin
 	case st.Members.Get(ref) != nil:
 		return nil, 0, notFound(ref, "it is a load balancer: use `doproxy node drain` and `doproxy node undrain`")
 	case d != nil && identity.Covers(d.Pool):
-		return nil, 0, notFound(ref, "doproxy manages this droplet, and drains it during a rollout or `doproxy delete`")
+		return nil, 0, notFound(ref, "doproxy manages this droplet, and drains it during a rollout or `doproxy droplet delete`")
 	}
 	for _, other := range slices.Sorted(maps.Keys(otherPools)) {
 		if identity.Covers(other) {
 			return nil, 0, notFound(ref, "it is in pool "+other+", not in "+pool+": change or omit --pool")
 		}
 	}
-	return nil, 0, notFound(ref, "`doproxy print` lists the members; give an entry of members.addresses exactly as listed")
+	return nil, 0, notFound(ref, "`doproxy droplet list` lists the members; give an entry of members.addresses exactly as listed")
 }
 
 // resolve returns the addresses of the server with a name, ID or address. One pool may know it by its tag, and another by either address.
@@ -83,7 +83,7 @@ func resolve(st *inventory.State, caller *auth.Identity, ref string) ([]netip.Ad
 			continue
 		}
 		if droplet != nil && droplet.Address != u.Address {
-			return nil, api.Invalid("member", ref, "is the name of several droplets: use an address or ID from `doproxy print`")
+			return nil, api.Invalid("member", ref, "is the name of several droplets: use an address or ID from `doproxy droplet list`")
 		}
 		droplet = u
 	}

@@ -31,13 +31,13 @@ func nodeUnresponsive(nodes ...string) error {
 		Message: "the agent is unresponsive on " + phrase.List(nodes),
 		Metadata: map[string]string{"node": strings.Join(nodes, ","), "fix": "start it there (`systemctl start doproxy`), or name the " +
 			"other nodes\n" +
-			"if the node is permanently gone: `doproxy node forget " + nodes[0] + "`"}}
+			"if the node is permanently gone: `doproxy node delete " + nodes[0] + "`"}}
 }
 
 // restartInProgress rejects a restart while another node restarts.
 func restartInProgress(m *inventory.Member) error {
 	state := "has not finished its restart"
-	fix := fmt.Sprintf("wait for it (doproxy nodes); if it is permanently gone: doproxy node forget %s", m.Name)
+	fix := fmt.Sprintf("wait for it (doproxy node list); if it is permanently gone: doproxy node delete %s", m.Name)
 	if !m.Drained.IsZero() {
 		state = "is drained for its restart"
 		fix = fmt.Sprintf("wait for it; if the restart was abandoned: doproxy node undrain %s", m.Name)

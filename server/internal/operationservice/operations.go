@@ -121,7 +121,7 @@ func (s *Service) operationNamed(ctx context.Context, name string) (operation, e
 		}
 	}
 	return nil, api.Invalid("name", name,
-		"is not an operation name such as pools.web.size: list them with `doproxy operations` (ListOperations)")
+		"is not an operation name such as pools.web.size: list them with `doproxy operation list` (ListOperations)")
 }
 
 // ListOperations implements pb.OperationServiceServer.

@@ -233,7 +233,7 @@ func TestDelayingConditionsComeFirst(t *testing.T) {
 func TestStalledRollout(t *testing.T) {
 	m := &pb.WatchRolloutResponse{Rollout: &pb.Rollout{Name: "pools/web/rollout", Generation: 4, Phase: "progressing", StallTime: api.Timestamp(moment), UndoGeneration: 3}}
 	wrong, _ := errors.AsType[*api.Error](api.RolloutStopped(m))
-	if wrong == nil || wrong.Reason != api.ReasonOperationStalled || !strings.Contains(wrong.Metadata["fix"], "doproxy rollout undo web") {
+	if wrong == nil || wrong.Reason != api.ReasonOperationStalled || !strings.Contains(wrong.Metadata["fix"], "doproxy rollback web") {
 		t.Errorf("%v", wrong)
 	}
 }

@@ -38,7 +38,7 @@ func poolNotEmpty(p *inventory.Pool, droplets []*inventory.Droplet) error {
 		}
 	}
 	if len(protected) > 0 {
-		message += "; some are protected from deletion: doproxy unprotect " + strings.Join(protected, " ")
+		message += "; some are protected from deletion: doproxy droplet unprotect " + strings.Join(protected, " ")
 	}
 	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonPoolNotEmpty, Message: message, Subject: api.PoolName(p.Name),
 		Metadata: map[string]string{"pool": p.Name, "droplets": fmt.Sprint(len(droplets)), "desired": fmt.Sprint(p.Desired)}}

@@ -130,5 +130,5 @@ func CheckReturn(st *inventory.State, next *inventory.Pool, changes []*pb.ApplyR
 	}
 	return api.Invalid(api.PoolName(next.Name)+".template.container", c.Image, fmt.Sprintf(
 		"is the release of generation %d, which failed or was rolled back: revert it in the file (the pool has %s), or return to it first "+
-			"with `doproxy rollout undo %s --to %[1]d`", history[i].Number, stored.Image, next.Name))
+			"with `doproxy rollback %s --to %[1]d`", history[i].Number, stored.Image, next.Name))
 }

@@ -24,7 +24,7 @@ func noRollout(r *inventory.Rollout, verb string) error {
 }
 
 func rolloutNotPaused(r *inventory.Rollout) error {
-	state := fmt.Sprintf("it is in progress (doproxy rollout status %s --watch)", r.Pool)
+	state := fmt.Sprintf("it is in progress (doproxy rollout status %s --follow)", r.Pool)
 	if r.Phase == inventory.RolloutComplete {
 		state = fmt.Sprintf("generation %d is rolled out", r.Generation)
 	}
@@ -40,7 +40,7 @@ func rolloutPending(r *inventory.Rollout, canUndo bool) error {
 		state, fix = "is in canary analysis", fmt.Sprintf("wait for the result, promote it with `doproxy rollout promote %s`", r.Pool)
 	}
 	if canUndo {
-		fix += fmt.Sprintf(", or roll back with `doproxy rollout undo %s`", r.Pool)
+		fix += fmt.Sprintf(", or roll back with `doproxy rollback %s`", r.Pool)
 	}
 	return apierror.RolloutPrecondition(api.ReasonRolloutPending, r.Pool,
 		fmt.Sprintf("the rollout of generation %d in pool %s %s, which a restart would "+

@@ -128,7 +128,7 @@ func selectLogSource(ctx context.Context, state *inventory.State, req *pb.GetAcc
 	}
 	return nil, "", &api.Error{
 		Code: codes.NotFound, Reason: api.ReasonDropletNotFound,
-		Message: fmt.Sprintf("droplet %s does not exist", api.Quote(req.GetDroplet())), Advice: "`doproxy print` lists the droplets",
+		Message: fmt.Sprintf("droplet %s does not exist", api.Quote(req.GetDroplet())), Advice: "`doproxy droplet list` lists the droplets",
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 func parseMember(field, name string) (string, error) {
 	member := strings.TrimPrefix(name, "nodes/")
 	if name != "" && member == "" || strings.ContainsAny(member, "/ ") {
-		return "", api.Invalid(field, name, `must be "nodes/" and a node's name, or a member's id (doproxy cluster members lists both)`)
+		return "", api.Invalid(field, name, `must be "nodes/" and a node's name, or a member's id (doproxy cluster member list lists both)`)
 	}
 	if name == "" {
 		return "", api.Invalid(field, name, `is missing: use "nodes/" and the node's name, such as nodes/lb-1`)

@@ -27,7 +27,7 @@ func (s *Service) recordKey(field, key string) (string, error) {
 	prefix := s.Store.Keys.Prefix()
 	switch {
 	case key == "" && field == "key":
-		return "", api.Invalid(field, key, "is missing: see doproxy store records")
+		return "", api.Invalid(field, key, "is missing: see doproxy store list")
 	case len(key) > maxKey:
 		return "", api.Invalid(field, key, fmt.Sprintf("is too long: at most %d bytes", maxKey))
 	case strings.HasPrefix(key, prefix):
@@ -134,7 +134,7 @@ func (s *Service) record(ctx context.Context, key string) (inventory.KV, error) 
 	kv, err := s.Store.Get(ctx, key)
 	if err == nil && kv.Mod == 0 {
 		err = &api.Error{Code: codes.NotFound, Reason: api.ReasonRecordNotFound,
-			Message:  fmt.Sprintf("record %s not found: list records with doproxy store records", key),
+			Message:  fmt.Sprintf("record %s not found: list records with doproxy store list", key),
 			Metadata: map[string]string{"key": key}, Missing: []string{key}}
 	}
 	return kv, err
@@ -165,8 +165,8 @@ func (s *Service) DeleteRecord(ctx context.Context, req *pb.DeleteRecordRequest)
 		case !aside:
 			return d, &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonRecordInUse, Claim: api.NothingChanged, Subject: key,
 				Metadata: map[string]string{"key": key},
-				Message: fmt.Sprintf("record %s is valid and in use: change the resource instead (doproxy delete, pools delete, apply, "+
-					"node forget)", key)}
+				Message: fmt.Sprintf("record %s is valid and in use: change the resource instead (doproxy droplet delete, pool delete, "+
+					"apply, node delete)", key)}
 		}
 		if kind, names := inventory.ParseKey(key); kind == inventory.DropletKind && st.Unreadable[key] != "" && st.Pools.Get(names[0]) != nil {
 			pool := *st.Pools.Get(names[0])

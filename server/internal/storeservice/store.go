@@ -181,7 +181,7 @@ func (s *Service) JoinStore(ctx context.Context, req *pb.JoinStoreRequest) (*pb.
 			return nil, err
 		}
 	}
-	err = changeStore(ctx, joinTimeout, "store", "check doproxy cluster members before retrying with a new token",
+	err = changeStore(ctx, joinTimeout, "store", "check doproxy cluster member list before retrying with a new token",
 		func(ctx context.Context) error {
 			return admin.Join(ctx, token, req.GetAbandon())
 		})
@@ -283,7 +283,7 @@ func (s *Service) RemoveMember(ctx context.Context, req *pb.RemoveMemberRequest)
 	if gone.Node == s.Store.Node { // it can write nothing into the store afterwards
 		s.recordMember(ctx, eventtype.StoreMemberRemoved, gone.Node, gone.Node+" is leaving the store, by request")
 	}
-	err = changeStore(ctx, storeTimeout, api.NodeName(gone.Node), "check doproxy cluster members before retrying",
+	err = changeStore(ctx, storeTimeout, api.NodeName(gone.Node), "check doproxy cluster member list before retrying",
 		func(ctx context.Context) error {
 			return admin.Remove(ctx, name, req.GetForce())
 		})
@@ -293,7 +293,7 @@ func (s *Service) RemoveMember(ctx context.Context, req *pb.RemoveMemberRequest)
 	if gone.Node != s.Store.Node {
 		s.recordMember(ctx, eventtype.StoreMemberRemoved, gone.Node, gone.Node+" was removed from the store, by request")
 		if err := s.forgetRemovedNode(ctx, gone.Node, left); err != nil {
-			s.Logger.Warn("a node that was removed from the store is still in the inventory: see `doproxy node forget`",
+			s.Logger.Warn("a node that was removed from the store is still in the inventory: see `doproxy node delete`",
 				"node", gone.Node, "error", err)
 		}
 	}
@@ -310,7 +310,7 @@ func (s *Service) StepDown(ctx context.Context, _ *pb.StepDownRequest) (*pb.Step
 	if err != nil {
 		return nil, err
 	}
-	err = changeStore(ctx, storeTimeout, "store", "check doproxy cluster members before retrying", admin.StepDown)
+	err = changeStore(ctx, storeTimeout, "store", "check doproxy cluster member list before retrying", admin.StepDown)
 	if err != nil {
 		return nil, err
 	}
@@ -326,7 +326,7 @@ func (s *Service) RotateKeys(ctx context.Context, _ *pb.RotateKeysRequest) (*pb.
 	if err != nil {
 		return nil, err
 	}
-	err = changeStore(ctx, storeTimeout, "store", "check the keys in doproxy cluster members before retrying", admin.RotateKeys)
+	err = changeStore(ctx, storeTimeout, "store", "check the keys in doproxy cluster member list before retrying", admin.RotateKeys)
 	if err != nil {
 		return nil, err
 	}

@@ -21,7 +21,7 @@ func nothingToUndo(p *inventory.Pool, history []*inventory.Generation, why strin
 		return g.Trigger == inventory.TriggerUndo || g.Trigger == inventory.TriggerRevert
 	})
 	if others := slices.DeleteFunc(history, func(g *inventory.Generation) bool { return g.Template.Hash() == hash }); len(others) > 0 {
-		message += fmt.Sprintf("; to roll back to another template, name its generation (doproxy rollout undo %[2]s --to N): %[1]s",
+		message += fmt.Sprintf("; to roll back to another template, name its generation (doproxy rollback %[2]s --to N): %[1]s",
 			generationNumbers(others), p.Name)
 	} else if hasRollback {
 		message += fmt.Sprintf("; use --to N to select a generation from `doproxy rollout history %s`", p.Name)

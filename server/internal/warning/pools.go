@@ -32,7 +32,7 @@ func failedBefore(st *inventory.State, before, next *inventory.Pool) []*pb.PoolW
 	case trigger == inventory.TriggerRevert:
 		outcome = fmt.Sprintf("failed as generation %d and was rolled back automatically", g.Number)
 	case trigger == inventory.TriggerUndo:
-		outcome = fmt.Sprintf("was generation %d, which was rolled back with `doproxy rollout undo`", g.Number)
+		outcome = fmt.Sprintf("was generation %d, which was rolled back with `doproxy rollback`", g.Number)
 	case g.Completed.IsZero():
 		outcome = fmt.Sprintf("was generation %d, whose rollout never completed", g.Number)
 	default:

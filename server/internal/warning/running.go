@@ -52,7 +52,7 @@ func revertedSecrets(before, next *inventory.Pool) []*pb.PoolWarning {
 		return nil
 	}
 	return []*pb.PoolWarning{{Field: "template.container.secrets", Disruptive: true, Message: fmt.Sprintf(
-		"the backup reverts %s. To return to the current values afterwards, run `doproxy rollout undo %s`", phrase.List(names), next.Name)}}
+		"the backup reverts %s. To return to the current values afterwards, run `doproxy rollback %s`", phrase.List(names), next.Name)}}
 }
 
 // ForLostUnitToken warns when a pool's adopted containers cannot be queried, because the cluster was rebuilt without its key.
