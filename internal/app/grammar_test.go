@@ -57,7 +57,7 @@ func irregularities(cmd *cobra.Command) (found []string) {
 	rule(strings.Contains(cmd.Long, "Without a subcommand, list") && !resolves(cmd, "list"), "add the verb list")
 	for _, flag := range []string{"watch", "tail", "undo", "remove", "delete", "clear", "list"} {
 		f := flags.Lookup(flag)
-		rule(f != nil && !f.Hidden, "replace --%s with --follow or a verb", flag)
+		rule(f != nil && f.Name == flag && !f.Hidden, "replace --%s with --follow or a verb", flag)
 	}
 	follow := flags.Lookup("follow")
 	rule(follow != nil && follow.Shorthand != "f", "--follow needs -f")
@@ -143,10 +143,11 @@ func TestOverview(t *testing.T) {
 		t.Errorf("wider than 80 columns: %s", wide)
 	}
 	for _, cmd := range Command("").Commands() {
-		if isNamed := regexp.MustCompile(`  ` + cmd.Name() + `\s`).MatchString(help); isNamed == cmd.Hidden {
-			t.Errorf("%s: hidden is %t, and so is whether --help names it", cmd.Name(), isNamed)
+		want := !cmd.Hidden || slices.ContainsFunc(cli.Shortcuts, func(s cli.Spelling) bool { return s.Released == cmd.Name() })
+		if got := regexp.MustCompile(`  ` + cmd.Name() + `\s`).MatchString(help); got != want {
+			t.Errorf("--help names %s: got %t, want %t", cmd.Name(), got, want)
 		}
-		if !cmd.Hidden && !strings.Contains(all, cmd.Short) {
+		if !cmd.Hidden && !strings.Contains(strings.Join(strings.Fields(all), " "), cmd.Short) {
 			t.Errorf("help --all does not describe %s", cmd.Name())
 		}
 	}

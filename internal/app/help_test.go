@@ -2,10 +2,12 @@ package app
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/config"
 )
 
@@ -74,5 +76,63 @@ func TestHelpTopicsRejectArguments(t *testing.T) {
 	root.SetErr(&out)
 	if code := cli.Execute(t.Context(), root, []string{"deployments", "rollback", "web"}); code != cli.ExitUsage {
 		t.Errorf("exit code %d, want %d: %s", code, cli.ExitUsage, &out)
+	}
+}
+
+// TestHelpFitsTerminal checks the help of every command at 80 columns, which a pipe gets too.
+func TestHelpFitsTerminal(t *testing.T) {
+	tooWide := regexp.MustCompile(`.{81,}`)
+	for _, cmd := range commandTree(Command("")) {
+		if cmd.Hidden {
+			continue
+		}
+		words := strings.Fields(cmd.CommandPath())[1:]
+		help := helpOutput(t, append(words, "--help")...)
+		for _, line := range tooWide.FindAllString(help, -1) {
+			t.Errorf("%s: got %d columns, want at most 80: %s", cmd.CommandPath(), len(line), line)
+		}
+		if strings.Contains(help, "--no-progress  ") {
+			t.Errorf("%s: got the global flags, want only its own:\n%s", cmd.CommandPath(), help)
+		}
+	}
+	for _, line := range tooWide.FindAllString(helpOutput(t, "help", "--all"), -1) {
+		t.Errorf("help --all: got %d columns, want at most 80: %s", len(line), line)
+	}
+}
+
+func TestHelpDescribesTheProgram(t *testing.T) {
+	for args, want := range map[string]string{
+		"help tls":         "doproxy https add origin.pem",
+		"help deployments": "doproxy deploy web",
+		"apply --help":     "Routing changes (hosts, paths, routes, redirects, maintenance) reach all load balancers together",
+		"logs --help":      "--tail",
+		"scale --help":     "Run `doproxy help --all` for the global flags",
+		"help --all":       "--json same as -o json",
+		"help scale --all": "--context NAME",
+		"--help":           "restart (rollout restart)",
+	} {
+		if got := strings.Join(strings.Fields(helpOutput(t, strings.Fields(args)...)), " "); !strings.Contains(got, want) {
+			t.Errorf("doproxy %s: got %q, want %q", args, got, want)
+		}
+	}
+}
+
+// TestFileInBothForms checks that every command that reads a FILE gets it from its argument and from -f.
+func TestFileInBothForms(t *testing.T) {
+	found := 0
+	for _, cmd := range visibleCommands(Command("")) {
+		if arguments, _ := session.Placeholders(cmd.Use); !slices.Equal(arguments, []string{"FILE"}) {
+			continue
+		}
+		found++
+		for rest, want := range map[string]string{"a": "", "-f a": "", "a -f b": "both name the file", "-f a -f b": "already set to a"} {
+			args := strings.Fields(cmd.CommandPath() + " " + rest)[1:]
+			if got := usageError(t, args, false); (got == "") != (want == "") || !strings.Contains(got, want) {
+				t.Errorf("%v: got %q, want %q", args, got, want)
+			}
+		}
+	}
+	if found < 4 {
+		t.Errorf("got %d commands with a FILE, want at least apply, restore, launch and setup", found)
 	}
 }

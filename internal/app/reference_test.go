@@ -57,6 +57,11 @@ func commandReference(root *cobra.Command) string {
 	}
 	section("Global flags")
 	body.WriteString(flagTable(root.PersistentFlags()))
+	section("Shortcuts")
+	body.WriteString("\nEvery `list` can be written `ls`.\n\n| Shortcut | Command |\n| --- | --- |\n")
+	for _, s := range cli.Shortcuts {
+		fmt.Fprintf(&body, "| `%s` | `%s` |\n", s.Released, s.Current)
+	}
 	section("Earlier spellings")
 	body.WriteString("\nThese keep working, with the same flags and output.\n\n| Earlier | Current |\n| --- | --- |\n")
 	for _, s := range cli.Spellings {

@@ -14,7 +14,7 @@ func TestCerts(t *testing.T) {
 	b := newBench(t)
 	dir := filepath.Join(filepath.Dir(b.sock), "alice")
 	cert, key, ca := filepath.Join(dir, "alice.crt"), filepath.Join(dir, "alice.key"), filepath.Join(dir, "ca.crt")
-	b.want(0, "There are no client certificates. Issue one with `doproxy client-cert issue`.\n", "", "certs")
+	b.want(0, "There are no client certificates. Issue one with `doproxy client-cert issue`.\n", "", "certs", "list")
 	b.want(0, "Issued certificate alice: operator of web, until 2026-05-30T12:00:00Z.\nTo use it: --ca-file "+ca+" --cert-file "+cert+" --key-file "+key+
 		", or `doproxy context add`\n", "", "certs", "issue", "--name", "alice", "--role", "operator", "--pool", "web", "--out", dir)
 	pair, err := tls.LoadX509KeyPair(cert, key)

@@ -3,8 +3,10 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/signal"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -54,6 +56,13 @@ func Add(root *cobra.Command, opts Options, extensions ...func(*session.CLI, *co
 	f.StringVar(&c.Flags.Context, "context", "", "`NAME` of the context to use, or local for none (default $DOPROXY_CONTEXT, then the "+
 		"current context)")
 	f.StringVarP(&c.Flags.Output, "output", "o", "", "output `FORMAT`: table, plain or json (default table in a terminal, otherwise plain)")
+	f.BoolFunc("json", "same as -o json", func(value string) error {
+		isJSON, err := strconv.ParseBool(value)
+		if isJSON {
+			c.Flags.Output = "json"
+		}
+		return err
+	})
 	f.BoolVar(&c.Flags.TLS, "tls", false, "connect with TLS")
 	f.StringVar(&c.Flags.CAFile, "ca-file", "", "PEM `FILE` of CA certificates to trust instead of the system's; implies --tls (default "+
 		"$DOPROXY_CA_FILE)")
@@ -69,13 +78,12 @@ func Add(root *cobra.Command, opts Options, extensions ...func(*session.CLI, *co
 		return command.ContextCandidates(c, prefix), cobra.ShellCompDirectiveNoFileComp
 	})
 
-	root.SetHelpCommand(helpCommand())
-	help := root.HelpFunc()
-	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+	root.SetHelpCommand(helpCommand(c))
+	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
 		if cmd == root {
 			printOverview(root)
 		} else {
-			help(cmd, args)
+			fmt.Fprint(cmd.OutOrStdout(), helpText(c, cmd, false))
 		}
 	})
 	root.AddGroup(
@@ -96,9 +104,9 @@ func Add(root *cobra.Command, opts Options, extensions ...func(*session.CLI, *co
 	}
 	for _, cmd := range root.Commands() {
 		command.ApplyDefaults(c, cmd)
-		acceptPoolFlag(c, cmd)
+		acceptBothForms(c, cmd)
 	}
-	addReleasedSpellings(root)
+	addSpellings(root)
 	root.AddCommand(helpTopics()...)
 }
 

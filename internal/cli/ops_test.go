@@ -329,7 +329,7 @@ func TestApplySettings(t *testing.T) {
 	if err := os.WriteFile(file, []byte("limits: {droplets: 60}\npools: [{name: api, template: {region: nyc3, size: s-1vcpu-1gb, image: ubuntu-24-04-x64}}]\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	const omitted = "doproxy: not in the file: web. Omitted pools keep running; to remove one, scale it to 0 and run `doproxy pool delete NAME`\n"
+	const omitted = "doproxy: not in the file: web. Omitted pools keep running; to remove one, run `doproxy pool delete NAME`\n"
 	b.want(0, "settings: would change\n  limits.droplets: 50 → 60\napi: would be created\n"+growthText, omitted, "apply", "-f", file, "--dry-run")
 	b.want(0, "settings: changed\n  limits.droplets: 50 → 60\napi: created\n", omitted, "apply", "-f", file, "--no-wait")
 	if got := b.fake.settings; len(got.GetIngress().GetReservedIps()) != 3 || got.GetLimits().GetDroplets() != 60 {

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/doproxy/doproxy/internal/model/lists"
 )
 
 // commonCommands lead the help, in the order in which a new user needs them.
@@ -33,6 +35,8 @@ func printOverview(root *cobra.Command) {
 			fmt.Fprintln(w, " ", strings.Join(names, "  "))
 		}
 	}
+	shortcuts := lists.Map(Shortcuts, func(s Spelling) string { return s.Released + " (" + s.Current + ")" })
+	fmt.Fprintf(w, "Shortcuts:\n  %s\n", strings.Join(shortcuts, "  "))
 	fmt.Fprintf(w, "\nHelp topics:\n%s\nRun `doproxy help NAME` for a command or topic.\n"+
 		"Run `doproxy help --all` for all commands and the global flags.\n", topics)
 }

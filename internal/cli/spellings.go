@@ -2,12 +2,13 @@ package cli
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 )
 
-// Spelling pairs a released command with its current name.
+// Spelling pairs a released command, or a shortcut, with its current name.
 type Spelling struct {
 	// Released is the command's path. Its last word may list aliases after "|".
 	Released string
@@ -41,12 +42,19 @@ var Spellings = []Spelling{
 	{"context remove", "context delete"},
 }
 
-// renamedTo is the annotation of a released spelling that holds the current one.
+// Shortcuts lists the commands that are also accepted under the word that other tools have. --help names them.
+var Shortcuts = []Spelling{
+	{"ls", "droplet list"},
+	{"releases", "rollout history"},
+	{"restart", "rollout restart"},
+}
+
+// renamedTo is the annotation of a released spelling or a shortcut that holds the current name.
 const renamedTo = "renamed-to"
 
-// addReleasedSpellings adds each as a hidden command. Unlike an alias, that can have another parent, and keeps its name in errors.
-func addReleasedSpellings(root *cobra.Command) {
-	for _, s := range Spellings {
+// addSpellings adds each as a hidden command. Unlike an alias, that can have another parent, and keeps its name in errors.
+func addSpellings(root *cobra.Command) {
+	for _, s := range slices.Concat(Spellings, Shortcuts) {
 		path, flag, hasFlag := strings.Cut(s.Current, " --")
 		current, _, _ := root.Find(strings.Fields(path))
 		words := strings.Fields(s.Released)

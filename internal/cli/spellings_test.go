@@ -13,7 +13,7 @@ import (
 func TestSpellingsAgree(t *testing.T) {
 	const once = " --no-wait --request-id 1"
 	for _, row := range [][]string{
-		{"print", "list", "droplet list", "droplets"},
+		{"print", "list", "droplet list", "droplets", "ls", "droplet ls"},
 		{"print --pool web", "print web", "droplet list web", "droplets list --pool web"},
 		{"create --pool web -n 2" + once, "droplet create web -n 2" + once},
 		{"delete auto-nginx-1" + once, "droplet delete auto-nginx-1" + once},
@@ -23,7 +23,10 @@ func TestSpellingsAgree(t *testing.T) {
 		{"pause web", "pause --pool web"},
 		{"scale web=3" + once, "scale web 3" + once, "scale --pool web 3" + once},
 		{"scale web=+1" + once, "scale web +1" + once},
-		{"pools", "pools list", "pool list", "pool"},
+		{"pools", "pools list", "pool list", "pool", "pool ls"},
+		{"pool list -o json", "pool list --json", "--json pool list", "pool list -o plain --json"},
+		{"rollout restart web" + once, "restart web" + once},
+		{"rollout history web", "releases web", "releases --pool web"},
 		{"pools get web", "pool show web", "pools show --pool web"},
 		{"rollout undo web" + once, "rollout rollback web" + once, "rollback web" + once},
 		{"operations", "operation list", "operations list"},
@@ -64,9 +67,9 @@ func TestUnclearPoolChangesNothing(t *testing.T) {
 		"exec --pool web sh":             "specify POOL -- COMMAND",
 		"deploy --pool web":              "IMAGE is missing",
 		"pause --pool=":                  "the value is empty",
-		"scale web":                      "expected POOL=N",
-		"scale web api=3":                "expected POOL=N",
-		"scale web 3 --pool api":         "expected POOL=N",
+		"scale web":                      "the number of droplets is missing",
+		"scale web api=3":                "expected POOL N or POOL=N",
+		"scale web 3 --pool api":         "expected POOL N or POOL=N",
 		"scale web -12":                  "write a decrease as POOL=-12",
 	} {
 		if got := b.run(strings.Fields(line)...); got.exit != ExitUsage || !strings.Contains(got.err, want) || len(b.fake.calls) > 0 {

@@ -21,8 +21,8 @@ const routingTopic = `Routing and HTTP options are keys of a pool's backend sect
     backend:
       hosts: [www.example.com]                  # host-based routing
       paths: [/shop]                            # path-based routing
-      routes: [{match: {methods: [POST]}}]      # routing by method, header or query
-      sticky_cookie: SRV                        # sticky sessions (session affinity)
+      routes: [{match: {methods: [POST]}}]      # by method, header or query
+      sticky_cookie: SRV                        # sticky sessions (affinity)
       rate_limit: {requests: 100, period: 10s}  # per client and load balancer
 
 To change an existing pool, export it, edit the file and apply it:
@@ -44,16 +44,21 @@ to your existing ingress section, because apply replaces the section as a whole:
 
     doproxy backup -f cluster.yml   # export, then edit
     doproxy apply -f cluster.yml
-    doproxy https                   # certificates, expiry dates and errors
+    doproxy https list              # certificates, expiry dates and errors
 
-To use your own certificate, set haproxy.certificate on each node. See docs/https.md.`
+To use your own certificate, store it in the cluster. All load balancers then serve it:
 
-const deploymentsTopic = `To deploy, change a pool's template (such as its image or user data) and apply the file.
-A rolling update replaces the droplets, and the command waits for the result:
+    doproxy https add origin.pem --key-file origin.key
 
+See docs/https.md.`
+
+const deploymentsTopic = `Deploy a container image, or change a pool's template (such as its size or user data) and
+apply the file. A rolling update replaces the droplets, and the command waits for the result:
+
+    doproxy deploy web ghcr.io/acme/shop:v2
     doproxy apply -f web.yml
-    doproxy rollout history web
-    doproxy rollback web    # return to the previous template
+    doproxy rollout history web  # releases and their outcomes
+    doproxy rollback web         # return to the previous release
 
 In CI/CD, set DOPROXY_SERVER, DOPROXY_CA_FILE and DOPROXY_API_TOKEN.
 See docs/ci-cd.md for tokens and exit codes, and docs/deployments.md for canary releases.`
@@ -62,25 +67,26 @@ const availabilityTopic = `For high availability, run three load balancers to to
 tolerate two. A reserved IP (floating IP) fails over to a healthy node automatically.
 
     doproxy launch --region nyc3 --nodes 3
-    doproxy cluster member list         # failure tolerance
+    doproxy cluster member list     # failure tolerance
     doproxy node drain lb-2         # maintenance without downtime
 
 For disaster recovery:
 
     doproxy backup --secrets -f backup.yml  # run this regularly
-    doproxy launch --name NAME              # replace lost load balancers, even a majority
+    doproxy launch --name NAME              # replace lost load balancers
     doproxy cluster recover                 # recover from quorum loss manually
-    doproxy restore -f backup.yml           # restore pools, settings and certificates
+    doproxy restore -f backup.yml           # pools, settings and certificates
 
 See docs/disaster-recovery.md.`
 
 const troubleshootingTopic = `Start troubleshooting with status, which lists current problems and how to fix them:
 
     doproxy status
-    doproxy droplet list                   # droplets and their health checks
+    doproxy status web              # one pool, its droplets and health checks
+    doproxy logs web --app          # the application's output
     doproxy events --since 1h       # recent changes
     doproxy rollout status web      # a stuck deployment
-    doproxy https                   # a missing or expiring TLS certificate
+    doproxy https list              # a missing or expiring TLS certificate
     doproxy verify                  # drift at DigitalOcean or in HAProxy
     doproxy ui                      # login link for the web UI
 

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -17,18 +18,18 @@ import (
 )
 
 // wantsJSON reports whether args request JSON, even if they are otherwise invalid.
-func wantsJSON(args []string) bool {
-	for i, arg := range args {
-		switch {
-		case arg == "--":
-			return false
-		case arg == "-o" || arg == "--output":
-			return i+1 < len(args) && args[i+1] == "json"
-		case arg == "-ojson", arg == "-o=json", arg == "--output=json":
-			return true
+func wantsJSON(args []string) (isJSON bool) {
+	for i, arg := range args { // the last one counts
+		switch arg {
+		case "--":
+			return isJSON
+		case "-o", "--output":
+			isJSON = i+1 < len(args) && args[i+1] == "json"
+		case "-ojson", "-o=json", "--output=json", "--json", "--json=true":
+			isJSON = true
 		}
 	}
-	return false
+	return isJSON
 }
 
 // unknownCommand matches cobra's error for an unknown command, which has no type.
@@ -63,33 +64,36 @@ func explainUsage(cmd *cobra.Command, err error) error {
 	return err
 }
 
+// noCommand returns the error for an unknown subcommand. What it suggests is always a name that the help teaches.
 func noCommand(cmd *cobra.Command, word string) error {
+	typed := strings.TrimPrefix(cmd.CommandPath()+" ", cmd.Root().Name()+" ") + word
+	if advice := guesses[typed]; advice != "" {
+		return fmt.Errorf("unknown command %q: %s", typed, advice)
+	}
+
 	var known []string
+	taught := map[string]string{}
 	for _, sub := range cmd.Commands() {
-		if sub.IsAvailableCommand() || sub.IsAdditionalHelpTopicCommand() || sub.Annotations[renamedTo] != "" {
-			known = append(append(known, sub.Name()), sub.Aliases...)
+		if !sub.IsAvailableCommand() && !sub.IsAdditionalHelpTopicCommand() && sub.Annotations[renamedTo] == "" {
+			continue
+		}
+		for _, name := range append([]string{sub.Name()}, sub.Aliases...) {
+			known = append(known, name)
+			taught[name] = cmp.Or(sub.Annotations[renamedTo], sub.Name())
 		}
 	}
-	return fmt.Errorf("unknown command %q%s", strings.TrimPrefix(cmd.CommandPath()+" ", cmd.Root().Name()+" ")+word,
-		suggest.Question(word, known))
+	if nearest := suggest.Nearest(word, known); nearest != "" {
+		return fmt.Errorf("unknown command %q: did you mean %s?", typed, taught[nearest])
+	}
+	return fmt.Errorf("unknown command %q", typed)
 }
 
 // helpCommand is like cobra's help command, but fails for unknown commands.
-func helpCommand() *cobra.Command {
+func helpCommand(c *session.CLI) *cobra.Command {
 	var all bool
 	help := &cobra.Command{
 		Use: "help [COMMAND ...]", Short: "Help about any command",
-		Args: cobra.ArbitraryArgs,
-		ValidArgsFunction: func(cmd *cobra.Command, args []string, prefix string) (words []string, _ cobra.ShellCompDirective) {
-			if about, rest, err := cmd.Root().Find(args); err == nil && len(rest) == 0 {
-				for _, sub := range about.Commands() {
-					if (sub.IsAvailableCommand() || sub.IsAdditionalHelpTopicCommand()) && strings.HasPrefix(sub.Name(), prefix) {
-						words = append(words, sub.Name()+"\t"+sub.Short)
-					}
-				}
-			}
-			return words, cobra.ShellCompDirectiveNoFileComp
-		},
+		Args: cobra.ArbitraryArgs, ValidArgsFunction: completeHelp,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			about, rest, err := cmd.Root().Find(args)
 			if err != nil || len(rest) > 0 {
@@ -101,7 +105,7 @@ func helpCommand() *cobra.Command {
 			about.InitDefaultHelpFlag()
 			if all {
 				about.InitDefaultVersionFlag()
-				_, err := fmt.Fprint(cmd.OutOrStdout(), about.UsageString())
+				_, err := fmt.Fprint(cmd.OutOrStdout(), helpText(c, about, true))
 				return err
 			}
 			return about.Help()
@@ -109,6 +113,20 @@ func helpCommand() *cobra.Command {
 	}
 	help.Flags().BoolVar(&all, "all", false, "describe all commands and the global flags")
 	return help
+}
+
+// completeHelp offers the commands and topics below those in args.
+func completeHelp(cmd *cobra.Command, args []string, prefix string) (words []string, _ cobra.ShellCompDirective) {
+	about, rest, err := cmd.Root().Find(args)
+	if err != nil || len(rest) > 0 {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	for _, sub := range about.Commands() {
+		if (sub.IsAvailableCommand() || sub.IsAdditionalHelpTopicCommand()) && strings.HasPrefix(sub.Name(), prefix) {
+			words = append(words, sub.Name()+"\t"+sub.Short)
+		}
+	}
+	return words, cobra.ShellCompDirectiveNoFileComp
 }
 
 // explainArgs names the missing or extra argument, where cobra only counts them. An ArgumentError is returned unchanged.

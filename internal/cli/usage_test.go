@@ -15,14 +15,14 @@ import (
 func TestUsageNamesWhatWasMeant(t *testing.T) {
 	b := newBench(t)
 	for args, want := range map[string]string{
-		"prnt":                 `unknown command "prnt": did you mean print?`,
-		"lst":                  `unknown command "lst": did you mean list?`,
+		"prnt":                 `unknown command "prnt": did you mean droplet list?`,
+		"lst":                  `unknown command "lst": did you mean droplet list?`,
 		"xyzzy":                `unknown command "xyzzy"`,
-		"help prnt":            `unknown command "prnt": did you mean print?`,
+		"help prnt":            `unknown command "prnt": did you mean droplet list?`,
 		"help node drian":      `unknown command "node drian": did you mean drain?`,
 		"node drian lb1":       `unknown command "node drian": did you mean drain?`,
-		"status foo":           `status takes no argument: foo`,
-		"apply pools.yml":      `apply takes no argument: use -f pools.yml`,
+		"whoami foo":           `whoami takes no argument: foo`,
+		"apply a.yml b.yml":    `apply takes only FILE: unexpected b.yml`,
 		"apply -f a.yml -f b":  `invalid argument "b" for "-f, --file" flag: already set to a.yml: pass one file, or combine both with a --- line between them`,
 		"rebuild 01JUID":       `rebuild takes no argument: use --uid 01JUID`,
 		"print --pol web":      `doproxy print has no flag --pol: did you mean --pool?`,

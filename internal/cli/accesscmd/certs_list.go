@@ -27,6 +27,9 @@ func runCertsList(s *session.Session, _ []string) error {
 	if err != nil {
 		return err
 	}
+	if s.Op == "certs" && s.Format != "json" { // the earlier name of client-cert, which other tools use for sites
+		s.Noticef("certs lists the API's client certificates; for your sites' TLS certificates, run `doproxy https list`")
+	}
 	return session.ShowList(s, "certificates", certificates, view.ClientCertificateColumns(s.Options.Now()), nil,
 		"There are no client certificates. Issue one with `doproxy client-cert issue`.")
 }

@@ -31,7 +31,7 @@ import (
 func applyCommand(c *session.CLI) *cobra.Command {
 	opts := applyOptions{question: "Apply", noTerminalFix: "omit --ask"}
 	cmd := &cobra.Command{
-		Use: "apply -f FILE", GroupID: command.GroupPools,
+		Use: "apply [FILE]", GroupID: command.GroupPools,
 		Short: "Create or update pools and settings from a file",
 		Long: `Create or update the pools and cluster settings (limits:, ingress:) in a YAML file.
 The whole file is validated before anything changes, so pools can swap hosts and paths.
@@ -45,9 +45,10 @@ manual start and an unrelated change to a paused pool.
 Each section in the file replaces the stored section as a whole. If that disables
 failover or HTTPS, or has a similar effect, apply warns and, in a terminal, asks first.
 
-A backend change (routing, health checks, sticky sessions) goes to one load balancer
-first, and to the others after 30 s without problems. Otherwise it is rolled back.`,
-		Example: "  doproxy apply -f doproxy.yml --dry-run\n  doproxy apply -f - < pools.yml",
+Routing changes (hosts, paths, routes, redirects, maintenance) reach all load balancers
+together. Any other backend change, such as a port or a health check, is tried on one load
+balancer for at least 30 s first, and is rolled back if it fails there.`,
+		Example: "  doproxy apply web.yml --dry-run\n  doproxy apply -f web.yml\n  doproxy apply -f - < pools.yml",
 	}
 	opts.flags(cmd)
 	cmd.Flags().BoolVar(&opts.ask, "ask", false, "show the plan as --dry-run does, ask for confirmation, then apply exactly that plan")
@@ -58,24 +59,6 @@ first, and to the others after 30 s without problems. Otherwise it is rolled bac
 	_ = cmd.Flags().MarkHidden("wait-pools-only")
 	cmd.RunE = c.Run(func(s *session.Session, _ []string) error { return applyFile(s, &opts) })
 	return cmd
-}
-
-// oneFile is a file flag that rejects a second value instead of silently dropping the first.
-type oneFile string
-
-// String implements pflag.Value.
-func (f *oneFile) String() string { return string(*f) }
-
-// Type implements pflag.Value.
-func (*oneFile) Type() string { return "string" }
-
-// Set implements pflag.Value.
-func (f *oneFile) Set(name string) error {
-	if *f != "" {
-		return fmt.Errorf("already set to %s: pass one file, or combine both with a --- line between them", *f)
-	}
-	*f = oneFile(name)
-	return nil
 }
 
 func readDocument(s *session.Session, file string) (*session.Document, error) {
@@ -126,7 +109,7 @@ type applyOptions struct {
 }
 
 func (a *applyOptions) flags(cmd *cobra.Command) {
-	cmd.Flags().VarP((*oneFile)(&a.file), "file", "f", "`FILE` to read, or - for standard input")
+	cmd.Flags().VarP((*command.OneFile)(&a.file), "file", "f", "same as the argument `FILE`, which is - for standard input")
 	_ = cmd.MarkFlagFilename("file", "yml", "yaml", "json")
 	command.DryRunFlag(cmd, &a.dryRun, "show the diff, its effect and its cost")
 	a.wait = command.WaitFlags(cmd)
@@ -134,7 +117,7 @@ func (a *applyOptions) flags(cmd *cobra.Command) {
 
 func applyFile(s *session.Session, opts *applyOptions) error {
 	if opts.file == "" {
-		return clierr.Usagef("%s requires -f FILE (- for standard input)", s.Op)
+		return clierr.Usagef("%s: FILE is missing, as in `doproxy %[1]s web.yml` (- for standard input)", s.Op)
 	}
 	if opts.file == "-" && opts.ask && !opts.yes && !opts.dryRun {
 		return clierr.Usagef("%s -f - cannot prompt while it reads the file from standard input: preview with --dry-run, then %s", s.Op,

@@ -178,7 +178,7 @@ func showBackup(
 func restoreCommand(c *session.CLI) *cobra.Command {
 	opts := applyOptions{question: "Restore", noTerminalFix: "add --yes", ask: true}
 	cmd := &cobra.Command{
-		Use: "restore -f FILE", GroupID: command.GroupPools,
+		Use: "restore [FILE]", GroupID: command.GroupPools,
 		Short: "Restore pools and settings from a backup",
 		Long: `Show what a backup would change, ask for confirmation, and restore its pools and settings,
 including desired sizes. If any of them changes during the prompt, nothing is restored.

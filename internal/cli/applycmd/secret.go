@@ -53,7 +53,7 @@ break, is the value of one NAME. Values are never arguments, which shells record
 		Example: "  doproxy secret set web DATABASE_URL API_KEY\n  doproxy secret set web SIGNING_KEY < key.pem\n" +
 			"  doproxy secret set web -f production.env",
 	}
-	cmd.Flags().VarP((*oneFile)(&opts.secretsFile), "file", "f", "`FILE` of NAME=value lines, or - for standard input")
+	cmd.Flags().VarP((*command.OneFile)(&opts.secretsFile), "file", "f", "`FILE` of NAME=value lines, or - for standard input")
 	command.DryRunFlag(cmd, &opts.dryRun, "show which secrets would change")
 	opts.wait = command.WaitFlags(cmd)
 	opts.guard.flags(cmd)

@@ -242,7 +242,7 @@ func noteOmittedPools(s *session.Session, done applyResult) {
 		names = append(names[:most], fmt.Sprintf("%d more", more))
 	}
 	if len(names) > 0 {
-		s.Noticef("not in the file: %s. Omitted pools keep running; to remove one, scale it to 0 and run `doproxy pool delete NAME`",
+		s.Noticef("not in the file: %s. Omitted pools keep running; to remove one, run `doproxy pool delete NAME`",
 			view.List(names))
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/doproxy/doproxy/api"
@@ -52,7 +53,10 @@ With --app, or for a worker pool, show the containers' output instead, with secr
 	flags := cmd.Flags()
 	flags.BoolVarP(&req.Follow, "follow", "f", false, "stream new lines until Ctrl-C")
 	flags.BoolVar(&isApp, "app", false, "show the containers' output instead of requests")
-	flags.IntVarP(&lines, "lines", "n", 100, "number of recent lines to show")
+	flags.IntVarP(&lines, "lines", "n", 100, "number of recent lines to show (also --tail)")
+	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		return pflag.NormalizedName(output.If(name == "tail", "lines", name))
+	})
 	flags.StringVar(&pool, "pool", "", "only this pool")
 	flags.StringVar(&req.Droplet, "droplet", "", "only the droplet with this hostname")
 	flags.StringSliceVar(&statuses, "status", nil, "only these status codes or classes, such as 404,5xx")

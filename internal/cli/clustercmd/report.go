@@ -20,6 +20,8 @@ type statusQuery struct {
 	events   int32
 	readKeys bool   // q ends a live display
 	pool     string // if set, the traffic is that of this pool's droplets
+
+	isPoolOnly bool // only that pool and its droplets are read
 }
 
 // statusReport is the result of a statusQuery.
@@ -28,12 +30,16 @@ type statusReport struct {
 	traffic  *doproxyv1.GetTrafficResponse // nil if unavailable
 	droplets []*doproxyv1.Droplet
 	splits   []*doproxyv1.Split
+	pool     *doproxyv1.Pool // set instead of status if the query is for one pool only
 }
 
 // statusLayout formats a report for a terminal.
 type statusLayout func(output.Style, statusReport) []string
 
 func (q statusQuery) fetch(s *session.Session) (r statusReport, err error) {
+	if q.isPoolOnly {
+		return q.fetchPool(s)
+	}
 	ctx, cancel := context.WithTimeout(s.Ctx, view.TrafficTimeout)
 	defer cancel()
 	var calls sync.WaitGroup
@@ -53,6 +59,9 @@ func (q statusQuery) fetch(s *session.Session) (r statusReport, err error) {
 
 // json returns the status object, with the members splits and traffic if there are any.
 func (r statusReport) json() json.RawMessage {
+	if r.pool != nil {
+		return output.ProtoJSON(r.pool)
+	}
 	object := output.ProtoJSON(r.status)
 	if len(r.splits) > 0 {
 		list := make([][]byte, len(r.splits))
@@ -68,7 +77,7 @@ func (r statusReport) json() json.RawMessage {
 }
 
 func (r statusReport) text(s *session.Session, layout statusLayout) string {
-	if s.Format == "table" {
+	if s.Format == "table" || r.pool != nil {
 		return strings.Join(layout(s.Style, r), "\n") + "\n"
 	}
 	return view.StatusLines(s.Options.Now(), output.Sanitized(r.status)) + view.NewTraffic(output.Sanitized(r.traffic)).Lines() +

@@ -21,14 +21,18 @@ func statusCommand(c *session.CLI) *cobra.Command {
 	var events int32
 	var watch, all bool
 	cmd := &cobra.Command{
-		Use: "status", GroupID: command.GroupCluster,
+		Use: "status [POOL]", GroupID: command.GroupCluster,
 		Short:   "Show cluster health: problems, nodes, pools and traffic",
-		Example: "  doproxy status\n  doproxy status --follow\n  doproxy status -o json | jq -r .leader",
+		Long:    "Show cluster health: problems, nodes, pools and traffic. With POOL, show that pool, its droplets and their problems.",
+		Example: "  doproxy status\n  doproxy status web\n  doproxy status --follow\n  doproxy status -o json | jq -r .leader",
 	}
 	cmd.Flags().Int32Var(&events, "events", defaultEvents, "number of recent events to show")
 	command.FollowFlag(cmd, &watch, "refresh every second until Ctrl-C")
 	cmd.Flags().BoolVar(&all, "all", false, "show details that do not fit the terminal; --events implies it")
-	cmd.RunE = c.Run(func(s *session.Session, _ []string) error {
+	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
+		if len(args) > 0 {
+			return runPoolStatus(s, cmd, args[0], watch)
+		}
 		if events < 1 {
 			return clierr.Usagef("--events %d: must be at least 1", events)
 		}

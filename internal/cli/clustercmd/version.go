@@ -1,12 +1,16 @@
 package clustercmd
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/internal/cli/command"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/session"
@@ -24,6 +28,7 @@ func versionCommand(c *session.CLI) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "version", GroupID: command.GroupCluster,
 		Short:   "Show the client and node versions",
+		Long:    "Show the client and node versions. On a machine with no cluster or agent configured, show only the client's.",
 		Example: "  doproxy version\n  doproxy version --client",
 	}
 	cmd.Flags().BoolVar(&own, "client", false, "show only the client version, without contacting a node")
@@ -36,12 +41,28 @@ func versionCommand(c *session.CLI) *cobra.Command {
 			res, failure = s.Status(1)
 			nodes = append(nodes, versions(res)...)
 		}
+		if failure != nil && isUnconfigured(s) {
+			failure = nil
+		}
 		if err := s.Show(map[string]any{"client": version, "nodes": nodes}, versionsText(nodes)); err != nil {
 			return err
 		}
 		return failure
 	})
 	return cmd
+}
+
+// agentConfig is the file that every installed agent reads.
+const agentConfig = "/etc/doproxy/doproxy.yml"
+
+// isUnconfigured reports whether nothing names a cluster, and this machine has no sign of an agent.
+func isUnconfigured(s *session.Session) bool {
+	isMissing := func(path string) bool {
+		_, err := os.Stat(path)
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	isDefault := s.Via.Servers.From == "default" && s.Flags.Context == ""
+	return isDefault && isMissing(agentConfig) && isMissing(strings.TrimPrefix(client.DefaultServer, "unix://"))
 }
 
 // versions returns the versions of the live nodes, the connected node first.

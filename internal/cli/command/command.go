@@ -19,11 +19,14 @@ const (
 	GroupAccess = "access"
 )
 
-// ApplyDefaults derives argument checks and completion from Use for a command tree, and adds completion for common flags. Explicit
-// settings are kept.
+// ApplyDefaults derives argument checks and completion from Use for a command tree, and adds the alias ls and completion for
+// common flags. Explicit settings are kept.
 func ApplyDefaults(c *session.CLI, cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		ApplyDefaults(c, sub)
+	}
+	if cmd.Name() == "list" || cmd.HasAlias("list") {
+		cmd.Aliases = append(cmd.Aliases, "ls")
 	}
 	arguments, _ := session.Placeholders(cmd.Use)
 	if cmd.Args == nil && !strings.Contains(cmd.Use, "...") {

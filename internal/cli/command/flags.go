@@ -1,6 +1,8 @@
 package command
 
 import (
+	"fmt"
+
 	"github.com/spf13/cobra"
 
 	"github.com/doproxy/doproxy/internal/cli/session"
@@ -47,4 +49,22 @@ func PlanFlags(cmd *cobra.Command, what string) *session.PlanFlags {
 	YesFlag(cmd, &p.Yes)
 	DryRunFlag(cmd, &p.DryRun, what)
 	return p
+}
+
+// OneFile is a file flag that rejects a second value instead of silently dropping the first.
+type OneFile string
+
+// String implements pflag.Value.
+func (f *OneFile) String() string { return string(*f) }
+
+// Type implements pflag.Value.
+func (*OneFile) Type() string { return "string" }
+
+// Set implements pflag.Value.
+func (f *OneFile) Set(name string) error {
+	if *f != "" {
+		return fmt.Errorf("already set to %s: pass one file, or combine both with a --- line between them", *f)
+	}
+	*f = OneFile(name)
+	return nil
 }

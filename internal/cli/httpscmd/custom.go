@@ -2,7 +2,10 @@ package httpscmd
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"strings"
 	"time"
@@ -25,7 +28,7 @@ func httpsAddCommand(c *session.CLI) *cobra.Command {
 		Use: "add FILE", Short: "Add or replace your own TLS certificate",
 		Long: `Store a PEM certificate chain and its key in the cluster, and wait until all nodes
 serve it. It replaces the certificates of all its names, and is never renewed
-automatically.`,
+automatically. For certificates from Let's Encrypt, see doproxy help tls.`,
 		Example: "  doproxy https add origin.pem --key-file origin.key\n  doproxy https add chain-and-key.pem --dry-run",
 	}
 	var dryRun bool
@@ -33,6 +36,10 @@ automatically.`,
 	command.DryRunFlag(cmd, &dryRun, "check the certificate")
 	shouldWait := command.WaitFlags(cmd)
 	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
+		if _, err := os.Stat(args[0]); errors.Is(err, fs.ErrNotExist) {
+			return clierr.New(clierr.ExitUsage, fmt.Errorf("there is no file %q: https add takes the PEM file of your own certificate", args[0]),
+				"for an automatic certificate, add the name to a pool's backend.hosts and enable ingress.https: see `doproxy help tls`")
+		}
 		chain, err := readPEM(args[0])
 		var key string
 		if err == nil && *keyFile != "" {

@@ -21,7 +21,7 @@ func Add(c *session.CLI, root *cobra.Command) {
 func nodeCommand(c *session.CLI) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "node", Aliases: []string{"nodes"}, GroupID: command.GroupCluster,
-		Short: "List, drain, undrain, restart, replace or delete nodes",
+		Short: "List, show, drain, undrain, restart, replace or delete nodes",
 		Example: "  doproxy node list\n  doproxy node drain lb-2 --reason \"kernel update\"\n  doproxy node undrain lb-2\n" +
 			"  doproxy node restart --all\n  doproxy node delete lb-3",
 	}
@@ -29,6 +29,9 @@ func nodeCommand(c *session.CLI) *cobra.Command {
 	command.Add(c, cmd, []command.Spec{{
 		Use: "list", Short: "List all nodes, including unresponsive ones", Example: "  doproxy node list -o json | jq -r '.nodes[].name'",
 		Run: runNodeList, Default: true,
+	}, {
+		Use: "show NODE", Short: "Show one node: its state, addresses, versions and problems", Example: "  doproxy node show lb-2",
+		Run: runNodeShow,
 	}, {
 		Use: "undrain NODE", Short: "Put a drained node back into service",
 		Long: "Put a drained node back into service. It receives reserved IPs and DNS records again\n" +
@@ -58,6 +61,19 @@ func runNodeList(s *session.Session, _ []string) error {
 		s.Print(s.Style.Findings(now, view.NodeFindings(nodes)))
 	}
 	return err
+}
+
+func runNodeShow(s *session.Session, args []string) error {
+	n, err := s.GetNode(s.Ctx, &doproxyv1.GetNodeRequest{Name: output.NodeName(args[0])})
+	if err != nil {
+		return err
+	}
+	now, shown := s.Options.Now(), output.Sanitized(n)
+	if s.Format != "table" {
+		return s.Show(n, view.NodeLine(now, shown))
+	}
+	s.Print(render.Details(s.Style, now, shown, view.NodeFindings([]*doproxyv1.Node{shown})))
+	return nil
 }
 
 func nodeDrainCommand(c *session.CLI) *cobra.Command {

@@ -65,39 +65,6 @@ func poolsGetCommand(c *session.CLI) *cobra.Command {
 	return cmd
 }
 
-func poolsDeleteCommand(c *session.CLI) *cobra.Command {
-	var dryRun, yes bool
-	cmd := &cobra.Command{
-		Use: "delete POOL", Short: "Delete a pool that has no droplets",
-		RunE: c.Run(func(s *session.Session, args []string) error { return runPoolsDelete(s, args, dryRun, yes) }),
-	}
-	command.DryRunFlag(cmd, &dryRun, "validate the request")
-	command.YesFlag(cmd, &yes)
-	return cmd
-}
-
-func runPoolsDelete(s *session.Session, args []string, dryRun, yes bool) error {
-	name := output.PoolID(args[0])
-	// This call is not retried, because a retry would fail with NotFound.
-	deletePool := func(validateOnly bool) error {
-		_, err := s.DeletePool(s.Ctx, &doproxyv1.DeletePoolRequest{Name: output.PoolName(name), ValidateOnly: validateOnly})
-		return err
-	}
-	if !dryRun && !yes {
-		if err := s.ConfirmContext(); err != nil {
-			return err
-		}
-		if err := s.ConfirmExposure(func() error { return deletePool(true) }); err != nil {
-			return err
-		}
-	}
-	if err := deletePool(dryRun); err != nil {
-		return err
-	}
-	return s.Showf(map[string]any{"dry_run": dryRun, "deleted": output.PoolName(name)},
-		output.If(dryRun, "Would delete pool %s.\n", "Success: pool %s deleted.\n"), name)
-}
-
 // poolsText formats pools in the session's output format.
 func poolsText(s *session.Session, pools []*doproxyv1.Pool) string {
 	if s.Format == "table" && len(pools) > 0 {

@@ -36,7 +36,7 @@ one hour unless you set --for. ` + "`doproxy autoscale release POOL`" + ` ends i
 		Example: "  doproxy scale web 5\n  doproxy scale web=+2 api=-1 --no-wait\n  doproxy scale web 10 --for 2h",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return clierr.ArgumentError("specify a pool and its size: POOL=N")
+				return clierr.ArgumentError("specify a pool and its size, as in `doproxy scale web 5`")
 			}
 			return nil
 		},
@@ -81,8 +81,10 @@ func parseScales(args []string, id string) ([]*doproxyv1.ScalePoolRequest, error
 		n, err := strconv.ParseInt(number, 10, 32)
 		signed := strings.HasPrefix(number, "+") || strings.HasPrefix(number, "-")
 		switch {
+		case !ok && len(args) == 1 && !isNumber(arg):
+			return nil, clierr.Usagef("scale %s: the number of droplets is missing, as in `doproxy scale %[1]s 3`", output.QuoteArgs(args))
 		case !ok || pool == "":
-			return nil, clierr.Usagef("%q: expected POOL=N, such as web=5 or web=+2", arg)
+			return nil, clierr.Usagef("%q: expected POOL N or POOL=N, such as `doproxy scale web 5` or web=+2", arg)
 		case err != nil:
 			return nil, clierr.Usagef("%q: %q is not an integer up to %d", arg, number, math.MaxInt32)
 		case signed && n == 0:
@@ -103,6 +105,11 @@ func parseScales(args []string, id string) ([]*doproxyv1.ScalePoolRequest, error
 		reqs[i] = req
 	}
 	return reqs, nil
+}
+
+func isNumber(text string) bool {
+	_, err := strconv.Atoi(text)
+	return err == nil
 }
 
 func scale(s *session.Session, reqs []*doproxyv1.ScalePoolRequest, dryRun, wait bool) error {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/doproxy/doproxy/internal/cli/output"
@@ -84,33 +85,35 @@ func changeValue(st output.Style, s string) string {
 	return output.Sanitize(s)
 }
 
-// PoolText describes a pool in full, one field per line.
-func PoolText(st output.Style, now time.Time, p *doproxyv1.Pool) string {
+// fieldsText lists the fields that are set in a message, one per line. It omits lists of messages.
+func fieldsText(st output.Style, m proto.Message) string {
 	g := &output.Grid{Style: st}
-	var walk func(prefix string, m protoreflect.Message)
-	walk = func(prefix string, m protoreflect.Message) {
-		fields := m.Descriptor().Fields()
-		for i := range fields.Len() {
-			fd := fields.Get(i)
-			if !m.Has(fd) || fd.IsList() && fd.Kind() == protoreflect.MessageKind {
-				continue
-			}
-			name, v := prefix+string(fd.Name()), m.Get(fd)
-			if fd.Kind() == protoreflect.MessageKind && strings.HasPrefix(string(fd.Message().FullName()), "doproxy.") {
-				walk(name+".", v.Message())
-				continue
-			}
-			shown := strings.Trim(string(output.FieldJSON(fd, m)), `"`)
-			if fd.Kind() == protoreflect.StringKind && !fd.IsList() {
-				shown = changeValue(st, v.String())
-			}
-			if name == "cost_hourly_micros" {
-				name, shown = "cost_hourly", view.Hourly(p.GetCostHourlyMicros())
-			}
-			g.Add(st.Dim(name), output.Sanitize(shown))
+	addFields(g, "", m.ProtoReflect())
+	return g.String()
+}
+
+func addFields(g *output.Grid, prefix string, m protoreflect.Message) {
+	fields := m.Descriptor().Fields()
+	for i := range fields.Len() {
+		fd := fields.Get(i)
+		name, v, isMessage := prefix+string(fd.Name()), m.Get(fd), fd.Kind() == protoreflect.MessageKind
+		switch {
+		case !m.Has(fd), fd.IsList() && isMessage:
+		case isMessage && strings.HasPrefix(string(fd.Message().FullName()), "doproxy."):
+			addFields(g, name+".", v.Message())
+		case name == "cost_hourly_micros", name == "price_hourly_micros":
+			g.Add(g.Style.Dim(strings.TrimSuffix(name, "_micros")), view.Hourly(v.Int()))
+		case fd.Kind() == protoreflect.StringKind && !fd.IsList():
+			g.Add(g.Style.Dim(name), output.Sanitize(changeValue(g.Style, v.String())))
+		default:
+			g.Add(g.Style.Dim(name), output.Sanitize(strings.Trim(string(output.FieldJSON(fd, m)), `"`)))
 		}
 	}
-	walk("", p.ProtoReflect())
+}
+
+// PoolText describes a pool in full, one field per line.
+func PoolText(st output.Style, now time.Time, p *doproxyv1.Pool) string {
+	fields := fieldsText(st, p)
 	p = output.Sanitized(p)
 	variants := ""
 	if len(p.GetVariantStatuses()) > 0 {
@@ -118,7 +121,7 @@ func PoolText(st output.Style, now time.Time, p *doproxyv1.Pool) string {
 		p.VariantStatuses = nil // the table has them
 	}
 	findings := append(view.ConditionFindings(p.GetConditions()), view.PoolFindings(now, []*doproxyv1.Pool{p}, p.GetConditions())...)
-	return output.JoinParagraphs(g.String(), variants, poolNotes(st, now, []*doproxyv1.Pool{p}, nil), st.Findings(now, findings))
+	return output.JoinParagraphs(fields, variants, poolNotes(st, now, []*doproxyv1.Pool{p}, nil), st.Findings(now, findings))
 }
 
 // OrdersText lists the hosts for which certificates will be ordered.

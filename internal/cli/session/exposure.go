@@ -35,12 +35,17 @@ func (s *Session) ConfirmExposure(dryRun func() error) error {
 	if err := dryRun(); err != nil {
 		return err
 	}
-	isExposing := false
-	for range s.exposures.Range {
-		isExposing = true
+	for _, isConfirmed := range s.exposures.Range {
+		if isConfirmed == nil {
+			return s.Confirm("Remove this protection?", "add --yes")
+		}
 	}
-	if !isExposing {
-		return nil
+	return nil
+}
+
+// AcceptExposures records that the user has confirmed a prompt below the warnings printed so far, so ConfirmExposure does not ask again.
+func (s *Session) AcceptExposures() {
+	for text := range s.exposures.Range {
+		s.exposures.Store(text, true)
 	}
-	return s.Confirm("Remove this protection?", "add --yes")
 }

@@ -34,7 +34,7 @@ type Session struct {
 	ErrStyle       output.Style // of ErrOut
 	// announced ensures that the context is printed only once.
 	announced sync.Once
-	// exposures has the warnings about public URLs that were printed, as keys.
+	// exposures has the warnings about public URLs that were printed, as keys. The value is nil until they are accepted.
 	exposures sync.Map
 }
 

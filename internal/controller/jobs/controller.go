@@ -160,6 +160,6 @@ func conditions(h *inventory.JobHistory) []inventory.Condition {
 	return []inventory.Condition{{
 		Key: string(kind) + " " + names, Type: kind, Pool: h.Pool,
 		Message: fmt.Sprintf("job %s of pool %s %s: %s", h.Job, h.Pool, verb, last.Message),
-		Fix:     fmt.Sprintf("see `doproxy jobs list %s`, then run it with `doproxy jobs run %[1]s`", names),
+		Fix:     fmt.Sprintf("see `doproxy job list %s`, then run it with `doproxy job run %[1]s`", names),
 	}}
 }

@@ -84,6 +84,7 @@ To delete the cluster, run doproxy cluster delete NAME.`,
 	f.BoolVar(&q.deletesPools, "delete-pools", false, "as in doproxy cluster delete")
 	_, _ = f.MarkHidden("undo"), f.MarkHidden("delete-pools")
 	f.BoolVarP(&q.isAgreed, "yes", "y", false, "skip the confirmation prompt")
+	cli.AcceptFileFlag(cmd)
 	return cmd
 }
 

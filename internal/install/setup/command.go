@@ -49,6 +49,7 @@ a join token from ` + "`doproxy cluster token`" + ` on an existing load balancer
 	flags.BoolVar(&o.force, "force", false, "create a new cluster even if the account has droplets from another one")
 	flags.BoolVar(&o.noWait, "no-wait", false, "do not wait for the droplets of FILE's pools to start serving")
 	flags.BoolVarP(&o.yes, "yes", "y", false, "replace HAProxy's current configuration without confirmation")
+	cli.AcceptFileFlag(cmd)
 	return cmd
 }
 

@@ -1321,7 +1321,7 @@ type Container struct {
 	// Set by doproxy, so that a template keeps the container defaults that it began with.
 	// Values: 0 to 1.
 	RuntimeVersion int32 `protobuf:"varint,28,opt,name=runtime_version,json=runtimeVersion,proto3" json:"runtime_version,omitempty"`
-	// Commands that run on a schedule, or with `doproxy jobs run`.
+	// Commands that run on a schedule, or with `doproxy job run`.
 	Jobs []*Job `protobuf:"bytes,30,rep,name=jobs,proto3" json:"jobs,omitempty"`
 	// Scripts that run as root on each droplet, such as to install a log shipper. Only an admin may
 	// change them.

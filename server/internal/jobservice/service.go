@@ -74,7 +74,7 @@ func statusOf(j inventory.Job, h *inventory.JobHistory, showsOutput bool) *pb.Jo
 // RunJob implements pb.JobServiceServer.
 func (s *Service) RunJob(ctx context.Context, req *pb.RunJobRequest) (*pb.RunJobResponse, error) {
 	if req.GetJob() == "" {
-		return nil, api.Invalid("job", "", "is missing: see `doproxy jobs list`")
+		return nil, api.Invalid("job", "", "is missing: see `doproxy job list`")
 	}
 	m := txn.Mutation{RequestID: req.GetRequestId(), Target: "jobs run " + api.ID(req.GetPool()) + " " + req.GetJob()}
 	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.RunJobResponse], err error) {
@@ -87,7 +87,7 @@ func (s *Service) RunJob(ctx context.Context, req *pb.RunJobRequest) (*pb.RunJob
 		case p.Desired == 0:
 			return d, blocked(h, "the pool has no droplets; add one with `doproxy scale "+p.Name+"=1`")
 		case slices.ContainsFunc(h.Runs, inventory.JobRun.IsActive):
-			return d, blocked(h, "its previous run has not ended; see `doproxy jobs list "+p.Name+"`")
+			return d, blocked(h, "its previous run has not ended; see `doproxy job list "+p.Name+"`")
 		}
 		d.Result = &pb.RunJobResponse{RunId: rand.Text()}
 		h.Runs = append(h.Runs, inventory.JobRun{ID: d.Result.GetRunId(), IsManual: true, State: inventory.JobPending, Due: time.Now().UTC()})

@@ -120,11 +120,14 @@ func (s *Service) DeletePool(ctx context.Context, req *pb.DeletePoolRequest) (*e
 				}
 			}
 		}
+		d.Txn.Add(inventory.Delete(s.Store.Keys, p))
 		// The leader records droplets under a guard on the pool's record.
 		if droplets := append(st.PoolDroplets(name), st.PoolKept(name)...); len(droplets) > 0 || p.Desired > 0 || len(p.Import) > 0 {
+			if m.DryRun { // the caller may be about to remove the droplets, and must know the consequences first
+				s.Store.PreviewExposures(ctx, st, d.Txn.Ops)
+			}
 			return d, poolNotEmpty(p, droplets)
 		}
-		d.Txn.Add(inventory.Delete(s.Store.Keys, p))
 		if err := checkMembersUnused(st, p); err != nil || m.DryRun {
 			return d, err
 		}

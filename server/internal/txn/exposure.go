@@ -34,6 +34,11 @@ func (s *Store) reportExposures(ctx context.Context, before *inventory.State, op
 	return events
 }
 
+// PreviewExposures warns the caller of what a rejected transaction would make public once its obstacle is gone.
+func (s *Store) PreviewExposures(ctx context.Context, before *inventory.State, ops []inventory.Op) {
+	s.reportExposures(ctx, before, ops)
+}
+
 // poolsAfter returns the pools and settings that a transaction leaves.
 func (s *Store) poolsAfter(before *inventory.State, ops []inventory.Op) *inventory.State {
 	after := &inventory.State{Pools: before.Pools, Settings: before.Settings}

@@ -1,0 +1,26 @@
+package cli
+
+const (
+	toRemovePool = "`doproxy pool delete POOL` deletes a pool, and `doproxy cluster delete NAME` a cluster"
+	toCreatePool = "describe the pool in a file, and run `doproxy apply FILE`"
+	toAddSite    = "for a site's TLS certificate, see `doproxy help tls`"
+)
+
+// guesses maps commands that people know from other tools to what does the same here. A similar spelling would mislead for these.
+var guesses = map[string]string{
+	"stop":  "`doproxy scale POOL 0` removes a pool's droplets, if its min allows it",
+	"start": "`doproxy scale POOL N` starts droplets",
+	"config": "`doproxy pool show POOL -o yaml` prints a pool's configuration, `doproxy apply FILE` changes it, " +
+		"and `doproxy context show` shows how the CLI connects",
+	"login": "`doproxy access join` accepts an invitation to a cluster, `doproxy context add` stores a token, " +
+		"and `doproxy ui` logs in to the web UI",
+	"logout":      "`doproxy context delete NAME` removes a cluster from this machine's contexts",
+	"ps":          "`doproxy droplet list` lists the droplets",
+	"apps":        "`doproxy pool list` lists the pools, which run your applications",
+	"destroy":     toRemovePool,
+	"rm":          toRemovePool,
+	"pool add":    toCreatePool,
+	"pool create": toCreatePool,
+	"certs add":   toAddSite,
+	"certs show":  toAddSite,
+}
