@@ -91,6 +91,9 @@ func TestHelpFitsTerminal(t *testing.T) {
 		for _, line := range tooWide.FindAllString(help, -1) {
 			t.Errorf("%s: got %d columns, want at most 80: %s", cmd.CommandPath(), len(line), line)
 		}
+		if strings.Contains(help, "[])") {
+			t.Errorf("%s: got an empty list as a default, want none:\n%s", cmd.CommandPath(), help)
+		}
 		if strings.Contains(help, "--no-progress  ") {
 			t.Errorf("%s: got the global flags, want only its own:\n%s", cmd.CommandPath(), help)
 		}

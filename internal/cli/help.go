@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/session"
@@ -86,12 +87,19 @@ func (p *helpPage) addCommands(cmd *cobra.Command) {
 }
 
 func (p *helpPage) addFlags(cmd *cobra.Command, all bool) {
-	p.add("Flags:", cmd.LocalFlags().FlagUsagesWrapped(p.width))
+	p.add("Flags:", p.flagsText(cmd.LocalFlags()))
 	if all {
-		p.add("Global flags:", cmd.InheritedFlags().FlagUsagesWrapped(p.width))
+		p.add("Global flags:", p.flagsText(cmd.InheritedFlags()))
 		return
 	}
 	p.add("", p.reflow("Run `doproxy help --all` for the global flags, such as --context and --json."))
+}
+
+// emptyDefault matches what pflag prints for an empty map, or for an empty list that parseStrictly has wrapped.
+var emptyDefault = regexp.MustCompile(`\s+\(default\s+\[\]\)`)
+
+func (p *helpPage) flagsText(flags *pflag.FlagSet) string {
+	return emptyDefault.ReplaceAllString(flags.FlagUsagesWrapped(p.width), "")
 }
 
 // proseLines matches a run of lines that are not indented.

@@ -32,7 +32,7 @@ func DropletsTable(st output.Style, now time.Time, droplets []*doproxyv1.Droplet
 		stale = st.Note(view.Bad, "the store is unreachable; showing the last known inventory: "+output.Sanitize(stale))
 	}
 	if len(droplets) == 0 {
-		return output.JoinParagraphs(stale, noDroplets, findings)
+		return output.JoinParagraphs(stale, "There are no droplets. Add some with `doproxy scale POOL N`.\n", findings)
 	}
 	t := output.TableOf(droplets, view.DropletColumns(droplets))
 	t.Heads = append([]view.Head{{Text: "#", Right: true}}, t.Heads...)
