@@ -46,7 +46,8 @@ Credentials are stored for later droplets and deploys, so use a long-lived read-
 	f.Uint16Var(&opts.port, "port", 0, "`PORT` that the application listens on (default: the pool's setting, or the port that IMAGE exposes)")
 	f.StringVar(&opts.username, "username", "", "`USER` at the image's registry (default: the stored credentials)")
 	f.StringVar(&opts.passwordFile, "password-file", "", "`FILE` with the registry password, or - for standard input")
-	f.Var((*command.OneFile)(&opts.secretsFile), "secrets-file", "`FILE` of NAME=value secrets to set in the same release, or - for standard input")
+	f.Var((*command.OneFile)(&opts.secretsFile), "secrets-file",
+		"`FILE` of NAME=value secrets to set in the same release, or - for standard input")
 	command.DryRunFlag(cmd, &opts.dryRun, "check the image and show the rollout and its cost")
 	opts.wait = command.WaitFlags(cmd)
 	opts.guard.flags(cmd)
