@@ -84,6 +84,8 @@ func untaughtNames(root *cobra.Command, text string) (problems []string) {
 	return problems
 }
 
+func isEarlierFlag(word string) bool { return word == "--watch" || word == "--undo" }
+
 func checkNames(cmd *cobra.Command, words, rest []string, isCode bool) string {
 	for _, word := range words {
 		isNamed := func(sub *cobra.Command) bool { return sub.Name() == word || sub.HasAlias(word) }
@@ -103,7 +105,7 @@ func checkNames(cmd *cobra.Command, words, rest []string, isCode bool) string {
 			return "write " + cmd.CommandPath()
 		}
 	}
-	if slices.Contains(rest, "--watch") || slices.Contains(rest, "--undo") {
+	if slices.ContainsFunc(rest, isEarlierFlag) {
 		return "the help does not have this flag"
 	}
 	return ""
