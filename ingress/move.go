@@ -163,7 +163,7 @@ func (p *addressPlanner) assignNode(q *plan) {
 		p.addressCondition(q.address, "stays", EventStays, "", fmt.Sprintf("%s has no node: %s", q.address, why)).Fix = fix
 		return
 	}
-	reason := "it was not assigned to a node"
+	reason := "first assignment"
 	if a != nil && a.Reason != "" {
 		reason = a.Reason
 	}
