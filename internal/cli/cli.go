@@ -63,6 +63,7 @@ func Add(root *cobra.Command, opts Options, extensions ...func(*session.CLI, *co
 		"$DOPROXY_API_TOKEN_FILE)")
 	command.DurationFlag(f, &c.Flags.Timeout, "timeout", "time limit, such as 30s or 5m (default depends on the command)")
 	f.BoolVar(&c.Flags.NoProgress, "no-progress", false, "hide progress and print only the result")
+	f.BoolVar(&c.Flags.Verbose, "verbose", false, "show the details that a terminal omits")
 	command.CompleteWith(root, "output", "table", "plain", "json")
 	command.CompleteWith(root, "server")
 	_ = root.RegisterFlagCompletionFunc("context", func(_ *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
@@ -128,7 +129,8 @@ func Execute(ctx context.Context, root *cobra.Command, args []string) int {
 		}
 	}
 	errs := &output.Writer{W: cmd.ErrOrStderr()}
-	if _, _, ok := session.TerminalSize(errs.W); ok {
+	if width, _, ok := session.TerminalSize(errs.W); ok {
+		f.Style.Terminal, f.Style.Width = true, width
 		errs.Filter = func(text string) string { return output.LocalTimes(text, time.Now()) }
 	}
 	f.Report(errs, wantsJSON(args))

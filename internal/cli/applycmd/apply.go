@@ -1,13 +1,13 @@
 package applycmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,7 +19,6 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/clierr"
 	"github.com/doproxy/doproxy/internal/cli/command"
 	"github.com/doproxy/doproxy/internal/cli/output"
-	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/container/registry"
@@ -231,12 +230,11 @@ func preview(s *session.Session, reqs []*doproxyv1.ApplyRequest, opts *applyOpti
 	if !opts.dryRun && !opts.ask && (opts.yes || !canAsk(s, opts)) {
 		return applyResult{}, nil
 	}
-	var text strings.Builder
-	done, err := applyAll(s, reqs, true, func(part string) { text.WriteString(part) })
+	done, err := applyAll(s, reqs, true)
 	if opts.ask = opts.ask || done.isDisruptive(); !opts.dryRun && !opts.ask {
 		return applyResult{}, err // nothing is shown, so the change does not depend on it
 	}
-	s.Print(text.String())
+	done.print(s, false)
 	if err == nil {
 		noteOmittedPools(s, done)
 	}
@@ -248,7 +246,8 @@ func applyPreviewed(s *session.Session, reqs []*doproxyv1.ApplyRequest, etags ma
 	for _, req := range reqs {
 		req.Etag = etags[objectName(req)]
 	}
-	done, err := applyAll(s, reqs, false, s.Print)
+	done, err := applyAll(s, reqs, false)
+	done.print(s, err == nil && opts.wait())
 	if err == nil && !opts.ask { // otherwise the preview has named them
 		noteOmittedPools(s, done)
 	}
@@ -264,16 +263,6 @@ func applyPreviewed(s *session.Session, reqs []*doproxyv1.ApplyRequest, etags ma
 // canAsk reports whether the command can prompt.
 func canAsk(s *session.Session, opts *applyOptions) bool {
 	return s.Format != "json" && opts.file != "-" && s.Options.Interactive(s.In)
-}
-
-// httpsHint says where to follow certificate orders after a change to ingress.https, because apply does not wait for them.
-func httpsHint(res *doproxyv1.SettingsChange, dryRun bool) string {
-	isHTTPS := func(c *doproxyv1.FieldChange) bool { return strings.HasPrefix(c.GetField(), "ingress.https") }
-	https := res.GetSettings().GetIngress().GetHttps()
-	if dryRun || https == nil || https.GetCustomOnly() || !slices.ContainsFunc(res.GetChanges(), isHTTPS) {
-		return ""
-	}
-	return "  certificates are ordered in the background: check `doproxy https`\n"
 }
 
 // describeContents summarizes a document for the confirmation prompt.
@@ -318,6 +307,7 @@ type applyResult struct {
 	requested  *doproxyv1.Settings // as in the file
 	// isDeploy makes a paused rollout an error even if only the credentials changed.
 	isDeploy bool
+	isDryRun bool
 }
 
 // hasChanges reports whether any pool or setting changed.
@@ -346,8 +336,8 @@ func (a applyResult) json(dryRun bool) any {
 	}{dryRun, output.ProtoList(a.pools), output.OrNull(a.settings)}
 }
 
-// applyAll applies or validates all requests in one call. It prints each result, including those received before an error.
-func applyAll(s *session.Session, reqs []*doproxyv1.ApplyRequest, validate bool, report func(string)) (applyResult, error) {
+// applyAll applies or validates all requests in one call. With an error, it returns the results received before it.
+func applyAll(s *session.Session, reqs []*doproxyv1.ApplyRequest, validate bool) (applyResult, error) {
 	answers := map[string]*doproxyv1.ApplyResponse{}
 	e := client.Changing // Apply is idempotent
 	e.Attempt += time.Duration(len(reqs)) * client.AnswerTime / 100
@@ -356,38 +346,11 @@ func applyAll(s *session.Session, reqs []*doproxyv1.ApplyRequest, validate bool,
 			e.Attempt += registry.Timeout
 		}
 	}
-	err := s.Try(s.Ctx, e, func(ctx context.Context, _ func()) error {
-		stream, err := s.Apply(ctx)
-		if err != nil {
-			return err
-		}
-		for _, req := range reqs {
-			req.ValidateOnly = validate
-			if err := stream.Send(req); errors.Is(err, io.EOF) {
-				break // Recv returns the cause
-			} else if err != nil {
-				return err // CloseSend would apply a partial file
-			}
-		}
-		_ = stream.CloseSend()
-		for {
-			answer, err := stream.Recv()
-			if errors.Is(err, io.EOF) {
-				return nil
-			}
-			if err != nil {
-				return err
-			}
-			name := api.SettingsName
-			if answer.GetPool() != nil {
-				name = answer.GetPool().GetPool().GetName()
-			}
-			if answers[name] == nil { // a retry would report no changes
-				answers[name] = answer
-			}
-		}
-	})
-	done := applyResult{etags: map[string]string{}, hasDesired: map[string]bool{}}
+	for _, req := range reqs {
+		req.ValidateOnly = validate
+	}
+	err := s.Try(s.Ctx, e, func(ctx context.Context, _ func()) error { return exchange(ctx, s, reqs, answers) })
+	done := applyResult{etags: map[string]string{}, hasDesired: map[string]bool{}, isDryRun: validate}
 	for _, req := range reqs { // in the order of the file
 		name := objectName(req)
 		answer := answers[name]
@@ -397,23 +360,40 @@ func applyAll(s *session.Session, reqs []*doproxyv1.ApplyRequest, validate bool,
 		done.etags[name] = answer.GetPreviousEtag()
 		if res := answer.GetSettings(); res != nil {
 			done.settings, done.requested = res, req.GetSettings()
-			report(render.SettingsText(s.Style, res, validate) + render.OrdersText(res.GetCertificateHosts()) + httpsHint(res, validate))
 			continue
 		}
-		res := answer.GetPool()
-		done.pools = append(done.pools, res)
+		done.pools = append(done.pools, answer.GetPool())
 		done.hasDesired[name] = req.GetPool().Desired != nil
-		text := render.ApplyText(s.Style, res, validate) + render.WarningsText(s.Style, res.GetPool())
-		if validate && (res.GetCreated() || len(res.GetChanges()) > 0) {
-			text += render.ForecastText(s.Style, res.GetForecast()) + render.OrdersText(res.GetCertificateHosts())
-		}
-		var links strings.Builder
-		for _, linked := range res.GetLinkedPools() {
-			if res.GetGeneration() > 0 && answers[linked] == nil {
-				fmt.Fprintf(&links, "  linked pool %s runs the same release\n", output.PoolID(output.Sanitize(linked)))
-			}
-		}
-		report(text + links.String())
 	}
 	return done, err
+}
+
+// exchange sends the requests in one stream, and adds the responses that answers lacks, by objectName.
+func exchange(ctx context.Context, s *session.Session, reqs []*doproxyv1.ApplyRequest, answers map[string]*doproxyv1.ApplyResponse) error {
+	stream, err := s.Apply(ctx)
+	if err != nil {
+		return err
+	}
+	for _, req := range reqs {
+		if err := stream.Send(req); errors.Is(err, io.EOF) {
+			break // Recv returns the cause
+		} else if err != nil {
+			return err // CloseSend would apply a partial file
+		}
+	}
+	_ = stream.CloseSend()
+
+	for {
+		answer, err := stream.Recv()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		name := cmp.Or(answer.GetPool().GetPool().GetName(), api.SettingsName)
+		if answers[name] == nil { // a retry would report no changes
+			answers[name] = answer
+		}
+	}
 }

@@ -138,7 +138,7 @@ func verifyNextBackup(s *session.Session, folder *bucket.Folder, key bucket.Reco
 }
 
 func applyBackups(s *session.Session, backups *doproxyv1.Backups) (applyResult, error) {
-	return applyAll(s, applyRequests(&session.Document{Settings: &doproxyv1.Settings{Backups: backups}}), false, func(string) {})
+	return applyAll(s, applyRequests(&session.Document{Settings: &doproxyv1.Settings{Backups: backups}}), false)
 }
 
 // awaitBackup waits for a backup with another URL than outdated.

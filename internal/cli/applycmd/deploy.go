@@ -85,7 +85,8 @@ func sendDeploy(s *session.Session, pool string, container *doproxyv1.Container,
 	req := &doproxyv1.ApplyRequest{Deploy: true, UnsetSecrets: unsetSecrets, SkipGuard: opts.guard.skip, Object: &doproxyv1.ApplyRequest_Pool{
 		Pool: &doproxyv1.Pool{Name: pool, Template: &doproxyv1.Template{Container: container}},
 	}}
-	done, err := applyAll(s, []*doproxyv1.ApplyRequest{req}, opts.dryRun, s.Print)
+	done, err := applyAll(s, []*doproxyv1.ApplyRequest{req}, opts.dryRun)
+	done.print(s, false)
 	if err != nil {
 		return err
 	}

@@ -29,13 +29,14 @@ func awaitApplied(s *session.Session, done applyResult) error {
 			return progress.WaitError(s, err, progress.StatusHint)
 		}
 	}
-	hasChanges := done.hasChanges() && !done.isDeploy
+	hasChanges, summaries := done.hasChanges() && !done.isDeploy, newSummaries(s, done)
 	for i, res := range done.pools {
 		s.Op = verb + " " + output.PoolID(res.GetPool().GetName())
 		asked := request{hasChanges: hasChanges, hasDesired: done.hasDesired[res.GetPool().GetName()], isDeploy: done.isDeploy}
 		if err := awaitPool(s, survey, res, stored[i], asked); err != nil {
 			return err
 		}
+		s.Print(summaries(res))
 	}
 	if done.isDeploy { // the source's rollout includes them, but an earlier run may have completed it
 		for _, linked := range done.pools[0].GetLinkedPools() {
@@ -53,15 +54,19 @@ func awaitApplied(s *session.Session, done applyResult) error {
 }
 
 // awaitLinked waits for the rollout of a linked pool. One that failed before the deploy does not block it, and is reported instead.
-func awaitLinked(s *session.Session, source *doproxyv1.PoolChange, r *doproxyv1.Rollout) (err error) {
+func awaitLinked(s *session.Session, source *doproxyv1.PoolChange, r *doproxyv1.Rollout) error {
 	switch {
 	case r.GetState() != string(release.PriorOutage):
-		_, err = awaitRollout(s, view.RolloutPool(r), r.GetGeneration(), false)
+		last, hasResult, err := awaitRollout(s, view.RolloutPool(r), r.GetGeneration(), false)
+		if hasResult {
+			progress.ShowRolledOut(s, last)
+		}
+		return err
 	case source.GetGeneration() == 0: // otherwise the source's rollout has reported it
 		s.Warnf("pool %s does not run this release yet, because its droplets already failed before: see `doproxy rollout status %[1]s`",
 			output.Sanitize(view.RolloutPool(r)))
 	}
-	return err
+	return nil
 }
 
 // request is what a command asked of a pool.
@@ -167,21 +172,38 @@ func generationToAwait(s *session.Session, res *doproxyv1.PoolChange, stored *do
 func awaitDroplets(s *session.Session, survey *poolSurvey, res *doproxyv1.PoolChange, stored *doproxyv1.Pool, generation int64,
 	overridden func(*doproxyv1.Pool) string,
 ) (err error) {
-	follow := progress.FollowPoolUnless
 	if generation > 0 {
 		survey.isStale = true
-		last, err := awaitRollout(s, output.PoolID(output.Sanitize(stored.GetName())), generation, keepsAdopted(stored))
-		if err != nil {
-			return err
-		}
-		if last.GetGuard().GetVerdict() == string(inventory.VerdictFailed) { // serving errors is no success
-			follow = progress.AwaitPoolUnless
-		}
-	} else if applied := survey.appliedPool(stored.GetName()); applied != nil {
+		return awaitRelease(s, res, stored, generation, overridden)
+	}
+	if applied := survey.appliedPool(stored.GetName()); applied != nil {
 		res.Pool, err = progress.ConfirmPool(s, res.GetPool(), applied, overridden)
 		return err
 	}
-	res.Pool, err = follow(s, api.OperationApply, res.GetPool(), overridden)
+	res.Pool, err = progress.FollowPoolUnless(s, api.OperationApply, res.GetPool(), overridden)
+	return err
+}
+
+// awaitRelease is awaitDroplets with a rollout. A brief view has one result for both, which comes last.
+func awaitRelease(s *session.Session, res *doproxyv1.PoolChange, stored *doproxyv1.Pool, generation int64,
+	overridden func(*doproxyv1.Pool) string,
+) error {
+	done, hasResult, err := awaitRollout(s, output.PoolID(output.Sanitize(stored.GetName())), generation, keepsAdopted(stored))
+	if err != nil {
+		return err
+	}
+	showsLast := hasResult && s.Style.Brief
+	if hasResult && !showsLast {
+		progress.ShowRolledOut(s, done)
+	}
+
+	follow := progress.FollowPoolUnless
+	if showsLast || done.GetGuard().GetVerdict() == string(inventory.VerdictFailed) { // serving errors is no success
+		follow = progress.AwaitPoolUnless
+	}
+	if res.Pool, err = follow(s, api.OperationApply, res.GetPool(), overridden); err == nil && showsLast {
+		progress.ShowRolledOut(s, done)
+	}
 	return err
 }
 
@@ -248,18 +270,20 @@ func noteOmittedPools(s *session.Session, done applyResult) {
 }
 
 // awaitRollout waits for the rollout of a template change, unless it requires a manual start. isPartial says that it leaves adopted
-// droplets as they are.
-func awaitRollout(s *session.Session, pool string, generation int64, isPartial bool) (*doproxyv1.Rollout, error) {
+// droplets as they are. hasResult says that the caller is to show the rollout's result.
+func awaitRollout(s *session.Session, pool string, generation int64, isPartial bool) (r *doproxyv1.Rollout, hasResult bool, err error) {
 	m, err := progress.FollowRollout(s, pool, generation)
-	if m.GetRollout().GetPause().GetReason() == render.PausedManualStart {
-		pool = view.RolloutPool(output.Sanitized(m.GetRollout())) // it may be a linked one
+	r = m.GetRollout()
+	switch {
+	case r.GetPause().GetReason() == render.PausedManualStart:
+		pool = view.RolloutPool(output.Sanitized(r)) // it may be a linked one
 		s.Print(fmt.Sprintf("%s: its droplets are replaced once you run `doproxy rollout resume %s`.\n", pool, pool))
-		return m.GetRollout(), nil
-	}
-	if r := m.GetRollout(); err == nil && isPartial {
+		return r, false, nil
+	case err != nil:
+		return r, false, err
+	case isPartial:
 		s.Print(fmt.Sprintf("%s: generation %d is stored, but adopted droplets were not replaced: see `doproxy status`.\n", pool, generation))
-	} else if err == nil && (r.GetUpdated()+r.GetProtected() > 0 || view.IsUntried(r)) {
-		s.Print(render.RolledOutText(s.Style, r))
+		return r, false, nil
 	}
-	return m.GetRollout(), err
+	return r, r.GetUpdated()+r.GetProtected() > 0 || view.IsUntried(r), nil
 }

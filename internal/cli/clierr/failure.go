@@ -85,6 +85,8 @@ type Failure struct { //nolint:errname // it is what ends a command, around an e
 	Exit int
 	// Fix lists suggestions, one per line, which are shown before the server's.
 	Fix []string
+	// Style is that of the stream that Report writes to.
+	Style output.Style
 
 	silent bool // print no message
 }
@@ -214,17 +216,34 @@ func (f *Failure) Report(w io.Writer, asJSON bool) {
 		f.reportJSON(w)
 		return
 	}
-	var b strings.Builder
+
+	var message, log, fixes strings.Builder
 	for line := range strings.SplitSeq(strings.TrimSpace(f.messageWith(explain)), "\n") { // joined errors have a line each
-		fmt.Fprintf(&b, "doproxy: %s\n", output.Sanitize(secret.Hide(output.JoinColon(f.Op, line))))
+		fmt.Fprintln(&message, f.Style.Red(f.Style.Wrap("doproxy: "+output.Sanitize(secret.Hide(output.JoinColon(f.Op, line))))))
 	}
 	for line := range strings.Lines(f.Metadata()[api.MetadataLog]) {
-		b.WriteString(output.LogLine(secret.Hide(line)))
+		log.WriteString(output.LogLine(secret.Hide(line)))
 	}
 	for _, line := range f.fixes(userFieldPrefix) {
-		fmt.Fprintf(&b, "  fix: %s\n", output.Sanitize(secret.Hide(line)))
+		fmt.Fprintln(&fixes, f.Style.Wrap("  fix: "+output.Sanitize(secret.Hide(line))))
 	}
-	_, _ = io.WriteString(w, b.String())
+
+	_, _ = io.WriteString(w, f.arrange(message.String(), log.String(), fixes.String()))
+}
+
+// shortLog is the most lines of a log that leave room on a small screen for the error above them.
+const shortLog = 10
+
+// arrange orders the parts of an error. A terminal gets the cause last: the log, unless that would push the error out of view.
+func (f *Failure) arrange(message, log, fixes string) string {
+	const heading = "From the log:\n"
+	switch {
+	case !f.Style.Terminal || log == "":
+		return message + log + fixes
+	case strings.Count(log, "\n") <= shortLog:
+		return message + fixes + "\n" + heading + log
+	}
+	return heading + log + "\n" + message + fixes
 }
 
 // isAboutFields reports whether a status message consists only of field violations.

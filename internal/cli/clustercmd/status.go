@@ -27,7 +27,7 @@ func statusCommand(c *session.CLI) *cobra.Command {
 	}
 	cmd.Flags().Int32Var(&events, "events", defaultEvents, "number of recent events to show")
 	command.FollowFlag(cmd, &watch, "refresh every second until Ctrl-C")
-	cmd.Flags().BoolVar(&all, "all", false, "show details that do not fit the terminal; --events implies it")
+	cmd.Flags().BoolVar(&all, "all", false, "show all details, as --verbose does; --events implies it")
 	cmd.RunE = c.Run(func(s *session.Session, _ []string) error {
 		if events < 1 {
 			return clierr.Usagef("--events %d: must be at least 1", events)
@@ -38,10 +38,10 @@ func statusCommand(c *session.CLI) *cobra.Command {
 				busyFirst(r.status.GetPools())
 				return render.NewStatus(st, s.Options.Now(), r.status, r.traffic).WithSplits(r.splits).Screen()
 			}
-			if all || cmd.Flags().Changed("events") {
-				st.Height = 0
+			if all || s.Flags.Verbose || cmd.Flags().Changed("events") {
+				st.Height, st.Brief = 0, false
 			}
-			return render.NewStatus(st, s.Options.Now(), r.status, r.traffic).WithSplits(r.splits).Fitted()
+			return render.NewStatus(st, s.Options.Now(), r.status, r.traffic).WithSplits(r.splits).Summary()
 		}
 		if watch {
 			return watchStatus(s, q, layout)

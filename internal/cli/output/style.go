@@ -21,6 +21,8 @@ type Style struct {
 	ASCII    bool // Unicode is not supported
 	// Live allows redrawing lines.
 	Live bool
+	// Brief omits the details that --verbose shows. It is never set for a pipe.
+	Brief bool
 }
 
 func (st Style) paint(sgr, s string) string {
@@ -88,18 +90,6 @@ func (st Style) Bar(done, total, width int) string {
 		paint = st.Green
 	}
 	return paint(strings.Repeat(st.Symbol("━", "="), full)) + st.Dim(strings.Repeat(st.Symbol("─", "."), width-full))
-}
-
-// Wrap wraps text at width and indents continuation lines.
-func Wrap(words string, width int, indent string) string {
-	if width <= len(indent)+20 {
-		return words
-	}
-	lines := strings.Split(text.WrapSoft(words, width-len(indent)), "\n")
-	for i := range lines {
-		lines[i] = strings.TrimRight(lines[i], " ")
-	}
-	return strings.Join(lines, "\n"+indent)
 }
 
 // Grid is a borderless table with two spaces between columns.

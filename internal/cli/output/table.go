@@ -102,9 +102,7 @@ func (st Style) Findings(now time.Time, all []view.Finding) string {
 func (st Style) Text(s string) string {
 	var b strings.Builder
 	for line := range strings.Lines(st.Fold(s)) {
-		words := strings.Trim(line, " \n")
-		indent := line[:len(line)-len(strings.TrimLeft(line, " "))]
-		b.WriteString(indent + Wrap(words, st.Width-len(indent), indent+"  ") + "\n")
+		b.WriteString(st.Wrap(strings.TrimRight(line, " \n")) + "\n")
 	}
 	return b.String()
 }

@@ -139,10 +139,13 @@ func scale(s *session.Session, reqs []*doproxyv1.ScalePoolRequest, dryRun, wait 
 		}
 		done = append(done, res)
 		s.Print(render.ScaleText(s.Style, res, false))
+		s.PrintWarnings(render.PoolWarnings(res.GetPool()))
 	}
 	if dryRun {
 		for _, res := range done {
-			s.Print(render.ScaleText(s.Style, res, true) + render.ForecastText(s.Style, res.GetForecast()))
+			s.Print(render.ScaleText(s.Style, res, true))
+			s.PrintWarnings(render.PoolWarnings(res.GetPool()))
+			s.Print(render.ForecastText(s.Style, res.GetForecast()))
 		}
 	} else if wait {
 		for i, res := range done {

@@ -35,6 +35,7 @@ func FollowWith(s *session.Session, watch Source, name string, older Source, fix
 	e.Notify = d.ShowRetry
 	req := &doproxyv1.WatchOperationRequest{Name: api.OperationName(name)}
 	hasShownLog := map[string]bool{} // by pool
+	frames := newFrames(d)
 	seen := func(m *doproxyv1.Operation) (over bool) {
 		last, over = m, m.GetState() == doproxyv1.Operation_STATE_SUCCEEDED
 		if f := earlyFailure(m); f != nil && !hasShownLog[m.GetTarget()] {
@@ -42,7 +43,7 @@ func FollowWith(s *session.Session, watch Source, name string, older Source, fix
 			d.ShowLog(api.ID(m.GetTarget())+": "+f.GetMessage(), f.GetLog())
 		}
 		if m.GetMessage() != "" {
-			d.Show(render.OperationView{Operation: output.Sanitized(m)})
+			frames.show(output.Sanitized(m))
 		} else if over {
 			d.erase()
 		}
@@ -52,6 +53,7 @@ func FollowWith(s *session.Session, watch Source, name string, older Source, fix
 	if status.Code(err) == codes.Unimplemented && older != nil {
 		err = client.Follow(s.Ctx, s.Client, e, older, req, seen)
 	}
+	frames.end(last, endingOf(s, last, err))
 	d.Close()
 	if err != nil {
 		return last, withLastReason(s, WaitError(s, err, fix...), last)

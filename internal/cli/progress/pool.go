@@ -8,6 +8,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/ui/view"
@@ -101,6 +102,21 @@ func FollowRollout(s *session.Session, pool string, generation int64) (*doproxyv
 		warnOfOutages(s, last.GetRollout())
 	}
 	return last.GetRollout(), err
+}
+
+// ShowRolledOut prints the result of a complete rollout.
+func ShowRolledOut(s *session.Session, r *doproxyv1.Rollout) {
+	pool, image := view.RolloutPool(r), ""
+	if warning := render.UnverifiedWarning(r); warning != "" && s.Style.Terminal {
+		s.Warnf("%s: the %s", pool, warning)
+	}
+	if s.Style.Brief {
+		// The image is not worth failing the command for. During another rollout, the template is that of the next release.
+		if p, _ := s.Pool(api.PoolName(pool), false); p.GetActiveRollout() == nil {
+			image = view.ImageName(p.GetTemplate())
+		}
+	}
+	s.Print(render.RolledOutText(s.Style, r, image))
 }
 
 // warnOfOutages reports the linked pools that a rollout has not waited for, because they failed before it.

@@ -15,7 +15,8 @@ func DryRunLines(answer proto.Message) []string {
 	var text string
 	switch m := answer.(type) {
 	case *doproxyv1.ScalePoolResponse:
-		text = ScaleText(output.Style{}, m, true) + ForecastText(output.Style{}, m.GetForecast())
+		text = ScaleText(output.Style{}, m, true) + output.WarningLines(PoolWarnings(m.GetPool())) +
+			ForecastText(output.Style{}, m.GetForecast())
 	case *doproxyv1.DrainNodeResponse:
 		text = DrainForecast(output.Style{}, output.NodeID(m.GetNode().GetName()), output.Sanitized(m))
 	case *doproxyv1.UndoRolloutResponse:

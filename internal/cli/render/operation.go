@@ -49,13 +49,18 @@ func (v OperationView) Lines(st output.Style, now time.Time, elapsed time.Durati
 	if v.Operation == nil {
 		return append(appendNote(st, nil, note), "")
 	}
-	lines := append([]string{boldWord(st, v.GetTitle(), v.Subject()) + st.Dim("  "+view.Short(elapsed)), ""}, v.bars(st)...)
+	lines := append([]string{v.title(st, elapsed), ""}, v.bars(st)...)
 	lines = append(lines, canaryMetrics(st, v.GetRollout().GetRollout().GetAnalysis())...)
 	if len(v.GetStages())+len(v.GetItems()) == 0 {
 		lines = append(lines, "  "+v.GetMessage())
 	}
+	return v.withDetails(st, now, lines, note)
+}
+
+// withDetails appends the pending items, what blocks them and a connection error to the first lines of a frame.
+func (v OperationView) withDetails(st output.Style, now time.Time, lines []string, note string) []string {
 	var below []string // takes priority over droplet rows
-	if v.Reason() != "" {
+	if v.Reason() != "" && v.GetState() != doproxyv1.Operation_STATE_SUCCEEDED {
 		below = append([]string{""}, blockedLines(st, v.Reason())...)
 	}
 	if remark := v.Hint(now); remark != "" {
@@ -73,6 +78,11 @@ func (v OperationView) Lines(st output.Style, now time.Time, elapsed time.Durati
 		lines = append(lines, rows...)
 	}
 	return append(lines, below...)
+}
+
+// title renders the first line of a frame.
+func (v OperationView) title(st output.Style, elapsed time.Duration) string {
+	return boldWord(st, v.GetTitle(), v.Subject()) + st.Dim("  "+view.Short(elapsed))
 }
 
 // bars renders one line per stage. A stage without a total is appended to the previous line.

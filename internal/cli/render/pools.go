@@ -3,38 +3,57 @@ package render
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// ApplyText describes the changes to a pool.
+// ApplyText describes the changes to a pool. A brief style omits the fields of a new pool, for which there is PoolSummary.
 func ApplyText(st output.Style, res *doproxyv1.PoolChange, dryRun bool) string {
 	word := changeWord(res.GetChanges(), dryRun)
 	if res.GetCreated() {
-		word = "created"
-		if dryRun {
-			word = "would be created"
-		}
+		word = output.If(dryRun, "would be created", "created")
 	}
-	return st.Bold(output.PoolID(output.Sanitize(res.GetPool().GetName()))) + ": " + word + "\n" + ChangesText(st, res.GetChanges())
+	head := st.Bold(output.PoolID(output.Sanitize(res.GetPool().GetName()))) + ": " + word + "\n"
+	if res.GetCreated() && st.Brief {
+		return head
+	}
+	return head + ChangesText(st, res.GetChanges())
+}
+
+// PoolSummary says what a pool runs, what it costs and where clients reach it. status may be nil.
+func PoolSummary(st output.Style, p *doproxyv1.Pool, status *doproxyv1.GetStatusResponse) string {
+	return factLines(st, "  ", view.PoolFacts(output.Sanitized(p), output.Sanitized(status)))
+}
+
+// factLines aligns the facts that have a value.
+func factLines(st output.Style, indent string, facts []view.Fact) string {
+	facts = slices.DeleteFunc(facts, func(f view.Fact) bool { return f.Value == "" })
+	width := 0
+	for _, f := range facts {
+		width = max(width, len(f.Label))
+	}
+	hanging := indent + strings.Repeat(" ", width+2)
+	return view.Each(facts, func(f view.Fact) string {
+		return indent + st.Dim(fmt.Sprintf("%-*s", width, f.Label)) + "  " + output.Wrap(st.Fold(f.Value), st.Width, hanging) + "\n"
+	})
 }
 
 // SettingsText describes the changes to the cluster settings.
 func SettingsText(st output.Style, res *doproxyv1.SettingsChange, dryRun bool) string {
-	warnings := view.Each(output.Sanitized(res).GetSettings().GetWarnings(), func(w *doproxyv1.SettingsWarning) string {
-		return warningText(st, view.Key(w.GetField()), w.GetMessage())
-	})
-	return st.Bold("settings") + ": " + changeWord(res.GetChanges(), dryRun) + "\n" + ChangesText(st, res.GetChanges()) + warnings
+	return st.Bold("settings") + ": " + changeWord(res.GetChanges(), dryRun) + "\n" + ChangesText(st, res.GetChanges())
 }
 
-func warningText(st output.Style, subject, message string) string {
-	return st.Red(st.Text("▲ WARNING: " + subject + ": " + message))
+// SettingsWarnings returns the warnings about the cluster settings.
+func SettingsWarnings(s *doproxyv1.Settings) []string {
+	return lists.Map(s.GetWarnings(), func(w *doproxyv1.SettingsWarning) string { return view.Key(w.GetField()) + ": " + w.GetMessage() })
 }
 
 func changeWord(changes []*doproxyv1.FieldChange, dryRun bool) string {
@@ -47,41 +66,16 @@ func changeWord(changes []*doproxyv1.FieldChange, dryRun bool) string {
 	return "changed"
 }
 
-// WarningsText formats the warnings about a pool's specification.
-func WarningsText(st output.Style, p *doproxyv1.Pool) (text string) {
-	for _, w := range output.Sanitized(p).GetWarnings() {
-		text += warningText(st, output.PoolID(output.Sanitize(p.GetName()))+": "+view.Key(w.GetField()), w.GetMessage())
-	}
-	return text
+// PoolWarnings returns the warnings about a pool's specification.
+func PoolWarnings(p *doproxyv1.Pool) []string {
+	return lists.Map(p.GetWarnings(), func(w *doproxyv1.PoolWarning) string {
+		return output.PoolID(p.GetName()) + ": " + view.Key(w.GetField()) + ": " + w.GetMessage()
+	})
 }
 
 // ForecastText describes the expected effect of a request, one sentence per line. It is empty without a forecast.
 func ForecastText(st output.Style, f *doproxyv1.Forecast) string {
 	return st.Text(view.ForecastText(output.Sanitized(f)))
-}
-
-// ChangesText lists changed fields with their old and new values.
-func ChangesText(st output.Style, changes []*doproxyv1.FieldChange) string {
-	var b strings.Builder
-	for _, c := range changes {
-		fmt.Fprintf(&b, "  %s: %s %s %s\n", output.Sanitize(view.Key(c.GetField())), st.Red(changeValue(st, c.GetBefore())), st.Arrow(),
-			st.Green(changeValue(st, c.GetAfter())))
-	}
-	return b.String()
-}
-
-// changeValue formats one side of a change, abbreviated to fit on a line.
-func changeValue(st output.Style, s string) string {
-	most := max(20, (st.Width-30)/2)
-	switch lines := strings.Count(strings.TrimRight(s, "\n"), "\n") + 1; {
-	case s == "":
-		return "(none)"
-	case lines > 1:
-		return fmt.Sprintf("(%d lines, %d bytes)", lines, len(s))
-	case st.Terminal && len(s) > most:
-		return st.ClipTo(output.Sanitize(s), most)
-	}
-	return output.Sanitize(s)
 }
 
 // PoolText describes a pool in full, one field per line.
@@ -102,7 +96,7 @@ func PoolText(st output.Style, now time.Time, p *doproxyv1.Pool) string {
 			}
 			shown := strings.Trim(string(output.FieldJSON(fd, m)), `"`)
 			if fd.Kind() == protoreflect.StringKind && !fd.IsList() {
-				shown = changeValue(st, v.String())
+				shown = fieldValue(st, v.String(), (st.Width-30)/2)
 			}
 			if name == "cost_hourly_micros" {
 				name, shown = "cost_hourly", view.Hourly(p.GetCostHourlyMicros())
@@ -166,7 +160,7 @@ func ScaleText(st output.Style, res *doproxyv1.ScalePoolResponse, dryRun bool) s
 	if o := res.GetOverride(); o != nil {
 		text += fmt.Sprintf("  %s\n", view.OverrideText(o))
 	}
-	return text + WarningsText(st, res.GetPool())
+	return text
 }
 
 func sizeText(st output.Style, res *doproxyv1.ScalePoolResponse, dryRun bool) string {

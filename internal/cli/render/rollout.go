@@ -14,6 +14,8 @@ import (
 // Values of the API's fields.
 const (
 	phaseComplete     = "complete"
+	phaseCanary       = "canary"
+	triggerUndo       = "undo"
 	verdictPassed     = "passed"
 	verdictFailed     = "failed"
 	PausedManualStart = "manual-start"
@@ -78,26 +80,44 @@ func RolloutText(st output.Style, now time.Time, m *doproxyv1.WatchRolloutRespon
 	return b.String()
 }
 
-// unverifiedText returns a warning if the guard has no evidence that a release works, and otherwise "".
-func unverifiedText(st output.Style, r *doproxyv1.Rollout) string {
+// UnverifiedWarning returns a warning if the guard has no evidence that a release works, and otherwise "".
+func UnverifiedWarning(r *doproxyv1.Rollout) string {
 	if g := r.GetGuard(); g == nil || g.GetVerdict() == verdictPassed {
 		return ""
 	}
-	return st.Yellow(output.Wrap("The release is unverified: "+r.GetGuard().GetMessage()+".", st.Width, "  ")) + "\n"
+	return "release is unverified: " + r.GetGuard().GetMessage()
 }
 
-// RolledOutText returns the final message for a complete rollout.
-func RolledOutText(st output.Style, r *doproxyv1.Rollout) string {
+// unverifiedText is UnverifiedWarning as a sentence.
+func unverifiedText(st output.Style, r *doproxyv1.Rollout) string {
+	warning := UnverifiedWarning(r)
+	if warning == "" {
+		return ""
+	}
+	return st.Yellow(output.Wrap("The "+warning+".", st.Width, "  ")) + "\n"
+}
+
+// RolledOutText returns the final message for a complete rollout. It names the image, if there is one. The text for a terminal omits
+// UnverifiedWarning, which belongs on standard error.
+func RolledOutText(st output.Style, r *doproxyv1.Rollout, image string) string {
 	r = output.Sanitized(r)
 	if view.IsUntried(r) {
 		return output.Wrap(view.RolloutOutcome(r)+".", st.Width, "  ") + "\n"
 	}
-	text := fmt.Sprintf("Success: %s is rolled out: generation %d, %s.\n", view.RolloutPool(r), r.GetGeneration(),
-		view.Counted(r.GetUpdated(), "droplet"))
-	if r.GetGuard().GetVerdict() == verdictFailed {
-		text = strings.TrimPrefix(text, "Success: ")
+
+	pool, droplets := view.RolloutPool(r), view.Counted(r.GetUpdated(), "droplet")
+	text := fmt.Sprintf("%s is rolled out: generation %d, %s.", pool, r.GetGeneration(), droplets)
+	if image != "" {
+		text = fmt.Sprintf("%s runs %s on %s.", pool, output.Sanitize(image), droplets)
 	}
-	text += unverifiedText(st, r)
+	if r.GetGuard().GetVerdict() != verdictFailed {
+		text = "Success: " + text
+	}
+	text = st.Wrap(text) + "\n"
+	if !st.Terminal {
+		text += unverifiedText(st, r)
+	}
+
 	if r.GetProtected() == 0 {
 		return text
 	}

@@ -46,6 +46,41 @@ func (s Status) full() []string {
 	return s.join(0, slices.Concat(s.essentials(s.problems(len(s.findings))), []output.Section{notes}, s.details())...)
 }
 
+// Summary returns a few lines if all is well and the style is brief, and otherwise the result of Fitted.
+func (s Status) Summary() []string {
+	if !s.st.Brief || !s.isAllWell() {
+		return s.Fitted()
+	}
+
+	st, res := s.st, s.res
+	verdict := view.Verdict(res, s.findings)
+	head := "cluster " + st.Bold(output.OrDash(view.ClusterName(res))) + ": " + st.Tone(verdict.Tone, verdict.Text)
+	facts := view.ClusterFacts(res)
+	if res.GetBackup() != nil {
+		facts = append(facts, view.Fact{Label: "Backup", Value: view.BackupAge(s.now, res.GetBackup())})
+	}
+	activity := view.Each(res.GetPools(), func(p *doproxyv1.Pool) string { return view.PoolActivity(s.now, p) })
+	notes := output.NewSection(st.Text(s.splits+activity), 0)
+	notes.Attached = true
+
+	return s.join(0,
+		output.NewSection(head+"\n"+factLines(st, "  ", facts), 0),
+		s.problems(len(s.findings)),
+		s.pools(output.TableOf(res.GetPools(), view.WithTraffic(s.traffic, view.BriefPoolColumns, view.TrafficSummary))),
+		notes,
+		output.NewSection(s.moreHint(), 0))
+}
+
+// isAllWell reports whether the cluster has at most advice, and all nodes and reserved IPs are in service.
+func (s Status) isAllWell() bool {
+	hasProblem := slices.ContainsFunc(s.findings, func(f view.Finding) bool { return f.Tone != view.Quiet })
+	hasNodeOut := slices.ContainsFunc(s.res.GetNodes(), func(n *doproxyv1.Node) bool { return s.traffic.NodeState(n).Tone != view.Good })
+	isHealthy := view.Verdict(s.res, s.findings).Tone == view.Good
+	return isHealthy && !hasProblem && !hasNodeOut && view.AreAddressesAssigned(s.res)
+}
+
+func (s Status) moreHint() string { return s.st.Dim(s.st.Clip("More: doproxy status --verbose")) }
+
 // Fitted omits details to fit the terminal's height, if it has one. It always lists every problem, node and pool.
 func (s Status) Fitted() []string {
 	height := s.st.Height - 1 // for the prompt
@@ -60,7 +95,7 @@ func (s Status) Fitted() []string {
 	lines := s.join(0, sections...)
 	notes := view.Each(s.res.GetPools(), func(p *doproxyv1.Pool) string { return view.PoolNotes(s.now, p, s.res.GetConditions()) })
 	lines = s.fill(lines, height, slices.Insert(s.details(), 0, output.NewSection(s.clip(s.splits+notes), 4))...)
-	return append(lines, s.st.Dim(s.st.Clip("More: doproxy status --all")))
+	return append(lines, s.moreHint())
 }
 
 // Screen is like Fitted, but also shortens tables, because a live display cannot scroll.

@@ -257,7 +257,7 @@ func finishChange(s *session.Session, flags changeFlags, verb string, done rollo
 			return err
 		}
 		out["rollout"] = output.ProtoJSON(m.GetRollout())
-		s.Print(render.RolledOutText(s.Style, m.GetRollout()))
+		progress.ShowRolledOut(s, m.GetRollout())
 	}
 	return s.Show(out, "")
 }
@@ -302,6 +302,9 @@ func changeText(st output.Style, verb, pool string, done rolloutChange, dryRun b
 	case "undo":
 		text = fmt.Sprintf("%s: generation %d %s the template of generation %d again\n", pool, generation, output.If(dryRun, "would have", "has"),
 			done.restored)
+		if st.Brief {
+			text = fmt.Sprintf("%s: %s back to generation %d\n", st.Bold(pool), output.If(dryRun, "would roll", "rolling"), done.restored)
+		}
 		text += render.ChangesText(st, done.changes)
 	case "restart":
 		text = fmt.Sprintf("%s: generation %d %s all droplets, using the same template.\n", pool, generation,

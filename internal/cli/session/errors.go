@@ -59,6 +59,7 @@ func (s *Session) Fail(err error, fix ...string) *clierr.Failure {
 		f.Op = s.Op
 	}
 	f.Fix = append(f.Fix, fix...)
+	f.Style = s.ErrStyle
 	return f
 }
 

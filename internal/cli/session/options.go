@@ -82,7 +82,7 @@ type Flags struct {
 	CAFile, CertFile, KeyFile string
 	TokenFile                 string
 	Timeout                   time.Duration
-	NoProgress                bool
+	NoProgress, Verbose       bool
 }
 
 // CLI holds what all commands share, and opens their sessions.
@@ -107,7 +107,7 @@ func FlagsOf(cmd *cobra.Command) Flags {
 	f := Flags{
 		Server: text("server"), Context: text("context"), Output: text("output"), TLS: text("tls") == "true",
 		CAFile: text("ca-file"), CertFile: text("cert-file"), KeyFile: text("key-file"), TokenFile: text("token-file"),
-		NoProgress: text("no-progress") == "true",
+		NoProgress: text("no-progress") == "true", Verbose: text("verbose") == "true",
 	}
 	f.Timeout, _ = cmd.Flags().GetDuration("timeout")
 	return f
@@ -124,6 +124,7 @@ func (c *CLI) styleOf(w io.Writer) output.Style {
 		Color: !dumb && c.Options.Getenv("NO_COLOR") == "",
 		ASCII: dumb || !utf8Locale(c.Options.Getenv),
 		Live:  !dumb && !c.Flags.NoProgress,
+		Brief: !c.Flags.Verbose,
 	}
 }
 

@@ -18,6 +18,21 @@ func (s *Session) Print(text string) {
 	}
 }
 
+// isTerminalView reports whether standard output is formatted for a person, and not for a program.
+func (s *Session) isTerminalView() bool { return s.Format == "table" && s.Style.Terminal }
+
+// PrintWarnings writes the warnings about a result to standard error. In piped output they are part of the result, where scripts expect
+// them, and with -o json the result has them already.
+func (s *Session) PrintWarnings(warnings []string) {
+	if !s.isTerminalView() {
+		s.Print(output.WarningLines(warnings))
+		return
+	}
+	for _, warning := range warnings {
+		s.Warnf("%s", warning)
+	}
+}
+
 // Warnf writes a warning to standard error.
 func (s *Session) Warnf(format string, args ...any) { s.logf("warning", format, args...) }
 
@@ -34,9 +49,9 @@ func (s *Session) logf(kind, format string, args ...any) {
 	case s.Format == "json":
 		_ = output.WriteJSONLine(s.ErrOut, map[string]string{kind: text})
 	case kind == "warning":
-		fmt.Fprintf(s.ErrOut, "doproxy: warning: %s\n", text)
+		fmt.Fprintln(s.ErrOut, s.ErrStyle.Yellow(s.ErrStyle.Wrap("doproxy: warning: "+text)))
 	default:
-		fmt.Fprintf(s.ErrOut, "doproxy: %s\n", text)
+		fmt.Fprintln(s.ErrOut, s.ErrStyle.Wrap("doproxy: "+text))
 	}
 }
 

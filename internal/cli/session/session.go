@@ -108,7 +108,8 @@ func (c *CLI) OpenOffline(cmd *cobra.Command, formats ...string) (*Session, erro
 			return nil, err
 		}
 	}
-	if s.Format == "table" && s.Style.Terminal {
+	s.Style.Brief = s.Style.Brief && s.isTerminalView()
+	if s.isTerminalView() {
 		s.Out.Filter = func(text string) string { return s.Style.ColorSuccess(output.LocalTimes(text, c.Options.Now())) }
 	}
 	if c.Flags.Timeout < 0 {

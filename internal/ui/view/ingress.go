@@ -47,6 +47,11 @@ func addressState(ip *pb.ReservedIp) Cell {
 	return Cell{Text: "verified", Tone: Good}
 }
 
+// AreAddressesAssigned reports whether every reserved IP is at its node, with no move in progress.
+func AreAddressesAssigned(s *pb.GetStatusResponse) bool {
+	return !slices.ContainsFunc(ReservedIPs(s), func(ip *pb.ReservedIp) bool { return addressState(ip).Tone != Good })
+}
+
 // addressReason is why an address moved last, and where it was before.
 func addressReason(ip *pb.ReservedIp) string {
 	if ip.GetPreviousNode() == "" {

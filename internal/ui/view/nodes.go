@@ -26,15 +26,18 @@ func NodeState(n *pb.Node) Cell {
 	return Cell{Text: "in service", Tone: Good}
 }
 
+// nodeLabel returns a node's name, and marks the leader.
+func nodeLabel(n *pb.Node) string {
+	if n.GetLeader() {
+		return ID(n.GetName()) + " (leader)"
+	}
+	return ID(n.GetName())
+}
+
 // NodeColumns are those of load balancers, of which some may not have this revision of the inventory yet.
 func NodeColumns(revision int64) []Column[*pb.Node] {
 	return []Column[*pb.Node]{
-		text("Load balancer", func(n *pb.Node) string {
-			if n.GetLeader() {
-				return ID(n.GetName()) + " (leader)"
-			}
-			return ID(n.GetName())
-		}),
+		text("Load balancer", nodeLabel),
 		{Head: "State", Cell: NodeState},
 		text("Listens on", func(n *pb.Node) string { return strings.Join(n.GetAddresses(), " ") }).spare(),
 		text("Holds", func(n *pb.Node) string { return strings.Join(IDs(n.GetReservedIps()), " ") }).spare(),

@@ -58,6 +58,11 @@ func PoolNotes(now time.Time, p *pb.Pool, shown []*pb.Condition) string {
 	return poolNotes(now, p, shown, DatedAutoscalerLine(now, p)) + lines(keptLine(now, p))
 }
 
+// PoolActivity has the notes of PoolNotes that change over time.
+func PoolActivity(now time.Time, p *pb.Pool) string {
+	return lines(DatedAutoscalerLine(now, p), rolloutLine(p), keptLine(now, p))
+}
+
 // keptLine describes the droplets that a rollback could restore. It is empty without any.
 func keptLine(now time.Time, p *pb.Pool) string {
 	if p.GetKept() == 0 {

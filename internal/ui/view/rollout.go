@@ -219,8 +219,11 @@ func templateChange(m *pb.GenerationTemplate) string {
 		}
 		parts = append(parts, name)
 	}
-	return longHash.ReplaceAllString(strings.Join(parts, ", "), "$1…")
+	return ShortHashes(strings.Join(parts, ", "))
 }
+
+// ShortHashes abbreviates the SHA-256 hashes in a text.
+func ShortHashes(text string) string { return longHash.ReplaceAllString(text, "$1…") }
 
 // longHash matches what stands for user data.
 var longHash = regexp.MustCompile(`(sha256:[0-9a-f]{8})[0-9a-f]{56}`)

@@ -1,0 +1,46 @@
+package view
+
+import (
+	"testing"
+
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+func TestPoolAddress(t *testing.T) {
+	cluster := func(listen string, ingress *pb.Ingress) *pb.GetStatusResponse {
+		return &pb.GetStatusResponse{
+			Nodes:    []*pb.Node{{PublicIpv4: "198.51.100.1", Addresses: []string{listen}}},
+			Pools:    []*pb.Pool{{Backend: &pb.Backend{Hosts: []string{"api.example.com"}}}},
+			Settings: &pb.Settings{Ingress: ingress},
+		}
+	}
+	plain := cluster("http://0.0.0.0:80", &pb.Ingress{ReservedIps: []string{"203.0.113.10"}})
+	secure := cluster("http://0.0.0.0:80", &pb.Ingress{
+		Dns:   []*pb.DnsName{{Domain: "example.com", Name: "www"}},
+		Https: &pb.Https{Names: []string{"api.example.com", "www.example.com"}},
+	})
+	www := &pb.Backend{Hosts: []string{"*.example.com", "www.example.com"}}
+
+	for _, test := range []struct {
+		backend *pb.Backend
+		status  *pb.GetStatusResponse
+		want    string
+	}{
+		{nil, plain, "http://203.0.113.10/"},
+		{nil, cluster("http://0.0.0.0:8080", nil), "http://198.51.100.1:8080/"},
+		{nil, cluster("http://[::]:80", &pb.Ingress{ReservedIps: []string{"2001:db8::1"}}), "http://[2001:db8::1]/"},
+		{nil, secure, "https://www.example.com/"},
+		{nil, nil, ""},
+		{www, plain, "http://www.example.com/ (point its DNS at 203.0.113.10)"},
+		{www, secure, "https://www.example.com/"},
+		{www, nil, "http://www.example.com/"},
+		{&pb.Backend{Paths: []string{"/api"}}, plain, "http://203.0.113.10/api"},
+		{&pb.Backend{Routes: []*pb.Route{{Host: "a.test", Path: "/b"}}}, secure, "http://a.test/b (point its DNS at 198.51.100.1)"},
+		{&pb.Backend{TcpPort: 5432}, plain, "tcp://203.0.113.10:5432"},
+		{&pb.Backend{TargetOnly: true}, plain, ""},
+	} {
+		if got := poolAddress(&pb.Pool{Backend: test.backend}, test.status); got != test.want {
+			t.Errorf("backend %v: got %q, want %q", test.backend, got, test.want)
+		}
+	}
+}
