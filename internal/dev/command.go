@@ -1,7 +1,6 @@
 package dev
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/config"
 	dosimcmd "github.com/doproxy/doproxy/internal/dev/simulator"
 )
@@ -36,10 +36,13 @@ inventory is kept in the integrated store or in etcd. Ctrl-C stops everything. T
 does not need root and writes only to the state directory.
 
 DIR/dev.json lists all addresses and paths for scripts. Logs are in DIR/PART/log. Only HAProxy
-restarts after a crash: restart an agent with doproxy agent --config DIR/lb-1/doproxy.yml.`,
+restarts after a crash: restart an agent with doproxy agent --config DIR/lb-1/doproxy.yml.
+
+With --verbose, it prints each step of the start, and more commands and failures to try.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o.Out = cmd.OutOrStdout()
+			o.IsBrief = o.IsBrief || isBrief(cmd)
 			switch {
 			case stop && detach:
 				return errors.New("--stop and --detach cannot be combined")
@@ -49,7 +52,7 @@ restarts after a crash: restart an agent with doproxy agent --config DIR/lb-1/do
 				if err := o.Validate(); err != nil {
 					return err
 				}
-				return runDetached(cmd.Context(), o.StateDir, o.Out)
+				return runDetached(cmd.Context(), o)
 			}
 			// A terminal that is closed, or a pager that ends before the cluster,
 			// must not leave processes behind.
@@ -64,7 +67,11 @@ restarts after a crash: restart an agent with doproxy agent --config DIR/lb-1/do
 				if err != nil {
 					return err
 				}
-				c.printGuide(o.Out, link, detached)
+				if o.IsBrief {
+					fmt.Fprint(o.Out, c.Welcome(programName(), link, detached))
+				} else {
+					c.printGuide(o.Out, link, detached)
+				}
 				return c.announce()
 			})
 		},
@@ -91,8 +98,16 @@ restarts after a crash: restart an agent with doproxy agent --config DIR/lb-1/do
 	flags.BoolVar(&detach, "detach", false, "run in the background once the cluster is up; stop it with --stop")
 	flags.BoolVar(&detached, "detached", false, "used internally by --detach")
 	_ = flags.MarkHidden("detached")
+	flags.BoolVar(&o.IsBrief, "brief", false, "used internally by --detach")
+	_ = flags.MarkHidden("brief")
 	flags.BoolVar(&stop, "stop", false, "stop the cluster in the state directory")
 	return cmd
+}
+
+// isBrief reports whether the command writes to a terminal, without --verbose.
+func isBrief(cmd *cobra.Command) bool {
+	_, _, isTerminal := session.TerminalSize(cmd.OutOrStdout())
+	return isTerminal && !session.FlagsOf(cmd).Verbose
 }
 
 // simulatorCommand is the command below `dev` that is dosim.
@@ -118,10 +133,13 @@ func (c *Cluster) scale(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(o.Out, "doproxy scale web=%d\n", o.Desired)
+	fmt.Fprintf(o.details(), "doproxy scale web=%d\n", o.Desired)
 	cmd := exec.CommandContext(ctx, self, "--server", "unix://"+c.Nodes[0].Socket, "scale", fmt.Sprintf("web=%d", o.Desired))
 	cmd.Env = withoutCluster(os.Environ())
-	cmd.Stdout, cmd.Stderr = o.Out, os.Stderr
+	cmd.Stdout, cmd.Stderr = o.details(), os.Stderr
+	if o.IsBrief {
+		cmd.Args = append(cmd.Args, "--no-progress")
+	}
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	if err := cmd.Run(); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("scaling to %d: %w", o.Desired, err)
@@ -134,12 +152,33 @@ func withoutCluster(env []string) []string {
 	return slices.DeleteFunc(env, func(v string) bool { return strings.HasPrefix(v, "DOPROXY_") })
 }
 
-// printGuide prints how to try the cluster.
-func (c *Cluster) printGuide(out io.Writer, link string, detached bool) {
-	end := "Ctrl-C stops the cluster."
+// Welcome returns the few lines that a terminal shows of a running cluster. program is how a shell calls doproxy, and link logs in to the
+// web UI.
+func (c *Cluster) Welcome(program, link string, detached bool) string {
+	return fmt.Sprintf(`
+The demo is running. The link to the web UI works once, for five minutes.
+  Site    %[1]s
+  Web UI  %[2]s
+
+Try it in another terminal, in this directory:
+  eval "$(%[3]s dev env%[4]s)"
+  %[3]s status
+  %[3]s deploy web $DEMO_REGISTRY/app:v1
+
+%[5]s
+`, c.Nodes[0].HTTP, link, program, c.stateDirFlag(), c.stopText(program, detached))
+}
+
+// stopText says how to stop the cluster.
+func (c *Cluster) stopText(program string, detached bool) string {
 	if detached {
-		end = "`doproxy dev --stop --state-dir " + c.dir + "` stops the cluster."
+		return "`" + program + " dev --stop" + c.stateDirFlag() + "` stops the cluster."
 	}
+	return "Ctrl-C stops the cluster."
+}
+
+// printGuide prints all the ways to try the cluster.
+func (c *Cluster) printGuide(out io.Writer, link string, detached bool) {
 	n, last := c.Nodes[0], c.Nodes[len(c.Nodes)-1]
 	var urls []string
 	for _, n := range c.Nodes {
@@ -174,7 +213,7 @@ func (c *Cluster) printGuide(out io.Writer, link string, detached bool) {
 		line(fmt.Sprint("kill -9 ", n.PID), "the agent of "+n.Name+"; its HAProxy keeps serving"),
 		line(fmt.Sprint("kill -9 ", last.HAProxyPID), "the HAProxy of "+last.Name+"; its agent restarts it"),
 		line("curl "+c.DigitalOcean.URL+"/_sim/calls", "requests to the simulated DigitalOcean"),
-		"All files are in ", shortPath(c.dir), ". ", end, "\n\n")
+		"All files are in ", shortPath(c.dir), ". ", c.stopText(self, detached), "\n\n")
 }
 
 // storeLine is the command that shows the store which the nodes form.
@@ -187,7 +226,7 @@ func (c *Cluster) storeLine(line func(command, what string) string, self string)
 
 // stateDirFlag names the state directory, unless it is the one that commands in this folder find by themselves.
 func (c *Cluster) stateDirFlag() string {
-	if dir := shortPath(c.dir); dir != defaultStateDir {
+	if dir := shortPath(c.dir); c.dir != "" && dir != defaultStateDir {
 		return " --state-dir " + dir
 	}
 	return ""
@@ -216,7 +255,8 @@ func shortPath(path string) string {
 
 // runDetached starts this command again without --detach in a session of its
 // own, shows its progress, and returns when the cluster is up.
-func runDetached(ctx context.Context, dir string, out io.Writer) error {
+func runDetached(ctx context.Context, o Options) error {
+	dir := o.StateDir
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
@@ -235,41 +275,45 @@ func runDetached(ctx context.Context, dir string, out io.Writer) error {
 		return err
 	}
 	defer log.Close()
-	args := slices.Clone(os.Args[1:])
-	for i, arg := range args {
-		if arg == "--detach" || arg == "--detach=true" {
-			args[i] = "--detached"
-		}
-	}
-	cmd := exec.Command(self, args...)
+	cmd := exec.Command(self, detachedArgs(os.Args[1:], o.IsBrief)...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
 		return err
 	}
+	return awaitDetached(ctx, o, cmd, log.Name())
+}
+
+// detachedArgs returns the arguments of the background process, which cannot tell that its output is shown in a terminal.
+func detachedArgs(args []string, isBrief bool) []string {
+	args = slices.Clone(args)
+	for i, arg := range args {
+		if arg == "--detach" || arg == "--detach=true" {
+			args[i] = "--detached"
+		}
+	}
+	if isBrief {
+		args = append(args, "--brief")
+	}
+	return args
+}
+
+// awaitDetached shows the log of the background process until its cluster is up.
+func awaitDetached(ctx context.Context, o Options, cmd *exec.Cmd, log string) error {
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
 
-	progress, err := os.Open(log.Name())
+	progress, err := os.Open(log)
 	if err != nil {
 		return err
 	}
 	defer progress.Close()
-	lines := bufio.NewReader(progress)
-	show := func() {
-		for {
-			line, err := lines.ReadString('\n')
-			_, _ = io.WriteString(out, line)
-			if err != nil {
-				return
-			}
-		}
-	}
+	show := func() { _, _ = io.Copy(o.Out, progress) }
 	for tick := time.Tick(50 * time.Millisecond); ; {
 		select {
 		case err := <-ended:
 			show()
-			return fmt.Errorf("the cluster did not come up (%w): see %s", err, log.Name())
+			return fmt.Errorf("the cluster did not come up (%w): see %s", err, log)
 		case <-ctx.Done():
 			_ = cmd.Process.Signal(syscall.SIGTERM)
 			<-ended //nolint:errcheck // it ends because it was asked to
@@ -277,7 +321,7 @@ func runDetached(ctx context.Context, dir string, out io.Writer) error {
 		case <-tick:
 		}
 		show()
-		if _, err := os.Stat(readyPath(dir)); err == nil {
+		if _, err := os.Stat(readyPath(o.StateDir)); err == nil {
 			show()
 			return nil
 		}

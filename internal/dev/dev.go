@@ -17,6 +17,7 @@ import (
 
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/model/prose"
 )
 
 // Options of a development cluster.
@@ -40,7 +41,16 @@ type Options struct {
 	SimArgs                                   []string // further flags for dosim
 
 	Out     io.Writer // progress, for a person
+	IsBrief bool      // omits the steps of the start
 	Version string
+}
+
+// details returns where the steps of the start are printed.
+func (o *Options) details() io.Writer {
+	if o.IsBrief {
+		return io.Discard
+	}
+	return o.Out
 }
 
 // Validate names the option that cannot be, its value and the fix.
@@ -130,7 +140,11 @@ func start(ctx context.Context, o Options, programs programs, s *supervisor) (*C
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
 
-	fmt.Fprintln(o.Out, "starting a simulated DigitalOcean")
+	if o.IsBrief {
+		fmt.Fprintf(o.Out, "Starting %s and %s on a simulated DigitalOcean\n", prose.Count(o.Nodes, "load balancer"),
+			prose.Count(o.Desired, "droplet"))
+	}
+	fmt.Fprintln(o.details(), "starting a simulated DigitalOcean")
 	sim, err := startSimulator(ctx, o, programs, s)
 	if err != nil {
 		return nil, err
@@ -148,14 +162,14 @@ func start(ctx context.Context, o Options, programs programs, s *supervisor) (*C
 
 	c.Store = o.Store
 	if o.Store == config.StoreEtcd {
-		fmt.Fprintf(o.Out, "starting etcd, %d members\n", o.Members)
+		fmt.Fprintf(o.details(), "starting etcd, %d members\n", o.Members)
 		if c.Etcd, err = startEtcd(ctx, o, programs, s, sim.Prefix); err != nil {
 			return nil, err
 		}
 	}
 	for i := range o.Nodes {
 		name := nodeName(i)
-		fmt.Fprintf(o.Out, "starting node %s: an agent and its HAProxy\n", name)
+		fmt.Fprintf(o.details(), "starting node %s: an agent and its HAProxy\n", name)
 		node, err := startNode(o, programs, s, sim, acc, c.Etcd, i)
 		if err != nil {
 			return nil, err
@@ -163,7 +177,7 @@ func start(ctx context.Context, o Options, programs programs, s *supervisor) (*C
 		c.Nodes = append(c.Nodes, node)
 	}
 	if o.Store == config.StoreRaft {
-		fmt.Fprintln(o.Out, "initializing the store")
+		fmt.Fprintln(o.details(), "initializing the store")
 		if err := formStore(ctx, c.Nodes, s); err != nil {
 			return nil, fmt.Errorf("initializing the store: %w", err)
 		}

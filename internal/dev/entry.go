@@ -20,6 +20,9 @@ const (
 	oldImage, currentImage = "debian-12-x64", "debian-13-x64"
 	// domain is the simulated account's; the cluster keeps a name in it.
 	domain = "doproxy.test"
+	// publicKey is the default SSH key of the droplets, as `doproxy launch` would add one. Its private key was discarded. It is the same
+	// in every run, so that the backup of one cluster can be restored to another.
+	publicKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIHdjKckJJ6iexdI/uPZi1qKentHVx5/EN2pzxV/jye0W demo"
 )
 
 // bearer adds the token to each request.
@@ -32,11 +35,12 @@ func (b bearer) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // account is what the cluster finds at its simulated DigitalOcean: its load
-// balancers as droplets, reserved IPs and a domain.
+// balancers as droplets, reserved IPs, an SSH key and a domain.
 type account struct {
 	droplets []int64 // of the nodes, in their order
 	reserved []netip.Addr
 	image    string
+	sshKey   string // its fingerprint
 }
 
 func prepareAccount(ctx context.Context, o Options, sim simulator) (account, error) {
@@ -78,6 +82,11 @@ func prepareAccount(ctx context.Context, o Options, sim simulator) (account, err
 		}
 		acc.reserved = append(acc.reserved, address)
 	}
+	key, _, err := api.Keys.Create(ctx, &godo.KeyCreateRequest{Name: "demo", PublicKey: publicKey})
+	if err != nil {
+		return acc, err
+	}
+	acc.sshKey = key.Fingerprint
 	_, _, err = api.Domains.Create(ctx, &godo.DomainCreateRequest{Name: domain})
 	return acc, errors.Join(err, admin.ResetCalls(ctx))
 }

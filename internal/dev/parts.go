@@ -153,6 +153,7 @@ func startNode(o Options, programs programs, s *supervisor, sim simulator, acc a
 		},
 		StateDir: dir, NameServer: o.NameServer,
 		Advertise: config.Advertise{PublicIPv4: own, PrivateIPv4: own, Droplet: acc.droplets[i], Region: region},
+		Defaults:  &inventory.Defaults{SSHKeys: []string{acc.sshKey}},
 		Ingress: inventory.Ingress{
 			DNS:         []inventory.DNSName{{Domain: domain, Name: entryName, TTL: 30}},
 			SettleAfter: inventory.Duration(5 * time.Second),

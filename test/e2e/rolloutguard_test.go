@@ -51,6 +51,9 @@ func TestReadmeDeploys(t *testing.T) {
 		if r.code != code || !strings.Contains(r.stdout+r.stderr, want) {
 			t.Fatalf("exit code %d, want %d and %q", r.code, code, want)
 		}
+		if got := r.stdout + r.stderr; strings.Contains(strings.ToLower(got), "warning") {
+			t.Errorf("got:\n%s\nwant no warning", got)
+		}
 	}
 }
 
