@@ -68,7 +68,7 @@ const region = "nyc3"
 func (c *Cluster) NodeDroplet(name string) *godo.DropletCreateRequest {
 	r := &godo.DropletCreateRequest{Name: name, Region: region, Size: "s-1vcpu-1gb", Image: godo.DropletCreateImage{Slug: "debian-12-x64"}}
 	if c.options.Launched {
-		r.Tags = []string{provision.Tag(clusterName)}
+		r.Tags = []string{provision.Tag(c.options.LaunchName)}
 	}
 	return r
 }

@@ -19,6 +19,7 @@ package agenttest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -44,6 +45,7 @@ import (
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/container/registry/registrysim"
 	"github.com/doproxy/doproxy/internal/install/upgrade/upgradecmd"
+	"github.com/doproxy/doproxy/internal/testutil/terminaltest"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/inventorytest"
 	"github.com/doproxy/doproxy/inventory/mirror"
@@ -78,6 +80,8 @@ type Options struct {
 	Supervisor string
 	// Launched gives the nodes the names and tag of `doproxy launch`, and models of SSH and of the integrated store's membership.
 	Launched bool
+	// LaunchName is the name that was given to `doproxy launch`. It defaults to the name of the cluster.
+	LaunchName string
 	// SSHFault returns the error of the leader's login to a new load balancer. It may be nil.
 	SSHFault func() error
 	// OnJoin receives each node that is added later, from any goroutine, before CurrentNodes has it. It may be nil.
@@ -147,6 +151,7 @@ func start(t *testing.T, o Options) *Cluster {
 	if o.Nodes == 0 {
 		o.Nodes = 3
 	}
+	o.LaunchName = cmp.Or(o.LaunchName, clusterName)
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &Cluster{
 		t: t, options: o, dir: shortTempDir(t), network: newNetwork(), ctx: ctx, begun: time.Now(), Store: inventorytest.NewMemory(),
@@ -237,9 +242,21 @@ func (n *Node) Try(args ...string) (stdout, stderr string, exit int) {
 	return n.cluster.execute([]*Node{n}, "", args)
 }
 
+// Type runs a command line whose standard output and standard error are each a terminal or a pipe, and returns its exit code.
+func (c *Cluster) Type(stdout, stderr io.Writer, args ...string) int {
+	return c.executeOn(c.CurrentNodes(), "", stdout, stderr, args)
+}
+
 func (c *Cluster) execute(nodes []*Node, answer string, args []string) (stdout, stderr string, exit int) {
+	var out, errs bytes.Buffer
+	exit = c.executeOn(nodes, answer, &out, &errs, args)
+	return out.String(), errs.String(), exit
+}
+
+func (c *Cluster) executeOn(nodes []*Node, answer string, stdout, stderr io.Writer, args []string) int {
 	if len(nodes) == 0 { // without --server, the command would use this machine's agent
-		return "", "no load balancer exists", 1
+		_, _ = io.WriteString(stderr, "no load balancer exists")
+		return 1
 	}
 	root := &cobra.Command{Use: "doproxy"}
 	cli.Add(root, cli.Options{
@@ -248,18 +265,17 @@ func (c *Cluster) execute(nodes []*Node, answer string, args []string) (stdout, 
 		Getenv: func(name string) string { return c.options.Env[name] },
 		Dial:   c.network.Dial,
 
+		Terminal:    terminaltest.Size,
 		Interactive: func(io.Reader) bool { return answer != "" },
 	}, upgradecmd.Add)
 	var servers []string
 	for _, n := range nodes {
 		servers = append(servers, n.APIAddress())
 	}
-	var out, errs bytes.Buffer
 	root.SetIn(strings.NewReader(answer))
-	root.SetOut(&out)
-	root.SetErr(&errs)
-	exit = cli.Execute(c.ctx, root, append([]string{"--server", strings.Join(servers, ",")}, args...))
-	return out.String(), errs.String(), exit
+	root.SetOut(stdout)
+	root.SetErr(stderr)
+	return cli.Execute(c.ctx, root, append([]string{"--server", strings.Join(servers, ",")}, args...))
 }
 
 // DeleteRecords deletes the records of the store whose keys begin with a prefix, such as

@@ -50,7 +50,7 @@ func (c *Cluster) Node(name string) *Node {
 // NodeName returns the name of the load balancer with an ordinal.
 func (c *Cluster) NodeName(ordinal int) string {
 	if c.options.Launched {
-		return provision.MachineName(clusterName, ordinal)
+		return provision.MachineName(c.options.LaunchName, ordinal)
 	}
 	return fmt.Sprintf("lb-%d", ordinal)
 }

@@ -38,6 +38,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/remote/provision"
+	"github.com/doproxy/doproxy/internal/testutil/terminaltest"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth/authority"
 )
@@ -176,9 +177,18 @@ func (w *world) run(ctx context.Context, args ...string) (out, errs string, code
 
 // doproxy is run for a whole command line.
 func (w *world) doproxy(ctx context.Context, args ...string) (out, errs string, code int) {
+	var stdout, stderr bytes.Buffer
+	code = w.execute(ctx, strings.NewReader(""), &stdout, &stderr, args)
+	return stdout.String(), stderr.String(), code
+}
+
+// execute runs a command line. It can prompt if its output is a terminal.
+func (w *world) execute(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer, args []string) int {
+	_, _, isTerminal := terminaltest.Size(stdout)
 	root := &cobra.Command{Use: "doproxy"}
 	opts := cli.Options{
 		Parse: config.ParseProto, Dial: w.dial,
+		Terminal: terminaltest.Size, Interactive: func(io.Reader) bool { return isTerminal },
 		Format: func(d cli.Document) ([]byte, error) { return config.FormatProto(d.Pools, d.Settings, "") },
 		Getenv: func(name string) string {
 			return map[string]string{"HOME": w.home, tokenName: w.token, "SSH_AUTH_SOCK": w.agent}[name]
@@ -188,12 +198,10 @@ func (w *world) doproxy(ctx context.Context, args ...string) (out, errs string, 
 	root.AddCommand(newCommand(opts, w.times))
 	cluster, _, _ := root.Find([]string{"cluster"})
 	cluster.AddCommand(newDeleteCommand(opts, w.times))
-	var stdout, stderr bytes.Buffer
-	root.SetOut(&stdout)
-	root.SetErr(&stderr)
-	root.SetIn(strings.NewReader(""))
-	code = cli.Execute(ctx, root, args)
-	return stdout.String(), stderr.String(), code
+	root.SetOut(stdout)
+	root.SetErr(stderr)
+	root.SetIn(stdin)
+	return cli.Execute(ctx, root, args)
 }
 
 // must runs the command, which has to succeed.
