@@ -3,6 +3,7 @@ package render
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -10,32 +11,50 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// ApplyText describes the changes to a pool.
+// ApplyText describes the changes to a pool. A brief style omits the fields of a new pool, for which there is PoolSummary.
 func ApplyText(st output.Style, res *doproxyv1.PoolChange, dryRun bool) string {
 	word := changeWord(res.GetChanges(), dryRun)
 	if res.GetCreated() {
-		word = "created"
-		if dryRun {
-			word = "would be created"
-		}
+		word = output.If(dryRun, "would be created", "created")
 	}
-	return st.Bold(output.PoolID(output.Sanitize(res.GetPool().GetName()))) + ": " + word + "\n" + ChangesText(st, res.GetChanges())
+	head := st.Bold(output.PoolID(output.Sanitize(res.GetPool().GetName()))) + ": " + word + "\n"
+	if res.GetCreated() && st.Brief {
+		return head
+	}
+	return head + ChangesText(st, res.GetChanges())
+}
+
+// PoolSummary says what a pool runs, what it costs and where clients reach it. status may be nil.
+func PoolSummary(st output.Style, p *doproxyv1.Pool, status *doproxyv1.GetStatusResponse) string {
+	return factLines(st, "  ", view.PoolFacts(output.Sanitized(p), output.Sanitized(status)))
+}
+
+// factLines aligns the facts that have a value.
+func factLines(st output.Style, indent string, facts []view.Fact) string {
+	facts = slices.DeleteFunc(facts, func(f view.Fact) bool { return f.Value == "" })
+	width := 0
+	for _, f := range facts {
+		width = max(width, len(f.Label))
+	}
+	hanging := indent + strings.Repeat(" ", width+2)
+	return view.Each(facts, func(f view.Fact) string {
+		return indent + st.Dim(fmt.Sprintf("%-*s", width, f.Label)) + "  " + output.Wrap(st.Fold(f.Value), st.Width, hanging) + "\n"
+	})
 }
 
 // SettingsText describes the changes to the cluster settings.
 func SettingsText(st output.Style, res *doproxyv1.SettingsChange, dryRun bool) string {
-	warnings := view.Each(output.Sanitized(res).GetSettings().GetWarnings(), func(w *doproxyv1.SettingsWarning) string {
-		return warningText(st, view.Key(w.GetField()), w.GetMessage())
-	})
-	return st.Bold("settings") + ": " + changeWord(res.GetChanges(), dryRun) + "\n" + ChangesText(st, res.GetChanges()) + warnings
+	return st.Bold("settings") + ": " + changeWord(res.GetChanges(), dryRun) + "\n" + ChangesText(st, res.GetChanges())
 }
 
-func warningText(st output.Style, subject, message string) string {
-	return st.Red(st.Text("▲ WARNING: " + subject + ": " + message))
+// SettingsWarnings returns the warnings about the cluster settings.
+func SettingsWarnings(s *doproxyv1.Settings) []string {
+	return lists.Map(s.GetWarnings(), func(w *doproxyv1.SettingsWarning) string { return view.Key(w.GetField()) + ": " + w.GetMessage() })
 }
 
 func changeWord(changes []*doproxyv1.FieldChange, dryRun bool) string {
@@ -48,41 +67,16 @@ func changeWord(changes []*doproxyv1.FieldChange, dryRun bool) string {
 	return "changed"
 }
 
-// WarningsText formats the warnings about a pool's specification.
-func WarningsText(st output.Style, p *doproxyv1.Pool) (text string) {
-	for _, w := range output.Sanitized(p).GetWarnings() {
-		text += warningText(st, output.PoolID(output.Sanitize(p.GetName()))+": "+view.Key(w.GetField()), w.GetMessage())
-	}
-	return text
+// PoolWarnings returns the warnings about a pool's specification.
+func PoolWarnings(p *doproxyv1.Pool) []string {
+	return lists.Map(p.GetWarnings(), func(w *doproxyv1.PoolWarning) string {
+		return output.PoolID(p.GetName()) + ": " + view.Key(w.GetField()) + ": " + w.GetMessage()
+	})
 }
 
 // ForecastText describes the expected effect of a request, one sentence per line. It is empty without a forecast.
 func ForecastText(st output.Style, f *doproxyv1.Forecast) string {
 	return st.Text(view.ForecastText(output.Sanitized(f)))
-}
-
-// ChangesText lists changed fields with their old and new values.
-func ChangesText(st output.Style, changes []*doproxyv1.FieldChange) string {
-	var b strings.Builder
-	for _, c := range changes {
-		fmt.Fprintf(&b, "  %s: %s %s %s\n", output.Sanitize(view.Key(c.GetField())), st.Red(changeValue(st, c.GetBefore())), st.Arrow(),
-			st.Green(changeValue(st, c.GetAfter())))
-	}
-	return b.String()
-}
-
-// changeValue formats one side of a change, abbreviated to fit on a line.
-func changeValue(st output.Style, s string) string {
-	most := max(20, (st.Width-30)/2)
-	switch lines := strings.Count(strings.TrimRight(s, "\n"), "\n") + 1; {
-	case s == "":
-		return "(none)"
-	case lines > 1:
-		return fmt.Sprintf("(%d lines, %d bytes)", lines, len(s))
-	case st.Terminal && len(s) > most:
-		return st.ClipTo(output.Sanitize(s), most)
-	}
-	return output.Sanitize(s)
 }
 
 // fieldsText lists the fields that are set in a message, one per line. It omits lists of messages.
@@ -104,7 +98,7 @@ func addFields(g *output.Grid, prefix string, m protoreflect.Message) {
 		case name == "cost_hourly_micros", name == "price_hourly_micros":
 			g.Add(g.Style.Dim(strings.TrimSuffix(name, "_micros")), view.Hourly(v.Int()))
 		case fd.Kind() == protoreflect.StringKind && !fd.IsList():
-			g.Add(g.Style.Dim(name), output.Sanitize(changeValue(g.Style, v.String())))
+			g.Add(g.Style.Dim(name), output.Sanitize(fieldValue(g.Style, v.String(), (g.Style.Width-30)/2)))
 		default:
 			g.Add(g.Style.Dim(name), output.Sanitize(strings.Trim(string(output.FieldJSON(fd, m)), `"`)))
 		}
@@ -169,7 +163,7 @@ func ScaleText(st output.Style, res *doproxyv1.ScalePoolResponse, dryRun bool) s
 	if o := res.GetOverride(); o != nil {
 		text += fmt.Sprintf("  %s\n", view.OverrideText(o))
 	}
-	return text + WarningsText(st, res.GetPool())
+	return text
 }
 
 func sizeText(st output.Style, res *doproxyv1.ScalePoolResponse, dryRun bool) string {
