@@ -18,13 +18,15 @@ import (
 // Finding is something about the cluster that a person should know.
 type Finding struct {
 	ID      string // stays the same for as long as it stands
-	Type    string // of its condition, if any
+	Type    string // of its condition, or of the one that a newer agent would report; may be empty
 	Tone    Tone   // Bad if clients may notice, Quiet if nothing is wrong, else Warn
 	About   string // the resource, such as "pools/web"; empty is the cluster
 	Message string
 	Names   string // of the droplets that it holds
 	Fix     string // what a person can do; empty if nothing needs to be done
 	Since   time.Time
+
+	Condition *pb.Condition // nil if the finding is derived from other data
 }
 
 // Text is what is the matter, with what, and for how long.
@@ -91,6 +93,7 @@ func clusterFindings(s *pb.GetStatusResponse, add func(Finding)) {
 	}
 	if p := s.GetPause(); p != nil {
 		add(Finding{ID: "pause", Tone: Warn, Since: at(p.GetStartTime()), Fix: "`doproxy resume`",
+			Type:    string(inventory.EventClusterPaused),
 			Message: "the cluster is paused: nothing changes at DigitalOcean" + inBrackets(p.GetReason())})
 	}
 	for _, u := range s.GetUnreadable() {
@@ -136,7 +139,7 @@ func nodeFindings(n *pb.Node, add func(Finding)) {
 			Fix:     "check its agent with `systemctl status doproxy`; if the node is permanently lost: `doproxy node delete " + id + "`"})
 	}
 	if n.GetDrainTime() != nil {
-		add(Finding{ID: "drain-" + id, About: n.GetName(), Tone: Warn, Since: at(n.GetDrainTime()),
+		add(Finding{ID: "drain-" + id, About: n.GetName(), Tone: Warn, Since: at(n.GetDrainTime()), Type: string(inventory.EventNodeDrained),
 			Fix:     "`doproxy node undrain " + id + "` returns it to service",
 			Message: "this load balancer is drained" + inBrackets(n.GetDrainReason()) + ", " + Count(n.GetSessions(), "session") + " left"})
 	}
@@ -172,10 +175,17 @@ func PoolFindings(now time.Time, pools []*pb.Pool, shown []*pb.Condition) (all [
 	return all
 }
 
+// poolFindingTypes are the conditions that correspond to the kinds of poolFindings.
+var poolFindingTypes = map[string]inventory.EventType{
+	"down": inventory.EventPoolDegraded, "pause": inventory.EventPoolPaused, "backoff": inventory.EventPoolBackoff,
+	"rewound": inventory.EventPoolRestored, "rollout": "rollout.paused",
+}
+
 func poolFindings(now time.Time, p *pb.Pool, conditions []*pb.Condition, add func(Finding)) {
 	id := ID(p.GetName())
 	found := func(kind string, tone Tone, since *timestamppb.Timestamp, message, fix string) {
-		add(Finding{ID: kind + "-" + id, Tone: tone, About: p.GetName(), Since: at(since), Message: message, Fix: fix})
+		add(Finding{ID: kind + "-" + id, Type: string(poolFindingTypes[kind]), Tone: tone, About: p.GetName(), Since: at(since),
+			Message: message, Fix: fix})
 	}
 	isSaid := func(types ...inventory.EventType) bool {
 		return slices.ContainsFunc(conditions, func(c *pb.Condition) bool { return c.GetPool() == p.GetName() && HasType(types...)(c) })
