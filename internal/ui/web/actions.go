@@ -25,8 +25,10 @@ type subject struct {
 	cluster
 	name string // such as "pools/web"; empty is the cluster
 	size int32  // that is wanted
-	// generation is the completed one to roll back, or 0 for that of the rollout in progress.
+	// generation is the one to roll back, or 0 for that of the rollout in progress.
 	generation int64
+	// target is the generation whose template a rollback restores, or 0 for the last good one.
+	target int64
 }
 
 // rollout returns the name of the pool's rollout, and the generation that it brings.
@@ -112,16 +114,19 @@ var actions = map[string]action{
 	},
 	"undo": {
 		label:  "Roll back %s",
-		About:  "The pool returns to its previous template. Revert your pool file too.",
+		About:  "The pool returns to an earlier template. Revert your pool file too, or applying it deploys the current one again.",
 		method: pb.RolloutService_UndoRollout_FullMethodName,
 		request: func(s subject) proto.Message {
 			name, generation := s.rollout()
-			return &pb.UndoRolloutRequest{Name: name, Generation: generation}
+			return &pb.UndoRolloutRequest{Name: name, Generation: generation, ToGeneration: s.target}
 		},
 	},
 }
 
-// offer is a link to what an action would do.
+// actionHead is the head of a column of buttons.
+const actionHead = "Action"
+
+// offer is a link, such as one to the preview of an action.
 type offer struct{ Path, Label string }
 
 // offers returns those of the actions that the caller may take with a resource; no name is the cluster.
@@ -130,25 +135,6 @@ func (c cluster) offers(name string, names ...string) (all []offer) {
 		if c.may(id, name) {
 			all = append(all, offer{"change/" + id + "?name=" + name, actions[id].title(name)})
 		}
-	}
-	return all
-}
-
-// Remedies are the offers that end what somebody began or the leader waits for; no name is that of everything.
-func (c cluster) Remedies(name string) (all []offer) {
-	add := func(isDue bool, about, id string) {
-		if isDue && (name == "" || name == about) {
-			all = append(all, c.offers(about, id)...)
-		}
-	}
-	add(c.Status.GetPause() != nil, "", "resume")
-	for _, n := range c.Status.GetNodes() {
-		add(n.GetDrainTime() != nil, n.GetName(), "undrain")
-	}
-	for _, p := range c.Status.GetPools() {
-		add(p.GetPause() != nil || p.GetCreateBackoff().GetStopTime() != nil, p.GetName(), "resume")
-		add(len(c.held(p.GetName())) > 0, p.GetName(), "confirm")
-		add(p.GetActiveRollout().GetPause() != nil, p.GetName(), "resume-rollout")
 	}
 	return all
 }

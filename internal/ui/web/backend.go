@@ -16,6 +16,9 @@ import (
 // fact is a labeled value.
 type fact struct{ Label, Text string }
 
+// IsBad reports whether the value is a share of failed requests.
+func (f fact) IsBad() bool { return isServerErrors(f.Label, f.Text) }
+
 func (c poolCard) routes() (all []string) {
 	spec := api.SpecFromProto(c.Pool)
 	if spec.Worker {

@@ -19,7 +19,7 @@ import (
 
 // browse opens a link to the page in a real browser, and returns what it shows some seconds later. visit is a script that plays the
 // visitor on each view.
-func browse(t *testing.T, s *site, visit string, flags ...string) string {
+func browse(t *testing.T, s *site, visit string) string {
 	t.Helper()
 	need.FullTier(t, "a browser")
 	browser := need.Installed(t, "chromium")
@@ -34,19 +34,23 @@ func browse(t *testing.T, s *site, visit string, flags ...string) string {
 		_, _ = w.Write([]byte(script.Body.String() + "{" + visit + "}"))
 	}))
 	defer server.Close()
-	args := []string{"--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
-		"--disable-component-update", "--disable-sync", "--user-data-dir=" + t.TempDir(), "--virtual-time-budget=9000", "--dump-dom"}
-	if os.Geteuid() == 0 { // it refuses to start as root otherwise
-		args = append(args, "--no-sandbox")
-	}
-	args = append(args, flags...)
-	cmd := exec.CommandContext(t.Context(), browser, append(args, server.URL+"/login?code=code")...)
+	cmd := exec.CommandContext(t.Context(), browser, append(browserFlags(t), "--virtual-time-budget=9000", "--dump-dom",
+		server.URL+"/login?code=code")...)
 	cmd.WaitDelay = 5 * time.Second
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("%s: %v", browser, err)
 	}
 	return string(out)
+}
+
+func browserFlags(t *testing.T) []string {
+	flags := []string{"--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
+		"--disable-component-update", "--disable-sync", "--user-data-dir=" + t.TempDir()}
+	if os.Geteuid() == 0 { // it refuses to start as root otherwise
+		flags = append(flags, "--no-sandbox")
+	}
+	return flags
 }
 
 func wantText(t *testing.T, page string, all ...string) {

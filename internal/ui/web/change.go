@@ -18,16 +18,18 @@ import (
 
 	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/ui/view"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
 // plan says what would come of a change, and has the request that a button sends.
 type plan struct {
 	cluster
 	action
-	Name, Size string
-	Expected   []string
-	Refusal    string // why there is nothing to agree to
-	Request    string // as JSON, with what was agreed to: the API refuses it if that is no longer so, and counts it once
+	Name     string
+	Goal     string // the size or generation that follows the title
+	Expected []string
+	Refusal  string // why there is nothing to agree to
+	Request  string // as JSON, with what was agreed to: the API refuses it if that is no longer so, and counts it once
 }
 
 // title is what the button says.
@@ -46,6 +48,21 @@ func findAction(r *http.Request) (action, error) {
 	return a, nil
 }
 
+// parseSubject reads what an action changes from a URL or form.
+func parseSubject(r *http.Request, c cluster) (s subject, err error) {
+	size, err := strconv.ParseInt(cmp.Or(r.FormValue("size"), "0"), 10, 32)
+	if err != nil {
+		return s, fmt.Errorf("%q is not a valid number of droplets: enter an integer", r.FormValue("size"))
+	}
+	s = subject{cluster: c, name: r.FormValue("name"), size: int32(size)}
+	for key, number := range map[string]*int64{"generation": &s.generation, "to": &s.target} {
+		if *number, err = strconv.ParseInt(cmp.Or(r.FormValue(key), "0"), 10, 64); err != nil || *number < 0 {
+			return s, fmt.Errorf("`%s` is %q, which is not a generation: choose a release on the pool's page", key, r.FormValue(key))
+		}
+	}
+	return s, nil
+}
+
 // planChange shows what would come of a change.
 func (p *Page) planChange(r *http.Request, conn grpc.ClientConnInterface) (any, error) {
 	a, err := findAction(r)
@@ -56,21 +73,22 @@ func (p *Page) planChange(r *http.Request, conn grpc.ClientConnInterface) (any, 
 	if err != nil {
 		return nil, err
 	}
-	v := plan{cluster: c, action: a, Name: r.FormValue("name"), Size: r.FormValue("size")}
+	v := plan{cluster: c, action: a, Name: r.FormValue("name"), Goal: r.FormValue("size")}
 	v.Head.Title, v.Head.IsStill = a.title(v.Name), true
-	size, err := strconv.ParseInt(cmp.Or(v.Size, "0"), 10, 32)
-	if err != nil {
-		v.Refusal = fmt.Sprintf("%q is not a valid number of droplets: enter an integer.", v.Size)
-		return v, nil
+	s, invalid := parseSubject(r, c)
+	if invalid != nil {
+		return refuse(v, invalid)
 	}
-	generation, _ := strconv.ParseInt(r.FormValue("generation"), 10, 64)
-	request := a.request(subject{c, v.Name, int32(size), generation})
+	request := a.request(s)
 	set(request, "validate_only", protoreflect.ValueOfBool(true))
 	answer := newMessage(a.method, protoreflect.MethodDescriptor.Output)
 	if err := conn.Invoke(r.Context(), a.method, request, answer); err != nil {
 		return refuse(v, err)
 	}
 	v.Expected = render.DryRunLines(answer)
+	if undo, ok := answer.(*pb.UndoRolloutResponse); ok && undo.GetRestoredGeneration() != 0 {
+		v.Goal = fmt.Sprint("generation ", undo.GetRestoredGeneration())
+	}
 	set(request, "validate_only", protoreflect.ValueOfBool(false))
 	set(request, "request_id", protoreflect.ValueOfString(rand.Text()))
 	text, err := protojson.Marshal(request)

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/fleet"
@@ -119,11 +120,16 @@ func latest(events []*pb.Event) view.Table {
 	events = slices.DeleteFunc(slices.Clone(events), func(e *pb.Event) bool {
 		return slices.Contains(steps, inventory.EventType(e.GetType()))
 	})
+	for i, e := range events { // the cards above have the fixes that still apply
+		events[i] = proto.CloneOf(e)
+		events[i].Fix = ""
+	}
 	t := eventTable(view.Together(events))
 	t.Rows = t.Rows[:min(most, len(t.Rows))]
 	for _, row := range t.Rows {
 		if what := &row.Cells[len(row.Cells)-1]; len(what.Text) > longest {
-			what.Text = strings.ToValidUTF8(what.Text[:longest], "") + " …"
+			end := strings.LastIndexByte(what.Text[:longest], ' ') // a part of an address would mislead
+			what.Text = what.Text[:max(0, end)] + " …"
 		}
 	}
 	return t

@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -66,6 +67,31 @@ func (h *history) since(then time.Time, pool string, changes []*pb.ScalingDecisi
 		}
 	}
 	return slices.DeleteFunc(append(all, own...), func(m moment) bool { return m.time().Before(then) })
+}
+
+// sizeTimeline draws a pool's size. It returns nil while there is less than a line to draw.
+func sizeTimeline(moments []moment) *timeline {
+	if len(moments) < 2 {
+		return nil
+	}
+	serving, desired := series{Label: "serving", Class: "blue"}, series{Label: "desired", Class: "gray dashed"}
+	load := series{Label: "load at last decision", Class: "amber"}
+	var periods []period
+	for i, m := range moments {
+		periods = append(periods, period{m.time(), moments[min(i+1, len(moments)-1)].time()})
+		serving.values = append(serving.values, float64(m.serving))
+		desired.values = append(desired.values, float64(m.wanted))
+		load.values = append(load.values, float64(m.load))
+		if m.load < 0 {
+			load.values[i] = math.NaN()
+		}
+	}
+
+	c := chart{Title: "Droplets", Series: []series{serving, desired}}
+	if slices.ContainsFunc(moments, func(m moment) bool { return m.load >= 0 }) {
+		c.Series = append(c.Series, load)
+	}
+	return newTimeline(periods, moments[len(moments)-1].time(), []chart{c})
 }
 
 // loadOf is a pool's load in droplets that it would use fully.

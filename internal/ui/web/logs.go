@@ -33,9 +33,14 @@ type logs struct {
 	RequestsNote, OutputNote string // why lines are missing
 }
 
+func (c cluster) mayReadLogs() bool {
+	caller := c.caller()
+	return caller.CheckMethod(pb.StatisticsService_GetAccessLog_FullMethodName) == nil
+}
+
 // loadLogs reads both logs. An error becomes a note, so that the rest of the page still appears.
 func (c cluster) loadLogs(ctx context.Context, conn grpc.ClientConnInterface, pool *pb.Pool, filter url.Values, lines int32) logs {
-	if caller := c.caller(); caller.CheckMethod(pb.StatisticsService_GetAccessLog_FullMethodName) != nil {
+	if !c.mayReadLogs() {
 		return logs{IsDenied: true}
 	}
 	ctx, cancel := context.WithTimeout(ctx, view.TrafficTimeout)

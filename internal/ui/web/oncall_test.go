@@ -43,7 +43,7 @@ func newLargeSite(t *testing.T, failing int) *site {
 
 func TestPoolFilter(t *testing.T) {
 	s := newLargeSite(t, 30)
-	for query, want := range map[string]int{"": 15, "all=1": 200, "q=P01": 10, "q=site7.test": 1, "q=cleanup+p18": 10, "q=%3Cscript%3E": 0} {
+	for query, want := range map[string]int{"": 15, "q=P01": 10, "q=site7.test": 1, "q=cleanup+p18": 10, "q=%3Cscript%3E": 0} {
 		page := s.get("/?" + query)
 		if got := strings.Count(page, `<tr data-key="pools/`); got != want {
 			t.Errorf("%q lists %d pools, want %d", query, got, want)
@@ -76,7 +76,7 @@ func TestOverviewCharts(t *testing.T) {
 	s.api.answers["GetTrafficHistory"] = &pb.GetTrafficHistoryResponse{Step: durationpb.New(time.Minute),
 		Total: []*pb.TrafficPoint{{Time: at, Statistics: &pb.TrafficStatistics{RequestsPerSecond: 40, AppServerErrorsPerSecond: 7, P99: durationpb.New(9e7)}}},
 		Pools: []*pb.PoolTrafficHistory{{Pool: "pools/shop", Markers: []*pb.TrafficMarker{{Time: at, Kind: pb.TrafficMarker_KIND_DEPLOY}}}}}
-	wantText(t, s.get("/"), "Requests/s: at most 40", "Errors/s: at most 7", "Latency (ms): at most 90", `<line class="deploy"`, ">shop</a> deploy")
+	wantText(t, s.get("/"), "Requests/s: at most 40", "Errors/s: at most 7", "Latency (ms): at most 90", `<g class="marker deploy"`, ">shop</a> deploy")
 
 	delete(s.api.answers, "GetTrafficHistory")
 	wantText(t, s.get("/"), "at most 40") // cached, but not for a caller with other pools, and not for long
@@ -154,20 +154,6 @@ func TestLogs(t *testing.T) {
 	}
 }
 
-// No page scrolls sideways on a phone. Headless Chromium's window is at least 500 pixels wide, so the body is narrowed.
-//
-//test:tier full (a browser)
-func TestPhoneWidth(t *testing.T) {
-	wantText(t, browse(t, newContainerSite(t), `
-		if ('live' in document.body.dataset) {
-			document.body.style.width = '360px';
-			sessionStorage.widths = (sessionStorage.widths || '') + document.body.scrollWidth + ' ';
-			document.documentElement.dataset.widths = sessionStorage.widths;
-			const next = {'/': 'pools/web', '/pools/web': 'pools/web/logs'}[location.pathname];
-			if (next) location.assign(next);
-		}`, "--window-size=500,800"), `data-widths="360 360 360 "`)
-}
-
 func TestDropletsShareAProblem(t *testing.T) {
 	s := newLargeSite(t, 0)
 	health := s.api.answers["GetStatus"].(*pb.GetStatusResponse).Health
@@ -175,7 +161,7 @@ func TestDropletsShareAProblem(t *testing.T) {
 		health.Problems = append(health.Problems,
 			&pb.Condition{Type: "droplet.crashing", Pool: "pools/web", Droplet: "pools/web/droplets/" + name, Message: name + " is in a crash loop"})
 	}
-	wantText(t, s.get("/"), "web</a>: web-0 is in a crash loop", "1 more of this kind")
+	wantText(t, s.get("/"), "web</a>: web-0 is in a crash loop", "1 related")
 }
 
 func TestHeaderHasTheNameInNotifications(t *testing.T) {
@@ -202,24 +188,6 @@ func TestRecentEventsKeepTheirCauses(t *testing.T) {
 	s.api.answers["GetStatus"] = m
 	wantText(t, s.get("/"), "exited with code 1", "none is replaced", "DigitalOcean rejected a create: web-3, web-4: droplet limit", "web-5, web-6")
 	wantNoText(t, s.get("/"), "on 1 node", "settings changed: settings changed")
-}
-
-func TestRollbackOfFailingRelease(t *testing.T) {
-	s := newContainerSite(t)
-	pool := s.api.answers["GetPool"].(*pb.Pool)
-	s.api.answers["ListGenerations"].(*pb.ListGenerationsResponse).Generations[0].Generation.Trigger = "template"
-	pool.ActiveRollout = nil
-	wantNoText(t, s.get("/pools/web"), "Roll back web")
-
-	pool.TrafficProblem = &pb.Condition{Type: "pool.errors"}
-	wantText(t, s.get("/"), "Clients of web get errors.")
-	wantText(t, s.get("/pools/web"), "Roll back web", "change/undo?name=pools/web&amp;generation=2")
-	s.api.answers["UndoRollout"] = &pb.UndoRolloutResponse{}
-	if page := s.get("/change/undo?name=pools/web&generation=2"); !regexp.MustCompile(`generation&#34;: ?&#34;2`).MatchString(page) {
-		t.Errorf("the request could undo a later deploy:\n%s", page)
-	}
-	s.api.answers["GetIdentity"].(*pb.Identity).Role = pb.Role_ROLE_VIEWER
-	wantNoText(t, s.get("/pools/web"), "Roll back web")
 }
 
 func TestRejectedCreatesAreNotStarting(t *testing.T) {

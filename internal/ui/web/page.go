@@ -1,4 +1,4 @@
-// Package web is what a browser sees of the cluster: one page with all that matters, and one for each pool. It is made here, from files
+// Package web is what a browser sees of the cluster: an overview, and pages of pools, load balancers and events. It is made here, from files
 // in the binary, of what the API answers to the person who is logged in; a small script has it follow the cluster.
 package web
 
@@ -39,6 +39,7 @@ type Page struct {
 	sessions sessions
 	history  history
 	totals   totals
+	onsets   onsets
 }
 
 // New returns a page that nobody has logged in to. Run has it remember sizes.
@@ -68,6 +69,8 @@ func (p *Page) Register(mux *http.ServeMux) {
 		handle("GET /"+name, http.FileServerFS(files))
 	}
 	handle("GET /{$}", http.HandlerFunc(p.serveShared))
+	handle("GET /pools", http.HandlerFunc(p.serveShared))
+	handle("GET /pools/{$}", http.RedirectHandler("/pools", http.StatusSeeOther))
 	handle("GET /pools/{pool}", http.HandlerFunc(p.serveShared))
 	handle("GET /pools/{pool}/logs", http.HandlerFunc(p.serveShared))
 	handle("GET /balancers", http.HandlerFunc(p.serveShared))
@@ -76,6 +79,7 @@ func (p *Page) Register(mux *http.ServeMux) {
 	handle("POST /login", http.HandlerFunc(p.logIn))
 	handle("POST /s/{session}/logout", http.HandlerFunc(p.logOut))
 	handle("GET /s/{session}/{$}", p.view("overview", p.overview))
+	handle("GET /s/{session}/pools", p.view("pools", p.pools))
 	handle("GET /s/{session}/pools/{pool}", p.view("pool", p.pool))
 	handle("GET /s/{session}/pools/{pool}/logs", p.view("logs", p.logs))
 	handle("GET /s/{session}/balancers", p.view("balancers", p.balancers))

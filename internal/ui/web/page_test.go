@@ -151,7 +151,7 @@ func (s *site) logIn(change ...func(*http.Request)) *http.Cookie {
 	return nil
 }
 
-var views = []string{"/", "/pools/web", "/balancers", "/events"}
+var views = []string{"/", "/pools", "/pools/web", "/balancers", "/events"}
 
 // TestStrangers see the login and nothing of the cluster.
 func TestStrangers(t *testing.T) {
@@ -247,7 +247,7 @@ func TestOtherSites(t *testing.T) {
 		}
 	}
 	for header, value := range map[string]string{"Sec-Fetch-Site": "cross-site", "Origin": "http://127.0.0.1:8080"} {
-		for _, path := range []string{"/login", "/logout", "/change/pause"} {
+		for _, path := range []string{"/login", "/logout", "/change/pause", "/change/undo"} {
 			w := s.do("POST", path, url.Values{"token": {"token"}}, func(r *http.Request) { r.Header.Set(header, value) })
 			if w.Code != http.StatusForbidden {
 				t.Errorf("POST %s with %s %s: %d", path, header, value, w.Code)

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/ui/view"
@@ -24,10 +25,11 @@ type release struct {
 	JobTable view.Table
 	Error    string
 
-	Unverified string // why the rollout guard could not verify Latest
+	Unverified string  // why the rollout guard could not verify Latest
+	Rollback   []offer // to the last good release
 }
 
-func loadRelease(ctx context.Context, conn grpc.ClientConnInterface, pool *pb.Pool) (r release) {
+func (c cluster) loadRelease(ctx context.Context, conn grpc.ClientConnInterface, pool *pb.Pool) (r release) {
 	if pool.GetMembers() != nil {
 		return r
 	}
@@ -35,10 +37,12 @@ func loadRelease(ctx context.Context, conn grpc.ClientConnInterface, pool *pb.Po
 	defer cancel()
 	res, err := pb.NewRolloutServiceClient(conn).ListGenerations(ctx, &pb.ListGenerationsRequest{Parent: pool.GetName()})
 	if all := res.GetGenerations(); len(all) > 0 {
+		var rollout *pb.Rollout
+		rollout, err = getRollout(ctx, conn, pool.GetName())
 		r.Latest = all[0].GetGeneration()
-		r.History = view.NewTable(all[:min(len(all), maxReleases)],
-			func(g *pb.GenerationTemplate) string { return g.GetGeneration().GetName() }, view.GenerationColumns)
-		err = r.markUnverified(ctx, conn, pool)
+		r.History = c.releaseTable(pool.GetName(), all)
+		r.Rollback = c.lastGoodRollback(pool.GetName(), rollout)
+		r.markUnverified(rollout)
 	}
 	if err == nil && pool.GetTemplate().GetContainer() != nil {
 		var jobs *pb.ListJobsResponse
@@ -50,28 +54,54 @@ func loadRelease(ctx context.Context, conn grpc.ClientConnInterface, pool *pb.Po
 	return r
 }
 
-// markUnverified replaces the latest generation's "complete" if the guard did not pass it. Earlier verdicts are not stored.
-func (r *release) markUnverified(ctx context.Context, conn grpc.ClientConnInterface, pool *pb.Pool) error {
-	rollout, err := pb.NewRolloutServiceClient(conn).GetRollout(ctx, &pb.GetRolloutRequest{Name: api.RolloutName(view.ID(pool.GetName()))})
+func getRollout(ctx context.Context, conn grpc.ClientConnInterface, pool string) (*pb.Rollout, error) {
+	return pb.NewRolloutServiceClient(conn).GetRollout(ctx, &pb.GetRolloutRequest{Name: api.RolloutName(view.ID(pool))})
+}
+
+// releaseTable lists the latest generations, with a button beside each one that the caller can roll back to. history is newest first.
+func (c cluster) releaseTable(pool string, history []*pb.GenerationTemplate) view.Table {
+	button := view.Column[*pb.GenerationTemplate]{Head: actionHead, Spare: true, Cell: func(g *pb.GenerationTemplate) view.Cell {
+		if !canRestore(history, slices.Index(history, g)) || !c.may("undo", pool) {
+			return view.Cell{}
+		}
+		return view.Cell{Text: "Roll back to this", Name: rollbackPath(pool, history[0].GetGeneration().GetNumber(), g.GetGeneration().GetNumber())}
+	}}
+	name := func(g *pb.GenerationTemplate) string { return g.GetGeneration().GetName() }
+	return view.NewTable(history[:min(len(history), maxReleases)], name, append(slices.Clone(view.GenerationColumns), button))
+}
+
+// canRestore reports whether a rollback to history[i] changes the pool, and is not known to break it. history is newest first.
+func canRestore(history []*pb.GenerationTemplate, i int) bool {
+	current, target := history[0].GetTemplate(), history[i].GetTemplate()
+	if proto.Equal(current, target) {
+		return false
+	}
+	wasReverted := history[i-1].GetGeneration().GetTrigger() == string(inventory.TriggerRevert)
+	hasFailed := history[i].GetGeneration().GetOutcome() == "failed"
+	followsSource := current.GetContainer().GetFrom() != "" && current.GetContainer().GetDigest() != target.GetContainer().GetDigest()
+	return !wasReverted && !hasFailed && !followsSource
+}
+
+// rollbackPath names the current generation too, so that a stale page cannot undo a later deploy.
+func rollbackPath(pool string, current, target int64) string {
+	return fmt.Sprintf("change/undo?name=%s&generation=%d&to=%d", pool, current, target)
+}
+
+// lastGoodRollback offers what `doproxy rollback` would do, if that is possible and the caller may do it.
+func (c cluster) lastGoodRollback(pool string, r *pb.Rollout) []offer {
+	if r.GetUndoGeneration() == 0 || !c.may("undo", pool) {
+		return nil
+	}
+	return []offer{{rollbackPath(pool, r.GetGeneration(), r.GetUndoGeneration()), fmt.Sprint("Roll back to generation ", r.GetUndoGeneration())}}
+}
+
+// markUnverified replaces the latest generation's "complete" if the guard did not pass it. Older agents send no outcome that says so.
+func (r *release) markUnverified(rollout *pb.Rollout) {
 	guard, cells := rollout.GetGuard(), r.History.Rows[0].Cells
 	state := slices.IndexFunc(cells, func(c view.Cell) bool { return c.Tone == view.Good })
 	if state >= 0 && guard != nil && guard.GetVerdict() != string(inventory.VerdictPassed) && rollout.GetGeneration() == r.Latest.GetNumber() {
 		r.Unverified, cells[state].Text, cells[state].Tone = guard.GetMessage(), "unverified", view.Warn
 	}
-	return err
-}
-
-// RollbackOffers returns the rollback of a failing pool's completed deploy. It names the generation, so that it cannot undo a later one.
-func (v poolView) RollbackOffers() []offer {
-	g := v.Release.Latest
-	if !v.IsFailing() || v.Rollout != nil || g.GetNumber() < 2 || g.GetTrigger() != string(inventory.TriggerTemplate) {
-		return nil
-	}
-	offers := v.offers(v.Name, "undo")
-	for i := range offers {
-		offers[i].Path += fmt.Sprint("&generation=", g.GetNumber())
-	}
-	return offers
 }
 
 // lastRun returns a job's latest run, or nil.

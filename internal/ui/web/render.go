@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"html/template"
 	"net/http"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -23,7 +24,7 @@ var words = template.FuncMap{
 	"stamp":  func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
 	"clock":  clock,
 	"path":   path,
-	"group":  groupFindings, "lastRun": lastRun, "runSummary": view.JobRunSummary,
+	"names":  splitNames, "cellClass": cellClass, "lastRun": lastRun, "runSummary": view.JobRunSummary,
 	"list": func(all ...any) []any { return all },
 }
 
@@ -45,17 +46,54 @@ func clock(t time.Time) string { return t.UTC().Format("15:04:05 UTC") }
 type span struct {
 	Text string
 	Code bool
+	// IsWhole is set for a name or an address, which must stay on one line.
+	IsWhole bool
 }
 
 // prose splits a text of doproxy's, such as "run `doproxy resume`".
 func prose(text string) (spans []span) {
 	for i, part := range strings.Split(text, "`") {
 		if part != "" {
-			spans = append(spans, span{part, i%2 == 1})
+			spans = append(spans, span{Text: part, Code: i%2 == 1})
 		}
 	}
 	return spans
 }
+
+// breakable matches a word with a digit and a character at which browsers may start a new line, such as "lb-1" or "http://10.0.0.1:80".
+var breakable = regexp.MustCompile(`\S*(?:\d\S*[-–/]|[-–/]\S*\d)\S*`)
+
+// splitNames splits a text around its names and addresses.
+func splitNames(text string) (spans []span) {
+	end := 0
+	for _, at := range breakable.FindAllStringIndex(text, -1) {
+		spans = append(spans, span{Text: text[end:at[0]]}, span{Text: text[at[0]:at[1]], IsWhole: true})
+		end = at[1]
+	}
+	return append(spans, span{Text: text[end:]})
+}
+
+// cellClass returns the CSS classes of a table's cell.
+func cellClass(head view.Head, c view.Cell) string {
+	const short, long = 18, 48 // bytes of text
+	var classes []string
+	add := func(isDue bool, class string) {
+		if isDue {
+			classes = append(classes, class)
+		}
+	}
+	add(head.Right, "right")
+	add(head.Right || len(c.Text) <= short, "short")
+	add(len(c.Text) > long, "long")
+	add(c.Text == "" && c.Time.IsZero(), "empty")
+	add(isServerErrors(head.Text, c.Text), "failed")
+	add(head.Text == "State" || (head.Text == "Droplets" && c.Tone != ""), "state")
+	add(head.Text == actionHead, "action")
+	return strings.Join(classes, " ")
+}
+
+// isServerErrors reports whether a statistic of view.TrafficColumns shows failed requests.
+func isServerErrors(head, text string) bool { return head == "5xx" && strings.Contains(text, "%") }
 
 // sentence begins with a capital, unless the text begins with a name.
 func sentence(text string) string {
@@ -68,7 +106,7 @@ func sentence(text string) string {
 
 var templates = sync.OnceValue(func() map[string]*template.Template {
 	all := map[string]*template.Template{}
-	for _, name := range []string{"overview", "pool", "logs", "balancers", "events", "change", "login", "problem"} {
+	for _, name := range []string{"overview", "pools", "pool", "logs", "balancers", "events", "change", "login", "problem"} {
 		all[name] = template.Must(template.New("frame.html").Funcs(words).ParseFS(embedded, "files/frame.html", "files/"+name+".html"))
 	}
 	return all

@@ -1,6 +1,7 @@
 package web_test
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -14,7 +15,12 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-func (s *site) get(path string) string { return s.do("GET", path, nil).Body.String() }
+var wholeName = regexp.MustCompile(`<span class="whole">([^<]*)</span>`)
+
+// get returns a page without the markup that keeps names on one line.
+func (s *site) get(path string) string {
+	return wholeName.ReplaceAllString(s.do("GET", path, nil).Body.String(), "$1")
+}
 
 func TestTraffic(t *testing.T) {
 	s := newSite(t)
@@ -33,7 +39,7 @@ func TestTraffic(t *testing.T) {
 	}}}
 	wantText(t, s.get("/"), "25% app", "1 slow droplet: x (p95 2s)", "lb-1 is missing", `warn">unknown`)
 	const withGap = `d="M0.0,20.0H100.0V100.0H200.0M500.0,20.0H600.0"`
-	wantText(t, s.get("/pools/web?span=day"), "Traffic by droplet", withGap, `class="deploy" x1="300.0"`, "scaled from 0 to 4")
+	wantText(t, s.get("/pools/web?span=day"), "Traffic by droplet", withGap, `deploy of generation 0"><line x1="50.0%"`, "scaled from 0 to 4")
 }
 
 func TestRouting(t *testing.T) {

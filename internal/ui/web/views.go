@@ -59,7 +59,8 @@ func (p *Page) load(r *http.Request, conn grpc.ClientConnInterface, at string, e
 type overview struct {
 	cluster
 	Verdict   verdict
-	Offers    []offer // beside the remedies
+	Cards     []*card
+	Offers    []offer
 	Cost      int64
 	Pools     []poolCard
 	PoolTable view.Table
@@ -83,7 +84,7 @@ type poolCard struct {
 	Dots       []dot
 	Each       int32 // droplets that one dot stands for
 	Autoscaler string
-	Chart      *chart
+	Chart      *timeline
 	Split      string // the weights in effect, if the pool owns a split
 }
 
@@ -116,12 +117,10 @@ func (p *Page) overview(r *http.Request, conn grpc.ClientConnInterface) (any, er
 		o.Offers = c.offers("", "pause")
 	}
 	o.Findings = c.Traffic.Findings(c.Findings)
-	shortenRepeatedBlockers(o.Work, o.Findings)
+	o.Cards, o.Work = p.cards(r.Context(), conn, c, o.Findings)
 	pools := o.matchingPools(o.Query)
 	o.Matches = len(pools)
-	if r.FormValue("all") == "" {
-		pools = pools[:min(len(pools), maxRows)]
-	}
+	pools = pools[:min(len(pools), maxRows)]
 	o.PoolTable = c.Traffic.PoolTable(pools)
 	pools = pools[:min(len(pools), maxCards)]
 	splits := view.LoadSplits(r.Context(), pb.NewRouteServiceClient(conn), pools...)
@@ -134,7 +133,7 @@ func (p *Page) overview(r *http.Request, conn grpc.ClientConnInterface) (any, er
 // card shows a pool with its size over a time; changes are those of its autoscaler.
 func (p *Page) card(pool *pb.Pool, span time.Duration, changes []*pb.ScalingDecision) poolCard {
 	card := poolCard{Pool: pool, ID: view.ID(pool.GetName()), State: view.PoolState(pool), Autoscaler: view.AutoscalerText(pool),
-		Chart: newChart(append(p.history.since(p.Now().Add(-span), pool.GetName(), changes), momentOf(p.Now(), pool)))}
+		Chart: sizeTimeline(append(p.history.since(p.Now().Add(-span), pool.GetName(), changes), momentOf(p.Now(), pool)))}
 	all := pool.GetServing() + pool.GetStarting() + pool.GetLeaving()
 	card.Each = max(1, (all+maxDots-1)/maxDots)
 	for _, part := range []struct {
@@ -221,11 +220,48 @@ func judge(c cluster) verdict {
 	return v
 }
 
+// poolsView lists every pool.
+type poolsView struct {
+	cluster
+	Query     string
+	PoolTable view.Table
+}
+
+func (p *Page) pools(r *http.Request, conn grpc.ClientConnInterface) (any, error) {
+	c, err := p.load(r, conn, "pools", 1)
+	if err != nil {
+		return nil, err
+	}
+	c.Traffic = loadTraffic(r.Context(), conn, "")
+	v := poolsView{cluster: c, Query: r.FormValue("q")}
+	v.Head.Title = "Pools"
+	v.PoolTable = view.NewTable(c.matchingPools(v.Query), (*pb.Pool).GetName, view.WithTraffic(c.Traffic, poolColumns, view.TrafficSummary))
+	return v, nil
+}
+
+// poolColumns say what each pool runs, for which requests, and at what cost.
+var poolColumns = []view.Column[*pb.Pool]{
+	{Head: "Pool", Cell: func(p *pb.Pool) view.Cell { return view.Cell{Text: view.ID(p.GetName()), Name: p.GetName()} }},
+	{Head: "State", Cell: view.PoolState},
+	{Head: "Routes", Cell: func(p *pb.Pool) view.Cell { return view.Cell{Text: poolCard{Pool: p}.RouteSummary()} }},
+	{Head: "Image", Spare: true, Cell: func(p *pb.Pool) view.Cell {
+		image, _, _ := strings.Cut(p.GetTemplate().GetContainer().GetImage(), "@")
+		return view.Cell{Text: cmp.Or(image, p.GetTemplate().GetImage())}
+	}},
+	{Head: "Monthly", Right: true, Spare: true, Cell: func(p *pb.Pool) view.Cell {
+		if p.GetMembers() != nil {
+			return view.Cell{}
+		}
+		return view.Cell{Text: view.Monthly(p.GetCostHourlyMicros())}
+	}},
+}
+
 // poolView is one pool with its droplets.
 type poolView struct {
 	cluster
 	poolCard
 	Own                        []view.Finding
+	Cards                      []*card
 	Span                       string // a key of spans
 	Statistics                 []fact
 	Timeline                   *timeline
@@ -272,13 +308,13 @@ func (p *Page) pool(r *http.Request, conn grpc.ClientConnInterface) (any, error)
 	if pool.GetPause() == nil {
 		v.Offers = c.offers(name, "pause-pool")
 	}
-	v.RolloutOffers = c.offers(name, rolloutActions(v.Rollout)...)
+	v.RolloutOffers = append(c.offers(name, rolloutActions(v.Rollout)...), c.lastGoodRollback(name, v.Rollout)...)
 	for _, f := range c.Findings {
-		if f.About == name || f.About == "" && f.Tone == view.Bad {
+		affectsAll := f.About == "" && (f.Tone == view.Bad || guideOf(f).family == suspension)
+		if f.About == name || affectsAll {
 			v.Own = append(v.Own, f)
 		}
 	}
-	shortenRepeatedBlockers(v.Work, v.Own)
 	if len(v.Own) > 0 && v.Own[0].Tone != view.Quiet {
 		v.State.Tone = v.Own[0].Tone
 	}
@@ -293,16 +329,20 @@ func (p *Page) pool(r *http.Request, conn grpc.ClientConnInterface) (any, error)
 	}
 	columns := slices.DeleteFunc(columnsOf(servers), isOfAll)
 	v.Droplets = view.NewTable(servers, (*pb.Droplet).GetHostname, columns)
-	v.Own = append(v.Own, view.DropletFindings(servers, c.Status.GetPools())...)
+	for _, f := range view.DropletFindings(servers, c.Status.GetPools()) {
+		f.Type = dropletDetail
+		v.Own = append(v.Own, f)
+	}
 	var calls sync.WaitGroup
 	filter := url.Values{}
 	if v.IsFailing() && pool.GetBackend().GetTcpPort() == 0 {
 		filter.Set("status", "5xx")
 	}
 	calls.Go(func() { v.Logs = c.loadLogs(r.Context(), conn, pool, filter, excerptLines) })
-	calls.Go(func() { v.Release = loadRelease(r.Context(), conn, pool) })
+	calls.Go(func() { v.Release = c.loadRelease(r.Context(), conn, pool) })
 	v.addTraffic(r.Context(), conn, span, p.Now())
 	calls.Wait()
+	v.Cards, v.Work = p.cards(r.Context(), conn, v.cluster, v.Own)
 	v.Head.IsCostly = span > time.Hour || v.Logs.isCostly(pool)
 	v.DropletTraffic = v.Traffic.DropletTable(servers)
 	v.More = droplets.GetNextPageToken() != ""
@@ -313,6 +353,7 @@ func (p *Page) pool(r *http.Request, conn grpc.ClientConnInterface) (any, error)
 	v.Changes = view.NewTable(changes[:min(len(changes), 8)], func(d *pb.ScalingDecision) string { return d.GetTime().String() },
 		view.ChangeColumns)
 	v.Events, err = c.poolEvents(r.Context(), conn, name)
+	v.Events = v.Events.Without(slices.IndexFunc(v.Events.Heads, func(h view.Head) bool { return h.Text == "About" }))
 	return v, err
 }
 
@@ -329,16 +370,14 @@ func rolloutActions(r *pb.Rollout) (all []string) {
 	} else {
 		all = append(all, "pause-rollout")
 	}
-	if r.GetUndoGeneration() != 0 {
-		all = append(all, "undo")
-	}
 	return all
 }
 
 // balancersView has where clients come in.
 type balancersView struct {
 	cluster
-	Nodes, Addresses, Records, Sites view.Table
+	Cards                                      []*card
+	Nodes, Versions, Addresses, Records, Sites view.Table
 }
 
 func (p *Page) balancers(r *http.Request, conn grpc.ClientConnInterface) (any, error) {
@@ -347,16 +386,20 @@ func (p *Page) balancers(r *http.Request, conn grpc.ClientConnInterface) (any, e
 		return nil, err
 	}
 	c.Traffic = loadTraffic(r.Context(), conn, "")
-	const afterState = 2 // where a phone shows the action without scrolling
+	columns := c.Traffic.NodeColumns(c.Status.GetInventoryRevision())
+	// The columns after the addresses describe the software, and get a table of their own.
+	software := 1 + slices.IndexFunc(columns, func(c view.Column[*pb.Node]) bool { return c.Head == "Holds" })
 	v := balancersView{cluster: c,
-		Nodes: view.NewTable(c.Status.GetNodes(), (*pb.Node).GetName,
-			slices.Insert(c.Traffic.NodeColumns(c.Status.GetInventoryRevision()), afterState, c.nodeActions()...)),
+		Nodes:     view.NewTable(c.Nodes(), (*pb.Node).GetName, slices.Concat(columns[:software], c.nodeActions())),
+		Versions:  view.NewTable(c.Nodes(), (*pb.Node).GetName, slices.Concat(columns[:1], columns[software:])),
 		Addresses: view.NewTable(view.ReservedIPs(c.Status), (*pb.ReservedIp).GetAddress, view.AddressColumns),
 		Records: view.NewTable(view.DNSRecords(c.Status), func(d *pb.DnsRecord) string { return d.GetFqdn() + "-" + d.GetAddress() },
 			view.RecordColumns(c.Status)),
 		Sites: view.NewTable(c.Certificates, (*pb.SiteCertificate).GetHost, view.CertificateColumns(p.Now())),
 	}
-	v.Work = slices.DeleteFunc(v.Work, func(o *pb.Operation) bool { return strings.HasPrefix(o.GetTarget(), "pools/") })
+	v.Work = slices.DeleteFunc(v.Work, func(o *pb.Operation) bool { return isPool(o.GetTarget()) })
+	isOfPool := func(f view.Finding) bool { return isPool(f.About) }
+	v.Cards, v.Work = p.cards(r.Context(), conn, v.cluster, slices.DeleteFunc(c.Findings, isOfPool))
 	v.Head.Title = "Load balancers"
 	return v, nil
 }
@@ -366,11 +409,11 @@ func (c cluster) nodeActions() []view.Column[*pb.Node] {
 	if !c.may("drain", "nodes/any") {
 		return nil
 	}
-	return []view.Column[*pb.Node]{{Head: "Action", Cell: func(n *pb.Node) view.Cell {
+	return []view.Column[*pb.Node]{{Head: actionHead, Cell: func(n *pb.Node) view.Cell {
 		if n.GetDrainTime() != nil {
-			return view.Cell{Text: "undrain", Name: "change/undrain?name=" + n.GetName()}
+			return view.Cell{Text: "Undrain", Name: "change/undrain?name=" + n.GetName()}
 		}
-		return view.Cell{Text: "drain", Name: "change/drain?name=" + n.GetName()}
+		return view.Cell{Text: "Drain", Name: "change/drain?name=" + n.GetName()}
 	}}}
 }
 

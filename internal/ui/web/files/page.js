@@ -13,13 +13,14 @@
 
   // update makes a live node like a new one.
   const update = (live, next) => {
-    if (live.isEqualNode(next) || live.id === 'contact') return;
+    if (live.isEqualNode(next) || live.id === 'contact' || live.id === 'tip') return;
     if (live.nodeName === 'FORM' && live.contains(document.activeElement)) return; // the user is filling it in
     if (live.nodeType !== 1) {
       live.data = next.data;
       return;
     }
     if (live.nodeName === 'DETAILS') next.open = live.open;
+    if (live.matches('.table')) next.className = live.className; // see fitTables
     if (live.matches('.lines') && isReading(live)) return;
     for (const { name } of [...live.attributes]) if (!next.hasAttribute(name)) live.removeAttribute(name);
     for (const { name, value } of next.attributes) if (live.getAttribute(name) !== value) live.setAttribute(name, value);
@@ -47,14 +48,86 @@
     while (place) skip().remove();
   };
 
+  const timeOfDay = (at, timeStyle = 'medium') => at.toLocaleTimeString([], { timeStyle, hourCycle: 'h23' });
+
   // localize writes times of the day in the browser's zone, with the date if that is not today.
   const localize = (page) => {
     for (const time of page.querySelectorAll('time.clock')) {
       const at = new Date(time.dateTime);
       const today = at.toDateString() === new Date().toDateString();
-      time.textContent = today ? at.toLocaleTimeString() : at.toLocaleString();
+      time.textContent = today ? timeOfDay(at) : `${at.toLocaleDateString()} ${timeOfDay(at)}`;
+    }
+    for (const tick of page.querySelectorAll('.tick')) tick.textContent = timeOfDay(new Date(tick.dataset.time), 'short');
+  };
+
+  // fitTables shows the rows of a table that is too wide as blocks of labeled values, so that no column is hidden.
+  const fitTables = () => {
+    for (const table of document.querySelectorAll('.table')) {
+      table.style.minHeight = `${table.offsetHeight}px`; // the page keeps its scroll position while the table is measured
+      table.classList.remove('stacked');
+      table.classList.toggle('stacked', table.scrollWidth > table.clientWidth);
+      table.removeAttribute('style');
     }
   };
+  addEventListener('resize', () => {
+    moveCursor();
+    fitTables();
+  });
+
+  const element = (name, className, ...children) => {
+    const made = Object.assign(document.createElement(name), { className });
+    made.append(...children);
+    return made;
+  };
+
+  // describe returns the lines of a chart's tooltip: the values at a time, and the markers near it. Times are in seconds since 1970.
+  const describe = (plot, at, near) => {
+    const points = JSON.parse(plot.dataset.points);
+    const point = points.findLast(([start, end]) => start <= at && at <= end);
+    const lines = [element('b', '', timeOfDay(new Date(1000 * (point?.[0] ?? at))))];
+    plot.parentNode.querySelectorAll('figcaption span').forEach((label, i) => {
+      lines.push(element('p', 'value', label.cloneNode(true), element('b', '', String(point?.[2 + i] ?? 'no data'))));
+    });
+    for (const { dataset } of plot.querySelectorAll('.marker')) {
+      if (Math.abs(dataset.at - at) <= near) lines.push(element('p', '', `${timeOfDay(new Date(1000 * dataset.at))} ${dataset.text}`));
+    }
+    return lines;
+  };
+
+  let cursor; // the chart that is pointed at, and the position in it from 0 to 1
+  const showTip = () => {
+    const tip = document.getElementById('tip');
+    tip.hidden = !cursor?.plot.isConnected;
+    if (tip.hidden) return;
+    const { plot, share } = cursor;
+    const box = plot.getBoundingClientRect();
+    const span = plot.dataset.until - plot.dataset.since;
+    const values = element('div', '', ...describe(plot, Number(plot.dataset.since) + share * span, (6 * span) / box.width));
+    const x = box.left + share * box.width;
+    tip.replaceChildren(values);
+    Object.assign(tip.style, { left: `${x + scrollX}px`, top: `${box.top + scrollY}px`, height: `${box.height}px` });
+    const fitsRight = x + values.offsetWidth + 16 < document.documentElement.clientWidth;
+    values.style.left = `${fitsRight ? 8 : Math.max(-values.offsetWidth - 8, 4 - x)}px`;
+  };
+  const moveCursor = (plot, share) => {
+    cursor = plot ? { plot, share: Math.min(1, Math.max(0, share)) } : undefined;
+    showTip();
+  };
+  const point = (event) => {
+    const plot = event.target.closest('.plot');
+    const box = plot?.getBoundingClientRect();
+    moveCursor(plot, plot && (event.clientX - box.left) / box.width);
+  };
+  document.addEventListener('pointermove', point);
+  document.addEventListener('pointerdown', point);
+  document.addEventListener('focusout', (event) => { if (event.target === cursor?.plot) moveCursor(); });
+  document.addEventListener('keydown', (event) => {
+    const direction = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
+    if (event.key === 'Escape') moveCursor();
+    if (!direction || !event.target.matches('.plot')) return;
+    event.preventDefault();
+    moveCursor(event.target, (cursor?.plot === event.target ? cursor.share : 1) + direction / 60);
+  });
 
   const contact = (text) => {
     const line = document.getElementById('contact');
@@ -75,11 +148,13 @@
         document.title = next.title;
         localize(next);
         update(document.body, next.body);
+        fitTables();
+        showTip();
       }
       last = new Date();
       contact('');
     } catch {
-      contact(`This load balancer is not responding. Last updated at ${last.toLocaleTimeString()}.`);
+      contact(`This load balancer is not responding. Last updated at ${timeOfDay(last)}.`);
     }
   };
   const follow = async () => {
@@ -123,6 +198,7 @@
   });
 
   localize(document);
+  fitTables();
   document.querySelector('form[data-submit]')?.requestSubmit();
   if ('live' in document.body.dataset) setTimeout(follow, every);
   document.addEventListener('visibilitychange', () => { if (!document.hidden) tag = ''; });
