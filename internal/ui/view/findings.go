@@ -175,10 +175,10 @@ func PoolFindings(now time.Time, pools []*pb.Pool, shown []*pb.Condition) (all [
 	return all
 }
 
-// poolFindingTypes are the conditions that correspond to the kinds of poolFindings.
+// poolFindingTypes are the types of conditions, or their prefixes, that correspond to the kinds of poolFindings.
 var poolFindingTypes = map[string]inventory.EventType{
 	"down": inventory.EventPoolDegraded, "pause": inventory.EventPoolPaused, "backoff": inventory.EventPoolBackoff,
-	"rewound": inventory.EventPoolRestored, "rollout": "rollout.paused",
+	"rewound": inventory.EventPoolRestored, "rollout": "rollout",
 }
 
 func poolFindings(now time.Time, p *pb.Pool, conditions []*pb.Condition, add func(Finding)) {

@@ -161,9 +161,9 @@ func (t *timeline) Ticks() (all []tick) {
 	const most, margin = 6, 0.04
 	span := t.Until.Sub(t.Since)
 	interval := 6 * time.Hour
-	for _, minutes := range []time.Duration{180, 120, 60, 30, 15, 10, 5, 2, 1} {
-		if span <= most*minutes*time.Minute {
-			interval = minutes * time.Minute
+	for _, minutes := range []int{180, 120, 60, 30, 15, 10, 5, 2, 1} {
+		if shorter := time.Duration(minutes) * time.Minute; span <= most*shorter {
+			interval = shorter
 		}
 	}
 

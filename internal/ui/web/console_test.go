@@ -153,6 +153,7 @@ func TestCardsByCause(t *testing.T) {
 		"errors and a limit":  {[]*pb.Condition{critical("pool.errors", web), warning("limit.max", web)}, 2},
 		"an unknown type":     {[]*pb.Condition{critical("pool.down", web), warning("future.problem", web)}, 2},
 		"a lost node":         {[]*pb.Condition{critical("node.silent", lb), with(warning("drain.waiting", web), "nodes", "lb-1")}, 1},
+		"a drain":             {[]*pb.Condition{warning("node.drained", lb), problem("node.draining", lb, pb.Severity_SEVERITY_INFO)}, 1},
 		"two lost nodes":      {[]*pb.Condition{critical("node.silent", lb), critical("node.silent", "nodes/lb-2")}, 2},
 		"updates of nodes":    {[]*pb.Condition{warning("node.upgrade", lb), warning("node.upgrade", "nodes/lb-2")}, 1},
 		"one host's problems": {[]*pb.Condition{with(critical("https.self_signed", ""), "host", "a"), with(warning("https.refused", ""), "host", "a")}, 1},

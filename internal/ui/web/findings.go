@@ -108,6 +108,8 @@ func (k *card) shares(f view.Finding) bool {
 	switch own := guideOf(f).family; {
 	case f.Type == dropletDetail:
 		return k.Type == dropletDetail || k.has(application) || k.has(creation) || k.has(deployment)
+	case own == "" && f.Tone == view.Quiet && k.has(machine): // such as the sessions that a drained node still has
+		return true
 	case own == "":
 		return f.Type != "" && f.Type == k.Type
 	case own == creation || own == deployment: // either keeps a pool that is down from recovering

@@ -4,8 +4,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/doproxy/doproxy/certificates"
+	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/fleet/autoscaler"
+	"github.com/doproxy/doproxy/ingress"
+	releases "github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/running"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/node"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -26,7 +33,7 @@ const dropletDetail = "droplet"
 
 // guide says how the web UI presents some types of conditions.
 type guide struct {
-	types  string // separated by spaces; a type also matches those that it is a prefix of
+	types  []string // or prefixes of types, such as "limit"
 	family family
 	links  []offer  // "POOL" in a path is the finding's pool
 	offers []string // keys of actions
@@ -49,46 +56,54 @@ var (
 
 // guides are searched in order.
 var guides = []guide{
-	{types: "pool.down pool.degraded pool.check_failing healing.held healing.replacing healing.repeated member.unhealthy member.kept",
+	{types: of(inventory.EventPoolDown, inventory.EventPoolDegraded, fleet.EventHealingHeld, fleet.EventHealing, fleet.EventHealingRepeated,
+		fleet.EventMemberUnhealthy, releases.EventCrashLoop),
 		family: application, links: []offer{toLogs, toDroplets}, offers: []string{"undo"}, replacesFix: true},
-	{types: "pool.errors pool.recovery_unknown autoscaler.failing healing.ejected healing.outliers",
+	{types: of(inventory.EventPoolErrors, inventory.EventPoolRecoveryUnknown, autoscaler.EventFailing, fleet.EventEjected,
+		fleet.EventOutliersLeft),
 		family: application, links: []offer{toErrors, toDroplets}, offers: []string{"undo"}, replacesFix: true},
-	{types: "droplet.crash_loop", family: application, links: []offer{toLogs, toDroplets}, offers: []string{"undo"}, replacesFix: true},
-	{types: "droplet.out_of_memory rollout.outage", family: application, links: []offer{toLogs}},
-	{types: "droplet.unhealthy droplet.off", family: application, links: []offer{toDroplets}},
+	{types: of(fleet.EventCheckFailing), family: application, links: []offer{toLogs, toDroplets}, offers: []string{"undo"}},
+	{types: of(releases.EventOutOfMemory, releases.EventOutage), family: application, links: []offer{toLogs}},
+	{types: of(fleet.EventDropletUnhealthy, fleet.EventDropletOff), family: application, links: []offer{toDroplets}},
 
-	{types: "pool.stopped pool.backoff", family: creation, links: []offer{toDroplets}, offers: []string{"resume"}},
-	{types: "limit.account limit.cost_hourly limit.creates_hourly limit.droplets limit.max autoscaler.limited variant.none variant.refused " +
-		"template.unusable template.unreachable droplet.failed", family: creation, links: []offer{toSize}},
+	{types: of(fleet.EventPoolStopped, inventory.EventPoolBackoff), family: creation, links: []offer{toDroplets}, offers: []string{"resume"}},
+	{types: of(inventory.EventPoolEmpty), family: creation, links: []offer{toSize}, replacesFix: true},
+	{types: of(fleet.EventLimitLeavePercent), links: []offer{toSize}},
+	{types: of("limit", "variant", "template", autoscaler.EventLimited), family: creation, links: []offer{toSize}},
 
-	{types: "rollout.paused rollout.failed", family: deployment, links: []offer{toReleases}, offers: []string{"resume-rollout", "undo"},
+	{types: of(releases.EventReverted), links: []offer{toReleases}, replacesFix: true},
+	{types: of(releases.EventFailed, releases.EventUnknown), family: deployment, links: []offer{toReleases}, offers: []string{"undo"}},
+	{types: of("release", releases.EventReplacementsStopped, running.EventDiverged, running.EventUnverified), links: []offer{toReleases}},
+	{types: of("rollout"), family: deployment, links: []offer{toLogs, toReleases}, offers: []string{"resume-rollout", "undo"},
 		replacesFix: true},
-	{types: "rollout.stalled", family: deployment, links: []offer{toLogs, toReleases}, offers: []string{"undo"}, replacesFix: true},
-	{types: "release.failed release.unknown", family: deployment, links: []offer{toReleases}, offers: []string{"undo"}},
-	{types: "rollout.reverted", links: []offer{toReleases}, replacesFix: true},
-	{types: "rollout release pool.diverged pool.unverified pool.pull_rejected", links: []offer{toReleases}},
 
-	{types: "cluster.paused fleet.paused pool.paused dns.waiting ingress.differs", family: suspension, offers: []string{"resume"},
-		replacesFix: true},
-	{types: "node.held", replacesFix: true},
-	{types: "node.drained node.draining", family: machine, offers: []string{"undrain"}, replacesFix: true},
-	{types: "node.silent node.behind haproxy.down haproxy.refused drain.waiting autoscaler.missing_sample", family: machine,
-		links: []offer{toNodes}},
-	{types: "https.self_signed", family: certificate, links: []offer{toHTTPS}, replacesFix: true},
-	{types: "https", family: certificate, links: []offer{toHTTPS}},
+	{types: of(inventory.EventClusterPaused, fleet.EventPaused, inventory.EventPoolPaused, ingress.EventDNSWaiting, ingress.EventDiffers),
+		family: suspension, offers: []string{"resume"}, replacesFix: true},
+	{types: of(node.EventServersHeld), replacesFix: true}, // see remediesOf
+	{types: of(inventory.EventNodeDrained), family: machine, offers: []string{"undrain"}, replacesFix: true},
+	{types: of(fleet.EventNodeSilent, inventory.EventNodeBehind, inventory.EventHAProxyDown, node.EventHAProxyRefused, fleet.EventDrainWaiting,
+		autoscaler.EventMissingSample), family: machine, links: []offer{toNodes}},
+	{types: of(certificates.EventSelfSigned), family: certificate, links: []offer{toHTTPS}, replacesFix: true},
+	{types: of("https"), family: certificate, links: []offer{toHTTPS}},
 
-	{types: "pool.empty", family: creation, links: []offer{toSize}, replacesFix: true},
-	{types: "job", links: []offer{toJobs}},
-	{types: "autoscaler limit pool.rewound", links: []offer{toSize}},
-	{types: "pool.check_redirected pool.maintenance backend route traffic", links: []offer{toRouting}},
-	{types: "droplet member", links: []offer{toDroplets}},
-	{types: "ingress dns", links: []offer{toAddresses}},
-	{types: "node haproxy load_balancer certificate cluster store", links: []offer{toNodes}},
+	{types: of("job"), links: []offer{toJobs}},
+	{types: of("autoscaler", inventory.EventPoolRestored), links: []offer{toSize}},
+	{types: of("backend", "route", "traffic", inventory.EventCheckRedirected, inventory.EventPoolMaintenance), links: []offer{toRouting}},
+	{types: of("droplet", "member"), links: []offer{toDroplets}},
+	{types: of("ingress", "dns"), links: []offer{toAddresses}},
+	{types: of("node", "haproxy", "load_balancer", "certificate", "cluster", "store"), links: []offer{toNodes}},
+}
+
+func of(types ...inventory.EventType) (names []string) {
+	for _, t := range types {
+		names = append(names, string(t))
+	}
+	return names
 }
 
 // guideOf returns the guide of a finding. That of an unknown type is empty.
 func guideOf(f view.Finding) guide {
-	i := slices.IndexFunc(guides, func(g guide) bool { return inventory.EventType(f.Type).IsAmong(strings.Fields(g.types)) })
+	i := slices.IndexFunc(guides, func(g guide) bool { return inventory.EventType(f.Type).IsAmong(g.types) })
 	if i < 0 {
 		return guide{}
 	}

@@ -2,7 +2,6 @@ package web
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/doproxy/doproxy/internal/model/condition"
@@ -11,7 +10,7 @@ import (
 
 func TestGuidesNameKnownTypesAndActions(t *testing.T) {
 	for _, g := range guides {
-		for name := range strings.FieldsSeq(g.types) {
+		for _, name := range g.types {
 			if !slices.ContainsFunc(condition.Types(), func(known string) bool { return inventory.EventType(known).IsAmong([]string{name}) }) {
 				t.Errorf("got the type %q, want one of docs/events.md", name)
 			}

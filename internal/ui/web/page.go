@@ -1,5 +1,5 @@
-// Package web is what a browser sees of the cluster: an overview, and pages of pools, load balancers and events. It is made here, from files
-// in the binary, of what the API answers to the person who is logged in; a small script has it follow the cluster.
+// Package web serves the web UI: an overview, and pages of pools, load balancers and events. It renders embedded templates from the API's
+// responses to the user who is logged in. A small script keeps each page up to date.
 package web
 
 import (

@@ -64,7 +64,8 @@ func (c cluster) releaseTable(pool string, history []*pb.GenerationTemplate) vie
 		if !canRestore(history, slices.Index(history, g)) || !c.may("undo", pool) {
 			return view.Cell{}
 		}
-		return view.Cell{Text: "Roll back to this", Name: rollbackPath(pool, history[0].GetGeneration().GetNumber(), g.GetGeneration().GetNumber())}
+		current := history[0].GetGeneration().GetNumber()
+		return view.Cell{Text: "Roll back to this", Name: rollbackPath(pool, current, g.GetGeneration().GetNumber())}
 	}}
 	name := func(g *pb.GenerationTemplate) string { return g.GetGeneration().GetName() }
 	return view.NewTable(history[:min(len(history), maxReleases)], name, append(slices.Clone(view.GenerationColumns), button))
@@ -92,7 +93,8 @@ func (c cluster) lastGoodRollback(pool string, r *pb.Rollout) []offer {
 	if r.GetUndoGeneration() == 0 || !c.may("undo", pool) {
 		return nil
 	}
-	return []offer{{rollbackPath(pool, r.GetGeneration(), r.GetUndoGeneration()), fmt.Sprint("Roll back to generation ", r.GetUndoGeneration())}}
+	target := r.GetUndoGeneration()
+	return []offer{{rollbackPath(pool, r.GetGeneration(), target), fmt.Sprint("Roll back to generation ", target)}}
 }
 
 // markUnverified replaces the latest generation's "complete" if the guard did not pass it. Older agents send no outcome that says so.
