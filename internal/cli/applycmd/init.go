@@ -51,7 +51,7 @@ adds the usual settings of Rails, Django and Next.js. It also writes
 	f.IntVar(&opts.port, "port", 0, "`PORT` on which the application listens (default: detected)")
 	f.StringVar(&opts.app.Name, "name", "web", "`NAME` of the pool")
 	f.StringVar(&opts.app.Region, "region", "nyc3", "`REGION` of the droplets")
-	f.VarP((*oneFile)(&opts.file), "file", "f", "`FILE` to write, in place of the argument")
+	f.VarP((*command.OneFile)(&opts.file), "file", "f", "`FILE` to write, in place of the argument")
 	command.CompleteWith(cmd, "image")
 	command.CompleteWith(cmd, "domain")
 	command.CompleteWith(cmd, "region")
