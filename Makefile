@@ -239,6 +239,11 @@ docs: ## bin/docs: the manual as a site, with search; a broken link fails the bu
 docs-serve: docs ## that site, on this machine
 	cd bin/docs && python3 -m http.server --bind 127.0.0.1 8000
 
+.PHONY: recording
+recording: haproxy build ## docs/images/demo.svg: the README's recording of the demo
+	@tools/install-missing termtosvg curl
+	tools/record-demo
+
 .PHONY: format
 format: bin/golangci-lint ## format the Go code
 	bin/golangci-lint fmt

@@ -111,6 +111,7 @@ var notRunbooks = map[string]string{
 	"Remove a colleague":            "see TestRemoveColleague",
 	"Remote access":                 "it only names a flag of setup",
 	"Platforms":                     "it lists the commands that need Linux; TestLaunch and TestUpgradeCommand cover its ways to launch",
+	"From dc785d52":                 "it repeats launch, which TestLaunch does",
 	"What survives":                 "it is no procedure",
 }
 
