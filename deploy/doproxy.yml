@@ -271,7 +271,7 @@ token_file: /etc/doproxy/token
 #firewalls:
 #  managed: true
 
-# Automatic backups: docs/backups.md. `doproxy backup enable` creates the keys and stores
+# Automatic backups: docs/disaster-recovery.md. `doproxy backup enable` creates the keys and stores
 # this section, so it need not be in a file. The values are placeholders.
 #backups:
 #  url: https://ams3.digitaloceanspaces.com/acme/shop

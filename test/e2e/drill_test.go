@@ -37,7 +37,7 @@ func TestRestoreDrill(t *testing.T) {
 		}
 	}
 
-	command := documented(t, "docs/backups.md", regexp.MustCompile(`doproxy --context drill (restore .*) -f backup.yml`))
+	command := documented(t, "docs/disaster-recovery.md", regexp.MustCompile(`doproxy --context drill (restore .*) -f backup.yml`))
 	drill.ok(0, append(strings.Fields(command), "-f", backup, "--yes")...)
 	wantTaken("the drill", false)
 	if got := drill.ok(0, "status"); !strings.Contains(got, "wanted: 2, serving: 2") {
