@@ -110,7 +110,7 @@ func (in input) reportedBoot(d *inventory.Droplet, o observation) *inventory.Boo
 		boot.Message = "pulling the image"
 	case isOOMKilled(s):
 		boot.Message = "the container ran out of memory: " + memoryFix
-	case o.rejections >= int(rejectionLimit/pollInterval) && isRejected:
+	case isRejected && o.rejectedFor() >= rejectionLimit:
 		return &inventory.Boot{State: inventory.BootFailed, Message: describeRejection(check), Log: o.log}
 	case s.Restarts > 0:
 		boot.Message = fmt.Sprintf("the container exited with code %d%s", s.ExitCode, exitHints[s.ExitCode])

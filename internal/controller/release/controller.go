@@ -124,10 +124,7 @@ func (c *controller) call(target container.Target, r request) control.Call {
 			if o.isBusy, o.sent = true, now; r.action == unit.RunRelease && o.runSent.IsZero() {
 				o.runSent = now
 			}
-			if o.rejections++; !r.isRejected {
-				o.rejections = 0
-			}
-			c.seen[name] = o
+			c.seen[name] = o.withRejection(r.isRejected, now)
 		},
 		func(ctx context.Context) (response, error) { return c.query(ctx, target, r), nil },
 		func(a control.Answer[response]) { c.seen[name] = c.seen[name].with(a.Value, a.Ended) })

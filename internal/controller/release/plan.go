@@ -37,7 +37,7 @@ type observation struct {
 	exits       []time.Time // when the last exits of the application were noticed, oldest first
 	firstExit   time.Time   // when the unit first reported any
 	hasRun      bool        // it once reported a run, which it forgets if its disk is rebuilt
-	rejections  int         // consecutive requests during which the application rejected its health check
+	rejected    time.Time   // the first of the consecutive requests during which the application rejected its health check
 	isBusy      bool
 }
 

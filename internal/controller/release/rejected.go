@@ -28,3 +28,21 @@ func (in input) rejectedCheck(d *inventory.Droplet) (check string, isRejected bo
 func describeRejection(check string) string {
 	return "the health check of / gets " + healthcheck.Describe(check, 0) + "; " + healthcheck.Suggest(check)
 }
+
+// withRejection returns the observation after a request during which the application did or did not reject its health check.
+func (o observation) withRejection(isRejected bool, now time.Time) observation {
+	if !isRejected {
+		o.rejected = time.Time{}
+	} else if o.rejected.IsZero() {
+		o.rejected = now
+	}
+	return o
+}
+
+// rejectedFor returns how long the application has been seen to reject its health check. Slow requests do not shorten it.
+func (o observation) rejectedFor() time.Duration {
+	if o.rejected.IsZero() {
+		return 0
+	}
+	return o.sent.Sub(o.rejected)
+}
