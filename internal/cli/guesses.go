@@ -15,6 +15,7 @@ var guesses = map[string]string{
 	"login": "`doproxy access join` accepts an invitation to a cluster, `doproxy context add` stores a token, " +
 		"and `doproxy ui` logs in to the web UI",
 	"logout":      "`doproxy context delete NAME` removes a cluster from this machine's contexts",
+	"demo":        "`doproxy dev` runs the demo",
 	"ps":          "`doproxy droplet list` lists the droplets",
 	"apps":        "`doproxy pool list` lists the pools, which run your applications",
 	"destroy":     toRemovePool,

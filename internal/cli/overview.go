@@ -37,6 +37,7 @@ func printOverview(root *cobra.Command) {
 	}
 	shortcuts := lists.Map(Shortcuts, func(s Spelling) string { return s.Released + " (" + s.Current + ")" })
 	fmt.Fprintf(w, "Shortcuts:\n  %s\n", strings.Join(shortcuts, "  "))
-	fmt.Fprintf(w, "\nHelp topics:\n%s\nRun `doproxy help NAME` for a command or topic.\n"+
+	fmt.Fprintf(w, "\nHelp topics:\n%s\nRun `doproxy dev` for a demo on this machine, without an account.\n"+
+		"Run `doproxy help NAME` for a command or topic.\n"+
 		"Run `doproxy help --all` for all commands and the global flags.\n", topics)
 }

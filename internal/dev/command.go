@@ -35,6 +35,9 @@ real HTTP servers, and load balancer nodes that each run an agent and HAProxy. T
 inventory is kept in the integrated store or in etcd. Ctrl-C stops everything. The cluster
 does not need root and writes only to the state directory.
 
+The demo starts with the pool web, which gets all requests, so give another pool its own hosts or
+paths. Its registry has $DEMO_REGISTRY/app with any tag. The tag broken responds with errors.
+
 DIR/dev.json lists all addresses and paths for scripts. Logs are in DIR/PART/log. Only HAProxy
 restarts after a crash: restart an agent with doproxy agent --config DIR/lb-1/doproxy.yml.
 
