@@ -111,7 +111,9 @@ var notRunbooks = map[string]string{
 	"Remove a colleague":            "see TestRemoveColleague",
 	"Remote access":                 "it only names a flag of setup",
 	"Platforms":                     "it lists the commands that need Linux; TestLaunch and TestUpgradeCommand cover its ways to launch",
-	"From dc785d52":                 "it repeats launch, which TestLaunch does",
+	"From dc785d52":                 "it only repeats launch; see TestLaunch",
+	"Restore an automatic backup":   "it needs a bucket; see the tests of automatic backups",
+	"Rehearse a restore":            "it needs a second cluster; see TestRestoreDrill",
 	"What survives":                 "it is no procedure",
 }
 
