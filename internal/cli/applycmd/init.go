@@ -56,9 +56,9 @@ adds the usual settings of Rails, Django and Next.js. It also writes
 	command.CompleteWith(cmd, "domain")
 	command.CompleteWith(cmd, "region")
 
-	cmd.RunE = c.RunOffline(func(s *session.Session, args []string) error {
+	cmd.RunE = c.RunOffline(func(s *session.Session, _ []string) error {
 		s.Op = "init"
-		err := opts.check(args, f.Changed("port"))
+		err := opts.check(f.Changed("port"))
 		if err == nil {
 			err = initFile(s, &opts)
 		}
@@ -71,8 +71,8 @@ adds the usual settings of Rails, Django and Next.js. It also writes
 }
 
 // check completes the options, and rejects bad ones before anything is asked.
-func (o *initOptions) check(args []string, hasPort bool) error {
-	if err := o.chooseFile(args); err != nil {
+func (o *initOptions) check(hasPort bool) error {
+	if err := o.chooseFile(); err != nil {
 		return err
 	}
 	for _, flag := range []struct {
@@ -97,13 +97,8 @@ func (o *initOptions) check(args []string, hasPort bool) error {
 	return nil
 }
 
-func (o *initOptions) chooseFile(args []string) error {
-	switch {
-	case len(args) > 0 && o.file != "":
-		return clierr.Usagef("%q and -f %q both name the file: pass one of them", args[0], o.file)
-	case len(args) > 0:
-		o.file = args[0]
-	case o.file == "":
+func (o *initOptions) chooseFile() error {
+	if o.file == "" {
 		o.file = defaultPoolFile
 	}
 
