@@ -18,7 +18,7 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-var update = flag.Bool("update", false, "write the table of trials in docs/benchmarks.md anew")
+var update = flag.Bool("update", false, "rewrite the table of trials in docs/benchmarks.md")
 
 // trials is how many canaries are judged of each kind.
 const trials = 100

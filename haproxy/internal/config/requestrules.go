@@ -58,7 +58,9 @@ func (b *Backend) protectsPaths() bool {
 
 // addPoolACL declares the ACL of handles, unless RuleSelection has.
 func (l *ruleList) addPoolACL(b *Backend) {
-	if o := &b.Options; len(o.Rules) == 0 && (len(o.Access) > 0 || o.RequestID != "" || o.MaxBodyMiB > 0) {
+	o := &b.Options
+	needsACL := len(o.Access) > 0 || o.RequestID != "" || o.MaxBodyMiB > 0
+	if needsACL && len(o.Rules) == 0 {
 		l.declareHandles(b)
 	}
 }

@@ -58,7 +58,8 @@ func newSummaries(s *session.Session, done applyResult) func(*doproxyv1.PoolChan
 func httpsHint(res *doproxyv1.SettingsChange, dryRun bool) string {
 	isHTTPS := func(c *doproxyv1.FieldChange) bool { return strings.HasPrefix(c.GetField(), "ingress.https") }
 	https := res.GetSettings().GetIngress().GetHttps()
-	if dryRun || https == nil || https.GetCustomOnly() || !slices.ContainsFunc(res.GetChanges(), isHTTPS) {
+	ordersCertificates := https != nil && !https.GetCustomOnly()
+	if dryRun || !ordersCertificates || !slices.ContainsFunc(res.GetChanges(), isHTTPS) {
 		return ""
 	}
 	return "  certificates are ordered in the background: check `doproxy https`\n"

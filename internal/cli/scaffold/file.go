@@ -40,7 +40,9 @@ func (a *App) File() ([]byte, error) {
 // scalar returns a text as YAML, with quotes if it would otherwise be read as something else, such as a number or an alias.
 func scalar(text string) string {
 	var list []any
-	if err := yaml.Unmarshal([]byte("["+text+"]"), &list); err == nil && len(list) == 1 && list[0] == text && !strings.Contains(text, ":") {
+	err := yaml.Unmarshal([]byte("["+text+"]"), &list)
+	readsAsItself := err == nil && len(list) == 1 && list[0] == text
+	if readsAsItself && !strings.Contains(text, ":") {
 		return text
 	}
 	return strconv.Quote(text)
