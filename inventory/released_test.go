@@ -200,6 +200,7 @@ var words = map[string]string{
 	"path": "/b", "replace_prefix": "/c", "health_protocol": "h2", "header": "X-Preview: green", "cookie": "preview=green", "by_name": "name",
 	"allow": "10.1.0.0/16", "deny": "10.1.2.0/24", "to": "https://example.net/", "proxy_protocol": "v2", "same_site": "lax",
 	"except": "/b/public", "satisfy": "any", "methods": "POST", "matcher": string(NewMatcher(MatchTerm{Kind: MethodTerm, Value: "POST"})),
+	"allow_origins": "https://example.net", "allow_methods": "PUT", "content_type": "text/plain", "request_headers_from": "scheme",
 	"basic_auth": "$2y$05$ywt7Xl3cPyE1dlS068SWbu8la1CWjpbt9Njhfr5xyeFYu6dzcUt5C",
 }
 
@@ -256,7 +257,7 @@ func setAll(t *testing.T, v reflect.Value, name string) {
 		v.SetString(word)
 	case reflect.Bool:
 		// These exclude other members. TestReleasedKeys guards their names.
-		v.SetBool(!slices.Contains([]string{"accept_any", "target_only", "strip_prefix"}, name))
+		v.SetBool(!slices.Contains([]string{"accept_any", "target_only", "strip_prefix", "system_ca", "deny"}, name))
 	case reflect.Int, reflect.Int64:
 		v.SetInt(7)
 		if name == "status" {
