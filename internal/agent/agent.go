@@ -88,6 +88,8 @@ type Options struct {
 	Peer        net.Listener
 	PeerAddress string
 	DialPeer    peer.Dialer
+	// DialPublic connects to the public address of a node, or to a reserved IP; nil: over the network.
+	DialPublic func(ctx context.Context, network, address string) (net.Conn, error)
 	// Units queries the status units of container droplets.
 	Units container.Client
 	// Certificate is what the TLS listeners among them show; nil without such listeners.
@@ -128,6 +130,9 @@ var ErrRestart = errors.New("exiting for a requested restart")
 func Run(ctx context.Context, o Options) error {
 	if o.Now == nil {
 		o.Now = time.Now
+	}
+	if o.DialPublic == nil {
+		o.DialPublic = new(net.Dialer).DialContext
 	}
 	if o.Authority == nil {
 		o.Authority = &certificates.ACME{UserAgent: "doproxy/" + o.Version}

@@ -75,12 +75,17 @@ var (
 )
 
 // ReachedPool reports whether a request that ended with err got as far as its pool's backend.
-func ReachedPool(err error) bool { return !errors.Is(err, errNoEntry) && !errors.Is(err, errStopped) }
+func ReachedPool(err error) bool {
+	return !errors.Is(err, errNoEntry) && !errors.Is(err, errStopped) && !errors.Is(err, errCutOff)
+}
 
 // Request sends one request to a pool, through the HAProxy of entry.
 func (c *Cluster) Request(entry *Node, pool string) error {
 	if entry == nil {
 		return errNoEntry
+	}
+	if entry.public.isCut.Load() {
+		return fmt.Errorf("%s: %w", entry.Name, errCutOff)
 	}
 	if _, err := entry.HAProxy.get(c.ctx, pool, "/", false); err != nil {
 		return fmt.Errorf("%s: %w", entry.Name, err)

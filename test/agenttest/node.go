@@ -41,6 +41,7 @@ type Node struct {
 	supervisor     supervisor
 	stopChecks     context.CancelFunc
 	held           heldCommits
+	public         publicFaults
 	clockOffset    atomic.Int64 // see SetClock
 	isShuttingDown atomic.Bool
 
@@ -171,13 +172,14 @@ func (n *Node) runAgent(ctx context.Context, b Binary, store *inventorytest.Memo
 	ca := authority{c.options.CertificateFault, c.options.CertificateLife}
 	o := agent.Options{
 		Config: n.config, Version: b.Version, Logger: c.logger.With("node", n.Name),
-		Store: connection{store, &n.held, c.options.StoreLatency > 0}, Cloud: observed{n, c.client}, Registry: c.Registry,
+		Store: connection{store, &n.held, c.options.StoreLatency > 0}, Registry: c.Registry,
+		Cloud:     outbound{n.lacksAPI, observed{n, c.client}},
 		Authority: ca, Locator: ca, Resolver: c.options.Resolver,
 		API: []net.Listener{auth.AsPeer(api, auth.SocketPeer{})}, HTTP: localListener{health},
-		Peer: peers, PeerAddress: peerAddress, DialPeer: c.dialNode,
+		Peer: peers, PeerAddress: peerAddress, DialPeer: c.dialNode, DialPublic: n.dialPublic,
 		Units:          container.Client{Dial: c.dialNode},
 		Prometheus:     &http.Transport{DialContext: c.network.Dial, DisableKeepAlives: true},
-		Webhooks:       &http.Transport{DialContext: c.network.Dial, DisableKeepAlives: true},
+		Webhooks:       outbound{n.public.isCut.Load, &http.Transport{DialContext: c.network.Dial, DisableKeepAlives: true}},
 		Now:            func() time.Time { return time.Now().Add(time.Duration(n.clockOffset.Load())) },
 		IsShuttingDown: func(context.Context) bool { return n.isShuttingDown.Load() },
 		HAProxy: func(onStatus func(haproxy.Status), onSample func(haproxy.Sample)) (agent.HAProxy, error) {
