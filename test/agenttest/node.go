@@ -42,6 +42,7 @@ type Node struct {
 	stopChecks     context.CancelFunc
 	held           heldCommits
 	public         publicFaults
+	private        privateFaults
 	clockOffset    atomic.Int64 // see SetClock
 	isShuttingDown atomic.Bool
 
@@ -176,7 +177,7 @@ func (n *Node) runAgent(ctx context.Context, b Binary, store *inventorytest.Memo
 		Cloud:     outbound{n.lacksAPI, observed{n, c.client}},
 		Authority: ca, Locator: ca, Resolver: c.options.Resolver,
 		API: []net.Listener{auth.AsPeer(api, auth.SocketPeer{})}, HTTP: localListener{health},
-		Peer: peers, PeerAddress: peerAddress, DialPeer: c.dialNode, DialPublic: n.dialPublic,
+		Peer: peers, PeerAddress: peerAddress, DialPeer: n.dialPeer, DialPublic: n.dialPublic,
 		Units:          container.Client{Dial: c.dialNode},
 		Prometheus:     &http.Transport{DialContext: c.network.Dial, DisableKeepAlives: true},
 		Webhooks:       outbound{n.public.isCut.Load, &http.Transport{DialContext: c.network.Dial, DisableKeepAlives: true}},
