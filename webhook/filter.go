@@ -47,6 +47,11 @@ func GetsCritical(w *inventory.Webhook) bool {
 	})
 }
 
+// IgnoresNeedlessResolutions reports whether a webhook's receiver shows nothing for the resolution of an alert that is not open.
+func IgnoresNeedlessResolutions(w *inventory.Webhook) bool {
+	return w.Format == inventory.FormatPagerDuty || w.Format == inventory.FormatAlertmanager
+}
+
 func isIncident(e *inventory.Event) bool {
 	return e.Type == EventIncidentStarted || e.Type == EventIncidentResolved
 }

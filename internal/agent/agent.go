@@ -287,7 +287,7 @@ func (a *agent) parts() ([]part, error) {
 		{"yield", after(n.balancer.Ready(), n.yielder.Run)},
 		{"traffic", n.traffic.Run},
 		{"peers", a.servePeers},
-		{"watchdog", a.newWatchdog().Run},
+		{"watchdog", a.newWatchdog(n.haproxy).Run},
 		{"incidents", a.newLedger().Run},
 		{"journal", a.journal.Run},
 		{"bootstrap", a.bootstrap.run},

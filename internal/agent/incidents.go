@@ -2,18 +2,57 @@ package agent
 
 import (
 	"context"
+	"net"
 	"path/filepath"
+	"slices"
+	"strconv"
 
+	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/controller/incident"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/webhook"
 )
 
-func (a *agent) newWatchdog() *incident.Watchdog {
+func (a *agent) newWatchdog(h HAProxy) *incident.Watchdog {
 	return incident.NewWatchdog(incident.WatchdogOptions{
 		Node: a.cfg.Node, Path: filepath.Join(a.cfg.StateDir, "outage.json"), State: a.mirror.State, StoreProblem: a.storeProblem,
-		Peers: a.peers, Sender: a, Logger: a.logger,
+		Report: func() *inventory.Node { return currentReport(a.cfg.Node, a.mirror.State(), h) },
+		Peers:  a.peers, Site: a.site(), Sender: a, Logger: a.logger,
 	})
+}
+
+// site returns how to reach the load balancers as a client. It takes the other nodes to have this one's ports, and prefers plain HTTP.
+func (a *agent) site() incident.Site {
+	var sites []incident.Site
+	for _, bind := range a.cfg.HAProxy.Binds {
+		_, text, _ := net.SplitHostPort(bind.Address)
+		if port, err := strconv.ParseUint(text, 10, 16); err == nil {
+			sites = append(sites, incident.Site{Dial: a.o.DialPublic, Port: uint16(port), IsTLS: bind.Certificate != ""})
+		}
+	}
+	if len(sites) == 0 {
+		return incident.Site{Dial: a.o.DialPublic, Port: 80}
+	}
+	plain := slices.IndexFunc(sites, func(s incident.Site) bool { return !s.IsTLS })
+	return sites[max(plain, 0)]
+}
+
+// currentReport returns the part of a node's report that says what its HAProxy serves, for when the store takes no reports.
+func currentReport(name string, st *inventory.State, h HAProxy) *inventory.Node {
+	status, sample := h.Status(), h.Sample()
+	n := &inventory.Node{
+		Name: name, HAProxy: string(status.State), Error: status.Error, Servers: map[string]inventory.ServerState{},
+		Applied: inventory.Revision(status.Applied), ServersApplied: inventory.Revision(status.ServersApplied),
+	}
+	for d := range st.WithUpstreams().Droplets.Values() {
+		switch server, _ := sample.Server(d.Pool, haproxy.ServerName(d.ID)); {
+		case !server.Checked:
+			n.Servers[d.Name] = inventory.ServerState{Health: inventory.Unchecked}
+		case !server.Up:
+			n.Servers[d.Name] = inventory.ServerState{Health: inventory.Down}
+		}
+	}
+	return n
 }
 
 func (a *agent) newLedger() *incident.Ledger {

@@ -229,8 +229,8 @@ func TestLostQuorumPageNamesTheHolder(t *testing.T) {
 
 		got := strings.Join(c.take("/pager"), "\n")
 		for _, want := range []string{
-			"Responding: " + others[1].Name, "Its HAProxy was not checked",
-			fmt.Sprintf("%s is on %s, whose agent does not respond", c.ReservedIP, holder.Name),
+			"Responding: " + others[1].Name,
+			fmt.Sprintf("%s does not respond to this node, and was last on %s, whose agent does not respond", c.ReservedIP, holder.Name),
 			fmt.Sprintf("doctl compute reserved-ip-action assign %s %d", c.ReservedIP, others[1].Droplet()),
 		} {
 			if !strings.Contains(got, want) || strings.Contains(got, "still served") {

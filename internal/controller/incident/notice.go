@@ -2,6 +2,7 @@ package incident
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/lists"
@@ -23,9 +24,11 @@ type notice struct {
 	Term   int    `json:"term,omitempty"`
 	// Delivered has a sorted receipt for each event that a webhook has accepted.
 	Delivered []string `json:"delivered,omitempty"`
+	// Inherited are the sorted names of the webhooks in which a notice that this one replaced is still open.
+	Inherited []string `json:"inherited,omitempty"`
 }
 
-func receipt(w *inventory.Webhook, e *inventory.Event) string { return w.Name + " " + string(e.Type) }
+func receipt(name string, t inventory.EventType) string { return name + " " + string(t) }
 
 func (n notice) isOpen() bool { return len(n.Events) == 1 }
 
@@ -41,16 +44,36 @@ func (n notice) id() string {
 func (n notice) merge(other notice) notice {
 	switch {
 	case other.id() > n.id():
-		return other
+		return other.inherit(n.unresolved())
 	case other.id() < n.id():
-		return n
+		return n.inherit(other.unresolved())
 	case other.Term > n.Term || other.Term == n.Term && other.Sender < n.Sender:
 		n.Sender, n.Term = other.Sender, other.Term
 	}
 	if len(other.Events) > len(n.Events) {
 		n.Events = other.Events
 	}
-	return n.withReceipts(other.Delivered...)
+	return n.withReceipts(other.Delivered...).inherit(other.Inherited)
+}
+
+func (n notice) inherit(webhooks []string) notice {
+	if len(webhooks) > 0 {
+		n.Inherited = lists.Set(n.Inherited, webhooks)
+	}
+	return n
+}
+
+// unresolved returns the names of the webhooks that have accepted a start and no resolution.
+func (n notice) unresolved() []string {
+	names := slices.Clone(n.Inherited)
+	for _, r := range n.Delivered {
+		if name, isStart := strings.CutSuffix(r, receipt("", webhook.EventIncidentStarted)); isStart {
+			names = append(names, name)
+		}
+	}
+	return slices.DeleteFunc(names, func(name string) bool {
+		return slices.Contains(n.Delivered, receipt(name, webhook.EventIncidentResolved))
+	})
 }
 
 func (n notice) withReceipts(receipts ...string) notice {
@@ -58,15 +81,25 @@ func (n notice) withReceipts(receipts ...string) notice {
 	return n
 }
 
-// next returns the event that a webhook is waiting for, or nil. A webhook that missed the whole outage gets nothing.
+// next returns the event that a webhook is waiting for, or nil. A webhook that missed the whole outage gets nothing that people would see.
 func (n notice) next(w *inventory.Webhook, now time.Time) *inventory.Event {
 	if len(n.Events) == 0 {
 		return nil
 	}
 	last := &n.Events[len(n.Events)-1]
-	isRelevant := n.isOpen() || slices.Contains(n.Delivered, receipt(w, &n.Events[0])) && now.Sub(last.Time) < deliveryTime
-	if !isRelevant || !webhook.Wants(w, last) || slices.Contains(n.Delivered, receipt(w, last)) {
+	if !webhook.Wants(w, last) || slices.Contains(n.Delivered, receipt(w.Name, last.Type)) {
 		return nil
 	}
-	return last
+
+	// A pager may have accepted a start whose response was lost.
+	mayHaveAlert := webhook.IgnoresNeedlessResolutions(w) || slices.Contains(n.unresolved(), w.Name)
+	if n.isOpen() || mayHaveAlert && now.Sub(last.Time) < deliveryTime {
+		return last
+	}
+	return nil
+}
+
+// isPending reports whether the outage has yet to be resolved, or a webhook to hear of that.
+func (n notice) isPending(webhooks []inventory.Webhook, now time.Time) bool {
+	return n.isOpen() || slices.ContainsFunc(webhooks, func(w inventory.Webhook) bool { return n.next(&w, now) != nil })
 }

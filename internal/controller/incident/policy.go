@@ -84,11 +84,17 @@ func newIncident(st *inventory.State, key string, c inventory.Condition, since t
 	}
 	maps.Copy(parameters, c.Parameters)
 	c.Parameters = parameters
-	if !strings.Contains(c.Fix, "`") { // every notification has a command
-		c.Fix = strings.TrimPrefix(c.Fix+"; see `doproxy status`", "; ")
-	}
+	c.Fix = withCommand(c.Fix)
 	id := fmt.Sprintf("i%.12x", sha256.Sum256([]byte(key)))
 	return &inventory.Incident{ID: id, Condition: c, Severity: condition.SeverityOf(c.Type).String()}
+}
+
+// withCommand returns a fix that has a command, as that of every notification does.
+func withCommand(fix string) string {
+	if strings.Contains(fix, "`") {
+		return fix
+	}
+	return strings.TrimPrefix(fix+"; see `doproxy status`", "; ")
 }
 
 // ClusterName returns the cluster's name in a notification: the configured one or, in place of the default, that of its launch. An

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -23,6 +24,9 @@ const (
 	maxRequest   = 1 << 20
 	maxResponse  = 32 << 20
 )
+
+// ErrRejected means that the other node runs, and has no member record with this node's key.
+var ErrRejected = errors.New("the other node does not know this node's key")
 
 // Result is one node's response to a query, or the reason why it has none.
 type Result[T any] struct {
@@ -95,6 +99,9 @@ func (n *Network) post(ctx context.Context, url string, request, response any) e
 	}
 	req.Header["Idempotency-Key"] = nil // net/http then retries on a connection that the peer has closed
 	resp, err := n.transport.RoundTrip(req)
+	if isAlert(err) {
+		return fmt.Errorf("%w: %w", ErrRejected, err)
+	}
 	if err != nil {
 		return err
 	}
@@ -102,8 +109,17 @@ func (n *Network) post(ctx context.Context, url string, request, response any) e
 	if body, err = io.ReadAll(io.LimitReader(resp.Body, maxResponse)); err != nil {
 		return err
 	}
+	if resp.StatusCode == http.StatusForbidden {
+		return ErrRejected
+	}
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("%.300s", bytes.TrimSpace(body))
 	}
 	return json.Unmarshal(body, response)
+}
+
+// isAlert reports whether the other side has ended a connection with a TLS alert, for which crypto/tls exports no type.
+func isAlert(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "remote error"
 }
