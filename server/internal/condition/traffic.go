@@ -1,6 +1,7 @@
 package condition
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -33,6 +34,10 @@ func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory
 		noun = "member"
 	}
 	inspect := "see `doproxy droplet list " + p.Name + "`"
+	var reach poolReach
+	if serving == unhealthy {
+		reach = reachOf(st, p.Name)
+	}
 	switch {
 	case p.Backend.Maintenance != nil && p.Backend.Maintenance.Enabled:
 		return found(inventory.EventPoolMaintenance, "in maintenance: clients get the maintenance page",
@@ -49,8 +54,8 @@ func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory
 		return found(inventory.EventPoolDegraded, fmt.Sprintf("%d of %d workers are not running", unhealthy, serving), "")
 	case serving == unhealthy && isBypassed(st, p):
 		return found(inventory.EventPoolDegraded, "no "+noun+" is healthy, but other pools serve all clients", inspect)
-	case serving == unhealthy:
-		return found(inventory.EventPoolDown, "no "+noun+" is healthy: clients get errors", inspect)
+	case serving == unhealthy && !reach.servesAllClients():
+		return found(inventory.EventPoolDown, reach.describeOutage(noun), cmp.Or(reach.fix(noun), inspect))
 	case isFailing:
 		how, logs := "with 5xx from the application, or are cut off", "doproxy logs --pool "+p.Name+" --status 5xx"
 		if p.Backend.TCPPort != 0 {
@@ -59,6 +64,8 @@ func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory
 			how = "with 5xx from the load balancers"
 		}
 		return found(inventory.EventPoolErrors, fmt.Sprintf("%.0f%% of requests fail %s", 100*rate.Ratio(), how), "see `"+logs+"`")
+	case serving == unhealthy:
+		return found(inventory.EventPoolDegraded, reach.describeDetour(noun), reach.fix(noun))
 	case unhealthy > 0:
 		return found(inventory.EventPoolDegraded, fmt.Sprintf("%d of %d %ss are unhealthy and receive no requests", unhealthy, serving, noun), "")
 	case isRecoveryUnknown(st, p, rate):
