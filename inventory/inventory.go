@@ -305,9 +305,9 @@ type Node struct {
 	// VariantFigures is how a droplet of each variant answers this node's requests, by pool and variant, for pools with more than
 	// one. Variants that get few requests are left out. It is written anew when it has changed by much.
 	VariantFigures map[string]map[string]VariantFigures `json:"variant_figures,omitempty"`
-	// PoolErrors has this node's rates for the pools that have an incident, or of which any node fails more than 1% of the requests. They
-	// cover about 10 seconds, or longer with little traffic. The sum over the nodes is the pool's error rate. A rate is rewritten when it
-	// changes by a quarter.
+	// PoolErrors has this node's rates for the pools that have an incident, of which any node fails more than 1% of the requests, or that
+	// some nodes reach and others do not. They cover about 10 seconds, or longer with little traffic. The sum over the nodes is the pool's
+	// error rate. A rate is rewritten when it changes by a quarter.
 	PoolErrors map[string]ErrorRate `json:"pool_errors,omitempty"`
 	// FailingDroplets names up to 100 droplets that fail most of this node's requests.
 	FailingDroplets []string `json:"failing_droplets,omitempty"`
@@ -320,6 +320,9 @@ type Node struct {
 	TriedCertificates int64 `json:"tried_certificates,omitempty"`
 	// CertificateFiles are the certificates that the node serves from haproxy.certificate.
 	CertificateFiles []CertificateFile `json:"certificate_files,omitempty"`
+
+	// Uplink is what the node has found out about the public network.
+	Uplink Uplink `json:"uplink,omitzero"`
 
 	// Drained says that the node knows that it is drained.
 	Drained bool `json:"drained,omitempty"`

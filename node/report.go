@@ -100,6 +100,7 @@ type facts struct {
 	cloudFingerprint string
 	failingDroplets  []string
 	poolErrors       map[string]inventory.ErrorRate
+	uplink           inventory.Uplink
 	// certificates is nil until HAProxy has tried those of the cluster.
 	certificates *certificateReport
 	isLeaving    bool // HAProxy is about to stop
@@ -138,6 +139,11 @@ func (r *Reporter) SetUpdateConditions(all []inventory.Condition) {
 // SetPoolErrors replaces inventory.Node.PoolErrors.
 func (r *Reporter) SetPoolErrors(rates map[string]inventory.ErrorRate) {
 	r.set(func(f *facts) { f.poolErrors = rates })
+}
+
+// SetUplink replaces inventory.Node.Uplink.
+func (r *Reporter) SetUplink(u inventory.Uplink) {
+	r.set(func(f *facts) { f.uplink = u })
 }
 
 // SetFailingDroplets replaces inventory.Node.FailingDroplets.
@@ -361,7 +367,7 @@ func (r *Reporter) report(state *inventory.State, f *facts, droplets *dropletRep
 		Differences: f.audit.differences,
 		Authorities: f.authorities, CloudFingerprint: f.cloudFingerprint, SSHHostKey: self.SSHHostKey,
 		Held:       f.held,
-		PoolErrors: f.poolErrors, FailingDroplets: f.failingDroplets,
+		PoolErrors: f.poolErrors, FailingDroplets: f.failingDroplets, Uplink: f.uplink,
 
 		TemplateWarning: status.TemplateWarning,
 		Servers:         droplets.servers.update(state, f.sample),

@@ -52,6 +52,8 @@ type Options struct {
 	Budget *cloud.Budget
 	// OnRequest is called after each request that was sent, from the goroutine that sent it; nil: nobody wants to know.
 	OnRequest func(Request)
+	// OnStall is called when a request has had no response for two seconds, or has failed without one. It may be nil, and must not block.
+	OnStall func()
 	// WaitThrottled is called before a request is sent while the Retry-After of an earlier 429 has not passed. It returns nil once it has
 	// waited until that time, and the rejected request is sent again. With nil, a 429 is returned as cloud.ErrThrottled.
 	WaitThrottled func(ctx context.Context, until time.Time) error
@@ -142,6 +144,9 @@ func New(o Options) (*Client, error) {
 		c.userData = func(source inventory.UserDataSource) (string, error) {
 			return "", fmt.Errorf("no reader is configured for the user data %s", source)
 		}
+	}
+	if o.OnStall != nil {
+		next = stallTransport{next, o.OnStall}
 	}
 	next = &transport{next: next, token: o.Token, observe: c.setLimits, budget: o.Budget, scopes: &c.scopes, report: o.OnRequest}
 	if o.WaitThrottled != nil {

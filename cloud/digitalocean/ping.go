@@ -1,0 +1,57 @@
+package digitalocean
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+// Ping returns an error if the API does not respond on a new connection. Any status is a response. The request has no token, so it does not
+// count towards the account's request limit. Of the options, it uses BaseURL, UserAgent and Transport.
+func Ping(ctx context.Context, o Options) error {
+	address, err := url.JoinPath(cmp.Or(o.BaseURL, DefaultBaseURL), "v2/account")
+	if err != nil {
+		return fmt.Errorf("digitalocean: base URL: %w", err)
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, http.NoBody)
+	if err != nil {
+		return fmt.Errorf("digitalocean: %w", err)
+	}
+	req.Header.Set("User-Agent", cmp.Or(o.UserAgent, "doproxy"))
+
+	next := o.Transport
+	if next == nil {
+		fresh := http.DefaultTransport.(*http.Transport).Clone()
+		fresh.DisableKeepAlives = true
+		next = fresh
+	}
+	resp, err := next.RoundTrip(req)
+	if err != nil {
+		return fmt.Errorf("digitalocean: %w", err)
+	}
+	_ = resp.Body.Close() // the status is enough
+	return nil
+}
+
+// stallAfter is how long a request may go without a response before Options.OnStall is called. Its timeout would be too late for a failover.
+const stallAfter = 2 * time.Second
+
+// stallTransport reports the requests that get no response in time.
+type stallTransport struct {
+	next    http.RoundTripper
+	onStall func()
+}
+
+func (t stallTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	timer := time.AfterFunc(stallAfter, t.onStall)
+	defer timer.Stop()
+
+	resp, err := t.next.RoundTrip(req)
+	if err != nil && req.Context().Err() == nil {
+		t.onStall()
+	}
+	return resp, err
+}
