@@ -117,6 +117,7 @@ func (p *addressPlanner) planAddresses() {
 	}
 	for _, q := range all {
 		p.evacuate(q)
+		p.expireForce(q)
 	}
 	for _, q := range all {
 		p.assignNode(q)
@@ -191,7 +192,7 @@ func (p *addressPlanner) applyManualFailover(q *plan) {
 func (p *addressPlanner) obstacle(q *plan, name string) string {
 	st := p.nodes.holderStatusFor(q, name)
 	switch {
-	case !st.MayTake():
+	case !st.MayTake() && !q.isForced(name, st):
 		return st.Reason
 	case st.node.Droplet == 0:
 		return name + " has an unknown droplet id"
@@ -221,7 +222,7 @@ func (p *addressPlanner) sorted() []*plan {
 }
 
 // chooseNode picks the node for an address, other than those named, or says why
-// there is none: those fit for long before others, then where the address is already,
+// there is none: those fit for long before others, then those that lack least, then where the address is already,
 // then the one with the fewest addresses, then by name.
 func (p *addressPlanner) chooseNode(q *plan, not ...string) (to, why string) {
 	type candidate struct {
@@ -230,6 +231,7 @@ func (p *addressPlanner) chooseNode(q *plan, not ...string) (to, why string) {
 		refused   bool
 		unstable  bool
 		elsewhere bool
+		deficits  int
 		load      int
 	}
 	var all []candidate
@@ -257,6 +259,7 @@ func (p *addressPlanner) chooseNode(q *plan, not ...string) (to, why string) {
 		}
 		doubtful := slices.ContainsFunc(p.nodes.duplicates(name), func(d inventory.Duplicate) bool { return d.Droplet != 0 })
 		c := candidate{name: name, doubtful: doubtful, unstable: !st.isSettled(), refused: refused, elsewhere: !q.isAt(st.node.Droplet)}
+		c.deficits = st.Deficits
 		for _, other := range p.plans {
 			if other != q && other.node() == name {
 				c.load++
@@ -274,7 +277,8 @@ func (p *addressPlanner) chooseNode(q *plan, not ...string) (to, why string) {
 		}
 		best := slices.MinFunc(all, func(a, b candidate) int {
 			return cmp.Or(cmp.Compare(flag(a.doubtful), flag(b.doubtful)), cmp.Compare(flag(a.refused), flag(b.refused)),
-				cmp.Compare(flag(a.unstable), flag(b.unstable)), cmp.Compare(flag(a.elsewhere), flag(b.elsewhere)),
+				cmp.Compare(flag(a.unstable), flag(b.unstable)), cmp.Compare(a.deficits, b.deficits),
+				cmp.Compare(flag(a.elsewhere), flag(b.elsewhere)),
 				cmp.Compare(a.load, b.load), cmp.Compare(a.name, b.name))
 		})
 		return best.name, ""
@@ -303,7 +307,7 @@ func (p *addressPlanner) refusalLasts(q *plan, r refusal) time.Duration {
 	return min(p.Settings.RefusedFor, time.Minute)
 }
 
-// setNode puts a new holder on record. Moves that nobody asked for count.
+// setNode puts a new holder on record. Failovers count towards the hold-down.
 func (p *addressPlanner) setNode(q *plan, to, reason string, counts bool) {
 	a := q.edit()
 	from := a.Node

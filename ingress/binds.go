@@ -79,7 +79,27 @@ func (v *nodeView) fixForNoHolder(q *plan) string {
 // canRemove says whether the name still resolves to a node without a record. That takes another record of its family, unless it is an AAAA
 // record of an address on which the node does not listen: its clients are better served by IPv4 than by a closed port.
 func (d *namePlanner) canRemove(r inventory.DNSRecord) bool {
-	return d.hasOther(r.Address) || r.Address.Is6() && len(d.sound) > 0 && !bindsPublicAddress(d.State.Nodes.Get(r.Node), r.Address)
+	if d.hasOther(r.Address) {
+		return true
+	}
+	if !d.nodes.status(r.Node).Serves && d.hasLastResort(r) {
+		return true
+	}
+	return r.Address.Is6() && len(d.sound) > 0 && !bindsPublicAddress(d.State.Nodes.Get(r.Node), r.Address)
+}
+
+// hasLastResort reports whether another record of a record's family resolves to a node that serves clients, although it is not eligible.
+func (d *namePlanner) hasLastResort(beside inventory.DNSRecord) bool {
+	return slices.ContainsFunc(d.next.Records, func(r inventory.DNSRecord) bool {
+		st := d.nodes.status(r.Node)
+		isAlternative := r.Address != beside.Address && sameFamily(r.Address, beside.Address)
+		return isAlternative && d.isPublished(r) && st.Serves && slices.Contains(boundAddresses(st.node), r.Address)
+	})
+}
+
+// isPublished reports whether the last list shows a record, and nothing is about to change that.
+func (d *namePlanner) isPublished(r inventory.DNSRecord) bool {
+	return shows(d.listed[r.ID], r.Address) && !r.Leaving && !d.f.changing[r.ID]
 }
 
 // reportUnbound reports a name that gets no record because no node listens on its public addresses.

@@ -22,7 +22,7 @@
 //     has an unknown outcome is looked for, not asked for again. Records that are
 //     not on record are others'.
 //   - A DNS record is deleted only while the cloud shows another of the same name
-//     and family whose node is fit.
+//     and family whose node is fit, or at least serves clients where the deleted one's serves none.
 //   - Only addresses on which a node's HAProxy listens are published or assigned to
 //     it. An AAAA record of any other address also goes if only A records remain.
 package ingress

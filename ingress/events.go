@@ -20,9 +20,21 @@ const (
 	// EventHeld is a condition: the settings or an ingress record are unreadable, so the affected resources are not managed.
 	// Severity: warning. Fix: Restore the settings with doproxy apply -f FILE. Remove another record with doproxy store delete KEY.
 	EventHeld inventory.EventType = "ingress.held"
-	// EventCutOff is a condition: a node cannot reach a pool's servers while others can. Its traffic moves to a node that does better.
+	// EventCutOff is a condition: a node cannot reach a pool's servers while others can. If the pool has requests, the node's traffic moves.
 	// Severity: critical. Fix: Check its VPC and the droplets' firewall.
 	EventCutOff inventory.EventType = "node.cut_off"
+	// EventNoInternet is a condition: a node is cut off from the internet. Its traffic moves, and it is not replaced.
+	// Severity: critical. Fix: Check its public network interface and firewall.
+	EventNoInternet inventory.EventType = "node.no_internet"
+	// EventNoAPI is a condition: DigitalOcean's API does not respond to a node, but does to others. It keeps its traffic, and stops leading.
+	// Severity: warning. Fix: Check its DNS resolver and its outbound firewall rules.
+	EventNoAPI inventory.EventType = "node.no_api"
+	// EventUnreachable is a condition: other nodes cannot connect to a node's public address. That alone moves no traffic.
+	// Severity: warning. Fix: Check its firewall and its load, or drain it.
+	EventUnreachable inventory.EventType = "node.unreachable"
+	// EventProbesBlocked is a condition: no node can connect to another's public address, as when a firewall admits only a CDN.
+	// Severity: info. Fix: Allow the nodes' public addresses on the HTTP port.
+	EventProbesBlocked inventory.EventType = "node.probes_blocked"
 	// EventStays is a condition: a reserved IP needs a node but cannot move.
 	// Severity: critical. Fix: Repair or add a node.
 	EventStays inventory.EventType = "ingress.stays"

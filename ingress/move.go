@@ -7,6 +7,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -21,7 +22,7 @@ func (p *addressPlanner) evacuate(q *plan) {
 	switch late := p.lateNode(q); {
 	case late != "":
 		p.setNode(q, late, "the delayed assignment completed", false)
-	case st.MustLeave():
+	case st.MustLeave() && !q.isForced(a.Node, st):
 		p.moveFromLostNode(q, st)
 	case words != "":
 		p.moveFromRefusedNode(q, words)
@@ -53,7 +54,7 @@ func (p *addressPlanner) lateNode(q *plan) string {
 func (p *addressPlanner) moveFromLostNode(q *plan, st nodeStatus) {
 	a := q.assignment()
 	to, why := p.chooseNode(q, a.Node)
-	if why != "" && !st.IsLastResort && !st.isDrained() {
+	if why != "" && !st.IsLastResort() && !st.isDrained() {
 		if last := p.lastResort(q, a.Node); last != "" {
 			to, why = last, ""
 		}
@@ -76,7 +77,8 @@ func (p *addressPlanner) moveFromLostNode(q *plan, st nodeStatus) {
 			return
 		}
 	}
-	p.setNode(q, to, st.Reason, !asked)
+	isFailover := !asked && st.Cause != eligibility.Outranked // only those delay the next one
+	p.setNode(q, to, st.Reason, isFailover)
 }
 
 // lastResort returns a node that serves clients although it is not eligible; empty if there is none. That is
@@ -84,7 +86,7 @@ func (p *addressPlanner) moveFromLostNode(q *plan, st nodeStatus) {
 func (p *addressPlanner) lastResort(q *plan, not string) string {
 	for _, name := range p.nodes.order {
 		st := p.nodes.holderStatusFor(q, name)
-		if _, isRefused := q.ip.refused[name]; name == not || isRefused || !st.IsLastResort {
+		if _, isRefused := q.ip.refused[name]; name == not || isRefused || !st.IsLastResort() {
 			continue
 		}
 		isOtherDroplet := st.node.Droplet != 0 && !p.nodes.sameDroplet(name, not)

@@ -69,12 +69,14 @@ func (d *namePlanner) addRecords() {
 }
 
 // wantedAddresses are the addresses that are to have a record, with their nodes: those of
-// stable nodes, and where a family has neither those nor a record of a fit node, those
-// of any fit node.
+// stable nodes, and where a family has neither those nor a record of a node that keeps its
+// traffic, those of any fit node.
 func (d *namePlanner) wantedAddresses() map[netip.Addr]string {
 	all := map[netip.Addr]string{}
 	for _, four := range []bool{true, false} {
-		sound := false
+		sound := slices.ContainsFunc(d.next.Records, func(r inventory.DNSRecord) bool {
+			return r.Address.Is4() == four && d.isPublished(r) && d.nodes.reasonToLeave(&r) == ""
+		})
 		for a := range d.sound {
 			sound = sound || a.Is4() == four
 		}

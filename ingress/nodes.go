@@ -49,9 +49,10 @@ func (st nodeStatus) isDrained() bool { return st.State == eligibility.Drained }
 
 // failed returns the status of a node that has failed for one more reason.
 func (st nodeStatus) failed(reason string) nodeStatus {
-	st.IsLastResort = false
+	st.Serves = false
 	if !st.MustLeave() {
 		st.State = eligibility.Failed
+		st.Cause = eligibility.Stopped
 		st.Reason = reason
 	}
 	return st
@@ -64,7 +65,7 @@ func (v *nodeView) status(name string) nodeStatus {
 	switch {
 	case !isKnown:
 		return st.failed(name + " is unknown")
-	case st.node == nil && st.MayTake():
+	case st.node == nil && (st.MayTake() || st.Serves):
 		return st.failed(name + " is unresponsive")
 	}
 	return st

@@ -33,7 +33,7 @@ func Plan(in Input) Decision {
 		p.planAgainAt(standing.Next)
 	}
 	p.reportDuplicates()
-	p.reportCutOff()
+	p.reportReach()
 	addresses := &addressPlanner{p, map[netip.Addr]*plan{}}
 	addresses.planAddresses()
 	planNames(p)

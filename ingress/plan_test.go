@@ -452,7 +452,7 @@ func TestPlanCertificates(t *testing.T) {
 		{"only the failed one has them", func(s *scene) { s.certified(8, 0, 0); fails(s, "lb-1") }, "203.0.113.7 at lb-2 moves 1"},
 		{"nobody has them", func(s *scene) { s.certified(0, 0, 0) }, ""},
 		{"the holder lacks them for long", func(s *scene) { s.certified(3, 8, 8); s.Facts.Observe(s.State, ago(time.Second)) },
-			"203.0.113.7 at lb-2 moves 1"},
+			"203.0.113.7 at lb-2"},
 		{"the holder lacks them for a moment", func(s *scene) {
 			s.certified(8, 8, 8)
 			s.State.Nodes.Get("lb-1").SiteCertificates = 0

@@ -2,25 +2,73 @@ package ingress
 
 import (
 	"fmt"
+	"slices"
 
+	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/internal/model/prose"
 )
 
-// reportCutOff reports the nodes that cannot reach servers which others can.
-func (p *pass) reportCutOff() {
-	const mostPools = 5
+// reportReach reports the nodes that lack a part of the network.
+func (p *pass) reportReach() {
+	var closed []string
 	for _, name := range p.nodes.order {
 		st := p.nodes.status(name)
-		if len(st.Unreachable) == 0 {
+		p.reportUnreachablePools(name, st)
+		if st.Cause == eligibility.CutOff {
+			p.condition("no internet "+name, EventNoInternet, name, name+" is cut off from the internet: other nodes cannot connect to its "+
+				"public address, no client arrives, and DigitalOcean's API does not respond to it").Fix =
+				"check its public network interface and firewall from DigitalOcean's console"
 			continue
 		}
-		what := "any server of pool " + prose.List(st.Unreachable, mostPools)
-		fix := "check that it is in the droplets' VPC and that their firewall allows it"
-		if m := p.State.Members.Get(name); m != nil && m.NoCloud {
-			fix = "check its route to those servers, and that their firewall allows it"
-		} else if st.IsCutOff {
-			what = "any droplet"
+		if st.LacksAPI {
+			p.reportNoAPI(name)
 		}
-		p.condition("cut off "+name, EventCutOff, name, fmt.Sprintf("%s cannot reach %s, but other nodes can", name, what)).Fix = fix
+		if st.IsClosedToPeers {
+			closed = append(closed, name)
+		}
+	}
+	p.reportClosed(closed)
+}
+
+func (p *pass) reportUnreachablePools(name string, st nodeStatus) {
+	const mostPools = 5
+	if len(st.Unreachable) == 0 {
+		return
+	}
+	what := "any server of pool " + prose.List(st.Unreachable, mostPools)
+	fix := "check that it is in the droplets' VPC and that their firewall allows it"
+	if m := p.State.Members.Get(name); m != nil && m.NoCloud {
+		fix = "check its route to those servers, and that their firewall allows it"
+	} else if st.ReachesNoPool {
+		what = "any droplet"
+	}
+	p.condition("cut off "+name, EventCutOff, name, fmt.Sprintf("%s cannot reach %s, but other nodes can", name, what)).Fix = fix
+}
+
+func (p *pass) reportNoAPI(name string) {
+	message := fmt.Sprintf("DigitalOcean's API does not respond to %s, but does to other nodes", name)
+	fix := "check its DNS resolver and its outbound firewall rules"
+	if name == p.State.Leader.Name {
+		message += ": scaling and failover are suspended while it leads"
+		fix += "; to elect another leader now, run `systemctl restart doproxy` on " + name
+	}
+	p.condition("no API "+name, EventNoAPI, name, message).Fix = fix
+}
+
+// reportClosed reports the nodes to whose public addresses no peer connects. If that is so for all, a firewall probably admits only a CDN.
+func (p *pass) reportClosed(closed []string) {
+	if len(closed) == 0 {
+		return
+	}
+	isOpen := func(name string) bool { return eligibility.IsPublicAddressOpen(p.State, name) }
+	if !slices.ContainsFunc(p.nodes.order, isOpen) {
+		p.condition("probes blocked", EventProbesBlocked, "", "the nodes cannot connect to each other's public addresses, so it takes up to "+
+			"10s longer to notice one that is cut off from the internet").Fix = "allow the nodes' public addresses on the HTTP port in the firewall"
+		return
+	}
+	for _, name := range closed {
+		p.condition("unreachable "+name, EventUnreachable, name, fmt.Sprintf("other nodes cannot connect to %s's public address, so clients "+
+			"may not either; it keeps its traffic", name)).Fix = "check its firewall and its load; to move its traffic, run `doproxy node drain " +
+			name + "`"
 	}
 }

@@ -24,7 +24,7 @@ func (s *scene) finds(node string, since time.Time, health ...string) {
 
 func TestNodeThatReachesNoDroplet(t *testing.T) {
 	const up, down, unchecked = inventory.Up, inventory.Down, inventory.Unchecked
-	const moved = "203.0.113.7 at lb-2 moves 1; note cut off lb-1"
+	const moved = "203.0.113.7 at lb-2; note cut off lb-1" // it does not count towards the hold-down
 	check(t, []test{
 		{"loses its address", func(s *scene) { s.finds("lb-1", ago(20*time.Second), down, down) }, moved},
 		{"not before all nodes have checked", func(s *scene) { s.finds("lb-1", ago(16*time.Second), down, down) }, ""},
@@ -53,7 +53,7 @@ func TestNodeThatReachesNoDroplet(t *testing.T) {
 			s.State.Nodes.Get("lb-2").Conditions = []inventory.Condition{{Pool: "web", Names: []string{"web-0"}}}
 			s.Facts.Observe(s.State, ago(time.Minute))
 			s.Facts.Observe(s.State, ago(time.Second))
-		}, "203.0.113.7 at lb-2 moves 1; note cut off lb-1; note cut off lb-3"},
+		}, "203.0.113.7 at lb-2; note cut off lb-1; note cut off lb-3"},
 		{"not when the pool has had no droplets for a while", func(s *scene) {
 			s.finds("lb-1", ago(time.Minute), down, down)
 			s.State.Droplets = inventory.Droplets{}
@@ -68,7 +68,7 @@ func TestNodeThatReachesNoDroplet(t *testing.T) {
 
 	s := newScene()
 	s.finds("lb-2", ago(time.Second), down, down)
-	if _, err := Target(s.State, ip7, "lb-2"); err == nil || !strings.Contains(err.Error(), "lb-2's HAProxy sees no healthy droplet") {
+	if _, err := Target(s.State, ip7, "lb-2"); err == nil || !strings.Contains(err.Error(), "lb-2 cannot reach any droplet") {
 		t.Errorf("a failover by hand to such a node: %v", err)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/inventory"
@@ -19,16 +20,16 @@ func Target(state *inventory.State, address netip.Addr, to string) (node string,
 	}
 	nodes := newNodeView(state, eligibility.At(state))
 	p := &addressPlanner{&pass{Input: Input{State: state, Facts: &Facts{}}, nodes: nodes}, map[netip.Addr]*plan{}}
-	for _, a := range state.Settings.Ingress.ReservedIPs {
-		p.plans[a] = &plan{address: a, was: state.Assignments.Get(a)}
+	for a, was := range state.Assignments.All() {
+		p.plans[a] = &plan{address: a, was: was}
 	}
+	if p.plans[address] == nil {
+		p.plans[address] = &plan{address: address}
+	}
+
 	q := p.plans[address]
 	if to == "" || to == inventory.AnyNode {
-		node, why := p.chooseNode(q, q.node())
-		if why != "" {
-			return "", fmt.Errorf("address %s cannot move: %s; %s", address, why, nodes.fixForNoHolder(q))
-		}
-		return node, nil
+		return p.anyTarget(q)
 	}
 	if state.Nodes.Get(to) == nil {
 		if state.Members.Get(to) == nil {
@@ -40,7 +41,37 @@ func Target(state *inventory.State, address netip.Addr, to string) (node string,
 		return "", fmt.Errorf("address %s is already assigned or moving to node %s", address, to)
 	}
 	if why := p.obstacle(q, to); why != "" {
-		return "", fmt.Errorf("address %s cannot move to node %s: %s", address, to, why)
+		return "", fmt.Errorf("address %s cannot move to node %s: %s%s", address, to, why, p.fixForTarget(q, to))
 	}
 	return to, nil
+}
+
+func (p *addressPlanner) anyTarget(q *plan) (string, error) {
+	node, why := p.chooseNode(q, q.node())
+	if why == "" {
+		return node, nil
+	}
+
+	reasons := p.nodes.standings.ReasonsBesides(q.node())
+	if p.nodes.standings.CanReplace(q.node()) || len(reasons) == 0 { // their standings do not explain it
+		reasons = append(reasons, why)
+	}
+	fix := p.nodes.fixForNoHolder(q)
+	if last := p.lastResort(q, q.node()); last != "" {
+		fix = fmt.Sprintf("to move it anyway, run `doproxy failover %s --to %s --force`", q.address, last)
+	}
+	return "", fmt.Errorf("no other node can take %s: %s; %s", q.address, strings.Join(reasons, "; "), fix)
+}
+
+// fixForTarget returns the end of the sentence that rejects a node, or "".
+func (p *addressPlanner) fixForTarget(q *plan, name string) string {
+	switch st := p.nodes.holderStatusFor(q, name); {
+	case st.isDrained():
+		return fmt.Sprintf("; undrain it first with `doproxy node undrain %s`", name)
+	case st.IsLastResort():
+		return "; to move it anyway, add --force"
+	case !st.MayTake():
+		return "; it would serve no client: see `doproxy status`"
+	}
+	return ""
 }

@@ -359,11 +359,14 @@ func (w *world) DeleteRecord(_ context.Context, _ string, id int64) error {
 	})
 }
 
-// hasOther says whether some other record of this one's type is of a fit node.
+// hasOther says whether some other record of this one's type is of a fit node. A drained one that serves will do in place of a dead one.
 func (w *world) hasOther(r cloud.DNSRecord) bool {
+	isOf := func(x cloud.DNSRecord, n *simNode) bool { return x.Data == n.four.String() || x.Data == n.six.String() }
+	works := slices.ContainsFunc(w.nodes, func(n *simNode) bool { return isOf(r, n) && n.haproxy == "running" })
 	for id, x := range w.records {
 		for _, n := range w.nodes {
-			if id != r.ID && x.Type == r.Type && (x.Data == n.four.String() || x.Data == n.six.String()) && n.fit() {
+			isBetter := n.fit() || n.haproxy == "running" && !works
+			if id != r.ID && x.Type == r.Type && isOf(x, n) && isBetter {
 				return true
 			}
 		}

@@ -164,7 +164,7 @@ type Assignment struct {
 	From   string    `json:"from,omitempty"`
 	// Verified is when the cloud first confirmed this holder; zero is not yet.
 	Verified time.Time `json:"verified,omitzero"`
-	// Moves that nobody asked for, the last ones, oldest first.
+	// Moves are the last failovers, oldest first. Moves by request, or to a node that serves better, are not among them.
 	Moves []time.Time `json:"moves,omitempty"`
 	// Error of the last attempt, in the cloud's words; empty once verified.
 	Error string `json:"error,omitempty"`
@@ -172,6 +172,9 @@ type Assignment struct {
 	// Want is the request of an operator that the leader has not carried out:
 	// the node that is to hold the address, or AnyNode for another than now.
 	Want string `json:"want,omitempty"`
+	// Forced names the node that an operator has chosen although it is not eligible. It gets and keeps the address while it serves any
+	// client. The leader clears this once the node is eligible, or the address moves on.
+	Forced string `json:"forced,omitempty"`
 
 	Mod Revision `json:"-"`
 

@@ -15,6 +15,8 @@ type RollingRestart struct {
 	// requested once more, by a person who works on it meanwhile.
 	Drain   bool `json:"drain,omitempty"`
 	Confirm bool `json:"confirm,omitempty"`
+	// Force has a node drained even if no other one is eligible for its traffic.
+	Force bool `json:"force,omitempty"`
 	// Patience is how long a node may take until it is back.
 	Patience Duration `json:"patience"`
 	// Steps are in the order of the restarts.

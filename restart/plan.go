@@ -112,8 +112,8 @@ func (p *planner) begin() {
 		p.write(inventory.RestartRequested) // it has restarted since, for another reason
 	case !p.work.Drain || !p.member.Drained.IsZero():
 		p.restart()
-	case eligibility.IsLastInService(p.State, p.step.Node):
-		p.end("it cannot be drained because no other node is serving")
+	case !p.work.Force && eligibility.At(p.State).IsLastInService(p.step.Node):
+		p.end("it cannot be drained because no other node is eligible for its traffic")
 	default:
 		next := p.reserve()
 		next.Drained, next.Reason, next.DrainedForRestart = p.Now, DrainReason, true

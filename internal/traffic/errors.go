@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
@@ -14,6 +15,9 @@ import (
 
 // maxFailing bounds inventory.Node.FailingDroplets.
 const maxFailing = 100
+
+// recentRequests is for how long a successful request shows that a pool is in use. A failed one shows it in any case.
+const recentRequests = time.Minute
 
 // reportErrors updates the only statistics that go through the store; see inventory.Node.PoolErrors.
 func (c *Collector) reportErrors() {
@@ -28,8 +32,8 @@ func (c *Collector) reportErrors() {
 	}
 }
 
-// errorRates returns the rates of the pools that have an outage, or elevated errors on any node. It keeps the reported rates that are
-// still close.
+// errorRates returns the rates of the pools that have an outage, elevated errors on any node, or recent requests that some node could not
+// serve. It keeps the reported rates that are still close.
 func (c *Collector) errorRates(state *inventory.State, now time.Time) map[string]inventory.ErrorRate {
 	elsewhere, hasOutage := map[string]bool{}, map[string]bool{}
 	for name, node := range state.Nodes.All() {
@@ -51,7 +55,7 @@ func (c *Collector) errorRates(state *inventory.State, now time.Time) map[string
 		w.failedAt = w.lastFailure(state, pool, verdict.Report(rate), now)
 		c.outcomes.pools[pool], rate.IsUnconfirmed = w, !w.failedAt.IsZero()
 		if !hasOutage[pool] && !rate.IsUnconfirmed {
-			if !isElevated(rate) && !elsewhere[pool] {
+			if !isElevated(rate) && !elsewhere[pool] && !w.isContested(state, pool, now) {
 				continue
 			}
 			rate.LatestRequests, rate.LatestFailures = 0, 0
@@ -62,6 +66,11 @@ func (c *Collector) errorRates(state *inventory.State, now time.Time) map[string
 		rates[pool] = rate
 	}
 	return rates
+}
+
+// isContested reports whether the comparison of nodes needs to know that the pool has requests.
+func (w poolOutcomes) isContested(state *inventory.State, pool string, now time.Time) bool {
+	return w.all.Since(now.Add(-recentRequests)).Requests > 0 && eligibility.DividesNodes(state, pool)
 }
 
 // lastFailure returns the next value of failedAt. Successes on any node end it. Health checks show the recovery of a pool that is down.

@@ -2,7 +2,9 @@ package observe
 
 import (
 	"slices"
+	"sync"
 
+	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -21,6 +23,8 @@ type Nodes struct {
 	stuck      []*inventory.Node  // running, but reject changes
 	applied    inventory.Revision // the oldest applied revision of servers
 	Unmigrated string             // a node that still runs its pre-migration configuration
+	// Standings says which nodes may take traffic. It is computed on its first call.
+	Standings func() eligibility.Standings
 
 	runningApplied inventory.Revision // the same among the running nodes
 	exceptions     map[string]Votes   // droplets that some node reports as not up, or as an outlier
@@ -43,7 +47,7 @@ func (v Votes) with(health string) Votes {
 
 // NewNodes summarizes the node reports in a state.
 func NewNodes(s *inventory.State) *Nodes {
-	n := &Nodes{members: s.Members.Len()}
+	n := &Nodes{members: s.Members.Len(), Standings: sync.OnceValue(func() eligibility.Standings { return eligibility.At(s) })}
 	for node := range s.Nodes.Values() {
 		if applied := node.AppliedServers(); len(n.live) == 0 || applied < n.applied {
 			n.applied = applied
@@ -61,7 +65,7 @@ func NewNodes(s *inventory.State) *Nodes {
 			if node.Error != "" {
 				n.stuck = append(n.stuck, node)
 			}
-			if s.IsCutOff(node) {
+			if eligibility.ReachesNoServer(s, node) {
 				n.CutOff = append(n.CutOff, node)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/text"
+	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
@@ -35,7 +36,7 @@ func advanceStagedBackend(p *draft.Proposal, evidence *Evidence) {
 	case staged == nil, p.IsRolledBack(): // a rollback has already updated it
 	case !staged.IsPending():
 		reportReverted(p, staged)
-	case !isEligible(p.View, staged.Node):
+	case !canContinueTest(p.View, staged.Node):
 		chooseFirstNode(p, staged)
 	default:
 		if why := stagedFault(p.Pool, evidence, staged); why != "" {
@@ -46,13 +47,13 @@ func advanceStagedBackend(p *draft.Proposal, evidence *Evidence) {
 	}
 }
 
-// isEligible reports whether a node reports and is not drained.
-func isEligible(view *observe.View, node string) bool {
-	member := view.State.Members.Get(node)
-	return view.State.Nodes.Get(node) != nil && (member == nil || member.Drained.IsZero())
+// canContinueTest reports whether the first node still shows what a change does. If its HAProxy stops, that may be the change's fault.
+func canContinueTest(view *observe.View, node string) bool {
+	standing := view.Nodes.Standings()[node]
+	return view.State.Nodes.Get(node) != nil && standing.State != eligibility.Drained && standing.Cause != eligibility.CutOff
 }
 
-// chooseFirstNode selects the node that tests a change. If all are drained or already reject their configuration, staging is skipped.
+// chooseFirstNode selects the node that tests a change. If none is eligible, or all already reject their configuration, staging is skipped.
 func chooseFirstNode(p *draft.Proposal, staged *inventory.StagedBackend) {
 	if p.View.State.AwaitsFirewall(p.Stored()) {
 		return
@@ -61,7 +62,7 @@ func chooseFirstNode(p *draft.Proposal, staged *inventory.StagedBackend) {
 	isRunning := false
 	for _, n := range p.View.State.SortedNodes() {
 		isRunning = isRunning || n.HAProxy == observe.HAProxyRunning
-		if n.HAProxy == observe.HAProxyRunning && n.ErrorFor(p.Name()) == "" && isEligible(p.View, n.Name) {
+		if p.View.Nodes.Standings()[n.Name].MayTake() && n.ErrorFor(p.Name()) == "" {
 			eligible = append(eligible, n.Name)
 		}
 	}

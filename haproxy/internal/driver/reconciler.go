@@ -305,7 +305,7 @@ func (w *reconciler) publish() {
 		switch {
 		case w.link.isUp():
 			state = Running
-		case errors.Is(w.link.err, process.ErrUnresponsive) && s.State == Starting: // an agent that begins during a reload
+		case errors.Is(w.link.err, process.ErrUnresponsive) && s.State == Starting && w.link.worker == 0: // an agent that begins during a reload
 		case linkErr != nil || w.loading.err != nil || s.Starts > 0:
 			state = Failed
 		}

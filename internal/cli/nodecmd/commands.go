@@ -88,6 +88,7 @@ waiting but does not cancel the drain; use node undrain for that.`,
 	cmd.Flags().StringVar(&req.Reason, "reason", "", "reason to show in the status")
 	cmd.Flags().BoolVar(&req.NoWait, "no-wait", false, "return as soon as the request is stored")
 	command.DryRunFlag(cmd, &req.ValidateOnly, "show what would move")
+	cmd.Flags().BoolVar(&req.Force, "force", false, "drain it even if no other node is eligible for its traffic")
 	cmd.Flags().BoolVar(&req.Leave, "leave", false, "decommission the node: forget it once it stops responding")
 	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
 		req.Name = output.NodeName(args[0])

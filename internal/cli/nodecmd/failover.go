@@ -30,6 +30,7 @@ confirm. Ctrl-C stops waiting but does not cancel the move.`,
 		ValidArgsFunction: completeAddress(c),
 	}
 	cmd.Flags().StringVar(&to, "to", "", "target node (default: any node except the current holder)")
+	cmd.Flags().BoolVar(&req.Force, "force", false, "move it to the node of --to even if another node serves clients better")
 	cmd.Flags().BoolVar(&req.NoWait, "no-wait", false, "return as soon as the request is stored")
 	command.DryRunFlag(cmd, &req.ValidateOnly, "show the target node")
 	_ = cmd.RegisterFlagCompletionFunc("to", command.CompleteNodes(c, 0, false))

@@ -28,7 +28,7 @@ const defaultRestartTimeout = 2 * time.Minute
 
 // restartOptions are the flags of `node restart`.
 type restartOptions struct {
-	all, drain, yes, dryRun, follow, cancel bool
+	all, drain, force, yes, dryRun, follow, cancel bool
 
 	wait time.Duration // for each node
 }
@@ -55,6 +55,7 @@ command prompts before each restart, so that you can upgrade HAProxy or reboot t
 	flags.BoolVarP(&o.follow, "follow", "f", false, "wait for the restarts in progress")
 	flags.BoolVar(&o.cancel, "cancel", false, "cancel the restarts that have not started")
 	flags.BoolVar(&o.drain, "drain", false, "drain each node first and undrain it afterwards")
+	flags.BoolVar(&o.force, "force", false, "with --drain, drain a node even if no other node is eligible for its traffic")
 	o.wait = defaultRestartTimeout
 	command.DurationFlag(flags, &o.wait, "wait", "how long to wait for each node to return")
 	flags.BoolVarP(&o.yes, "yes", "y", false, "skip the confirmation prompt")
@@ -83,7 +84,7 @@ command prompts before each restart, so that you can upgrade HAProxy or reboot t
 func restartAgents(s *session.Session, names []string, o restartOptions) error {
 	isAsking := !o.yes && s.Options.Interactive(s.In)
 	req := &doproxyv1.RestartAgentsRequest{Drain: o.drain, Confirm: o.drain && isAsking, Timeout: durationpb.New(o.wait), ValidateOnly: true,
-		RequestId: session.NewRequestID()}
+		Force: o.force, RequestId: session.NewRequestID()}
 	req.Nodes = lists.Map(names, output.NodeName)
 	plan, err := s.RestartAgents(s.Ctx, req)
 	isOlder := status.Code(err) == codes.Unimplemented || client.ReasonOf(err) == api.ReasonVersionSkew

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/maintenance"
 	"github.com/doproxy/doproxy/internal/model/readiness"
@@ -205,11 +207,17 @@ func (p *planner) rollOut(c census) {
 			return
 		}
 	}
-	if toAdd, toRemove := p.reasonsToReplace(next); len(alive) == p.settings.Count {
+	toAdd, toRemove := p.reasonsToReplace(next)
+	if len(alive) == p.settings.Count {
 		p.add(toAdd, c, next)
-	} else {
-		p.remove(next, toRemove, inventory.MachineDraining)
+		return
 	}
+	if all := eligibility.At(p.state); all.IsLastInService(next.Name) {
+		p.block(fmt.Sprintf("no other node is eligible for the traffic of %s: %s", next.Name, strings.Join(all.ReasonsBesides(next.Name), "; ")),
+			"correct that first: see `doproxy status`")
+		return
+	}
+	p.remove(next, toRemove, inventory.MachineDraining)
 }
 
 // reasonsToReplace returns why a working machine's successor is added, and why the machine is removed.

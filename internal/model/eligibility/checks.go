@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/doproxy/doproxy/internal/model/prose"
+	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -16,7 +16,9 @@ func stoppedReason(name string, n *inventory.Node) string {
 	case isRunning(n):
 		return ""
 	case n.HAProxy == "failed":
-		return name + "'s HAProxy has failed"
+		return name + "'s HAProxy has stopped or does not respond"
+	case n.HAProxy == "starting" && n.HAProxyPID != 0: // the agent has lost its connection to that process
+		return name + "'s HAProxy does not respond"
 	}
 	return fmt.Sprintf("%s's HAProxy is %s", name, n.HAProxy)
 }
@@ -25,19 +27,19 @@ func isRunning(n *inventory.Node) bool { return n != nil && n.HAProxy == "runnin
 
 func isDrained(m *inventory.Member) bool { return m != nil && !m.Drained.IsZero() }
 
-// A check is one thing that clients need of a running node. They are ordered by how much that explains.
-type check int
+// A need is one thing that clients need of a running node.
+type need int
 
 const (
-	reachesServers check = iota
+	reachesServers need = iota
 	hasRoutes
 	hasCertificates
 )
 
-// A fault is a check that a node fails and another one passes. Its pool is empty if it concerns the whole site.
-type fault struct {
-	check check
-	pool  string
+// A check tests one need. Its pool is empty if it concerns the whole site.
+type check struct {
+	need need
+	pool string
 }
 
 // outcome is the result of a check on one node.
@@ -52,44 +54,73 @@ const (
 // checker runs the checks on the nodes of one state.
 type checker struct {
 	state *inventory.State // with upstreams
-	// all has every check, for every pool that it applies to.
-	all         []fault
+	// all has the checks by which nodes are compared.
+	all []check
+	// empty has the pools that have no server on any node, so that nothing can be said of who reaches them.
+	empty       map[string]bool
 	certificate int64
 }
 
 func newChecker(s *inventory.State) *checker {
-	c := &checker{state: s.WithUpstreams(), certificate: neededCertificate(s)}
-	c.all = []fault{{check: hasRoutes}, {check: hasCertificates}}
+	c := &checker{state: s.WithUpstreams(), empty: map[string]bool{}, certificate: neededCertificate(s)}
+	c.all = []check{{need: hasRoutes}, {need: hasCertificates}}
 	for name, pool := range s.Pools.All() {
-		if !pool.Worker {
-			c.all = append(c.all, fault{reachesServers, name}, fault{hasRoutes, name})
+		if !isCompared(s, pool) {
+			continue
+		}
+		c.all = append(c.all, check{reachesServers, name}, check{hasRoutes, name})
+		if !hasServers(c.state, name) {
+			c.empty[name] = true
 		}
 	}
 	return c
 }
 
-func (c *checker) run(n *inventory.Node, f fault) outcome {
+func hasServers(s *inventory.State, pool string) bool {
+	isServing := func(d *inventory.Droplet) bool { return d.Phase == inventory.Serving }
+	holds := func(n *inventory.Node) bool { return holdsServers(n, pool) }
+	return slices.ContainsFunc(s.PoolDroplets(pool), isServing) || slices.ContainsFunc(s.SortedNodes(), holds)
+}
+
+// holdsServers reports whether a node's scale-in guard keeps servers of a pool that the records lack.
+func holdsServers(n *inventory.Node, pool string) bool {
+	return slices.ContainsFunc(n.Conditions, func(held inventory.Condition) bool { return held.Pool == pool && len(held.Names) > 0 })
+}
+
+// isCompared reports whether a difference between nodes in a pool says which of them serves clients better.
+func isCompared(s *inventory.State, p *inventory.Pool) bool {
+	sendsNoRequests := p.Worker || serving.IsInMaintenance(p)
+	differsOnPurpose := s.StagedBackends.Get(p.Name).IsPending()
+	return !sendsNoRequests && !differsOnPurpose
+}
+
+// run runs a check on a node whose HAProxy runs.
+func (c *checker) run(n *inventory.Node, what check) outcome {
 	switch {
-	case !isRunning(n):
+	case what.need == reachesServers && c.empty[what.pool]:
 		return unknown
-	case f.check == reachesServers:
-		return c.checkServers(n, f.pool)
-	case f.check == hasRoutes:
-		return c.checkRoutes(n, f.pool)
+	case what.need == reachesServers:
+		return checkServers(c.state, n, what.pool)
+	case what.need == hasRoutes:
+		return checkRoutes(c.state, n, what.pool)
 	case n.SiteCertificates < c.certificate:
 		return fails
 	}
 	return passes
 }
 
-// checkServers passes if a node finds one of a pool's servers up, or has one that the scale-in guard holds.
-func (c *checker) checkServers(n *inventory.Node, pool string) outcome {
-	isHold := func(held inventory.Condition) bool { return held.Pool == pool && len(held.Names) > 0 }
-	if slices.ContainsFunc(n.Conditions, isHold) {
+// missesPool reports whether a node finds all servers of a compared pool down.
+func (c *checker) missesPool(n *inventory.Node) bool {
+	return slices.ContainsFunc(c.all, func(what check) bool { return isAboutServers(what) && c.run(n, what) == fails })
+}
+
+// checkServers passes if a node finds one of a pool's servers up, or has one that the scale-in guard holds. s has the upstreams.
+func checkServers(s *inventory.State, n *inventory.Node, pool string) outcome {
+	if holdsServers(n, pool) {
 		return passes
 	}
 	result := fails
-	for _, d := range c.state.PoolDroplets(pool) {
+	for _, d := range s.PoolDroplets(pool) {
 		switch health := n.Health(d).Health; {
 		case d.Phase != inventory.Serving:
 		case health == inventory.Up:
@@ -101,13 +132,51 @@ func (c *checker) checkServers(n *inventory.Node, pool string) outcome {
 	return result
 }
 
+// checkAnyPool passes if checkServers does for some pool that takes requests, and fails if it fails for all.
+func checkAnyPool(s *inventory.State, n *inventory.Node) outcome {
+	if !isRunning(n) {
+		return unknown
+	}
+	result := fails
+	for name, pool := range s.Pools.All() {
+		if pool.Worker {
+			continue
+		}
+		switch checkServers(s, n, name) {
+		case passes:
+			return passes
+		case unknown:
+			result = unknown
+		case fails:
+		}
+	}
+	return result
+}
+
+// ReachesNoServer reports whether a node finds every server down, while another node finds one up. Its private network is down then, or a
+// firewall keeps it out, so its health checks say nothing about the servers.
+func ReachesNoServer(s *inventory.State, n *inventory.Node) bool {
+	s = s.WithUpstreams()
+	reachesAny := func(other *inventory.Node) bool { return checkAnyPool(s, other) == passes }
+	return checkAnyPool(s, n) == fails && slices.ContainsFunc(s.SortedNodes(), reachesAny)
+}
+
+// DividesNodes reports whether one node reaches a pool and another does not. The comparison then needs the pool's request rate.
+func DividesNodes(s *inventory.State, pool string) bool {
+	s = s.WithUpstreams()
+	isAny := func(want outcome) bool {
+		return slices.ContainsFunc(s.SortedNodes(), func(n *inventory.Node) bool { return isRunning(n) && checkServers(s, n, pool) == want })
+	}
+	return isAny(fails) && isAny(passes)
+}
+
 // checkRoutes fails if a node cannot load the latest version of a pool, or of the settings.
-func (c *checker) checkRoutes(n *inventory.Node, pool string) outcome {
+func checkRoutes(s *inventory.State, n *inventory.Node, pool string) outcome {
 	var latest inventory.Revision
-	if p := c.state.Pools.Get(pool); p != nil {
+	if p := s.Pools.Get(pool); p != nil {
 		latest = p.Mod
-	} else if c.state.Settings != nil {
-		latest = c.state.Settings.Mod
+	} else if s.Settings != nil {
+		latest = s.Settings.Mod
 	}
 	switch {
 	case n.AppliedFor(pool) >= latest:
@@ -116,24 +185,6 @@ func (c *checker) checkRoutes(n *inventory.Node, pool string) outcome {
 		return fails
 	}
 	return unknown
-}
-
-func (c *checker) isPassedByAny(f fault) bool {
-	return slices.ContainsFunc(c.state.SortedNodes(), func(n *inventory.Node) bool { return c.run(n, f) == passes })
-}
-
-// faultsOf returns the checks that a node fails and another one passes.
-func (c *checker) faultsOf(n *inventory.Node) (found []fault) {
-	for _, f := range c.all {
-		if c.run(n, f) == fails && c.isPassedByAny(f) {
-			found = append(found, f)
-		}
-	}
-	return found
-}
-
-func (c *checker) reachesAny(n *inventory.Node) bool {
-	return slices.ContainsFunc(c.all, func(f fault) bool { return f.check == reachesServers && c.run(n, f) == passes })
 }
 
 // neededCertificate returns the number up to which a node must have certificates: that of the last name whose clients are sent to HTTPS.
@@ -154,50 +205,4 @@ func neededCertificate(s *inventory.State) (needed int64) {
 		}
 	}
 	return needed
-}
-
-// rank is how well a running node serves clients, compared with the others.
-type rank struct {
-	faults []fault
-	// isCutOff means that it reaches no pool at all, while another node does.
-	isCutOff bool
-}
-
-func (c *checker) rankOf(n *inventory.Node, faults []fault) rank {
-	missesPool := slices.ContainsFunc(faults, func(f fault) bool { return f.check == reachesServers })
-	return rank{faults: faults, isCutOff: missesPool && !c.reachesAny(n)}
-}
-
-// beats reports whether clients would gain something, and lose nothing, by moving from the other node to this one.
-func (r rank) beats(other rank) bool {
-	if r.isCutOff != other.isCutOff {
-		return other.isCutOff
-	}
-	hasOwnFault := slices.ContainsFunc(r.faults, func(f fault) bool { return !slices.Contains(other.faults, f) })
-	return len(r.faults) < len(other.faults) && !hasOwnFault
-}
-
-// pools returns, sorted, those for which the node fails a check.
-func (r rank) pools(failed check) (names []string) {
-	for _, f := range r.faults {
-		if f.check == failed && f.pool != "" {
-			names = append(names, f.pool)
-		}
-	}
-	slices.Sort(names)
-	return names
-}
-
-// describe names the worst of a node's faults.
-func (r rank) describe(name string) string {
-	const mostPools = 5
-	switch unreachable := r.pools(reachesServers); {
-	case r.isCutOff:
-		return name + "'s HAProxy sees no healthy droplet, but another node does"
-	case len(unreachable) > 0:
-		return fmt.Sprintf("%s's HAProxy sees no healthy server in pool %s, but another node does", name, prose.List(unreachable, mostPools))
-	case slices.ContainsFunc(r.faults, func(f fault) bool { return f.check == hasRoutes }):
-		return name + "'s HAProxy cannot load a configuration that another node has loaded"
-	}
-	return name + "'s HAProxy is missing TLS certificates for HTTPS hosts"
 }

@@ -1,11 +1,15 @@
-// Package eligibility decides which load balancers should take traffic. Reserved IPs, DNS records, /serving and the drain guard share its
-// answer. It is pure: the caller supplies the inventory and the time.
+// Package eligibility decides which load balancers should take traffic, and which should lead. Reserved IPs, DNS records, /serving, pages,
+// drains, manual failovers and staged changes share its answer. It is pure: the caller supplies the inventory and the time.
 //
-// The first part is what a node can do for clients, as a list of checks. A node must run (checks.go) and keep up with the inventory's
-// servers (lag.go). Its routes, its certificates and the pools that it reaches are compared with the other nodes'. A fault that all of them
-// share is none, and a node with faults is outranked only by one that has fewer and no others. So a move never takes anything from clients.
+// A node fails for one of four causes:
 //
-// The second part is the timing (tracker.go):
+//   - Its agent or HAProxy has stopped (node.go).
+//   - It is cut off from the internet (uplink.go).
+//   - Its HAProxy lags behind the inventory's servers (lag.go).
+//   - Another node has served clients better for some time (checks.go and compare.go).
+//
+// A move cuts every open connection, so a node that still serves loses its traffic only if that helps clients for good. The timing is in
+// tracker.go:
 //
 //	Eligible ──a check fails──▶ Suspect ──it keeps failing──▶ Failed ──it passes──▶ Recovering ──settle_after──▶ Eligible
 //	    ▲                          │

@@ -14,6 +14,8 @@ import (
 type node struct {
 	name   string
 	member *inventory.Member // nil if it has no record
+	// wasDrained is about the observation before the last one.
+	wasDrained bool
 
 	// stopped says why the node does not run, or is empty. wasReporting means that it had a report at the last observation.
 	stopped         string
@@ -26,28 +28,28 @@ type node struct {
 	// isLagExcused and servesMost are known only while it lags or joins.
 	isLagExcused, servesMost bool
 
-	faults      map[fault]faultClock
-	rank        rank
-	isOutranked bool
+	// isCutOff lasts until one of its signs is disproved, because the node that is its witness may come and go.
+	isCutOff, lacksAPI bool
+	// closedAt is when peers will have failed to connect to its public address for long. It is zero unless they fail.
+	closedAt time.Time
+
+	results    results
+	comparison comparison
 
 	// settledAt is when it has recovered. A node that isFirstStart has nothing to recover from.
 	settledAt    time.Time
 	isFirstStart bool
 }
 
-// faultClock follows one fault of a node.
-type faultClock struct {
-	deadline time.Time
-	// forgetAt is set while no other node passes the check either. That ends the fault only if it lasts, because reports lag behind records.
-	forgetAt time.Time
-}
-
 // newNode returns a node as the records show its past. If it has no report, it has been missing at least since missingSince.
 func newNode(name string, o observation, missingSince time.Time) *node {
-	n := &node{name: name, faults: map[fault]faultClock{}}
+	n := &node{name: name}
 	report, member := o.state.Nodes.Get(name), o.state.Members.Get(name)
 	if isRunning(report) {
 		n.settledAt = lastFailure(name, o).Add(o.settleAfter)
+		if o.missesPool(report) { // it may have failed for that, and the node that did better may be restarting
+			n.settledAt = o.now.Add(o.settleAfter)
+		}
 		return n
 	}
 
@@ -79,12 +81,15 @@ func lastFailure(name string, o observation) (last time.Time) {
 	return last
 }
 
-// runChecks starts and stops the clocks.
+// runChecks starts and stops the clocks, apart from those of the lag.
 func (n *node) runChecks(o observation) {
+	n.wasDrained = isDrained(n.member)
+	n.member = o.state.Members.Get(n.name)
+
 	report := o.state.Nodes.Get(n.name)
 	n.checkRunning(o, report)
-	n.checkLag(o, report)
-	n.checkFaults(o, report)
+	n.checkUplink(o, report)
+	n.results = n.results.updated(o, n.name)
 }
 
 func (n *node) checkRunning(o observation, report *inventory.Node) {
@@ -100,7 +105,23 @@ func (n *node) checkRunning(o observation, report *inventory.Node) {
 	n.wasReporting = report != nil
 }
 
-func (n *node) checkLag(o observation, report *inventory.Node) {
+func (n *node) checkUplink(o observation, report *inventory.Node) {
+	if report != nil && IsPublicAddressClosed(o.state, n.name) {
+		n.closedAt = timing.Sooner(n.closedAt, o.now.Add(o.staleAfter))
+	} else {
+		n.closedAt = time.Time{}
+	}
+	n.lacksAPI = report != nil && checkAPI(o.state, report) == fails
+
+	if report == nil {
+		n.isCutOff = false
+	} else if result := checkInternet(o.state, report); result != unknown {
+		n.isCutOff = result == fails
+	}
+}
+
+func (n *node) checkLag(o observation) {
+	report := o.state.Nodes.Get(n.name)
 	next, hasCaughtUp := n.lag.observe(report, o.latest, o.now)
 	n.lag = next
 	n.lagLimit = o.staleAfter
@@ -131,42 +152,17 @@ func (n *node) hasJoinedNow(o observation, report *inventory.Node, hasCaughtUp b
 
 func (n *node) isJoining() bool { return !n.lag.joinedAt.IsZero() && !n.isLagExcused }
 
-// checkFaults compares the node with the others. An unknown outcome neither begins a fault nor ends one.
-func (n *node) checkFaults(o observation, report *inventory.Node) {
-	for f, clock := range n.faults {
-		switch {
-		case report == nil, o.run(report, f) == passes:
-			delete(n.faults, f)
-		case o.isPassedByAny(f):
-			n.faults[f] = faultClock{deadline: clock.deadline}
-		case isPast(clock.forgetAt, o.now):
-			delete(n.faults, f)
-		case clock.forgetAt.IsZero():
-			n.faults[f] = faultClock{deadline: clock.deadline, forgetAt: o.now.Add(o.staleAfter / 2)}
-		}
-	}
-	for _, f := range o.faultsOf(report) {
-		if _, isKnown := n.faults[f]; !isKnown {
-			n.faults[f] = faultClock{deadline: o.now.Add(o.patience(f))}
-		}
-	}
-	n.rank = o.rankOf(report, slices.Collect(maps.Keys(n.faults)))
-}
-
-// patience returns for how long a node may have a fault.
-func (o observation) patience(f fault) time.Duration {
-	if f.check == reachesServers {
-		return o.staleAfter + o.checksApart
-	}
-	return o.staleAfter
+// isYardstick reports whether the node could take another's traffic, so that others are compared with it.
+func (n *node) isYardstick(now time.Time) bool {
+	hasServers := !n.isJoining() && !isPast(n.lagDeadline, now)
+	isInService := n.stopped == "" && !isDrained(n.member)
+	return isInService && hasServers && !n.isCutOff
 }
 
 // followRecovery starts the time that a node needs to settle after a failure. An operator's undrain ends it.
 func (n *node) followRecovery(o observation, hadFailed bool) {
-	wasDrained := isDrained(n.member)
-	n.member = o.state.Members.Get(n.name)
 	switch {
-	case wasDrained && !isDrained(n.member):
+	case n.wasDrained && !isDrained(n.member):
 		n.settledAt = time.Time{}
 	case hadFailed && !n.isFirstStart:
 		n.settledAt = o.now.Add(o.settleAfter)
@@ -176,18 +172,9 @@ func (n *node) followRecovery(o observation, hadFailed bool) {
 	}
 }
 
-// faultDeadline returns when the node's faults fail it, or zero if no other node does better.
-func (n *node) faultDeadline() (first time.Time) {
-	if n.isOutranked {
-		for _, clock := range n.faults {
-			first = timing.Sooner(first, clock.deadline)
-		}
-	}
-	return first
-}
-
 func (n *node) hasFailed(now time.Time) bool {
-	return isPast(n.stoppedDeadline, now) || isPast(n.lagDeadline, now) || isPast(n.faultDeadline(), now)
+	isLate := func(deadline time.Time) bool { return isPast(deadline, now) }
+	return n.isCutOff || slices.ContainsFunc([]time.Time{n.stoppedDeadline, n.lagDeadline, n.comparison.outrankedAt}, isLate)
 }
 
 // isPast reports whether a deadline is set and has come.
@@ -195,43 +182,46 @@ func isPast(deadline, now time.Time) bool { return !deadline.IsZero() && !now.Be
 
 // standing returns the node's standing apart from a drain.
 func (n *node) standing(now time.Time) Standing {
-	s := Standing{Reason: n.reason(now), Next: n.nextChange(now), IsCutOff: n.rank.isCutOff}
+	s := Standing{
+		Serves: n.servesClients(now), Next: n.nextChange(now), Deficits: len(n.comparison.gains),
+		Unreachable: poolsOf(n.comparison.gains.steadyAt(now)), ReachesNoPool: n.comparison.reachesNoPool,
+		IsClosedToPeers: isPast(n.closedAt, now), LacksAPI: n.lacksAPI,
+	}
+	s.Cause, s.Reason = n.cause(now)
 	switch {
 	case n.hasFailed(now):
 		s.State = Failed
-	case s.Reason != "":
+	case s.Cause != "":
 		s.State = Suspect
 	case now.Before(n.settledAt):
 		s.State = Recovering
 	default:
 		s.State = Eligible
 	}
-	s.IsLastResort = !s.MayTake() && n.servesClients(now)
-	s.Unreachable = slices.DeleteFunc(n.rank.pools(reachesServers), func(pool string) bool {
-		return now.Before(n.faults[fault{reachesServers, pool}].deadline)
-	})
 	return s
 }
 
-// reason says why the node may not take traffic, or returns "".
-func (n *node) reason(now time.Time) string {
+// cause says why the node may not take traffic. Both results are empty if it may.
+func (n *node) cause(now time.Time) (cause Cause, reason string) {
 	switch {
 	case n.stopped != "":
-		return n.stopped
+		return Stopped, n.stopped
+	case n.isCutOff:
+		return CutOff, n.name + " is cut off from the internet"
 	case isPast(n.lagDeadline, now):
-		return fmt.Sprintf("%s's HAProxy has lagged behind the inventory for %s", n.name, n.lagLimit)
-	case n.isOutranked:
-		return n.rank.describe(n.name)
+		return Lagging, fmt.Sprintf("%s's HAProxy has lagged behind the inventory for %s", n.name, n.lagLimit)
+	case !n.comparison.outrankedAt.IsZero():
+		return Outranked, n.comparison.describe(n.name)
 	case n.isJoining():
-		return n.name + "'s HAProxy has not loaded and health-checked the current servers yet"
+		return Lagging, n.name + "'s HAProxy has not loaded and health-checked the current servers yet"
 	}
-	return ""
+	return "", ""
 }
 
 // servesClients reports whether a node is known to serve clients, whatever it lacks.
 func (n *node) servesClients(now time.Time) bool {
 	switch {
-	case n.stopped != "", n.rank.isCutOff:
+	case n.stopped != "", n.isCutOff, n.comparison.reachesNoPool:
 		return false
 	case isPast(n.lagDeadline, now):
 		return n.servesMost
@@ -242,13 +232,11 @@ func (n *node) servesClients(now time.Time) bool {
 }
 
 func (n *node) nextChange(now time.Time) (next time.Time) {
-	times := []time.Time{n.stoppedDeadline, n.lagDeadline, n.lag.joinedAt.Add(n.lagLimit)}
+	times := []time.Time{n.stoppedDeadline, n.lagDeadline, n.lag.joinedAt.Add(n.lagLimit), n.closedAt, n.comparison.outrankedAt}
 	if !n.hasFailed(now) {
 		times = append(times, n.settledAt)
 	}
-	for _, clock := range n.faults {
-		times = append(times, clock.deadline, clock.forgetAt)
-	}
+	times = slices.AppendSeq(times, maps.Values(n.comparison.gains))
 	for _, t := range times {
 		if t.After(now) {
 			next = timing.Sooner(next, t)

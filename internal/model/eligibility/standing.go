@@ -1,6 +1,8 @@
 package eligibility
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/inventory"
@@ -23,16 +25,38 @@ const (
 	Drained State = "drained"
 )
 
+// Cause is what is wrong with a node. It is empty if nothing is.
+type Cause string
+
+// The causes, worst first.
+const (
+	// Stopped means that the node's agent or HAProxy does not run.
+	Stopped Cause = "stopped"
+	// CutOff means that the node has no connection to the internet.
+	CutOff Cause = "cut off"
+	// Lagging means that its HAProxy lacks the current servers.
+	Lagging Cause = "lagging"
+	// Outranked means that another node serves clients better.
+	Outranked Cause = "outranked"
+)
+
 // Standing is a node's state, and why.
 type Standing struct {
 	State State
+	Cause Cause
 	// Reason is a sentence about the node. It is empty if the node may take traffic.
 	Reason string
-	// IsLastResort means that the node serves clients although it may not take traffic. That is better than a node that serves none.
-	IsLastResort bool
-	// Unreachable are the pools that the node has not reached for long, while another node does. IsCutOff means that it reaches no other.
-	Unreachable []string
-	IsCutOff    bool
+	// Serves means that the node is known to serve clients, whatever it lacks.
+	Serves bool
+	// Deficits counts the checks that the node fails and another one passes, however briefly, and even if no request needs them.
+	Deficits int
+	// Unreachable are the pools that the node has not reached for long, while another node has. They may be without requests.
+	// ReachesNoPool means that it reaches no other.
+	Unreachable   []string
+	ReachesNoPool bool
+	// IsClosedToPeers means that no peer has connected to its public address for long. LacksAPI means that DigitalOcean's API responds to
+	// another node and not to this one. Neither moves traffic alone.
+	IsClosedToPeers, LacksAPI bool
 	// Next is when the standing changes without a new report. It is zero for never.
 	Next time.Time
 }
@@ -42,6 +66,10 @@ func (s Standing) MayTake() bool { return s.State == Eligible || s.State == Reco
 
 // MustLeave reports whether the node's traffic moves, if another node can take it.
 func (s Standing) MustLeave() bool { return s.State == Failed || s.State == Drained }
+
+// IsLastResort reports whether the node serves clients although it may not take traffic. That is better than a node that serves none, and
+// an operator may prefer it to any.
+func (s Standing) IsLastResort() bool { return s.Serves && !s.MayTake() && s.State != Drained }
 
 // Standings has the standing of each node, by name.
 type Standings map[string]Standing
@@ -61,44 +89,20 @@ func (all Standings) MustYield(name string) bool {
 	return all[name].State == Failed && all.CanReplace(name)
 }
 
-// At returns the standings of the live nodes from one state alone, for a request that cannot wait to see what lasts. A node that
-// another one outranks is Suspect. Lag does not count, because every node lags now and then.
-func At(s *inventory.State) Standings {
-	c := newChecker(s)
-	ranks := map[string]rank{}
-	for name, n := range s.Nodes.All() {
-		if isRunning(n) {
-			ranks[name] = c.rankOf(n, c.faultsOf(n))
-		}
-	}
-
-	all := Standings{}
-	for name, n := range s.Nodes.All() {
-		standing := Standing{State: Eligible}
-		if !isRunning(n) {
-			standing = Standing{State: Failed, Reason: stoppedReason(name, n)}
-		} else if isOutranked(ranks[name], ranks) {
-			standing = Standing{State: Suspect, Reason: ranks[name].describe(name), IsCutOff: ranks[name].isCutOff}
-		}
-		all[name] = withDrain(standing, s.Members.Get(name))
-	}
-	return all
-}
-
 // IsLastInService reports whether a node serves clients, and no other node could take them.
-func IsLastInService(s *inventory.State, name string) bool {
-	isInService := isRunning(s.Nodes.Get(name)) && !isDrained(s.Members.Get(name))
-	return isInService && !At(s).CanReplace(name)
+func (all Standings) IsLastInService(name string) bool {
+	own := all[name]
+	return own.Serves && own.State != Drained && !all.CanReplace(name)
 }
 
-// isOutranked also counts drained nodes, so that a drain does not move clients to a node that serves them worse.
-func isOutranked(own rank, all map[string]rank) bool {
-	for _, other := range all {
-		if other.beats(own) {
-			return true
+// ReasonsBesides returns why each other node may not take traffic, in the order of their names.
+func (all Standings) ReasonsBesides(name string) (reasons []string) {
+	for _, other := range slices.Sorted(maps.Keys(all)) {
+		if other != name && !all[other].MayTake() {
+			reasons = append(reasons, all[other].Reason)
 		}
 	}
-	return false
+	return reasons
 }
 
 // withDrain returns a standing as an operator's drain changes it. m may be nil.
@@ -113,6 +117,5 @@ func withDrain(s Standing, m *inventory.Member) Standing {
 		}
 	}
 	s.State = Drained
-	s.IsLastResort = false
 	return s
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -12,6 +13,9 @@ type Tracker struct {
 	began      time.Time
 	nodes      map[string]*node
 	lastChange lastChange
+	traffic    requestRates
+	// forgetAt is when the results for each pool without servers are dropped. That waits a little, because reports lag behind records.
+	forgetAt map[string]time.Time
 }
 
 // NewTracker returns a tracker that has seen nothing yet.
@@ -28,29 +32,86 @@ type observation struct {
 	checksApart time.Duration
 }
 
-// Observe takes in a state that has settings and is current.
-func (t *Tracker) Observe(s *inventory.State, now time.Time) {
-	in := s.Settings.Ingress.WithDefaults()
-	o := observation{
+func newObservation(s *inventory.State, now time.Time) observation {
+	var in inventory.Ingress
+	if s.Settings != nil {
+		in = s.Settings.Ingress
+	}
+	in = in.WithDefaults()
+	return observation{
 		checker: newChecker(s), now: now, checksApart: longestCheckInterval(s),
 		failAfter: time.Duration(in.FailAfter), staleAfter: time.Duration(in.StaleAfter), settleAfter: time.Duration(in.SettleAfter),
 	}
+}
+
+// patience returns for how long the outcome of a check must last to be steady.
+func (o observation) patience(of need) time.Duration {
+	if of == reachesServers {
+		return o.staleAfter + o.checksApart
+	}
+	return o.staleAfter
+}
+
+// Observe takes in a state that has settings and is current.
+func (t *Tracker) Observe(s *inventory.State, now time.Time) {
+	o := newObservation(s, now)
 	o.latest = t.lastChange.update(o.state)
 	t.addNodes(o)
+	t.forgetEmptyPools(o)
 
 	hadFailed := map[string]bool{}
-	ranks := map[string]rank{}
 	for name, n := range t.nodes {
 		hadFailed[name] = n.hasFailed(now)
-		n.runChecks(o)
-		if n.stopped == "" && !n.isJoining() {
-			ranks[name] = n.rank
-		}
+		n.checkLag(o)
 	}
+	t.runChecks(o)
 	for name, n := range t.nodes {
-		n.isOutranked = isOutranked(n.rank, ranks)
 		n.followRecovery(o, hadFailed[name])
 	}
+}
+
+// At returns the standings of the live nodes and the members from one state alone, for a decision that cannot wait to see what lasts. It
+// runs a Tracker's checks, but has no past: an outranked node is Suspect, none is Recovering, and lag does not count, because every node
+// lags now and then.
+func At(s *inventory.State) Standings {
+	now := time.Unix(0, 0) // any time will do
+	t, o := NewTracker(now), newObservation(s, now)
+	for _, name := range slices.AppendSeq(slices.Collect(s.Nodes.Keys()), s.Members.Keys()) {
+		t.nodes[name] = &node{name: name, stoppedDeadline: now}
+	}
+	t.runChecks(o)
+
+	all := t.Standings(now)
+	for name, standing := range all {
+		standing.Next = time.Time{}
+		all[name] = standing
+	}
+	return all
+}
+
+// runChecks checks each node, and then compares it with those that could take its traffic.
+func (t *Tracker) runChecks(o observation) {
+	t.traffic = t.traffic.updated(o.state, o.now)
+	var rivals []results
+	for _, n := range t.nodes {
+		n.runChecks(o)
+		if n.isYardstick(o.now) {
+			rivals = append(rivals, n.results)
+		}
+	}
+	for _, n := range t.nodes {
+		n.comparison = compare(n.results, rivals, t.traffic)
+	}
+}
+
+// forgetEmptyPools leaves the pools that have had no servers for some time out of an observation.
+func (t *Tracker) forgetEmptyPools(o observation) {
+	known := t.forgetAt
+	t.forgetAt = map[string]time.Time{}
+	for pool := range o.empty {
+		t.forgetAt[pool] = timing.Sooner(known[pool], o.now.Add(o.staleAfter/2))
+	}
+	o.all = slices.DeleteFunc(o.all, func(c check) bool { return isAboutServers(c) && isPast(t.forgetAt[c.pool], o.now) })
 }
 
 // addNodes starts to follow the nodes that any record names.

@@ -18,10 +18,16 @@ type scene struct {
 	*inventory.State
 	tracker *Tracker
 	now     time.Time
+	// rates are the pools' requests per second on each node.
+	rates map[string]inventory.ErrorRate
 }
 
-func newScene() *scene {
+// newScene returns a scene in which both pools have the same traffic.
+func newScene() *scene { return newSceneWith(10, 10) }
+
+func newSceneWith(requestsA, requestsB float64) *scene {
 	s := &scene{State: &inventory.State{Inventory: 50, Settings: &inventory.Settings{Mod: 1}}, now: time.Unix(1e9, 0)}
+	s.rates = map[string]inventory.ErrorRate{"a": {Requests: requestsA}, "b": {Requests: requestsB}}
 	for _, pool := range []string{"a", "b"} {
 		s.Pools.Set(pool, &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: pool}, Mod: 50})
 		s.Droplets.Set(pool, &inventory.Droplet{Name: pool, Pool: pool, Phase: inventory.Serving, Mod: 40})
@@ -38,6 +44,7 @@ func newScene() *scene {
 // report gives a node faults: the pools that it does not reach, and r if it cannot load the routes.
 func (s *scene) report(name, faults string) {
 	n := &inventory.Node{Name: name, HAProxy: "running", Applied: 50, ServersApplied: 50, Servers: map[string]inventory.ServerState{}}
+	n.PoolErrors = s.rates
 	for fault := range strings.SplitSeq(faults, "") {
 		if fault == "r" {
 			n.Applied = 45
@@ -104,24 +111,108 @@ func TestTiming(t *testing.T) {
 	}
 }
 
-func TestNoYieldToDrainedNode(t *testing.T) {
+//nolint:dupword // each word is the state of one node
+func TestTrafficDecides(t *testing.T) {
+	for name, test := range map[string]struct {
+		a, b   float64
+		faults [3]string
+		want   string
+	}{
+		"an idle pool":                {10, 0, [3]string{"b", "b", ""}, "eligible eligible eligible"},
+		"a busy pool for an idle one": {10, 0, [3]string{"a", "b", "b"}, "failed eligible eligible"},
+		"a busy pool for a quiet one": {10, 1, [3]string{"a", "b", "b"}, "failed eligible eligible"},
+		"pools of similar traffic":    {10, 7, [3]string{"a", "b", "b"}, "eligible eligible eligible"},
+		"no pool and no requests":     {0, 0, [3]string{"ab", "b", ""}, "failed eligible eligible"},
+		"routes and no requests":      {0, 0, [3]string{"r", "b", "b"}, "failed eligible eligible"},
+		"routes for a busy pool":      {10, 10, [3]string{"r", "b", "b"}, "eligible eligible eligible"},
+	} {
+		s := newSceneWith(test.a, test.b)
+		for i, node := range nodeNames {
+			s.report(node, test.faults[i])
+		}
+		s.wait(time.Minute)
+		if got := s.states(); got != test.want {
+			t.Errorf("%s: got %s, want %s", name, got, test.want)
+		}
+	}
+}
+
+// TestTrafficIsRemembered: a node does not look better because the one that had the requests has died.
+func TestTrafficIsRemembered(t *testing.T) {
+	s := newScene()
+	s.report("lb-1", "a")
+	s.wait(time.Minute)
+	s.rates = nil
+	for name, faults := range map[string]string{"lb-1": "a", "lb-2": "", "lb-3": ""} {
+		s.report(name, faults)
+	}
+	for _, want := range []State{Failed, Eligible} {
+		s.wait(9 * time.Minute)
+		if got := s.tracker.Standings(s.now)["lb-1"].State; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+// TestLosingLastPoolTakesTime: that a node has long lacked an idle pool does not shorten the wait for the other one.
+func TestLosingLastPoolTakesTime(t *testing.T) {
+	s := newSceneWith(0, 0)
+	s.report("lb-1", "b")
+	s.wait(time.Minute)
+	s.report("lb-1", "ab")
+	for _, want := range []State{Suspect, Failed} {
+		s.wait(10 * time.Second)
+		if got := s.tracker.Standings(s.now)["lb-1"].State; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestDrainedNodeIsNoYardstick(t *testing.T) {
 	s := newScene()
 	s.report("lb-1", "a")
 	s.report("lb-2", "a")
 	s.Members.Set("lb-3", &inventory.Member{Name: "lb-3", Drained: s.now})
 	s.wait(time.Minute)
-	all := s.tracker.Standings(s.now)
-	if got := all["lb-1"]; all.MustYield("lb-1") || !got.IsLastResort {
-		t.Errorf("got %+v, want a last resort that does not yield", got)
+	if got, want := s.states(), "eligible eligible drained"; got != want { //nolint:dupword // each word is the state of one node
+		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestHungHAProxyIsNotStarting(t *testing.T) {
+	s := newScene()
+	s.Nodes.Set("lb-1", &inventory.Node{Name: "lb-1", HAProxy: "starting", HAProxyPID: 4711})
+	if got, want := At(s.State)["lb-1"].Reason, "lb-1's HAProxy does not respond"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// TestAtAgreesWithTracker: once faults have lasted, both say the same of who may take traffic, and why not.
+func TestAtAgreesWithTracker(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		rate := rapid.SampledFrom([]float64{0, 1, 10})
+		s := newSceneWith(rate.Draw(t, "a"), rate.Draw(t, "b"))
+		for _, name := range nodeNames {
+			s.report(name, anyFaults.Draw(t, name))
+		}
+		s.wait(time.Minute)
+		for name, tracked := range s.tracker.Standings(s.now) {
+			if got := At(s.State)[name]; got.MayTake() != tracked.MayTake() || got.Reason != tracked.Reason {
+				t.Fatalf("%s: got %+v, want the answer of %+v", name, got, tracked)
+			}
+		}
+	})
+}
+
+var anyFaults = rapid.SampledFrom([]string{"", "a", "b", "r", "ab", "ar"})
 
 // TestSomeNodeAlwaysServes: whatever the faults, the comparison never rules out every node.
 func TestSomeNodeAlwaysServes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := newScene()
+		rate := rapid.SampledFrom([]float64{0, 1, 10})
+		s := newSceneWith(rate.Draw(t, "a"), rate.Draw(t, "b"))
 		for range 12 {
-			s.report(rapid.SampledFrom(nodeNames).Draw(t, "node"), rapid.SampledFrom([]string{"", "a", "b", "r", "ab", "ar"}).Draw(t, "faults"))
+			s.report(rapid.SampledFrom(nodeNames).Draw(t, "node"), anyFaults.Draw(t, "faults"))
 			s.wait(time.Duration(rapid.IntRange(1, 25).Draw(t, "seconds")) * time.Second)
 			if !s.tracker.Standings(s.now).CanReplace("") {
 				t.Fatalf("got %s, want a node that may take traffic", s.states())

@@ -190,7 +190,9 @@ type DrainNodeRequest struct {
 	// End the stream after the first message.
 	NoWait bool `protobuf:"varint,4,opt,name=no_wait,json=noWait,proto3" json:"no_wait,omitempty"`
 	// Decommission the node: the cluster removes it once it stops reporting.
-	Leave         bool `protobuf:"varint,5,opt,name=leave,proto3" json:"leave,omitempty"`
+	Leave bool `protobuf:"varint,5,opt,name=leave,proto3" json:"leave,omitempty"`
+	// Drain the node even if no other node is eligible for its traffic.
+	Force         bool `protobuf:"varint,6,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -256,6 +258,13 @@ func (x *DrainNodeRequest) GetNoWait() bool {
 func (x *DrainNodeRequest) GetLeave() bool {
 	if x != nil {
 		return x.Leave
+	}
+	return false
+}
+
+func (x *DrainNodeRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
 	}
 	return false
 }
@@ -503,7 +512,9 @@ type RestartAgentsRequest struct {
 	// Dry run: validate the request and return the result without changing anything.
 	ValidateOnly bool `protobuf:"varint,5,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
 	// Optional idempotency key, valid for one hour. See ScalePoolRequest.request_id.
-	RequestId     string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Drain each node even if no other node is eligible for its traffic. Requires drain.
+	Force         bool `protobuf:"varint,7,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -578,6 +589,13 @@ func (x *RestartAgentsRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *RestartAgentsRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
 }
 
 type RestartAgentsResponse struct {
@@ -752,7 +770,10 @@ type FailoverRequest struct {
 	// Dry run: validate the request and return the result without changing anything.
 	ValidateOnly bool `protobuf:"varint,3,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
 	// End the stream after the first message.
-	NoWait        bool `protobuf:"varint,4,opt,name=no_wait,json=noWait,proto3" json:"no_wait,omitempty"`
+	NoWait bool `protobuf:"varint,4,opt,name=no_wait,json=noWait,proto3" json:"no_wait,omitempty"`
+	// Move the address even if another node serves clients better. The target keeps it for as long
+	// as it serves any client. Requires node.
+	Force         bool `protobuf:"varint,5,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -811,6 +832,13 @@ func (x *FailoverRequest) GetValidateOnly() bool {
 func (x *FailoverRequest) GetNoWait() bool {
 	if x != nil {
 		return x.NoWait
+	}
+	return false
+}
+
+func (x *FailoverRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
 	}
 	return false
 }
@@ -1435,14 +1463,15 @@ const file_doproxy_v1_node_service_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tB\x03\xe0A\x01R\tpageToken\"c\n" +
 	"\x11ListNodesResponse\x12&\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x10.doproxy.v1.NodeR\x05nodes\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xbc\x01\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xd7\x01\n" +
 	"\x10DrainNodeRequest\x12(\n" +
 	"\x04name\x18\x01 \x01(\tB\x14\xe0A\x02\xfaA\x0e\n" +
 	"\fdoproxy/NodeR\x04name\x12\x1b\n" +
 	"\x06reason\x18\x02 \x01(\tB\x03\xe0A\x01R\x06reason\x12(\n" +
 	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\x1c\n" +
 	"\ano_wait\x18\x04 \x01(\bB\x03\xe0A\x01R\x06noWait\x12\x19\n" +
-	"\x05leave\x18\x05 \x01(\bB\x03\xe0A\x01R\x05leave\"\xd7\x02\n" +
+	"\x05leave\x18\x05 \x01(\bB\x03\xe0A\x01R\x05leave\x12\x19\n" +
+	"\x05force\x18\x06 \x01(\bB\x03\xe0A\x01R\x05force\"\xd7\x02\n" +
 	"\x11DrainNodeResponse\x12$\n" +
 	"\x04node\x18\x01 \x01(\v2\x10.doproxy.v1.NodeR\x04node\x129\n" +
 	"\freserved_ips\x18\x02 \x03(\v2\x16.doproxy.v1.ReservedIpR\vreservedIps\x126\n" +
@@ -1464,7 +1493,7 @@ const file_doproxy_v1_node_service_proto_rawDesc = "" +
 	"\n" +
 	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x01R\tstartTime\x12(\n" +
 	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12&\n" +
-	"\freserve_only\x18\x04 \x01(\bB\x03\xe0A\x01R\vreserveOnly\"\x84\x02\n" +
+	"\freserve_only\x18\x04 \x01(\bB\x03\xe0A\x01R\vreserveOnly\"\x9f\x02\n" +
 	"\x14RestartAgentsRequest\x12*\n" +
 	"\x05nodes\x18\x01 \x03(\tB\x14\xe0A\x01\xfaA\x0e\n" +
 	"\fdoproxy/NodeR\x05nodes\x12\x19\n" +
@@ -1473,7 +1502,8 @@ const file_doproxy_v1_node_service_proto_rawDesc = "" +
 	"\atimeout\x18\x04 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\atimeout\x12(\n" +
 	"\rvalidate_only\x18\x05 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\"\n" +
 	"\n" +
-	"request_id\x18\x06 \x01(\tB\x03\xe0A\x01R\trequestId\"I\n" +
+	"request_id\x18\x06 \x01(\tB\x03\xe0A\x01R\trequestId\x12\x19\n" +
+	"\x05force\x18\a \x01(\bB\x03\xe0A\x01R\x05force\"I\n" +
 	"\x15RestartAgentsResponse\x120\n" +
 	"\x06agents\x18\x01 \x03(\v2\x18.doproxy.v1.AgentRestartR\x06agents\"r\n" +
 	"\fAgentRestart\x12%\n" +
@@ -1484,14 +1514,15 @@ const file_doproxy_v1_node_service_proto_rawDesc = "" +
 	"\x11DeleteNodeRequest\x12(\n" +
 	"\x04name\x18\x01 \x01(\tB\x14\xe0A\x02\xfaA\x0e\n" +
 	"\fdoproxy/NodeR\x04name\x12(\n" +
-	"\rvalidate_only\x18\x02 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\xb3\x01\n" +
+	"\rvalidate_only\x18\x02 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\xce\x01\n" +
 	"\x0fFailoverRequest\x12.\n" +
 	"\x04name\x18\x01 \x01(\tB\x1a\xe0A\x02\xfaA\x14\n" +
 	"\x12doproxy/ReservedIpR\x04name\x12(\n" +
 	"\x04node\x18\x02 \x01(\tB\x14\xe0A\x01\xfaA\x0e\n" +
 	"\fdoproxy/NodeR\x04node\x12(\n" +
 	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\x1c\n" +
-	"\ano_wait\x18\x04 \x01(\bB\x03\xe0A\x01R\x06noWait\"\x93\x01\n" +
+	"\ano_wait\x18\x04 \x01(\bB\x03\xe0A\x01R\x06noWait\x12\x19\n" +
+	"\x05force\x18\x05 \x01(\bB\x03\xe0A\x01R\x05force\"\x93\x01\n" +
 	"\x10FailoverResponse\x127\n" +
 	"\vreserved_ip\x18\x01 \x01(\v2\x16.doproxy.v1.ReservedIpR\n" +
 	"reservedIp\x12\x12\n" +

@@ -57,8 +57,8 @@ func (s *Service) DrainNode(req *pb.DrainNodeRequest, stream grpc.ServerStreamin
 		if f.IsRequester {
 			next.Drained, next.Reason = timing.Stamp(now), req.GetReason()
 			next.DrainedForRestart = st.IsRestartReserved(m, now)
-			if eligibility.IsLastInService(st, name) {
-				return d, lastNode(name)
+			if all := eligibility.At(st); !req.GetForce() && all.IsLastInService(name) {
+				return d, lastNode(name, all)
 			}
 			st.GuardOthers(&d.Txn, s.Store.Keys, name)
 			d.Event = &inventory.Event{Type: inventory.EventNodeDrained, Node: name,

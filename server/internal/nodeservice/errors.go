@@ -9,15 +9,18 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/server/internal/phrase"
 )
 
-func lastNode(node string) error {
+// lastNode rejects a drain, and says what is wrong with each other node.
+func lastNode(node string, all eligibility.Standings) error {
+	others := cmp.Or(strings.Join(all.ReasonsBesides(node), "; "), "there is no other node")
 	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonLastNode, Subject: api.NodeName(node),
-		Message: fmt.Sprintf("%s is the only serving node, so draining it would stop all traffic: "+
-			"undrain another node first (doproxy node undrain), or repair one (doproxy status)", node),
-		Metadata: map[string]string{"node": node}}
+		Message: fmt.Sprintf("no other node is eligible for the traffic of %s: %s", node, others),
+		Metadata: map[string]string{"node": node,
+			"fix": "repair, undrain or add another node first: see `doproxy status`\nto drain it anyway, add --force"}}
 }
 
 func nodeAlive(node string) error {

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/internal/model/eligibility"
+	"github.com/doproxy/doproxy/ingress"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
@@ -37,27 +37,24 @@ func (s *Service) Failover(req *pb.FailoverRequest, stream grpc.ServerStreamingS
 			return err
 		}
 	}
-	now := timing.StampNow()
+	if req.GetForce() && to == inventory.AnyNode {
+		return api.Invalid("force", true, "needs a target: also set node (--to)")
+	}
 	m := txn.For(req, fmt.Sprintf("failover %s to %s", address, to))
 	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[progress.Failover], err error) {
-		if d.Result, err = decideFailover(st, address, to); err != nil {
+		next, requested := requestedAssignment(st, address, to, req), *st
+		requested.Assignments.Set(address, next)
+		if d.Result, err = decideFailover(&requested, address, to); err != nil {
 			return d, err
 		}
-		next := inventory.Assignment{Address: address, Since: now, Reason: "it is not assigned to a node yet"}
-		if a := st.Assignments.Get(address); a != nil {
-			next = *a
-		}
-		if next.Node != to || next.Want != "" { // otherwise it is already assigned there
-			next.Want = to
-		}
-		d.Result.IP = api.ReservedIPToProto(address, &next)
+		d.Result.IP = api.ReservedIPToProto(address, next)
 		if m.DryRun {
-			d.Result.Target, err = s.failoverTarget(st, d.Result)
+			d.Result.Target, err = s.failoverTarget(&requested, d.Result)
 			return d, err
 		}
-		guard, op := inventory.Put(s.Store.Keys, &next)
+		guard, op := inventory.Put(s.Store.Keys, next)
 		d.Txn.Guards = append(d.Txn.Guards, guard)
-		if a := st.Assignments.Get(address); a == nil || a.Want != next.Want {
+		if a := st.Assignments.Get(address); a == nil || a.Want != next.Want || a.Forced != next.Forced {
 			d.Txn.Ops = append(d.Txn.Ops, op)
 		}
 		d.Event = &inventory.Event{Type: eventtype.FailoverRequested, Message: fmt.Sprintf(
@@ -109,54 +106,33 @@ func decideFailover(st *inventory.State, address netip.Addr, to string) (progres
 	if a := st.Assignments.Get(address); a != nil {
 		f.Before = a.Node
 	}
-	if to != inventory.AnyNode {
-		if st.Nodes.Get(to) == nil && st.Members.Get(to) == nil {
-			return f, apierror.NodeNotFound(to, api.NodeIDs(st))
-		}
-		if f.Before == to {
-			return f, nil
-		}
-		if why := ineligibleReason(st, address, to); why != "" {
-			return f, nodeIneligible(to, why)
-		}
+	if to != inventory.AnyNode && st.Nodes.Get(to) == nil && st.Members.Get(to) == nil {
+		return f, apierror.NodeNotFound(to, api.NodeIDs(st))
+	}
+	if f.Before == to {
 		return f, nil
 	}
-	var reasons []string
-	for _, name := range api.NodeIDs(st) {
-		if name == f.Before {
-			continue
-		}
-		why := ineligibleReason(st, address, name)
-		if why == "" {
-			return f, nil
-		}
-		reasons = append(reasons, why)
+	if _, err := ingress.Target(st, address, to); err != nil {
+		return f, nodeIneligible(strings.TrimSuffix(to, inventory.AnyNode), err.Error())
 	}
-	return f, nodeIneligible("",
-		fmt.Sprintf("no other node is eligible for %s: %s", address, cmp.Or(strings.Join(reasons, "; "), "there is none")))
+	return f, nil
 }
 
-// ineligibleReason returns why a node cannot hold an address, or "".
-func ineligibleReason(st *inventory.State, address netip.Addr, name string) string {
-	n := st.Nodes.Get(name)
-	switch standing := eligibility.At(st)[name]; {
-	case n == nil:
-		return fmt.Sprintf("node %s is unresponsive", name)
-	case standing.State == eligibility.Drained:
-		return fmt.Sprintf("node %s is drained: undrain it first (doproxy node undrain %s)", name, name)
-	case standing.IsCutOff:
-		return fmt.Sprintf("node %s cannot reach any droplet: check its VPC and the droplets' firewall", name)
-	case standing.State == eligibility.Suspect:
-		return standing.Reason + ": see `doproxy status`"
-	case n.Droplet == 0:
-		return fmt.Sprintf("the droplet id of node %s is unknown: set it in the node's doproxy.yml", name)
+// requestedAssignment returns the record of an address with a request to move it.
+func requestedAssignment(st *inventory.State, address netip.Addr, to string, req *pb.FailoverRequest) *inventory.Assignment {
+	next := inventory.Assignment{Address: address, Since: timing.StampNow(), Reason: "it is not assigned to a node yet"}
+	if a := st.Assignments.Get(address); a != nil {
+		next = *a
 	}
-	for _, other := range api.SortedAddresses(st.Assignments) {
-		if other != address && other.Is4() == address.Is4() && st.Assignments.Get(other).Node == name {
-			return fmt.Sprintf("node %s holds %s, and a droplet can have only one reserved IP per address family: move that one first", name, other)
-		}
+	if next.Node != to || next.Want != "" { // otherwise it is already assigned there
+		next.Want = to
 	}
-	return ""
+	if req.GetForce() {
+		next.Forced = to
+	} else if next.Want != "" {
+		next.Forced = ""
+	}
+	return &next
 }
 
 // failoverTarget returns the node that the leader would choose, or "" if that is unknown.

@@ -30,6 +30,9 @@ func (s *Service) RestartAgents(ctx context.Context, req *pb.RestartAgentsReques
 	if err != nil {
 		return nil, err
 	}
+	if req.GetForce() && !req.GetDrain() {
+		return nil, api.Invalid("force", true, "overrides a rejected drain: also set drain, or omit force")
+	}
 	timeout := defaultRestartTimeout
 	if t := req.GetTimeout(); t != nil {
 		if timeout = t.AsDuration(); t.CheckValid() != nil || timeout <= 0 {
@@ -55,7 +58,7 @@ func (s *Service) RestartAgents(ctx context.Context, req *pb.RestartAgentsReques
 			return d, err
 		}
 		next := &inventory.RollingRestart{Requested: timing.Stamp(now), Cause: trail.CauseOf(ctx), Drain: req.GetDrain(),
-			Confirm: req.GetConfirm(), Patience: inventory.Duration(timeout)}
+			Confirm: req.GetConfirm(), Force: req.GetForce(), Patience: inventory.Duration(timeout)}
 		chosen := names
 		if len(chosen) == 0 {
 			chosen = slices.DeleteFunc(api.NodeIDs(st), st.IsExpelled)
@@ -63,10 +66,8 @@ func (s *Service) RestartAgents(ctx context.Context, req *pb.RestartAgentsReques
 		if next.Steps, err = s.restartSteps(st, chosen, now); err != nil {
 			return d, err
 		}
-		for _, step := range next.Steps {
-			if next.Drain && eligibility.IsLastInService(st, step.Node) {
-				return d, lastNode(step.Node)
-			}
+		if err := checkDrains(st, next); err != nil {
+			return d, err
 		}
 		d.Result.Message = api.RestartToProto(next)
 		if st.Restart != nil {
@@ -76,6 +77,20 @@ func (s *Service) RestartAgents(ctx context.Context, req *pb.RestartAgentsReques
 		return d, nil
 	})
 	return out.Result.Message, err
+}
+
+// checkDrains rejects a restart that would drain a node whose traffic no other one can take.
+func checkDrains(st *inventory.State, r *inventory.RollingRestart) error {
+	if !r.Drain || r.Force {
+		return nil
+	}
+	all := eligibility.At(st)
+	for _, step := range r.Steps {
+		if all.IsLastInService(step.Node) {
+			return lastNode(step.Node, all)
+		}
+	}
+	return nil
 }
 
 // parseNodes returns the sorted IDs of a request's nodes.

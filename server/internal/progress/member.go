@@ -10,6 +10,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/internal/model/healthcheck"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -126,7 +127,7 @@ func followUndrain(m *pb.Operation, st *inventory.State, p *inventory.Pool, d *i
 	why := "waiting for fresh health checks on all nodes"
 	for _, n := range st.SortedNodes() {
 		s := n.Health(d)
-		if s.Health == inventory.Up && n.AppliedServers() >= d.Mod || n.HAProxy == "failed" || st.IsCutOff(n) {
+		if s.Health == inventory.Up && n.AppliedServers() >= d.Mod || n.HAProxy == "failed" || eligibility.ReachesNoServer(st, n) {
 			continue
 		}
 		isDone = false
