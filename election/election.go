@@ -34,6 +34,9 @@ type Options struct {
 	// OnChange, if set, is called when a term of this process begins and when it
 	// has ended. It must not block.
 	OnChange func(leading bool)
+
+	// Delay, if set, returns how long this process leaves a vacancy to others. It does not apply to a Mandate.
+	Delay func() time.Duration
 }
 
 // Mandate is a store's own choice of this process, until Context ends; that is
@@ -91,6 +94,9 @@ func New(opts Options) (*Elector, error) {
 	if opts.OnChange == nil {
 		opts.OnChange = func(bool) {}
 	}
+	if opts.Delay == nil {
+		opts.Delay = func() time.Duration { return 0 }
+	}
 	return &Elector{opts: opts, key: opts.Keys.Leader()}, nil
 }
 
@@ -127,6 +133,11 @@ func (e *Elector) term(ctx context.Context, lead func(context.Context, Term) err
 	if e.opts.Mandate == nil {
 		if err := e.awaitVacancy(ctx); err != nil {
 			return err
+		}
+		if delay := e.opts.Delay(); delay > 0 {
+			if err := timing.Sleep(ctx, delay); err != nil {
+				return err
+			}
 		}
 		return e.campaign(ctx, lead)
 	}

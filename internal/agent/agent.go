@@ -30,6 +30,7 @@ import (
 	"github.com/doproxy/doproxy/internal/controller/balancers"
 	"github.com/doproxy/doproxy/internal/controller/failover"
 	"github.com/doproxy/doproxy/internal/controller/incident"
+	"github.com/doproxy/doproxy/internal/controller/uplink"
 	"github.com/doproxy/doproxy/internal/keyring/secrets"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/internal/remote/osupdates"
@@ -210,6 +211,10 @@ type agent struct {
 	peers      *peer.Network
 	statistics pb.StatisticsServiceServer
 
+	uplink *uplink.Monitor
+	// nextHandover belongs to the current term.
+	nextHandover time.Time
+
 	backups      backup.Options
 	auditArchive *backup.AuditArchive
 }
@@ -260,6 +265,7 @@ func (a *agent) parts() ([]part, error) {
 		return nil, err
 	}
 	a.reporter = n.reporter
+	a.uplink = a.newUplink(n)
 	a.reporter.SetCloudFingerprint(inventory.CloudFingerprint(savedToken(a.cfg)))
 	elector, err := a.newElector()
 	if err != nil {
@@ -288,6 +294,7 @@ func (a *agent) parts() ([]part, error) {
 		{"traffic", n.traffic.Run},
 		{"peers", a.servePeers},
 		{"watchdog", a.newWatchdog(n.haproxy).Run},
+		{"uplink", a.watchUplink},
 		{"incidents", a.newLedger().Run},
 		{"journal", a.journal.Run},
 		{"bootstrap", a.bootstrap.run},
@@ -312,7 +319,7 @@ func (a *agent) parts() ([]part, error) {
 func (a *agent) newElector() (*election.Elector, error) {
 	candidate := election.Options{
 		Store: a.store, Leaser: a.store, Keys: a.keys, ID: a.cfg.Node, TTL: a.cfg.LeaseTTL,
-		Logger: a.logger, OnChange: a.metrics.setLeading,
+		Logger: a.logger, OnChange: a.metrics.setLeading, Delay: a.delayCampaign,
 	}
 	if a.cfg.Store == config.StoreRaft {
 		candidate.Mandate = electionraft.Mandate(a.o.Raft)

@@ -14,6 +14,8 @@ const (
 	// api.tls on a node, or a CA in a pool's backend.tls.
 	// Severity: warning. Fix: Replace it.
 	EventCertificateEnding inventory.EventType = "certificate.ending"
+	// EventLeaderHandedOver is recorded when the leader resigns because DigitalOcean's API responds to another node and not to it.
+	EventLeaderHandedOver inventory.EventType = "leader.handed_over"
 	// EventConfigDiffers is a condition: a pool, limits or ingress changed in doproxy.yml and now differs from the cluster.
 	// Severity: warning. Fix: Run doproxy apply -f FILE.
 	EventConfigDiffers inventory.EventType = "config.differs"

@@ -93,7 +93,22 @@ func (a *agent) campaignWhileTrusted(ctx context.Context, elector *election.Elec
 			}
 		}
 	}()
-	return elector.Run(ctx, a.lead)
+	return elector.Run(ctx, a.leadWhileAble)
+}
+
+// leadWhileAble leads until the term ends, or another node is better able to call DigitalOcean.
+func (a *agent) leadWhileAble(ctx context.Context, term election.Term) error {
+	var handover sync.WaitGroup
+	defer handover.Wait()
+	ctx, resign := context.WithCancelCause(ctx)
+	defer resign(nil)
+	handover.Go(func() { a.handOverWithoutAPI(ctx, resign) })
+
+	err := a.lead(ctx, term)
+	if errors.Is(context.Cause(ctx), errNoAPI) {
+		return errNoAPI
+	}
+	return err
 }
 
 // lead runs the controllers for one term, on DigitalOcean, for the cluster whose uid the
@@ -205,6 +220,6 @@ func (a *agent) cloudOptions(uid string) digitalocean.Options {
 	return digitalocean.Options{
 		Token: a.token.Get, BaseURL: a.cfg.DigitalOcean.URL, Allow: a.cfg.DigitalOcean.Allow,
 		Cluster: uid, UserAgent: "doproxy/" + a.version, Budget: &a.budget, Transport: a.o.Cloud,
-		UserData: userDataReader(a.cfg), OnRequest: a.metrics.observeRequest,
+		UserData: userDataReader(a.cfg), OnRequest: a.metrics.observeRequest, OnStall: a.noteStalledCall,
 	}
 }

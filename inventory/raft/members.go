@@ -121,3 +121,15 @@ func (n *Node) Yield() error {
 	}
 	return nil
 }
+
+// YieldTo is Yield to the first of the named nodes that is a voter and up to date.
+func (n *Node) YieldTo(nodes ...string) error {
+	r, err := n.currentReplica()
+	if err != nil {
+		return err
+	}
+	if t := r.term.Load(); t != nil {
+		return t.admin.HandOverTo(nodes)
+	}
+	return nil
+}

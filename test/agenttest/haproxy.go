@@ -41,6 +41,8 @@ type HAProxy struct {
 	delay   time.Duration   // of changes
 	log     strings.Builder // see logRequest
 
+	clientAddress string // see SetClientAddress
+
 	sampled     map[string]haproxy.ServerHealth // the last sample; nil since the servers were changed
 	errorShares map[string]float64              // see SetErrorShare; nil: nobody called it
 	cut         map[string]bool                 // the droplets that it does not reach

@@ -41,8 +41,8 @@ type Node struct {
 	supervisor     supervisor
 	stopChecks     context.CancelFunc
 	held           heldCommits
-	public         publicFaults
 	private        privateFaults
+	public         publicNetwork
 	clockOffset    atomic.Int64 // see SetClock
 	isShuttingDown atomic.Bool
 
@@ -207,7 +207,9 @@ type observed struct {
 }
 
 func (o observed) RoundTrip(r *http.Request) (*http.Response, error) {
-	if onCall := o.node.cluster.options.OnCall; onCall != nil {
+	if r.Header.Get("Authorization") == "" { // a test of the route, which is no call of the account
+		o.node.public.pings.Add(1)
+	} else if onCall := o.node.cluster.options.OnCall; onCall != nil {
 		onCall(o.node.cluster, o.node, r)
 	}
 	return o.next.RoundTrip(r)

@@ -12,11 +12,14 @@ import (
 	"syscall"
 )
 
-// publicFaults are the faults of a node's public network. Each drops packets silently.
-type publicFaults struct {
+// publicNetwork has the faults of a node's public network. Each drops packets silently.
+type publicNetwork struct {
 	isCut        atomic.Bool
 	isAPICut     atomic.Bool
 	isFirewalled atomic.Bool
+	pings        atomic.Int64
+	// unreachable is a node to which this one cannot connect, or nil.
+	unreachable atomic.Pointer[Node]
 }
 
 // CutPublic cuts or restores the node's public network, over which clients, other nodes' probes, DigitalOcean's API and webhooks go.
@@ -27,6 +30,17 @@ func (n *Node) CutAPI(isCut bool) { n.public.isAPICut.Store(isCut) }
 
 // SetFirewalled closes or opens the node's public address to the other nodes. Clients still connect.
 func (n *Node) SetFirewalled(isClosed bool) { n.public.isFirewalled.Store(isClosed) }
+
+// CutDirection drops or passes this node's connections to the public address of one other node. Those in the opposite direction work.
+func (n *Node) CutDirection(to *Node, isCut bool) {
+	if !isCut {
+		to = nil
+	}
+	n.public.unreachable.Store(to)
+}
+
+// Pings returns how many requests without a token have reached DigitalOcean from the node.
+func (n *Node) Pings() int64 { return n.public.pings.Load() }
 
 var errCutOff = errors.New("the node has no public network")
 
@@ -62,7 +76,7 @@ func (n *Node) dialPublic(ctx context.Context, _, address string) (net.Conn, err
 	}
 	target := n.cluster.nodeAt(to.Addr())
 	switch {
-	case target == nil, n.public.isCut.Load(), target.public.isCut.Load(), target.public.isFirewalled.Load():
+	case target == nil, target == n.public.unreachable.Load(), n.public.isCut.Load(), target.public.isCut.Load(), target.public.isFirewalled.Load():
 		return nil, drop(ctx)
 	case to.Port() != 80, !target.HAProxy.IsRunning():
 		return nil, fmt.Errorf("dial %s: %w", address, syscall.ECONNREFUSED)

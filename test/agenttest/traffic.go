@@ -1,6 +1,7 @@
 package agenttest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,13 @@ func statusOf(err error) (status int, isFromApp bool) {
 	return http.StatusOK, true
 }
 
+// SetClientAddress sets the address from which later requests come. The default is a public one.
+func (h *HAProxy) SetClientAddress(address string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.clientAddress = address
+}
+
 // logRequest adds a line in HAProxy's HTTP log format to the buffer.
 func (h *HAProxy) logRequest(pool, server, path string, took time.Duration, err error) {
 	status, isFromApp := statusOf(err)
@@ -42,9 +50,10 @@ func (h *HAProxy) logRequest(pool, server, path string, took time.Duration, err 
 		h.log.WriteString(kept)
 	}
 	fmt.Fprintf(&h.log,
-		`<134>1 %s - haproxy 1 - - host=%s.test 198.51.100.7:%d [-] doproxy %s/%s `+
+		`<134>1 %s - haproxy 1 - - host=%s.test %s:%d [-] doproxy %s/%s `+
 			`0/0/0/%d/%d %d 100 - - %s-- 1/1/0/0/0 0/0 "GET %s HTTP/1.1"`+"\n",
-		time.Now().Format(time.RFC3339Nano), pool, uint16(h.turn), pool, server, latency, took.Milliseconds(), status, termination, path)
+		time.Now().Format(time.RFC3339Nano), pool, cmp.Or(h.clientAddress, "198.51.100.7"), uint16(h.turn),
+		pool, server, latency, took.Milliseconds(), status, termination, path)
 }
 
 // countTraffic updates the traffic counters of a sample while HAProxy runs. d.mu is held.

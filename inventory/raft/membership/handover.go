@@ -24,6 +24,26 @@ func (a *Admin) HandOver(onlyAble bool) error {
 	if !onlyAble {
 		able = append(able, others...)
 	}
+	return a.transfer(ctx, able, slow)
+}
+
+// HandOverTo is HandOver to the first of some nodes that can take the leadership.
+func (a *Admin) HandOverTo(nodes []string) error {
+	ctx, cancel := context.WithTimeout(a.opts.Context, a.opts.Timeout)
+	defer cancel()
+	able, _, _ := a.successors(a.probe(ctx))
+
+	var chosen []*storev1.MemberState
+	for _, node := range nodes {
+		if i := slices.IndexFunc(able, func(m *storev1.MemberState) bool { return m.Node == node }); i >= 0 {
+			chosen = append(chosen, able[i])
+		}
+	}
+	return a.transfer(ctx, chosen, nil)
+}
+
+// transfer hands the leadership to the first of the able members that takes it. The slow ones explain why there is none.
+func (a *Admin) transfer(ctx context.Context, able, slow []*storev1.MemberState) error {
 	switch {
 	case len(able) == 0 && len(slow) > 0:
 		return fmt.Errorf("%w: no other eligible voter is up to date: %s is lagging", inventory.ErrUnavailable, slow[0].Node)
