@@ -34,6 +34,7 @@ var features = []feature{
 	{"linked", 6, startLinked},
 	{"outages", 6, startOutages},
 	{"ageing", 6, startAgeing},
+	{"networks", 3, startNetworks},
 	{"kept", 0, startKeptChecks},
 	{"purchases", 0, startPurchaseBound},
 	{"calls", 0, startCallBound},
