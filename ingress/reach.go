@@ -50,7 +50,7 @@ func (p *pass) reportNoAPI(name string) {
 	fix := "check its DNS resolver and its outbound firewall rules"
 	if name == p.State.Leader.Name {
 		message += ": scaling and failover are suspended while it leads"
-		fix += "; to elect another leader now, run `systemctl restart doproxy` on " + name
+		fix += "; to elect another leader now, run `doproxy node restart " + name + "`"
 	}
 	p.condition("no API "+name, EventNoAPI, name, message).Fix = fix
 }

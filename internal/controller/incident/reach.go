@@ -147,7 +147,7 @@ func (r reach) reassignFix(address netip.Addr, response siteResponse) string {
 			continue
 		}
 		// A node that is alone is eligible whatever it reaches, because no other node does better.
-		servesClients := standings[name].MayTake() && r.state.ReachesAny(r.state.Nodes.Get(name))
+		servesClients := standings[name].MayTake() && eligibility.ReachesAnyServer(r.state, r.state.Nodes.Get(name))
 		own, wasRequested := r.site[m.PublicIPv4]
 		if !servesClients || !wasRequested || !own.isBetterThan(response) {
 			continue

@@ -153,12 +153,16 @@ func checkAnyPool(s *inventory.State, n *inventory.Node) outcome {
 	return result
 }
 
+// ReachesAnyServer reports whether a node finds some server up, whatever the other nodes do. n may be nil.
+func ReachesAnyServer(s *inventory.State, n *inventory.Node) bool {
+	return checkAnyPool(s.WithUpstreams(), n) == passes
+}
+
 // ReachesNoServer reports whether a node finds every server down, while another node finds one up. Its private network is down then, or a
 // firewall keeps it out, so its health checks say nothing about the servers.
 func ReachesNoServer(s *inventory.State, n *inventory.Node) bool {
-	s = s.WithUpstreams()
-	reachesAny := func(other *inventory.Node) bool { return checkAnyPool(s, other) == passes }
-	return checkAnyPool(s, n) == fails && slices.ContainsFunc(s.SortedNodes(), reachesAny)
+	reachesAny := func(other *inventory.Node) bool { return ReachesAnyServer(s, other) }
+	return checkAnyPool(s.WithUpstreams(), n) == fails && slices.ContainsFunc(s.SortedNodes(), reachesAny)
 }
 
 // DividesNodes reports whether one node reaches a pool and another does not. The comparison then needs the pool's request rate.
