@@ -37,7 +37,7 @@ func parseFeatures(list string) (numbers map[string]int, first, released int) {
 	return numbers, ends[0], ends[1]
 }
 
-// KnownFeatures is how many features this version knows: see Node.Features.
+// KnownFeatures is how many features this version knows: see Node.Features. It grows, so ask KnowsFeature what a node can do.
 func KnownFeatures() int { return len(featureNumbers) }
 
 // knownFeatures returns how many features the node's version knows.

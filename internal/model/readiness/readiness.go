@@ -141,9 +141,12 @@ func (c *comparison) checkCertificates(now time.Time) {
 	}
 }
 
-// checkCertificateFiles accepts any file, because nodes may have different ones. Older versions report none.
+// certificateFilesFeature is the first feature that was added after nodes began to report their certificate files.
+const certificateFilesFeature = "pools/template.project"
+
+// checkCertificateFiles accepts any file, because nodes may have different ones.
 func (c *comparison) checkCertificateFiles() {
-	if c.node.Features >= inventory.KnownFeatures() {
+	if c.node.KnowsFeature(certificateFilesFeature) {
 		c.check("it has not loaded haproxy.certificate", func(n *inventory.Node) bool { return len(n.CertificateFiles) == 0 })
 	}
 }
