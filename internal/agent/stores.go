@@ -1,9 +1,6 @@
 package agent
 
 import (
-	"crypto/tls"
-	"crypto/x509"
-	"fmt"
 	"os"
 	"path/filepath"
 
@@ -75,26 +72,8 @@ func sharedConfiguration(cfg *config.Config) (c raft.Configuration, err error) {
 }
 
 func dialEtcd(c *config.Etcd) (*etcd.Store, error) {
-	var security *tls.Config
-	if c.CAFile != "" || c.CertFile != "" {
-		security = &tls.Config{MinVersion: tls.VersionTLS12}
-	}
-	if c.CAFile != "" {
-		pem, err := os.ReadFile(c.CAFile)
-		if err != nil {
-			return nil, fmt.Errorf("etcd.ca_file: %w", err)
-		}
-		security.RootCAs = x509.NewCertPool()
-		if !security.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("etcd.ca_file: %s contains no PEM certificate", c.CAFile)
-		}
-	}
-	if c.CertFile != "" {
-		pair, err := tls.LoadX509KeyPair(c.CertFile, c.KeyFile)
-		if err != nil {
-			return nil, fmt.Errorf("etcd.cert_file and key_file: %w", err)
-		}
-		security.Certificates = []tls.Certificate{pair}
-	}
-	return etcd.Dial(etcd.Config{Endpoints: c.Endpoints, TLS: security, Username: c.Username, Password: string(c.Password)})
+	return etcd.Dial(etcd.Config{
+		Endpoints: c.Endpoints, Username: c.Username, Password: string(c.Password),
+		TLSFiles: etcd.TLSFiles{CA: c.CAFile, Cert: c.CertFile, Key: c.KeyFile},
+	})
 }

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/doproxy/doproxy/internal/model/storeaccess"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -152,9 +153,11 @@ func (c *credentials) currentToken(ctx context.Context, cc *grpc.ClientConn) (*s
 	case err != nil && isError(err, rpctypes.ErrAuthNotEnabled):
 		answer = &etcdserverpb.AuthenticateResponse{} // until a call is refused
 	case err != nil && isError(err, rpctypes.ErrAuthFailed):
-		err = fmt.Errorf("%w: wrong user name or password for %q: set valid etcd credentials in etcd.username and etcd.password_file in "+
-			"doproxy.yml, and restart the agent: %s",
-			inventory.ErrRejected, c.username, rpctypes.ErrorDesc(err))
+		err = &storeaccess.Error{
+			Err: fmt.Errorf("%w: wrong user name or password for %q in etcd.username and etcd.password_file: %s",
+				inventory.ErrRejected, c.username, rpctypes.ErrorDesc(err)),
+			Fix: "set valid etcd credentials in etcd.username and etcd.password_file in doproxy.yml, and restart the agent",
+		}
 		c.refused.Store(&refusal{err, time.Now()})
 		return nil, err
 	case err != nil:

@@ -17,6 +17,7 @@ import (
 type Config struct {
 	Endpoints []string    // URLs of the members' client ports
 	TLS       *tls.Config // nil for http endpoints
+	TLSFiles  TLSFiles    // take precedence over the CAs and certificates in TLS
 	Username  string      // empty without etcd's own authentication
 	Password  string
 	Timeout   time.Duration // of one call; default DefaultTimeout
@@ -30,13 +31,19 @@ func Dial(cfg Config) (*Store, error) {
 		return nil, errors.New("etcd: no endpoints")
 	}
 	cfg.Timeout = cmp.Or(cfg.Timeout, DefaultTimeout)
+	connections, err := newConnections(cfg)
+	if err != nil {
+		return nil, err
+	}
+
 	ctx, cancel := context.WithCancel(context.Background())
-	client, err := newClient(ctx, cfg) // sends nothing yet
+	client, err := newClient(ctx, cfg, connections) // sends nothing yet
 	if err != nil {
 		cancel()
 		return nil, err
 	}
 	s := New(client, cfg.Timeout)
+	s.connections = connections
 	s.close = func() error { cancel(); return client.Close() }
 	return s, nil
 }
@@ -45,14 +52,15 @@ func Dial(cfg Config) (*Store, error) {
 const window = 4 << 20
 
 // newClient connects in the background.
-func newClient(ctx context.Context, cfg Config) (*clientv3.Client, error) {
+func newClient(ctx context.Context, cfg Config, connections *connections) (*clientv3.Client, error) {
 	options := []grpc.DialOption{grpc.WithConnectParams(grpc.ConnectParams{
 		// gRPC's own backoff grows to two minutes: a cluster that works again would
 		// not be used for as long.
 		Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
 		MinConnectTimeout: cfg.Timeout,
 	}), grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window),
-		grpc.WithDisableServiceConfig(), // that of the client's resolver, which names round robin
+		grpc.WithTransportCredentials(connections), // replaces the client's own, which come earlier (clientv3, dial)
+		grpc.WithDisableServiceConfig(),            // that of the client's resolver, which names round robin
 		grpc.WithDefaultServiceConfig(`{"loadBalancingPolicy": "` + balancerName + `"}`)}
 	if cfg.Username != "" {
 		c := newCredentials(cfg.Username, cfg.Password)
@@ -61,7 +69,6 @@ func newClient(ctx context.Context, cfg Config) (*clientv3.Client, error) {
 	return clientv3.New(clientv3.Config{
 		Context:     ctx,
 		Endpoints:   cfg.Endpoints,
-		TLS:         cfg.TLS,
 		DialTimeout: cfg.Timeout,
 		// gRPC raises the interval to its minimum of 10 s. The timeout is also the
 		// socket's TCP_USER_TIMEOUT, which ends a half-open connection with data in

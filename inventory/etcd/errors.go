@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/doproxy/doproxy/internal/model/storeaccess"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -30,17 +32,29 @@ func translate(ctx context.Context, op string, err error) error {
 	case errors.Is(err, inventory.ErrRejected):
 		return fmt.Errorf("etcd: %s: %w", op, err)
 	case isRejected(err):
-		return fmt.Errorf("etcd: %s: %w: %s", op, inventory.ErrRejected, rpctypes.ErrorDesc(err))
+		return addAccessFix(fmt.Errorf("etcd: %s: %w: %s", op, inventory.ErrRejected, rpctypes.ErrorDesc(err)), err)
 	case isUnavailable(err):
 		return fmt.Errorf("etcd: %s: %w: %w", op, inventory.ErrUnavailable, err)
 	}
 	return fmt.Errorf("etcd: %s: %w", op, err)
 }
 
-// isError compares by etcd's own error text, since an error may be a gRPC status or the
-// client's EtcdError.
+// addAccessFix makes err a storeaccess.Error if its cause concerns the etcd user.
+func addAccessFix(err, cause error) error {
+	const see = ": see docs/storage.md#etcd-authentication"
+	switch {
+	case isError(cause, rpctypes.ErrPermissionDenied):
+		return &storeaccess.Error{Err: err, Fix: "grant this node's etcd user readwrite permission for the cluster's keys" + see}
+	case isError(cause, rpctypes.ErrUserEmpty):
+		return &storeaccess.Error{Err: err, Fix: "set etcd.username or etcd.cert_file in doproxy.yml, and restart the agent" + see}
+	}
+	return err
+}
+
+// isError compares by etcd's own error text, since an error may be a gRPC status, the
+// client's EtcdError, or the printed status with which etcd cancels a watch.
 func isError(err, target error) bool {
-	return errors.Is(rpctypes.Error(err), target) || rpctypes.ErrorDesc(err) == rpctypes.ErrorDesc(target)
+	return errors.Is(rpctypes.Error(err), target) || strings.HasSuffix(rpctypes.ErrorDesc(err), rpctypes.ErrorDesc(target))
 }
 
 // isUnavailable says that the outcome is unknown, or may be another when the call is

@@ -29,6 +29,8 @@ type Store struct {
 	close   func() error // nil if the client is the caller's
 	budget  hedgeBudget
 	cluster atomic.Uint64 // etcd's cluster id as of the last List
+
+	connections *connections // nil if the client is the caller's
 }
 
 var (
@@ -60,7 +62,7 @@ func (s *Store) call(ctx context.Context, op string, do func(context.Context, *c
 	}
 	callCtx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	return translate(ctx, op, do(callCtx, s.client))
+	return s.addConnectionError(translate(ctx, op, do(callCtx, s.client)))
 }
 
 // List implements inventory.Store. It reads everything in one answer: neither etcd nor its

@@ -48,7 +48,7 @@ func (s *Store) Watch(ctx context.Context, prefix string, after inventory.Revisi
 	if w.failed != nil {
 		return w.failed
 	}
-	return translate(ctx, op, err)
+	return s.addConnectionError(translate(ctx, op, err))
 }
 
 // watch is one stream.
