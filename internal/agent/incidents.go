@@ -9,6 +9,7 @@ import (
 
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/controller/incident"
+	"github.com/doproxy/doproxy/internal/model/storeaccess"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/webhook"
 )
@@ -67,6 +68,10 @@ func (a *agent) storeProblem() *inventory.Condition {
 	const effect = ": scaling, healing and failover are suspended"
 	c := &inventory.Condition{Node: a.cfg.Node, Fix: "start the nodes that are down; if most are lost, see docs/disaster-recovery.md"}
 	switch st, readOnly := a.mirror.State(), a.storeConditions(); {
+	case storeaccess.Fix(st.Err) != "":
+		c.Type = inventory.EventStoreUnreachable
+		c.Message = "this node cannot use the store" + effect + ": " + st.Err.Error()
+		c.Fix = storeaccess.Fix(st.Err)
 	case st.Err != nil || !st.Listed:
 		c.Type, c.Message = inventory.EventStoreUnreachable, "the store has lost its quorum or is unreachable"+effect
 	case len(readOnly) > 0:

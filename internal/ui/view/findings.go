@@ -75,14 +75,21 @@ func Findings(now time.Time, s *pb.GetStatusResponse, certificates []*pb.SiteCer
 	return all
 }
 
-// storeFix is the advice for an unreachable store.
-const storeFix = "restart the store's members; if most are lost, see docs/disaster-recovery.md"
+// storeFix returns the agent's advice for an unreachable store. Older agents send none.
+func storeFix(s *pb.GetStatusResponse) string {
+	for _, c := range s.GetHealth().GetProblems() {
+		if inventory.EventType(c.GetType()) == inventory.EventStoreUnreachable && c.GetFix() != "" {
+			return c.GetFix()
+		}
+	}
+	return "restart the store's members; if most are lost, see docs/disaster-recovery.md"
+}
 
 func clusterFindings(s *pb.GetStatusResponse, add func(Finding)) {
 	if s.GetStoreError() != "" {
 		add(Finding{ID: "store", Tone: Bad, Since: at(s.GetStoreErrorTime()), Message: "the store is unreachable: changes are rejected, " +
 			"and no address fails over, so check your site. Showing the last state that " + ID(s.GetNode()) + " saw: " + s.GetStoreError(),
-			Fix: storeFix})
+			Fix: storeFix(s)})
 	}
 	if s.GetLeader() == "" {
 		add(Finding{ID: "leader", Tone: Bad,

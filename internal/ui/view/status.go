@@ -21,7 +21,7 @@ func StatusLines(now time.Time, s *pb.GetStatusResponse) string {
 	b.WriteString("usage: " + UsageText(s) + "\n")
 	if s.GetStoreError() != "" {
 		fmt.Fprintf(&b, "store: out of reach since %s: %s\n", Stamp(s.GetStoreErrorTime()), s.GetStoreError())
-		b.WriteString("warning: the leader, nodes and pools below are the last known state: " + storeFix + "\n")
+		b.WriteString("warning: the leader, nodes and pools below are the last known state: " + storeFix(s) + "\n")
 	}
 	b.WriteString("leader: " + ID(cmp.Or(s.GetLeader(), "none")) + "\n")
 	b.WriteString(backupLine(now, s.GetBackup()))

@@ -84,3 +84,15 @@ func TestHeldWork(t *testing.T) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
+
+// TestStatusLinesUseStoreFix: piped output has the agent's advice for the store.
+func TestStatusLinesUseStoreFix(t *testing.T) {
+	got := view.StatusLines(time.Now(), &pb.GetStatusResponse{
+		StoreError: "certificate expired",
+		Health:     &pb.Health{Problems: []*pb.Condition{{Type: "store.unreachable", Fix: "renew it"}}},
+	})
+	const want = "warning: the leader, nodes and pools below are the last known state: renew it\n"
+	if !strings.Contains(got, want) {
+		t.Errorf("got\n%s\nwant the line %q", got, want)
+	}
+}

@@ -1,6 +1,7 @@
 package apierror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/storeaccess"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -23,10 +25,13 @@ func From(err error) *api.Error {
 	if e, ok := errors.AsType[*inventory.NotMemberError](err); ok { // another node may be a member
 		return &api.Error{Code: codes.Unavailable, Reason: api.ReasonStoreUnavailable, Message: e.Text, Claim: noHarm}
 	}
-	switch {
+	switch fix := storeaccess.Fix(err); {
 	case errors.Is(err, inventory.ErrRejected):
 		return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonStoreRejects, Subject: "store",
-			Message: err.Error(), Claim: noHarm, Advice: "see docs/troubleshooting.md#the-store-is-read-only"}
+			Message: err.Error(), Claim: noHarm, Advice: cmp.Or(fix, "see docs/troubleshooting.md#the-store-is-read-only")}
+	case fix != "": // another node may have access
+		return &api.Error{Code: codes.Unavailable, Reason: api.ReasonStoreUnavailable, Retry: 2 * time.Second,
+			Message: err.Error(), Claim: noHarm, Advice: fix}
 	case errors.Is(err, inventory.ErrUnavailable):
 		return &api.Error{Code: codes.Unavailable, Reason: api.ReasonStoreUnavailable, Retry: 2 * time.Second,
 			Message: "the store is not responding", Claim: noHarm, Advice: "try again when it is available (see doproxy status)"}

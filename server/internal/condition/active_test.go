@@ -2,10 +2,12 @@ package condition
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/storeaccess"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -41,4 +43,17 @@ func TestStandingConditions(t *testing.T) {
 	check("cloud.unavailable ", "node.draining lb-2", "node.silent lb-3", "pool.paused web")
 	st.Err = errors.New("out of reach")
 	check("store.unreachable ")
+}
+
+// TestStoreAccessError: only a store that may be down leads to disaster recovery.
+func TestStoreAccessError(t *testing.T) {
+	denied := &storeaccess.Error{Err: errors.New("permission denied"), Fix: "grant the permission"}
+	for err, want := range map[error]string{
+		fmt.Errorf("listing: %w", denied): denied.Fix,
+		inventory.ErrUnavailable:          "restart the store's members; if most are lost, see docs/disaster-recovery.md",
+	} {
+		if got := Active(&inventory.State{Err: err})[0].Fix; got != want {
+			t.Errorf("%v: got the fix %q, want %q", err, got, want)
+		}
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/internal/model/nocloud"
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/storeaccess"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/server/internal/phrase"
 )
@@ -19,9 +20,7 @@ func Blockers(st *inventory.State, p *inventory.Pool) (out []inventory.Condition
 		out = append(out, c)
 	}
 	if st.Err != nil {
-		add(inventory.Condition{Type: inventory.EventStoreUnreachable, Since: st.Since,
-			Message: "the quorum is lost or this node cannot reach the store, so it shows its last known state: " + st.Err.Error(),
-			Fix:     "restart the store's members; if most are lost, see docs/disaster-recovery.md"})
+		add(unreachableStore(st))
 	}
 	if c := NoCandidate(st); c != nil {
 		add(*c)
@@ -36,6 +35,17 @@ func Blockers(st *inventory.State, p *inventory.Pool) (out []inventory.Condition
 		out = append(out, poolBlockers(p)...)
 	}
 	return out
+}
+
+// unreachableStore describes st.Err. It advises disaster recovery only if the store may be down.
+func unreachableStore(st *inventory.State) inventory.Condition {
+	if fix := storeaccess.Fix(st.Err); fix != "" {
+		return inventory.Condition{Type: inventory.EventStoreUnreachable, Since: st.Since, Fix: fix,
+			Message: "this node cannot use the store, so it shows its last known state: " + st.Err.Error()}
+	}
+	return inventory.Condition{Type: inventory.EventStoreUnreachable, Since: st.Since,
+		Message: "the quorum is lost or this node cannot reach the store, so it shows its last known state: " + st.Err.Error(),
+		Fix:     "restart the store's members; if most are lost, see docs/disaster-recovery.md"}
 }
 
 // NoCandidate returns a condition if no election can succeed, or nil.

@@ -1,0 +1,24 @@
+package apierror
+
+import (
+	"testing"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/doproxy/doproxy/internal/model/storeaccess"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// TestStoreAccessError: the fix reaches the client. The code does not change, because clients choose another node by it.
+func TestStoreAccessError(t *testing.T) {
+	const fix = "renew the certificate"
+	for cause, want := range map[error]codes.Code{inventory.ErrUnavailable: codes.Unavailable, inventory.ErrRejected: codes.FailedPrecondition} {
+		got := From(&storeaccess.Error{Err: cause, Fix: fix})
+		if got.Code != want {
+			t.Errorf("%v: got the code %s, want %s", cause, got.Code, want)
+		}
+		if got.Advice != fix {
+			t.Errorf("%v: got the advice %q, want %q", cause, got.Advice, fix)
+		}
+	}
+}
