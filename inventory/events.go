@@ -60,7 +60,7 @@ const (
 	// Severity: warning. Fix: Run doproxy resume.
 	EventClusterPaused EventType = "cluster.paused"
 	// EventStoreUnreachable is a condition: the responding node cannot reach the store.
-	// Severity: critical. Fix: Restart the store's members. If most are lost, see docs/disaster-recovery.md.
+	// Severity: critical. Fix: Correct any TLS or permission error in the message. Otherwise see docs/troubleshooting.md#the-store.
 	EventStoreUnreachable EventType = "store.unreachable"
 	// EventNoLeader is a condition: there is no leader. An election takes a few seconds.
 	// Severity: critical. Fix: If it lasts, start the nodes that are down.

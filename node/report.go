@@ -42,6 +42,7 @@ const (
 	SourceCertificates
 	SourceRoutes
 	SourceProgram
+	SourceEtcd
 	sourceCertificateFiles
 	sourceBusyPorts
 	sourceUpdates

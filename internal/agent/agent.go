@@ -310,6 +310,7 @@ func (a *agent) parts() ([]part, error) {
 		{"election", func(ctx context.Context) error { return a.runForLeader(ctx, elector) }},
 		{"abstention", a.yieldOtherStore},
 		{"expiry", func(ctx context.Context) error { return a.watchExpiry(ctx, n.reporter) }},
+		{"etcd", func(ctx context.Context) error { return a.watchEtcd(ctx, n.reporter) }},
 		{"certificates", func(ctx context.Context) error { return api.KeepCertificates(ctx, a.hosts()) }},
 		{"api", func(ctx context.Context) error { return api.Serve(ctx, a.o.API...) }},
 		{"readiness", notifyReady},
@@ -400,7 +401,8 @@ func (a *agent) newServer(local server.Local, trail *audit.Trail) (*server.Serve
 		Roles: a.cfg.API.Roles, Worker: a.cfg.HAProxy.Global.User, Statistics: a.statistics, Registry: a.o.Registry,
 		PageURL: a.pageURL(), Certificate: a.o.Certificate, OnAuthorities: a.reporter.SetAuthorities, Sealer: a.o.Membership,
 		Secrets: a.secrets, Units: a.o.Units,
-		VerifyConditions: append([]inventory.EventType{failover.EventUnavailable, EventTokenMissingScopes}, certificates.VerifyConditions...),
+		VerifyConditions: append([]inventory.EventType{failover.EventUnavailable, EventTokenMissingScopes, EventEndpointUnreachable,
+			EventTLSFilesInvalid}, certificates.VerifyConditions...),
 	}
 	if len(a.cfg.Token) > 0 {
 		service.Account, service.Preflight = account{a.digitalOcean}, a.preflight

@@ -7,11 +7,18 @@ const (
 	// EventStoreReadOnly is a condition: the store is read-only.
 	// Severity: critical. Fix: See docs/troubleshooting.md#the-store-is-read-only.
 	EventStoreReadOnly inventory.EventType = "store.read_only"
+	// EventEndpointUnreachable is a condition: a node has had no connection to one of its etcd.endpoints for five minutes.
+	// Severity: warning. Fix: Start the member. If it was replaced, update etcd.endpoints and restart the agent.
+	EventEndpointUnreachable inventory.EventType = "store.endpoint_unreachable"
+	// EventTLSFilesInvalid is a condition: a node's etcd.ca_file, cert_file or key_file has failed to load for five minutes. The agent
+	// uses the previous contents.
+	// Severity: warning. Fix: Correct the files before the agent restarts.
+	EventTLSFilesInvalid inventory.EventType = "store.tls_files_invalid"
 	// EventCertificatesWithoutRoles is a condition: client certificates from a CA in api.tls have full access because they have no roles.
 	// Severity: warning. Fix: Assign roles in api.roles.
 	EventCertificatesWithoutRoles inventory.EventType = "access.certificates_without_roles"
-	// EventCertificateEnding is a condition: a certificate that doproxy does not renew expires soon or has expired: haproxy.certificate or
-	// api.tls on a node, or a CA in a pool's backend.tls.
+	// EventCertificateEnding is a condition: a certificate that doproxy does not renew expires soon or has expired: haproxy.certificate,
+	// api.tls, etcd.cert_file or etcd.ca_file on a node, or a CA in a pool's backend.tls.
 	// Severity: warning. Fix: Replace it.
 	EventCertificateEnding inventory.EventType = "certificate.ending"
 	// EventLeaderHandedOver is recorded when the leader resigns because DigitalOcean's API responds to another node and not to it.

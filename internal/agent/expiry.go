@@ -55,6 +55,8 @@ func (a *agent) watchExpiry(ctx context.Context, reporter *node.Reporter) error 
 const (
 	settingBackendTLS = "backend.tls"
 	settingHTTPS      = "ingress.https"
+	settingEtcdCert   = "etcd.cert_file"
+	settingEtcdCA     = "etcd.ca_file"
 )
 
 // ownedCertificates returns the certificates of this node's files and of the pools' authorities that can be read.
@@ -74,6 +76,7 @@ func (a *agent) ownedCertificates() (all []ownedCertificate) {
 	if tls := a.cfg.API.TLS; tls != nil {
 		add("api.tls", tls.CertFile, tls.ClientCAFile)
 	}
+	all = append(all, a.etcdCertificates()...)
 	for _, p := range a.mirror.State().SortedPools() {
 		if p.Backend.TLS == nil {
 			continue
@@ -85,14 +88,33 @@ func (a *agent) ownedCertificates() (all []ownedCertificate) {
 	return all
 }
 
+// etcdCertificates returns those that new connections use. A renewed file does not count until it loads, together with its key.
+func (a *agent) etcdCertificates() (all []ownedCertificate) {
+	store := a.etcdStore()
+	if store == nil {
+		return nil
+	}
+	inUse := store.TLSState()
+	if v, ok := haproxy.FirstEnd(inUse.Cert); ok {
+		all = append(all, ownedCertificate{settingEtcdCert, a.cfg.Etcd.CertFile, v})
+	}
+	if v, ok := haproxy.FirstEnd(inUse.CA); ok {
+		all = append(all, ownedCertificate{settingEtcdCA, a.cfg.Etcd.CAFile, v})
+	}
+	return all
+}
+
 func (c *ownedCertificate) condition(name string, now time.Time) inventory.Condition {
 	verb := " expires on "
 	if !now.Before(c.Ends) {
 		verb = " expired on "
 	}
 	fix := "replace the file with a renewed certificate: it is reloaded automatically"
-	if c.setting == settingBackendTLS {
+	switch c.setting {
+	case settingBackendTLS:
 		fix = "add the new CA certificate to the pool's backend.tls with `doproxy apply`"
+	case settingEtcdCA:
+		fix = "add the new CA certificate to the file, and remove this one once no etcd member uses it: it is reloaded automatically"
 	}
 	return inventory.Condition{
 		Key: string(EventCertificateEnding) + " " + c.setting + " " + c.name, Type: EventCertificateEnding, Node: name,

@@ -442,7 +442,10 @@ func TestWarnings(t *testing.T) {
 		"api: {roles: {'certificate:alice': admin}}\n": ":1: api.roles.certificate:alice: has no effect: it applies to certificates from your own CA, but api.tls.client_ca_file is not set. Certificates issued by doproxy already have a role",
 		"pools:\n  - name: web\n    policy: {placement: spread}\n    template: {region: nyc3, size: a, image: b}\n":   `:3: pools[0].policy.placement: "spread" has no effect, because the template has fewer than two variants`,
 		"pools:\n  - name: web\n    template: {region: nyc3, image: b, variants: [{size: a, share: 2}, {size: b}]}\n": `:3: pools[0].template.variants[0].share: 2 has no effect, because policy.placement is priority: set that to shares`,
-		"haproxy_template_file: old\n": `:1: haproxy_template_file: "old" is a DOProxy ERB template, which is not supported, so the built-in template is used: port your changes to a Go template (docs/haproxy-template.md), set haproxy.template to it and remove this key`,
+		"etcd: {cert_file: c, key_file: k}\n":                      `:1: etcd.cert_file: "c" is ignored, and the connection is not encrypted, because etcd.endpoints has http://: use https://`,
+		"etcd: {ca_file: c}\n":                                     `:1: etcd.ca_file: "c" is ignored, and the connection is not encrypted, because etcd.endpoints has http://: use https://`,
+		"etcd: {endpoints: ['http://a:2379', 'https://b:2379']}\n": `:1: etcd.endpoints: mixes http:// and https://, but the first scheme is used for all: use one scheme`,
+		"haproxy_template_file: old\n":                             `:1: haproxy_template_file: "old" is a DOProxy ERB template, which is not supported, so the built-in template is used: port your changes to a Go template (docs/haproxy-template.md), set haproxy.template to it and remove this key`,
 	} {
 		c := mustParse(t, text, testWorld(map[string]string{"inventory": "1\n", "old": "<%= x %>"}))
 		if len(c.Warnings) != 1 || c.Warnings[0] != file+want {

@@ -97,9 +97,9 @@ type Etcd struct {
 	Username string `json:"username,omitzero"`
 	// PasswordFile is a file that contains only the password.
 	PasswordFile string `json:"password_file,omitzero" path:"yes"`
-	// CAFile is the CA certificate of the etcd members.
+	// CAFile is the CA certificate of the etcd members. It can hold several, and is read for each new connection.
 	CAFile string `json:"ca_file,omitzero" none:"the system's" path:"yes"`
-	// CertFile is a client certificate.
+	// CertFile is a client certificate. It is read for each new connection, so a renewal needs no restart.
 	CertFile string `json:"cert_file,omitzero" path:"yes"`
 	// KeyFile is the certificate's private key.
 	KeyFile string `json:"key_file,omitzero" path:"yes"`

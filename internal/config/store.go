@@ -3,6 +3,7 @@ package config
 import (
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 
 	"github.com/doproxy/doproxy/internal/model/loopback"
@@ -75,9 +76,13 @@ func (r *resolver) etcd() Etcd {
 		f.Endpoints = nil // which stands for the default
 	}
 	e := resolved(r, f)
+	var schemes []string
 	for i, raw := range e.Endpoints {
-		r.url(index("etcd.endpoints", i), raw, "http://127.0.0.1:2379")
+		if u := r.url(index("etcd.endpoints", i), raw, "http://127.0.0.1:2379"); u != nil {
+			schemes = append(schemes, u.Scheme)
+		}
 	}
+	r.warnOfEtcdSchemes(f, schemes)
 	if f.Username != "" && f.PasswordFile == "" {
 		r.addf("etcd.username", "%s has no password: set etcd.password_file", show(f.Username))
 	}
@@ -89,4 +94,17 @@ func (r *resolver) etcd() Etcd {
 		e.Password, _ = r.secretFile("etcd.password_file", f.PasswordFile)
 	}
 	return e
+}
+
+// warnOfEtcdSchemes warns of TLS settings without effect. etcd's client uses the scheme of the first endpoint for all.
+func (r *resolver) warnOfEtcdSchemes(f Etcd, schemes []string) {
+	const ignored = "%s is ignored, and the connection is not encrypted, because etcd.endpoints has http://: use https://"
+	switch {
+	case slices.Contains(schemes, "http") && slices.Contains(schemes, "https"):
+		r.warnf("etcd.endpoints", "mixes http:// and https://, but the first scheme is used for all: use one scheme")
+	case slices.Contains(schemes, "http") && f.CertFile != "":
+		r.warnf("etcd.cert_file", ignored, show(f.CertFile))
+	case slices.Contains(schemes, "http") && f.CAFile != "":
+		r.warnf("etcd.ca_file", ignored, show(f.CAFile))
+	}
 }

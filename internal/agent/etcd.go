@@ -1,0 +1,73 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"reflect"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/model/storeaccess"
+	"github.com/doproxy/doproxy/internal/model/timing"
+	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/inventory/etcd"
+	"github.com/doproxy/doproxy/node"
+)
+
+const (
+	// etcdCheckInterval is the time between two checks of the etcd endpoints and TLS files.
+	etcdCheckInterval = 10 * time.Second
+	// etcdWarningDelay is how long a problem lasts before it is reported. A member's reboot and a renewal take less.
+	etcdWarningDelay = 5 * time.Minute
+)
+
+// etcdStore returns the configured etcd, or nil.
+func (a *agent) etcdStore() *etcd.Store {
+	store, _ := a.o.Stores[config.StoreEtcd].(*etcd.Store)
+	return store
+}
+
+// watchEtcd reports the problems that remaining connections hide, and that would cost this node the store when those close.
+func (a *agent) watchEtcd(ctx context.Context, reporter *node.Reporter) error {
+	store := a.etcdStore()
+	if store == nil || a.cfg.Store != config.StoreEtcd { // the other store of a migration connects only when it is used
+		return nil
+	}
+	for {
+		conditions := etcdConditions(a.cfg.Node, store.UnreachableEndpoints(), store.TLSState(), a.o.Now())
+		if !reflect.DeepEqual(conditions, reporter.Conditions(node.SourceEtcd)) {
+			reporter.SetConditions(node.SourceEtcd, conditions...)
+		}
+		if err := timing.Sleep(ctx, etcdCheckInterval); err != nil {
+			return err
+		}
+	}
+}
+
+func etcdConditions(name string, unreachable []etcd.UnreachableEndpoint, files etcd.TLSState, now time.Time) (all []inventory.Condition) {
+	for _, endpoint := range unreachable {
+		if now.Sub(endpoint.Since) < etcdWarningDelay {
+			continue
+		}
+		message := "cannot connect to the etcd endpoint " + endpoint.Host
+		if endpoint.Err != nil {
+			message += ": " + endpoint.Err.Error()
+		}
+		all = append(all, inventory.Condition{
+			Key: string(EventEndpointUnreachable) + " " + endpoint.Host, Type: EventEndpointUnreachable, Node: name,
+			Since: timing.Stamp(endpoint.Since), Message: message,
+			Fix: cmp.Or(storeaccess.Fix(endpoint.Err),
+				"start that member; if it was replaced, update etcd.endpoints in doproxy.yml and restart the agent"),
+		})
+	}
+
+	if files.Err != nil && now.Sub(files.Since) >= etcdWarningDelay {
+		all = append(all, inventory.Condition{
+			Key: string(EventTLSFilesInvalid), Type: EventTLSFilesInvalid, Node: name, Since: timing.Stamp(files.Since),
+			Message: "the TLS files for etcd do not load, so the agent uses their previous contents, and would not start again: " +
+				files.Err.Error(),
+			Fix: "correct the files, and let the agent's user read them: they are reloaded automatically",
+		})
+	}
+	return all
+}
