@@ -104,6 +104,11 @@ bin/runtests: $(wildcard internal/testutil/runtests/*.go internal/testutil/need/
 bin/doproxy-later:
 	$(COMPILE) build -ldflags '-s -w -X main.version=later' -o $@ ./cmd/doproxy
 
+.PHONY: test-faults
+test-faults: ROWS = .
+test-faults: test-dependencies build bin/etcd ## the fault matrix of docs/failure-modes.md, or only ROWS='power-loss/.*/raft' (needs root)
+	DOSIM_MACHINES_REQUIRED=yes $(TEST) -count=1 -v -run '^TestFaults$$' ./test/faults -rows '$(ROWS)' $(FLAGS)
+
 .PHONY: test-no-cloud
 test-no-cloud: ARCHITECTURES = $(shell go env GOARCH)
 test-no-cloud: build package bin/pebble bin/pebble-challtestsrv bin/versitygw bin/keepalived-debs ## docs/without-digitalocean.md on whole machines (needs root, test-dependencies)
@@ -252,7 +257,7 @@ format: bin/golangci-lint ## format the Go code
 generate: bin/buf bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openapiv2 ## the Go code of the API and of the store's messages, its OpenAPI document, and the command reference and tables in docs that are made from code
 	bin/buf generate
 	$(GO) test ./inventory -run '^TestFeatures$$' -update
-	$(GO) test ./internal/testutil/docs ./internal/config -run Table -update
+	$(GO) test ./internal/testutil/docs ./internal/config ./test/faults -run Table -update
 	bin/buf generate # with the values and defaults that the tests have written into comments
 	$(GO) test ./proto -run TestOpenAPI -update
 	$(GO) test ./internal/app -run TestCommandReference -update
@@ -277,10 +282,10 @@ breaking: bin/buf bin/apicheck ## fail if the gRPC API or an importable Go packa
 record-release: ## add this version to the golden files of released versions, once its commit is in internal/testutil/released/commits.txt
 	$(GO) test -vet=off $$(grep -rl --include='*_test.go' -e 'released\.Check' -e 'released\.IsRecording' . | xargs -n1 dirname | sort -u) -run '^TestReleased' -release
 
-# Packages are found by a go statement or a call of Go, in tests too; those that wait longest come first. Left out is test/e2e,
-# which runs the built programs. -short skips clusters in simulated time, and test/simulation has no others.
+# Packages are found by a go statement or a call of Go, in tests too; those that wait longest come first. Left out are test/e2e and
+# test/faults, which run the built programs. -short skips clusters in simulated time, and test/simulation has no others.
 RACED = $$({ printf './%s\n' server inventory/etcd certificates; \
-  grep -rlE '^\s*go [a-zA-Z_.]+\(|\.Go\(' --include='*.go' --exclude-dir=e2e --exclude-dir=simulation . | xargs -n1 dirname | sort -u; \
+  grep -rlE '^\s*go [a-zA-Z_.]+\(|\.Go\(' --include='*.go' --exclude-dir=e2e --exclude-dir=faults --exclude-dir=simulation . | xargs -n1 dirname | sort -u; \
   } | grep -vxE './(haproxy|inventory/raft)')
 # Properties are those of one goroutine, and so drawn once: -short has rapid draw a fifth.
 RACE_ENV = CGO_ENABLED=1 RAPID_CHECKS=5 $(TEST_FOLDERS) DOSIM_MACHINES_REQUIRED=$(if $(CAN_BOOT),,no)
