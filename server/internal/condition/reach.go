@@ -92,5 +92,6 @@ func (r poolReach) fix(noun string) string {
 	if len(r.missing) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("check the network and firewalls between %s and the %ss; see `doproxy node list`", prose.List(r.missing, mostNodes), noun)
+	return fmt.Sprintf("check the network and firewalls between %s and the %ss; see `doproxy node list`",
+		prose.List(r.missing, mostNodes), noun)
 }
