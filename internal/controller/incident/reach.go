@@ -8,6 +8,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/internal/model/prose"
+	"github.com/doproxy/doproxy/internal/model/storeaccess"
 	"github.com/doproxy/doproxy/internal/remote/peer"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -64,10 +65,12 @@ func (r reach) addresses() []netip.Addr {
 
 // explain adds to a store's problem what was checked of the nodes and of the site.
 func (r reach) explain(c inventory.Condition) inventory.Condition {
-	if len(r.silent) > 0 {
+	// A store that responds with an error has its own fix, and recovering it would do harm.
+	mayBeDown := storeaccess.Fix(r.state.Err) == ""
+	if mayBeDown && len(r.silent) > 0 {
 		c.Fix = "start " + prose.List(r.silent, mostNodes) + "; if they are lost, see docs/disaster-recovery.md"
 	}
-	if r.mayBeCutOff() {
+	if mayBeDown && r.mayBeCutOff() {
 		c = r.addDoubt(c)
 	}
 
