@@ -140,6 +140,22 @@ func TestYieldToHung(t *testing.T) {
 	c.eventually("it yields", func() error { return c.nodes[0].Yield() })
 }
 
+// TestYieldTo: the named node leads, although it is not the next in turn.
+func TestYieldTo(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	former := c.leader()
+	if err := c.nodes[former].YieldTo("lb9"); err == nil {
+		t.Error("to a node that is no member: got no error, want one")
+	}
+
+	want := (former + 2) % 3
+	c.eventually("it yields", func() error { return c.nodes[former].YieldTo("lb9", c.opts[want].Name) })
+	if got := c.leader(); got != want {
+		t.Errorf("got the leader %s, want %s", c.opts[got].Name, c.opts[want].Name)
+	}
+}
+
 // TestContested: the leadership is handed on twice before anybody has acted, and
 // the first leader is cut off meanwhile. The last waits until that cannot act.
 func TestContested(t *testing.T) {

@@ -64,8 +64,8 @@ func (n *networks) during(faults periods[*agenttest.Node], node *agenttest.Node,
 func (n *networks) isAny(faults ...periods[*agenttest.Node]) (found bool) {
 	n.w.locked(func() {
 		for _, ps := range faults {
-			for node := range ps {
-				found = found || time.Now().Before(ps.end(node))
+			for _, p := range ps {
+				found = found || p.faults > 0
 			}
 		}
 	})
@@ -202,7 +202,7 @@ func (n *networks) checkMove(state *inventory.State) {
 func (n *networks) checkHandover(state *inventory.State) {
 	w, now := n.w, time.Now()
 	leader := w.Node(state.Leader.Name)
-	lacksAPI := now.Before(n.noAPI.end(leader)) || now.Before(n.noInternet.end(leader))
+	lacksAPI := n.noAPI[leader].faults+n.noInternet[leader].faults > 0
 	isAble := func(other *agenttest.Node) bool {
 		report := state.Nodes.Get(other.Name)
 		return other != leader && report != nil && !report.Uplink.HasHandedOver && !hadLately(w.away, other)
