@@ -6,20 +6,25 @@ import (
 	"github.com/doproxy/doproxy/haproxy"
 )
 
-// TestFrozenWorkerHasFailed: the agent did not start this HAProxy, as under systemd. A state of "starting" would page nobody.
-func TestFrozenWorkerHasFailed(t *testing.T) {
+// TestFrozenHAProxyHasFailed: the agent did not start this HAProxy, as under systemd. A state of "starting" would page nobody.
+func TestFrozenHAProxyHasFailed(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	r.start()
 	r.apply()
 	r.stop()
-	r.start()
+	r.startWith(haproxy.NewExternal(r.managed.MasterSocket, r.cfg.Global.AdminSocket))
 	r.apply()
 
-	worker := r.sync.Status().PID
+	master, worker := r.sync.Status().MasterPID, r.sync.Status().PID
+	thaw := func() {
+		resume(t, master)
+		resume(t, worker)
+	}
+	defer thaw()
+	stop(t, master)
 	stop(t, worker)
-	defer resume(t, worker)
 	r.wait("the failure", func(s haproxy.Status) bool { return s.State == haproxy.Failed })
-	resume(t, worker)
+	thaw()
 	r.wait("the recovery", func(s haproxy.Status) bool { return s.State == haproxy.Running })
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/doproxy/doproxy/certificates"
 	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/ingress"
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/serving"
@@ -55,7 +56,7 @@ const uidFeature = "incidents/cluster_uid"
 // needsAction lists the incidents that webhooks with needs_action get, because no event with a fix announces them.
 var needsAction = []inventory.EventType{
 	fleet.EventNodeSilent, inventory.EventHAProxyDown, inventory.EventPoolDown, inventory.EventPoolErrors,
-	fleet.EventRolloutReverted, serving.EventReverted, certificates.EventRefused,
+	fleet.EventRolloutReverted, serving.EventReverted, certificates.EventRefused, ingress.EventNoInternet,
 }
 
 // keyOf returns the key of a condition's incident. Droplets of a pool that have the same problem share one.

@@ -50,7 +50,8 @@ func TestStoreAccessError(t *testing.T) {
 	denied := &storeaccess.Error{Err: errors.New("permission denied"), Fix: "grant the permission"}
 	for err, want := range map[error]string{
 		fmt.Errorf("listing: %w", denied): denied.Fix,
-		inventory.ErrUnavailable:          "restart the store's members; if most are lost, see docs/disaster-recovery.md",
+		inventory.ErrUnavailable: "run `doproxy status` on another load balancer: if the store works there, repair this node's private " +
+			"network; otherwise restart the store's members; if most are lost, see docs/disaster-recovery.md",
 	} {
 		if got := Active(&inventory.State{Err: err})[0].Fix; got != want {
 			t.Errorf("%v: got the fix %q, want %q", err, got, want)
