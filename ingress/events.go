@@ -11,7 +11,7 @@ const (
 	// EventAdopted is recorded when a reserved IP's existing assignment is adopted because its record is missing or
 	// stale.
 	EventAdopted inventory.EventType = "ingress.adopted"
-	// EventRepaired is recorded when an externally moved reserved IP is reassigned.
+	// EventRepaired is recorded when a reserved IP is reassigned because it was externally unassigned, or moved to another node.
 	EventRepaired inventory.EventType = "ingress.repaired"
 	// EventRefused is recorded when DigitalOcean rejects a reserved IP assignment.
 	EventRefused inventory.EventType = "ingress.refused"

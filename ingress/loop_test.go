@@ -281,7 +281,7 @@ func TestLoopRepairsAndVerifies(t *testing.T) {
 		defer r.lead("a")()
 		r.cluster.Until(5*time.Second, "assigned", r.verified(ip7, "lb-1"))
 		time.Sleep(3 * time.Second)
-		r.cloud.set(ip7, 99)
+		r.cloud.set(ip7, 0)
 		r.cluster.Put(r.cluster.Keys.Verify(), inventory.Verify{ID: "v1", Time: time.Now()})
 		r.cluster.Until(time.Second, "reported", func() bool {
 			return r.cluster.Report().Verified == "v1" && len(r.cluster.Report().Differences) == 1
@@ -289,10 +289,10 @@ func TestLoopRepairsAndVerifies(t *testing.T) {
 		r.cluster.Until(2*time.Second, "repaired", func() bool { return r.cloud.at(ip7) == 11 })
 		r.cluster.Put(r.cluster.Keys.Pause(), inventory.Pause{Since: time.Now()})
 		time.Sleep(time.Second)
-		r.cloud.set(ip7, 99)
+		r.cloud.set(ip7, 0)
 		time.Sleep(5 * time.Minute)
 		conditions := r.cluster.Report().Conditions
-		if r.cloud.at(ip7) != 99 || len(conditions) != 1 || time.Since(conditions[0].Since) < 4*time.Minute {
+		if r.cloud.at(ip7) != 0 || len(conditions) != 1 || time.Since(conditions[0].Since) < 4*time.Minute {
 			t.Errorf("while paused: at %d, %s", r.cloud.at(ip7), dump(conditions))
 		}
 	})
@@ -366,7 +366,10 @@ func TestLoopLeavesAnothersAddress(t *testing.T) {
 			Want: inventory.AnyNode})
 		r.cluster.Until(2*time.Second, "taken", r.verified(ip7, "lb-1"))
 		r.cloud.set(ip7, 99)
-		r.cluster.Until(time.Minute, "repaired, now that it is ours", func() bool { return r.cloud.at(ip7) == 11 })
+		time.Sleep(10 * time.Minute)
+		if got := r.cloud.at(ip7); got != 99 {
+			t.Errorf("it was taken back to droplet %d", got)
+		}
 	})
 }
 

@@ -14,9 +14,10 @@ import (
 // evacuate moves an address away from a holder that is not to have it any more.
 func (p *addressPlanner) evacuate(q *plan) {
 	a := q.assignment()
-	if a == nil || a.Node == "" || q.next != nil && q.next.Since.Equal(p.now) {
+	if a == nil || a.Node == "" || q.next != nil && q.next.Since.Equal(p.now) || p.yieldAddress(q) {
 		return
 	}
+	defer p.locateBeforeMove(q, *q)
 	st := p.nodes.holderStatusFor(q, a.Node)
 	words := q.refusal()
 	switch late := p.lateNode(q); {
@@ -172,9 +173,9 @@ func (p *addressPlanner) assignNode(q *plan) {
 	p.setNode(q, to, reason, false)
 }
 
-// adoptOrLeave says that an address which this cluster has never assigned is left
-// where it is for now. One that is at a fit node stays with it. One at a droplet
-// that is none of the nodes' may serve others' clients, such as those of a
+// adoptOrLeave says that an address which this cluster has never assigned, or has
+// yielded, is left where it is for now. One that is at a fit node stays with it. One
+// at a droplet outside the cluster may serve others' clients, such as those of a
 // cluster with the same configuration: it comes only when an operator asks for it.
 func (p *addressPlanner) adoptOrLeave(q *plan) bool {
 	seen := q.ip.seen
@@ -189,12 +190,15 @@ func (p *addressPlanner) adoptOrLeave(q *plan) bool {
 	case seen.missing:
 		p.reportMissing(q)
 		return true
+	case seen.droplet == 0 && seen.locked: // it may be moving between another cluster's nodes
+		p.getAddress(q)
+		return true
 	case seen.droplet == 0:
 		return false
 	}
 	name := p.nodes.nodeOfDroplet(seen.droplet)
 	switch {
-	case name == "":
+	case p.nodes.isOutside(seen.droplet):
 		p.reportForeign(q)
 	case p.canKeep(q, name):
 		p.adopt(q, name)
@@ -224,7 +228,7 @@ func (p *addressPlanner) reportForeign(q *plan) {
 	}
 	p.addressCondition(q.address, "foreign", inventory.EventForeignReservedIP, "",
 		fmt.Sprintf("%s is assigned to droplet %d, which is not a node of this cluster", q.address, q.ip.seen.droplet)).Fix =
-		fmt.Sprintf("to move it to this cluster, run `doproxy failover %s`", q.address)
+		fmt.Sprintf("to move it to this cluster, run `doproxy failover %s`; if it belongs there, remove it from ingress.reserved_ips", q.address)
 }
 
 func (p *addressPlanner) reportMissing(q *plan) {
@@ -298,8 +302,9 @@ func (p *addressPlanner) confirmAddress(q *plan) {
 	}
 }
 
-// repairAddress deals with an address that is not at the holder on record. One that somebody else moved is assigned again by the next
-// pass. If this leader has seen no such move, the record may be that of an old copy of the store: the clients of a node stay with it.
+// repairAddress deals with an address that is not at the holder on record. One that somebody else unassigned, or moved within the
+// cluster, is assigned again by the next pass. If this leader has seen no such move, the record may be that of an old copy of the store:
+// the clients of a node stay with it.
 func (p *addressPlanner) repairAddress(q *plan) {
 	a, seen := q.was, q.ip.seen
 	where := fmt.Sprintf("on droplet %d", seen.droplet)

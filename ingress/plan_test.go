@@ -290,13 +290,15 @@ func TestPlanMoves(t *testing.T) {
 			s.State.Nodes.Delete("lb-1")
 			s.Facts = NewFacts(ago(300 * time.Millisecond))
 			s.Facts.Observe(s.State, ago(290*time.Millisecond))
-		}, "203.0.113.7 at lb-2 moves 1; list"},
+			s.list(map[netip.Addr]int64{ip7: 11})
+		}, "203.0.113.7 at lb-2 moves 1"},
 		{"report gone, and the leader before said so", func(s *scene) {
 			s.State.Nodes.Delete("lb-1")
 			s.State.Members.Get("lb-1").Silent = ago(time.Second)
 			s.Facts = NewFacts(noon)
 			s.Facts.Observe(s.State, noon)
-		}, "203.0.113.7 at lb-2 moves 1; list"},
+			s.list(map[netip.Addr]int64{ip7: 11})
+		}, "203.0.113.7 at lb-2 moves 1"},
 		{"stale", func(s *scene) {
 			s.State.Pools.Get("web").Mod, s.State.Inventory = 60, 60
 			s.State.Nodes.Get("lb-2").Applied, s.State.Nodes.Get("lb-3").Applied = 60, 60
@@ -379,7 +381,8 @@ func TestPlanMoves(t *testing.T) {
 			s.Facts = NewFacts(ago(5 * time.Second))
 			s.Facts.Observe(s.State, ago(5*time.Second))
 			s.vanishes("lb-1", noon)
-		}, "203.0.113.7 at lb-3 moves 2; list"},
+			s.list(map[netip.Addr]int64{ip7: 11})
+		}, "203.0.113.7 at lb-3 moves 2"},
 		{"held down", func(s *scene) { s.a.Moves = []time.Time{ago(4 * time.Second)}; s.vanishes("lb-1", noon) }, "note ip 203.0.113.7 stays"},
 		{"held down no more", func(s *scene) { s.a.Moves = []time.Time{ago(5 * time.Second)}; s.vanishes("lb-1", noon) },
 			"203.0.113.7 at lb-2 moves 2"},
@@ -513,11 +516,17 @@ func TestPlanWithoutRecord(t *testing.T) {
 			s.State.Settings.Ingress.ReservedIPs = []netip.Addr{ip7, ip8}
 			s.list(map[netip.Addr]int64{ip7: 99, ip8: 0})
 		}, "203.0.113.8 at lb-1; note ip 203.0.113.7 foreign"},
-		{"at a node that does not report yet", func(s *scene) {
+		{"at a node that is down", func(s *scene) {
 			dropRecord(s)
 			s.list(map[netip.Addr]int64{ip7: 12})
 			s.vanishes("lb-2", ago(time.Minute))
-		}, "note ip 203.0.113.7 foreign"},
+			s.State.Members.Get("lb-2").Droplet = 12
+		}, "203.0.113.7 at lb-1"},
+		{"between two droplets", func(s *scene) {
+			dropRecord(s)
+			s.Facts.EndGet(ip7, answer(noon, noon, cloud.ReservedIP{Locked: true}, nil))
+			s.Now = noon.Add(time.Second)
+		}, "look 203.0.113.7"},
 		{"at a droplet that is no node, and asked for", func(s *scene) {
 			s.asked(inventory.AnyNode)
 			s.list(map[netip.Addr]int64{ip7: 99})
@@ -606,6 +615,7 @@ func TestPlanPlaces(t *testing.T) {
 			s.Now = noon.Add(20 * time.Second)
 			s.a.Node, s.a.Droplet, s.a.Verified = "lb-2", 12, noon
 			s.at(ip7, 12)
+			s.Facts.EndList(answer(s.Now, s.Now, []cloud.ReservedIP{{Address: ip7, Droplet: 12}}, nil))
 			s.vanishes("lb-2", noon)
 			s.vanishes("lb-3", noon)
 		}, "203.0.113.7 at lb-1 moves 1"},
@@ -625,13 +635,14 @@ func TestPlanPlaces(t *testing.T) {
 			s.tried(no, cloud.ReservedIP{Droplet: 12})
 		}, "203.0.113.7 at lb-2; 203.0.113.8 at lb-1"},
 		{"moved by somebody else, says the list", func(s *scene) { s.list(map[netip.Addr]int64{ip7: 99}) }, "look 203.0.113.7"},
-		{"moved by somebody else", func(s *scene) { s.at(ip7, 99) }, "203.0.113.7 at lb-1 (it was on droplet 99)"},
+		{"moved by somebody else", func(s *scene) { s.at(ip7, 99) }, "203.0.113.7 nowhere; note ip 203.0.113.7 foreign"},
+		{"unassigned by somebody else", func(s *scene) { s.at(ip7, 0) }, "203.0.113.7 at lb-1 (it was unassigned)"},
 		{"elsewhere, and the holder has yet to report to a new leader", func(s *scene) {
 			s.State.Nodes.Delete("lb-1")
 			s.Facts = NewFacts(noon)
 			s.Facts.Observe(s.State, noon)
-			s.at(ip7, 99)
-			s.list(map[netip.Addr]int64{ip7: 99})
+			s.at(ip7, 0)
+			s.list(map[netip.Addr]int64{ip7: 0})
 		}, ""},
 		{"at another node, finds a new leader", func(s *scene) {
 			s.Facts = NewFacts(noon)
@@ -640,7 +651,7 @@ func TestPlanPlaces(t *testing.T) {
 			s.list(map[netip.Addr]int64{ip7: 12})
 		}, "203.0.113.7 at lb-2"},
 		{"moved to another node by somebody else", func(s *scene) { s.at(ip7, 12) }, "203.0.113.7 at lb-1 (it was on lb-2)"},
-		{"moved by somebody else, paused", func(s *scene) { s.at(ip7, 99); s.State.Pause = &inventory.Pause{} }, "note ip 203.0.113.7 differs"},
+		{"moved by somebody else, paused", func(s *scene) { s.at(ip7, 12); s.State.Pause = &inventory.Pause{} }, "note ip 203.0.113.7 differs"},
 		{"the audit is due", func(s *scene) { s.Now = noon.Add(time.Minute) }, "list"},
 	})
 }
@@ -652,7 +663,7 @@ func TestForeignAddressIsReported(t *testing.T) {
 	s.State.Assignments.Delete(ip7)
 	s.list(map[netip.Addr]int64{ip7: 4711})
 	const want = "203.0.113.7 is assigned to droplet 4711, which is not a node of this cluster; to move it to this cluster, run `doproxy " +
-		"failover 203.0.113.7`"
+		"failover 203.0.113.7`; if it belongs there, remove it from ingress.reserved_ips"
 	if notes := Plan(s.Input).Conditions; len(notes) != 1 || notes[0].Message+"; "+notes[0].Fix != want {
 		t.Errorf("got %s", dump(notes))
 	}

@@ -47,12 +47,12 @@ func (w *world) converge() {
 	for _, n := range w.nodes {
 		w.set(n, "running", false)
 	}
-	for _, a := range w.addresses {
-		if as := w.State().Assignments.Get(a); as == nil || as.Node == "" && as.From == "" {
-			w.failover(a, inventory.AnyNode)
-		}
-	}
 	for range 1500 {
+		for _, a := range w.addresses {
+			if as := w.State().Assignments.Get(a); as == nil || as.Node == "" && as.From == "" && as.Want != inventory.AnyNode {
+				w.failover(a, inventory.AnyNode)
+			}
+		}
 		w.Pass(500 * time.Millisecond)
 		w.Lead()
 		if w.Quiet() && w.unlike() == "" {

@@ -185,7 +185,8 @@ func (w *world) checkMoves(before *inventory.State, _ inventory.Txn) {
 			w.T.Fatalf("%s and %s are both meant for %s", address, other, a.Node)
 		}
 		taken[at] = address
-		if was == a {
+		isYielded := a.Node == "" && a.From == ""
+		if was == a || isYielded {
 			continue
 		}
 		if !w.ours[address] {
