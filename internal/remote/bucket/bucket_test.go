@@ -29,12 +29,15 @@ func must[T any](value T, err error) T {
 
 func TestOpen(t *testing.T) {
 	for location, want := range map[string]string{
-		"https://ams3.digitaloceanspaces.com/acme/shop/": "ams3.digitaloceanspaces.com acme shop/",
-		"https://acme.ams3.digitaloceanspaces.com/a//b":  "ams3.digitaloceanspaces.com acme a/b/",
-		"https://acme.s3.eu-west-1.amazonaws.com/shop":   "s3.eu-west-1.amazonaws.com acme shop/",
-		"https://s3.eu-west-1.amazonaws.com/acme/shop":   "s3.eu-west-1.amazonaws.com acme shop/",
-		"http://s3.test:9000/acme":                       "s3.test:9000 acme ",
-		"https://s3.test":                                "", "s3://acme/shop": "", "https://id:key@s3.test/acme": "", "https://s3.test/acme?x": "",
+		"https://ams3.digitaloceanspaces.com/acme/shop/":    "ams3.digitaloceanspaces.com acme shop/",
+		"https://acme.ams3.digitaloceanspaces.com/a//b":     "ams3.digitaloceanspaces.com acme a/b/",
+		"https://acme.s3.eu-west-1.amazonaws.com/shop":      "s3.eu-west-1.amazonaws.com acme shop/",
+		"https://s3.eu-west-1.amazonaws.com/acme/shop":      "s3.eu-west-1.amazonaws.com acme shop/",
+		"https://acme.ams3.cdn.digitaloceanspaces.com/shop": "ams3.digitaloceanspaces.com acme shop/",
+		"https://acme.s3.us-west-004.backblazeb2.com/shop":  "s3.us-west-004.backblazeb2.com acme shop/",
+		"https://s3.us-west-004.backblazeb2.com/acme/shop":  "s3.us-west-004.backblazeb2.com acme shop/",
+		"http://s3.test:9000/acme":                          "s3.test:9000 acme ",
+		"https://s3.test":                                   "", "s3://acme/shop": "", "https://id:key@s3.test/acme": "", "https://s3.test/acme?x": "",
 	} {
 		got := ""
 		if f, err := Open(location, Credentials{}, nil); err == nil {

@@ -31,8 +31,9 @@ const (
 	suffix = ".age"
 )
 
-// bucketHost matches the endpoints that DigitalOcean and AWS show for a bucket, which begin with the bucket's name.
-var bucketHost = regexp.MustCompile(`^(.+)\.([a-z]+[0-9]+\.digitaloceanspaces\.com|s3([.-][a-z0-9.-]+)?\.amazonaws\.com)$`)
+// bucketHost matches the endpoints that DigitalOcean, AWS and Backblaze show for a bucket, which begin with the bucket's name.
+var bucketHost = regexp.MustCompile(`^(.+)\.(` +
+	`[a-z]+[0-9]+\.digitaloceanspaces\.com|s3([.-][a-z0-9.-]+)?\.amazonaws\.com|s3\.[a-z0-9-]+\.backblazeb2\.com)$`)
 
 // Credentials are an S3 access key. Temporary ones have a SessionToken.
 type Credentials struct{ ID, Secret, SessionToken string }
@@ -67,6 +68,7 @@ func Open(location string, c Credentials, transport http.RoundTripper) (*Folder,
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.User != nil || strings.ContainsAny(location, "?#") {
 		return nil, invalid
 	}
+	u.Host = strings.Replace(u.Host, ".cdn.digitaloceanspaces.com", ".digitaloceanspaces.com", 1) // the S3 API is at the CDN's origin
 	if m := bucketHost.FindStringSubmatch(u.Host); m != nil {
 		u.Host, u.Path = m[2], m[1]+u.Path
 	}
