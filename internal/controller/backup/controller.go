@@ -80,7 +80,9 @@ func (c *controller) plan(v control.View) (out control.Plan) {
 	last, now, digest := st.LastBackup, v.Now.Add(v.WallAhead), digestOf(st)
 	c.began = cmp.Or(c.began, st.Revision)
 	isRequested := st.Verify != nil && st.Verify.Repair && st.Verify.Mod > c.began // the bucket may have lost the last one
-	isCurrent := last != nil && !isRequested && last.Digest == digest && now.Sub(last.Time).Abs() < day
+	// Settings that were changed and changed back have the same digest, and `backup enable` waits for a backup after any change.
+	hasSameContent := last != nil && last.Digest == digest && last.Mod > st.Settings.Mod
+	isCurrent := hasSameContent && !isRequested && now.Sub(last.Time).Abs() < day
 	switch {
 	case c.last != nil && (last == nil || last.URL != c.last.URL):
 		out.Groups = []control.Group{c.record(last)}
