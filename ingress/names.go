@@ -48,8 +48,8 @@ func planNames(p *pass) {
 		}
 	}
 	for _, fqdn := range slices.Sorted(p.State.DNS.Keys()) {
-		if was := p.State.DNS.Get(fqdn); !wanted[fqdn] && !p.unread["dns/"+fqdn] && !p.Facts.names[fqdn].isBusy() && !awaitsSettings(p, was) {
-			forgetName(p, was, "is no longer in ingress.dns")
+		if !wanted[fqdn] && !p.unread["dns/"+fqdn] && !p.Facts.names[fqdn].isBusy() {
+			planRemovedName(p, p.State.DNS.Get(fqdn))
 		}
 	}
 }

@@ -132,7 +132,7 @@ func applyFile(s *session.Session, opts *applyOptions) error {
 	if err := checkOrigin(s, doc, opts); err != nil {
 		return err
 	}
-	if err := keepBackupSettings(s, doc); err != nil {
+	if err := keepBackupSettings(s, doc, &opts.origin); err != nil {
 		return err
 	}
 	reqs := applyRequests(doc)
@@ -140,7 +140,8 @@ func applyFile(s *session.Session, opts *applyOptions) error {
 		req.AtOnce = opts.atOnce
 		p := req.GetPool()
 		req.SkipGuard = opts.guard.skip && p != nil
-		// Older nodes reject this field, so it is set only where it has an effect.
+		// Older nodes reject these fields, so they are set only where they have an effect.
+		req.DeleteDnsRecords = p == nil && len(opts.origin.withdrawn) > 0
 		req.FromBackup = s.Op == "restore" && (p.GetTemplate().GetContainer() != nil || len(p.GetBackend().GetSplit()) > 0)
 	}
 	if s.Op != "restore" {
@@ -158,7 +159,7 @@ func applyFile(s *session.Session, opts *applyOptions) error {
 	case err != nil:
 		return err
 	case opts.dryRun:
-	case opts.ask && !done.hasChanges() && !hasSecrets:
+	case opts.ask && !done.hasChanges() && !hasSecrets && !opts.origin.takeOver.isIncomplete():
 		s.Print("Nothing to " + s.Op + ": the cluster already matches " + output.Sanitize(opts.file) + ".\n")
 		if opts.wait() {
 			if err := awaitFile(s, done, opts); err != nil {
@@ -180,6 +181,7 @@ func applyFile(s *session.Session, opts *applyOptions) error {
 		if doc.RecoveryData != "" {
 			done.etags = nil // they depend on the cluster's hash key, which was restored
 		}
+		opts.origin.takeOver.deferSettings(reqs)
 		if done, err = applyPreviewed(s, reqs, done.etags, opts); err != nil {
 			return withLine(s, doc, err)
 		}

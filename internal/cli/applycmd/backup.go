@@ -191,6 +191,8 @@ and droplet protection are restored only once, after all load balancers were los
 
 If the backup is from another cluster that still responds, that cluster keeps its DNS names,
 reserved IPs, notifications and backup folder. Use --copy to be sure of that in a drill.
+A copy runs no release commands. With --take-over, this cluster takes those items once its
+pools serve, and lists what is left to do in the other one.
 
 With --recovery-key, FILE is the URL of an automatic backup, or of their folder for the
 newest. The bucket's access key is read from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.`,

@@ -45,7 +45,7 @@ func listFolder(s *session.Session, url string) (*bucket.Folder, []string, error
 	}
 	names, err := folder.List(s.Ctx)
 	if err != nil {
-		return nil, nil, s.Fail(err, "check the URL and the access key; the bucket must exist")
+		return nil, nil, s.Fail(err, "check the access key, and that the URL is https://ENDPOINT/BUCKET/FOLDER with an existing bucket")
 	}
 	return folder, names, nil
 }
@@ -115,15 +115,15 @@ func readBackup(s *session.Session, opts *applyOptions) (*session.Document, erro
 }
 
 // keepBackupSettings keeps a restore from bringing back a previous bucket or key.
-func keepBackupSettings(s *session.Session, doc *session.Document) error {
-	if doc.Backup == nil || doc.Settings.GetBackups() == nil {
+func keepBackupSettings(s *session.Session, doc *session.Document, origin *originOptions) error {
+	if doc.Backup == nil || doc.Settings.GetBackups() == nil || origin.isCopy {
 		return nil
 	}
 	here, err := s.Status(1)
 	switch {
 	case err != nil:
 		return err
-	case here.GetSettings().GetBackups() != nil:
+	case here.GetBackup().GetEnabled(), here.GetSettings().GetBackups() != nil && !origin.takesOver:
 		doc.Settings.Backups = nil
 	case secret.IsHash(doc.Settings.GetBackups().GetSigningKey()):
 		doc.Settings.Backups = nil

@@ -2,15 +2,11 @@ package applycmd
 
 import (
 	"cmp"
-	"context"
 	"fmt"
-	"slices"
-	"strings"
-	"sync"
-	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/doproxy/doproxy/internal/cli/clierr"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/config"
@@ -18,61 +14,107 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// probeTime is how long the load balancers of a backup's cluster have to accept a connection.
-const probeTime = 3 * time.Second
+// originOptions say what the backup of another cluster is restored for. Without a flag, that depends on whether the cluster still runs.
+type originOptions struct {
+	isCopy, takesOver bool
 
-// originOptions say what the backup of another cluster is restored for. Without either, that depends on whether the cluster still runs.
-type originOptions struct{ isCopy, takesOver bool }
+	// checkOrigin sets the rest. withdrawn are the DNS names that a copy gives back.
+	withdrawn []string
+	takeOver  *takeOver
+}
 
 func (o *originOptions) flags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&o.isCopy, "copy", false,
 		"restore another cluster's backup without its DNS names, reserved IPs, notifications and backup folder")
-	cmd.Flags().BoolVar(&o.takesOver, "take-over", false, "restore those too, even if that cluster still responds")
+	cmd.Flags().BoolVar(&o.takesOver, "take-over", false, "take those over once the pools serve, even if that cluster still responds")
 	cmd.MarkFlagsMutuallyExclusive("copy", "take-over")
 }
+
+const drillFix = "to rehearse a restore, select a second cluster with --context NAME"
 
 // checkOrigin warns about a backup from another cluster, and takes out of it what a copy must leave to the original. In a terminal it
 // also requires confirmation.
 func checkOrigin(s *session.Session, doc *session.Document, opts *applyOptions) error {
-	from := doc.Backup
-	if from == nil || from.UID == "" {
+	origin, from := &opts.origin, cmp.Or(doc.Backup, new(config.Backup))
+	if from.UID == "" && !origin.isCopy && !origin.takesOver {
 		return nil
 	}
 	here, err := s.Status(1)
 	if err != nil {
 		return err
 	}
-	if here.GetUid() == "" || here.GetUid() == from.UID {
+	target := describeCluster(here.GetCluster(), here.GetUid())
+	isOwn := here.GetUid() == "" || here.GetUid() == from.UID
+	if origin.takesOver && opts.wait() {
+		origin.takeOver = &takeOver{wanted: doc.Settings, before: here, folder: doc.Settings.GetBackups().GetUrl(), isOwnBackup: isOwn}
+	}
+	if isOwn && origin.isCopy {
+		return rejectCopy(s, "this backup is this cluster's own, so the restore would overwrite "+target)
+	}
+	if isOwn {
 		return nil
 	}
-	source := fmt.Sprintf("cluster %s (uid %s)", output.Sanitize(from.Cluster), output.Sanitize(from.UID))
-	target := fmt.Sprintf("cluster %s (uid %s)", output.Sanitize(here.GetCluster()), output.Sanitize(here.GetUid()))
-	if opts.origin.isCopy {
-		s.Noticef("this backup is from %s, which keeps its droplets; %s creates its own", source, target)
-	} else {
-		s.Warnf("this backup is from %s, not from %s: if the original cluster still runs, it keeps its droplets and this one creates "+
-			"duplicates. If its store was lost, adopt its droplets instead: `doproxy rebuild --from-cloud --uid %s`", source, target,
-			output.Sanitize(from.UID))
-	}
+
+	source := describeCluster(from.Cluster, from.UID)
 	opts.target = fmt.Sprintf(" of %s into %s", source, target)
 	opts.ask = opts.ask || canAsk(s, opts)
-
-	shared := sharedSettings(doc.Settings)
-	if len(shared) == 0 || opts.origin.takesOver {
-		return nil
+	if origin.isCopy {
+		return prepareCopy(s, doc, here, origin)
 	}
-	if opts.origin.isCopy {
-		s.Noticef("the original cluster keeps its %s", view.List(shared))
-		keepOwnSettings(doc.Settings, here.GetSettings())
-	} else if node := respondingNode(s, from, here); node != "" {
-		s.Warnf("the original cluster still responds at %s, so it keeps its %s. To take them over, run `doproxy restore --take-over`",
-			output.Sanitize(node), view.List(shared))
-		keepOwnSettings(doc.Settings, here.GetSettings())
-	} else {
-		s.Warnf("no node of the original cluster is known to respond, so this one takes over its %s. To rehearse a restore, "+
-			"run `doproxy restore --copy`", view.List(shared))
+	s.Warnf("this backup is from %s, not from %s: if the original cluster still runs, it keeps its droplets and this one creates "+
+		"duplicates. If its store was lost, adopt its droplets instead: `doproxy rebuild --from-cloud --uid %s`", source, target,
+		cmp.Or(output.Sanitize(from.UID), "UID"))
+	if origin.takeOver == nil {
+		spareRunningOriginal(s, doc, here, origin.takesOver)
+	} else if shared := sharedSettings(doc.Settings); len(shared) > 0 {
+		s.Noticef("once its pools serve, this cluster takes over the original's %s", view.List(shared))
 	}
 	return nil
+}
+
+func describeCluster(name, uid string) string {
+	if uid == "" {
+		return "an unknown cluster"
+	}
+	return fmt.Sprintf("cluster %s (uid %s)", output.Sanitize(name), output.Sanitize(uid))
+}
+
+func rejectCopy(s *session.Session, why string, fixes ...string) error {
+	f := clierr.Usagef("--copy: %s; nothing was changed", why)
+	f.Op, f.Fix = s.Op, append([]string{drillFix}, fixes...)
+	return f
+}
+
+// spareRunningOriginal makes a restore a copy if the original cluster responds. isUnwaited means --take-over with --no-wait.
+func spareRunningOriginal(s *session.Session, doc *session.Document, here *doproxyv1.GetStatusResponse, isUnwaited bool) {
+	shared := view.List(sharedSettings(doc.Settings))
+	address := output.Sanitize(findOriginal(s, doc, here))
+	switch {
+	case address == "" && shared == "":
+		return
+	case address == "":
+		s.Warnf("no node of the original cluster is known to respond, so this one takes over its %s. To rehearse a restore, "+
+			"run `doproxy restore --copy`", shared)
+		return
+	case shared == "":
+		s.Warnf("the original cluster still responds at %s", address)
+	case isUnwaited:
+		s.Warnf("the original cluster still responds at %s, so its %s are not taken over before the pools serve: run this command again "+
+			"without --no-wait", address, shared)
+	case hasTraffic(here, doc.Settings):
+		s.Warnf("the original cluster still responds at %s, and this one has some of its traffic, so its %s stay as they are. If that "+
+			"is a mistake, run `doproxy restore --copy`", address, shared)
+	default:
+		s.Warnf("the original cluster still responds at %s, so it keeps its %s. To take them over, run `doproxy restore --take-over`",
+			address, shared)
+	}
+
+	if !isUnwaited && !hasTraffic(here, doc.Settings) {
+		dropReleaseCommands(s, doc)
+	}
+	if shared != "" {
+		keepOwnSettings(doc.Settings, here.GetSettings())
+	}
 }
 
 // sharedSettings names the settings of a backup through which two clusters would interfere with each other.
@@ -99,36 +141,4 @@ func keepOwnSettings(backup, own *doproxyv1.Settings) {
 	backup.Notifications = own.GetNotifications()
 	backup.Backups = nil
 	backup.LoadBalancers = nil
-}
-
-// respondingNode returns the address of a load balancer of the backup's cluster that accepts connections, or "". An address that this
-// cluster has now does not count.
-func respondingNode(s *session.Session, from *config.Backup, here *doproxyv1.GetStatusResponse) string {
-	ctx, cancel := context.WithTimeout(s.Ctx, probeTime)
-	defer cancel()
-	own := nodeAddresses(here)
-	addresses := strings.Fields(from.Nodes)
-	responding := make([]string, len(addresses))
-	var probes sync.WaitGroup
-	for i, address := range addresses {
-		if slices.Contains(own, address) {
-			continue
-		}
-		probes.Go(func() {
-			if conn, err := s.Options.Dial(ctx, "tcp", address); err == nil {
-				_ = conn.Close()
-				responding[i] = address
-			}
-		})
-	}
-	probes.Wait()
-	return cmp.Or(responding...)
-}
-
-// nodeAddresses returns where a cluster's load balancers accept clients.
-func nodeAddresses(status *doproxyv1.GetStatusResponse) (all []string) {
-	for _, n := range status.GetNodes() {
-		all = append(all, config.ClientAddress(n.GetPublicIpv4(), n.GetAddresses())...)
-	}
-	return all
 }

@@ -19,6 +19,9 @@ func awaitFile(s *session.Session, done applyResult, opts *applyOptions) error {
 	if err := opts.guard.verify(s, done); err != nil {
 		return err
 	}
+	if err := opts.origin.takeOver.applySettings(s, &done); err != nil {
+		return err
+	}
 	if done.requested.GetFirewalls().GetManaged() {
 		if err := awaitSettings(s, "firewalls"); err != nil {
 			return err
@@ -29,10 +32,18 @@ func awaitFile(s *session.Session, done applyResult, opts *applyOptions) error {
 			return err
 		}
 	}
-	if done.requested.GetIngress() != nil {
-		return awaitOwnSettings(s, done, "ingress")
+	if err := opts.origin.takeOver.moveAddresses(s); err != nil {
+		return err
 	}
-	return nil
+	if done.requested.GetIngress() != nil {
+		if err := awaitOwnSettings(s, done, "ingress"); err != nil {
+			return err
+		}
+	}
+	if err := awaitWithdrawal(s, opts.origin.withdrawn); err != nil {
+		return err
+	}
+	return opts.origin.takeOver.finish(s)
 }
 
 // awaitOwnSettings is awaitSettings, but fails if another change has replaced the section meanwhile.

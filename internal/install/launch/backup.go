@@ -114,11 +114,12 @@ func (l *launcher) runRestore(ctx context.Context, member *provision.Remote, sta
 		doc, err := l.local.cli.Parse(l.backup.path, l.backup.data)
 		if err == nil {
 			doc.Settings.LoadBalancers = nil
+			doc.Backup.UID = "" // checkBackup has accepted its origin, even if the rebuilt cluster has a new uid
 			doc.Pools = slices.DeleteFunc(doc.Pools, func(p *pb.Pool) bool { return slices.Contains(omittedPools, p.GetName()) })
 		}
 		return doc, err
 	}
-	if _, err := cli.Call(ctx, opts, "--context", "local", "restore", "-f", "-", "--yes", "--take-over", waitFlag); err != nil {
+	if _, err := cli.Call(ctx, opts, "--context", "local", "restore", "-f", "-", "--yes", waitFlag); err != nil {
 		l.steps.Failed("backup", explain(err))
 		return fmt.Errorf("--backup %s: %w", l.backup.path, err)
 	}

@@ -1769,9 +1769,12 @@ type ApplyRequest struct {
 	Deploy bool `protobuf:"varint,21,opt,name=deploy,proto3" json:"deploy,omitempty"`
 	// Turn off the rollout guard for the rollout that this request begins or joins, and for those of
 	// the pool's linked pools.
-	SkipGuard     bool `protobuf:"varint,22,opt,name=skip_guard,json=skipGuard,proto3" json:"skip_guard,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	SkipGuard bool `protobuf:"varint,22,opt,name=skip_guard,json=skipGuard,proto3" json:"skip_guard,omitempty"`
+	// Delete this cluster's records of the names that the settings remove from ingress.dns. They
+	// remain if the name has no other record.
+	DeleteDnsRecords bool `protobuf:"varint,23,opt,name=delete_dns_records,json=deleteDnsRecords,proto3" json:"delete_dns_records,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ApplyRequest) Reset() {
@@ -1874,6 +1877,13 @@ func (x *ApplyRequest) GetDeploy() bool {
 func (x *ApplyRequest) GetSkipGuard() bool {
 	if x != nil {
 		return x.SkipGuard
+	}
+	return false
+}
+
+func (x *ApplyRequest) GetDeleteDnsRecords() bool {
+	if x != nil {
+		return x.DeleteDnsRecords
 	}
 	return false
 }
@@ -3505,7 +3515,7 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\x06filter\x18\x03 \x01(\v2\x17.doproxy.v1.EventFilterB\x03\xe0A\x01R\x06filter\"X\n" +
 	"\x13WatchEventsResponse\x12)\n" +
 	"\x06events\x18\x01 \x03(\v2\x11.doproxy.v1.EventR\x06events\x12\x16\n" +
-	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\xe6\x02\n" +
+	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\x99\x03\n" +
 	"\fApplyRequest\x12&\n" +
 	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolH\x00R\x04pool\x122\n" +
 	"\bsettings\x18\x02 \x01(\v2\x14.doproxy.v1.SettingsH\x00R\bsettings\x12\x17\n" +
@@ -3518,7 +3528,8 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\runset_secrets\x18\x14 \x03(\tB\x03\xe0A\x01R\funsetSecrets\x12\x1b\n" +
 	"\x06deploy\x18\x15 \x01(\bB\x03\xe0A\x01R\x06deploy\x12\"\n" +
 	"\n" +
-	"skip_guard\x18\x16 \x01(\bB\x03\xe0A\x01R\tskipGuardB\b\n" +
+	"skip_guard\x18\x16 \x01(\bB\x03\xe0A\x01R\tskipGuard\x121\n" +
+	"\x12delete_dns_records\x18\x17 \x01(\bB\x03\xe0A\x01R\x10deleteDnsRecordsB\b\n" +
 	"\x06object\"\xa6\x01\n" +
 	"\rApplyResponse\x12,\n" +
 	"\x04pool\x18\x01 \x01(\v2\x16.doproxy.v1.PoolChangeH\x00R\x04pool\x128\n" +

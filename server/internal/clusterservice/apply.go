@@ -282,6 +282,9 @@ func (s *Service) planSettings(st *inventory.State, req *pb.ApplyRequest, tx *in
 	if err != nil {
 		return nil, nil, err
 	}
+	if req.GetDeleteDnsRecords() {
+		s.withdrawNames(st, next.Ingress.DNS, response.GetSettings(), tx)
+	}
 	if req.GetEtag() != "" && req.GetEtag() != before.Etag && event != nil {
 		return nil, nil, settingsChanged(req.GetEtag(), before.Etag)
 	}

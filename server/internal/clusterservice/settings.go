@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/edit"
@@ -83,6 +84,30 @@ func requestedSettings(st *inventory.State, m *pb.Settings, paths []string) inve
 	}
 	*in = pinned
 	return wanted
+}
+
+// withdrawNames has the leader delete the DNS records of all names that are not kept, and corrects the result's warning about them.
+func (s *Service) withdrawNames(st *inventory.State, kept []inventory.DNSName, result *pb.Settings, tx *inventory.Txn) {
+	for fqdn, name := range st.DNS.All() {
+		if slices.ContainsFunc(kept, func(n inventory.DNSName) bool { return n.FQDN() == fqdn }) {
+			continue
+		}
+		next := *name
+		next.Records = slices.Clone(name.Records)
+		for i := range next.Records {
+			r := &next.Records[i]
+			r.Leaving = true
+			r.Reason = "the name was removed from ingress.dns"
+			r.Since = timing.StampNow()
+		}
+		tx.Add(inventory.Put(s.Store.Keys, &next))
+	}
+
+	for _, w := range result.GetWarnings() {
+		if w.GetField() == "ingress.dns" {
+			w.Message = "this cluster's records of the removed names are deleted, unless a name has no others"
+		}
+	}
 }
 
 // requestedBackups returns the backup settings after a request. Both may be nil. The retention changes only if the request names one.
