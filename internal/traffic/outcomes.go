@@ -20,6 +20,8 @@ type outcomes struct {
 type poolOutcomes struct {
 	all   verdict.Window
 	proxy verdict.Window // the failures that HAProxy generated
+	// openChecks are the route checks that may still be in progress.
+	openChecks int64
 	// failedAt is when the pool was last failing. It is zero once requests have succeeded.
 	failedAt time.Time
 }
@@ -39,9 +41,14 @@ func (o *outcomes) addPools(p *Period, last, now *haproxy.Traffic, before, state
 		}
 		// Only a server's response is a success, so denials, redirects and requests in progress are neutral. So are route checks, whose
 		// outcome is not known here.
-		successes := max(0, app.Responses-app.ServerErrors-app.CutOff-all.RouteChecks)
-		failures := max(0, app.ServerErrors+app.CutOff+proxyFailures-all.RouteChecks)
 		w := known[name]
+		responses := max(0, app.Responses-app.ServerErrors-app.CutOff)
+		failed := app.ServerErrors + app.CutOff + proxyFailures
+		checks := w.openChecks + all.RouteChecks
+		successes, failures := max(0, responses-checks), max(0, failed-checks)
+		// A check is counted before it is sent, so it may end in a later period, where it would pass for a client.
+		w.openChecks = min(max(0, checks-responses-failed), max(all.RouteChecks, int64(now.Pools[name].InFlight)))
+
 		w.all = w.all.Add(at, verdict.Counts{Requests: successes + failures, Failures: failures})
 		w.proxy = w.proxy.Add(at, verdict.Counts{Failures: min(failures, proxyFailures)})
 		if r := verdict.Health.Judge(w.all, at); r.Verdict == verdict.Good { // a later error must not revive an outage that has ended

@@ -36,3 +36,27 @@ func TestOutcomes(t *testing.T) {
 		}
 	}
 }
+
+// TestSlowRouteCheckIsNoClient: it would make a pool without clients count as used, and so move the reserved IP.
+func TestSlowRouteCheckIsNoClient(t *testing.T) {
+	state := inventory.NewState()
+	state.Pools.Set("web", &inventory.Pool{})
+	var o outcomes
+	last := &haproxy.Traffic{}
+	for i, step := range []struct {
+		total          haproxy.TrafficCounts
+		proxy5xx, want int64
+	}{
+		{total: haproxy.TrafficCounts{RouteChecks: 1}},
+		{total: haproxy.TrafficCounts{RouteChecks: 1, Requests: 1, InFlight: 1}},
+		{total: haproxy.TrafficCounts{RouteChecks: 1, Requests: 1}, proxy5xx: 1},
+		{total: haproxy.TrafficCounts{RouteChecks: 1, Requests: 2}, proxy5xx: 1, want: 1},
+	} {
+		now := &haproxy.Traffic{Pools: map[string]haproxy.TrafficCounts{"web": step.total}}
+		o.addPools(&Period{Pools: Table{"web": {Proxy5xx: step.proxy5xx}}}, last, now, state, state)
+		last = now
+		if got := o.pools["web"].all.Since(time.Time{}).Requests; got != step.want {
+			t.Errorf("after period %d: got %d requests of clients, want %d", i, got, step.want)
+		}
+	}
+}
