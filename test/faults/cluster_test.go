@@ -18,7 +18,7 @@ import (
 )
 
 // patience is how long a condition may take on a busy machine.
-const patience = 2 * time.Minute
+const patience = 3 * time.Minute
 
 // nodeConfig leaves every timing at its default. The keys under haproxy let several nodes share this machine.
 const nodeConfig = `

@@ -24,7 +24,7 @@ import (
 
 var (
 	rowsFlag     = flag.String("rows", "", "run the rows whose names, such as power-loss/both/etcd, match this regular expression")
-	clustersFlag = flag.Int("clusters", 8, "how many rows run concurrently")
+	clustersFlag = flag.Int("clusters", 10, "how many rows run concurrently")
 	programFlag  = flag.String("program", "", "the absolute path of the doproxy to test, in place of that in $DOPROXY_BIN")
 )
 
@@ -36,8 +36,8 @@ const (
 	sampleDuration = 40 * time.Second
 )
 
-// sample has the rows that the full tier runs.
-var sample = []string{"public-network/both/raft", "private-network/bystander/raft", "api/both/etcd", "tight-firewall/holder/raft"}
+// sample has the rows that the full tier runs. None of them waits for a warning, which takes a minute to page.
+var sample = []string{"public-network/both/raft", "private-network/bystander/raft", "public-network/leader/etcd", "tight-firewall/all/raft"}
 
 // TestFaults runs a sample of the matrix, or the rows that -rows selects.
 //

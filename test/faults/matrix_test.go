@@ -14,10 +14,11 @@ var matrix = []row{
 	{fault: privateNetwork, on: both, address: moves, record: removed, leadership: moves, must: silent, may: alone},
 	{fault: privateNetwork, on: bystander, address: stays, record: removed, leadership: stays, must: silent, may: alone},
 
+	// Only the leader calls the API, so another node need not notice that it has lost it.
 	{fault: onlyAPI, on: leader, address: stays, record: kept, leadership: moves, clients: unaffected, must: noAPI},
-	{fault: onlyAPI, on: holder, address: stays, record: kept, leadership: stays, clients: unaffected, must: noAPI},
+	{fault: onlyAPI, on: holder, address: stays, record: kept, leadership: stays, clients: unaffected, may: noAPI},
 	{fault: onlyAPI, on: both, address: stays, record: kept, leadership: moves, clients: unaffected, must: noAPI},
-	{fault: onlyAPI, on: bystander, address: stays, record: kept, leadership: stays, clients: unaffected, must: noAPI},
+	{fault: onlyAPI, on: bystander, address: stays, record: kept, leadership: stays, clients: unaffected, may: noAPI},
 
 	// A follower of Raft needs both directions to the leader to keep its lease. With etcd, the nodes do not depend on one another.
 	{fault: oneWayToLeader, on: holder, address: moves, record: removed, leadership: stays, clients: unaffected, must: silent},

@@ -112,7 +112,7 @@ func (s *scene) play(duration time.Duration) (timings, error) {
 	ended := time.Now()
 	s.t.Logf("%s: the fault ends", clock(ended))
 	end()
-	errs = append(errs, poll(recoveryPatience, func() error { return s.checkRecovered(ended) }), s.checkQuietRecovery(ended))
+	errs = append(errs, poll(patience, func() error { return s.checkRecovered(ended) }), s.checkQuietRecovery(ended))
 
 	for _, p := range s.pager.received() {
 		s.t.Logf("page: %s", p)
@@ -120,9 +120,6 @@ func (s *scene) play(duration time.Duration) (timings, error) {
 	}
 	return measured, errors.Join(errs...)
 }
-
-// recoveryPatience covers a pool's outage, which resolves a minute after its last failed request has left the statistics.
-const recoveryPatience = patience + time.Minute
 
 // timings are the times from the beginning of a fault, as text. No check depends on them.
 type timings struct{ served, moved, corrected, handedOver, paged string }
