@@ -103,7 +103,7 @@ func (s *scene) checkPagesStayOpen() error {
 
 // checkRecovered returns an error until the cluster is as it was before the fault, apart from the nodes' roles.
 func (s *scene) checkRecovered(ended time.Time) error {
-	if err := errors.Join(s.pager.checkResolved(), s.checkServed(ended)); err != nil {
+	if err := s.checkServed(ended); err != nil {
 		return describe("after the fault", err)
 	}
 	return describe("after the fault", s.checkHealthy())

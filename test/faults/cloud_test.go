@@ -124,16 +124,19 @@ func (c *cloud) removals(since time.Time) (removed []change) {
 	return removed
 }
 
-// moves returns the assignments of the reserved IP after a time. An unassignment has no node.
+// moves returns the assignments of the reserved IP after a time. An unassignment has no node. An assignment to the droplet that
+// already has the address is no move.
 func (c *cloud) moves(since time.Time) (moved []change) {
 	names := map[int]string{}
 	for _, m := range c.network.machines() {
 		names[m.ID] = m.Name
 	}
+	previous := 0
 	for _, assign := range c.sim.Assigns() {
-		if assign.At.After(since) {
+		if assign.At.After(since) && assign.Droplet != previous {
 			moved = append(moved, change{assign.At, names[assign.Droplet]})
 		}
+		previous = assign.Droplet
 	}
 	return moved
 }

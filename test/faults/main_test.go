@@ -28,12 +28,19 @@ var (
 	programFlag  = flag.String("program", "", "the absolute path of the doproxy to test, in place of that in $DOPROXY_BIN")
 )
 
-// These are how long a fault lasts at least.
-const (
-	// fullDuration exceeds the minute after which a warning pages.
-	fullDuration = 75 * time.Second
-	// sampleDuration exceeds the 20 s after which a critical condition pages.
-	sampleDuration = 40 * time.Second
+// depth is how thoroughly a row is run.
+type depth struct {
+	// duration is how long a fault lasts at least.
+	duration time.Duration
+	// awaitsNewLeader means that pages must resolve after a change of the leader too, which can take two minutes longer.
+	awaitsNewLeader bool
+}
+
+var (
+	// fullDepth exceeds the minute after which a warning pages.
+	fullDepth = depth{duration: 75 * time.Second, awaitsNewLeader: true}
+	// sampleDepth exceeds the 20 s after which a critical condition pages.
+	sampleDepth = depth{duration: 40 * time.Second}
 )
 
 // sample has the rows that the full tier runs. None of them waits for a warning, which takes a minute to page.
@@ -47,7 +54,7 @@ func TestFaults(t *testing.T) {
 	program(t)
 	need.Installed(t, "haproxy")
 	requireNamespaces(t)
-	rows, duration := selectRows(t)
+	rows, d := selectRows(t)
 	raisePriority(t)
 
 	// The rows mostly wait, so their number does not follow -parallel.
@@ -58,7 +65,7 @@ func TestFaults(t *testing.T) {
 		turns <- struct{}{}
 		running.Go(func() {
 			defer func() { <-turns }()
-			runRow(t, r, duration, results)
+			runRow(t, r, d, results)
 		})
 		time.Sleep(2 * time.Second) // Starting a cluster takes the most CPU time.
 	}
@@ -84,7 +91,7 @@ func raisePriority(t *testing.T) {
 const stall = 500 * time.Millisecond
 
 // runRow runs a row as a subtest. If it fails and the machine has stalled meanwhile, the result says nothing, and it is repeated once.
-func runRow(t *testing.T, r row, duration time.Duration, results *results) {
+func runRow(t *testing.T, r row, d depth, results *results) {
 	for _, isLastAttempt := range []bool{false, true} {
 		isInconclusive := false
 		t.Run(r.name(), func(t *testing.T) {
@@ -93,7 +100,7 @@ func runRow(t *testing.T, r row, duration time.Duration, results *results) {
 
 			s := startScene(t, r)
 			longestPause := s.watchPauses()
-			measured, err := s.play(duration)
+			measured, err := s.play(d)
 			if err == nil {
 				return
 			}
@@ -122,11 +129,11 @@ func (c *cluster) watchPauses() (longest func() time.Duration) {
 	return func() time.Duration { return time.Duration(most.Load()) }
 }
 
-func selectRows(t *testing.T) ([]row, time.Duration) {
-	pattern, duration := *rowsFlag, fullDuration
+func selectRows(t *testing.T) ([]row, depth) {
+	pattern, d := *rowsFlag, fullDepth
 	if pattern == "" {
 		pattern = "^(" + strings.Join(sample, "|") + ")$"
-		duration = sampleDuration
+		d = sampleDepth
 	}
 	selected, err := regexp.Compile(pattern)
 	if err != nil {
@@ -137,7 +144,7 @@ func selectRows(t *testing.T) ([]row, time.Duration) {
 	if len(rows) == 0 {
 		t.Fatalf("no row matches %s", selected)
 	}
-	return rows, duration
+	return rows, d
 }
 
 // program returns the path of the doproxy to test. Without DOPROXY_BIN the test skips, because bin/ may hold a build of older code.

@@ -99,20 +99,24 @@ func (s *scene) newLeaders() []change {
 
 // play begins the fault, judges the cluster while it lasts, ends it, and judges the recovery. It returns the measured times and the
 // failed checks.
-func (s *scene) play(duration time.Duration) (timings, error) {
+func (s *scene) play(d depth) (timings, error) {
 	s.began = time.Now()
 	s.t.Logf("%s: the fault begins; %s leads, and %s has the reserved IP", clock(s.began), s.leader.Name, s.holder.Name)
 	end := s.row.fault.begin(s)
 
 	// What must not happen gets the whole duration to happen. What must happen may take longer on a busy machine.
-	time.Sleep(time.Until(s.began.Add(duration)))
+	time.Sleep(time.Until(s.began.Add(d.duration)))
 	errs := []error{poll(time.Until(s.began.Add(patience)), s.checkReaction), s.checkRestraint()}
 	measured := s.measure()
 
 	ended := time.Now()
 	s.t.Logf("%s: the fault ends", clock(ended))
 	end()
-	errs = append(errs, poll(patience, func() error { return s.checkRecovered(ended) }), s.checkQuietRecovery(ended))
+	errs = append(errs, poll(patience, func() error { return s.checkRecovered(ended) }))
+	if d.awaitsNewLeader || s.row.leadership == stays {
+		errs = append(errs, poll(patience, s.pager.checkResolved))
+	}
+	errs = append(errs, s.checkQuietRecovery(ended))
 
 	for _, p := range s.pager.received() {
 		s.t.Logf("page: %s", p)
