@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/internal/model/eligibility"
 )
 
 // Two clusters may have the same reserved IP in their settings, after a restore or a rebuild. They never fight over it: the one that loses
@@ -65,7 +66,8 @@ func (p *addressPlanner) locateBeforeMove(q *plan, before plan) {
 		return
 	}
 	holder := p.nodes.holderStatus(q.was.Node)
-	isFailing := !holder.MayTake() && !holder.MustLeave() && !holder.Next.IsZero() && holder.Next.Sub(p.now) <= sightingWait
+	isDecidedSoon := !holder.Next.IsZero() && holder.Next.Sub(p.now) <= sightingWait
+	isFailing := holder.State == eligibility.Suspect && isDecidedSoon
 	isMoving := q.assignment().Droplet != q.was.Droplet
 	if !isFailing && !isMoving {
 		return
@@ -75,7 +77,7 @@ func (p *addressPlanner) locateBeforeMove(q *plan, before plan) {
 	if !f.listing && !p.out.List && p.now.Sub(f.listTried) > sightingLife {
 		p.out.List = p.spendCall(cloud.Failover)
 	}
-	isListAwaited := p.out.List || f.listing && !p.waitUntil(f.listTried.Add(sightingWait))
+	isListAwaited := p.out.List || (f.listing && !p.waitUntil(f.listTried.Add(sightingWait)))
 	if isMoving && isListAwaited {
 		*q = before
 	}

@@ -30,7 +30,8 @@ type arrivals struct {
 func (a *arrivals) update(ctx context.Context, now time.Time) {
 	logs, err := a.haproxy.ReadLogs(ctx)
 	entries, _, _ := accesslog.Cursor(nil).Read(logs)
-	if err != nil || len(entries) > 0 && !entries[0].Client.IsValid() { // a custom template has no log, or its own format
+	hasOwnFormat := len(entries) > 0 && !entries[0].Client.IsValid()
+	if err != nil || hasOwnFormat { // as with some custom templates
 		a.count(now)
 		return
 	}
