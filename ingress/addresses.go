@@ -165,8 +165,15 @@ func (p *addressPlanner) applyManualFailover(q *plan) {
 		return
 	}
 	if a.Want == a.Node {
-		q.edit().Want = ""
-		return
+		isSeen := q.ip.seen.sure && !q.ip.seen.sent.Before(q.ip.requested)
+		switch {
+		case a.Verified.IsZero(), isSeen && q.isAt(a.Droplet): // it is on its way there, or has arrived
+			q.edit().Want = ""
+			return
+		case !isSeen || !q.isFresh(): // someone else may have moved it since the last list
+			p.locateForRequest(q)
+			return
+		}
 	}
 	to := a.Want
 	var why, fix string
@@ -186,6 +193,13 @@ func (p *addressPlanner) applyManualFailover(q *plan) {
 	}
 	p.setNode(q, to, "manual failover", false)
 	q.next.Moves = nil // somebody has looked at it
+}
+
+// locateForRequest reads an address, unless a call is in progress.
+func (p *addressPlanner) locateForRequest(q *plan) {
+	if !q.ip.calling {
+		p.getAddress(q)
+	}
 }
 
 // obstacle says why a node cannot get the address; empty is that it can.

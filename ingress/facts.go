@@ -69,6 +69,8 @@ type address struct {
 	getTried    time.Time
 	getFailures int
 	getError    string
+	// requested is when this leader first saw an operator's request for the address. It is zero without one.
+	requested time.Time
 	// refused are nodes that the cloud refused the address lately.
 	refused map[string]refusal
 }

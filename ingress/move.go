@@ -3,6 +3,7 @@ package ingress
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
@@ -373,6 +374,9 @@ func (p *addressPlanner) assignAddress(q *plan) {
 
 // getAddress asks for the address, later and later.
 func (p *addressPlanner) getAddress(q *plan) {
+	if slices.Contains(p.out.Gets, q.address) {
+		return
+	}
 	ip := q.ip
 	var next time.Time
 	switch {

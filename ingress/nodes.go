@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/eligibility"
+	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -15,11 +16,25 @@ func (f *Facts) Observe(s *inventory.State, now time.Time) {
 		return
 	}
 	f.nodes.Observe(s, now)
+	f.observeRequests(s, now)
 	if v := s.Verify; v != nil && v.ID != f.verify {
 		f.verify, f.verifySeen = v.ID, now
 		if v.Repair {
 			f.clearBackoff()
 		}
+	}
+}
+
+// observeRequests records since when each manual failover is pending.
+func (f *Facts) observeRequests(s *inventory.State, now time.Time) {
+	for at, a := range s.Assignments.All() {
+		ip := f.addresses[at]
+		if a.Want != "" {
+			ip.requested = timing.Sooner(ip.requested, now)
+		} else {
+			ip.requested = time.Time{}
+		}
+		f.addresses[at] = ip
 	}
 }
 

@@ -24,9 +24,11 @@ func TestFailover(t *testing.T) {
 	c.commit(inventory.Txn{Ops: []inventory.Op{{Key: keys.Leader(), Value: []byte("lb2")}}})
 	control := c.nodes[0].control
 	s := must(control.Failover(ctx, &pb.FailoverRequest{Name: "203.0.113.7", Node: "nodes/lb1"}))
-	if m := must(s.Recv()); !m.Done || m.ReservedIp.RequestedNode != "" {
-		t.Errorf("where it is already: %v", m)
+	if m := must(s.Recv()); m.Done || m.ReservedIp.RequestedNode != "nodes/lb1" {
+		t.Errorf("to its holder: got %v, want a request that waits for the leader", m)
 	}
+	c.assign(inventory.Assignment{Node: "lb1", Droplet: 11, Verified: time.Unix(41, 0).UTC()})
+	recvUntil(t, s, func(m *pb.FailoverResponse) bool { return m.Done })
 	ended(t, s)
 	s = must(control.Failover(ctx, &pb.FailoverRequest{Name: "reservedIps/203.0.113.7"}))
 	m := must(s.Recv())

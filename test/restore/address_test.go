@@ -112,3 +112,14 @@ func TestAddressLeavesOwnDeadNode(t *testing.T) {
 		c.wantHolder(survivor.Droplet())
 	})
 }
+
+// TestFailoverTakesAddressBack: the operator undoes a move before the leader's next list has shown it.
+func TestFailoverTakesAddressBack(t *testing.T) {
+	run(t, 1, func(c *rig) {
+		holder := c.claimAddress()
+		c.assign(c.original)
+
+		c.expect(0, "failover "+c.ReservedIP.String()+" --to "+holder.Name)
+		c.wantHolder(holder.Droplet())
+	})
+}

@@ -124,12 +124,11 @@ func requestedAssignment(st *inventory.State, address netip.Addr, to string, req
 	if a := st.Assignments.Get(address); a != nil {
 		next = *a
 	}
-	if next.Node != to || next.Want != "" { // otherwise it is already assigned there
-		next.Want = to
-	}
+	// A request for the present holder is one too: only DigitalOcean knows whether the address is still there.
+	next.Want = to
 	if req.GetForce() {
 		next.Forced = to
-	} else if next.Want != "" {
+	} else if next.Node != to {
 		next.Forced = ""
 	}
 	return &next
