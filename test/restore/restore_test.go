@@ -155,6 +155,50 @@ func TestTakeOverWaitsUntilPoolsServe(t *testing.T) {
 	}
 }
 
+func TestTakeOverNeedsGoodResponses(t *testing.T) {
+	run(t, 1, func(c *rig) {
+		c.respondAt(originalNode)
+		file := c.editedBackup("{name: shop,", "{name: shop, backend: {health_path: /health},")
+		c.expect(0, "restore --copy --yes -f "+file)
+		c.must(c.Cloud.SetBehaviour(c.Context(), dosim.Selector{}, dosim.Behaviour{ErrorRate: 1}))
+		for range 200 {
+			_ = c.Request(c.Nodes[0], "shop") // it fails
+			time.Sleep(100 * time.Millisecond)
+		}
+
+		c.expect(1, "restore --take-over --yes -f "+file, "of requests fail")
+		c.wantShared()
+		c.wantHolder(c.original)
+	})
+}
+
+// The backup has no certificates, and the CA issues none.
+func TestTakeOverNeedsCertificates(t *testing.T) {
+	run(t, 1, func(c *rig) {
+		file := c.editedBackup(
+			"ingress: {", `ingress: {https: {email: ann@example.com, directory: "https://ca.test/directory"}, `,
+			"{name: shop,", "{name: shop, backend: {hosts: [www.example.com]},")
+		c.respondAt(originalNode)
+
+		c.expect(1, "restore --take-over --yes -f "+file, "www.example.com", "backup --secrets")
+		c.wantShared()
+		c.wantHolder(c.original)
+	})
+}
+
+// The original takes the address back, and the leader has not listed it since.
+func TestTakeOverAgain(t *testing.T) {
+	run(t, 1, func(c *rig) {
+		restore := "restore --take-over --yes -f " + c.backup("")
+		c.expect(0, restore)
+		time.Sleep(2 * time.Minute)
+		c.assign(c.original)
+
+		c.expect(0, restore, "Moved")
+		c.wantHolder(c.Nodes[0].Droplet())
+	})
+}
+
 // The copy lacks the release command, so the operator decides about it before any client arrives.
 func TestTakeOverAfterDrill(t *testing.T) {
 	run(t, 1, func(c *rig) {

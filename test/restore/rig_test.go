@@ -4,6 +4,7 @@
 package restore_test
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -52,7 +53,9 @@ func run(t *testing.T, nodes int, test func(c *rig)) {
 		f.Pools = nil
 		f.Ingress.ReservedIPs = nil
 	}
-	agenttest.Run(t, agenttest.Options{Nodes: nodes, ReservedIP: true, Env: s3test.Env, Configure: blank}, func(cluster *agenttest.Cluster) {
+	options := agenttest.Options{Nodes: nodes, ReservedIP: true, Env: s3test.Env, Configure: blank}
+	options.CertificateFault = func(string) error { return errors.New("the name resolves to the original") }
+	agenttest.Run(t, options, func(cluster *agenttest.Cluster) {
 		c := &rig{Cluster: cluster, t: t, keyFile: filepath.Join(t.TempDir(), "key"), objects: map[string][]byte{}}
 		c.Serve("s3.test:9000", http.HandlerFunc(c.serveBucket))
 		c.Serve("10.9.9.9:80", http.HandlerFunc(c.servePager))
@@ -94,6 +97,13 @@ backups: {url: %q, access_key_id: a, secret_access_key: b, recipient: %s, signin
 pools:
   - {name: shop, desired: 1, template: {region: nyc3, container: {image: "shop:v1", port: 8080, %s}}}
 `, originalNode, originalUID, c.ReservedIP, folderURL, c.key.Recipient(), c.key.SigningKey(), container))
+}
+
+// editedBackup is backup with pairs of a text and its replacement.
+func (c *rig) editedBackup(pairs ...string) string {
+	text, err := os.ReadFile(c.backup(""))
+	c.must(err)
+	return c.file(strings.NewReplacer(pairs...).Replace(string(text)))
 }
 
 func (c *rig) file(text string) string {

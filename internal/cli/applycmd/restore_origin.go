@@ -46,7 +46,9 @@ func checkOrigin(s *session.Session, doc *session.Document, opts *applyOptions) 
 	target := describeCluster(here.GetCluster(), here.GetUid())
 	isOwn := here.GetUid() == "" || here.GetUid() == from.UID
 	if origin.takesOver && opts.wait() {
-		origin.takeOver = &takeOver{wanted: doc.Settings, before: here, folder: doc.Settings.GetBackups().GetUrl(), isOwnBackup: isOwn}
+		origin.takeOver = &takeOver{
+			wanted: doc.Settings, backup: doc, before: here, folder: doc.Settings.GetBackups().GetUrl(), isOwnBackup: isOwn,
+		}
 	}
 	if isOwn && origin.isCopy {
 		return rejectCopy(s, "this backup is this cluster's own, so the restore would overwrite "+target)

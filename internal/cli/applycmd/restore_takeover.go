@@ -27,6 +27,7 @@ type takeOver struct {
 	wanted      *doproxyv1.Settings // of the backup
 	folder      string              // its backups.url, which wanted lacks if the cluster has a folder already
 	before      *doproxyv1.GetStatusResponse
+	backup      *session.Document
 	isOwnBackup bool
 	isDeferred  bool
 }
@@ -56,7 +57,7 @@ func (t *takeOver) applySettings(s *session.Session, done *applyResult) error {
 	if t == nil {
 		return nil
 	}
-	if err := checkServing(s, done.pools); err != nil || !t.isDeferred {
+	if err := t.checkReady(s, done.pools); err != nil || !t.isDeferred {
 		return err
 	}
 
@@ -76,21 +77,6 @@ func (t *takeOver) applySettings(s *session.Session, done *applyResult) error {
 	return nil
 }
 
-// checkServing fails for a pool without a healthy droplet. The wait for pools accepts one that is paused.
-func checkServing(s *session.Session, pools []*doproxyv1.PoolChange) error {
-	for _, change := range pools {
-		p, err := s.Pool(change.GetPool().GetName(), false)
-		if err != nil {
-			return progress.WaitError(s, err, progress.StatusHint)
-		}
-		if p.GetDesired() > 0 && p.GetServing() <= p.GetUnhealthy() {
-			return s.Fail(fmt.Errorf("pool %s does not serve, so nothing was taken over", output.Sanitize(output.PoolID(p.GetName()))),
-				"see `doproxy status`, and then run this command again")
-		}
-	}
-	return nil
-}
-
 // moveAddresses takes the reserved IPs that a droplet outside the cluster holds. The leader takes unassigned ones automatically.
 func (t *takeOver) moveAddresses(s *session.Session) error {
 	if t == nil {
@@ -101,8 +87,8 @@ func (t *takeOver) moveAddresses(s *session.Session) error {
 		now, err := pollStatus(s, func(now *doproxyv1.GetStatusResponse) bool {
 			return holds(now, address) || isForeign(now, address) || s.Options.Now().After(deadline)
 		})
-		if err == nil && !holds(now, address) && isForeign(now, address) {
-			err = moveAddress(s, address)
+		if err == nil && (holds(now, address) || isForeign(now, address)) {
+			err = moveAddress(s, address, now)
 		}
 		if err != nil {
 			return err
@@ -117,9 +103,18 @@ func isForeign(here *doproxyv1.GetStatusResponse, address string) bool {
 	})
 }
 
-func moveAddress(s *session.Session, address string) error {
+// moveAddress brings an address to its holder in this cluster, from which another cluster may just have taken it, or else to any node.
+func moveAddress(s *session.Session, address string, here *doproxyv1.GetStatusResponse) error {
+	var before *doproxyv1.ReservedIp
+	for _, ip := range here.GetReservedIps() {
+		if ip.GetAddress() == address {
+			before = ip
+		}
+	}
+
+	req := &doproxyv1.FailoverRequest{Name: "reservedIps/" + address, Node: before.GetNode()}
 	// A retry could move the address twice.
-	m, err := progress.FirstResponse(s, client.Retry{Persist: true}, s.Failover, &doproxyv1.FailoverRequest{Name: "reservedIps/" + address})
+	m, err := progress.FirstResponse(s, client.Retry{Persist: true}, s.Failover, req)
 	if err != nil {
 		return err
 	}
@@ -127,7 +122,10 @@ func moveAddress(s *session.Session, address string) error {
 	if err != nil {
 		return err
 	}
-	s.Print(output.Sanitize(fmt.Sprintf("Moved %s to %s.", address, output.NodeID(last.GetFailover().GetReservedIp().GetNode()))) + "\n")
+	after := last.GetFailover().GetReservedIp()
+	if hasMoved := before.GetNode() == "" || !proto.Equal(before.GetAssignTime(), after.GetAssignTime()); hasMoved {
+		s.Print(output.Sanitize(fmt.Sprintf("Moved %s to %s.", address, output.NodeID(after.GetNode()))) + "\n")
+	}
 	return nil
 }
 
