@@ -42,7 +42,14 @@ func (p *pass) reportUnreachablePools(name string, st nodeStatus) {
 	} else if st.ReachesNoPool {
 		what = "any droplet"
 	}
-	p.condition("cut off "+name, EventCutOff, name, fmt.Sprintf("%s cannot reach %s, but other nodes can", name, what)).Fix = fix
+	message := fmt.Sprintf("%s cannot reach %s, but other nodes can", name, what)
+	for _, address := range p.State.Settings.Ingress.ReservedIPs {
+		if a := p.State.Assignments.Get(address); a != nil && a.Node == name && a.Forced == name {
+			message += fmt.Sprintf("; it keeps %s because of a forced failover", address)
+			fix += fmt.Sprintf("; to end the override, run `doproxy failover %s`", address)
+		}
+	}
+	p.condition("cut off "+name, EventCutOff, name, message).Fix = fix
 }
 
 func (p *pass) reportNoAPI(name string) {

@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -22,11 +23,23 @@ func runDivided(t *testing.T, options agenttest.Options, test func(s *site, hold
 
 var poolAndOverride = []string{"pool api", "--force"}
 
+// wantWarned runs a command that must succeed, and say that the pool "api" will fail.
+func (s *site) wantWarned(args ...string) {
+	s.t.Helper()
+	_, warnings, exit := s.Try(args...)
+	if want := "pool api"; exit != 0 || !strings.Contains(strings.Join(strings.Fields(warnings), " "), want) {
+		s.t.Errorf("%s: got the exit code %d and %q, want 0 and a warning about %s", args, exit, warnings, want)
+	}
+}
+
 func TestForcedDrain(t *testing.T) {
 	runDivided(t, agenttest.Options{}, func(s *site, holder *agenttest.Node) {
 		s.wantRejected(poolAndOverride, "node", "drain", holder.Name, "--no-wait")
-		s.Doproxy("node", "drain", holder.Name, "--force")
-		time.Sleep(lasting)
+		s.wantWarned("node", "drain", holder.Name, "--force")
+		time.Sleep(2 * lasting)
+		if got := s.receivedPages(); slices.Contains(got, "resolved node.cut_off") {
+			s.t.Errorf("got the pages %q, want node.cut_off to stay open", got)
+		}
 		s.wantServed("web")
 		s.wantPublished(s.others(holder)...)
 	})
@@ -46,7 +59,7 @@ func TestForcedFailover(t *testing.T) {
 		s.wantRejected(poolAndOverride, "failover", address, "--to", chosen.Name)
 
 		for range 2 {
-			s.Doproxy("failover", address, "--to", chosen.Name, "--force")
+			s.wantWarned("failover", address, "--to", chosen.Name, "--force")
 			leader := s.Leader()
 			leader.Stop()
 			leader.Start()
@@ -54,6 +67,9 @@ func TestForcedFailover(t *testing.T) {
 			s.wantPublished(holder)
 			time.Sleep(lasting)
 			s.wantHolder(chosen)
+		}
+		if got, want := s.Doproxy("status"), "to end the override, run `doproxy failover "+address; !strings.Contains(got, want) {
+			s.t.Errorf("got the status %s, want it to contain %q", got, want)
 		}
 
 		chosen.CutPublic(true) // the override does not prevent a failover

@@ -137,11 +137,15 @@ func (s *site) wantServed(pool string) {
 	}
 }
 
-func (s *site) wantPages(want ...string) {
-	s.t.Helper()
+func (s *site) receivedPages() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if diff := cmp.Diff(want, s.pages); diff != "" {
+	return slices.Clone(s.pages)
+}
+
+func (s *site) wantPages(want ...string) {
+	s.t.Helper()
+	if diff := cmp.Diff(want, s.receivedPages()); diff != "" {
 		s.t.Errorf("the pages (-want +got):\n%s", diff)
 	}
 }

@@ -100,6 +100,9 @@ waiting but does not cancel the drain; use node undrain for that.`,
 func drain(s *session.Session, req *doproxyv1.DrainNodeRequest) error {
 	id := output.NodeID(req.GetName())
 	isBrief := req.GetNoWait() || req.GetValidateOnly()
+	if req.GetForce() {
+		warnOfOverride(s, func(node string) bool { return node != req.GetName() })
+	}
 	m, err := progress.FirstResponse(s, progress.Idempotent, s.DrainNode, req)
 	if err != nil {
 		return err

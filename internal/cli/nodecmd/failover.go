@@ -50,6 +50,9 @@ confirm. Ctrl-C stops waiting but does not cancel the move.`,
 func failover(s *session.Session, address string, req *doproxyv1.FailoverRequest) error {
 	s.Op = "failover " + address
 	isBrief := req.GetNoWait() || req.GetValidateOnly()
+	if req.GetForce() {
+		warnOfOverride(s, func(node string) bool { return node == req.GetNode() })
+	}
 	// Without a target node, a retry could move the address twice.
 	m, err := progress.FirstResponse(s, client.Retry{Repeat: req.GetNode() != "" || req.GetValidateOnly(), Persist: true}, s.Failover, req)
 	if err != nil {

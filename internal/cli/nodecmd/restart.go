@@ -94,6 +94,9 @@ func restartAgents(s *session.Session, names []string, o restartOptions) error {
 	if err != nil {
 		return err
 	}
+	if o.force {
+		warnOfOverride(s, func(string) bool { return true })
+	}
 	agents := "the agents of " + view.List(nodeIDs(plan)) + ", one at a time"
 	if len(plan.GetAgents()) == 1 {
 		agents = "the agent of " + nodeIDs(plan)[0]

@@ -64,6 +64,17 @@ func (r results) gainsAt(other results) gains {
 	return found
 }
 
+// gainsAtAny returns what clients would gain at one or another of some nodes.
+func (r results) gainsAtAny(others []results) gains {
+	found := gains{}
+	for _, other := range others {
+		for c, from := range r.gainsAt(other) {
+			found[c] = timing.Sooner(found[c], from)
+		}
+	}
+	return found
+}
+
 // lossesAt returns what clients might lose by moving to another node. A loss counts however new it is.
 func (r results) lossesAt(other results) (lost []check) {
 	for c := range other.failing {
@@ -146,11 +157,8 @@ type comparison struct {
 }
 
 func compare(own results, rivals []results, traffic requestRates) comparison {
-	c := comparison{gains: gains{}}
+	c := comparison{gains: own.gainsAtAny(rivals)}
 	for _, rival := range rivals {
-		for gained, from := range own.gainsAt(rival) {
-			c.gains[gained] = timing.Sooner(c.gains[gained], from)
-		}
 		if at := own.outrankedAt(rival, traffic); !at.IsZero() {
 			c.outrankedAt = timing.Sooner(c.outrankedAt, at)
 		}

@@ -35,6 +35,8 @@ type node struct {
 
 	results    results
 	comparison comparison
+	// deficits are the checks that it fails and some node passes, drained or not.
+	deficits gains
 
 	// settledAt is when it has recovered. A node that isFirstStart has nothing to recover from.
 	settledAt    time.Time
@@ -152,11 +154,10 @@ func (n *node) hasJoinedNow(o observation, report *inventory.Node, hasCaughtUp b
 
 func (n *node) isJoining() bool { return !n.lag.joinedAt.IsZero() && !n.isLagExcused }
 
-// isYardstick reports whether the node could take another's traffic, so that others are compared with it.
-func (n *node) isYardstick(now time.Time) bool {
+// isWitness reports whether the node would be able to take traffic, so that others can be compared with it.
+func (n *node) isWitness(now time.Time) bool {
 	hasServers := !n.isJoining() && !isPast(n.lagDeadline, now)
-	isInService := n.stopped == "" && !isDrained(n.member)
-	return isInService && hasServers && !n.isCutOff
+	return n.stopped == "" && hasServers && !n.isCutOff
 }
 
 // followRecovery starts the time that a node needs to settle after a failure. An operator's undrain ends it.
@@ -183,8 +184,8 @@ func isPast(deadline, now time.Time) bool { return !deadline.IsZero() && !now.Be
 // standing returns the node's standing apart from a drain.
 func (n *node) standing(now time.Time) Standing {
 	s := Standing{
-		Serves: n.servesClients(now), Next: n.nextChange(now), Deficits: len(n.comparison.gains),
-		Unreachable: poolsOf(n.comparison.gains.steadyAt(now)), ReachesNoPool: n.comparison.reachesNoPool,
+		Serves: n.servesClients(now), Next: n.nextChange(now), Deficits: len(n.deficits),
+		Unreachable: poolsOf(n.deficits.steadyAt(now)), ReachesNoPool: n.comparison.reachesNoPool,
 		IsClosedToPeers: isPast(n.closedAt, now), LacksAPI: n.lacksAPI,
 	}
 	s.Cause, s.Reason = n.cause(now)
@@ -236,7 +237,7 @@ func (n *node) nextChange(now time.Time) (next time.Time) {
 	if !n.hasFailed(now) {
 		times = append(times, n.settledAt)
 	}
-	times = slices.AppendSeq(times, maps.Values(n.comparison.gains))
+	times = slices.AppendSeq(times, maps.Values(n.deficits))
 	for _, t := range times {
 		if t.After(now) {
 			next = timing.Sooner(next, t)

@@ -89,18 +89,24 @@ func At(s *inventory.State) Standings {
 	return all
 }
 
-// runChecks checks each node, and then compares it with those that could take its traffic.
+// runChecks checks each node, and then compares it with those that could take its traffic. A drained node is none of those, but it still
+// shows what the others lack.
 func (t *Tracker) runChecks(o observation) {
 	t.traffic = t.traffic.updated(o.state, o.now)
-	var rivals []results
+	var rivals, witnesses []results
 	for _, n := range t.nodes {
 		n.runChecks(o)
-		if n.isYardstick(o.now) {
+		if !n.isWitness(o.now) {
+			continue
+		}
+		witnesses = append(witnesses, n.results)
+		if !isDrained(n.member) {
 			rivals = append(rivals, n.results)
 		}
 	}
 	for _, n := range t.nodes {
 		n.comparison = compare(n.results, rivals, t.traffic)
+		n.deficits = n.results.gainsAtAny(witnesses)
 	}
 }
 
