@@ -14,9 +14,11 @@ import (
 
 const (
 	requestInterval = 200 * time.Millisecond
-	// The kernel accepts a connection however busy this machine is, but a response needs several processes to run.
-	connectTimeout = 2 * time.Second
+	// The timeouts are generous, so that a busy machine fails no request.
+	connectTimeout = 6 * time.Second
 	requestTimeout = 10 * time.Second
+	// A slowRequest counts towards the measured outage: it may have succeeded only because TCP retried until the address had moved.
+	slowRequest = time.Second
 	// steadyRequests is how many requests in a row must succeed for clients to count as served. They include each DNS record.
 	steadyRequests = 15
 )
@@ -152,6 +154,13 @@ func (all requests) checkNoFailure() error {
 
 // describeOutage says how long after a fault clients were served again.
 func (all requests) describeOutage(began time.Time) string {
+	all = slices.Clone(all)
+	for i, r := range all {
+		if r.end.Sub(r.start) >= slowRequest {
+			all[i].err = context.DeadlineExceeded
+		}
+	}
+
 	switch {
 	case len(all.failures()) == 0:
 		return "no failure"
