@@ -45,7 +45,7 @@ type Options struct {
 	Allow []netip.Prefix
 	// UserData returns what a template refers to; nil: no template can refer to any.
 	UserData func(inventory.UserDataSource) (string, error)
-	// Transport sends the requests; default a clone of http.DefaultTransport.
+	// Transport sends the requests; default a clone of http.DefaultTransport that gives up on a dead connection.
 	Transport http.RoundTripper
 	// Budget counts each request and learns the request limit from each answer; nil
 	// keeps none. It never holds a request back: the caller checks it first.
@@ -137,7 +137,7 @@ func New(o Options) (*Client, error) {
 	}
 	next := o.Transport
 	if next == nil {
-		next = http.DefaultTransport.(*http.Transport).Clone()
+		next = newTransport()
 	}
 	c := &Client{cluster: cloud.ClusterTag(o.Cluster), allow: o.Allow, simulated: onLoopback(base), budget: o.Budget, userData: o.UserData}
 	if c.userData == nil {

@@ -24,7 +24,7 @@ func Ping(ctx context.Context, o Options) error {
 
 	next := o.Transport
 	if next == nil {
-		fresh := http.DefaultTransport.(*http.Transport).Clone()
+		fresh := newTransport()
 		fresh.DisableKeepAlives = true
 		next = fresh
 	}
