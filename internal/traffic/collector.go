@@ -96,6 +96,7 @@ func (c *Collector) Run(ctx context.Context) error {
 		case sample.Traffic == nil:
 		case c.meter.last == nil || sample.Traffic.At.Sub(c.meter.last.At) > maxPeriod:
 			// HAProxy outlives the agent, so its counters and log start at an unknown time.
+			c.outcomes.skip(c.meter.last, sample.Traffic)
 			c.meter.last, c.state = sample.Traffic, c.o.State()
 			c.readLog(ctx)
 		case sample.Traffic.At.Sub(c.meter.last.At) >= minPeriod:

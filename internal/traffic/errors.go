@@ -16,7 +16,7 @@ import (
 // maxFailing bounds inventory.Node.FailingDroplets.
 const maxFailing = 100
 
-// recentRequests is for how long a successful request shows that a pool is in use. A failed one shows it in any case.
+// recentRequests is for how long a successful request shows that a pool is in use. Failed ones are reported in any case.
 const recentRequests = time.Minute
 
 // reportErrors updates the only statistics that go through the store; see inventory.Node.PoolErrors.

@@ -58,6 +58,21 @@ func (o *outcomes) addPools(p *Period, last, now *haproxy.Traffic, before, state
 	}
 }
 
+// skip passes over a time that is not measured. Its route checks may still end in the next period. last is nil at the start.
+func (o *outcomes) skip(last, now *haproxy.Traffic) {
+	if o.pools == nil {
+		o.pools = map[string]poolOutcomes{}
+	}
+	for name, total := range now.Pools {
+		w := o.pools[name]
+		w.openChecks = total.RouteChecks
+		if last != nil {
+			w.openChecks = increase(last.Pools[name], total).RouteChecks
+		}
+		o.pools[name] = w
+	}
+}
+
 // isClosed reports whether HAProxy responds with 503 on purpose: the pool is in maintenance, or waits to be woken.
 func isClosed(st *inventory.State, name string) bool {
 	p := st.Pools.Get(name)

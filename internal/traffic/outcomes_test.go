@@ -60,3 +60,18 @@ func TestSlowRouteCheckIsNoClient(t *testing.T) {
 		}
 	}
 }
+
+// TestFirstRouteCheckIsNoClient: the agent sends it while it takes its first sample.
+func TestFirstRouteCheckIsNoClient(t *testing.T) {
+	state := inventory.NewState()
+	state.Pools.Set("web", &inventory.Pool{})
+	first := &haproxy.Traffic{Pools: map[string]haproxy.TrafficCounts{"web": {RouteChecks: 1}}}
+	second := &haproxy.Traffic{Pools: map[string]haproxy.TrafficCounts{"web": {RouteChecks: 1, Requests: 1}}}
+
+	var o outcomes
+	o.skip(nil, first)
+	o.addPools(&Period{Pools: Table{"web": {Proxy5xx: 1}}}, first, second, state, state)
+	if got := o.pools["web"].all.Since(time.Time{}).Requests; got != 0 {
+		t.Errorf("got %d requests of clients, want none", got)
+	}
+}

@@ -137,6 +137,18 @@ func TestTrafficDecides(t *testing.T) {
 	}
 }
 
+func TestOneFailedRequestIsNoTraffic(t *testing.T) {
+	for failures, want := range map[int64]State{1: Eligible, 2: Failed} {
+		s := newSceneWith(0, 0)
+		s.rates = map[string]inventory.ErrorRate{"a": {Requests: 0.1, ProxyErrors: 0.1, Failures: failures}}
+		s.report("lb-1", "a")
+		s.wait(time.Minute)
+		if got := s.tracker.Standings(s.now)["lb-1"].State; got != want {
+			t.Errorf("after %d failed requests: got %s, want %s", failures, got, want)
+		}
+	}
+}
+
 // TestTrafficIsRemembered: a node does not look better because the one that had the requests has died.
 func TestTrafficIsRemembered(t *testing.T) {
 	s := newScene()

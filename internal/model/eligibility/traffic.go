@@ -25,7 +25,7 @@ func (r requestRates) updated(s *inventory.State, now time.Time) requestRates {
 	next := requestRates{}
 	for _, n := range s.SortedNodes() {
 		for pool, rate := range n.PoolErrors {
-			if rate.Requests > 0 {
+			if rate.Requests > 0 && !isStray(rate) {
 				next[pool] = requestRate{next[pool].perSecond + rate.Requests, now}
 			}
 		}
@@ -39,6 +39,11 @@ func (r requestRates) updated(s *inventory.State, now time.Time) requestRates {
 	}
 	maps.Copy(remembered, next)
 	return remembered
+}
+
+// isStray reports whether a rate stands for one failed request alone, such as a scanner's. That is no reason to cut every site's connections.
+func isStray(rate inventory.ErrorRate) bool {
+	return rate.Failures == 1 && rate.Requests <= rate.AppErrors+rate.ProxyErrors
 }
 
 // sum returns the requests per second that fail on a node which fails these checks of servers.

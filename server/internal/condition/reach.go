@@ -21,6 +21,10 @@ type poolReach struct {
 }
 
 func reachOf(st *inventory.State, pool string) (r poolReach) {
+	if st.StagedBackends.Get(pool).IsPending() {
+		return r // the nodes differ on purpose, and not in their networks
+	}
+
 	for _, n := range st.SortedNodes() {
 		finds := func(health string) bool {
 			return slices.ContainsFunc(st.PoolServers(pool), func(d *inventory.Droplet) bool {
