@@ -107,7 +107,8 @@ func runRow(t *testing.T, r row, d depth, results *results) {
 
 			isInconclusive = longestPause() >= stall && !isLastAttempt
 			if isInconclusive {
-				t.Skipf("repeating the row, because this machine stalled for %s:\n%v", seconds(longestPause()), err)
+				t.Logf("repeating the row, because this machine stalled for %s:\n%v", seconds(longestPause()), err)
+				return
 			}
 			t.Errorf("%v\nthe longest pause of this machine was %s", err, seconds(longestPause()))
 		})
