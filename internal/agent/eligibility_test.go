@@ -50,6 +50,8 @@ func TestAddressLeavesNodeThatMissesOnePool(t *testing.T) {
 	agenttest.Run(t, agenttest.Options{Nodes: 2, ReservedIP: true}, func(c *agenttest.Cluster) {
 		c.Doproxy("scale", "web=1")
 		c.Doproxy("apply", "-f", writeFile(t, apiPool))
+		defer c.StartClients("api").Stop()
+		defer c.StartClients("web").Stop()
 		cut := c.Holder()
 		cut.HAProxy.Cut("api-0", true)
 		wantHolder(t, c, cut, false)

@@ -191,7 +191,7 @@ func TestDrainKeepsTheOnlyNodeThatReachesServers(t *testing.T) {
 		e.apply(0, "", memberPool("shop", addresses, ""))
 		e.Nodes[1].HAProxy.CutAll(true)
 		time.Sleep(time.Minute)
-		e.expect("node drain lb-1", cli.ExitRefused, "only serving node")
+		e.expect("node drain lb-1", cli.ExitRefused, "no other node is eligible")
 		e.expect("node drain lb-2", 0, "safe to restart")
 	})
 }

@@ -148,6 +148,7 @@ func (n *Node) Start() {
 		c.t.Fatalf("%s runs already", n.Name)
 	}
 	<-n.ended // a crash takes a moment
+	n.public.isPoweredOff.Store(false)
 	n.Store = c.Store.Connect()
 	n.SetStoreDelay(0)
 	ctx, cancel := context.WithCancel(n.life)
@@ -242,6 +243,7 @@ func (n *Node) Crash() {
 // PowerOff ends the whole machine: HAProxy takes no connection any more, and the agent ends
 // as with Crash.
 func (n *Node) PowerOff() {
+	n.public.isPoweredOff.Store(true)
 	n.HAProxy.SetRunning(false)
 	n.Crash()
 }

@@ -17,6 +17,7 @@ type publicNetwork struct {
 	isCut        atomic.Bool
 	isAPICut     atomic.Bool
 	isFirewalled atomic.Bool
+	isPoweredOff atomic.Bool
 	pings        atomic.Int64
 	// unreachable is a node to which this one cannot connect, or nil.
 	unreachable atomic.Pointer[Node]
@@ -66,6 +67,10 @@ func (o outbound) RoundTrip(r *http.Request) (*http.Response, error) {
 	return nil, drop(r.Context())
 }
 
+func (p *publicNetwork) dropsPeers() bool {
+	return p.isCut.Load() || p.isFirewalled.Load() || p.isPoweredOff.Load()
+}
+
 func (n *Node) lacksAPI() bool { return n.public.isCut.Load() || n.public.isAPICut.Load() }
 
 // dialPublic connects this node to the public address of a node, or to the reserved IP.
@@ -76,7 +81,7 @@ func (n *Node) dialPublic(ctx context.Context, _, address string) (net.Conn, err
 	}
 	target := n.cluster.nodeAt(to.Addr())
 	switch {
-	case target == nil, target == n.public.unreachable.Load(), n.public.isCut.Load(), target.public.isCut.Load(), target.public.isFirewalled.Load():
+	case target == nil, target == n.public.unreachable.Load(), n.public.isCut.Load(), target.public.dropsPeers():
 		return nil, drop(ctx)
 	case to.Port() != 80, !target.HAProxy.IsRunning():
 		return nil, fmt.Errorf("dial %s: %w", address, syscall.ECONNREFUSED)

@@ -63,7 +63,13 @@ var regressions = []regression{
 		{"inventory/scalein/servers.go", "if last == nil {", "if true {"},
 	}},
 	{"cut_off_node_keeps_address", 102, "none", []edit{
-		{"internal/model/eligibility/checks.go", "c.run(n, f) == fails && c.isPassedByAny(f)", "false"},
+		{"internal/model/eligibility/compare.go", "len(g) == 0", "true"},
+	}},
+	{"offline_node_keeps_address", 1, "networks", []edit{
+		{"internal/model/eligibility/uplink.go", "address == fails && api == fails", "false"},
+	}},
+	{"leader_without_api_stays", 1, "networks", []edit{
+		{"internal/model/eligibility/uplink.go", "own == nil || checkAPI(s, own) != fails", "true"},
 	}},
 	{"address_goes_to_node_without_servers", 11, "none", []edit{
 		{"internal/model/eligibility/node.go", "!n.lag.joinedAt.IsZero() && !n.isLagExcused", "false"},
