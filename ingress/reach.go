@@ -2,6 +2,7 @@ package ingress
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"github.com/doproxy/doproxy/internal/model/eligibility"
@@ -43,11 +44,14 @@ func (p *pass) reportUnreachablePools(name string, st nodeStatus) {
 		what = "any droplet"
 	}
 	message := fmt.Sprintf("%s cannot reach %s, but other nodes can", name, what)
-	for _, address := range p.State.Settings.Ingress.ReservedIPs {
-		if a := p.State.Assignments.Get(address); a != nil && a.Node == name && a.Forced == name {
-			message += fmt.Sprintf("; it keeps %s because of a forced failover", address)
-			fix += fmt.Sprintf("; to end the override, run `doproxy failover %s`", address)
-		}
+	isForced := func(address netip.Addr) bool {
+		a := p.State.Assignments.Get(address)
+		return a != nil && a.Node == name && a.Forced == name
+	}
+	addresses := p.State.Settings.Ingress.ReservedIPs
+	if i := slices.IndexFunc(addresses, isForced); i >= 0 {
+		message += fmt.Sprintf("; it keeps %s because of a forced failover", addresses[i])
+		fix += fmt.Sprintf("; to end the override, run `doproxy failover %s`", addresses[i])
 	}
 	p.condition("cut off "+name, EventCutOff, name, message).Fix = fix
 }

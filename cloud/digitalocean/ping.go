@@ -36,7 +36,7 @@ func Ping(ctx context.Context, o Options) error {
 	return nil
 }
 
-// stallAfter is how long a request may go without a response before Options.OnStall is called. Its timeout would be too late for a failover.
+// stallAfter is how long a request may go without a response before Options.OnStall is called. Its timeout is too late for a failover.
 const stallAfter = 2 * time.Second
 
 // stallTransport reports the requests that get no response in time.

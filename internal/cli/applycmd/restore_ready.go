@@ -79,7 +79,8 @@ func (t *takeOver) checkCertificates(s *session.Session, here *doproxyv1.GetStat
 	if len(hosts) == 0 || findOriginal(s, t.backup, here) == "" {
 		return nil
 	}
-	return s.Fail(fmt.Errorf("this cluster has no TLS certificate for %s, so nothing was taken over", output.Sanitize(output.ShortList(hosts))),
+	names := output.Sanitize(output.ShortList(hosts))
+	return s.Fail(fmt.Errorf("this cluster has no TLS certificate for %s, so nothing was taken over", names),
 		"run `doproxy backup --secrets` in the original cluster, and take over with that file",
 		"to accept certificate errors until new ones are issued, shut the original down first")
 }

@@ -41,7 +41,7 @@ func (r requestRates) updated(s *inventory.State, now time.Time) requestRates {
 	return remembered
 }
 
-// isStray reports whether a rate stands for one failed request alone, such as a scanner's. That is no reason to cut every site's connections.
+// isStray reports whether a rate stands for one failed request alone, such as a scanner's. That is no reason to cut connections.
 func isStray(rate inventory.ErrorRate) bool {
 	return rate.Failures == 1 && rate.Requests <= rate.AppErrors+rate.ProxyErrors
 }
