@@ -58,3 +58,26 @@ func TestVoteAskedAgain(t *testing.T) {
 		t.Errorf("it has %+v, %v", answer, err)
 	}
 }
+
+// TestVoterMissedPromotion: the leader is lost right after it has promoted a member, and the other voter has not heard of that.
+// The two are a majority, and only the promoted one has the whole log.
+func TestVoterMissedPromotion(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, secured)
+	leader, id, address := c.replica(0).raft, hraft.ServerID(c.replica(2).id.ID), hraft.ServerAddress(c.opts[2].Address)
+	if err := leader.DemoteVoter(id, 0, patience).Error(); err != nil {
+		t.Fatal(err)
+	}
+
+	c.isolate(1, true)
+	if err := leader.AddVoter(id, address, 0, patience).Error(); err != nil {
+		t.Fatal(err)
+	}
+	c.isolate(0, true)
+	c.mu.Lock()
+	c.cut[[2]string{c.opts[1].Address, c.opts[2].Address}] = false
+	c.cut[[2]string{c.opts[2].Address, c.opts[1].Address}] = false
+	c.mu.Unlock()
+
+	c.put(1, "/a", "1")
+}

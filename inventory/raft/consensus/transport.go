@@ -18,6 +18,7 @@ type Transport struct {
 	network        *raft.NetworkTransport
 	self           raft.ServerID
 	closed         <-chan struct{}
+	received       chan raft.RPC
 	raft           atomic.Pointer[raft.Raft]
 	began          time.Time
 	// askedAt is when the library was asked something that it has not answered yet, as
@@ -54,8 +55,12 @@ func NewTransport(stream raft.StreamLayer, self string, closed <-chan struct{}, 
 		// gets no entry, once one is rejected while another is under way.
 		MaxRPCsInFlight: 1,
 	})
-	return &Transport{Transport: network, network: network, self: raft.ServerID(self), closed: closed, began: time.Now(),
-		follows: map[raft.ServerID]followed{}, followed: make(chan struct{}), awaited: map[raft.ServerID]time.Time{}}
+	t := &Transport{
+		Transport: network, network: network, self: raft.ServerID(self), closed: closed, received: make(chan raft.RPC), began: time.Now(),
+		follows: map[raft.ServerID]followed{}, followed: make(chan struct{}), awaited: map[raft.ServerID]time.Time{},
+	}
+	go t.receive()
+	return t
 }
 
 // Attach gives the transport the library that uses it.
