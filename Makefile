@@ -109,6 +109,12 @@ test-faults: ROWS = .
 test-faults: test-dependencies build bin/etcd ## the fault matrix of docs/failure-modes.md, or only ROWS='power-loss/.*/raft' (needs root)
 	DOSIM_MACHINES_REQUIRED=yes $(TEST) -count=1 -v -run '^TestFaults$$' ./test/faults -rows '$(ROWS)' $(FLAGS)
 
+.PHONY: test-sites
+test-sites: SITES = 2000
+test-sites: SEED = 1
+test-sites: haproxy ## SITES generated configurations from SEED on, against the HAProxy on the PATH; a failure shrinks
+	$(TEST) -count=1 -timeout 2h -run '^TestGeneratedSites$$' ./haproxy -rapid.checks $(SITES) -rapid.seed $(SEED) -rapid.nofailfile
+
 .PHONY: test-no-cloud
 test-no-cloud: ARCHITECTURES = $(shell go env GOARCH)
 test-no-cloud: build package bin/pebble bin/pebble-challtestsrv bin/versitygw bin/keepalived-debs ## docs/without-digitalocean.md on whole machines (needs root, test-dependencies)
@@ -164,7 +170,7 @@ simulate-regressions: ## put bugs back that doproxy had, and name the seed that 
 .PHONY: bench
 bench: haproxy build bin/etcd ## the measurements that the documentation quotes
 	DOPROXY_BIN=$(CURDIR)/bin $(GO) test -run '^$$' -bench . -benchtime 1x -timeout 2h -v ./inventory/raft ./test/e2e
-	$(GO) test -run '^$$' -bench 'RequestCost|DownloadCost|EventDelay|ResponseLog' -benchtime 1x -timeout 1h ./haproxy
+	$(GO) test -run '^$$' -bench 'RequestCost|RulesCost|DownloadCost|EventDelay|ResponseLog' -benchtime 1x -timeout 1h ./haproxy
 	$(GO) test -run '^$$' -bench FalseAlarms -benchtime 5000x ./fleet/internal/rollout
 
 .PHONY: bench-autoscale

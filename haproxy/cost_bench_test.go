@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 const (
@@ -100,6 +101,52 @@ func BenchmarkBodyLimitCost(b *testing.B) {
 	c.compare(measuredProxy.sendSmallRequests)
 }
 
+// BenchmarkRulesCost is BenchmarkRequestCost for a pool with one response header: alone, and beside pools with ten rules each. "one-of" is
+// the worst case, a request to the last of those pools. "strip" has the fast path with strip_proxy_headers.
+func BenchmarkRulesCost(b *testing.B) {
+	c := &costBench{b: b, scheme: "http", server: startFastServer(b)}
+	withRules := func(cfg *haproxy.Config) {
+		cfg.Backends[0].ResponseHeaders = map[string]string{"X-Frame-Options": "DENY"}
+		for i := range cfg.Backends[1:] {
+			cfg.Backends[i+1].Options.Rules = tenRules()
+		}
+	}
+	c.change = withRules
+	c.startDoproxy("alone", 1, "example.com")
+	c.startDoproxy("beside-20", 21, "example.com")
+	c.startDoproxy("beside-100", 101, "example.com")
+
+	c.change = func(cfg *haproxy.Config) {
+		withRules(cfg)
+		cfg.Backends[0].Options.Rules = tenRules()
+	}
+	c.startDoproxy("one-of-1", 1, "example.com")
+	c.startDoproxy("one-of-20", 20, "example.com")
+	c.startDoproxy("one-of-100", 100, "example.com")
+
+	c.change = nil
+	c.startDoproxy("fast-path", 1, "example.com")
+	c.change = func(cfg *haproxy.Config) { cfg.StripProxyHeaders = true }
+	c.startDoproxy("strip", 1, "example.com")
+	c.compare(measuredProxy.sendSmallRequests)
+}
+
+func tenRules() []inventory.Rule {
+	posts := &inventory.RequestMatch{Methods: []string{"POST"}}
+	return []inventory.Rule{
+		{Path: "/events", Timeout: inventory.Duration(time.Hour)},
+		{Path: "/reports", Timeout: inventory.Duration(time.Minute)},
+		{Path: "/login", Match: posts, RateLimit: &inventory.RateLimit{Requests: 5}},
+		{Path: "/assets", ResponseHeaders: map[string]string{"Cache-Control": "max-age=31536000"}, SuccessOnly: true},
+		{Path: "/embed", ResponseHeaders: map[string]string{"X-Frame-Options": ""}},
+		{Path: "/hooks", RequestHeaders: map[string]string{"X-Source": "hook"}},
+		{Path: "/robots.txt", Respond: &inventory.FixedResponse{Body: "User-agent: *"}},
+		{Path: "/internal", Deny: true},
+		{Path: "/metrics", Deny: true},
+		{Path: "/api", CORS: &inventory.CORS{AllowOrigins: []string{"https://app.example.com"}}},
+	}
+}
+
 // A costTurn loads a proxy, and returns the units of work that it gave it.
 type costTurn func(measuredProxy, *testing.B) int
 
@@ -133,6 +180,8 @@ type costBench struct {
 	certificate *haproxy.Certificate
 	proxies     []measuredProxy
 	bodyLimited string // a pool
+	// change, if set, edits the configuration of the next proxy.
+	change func(*haproxy.Config)
 }
 
 // startDoproxy runs HAProxy with a node's default settings. The first pool has the host.
@@ -160,6 +209,9 @@ func (c *costBench) startDoproxy(name string, pools int, host string, blocks ...
 		}
 	}
 	r.cfg.Backends[0].Hosts = []string{host}
+	if c.change != nil {
+		c.change(&r.cfg)
+	}
 	r.apply()
 	if r.cfg.HTTPS != nil {
 		r.certify(c.certificate)

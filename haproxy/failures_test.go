@@ -7,9 +7,12 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"slices"
+	"strconv"
 	"testing"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/accesslog"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -77,6 +80,43 @@ func TestWhatCountsAsFailure(t *testing.T) {
 		tries = tries.Add(verdict.Counts{Requests: step.tries, Failures: step.failedTries})
 		r.counted(fmt.Sprintf("after %s, %s, and of the tries %s", step.name, clients, tries), func(s inventory.PoolSample) bool {
 			return s.InFlight == 0 && verdict.Count(verdict.WholePool(s)) == clients && verdict.Count(s.Generations[0]) == tries
+		})
+	}
+}
+
+// TestAbandonedRequestsInLog: only a request that was sent in full can be the application's failure, however its body arrives.
+func TestAbandonedRequestsInLog(t *testing.T) {
+	t.Parallel()
+	arrived := make(chan struct{})
+	r := newRig(t)
+	r.cfg.AbortsOnClose = true
+	r.serveHandler(func(_ http.ResponseWriter, req *http.Request) {
+		if req.URL.Path == "/" {
+			return
+		}
+		arrived <- struct{}{}
+		_, _ = io.CopyN(io.Discard, req.Body, int64(must(strconv.Atoi(req.URL.Query().Get("sent")))))
+		arrived <- struct{}{}
+		_, _ = io.Copy(io.Discard, req.Body)
+		<-req.Context().Done()
+	}, inventory.Backend{})
+
+	for _, test := range []struct{ declared, sent int }{{30, 30}, {30, 29}, {50_000, 50_000}, {50_000, 49_999}} {
+		path := fmt.Sprintf("/x?declared=%d&sent=%d", test.declared, test.sent)
+		conn := must(net.Dial("tcp", r.front))
+		fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: a.test\r\nContent-Length: %d\r\n\r\n", path, test.declared)
+		<-arrived
+		must(conn.Write(make([]byte, test.sent)))
+		<-arrived
+		conn.Close()
+
+		r.eventually("the log", func() error {
+			entries, _, _ := accesslog.Cursor{}.Read(must(r.sync.ReadLogs(t.Context())))
+			i := slices.IndexFunc(entries, func(e accesslog.Entry) bool { return e.Path == path })
+			if want := test.sent == test.declared; i < 0 || entries[i].IsBodyComplete != want {
+				return fmt.Errorf("got %+v, want %s with a complete body: %t", entries, path, want)
+			}
+			return nil
 		})
 	}
 }

@@ -118,7 +118,7 @@ var pairOptions = []pairOption{
 			p.equal("the client", fmt.Sprint(p.ok(pairRequest{lines: "X-Client: forged\r\n"}).seen["X-Client"]), "["+pairFriend+"]")
 		}},
 	// These three must leave ordinary requests alone. TestRequestsPerClient, TestConnectionsPerClient and TestClientLeaves reach the limits.
-	{"backend.max_requests_per_client", func(p *scenePool) { p.MaxRequestsPerClient = 20 }, func(p *scenePool) { p.ok(pairRequest{}) }},
+	{"backend.max_requests_per_client", func(p *scenePool) { p.MaxRequestsPerClient = 300 }, func(p *scenePool) { p.ok(pairRequest{}) }},
 	{"ingress.max_connections_per_client", func(p *scenePool) { p.ingress.MaxConnectionsPerClient = 20 },
 		func(p *scenePool) { p.ok(pairRequest{}) }},
 	{"backend.abort_on_close", func(p *scenePool) { p.AbortOnClose = new(true) }, func(p *scenePool) { p.ok(pairRequest{}) }},

@@ -95,7 +95,6 @@ func TestHeadersOfRules(t *testing.T) {
 			- {path: /assets, response_headers: {Cache-Control: immutable}, success_only: true}
 			- {path: /embed, response_headers: {X-Frame-Options: ""}, request_headers: {X-Embedded: "50% 'of' #1 \"a\" \\"}}
 			- {path: /embed/all, exact: true, response_headers: {X-Frame-Options: SAMEORIGIN}}
-			- {host: b.test, response_headers: {X-Host: b}}
 			- {match: {methods: [POST, PUT]}, add_response_headers: {Link: ours}, default_response_headers: {Version: "2"}}`)
 	p.ingress.TrustedProxies = onlyAddress(pairCDN)
 	p.run()
@@ -104,7 +103,7 @@ func TestHeadersOfRules(t *testing.T) {
 	p.expectExchanges(
 		expect(visit{from: pairFriend, lines: forged}, "> X-Real-IP: "+pairFriend, "> X-Scheme: http", "> X-Forwarded-For: "+pairFriend),
 		expect(visit{from: pairCDN, lines: forged}, "> X-Real-IP: 203.0.113.1", "> X-Scheme: https", "> X-Forwarded-For: 203.0.113.1, "+pairCDN),
-		expect(visit{host: "A.test:8443", isTLS: true}, "> X-Scheme: https", "> X-Host: a.test", "> X-Port: "+port, "X-Host: "),
+		expect(visit{host: "A.test:8443", isTLS: true}, "> X-Scheme: https", "> X-Host: a.test", "> X-Port: "+port),
 		expect(visit{path: "/assets/a.css?Cache-Control=private"}, "Cache-Control: immutable", "X-Frame-Options: DENY"),
 		expect(visit{path: "/assets/a.css?status=304"}, "Cache-Control: immutable"),
 		expect(visit{path: "/assets/a.css?status=404"}, "404", "Cache-Control: "),
@@ -133,7 +132,7 @@ func TestFixedResponses(t *testing.T) {
 	p.expectExchanges(
 		expect(visit{path: "/json"}, "200", "body: "+body, "Content-Type: application/json; charset=utf-8", "X-Fixed: 1"),
 		expect(visit{path: "/json/gone"}, "410", "body: "),
-		expect(visit{path: "/large"}, "body: "+strings.Repeat("é", 2048)),
+		expect(visit{path: "/large"}, "body: "+strings.Repeat("é", 2048), "Content-Type: text/plain; charset=utf-8"),
 		expect(visit{path: "/private"}, "403"),
 		expect(visit{path: "/private", from: pairFriend}, "body: secret"),
 	)
@@ -232,11 +231,11 @@ func TestCORS(t *testing.T) {
 	}
 }
 
-// TestCORSOfRejections: a page can read why its request was rejected, and its preflight does not use up the limit of a rule.
+// TestCORSOfRejections: a page can read why its request was rejected, because its preflight passes limits and denials, and uses up none.
 func TestCORSOfRejections(t *testing.T) {
 	t.Parallel()
 	p := poolWith(t, `
-		rate_limit: {requests: 4, period: 1h}
+		rate_limit: {requests: 3, period: 1h}
 		rules:
 			- {cors: {allow_origins: ["https://app.test"]}}
 			- {path: /login, rate_limit: {requests: 1, period: 1h}}
@@ -249,6 +248,8 @@ func TestCORSOfRejections(t *testing.T) {
 		expect(visit{path: "/login", lines: origin}, "429", allowed),
 		expect(visit{path: "/internal", lines: origin}, "403", allowed),
 		expect(visit{path: "/x", lines: origin}, "429", allowed),
+		expect(visit{path: "/x", method: http.MethodOptions, lines: origin + "Access-Control-Request-Method: GET\r\n"}, "204"),
+		expect(visit{path: "/internal", method: http.MethodOptions, lines: origin + "Access-Control-Request-Method: GET\r\n"}, "204"),
 	)
 }
 

@@ -31,3 +31,6 @@ type TrafficCounts = stats.TrafficCounts
 
 // MinCompared is how many servers a pool must have to be compared with each other.
 const MinCompared = stats.MinCompared
+
+// HungRequest is a request whose client gave up, and that is known to be the application's failure.
+type HungRequest = stats.HungRequest

@@ -6,17 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net"
 	"net/http"
 	"net/netip"
-	"net/url"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy"
-	"github.com/doproxy/doproxy/internal/model/routing"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -41,7 +37,8 @@ type Prober struct {
 }
 
 // Probe sends one GET request, and returns its failure, if any: 5xx, a redirect loop, a failed connection, a cut-off response, or silence
-// for as long as HAProxy would wait. Nothing is known about a TCP pool or a pool in maintenance, or if ctx ends first.
+// for as long as HAProxy would wait. Nothing is known about a TCP pool, a pool in maintenance or one whose rules let no request
+// pass, or if ctx ends first.
 func (p Prober) Probe(ctx context.Context, state *inventory.State, d *inventory.Droplet) (isKnown bool, failure error) {
 	pool := state.Pools.Get(d.Pool)
 	if pool == nil || pool.Backend.TCPPort != 0 || pool.Backend.Maintenance != nil && pool.Backend.Maintenance.Enabled {
@@ -55,76 +52,17 @@ func (p Prober) Probe(ctx context.Context, state *inventory.State, d *inventory.
 		return false, nil
 	}
 	s := &b.Servers[0]
-	request, public := p.newRequest(state, pool)
-	err := p.send(request.WithContext(ctx), netip.AddrPortFrom(s.Address, s.Port), new(b.For(s)))
+	probe, ok := p.chooseRequest(state, pool)
+	if !ok {
+		return false, nil
+	}
+	backend := b.For(s)
+	backend.TimeoutServer = cmp.Or(probe.timeout, backend.TimeoutServer)
+	err := p.send(probe.forwarded.WithContext(ctx), netip.AddrPortFrom(s.Address, s.Port), &backend)
 	if err == nil || ctx.Err() != nil {
 		return err == nil, nil
 	}
-	return true, fmt.Errorf("GET %s: %.200w", public, err)
-}
-
-// newRequest returns the request for a droplet, and the URL that a client would use for it.
-func (p Prober) newRequest(state *inventory.State, pool *inventory.Pool) (*http.Request, *url.URL) {
-	owner, rule := probedRoute(state, pool)
-	host := cmp.Or(strings.Replace(rule.Host, "*", "www", 1), haproxy.HealthCheckHost(&pool.Backend))
-	example := rule.Example()
-	public := &url.URL{Scheme: "http", Host: host, Path: example.Path}
-	hasHTTPS := state.Settings != nil && state.Settings.Ingress.HTTPS != nil
-	if hasHTTPS || owner.Backend.HTTPSOnly || slices.ContainsFunc(p.Base.Binds, func(b haproxy.Bind) bool { return b.Certificate != "" }) {
-		public.Scheme = "https"
-	}
-	request := &http.Request{
-		Method: http.MethodGet, URL: &url.URL{Scheme: "http", Host: host, Path: public.Path, RawQuery: example.Query},
-		Header: http.Header{"User-Agent": {"doproxy-probe"}, "Accept": {"*/*"}, "X-Forwarded-Proto": {public.Scheme}},
-	}
-	maps.Copy(request.Header, example.Header)
-	if rule.Entry >= 0 {
-		if r := &owner.Backend.Routes[rule.Entry]; r.StripPrefix || r.ReplacePrefix != "" {
-			request.URL.Path = cmp.Or(r.ReplacePrefix, "/")
-			request.Header.Set("X-Forwarded-Prefix", public.EscapedPath())
-		}
-	}
-	request.Header.Set("X-Forwarded-For", "192.0.2.1") // reserved for documentation, so no application trusts it
-	if name := owner.Backend.RequestID; name != "" {
-		request.Header.Set(name, "00000000-0000-4000-8000-000000000000")
-	}
-	for name, value := range pool.Backend.RequestHeaders {
-		if request.Header.Del(name); value != "" {
-			request.Header.Set(name, value)
-		}
-	}
-	request.Host = request.Header.Get("Host")
-	return request, public
-}
-
-// probedRoute returns the most general route that leads to a pool, and its owner, which differs for the target of a split.
-// A route for any host gets a name that the cluster serves, if there is one.
-func probedRoute(state *inventory.State, pool *inventory.Pool) (*inventory.Pool, routing.Rule) {
-	owner := pool
-	for _, name := range slices.Sorted(state.Pools.Keys()) {
-		if other := state.Pools.Get(name); owner.Backend.TargetOnly && slices.Contains(other.SplitPools(), pool.Name) {
-			owner = other
-		}
-	}
-	rules := slices.DeleteFunc(new(routing.PoolOf(&owner.PoolSpec)).Rules(), func(r routing.Rule) bool {
-		return owner != pool && !owner.Backend.Splits(r.Entry)
-	})
-	rule := routing.Rule{Entry: -1}
-	if len(rules) > 0 {
-		rule = slices.MinFunc(rules, func(a, b routing.Rule) int {
-			return cmp.Or(len(a.Matcher)-len(b.Matcher), len(a.Path)-len(b.Path))
-		})
-	}
-	if rule.Host == "" && pool.Backend.HealthHost == "" {
-		routes := routing.Routes(routing.PoolsOf(state.Pools))
-		for _, name := range state.SiteNames() {
-			if !slices.ContainsFunc(routes, func(r routing.Route) bool { return r.Host == name && r.Path == "" }) {
-				rule.Host = name
-				break
-			}
-		}
-	}
-	return owner, rule
+	return true, fmt.Errorf("GET %s: %.200w", probe.public, err)
 }
 
 // isRedirectLoop reports whether a response sends the client to the URL that it has requested. With a cookie, the next response may differ.

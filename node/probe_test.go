@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -42,6 +43,7 @@ func probeOnce(ctx context.Context, state *inventory.State, b inventory.Backend,
 
 func TestProbeRequest(t *testing.T) {
 	type backend = inventory.Backend
+	respondsToRoot := inventory.Rule{Path: "/", Exact: true, Respond: &inventory.FixedResponse{}}
 	for name, test := range map[string]struct {
 		backend backend
 		https   *inventory.HTTPS
@@ -55,14 +57,22 @@ func TestProbeRequest(t *testing.T) {
 		"matcher":     {backend{Routes: []inventory.Route{{Match: &inventory.RequestMatch{Headers: map[string]string{"Accept": "text/csv"}}}}}, nil, []string{"Accept: text/csv"}},
 		"split":       {backend{TargetOnly: true}, nil, []string{"Host: blue.test"}},
 		"proxy":       {backend{ProxyProtocol: "v1"}, nil, []string{"PROXY UNKNOWN\nGET / "}},
+		"from":        {backend{RequestHeadersFrom: map[string]string{"X-Real-IP": "client_ip"}}, nil, []string{"X-Real-Ip: 192.0.2.1"}},
+		"rule":        {backend{Rules: []inventory.Rule{{RequestHeaders: map[string]string{"X-Key": "k"}}}}, nil, []string{"X-Key: k"}},
+		"respond":     {backend{Rules: []inventory.Rule{respondsToRoot}}, nil, []string{"GET /doproxy-probe "}},
+		"health path": {backend{Rules: []inventory.Rule{respondsToRoot}, HealthPath: "/up"}, nil, []string{"GET /doproxy-probe "}},
+		"redirect":    {backend{Redirects: []inventory.Redirect{{Path: "/", Exact: true, To: "/app"}}}, nil, []string{"GET /app "}},
+		"denied":      {backend{Paths: []string{"/a", "/open"}, Rules: []inventory.Rule{{Path: "/a", Deny: true}}}, nil, []string{"GET /open "}},
 		"tcp":         {backend{TCPPort: 6379}, nil, nil},
 		"maintenance": {backend{Maintenance: &inventory.Maintenance{Enabled: true}}, nil, nil},
 	} {
 		state := &inventory.State{Settings: new(inventory.Settings)}
 		state.Settings.Ingress.HTTPS = test.https
-		state.Pools.Set("blue", &inventory.Pool{PoolSpec: inventory.PoolSpec{
-			Name: "blue", Backend: backend{Hosts: []string{"blue.test"}, Split: []inventory.SplitTarget{{Pool: "web"}}},
-		}})
+		if test.backend.TargetOnly {
+			state.Pools.Set("blue", &inventory.Pool{PoolSpec: inventory.PoolSpec{
+				Name: "blue", Backend: backend{Hosts: []string{"blue.test"}, Split: []inventory.SplitTarget{{Pool: "web"}}},
+			}})
+		}
 		request, failure, isKnown := probeOnce(t.Context(), state, test.backend, "HTTP/1.1 200 OK\r\n\r\n")
 		if failure != "" || isKnown != (test.want != nil) || isKnown != (request != "") {
 			t.Errorf("%s: sent %q, got %q, known %t", name, request, failure, isKnown)
@@ -92,6 +102,23 @@ func TestProbeOutcome(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestProbeOfTargetWithoutSplit(t *testing.T) {
+	const want = "GET http://localhost/: status 500"
+	if _, got, _ := probeOnce(t.Context(), new(inventory.State), inventory.Backend{TargetOnly: true}, "HTTP/1.1 500 Error\r\n\r\n"); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestProbeHasTimeoutOfRule(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := inventory.Backend{Rules: []inventory.Rule{{Timeout: inventory.Duration(45 * time.Second)}}}
+		const want = "GET http://localhost/: no response within 45s"
+		if _, got, _ := probeOnce(t.Context(), new(inventory.State), b, ""); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
 }
 
 func TestProbeFindsRedirectLoop(t *testing.T) {

@@ -161,6 +161,11 @@ func (a *app) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer release()
+	if r.URL.Path == a.responses.Load().behaviour.HangsAt {
+		defer markLongLived(r)()
+		<-r.Context().Done()
+		return
+	}
 	delay, status := a.responses.Load().next(r.URL.Path)
 	if a.responses.Load().behaviour.ForceSSL && r.Header.Get("X-Forwarded-Proto") != "https" {
 		w.Header().Set("Location", "https://"+r.Host+r.URL.RequestURI())

@@ -42,6 +42,8 @@ type Behaviour struct {
 	Status int `json:"status"`
 	// ForceSSL redirects every request without "X-Forwarded-Proto: https", health checks too, as Rails does.
 	ForceSSL bool `json:"force_ssl,omitempty"`
+	// HangsAt is a path whose requests never get a response, as when a database is locked.
+	HangsAt string `json:"hangs_at,omitempty"`
 	// HideAddresses keeps addresses out of the API's answers though the droplet is
 	// active: HidePrivate those of the VPC, HideAll all.
 	HideAddresses string `json:"hide_addresses"`

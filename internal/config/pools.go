@@ -2,6 +2,7 @@ package config
 
 import (
 	"maps"
+	"regexp"
 	"strings"
 
 	"github.com/doproxy/doproxy/api"
@@ -58,6 +59,9 @@ func (r *resolver) pool(f *PoolFile, at func(field string) string) Pool {
 		if !isKindKnown && (strings.HasPrefix(v.Field, "template") || v.Field == "worker") {
 			continue
 		}
+		if r.isAboutDroppedOption(at(v.Field)) {
+			continue
+		}
 		if v.Field == "name" && f.Name == "" {
 			v.Fix = "is not set: use a name such as web"
 		}
@@ -67,6 +71,22 @@ func (r *resolver) pool(f *PoolFile, at func(field string) string) Pool {
 	p.HostnamePrefix = or(p.HostnamePrefix, p.Name)
 	r.warnUnused(&p.PoolSpec, at)
 	return p
+}
+
+var ruleTimeout = regexp.MustCompile(`^(.*\brules\[\d+\])\.timeout$`)
+
+// isAboutDroppedOption reports whether a violation says that a rule has no option, while the rule has one with an error of its own.
+func (r *resolver) isAboutDroppedOption(key string) bool {
+	rule := ruleTimeout.FindStringSubmatch(key)
+	if rule == nil || r.has(key) {
+		return false
+	}
+	for _, e := range r.errors[r.begin:] {
+		if isWithin(e.Key, rule[1]) {
+			return true
+		}
+	}
+	return false
 }
 
 // checkKind returns whether it is clear what a pool runs: a container, user data or members. If not, the rules for another kind of pool

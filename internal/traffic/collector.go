@@ -14,6 +14,7 @@ import (
 
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/model/accesslog"
+	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -22,6 +23,7 @@ type HAProxy interface {
 	Sample() haproxy.Sample
 	ReadLogs(ctx context.Context) (map[int]string, error)
 	SampleLog(ctx context.Context, oneIn map[string]int) (unsampled []string, err error)
+	CountHung(haproxy.HungRequest)
 }
 
 // Options are the dependencies of a Collector. All are required.
@@ -58,12 +60,13 @@ type Collector struct {
 	sampler sampler
 
 	// These belong to Run.
-	meter    meter
-	cursor   accesslog.Cursor
-	state    *inventory.State
-	outcomes outcomes
-	reported map[string]inventory.ErrorRate
-	failing  []string
+	meter     meter
+	cursor    accesslog.Cursor
+	state     *inventory.State
+	outcomes  outcomes
+	responses verdict.ResponseHistory
+	reported  map[string]inventory.ErrorRate
+	failing   []string
 
 	mu      sync.Mutex
 	recent  []*Period // oldest first; only the current ones have servers
@@ -113,6 +116,7 @@ func (c *Collector) collect(ctx context.Context, sample haproxy.Sample) {
 	c.outcomes.addServers(last, sample.Traffic)
 	if hadTraffic := len(c.recent) > 0 && len(c.recent[len(c.recent)-1].Pools) > 0; hadTraffic || len(p.Pools) > 0 || rejected > 0 {
 		entries := c.readLog(ctx)
+		c.countHung(entries, last, sample.Traffic, state)
 		if err := c.sampler.adjust(ctx, p, state, c.cursor); err != nil {
 			c.o.Logger.Debug("cannot adjust log sampling", "error", err)
 		}
@@ -135,7 +139,7 @@ func (c *Collector) collect(ctx context.Context, sample haproxy.Sample) {
 	c.addTotals(p, state)
 }
 
-// readLog returns the entries since the last call.
+// readLog returns the entries since the last call, and remembers their response times.
 func (c *Collector) readLog(ctx context.Context) (entries []accesslog.Entry) {
 	logs, err := c.o.HAProxy.ReadLogs(ctx)
 	if err != nil {
@@ -143,6 +147,8 @@ func (c *Collector) readLog(ctx context.Context) (entries []accesslog.Entry) {
 		return nil
 	}
 	entries, c.cursor, _ = c.cursor.Read(logs)
+	state := c.o.State()
+	c.responses.Learn(entries, func(pool string) bool { return state.Pools.Get(pool) != nil })
 	return entries
 }
 

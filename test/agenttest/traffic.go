@@ -87,3 +87,6 @@ func (d *driver) ReadLogs(context.Context) (map[int]string, error) {
 
 // SampleLog accepts any sampling, and still logs every request.
 func (d *driver) SampleLog(context.Context, map[string]int) ([]string, error) { return nil, nil }
+
+// CountHung is never called, because simulated clients wait for their responses.
+func (d *driver) CountHung(haproxy.HungRequest) {}

@@ -6,62 +6,64 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/doproxy/doproxy/internal/model/access"
 	"github.com/doproxy/doproxy/internal/model/lists"
+	"github.com/doproxy/doproxy/internal/model/treatment"
 	"github.com/doproxy/doproxy/inventory"
 )
 
 // addAccessPath sets the path that access rules match: without ;parameters, even if routing keeps them, and with a final slash. It is
 // unset for a path that cannot be resolved, to which every rule then applies.
-func (l *ruleList) addAccessPath() {
-	*l = append(*l,
-		`http-request set-var(txn.access_path) 'var(txn.path),concat(/),regsub("[;#][^/]*",,g),regsub("/[.]?(?=/)",,g)'`,
-		`http-request unset-var(txn.access_path) if { var(txn.access_path) -m sub /../ }`,
-		`http-request set-var(txn.unresolved) bool(true) unless { var(txn.access_path) -m found }`,
-		// The agent's route checks are not exempt. They only learn which pool denied them.
-		`http-after-response set-header `+RouteHeader+` %[var(txn.pool)] if { var(txn.asked) -m found } { status 401 403 }`)
+func (l *ruleList) addAccessPath(owner *party) {
+	l.addf(`http-request set-var(txn.access_path) 'var(txn.path),concat(/),regsub("[;#][^/]*",,g),regsub("/[.]?(?=/)",,g)' if %s`, owner.on)
+	l.addf("http-request unset-var(txn.access_path) if %s { var(txn.access_path) -m sub /../ }", owner.on)
+	l.addf("http-request set-var(txn.unresolved) bool(true) if %s !{ var(txn.access_path) -m found }", owner.on)
+	// The agent's route checks are not exempt. They only learn which pool denied them.
+	l.addf("http-after-response set-header %s %%[var(txn.pool)] if %s { var(txn.asked) -m found } { status 401 403 }", RouteHeader, owner.on)
 }
 
-// accessName names the ACLs and the user list of an access rule.
-func (b *Backend) accessName(i int) string { return fmt.Sprintf("access_%s_%d", b.Name, i) }
+// userListName names the user list of an access rule, and its ACLs in a TCP frontend.
+func (b *Backend) userListName(i int) string { return fmt.Sprintf("access_%s_%d", b.Name, i) }
+
+// accessName names the ACLs of an access rule.
+func (p *party) accessName(i int) string { return fmt.Sprintf("access_%s_%d", p.id, i) }
 
 // accessScope is the condition that an access rule applies.
-func (b *Backend) accessScope(i int) string {
-	scope := b.handles()
-	if pathPrefix(b.Options.Access[i].Path) != "" {
-		scope += " " + b.accessName(i) + "_path"
+func (p *party) accessScope(i int) string {
+	scope := p.on
+	if treatment.Prefix(p.Options.Access[i].Path) != "" {
+		scope += " " + p.accessName(i) + "_path"
 	}
-	if len(b.Options.Access[i].Except) > 0 {
-		scope += " !" + b.accessName(i) + "_except"
+	if len(p.Options.Access[i].Except) > 0 {
+		scope += " !" + p.accessName(i) + "_except"
 	}
 	return scope
 }
 
 // needsCredentials is the condition that an access rule applies, and that nothing else replaces its password or certificate.
-func (b *Backend) needsCredentials(i int) string {
-	r, condition := &b.Options.Access[i], b.accessScope(i)
+func (p *party) needsCredentials(i int) string {
+	r, condition := &p.Options.Access[i], p.accessScope(i)
 	if r.AllowPreflight {
 		condition += " !" + isPreflight
 	}
 	if r.Satisfy == inventory.SatisfyAny && len(r.Allow) > 0 {
-		condition += " !" + b.accessName(i) + "_allow"
+		condition += " !" + p.accessName(i) + "_allow"
 	}
 	if r.Satisfy == inventory.SatisfyAny && len(r.ClientCertificates) > 0 {
-		condition += " !" + b.accessName(i) + "_subject"
+		condition += " !" + p.accessName(i) + "_subject"
 	}
 	return condition
 }
 
 // addScope declares the ACLs of accessScope. A rule's path ignores case, as some applications do.
-func (l *ruleList) addScope(b *Backend, i int) {
-	r, name := &b.Options.Access[i], b.accessName(i)
-	if pathPrefix(r.Path) != "" {
+func (l *ruleList) addScope(p *party, i int) {
+	r, name := &p.Options.Access[i], p.accessName(i)
+	if treatment.Prefix(r.Path) != "" {
 		l.addProtectedPath(name+"_path", "beg", r.Path)
 	}
 	if len(r.Except) > 0 {
-		l.addf("http-request set-var(txn.sent_path) path,concat(/) if %s !{ path -m reg %s }", b.handles(), quoteWord(access.Traversal))
+		l.addf("http-request set-var(txn.sent_path) path,concat(/) if %s !{ path -m reg %s }", p.on, quoteWord(treatment.Traversal))
 	}
-	for _, prefix := range access.ExemptPrefixes(r) {
+	for _, prefix := range treatment.ExemptPrefixes(r) {
 		l.addf("acl %s_except var(txn.sent_path) -m beg %s", name, quoteWord(prefix))
 	}
 }
@@ -69,20 +71,20 @@ func (l *ruleList) addScope(b *Backend, i int) {
 // addProtectedPath declares an ACL for every spelling of a path. Its method is "beg" for a prefix, or "str".
 func (l *ruleList) addProtectedPath(acl, method, path string) {
 	for _, variable := range []string{"txn.access_path", "txn.rewritten"} {
-		l.addf("acl %s var(%s) -i -m %s %s", acl, variable, method, quoteWord(pathPrefix(path)+"/"))
+		l.addf("acl %s var(%s) -i -m %s %s", acl, variable, method, quoteWord(treatment.Prefix(path)+"/"))
 	}
 	l.addf("acl %s var(txn.unresolved) -m found", acl)
 }
 
 // addClientChecks checks addresses and certificates.
-func (l *ruleList) addClientChecks(b *Backend) {
+func (l *ruleList) addClientChecks(p *party) {
 	deny := respond(403, "Access denied.") + " if "
-	for i := range b.Options.Access {
-		r, name := &b.Options.Access[i], b.accessName(i)
-		l.addScope(b, i)
-		l.addSourceChecks(r, name, deny+b.accessScope(i), "var(sess.peer) -m ip")
+	for i := range p.Options.Access {
+		r, name := &p.Options.Access[i], p.accessName(i)
+		l.addScope(p, i)
+		l.addSourceChecks(r, name, deny+p.accessScope(i), "var(sess.peer) -m ip")
 		if r.AllowPreflight {
-			l.addPreflight(b.accessScope(i))
+			l.addPreflight(p.accessScope(i))
 		}
 		for _, commonName := range r.ClientCertificates {
 			if commonName == "*" {
@@ -95,9 +97,9 @@ func (l *ruleList) addClientChecks(b *Backend) {
 		switch {
 		case len(r.ClientCertificates) == 0:
 		case r.Satisfy != inventory.SatisfyAny:
-			l.addf("%s%s !%s_subject", deny, b.needsCredentials(i), name)
+			l.addf("%s%s !%s_subject", deny, p.needsCredentials(i), name)
 		case len(r.BasicAuth) == 0: // otherwise the password decides
-			l.addf("%s%s", deny, b.needsCredentials(i))
+			l.addf("%s%s", deny, p.needsCredentials(i))
 		}
 	}
 }
@@ -141,14 +143,14 @@ func (l *ruleList) addPreflight(scope string) {
 // maxSHACryptHeader fits the longest user name with a password of 128 bytes. Unlike bcrypt, SHA-crypt takes longer for long passwords.
 const maxSHACryptHeader = 266
 
-func (l *ruleList) addBasicAuth(b *Backend) {
-	for i := range b.Options.Access {
-		hashes, ask := slices.Collect(maps.Values(b.Options.Access[i].BasicAuth)), "http-request auth realm Restricted if "+b.needsCredentials(i)
+func (l *ruleList) addBasicAuth(p *party) {
+	for i := range p.Options.Access {
+		hashes, ask := slices.Collect(maps.Values(p.Options.Access[i].BasicAuth)), "http-request auth realm Restricted if "+p.needsCredentials(i)
 		if slices.ContainsFunc(hashes, func(hash string) bool { return strings.HasPrefix(hash, "$5$") || strings.HasPrefix(hash, "$6$") }) {
 			l.addf("%s { req.fhdr(authorization) -m len gt %d }", ask, maxSHACryptHeader)
 		}
 		if len(hashes) > 0 {
-			l.addf("%s !{ http_auth(%s) }", ask, b.accessName(i))
+			l.addf("%s !{ http_auth(%s) }", ask, p.userListName(i))
 		}
 	}
 }
@@ -157,7 +159,7 @@ func (l *ruleList) addBasicAuth(b *Backend) {
 func (b backendView) TCPAccessRules() []string {
 	var l ruleList
 	for i := range b.Options.Access {
-		l.addSourceChecks(&b.Options.Access[i], b.accessName(i), "tcp-request session reject if", "src")
+		l.addSourceChecks(&b.Options.Access[i], b.userListName(i), "tcp-request session reject if", "src")
 	}
 	return l
 }
@@ -168,7 +170,7 @@ func (b backendView) UserLists() []string {
 	for i := range b.Options.Access {
 		users := b.Options.Access[i].BasicAuth
 		if len(users) > 0 {
-			l.addf("userlist %s", b.accessName(i))
+			l.addf("userlist %s", b.userListName(i))
 		}
 		for user, hash := range lists.ByKey(users) {
 			l.addf("    user %s password %s", user, quoteWord(hash))

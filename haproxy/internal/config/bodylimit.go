@@ -21,20 +21,20 @@ func (c *Config) bodyFilterFile() SideFile {
 }
 
 // addBodyLimit applies the limit of the last rule that matches, or else the pool's.
-func (l *ruleList) addBodyLimit(b *Backend) {
-	isOwn := b.handles()
-	if slices.ContainsFunc(b.Options.Rules, func(r inventory.Rule) bool { return r.MaxBodyMiB > 0 }) {
-		chosen := b.ruleVariable("body", 0)
-		for i := range slices.Backward(b.Options.Rules) {
-			if limit := b.Options.Rules[i].MaxBodyMiB; limit > 0 {
-				l.addf("http-request set-var(%s) int(%d) if %s !{ var(%[1]s) -m found }", chosen, i, b.isRestrictedBy(i))
-				l.limitBody(limit, fmt.Sprintf("{ var(%s) -m int %d }", chosen, i))
+func (l *ruleList) addBodyLimit(p *party) {
+	isOwn := p.on
+	if slices.ContainsFunc(p.Options.Rules, func(r inventory.Rule) bool { return r.MaxBodyMiB > 0 }) {
+		chosen := p.ruleVariable("body", 0)
+		for i := range slices.Backward(p.Options.Rules) {
+			if limit := p.Options.Rules[i].MaxBodyMiB; limit > 0 {
+				l.addf("http-request set-var(%s) int(%d) if %s !{ var(%[1]s) -m found }", chosen, i, p.isRestrictedBy(i))
+				l.limitBody(limit, fmt.Sprintf("%s { var(%s) -m int %d }", p.on, chosen, i))
 			}
 		}
 		isOwn += " !{ var(" + chosen + ") -m found }"
 	}
-	if b.Options.MaxBodyMiB > 0 {
-		l.limitBody(b.Options.MaxBodyMiB, isOwn)
+	if p.Options.MaxBodyMiB > 0 {
+		l.limitBody(p.Options.MaxBodyMiB, isOwn)
 	}
 }
 

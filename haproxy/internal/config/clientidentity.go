@@ -16,24 +16,24 @@ var certificateHeaders = []string{"x-ssl-client", "ssl-client", "client-cert", "
 
 // addClientIdentity reads the client's certificate for a pool's rules and its application. That covers all of the pool's paths, so the
 // application can trust the header on public ones too.
-func (l *ruleList) addClientIdentity(b *Backend, trusted []netip.Prefix) {
-	if !slices.ContainsFunc(b.Options.Access, func(r inventory.AccessRule) bool { return len(r.ClientCertificates) > 0 }) {
+func (l *ruleList) addClientIdentity(p *party, trusted []netip.Prefix) {
+	if !slices.ContainsFunc(p.Options.Access, func(r inventory.AccessRule) bool { return len(r.ClientCertificates) > 0 }) {
 		return
 	}
-	untrusted := b.handles()
+	untrusted := p.on
 	for _, network := range trusted {
-		l.addf("acl proxied_to_%s var(sess.peer) -m ip %s", b.Name, network)
-		untrusted = b.handles() + " !proxied_to_" + b.Name
+		l.addf("acl proxied_to_%s var(sess.peer) -m ip %s", p.id, network)
+		untrusted = p.on + " !proxied_to_" + p.id
 	}
 	l.removeHeaders(untrusted, certificateHeaders...)
-	l.removeHeaders(b.handles(), clientNameHeader)
-	l.addf("http-request set-var(txn.certified) bool(true) if %s { ssl_c_used } { ssl_c_verify 0 }", b.handles())
+	l.removeHeaders(p.on, clientNameHeader)
+	l.addf("http-request set-var(txn.certified) bool(true) if %s { ssl_c_used } { ssl_c_verify 0 }", p.on)
 	// The last common name is the most specific: in Active Directory, everyone's first one is Users. Rules accept the first too.
-	l.addf("http-request set-var(txn.first_name) ssl_c_s_dn(CN) if %s { var(txn.certified) -m found }", b.handles())
-	l.addf("http-request set-var(txn.client_name) ssl_c_s_dn(CN,-1) if %s { var(txn.certified) -m found }", b.handles())
+	l.addf("http-request set-var(txn.first_name) ssl_c_s_dn(CN) if %s { var(txn.certified) -m found }", p.on)
+	l.addf("http-request set-var(txn.client_name) ssl_c_s_dn(CN,-1) if %s { var(txn.certified) -m found }", p.on)
 	// A name with control characters or outer spaces would reach the application as another one.
 	l.addf(`http-request set-header %s %%[var(txn.client_name)] if %s { var(txn.client_name) -m reg '^(?! )[^\x00-\x1f\x7f]+(?<! )\z' }`,
-		clientNameHeader, b.handles())
+		clientNameHeader, p.on)
 }
 
 // removeHeaders removes request headers by the beginnings of their names. CGI, WSGI and Rack do not distinguish underscores from

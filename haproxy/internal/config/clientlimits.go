@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+
+	"github.com/doproxy/doproxy/internal/model/treatment"
 )
 
 // HAProxy can track three counters. The first has a pool's rate limit and its concurrent requests, the second a rule's rate limit, and
@@ -16,8 +18,6 @@ const (
 	tableOptions     = "type ipv6 size 100k"
 )
 
-func (b *Backend) ruleTable(i int) string { return fmt.Sprintf("%s.rule%d", b.Name, i) }
-
 // LimitTables returns the lines of the peers section for all counters but the pools' rate limits.
 func (v *view) LimitTables() []string {
 	var l ruleList
@@ -29,9 +29,9 @@ func (v *view) LimitTables() []string {
 		if b.Options.MaxRequestsPerClient > 0 && b.RateLimit == nil {
 			l.addf("table %s %s expire 1m store conn_cur", b.Name, tableOptions)
 		}
-		for i := range b.Options.Rules {
-			if limit := newRateLimit(b.Options.Rules[i].RateLimit); limit != nil {
-				l.addf("table %s %s expire %s store gpc0_rate(%[3]s)", b.ruleTable(i), tableOptions, duration(limit.Period))
+		for _, r := range b.rules() {
+			if limit := newRateLimit(r.RateLimit); limit != nil {
+				l.addOnce(fmt.Sprintf("table %s %s expire %s store gpc0_rate(%[3]s)", r.Counter(), tableOptions, duration(limit.Period)))
 			}
 		}
 	}
@@ -62,33 +62,54 @@ func tooManyRequests(retryAfter int) string {
 }
 
 // addConcurrencyLimit rejects a client's request while it has too many others. A rate limit tracks the client already, unless it is exempt.
-func (l *ruleList) addConcurrencyLimit(b *Backend) {
-	limit := b.Options.MaxRequestsPerClient
+func (l *ruleList) addConcurrencyLimit(owner *party) {
+	limit := owner.Options.MaxRequestsPerClient
 	if limit == 0 {
 		return
 	}
-	if b.RateLimit == nil {
-		l.addf("http-request track-sc0 %s table doproxy_limits/%s if %s !{ var(txn.asked) -m found }", clientKey, b.Name, b.owns())
+	if owner.RateLimit == nil {
+		l.addf("http-request track-sc0 %s table doproxy_limits/%s if %s !{ var(txn.asked) -m found }", clientKey, owner.Name, owner.on)
 	}
-	l.addf("%s if %s { sc_conn_cur(0) gt %d }", tooManyRequests(1), b.owns(), limit)
+	l.addf("%s if %s { sc_conn_cur(0) gt %d }", tooManyRequests(1), owner.on, limit)
 }
 
-// addRuleRateLimits applies that of the last rule that matches. Rejected requests do not count.
-func (l *ruleList) addRuleRateLimits(b *Backend) {
-	for i := range slices.Backward(b.Options.Rules) {
-		limit := newRateLimit(b.Options.Rules[i].RateLimit)
-		if limit == nil {
-			continue
+// addRuleRateLimits applies the limit of the first rule in treatment.LimitOrder that matches. Rejected requests do not count.
+func (l *ruleList) addRuleRateLimits(c *chain) {
+	owner := c.owner()
+	for i := range c.parties[1:] {
+		target := &c.parties[i+1]
+		if slices.ContainsFunc(target.rules(), func(r treatment.Rule) bool { return r.RateLimit != nil }) {
+			l.addLimitChoice(target, slices.Concat(owner.rules(), target.rules()))
 		}
-		table, exempt := b.ruleTable(i), "exempt_from_"+b.ruleTable(i)
-		on := "{ var(txn.limited_by) -m str " + table + " }"
-		l.addf("http-request set-var(txn.limited_by) str(%s) if %s !{ var(txn.limited_by) -m found }", table, b.isRestrictedBy(i))
-		l.addNetworks(exempt, limit.Exempt)
-		if len(limit.Exempt) > 0 {
-			on += " !" + exempt
-		}
-		l.addf("http-request track-sc1 %s table doproxy_limits/%s if %s", clientKey, table, on)
-		l.addf("%s if %s { sc_gpc0_rate(1) ge %d }", tooManyRequests(limit.RetryAfter()), on, limit.Requests)
-		l.addf("http-request sc-inc-gpc0(1) if %s", on)
 	}
+	l.addLimitChoice(owner, owner.rules())
+
+	for i := range c.parties {
+		for _, r := range c.parties[i].rules() {
+			if r.RateLimit != nil {
+				l.addRuleRateLimit(&c.parties[i], r)
+			}
+		}
+	}
+}
+
+// addLimitChoice names in txn.limited_by the rule whose limit applies to a party's request, unless one is named already.
+func (l *ruleList) addLimitChoice(p *party, rules []treatment.Rule) {
+	for _, r := range treatment.LimitOrder(rules) {
+		restricted := ruleVariable("limit", r.Pool, r.Index)
+		l.addf("http-request set-var(txn.limited_by) str(%s) if %s { var(%[1]s) -m found } !{ var(txn.limited_by) -m found }", restricted, p.on)
+	}
+}
+
+func (l *ruleList) addRuleRateLimit(p *party, r treatment.Rule) {
+	limit, exempt := newRateLimit(r.RateLimit), fmt.Sprintf("exempt_from_%s_%d", p.id, r.Index)
+	on := p.on + " { var(txn.limited_by) -m str " + p.ruleVariable("limit", r.Index) + " }"
+	l.addNetworks(exempt, limit.Exempt)
+	if len(limit.Exempt) > 0 {
+		on += " !" + exempt
+	}
+
+	l.addf("http-request track-sc1 %s table doproxy_limits/%s if %s", clientKey, r.Counter(), on)
+	l.addf("%s if %s { sc_gpc0_rate(1) ge %d }", tooManyRequests(limit.RetryAfter()), on, limit.Requests)
+	l.addf("http-request sc-inc-gpc0(1) if %s", on)
 }

@@ -1,30 +1,67 @@
 package config
 
 import (
+	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/model/lists"
+	"github.com/doproxy/doproxy/internal/model/treatment"
 	"github.com/doproxy/doproxy/inventory"
 )
 
 // HeaderRules returns RequestHeaderRules and ResponseHeaderRules together.
-func (b Backend) HeaderRules() (rules []string) {
+func (b Backend) HeaderRules() (rules []string) { return backendView{Backend: b}.HeaderRules() }
+
+// RequestHeaderRules returns the lines that set and remove request headers, and those for the timeouts of rules.
+func (b Backend) RequestHeaderRules() []string { return backendView{Backend: b}.RequestHeaderRules() }
+
+// HeaderRules is that of Backend, with what depends on the rest of the configuration.
+func (b backendView) HeaderRules() []string {
 	return append(b.RequestHeaderRules(), b.ResponseHeaderRules()...)
 }
 
 // headerSources has the sample for each of inventory.HeaderSources. The frontend has already applied the trusted proxies.
 var headerSources = map[string]string{
-	"client_ip": "src", "scheme": "req.hdr(X-Forwarded-Proto,1),lower", "host": "req.fhdr(host),host_only,lower", "port": "dst_port",
+	"client_ip": "src", "scheme": "req.hdr(X-Forwarded-Proto,1),lower", "host": "req.fhdr(host),host_only,lower", "port": "var(txn.port)",
 }
 
-// RequestHeaderRules returns the lines that set and remove request headers, and those for the timeouts of rules.
-func (b Backend) RequestHeaderRules() []string {
+// RequestHeaderRules is like HeaderRules.
+func (b backendView) RequestHeaderRules() []string {
 	var l ruleList
+	if slices.Contains(slices.Collect(maps.Values(b.Options.RequestHeadersFrom)), "port") {
+		l.addClientPort(b.trustedProxies)
+	}
 	for name, source := range lists.ByKey(b.Options.RequestHeadersFrom) {
 		l.addf("http-request set-header %s %%[%s]", name, headerSources[source])
 	}
-	return slices.Concat(l, headerRules("http-request", b.RequestHeaders), b.backendRules())
+	return slices.Concat(l, headerRules("http-request", b.RequestHeaders), b.ruleLines())
+}
+
+// ruleLines returns the backend's lines for the rules of the pools that split their traffic to it, and then for its own.
+func (b *backendView) ruleLines() (lines []string) {
+	for _, owner := range b.owners {
+		lines = append(lines, owner.backendRules()...)
+	}
+	return append(lines, b.backendRules()...)
+}
+
+// addClientPort finds the port to which the client has connected. Behind a trusted proxy, that is the one that the proxy names, or else
+// the one in the Host header, or else the default of the scheme.
+func (l *ruleList) addClientPort(trusted []netip.Prefix) {
+	l.addf("http-request set-var(txn.port) dst_port")
+	if len(trusted) == 0 {
+		return
+	}
+
+	for _, network := range trusted {
+		l.addf("acl is_proxied var(sess.peer) -m ip %s", network)
+	}
+	l.addf("http-request set-var(txn.port) int(80) if is_proxied")
+	l.addf("http-request set-var(txn.port) int(443) if is_proxied { req.hdr(X-Forwarded-Proto,1) -i -m str https wss }")
+	l.addf("http-request set-var(txn.port) req.fhdr(host),field(-1,:) if is_proxied { req.fhdr(host) -m reg ':[0-9]{1,5}$' }")
+	l.addf("http-request set-var(txn.port) req.hdr_val(X-Forwarded-Port,1) if is_proxied { req.hdr_val(X-Forwarded-Port,1) 1:65535 }")
 }
 
 // ResponseHeaderRules returns the lines that set and remove response headers. They belong in the frontend, because redirects and
@@ -52,48 +89,27 @@ func quoteFormat(text string) string {
 	return "'" + strings.NewReplacer("%", "%%", "'", `'\''`).Replace(text) + "'"
 }
 
-// defaultMaxHeader is the Config.MaxHeader of HAProxy's own buffers, which have 16 KiB with the reserve.
-const defaultMaxHeader = 15 << 10
+// defaultMaxHeader is the Config.MaxHeader of HAProxy's own buffers.
+const defaultMaxHeader = treatment.DefaultMaxHeader
 
-// headerReserve is how much of each buffer HAProxy keeps free for changes of headers (configuration manual, "tune.maxrewrite"). Where a
-// body fills the rest, it responds with an error in place of a header that does not fit.
-func headerReserve(backends []Backend) int {
-	const (
-		byDefault = 1024
-		forOthers = 512 // such as X-Forwarded-For
-	)
-	longest := 0
-	for i := range backends {
-		b := &backends[i]
-		request := headersSize(b.RequestHeaders) + len(b.Options.RequestHeadersFrom)*sourcedHeaderSize
-		response := headersSize(b.ResponseHeaders)
-		for j := range b.Options.Rules { // all of them may match
-			r := &b.Options.Rules[j]
-			request += headersSize(r.RequestHeaders)
-			response += headersSize(r.ResponseHeaders, r.AddResponseHeaders, r.DefaultResponseHeaders) + corsSize(r.CORS)
-		}
-		longest = max(longest, request, response)
-	}
-	return (max(byDefault, longest+forOthers) + byDefault - 1) / byDefault * byDefault
-}
-
-// sourcedHeaderSize is the room for a header whose value comes from the request.
-const sourcedHeaderSize = 128
-
-func headersSize(all ...map[string]string) (size int) {
-	for _, headers := range all {
-		for name, value := range headers {
-			size += len(name) + len(value) + 16
+// headerReserve returns how much of each buffer HAProxy keeps free for changes of headers.
+func (v *view) headerReserve() int {
+	reserve := treatment.DefaultReserve
+	for i := range v.Backends {
+		target := &v.Backends[i]
+		reserve = max(reserve, treatment.HeaderReserve(target.withHeaders(), target.withHeaders(), target.rules()))
+		for _, owner := range target.owners {
+			reserve = max(reserve, treatment.HeaderReserve(owner.withHeaders(), target.withHeaders(), append(owner.rules(), target.rules()...)))
 		}
 	}
-	return size
+	return reserve
 }
 
-func corsSize(c *inventory.CORS) int {
-	if c == nil {
-		return 0
-	}
-	return 3*sourcedHeaderSize + len(strings.Join(c.ExposeHeaders, ", "))
+// withHeaders returns Options with the headers that have fields of their own.
+func (b *Backend) withHeaders() *inventory.Backend {
+	options := b.Options
+	options.RequestHeaders, options.ResponseHeaders = b.RequestHeaders, b.ResponseHeaders
+	return &options
 }
 
 // shortHeader is the size of a short header. A message may have as many headers as fit at that size.

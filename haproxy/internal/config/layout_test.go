@@ -179,7 +179,7 @@ func TestTemplateFieldsAreDocumented(t *testing.T) {
 		reflect.TypeFor[Server](), reflect.TypeFor[Node](), reflect.TypeFor[Bind](), reflect.TypeFor[Global](), reflect.TypeFor[Timeouts](),
 	} {
 		for f := range of.Fields() {
-			if !f.Anonymous && !strings.Contains(page, "."+f.Name+"`") && !strings.Contains(page, "."+f.Name+" ") {
+			if f.IsExported() && !f.Anonymous && !strings.Contains(page, "."+f.Name+"`") && !strings.Contains(page, "."+f.Name+" ") {
 				t.Errorf("docs/haproxy-template.md does not name .%s of %s", f.Name, of.Name())
 			}
 		}

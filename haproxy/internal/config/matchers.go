@@ -1,6 +1,7 @@
 package config
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"fmt"
 	"slices"
@@ -39,10 +40,14 @@ func matcherRules(pools []routing.Pool, steps []routing.Step) []string {
 // checkMatcherRules rejects a file without the rules for matchers, in which the values of the route map would name no pool.
 func checkMatcherRules(cfg *Config, file []byte) error {
 	rules := cfg.compiledRoutes().matcherRules
-	if len(rules) == 0 || len(cfg.clientBinds()) == 0 ||
-		containsInOrder(file, slices.Concat([]string{"set-var(txn.path)", RouteMapPrefix(cfg.File)}, rules)) &&
-			!containsInOrder(file, []string{"var(txn.pool),concat(", rules[0]}) &&
-			!containsInOrder(file, []string{"var(txn.pool) -m str", rules[0]}) {
+	if len(rules) == 0 || len(cfg.clientBinds()) == 0 {
+		return nil
+	}
+
+	followLookup := containsInOrder(file, slices.Concat([]string{"set-var(txn.path)", RouteMapPrefix(cfg.File)}, rules))
+	before, _, _ := bytes.Cut(file, []byte(rules[0])) // one of backend.rules may declare the same ACL again
+	isPoolUsedBefore := bytes.Contains(before, []byte("var(txn.pool),concat(")) || bytes.Contains(before, []byte("var(txn.pool) -m str"))
+	if followLookup && !isPoolUsedBefore {
 		return nil
 	}
 	return fmt.Errorf("the template ignores exact or match in backend.routes, whose .MatcherRules must precede every rule that depends on "+

@@ -5,13 +5,14 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/doproxy/doproxy/internal/model/treatment"
 )
 
 // Half of Global.MemoryMiB is for connections, and a fifth for the workers themselves. The agent and the system have the rest.
 
 // Estimates of what HAProxy needs, in KiB.
 const (
-	tlsKiB    = 32       // for a connection, beside its two buffers
 	workerKiB = 22 << 10 // for a worker without clients
 	itemKiB   = 48       // in each worker, for a pool or a certificate
 	serverKiB = 8        // in each worker
@@ -32,7 +33,7 @@ const (
 
 // connectionLimit returns how many client connections fit into memory.
 func (g Global) connectionLimit(bufferSize int) int {
-	return min(g.MemoryMiB<<10/2/(2*bufferSize>>10+tlsKiB), maxConnections)
+	return min(g.MemoryMiB<<10/2/treatment.ConnectionKiB(bufferSize), maxConnections)
 }
 
 // OldWorkerLimit returns how many workers may keep serving their clients after reloads.

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -9,55 +8,59 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/lists"
+	"github.com/doproxy/doproxy/internal/model/treatment"
 	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/inventory/schema"
 )
 
 // The frontend decides once which of a pool's rules match a request, before anything rewrites it, and keeps that in variables. Limits and
 // denials have their own, because they match every spelling of a path.
 
-func (b *Backend) ruleVariable(kind string, i int) string {
-	return fmt.Sprintf("txn.%s_%s_%d", kind, strings.ReplaceAll(b.Name, "-", "_"), i)
+func ruleVariable(kind, pool string, i int) string {
+	return fmt.Sprintf("txn.%s_%s_%d", kind, strings.ReplaceAll(pool, "-", "_"), i)
 }
 
-// matchesRule is the condition that a rule's options apply, and isRestrictedBy that its limits and its denial do.
-func (b *Backend) matchesRule(i int) string {
+func (b *Backend) ruleVariable(kind string, i int) string { return ruleVariable(kind, b.Name, i) }
+
+// hasMatched is the condition that a rule's options apply. It holds in backends too.
+func (b *Backend) hasMatched(i int) string {
 	return "{ var(" + b.ruleVariable("rule", i) + ") -m found }"
 }
-func (b *Backend) isRestrictedBy(i int) string {
-	return "{ var(" + b.ruleVariable("limit", i) + ") -m found }"
+
+// matchesRule is hasMatched for a chain, and isRestrictedBy the condition that the rule's limits and its denial apply.
+func (p *party) matchesRule(i int) string { return p.on + " " + p.hasMatched(i) }
+
+func (p *party) isRestrictedBy(i int) string {
+	return p.on + " { var(" + p.ruleVariable("limit", i) + ") -m found }"
 }
 
-// RuleSelection returns the frontend's lines that choose the options of rules. They precede the rate limits of pools, whose responses
-// get the rules' headers too.
-func (v *view) RuleSelection() []string {
+// ruleSelection returns the lines that choose the options of rules.
+func (c *chain) ruleSelection() []string {
 	var l ruleList
-	for n := range v.Backends {
-		if b := &v.Backends[n].Backend; len(b.Options.Rules) > 0 {
-			l.declareHandles(b)
-			l.addOptionSelection(b)
-			l.addCORSSelection(b)
-		}
+	for i := range c.parties {
+		l.addOptionSelection(&c.parties[i])
 	}
+	l.addCORSSelection(c)
 	return l
 }
 
 // ruleScope is the condition that a request is for a rule's pool and host. The agent's checks are of routes alone.
-func (b *Backend) ruleScope(r *inventory.Rule) string {
-	return b.handles() + " !{ var(txn.asked) -m found }" + onHost(r.Host)
+func (p *party) ruleScope(r *inventory.Rule) string {
+	return p.on + " !{ var(txn.asked) -m found }" + onHost(r.Host)
 }
 
-func (l *ruleList) addOptionSelection(b *Backend) {
-	for i := range b.Options.Rules {
-		if r := &b.Options.Rules[i]; hasOptions(*r) {
-			l.addSelection(b.ruleVariable("rule", i), b.ruleScope(r)+belowPath(r.Path), r.Route())
+func (l *ruleList) addOptionSelection(p *party) {
+	for i := range p.Options.Rules {
+		if r := &p.Options.Rules[i]; hasOptions(*r) {
+			l.addSelection(p.ruleVariable("rule", i), p.ruleScope(r)+belowPath(r.Path), r.Route())
 		}
 	}
 }
 
-func (l *ruleList) addLimitSelection(b *Backend) {
-	for i := range b.Options.Rules {
-		if r := &b.Options.Rules[i]; r.Restricts() {
-			l.addSelection(b.ruleVariable("limit", i), b.ruleScope(r)+l.addRestrictedPath(b, i), inventory.Route{Match: r.Match})
+func (l *ruleList) addLimitSelection(p *party) {
+	for i := range p.Options.Rules {
+		if r := &p.Options.Rules[i]; r.Restricts() {
+			l.addSelection(p.ruleVariable("limit", i), p.ruleScope(r)+l.addRestrictedPath(p, i), inventory.Route{Match: r.Match})
 		}
 	}
 }
@@ -79,12 +82,12 @@ func (l *ruleList) addSelection(variable, scope string, route inventory.Route) {
 }
 
 // addRestrictedPath declares the ACL for the path of a rule's limits, and returns its condition with a space before it.
-func (l *ruleList) addRestrictedPath(b *Backend, i int) string {
-	r, name := &b.Options.Rules[i], fmt.Sprintf("rule_%s_%d_path", b.Name, i)
+func (l *ruleList) addRestrictedPath(p *party, i int) string {
+	r, name := &p.Options.Rules[i], fmt.Sprintf("rule_%s_%d_path", p.id, i)
 	switch {
 	case r.Exact:
 		l.addProtectedPath(name, "str", r.Path)
-	case pathPrefix(r.Path) != "":
+	case treatment.Prefix(r.Path) != "":
 		l.addProtectedPath(name, "beg", r.Path)
 	default:
 		return ""
@@ -92,36 +95,44 @@ func (l *ruleList) addRestrictedPath(b *Backend, i int) string {
 	return " " + name
 }
 
-func (l *ruleList) addClientTimeouts(b *Backend) {
-	for i := range b.Options.Rules {
-		if timeout := b.Options.Rules[i].ClientTimeout; timeout > 0 {
+func (l *ruleList) addClientTimeouts(p *party) {
+	for i := range p.Options.Rules {
+		if timeout := p.Options.Rules[i].ClientTimeout; timeout > 0 {
 			l.addf(".if version_atleast(3.0)")
-			l.addf("http-request set-timeout client %s if %s", duration(time.Duration(timeout)), b.matchesRule(i))
+			l.addf("http-request set-timeout client %s if %s", duration(time.Duration(timeout)), p.matchesRule(i))
 			l.addf(".endif")
 		}
 	}
 }
 
-func (l *ruleList) addDenials(b *Backend) {
-	for i := range b.Options.Rules {
-		if b.Options.Rules[i].Deny {
-			l.addf("%s if %s", respond(403, "Access denied."), b.isRestrictedBy(i))
+func (l *ruleList) addDenials(p *party) {
+	for i := range p.Options.Rules {
+		if p.Options.Rules[i].Deny {
+			l.addf("%s if %s", respond(403, "Access denied."), p.isRestrictedBy(i))
 		}
 	}
 }
 
 // addFixedResponses lets the last rule that has one respond.
-func (l *ruleList) addFixedResponses(b *Backend) {
-	for i := range slices.Backward(b.Options.Rules) {
-		switch f := b.Options.Rules[i].Respond; {
+func (l *ruleList) addFixedResponses(p *party) {
+	for i := range slices.Backward(p.Options.Rules) {
+		switch f := p.Options.Rules[i].Respond; {
 		case f == nil:
 		case f.Body == "":
-			l.addf("http-request return status %d if %s", f.StatusCode(), b.matchesRule(i))
+			l.addf("http-request return status %d if %s", f.StatusCode(), p.matchesRule(i))
 		default:
 			l.addf("http-request return status %d content-type %s string %s if %s",
-				f.StatusCode(), quoteWord(cmp.Or(f.ContentType, "text/plain")), escapeWord(f.Body), b.matchesRule(i))
+				f.StatusCode(), quoteWord(contentType(f)), escapeWord(f.Body), p.matchesRule(i))
 		}
 	}
+}
+
+// contentType adds the charset to the default type. A body is always UTF-8, and browsers would guess otherwise.
+func contentType(f *inventory.FixedResponse) string {
+	if declared := schema.WithDefaults(*f).ContentType; declared != "text/plain" {
+		return declared
+	}
+	return "text/plain; charset=utf-8"
 }
 
 // escapeWord writes any text, even of several lines, as one word of letters, digits and escapes.
@@ -144,27 +155,27 @@ func (b *Backend) backendRules() []string {
 	for i := range b.Options.Rules {
 		r := &b.Options.Rules[i]
 		for _, rule := range headerRules("http-request", r.RequestHeaders) {
-			l.addf("%s if %s", rule, b.matchesRule(i))
+			l.addf("%s if %s", rule, b.hasMatched(i))
 		}
 		for name, timeout := range lists.ByKey(map[string]inventory.Duration{"server": r.Timeout, "tunnel": r.WebSocketTimeout}) {
 			if timeout > 0 {
-				l.addf("http-request set-timeout %s %s if %s", name, duration(time.Duration(timeout)), b.matchesRule(i))
+				l.addf("http-request set-timeout %s %s if %s", name, duration(time.Duration(timeout)), b.hasMatched(i))
 			}
 		}
 	}
 	return l
 }
 
-// ResponseRules returns the frontend's lines for the response headers of rules. They follow those of the pools, and so override them.
-func (v *view) ResponseRules() []string {
+// responseRules returns the lines for the response headers of rules. They follow those of the pool, and so override them.
+func (c *chain) responseRules() []string {
 	var l ruleList
-	for n := range v.Backends {
-		b := &v.Backends[n].Backend
-		for i := range b.Options.Rules {
-			l.addResponseHeaders(&b.Options.Rules[i], b.matchesRule(i))
+	for n := range c.parties {
+		p := &c.parties[n]
+		for i := range p.Options.Rules {
+			l.addResponseHeaders(&p.Options.Rules[i], p.matchesRule(i))
 		}
-		l.addCORSHeaders(b)
 	}
+	l.addCORSHeaders(c)
 	return l
 }
 

@@ -125,6 +125,7 @@ func newView(cfg *Config) *view {
 			bv.HealthCheckRequest += " hdr X-Forwarded-Proto https"
 		}
 		bv.AbortsOnClose = b.TCPPort == 0 && *cmp.Or(b.Options.AbortOnClose, &cfg.AbortsOnClose)
+		bv.owners, bv.trustedProxies = ownersOf(cfg, b.Name), cfg.TrustedProxies
 		bv.GRPCCheckRules = b.grpcCheckRules()
 		v.Backends[i] = bv
 		v.LogResponses = v.LogResponses || b.LogResponses
@@ -139,7 +140,8 @@ func newView(cfg *Config) *view {
 	if FindBackend(cfg, v.Frontend) != nil { // HAProxy 3.3 takes no two sections of one name
 		v.Frontend = "doproxy_http"
 	}
-	v.MaxRewrite = headerReserve(cfg.Backends)
+	v.Chains = v.chainsOf(cfg)
+	v.MaxRewrite = v.headerReserve()
 	v.BufferSize = max(cfg.MaxHeader, defaultMaxHeader) + v.MaxRewrite
 	v.MaxHeaders = max(cfg.MaxHeader, defaultMaxHeader) / shortHeader
 	v.SettingsMap, v.HTTPSPort = cfg.settingsMap().Path, httpsPort(v.Binds)
@@ -156,6 +158,19 @@ func newView(cfg *Config) *view {
 // hasTLS reports whether clients can connect with TLS.
 func (v *view) hasTLS() bool {
 	return slices.ContainsFunc(v.Binds, func(b Bind) bool { return b.Certificate != "" })
+}
+
+// HasServer returns the condition that a server of the backend takes requests.
+func (b backendView) HasServer() string { return b.hasServerAnd("") }
+
+// hasServerAnd returns HasServer with terms before each of its alternatives. After a reload, the old worker serves each idle connection
+// once more, and there nbsrv is 0 for every backend. be_conn_free still looks at the servers, and is also 0 if all are at their maxconn.
+func (b *Backend) hasServerAnd(terms string) string {
+	alternatives := []string{"{ nbsrv(" + b.Name + ") gt 0 }", "{ stopping } !{ be_conn_free(" + b.Name + ") eq 0 }"}
+	if b.MaxConn > 0 {
+		alternatives = append(alternatives, "{ stopping } { connslots("+b.Name+") lt 0 }")
+	}
+	return terms + strings.Join(alternatives, " || "+terms)
 }
 
 // EventStreamNice returns the constant of that name, for templates.
@@ -180,6 +195,7 @@ func (v *view) execute(tmpl *template.Template, cfg *Config) ([]byte, error) {
 	if tmpl.Lookup(fastPathMarker) == nil {
 		v.FastMap = ""
 	}
+	v.EndsChains = tmpl.Lookup(builtinMarker) != nil
 	if !isStock(tmpl) {
 		v.Routes, v.DefaultBackend = cfg.compiledRoutes().conditions()
 	}
@@ -237,6 +253,9 @@ type view struct {
 	ModernCiphers        bool
 	LogResponses         bool // of any backend
 	Backends             []backendView
+	Chains               []*chain
+	// EndsChains lets a request skip the rules after its chain. An edited copy of the template must not: it may have its own there.
+	EndsChains bool
 }
 
 type backendView struct {
@@ -248,6 +267,9 @@ type backendView struct {
 	ExactHosts, HostSuffixes []string
 	AbortsOnClose            bool
 	LogSamplingRule          string // empty if every request must be logged
+
+	owners         []*Backend // whose splits have this backend as a target
+	trustedProxies []netip.Prefix
 }
 
 // ServerOptions are the keywords that every server of the backend has beside

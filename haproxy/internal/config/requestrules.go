@@ -16,6 +16,12 @@ type ruleList []string
 
 func (l *ruleList) addf(format string, args ...any) { *l = append(*l, fmt.Sprintf(format, args...)) }
 
+func (l *ruleList) addOnce(line string) {
+	if !slices.Contains(*l, line) {
+		*l = append(*l, line)
+	}
+}
+
 // respond returns an action that responds with a fixed text.
 func respond(status int, text string) string {
 	return fmt.Sprintf(`http-request return status %d content-type text/plain string "%s\n"`, status, text)
@@ -27,28 +33,39 @@ func quoteWord(text string) string { return "'" + strings.ReplaceAll(text, "'", 
 // owns is the condition that the backend owns the request's route.
 func (b *Backend) owns() string { return "{ var(txn.pool) -m str " + b.Name + " }" }
 
-// handles is the condition that the backend owns the request's route, or is the target of its traffic split.
-func (b *Backend) handles() string { return "handled_by_" + b.Name }
-
-// RequestRules returns the frontend's rules for request IDs, access, limits, responses and rewrites. Each step runs for all pools
-// before the next, because a split request is subject to two pools.
-func (v *view) RequestRules() []string {
+// requestRules returns the rules for request IDs, access, limits, responses and rewrites, in the order that package treatment describes.
+// Each step runs for all parties before the next.
+func (c *chain) requestRules() []string {
 	var l ruleList
-	if slices.ContainsFunc(v.Backends, func(b backendView) bool { return b.TCPPort == 0 && b.protectsPaths() }) {
-		l.addAccessPath()
-	}
-	for _, step := range []func(*Backend){
-		l.addPoolACL, l.addRequestID, l.addRewriteSelection, l.addLimitSelection, l.addClientTimeouts,
-		func(b *Backend) { l.addClientIdentity(b, v.TrustedProxies) }, v.markDenials(&l, l.addClientChecks),
-		l.addDenials, l.addPreflights, l.addConcurrencyLimit, l.addRuleRateLimits, v.markDenials(&l, l.addBasicAuth),
-		l.addRedirects, l.addFixedResponses, l.addBodyLimit, l.addRewrites,
-	} {
-		for i := range v.Backends {
-			if b := &v.Backends[i].Backend; b.TCPPort == 0 {
-				step(b)
-			}
+	owner := c.owner()
+	forAll := func(step func(*party)) {
+		for i := range c.parties {
+			step(&c.parties[i])
 		}
 	}
+
+	if slices.ContainsFunc(c.parties, func(p party) bool { return p.protectsPaths() }) {
+		l.addAccessPath(owner)
+	}
+	forAll(l.addRequestID)
+	l.addRewriteSelection(owner)
+	forAll(l.addLimitSelection)
+	forAll(l.addClientTimeouts)
+	forAll(func(p *party) { l.addClientIdentity(p, c.trustedProxies) })
+
+	forAll(c.markDenials(&l, l.addClientChecks))
+	l.addPreflightResponse(c)
+	forAll(l.addDenials)
+	l.addConcurrencyLimit(owner)
+	l.addRuleRateLimits(c)
+	forAll(c.markDenials(&l, l.addBasicAuth))
+
+	l.addRedirects(owner)
+	for i := range slices.Backward(c.parties) {
+		l.addFixedResponses(&c.parties[i])
+	}
+	forAll(l.addBodyLimit)
+	l.addRewrites(owner)
 	return l
 }
 
@@ -56,25 +73,11 @@ func (b *Backend) protectsPaths() bool {
 	return len(b.Options.Access) > 0 || slices.ContainsFunc(b.Options.Rules, func(r inventory.Rule) bool { return r.Restricts() })
 }
 
-// addPoolACL declares the ACL of handles, unless RuleSelection has.
-func (l *ruleList) addPoolACL(b *Backend) {
-	o := &b.Options
-	needsACL := len(o.Access) > 0 || o.RequestID != "" || o.MaxBodyMiB > 0
-	if needsACL && len(o.Rules) == 0 {
-		l.declareHandles(b)
-	}
-}
-
-func (l *ruleList) declareHandles(b *Backend) {
-	l.addf("acl %s var(txn.pool) -m str %s", b.handles(), b.Name)
-	l.addf("acl %s var(txn.target) -m str %s", b.handles(), b.Name)
-}
-
-func (l *ruleList) addRequestID(b *Backend) {
-	if name := b.Options.RequestID; name != "" {
-		l.addf("http-request set-var(txn.request_id) uuid if %s !{ var(txn.request_id) -m found }", b.handles())
-		l.addf("http-request set-header %s %%[var(txn.request_id)] if %s", name, b.handles())
-		l.addf("http-after-response set-header %s %%[var(txn.request_id)] if %s { var(txn.request_id) -m found }", name, b.handles())
+func (l *ruleList) addRequestID(p *party) {
+	if name := p.Options.RequestID; name != "" {
+		l.addf("http-request set-var(txn.request_id) uuid if %s !{ var(txn.request_id) -m found }", p.on)
+		l.addf("http-request set-header %s %%[var(txn.request_id)] if %s", name, p.on)
+		l.addf("http-after-response set-header %s %%[var(txn.request_id)] if %s { var(txn.request_id) -m found }", name, p.on)
 	}
 }
 
@@ -111,17 +114,13 @@ func checkRequestRules(cfg *Config, file []byte) error {
 	if len(cfg.clientBinds()) == 0 {
 		return nil
 	}
-	v := &view{Backends: make([]backendView, len(cfg.Backends)), TrustedProxies: cfg.TrustedProxies}
-	for i := range cfg.Backends {
-		v.Backends[i].Backend = cfg.Backends[i]
-	}
-	needed := slices.Concat(v.RuleSelection(), v.RequestRules(), v.ResponseRules())
-	if len(needed) > 0 {
-		needed = slices.Insert(needed, 0, "set-var(txn.normalize)", "set-var(txn.pool)")
-	}
-	if !containsInOrder(file, needed) {
-		return fmt.Errorf("the template ignores backend.access, redirects, request_id, max_body_mib or a route's rewrite, or "+
-			"backend.rules or max_requests_per_client: %s", templateFix)
+	v := newView(cfg)
+	for _, c := range v.Chains {
+		needed := slices.Concat(c.RuleSelection, c.RequestRules, c.ResponseRules)
+		if len(needed) > 0 && !containsInOrder(file, slices.Insert(needed, 0, "set-var(txn.normalize)", "set-var(txn.pool)")) {
+			return fmt.Errorf("the template ignores backend.access, redirects, request_id, max_body_mib or a route's rewrite, or "+
+				"backend.rules or max_requests_per_client: %s", templateFix)
+		}
 	}
 	for i := range v.Backends {
 		b := &v.Backends[i]
@@ -139,11 +138,11 @@ func checkRequestRules(cfg *Config, file []byte) error {
 }
 
 // ownRuleTexts returns what a file needs for a backend's rules and concurrency limit, beside the frontend's rules.
-func (b *Backend) ownRuleTexts() []string {
+func (b *backendView) ownRuleTexts() []string {
 	if b.Options.MaxRequestsPerClient > 0 && b.RateLimit != nil {
-		return append([]string{"table " + b.Name + " ", ",conn_cur"}, b.backendRules()...)
+		return append([]string{"table " + b.Name + " ", ",conn_cur"}, b.ruleLines()...)
 	}
-	return b.backendRules()
+	return b.ruleLines()
 }
 
 func containsInOrder(file []byte, texts []string) bool {

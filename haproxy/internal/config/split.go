@@ -36,7 +36,7 @@ func (b backendView) SplitRouteRules() []string {
 		return nil
 	}
 	var l ruleList
-	l.addRouteSelection(&b.Backend)
+	l.addRouteSelection(&b.Backend, b.owns())
 	l.addf("http-request unset-var(txn.split) if %s !{ var(txn.route) -m int %s }", b.owns(), strings.Join(numbers, " "))
 	return l
 }
@@ -44,7 +44,7 @@ func (b backendView) SplitRouteRules() []string {
 // SplitLogField returns the log fields for what a shift cannot learn from the counters of whole pools: the requests of a split that is
 // limited to routes, and those that a target denies. It is empty if no split needs them.
 func (v *view) SplitLogField() string {
-	if slices.ContainsFunc(v.Backends, func(b backendView) bool { return v.isGuardedTarget(&b.Backend) }) {
+	if slices.ContainsFunc(v.Backends, backendView.isGuardedTarget) {
 		return `\ checked_by=%[var(txn.checked_by)]\ split=%[var(txn.split)]`
 	}
 	for i := range v.Backends {
@@ -56,21 +56,43 @@ func (v *view) SplitLogField() string {
 }
 
 // isGuardedTarget reports whether a backend has access rules, and is the target of a split.
-func (v *view) isGuardedTarget(b *Backend) bool {
-	return len(b.Options.Access) > 0 && slices.ContainsFunc(v.Backends, func(owner backendView) bool {
-		return slices.ContainsFunc(owner.Options.Split, func(t inventory.SplitTarget) bool { return t.Pool == b.Name })
-	})
-}
+func (b backendView) isGuardedTarget() bool { return len(b.Options.Access) > 0 && len(b.owners) > 0 }
 
-// markDenials wraps a step of RequestRules, so that the log names a split's target if its rules end a request.
-func (v *view) markDenials(l *ruleList, step func(*Backend)) func(*Backend) {
-	return func(b *Backend) {
-		start := len(*l)
-		if step(b); len(*l) > start && v.isGuardedTarget(b) {
-			*l = slices.Insert(*l, start, "http-request set-var(txn.checked_by) var(txn.target) if { var(txn.target) -m str "+b.Name+" }")
-			l.addf("http-request unset-var(txn.checked_by)")
+// ownersOf returns the backends whose splits have a target.
+func ownersOf(cfg *Config, target string) (owners []*Backend) {
+	for i := range cfg.Backends {
+		b := &cfg.Backends[i]
+		if b.Name != target && slices.ContainsFunc(b.Options.Split, func(t inventory.SplitTarget) bool { return t.Pool == target }) {
+			owners = append(owners, b)
 		}
 	}
+	return owners
+}
+
+// markDenials wraps a step of the request rules, so that the log names a split's target if its rules end a request.
+func (c *chain) markDenials(l *ruleList, step func(*party)) func(*party) {
+	return func(p *party) {
+		start := len(*l)
+		step(p)
+		if isTarget := p != c.owner(); isTarget && len(*l) > start {
+			*l = slices.Insert(*l, start, "http-request set-var(txn.checked_by) var(txn.target) if "+p.on)
+			l.addf("http-request unset-var(txn.checked_by) if %s", p.on)
+		}
+	}
+}
+
+// FallbackRules returns the rules that move a request from a pool without servers to the first of the split that has one, and a weight.
+func (c *chain) FallbackRules(settingsMap string) []string {
+	var l ruleList
+	splits := "splits_" + c.Name
+	for _, p := range c.parties {
+		l.addf("http-request set-var(txn.target_is_up) bool(true) if %s", p.hasServerAnd(splits+" { var(txn.target) -m str "+p.Name+" } "))
+	}
+	for _, p := range slices.Backward(c.parties) {
+		l.addf("http-request set-var(txn.target) str(%s/fallback/%s),map_str(%s) if %s",
+			c.Name, p.Name, settingsMap, p.hasServerAnd(splits+" !{ var(txn.target_is_up) -m found } "))
+	}
+	return l
 }
 
 // PreviewRules returns the rules that select a target by header or cookie. Validation limits both to characters that need no quoting.

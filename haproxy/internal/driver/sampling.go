@@ -330,6 +330,7 @@ func (w *reconciler) count(a *roundResult) {
 		}
 	}
 	s.counters.Update(workers)
+	s.countHung(w.sync.takeHung())
 	if a.isComplete {
 		s.last.Traffic = s.counters.Traffic(s.last.At)
 		for name, n := range w.sync.ownRequests() {
@@ -358,6 +359,15 @@ func (w *reconciler) count(a *roundResult) {
 	for pid := range s.held {
 		if r, isLeft := a.workers[pid]; len(pools) == 0 || a.replaced != nil && !isLeft || r != nil && r.IsIdle() {
 			s.release(pid)
+		}
+	}
+}
+
+func (s *sampling) countHung(requests []stats.HungRequest) {
+	for _, r := range requests {
+		s.counters.AddHung(r)
+		if s.responses != nil {
+			s.responses.AddHung(r)
 		}
 	}
 }

@@ -28,8 +28,9 @@ type Sync struct {
 	pending *wanted
 	status  Status
 	sample  stats.Sample
-	own     map[string]int64 // requests of the agent's own, by backend
-	changed chan struct{}    // closed and replaced when status changes
+	own     map[string]int64    // requests of the agent's own, by backend
+	hung    []stats.HungRequest // not counted yet
+	changed chan struct{}       // closed and replaced when status changes
 	// certificates are what SetCertificates was given, until the reconciler has them.
 	certificates *tls.Desired
 }
@@ -82,6 +83,22 @@ func (s *Sync) DiscountRequest(backend string) {
 		s.own = map[string]int64{}
 	}
 	s.own[backend]++
+}
+
+// CountHung adds a failure to the counters of the next sample.
+func (s *Sync) CountHung(r stats.HungRequest) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.hung = append(s.hung, r)
+}
+
+// takeHung returns what CountHung has got since the last call.
+func (s *Sync) takeHung() []stats.HungRequest {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	hung := s.hung
+	s.hung = nil
+	return hung
 }
 
 // ownRequests returns how many requests to each backend were discounted.

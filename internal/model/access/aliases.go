@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/model/routing"
+	"github.com/doproxy/doproxy/internal/model/treatment"
 )
 
 // entrance is a kind of request, with the path at which it reaches an application.
@@ -29,7 +30,7 @@ func (e *entrance) below(appPath string) routing.Case {
 func (s *site) entrances(cases []routing.Case, pools map[string]bool) map[string][]entrance {
 	all, seen := map[string][]entrance{}, map[poolPath]bool{}
 	for _, c := range cases {
-		if !pools[s.router.Find(c.Request)] {
+		if !pools[s.Router.Find(c.Request)] {
 			continue
 		}
 		if at, _ := s.reach(c.Request); !seen[at] {
@@ -41,7 +42,7 @@ func (s *site) entrances(cases []routing.Case, pools map[string]bool) map[string
 }
 
 func (p poolPath) appPath() string {
-	return strings.TrimSuffix(strings.TrimSuffix(p.path.Rewritten, "/*"), "/")
+	return strings.TrimSuffix(p.path.InApplication(), "/*")
 }
 
 // admittedAt returns the strangers who can send a request, and whether it reaches the given path of a pool's application.
@@ -59,7 +60,7 @@ func openedAliases(was, is *site, cases []routing.Case) (all []Exposure) {
 	pools := map[string]bool{}
 	for name := range was.pools.Changed(is.pools) {
 		if p, q := was.pools.Get(name), is.pools.Get(name); p != nil && q != nil && !reflect.DeepEqual(p.Backend, q.Backend) &&
-			slices.ContainsFunc(slices.Concat(p.Backend.Routes, q.Backend.Routes), rewrites) {
+			slices.ContainsFunc(slices.Concat(p.Backend.Routes, q.Backend.Routes), treatment.Rewrites) {
 			pools[name] = true
 		}
 	}
@@ -95,7 +96,9 @@ func openedAlias(was, is *site, pool string, old *entrance, current []entrance) 
 		direct, _ := is.admittedAt(protected.Request, pool, appPath) // has its own Exposure
 		earlier, _ := was.admittedAt(alias.Request, pool, appPath)
 		if now, _ := is.admittedAt(alias.Request, pool, appPath); existed && now&^(known|direct|earlier) != 0 {
-			return Exposure{From: pool, To: pool, Requests: []routing.Match{protected.Match}, Alias: alias.String()}, true
+			return Exposure{
+				From: pool, To: pool, Requests: []routing.Match{protected.Match}, Alias: alias.String(), WasDenied: was.isDenied(protected.Request),
+			}, true
 		}
 	}
 	return Exposure{}, false

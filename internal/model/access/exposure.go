@@ -1,25 +1,27 @@
 package access
 
 import (
-	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/routing"
+	"github.com/doproxy/doproxy/internal/model/treatment"
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// Exposure is a set of requests that a change makes public: before it, a client needed a password, a certificate or a listed address.
+// Exposure is a set of requests that a change makes public: before it, they were denied, or a client needed a password, a certificate
+// or a listed address.
 type Exposure struct {
 	// From owns the requests before the change, and To after it. They may be the same pool.
 	From, To string
 	Requests []routing.Match
 	// TrustsEveryone means that the change lets any client claim an allowed address.
 	TrustsEveryone bool
+	// WasDenied means that one of backend.rules protected them, instead of an access rule.
+	WasDenied bool
 	// Alias is set if the requests become public under this other URL.
 	Alias string
 }
@@ -30,6 +32,14 @@ func (e *Exposure) Subject() string {
 	return prose.List(lists.Map(e.Requests, routing.Match.String), maxShown)
 }
 
+// Field returns the setting that protected the requests.
+func (e *Exposure) Field() string {
+	if e.WasDenied {
+		return "backend.rules"
+	}
+	return "backend.access"
+}
+
 // Consequence follows Subject in a sentence, and names the fix.
 func (e *Exposure) Consequence() string {
 	switch {
@@ -37,17 +47,19 @@ func (e *Exposure) Consequence() string {
 		return "will be public, because any client can claim an allowed address: narrow ingress.trusted_proxies and ingress.proxy_protocol"
 	case e.Alias != "":
 		return fmt.Sprintf("will be public as %s, because a rewrite gives both the same path in the application: "+
-			"protect that URL too in backend.access of pool %s", e.Alias, e.To)
+			"protect that URL too in %s of pool %s", e.Alias, e.Field(), e.To)
+	case e.From != e.To && e.WasDenied:
+		return fmt.Sprintf("will be public, because the denials of pool %s do not apply to pool %s: add them to its backend.rules", e.From, e.To)
 	case e.From != e.To:
 		return fmt.Sprintf("will be public, because the access rules of pool %s do not apply to pool %s: add them to its backend.access",
 			e.From, e.To)
 	}
-	return "will be public: to keep the protection, add a rule to backend.access of pool " + e.To
+	return "will be public: to keep the protection, add a rule to " + e.Field() + " of pool " + e.To
 }
 
-// HasRules reports whether any pool has access rules. Otherwise no change can expose anything.
+// HasRules reports whether any pool has access rules or denials. Otherwise no change can expose anything.
 func HasRules(st *inventory.State) bool {
-	return hasPool(st, func(p *inventory.Pool) bool { return len(p.Backend.Access) > 0 })
+	return hasPool(st, func(p *inventory.Pool) bool { return len(p.Backend.Access)+len(closingRules(p.Name, &p.Backend)) > 0 })
 }
 
 func hasPool(st *inventory.State, matches func(*inventory.Pool) bool) bool {
@@ -59,12 +71,14 @@ func Exposures(before, after *inventory.State) (all []Exposure) {
 	if !HasRules(before) || !changesRequests(before, after) {
 		return nil
 	}
-	add := func(from, to string, m routing.Match) {
-		i := slices.IndexFunc(all, func(e Exposure) bool { return e.From == from && e.To == to })
+	startsTrusting := trustsEveryone(after) && !trustsEveryone(before)
+	add := func(from, to string, wasDenied bool, m routing.Match) {
+		i := slices.IndexFunc(all, func(e Exposure) bool { return e.From == from && e.To == to && e.WasDenied == wasDenied })
 		if i < 0 {
-			i, all = len(all), append(all, Exposure{From: from, To: to, TrustsEveryone: trustsEveryone(after) && !trustsEveryone(before)})
+			i = len(all)
+			all = append(all, Exposure{From: from, To: to, WasDenied: wasDenied, TrustsEveryone: startsTrusting && !wasDenied})
 		}
-		if !slices.ContainsFunc(all[i].Requests, func(wider routing.Match) bool { return includes(wider, m) }) {
+		if !slices.ContainsFunc(all[i].Requests, func(wider routing.Match) bool { return wider.Includes(m) }) {
 			all[i].Requests = append(all[i].Requests, m)
 		}
 	}
@@ -72,7 +86,7 @@ func Exposures(before, after *inventory.State) (all []Exposure) {
 		for _, c := range cases {
 			if from, old := was.admitted(c.Request); from != "" && old != everyone {
 				if to, now := is.admitted(c.Request); now&^old != 0 {
-					add(from, to, c.Match)
+					add(from, to, was.isDenied(c.Request), c.Match)
 				}
 			}
 		}
@@ -92,8 +106,8 @@ func Exposures(before, after *inventory.State) (all []Exposure) {
 	for _, name := range slices.Sorted(after.Pools.Keys()) {
 		p := after.Pools.Get(name)
 		if old := ports[p.Backend.TCPPort]; old != nil && p.Backend.TCPPort != 0 &&
-			admittedByAll(p, Path{}, trustsEveryProxyHeader(after))&^admittedByAll(old, Path{}, trustsEveryProxyHeader(before)) != 0 {
-			add(old.Name, name, routing.Match{Port: p.Backend.TCPPort})
+			admittedToPort(p, trustsEveryProxyHeader(after))&^admittedToPort(old, trustsEveryProxyHeader(before)) != 0 {
+			add(old.Name, name, false, routing.Match{Port: p.Backend.TCPPort})
 		}
 	}
 	return append(all, aliases...)
@@ -109,55 +123,6 @@ func changesRequests(before, after *inventory.State) bool {
 	return before.Settings != after.Settings && trustsEveryone(after)
 }
 
-// includes reports whether naming the wider match makes naming the other one redundant.
-func includes(wider, m routing.Match) bool {
-	return wider.Port == m.Port && wider.CoversHost(m.Host) && strings.HasPrefix(m.Path+"/", wider.Path+"/") &&
-		cmp.Or(wider.Matcher, m.Matcher) == m.Matcher
-}
-
-// Gap is a public request below the path of an access rule, which does not apply because another pool serves it on the same host.
-type Gap struct {
-	Pool     string
-	Rule     int
-	ServedBy string
-	Request  routing.Match
-}
-
-// Gaps returns the first gap of each rule. For a rule without a path, that is only a request which another pool takes by its method,
-// headers or query: any client can add those. Another pool's path is taken to be meant.
-func Gaps(st *inventory.State) (all []Gap) {
-	hasPath := func(r inventory.AccessRule) bool { return prefixOf(r.Path) != "" }
-	hasMatch := func(r inventory.Route) bool { return r.Match != nil }
-	mayHaveGap := func(p *inventory.Pool) bool {
-		return slices.ContainsFunc(p.Backend.Access, hasPath) || slices.ContainsFunc(p.Backend.Routes, hasMatch)
-	}
-	if !HasRules(st) || !hasPool(st, mayHaveGap) {
-		return nil
-	}
-	s := newSite(st, false)
-	cases, poolsOnHost := routing.Cases(s.routed), map[string][]string{}
-	for _, c := range cases {
-		if pool := s.router.Find(c.Request); pool != "" && !slices.Contains(poolsOnHost[c.Host], pool) {
-			poolsOnHost[c.Host] = append(poolsOnHost[c.Host], pool)
-		}
-	}
-	for _, c := range cases {
-		servedBy, admitted := s.admitted(c.Request)
-		for _, pool := range poolsOnHost[c.Host] {
-			b := &st.Pools.Get(pool).Backend
-			// A pool that only has rewritten routes here means the rewritten paths.
-			if pool == servedBy || slices.ContainsFunc(b.Routes, rewrites) &&
-				!slices.ContainsFunc(s.router.Resolve(c.Request).Candidates, func(x routing.Candidate) bool { return x.Pool == pool }) {
-				continue
-			}
-			isLedAround := s.router.Find(routing.Request{Host: c.Request.Host, Path: c.Request.Path}) == pool
-			for i, r := range b.Access {
-				if (hasPath(r) || isLedAround) && (Path{c.Path, c.Path, c.Path}).IsCoveredBy(&r) && admitted&^admittedBy(&r, false) != 0 &&
-					!slices.ContainsFunc(all, func(g Gap) bool { return g.Pool == pool && g.Rule == i }) {
-					all = append(all, Gap{pool, i, servedBy, c.Match})
-				}
-			}
-		}
-	}
-	return all
+func (s *site) isDenied(req routing.Request) bool {
+	return slices.ContainsFunc(s.treat(req).Outcomes, func(o treatment.Outcome) bool { return o.IsClosed })
 }

@@ -37,9 +37,18 @@ func TestExposures(t *testing.T) {
 		locked = `HOST,"access":[{PASSWORD}]`
 		admin  = `HOST,"access":[{"path":"/admin",OFFICE}]`
 		target = `|"target_only":true,"access":[{"path":"/admin",PASSWORD}]`
+		denied = `HOST,"rules":[{"path":"/api/internal","deny":true}]`
 		split  = `HOST,"split":[{"pool":"p1","weight":100}`
 	)
 	for name, c := range map[string]struct{ before, after, want string }{
+		"a removed denial":        {denied, "HOST", "a.test/api/internal"},
+		"a denied path moves":     {denied, denied + `|HOST,"paths":["/api"]`, "a.test/api/internal"},
+		"a denial becomes a 404":  {denied, `HOST,"rules":[{"path":"/api","respond":{"status":404}}]`, ""},
+		"a denial needs a login":  {denied, locked, ""},
+		"a denied method":         {`HOST,"rules":[{"match":{"methods":["PUT"]},"deny":true}]`, "HOST", "PUT a.test/"},
+		"a denied exact path":     {`HOST,"rules":[{"path":"/a","exact":true,"deny":true}]`, "HOST", "a.test/a [exact]"},
+		"a denial on one host":    {`"hosts":["a.test","b.test"],"rules":[{"host":"b.test","deny":true}]`, `"hosts":["a.test","b.test"]`, "b.test/"},
+		"a crawler is let in":     {`HOST,"rules":[{"match":{"headers":{"User-Agent":"bot"}},"deny":true}]`, "HOST", ""},
 		"a new pool":              {locked, locked + `|HOST,"paths":["/api"]`, "a.test/api"},
 		"a new protected pool":    {locked, locked + `|"paths":["/api"],` + locked, ""},
 		"a new host":              {locked, locked + `|"hosts":["b.test"]`, ""},

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/treatment"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -59,7 +60,7 @@ func admittedBy(r *inventory.AccessRule, choosesAddress bool) strangers {
 func ForgetsIPv6(rules []inventory.AccessRule, i int) bool {
 	path := inventory.CanonicalPath(rules[i].Path)
 	return strangersIn(rules[i].Deny) == overIPv4 && !slices.ContainsFunc(rules, func(r inventory.AccessRule) bool {
-		return Path{path, path, path}.IsCoveredBy(&r) && admittedBy(&r, false)&overIPv6 == 0
+		return treatment.PathOf(path).IsCoveredBy(&r) && admittedBy(&r, false)&overIPv6 == 0
 	})
 }
 
@@ -81,22 +82,29 @@ func OverridingRule(rules []inventory.AccessRule, i int) int {
 		return -1
 	}
 	return slices.IndexFunc(rules, func(r inventory.AccessRule) bool {
-		return Path{path, path, path}.IsCoveredBy(&r) && admittedBy(&r, false) == 0
+		return treatment.PathOf(path).IsCoveredBy(&r) && admittedBy(&r, false) == 0
 	})
 }
 
 // IsPublicPort reports whether a pool has a TCP port to which anyone can connect.
 func IsPublicPort(p *inventory.Pool) bool {
-	return p != nil && p.Backend.TCPPort != 0 && admittedByAll(p, Path{}, false) != 0
+	return p != nil && p.Backend.TCPPort != 0 && admittedToPort(p, false) != 0
 }
 
-// admittedByAll returns the strangers who pass a pool's rules for a path.
-func admittedByAll(p *inventory.Pool, path Path, choosesAddress bool) strangers {
+// admittedToPort returns the strangers who pass the rules of a TCP pool.
+func admittedToPort(p *inventory.Pool, choosesAddress bool) strangers {
 	all := everyone
 	for i := range p.Backend.Access {
-		if r := &p.Backend.Access[i]; all != 0 && path.IsCoveredBy(r) {
-			all &= admittedBy(r, choosesAddress)
-		}
+		all &= admittedBy(&p.Backend.Access[i], choosesAddress)
+	}
+	return all
+}
+
+// admittedByAll returns the strangers who pass the rules for a request.
+func admittedByAll(rules []treatment.Option[*inventory.AccessRule], choosesAddress bool) strangers {
+	all := everyone
+	for _, r := range rules {
+		all &= admittedBy(r.Value, choosesAddress)
 	}
 	return all
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -32,6 +33,8 @@ type Entry struct {
 	Termination string     `json:"termination,omitempty"` // empty if normal
 	// IsFromFrontend means that the request reached no backend.
 	IsFromFrontend bool `json:"-"`
+	// IsBodyComplete means that the request had a Content-Length, and that so many bytes arrived.
+	IsBodyComplete bool `json:"-"`
 	// Split is the pool whose traffic split routed the request. CheckedBy is the split's target, if its access rules were the last
 	// to run. They are logged only while some split is limited to routes, or has a target with access rules.
 	Split     string `json:"-"`
@@ -84,6 +87,8 @@ func (e *Entry) parseHeader(header []string, client, frontend string) {
 			e.Split = value
 		case key == "checked_by":
 			e.CheckedBy = value
+		case key == "body":
+			e.IsBodyComplete = isBodyComplete(value)
 		case key == "agent":
 			agent, _ := base64.RawURLEncoding.DecodeString(value)
 			e.UserAgent = printable(agent)
@@ -100,6 +105,15 @@ func (e *Entry) parseHeader(header []string, client, frontend string) {
 	if e.Server == "" && e.Pool == strings.TrimSuffix(frontend, "~") {
 		e.Pool, e.IsFromFrontend = escape(pool), true
 	}
+}
+
+// isBodyComplete reads the bytes of a request that arrived, those of its headers, and its Content-Length, which are separated by slashes.
+func isBodyComplete(field string) bool {
+	sizes := strings.Split(field, "/")
+	if len(sizes) != 3 || slices.Contains(sizes, "-") {
+		return false
+	}
+	return number(sizes[0]) >= number(sizes[1])+number(sizes[2])
 }
 
 func (e *Entry) parseRequest(request string) {

@@ -1,6 +1,11 @@
 package accesslog
 
-import "cmp"
+import (
+	"cmp"
+	"net/http"
+	"regexp"
+	"strings"
+)
 
 // A termination code is a cause and a stage (HAProxy's configuration manual, 8.5). Common ones have their own description.
 var (
@@ -36,6 +41,20 @@ var (
 		'T': " in the tarpit",
 	}
 )
+
+// WasAbandoned reports whether the client left after it had sent the whole request, and before the response headers. The termination
+// code does not say whether an upload was complete: versions of HAProxy differ in its stage.
+func (e *Entry) WasAbandoned() bool {
+	if !strings.HasPrefix(e.Termination, "C") || e.Latency >= 0 || e.IsFromFrontend {
+		return false
+	}
+	hasNoBody := e.Method == http.MethodGet || e.Method == http.MethodHead
+	return hasNoBody || e.IsBodyComplete || grpcMethod.MatchString(e.Path)
+}
+
+// grpcMethod matches the path of a gRPC call. It declares no length, and is taken to be complete: the response times of a method to which
+// clients stream include the time that they take.
+var grpcMethod = regexp.MustCompile(`^/(\w+\.)+[A-Z]\w*/[A-Z]\w*$`)
 
 // DescribeTermination returns an Entry.Termination in words.
 func DescribeTermination(code string) string {

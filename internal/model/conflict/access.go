@@ -27,10 +27,10 @@ func (f *finder) checkAccess(p *inventory.Pool) {
 	}
 }
 
-// checkAccessGaps finds access rules for paths that another pool serves.
+// checkAccessGaps finds access rules and denials for paths that another pool serves.
 func (f *finder) checkAccessGaps() {
 	for _, g := range access.Gaps(f.st) {
-		f.warnf(g.Pool, fmt.Sprintf("backend.access[%d].path", g.Rule), "the rule",
+		f.warnf(g.Pool, g.Section+".path", "the rule",
 			"does not protect %s, which pool %s serves: add the rule to that pool", g.Request, g.ServedBy)
 	}
 }

@@ -59,7 +59,10 @@ func FindAfter(current, st *inventory.State) []Conflict {
 		f.checkCommands(p)
 		f.checkPlaceholders(p)
 		f.checkClientTimeouts(p)
+		f.checkRequestsPerClient(p)
+		f.checkHeaderReserve(p)
 	}
+	f.checkRules()
 	f.checkRedirectLoops()
 	f.checkMatcherCount(names)
 	return f.found

@@ -16,21 +16,32 @@ type Case struct {
 	Request Request
 }
 
-// Cases returns the kinds of requests that the routes and RulePaths of any of the sets of pools tell apart, the least specific first.
+// Cases returns the kinds of requests that the routes, RulePaths and RuleMatches of any of the sets of pools tell apart, the least specific
+// first.
 func Cases(sets ...[]Pool) []Case {
 	var indexes []index
 	for _, pools := range sets {
 		x := rulesInEffect(pools)
 		for i := range pools {
-			for _, rule := range pools[i].Rules() {
-				for _, path := range pools[i].RulePaths {
-					x.set(Match{Host: rule.Host, Path: strings.TrimSuffix(inventory.CanonicalPath(path), "/")}, pools[i].Name)
-				}
-			}
+			x.addBoundaries(&pools[i])
 		}
 		indexes = append(indexes, x)
 	}
 	return casesOf(indexes...)
+}
+
+// addBoundaries adds a pool's RulePaths and RuleMatches on each of its hosts.
+func (x index) addBoundaries(p *Pool) {
+	for _, rule := range p.Rules() {
+		for _, path := range p.RulePaths {
+			x.set(Match{Host: rule.Host, Path: strings.TrimSuffix(inventory.CanonicalPath(path), "/")}, p.Name)
+		}
+		for _, m := range p.RuleMatches {
+			if onHost, ok := m.Intersect(Match{Host: rule.Host}); ok {
+				x.set(onHost, p.Name)
+			}
+		}
+	}
 }
 
 // casesOf returns each distinct scope with the combinations of the matchers that apply in it, the least specific first.

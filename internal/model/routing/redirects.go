@@ -24,9 +24,7 @@ func Location(r *inventory.Redirect, path, query string) string {
 	if r.Exact {
 		return r.To + query
 	}
-	for range strings.Count(strings.TrimSuffix(inventory.CanonicalPath(r.Path), "/"), "/") {
-		path = firstSegment.ReplaceAllString(path, "")
-	}
+	path = cutSegments(path, strings.Count(strings.TrimSuffix(inventory.CanonicalPath(r.Path), "/"), "/"))
 	base := strings.TrimRight(r.To, "/")
 	if base == "" {
 		base, path = "/", strings.TrimLeft(path, `/\`)
@@ -160,4 +158,16 @@ func (f *follower) respond(req Request) (hop Hop, location string) {
 func (f *follower) dependsOnHeaders(req *Request) bool {
 	steps, _ := f.router.declared.stepsOf(scope{req.Host, strings.TrimSuffix(inventory.CanonicalPath(req.Path), "/")})
 	return slices.ContainsFunc(steps, func(s Step) bool { return countTerms(s.Matcher, inventory.HeaderTerm, inventory.ContainsTerm) > 0 })
+}
+
+// cutSegments removes leading segments from a path as sent. One that has too few, because it escapes a slash, stays whole.
+func cutSegments(path string, count int) string {
+	rest := path
+	for range count {
+		if !firstSegment.MatchString(rest) {
+			return path
+		}
+		rest = firstSegment.ReplaceAllString(rest, "")
+	}
+	return rest
 }

@@ -20,6 +20,8 @@ type Pool struct {
 	TargetOnly bool
 	// RulePaths are the paths of access rules and redirects. They claim nothing, but need normalization.
 	RulePaths []string
+	// RuleMatches are further sets of the pool's requests that Cases tells apart.
+	RuleMatches []Match
 	// Pending are the requests that other pools keep until this one serves.
 	Pending []inventory.PendingRoute
 }

@@ -61,7 +61,8 @@ func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory
 		if p.Backend.TCPPort != 0 {
 			how, logs = "to connect", "doproxy logs --pool "+p.Name
 		} else if rate.ProxyErrors > rate.AppErrors {
-			how = "with 5xx from the load balancers"
+			// A request whose client gave up is logged without a 5xx.
+			how, logs = "with 5xx from the load balancers, or hang until their clients give up", "doproxy logs --pool "+p.Name
 		}
 		return found(inventory.EventPoolErrors, fmt.Sprintf("%.0f%% of requests fail %s", 100*rate.Ratio(), how), "see `"+logs+"`")
 	case serving == unhealthy:

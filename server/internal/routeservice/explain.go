@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 
@@ -13,11 +12,12 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/routing"
+	"github.com/doproxy/doproxy/internal/model/treatment"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// explanation builds a response step by step, in the order of the built-in template's rules.
+// explanation builds a response step by step from a request's treatment.
 type explanation struct {
 	st  *inventory.State
 	url *url.URL
@@ -57,9 +57,11 @@ func (e *explanation) routeHTTP() {
 	if ascii, err := idna.Lookup.ToASCII(host); err == nil {
 		host = ascii
 	}
-	d := routing.NewRouter(routing.PoolsOf(e.st.Pools)).Resolve(routing.Request{
-		Host: host, Path: sent, Method: e.req.Method, Query: e.url.RawQuery, Header: e.req.Header,
+	t := treatment.NewSite(e.st).Treat(treatment.Request{
+		Request: routing.Request{Host: host, Path: sent, Method: e.req.Method, Query: e.url.RawQuery, Header: e.req.Header},
+		IsTLS:   e.url.Scheme == "https",
 	})
+	d := &t.Route
 	e.res.Host, e.res.Path = d.Host, sent
 	if d.IsAmbiguous {
 		e.respondf(http.StatusBadRequest, "the path has ambiguous dot segments")
@@ -82,13 +84,13 @@ func (e *explanation) routeHTTP() {
 	for _, c := range d.Skipped {
 		e.notef("does not match %s of pool %s (backend.routes[%d])", c.Match, c.Pool, c.Entry)
 	}
-	p := e.st.Pools.Get(d.Pool)
+	p := t.Owner
 	if p == nil {
 		e.notef("no pool matches this host and path: add them to a pool's backend.hosts, backend.paths or backend.routes")
 	} else if e.res.Pool = api.PoolName(p.Name); len(d.Candidates) > 0 && d.Candidates[0].Pool != p.Name {
 		e.notef("pool %s keeps the route until pool %s serves", p.Name, d.Candidates[0].Pool)
 	}
-	e.addOutcome(p, &d)
+	e.addOutcomes(&t)
 }
 
 func (e *explanation) addMatch(verb string, c routing.Candidate) {
@@ -109,44 +111,4 @@ func (e *explanation) addMatch(verb string, c routing.Candidate) {
 	}
 	e.res.Matches = append(e.res.Matches, m)
 	e.notef("%s %s of pool %s (%s)", verb, m.GetRoute(), c.Pool, m.GetSource())
-}
-
-// addOutcome adds what happens to a request after routing. p is nil if no pool matches.
-func (e *explanation) addOutcome(p *inventory.Pool, d *routing.Decision) {
-	host, isChallenge := cmp.Or(d.RedirectHost, d.Host), challenge.MatchString(e.url.EscapedPath())
-	hasHTTPS := e.st.Settings != nil && e.st.Settings.Ingress.HTTPS != nil
-	switch {
-	case isChallenge && hasHTTPS && e.st.ACMEAccount != nil && !e.st.Settings.Ingress.HTTPS.CustomOnly &&
-		(p == nil || !new(routing.PoolOf(&p.PoolSpec)).HandlesChallenges()):
-		e.respondf(http.StatusOK, "the load balancer responds to this ACME challenge itself (ingress.https)")
-	case !isChallenge && e.url.Scheme == "http" && (p != nil && p.Backend.HTTPSOnly || hasHTTPS && e.redirectsToHTTPS(host)):
-		e.respondf(http.StatusPermanentRedirect, "redirects to HTTPS on %s", host)
-	case !isChallenge && d.RedirectHost != "":
-		e.respondf(http.StatusPermanentRedirect, "redirects to %s", host)
-	case e.st.Pools.Len() == 0:
-		e.res.Status = http.StatusServiceUnavailable
-	case p == nil:
-		e.res.Status = http.StatusNotFound
-	case e.addRequestRules(p, d):
-	case p.Backend.Maintenance != nil && p.Backend.Maintenance.Enabled:
-		e.respondf(http.StatusServiceUnavailable, "the pool is in maintenance, except for clients in backend.maintenance.allow")
-	case p.Backend.Splits(d.Entry()):
-		e.notef("splits clients between the healthy pools of %s (backend.split)", p.SplitWeights())
-	case !slices.ContainsFunc(e.st.PoolServers(p.Name), func(d *inventory.Droplet) bool { return d.Phase == inventory.Serving }):
-		e.respondf(http.StatusServiceUnavailable, "the pool has no serving droplet")
-	}
-}
-
-var challenge = regexp.MustCompile(`^/\.well-known/acme-challenge/[\w-]+$`)
-
-func (e *explanation) redirectsToHTTPS(host string) bool {
-	if e.st.Settings.Ingress.HTTPS.KeepsPlainHTTP(host) {
-		return false
-	}
-	for name, c := range e.st.SiteCertificates.All() {
-		if c.IsServed && inventory.CoversHost(name, host) {
-			return true
-		}
-	}
-	return false
 }

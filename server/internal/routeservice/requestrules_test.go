@@ -23,7 +23,7 @@ func TestExplainRequestRules(t *testing.T) {
 		st.Pools.Set(name, &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: name, Backend: b}})
 	}
 	for path, want := range map[string]string{
-		"/api/admin":      `^0 .*pool green must pass its backend.access\[0\].*rewritten to "/admin"`,
+		"/api/admin":      `^0 .*must pass backend.access\[0\] of pool green.*rewritten to "/admin"`,
 		"//api":           "^400 .*cannot be rewritten",
 		"/api/a/../b":     "^400 .*cannot be rewritten",
 		"/blog/a%20b?c=1": `^308 .*to https://b.test/a%20b\?c=1 `,

@@ -60,7 +60,6 @@ func parseRequest(m *pb.CheckRouteRequest) (*http.Request, error) {
 		v.Check(!strings.EqualFold(name, "Host"), field, line, "is not used: put the host in the URL")
 		req.Header.Add(name, strings.TrimSpace(value))
 	}
-	req.Header.Set("X-Forwarded-Proto", u.Scheme)
 	return req, v.Err()
 }
 

@@ -14,7 +14,7 @@ import (
 func exposures(before, after *inventory.State) (all []conflict.Conflict) {
 	for _, e := range access.Exposures(before, after) {
 		all = append(all, conflict.Conflict{
-			Pool: e.To, Field: "backend.access", Value: e.Subject(), Message: e.Consequence(), IsDisruptive: true,
+			Pool: e.To, Field: e.Field(), Value: e.Subject(), Message: e.Consequence(), IsDisruptive: true,
 		})
 	}
 	if !after.Settings.ManagesFirewalls() {

@@ -1,0 +1,54 @@
+package traffic
+
+import (
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/model/accesslog"
+	"github.com/doproxy/doproxy/internal/model/routing"
+	"github.com/doproxy/doproxy/internal/model/treatment"
+	"github.com/doproxy/doproxy/internal/model/verdict"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// countHung finds the abandoned requests that are failures among the log entries between two samples. It adds them to HAProxy's
+// counters, from which alerts, rollouts and shifts all get their failures.
+func (c *Collector) countHung(entries []accesslog.Entry, last, now *haproxy.Traffic, state *inventory.State) {
+	site := sync.OnceValue(func() *treatment.Site { return treatment.NewSite(state) })
+	hung := c.responses.FindHung(entries, verdict.Period{
+		Successes: func(pool, server string) int64 {
+			counts := increase(last.Apps[pool], now.Apps[pool])
+			if server != "" {
+				counts = increase(last.Servers[pool+"/"+server], now.Servers[pool+"/"+server])
+			}
+			return counts.Responses - counts.ServerErrors
+		},
+		Peers:     func(pool string) []string { return splitPeers(state, pool) },
+		MayBeSlow: func(e *accesslog.Entry) bool { return hasOwnTimeout(site(), e) },
+	})
+
+	for i := range hung {
+		e := &hung[i] // it shares memory with the whole log
+		c.o.HAProxy.CountHung(haproxy.HungRequest{Pool: strings.Clone(e.Pool), Server: strings.Clone(e.Server), Split: strings.Clone(e.Split)})
+	}
+}
+
+// hasOwnTimeout reports whether a rule for a part of the pool lets a logged request wait longer than its client did.
+func hasOwnTimeout(site *treatment.Site, e *accesslog.Entry) bool {
+	path, query, _ := strings.Cut(e.Path, "?")
+	t := site.Treat(treatment.Request{Request: routing.Request{Host: e.Host, Path: path, Method: e.Method, Query: query}, IsTLS: true})
+	return slices.ContainsFunc(t.Outcomes, func(o treatment.Outcome) bool { return o.HasOwnTimeout && o.Timeout.Value > e.Duration })
+}
+
+// splitPeers returns the other pools of the splits that a pool is in.
+func splitPeers(state *inventory.State, pool string) (peers []string) {
+	for owner := range state.Pools.Values() {
+		if len(owner.Backend.Split) > 0 && slices.Contains(owner.SplitPools(), pool) {
+			peers = append(peers, owner.SplitPools()...)
+		}
+	}
+	slices.Sort(peers)
+	return slices.DeleteFunc(peers, func(name string) bool { return name == pool })
+}
