@@ -60,6 +60,7 @@ pools:
       hosts: [www.example.com]  # the pool gets only the requests for these names
 ingress:  # apply replaces the cluster's whole section, so add any keys that it has
   https: {}  # certificates from Let's Encrypt for the pools' hosts
+  strip_proxy_headers: true  # clients cannot forge X-Forwarded-Host; behind a CDN, also set trusted_proxies
 `}
 	if diff := cmp.Diff(want, folderContents(t)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
