@@ -275,7 +275,7 @@ func TestFormerLeaderRefusesNoRemoval(t *testing.T) {
 func TestHealthAfterElection(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 5)
-	for range 20 {
+	for judged := 0; judged < 20; {
 		former := c.leader()
 		if err := c.nodes[former].StepDown(t.Context()); err != nil {
 			t.Fatal(err)
@@ -291,7 +291,12 @@ func TestHealthAfterElection(t *testing.T) {
 				}
 			}
 		}
-		for _, m := range leading.admin.List(t.Context()).Members {
+		members := leading.admin.List(t.Context()).Members
+		if _, err := leading.readIndex(t.Context()); err != nil { // a stall has caused another election, so the members are in a later term
+			continue
+		}
+		judged++
+		for _, m := range members {
 			if !m.Healthy {
 				t.Errorf("%s is unhealthy in term %d", m.Node, leading.number)
 			}
