@@ -161,7 +161,7 @@ func (a *app) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer release()
-	if r.URL.Path == a.responses.Load().behaviour.HangsAt {
+	if path := a.responses.Load().behaviour.HangsAt; path != "" && r.URL.Path == path {
 		defer markLongLived(r)()
 		<-r.Context().Done()
 		return
