@@ -92,3 +92,19 @@ func isRollback(g *inventory.Generation) bool {
 // IsInOutage reports whether a rollout, which may be nil, waits for an outage to end. Its droplets' boots do not fail meanwhile, because
 // other droplets would do no better.
 func IsInOutage(r *inventory.Rollout) bool { return r != nil && r.Outage != nil && r.Paused == nil }
+
+// IsInProgress is the opposite of State.HasEnded, for a caller that has only the rollout. r may be nil.
+func IsInProgress(r *inventory.Rollout) bool { return r != nil && r.Phase != inventory.RolloutComplete }
+
+// AwaitsCanary reports whether a rollout's canary has yet to pass, also while it is held, migrating or paused. r may be nil.
+func AwaitsCanary(r *inventory.Rollout) bool { return r != nil && r.Phase == inventory.RolloutCanary }
+
+// IsReplacing reports whether a rollout is past its canary and its hold, and needs no operator. r may be nil.
+func IsReplacing(p *inventory.Pool, r *inventory.Rollout) bool {
+	return isUnobstructed(r) && !p.IsAwaiting()
+}
+
+// isUnobstructed reports whether neither a canary nor a pause holds a rollout in progress. r may be nil.
+func isUnobstructed(r *inventory.Rollout) bool {
+	return IsInProgress(r) && !AwaitsCanary(r) && r.Paused == nil
+}
