@@ -23,6 +23,7 @@ import (
 
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/haproxy/runtime"
+	"github.com/doproxy/doproxy/internal/testutil/freeport"
 	"github.com/doproxy/doproxy/internal/testutil/need"
 )
 
@@ -476,14 +477,8 @@ func (r *rig) loadWith(workers int, newClient func(fresh bool) *http.Client, url
 	}
 }
 
-// freeAddr is an address that nobody listens at. Another program that asks for any
-// port of 127.0.0.1 cannot get it.
+// freeAddr returns an unused address. Its port differs from that of every other, because a configuration may not use a port twice.
 func freeAddr(t testing.TB) string {
 	t.Helper()
-	l, err := net.Listen("tcp", fmt.Sprintf("127.%d.%d.%d:0", 200+rand.IntN(50), rand.IntN(256), 1+rand.IntN(254)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
+	return fmt.Sprintf("127.%d.%d.%d:%d", 200+rand.IntN(50), rand.IntN(256), 1+rand.IntN(254), freeport.Port(t))
 }
