@@ -6,6 +6,8 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/balancer"
 	"google.golang.org/grpc/balancer/roundrobin"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // balancerName is the gRPC balancer that sends a call to the member with the fewest calls since its last answer. The client's own
@@ -31,7 +33,7 @@ type pickingConn struct{ balancer.ClientConn }
 
 // UpdateState implements balancer.ClientConn.
 func (c pickingConn) UpdateState(state balancer.State) {
-	state.Picker = &picker{inTurn: state.Picker, unanswered: map[balancer.SubConn]int{}}
+	state.Picker = newPicker(state.Picker)
 	c.ClientConn.UpdateState(state)
 }
 
@@ -39,6 +41,19 @@ type picker struct {
 	mu         sync.Mutex
 	inTurn     balancer.Picker
 	unanswered map[balancer.SubConn]int
+	timeouts   map[balancer.SubConn]int // the unanswered calls that reached their deadline
+}
+
+func newPicker(inTurn balancer.Picker) *picker {
+	return &picker{inTurn: inTurn, unanswered: map[balancer.SubConn]int{}, timeouts: map[balancer.SubConn]int{}}
+}
+
+// isBetter compares timeouts first, because a member that is only busy has unanswered calls too.
+func (p *picker) isBetter(a, b balancer.SubConn) bool {
+	if p.timeouts[a] != p.timeouts[b] {
+		return p.timeouts[a] < p.timeouts[b]
+	}
+	return p.unanswered[a] < p.unanswered[b]
 }
 
 // Pick implements balancer.Picker. It goes round until it meets the first member again, so that the next call begins with the second.
@@ -55,7 +70,7 @@ func (p *picker) Pick(call balancer.PickInfo) (balancer.PickResult, error) {
 		if err != nil || next.SubConn == first.SubConn {
 			break
 		}
-		if p.unanswered[next.SubConn] < p.unanswered[best.SubConn] {
+		if p.isBetter(next.SubConn, best.SubConn) {
 			best = next
 		}
 	}
@@ -67,10 +82,14 @@ func (p *picker) Pick(call balancer.PickInfo) (balancer.PickResult, error) {
 	best.Done = func(done balancer.DoneInfo) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if isWatch {
+		switch {
+		case isWatch:
 			p.unanswered[member]++
-		} else if done.BytesReceived {
+		case done.BytesReceived:
 			delete(p.unanswered, member)
+			delete(p.timeouts, member)
+		case status.Code(done.Err) == codes.DeadlineExceeded:
+			p.timeouts[member]++
 		}
 	}
 	return best, nil
