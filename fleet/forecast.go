@@ -99,7 +99,7 @@ func newForecast(now time.Time, after *inventory.State) *forecast {
 		}
 	}
 	for r := range s.Rollouts.Values() {
-		if pool := s.Pools.Get(r.Pool); pool != nil && (r.Phase != inventory.RolloutComplete || r.IsUntried) {
+		if pool := s.Pools.Get(r.Pool); pool != nil && !release.IsRolledOut(r) {
 			f.rolling = append(f.rolling, pool)
 			final := *pool
 			final.SizingChanges = nil // the forecast shows the size at the rollout's end

@@ -84,10 +84,9 @@ func assess(pool *draft.Pool, evidence *rollout.Evidence, usage *capacity.Usage,
 
 	status, proposal := health.Assess(pool)
 	pool = pool.With(proposal)
-	target := rollout.NewTarget(pool)
-	pool = pool.With(health.Eject(pool, status, target.Desired(pool)))
+	pool = pool.With(health.Eject(pool, status, rollout.Size(pool)))
 
-	target, proposal = rollout.Evaluate(pool, target, evidence)
+	target, proposal := rollout.Evaluate(pool, evidence, capacity.IsAtLimit(pool, usage))
 	pool = pool.With(proposal)
 	pool = pool.With(capacity.Restore(pool, target))
 	pool = pool.With(capacity.ReuseLast(pool)) // before the demand, so that a droplet that returns makes no other one surplus
@@ -100,7 +99,7 @@ func assess(pool *draft.Pool, evidence *rollout.Evidence, usage *capacity.Usage,
 		pool = pool.With(proposal)
 	}
 
-	progress, proposal := rollout.Advance(pool, target, evidence)
+	progress, proposal := rollout.Advance(pool, evidence)
 	return pool.With(proposal), poolPlan{health: status, target: target, progress: progress, demand: demand}
 }
 

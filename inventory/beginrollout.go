@@ -1,46 +1,20 @@
 package inventory
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
 )
 
-// maxGenerationData bounds the user data of a pool's generations, in bytes: every node holds them in memory. Older ones go
-// first.
-const maxGenerationData = 256 << 10
-
-// MaxRolloutOps is how many operations AddTo adds to a transaction at most.
-const MaxRolloutOps = 3 + maxExpired
-
-// maxExpired bounds how many generations one rollout deletes; the next one deletes the rest.
-const maxExpired = 2
-
-// IsOutdated says whether the rollout is to replace a droplet. hashes are those of the pool's template. A droplet that was
-// adopted may have any template: only ReplaceBefore and ReplacesDiverged apply to it. One that was never requested, or that DigitalOcean
-// refused to create, is made from the present template.
-func (r *Rollout) IsOutdated(d *Droplet, hashes []string) bool {
-	if d.ID == 0 && d.Asked.IsZero() {
-		return false
-	}
-	if r.ReplacesDiverged && d.Release != "" && d.Release != UnknownRelease &&
-		!slices.ContainsFunc(hashes, func(hash string) bool { return strings.HasPrefix(hash, d.Release) }) {
-		return true
-	}
-	return d.TemplateHash != "" && !slices.Contains(hashes, d.TemplateHash) || d.Generation < r.ReplaceBefore
-}
+// This file keeps the choices of released versions for Go callers. doproxy itself calls nothing in it.
 
 // isProven reports whether the rollout has made its generation the stable one.
 func (r *Rollout) isProven() bool { return r.Phase == RolloutComplete && !r.IsUntried }
 
-// IsFailing says whether the pool's creates are held back because droplets of this generation failed, and of no other.
-func (p *Pool) IsFailing(generation int64) bool {
-	return p.Failures > 0 && p.FailedGeneration == generation
-}
-
 // StableGeneration returns the generation of which a pool's new droplets are until its last template has proved itself. It is nil if all
 // are of the last template: no rollout is under way, no template before ever served, or the last one has been rolled out whole before.
+//
+// Deprecated: doproxy's own decisions use internal/model/release.
 func (s *State) StableGeneration(p *Pool) *Generation {
 	r := s.Rollouts.Get(p.Name)
 	if r == nil || r.isProven() {
@@ -69,6 +43,8 @@ func (s *State) StableGeneration(p *Pool) *Generation {
 
 // HoldsGrowthBack says whether the failures in a row keep the pool from having as many droplets as it wants, and not only the droplets of
 // a generation that it can do without.
+//
+// Deprecated: doproxy's own decisions use internal/model/release.
 func (s *State) HoldsGrowthBack(p *Pool) bool {
 	r := s.Rollouts.Get(p.Name)
 	if p.FailedGeneration == 0 || r == nil || r.Phase == RolloutComplete {
@@ -93,33 +69,14 @@ func (s *State) HoldsGrowthBack(p *Pool) bool {
 
 // GenerationOnTrial returns the generation that is being rolled out and has not proved itself; 0 if there is none. The pool gets what it
 // wants of the stable one, whatever becomes of the droplets on trial.
+//
+// Deprecated: doproxy's own decisions use internal/model/release.
 func (s *State) GenerationOnTrial(p *Pool) int64 {
 	r := s.Rollouts.Get(p.Name)
 	if r == nil || s.StableGeneration(p) == nil || !p.IsFailing(r.Generation) && s.servesGeneration(p, r.Generation) {
 		return 0
 	}
 	return r.Generation
-}
-
-func (s *State) servesGeneration(p *Pool, generation int64) bool {
-	return slices.ContainsFunc(s.PoolDroplets(p.Name), func(d *Droplet) bool { return d.Generation == generation && d.Phase == Serving })
-}
-
-// PoolGenerations are the generations of a pool that are on record, the newest first.
-func (s *State) PoolGenerations(pool string) []*Generation {
-	var all []*Generation
-	for g := range s.Generations.Values() {
-		if g.Pool == pool {
-			all = append(all, g)
-		}
-	}
-	slices.SortFunc(all, func(a, b *Generation) int { return cmp.Compare(b.Number, a.Number) })
-	return all
-}
-
-// Generation returns a generation of a pool, or nil if it is not on record.
-func (s *State) Generation(pool string, number int64) *Generation {
-	return s.Generations.Get(GenerationName(pool, number))
 }
 
 // RolloutStart is what is written when a rollout begins, together with its pool.
@@ -147,11 +104,15 @@ func (s *RolloutStart) AddTo(txn *Txn, keys Keys) {
 //
 // A rollout under way ends: what it has not replaced yet is held against the template of next. A pause that somebody asked for
 // outlasts a change of the template; all other triggers are somebody's word, or the leader's, that the rollout is to begin now.
+//
+// Deprecated: doproxy's own decisions use internal/model/release.
 func BeginRollout(st *State, next *Pool, trigger RolloutTrigger, cause *Cause, now time.Time) *RolloutStart {
 	return beginRollout(st, next, trigger, cause, now, st.HasAdopted(next.Name))
 }
 
 // BeginRestore is BeginRollout for a template from a backup. It keeps adopted droplets, which may run a later release.
+//
+// Deprecated: doproxy's own decisions use internal/model/release.
 func BeginRestore(st *State, next *Pool, cause *Cause, now time.Time) *RolloutStart {
 	return beginRollout(st, next, TriggerTemplate, cause, now, false)
 }
@@ -207,14 +168,7 @@ func beginRollout(st *State, next *Pool, trigger RolloutTrigger, cause *Cause, n
 			r.Phase = RolloutCanary
 		}
 	}
-	return &RolloutStart{Rollout: r, Generations: []*Generation{begun, ended}, Expired: expired(history, begun, ended, r.Stable)}
-}
-
-// HasAdopted reports whether a pool keeps an unprotected droplet whose template is unknown, as after a rebuild.
-func (s *State) HasAdopted(pool string) bool {
-	return slices.ContainsFunc(s.PoolDroplets(pool), func(d *Droplet) bool {
-		return d.ID != 0 && d.TemplateHash == "" && !d.Protected && !d.Phase.Leaving()
-	})
+	return &RolloutStart{Rollout: r, Generations: []*Generation{begun, ended}, Expired: st.ExpiredGenerations(begun, ended, r.Stable)}
 }
 
 // hasHealthy says whether a pool has a droplet that works, with which a canary can be compared.
@@ -228,39 +182,6 @@ func hasHealthy(st *State, pool string) bool {
 func hasServed(st *State, p *Pool) bool {
 	all := st.PoolDroplets(p.Name)
 	return len(all) == 0 || slices.ContainsFunc(all, func(d *Droplet) bool { return d.Phase == Serving || !d.Served.IsZero() })
-}
-
-// CurrentRollout returns the last rollout of a pool. If its template never changed, that is a complete one of its first
-// generation, which is not on record.
-func CurrentRollout(st *State, p *Pool) *Rollout {
-	if r := st.Rollouts.Get(p.Name); r != nil {
-		return r
-	}
-	r := &Rollout{Pool: p.Name, Generation: 1, Phase: RolloutComplete}
-	defer func() { r.Stable = r.Generation }()
-	for g := range st.Generations.Values() { // the record was lost, and theirs were not
-		if g.Pool == p.Name {
-			r.Generation = max(r.Generation, g.Number)
-		}
-	}
-	for _, d := range st.PoolDroplets(p.Name) {
-		r.Generation = max(r.Generation, d.Generation)
-	}
-	return r
-}
-
-// NextGeneration returns the number of the generation that a pool's next rollout begins.
-func NextGeneration(st *State, p *Pool) int64 {
-	number := CurrentRollout(st, p).Generation
-	if history := st.PoolGenerations(p.Name); len(history) > 0 {
-		number = max(number, history[0].Number)
-	}
-	return number + 1
-}
-
-// FirstGeneration returns the generation of a pool whose template never changed.
-func FirstGeneration(p *Pool) *Generation {
-	return &Generation{Pool: p.Name, Number: 1, Trigger: TriggerTemplate, Template: p.Template, Created: p.Created, Completed: p.Created}
 }
 
 // endGeneration returns the record of the generation that a pool had until now.
@@ -312,18 +233,25 @@ func stableHash(history []*Generation, ended *Generation, stable int64) string {
 	return ""
 }
 
-// expired returns the generations that are too many, beside those that a rollout needs.
-func expired(history []*Generation, begun, ended *Generation, stable int64) (out []*Generation) {
-	count, size := 2, begun.Template.UserDataSize()+ended.Template.UserDataSize()
-	for _, g := range history {
-		if g.Number == ended.Number {
-			continue
-		}
-		count, size = count+1, size+g.Template.UserDataSize()
-		if g.Number != stable && (count > KeptGenerations || size > maxGenerationData) {
-			out = append(out, g)
-		}
+// IsRolloutGuarded reports whether a pool's rollout is running, and is stopped if its requests fail. A rollback never is.
+//
+// Deprecated: doproxy's own decisions use internal/model/release.
+func (s *State) IsRolloutGuarded(pool string) bool {
+	p, r := s.Pools.Get(pool), s.Rollouts.Get(pool)
+	if p == nil || r == nil || r.Phase == RolloutComplete || r.Paused != nil {
+		return false
 	}
-	slices.Reverse(out)
-	return out[:min(len(out), maxExpired)]
+	isTurnedOff := r.SkipsGuard || (p.Rollout != nil && p.Rollout.Guard == ActionNone)
+	if p.Worker || isTurnedOff {
+		return false
+	}
+	g := s.Generation(pool, r.Generation)
+	return g != nil && (g.Trigger == TriggerTemplate || g.Trigger == TriggerRestart)
+}
+
+// WakesWithLatest reports whether the pool grows from zero without its previous release, which would take jobs that new code queued.
+//
+// Deprecated: doproxy's own decisions use internal/model/release.
+func (p *Pool) WakesWithLatest() bool {
+	return (p.Worker || p.Template.Source() != "") && !p.IsAwaiting()
 }

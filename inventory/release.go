@@ -110,11 +110,6 @@ func (t *Template) Source() string {
 	return t.Container.From
 }
 
-// WakesWithLatest reports whether the pool grows from zero without its previous release, which would take jobs that new code queued.
-func (p *Pool) WakesWithLatest() bool {
-	return (p.Worker || p.Template.Source() != "") && !p.IsAwaiting()
-}
-
 // BootState tells the droplet planner how to treat a booting container droplet.
 type BootState string
 

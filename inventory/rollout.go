@@ -121,6 +121,8 @@ type Rollout struct {
 	Proven time.Time `json:"proven,omitzero"`
 	// Baseline is how the pool worked when the rollout began or was last resumed.
 	Baseline Baseline `json:"baseline,omitzero"`
+	// PeakSize is the most droplets that have served at once since the rollout began, up to the desired size. Zero means unknown.
+	PeakSize int `json:"peak_size,omitempty"`
 	// Outage is set while the old and the new droplets both fail. It stays set if the rollout fails for that reason.
 	Outage *RolloutOutage `json:"outage,omitempty"`
 	// SkipsGuard turns off the rollout guard for this generation.
@@ -283,6 +285,6 @@ type GenerationSample struct {
 	Unfinished int64 `json:"unfinished,omitempty"`
 	// Redundant are the ConnectErrors and ResponseErrors that stand for no further failed try. HAProxy counts some tries repeatedly.
 	Redundant int64 `json:"redundant,omitempty"`
-	// ResponseTimes are of answers. When HAProxy is busy they are of a share of them.
+	// ResponseTimes are of responses below 500; older nodes include the others. When HAProxy is busy they are of a share of them.
 	ResponseTimes ResponseTimes `json:"response_times,omitempty"`
 }

@@ -30,7 +30,7 @@ func (t *timesCheck) missingTimes(node string, sample haproxy.Sample, before []i
 		}
 		var requests, timed int64
 		for _, generation := range measured.Generations {
-			requests += generation.Requests - generation.ConnectErrors - generation.ResponseErrors
+			requests += generation.Requests - generation.ServerErrors - generation.ConnectErrors - generation.ResponseErrors
 			timed += generation.ResponseTimes.Count()
 		}
 		t.earlier[pool] = requests

@@ -16,6 +16,8 @@ const (
 	failing = 0.2
 	// minIntervals is how long there is no verdict at all: whether errors come in clusters is seen between intervals.
 	minIntervals = 3
+	// failureMargin is by how much the stable generation's share of errors must exceed the canary's to matter more than anything else.
+	failureMargin = 0.05
 )
 
 // The names of measures.
@@ -62,8 +64,8 @@ func (h History) Judge(policy inventory.Canary, now time.Time) inventory.Analysi
 	isDue := age >= time.Duration(policy.Duration) && h.Canary.Requests >= int64(policy.MinRequests)
 	analysis := inventory.Analysis{Time: now, Since: h.Since, Verdict: inventory.VerdictPassed}
 	for _, m := range measures {
-		if m.isTime && len(h.Stable.ResponseTimes)+len(h.Canary.ResponseTimes) == 0 {
-			continue // HAProxy reports none, as for plain TCP
+		if m.isTime && !h.comparesTimes() {
+			continue
 		}
 		result := h.measure(m)
 		if result.Verdict == inventory.VerdictFailed && m.isTime && !isDue {
@@ -84,6 +86,22 @@ func (h History) Judge(policy inventory.Canary, now time.Time) inventory.Analysi
 		}
 	}
 	return analysis
+}
+
+// comparesTimes reports whether response times count. HAProxy reports none for plain TCP, and a slow response is better than an error.
+func (h History) comparesTimes() bool {
+	hasTimes := len(h.Stable.ResponseTimes)+len(h.Canary.ResponseTimes) > 0
+	return hasTimes && !h.IsStableWorse()
+}
+
+// IsStableWorse reports whether clearly more requests fail on the stable generation than on the canary, in whichever way.
+func (h History) IsStableWorse() bool {
+	return failedShare(h.Stable) >= failedShare(h.Canary)+failureMargin
+}
+
+func failedShare(s inventory.GenerationSample) float64 {
+	failures := s.ServerErrors + s.ConnectErrors + s.ResponseErrors - s.Redundant
+	return share(failures, max(failures, s.Requests-s.Unfinished))
 }
 
 func (h History) measure(m measure) inventory.Measure {

@@ -22,7 +22,8 @@ func HasResponseLog(answer string) bool {
 type Response struct {
 	Backend, Server string // parts of the line
 	// Time is from the connection to the server until its answer began ("Tr"), in whole milliseconds.
-	Time time.Duration
+	Time   time.Duration
+	Status int
 }
 
 // ParseResponse finds "backend/server TR/Tw/Tc/Tr/Ta status" in a line. The HTTP log format has that before anything that
@@ -39,10 +40,11 @@ func ParseResponse(line string) (r Response, isAnswer bool) {
 		status, _, _ := strings.Cut(rest, " ")
 		backend, server, isServer := strings.Cut(before, "/")
 		ms, err := strconv.Atoi(strings.Split(field, "/")[3])
-		if _, errOfStatus := strconv.ParseUint(status, 10, 16); err != nil || errOfStatus != nil || !isServer || ms < 0 {
+		code, errOfStatus := strconv.ParseUint(status, 10, 16)
+		if err != nil || errOfStatus != nil || !isServer || ms < 0 {
 			return Response{}, false
 		}
-		return Response{Backend: backend, Server: server, Time: time.Duration(ms) * time.Millisecond}, true
+		return Response{Backend: backend, Server: server, Time: time.Duration(ms) * time.Millisecond, Status: int(code)}, true
 	}
 	return Response{}, false
 }

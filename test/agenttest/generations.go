@@ -23,6 +23,8 @@ func (s *server) countAnswer(after time.Duration, err error) {
 		return
 	case err != nil && status.code >= http.StatusInternalServerError:
 		s.counts.ServerErrors++
+		s.counts.Unanswered--
+		return
 	case err != nil:
 		s.counts.ClientErrors++
 	}

@@ -18,7 +18,7 @@ func proposeExpired(p *draft.Pool, status health.Status, isBusy bool) (all []dra
 		return nil
 	}
 	now, next := p.View.Now, successors(p)
-	isChanging := p.Record().Rebalance != nil || (p.Rollout() != nil && p.Rollout().Phase != inventory.RolloutComplete)
+	isChanging := p.Record().Rebalance != nil || release.IsInProgress(p.Rollout())
 	isFailing := status.IsPanicking || p.IsAnyRegionDown() || !release.MayStartReplacement(p.View.State, p.Record())
 	isBusy = isBusy || isChanging || isFailing
 	isOpen := maintenance.IsOpen(p.Policy.MaintenanceWindow, now)

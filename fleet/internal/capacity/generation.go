@@ -2,7 +2,7 @@ package capacity
 
 import (
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory/scalein"
 )
 
@@ -46,10 +46,7 @@ func (demand Demand) lacksStable(p *draft.Pool) bool {
 }
 
 // isReleaseStopped reports whether droplets of the latest template could neither start, nor run or await a release command.
-func isReleaseStopped(p *draft.Pool) bool {
-	state := p.Record().CurrentRelease().State
-	return state.NeedsOperator() || state == inventory.ReleaseUnverified || isHeldBack(p)
-}
+func isReleaseStopped(p *draft.Pool) bool { return !release.MayCreateLatest(p.View.State, p.Record()) }
 
 // isInBackoff reports whether failures delay the creates of one generation.
 func isInBackoff(p *draft.Pool, generation int64) bool {

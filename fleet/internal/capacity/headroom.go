@@ -3,6 +3,7 @@ package capacity
 import (
 	"math"
 
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -21,7 +22,7 @@ func Headroom(s *inventory.State, pool *inventory.Pool) (n int, limit string) {
 	var price inventory.MicroDollars
 	if s.Report != nil {
 		template := &pool.Template
-		if stable := s.StableGeneration(pool); stable != nil {
+		if stable := release.Fallback(s, pool); stable != nil {
 			template = &stable.Template
 		}
 		used, price = ReportedUsage(s), cheapest(template, s.Report.Prices)

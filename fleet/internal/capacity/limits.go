@@ -104,6 +104,7 @@ func (gr *grower) addBlocked(n int, b headroom) {
 func (gr *grower) reportLimits() {
 	p := gr.pool
 	gr.reportNoVariant()
+	gr.reportFullAccount()
 	if gr.blocked.byLimit == 0 || gr.isRecreating && !p.IsRolling() {
 		return
 	}
@@ -112,10 +113,9 @@ func (gr *grower) reportLimits() {
 	what := fmt.Sprintf("%d of %d desired droplets %s", gr.blocked.byLimit, gr.demand.target.Desired(p.Pool), waits)
 	if c := p.Count(); c.Staying-c.Queued >= gr.demand.target.Desired(p.Pool) {
 		what = fmt.Sprintf("%d replacement %s", gr.blocked.byLimit, text.Plural(gr.blocked.byLimit, "droplet is waiting", "droplets are waiting"))
-		if p.IsRolling() && gr.blocked.headroom.kind != event.LimitCreatesHourly {
-			fix = text.RaiseLimit + ", or set rollout.max_surge to 0 and rollout.max_unavailable to 1 to remove each droplet before its " +
-				"replacement is created"
-		}
+	}
+	if gr.needsSurge() && gr.blocked.headroom.kind != event.LimitCreatesHourly {
+		fix = text.RaiseLimit + ", or " + removeFirstFix
 	}
 	why := gr.blocked.headroom.why
 	stuck := slices.IndexFunc(p.Droplets(), func(m *draft.Droplet) bool { return m.IsBilled() && gr.view.IsUndeletable(m.Droplet) })

@@ -4,6 +4,7 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/rollout"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -30,8 +31,8 @@ func countStranded(p *draft.Pool) (n int) {
 // substitutesWhileDown returns how many stranded droplets may have a substitute while the other regions are down too. New ones would fail
 // as well, until a new release works. Those that exist must not take the surge that this release needs.
 func substitutesWhileDown(p *draft.Pool, stranded int) int {
-	switch r := p.Rollout(); {
-	case r == nil || r.Phase == inventory.RolloutComplete || r.Paused != nil:
+	switch {
+	case !release.IsRunning(p.Rollout()):
 		return 0
 	case p.IsRolling() && p.CountLatest(p.IsAvailable) > 0:
 		return stranded

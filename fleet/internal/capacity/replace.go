@@ -33,7 +33,8 @@ func (demand Demand) surgeLimits(p *draft.Pool, status health.Status) (surge, ma
 		if demand.target.ResizeFrom > 0 {
 			step = min(step, p.Record().Desired-demand.target.Updated)
 		}
-		if maxUnavailable = policy.MaxUnavailable.Of(size); maxUnavailable == 0 {
+		maxUnavailable = size - demand.target.MinAvailable(size, policy.MaxUnavailable)
+		if policy.MaxUnavailable.Of(size) == 0 {
 			step = max(1, step)
 		}
 		surge = max(surge, step, restoredSurge(p, size))
@@ -41,8 +42,8 @@ func (demand Demand) surgeLimits(p *draft.Pool, status health.Status) (surge, ma
 	return min(surge, len(demand.candidates)), maxUnavailable
 }
 
-// sortCandidates orders the candidates: booting droplets, which serve no traffic, then unhealthy ones, then those of a rejected release,
-// then the rest.
+// sortCandidates orders the candidates: booting droplets, which serve no traffic, then unhealthy ones, then those of a rejected release
+// or an unproven build, then the rest.
 func sortCandidates(p *draft.Pool, candidates []draft.Candidate) {
 	rank := func(c draft.Candidate) int {
 		switch {
@@ -52,7 +53,7 @@ func sortCandidates(p *draft.Pool, candidates []draft.Candidate) {
 			return 1
 		case !c.UnhealthySince.IsZero():
 			return 2
-		case p.IsRejected(c.Droplet):
+		case p.IsRejected(c.Droplet), c.IsOnTrial:
 			return 3
 		}
 		return 4

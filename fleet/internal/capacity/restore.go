@@ -8,6 +8,7 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/rollout"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -59,7 +60,7 @@ func restore(p *draft.Proposal, m *draft.Droplet) {
 // restorable returns the droplets to bring back, starting with those that still run.
 func restorable(p *draft.Pool, target rollout.Target) []*draft.Droplet {
 	r := p.Rollout()
-	if r == nil || r.Phase == inventory.RolloutComplete || !CanReplace(p) {
+	if !release.IsInProgress(r) || !CanReplace(p) {
 		return nil
 	}
 	all := slices.DeleteFunc(slices.Clone(p.Droplets()), func(m *draft.Droplet) bool { return !canRestore(p, m) })
@@ -72,7 +73,7 @@ func restorable(p *draft.Pool, target rollout.Target) []*draft.Droplet {
 
 	hashes := p.TemplateHashes()
 	isCurrent := func(m *draft.Droplet) bool { return !r.IsOutdated(m.Droplet, hashes) }
-	if latest := takeLacking(p, all, latestToRestore(p, target), isCurrent); len(latest) > 0 {
+	if latest := takeLacking(p, all, target.MaxRestored, isCurrent); len(latest) > 0 {
 		return latest
 	}
 
@@ -85,17 +86,6 @@ func restorable(p *draft.Pool, target rollout.Target) []*draft.Droplet {
 		isUsable := draft.IsOfTemplate(m.Droplet, p.VariantsOf(stable.Number, &stable.Template)) || (isCurrent(m) && p.IsAvailable(m))
 		return isUsable && !p.IsRejected(m)
 	})
-}
-
-// latestToRestore returns how many droplets of its latest template a pool may start now.
-func latestToRestore(p *draft.Pool, target rollout.Target) int {
-	switch {
-	case !p.Record().IsReleased(p.Record().Template.Container) || p.Permit().StopsSurge:
-		return 0
-	case p.IsRolling():
-		return p.Record().Desired
-	}
-	return target.Canaries
 }
 
 // takeLacking returns as many candidates of a kind as the pool lacks to have desired droplets of it.
@@ -114,7 +104,7 @@ func takeLacking(p *draft.Pool, candidates []*draft.Droplet, desired int, isOfKi
 // canRestore reports whether a droplet was replaced by a rollout, and probably still works.
 func canRestore(p *draft.Pool, m *draft.Droplet) bool {
 	switch listed := p.View.List.Find(m.ID); {
-	case m.ReasonType != inventory.ReasonOutdated, m.TemplateHash == "", m.Served.IsZero(), m.State() != observe.Exists, m.IsDiscarded,
+	case !release.IsWorthRestoring(m.Droplet), m.State() != observe.Exists, m.IsDiscarded,
 		p.IsNamedForRemoval(m.Name), p.IsRegionDown(m.Region), listed != nil && observe.IsOff(&listed.Droplet):
 		return false
 	case !m.IsDraining():

@@ -81,7 +81,7 @@ func starvedNodes(p *draft.Pool) (starved []*inventory.Node) {
 // reopenRollout reopens a completed rollout when an outdated droplet returns to service. Both go in one transaction, because no later
 // plan would notice.
 func reopenRollout(p *draft.Proposal, m *draft.Droplet) {
-	if r := p.Rollout(); r != nil && r.Phase == inventory.RolloutComplete && r.IsOutdated(m.Droplet, p.TemplateHashes()) {
+	if r := p.Rollout(); r != nil && !release.IsInProgress(r) && r.IsOutdated(m.Droplet, p.TemplateHashes()) {
 		p.SetRollout(release.Reopen(r, p.View.Now))
 		p.WriteWithPool(m)
 		p.WriteRolloutWithPool()

@@ -1,9 +1,6 @@
 package capacity
 
-import (
-	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/internal/model/release"
-)
+import "github.com/doproxy/doproxy/internal/model/release"
 
 // nextGeneration is Demand.nextGeneration, for which a pool's source gets room first.
 func (gr *grower) nextGeneration() (generation int64, isOpen bool) {
@@ -28,9 +25,4 @@ func (gr *grower) leavesRoomForSource() bool {
 	room.n, _ = limitHeadroom(gr.view.Limits(), gr.usage.withQueued(), price)
 	limitCreates(gr.view, gr.usage, &room)
 	return room.n-p.Count().Queued > reserved
-}
-
-// isHeldBack reports whether a pool awaits another, and may not boot droplets of that release meanwhile.
-func isHeldBack(p *draft.Pool) bool {
-	return p.Record().IsAwaiting() && !release.BootsEarly(p.View.State, p.Record())
 }

@@ -144,13 +144,13 @@ func evictionCost(p *draft.Pool, m *draft.Droplet, canaries []*draft.Droplet) in
 		return doubtful
 	}
 	r := p.Rollout()
-	isUnderWay := r != nil && r.Phase != inventory.RolloutComplete
+	isUnderWay := release.IsInProgress(r)
 	isNew := isUnderWay && m.Generation == r.Generation
-	isWaiting := !p.IsRolling() || p.Permit().Removal == release.NotYet
+	isWaiting := !p.IsRolling() || p.Permit().KeepsOld
 	switch {
-	case slices.Contains(canaries, m), p.IsOnTrial(m):
+	case slices.Contains(canaries, m), m.IsOnTrial:
 		return unproved
-	case isNew && r.Phase == inventory.RolloutProgressing && (isWaiting || !p.IsAvailable(m)):
+	case isNew && !release.AwaitsCanary(r) && (isWaiting || !p.IsAvailable(m)):
 		return unproved // it may be the reason for the wait
 	case isNew:
 		return proved

@@ -2,7 +2,6 @@ package draft
 
 import (
 	"sync"
-	"time"
 
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/internal/model/release"
@@ -35,32 +34,28 @@ func (p *Pool) resetRejections() {
 }
 
 // IsOnTrial reports whether a droplet is a replacement for max_age or rebalancing that has yet to prove itself.
-func (p *Pool) IsOnTrial(m *Droplet) bool {
-	return m.IsOnTrial && (p.rollout == nil || p.rollout.Phase == inventory.RolloutComplete)
-}
+func (p *Pool) IsOnTrial(m *Droplet) bool { return release.IsOnTrial(p.rollout, m.Droplet) }
 
 // IsCanary reports whether a droplet is subject to canary analysis.
 func (p *Pool) IsCanary(d *inventory.Droplet) bool {
-	r := p.rollout
-	return r != nil && r.Phase == inventory.RolloutCanary && r.Paused == nil && d.Generation == r.Generation
+	return release.IsAnalyzed(p.rollout) && d.Generation == p.rollout.Generation
 }
 
 // IsReleaseFailed reports whether the rollout is paused because its droplets crashed.
 func (p *Pool) IsReleaseFailed() bool {
-	return p.rollout != nil && p.rollout.Paused != nil && p.rollout.Paused.Reason == inventory.PausedFailed
+	return p.rollout != nil && release.StateWith(p.View.State, p.record, p.rollout) == release.Failed
 }
 
-// IsAbandoned reports whether a generation's failures say nothing about the droplets that the pool can still create: its rollout was
-// superseded, or the cloud rejects its template.
-func (p *Pool) IsAbandoned(generation int64) bool {
-	r := p.rollout
-	return r != nil && generation != 0 && generation != r.Generation && (generation != r.Stable || r.IsStableRejected)
-}
+// IsAbandoned is release.IsAbandoned for the pool's rollout.
+func (p *Pool) IsAbandoned(generation int64) bool { return release.IsAbandoned(p.rollout, generation) }
 
 // IsBackoffPoolWide reports whether the failure streak applies to all creates rather than to one generation.
 func (p *Pool) IsBackoffPoolWide() bool {
 	failed, r := p.Record().FailedGeneration, p.rollout
-	return failed == 0 || r == nil || r.Phase == inventory.RolloutComplete || p.fallback == nil && failed == r.Generation
+	if failed == 0 || !release.IsInProgress(r) {
+		return true
+	}
+	return p.fallback == nil && failed == r.Generation
 }
 
 // IsLatest reports whether a staying droplet has the rollout's generation.
@@ -89,33 +84,19 @@ func (p *Pool) GenerationOf(d *inventory.Droplet) (int64, inventory.Template) {
 	return p.rollout.Generation, p.Record().Template
 }
 
-// IsAvailable reports whether a droplet is dependable capacity. Replacements and droplets of a rollout must have served for
-// MinHealthyTime.
+// IsAvailable reports whether a droplet is dependable capacity. If it only needs more time, the pool is planned again then.
 func (p *Pool) IsAvailable(m *Droplet) bool {
-	d := m.Droplet
-	if m.state != observe.Exists || !release.IsUp(d, p.View.Nodes.Health(d)) || p.IsOnTrial(m) {
+	if m.state != observe.Exists {
 		return false
 	}
-	if d.Replaces == "" && d.Generation == 0 {
-		return true
-	}
-	since, isHealthy := release.HealthySince(p.rollout, d)
-	return isHealthy && !p.Notes.WaitUntil(p.View.RecordedTime(since).Add(p.MinHealthyTime(d)))
-}
-
-// MinHealthyTime returns how long a droplet must serve to count.
-func (p *Pool) MinHealthyTime(d *inventory.Droplet) time.Duration {
-	needsNoProof := p.IsRestoring() || p.permit.Removal == release.WhenHealthy
-	if p.IsRolling() && needsNoProof && !p.rollout.IsOutdated(d, p.TemplateHashes()) {
-		return 0
-	}
-	return time.Duration(p.RolloutPolicy.MinHealthyTime)
+	d := release.Droplet{Droplet: m.Droplet, Health: p.View.Nodes.Health(m.Droplet)}
+	d.IsOutdated = p.IsRolling() && p.rollout.IsOutdated(m.Droplet, p.TemplateHashes())
+	at, isDue := p.permit.AvailableAt(p.View, p.rollout, &p.RolloutPolicy, d)
+	return isDue && !p.Notes.WaitUntil(at)
 }
 
 // IsRolling reports whether the pool's outdated droplets are being replaced.
-func (p *Pool) IsRolling() bool {
-	return p.rollout != nil && p.rollout.Phase == inventory.RolloutProgressing && p.rollout.Paused == nil && !p.record.IsAwaiting()
-}
+func (p *Pool) IsRolling() bool { return release.IsReplacing(p.record, p.rollout) }
 
 // BootsEarly reports whether a droplet is a replacement that boots while its pool awaits another.
 func (p *Pool) BootsEarly(d *inventory.Droplet) bool {

@@ -54,7 +54,7 @@ func NewPool(view *observe.View, notes *Notes, observed *observe.Pool) *Pool {
 		View: view, Notes: notes, Regions: observed.Regions,
 		Policy: record.Policy.WithDefaults(), Healing: record.Healing.WithDefaults(), RolloutPolicy: record.RolloutWithDefaults(),
 		stored: record, record: record, steady: observed.Steady, strays: observed.Strays, isQuarantined: observed.IsQuarantined,
-		rollout: view.State.Rollouts.Get(record.Name), fallback: view.State.StableGeneration(record), variants: map[int64][]Variant{},
+		rollout: view.State.Rollouts.Get(record.Name), fallback: release.Fallback(view.State, record), variants: map[int64][]Variant{},
 	}
 	p.resetRejections()
 	for _, d := range observed.Droplets {

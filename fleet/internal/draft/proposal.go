@@ -65,7 +65,8 @@ func (p *Proposal) WriteRolloutWithPool() { p.rolloutWrites.withPool = true }
 
 // Accept takes over a step of the release state machine.
 func (p *Proposal) Accept(step release.Step) {
-	p.permit = step.Permit
+	p.permit = step.Target.Permit
+	p.fallback = step.Target.Fallback
 	p.Notes.WakeAt(step.WakeAt)
 	for _, m := range p.droplets {
 		if slices.Contains(step.Accepted, m.Name) {
@@ -86,15 +87,14 @@ func (p *Proposal) Accept(step release.Step) {
 
 func (p *Proposal) acceptRollout(w release.Writes) {
 	writes := &p.rolloutWrites
-	writes.isRolledBack = p.rollout != nil && w.Rollout.Generation != p.rollout.Generation
+	writes.isRolledBack = w.Ended != nil
 	if writes.isRolledBack {
 		p.variants = map[int64][]Variant{}
-		p.DropFallback()
 	}
 	p.SetRollout(w.Rollout)
 	p.resetRejections()
 
-	for _, g := range w.Generations {
+	for _, g := range w.Generations() {
 		writes.generations = append(writes.generations, Write{Generation: g})
 	}
 	for _, g := range w.Expired {
@@ -105,9 +105,6 @@ func (p *Proposal) acceptRollout(w release.Writes) {
 		writes.events = append(writes.events, e)
 	}
 }
-
-// DropFallback makes all new droplets use the latest template.
-func (p *Proposal) DropFallback() { p.fallback = nil }
 
 // SetStagedBackend adds a write of the staged backend to the pool's transaction.
 func (p *Proposal) SetStagedBackend(w Write) { p.staged = &w }

@@ -7,6 +7,7 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -94,7 +95,7 @@ func countProofs(p *draft.Pool) (n int) {
 // failsAfterRelease reports whether most of the pool went down within an hour after a new template was rolled out.
 func failsAfterRelease(p *draft.Pool) bool {
 	r := p.Rollout()
-	if r == nil || r.Phase != inventory.RolloutComplete || p.Record().FailingSince.Sub(r.Since) > time.Hour {
+	if r == nil || release.IsInProgress(r) || p.Record().FailingSince.Sub(r.Since) > time.Hour {
 		return false
 	}
 	g := p.View.State.Generation(p.Name(), r.Generation)

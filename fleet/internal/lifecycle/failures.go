@@ -41,7 +41,7 @@ type streakUpdate struct {
 func (pr *poolReconciler) addFailure(reason string, kind inventory.EventType, d *inventory.Droplet) {
 	p := pr.pool
 	generation := int64(0)
-	if p.Rollout() != nil && p.Rollout().Phase != inventory.RolloutComplete {
+	if release.IsInProgress(p.Rollout()) {
 		generation = max(d.Generation, p.Rollout().Stable) // older droplets have the stable template
 	}
 	switch {

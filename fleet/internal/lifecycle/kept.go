@@ -14,34 +14,18 @@ import (
 // keepForRollback postpones the deletion of a drained droplet, if a rollback of the rollout that replaced it could use it.
 func (pr *poolReconciler) keepForRollback(m *draft.Droplet) {
 	p, st, r := pr.pool, pr.view.State, pr.pool.Rollout()
-	if m.ReasonType != inventory.ReasonOutdated || r == nil || !release.IsWorthKeeping(st, r) {
+	if !release.Keeps(st, p.Record(), r, m.Droplet) {
 		return
 	}
 	stored := m.Stored()
-	worked := !m.Served.IsZero() && !stored.IsEjected() && stored.UnhealthySince.IsZero()
+	worked := !stored.IsEjected() && stored.UnhealthySince.IsZero()
 	canRestart := !m.IsDiscarded && (!p.Stored().Worker || m.Stopped != "")
-	isOfStable := hasStableTemplate(p.Pool, m) && !draft.IsOfTemplate(m.Droplet, p.CurrentVariants())
 	keep := st.KeepTime(p.Stored(), m.Droplet)
-	if keep == 0 || !worked || !canRestart || !isOfStable {
+	if keep == 0 || !worked || !canRestart {
 		return
 	}
 	p.Edit(m).KeptBy = r.Generation
 	p.SetEvent(m, event.DropletKept, fmt.Sprintf("kept for %s, in case of a rollback", keep))
-}
-
-// hasStableTemplate reports whether a droplet has the last template that was fully rolled out.
-func hasStableTemplate(p *draft.Pool, m *draft.Droplet) bool {
-	stable := p.View.State.Generation(p.Name(), p.Rollout().Stable)
-	return stable != nil && draft.IsOfTemplate(m.Droplet, p.VariantsOf(stable.Number, &stable.Template))
-}
-
-// mayReturn reports whether a rollout in progress could restore a kept droplet, because it has the latest or the stable template.
-func mayReturn(p *draft.Pool, m *draft.Droplet) bool {
-	r := p.Rollout()
-	if r == nil || r.Phase == inventory.RolloutComplete {
-		return false
-	}
-	return !r.IsOutdated(m.Droplet, p.TemplateHashes()) || (p.Fallback() != nil && hasStableTemplate(p, m))
 }
 
 // reviewKept discards a kept droplet that no rollback will use. Package capacity restores the others, or discards them at a limit.
@@ -55,7 +39,7 @@ func (pr *poolReconciler) reviewKept(m *draft.Droplet) {
 	case m.IsDiscarded:
 	case !pr.view.Now.Before(expiry):
 		p.Discard(m, "rollout.keep_previous has passed")
-	case r == nil || (r.Generation != m.KeptBy && !mayReturn(p.Pool, m)):
+	case r == nil || (r.Generation != m.KeptBy && !release.MayRestore(pr.view.State, p.Stored(), r, m.Droplet)):
 		p.Discard(m, "another rollout began")
 	case r.Generation == m.KeptBy && !release.IsWorthKeeping(pr.view.State, r):
 		p.Discard(m, "the rollback has completed")

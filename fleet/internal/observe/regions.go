@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -89,7 +90,7 @@ func (v surveyor) regionHealthOf(pool *inventory.Pool, d *inventory.Droplet) (h 
 // alone do not start an outage, which would keep them and stall the rollout. If the region is at fault, their replacements show it.
 func (v surveyor) mayBeBadRelease(pool *inventory.Pool, d *inventory.Droplet) bool {
 	r := v.State.Rollouts.Get(pool.Name)
-	if r == nil || r.Phase != inventory.RolloutProgressing || r.Paused != nil || !r.IsOutdated(d, pool.Template.Hashes()) {
+	if !release.IsReplacing(pool, r) || !r.IsOutdated(d, pool.Template.Hashes()) {
 		return false
 	}
 	works := func(generation int64) bool {

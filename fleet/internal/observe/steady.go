@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -153,8 +154,7 @@ func (st *Steady) count(d *inventory.Droplet, n int) {
 
 // canBeSteady reports whether a pool has nothing in progress that involves all its droplets.
 func canBeSteady(pool *inventory.Pool, rollout *inventory.Rollout) bool {
-	isRolledOut := rollout == nil || rollout.Phase == inventory.RolloutComplete && !rollout.IsUntried
-	return isRolledOut && len(pool.Template.Variants) == 0 && len(pool.Outages) == 0 &&
+	return release.IsRolledOut(rollout) && len(pool.Template.Variants) == 0 && len(pool.Outages) == 0 &&
 		pool.Rebalance == nil && pool.RestoredAt.IsZero() && pool.AcceptedRestore.IsZero() && pool.FailingSince.IsZero() &&
 		pool.EarlyDeath == "" && pool.Policy.MaxAge == 0
 }

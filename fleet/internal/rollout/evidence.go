@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"encoding/json"
 	"maps"
 	"time"
 
@@ -15,15 +14,15 @@ import (
 
 // Evidence accumulates the nodes' samples for the guard, canaries and staged backends during a term. The zero value is empty.
 type Evidence struct {
-	watches  map[string]*release.Watch   // by pool
-	canaries map[string]analysis.History // by pool
-	backends map[string]backendEvidence  // by pool
+	watches  map[string]*release.Watch  // by pool
+	canaries map[string]canaryEvidence  // by pool
+	backends map[string]backendEvidence // by pool
 }
 
 // Observe adds the samples in a state.
 func (e *Evidence) Observe(s *inventory.State, now time.Time) {
 	if e.canaries == nil {
-		e.canaries, e.backends = map[string]analysis.History{}, map[string]backendEvidence{}
+		e.canaries, e.backends = map[string]canaryEvidence{}, map[string]backendEvidence{}
 	}
 	e.observeWatched(s, now)
 	e.observeCanaries(s, now)
@@ -51,7 +50,13 @@ func (e *Evidence) Watches() map[string]*release.Watch { return e.watches }
 // Canary returns the history of a pool's canary, and false if none has served yet.
 func (e *Evidence) Canary(pool string) (analysis.History, bool) {
 	h, ok := e.canaries[pool]
-	return h, ok
+	return h.history, ok
+}
+
+// canaryEvidence is what was observed of a canary in one release.Period.
+type canaryEvidence struct {
+	period  string
+	history analysis.History
 }
 
 // backendEvidence is what was observed since the first node applied a backend change.
@@ -64,20 +69,19 @@ type backendEvidence struct {
 // firstNodeNumber stands for the first node in a history, in place of a canary's generation.
 const firstNodeNumber = 1
 
-// observeCanaries adds the nodes' samples to the history of each running canary.
+// observeCanaries adds the nodes' samples to the history of each canary that serves.
 func (e *Evidence) observeCanaries(s *inventory.State, now time.Time) {
 	for pool, r := range s.Rollouts.All() {
-		h, isKnown := e.canaries[pool]
+		known := e.canaries[pool]
+		delete(e.canaries, pool)
 		switch {
-		case r.Phase != inventory.RolloutCanary || r.Paused != nil:
-			delete(e.canaries, pool)
+		case !release.IsAnalyzed(r):
 			continue
-		case isKnown && h.Generation == r.Generation:
-		case !isCanaryServing(s, r):
-			delete(e.canaries, pool) // it belongs to another generation
+		case known.period == release.Period(r):
+		case !release.ServesLatest(s, r):
 			continue
-		case len(r.History) == 0 || json.Unmarshal(r.History, &h) != nil:
-			h = analysis.Begin(now, r.Generation)
+		default:
+			known = canaryEvidence{period: release.Period(r), history: release.BeginAnalysis(r, now)}
 		}
 		samples := make(map[string]inventory.PoolSample, s.Samples.Len())
 		for node, of := range s.Samples.All() {
@@ -85,7 +89,8 @@ func (e *Evidence) observeCanaries(s *inventory.State, now time.Time) {
 				samples[node] = comparableSample(s, pool, sample)
 			}
 		}
-		e.canaries[pool] = h.Observe(now, samples)
+		known.history = known.history.Observe(now, samples)
+		e.canaries[pool] = known
 	}
 	for pool := range e.canaries {
 		if s.Rollouts.Get(pool) == nil {
@@ -105,15 +110,6 @@ func comparableSample(s *inventory.State, pool string, sample inventory.PoolSamp
 		sample.Generations[number] = generation
 	}
 	return sample
-}
-
-func isCanaryServing(s *inventory.State, r *inventory.Rollout) bool {
-	for _, d := range s.PoolDroplets(r.Pool) {
-		if d.Generation == r.Generation && d.Phase == inventory.Serving {
-			return true
-		}
-	}
-	return false
 }
 
 // observeStagedBackends compares each node that tests a backend change with the other nodes.

@@ -7,18 +7,14 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// observation translates a pool and its evidence for the release state machine.
-func observation(p *draft.Pool, evidence *Evidence) release.Observation {
+// observation translates a pool for the release state machine.
+func observation(p *draft.Pool) release.Observation {
 	o := release.Observation{
 		Now: p.View.Now, Clock: p.View, State: p.View.State,
-		Pool: p.Record(), Rollout: p.Rollout(), Fallback: p.Fallback(),
-		Watch: evidence.watches[p.Name()], IsFrozen: p.View.IsPaused(p.Name()),
+		Pool: p.Record(), Rollout: p.Rollout(), Fallback: p.Fallback(), IsFrozen: p.View.IsPaused(p.Name()),
 	}
 	if o.Rollout == nil {
 		o.Rollout = inventory.CurrentRollout(o.State, o.Pool)
-	}
-	if history, isServing := evidence.Canary(p.Name()); isServing {
-		o.Canary = &history
 	}
 
 	isReplaced := map[string]bool{}
@@ -33,6 +29,7 @@ func observation(p *draft.Pool, evidence *Evidence) release.Observation {
 			Droplet: m.Droplet, Presence: presenceOf(p, m), HasReplacement: isReplaced[m.Name],
 			IsOutdated: m.Stored() != nil && o.Rollout.IsOutdated(m.Droplet, hashes), IsInFailedRegion: p.IsRegionDown(m.Region),
 			Health: p.View.Nodes.Health(m.Droplet), WasDown: p.View.Nodes.WasDown(m.Droplet),
+			IsQueued: m.State() == observe.Queued, MayServe: p.MayServe(m),
 		}
 		if d.Health == inventory.Down {
 			d.FailedCheck = p.View.Nodes.FailedCheck(m.Droplet)

@@ -8,37 +8,24 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// ProposeOutdated returns the droplets that the rollout replaces. A booting droplet is spared if it has the stable template, which is
-// known to work, or was adopted and may already have clients. While nothing serves, it is also spared until it fails its health check.
+// ProposeOutdated returns the droplets that the rollout replaces.
 func (t Target) ProposeOutdated(p *draft.Pool) (all []draft.Candidate) {
-	// In a pool that grew from zero, only the new template is known to work once it has proved itself.
-	isOvertaken := p.IsRolling() && !servesOld(p) && hasProved(p)
-	isEmpty := p.Steady() == nil && !slices.ContainsFunc(p.Droplets(), func(m *draft.Droplet) bool { return m.Phase == inventory.Serving })
+	if !release.IsRunning(p.Rollout()) {
+		return nil
+	}
+	names := release.Outdated(observation(p), t.Target)
 	for _, m := range p.Droplets() {
-		if !p.MayBeReplaced(m) || !t.isOutdated(p, m.Droplet) || isEmpty && !p.Record().Worker && p.MayServe(m) {
-			continue
-		}
-		if m.Phase == inventory.Serving || !m.Adopted && (!isStable(p, m.Droplet) || isOvertaken && p.View.Nodes.IsDown(m.Droplet)) {
+		if _, isOutdated := slices.BinarySearch(names, m.Name); isOutdated && p.MayBeReplaced(m) {
 			all = append(all, draft.Candidate{Droplet: m, Reason: inventory.ReasonOutdated, Text: "replaced by a droplet with the current template"})
 		}
 	}
 	return all
 }
 
-// isOutdated reports whether the rollout replaces a droplet now. During canary analysis, that applies only to the canaries of
-// superseded rollouts.
-func (t Target) isOutdated(p *draft.Pool, d *inventory.Droplet) bool {
-	if t.Canaries > 0 && p.Rollout().Paused == nil && d.TemplateHash != "" && d.Generation != p.Rollout().Generation {
-		stable := p.View.State.Generation(p.Name(), p.Rollout().Stable)
-		return stable != nil && !draft.IsOfTemplate(d, p.VariantsOf(stable.Number, &stable.Template))
-	}
-	return p.IsRolling() && p.Rollout().IsOutdated(d, p.TemplateHashes())
-}
-
 // SpareOld drops the working old droplets from the candidates for removal, while the release state machine still needs them. It needs no
 // more than the pool's size, so a scale-in proceeds.
 func SpareOld(p *draft.Pool, candidates []draft.Candidate) (rest []draft.Candidate) {
-	if p.Permit().Removal != release.NotYet || p.Record().Desired == 0 {
+	if !p.Permit().KeepsOld || p.Record().Desired == 0 {
 		return candidates
 	}
 	excess := -max(p.Record().Desired, p.View.State.StableDesired(p.Record()))

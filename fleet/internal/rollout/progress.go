@@ -16,7 +16,7 @@ type Progress struct {
 }
 
 // checkProgress checks the deadline of a rollout.
-func (t Target) checkProgress(p *draft.Proposal) (progress Progress) {
+func checkProgress(p *draft.Proposal) (progress Progress) {
 	if !p.IsRolling() {
 		return progress
 	}
@@ -25,7 +25,7 @@ func (t Target) checkProgress(p *draft.Proposal) (progress Progress) {
 	for _, m := range p.Droplets() {
 		switch {
 		case m.IsDropped(), m.Phase.Leaving():
-		case m.Stored() != nil && m.IsStaying() && !m.Protected && t.isOutdated(p.Pool, m.Droplet):
+		case m.Stored() != nil && m.IsStaying() && !m.Protected && p.Rollout().IsOutdated(m.Droplet, p.TemplateHashes()):
 			progress.outdated++
 		default:
 			progressed = timing.Later(m.Served, progressed)

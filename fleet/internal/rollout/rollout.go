@@ -21,49 +21,46 @@ func Wake(pool *draft.Pool) *draft.Proposal {
 	return p
 }
 
-// Evaluate proposes the next step of the release state machine. It returns the target with the resulting trial.
-func Evaluate(pool *draft.Pool, target Target, evidence *Evidence) (Target, *draft.Proposal) {
+// Evaluate proposes the next step of the release state machine, and returns the pool's target. See release.Observation for isAtLimit.
+func Evaluate(pool *draft.Pool, evidence *Evidence, isAtLimit bool) (Target, *draft.Proposal) {
 	if isAtRest(pool) {
-		return target, nil
+		return Target{}, nil
 	}
+	o := observation(pool)
+	o.IsAtLimit = isAtLimit
+	o.Watch = evidence.watches[pool.Name()]
+	if history, isServing := evidence.Canary(pool.Name()); isServing {
+		o.Canary = &history
+	}
+	step := release.Advance(o)
+
 	p := pool.Propose()
-	p.Accept(release.Advance(observation(pool, evidence)))
-	switch {
-	case p.IsRolledBack():
-		return Target{}, p
-	case p.Rollout() == nil:
-		return target, p
+	p.Accept(step)
+	target := Target{step.Target}
+	if o.Fallback != nil && !p.IsRolledBack() {
+		target.assignQueued(p, o.Fallback.Number)
 	}
-	target.Canaries = target.canarySize(p.Pool)
-	return target.planTrial(p), p
+	return target, p
 }
 
 // isAtRest reports whether a pool has no droplet to judge, and no evidence to drop.
 func isAtRest(p *draft.Pool) bool {
-	r := p.Rollout()
-	hasRollout := r != nil && (r.Phase != inventory.RolloutComplete || p.Fallback() != nil)
-	hasEvidence := r != nil && (r.Outage != nil || len(r.Crashes) > 0)
-	return !hasRollout && !hasEvidence && !slices.ContainsFunc(p.Droplets(), p.IsOnTrial)
+	if !release.IsRolledOut(p.Rollout()) || release.HasEvidence(p.Rollout()) {
+		return false
+	}
+	return !slices.ContainsFunc(p.Droplets(), p.IsOnTrial)
 }
 
 // Advance proposes the next step of a pool's staged backend and pending routes, and checks the deadline of its rollout.
-func Advance(pool *draft.Pool, target Target, evidence *Evidence) (Progress, *draft.Proposal) {
+func Advance(pool *draft.Pool, evidence *Evidence) (Progress, *draft.Proposal) {
 	if !pool.IsRolling() && pool.View.State.StagedBackends.Get(pool.Name()) == nil && len(pool.Record().PendingRoutes) == 0 {
 		return Progress{}, nil
 	}
 	p := pool.Propose()
-	progress := target.checkProgress(p)
+	progress := checkProgress(p)
 	advanceStagedBackend(p, evidence)
 	advancePendingRoutes(p)
 	return progress, p
-}
-
-// NextGeneration returns the generation of new droplets that are not on trial.
-func NextGeneration(pool *draft.Pool) int64 {
-	p := pool.Propose()
-	Target{}.planTrial(p)
-	generation, _ := p.GenerationOf(new(inventory.Droplet))
-	return generation
 }
 
 // Report raises the conditions of a pool's rollout, other than a stall.

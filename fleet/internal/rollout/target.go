@@ -1,59 +1,66 @@
 package rollout
 
 import (
+	"slices"
+
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/release"
 )
 
-// Target is what a rollout requires of its pool's size and composition. The zero value requires nothing.
-type Target struct {
-	Canaries  int // droplets to analyze
-	Probes    int // extra droplets of the latest template, while they can replace no old droplet
-	MaxLatest int // limit on droplets of the latest template during its trial
-
-	// These are set if the rollout also changes the pool's size.
-	ResizeFrom int // the stable generation's desired size
-	ResizeSize int // the desired size now
-	Updated    int // new droplets that have taken over their share
-}
-
-// NewTarget returns a pool's target before any trial. If a rollout also changes the size, as when six small droplets become three large
-// ones, each new droplet takes over its share of the old ones, so capacity stays constant.
-func NewTarget(p *draft.Pool) Target {
-	from, to := p.View.State.StableDesired(p.Record()), p.Record().Desired
-	if from == to {
-		return Target{}
-	}
-	old, updated, hashes := 0, 0, p.TemplateHashes()
-	for _, m := range p.Droplets() {
-		switch {
-		case !m.IsStaying():
-		case p.Rollout().IsOutdated(m.Droplet, hashes):
-			if !m.Protected {
-				old++
-			}
-		case m.Phase == inventory.Serving && !p.View.Nodes.WasDown(m.Droplet) && p.Rollout().Phase != inventory.RolloutCanary:
-			// IsAvailable would not do: it is false for a moment after every reload.
-			if p.View.Now.Sub(p.View.RecordedTime(m.Served)) >= p.MinHealthyTime(m.Droplet) {
-				updated++
-			}
-		}
-	}
-	if old == 0 && p.IsRolling() {
-		return Target{}
-	}
-	updated = min(updated, to)
-	size := updated + (from*(to-updated)+to-1)/to
-	if updated > 0 && p.IsRolling() { // a missing old droplet is not worth a new one that would end up as surplus
-		size = min(size, max(to, updated+old))
-	}
-	return Target{ResizeFrom: from, ResizeSize: size, Updated: updated}
-}
+// Target is what package release requires of a pool's size and composition. The zero value requires nothing.
+type Target struct{ release.Target }
 
 // Desired returns how many droplets the pool needs now.
-func (t Target) Desired(p *draft.Pool) int {
-	if t.ResizeFrom == 0 {
+func (t Target) Desired(p *draft.Pool) int { return t.Size(p.Record()) }
+
+// Size is Target.Desired for the stages before Evaluate.
+func Size(p *draft.Pool) int {
+	if !release.IsInProgress(p.Rollout()) {
 		return p.Record().Desired
 	}
-	return t.ResizeSize
+	return release.TargetOf(observation(p)).Size(p.Record())
+}
+
+// NextGeneration returns the generation of new droplets that are not on trial.
+func NextGeneration(p *draft.Pool) int64 {
+	if p.Rollout() == nil {
+		return 0
+	}
+	if stable := release.TargetOf(observation(p)).Fallback; stable != nil {
+		return stable.Number
+	}
+	return p.Rollout().Generation
+}
+
+// assignQueued gives the droplets that have only a name the generations that the target asks for.
+func (t Target) assignQueued(p *draft.Proposal, stable int64) {
+	latest := p.Rollout().Generation
+	queued := slices.DeleteFunc(slices.Clone(p.Droplets()), func(m *draft.Droplet) bool {
+		return !m.IsStaying() || m.State() != observe.Queued
+	})
+	for _, m := range queued {
+		if isSuperseded := m.Generation > stable && m.Generation != latest; isSuperseded {
+			p.Edit(m).Generation = latest
+		}
+	}
+	if t.Fallback == nil {
+		return
+	}
+
+	excess := p.CountLatest(nil) - t.MaxLatest
+	if t.PrefersLatest { // the names would otherwise hold the surge that the trial needs
+		others := slices.DeleteFunc(slices.Clone(queued), p.IsLatest)
+		setGeneration(p, others, -excess, latest)
+	}
+	onTrial := slices.DeleteFunc(queued, func(m *draft.Droplet) bool { return !p.IsLatest(m) })
+	slices.Reverse(onTrial)
+	setGeneration(p, onTrial, excess, stable)
+}
+
+// setGeneration changes the first n droplets, or none if n is negative.
+func setGeneration(p *draft.Proposal, droplets []*draft.Droplet, n int, generation int64) {
+	for _, m := range droplets[:max(0, min(n, len(droplets)))] {
+		p.Edit(m).Generation = generation
+	}
 }

@@ -1,13 +1,14 @@
 package stats
 
 import (
+	"net/http"
 	"strings"
 
 	"github.com/doproxy/doproxy/haproxy/runtime"
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// ServerTimes are response times by backend and server.
+// ServerTimes are response times by backend and server. Server errors are left out, because failing is often faster than working.
 type ServerTimes map[string]map[string]inventory.ResponseTimes
 
 func (t ServerTimes) add(r runtime.Response) {
@@ -51,7 +52,7 @@ func (l *ResponseLogs) Read(pid int, log string) {
 		}
 	}
 	for line := range strings.SplitSeq(log, "\n") {
-		if r, isAnswer := runtime.ParseResponse(line); isAnswer {
+		if r, isAnswer := runtime.ParseResponse(line); isAnswer && r.Status < http.StatusInternalServerError {
 			l.times.add(r)
 		}
 		l.countSplit(line)

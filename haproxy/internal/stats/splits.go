@@ -43,7 +43,7 @@ func (l *ResponseLogs) countSplit(line string) {
 	case e.Status >= http.StatusInternalServerError:
 		sum.ServerErrors++
 	}
-	if e.Latency >= 0 {
+	if e.Latency >= 0 && e.Status < http.StatusInternalServerError {
 		sum.ResponseTimes.Add(e.Latency)
 	}
 	l.splits[side] = sum

@@ -121,7 +121,7 @@ func (in input) reportedBoot(d *inventory.Droplet, o observation) *inventory.Boo
 	default:
 		return nil
 	}
-	isFatal := (s.State == unit.Failed || in.keepsExiting(d)) && !d.Adopted && !in.isExcused(d)
+	isFatal := (s.State == unit.Failed || in.keepsExiting(d)) && !d.Adopted && !release.IsBootExcused(in.state, d)
 	if isFatal {
 		boot.State = inventory.BootFailed
 	}
@@ -153,15 +153,6 @@ func (in input) startGrace() time.Duration {
 		return workerStartGrace
 	}
 	return startGrace
-}
-
-// isExcused reports whether a droplet's failure to start probably has an outside cause, such as a registry or a database, so that a
-// new droplet would do no better: the same template serves, or the old droplets fail too. A replacement on trial has the first by nature.
-func (in input) isExcused(d *inventory.Droplet) bool {
-	servesTemplate := slices.ContainsFunc(in.droplets(), func(other *inventory.Droplet) bool {
-		return other.Phase == inventory.Serving && other.TemplateHash == d.TemplateHash
-	})
-	return (servesTemplate && !d.IsOnTrial) || release.IsInOutage(in.state.Rollouts.Get(d.Pool))
 }
 
 func isHeld(b *inventory.Boot) bool { return b != nil && b.State == inventory.BootHeld }

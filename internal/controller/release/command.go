@@ -135,7 +135,7 @@ func (in input) obstacle() string {
 		}
 	}
 	switch {
-	case in.state.Pause != nil || in.pool.Paused != nil || inventory.CurrentRollout(in.state, in.pool).Paused != nil:
+	case in.state.Pause != nil || in.pool.Paused != nil || release.StateOf(in.state, in.pool).NeedsOperator():
 		return "the pause to end before the release command runs"
 	case in.pool.Desired == 0:
 		return "the pool to grow before the release command runs"

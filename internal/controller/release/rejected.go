@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/healthcheck"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -14,7 +15,7 @@ const rejectionLimit = time.Minute
 // respond with 404 while they load, so a pool that sets its own path or deadline gets the whole deadline.
 func (in input) rejectedCheck(d *inventory.Droplet) (check string, isRejected bool) {
 	hasOwnSettings := in.pool.BackendOf(d).HealthPath != "" || in.pool.Policy.BootDeadline != 0
-	if hasOwnSettings || d.Adopted || in.isExcused(d) {
+	if hasOwnSettings || d.Adopted || release.IsBootExcused(in.state, d) {
 		return "", false
 	}
 	for n := range in.state.Nodes.Values() {

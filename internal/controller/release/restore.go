@@ -3,6 +3,7 @@ package release
 import (
 	"slices"
 
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -18,7 +19,7 @@ func (in input) doubt(r inventory.Release) string {
 	case g != nil:
 		requested, mayBeCopy = g.Created, g.Mod <= st.ListedAt
 	}
-	isRebuiltFromTags := !st.Meta.Rebuilt.IsZero() && len(p.Releases) == 0 && rollout.Phase == inventory.RolloutComplete &&
+	isRebuiltFromTags := !st.Meta.Rebuilt.IsZero() && len(p.Releases) == 0 && !release.IsInProgress(rollout) &&
 		slices.ContainsFunc(in.droplets(), func(d *inventory.Droplet) bool { return d.Adopted })
 	switch {
 	case st.Restored > 0 && mayBeCopy, p.RestoredAt.After(requested), p.AcceptedRestore.After(requested):

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/analysis"
-	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -22,7 +21,7 @@ type Observation struct {
 	// Pool and Rollout may be newer than State. Rollout is never nil: see inventory.CurrentRollout.
 	Pool    *inventory.Pool
 	Rollout *inventory.Rollout
-	// Fallback is the stable generation, while new droplets that are not on trial use it. See inventory.State.StableGeneration.
+	// Fallback is the result of the function of that name.
 	Fallback *inventory.Generation
 	Droplets []Droplet
 	// Watch has the requests and probes. It is nil unless IsWatched.
@@ -31,30 +30,14 @@ type Observation struct {
 	Canary *analysis.History
 	// IsFrozen means that an operator has paused the pool or the cluster, so that a failure could not be repaired.
 	IsFrozen bool
+	// IsAtLimit means that a limit of the cluster or the account keeps the pool from creating a droplet that it needs.
+	IsAtLimit bool
 }
-
-// Permit says what package fleet may do for a rollout that replaces droplets. The zero value lets it proceed. A rollout that is Held or
-// needs an operator replaces none, and a droplet on trial displaces none until it is accepted.
-type Permit struct {
-	Removal Removal
-	// StopsSurge means that no replacement is created. The pool still keeps its desired size.
-	StopsSurge bool
-}
-
-// Removal says when old droplets that pass their health check may leave.
-type Removal int
-
-// The kinds of removal.
-const (
-	WhenProven  Removal = iota // once their replacements have served for min_healthy_time without a failed check
-	WhenHealthy                // as soon as their replacements pass the health check
-	NotYet                     // the judge or the pool's source still needs them
-)
 
 // Step is the result of Advance.
 type Step struct {
 	Writes
-	Permit   Permit
+	Target   Target
 	Decision Decision
 	// Accepted names the replacements for max_age or rebalancing that have passed their trial.
 	Accepted []string
@@ -62,16 +45,25 @@ type Step struct {
 	WakeAt time.Time
 }
 
-// Advance judges a pool's new droplets, and makes the transition that follows from the decision.
+// Advance judges a pool's new droplets, makes the transition that follows from the decision, and returns the pool's target after it.
 func Advance(o Observation) Step {
 	m := newMachine(o)
-	switch state := m.state(); {
-	case state == Complete:
+	switch m.state() {
+	case Untried, Held, AwaitingStart, Failed: // there is nothing to judge
+	case Complete:
 		m.advanceTrial()
-	case state == Untried, state == Held, state.NeedsOperator():
+	case Paused, Inconclusive:
+		m.guardSuspended()
 	default:
 		m.advanceRollout()
 	}
+
+	if isRolledBack := m.step.Ended != nil; isRolledBack { // the next step has the rollback's full target
+		m.step.Target = Target{Permit: Permit{WaivesProof: true}}
+		return m.step
+	}
+	m.step.Target = m.target()
+	m.step.WakeAt = m.nextDeadline()
 	return m.step
 }
 
@@ -80,12 +72,19 @@ type machine struct {
 	Observation
 
 	policy inventory.RolloutPolicy
+	resize Resize
+	permit Permit
 	step   Step
 }
 
 func newMachine(o Observation) *machine {
-	return &machine{Observation: o, policy: o.Pool.RolloutWithDefaults()}
+	m := &machine{Observation: o, policy: o.Pool.RolloutWithDefaults()}
+	m.permit.WaivesProof = m.isReplacing() && IsRestoring(o.State, o.Rollout, o.Fallback)
+	m.resize = m.planResize()
+	return m
 }
+
+func (m *machine) isReplacing() bool { return IsReplacing(m.Pool, m.Rollout) }
 
 func (m *machine) state() State { return StateWith(m.State, m.Pool, m.Rollout) }
 
@@ -103,6 +102,7 @@ func (m *machine) baseline() inventory.Baseline {
 
 // advanceRollout has the transitions of a rollout that is in progress.
 func (m *machine) advanceRollout() {
+	m.recordPeakSize()
 	decision := m.decide()
 	switch decision.Verdict {
 	case Bad:
@@ -114,27 +114,37 @@ func (m *machine) advanceRollout() {
 	}
 
 	m.endOutage()
-	m.step.Permit = Permit{Removal: m.removal(decision), StopsSurge: yieldsToSource(m.State, m.Pool)}
-	if m.Rollout.Phase == inventory.RolloutCanary {
+	if AwaitsCanary(m.Rollout) {
 		m.advanceCanary(decision)
 	}
-	if m.Rollout.Phase == inventory.RolloutProgressing && m.Rollout.Paused == nil {
+	m.permit = m.permitFor(decision)
+	if m.isReplacing() {
 		m.recordProof(decision)
 		m.completeIfDone(decision)
 	}
 }
 
-// removal returns when old droplets may leave, for a release that is not bad.
-func (m *machine) removal(decision Decision) Removal {
+// guardSuspended rejects a release that fails its clients while the rollout waits for an operator. A droplet that fails its health check
+// gets no requests, and is left to healing.
+func (m *machine) guardSuspended() {
+	m.step.Decision = m.judgeTraffic()
+	if m.step.Decision.Verdict == Bad {
+		m.reject(m.step.Decision)
+	}
+}
+
+// permitFor returns what a release that is not bad may do.
+func (m *machine) permitFor(decision Decision) Permit {
+	permit := Permit{StopsSurge: yieldsToSource(m.State, m.Pool)}
 	switch {
 	case IsRestoring(m.State, m.Rollout, m.Fallback): // the operator chose it, or the leader had to
-		return WhenHealthy
+		permit.WaivesProof = true
 	case decision.Verdict == Pending, AwaitsSource(m.State, m.Pool):
-		return NotYet
-	case decision.Verdict == Proven && decision.AreOldBroken:
-		return WhenHealthy
+		permit.KeepsOld = true
+	case decision.isRepair():
+		permit.WaivesProof = true
 	}
-	return WhenProven
+	return permit
 }
 
 // recordProof records that the release has served. From then on, new droplets have its template and linked pools may follow it.
@@ -142,8 +152,8 @@ func (m *machine) recordProof(decision Decision) {
 	if !m.Rollout.Proven.IsZero() || decision.Verdict == Pending {
 		return
 	}
-	for _, d := range m.Droplets {
-		if m.isNew(d) && d.Presence == Staying && m.isAvailable(d) {
+	for _, d := range m.staying() {
+		if m.isNew(d) && m.isAvailable(d) {
 			m.editRollout().Proven = m.Now
 			return
 		}
@@ -170,23 +180,12 @@ func (m *machine) editPool() *inventory.Pool {
 
 // editGeneration is editRollout for the rollout's generation. Edits have no effect if that record is lost.
 func (m *machine) editGeneration() *inventory.Generation {
-	if len(m.step.Generations) == 0 {
+	if m.step.Generation == nil {
 		stored := m.State.Generation(m.Pool.Name, m.Rollout.Generation)
 		if stored == nil {
 			return new(inventory.Generation)
 		}
-		m.step.Generations = []*inventory.Generation{new(*stored)}
+		m.step.Generation = new(*stored)
 	}
-	return m.step.Generations[0]
+	return m.step.Generation
 }
-
-// hasPassed reports whether a time has come. If it has not, the step wakes then.
-func (m *machine) hasPassed(t time.Time) bool {
-	if t.After(m.Now) {
-		m.step.WakeAt = timing.Sooner(m.step.WakeAt, t)
-		return false
-	}
-	return true
-}
-
-func (m *machine) wakeAt(t time.Time) { _ = m.hasPassed(t) }

@@ -1,10 +1,8 @@
 package release
 
 import (
-	"slices"
 	"time"
 
-	"github.com/doproxy/doproxy/internal/model/running"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/scalein"
@@ -36,7 +34,7 @@ type Intent struct {
 	// Source is the pool that FollowSource follows.
 	Source *inventory.Pool
 	Cause  *inventory.Cause
-	// SkipsGuard turns off the rollout guard for this release.
+	// SkipsGuard turns off the rollout guard and the canary for this release.
 	SkipsGuard bool
 }
 
@@ -47,34 +45,16 @@ func Begin(st *inventory.State, in Intent, now time.Time) Writes {
 	next, origin := resolve(st, in)
 	prepare(st, in.Kind, next, now)
 
-	start := startRollout(st, in, next, origin.trigger, now)
-	if start == nil {
+	s := start{origin: origin, st: st, intent: in, now: now, current: current, next: next, last: inventory.CurrentRollout(st, current)}
+	if s.isNewTemplate() && next.Template.IsEquivalent(&current.Template) {
 		return Writes{Pool: next, Rollout: join(st, in)}
 	}
 
-	begun, ended := start.Generations[0], start.Generations[1]
-	begun.Restored = origin.restored
-	endGeneration(st, current, ended)
-	if current.IsAwaiting() && start.Rollout.Stable == ended.Number { // as after a rebuild: no droplet may fall back to it
-		start.Rollout.Stable = 0
-		ended.Completed = time.Time{}
-	}
-	start.Rollout.SkipsGuard = in.SkipsGuard
-	start.Rollout.Baseline = inheritBaseline(st, current, now)
-	if needsWatch(st, in, start.Rollout) {
-		start.Rollout = Reopen(start.Rollout, now)
-	}
-
-	w := Writes{Pool: next, Rollout: start.Rollout, Generations: start.Generations, Expired: start.Expired}
+	w := s.writes()
 	if in.Kind == Revert || in.Kind == FollowSource { // the API stages backends itself
 		w.Staged = withEndpoint(st.StagedBackends.Get(next.Name), next)
 	}
 	return w
-}
-
-// needsWatch reports whether a rollback has nothing to replace, and so would succeed although the pool's requests fail.
-func needsWatch(st *inventory.State, in Intent, r *inventory.Rollout) bool {
-	return in.Kind == Undo && r.Phase == inventory.RolloutComplete && verdict.ReportOf(st, r.Pool).IsBad(verdict.Gross)
 }
 
 // origin is how the history describes a new generation.
@@ -127,49 +107,16 @@ func prepare(st *inventory.State, kind Kind, next *inventory.Pool, now time.Time
 	}
 }
 
-// startRollout returns the records of a new rollout, or nil if the template needs none.
-func startRollout(st *inventory.State, in Intent, next *inventory.Pool, trigger inventory.RolloutTrigger, now time.Time,
-) *inventory.RolloutStart {
-	// The first file after a rebuild may be as stale as a backup.
-	isFirstSpec := st.Pools.Get(next.Name).AwaitsSpec() && trigger == inventory.TriggerTemplate
-	if in.Kind != Restore && !isFirstSpec {
-		return inventory.BeginRollout(st, next, trigger, in.Cause, now)
-	}
-
-	start := inventory.BeginRestore(st, next, in.Cause, now)
-	if start != nil {
-		start.Rollout.RecoveredRelease = running.Compare(st, next).Release()
-	}
-	return start
-}
-
 // join returns the rollout in progress as a repeated intent changes it, or nil if it stays as it is.
 func join(st *inventory.State, in Intent) *inventory.Rollout {
 	r := st.Rollouts.Get(in.Pool.Name)
-	isInProgress := r != nil && r.Phase != inventory.RolloutComplete
-	if !isInProgress || !in.SkipsGuard || r.SkipsGuard {
+	isGuarded := IsInProgress(r) && !r.SkipsGuard
+	if !isGuarded || !in.SkipsGuard {
 		return nil
 	}
 	next := *r
 	next.SkipsGuard = true
 	return &next
-}
-
-// endGeneration records the outcome of the generation that a new one follows. Only a release that has served counts as complete.
-func endGeneration(st *inventory.State, p *inventory.Pool, ended *inventory.Generation) {
-	ended.Guard = inventory.CurrentRollout(st, p).Guard
-	if ended.Failure != "" && StateOf(st, p) != Failed { // an operator has resumed it since
-		clearFailure(ended)
-	}
-
-	droplets := st.PoolDroplets(p.Name)
-	hasServed := slices.ContainsFunc(droplets, func(d *inventory.Droplet) bool { return d.Phase == inventory.Serving || !d.Served.IsZero() })
-	if hasFailedToStart := p.BootFailure != nil || p.CurrentRelease().State.NeedsOperator(); hasFailedToStart && !hasServed {
-		ended.Completed = time.Time{}
-	}
-	if ended.Completed.IsZero() && len(ended.FailureLog) == 0 {
-		ended.FailureLog = startLog(p, ended) // the pool's own copy is cleared now
-	}
 }
 
 // baselineOf returns how a pool works now, according to the nodes' reports.
@@ -180,7 +127,7 @@ func baselineOf(st *inventory.State, p *inventory.Pool) (b inventory.Baseline) {
 			continue
 		}
 		serving++
-		if 2*st.CountDown(d) > st.Nodes.Len() || isInCrashLoop(st, d) {
+		if isReportedDown(st, d) || isInCrashLoop(st, d) {
 			failing++
 		}
 	}
@@ -192,14 +139,18 @@ func baselineOf(st *inventory.State, p *inventory.Pool) (b inventory.Baseline) {
 	return b
 }
 
+func isReportedDown(st *inventory.State, d *inventory.Droplet) bool {
+	return 2*st.CountDown(d) > st.Nodes.Len()
+}
+
 // inheritBaseline is baselineOf without the failed requests that belong to the pool's last rollout.
 func inheritBaseline(st *inventory.State, p *inventory.Pool, now time.Time) inventory.Baseline {
 	b, last := baselineOf(st, p), inventory.CurrentRollout(st, p)
-	hasJustPassed := last.Guard != nil && last.Guard.Verdict == inventory.VerdictPassed && now.Sub(last.Since) < working.Span
+	hasPassed := last.Guard != nil && last.Guard.Verdict == inventory.VerdictPassed
 	switch {
-	case hasJustPassed: // the reports may still count the droplets that it replaced
+	case hasPassed && now.Sub(last.Since) < working.Span: // the reports may still count the droplets that it replaced
 		b.ErrorPercent = 0
-	case last.Phase != inventory.RolloutComplete && last.Outage != nil: // the pool worked until that rollout
+	case IsInProgress(last) && last.Outage != nil: // the pool worked until that rollout
 		b.ErrorPercent = last.Baseline.ErrorPercent
 	}
 	return b

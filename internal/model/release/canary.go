@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/fleet/analysis"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -14,18 +15,38 @@ import (
 const checkpointInterval = 10 * time.Second
 
 // withCanary adds the analysis of a serving canary to a decision.
-func (m *machine) withCanary(decision Decision) Decision {
-	if m.Rollout.Phase != inventory.RolloutCanary || m.policy.Canary == nil || m.Canary == nil || m.IsFrozen {
-		return decision
-	}
-	m.wakeAt(m.Now.Add(AnalysisInterval))
+func (m *machine) hasCanary() bool { return AwaitsCanary(m.Rollout) && m.policy.Canary != nil }
 
-	result := m.analyzeCanary()
-	if result.Verdict == inventory.VerdictFailed {
-		return Decision{Verdict: Bad, Reason: CanaryIsWorse, Message: "the canary is worse: " + DescribeAnalysis(result), Analysis: &result}
+// hasAnalysis reports whether a canary serves, and its analysis counts.
+func (m *machine) hasAnalysis() bool {
+	if m.IsFrozen || m.Rollout.SkipsGuard {
+		return false
 	}
-	decision.Analysis = &result
-	return decision
+	return m.hasCanary() && m.Canary != nil
+}
+
+// IsAnalyzed reports whether a rollout's canary is compared with the old droplets, once it serves. r may be nil.
+func IsAnalyzed(r *inventory.Rollout) bool {
+	isJudged := IsRunning(r) || isSuspended(r)
+	return isJudged && AwaitsCanary(r)
+}
+
+// BeginAnalysis returns the history with which the analysis of a serving canary starts or continues. The time during a pause is analyzed
+// apart, and can only fail the canary.
+func BeginAnalysis(r *inventory.Rollout, now time.Time) analysis.History {
+	var stored analysis.History
+	if isSuspended(r) || json.Unmarshal(r.History, &stored) != nil {
+		return analysis.Begin(now, r.Generation)
+	}
+	return stored
+}
+
+// undecidedVerdict returns the verdict on a canary that has neither passed nor failed.
+func (m *machine) undecidedVerdict() inventory.Verdict {
+	if m.Now.Sub(m.Canary.Since) >= time.Duration(m.policy.Canary.Deadline) {
+		return inventory.VerdictInconclusive
+	}
+	return inventory.VerdictPending
 }
 
 func (m *machine) analyzeCanary() inventory.Analysis {
@@ -59,11 +80,12 @@ func (m *machine) advanceCanary(decision Decision) {
 	result, policy := decision.Analysis, m.policy.Canary
 	switch {
 	case m.IsFrozen:
-	case policy == nil, m.lacksBaseline():
+	case policy == nil, m.Rollout.SkipsGuard, m.lacksBaseline(), decision.isRepair():
 		m.endCanary()
+	case m.Pool.Desired == 0:
+		m.postponeCanary()
 	case result == nil:
-		start, isSuspended := DeadlineStart(m.State, m.Pool, m.Rollout)
-		if !isSuspended && m.hasPassed(m.Clock.Deadline(start, time.Duration(policy.Deadline))) {
+		if deadline, applies := m.canaryDeadline(); applies && m.hasPassed(deadline) {
 			m.pauseInconclusive(fmt.Sprintf("no canary became healthy within %s", policy.Deadline))
 		}
 	case result.Verdict == inventory.VerdictPassed:
@@ -83,11 +105,22 @@ func (m *machine) advanceCanary(decision Decision) {
 // lacksBaseline reports whether there is nothing to compare a canary with: no old droplet serves, and the stable template is rejected or
 // fails to boot. The rollout then continues without analysis, like one that begins without a healthy droplet.
 func (m *machine) lacksBaseline() bool {
-	servesOld := slices.ContainsFunc(m.Droplets, func(d Droplet) bool { return d.Phase == inventory.Serving && !m.isNew(d) })
-	failsToBoot := slices.ContainsFunc(m.Droplets, func(d Droplet) bool {
+	if m.servesOld() {
+		return false
+	}
+	return m.Rollout.IsStableRejected || slices.ContainsFunc(m.Droplets, func(d Droplet) bool {
 		return d.ReasonType == inventory.ReasonUnhealthy && d.Generation <= m.Rollout.Stable
 	})
-	return !servesOld && (m.Rollout.IsStableRejected || failsToBoot)
+}
+
+// postponeCanary leaves the rollout Untried once its pool is empty. Wake begins the canary again.
+func (m *machine) postponeCanary() {
+	if !m.isReplaced() {
+		return
+	}
+	m.endCanary()
+	m.editRollout().Analysis = nil
+	m.complete(Decision{})
 }
 
 func (m *machine) endCanary() {

@@ -11,7 +11,7 @@ import (
 
 // Pause holds a rollout that is in progress. An existing pause stays as it is.
 func Pause(r *inventory.Rollout, message string, now time.Time) *inventory.Rollout {
-	if r.Phase == inventory.RolloutComplete || r.Paused != nil {
+	if !IsRunning(r) {
 		return nil
 	}
 	next := *r
@@ -92,14 +92,16 @@ func Reopen(r *inventory.Rollout, now time.Time) *inventory.Rollout {
 // Wake continues an untried rollout once its pool grows. A new template starts with its canary, because the pool wakes with stable
 // droplets to compare it with. r may be nil.
 func Wake(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, now time.Time) *inventory.Rollout {
-	if r == nil || !r.IsUntried || p.Desired <= 0 {
+	isUntried := r != nil && r.IsUntried
+	if !isUntried || p.Desired <= 0 {
 		return nil
 	}
 	next := Reopen(r, now)
 	next.IsUntried = false
 
 	hasCanary := p.Rollout != nil && p.Rollout.Canary != nil
-	if hasCanary && st.StableGeneration(p) != nil && !IsRollback(st, r) {
+	needsTrial := Fallback(st, p) != nil && !IsRollback(st, r)
+	if hasCanary && needsTrial {
 		next.Phase = inventory.RolloutCanary
 	}
 	return next

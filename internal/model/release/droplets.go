@@ -23,6 +23,10 @@ type Droplet struct {
 	// IsInFailedRegion means that its health says nothing about its release.
 	IsInFailedRegion bool
 	HasReplacement   bool
+	// IsQueued means that it has only a name, and no create call is in progress.
+	IsQueued bool
+	// MayServe means that removing it could affect clients, whatever its phase.
+	MayServe bool
 }
 
 // Presence says whether a droplet is part of its pool.
@@ -36,7 +40,13 @@ const (
 	Gone             // it no longer exists, is only kept for a rollback, or DigitalOcean does not delete it
 )
 
-func (d Droplet) hasServed() bool { return d.Phase == inventory.Serving || !d.Served.IsZero() }
+func (d Droplet) isRequested() bool { return !d.IsQueued }
+
+func (d Droplet) exists() bool { return d.ID != 0 }
+
+func (d Droplet) isServing() bool { return d.Phase == inventory.Serving }
+
+func hasServed(d *inventory.Droplet) bool { return d.Phase == inventory.Serving || !d.Served.IsZero() }
 
 // IsNew reports whether a droplet is judged, as opposed to those that it is compared with. It depends only on the droplet's generation
 // and on whether it is on trial. The new droplets of a rollback include those that ran its template before.
@@ -48,7 +58,8 @@ func IsNew(st *inventory.State, r *inventory.Rollout, d *inventory.Droplet) bool
 		return true
 	}
 	current := st.Generation(r.Pool, r.Generation)
-	if !isRollback(current) || d.Adopted || d.Generation == TrialGeneration {
+	isUnknownBuild := d.Adopted || d.Generation == TrialGeneration
+	if !isRollback(current) || isUnknownBuild {
 		return false
 	}
 	own := st.Generation(r.Pool, max(d.Generation, 1))
@@ -59,12 +70,18 @@ func (m *machine) isNew(d Droplet) bool { return IsNew(m.State, m.Rollout, d.Dro
 
 // IsRestoring reports whether the rollout returns to a template that has served before, and so needs no proof.
 func IsRestoring(st *inventory.State, r *inventory.Rollout, fallback *inventory.Generation) bool {
-	return r != nil && fallback == nil && IsRollback(st, r)
+	if r == nil || fallback != nil {
+		return false
+	}
+	return IsRollback(st, r)
 }
 
-// IsUp reports whether a droplet serves, and passes its health check now. health is the nodes' combined verdict.
-func IsUp(d *inventory.Droplet, health string) bool {
-	return d.Phase == inventory.Serving && health == inventory.Up && d.UnhealthySince.IsZero() && !d.IsEjected()
+// isUp reports whether a droplet serves, and passes its health check now.
+func (d Droplet) isUp() bool {
+	if !d.isServing() || d.IsEjected() {
+		return false
+	}
+	return d.Health == inventory.Up && d.UnhealthySince.IsZero()
 }
 
 // HealthySince returns when a droplet's min_healthy_time began: when it first served, or last recovered from a failed health check or an
@@ -77,84 +94,68 @@ func HealthySince(r *inventory.Rollout, d *inventory.Droplet) (since time.Time, 
 	return timing.Later(d.Served, crash.Recovered), crash.Since.IsZero()
 }
 
-// isAvailable reports whether an old droplet could leave for this one.
+// healthyFor returns when a droplet that stays healthy has been so for a duration.
+func healthyFor(clock Clock, r *inventory.Rollout, d Droplet, duration time.Duration) (at time.Time, isHealthy bool) {
+	since, hasRecovered := HealthySince(r, d.Droplet)
+	return clock.RecordedTime(since).Add(duration), hasRecovered && d.isUp()
+}
+
+// AvailableAt returns from when an old droplet could leave for this one. isDue is false if waiting does not get it there. r may be nil.
+func (p Permit) AvailableAt(clock Clock, r *inventory.Rollout, policy *inventory.RolloutPolicy, d Droplet) (at time.Time, isDue bool) {
+	switch {
+	case IsOnTrial(r, d.Droplet):
+		return time.Time{}, false
+	case d.Replaces == "" && d.Generation == 0: // it has displaced nothing
+		return time.Time{}, d.isUp()
+	case p.WaivesProof && !d.IsOutdated:
+		return healthyFor(clock, r, d, 0)
+	}
+	return healthyFor(clock, r, d, time.Duration(policy.MinHealthyTime))
+}
+
 func (m *machine) isAvailable(d Droplet) bool {
-	needsNoProof := (d.Replaces == "" && d.Generation == 0) || (m.step.Permit.Removal == WhenHealthy && !d.IsOutdated)
-	return (needsNoProof && IsUp(d.Droplet, d.Health)) || m.hasServedLongEnough(d)
+	at, isDue := m.permit.AvailableAt(m.Clock, m.Rollout, &m.policy, d)
+	return isDue && m.hasPassed(at)
 }
 
 // hasServedLongEnough reports whether a droplet has served for min_healthy_time without a failed health check.
 func (m *machine) hasServedLongEnough(d Droplet) bool {
-	since, isHealthy := HealthySince(m.Rollout, d.Droplet)
-	return IsUp(d.Droplet, d.Health) && isHealthy && m.hasPassed(m.Clock.RecordedTime(since).Add(time.Duration(m.policy.MinHealthyTime)))
+	at, isHealthy := m.provenAt(d)
+	return isHealthy && m.hasPassed(at)
 }
 
-// Rejections says which droplets of a pool run a release that failed or was rolled back. They are removed before any that works.
-type Rejections struct {
-	// byHash has the generation from which on the droplets of a template are rejected.
-	byHash    map[string]int64
-	areTrials bool
+// staying returns a copy of the droplets that count toward the pool's size.
+func (m *machine) staying() []Droplet {
+	return slices.DeleteFunc(slices.Clone(m.Droplets), func(d Droplet) bool { return d.Presence != Staying })
 }
 
-// RejectionsOf returns the rejections of a pool. The latest generation with a template decides, so deploying it again accepts it again.
-// r may be nil.
-func RejectionsOf(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) Rejections {
-	rejections := Rejections{byHash: map[string]int64{}, areTrials: AreReplacementsStopped(r)}
-	if r == nil {
-		return rejections
-	}
-	hasCompleted := map[string]bool{}
-	for _, g := range slices.Backward(st.PoolGenerations(p.Name)) {
-		isRejected := IsRejected(st, g) || isRejectedInSource(st, g)
-		if g.Number == r.Generation {
-			isRejected = hasFailed(st, p, r)
-		}
-		for _, hash := range g.Template.Hashes() {
-			switch {
-			case !isRejected:
-				delete(rejections.byHash, hash)
-				hasCompleted[hash] = hasCompleted[hash] || !g.Completed.IsZero()
-			case g.Trigger == inventory.TriggerRestart && hasCompleted[hash]: // the droplets from before it work
-				rejections.byHash[hash] = g.Number
-			default:
-				rejections.byHash[hash] = 0
-			}
+func (m *machine) count(isCounted func(Droplet) bool) (n int) {
+	for _, d := range m.Droplets {
+		if isCounted(d) {
+			n++
 		}
 	}
-	return rejections
+	return n
 }
 
-// hasFailed reports whether a pool's latest release has failed, in the pool or in the source that holds it. A resume ends that.
-func hasFailed(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) bool {
-	state, source := StateWith(st, p, r), st.Pools.Get(p.Template.Source())
-	return state == Failed || (state == Held && source != nil && StateOf(st, source) == Failed)
+func (m *machine) countStaying(isCounted func(Droplet) bool) int {
+	return m.count(func(d Droplet) bool { return d.Presence == Staying && isCounted(d) })
 }
 
-// Has reports whether a droplet is rejected.
-func (r Rejections) Has(d *inventory.Droplet) bool {
-	from, isRejected := r.byHash[d.TemplateHash]
-	return (isRejected && d.Generation >= from) || (r.areTrials && d.IsOnTrial)
+// countLatest counts among the staying droplets of the rollout's generation.
+func (m *machine) countLatest(isCounted func(Droplet) bool) int {
+	return m.countStaying(func(d Droplet) bool { return d.Generation == m.Rollout.Generation && isCounted(d) })
 }
 
-// isRejectedInSource reports whether a linked pool's generation has a release that its source has since rejected.
-func isRejectedInSource(st *inventory.State, g *inventory.Generation) bool {
-	for _, shared := range st.PoolGenerations(g.Template.Source()) { // the newest first
-		if Same(shared.Template.Container, g.Template.Container) {
-			return IsRejected(st, shared)
-		}
+// namesOf returns the sorted names of the selected droplets that stay.
+func (m *machine) namesOf(isSelected func(Droplet) bool) []string {
+	return names(slices.DeleteFunc(m.staying(), func(d Droplet) bool { return !isSelected(d) }))
+}
+
+func names(droplets []Droplet) (sorted []string) {
+	for _, d := range droplets {
+		sorted = append(sorted, d.Name)
 	}
-	return false
-}
-
-// IsWorthKeeping reports whether a rollout keeps the droplets of its stable generation that it replaces, so that returning to them takes
-// seconds. A rollback by request keeps them until it has shown that it works.
-func IsWorthKeeping(st *inventory.State, r *inventory.Rollout) bool {
-	g := st.Generation(r.Pool, r.Generation)
-	switch {
-	case !isRollback(g):
-		return true
-	case g.Trigger == inventory.TriggerRevert:
-		return false
-	}
-	return r.Phase != inventory.RolloutComplete || (r.Guard != nil && r.Guard.Verdict == inventory.VerdictFailed)
+	slices.Sort(sorted)
+	return sorted
 }

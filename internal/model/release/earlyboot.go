@@ -14,15 +14,25 @@ const earlyBootFeature = "droplets/boot.awaits_source"
 
 // BootsEarly reports whether a Held pool may have droplets of the release that it awaits.
 func BootsEarly(st *inventory.State, p *inventory.Pool) bool {
-	reason := HoldOf(st, p).Reason
-	isEnding := reason == NotHeld && p.IsAwaiting() // Follow has yet to record that
-	endsAutomatically := reason == SourceMigrates || reason == SourceHasCanary || isEnding
-	return endsAutomatically && inventory.CurrentRollout(st, p).Paused == nil && st.IsKnownToAll(earlyBootFeature)
+	switch hold := HoldOf(st, p); {
+	case !p.IsAwaiting(), hold.NeedsOperator(), hold.Reason == SourceChanged, StateOf(st, p).NeedsOperator():
+		return false
+	default: // also if Follow has yet to record the end of the hold
+		return st.IsKnownToAll(earlyBootFeature)
+	}
+}
+
+// MayCreateLatest reports whether a new droplet of a pool's latest template could start, or run or await a release command.
+func MayCreateLatest(st *inventory.State, p *inventory.Pool) bool {
+	if state := p.CurrentRelease().State; state.NeedsOperator() || state == inventory.ReleaseUnverified {
+		return false
+	}
+	return !p.IsAwaiting() || BootsEarly(st, p)
 }
 
 // MustWait reports whether a new droplet with this container, of one of the pool's templates, may start it only when the leader says so.
 func MustWait(st *inventory.State, p *inventory.Pool, c *inventory.Container) bool {
-	switch stable := st.StableGeneration(p); {
+	switch stable := Fallback(st, p); {
 	case !p.IsReleased(c):
 		return true
 	case stable != nil && Same(c, stable.Template.Container):

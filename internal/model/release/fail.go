@@ -14,7 +14,8 @@ func (m *machine) reject(decision Decision) {
 	hasBetterTemplate := stable != nil && !stable.Template.IsEquivalent(&m.Pool.Template) // a restart has none
 
 	// Follow rolls back a linked pool's source, and so the whole group.
-	if m.isRolledBackFor(decision.Reason) && hasBetterTemplate && !LeavesSource(m.Pool, stable) {
+	canRollBack := hasBetterTemplate && !LeavesSource(m.Pool, stable)
+	if canRollBack && m.isRolledBackFor(decision.Reason) {
 		m.revert(stable, decision)
 		return
 	}
@@ -30,13 +31,16 @@ func (m *machine) isRolledBackFor(reason Reason) bool {
 		return false
 	case reason.IsOfGuard(), m.Rollout.Phase == inventory.RolloutCanary:
 		return true
+	case reason == Crashed:
+		return m.policy.Canary != nil && m.Fallback != nil
 	}
-	return reason == Crashed && m.policy.Canary != nil && m.Fallback != nil
+	return false
 }
 
 // revert begins the rollback to a generation.
 func (m *machine) revert(target *inventory.Generation, decision Decision) {
-	if boot := m.Pool.BootFailure; len(decision.Log) == 0 && boot != nil && boot.Generation == m.Rollout.Generation {
+	boot := m.Pool.BootFailure
+	if hasBootLog := boot != nil && boot.Generation == m.Rollout.Generation; hasBootLog && len(decision.Log) == 0 {
 		decision.Log = boot.Log
 	}
 	m.step.Writes = revert(m.State, m.Pool, target, decision, m.Now)
@@ -45,7 +49,7 @@ func (m *machine) revert(target *inventory.Generation, decision Decision) {
 // revert returns the writes that roll a pool back, with the reason in the history of the generation that failed.
 func revert(st *inventory.State, p *inventory.Pool, target *inventory.Generation, decision Decision, now time.Time) Writes {
 	w := Begin(st, Intent{Kind: Revert, Pool: p, Target: target, Cause: &inventory.Cause{Identity: inventory.CauseRollout}}, now)
-	failed := w.Generations[1]
+	failed := w.Ended
 	recordFailure(failed, decision)
 	failed.Analysis = nil
 	if decision.Reason == CanaryIsWorse {
@@ -83,7 +87,8 @@ func clearFailure(g *inventory.Generation) {
 func (m *machine) awaitOutage(decision Decision) {
 	m.recordOutage(decision)
 	if !m.isOutageOverdue() {
-		m.step.Permit = Permit{Removal: NotYet, StopsSurge: true}
+		m.permit.KeepsOld = true
+		m.permit.StopsSurge = true
 		return
 	}
 	m.fail(m.overdue(decision))
@@ -107,8 +112,7 @@ func (m *machine) recordOutage(decision Decision) {
 }
 
 func (m *machine) isOutageOverdue() bool {
-	outage := m.Rollout.Outage
-	return !outage.IsPrior && m.hasPassed(m.Clock.Deadline(outage.Since, time.Duration(m.policy.HealthyDeadline)))
+	return !m.Rollout.Outage.IsPrior && m.hasPassed(m.outageDeadline())
 }
 
 // overdue returns the decision about an outage that has outlasted healthy_deadline.

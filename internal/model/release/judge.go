@@ -54,6 +54,11 @@ type Decision struct {
 	Analysis *inventory.Analysis
 }
 
+func (d Decision) isFailing() bool { return d.Verdict == Bad || d.Verdict == Outage }
+
+// isRepair reports whether the new droplets work and the old ones do not, so that any further wait costs requests.
+func (d Decision) isRepair() bool { return d.Verdict == Proven && d.AreOldBroken }
+
 // decide collects the evidence about the new droplets, and judges it.
 func (m *machine) decide() Decision {
 	if !m.IsFrozen {
@@ -72,9 +77,25 @@ func (m *machine) judge() Decision {
 	if health := m.judgeHealth(); health.Verdict != Unknown {
 		return health
 	}
-	requests := m.judgeRequests()
-	if requests.Verdict == Bad || requests.Verdict == Outage {
-		return requests
+	return m.judgeTraffic()
+}
+
+// judgeTraffic decides by what clients get. Canary analysis finds smaller differences than the guard does, but a canary is not bad while
+// the old droplets do worse.
+func (m *machine) judgeTraffic() Decision {
+	decision := m.judgeRequests()
+	if decision.isFailing() || !m.hasAnalysis() {
+		return decision
 	}
-	return m.withCanary(requests)
+
+	result := m.analyzeCanary()
+	decision.Analysis = &result
+	switch {
+	case result.Verdict != inventory.VerdictFailed:
+		return decision
+	case decision.AreOldBroken, m.areMostOldDown(), m.Canary.IsStableWorse():
+		result.Verdict = m.undecidedVerdict()
+		return decision
+	}
+	return Decision{Verdict: Bad, Reason: CanaryIsWorse, Message: "the canary is worse: " + DescribeAnalysis(result), Analysis: &result}
 }

@@ -25,11 +25,11 @@ const (
 	records = module + "/inventory"
 )
 
-// ownedTypes are the records of a rollout's state, and beginFunctions the released functions that create them.
-var (
-	ownedTypes     = []string{"Rollout", "RolloutPause", "RolloutOutage", "RolloutStart", "Generation", "Crash", "GuardResult", "Baseline"}
-	beginFunctions = []string{"BeginRollout", "BeginRestore"}
-)
+// ownedTypes are the records of a rollout's state.
+var ownedTypes = []string{"Rollout", "RolloutPause", "RolloutOutage", "RolloutStart", "Generation", "Crash", "GuardResult", "Baseline"}
+
+// deprecatedFile keeps earlier choices for Go callers. Using any of its functions counts as a change, so the program cannot reach it.
+const deprecatedFile = "inventory/beginrollout.go"
 
 // listedPackage is a part of the output of `go list`.
 type listedPackage struct {
@@ -49,7 +49,7 @@ func TestOnlyThisPackageChangesRollouts(t *testing.T) {
 		}
 		files, info := typeCheck(t, fset, exports, p)
 		for _, file := range files {
-			if name := fset.File(file.Pos()).Name(); changesRollouts(file, info) {
+			if name := fset.File(file.Pos()).Name(); changesRollouts(fset, file, info) {
 				got = append(got, strings.TrimPrefix(path, module+"/")+"/"+filepath.Base(name))
 			}
 		}
@@ -60,7 +60,7 @@ func TestOnlyThisPackageChangesRollouts(t *testing.T) {
 		t.Error("the check does not find the changes that this package makes")
 	}
 	got = slices.Sorted(slices.Values(slices.DeleteFunc(got, isOwn)))
-	if diff := cmp.Diff([]string{"inventory/beginrollout.go"}, got); diff != "" {
+	if diff := cmp.Diff([]string{deprecatedFile}, got); diff != "" {
 		t.Errorf("other files that change a rollout (-want +got): call a function of package release instead\n%s", diff)
 	}
 }
@@ -100,7 +100,7 @@ func typeCheck(t *testing.T, fset *token.FileSet, exports types.Importer, p list
 }
 
 // changesRollouts reports whether a file assigns to a member of an owned record, fills in a new one, or calls a begin function.
-func changesRollouts(file *ast.File, info *types.Info) (found bool) {
+func changesRollouts(fset *token.FileSet, file *ast.File, info *types.Info) (found bool) {
 	ast.Inspect(file, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.AssignStmt:
@@ -108,14 +108,24 @@ func changesRollouts(file *ast.File, info *types.Info) (found bool) {
 		case *ast.IncDecStmt:
 			found = found || isOwnedMember(n.X, info)
 		case *ast.CompositeLit:
-			found = found || (len(n.Elts) > 0 && isOwned(info.TypeOf(n)))
+			found = found || (len(n.Elts) > 0 && isOwned(info.TypeOf(n)) && !isImplicitRecord(n))
 		case *ast.Ident:
-			used := info.Uses[n]
-			found = found || (used != nil && slices.Contains(beginFunctions, n.Name) && used.Pkg().Path() == records)
+			used, isFunction := info.Uses[n].(*types.Func)
+			found = found || (isFunction && strings.HasSuffix(fset.Position(used.Pos()).Filename, deprecatedFile))
 		}
 		return !found
 	})
 	return found
+}
+
+// isImplicitRecord reports whether a literal is how package inventory reads a record that is not stored: the first generation, or its
+// complete rollout.
+func isImplicitRecord(literal *ast.CompositeLit) bool {
+	_, isInInventory := literal.Type.(*ast.Ident)
+	return isInInventory && slices.ContainsFunc(literal.Elts, func(e ast.Expr) bool {
+		member, isNamed := e.(*ast.KeyValueExpr)
+		return isNamed && slices.Contains([]string{"Number: 1", "Phase: RolloutComplete"}, types.ExprString(member.Key)+": "+types.ExprString(member.Value))
+	})
 }
 
 func isOwnedMember(e ast.Expr, info *types.Info) bool {

@@ -34,29 +34,28 @@ const (
 // judgeRequests compares the requests and probes of the new droplets with those of the old ones.
 func (m *machine) judgeRequests() Decision {
 	w := m.Watch
-	if w == nil || w.since.IsZero() {
+	if !w.hasBegun() {
 		return Decision{}
 	}
 	outage := m.Rollout.Outage
 	isInOutage := outage != nil && Reason(outage.Reason) != Unhealthy
-	m.wakeAt(w.nextRound)
-	m.wakeAt(m.Now.Add(AnalysisInterval))
 
 	decision := w.judge(m.Now, situation{
 		errorsBefore: float64(m.baseline().ErrorPercent) / 100,
 		isCanary:     m.Rollout.Phase == inventory.RolloutCanary,
 		isInOutage:   isInOutage,
 		isRollback:   m.isRollingBack(),
-		hasBaseline:  m.isAnyUp(false) && !m.isRollingBack(), // a rollback is watched, and never stopped
+		hasBaseline:  m.isAnyOldUp() && !m.isRollingBack(), // a rollback is watched, and never stopped
 	})
-	isInformed := m.hasPassed(w.since.Add(min(firstEvidence, time.Duration(m.policy.MinHealthyTime)))) && !w.awaitsResponse()
-	isFailing := decision.Verdict == Bad || decision.Verdict == Outage
+	isInformed := m.hasPassed(m.informedAt()) && !w.awaitsResponse()
+	isUndecided := !isInformed || decision.Verdict == Pending
+	mayBlame := !m.IsFrozen && m.isAnyNewUp() // judgeHealth decides about droplets that are down
 	switch {
-	case isFailing && (m.IsFrozen || !m.isAnyUp(true)): // judgeHealth decides about droplets that are down
+	case decision.isFailing() && !mayBlame:
 		return Decision{Verdict: Pending}
-	case isFailing:
+	case decision.isFailing():
 		return decision
-	case isInOutage && (!isInformed || decision.Verdict == Pending): // as for a new leader, which has no evidence yet
+	case isInOutage && isUndecided: // as for a new leader, which has no evidence yet
 		return Decision{Verdict: Outage, Reason: Reason(outage.Reason), Message: outage.Message}
 	case !isInformed || outage != nil: // the watch starts again after an outage
 		decision.Verdict = Pending
@@ -65,10 +64,20 @@ func (m *machine) judgeRequests() Decision {
 }
 
 // isAnyUp reports whether one of the new droplets, or of the old ones, is in service and passes its health check.
-func (m *machine) isAnyUp(isNew bool) bool {
+func (m *machine) isAnyNewUp() bool {
 	return slices.ContainsFunc(m.Droplets, func(d Droplet) bool {
-		isInService := d.Phase == inventory.Serving || (d.Phase == inventory.Draining && !isNew)
-		return m.isNew(d) == isNew && isInService && !d.WasDown
+		isUp := d.isServing() && !d.WasDown
+		return isUp && m.isNew(d)
+	})
+}
+
+// isAnyOldUp reports whether an old droplet could take the traffic back, which one that drains still can.
+func (m *machine) isAnyOldUp() bool {
+	return slices.ContainsFunc(m.Droplets, func(d Droplet) bool {
+		if m.isNew(d) || d.WasDown {
+			return false
+		}
+		return d.isServing() || d.Phase == inventory.Draining
 	})
 }
 
@@ -86,9 +95,6 @@ func (w *Watch) judge(now time.Time, s situation) Decision {
 	clients := w.clientResponses()
 	byClients := clients.compare(now, s.errorsBefore, s.hasBaseline)
 	byProbes := w.compareProbes(now, s)
-	if s.isCanary && byClients == worse { // canary analysis judges those requests
-		byClients = suspect
-	}
 
 	switch {
 	case byClients == worse:
@@ -118,18 +124,23 @@ func (w *Watch) judge(now time.Time, s situation) Decision {
 
 // compareProbes returns what probes show. Clients' successes outweigh them: enough of those void the probes, and fewer postpone them.
 func (w *Watch) compareProbes(now time.Time, s situation) comparison {
-	hasCanaryRequests := s.isCanary && w.clients.Canary.Requests >= broken.MinRequests && !w.isStalling()
-	if w.servesClients(now) || hasCanaryRequests {
+	if w.servesClients(now) {
+		return harmless
+	}
+	hasCanaryRequests := s.isCanary && w.clients.Canary.Requests >= broken.MinRequests
+	if hasCanaryRequests && !w.isStalling() {
 		return harmless
 	}
 
 	found := w.probes.compare(now, 0, s.hasBaseline)
 	isOldFailing := w.probes.old.Since(w.since).Ratio() >= working.Ratio
 	hasWorked := w.passedBefore() || s.isInOutage // without a first probe, nothing shows that this path ever did
-	if !hasWorked && (found == shared || (found == suspect && isOldFailing)) {
+	mayBeShared := found == suspect && isOldFailing
+	failsOnBoth := found == shared || mayBeShared
+	switch {
+	case found == harmless, failsOnBoth && !hasWorked:
 		return harmless
-	}
-	if found != harmless && w.mayServeClients() && now.Sub(w.since) < maxSuspicion {
+	case w.mayServeClients() && now.Sub(w.since) < maxSuspicion:
 		return suspect
 	}
 	return found
@@ -189,83 +200,4 @@ func (w *Watch) result(now time.Time, s situation) *inventory.GuardResult {
 		return unverified("it got too few requests, and probes failed (" + w.probeFailure.Error() + ")")
 	}
 	return unverified("it got too few requests, and could not be probed")
-}
-
-// comparison is how one kind of request fares on the new droplets.
-type comparison int
-
-const (
-	harmless comparison = iota // they succeed, fail as they did before the rollout, or have nothing to be compared with
-	suspect                    // they have begun to fail, and it is too early to say more
-	worse                      // they fail where those to the old droplets succeed
-	shared                     // they fail on the old droplets too, which is new
-)
-
-// responses are the outcomes of one kind of request, on the new droplets and on the old ones.
-type responses struct{ latest, old verdict.Window }
-
-// compare judges the requests since the new droplets began to fail. The old ones' earlier successes are not enough to blame them,
-// because a database outage may have begun since.
-func (r responses) compare(now time.Time, errorsBefore float64, hasBaseline bool) comparison {
-	streak := r.streak()
-	if len(streak) == 0 {
-		return harmless
-	}
-	began := streak[0].Time
-	result, recentOld := broken.Judge(r.latest, now), r.old.Since(began)
-	isBroken := result.Verdict == verdict.Bad
-	isComparable := isBroken && recentOld.Requests >= working.MinRequests
-
-	// Old droplets that had errors before still count as working, while they fail as they did and the new ones fail far more.
-	isFailing := func(old verdict.Counts) bool {
-		isBetter := isSimilar(errorsBefore, old) && !isSimilar(old.Ratio(), result.Counts)
-		return old.Ratio() >= working.Ratio && !isBetter
-	}
-	isOldFailing := isFailing(recentOld)
-	isAsBefore := isOldFailing && isSimilar(errorsBefore, streak.Since(began))
-
-	switch {
-	case isBroken && !hasBaseline:
-		return harmless
-	case isComparable && !isOldFailing && !isFailing(r.old.Since(result.Start)):
-		return worse
-	case isAsBefore && r.haveOldRecovered():
-		return suspect
-	case isAsBefore:
-		return harmless
-	case isComparable && isOldFailing:
-		return shared
-	case now.Sub(began) < maxSuspicion && streak.Since(began).Failures >= working.MinFailures:
-		return suspect
-	}
-	return harmless
-}
-
-// haveOldRecovered reports whether the old droplets' last requests succeeded.
-func (r responses) haveOldRecovered() bool {
-	return len(r.old) > 0 && r.old[len(r.old)-1].Ratio() < working.Ratio
-}
-
-// isSimilar reports whether the share of failures has at most doubled, and has risen by at most maxSimilarRise.
-func isSimilar(before float64, now verdict.Counts) bool {
-	return now.Ratio() <= min(2*before, before+maxSimilarRise)
-}
-
-// streak returns the new droplets' last intervals, as far back as all of them fail.
-func (r responses) streak() verdict.Window {
-	first := len(r.latest)
-	for first > 0 && r.latest[first-1].Ratio() >= broken.Ratio {
-		first--
-	}
-	return r.latest[first:]
-}
-
-// describe returns the numbers by which the new droplets were judged.
-func (r responses) describe(now time.Time) string {
-	return r.describeSince(broken.Judge(r.latest, now).Start)
-}
-
-func (r responses) describeSince(start time.Time) string {
-	old := r.old.Since(start)
-	return fmt.Sprintf("%s on the new droplets, and %d of %d on the old ones", r.latest.Since(start), old.Failures, old.Requests)
 }

@@ -1,6 +1,10 @@
 package release
 
-import "github.com/doproxy/doproxy/inventory"
+import (
+	"slices"
+
+	"github.com/doproxy/doproxy/inventory"
+)
 
 // State is the situation of a pool's latest rollout. It is derived from the records, which older versions of doproxy read too.
 type State string
@@ -77,7 +81,7 @@ func (s State) HasEnded() bool { return s == Complete || s == Untried }
 
 // NeedsOperator reports whether only a command ends the state.
 func (s State) NeedsOperator() bool {
-	return s == AwaitingStart || s == Paused || s == Inconclusive || s == Failed
+	return slices.Contains([]State{AwaitingStart, Paused, Inconclusive, Failed}, s)
 }
 
 // IsRollback reports whether an operator or the leader began the rollout to restore an earlier template.
@@ -106,5 +110,25 @@ func IsReplacing(p *inventory.Pool, r *inventory.Rollout) bool {
 
 // isUnobstructed reports whether neither a canary nor a pause holds a rollout in progress. r may be nil.
 func isUnobstructed(r *inventory.Rollout) bool {
-	return IsInProgress(r) && !AwaitsCanary(r) && r.Paused == nil
+	return IsRunning(r) && !AwaitsCanary(r)
+}
+
+// IsRunning reports whether a rollout is in progress and needs no operator. r may be nil.
+func IsRunning(r *inventory.Rollout) bool { return IsInProgress(r) && r.Paused == nil }
+
+// IsRolledOut reports whether a rollout is Complete. r may be nil, which it is if the pool's template never changed.
+func IsRolledOut(r *inventory.Rollout) bool {
+	if r == nil {
+		return true
+	}
+	return !IsInProgress(r) && !r.IsUntried
+}
+
+// isSuspended reports whether a rollout is Paused or Inconclusive. It makes no progress, but its new droplets may serve clients.
+func isSuspended(r *inventory.Rollout) bool {
+	if !IsInProgress(r) || r.Paused == nil {
+		return false
+	}
+	state := stateOfPause(r.Paused.Reason)
+	return state == Paused || state == Inconclusive
 }

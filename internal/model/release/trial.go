@@ -13,6 +13,11 @@ import (
 // TrialGeneration takes the place of such a droplet's generation in the nodes' samples.
 const TrialGeneration int64 = -1
 
+// IsOnTrial reports whether such a replacement is being judged. A rollout interrupts that. r may be nil.
+func IsOnTrial(r *inventory.Rollout, d *inventory.Droplet) bool {
+	return d.IsOnTrial && !IsInProgress(r)
+}
+
 // HasTrial reports whether a pool without a rollout in progress has a replacement to judge.
 func HasTrial(st *inventory.State, p *inventory.Pool) bool {
 	if !replacesRoutinely(p) || AreReplacementsStopped(st.Rollouts.Get(p.Name)) {
@@ -30,8 +35,10 @@ func AreReplacementsStopped(r *inventory.Rollout) bool { return r != nil && r.Re
 // fail, there would be nothing to compare the new droplet with. A pool at zero fails every request, and has nothing to lose.
 func MayStartReplacement(st *inventory.State, p *inventory.Pool) bool {
 	r := st.Rollouts.Get(p.Name)
-	failsRequests := p.Desired > 0 && verdict.ReportOf(st, p.Name).IsBad(verdict.Health)
-	return !AreReplacementsStopped(r) && !IsInOutage(r) && !failsRequests
+	if AreReplacementsStopped(r) || IsInOutage(r) {
+		return false
+	}
+	return p.Desired <= 0 || !verdict.ReportOf(st, p.Name).IsBad(verdict.Health)
 }
 
 // advanceTrial accepts the replacements that have proved themselves, or stops further ones.
@@ -49,7 +56,7 @@ func (m *machine) advanceTrial() {
 		m.stopReplacements(decision)
 	case Outage:
 		m.recordOutage(decision)
-		m.step.Permit.StopsSurge = true
+		m.permit.StopsSurge = true
 		if m.isOutageOverdue() {
 			m.stopReplacements(m.overdue(decision))
 		}
@@ -84,4 +91,12 @@ func (m *machine) endTrial() {
 	if len(m.Rollout.Crashes) > 0 {
 		m.editRollout().Crashes = nil
 	}
+}
+
+// HasEvidence reports whether a rollout, which may be nil, has stored failures that Advance must judge or drop.
+func HasEvidence(r *inventory.Rollout) bool {
+	if r == nil {
+		return false
+	}
+	return r.Outage != nil || len(r.Crashes) > 0
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/analysis"
@@ -33,13 +32,24 @@ func IsWatched(st *inventory.State, p *inventory.Pool) bool {
 		return false
 	}
 	r := st.Rollouts.Get(p.Name)
-	if r == nil || r.Phase == inventory.RolloutComplete {
+	if !IsInProgress(r) {
 		return HasTrial(st, p)
 	}
-	g := st.Generation(p.Name, r.Generation)
-	isUndo := g != nil && g.Trigger == inventory.TriggerUndo
-	return st.IsRolloutGuarded(p.Name) || (isUndo && r.Paused == nil)
+	switch g := st.Generation(p.Name, r.Generation); {
+	case g == nil, g.Trigger == inventory.TriggerRevert:
+		return false
+	case g.Trigger == inventory.TriggerUndo:
+		return IsRunning(r)
+	case r.SkipsGuard:
+		return false
+	case isSuspended(r):
+		return ServesLatest(st, r)
+	}
+	return IsRunning(r)
 }
+
+// Period identifies the time over which a rollout's evidence accumulates. Each pause and each resume begins another.
+func Period(r *inventory.Rollout) string { return fmt.Sprint(r.Generation, isSuspended(r)) }
 
 // Watch collects the requests and probes of one pool. It is not stored, because a new leader collects enough within seconds.
 type Watch struct {
@@ -67,13 +77,12 @@ type Watch struct {
 func (w *Watch) Observe(st *inventory.State, p *inventory.Pool, now time.Time) *Watch {
 	r := inventory.CurrentRollout(st, p)
 	serving := servingNew(st, r)
-	subject := fmt.Sprint(r.Generation)
+	subject := Period(r)
 	if r.Phase == inventory.RolloutComplete { // each replacement may boot another build of the image
 		subject = fmt.Sprint(r.Generation, serving)
 	}
 
-	hasOutageEnded := w != nil && w.isInOutage && r.Outage == nil
-	if w == nil || w.subject != subject || hasOutageEnded {
+	if w == nil || w.isOver(subject, r) {
 		w = w.next(subject, r, now)
 	}
 	w.isInOutage = r.Outage != nil
@@ -88,6 +97,14 @@ func (w *Watch) Observe(st *inventory.State, p *inventory.Pool, now time.Time) *
 	w.clients = w.clients.Observe(now, samples)
 	return w
 }
+
+func (w *Watch) isOver(subject string, r *inventory.Rollout) bool {
+	hasOutageEnded := w.isInOutage && r.Outage == nil
+	return hasOutageEnded || w.subject != subject
+}
+
+// hasBegun reports whether a new droplet has served. w may be nil.
+func (w *Watch) hasBegun() bool { return w != nil && !w.since.IsZero() }
 
 // next returns an empty watch. It keeps the first probes of w, which may be nil, unless another rollout has begun.
 func (w *Watch) next(subject string, r *inventory.Rollout, now time.Time) *Watch {
@@ -146,106 +163,6 @@ func (w *Watch) awaitsResponse() bool { return w.rounds > 0 && w.endedRounds == 
 // isStalling reports whether the last probes stalled, in which case the clients' successes may not be real.
 func (w *Watch) isStalling() bool {
 	return errors.Is(w.probeFailure, verdict.ErrStalled) && len(w.probes.streak()) > 0
-}
-
-func (w *Watch) needsProbes(now time.Time) bool {
-	switch {
-	case now.Before(w.nextRound):
-		return false
-	case w.endedRounds == 0: // even in a busy pool, because only probes notice a response that stalls
-		return w.rounds < broken.MinIntervals
-	case w.servesClients(now):
-		return false
-	case w.rounds < minProbeRounds, w.isInOutage:
-		return true
-	}
-	isUnproven := w.probeFailure != nil && working.Judge(w.probes.latest, now).Verdict != verdict.Good
-	return w.rounds < maxProbeRounds && (w.isFailing(now) || isUnproven)
-}
-
-// Probe is one request to a droplet. The caller that sends it sets its outcome.
-type Probe struct {
-	Droplet *inventory.Droplet
-	IsKnown bool
-	Failure error
-}
-
-// Round has the probes that are sent together. The first round of a rollout has only the old droplets.
-type Round struct{ New, Old []Probe }
-
-// IsEmpty reports whether there is nothing to send.
-func (r Round) IsEmpty() bool { return len(r.New)+len(r.Old) == 0 }
-
-// DueProbes returns the probes to send now. The droplets of each side take turns.
-func (w *Watch) DueProbes(st *inventory.State, p *inventory.Pool, now time.Time) Round {
-	take := func(droplets []*inventory.Droplet) (probes []Probe) {
-		for i := 0; i < probesPerRound && len(droplets) > 0; i++ {
-			probes = append(probes, Probe{Droplet: droplets[(w.rounds*probesPerRound+i)%len(droplets)]})
-		}
-		return probes
-	}
-
-	isRoundDue := !w.since.IsZero() && w.needsProbes(now)
-	if w.hasAskedBefore && !isRoundDue {
-		return Round{}
-	}
-
-	switch latest, old := reachable(st, p); {
-	case !w.hasAskedBefore && len(old) > 0:
-		return Round{Old: take(old)}
-	case isRoundDue && len(latest) > 0:
-		return Round{New: take(latest), Old: take(old)}
-	}
-	return Round{}
-}
-
-// reachable returns the new and the old droplets that pass the leader's own health check.
-func reachable(st *inventory.State, p *inventory.Pool) (latest, old []*inventory.Droplet) {
-	self, r := st.Nodes.Get(st.Leader.Name), inventory.CurrentRollout(st, p)
-	for _, d := range st.PoolDroplets(p.Name) {
-		isInService := d.Phase == inventory.Serving || d.Phase == inventory.Draining
-		switch {
-		case !isInService || self == nil || self.Health(d).Health == inventory.Down:
-		case !IsNew(st, r, d) && !st.IsFaulty(d):
-			old = append(old, d)
-		case IsNew(st, r, d) && d.Phase == inventory.Serving:
-			latest = append(latest, d)
-		}
-	}
-	return latest, old
-}
-
-// StartProbes records that a round is being sent.
-func (w *Watch) StartProbes(round Round, now time.Time) {
-	w.hasAskedBefore = true
-	if len(round.New) > 0 {
-		w.rounds++
-		w.nextRound = now.Add(AnalysisInterval)
-	}
-}
-
-// EndProbes records the outcome of a round.
-func (w *Watch) EndProbes(round Round, now time.Time) {
-	if len(round.New) == 0 {
-		w.before = countProbes(round.Old)
-		return
-	}
-	w.endedRounds++
-	w.nextRound = now.Add(AnalysisInterval)
-	w.probes.latest = w.probes.latest.Add(now, countProbes(round.New))
-	w.probes.old = w.probes.old.Add(now, countProbes(round.Old))
-	if i := slices.IndexFunc(round.New, func(p Probe) bool { return p.IsKnown && p.Failure != nil }); i >= 0 {
-		w.probeFailure = round.New[i].Failure
-	}
-}
-
-func countProbes(probes []Probe) (sum verdict.Counts) {
-	for _, probe := range probes {
-		if probe.IsKnown {
-			sum = sum.Add(verdict.CountProbe(probe.Failure))
-		}
-	}
-	return sum
 }
 
 // DueLog returns the droplet whose log to read now, or nil. It is read from the first failures on, so that no rollback waits for it.

@@ -1,19 +1,29 @@
 package release
 
-import "github.com/doproxy/doproxy/inventory"
+import (
+	"slices"
+
+	"github.com/doproxy/doproxy/inventory"
+)
 
 // Writes are the records that change together, in one transaction. Nil members are unchanged.
 type Writes struct {
 	Pool    *inventory.Pool
 	Rollout *inventory.Rollout
-	// Generations are stored, and Expired ones are deleted. After Begin, the first is the new one and the second has ended.
-	Generations, Expired []*inventory.Generation
-	Staged               *inventory.StagedBackend
-	Events               []inventory.Event
+	// Generation is that of the pool's latest rollout. If one begins, Ended is its predecessor, and Expired ones are deleted.
+	Generation, Ended *inventory.Generation
+	Expired           []*inventory.Generation
+	Staged            *inventory.StagedBackend
+	Events            []inventory.Event
 }
 
 // IsEmpty reports whether no record changes.
-func (w Writes) IsEmpty() bool { return w.Pool == nil && w.Rollout == nil && len(w.Generations) == 0 }
+func (w Writes) IsEmpty() bool { return w.Pool == nil && w.Rollout == nil && w.Generation == nil }
+
+// Generations returns the generations to store.
+func (w Writes) Generations() []*inventory.Generation {
+	return slices.DeleteFunc([]*inventory.Generation{w.Generation, w.Ended}, func(g *inventory.Generation) bool { return g == nil })
+}
 
 // AddTo adds the records to a transaction, each guarded by its revision.
 func (w Writes) AddTo(txn *inventory.Txn, keys inventory.Keys) {
@@ -26,7 +36,7 @@ func (w Writes) AddTo(txn *inventory.Txn, keys inventory.Keys) {
 	if w.Rollout != nil {
 		txn.Add(inventory.Put(keys, w.Rollout))
 	}
-	for _, g := range w.Generations {
+	for _, g := range w.Generations() {
 		txn.Add(inventory.Put(keys, g))
 	}
 	for _, g := range w.Expired {
@@ -46,7 +56,7 @@ func (w Writes) ApplyTo(st *inventory.State) *inventory.State {
 	if w.Rollout != nil {
 		next.Rollouts.Set(w.Rollout.Pool, w.Rollout)
 	}
-	for _, g := range w.Generations {
+	for _, g := range w.Generations() {
 		next.Generations.Set(inventory.GenerationName(g.Pool, g.Number), g)
 	}
 	for _, g := range w.Expired {

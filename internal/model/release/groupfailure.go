@@ -1,0 +1,78 @@
+package release
+
+import "github.com/doproxy/doproxy/inventory"
+
+// GroupFailure returns the generation that a source must return to, because its release is bad in it or in a linked pool, and the
+// generation that failed. Both are nil otherwise. source may be nil.
+func GroupFailure(st *inventory.State, source *inventory.Pool) (target, failed *inventory.Generation) {
+	if source == nil || !mayRollBackGroup(st, source) {
+		return nil, nil
+	}
+	target = previousRelease(st, source)
+	if target == nil {
+		return nil, nil
+	}
+	if failed = blamedGeneration(st, source); failed != nil {
+		return target, failed
+	}
+	for _, p := range Linked(st, source.Name) {
+		if failed = blamedGeneration(st, p); failed != nil && isRepairedBy(st, p, source, target) {
+			return target, failed
+		}
+	}
+	return nil, nil
+}
+
+func mayRollBackGroup(st *inventory.State, source *inventory.Pool) bool {
+	switch {
+	case len(Linked(st, source.Name)) == 0:
+		return false
+	case !source.CurrentRelease().State.IsDone(): // no pool has begun
+		return false
+	case IsRollback(st, inventory.CurrentRollout(st, source)):
+		return false
+	}
+	isFinal := isStableRelease(st, source, source.Template.Container) && hasServedRelease(st, source)
+	return !isFinal
+}
+
+// previousRelease returns the latest generation in which a source has served another release that was not rejected, or nil.
+func previousRelease(st *inventory.State, source *inventory.Pool) *inventory.Generation {
+	for _, g := range st.PoolGenerations(source.Name) {
+		isGood := !g.Completed.IsZero() && !IsRejected(st, g)
+		isOtherRelease := CanShare(&g.Template) && !Same(g.Template.Container, source.Template.Container)
+		if isGood && isOtherRelease {
+			return g
+		}
+	}
+	return nil
+}
+
+// blamedGeneration returns a pool's latest generation if it has failed because of its release, and otherwise nil.
+func blamedGeneration(st *inventory.State, p *inventory.Pool) *inventory.Generation {
+	r := st.Rollouts.Get(p.Name)
+	if Survivor(st, p) == nil || r.Outage != nil {
+		return nil
+	}
+	return st.Generation(p.Name, r.Generation)
+}
+
+// isRepairedBy reports whether rolling a source back to a target would help a linked pool that has failed, without harming clients.
+func isRepairedBy(st *inventory.State, p, source *inventory.Pool, target *inventory.Generation) bool {
+	survivor := Survivor(st, p)
+	if !LeavesSource(p, survivor) || IsBehind(p, source) { // it did not fail with this release
+		return false
+	}
+	if replacesBrokenRelease(st, source) {
+		return false
+	}
+	// If only secrets or variables have changed, they are not the cause in a pool that has never run the image.
+	image := target.Template.Container.Digest
+	return image != source.Template.Container.Digest || image == survivor.Template.Container.Digest
+}
+
+// replacesBrokenRelease reports whether a pool failed many of its clients when its rollout began.
+func replacesBrokenRelease(st *inventory.State, p *inventory.Pool) bool {
+	before := inventory.CurrentRollout(st, p).Baseline
+	return before.IsDown || float64(before.ErrorPercent) >= 100*working.Ratio
+}

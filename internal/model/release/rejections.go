@@ -1,0 +1,70 @@
+package release
+
+import (
+	"slices"
+
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// Rejections says which droplets of a pool run a release that failed or was rolled back. They are removed before any that works.
+type Rejections struct {
+	// byHash has the generation from which on the droplets of a template are rejected.
+	byHash    map[string]int64
+	areTrials bool
+}
+
+// RejectionsOf returns the rejections of a pool. The latest generation with a template decides, so deploying it again accepts it again.
+// r may be nil.
+func RejectionsOf(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) Rejections {
+	rejections := Rejections{byHash: map[string]int64{}, areTrials: AreReplacementsStopped(r)}
+	if r == nil {
+		return rejections
+	}
+	hasCompleted := map[string]bool{}
+	for _, g := range slices.Backward(st.PoolGenerations(p.Name)) {
+		isRejected := IsRejected(st, g) || isRejectedInSource(st, g)
+		if g.Number == r.Generation {
+			isRejected = hasFailed(st, p, r)
+		}
+		for _, hash := range g.Template.Hashes() {
+			switch {
+			case !isRejected:
+				delete(rejections.byHash, hash)
+				hasCompleted[hash] = hasCompleted[hash] || !g.Completed.IsZero()
+			case g.Trigger == inventory.TriggerRestart && hasCompleted[hash]: // the droplets from before it work
+				rejections.byHash[hash] = g.Number
+			default:
+				rejections.byHash[hash] = 0
+			}
+		}
+	}
+	return rejections
+}
+
+// hasFailed reports whether a pool's latest release has failed, in the pool or in the source that holds it. A resume ends that.
+func hasFailed(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) bool {
+	state, source := StateWith(st, p, r), st.Pools.Get(p.Template.Source())
+	if state == Held && source != nil {
+		return StateOf(st, source) == Failed
+	}
+	return state == Failed
+}
+
+// Has reports whether a droplet is rejected.
+func (r Rejections) Has(d *inventory.Droplet) bool {
+	if r.areTrials && d.IsOnTrial {
+		return true
+	}
+	from, isRejected := r.byHash[d.TemplateHash]
+	return isRejected && d.Generation >= from
+}
+
+// isRejectedInSource reports whether a linked pool's generation has a release that its source has since rejected.
+func isRejectedInSource(st *inventory.State, g *inventory.Generation) bool {
+	for _, shared := range st.PoolGenerations(g.Template.Source()) { // the newest first
+		if Same(shared.Template.Container, g.Template.Container) {
+			return IsRejected(st, shared)
+		}
+	}
+	return false
+}

@@ -1,0 +1,90 @@
+package release
+
+import (
+	"time"
+
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// Resize is the progress of a rollout that also changes its pool's size, as when six small droplets become three large ones. Each new
+// droplet takes over its share of the old ones, so capacity stays constant. It is zero for other rollouts.
+type Resize struct {
+	ResizeFrom int // the stable generation's desired size
+	ResizeSize int // the desired size now
+	Updated    int // new droplets that have taken over their share
+}
+
+// Size returns how many droplets a pool needs now.
+func (r Resize) Size(p *inventory.Pool) int {
+	if r.ResizeFrom == 0 {
+		return p.Desired
+	}
+	return r.ResizeSize
+}
+
+func (m *machine) size() int { return m.resize.Size(m.Pool) }
+
+func (m *machine) planResize() Resize {
+	from, to := m.State.StableDesired(m.Pool), m.Pool.Desired
+	if from == to {
+		return Resize{}
+	}
+	old := m.countStaying(func(d Droplet) bool { return d.IsOutdated && !d.Protected })
+	if old == 0 && m.isReplacing() {
+		return Resize{}
+	}
+
+	updated := min(m.countStaying(m.hasTakenShare), to)
+	size := updated + (from*(to-updated)+to-1)/to
+	if updated > 0 && m.isReplacing() { // a missing old droplet is not worth a new one that would end up as surplus
+		size = min(size, max(to, updated+old))
+	}
+	return Resize{ResizeFrom: from, ResizeSize: size, Updated: updated}
+}
+
+// hasTakenShare reports whether a new droplet does the work of old ones. Unlike isAvailable, it stays true through a reload.
+func (m *machine) hasTakenShare(d Droplet) bool {
+	switch {
+	case d.IsOutdated, d.Phase != inventory.Serving, d.WasDown, AwaitsCanary(m.Rollout):
+		return false
+	case m.permit.WaivesProof:
+		return true
+	}
+	return m.hasPassed(m.Clock.RecordedTime(d.Served).Add(time.Duration(m.policy.MinHealthyTime)))
+}
+
+// At a limit, max_unavailable applies to the size that the pool has reached. That size is stored: if it were counted, a pool whose freed
+// places go to other droplets of the account would shrink by max_unavailable again and again.
+
+func (m *machine) recordPeakSize() {
+	serving := min(m.countStaying(Droplet.isServing), m.Pool.Desired)
+	if isKnown := m.Rollout.PeakSize > 0; isKnown && serving > m.Rollout.PeakSize {
+		m.editRollout().PeakSize = serving
+	}
+}
+
+// unattainable returns Target.Unattainable.
+func (m *machine) unattainable() int {
+	if !m.IsAtLimit || !m.isReplacing() {
+		return 0
+	}
+	if m.Rollout.PeakSize == 0 {
+		return 0
+	}
+	return max(0, m.size()-max(m.Rollout.PeakSize, m.countStaying(Droplet.exists)))
+}
+
+// isRefilling reports whether the only droplets that a limit lets the pool create take places that max_unavailable has freed.
+func (m *machine) isRefilling() bool {
+	if m.unattainable() == 0 || m.policy.MaxUnavailable.Of(m.size()) == 0 {
+		return false
+	}
+	return m.countStaying(Droplet.exists) < m.Rollout.PeakSize
+}
+
+// MinAvailable returns how many droplets must stay available while a pool of a size replaces them. A limit never takes that to zero.
+func (t Target) MinAvailable(size int, maxUnavailable *inventory.Amount) int {
+	usual := size - maxUnavailable.Of(size)
+	attainable := size - t.Unattainable
+	return min(usual, max(1, attainable-maxUnavailable.Of(attainable)))
+}
