@@ -1,0 +1,44 @@
+package releases_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/doproxy/doproxy/cloud/dosim"
+)
+
+func TestFixIsNotRolledBackForBeingSlowerThanErrors(t *testing.T) {
+	run(t, shop(withCanary), func(s site) {
+		s.script("shop", "v1", failsAll)
+		s.script("shop", "v2", dosim.Behaviour{Slow: dosim.Duration(20 * time.Millisecond)})
+		defer s.StartClients("shop").Stop()
+		time.Sleep(time.Minute)
+
+		s.expect(0, "deploy shop shop:v2")
+		time.Sleep(10 * time.Second)
+		s.wantList("serving", s.serving(), "v2", "v2")
+		s.wantGoodResponses()
+	})
+}
+
+func TestInconclusiveCanaryLeavesWhenItFails(t *testing.T) {
+	run(t, shop(withBriefCanary), func(s site) {
+		s.expect(4, "deploy shop shop:v2", "not enough data")
+
+		s.script("shop", "v2", failsAll)
+		defer s.StartClients("shop").Stop()
+		time.Sleep(time.Minute)
+		s.wantList("serving", s.serving(), "v1", "v1")
+		s.wantGoodResponses()
+	})
+}
+
+func TestSkipGuardSkipsCanaryAnalysis(t *testing.T) {
+	run(t, shop(withCanary), func(s site) {
+		s.script("shop", "v2", failsAll)
+		defer s.StartClients("shop").Stop()
+
+		s.expect(0, "deploy shop shop:v2 --skip-guard", "unverified")
+		s.wantList("serving", s.serving(), "v2", "v2")
+	})
+}

@@ -1,0 +1,93 @@
+package releases_test
+
+import (
+	"fmt"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/doproxy/doproxy/cloud/dosim"
+)
+
+//test:tier full (slow)
+func TestWorkerThatFailsAfterSuccessFailsAlone(t *testing.T) {
+	for name, secret := range map[string]string{"deploy": "original", "later secret": "rotated"} {
+		t.Run(name, func(t *testing.T) {
+			run(t, shop("min: 2")+jobs("min: 1"), func(s site) {
+				s.script("jobs", "v1", crashes) // its queue is down
+				s.script("jobs", "v2", crashes) // it has a bug
+				time.Sleep(time.Minute)
+				s.expect(0, "deploy shop shop:v2", "Success", "already failed before")
+				if secret != "original" {
+					s.expect(0, "secret set shop -f "+s.file("DB="+secret))
+				}
+
+				s.script("jobs", "v1", works)
+				time.Sleep(12 * time.Minute)
+				s.wantList("serving", s.serving(), "v2", "v2")
+				s.wantSecret(secret)
+				s.wantList("workers", s.running("jobs"), "v1")
+				s.expect(0, "status", "in pool jobs failed")
+			})
+		})
+	}
+}
+
+func TestWorkerStartsOnlyAfterSourcePassesHealthCheck(t *testing.T) {
+	run(t, shop("min: 2")+jobs("min: 1"), func(s site) {
+		s.script("shop", "v2", dosim.Behaviour{Status: http.StatusInternalServerError})
+		s.expect(0, "deploy shop shop:v2 --no-wait")
+		if got := timeWith("v2", 5*time.Minute, func() []string { return s.running("jobs") }); got > 0 {
+			s.t.Errorf("a worker ran v2 for %s, want never", got)
+		}
+		s.wantList("workers", s.running("jobs"), "v1")
+
+		s.expect(0, "rollback shop")
+		s.wantList("workers after the rollback", s.running("jobs"), "v1")
+		s.wantGoodResponses()
+	})
+}
+
+//test:tier full (slow)
+func TestWorkerWakesWithTheReleaseThatItsSourceServes(t *testing.T) {
+	const prometheus = "127.0.0.9:9090" // on the cluster's network in memory
+	worker := jobs("min: 0, max: 3, autoscaling: {mode: on, idle_timeout: 1m, " +
+		"metrics: [{type: prometheus, url: 'http://" + prometheus + "', query: depth, target: 100}]}")
+	brokenMigration := dosim.Behaviour{Container: dosim.ContainerBehaviour{ReleaseExitCode: 3, ReleaseLog: "no such column"}}
+
+	for name, test := range map[string]struct {
+		keys, message string
+		release       dosim.Behaviour
+		hasWorked     bool
+	}{
+		"failed migration":                {keys: "min: 2", message: "no such column", release: brokenMigration, hasWorked: true},
+		"failed migration, first jobs":    {keys: "min: 2", message: "no such column", release: brokenMigration},
+		"inconclusive canary":             {keys: withBriefCanary, message: "not enough data", hasWorked: true},
+		"inconclusive canary, first jobs": {keys: withBriefCanary, message: "not enough data"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, shop(test.keys)+worker, func(s site) {
+				var depth atomic.Int64
+				s.Serve(prometheus, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+					fmt.Fprintf(w, `{"status": "success", "data": {"resultType": "scalar", "result": [1, "%d"]}}`, depth.Load())
+				}))
+				if test.hasWorked {
+					depth.Store(50)
+					s.AwaitServing("jobs", 1)
+					depth.Store(0)
+				}
+				s.AwaitServing("jobs", 0)
+				s.script("shop", "v2", test.release)
+				s.expect(4, "deploy shop shop:v2", test.message)
+
+				depth.Store(1000)
+				time.Sleep(5 * time.Minute)
+				if got := s.State().Pools.Get("jobs").Desired; got != 3 {
+					s.t.Fatalf("the queue asks for %d workers, want 3", got)
+				}
+				s.wantList("workers", s.running("jobs"), "v1", "v1", "v1")
+			})
+		})
+	}
+}
