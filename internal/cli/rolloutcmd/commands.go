@@ -185,6 +185,7 @@ func rollbackCommand(c *session.CLI) *cobra.Command {
 		Long: `Roll a pool back to the last fully deployed template before the current one, or with --to
 to any generation in its history, and wait for the result. The rollback starts immediately,
 without a canary, even if the rollout is paused. Droplets that already match are kept.
+After a complete rollout, it skips releases whose requests failed, if an earlier one worked.
 
 Revert your pool file too, or the next doproxy apply deploys its template again.`,
 		Example: "  doproxy rollback web --dry-run\n  doproxy rollback web --to 2",

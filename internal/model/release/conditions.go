@@ -70,10 +70,20 @@ func SiteDownMessage(r *inventory.Rollout) string {
 	return fmt.Sprintf("generation %d of pool %s is in service, and fails most of its requests: %s", r.Generation, r.Pool, r.Guard.Message)
 }
 
-// ReturnAdvice says how to return to the release before a rollout that has completed.
+// ReturnAdvice says how to return to a release that worked, after a rollout that has completed.
 func ReturnAdvice(st *inventory.State, r *inventory.Rollout) string {
-	if IsRollback(st, r) {
-		return fmt.Sprintf("return to the previous release with `doproxy rollback %s --to %d`", r.Pool, r.Generation-1)
+	command := "doproxy rollback " + r.Pool
+	previous := lastServedBefore(st, r.Pool, beforeRestarts(st, r))
+	if IsRollback(st, r) { // a second rollback must name its target
+		command += fmt.Sprintf(" --to %d", r.Generation-1)
+		previous = st.Generation(r.Pool, r.Generation-1)
 	}
-	return "return to the previous release with `doproxy rollback " + r.Pool + "`"
+	if !hasFailedRequests(previous) {
+		return "return to the previous release with `" + command + "`"
+	}
+
+	if g := lastWorkingAlternative(st, r); g != nil {
+		return fmt.Sprintf("return to the last release that worked with `doproxy rollback %s --to %d`", r.Pool, g.Number)
+	}
+	return fmt.Sprintf("deploy a fix, or return with `%s` to the previous release, in which %s", command, previous.Guard.Message)
 }

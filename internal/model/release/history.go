@@ -1,6 +1,7 @@
 package release
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -23,7 +24,7 @@ func OutcomeOf(st *inventory.State, p *inventory.Pool, g *inventory.Generation) 
 	switch {
 	case g.Number == r.Generation:
 		return currentOutcome(StateOf(st, p), r)
-	case isRollback(next) && g.Failure == "" && g.Guard != nil && g.Guard.Verdict == inventory.VerdictFailed:
+	case isRollback(next) && g.Failure == "" && hasFailedRequests(g):
 		return RolledBack, "by request, after " + g.Guard.Message
 	case isRollback(next) && g.Failure == "":
 		return RolledBack, "by request"
@@ -62,18 +63,75 @@ func IsRejected(st *inventory.State, g *inventory.Generation) bool {
 	return g.Failure != "" || (next != nil && next.Restored > 0)
 }
 
-// LastGood returns the default target of a rollback: the latest generation before the rollout's that has served, or nil. A container's
-// release must not have been rejected since.
+// LastGood returns the default target of a rollback, or nil. That is the previous release that has served, unless its requests were
+// measured as failing and an earlier one worked.
 func LastGood(st *inventory.State, r *inventory.Rollout) *inventory.Generation {
-	history := st.PoolGenerations(r.Pool)
-	i := slices.IndexFunc(history, func(g *inventory.Generation) bool {
-		isAccepted := g.Template.Container == nil || !IsRejected(st, g)
-		return g.Number != r.Generation && !g.Completed.IsZero() && isAccepted
-	})
-	if i < 0 {
+	if IsInProgress(r) { // the rollback abandons it, and returns to the droplets that still serve
+		return lastServedBefore(st, r.Pool, r.Generation)
+	}
+
+	previous := lastServedBefore(st, r.Pool, beforeRestarts(st, r))
+	if previous == nil { // only restarts have followed the pool's first release
+		return lastServedBefore(st, r.Pool, r.Generation)
+	}
+	if hasFailedRequests(previous) {
+		return cmp.Or(lastWorkingAlternative(st, r), previous)
+	}
+	return previous
+}
+
+// beforeRestarts returns the number of the generation that introduced a rollout's template. Only restarts have followed it.
+func beforeRestarts(st *inventory.State, r *inventory.Rollout) int64 {
+	for number := r.Generation; ; number-- {
+		if g := st.Generation(r.Pool, number); g == nil || g.Trigger != inventory.TriggerRestart {
+			return number
+		}
+	}
+}
+
+// lastServedBefore returns the latest generation before a number that has served, or nil. A container's release must not have been
+// rejected since.
+func lastServedBefore(st *inventory.State, pool string, number int64) *inventory.Generation {
+	for _, g := range st.PoolGenerations(pool) {
+		if g.Number >= number || g.Completed.IsZero() {
+			continue
+		}
+		if g.Template.Container == nil || !IsRejected(st, g) {
+			return g
+		}
+	}
+	return nil
+}
+
+// lastWorkingAlternative returns the latest generation that has served with another template than the rollout's, or nil. That template
+// must not have failed or been rolled back since, and returning to it must not link or unlink the pool.
+func lastWorkingAlternative(st *inventory.State, r *inventory.Rollout) *inventory.Generation {
+	current := st.Generation(r.Pool, r.Generation)
+	if current == nil {
 		return nil
 	}
-	return history[i]
+
+	excluded := []*inventory.Template{&current.Template}
+	for _, g := range st.PoolGenerations(r.Pool) {
+		if g.Template.Source() != current.Template.Source() {
+			return nil
+		}
+		if hasFailedRequests(g) || IsRejected(st, g) {
+			excluded = append(excluded, &g.Template)
+		}
+		if !g.Completed.IsZero() && !slices.ContainsFunc(excluded, g.Template.IsEquivalent) {
+			return g
+		}
+	}
+	return nil
+}
+
+// hasFailedRequests reports whether an earlier generation completed although the guard measured that its requests fail. g may be nil.
+func hasFailedRequests(g *inventory.Generation) bool {
+	if g == nil || g.Guard == nil {
+		return false
+	}
+	return g.Guard.Verdict == inventory.VerdictFailed
 }
 
 // RollbackInProgress returns the generation of the rollback that a request for one joins, or nil. to is the generation that the request

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/server/internal/apierror"
 )
@@ -16,6 +17,14 @@ import (
 // nothingToUndo explains why a rollback has no target, and lists the generations to choose from.
 func nothingToUndo(p *inventory.Pool, history []*inventory.Generation, why string) error {
 	message := fmt.Sprintf("there is nothing to undo in pool %s: %s", p.Name, why)
+	source := p.Template.Source()
+	if source != "" { // only changes of the pool's own settings are offered
+		message += fmt.Sprintf("; it takes its release from pool %s, so to roll that back, run this command on %[1]s", source)
+		history = slices.DeleteFunc(history, func(g *inventory.Generation) bool {
+			return g.Template.Source() != source || release.LeavesSource(p, g)
+		})
+	}
+
 	hash := p.Template.Hash()
 	hasRollback := slices.ContainsFunc(history, func(g *inventory.Generation) bool {
 		return g.Trigger == inventory.TriggerUndo || g.Trigger == inventory.TriggerRevert
@@ -23,7 +32,7 @@ func nothingToUndo(p *inventory.Pool, history []*inventory.Generation, why strin
 	if others := slices.DeleteFunc(history, func(g *inventory.Generation) bool { return g.Template.Hash() == hash }); len(others) > 0 {
 		message += fmt.Sprintf("; to roll back to another template, name its generation (doproxy rollback %[2]s --to N): %[1]s",
 			generationNumbers(others), p.Name)
-	} else if hasRollback {
+	} else if hasRollback && source == "" {
 		message += fmt.Sprintf("; use --to N to select a generation from `doproxy rollout history %s`", p.Name)
 	}
 	return apierror.RolloutPrecondition(api.ReasonNothingToUndo, p.Name, message)
