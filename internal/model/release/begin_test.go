@@ -13,7 +13,7 @@ func TestAwaitedTemplateIsNoFallback(t *testing.T) {
 	jobs.Awaits = inventory.AwaitedRelease{Pool: "web", Digest: jobs.Template.Container.Digest}
 	w.commit(Writes{Pool: &jobs})
 
-	w.deploy(works)
+	w.deploy()
 	w.commit(Follow(w.st, w.pool("jobs"), w.now))
 	if got := w.st.StableGeneration(w.pool("jobs")); got != nil {
 		t.Errorf("got generation %d as the fallback, want none", got.Number)

@@ -18,10 +18,15 @@ func (w *world) exit(pool string) {
 
 func TestOutageOutlastsRestartsOfNewDroplet(t *testing.T) {
 	w := newWorld()
-	w.deploy(works)
-	w.pass(12 * time.Second)
-	w.isQueueDown = true
-	w.pass(2 * tick)
+	w.deploy()
+	w.commit(Follow(w.st, w.pool("jobs"), w.now))
+	w.commit(Writes{Pool: WithoutHold(w.pool("jobs"))})
+	w.addServing("web")
+	w.addServing("jobs")
+	r := *w.rollout("jobs")
+	r.Outage = &inventory.RolloutOutage{Since: w.now, Reason: string(Unhealthy)}
+	w.commit(Writes{Rollout: &r})
+	w.exit("jobs")
 
 	for range 8 {
 		o := Observation{Now: w.now, Clock: exactClock{}, State: w.st, Pool: w.pool("jobs"), Rollout: w.rollout("jobs")}
@@ -36,16 +41,16 @@ func TestOutageOutlastsRestartsOfNewDroplet(t *testing.T) {
 		if got, want := w.state("jobs"), SharedOutage; got != want {
 			t.Fatalf("got state %s, want %s", got, want)
 		}
-		w.now = w.now.Add(2 * tick)
+		w.now = w.now.Add(2 * AnalysisInterval)
 		w.exit("jobs")
 	}
 }
 
 func TestExitRestartsMinHealthyTimeOfCrashedDroplet(t *testing.T) {
 	w := newWorld()
-	w.deploy(works)
-	w.pass(10 * time.Second)
-	d, r := w.droplets("web")[2], *w.rollout("web")
+	w.deploy()
+	d := w.addServing("web")
+	r := *w.rollout("web")
 	r.Crashes = map[string]inventory.Crash{d.Name: {IsFatal: true}}
 	w.commit(Writes{Rollout: &r})
 

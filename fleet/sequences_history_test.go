@@ -1,0 +1,104 @@
+package fleet
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// siteHistory is what the checks remember. It comes from the commands and from what droplets did, never from the judge.
+type siteHistory struct {
+	pools map[string]*poolHistory
+
+	migrated  map[string]bool // images whose release command succeeded or was skipped
+	passed    map[string]bool // releases that have passed a health check in web
+	exempt    map[string]bool // releases that web had while it was at zero, and so could not try
+	unguarded map[string]bool // releases that were deployed with --skip-guard
+
+	actions         int
+	brokenPurchases int
+	workedAtBegin   bool // the site worked when web's rollout began or resumed
+	faultChangedAt  time.Time
+	refusedAt       time.Time // when the account last had no room
+
+	downFor   time.Duration // no web droplet has worked
+	harmedFor time.Duration // a new droplet has failed its requests, beside old ones that work
+}
+
+type poolHistory struct {
+	// established are the releases that have replaced their predecessors in service, oldest first.
+	established []*inventory.Container
+	// rejected are the releases that failed or were rolled back, and were not deployed again since.
+	rejected map[string]bool
+	shrunkAt time.Time
+	shortFor time.Duration // it has had too few droplets in service, for no outside reason
+}
+
+func newSiteHistory() siteHistory {
+	return siteHistory{
+		pools:    map[string]*poolHistory{"web": {rejected: map[string]bool{}}, "jobs": {rejected: map[string]bool{}}},
+		migrated: map[string]bool{}, passed: map[string]bool{}, exempt: map[string]bool{}, unguarded: map[string]bool{},
+	}
+}
+
+// stable returns the newest established release that was not rejected, or an empty container.
+func (s *site) stable(pool string) *inventory.Container {
+	history := s.pools[pool]
+	for _, c := range slices.Backward(history.established) {
+		if !history.rejected[releaseName(c)] {
+			return c
+		}
+	}
+	return new(inventory.Container)
+}
+
+func (s *site) isRejected(in *instance) bool { return s.pools[in.Pool].rejected[in.release] }
+
+func (s *site) isLatest(in *instance) bool { return in.release == releaseName(s.latest(in.Pool)) }
+
+func (s *site) hasServedLongEnough(in *instance) bool {
+	return in.isUp() && !s.isWithin(siteHealthyTime, in.upSince)
+}
+
+// mayRunInJobs reports whether web has done what it can to try a release.
+func (s *site) mayRunInJobs(release string) bool { return s.passed[release] || s.exempt[release] }
+
+// recordAttempt records that an operator or the leader has asked for a pool's latest release.
+func (s *site) recordAttempt(pool string) {
+	delete(s.pools[pool].rejected, releaseName(s.latest(pool)))
+	if pool == "web" {
+		s.workedAtBegin = s.downFor == 0 && !s.isDatabaseDown
+		s.harmedFor = 0
+	}
+}
+
+// recordEstablished records a pool's latest release once no other is left in service.
+func (s *site) recordEstablished(pool string) {
+	staying := s.staying(pool)
+	if len(staying) == 0 || countInstances(staying, s.isLatest) < len(staying) {
+		return
+	}
+	history := s.pools[pool]
+	isProven := slices.ContainsFunc(staying, s.hasServedLongEnough) || s.state(pool).HasEnded()
+	if isProven && !slices.Contains(history.established, s.latest(pool)) {
+		history.established = append(history.established, s.latest(pool))
+	}
+}
+
+// violation is a breach of a rule of docs/designs/0014-releases.md.
+type violation struct {
+	kind    string // the same for all that one check finds
+	message string
+}
+
+// violatef records the first violation of each kind. The sequence continues, so that one fault does not hide another.
+func (s *site) violatef(rule int, format string, args ...any) {
+	if slices.ContainsFunc(s.violations, func(v violation) bool { return v.kind == format }) {
+		return
+	}
+	message := fmt.Sprintf("rule %d: %s", rule, fmt.Sprintf(format, args...))
+	s.violations = append(s.violations, violation{kind: format, message: message})
+	s.logf("!! %s", message)
+}

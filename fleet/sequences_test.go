@@ -1,0 +1,160 @@
+//test:schedule background (simulated time)
+package fleet
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// These tests run Plan and the release state machine through every sequence of actions up to a depth. They check the rules of
+// docs/designs/0014-releases.md, by their numbers.
+
+var (
+	sequenceDepth  = flag.Int("depth", 2, "how many actions TestLongSequences adds to each starting world")
+	replaySequence = flag.String("sequence", "", "the world and the actions that TestReplaySequence runs, such as 'canary deploy promote'")
+)
+
+// A sequence is the name of a starting world, followed by the names of actions.
+type sequence []string
+
+func (q sequence) String() string { return strings.Join(q, " ") }
+
+// play runs a sequence from its start, because a leader's memory cannot be copied. It returns nil if an action does not apply.
+func (q sequence) play(timeline func(string)) *site {
+	world := startingWorlds[q[0]]
+	s := newSite(world.options, timeline)
+	for _, name := range slices.Concat(strings.Fields(world.setup), q[1:]) {
+		if !s.act(name) {
+			return nil
+		}
+	}
+	s.settle()
+	return s
+}
+
+// finding is a kind of violation, with the shortest sequence that shows it.
+type finding struct {
+	message  string
+	shortest sequence
+	count    int
+}
+
+// findings are indexed by the kind of violation.
+type findings map[string]*finding
+
+// add expects shorter sequences first.
+func (f findings) add(q sequence, violations []violation) {
+	for _, v := range violations {
+		if f[v.kind] == nil {
+			f[v.kind] = &finding{message: v.message, shortest: q}
+		}
+		f[v.kind].count++
+	}
+}
+
+func (f findings) report(t *testing.T) {
+	for _, kind := range slices.Sorted(maps.Keys(f)) {
+		t.Errorf("%s (sequences: %d)\ngo test ./fleet -run TestReplaySequence -sequence '%s'", f[kind].message, f[kind].count, f[kind].shortest)
+	}
+}
+
+// explore checks a sequence and its continuations by up to depth actions, breadth first.
+func explore(t *testing.T, start sequence, depth int) {
+	found := findings{}
+	count := 0
+	for queue := []sequence{start}; len(queue) > 0; queue = queue[1:] {
+		q := queue[0]
+		s := q.play(nil)
+		if s == nil {
+			continue
+		}
+		count++
+		s.repair()
+		found.add(q, s.violations)
+		if len(q) < len(start)+depth {
+			queue = append(queue, q.continuations()...)
+		}
+	}
+
+	if count == 0 {
+		t.Errorf("an action of %q does not apply", start)
+	}
+	t.Logf("%d sequences", count)
+	found.report(t)
+}
+
+func (q sequence) continuations() (all []sequence) {
+	for name := range strings.FieldsSeq(startingWorlds[q[0]].actions) {
+		all = append(all, append(slices.Clip(q), name))
+	}
+	return all
+}
+
+func exploreWorlds(t *testing.T, depth int) {
+	for _, name := range slices.Sorted(maps.Keys(startingWorlds)) {
+		t.Run(name, func(t *testing.T) { explore(t, sequence{name}, depth) })
+	}
+}
+
+func TestShortSequences(t *testing.T) { exploreWorlds(t, 1) }
+
+//test:tier full (slow)
+func TestLongSequences(t *testing.T) { exploreWorlds(t, *sequenceDepth) }
+
+func TestNamedSequences(t *testing.T) {
+	for _, named := range namedSequences {
+		t.Run(named.name, func(t *testing.T) {
+			q := sequence(strings.Fields(named.steps))
+			explore(t, q, 0)
+			if s := q.play(nil); s != nil && named.want != "" && s.outcome() != named.want {
+				t.Errorf("after %q, got %q, want %q", q, s.outcome(), named.want)
+			}
+		})
+	}
+}
+
+//test:tier full (slow)
+func TestContinuedSequences(t *testing.T) {
+	for _, named := range namedSequences {
+		t.Run(named.name, func(t *testing.T) { explore(t, strings.Fields(named.steps), *sequenceDepth-1) })
+	}
+}
+
+// outcome describes web's state and the releases that its clients get.
+func (s *site) outcome() string {
+	var releases []string
+	for _, in := range s.serving("web") {
+		releases = append(releases, in.release)
+	}
+	slices.Sort(releases)
+	return fmt.Sprintf("%s %s", s.state("web"), strings.Join(slices.Compact(releases), " "))
+}
+
+// TestReplaySequence prints the timeline of -sequence. Add -v for one that passes.
+func TestReplaySequence(t *testing.T) {
+	q := sequence(strings.Fields(*replaySequence))
+	if len(q) == 0 {
+		t.Skip("it needs -sequence")
+	}
+	if _, isKnown := startingWorlds[q[0]]; !isKnown {
+		t.Fatalf("got the world %q, want one of %v", q[0], slices.Sorted(maps.Keys(startingWorlds)))
+	}
+	for _, name := range q[1:] {
+		if siteActions[name] == nil {
+			t.Fatalf("got the action %q, want one of %v", name, slices.Sorted(maps.Keys(siteActions)))
+		}
+	}
+
+	s := q.play(func(line string) { fmt.Fprintln(t.Output(), line) })
+	if s == nil {
+		t.Fatal("the last action shown does not apply")
+	}
+	s.repair()
+	for _, v := range s.violations {
+		t.Error(v.message)
+	}
+}

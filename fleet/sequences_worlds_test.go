@@ -1,0 +1,83 @@
+package fleet
+
+import "time"
+
+// startingWorld is a site after the actions of its setup, and the actions that are enumerated from there.
+type startingWorld struct {
+	options siteOptions
+	setup   string
+	actions string
+}
+
+const (
+	plainActions = "deploy deploy-failing deploy-web-crash deploy-jobs-crash deploy-bad-migration secret rollback restart pause-or-resume " +
+		"database queue flap age-broken wait"
+	sizeActions   = "web=0 web=1 web=3 jobs=0 jobs=2"
+	canaryActions = "deploy deploy-failing deploy-web-crash secret rollback pause-or-resume promote break database web=0 web=3 jobs=2 settle"
+	fixActions    = "deploy deploy-slow deploy-half-failing deploy-jobs-crash rollback web=3 settle"
+	zeroActions   = "deploy deploy-failing deploy-web-crash deploy-jobs-crash deploy-bad-migration secret rollback settle"
+
+	// longDrain outlasts the next three actions.
+	longDrain = 30 * time.Second
+)
+
+var startingWorlds = map[string]startingWorld{
+	"plain":     {actions: plainActions + " " + sizeActions},
+	"deploying": {setup: "deploy", actions: plainActions + " " + sizeActions},
+	"aging":     {setup: "age", actions: "deploy deploy-failing rollback restart database web=0 web=1 web=3 wait"},
+	"draining": {
+		options: siteOptions{drainTime: longDrain}, setup: "deploy wait wait",
+		actions: "deploy deploy-failing deploy-web-crash secret rollback pause-or-resume web=0 web=3 jobs=2 wait",
+	},
+
+	"canary": {options: siteOptions{hasCanary: true}, actions: canaryActions + " deploy-slow deploy-unguarded"},
+	"quiet":  {options: siteOptions{hasCanary: true, isQuiet: true}, setup: "jobs=0 deploy", actions: canaryActions},
+	"promoted": {
+		options: siteOptions{hasCanary: true, drainTime: longDrain}, setup: "deploy promote wait wait",
+		actions: "deploy deploy-failing rollback promote web=3 wait",
+	},
+
+	"broken":          {setup: "break", actions: fixActions},
+	"broken-canary":   {options: siteOptions{hasCanary: true}, setup: "break", actions: fixActions},
+	"broken-old-node": {options: siteOptions{hasCanary: true, timesFailures: true}, setup: "break", actions: fixActions},
+
+	"no-web":  {setup: "web=0", actions: zeroActions + " web=3 jobs=2"},
+	"no-jobs": {setup: "jobs=0", actions: zeroActions + " web=0 jobs=2"},
+	"full": {
+		options: siteOptions{accountLimit: 6},
+		actions: "deploy deploy-failing rollback no-surge web=1 web=5 web=8 jobs=2 settle",
+	},
+}
+
+// namedSequences are longer than the enumeration's, and most of them once did harm. want is the outcome, where the rules allow several.
+var namedSequences = []struct{ name, steps, want string }{
+	{"a canary passes", "canary deploy", "complete works:1"},
+	{"a canary fails requests", "canary deploy-half-failing", "complete works:0"},
+	{"a canary is slow", "canary deploy-slow", "complete works:0"},
+	{"a canary does not start", "canary deploy-web-crash", "complete works:0"},
+	{"a canary is inconclusive", "quiet settle", "inconclusive works:0 works:1"},
+	{"an inconclusive canary is promoted", "quiet settle promote", "complete works:1"},
+	{"an inconclusive canary begins to fail", "quiet settle break", ""},
+	{"a paused canary begins to fail", "canary deploy pause-or-resume break", ""},
+	{"a canary skips the guard", "canary deploy-unguarded", "complete fails-requests:1"},
+	{"a fix has no response times to compare with", "broken-canary deploy", "complete works:1"},
+	{"a fix is slower than the errors", "broken-old-node deploy", "complete works:1"},
+
+	{"a canary begins while the release before last drains", "promoted deploy", "complete works:2"},
+	{"a deploy fails while the release before last drains", "draining deploy-failing", "complete works:1"},
+
+	{"a worker fails after its source completed", "plain queue deploy-jobs-crash settle queue", "complete crashes-in-jobs:1"},
+	{"a worker fails after a later secret", "plain queue deploy-jobs-crash settle secret settle queue", "complete crashes-in-jobs:1+secret:2"},
+	{"a release never passes a health check in web", "plain deploy-web-crash", "complete works:0"},
+	{"workers wake after a failed migration", "no-jobs deploy-bad-migration jobs=2", ""},
+	{"workers wake during a canary", "quiet jobs=2", ""},
+	{"workers wake after an inconclusive canary", "quiet settle jobs=2", ""},
+
+	{"a rollback follows broken replacements", "plain age-broken deploy settle rollback", "complete works:0"},
+	{"a rollback has no room", "full deploy-half-failing settle web=5 web=8 rollback no-surge", "complete works:0"},
+	{"a rollback follows two failing releases", "plain deploy-half-failing settle deploy-half-failing settle rollback", "complete works:0"},
+
+	{"a fix flaps", "plain deploy-failing deploy flap", ""},
+	{"the queue fails after two bad releases", "plain deploy-failing deploy-web-crash queue", ""},
+	{"a bad release follows an outage", "plain database deploy-failing wait", ""},
+}
