@@ -31,7 +31,8 @@ func awaitApplied(s *session.Session, done applyResult) error {
 	}
 	hasChanges, summaries := done.hasChanges() && !done.isDeploy, newSummaries(s, done)
 	for i, res := range done.pools {
-		s.Op = verb + " " + output.PoolID(res.GetPool().GetName())
+		subject := " " + output.PoolID(res.GetPool().GetName())
+		s.Op = strings.TrimSuffix(verb, subject) + subject // a command whose only argument is the pool has named it
 		asked := request{hasChanges: hasChanges, hasDesired: done.hasDesired[res.GetPool().GetName()], isDeploy: done.isDeploy}
 		if err := awaitPool(s, survey, res, stored[i], asked); err != nil {
 			return err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -20,6 +21,40 @@ const (
 
 // OutcomeOf returns what became of one of a pool's generations, and why. The reason is empty if there is nothing to explain.
 func OutcomeOf(st *inventory.State, p *inventory.Pool, g *inventory.Generation) (outcome Outcome, reason string) {
+	outcome, reason = rolloutOutcome(st, p, g)
+	if !wasPromoted(g) {
+		return outcome, reason
+	}
+
+	const promoted = "the canary was promoted without a verdict"
+	if reason == "" {
+		return outcome, promoted
+	}
+	return outcome, reason + "; " + promoted
+}
+
+// PromotedGeneration returns the generation of a rollout whose canary an operator promotes, or nil if it is not stored. It keeps the
+// unfinished analysis, by which the history recognizes a promotion.
+func PromotedGeneration(st *inventory.State, r *inventory.Rollout, now time.Time) *inventory.Generation {
+	g := st.Generation(r.Pool, r.Generation)
+	if g == nil {
+		return nil
+	}
+
+	next := *g
+	next.Analysis = cmp.Or(r.Analysis, &inventory.Analysis{Time: now, Since: now, Verdict: inventory.VerdictPending})
+	return &next
+}
+
+// wasPromoted reports whether a generation's canary ended before it had passed or failed.
+func wasPromoted(g *inventory.Generation) bool {
+	if g.Analysis == nil {
+		return false
+	}
+	return g.Analysis.Verdict == inventory.VerdictPending || g.Analysis.Verdict == inventory.VerdictInconclusive
+}
+
+func rolloutOutcome(st *inventory.State, p *inventory.Pool, g *inventory.Generation) (outcome Outcome, reason string) {
 	r, next := inventory.CurrentRollout(st, p), st.Generation(p.Name, g.Number+1)
 	switch {
 	case g.Number == r.Generation:

@@ -4,17 +4,24 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/keyring/secrets"
+	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/releaser"
 	"github.com/doproxy/doproxy/server/internal/txn"
 	"github.com/doproxy/doproxy/server/internal/view"
 )
+
+// listedSecrets is how many secrets a message names.
+const listedSecrets = 5
 
 // SupersededBy reports that a generation replaced the followed one. former may be nil.
 func SupersededBy(pool string, followed int64, by, former *inventory.Generation) error {
@@ -28,21 +35,53 @@ func SupersededBy(pool string, followed int64, by, former *inventory.Generation)
 	case inventory.TriggerRevert:
 		message = fmt.Sprintf("the canary of generation %d in pool %s was worse than the other droplets: generation %d rolls back to %s",
 			followed, pool, by.Number, template)
-		if former != nil && former.Analysis == nil && former.Failure != "" {
+		if former != nil && !hasFailedCanary(former) && former.Failure != "" {
 			message = fmt.Sprintf("generation %d of pool %s was rolled back to %s: %s", followed, pool, template, former.Failure)
 			log = former.FailureLog
 		}
-		if former != nil && former.Analysis != nil {
+		if former != nil && hasFailedCanary(former) {
 			message += " (doproxy rollout history " + pool + " shows the metrics)"
 		}
 	case inventory.TriggerUndo:
 		message = fmt.Sprintf("generation %d in pool %s was undone: generation %d rolls back to %s", followed, pool, by.Number, template)
 	}
+	message += revertedSecretsText(by, former)
+
 	metadata := map[string]string{"pool": pool, "generation": fmt.Sprint(by.Number), "trigger": string(by.Trigger)}
 	if by.Trigger == inventory.TriggerRevert && former != nil && release.Reason(former.FailureReason).IsOfGuard() {
 		metadata["fix"] = "if these failures are expected, repeat the command with --skip-guard, or set rollout.guard to none"
 	}
 	return view.WithLog(&api.Error{Code: codes.Aborted, Reason: api.ReasonOverridden, Message: message, Metadata: metadata}, log)
+}
+
+func hasFailedCanary(g *inventory.Generation) bool {
+	return g.Analysis != nil && g.Analysis.Verdict == inventory.VerdictFailed
+}
+
+// revertedSecretsText names the changes of secrets that a rollback has undone together with their release. former may be nil.
+func revertedSecretsText(by, former *inventory.Generation) string {
+	if former == nil || by.Restored == 0 {
+		return ""
+	}
+	names := releaser.ChangedSecrets(former.Template.Container, by.Template.Container)
+	if len(names) == 0 {
+		return ""
+	}
+
+	restored := secrets.Values(by.Template.Container)
+	requested := secrets.Values(former.Template.Container)
+	var changes []string
+	for _, name := range names {
+		switch {
+		case requested[name] == "":
+			changes = append(changes, name+" is back, so delete it again")
+		case restored[name] == "":
+			changes = append(changes, name+" is not set, so set it again")
+		default:
+			changes = append(changes, name+" has its old value, so set it again")
+		}
+	}
+	return "; the secrets were rolled back too: " + strings.Join(prose.Shorten(changes, listedSecrets), "; ")
 }
 
 // RolloutFollower tracks a pool's rollout.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/keyring/secrets"
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/trail"
@@ -81,6 +82,7 @@ func (r *Releaser) Resolve(ctx context.Context, st *inventory.State, p *inventor
 		err = r.complete(ctx, st, serving, w, new(inventory.Txn)) // tx already has the key of new secrets
 	}
 	res.warnOfUnfinishedSecrets(st, p, w.Spec.Template.Container)
+	res.warnOfUnverified(st, p, w)
 	if w.Deploy != nil {
 		res.addReplacedSecrets(p.Template.Container, w.Spec.Template.Container)
 	}
@@ -109,6 +111,25 @@ type Result struct {
 
 func (res *Result) warnf(field, format string, args ...any) {
 	res.Warnings = append(res.Warnings, &pb.PoolWarning{Field: "template.container." + field, Message: fmt.Sprintf(format, args...)})
+}
+
+// warnOfUnverified repeats that a release is unverified, if a request asks for it again. p is nil for a new pool.
+func (res *Result) warnOfUnverified(st *inventory.State, p *inventory.Pool, w *Request) {
+	if p == nil || release.StateOf(st, p) != release.Complete {
+		return
+	}
+	guard := inventory.CurrentRollout(st, p).Guard
+	if guard == nil || guard.Verdict == inventory.VerdictPassed {
+		return
+	}
+	if !p.Template.IsEquivalent(&w.Spec.Template) {
+		return
+	}
+
+	// A file is applied for many reasons, so it gets the warning only while requests fail.
+	if w.Deploy != nil || verdict.ReportOf(st, p.Name).IsBad(verdict.Health) {
+		res.Warnings = append(res.Warnings, &pb.PoolWarning{Field: "template", Message: "the release is unverified: " + guard.Message})
+	}
 }
 
 // AddTo records the result in a pool that has the resolved specification.

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/keyring/secrets"
@@ -63,22 +64,54 @@ func (res *Result) addReplacedSecrets(before, after *inventory.Container) {
 	}
 }
 
-// warnOfUnfinishedSecrets names the secrets whose rollout a new image interrupts. They then share that image's fate.
+// warnOfUnfinishedSecrets names the secrets whose rollout a new image interrupts, or that join the rollout of another change. They then
+// share that release's fate.
 func (res *Result) warnOfUnfinishedSecrets(st *inventory.State, p *inventory.Pool, next *inventory.Container) {
 	stored := containerOf(p)
-	if p == nil || next == nil || next.Digest == stored.Digest {
+	if p == nil || next == nil {
 		return
 	}
 	stable := st.StableGeneration(p)
 	if stable == nil || stable.Template.Container == nil {
 		return
 	}
+	if next.Digest == stored.Digest {
+		res.warnOfJoinedSecrets(p, stable, next)
+		return
+	}
+
 	before, latest := secrets.Values(stable.Template.Container), secrets.Values(stored)
 	for _, name := range slices.Sorted(maps.Keys(before)) {
 		if name != secrets.RegistryPassword && before[name] != latest[name] {
 			res.warnf("secrets", "the change of %s has not finished rolling out, so a rollback of this release restores its earlier value", name)
 		}
 	}
+}
+
+// warnOfJoinedSecrets names the secrets that change while the pool's template has yet to replace the stable one.
+func (res *Result) warnOfJoinedSecrets(p *inventory.Pool, stable *inventory.Generation, next *inventory.Container) {
+	unfinished := p.Template
+	unfinished.Container = new(*containerOf(p))
+	unfinished.Container.Secrets = stable.Template.Container.Secrets
+	if unfinished.IsEquivalent(&stable.Template) { // only secrets are being rolled out
+		return
+	}
+
+	if names := ChangedSecrets(p.Template.Container, next); len(names) > 0 {
+		res.warnf("secrets", "the release of %s has not finished rolling out, so its rollback would also undo this change of %s",
+			unfinished.Container.Image, strings.Join(names, ", "))
+	}
+}
+
+// ChangedSecrets returns the sorted names of the secrets in which two containers differ. Either may be nil.
+func ChangedSecrets(a, b *inventory.Container) []string {
+	before := secrets.Values(a)
+	after := secrets.Values(b)
+	all := maps.Clone(before)
+	maps.Copy(all, after)
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(name string) bool {
+		return name == secrets.RegistryPassword || before[name] == after[name]
+	})
 }
 
 // withoutFailedImage returns p with the template that still serves and its latest secrets, if a request would retry a failed image

@@ -257,6 +257,9 @@ func (s *Service) PromoteRollout(ctx context.Context, req *pb.PromoteRolloutRequ
 		if !c.put(s, release.Promote(c.rollout, c.now)) {
 			return nil, noCanary(c.rollout)
 		}
+		if g := release.PromotedGeneration(c.st, c.rollout, c.now); g != nil {
+			c.txn.Add(inventory.Put(s.Store.Keys, g))
+		}
 		c.event = &inventory.Event{Type: eventtype.RolloutPromoted, Pool: c.pool.Name,
 			Message: fmt.Sprintf("the canary of generation %d was promoted by request: replacing all droplets", c.rollout.Generation)}
 		return s.Views.Rollout(c.st, c.pool, c.rollout, c.now), nil
