@@ -134,7 +134,7 @@ func (e entrance) set(cfg *haproxy.Config) {
 // canaries returns the pools of which a canary is judged, by name.
 func canaries(state *inventory.State) (pools []string) {
 	for name, rollout := range state.Rollouts.All() {
-		if rollout.Phase == inventory.RolloutCanary && state.Pools.Get(name) != nil {
+		if release.AwaitsCanary(rollout) && state.Pools.Get(name) != nil {
 			pools = append(pools, name)
 		}
 	}

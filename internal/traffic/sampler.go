@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/accesslog"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -57,7 +58,7 @@ func (s *sampler) adjust(ctx context.Context, p *Period, state *inventory.State,
 		n := max(1, int(math.Ceil(float64(counts.Requests)/p.Seconds/lines)))
 		if _, isFollowed := s.followed[pool]; isFollowed || isAnalyzed[pool] {
 			n = 1
-		} else if r := state.Rollouts.Get(pool); r != nil && r.Phase == inventory.RolloutCanary {
+		} else if release.AwaitsCanary(state.Rollouts.Get(pool)) {
 			n = min(n, canaryOneIn)
 		}
 		if current, isKnown := s.oneIn[pool]; n != current && (isKnown || hasTraffic) {

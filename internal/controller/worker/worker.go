@@ -69,7 +69,7 @@ func (c *controller) plan(v control.View) control.Plan {
 		case next != nil:
 			var g control.Group
 			g.Writes.Add(inventory.Put(c.keys, next))
-			if r := v.State.Rollouts.Get(d.Pool); goal == finishCommands && r != nil && r.Phase != inventory.RolloutComplete {
+			if r := v.State.Rollouts.Get(d.Pool); goal == finishCommands && release.IsInProgress(r) {
 				g.Writes.Add(inventory.Put(c.keys, release.WithProgress(r, v.Now))) // otherwise the wait would now count as a stall
 			}
 			plan.Groups = append(plan.Groups, g)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/adhocore/gronx"
 
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -19,7 +20,7 @@ func Serving(st *inventory.State, p *inventory.Pool) ([]inventory.Job, []*invent
 		hashes := t.Hashes()
 		return slices.DeleteFunc(slices.Clone(st.PoolDroplets(p.Name)), func(d *inventory.Droplet) bool {
 			// A restart outdates droplets of the same release, which count until it is complete.
-			isRestarting := rollout.Phase != inventory.RolloutComplete && (d.TemplateHash == "" || slices.Contains(hashes, d.TemplateHash))
+			isRestarting := release.IsInProgress(rollout) && (d.TemplateHash == "" || slices.Contains(hashes, d.TemplateHash))
 			return d.Phase != inventory.Serving || rollout.IsOutdated(d, hashes) && !isRestarting
 		})
 	}

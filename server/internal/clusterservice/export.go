@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
@@ -75,7 +76,7 @@ func exported(kind *inventory.Kind, st *inventory.State, secrets bool) (objects 
 			for _, target := range pool.GetBackend().GetSplit() {
 				target.Weight = int32(p.StableWeights()[target.GetPool()])
 			}
-			if paused := inventory.CurrentRollout(st, p).Paused; paused != nil && paused.Reason == inventory.PausedFailed {
+			if release.StateOf(st, p) == release.Failed {
 				pool.StartFailure = view.StartFailure(st, p)
 			}
 			objects = append(objects, &pb.ExportResponse{Object: &pb.ExportResponse_Pool{Pool: pool}})

@@ -94,7 +94,7 @@ func (s *Service) decideReencryption(ctx context.Context, st *inventory.State, p
 		inheritReleases(st, p, &next)
 	}
 	writes, err := s.Editor.Begin(ctx, st, release.Intent{Kind: release.Reencrypt, Pool: &next}, timing.StampNow(), &d.Txn)
-	result.ReplacesDroplets = writes.Rollout != nil && writes.Rollout.Phase != inventory.RolloutComplete
+	result.ReplacesDroplets = release.IsInProgress(writes.Rollout)
 	if isPreview {
 		d.Txn = inventory.Txn{} // it has plain values
 	}
@@ -106,7 +106,7 @@ func (s *Service) decideReencryption(ctx context.Context, st *inventory.State, p
 func reasonToKeepTemplate(st *inventory.State, p *inventory.Pool) string {
 	run, adopted := p.CurrentRelease().State, running.Compare(st, p)
 	switch {
-	case inventory.CurrentRollout(st, p).Phase != inventory.RolloutComplete:
+	case !release.StateOf(st, p).HasEnded():
 		return "its rollout is not complete"
 	case !run.IsDone() && (run != inventory.ReleasePending || len(st.PoolDroplets(p.Name)) > 0):
 		return "its release command has not succeeded"

@@ -111,11 +111,14 @@ func isOfRelease(c inventory.Condition) bool {
 
 // isStaleRelease reports whether c is about a failed rollout or release command that has since been retried, skipped or superseded.
 func isStaleRelease(st *inventory.State, c inventory.Condition) bool {
-	if r := st.Rollouts.Get(c.Pool); c.Type == fleet.EventRolloutFailed {
-		return r != nil && r.Paused == nil
-	}
 	p := st.Pools.Get(c.Pool)
-	return isOfRelease(c) && p != nil && !p.CurrentRelease().State.NeedsOperator()
+	if p == nil {
+		return false
+	}
+	if r := st.Rollouts.Get(c.Pool); c.Type == fleet.EventRolloutFailed {
+		return r != nil && !release.StateOf(st, p).NeedsOperator()
+	}
+	return isOfRelease(c) && !p.CurrentRelease().State.NeedsOperator()
 }
 
 // Delaying returns a pool's reported conditions, except healing, ejection, OOM kills and jobs, which delay nothing, and a failed release

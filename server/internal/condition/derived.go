@@ -11,6 +11,7 @@ import (
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/prose"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/phrase"
@@ -64,7 +65,8 @@ func ofRollout(st *inventory.State, pool string, now time.Time) (all []inventory
 	if r == nil {
 		return nil
 	}
-	if p := r.Paused; p != nil && p.Reason != inventory.PausedFailed && r.Phase != inventory.RolloutComplete {
+	if state := release.StateOf(st, st.Pools.Get(pool)); state.NeedsOperator() && state != release.Failed {
+		p := r.Paused
 		all = append(all, ofPool(eventtype.RolloutPaused, pool, p.Since, "the rollout is paused: "+cmp.Or(p.Message, string(p.Reason)),
 			"`doproxy rollout resume "+pool+"`"))
 	}

@@ -16,16 +16,14 @@ import (
 // RestartDeadlines restarts rollout.healthy_deadline of a pool's rollout, or of all rollouts if pool is empty. It follows a change that
 // may unblock them, so that the next command does not report a stall from before it. That change stands even if this fails.
 func (e *Editor) RestartDeadlines(ctx context.Context, pool string) {
-	isRunning := func(r *inventory.Rollout) bool {
-		return r != nil && r.Phase == inventory.RolloutProgressing && r.Paused == nil
-	}
-	for name, r := range e.Store.Mirror.State().Rollouts.All() {
-		if pool != "" && name != pool || !isRunning(r) {
+	known := e.Store.Mirror.State()
+	for name := range known.Rollouts.All() {
+		if pool != "" && name != pool || !hasHealthyDeadline(known, name) {
 			continue
 		}
 		_, err := txn.Run(ctx, e.Store, txn.Mutation{Target: "rollout " + name}, func(st *inventory.State) (d txn.Decision[bool], err error) {
-			if r := st.Rollouts.Get(name); isRunning(r) {
-				d.Txn.Add(inventory.Put(e.Store.Keys, release.WithProgress(r, timing.StampNow())))
+			if hasHealthyDeadline(st, name) {
+				d.Txn.Add(inventory.Put(e.Store.Keys, release.WithProgress(st.Rollouts.Get(name), timing.StampNow())))
 			}
 			return d, nil
 		})
@@ -64,4 +62,14 @@ func ChangesLimits(c *pb.SettingsChange) bool {
 // ChangesRunningRollout reports whether a pool changed without beginning a new rollout.
 func ChangesRunningRollout(c *pb.PoolChange) bool {
 	return len(c.GetChanges()) > 0 && c.GetGeneration() == 0 && !c.GetCreated()
+}
+
+// hasHealthyDeadline reports whether a pool has a rollout in progress that is past its canary and needs no operator.
+func hasHealthyDeadline(st *inventory.State, pool string) bool {
+	p := st.Pools.Get(pool)
+	if p == nil || release.AwaitsCanary(st.Rollouts.Get(pool)) {
+		return false
+	}
+	state := release.StateOf(st, p)
+	return !state.HasEnded() && !state.NeedsOperator()
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -19,7 +20,8 @@ func addRolloutForecast(m *pb.Forecast, st, after *inventory.State, next *invent
 	}
 	var placed []fleet.PlacedVariant
 	m.Rollout, placed = Rollout(st, next, r)
-	if m.Rollout.Replaces > 0 && (r.Phase != inventory.RolloutProgressing || r.Paused != nil) { // what would delay it later
+	replacesLater := release.AwaitsCanary(r) || release.StateWith(after, next, r).NeedsOperator()
+	if m.Rollout.Replaces > 0 && replacesLater { // what would delay it later
 		for _, c := range fleet.PredictRollout(time.Now().UTC(), after, r) {
 			isKnown := slices.ContainsFunc(m.Conditions, func(known *pb.Condition) bool { return known.GetKey() == c.Key })
 			if c.Pool == next.Name && !isKnown {
@@ -47,7 +49,7 @@ func addRolloutForecast(m *pb.Forecast, st, after *inventory.State, next *invent
 func Rollout(st *inventory.State, next *inventory.Pool, r *inventory.Rollout) (*pb.RolloutForecast, []fleet.PlacedVariant) {
 	policy := next.RolloutWithDefaults()
 	m := &pb.RolloutForecast{Generation: r.Generation}
-	if r.Phase == inventory.RolloutComplete {
+	if !release.IsInProgress(r) {
 		return m, nil
 	}
 	var before inventory.MicroDollars
@@ -72,7 +74,7 @@ func Rollout(st *inventory.State, next *inventory.Pool, r *inventory.Rollout) (*
 	}
 	surge := min(m.Replaces, int32(policy.MaxSurge.Of(next.Desired)))
 	m.AtOnce = min(m.Replaces, surge+int32(policy.MaxUnavailable.Of(next.Desired)))
-	if r.Phase == inventory.RolloutCanary {
+	if release.AwaitsCanary(r) {
 		m.Canaries = int32(policy.Canary.Size(next.Desired))
 		surge = max(surge, m.Canaries)
 	}

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
@@ -168,7 +169,7 @@ func (s *Service) operations(st *inventory.State, now time.Time) (all []*pb.Oper
 		return true
 	}
 	for _, p := range st.SortedPools() {
-		if r := st.Rollouts.Get(p.Name); r != nil && r.Phase != inventory.RolloutComplete {
+		if r := st.Rollouts.Get(p.Name); release.IsInProgress(r) {
 			add(s.rolloutOperation(p.Name, 0), "pools", p.Name, api.OperationRollout)
 		}
 		kinds := []string{api.OperationSize, api.OperationApply} // the second includes the first

@@ -6,6 +6,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
@@ -122,7 +123,7 @@ func poolProgress(st *inventory.State, p *inventory.Pool, kind string) *pb.Progr
 	isRegionOut := slices.ContainsFunc(conditions, func(c inventory.Condition) bool {
 		return c.Type == fleet.EventRegionOutage || c.Type == fleet.EventRegionBack
 	})
-	if r != nil && r.Phase != inventory.RolloutComplete || p.Rebalance != nil || isRegionOut { // droplets are being replaced
+	if release.IsInProgress(r) || p.Rebalance != nil || isRegionOut { // droplets are being replaced
 		m.Done = m.Serving >= m.Total && !isScaleInPaused(st, p, int(m.Requested), conditions)
 	} else {
 		m.Done = !isLeaving && m.Requested == m.Total && m.Serving == m.Total

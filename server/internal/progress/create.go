@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/apierror"
@@ -37,11 +38,12 @@ func CountTowardDesired(st *inventory.State, p *inventory.Pool, trial int64) int
 		return d != nil && !d.Phase.Leaving() && !slices.Contains(p.Remove, d.Name)
 	}
 	rollout := st.Rollouts.Get(p.Name)
+	isPaused := release.StateOf(st, p).NeedsOperator()
 	for _, d := range st.PoolDroplets(p.Name) {
-		isCanary := rollout != nil && rollout.Phase == inventory.RolloutCanary && d.Generation == rollout.Generation
+		isCanary := release.AwaitsCanary(rollout) && d.Generation == rollout.Generation
 		old := st.Droplets.Get(d.Replaces)
 		isSurge := stays(old)
-		if isSurge && rollout != nil && rollout.Paused != nil && d.Phase == inventory.Serving {
+		if isSurge && isPaused && d.Phase == inventory.Serving {
 			isSurge = !old.UnhealthySince.IsZero() || old.IsEjected() // a paused rollout replaces nothing, so the leader counts both
 		}
 		if stays(d) && !isCanary && !isOnTrial(d, trial) && !isSurge {

@@ -112,7 +112,7 @@ func (f *RolloutFollower) Progress(st *inventory.State, now time.Time) (m *pb.Wa
 	if err := cmp.Or(view.ReleaseError(st, p), view.StartError(st, p)); err != nil && p.Desired > 0 {
 		return m, next, err
 	}
-	if m.Rollout.Outdated > 0 && r.Paused == nil {
+	if m.Rollout.Outdated > 0 && !release.StateOf(st, p).NeedsOperator() {
 		pool := api.PoolSummary(st.Meta, p, nil, "")
 		pool.ActiveRollout = m.Rollout
 		if b := pool.GetCreateBackoff(); b.GetGeneration() == r.Generation {
@@ -130,7 +130,8 @@ func (f *RolloutFollower) Progress(st *inventory.State, now time.Time) (m *pb.Wa
 
 // IsOver reports whether a rollout is complete or paused.
 func (*RolloutFollower) IsOver(r *pb.Rollout) bool {
-	return r.GetPhase() == string(inventory.RolloutComplete) || r.GetPause() != nil
+	state := release.State(r.GetState())
+	return state.HasEnded() || state.NeedsOperator()
 }
 
 // superseded returns SupersededBy for the first generation after the followed one.

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/server/internal/apierror"
 )
@@ -25,7 +26,7 @@ func noRollout(r *inventory.Rollout, verb string) error {
 
 func rolloutNotPaused(r *inventory.Rollout) error {
 	state := fmt.Sprintf("it is in progress (doproxy rollout status %s --follow)", r.Pool)
-	if r.Phase == inventory.RolloutComplete {
+	if !release.IsInProgress(r) {
 		state = fmt.Sprintf("generation %d is rolled out", r.Generation)
 	}
 	return apierror.RolloutPrecondition(api.ReasonRolloutNotPaused, r.Pool,
@@ -34,9 +35,9 @@ func rolloutNotPaused(r *inventory.Rollout) error {
 }
 
 // rolloutPending rejects a restart that would roll out a template that is paused or in canary analysis.
-func rolloutPending(r *inventory.Rollout, canUndo bool) error {
+func rolloutPending(r *inventory.Rollout, current release.State, canUndo bool) error {
 	state, fix := "is paused", fmt.Sprintf("resume it with `doproxy rollout resume %s`", r.Pool)
-	if r.Phase == inventory.RolloutCanary && r.Paused == nil {
+	if !current.NeedsOperator() {
 		state, fix = "is in canary analysis", fmt.Sprintf("wait for the result, promote it with `doproxy rollout promote %s`", r.Pool)
 	}
 	if canUndo {
@@ -47,12 +48,12 @@ func rolloutPending(r *inventory.Rollout, canUndo bool) error {
 			"override: %s, then restart", r.Generation, r.Pool, state, fix))
 }
 
-func noCanary(r *inventory.Rollout) error {
+func noCanary(r *inventory.Rollout, current release.State) error {
 	state := fmt.Sprintf("generation %d is already rolling out to all droplets", r.Generation)
 	switch {
-	case r.Phase == inventory.RolloutComplete:
+	case current.HasEnded():
 		state = fmt.Sprintf("generation %d is rolled out", r.Generation)
-	case r.Paused != nil:
+	case current.NeedsOperator():
 		state = fmt.Sprintf("its rollout is paused; resume it with `doproxy rollout resume %s`", r.Pool)
 	}
 	return apierror.RolloutPrecondition(api.ReasonNoCanary, r.Pool, fmt.Sprintf("pool %s has no canary to promote: %s", r.Pool, state))

@@ -93,7 +93,7 @@ func (s *Service) ListGenerations(ctx context.Context, req *pb.ListGenerationsRe
 	droplets := countByGeneration(st.PoolDroplets(name), history, r)
 	for i, g := range history {
 		m := &pb.GenerationTemplate{Generation: api.GenerationToProto(g), Template: api.TemplateToProto(st.Meta, g.Template, req.GetSecrets())}
-		if g.Number == r.Generation && r.Phase == inventory.RolloutComplete && !r.IsUntried && g.Completed.IsZero() {
+		if g.Number == r.Generation && release.StateOf(st, p) == release.Complete && g.Completed.IsZero() {
 			m.Generation.CompleteTime = api.Timestamp(r.Since) // stored only when the next generation begins
 		}
 		outcome, reason := release.OutcomeOf(st, p, g)
@@ -169,6 +169,8 @@ type rolloutChange struct {
 	event *inventory.Event
 }
 
+func (c *rolloutChange) state() release.State { return release.StateWith(c.st, c.pool, c.rollout) }
+
 // put adds the rollout that a command has returned to the transaction. It reports false for nil, which changes nothing.
 func (c *rolloutChange) put(s *Service, next *inventory.Rollout) bool {
 	if next == nil {
@@ -220,7 +222,7 @@ func (s *Service) PauseRollout(ctx context.Context, req *pb.PauseRolloutRequest)
 		return nil, err
 	}
 	return changeRollout(ctx, s, req, "pause", func(c *rolloutChange) (*pb.Rollout, error) {
-		if c.rollout.Phase == inventory.RolloutComplete {
+		if c.state().HasEnded() {
 			return nil, noRollout(c.rollout, "pause")
 		}
 		if c.put(s, release.Pause(c.rollout, req.GetReason(), c.now)) {
@@ -238,7 +240,7 @@ func (s *Service) ResumeRollout(ctx context.Context, req *pb.ResumeRolloutReques
 		switch {
 		case err != nil:
 			return nil, err
-		case c.rollout.Paused == nil && decided == "" && !release.AreReplacementsStopped(c.rollout):
+		case !c.state().NeedsOperator() && decided == "" && !release.AreReplacementsStopped(c.rollout):
 			return nil, rolloutNotPaused(c.rollout)
 		case decided != "" || pool.BootFailure != nil:
 			pool.ClearFailures()
@@ -255,7 +257,7 @@ func (s *Service) ResumeRollout(ctx context.Context, req *pb.ResumeRolloutReques
 func (s *Service) PromoteRollout(ctx context.Context, req *pb.PromoteRolloutRequest) (*pb.Rollout, error) {
 	return changeRollout(ctx, s, req, "promote", func(c *rolloutChange) (*pb.Rollout, error) {
 		if !c.put(s, release.Promote(c.rollout, c.now)) {
-			return nil, noCanary(c.rollout)
+			return nil, noCanary(c.rollout, c.state())
 		}
 		if g := release.PromotedGeneration(c.st, c.rollout, c.now); g != nil {
 			c.txn.Add(inventory.Put(s.Store.Keys, g))
@@ -310,8 +312,8 @@ func (s *Service) UndoRollout(ctx context.Context, req *pb.UndoRolloutRequest) (
 // RestartRollout implements pb.RolloutServiceServer.
 func (s *Service) RestartRollout(ctx context.Context, req *pb.RestartRolloutRequest) (*pb.RestartRolloutResponse, error) {
 	return changeRollout(ctx, s, req, "restart", func(c *rolloutChange) (_ *pb.RestartRolloutResponse, err error) {
-		if r := c.rollout; r.Phase == inventory.RolloutCanary || r.Phase == inventory.RolloutProgressing && r.Paused != nil {
-			return nil, rolloutPending(r, view.UndoGeneration(c.st, c.pool, r) > 0)
+		if r := c.rollout; release.AwaitsCanary(r) || c.state().NeedsOperator() {
+			return nil, rolloutPending(r, c.state(), view.UndoGeneration(c.st, c.pool, r) > 0)
 		}
 		m := new(pb.RestartRolloutResponse)
 		if m.Rollout, m.Forecast, err = s.beginRollout(ctx, c, release.Intent{Kind: release.Restart, Pool: c.pool}); err != nil {
@@ -337,7 +339,7 @@ func (s *Service) beginRollout(ctx context.Context, c *rolloutChange, in release
 	m := s.Views.Rollout(w.ApplyTo(c.st), w.Pool, w.Rollout, c.now)
 	m.NextGeneration = w.Rollout.Generation
 	m.UndoGeneration = 0
-	if in.Kind == release.Restart && w.Rollout.Phase != inventory.RolloutComplete {
+	if in.Kind == release.Restart && release.IsInProgress(w.Rollout) {
 		m.UndoGeneration = w.Rollout.Stable
 	}
 	f, _ := forecast.Rollout(c.st, w.Pool, w.Rollout)

@@ -20,7 +20,7 @@ func StartFailure(st *inventory.State, p *inventory.Pool) *pb.StartFailure {
 	var failed *inventory.Generation
 	if r := st.Rollouts.Get(p.Name); r != nil {
 		switch g := st.Generation(p.Name, r.Generation); {
-		case r.Paused != nil && r.Paused.Reason == inventory.PausedFailed:
+		case release.StateOf(st, p) == release.Failed:
 			failed = g
 		case g != nil && g.Trigger == inventory.TriggerRevert && p.BootFailure == nil:
 			failed = st.Generation(p.Name, r.Generation-1)

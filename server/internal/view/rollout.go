@@ -91,7 +91,7 @@ func (b *Builder) Rollout(st *inventory.State, p *inventory.Pool, r *inventory.R
 // StallTime returns when a rollout counts as stalled, or zero if no deadline applies.
 func (b *Builder) StallTime(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) time.Time {
 	start, isSuspended := release.DeadlineStart(st, p, r)
-	isRunning := r.Phase == inventory.RolloutProgressing && r.Paused == nil && !p.IsAwaiting()
+	isRunning := release.IsReplacing(p, r)
 	if !isRunning || isSuspended || st.AwaitsCommand(p.Name) || st.FatalBootFailure(p) != nil {
 		return time.Time{}
 	}
@@ -123,7 +123,7 @@ func (b *Builder) StallTime(st *inventory.State, p *inventory.Pool, r *inventory
 // ActiveRollout returns a pool's rollout in progress, or nil.
 func (b *Builder) ActiveRollout(st *inventory.State, p *inventory.Pool) *pb.Rollout {
 	r := st.Rollouts.Get(p.Name)
-	if r == nil || r.Phase == inventory.RolloutComplete {
+	if !release.IsInProgress(r) {
 		return nil
 	}
 	return b.Rollout(st, p, r, time.Now())
@@ -133,7 +133,7 @@ func (b *Builder) ActiveRollout(st *inventory.State, p *inventory.Pool) *pb.Roll
 func (b *Builder) WatchedRollout(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, now time.Time) *pb.WatchRolloutResponse {
 	m := &pb.WatchRolloutResponse{Rollout: b.Rollout(st, p, r, now)}
 	m.Rollout.StartFailure = StartFailure(st, p)
-	if r.Phase != inventory.RolloutComplete {
+	if release.IsInProgress(r) {
 		m.Conditions = api.ConditionsToProto(append(condition.Blockers(st, p), condition.OutageFirst(condition.Delaying(st, p.Name))...))
 	}
 	m.Conditions = append(m.Conditions, api.ConditionsToProto(release.GroupConditions(st, p, now))...)

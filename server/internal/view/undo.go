@@ -27,7 +27,7 @@ func UndoTarget(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, to
 	if to == 0 {
 		target = release.LastGood(st, r)
 	}
-	hasRestart := present != nil && present.Trigger == inventory.TriggerRestart && r.Phase != inventory.RolloutComplete
+	hasRestart := present != nil && present.Trigger == inventory.TriggerRestart && release.IsInProgress(r)
 	wentBack := origin != nil && (origin.Trigger == inventory.TriggerUndo || origin.Trigger == inventory.TriggerRevert)
 	switch {
 	case to == 0 && wentBack && hasRestart:
