@@ -24,6 +24,10 @@ type Input struct {
 	// Loads are the measures of the load since the decision before. One with an Error has the last
 	// value that is known; without a Load none is.
 	Loads []inventory.ScalingLoad
+	// HasRequests says that a request arrived or was in progress since the previous decision, whatever the policy measures.
+	HasRequests bool
+	// Unmeasured is the number of droplets, such as new ones, whose load may be missing from Loads. A scale-in keeps that many more.
+	Unmeasured int
 	// ResponseTime is the mean over all nodes; zero is not known.
 	ResponseTime time.Duration
 	// Boot is how long a droplet takes from its request until it serves.
@@ -53,6 +57,8 @@ const (
 	ReasonStabilizing = "stabilizing"
 	// ReasonIdle says that the pool had no request for its idle timeout.
 	ReasonIdle = "idle"
+	// ReasonOnDemand says that a request starts an empty pool, although no metric needs a droplet.
+	ReasonOnDemand = "on_demand"
 	// ReasonNoLoad says that the load is not known, so that nothing is removed.
 	ReasonNoLoad = "no_load"
 	// ReasonNoMeasure says that the policy has no measure of the load: without schedules and overrides, the size stays.
@@ -88,7 +94,8 @@ func Decide(in Input, h History) (inventory.ScalingDecision, History) {
 	d := inventory.ScalingDecision{
 		Time: in.Now, Size: in.Pool.Desired, Serving: in.Serving, Boot: inventory.Duration(in.Boot), Loads: in.Loads, Blocked: in.Blocked,
 	}
-	h = h.withoutFuture(in.Now).withCapacities(in.Loads).after(in.Now, time.Duration(p.StabilizationWindow)).withSize(in.Now, d.Size)
+	h = h.withoutFuture(in.Now).withCapacities(in.Loads).after(in.Now, time.Duration(p.StabilizationWindow))
+	h = h.withActivity(in).withSize(in.Now, d.Size)
 	h.Responses = h.Responses.observe(in, p.TargetUtilization)
 	if h.Responses.isSlow() {
 		d.Loads = withoutConcurrency(d.Loads)
@@ -96,10 +103,12 @@ func Decide(in Input, h History) (inventory.ScalingDecision, History) {
 	if load, isKnown := highestLoad(d.Loads); isKnown {
 		h = h.evaluate(p, in, load, &d)
 	} else {
-		d.Wanted, d.Reason = in.Pool.SizeWithoutBounds(), ReasonNoLoad
-		if !p.HasMeasure() {
-			d.Reason = ReasonNoMeasure
-		}
+		d.Wanted, d.Reason = h.sizeWithoutLoad(p, in)
+	}
+	// A pool that only follows schedules is not started, because nothing would stop it again.
+	needsDroplet := in.HasRequests && FollowsLoad(in.Pool)
+	if d.Wanted == 0 && needsDroplet {
+		d.Wanted, d.Reason = 1, ReasonOnDemand
 	}
 	if len(h.Needs) > 0 {
 		d.Peak, d.PeakAt = h.Needs[0].Droplets, h.Needs[0].At

@@ -26,7 +26,7 @@ type History struct {
 	// seen, oldest first.
 	Size  pastSize   `json:"size"`
 	Sizes []pastSize `json:"sizes,omitempty"`
-	// Busy is when a request was last seen.
+	// Busy is when the pool last had work, such as a request.
 	Busy      time.Time `json:"busy,omitzero"`
 	Responses responses `json:"responses,omitzero"`
 	Rises     rises     `json:"rises,omitzero"`
@@ -56,17 +56,21 @@ const (
 	surgeHeadroom = 1.25
 	// certainty is how many times its standard deviation a difference must be to count.
 	certainty = 3
+	// maxGap is the longest time between two decisions that counts as observed.
+	maxGap = 4 * Interval
 )
 
 // evaluate takes in the load, and writes into a decision which size it takes and why.
 func (h History) evaluate(p inventory.Autoscaling, in Input, load float64, d *inventory.ScalingDecision) History {
-	h.Samples = appendLimited(h.Samples, sample{in.Now, load}, keptSamples)
 	if h.Since.IsZero() {
 		h.Since, h.Busy = in.Now, in.Now
 	}
-	if load > 0 {
-		h.Busy = in.Now
+	isIdle := h.isIdle(p, in.Now)
+	if isIdle && load > 0 { // this is what the droplets use without any work, as it was throughout the window
+		load = 0
+		h.Samples, h.Needs, h.Fits = nil, nil, nil
 	}
+	h.Samples = appendLimited(h.Samples, sample{in.Now, load}, keptSamples)
 	var kept [keptSamples]point
 	samples := appendPoints(kept[:0], h.Samples)
 	noise := noiseOf(samples)
@@ -80,11 +84,13 @@ func (h History) evaluate(p inventory.Autoscaling, in Input, load float64, d *in
 	size := in.Pool.SizeWithoutBounds()
 	// The mean of a minute is not surer than its samples let it be.
 	tolerance := max(p.Tolerance, certainty*noise/math.Sqrt(meanSamples)/max(d.Load, 0.01))
-	least, reason := 1, ReasonLowLoad // the last droplet stays, unless the policy says otherwise
-	if p.IdleTimeout > 0 && in.Now.Sub(h.Busy) >= time.Duration(p.IdleTimeout) {
+	least, reason := 1, ReasonLowLoad                            // the last droplet stays, unless the policy says otherwise
+	smaller := in.sizeWithRoom(h.Needs[0].Droplets, p.Tolerance) // what the window's highest need leaves
+	if isIdle {
 		least, reason = 0, ReasonIdle
+	} else {
+		smaller = max(least, smaller+in.Unmeasured)
 	}
-	smaller := max(least, in.sizeWithRoom(h.Needs[0].Droplets, p.Tolerance)) // what the window's highest need leaves
 	if in.Composition != nil {
 		fit := in.sizeWithRoom(highest, p.Tolerance)
 		if !h.HasVariants { // droplets count for something else from now on: nothing is removed before that has held for a window
@@ -183,7 +189,7 @@ func (h History) after(now time.Time, window time.Duration) History {
 	for len(h.Sizes) > 0 && now.Sub(h.Sizes[0].At) >= time.Minute {
 		h.Sizes = h.Sizes[1:]
 	}
-	if n := len(h.Samples); n > 0 && now.Sub(h.Samples[n-1].At) > 4*Interval {
+	if n := len(h.Samples); n > 0 && now.Sub(h.Samples[n-1].At) > maxGap {
 		h.Samples, h.Since, h.Rises.Due = nil, time.Time{}, time.Time{}
 	}
 	return h

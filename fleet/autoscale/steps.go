@@ -29,12 +29,12 @@ func reachedStep(steps []inventory.ScalingStep, utilization float64) (reached in
 }
 
 // stepSize returns the size that the steps ask for under a load. In a pool with variants, a percentage is that of the capacity
-// that serves.
+// that serves. Surge droplets are left out.
 func (in *Input) stepSize(steps []inventory.ScalingStep, load float64) int {
-	serving := in.servingCapacity()
+	serving := min(in.servingCapacity(), in.capacityOf(in.Pool.Desired))
 	utilization := load / max(1, serving)
 	if reached := reachedStep(steps, utilization); in.Composition != nil && reached.AddPercent > 0 {
 		return in.sizeFor(serving * (1 + float64(reached.AddPercent)/100))
 	}
-	return StepSize(steps, utilization, in.Serving)
+	return StepSize(steps, utilization, min(in.Serving, in.Pool.Desired))
 }

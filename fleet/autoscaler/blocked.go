@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/fleet/autoscale"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/scalein"
 )
@@ -31,7 +32,7 @@ const (
 // blocked returns why nothing may be removed from a pool now; empty if something may be. Every other reason
 // belongs here: a rollout, say, or droplets that are being replaced.
 func (p *pool) blocked(v control.View, record *inventory.Pool, isHeld bool) string {
-	if record.Autoscaling.HasMeasure() {
+	if autoscale.FollowsLoad(record) {
 		if reason := p.blockedByLoad(v, record); reason != "" {
 			return reason
 		}

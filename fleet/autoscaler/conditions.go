@@ -24,11 +24,11 @@ func (p *pool) report(record *inventory.Pool) {
 		add(EventLimited, fmt.Sprintf("needs %d droplets but is limited to %d: %s", d.Wanted, d.Desired, d.LimitedBy), limitFixes[d.LimitedBy],
 			map[string]string{"wanted": strconv.Itoa(d.Wanted), "limit": strconv.Itoa(d.Desired), "limited_by": d.LimitedBy})
 	}
-	hasMeasure := record.Autoscaling.HasMeasure()
-	if late := strings.Join(p.measurement.late, ", "); hasMeasure && late != "" {
+	followsLoad := autoscale.FollowsLoad(record)
+	if late := strings.Join(p.measurement.late, ", "); followsLoad && late != "" {
 		add(EventMissingSample, "no samples from "+late+" for more than "+sampleLife.String()+": scale-in is suspended",
 			"see doproxy status, and the agent's log on that node", map[string]string{"nodes": strings.Join(p.measurement.late, ",")})
-	} else if silent := p.measurement.silent; hasMeasure && len(silent) > 0 {
+	} else if silent := p.measurement.silent; followsLoad && len(silent) > 0 {
 		add(EventMissingSample, strings.Join(silent, ", ")+" is unresponsive, and its HAProxy may still be serving: scale-in is suspended",
 			"start its agent, or doproxy node delete "+silent[0], map[string]string{"nodes": strings.Join(silent, ",")})
 	}
@@ -41,15 +41,20 @@ func (p *pool) report(record *inventory.Pool) {
 			rounded(p.measurement.responseTime), rounded(usual)), "check the application's dependencies, such as a database",
 			map[string]string{"response_time": rounded(p.measurement.responseTime).String(), "usual": rounded(usual).String()})
 	}
-	if d, failing := &p.decision, p.measurement.failing; failing > 0 && d.Load <= float64(servingCapacity(d)) {
+	if failing := p.measurement.failing; failing > 0 && hasEnoughCapacity(&p.decision) {
 		percent := fmt.Sprintf("%.0f %%", 100*failing)
 		add(EventFailing, percent+" of requests fail for a reason other than load: more droplets would not help",
 			"check the droplets' error responses", map[string]string{"share": percent})
 	}
-	if hasMeasure && p.measurement.isQuiet {
+	if followsLoad && p.measurement.isQuiet {
 		add(EventNoRequests, "clients are connected, but no request reaches any pool: scale-in is suspended",
 			"check the responses that clients receive, and the pool's routing", nil)
 	}
+}
+
+// hasEnoughCapacity reports whether droplets serve, and can carry the load.
+func hasEnoughCapacity(d *inventory.ScalingDecision) bool {
+	return d.Serving > 0 && d.Load <= float64(servingCapacity(d))
 }
 
 // limitFixes has what to do about each limit that keeps a pool smaller than its load needs.

@@ -8,6 +8,7 @@
 //	file          is about
 //	samples.go    the load, from the samples of all nodes
 //	external.go   further measures of the load: droplets' metrics, Prometheus
+//	warmup.go     how new and surge droplets count in droplets' metrics
 //	blocked.go    why nothing may be removed from a pool now
 //	boots.go      how long the pool's droplets take until they serve
 //	pool.go       one pool: when to decide, and from what

@@ -96,6 +96,8 @@ func explainLoad(pool *inventory.Pool, d *inventory.ScalingDecision) string {
 		return fmt.Sprintf("no more than %.1f %s were needed for %s", d.Peak, units, schema.Duration(time.Duration(policy.StabilizationWindow)))
 	case autoscale.ReasonIdle:
 		return "no request for " + schema.Duration(time.Duration(policy.IdleTimeout))
+	case autoscale.ReasonOnDemand:
+		return "a request starts the pool"
 	case autoscale.ReasonStep:
 		return fmt.Sprintf("step scaling adds droplets at %.0f %% utilization", 100*d.Load/float64(max(1, servingCapacity(d))))
 	case autoscale.ReasonSeason:

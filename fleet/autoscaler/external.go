@@ -7,6 +7,8 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/fleet/autoscale"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -36,6 +38,7 @@ type reading struct {
 
 	known       time.Time // when value came; zero is never
 	value, load float64
+	unmeasured  int   // see coverage
 	err         error // of the last call
 }
 
@@ -63,12 +66,18 @@ func (r *reading) scalingLoad(now time.Time) inventory.ScalingLoad {
 // external are the further measures of one pool, in the order of its policy.
 type external []*reading
 
-// loads returns the measures as a decision has them.
-func (e external) loads(now time.Time) (all []inventory.ScalingLoad) {
+// loads returns the measures as a decision has them, and the number of droplets whose load they may lack. Metrics of droplets are
+// zero, not missing, in an empty pool.
+func (e external) loads(record *inventory.Pool, now time.Time) (all []inventory.ScalingLoad, unmeasured int) {
 	for _, r := range e {
+		if record.Desired == 0 && autoscale.IsDropletMetric(r.metric.Type) {
+			all = append(all, inventory.ScalingLoad{Metric: r.metric.Type, Capacity: r.metric.Target})
+			continue
+		}
 		all = append(all, r.scalingLoad(now))
+		unmeasured = max(unmeasured, r.unmeasured)
 	}
-	return all
+	return all, unmeasured
 }
 
 // failedMetric returns the first further measure that is not known now; nil if all are.
@@ -91,7 +100,7 @@ func (e *external) follow(c *controller, v control.View, record *inventory.Pool)
 			}
 		}
 		if next[i] == nil {
-			next[i] = &reading{metric: metric}
+			next[i] = &reading{metric: metric, load: recordedLoad(v.State.Autoscalers.Get(record.Name), metric, v.Now)}
 		}
 	}
 	*e = next
@@ -99,8 +108,8 @@ func (e *external) follow(c *controller, v control.View, record *inventory.Pool)
 		if r.isBusy || v.Now.Sub(r.started) < r.interval() || !r.hasBudget(v.Budget) {
 			continue
 		}
-		calls = append(calls, control.NewCallFor("read metric", r.question(servingDroplets(v.State, record)), r.start, c.read, r.end,
-			"pool", record.Name, "metric", r.metric.Type))
+		q := r.question(v, record)
+		calls = append(calls, control.NewCallFor("read metric", q, r.start, c.read, r.end, "pool", record.Name, "metric", r.metric.Type))
 	}
 	return calls
 }
@@ -114,23 +123,27 @@ func (r *reading) hasBudget(budget *cloud.Allowances) bool {
 type question struct {
 	metric   inventory.ScalingMetric
 	droplets []servingDroplet
-	serving  int // how much those take together that serve
+	coverage coverage
 }
 
 // servingDroplet takes one, or its capacity in a pool with variants.
 type servingDroplet struct {
 	id       int64
 	capacity int
+	served   time.Duration // since it began to serve, or was restored
 }
 
-// question returns the next one: each droplet has its turn.
-func (r *reading) question(serving []servingDroplet) question {
-	q := question{metric: r.metric}
-	for _, d := range serving {
-		q.serving += d.capacity
+// question returns the next one: each warm droplet has its turn.
+func (r *reading) question(v control.View, record *inventory.Pool) question {
+	if r.metric.Type == inventory.MetricPrometheus {
+		return question{metric: r.metric}
 	}
-	for i := range min(sampledDroplets, len(serving)) {
-		q.droplets = append(q.droplets, serving[(r.turn+i)%len(serving)])
+
+	isRollingOut := release.IsInProgress(v.State.Rollouts.Get(record.Name))
+	warm, covered := coverageOf(r.metric.Type, servingDroplets(v.State, record, v.Now), record.Desired, isRollingOut)
+	q := question{metric: r.metric, coverage: covered}
+	for i := range min(sampledDroplets, len(warm)) {
+		q.droplets = append(q.droplets, warm[(r.turn+i)%len(warm)])
 	}
 	return q
 }
@@ -146,11 +159,18 @@ func (r *reading) end(q question, a control.Answer[float64]) {
 	if a.Err != nil {
 		return
 	}
-	r.known, r.value = a.Ended, a.Value
-	r.load = r.value / r.metric.Target
-	if q.metric.Type != inventory.MetricPrometheus {
-		r.load *= float64(q.serving)
+	r.known = a.Ended
+	if q.metric.Type == inventory.MetricPrometheus {
+		r.value = a.Value
+		r.load = r.value / r.metric.Target
+		return
 	}
+
+	if len(q.droplets) > 0 {
+		r.value = a.Value
+	}
+	r.load = q.coverage.load(r.value/r.metric.Target, r.load)
+	r.unmeasured = q.coverage.unmeasured
 }
 
 // read sends a question. It returns the mean value of the droplets that have one, or the query's result.
@@ -161,6 +181,9 @@ func (c *controller) read(ctx context.Context, q question) (float64, error) {
 	if q.metric.Type == inventory.MetricPrometheus {
 		return c.Prometheus.Query(ctx, q.metric.URL, q.metric.Query)
 	}
+	if len(q.droplets) == 0 { // none is warm yet, which is no fault of the metric
+		return 0, nil
+	}
 	var sum float64
 	n := 0
 	err := cloud.ErrNoMetric
@@ -170,6 +193,7 @@ func (c *controller) read(ctx context.Context, q question) (float64, error) {
 			err = fmt.Errorf("droplet %d: %w", d.id, errOne)
 			continue
 		}
+		value = d.withoutStartUp(q.metric.Type, value)
 		if q.metric.Type != inventory.MetricLoad {
 			value *= float64(d.capacity)
 		}
@@ -183,7 +207,7 @@ func (c *controller) read(ctx context.Context, q question) (float64, error) {
 }
 
 // servingDroplets returns the droplets that can be asked. Those in a region that is out of reach take no part of the load.
-func servingDroplets(s *inventory.State, pool *inventory.Pool) (all []servingDroplet) {
+func servingDroplets(s *inventory.State, pool *inventory.Pool, now time.Time) (all []servingDroplet) {
 	for _, d := range s.PoolDroplets(pool.Name) {
 		if d.Phase != inventory.Serving || d.ID == 0 {
 			continue
@@ -191,7 +215,7 @@ func servingDroplets(s *inventory.State, pool *inventory.Pool) (all []servingDro
 		if o := pool.Outage(d.Region); o != nil && o.BackSince.IsZero() {
 			continue
 		}
-		all = append(all, servingDroplet{d.ID, capacityOf(pool, d)})
+		all = append(all, servingDroplet{d.ID, capacityOf(pool, d), now.Sub(d.Since)})
 	}
 	return all
 }

@@ -77,10 +77,10 @@ func (p *pool) decide(v control.View, record *inventory.Pool, isHeld bool) bool 
 		record.Desired == 0 && record.Autoscaling.ChangesSize() && p.load.hasRequest():
 		p.history, p.measured = p.next, v.Now
 		p.measurement = p.load.measure(v.State, v.Now)
-		p.measurement.external = p.external.loads(v.Now)
-		if record.Worker {
-			p.measurement = workerMeasurement(record, p.measurement.external)
+		if record.Worker { // the nodes' samples count requests, and it takes none
+			p.measurement = measurement{}
 		}
+		p.measurement.external, p.measurement.unmeasured = p.external.loads(record, v.Now)
 		isMeasured = true
 	case !p.unwritten:
 		return false
@@ -91,6 +91,7 @@ func (p *pool) decide(v control.View, record *inventory.Pool, isHeld bool) bool 
 	in := autoscale.Input{
 		Now: p.measured, Led: v.Began, Pool: record, Composition: composition, Loads: p.measurement.loads(record.Autoscaling),
 		ResponseTime: p.measurement.responseTime, Boot: p.boots.expected(), Blocked: p.blocked(v, record, isHeld),
+		HasRequests: p.measurement.hasRequests(), Unmeasured: p.measurement.unmeasured,
 	}
 	if !isKnown {
 		in.Loads = withoutCapacity(in.Loads)
@@ -115,16 +116,6 @@ func (p *pool) decide(v control.View, record *inventory.Pool, isHeld bool) bool 
 		p.learn(v.State, record, composition, v.Now)
 	}
 	return true
-}
-
-// workerMeasurement ignores the nodes' samples, which count requests. Metrics of droplets are zero, not missing, in an empty pool.
-func workerMeasurement(record *inventory.Pool, loads []inventory.ScalingLoad) measurement {
-	for i, l := range loads {
-		if l.Metric != inventory.MetricPrometheus && record.Desired == 0 {
-			loads[i] = inventory.ScalingLoad{Metric: l.Metric, Capacity: l.Capacity}
-		}
-	}
-	return measurement{external: loads}
 }
 
 // headroom returns how many more droplets the operator's limits allow, and which limit allows no more; empty is none.

@@ -111,7 +111,12 @@ type measurement struct {
 	failing float64
 	// external are the further measures that the policy names.
 	external []inventory.ScalingLoad
+	// unmeasured is the number of droplets whose load may be missing from external.
+	unmeasured int
 }
+
+// hasRequests reports whether a request arrived or was in progress.
+func (m *measurement) hasRequests() bool { return m.requests > 0 || m.concurrency > 0 }
 
 // measure returns the load since the last measurement. The last share of a node whose samples are late
 // is kept.

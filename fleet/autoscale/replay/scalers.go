@@ -33,6 +33,7 @@ func (s *policyScaler) Next(p Pool) int {
 	var d inventory.ScalingDecision
 	d, s.history = autoscale.Decide(autoscale.Input{
 		Now: s.model.Start.Add(time.Duration(p.Step) * autoscale.Interval), Pool: &s.pool, Serving: p.Serving, Boot: s.model.Boot, Loads: loads,
+		HasRequests: p.Load.Requests > 0 || p.Load.Concurrency > 0,
 	}, s.history)
 	s.pool.UnboundedSize = autoscale.UnboundedSize(&s.pool, &d)
 	if s.pool.Autoscaling.Mode == inventory.AutoscalingOutOnly {

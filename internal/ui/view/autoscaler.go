@@ -18,8 +18,8 @@ import (
 var measureUnits = map[string]string{
 	autoscale.MetricRequests:    " requests/s",
 	autoscale.MetricConcurrency: " concurrent requests",
-	"cpu":                       " % CPU",
-	"memory":                    " % memory",
+	"cpu":                       " % CPU in total",
+	"memory":                    " % memory in total",
 }
 
 // unitAmount writes so many ScalingDecision.unit: "7.7 vCPUs".
@@ -58,6 +58,8 @@ func reasonText(d *pb.ScalingDecision) string {
 		return "waiting for the scale-in delay"
 	case autoscale.ReasonIdle:
 		return "no requests within the idle timeout"
+	case autoscale.ReasonOnDemand:
+		return "a request starts the pool"
 	case autoscale.ReasonNoLoad:
 		return "the load is unknown"
 	case autoscale.ReasonNoMeasure:
