@@ -146,7 +146,7 @@ func (s *site) commit(w release.Writes) {
 		return
 	}
 	writes := []Write{{Pool: w.Pool}, {Rollout: w.Rollout}}
-	for _, g := range w.Generations {
+	for _, g := range w.Generations() {
 		writes = append(writes, Write{Generation: g})
 	}
 	for _, g := range w.Expired {

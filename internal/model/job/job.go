@@ -24,7 +24,7 @@ func Serving(st *inventory.State, p *inventory.Pool) ([]inventory.Job, []*invent
 			return d.Phase != inventory.Serving || rollout.IsOutdated(d, hashes) && !isRestarting
 		})
 	}
-	if g := st.StableGeneration(p); g != nil && p.Desired > 0 && (len(dropletsOf(&g.Template)) > 0 || len(dropletsOf(t)) == 0) {
+	if g := release.Fallback(st, p); g != nil && p.Desired > 0 && (len(dropletsOf(&g.Template)) > 0 || len(dropletsOf(t)) == 0) {
 		t = &g.Template
 	}
 	if t.Container == nil || len(t.Container.Jobs) == 0 {

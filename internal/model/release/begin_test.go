@@ -15,7 +15,7 @@ func TestAwaitedTemplateIsNoFallback(t *testing.T) {
 
 	w.deploy()
 	w.commit(Follow(w.st, w.pool("jobs"), w.now))
-	if got := w.st.StableGeneration(w.pool("jobs")); got != nil {
+	if got := Fallback(w.st, w.pool("jobs")); got != nil {
 		t.Errorf("got generation %d as the fallback, want none", got.Number)
 	}
 }

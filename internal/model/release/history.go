@@ -188,7 +188,7 @@ func Survivor(st *inventory.State, p *inventory.Pool) *inventory.Generation {
 	if StateOf(st, p) != Failed && !p.CurrentRelease().State.NeedsOperator() {
 		return nil
 	}
-	if g := st.StableGeneration(p); g != nil && g.Template.Container != nil && !Same(g.Template.Container, p.Template.Container) {
+	if g := Fallback(st, p); g != nil && g.Template.Container != nil && !Same(g.Template.Container, p.Template.Container) {
 		return g
 	}
 	return nil

@@ -48,7 +48,7 @@ func isOfApplication(c inventory.Condition) bool {
 // TrialBackoffLast moves a pool's backoff to the end of its conditions if that only delays a generation which the pool can do without.
 func TrialBackoffLast(st *inventory.State, p *inventory.Pool, all []inventory.Condition) []inventory.Condition {
 	i := slices.IndexFunc(all, func(c inventory.Condition) bool { return c.Type == inventory.EventPoolBackoff })
-	if i < 0 || st.HoldsGrowthBack(p) {
+	if i < 0 || release.HoldsGrowthBack(st, p) {
 		return all
 	}
 	return slices.Concat(all[:i], all[i+1:], all[i:i+1])

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -41,7 +42,7 @@ func (s *Service) AnnounceCommand(_ context.Context, req *pb.AnnounceCommandRequ
 // previous release, because the new one may yet fail.
 func chooseDroplet(st *inventory.State, p *inventory.Pool) (best *inventory.Droplet) {
 	releases := [][]string{p.Template.Hashes(), {""}} // an adopted droplet has no hash
-	if stable := st.StableGeneration(p); stable != nil && stable.Template.Container != nil {
+	if stable := release.Fallback(st, p); stable != nil && stable.Template.Container != nil {
 		releases = slices.Insert(releases, 0, stable.Template.Hashes())
 	}
 	for _, hashes := range releases {

@@ -78,7 +78,7 @@ func (f *CreateFollower) Progress(st *inventory.State) (*pb.Progress, error) {
 		return f.Last, apierror.PoolNotFound(f.Pool)
 	}
 	reports := api.ReportsOf(st, nil)
-	trial := st.GenerationOnTrial(p)
+	trial := release.GenerationOnTrial(st, p)
 	full := CountTowardDesired(st, p, trial) >= p.Desired
 	ours := f.pick(st, trial, full)
 

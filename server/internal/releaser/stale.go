@@ -71,7 +71,7 @@ func (res *Result) warnOfUnfinishedSecrets(st *inventory.State, p *inventory.Poo
 	if p == nil || next == nil {
 		return
 	}
-	stable := st.StableGeneration(p)
+	stable := release.Fallback(st, p)
 	if stable == nil || stable.Template.Container == nil {
 		return
 	}

@@ -58,7 +58,7 @@ func ReleaseError(st *inventory.State, p *inventory.Pool) error {
 		}
 	}
 	fixes := []string{api.ReleaseFix(p.Name, string(run.State))}
-	if st.StableGeneration(p) != nil && UndoGeneration(st, p, inventory.CurrentRollout(st, p)) > 0 {
+	if release.Fallback(st, p) != nil && UndoGeneration(st, p, inventory.CurrentRollout(st, p)) > 0 {
 		fixes = append(fixes, "or roll back with `doproxy rollback "+p.Name+"`")
 	}
 	return WithLog(api.OperationStopped(api.PoolName(p.Name), run.Message, fixes...), run.Log)
@@ -66,7 +66,7 @@ func ReleaseError(st *inventory.State, p *inventory.Pool) error {
 
 // StartError returns an error if a pool cannot grow, because its containers do not start and it has no earlier template to use.
 func StartError(st *inventory.State, p *inventory.Pool) error {
-	if p.Template.Container == nil || st.StableGeneration(p) != nil {
+	if p.Template.Container == nil || release.Fallback(st, p) != nil {
 		return nil
 	}
 	f := st.FatalBootFailure(p)

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
@@ -110,7 +111,7 @@ func SetKept(m *pb.Pool, st *inventory.State, p *inventory.Pool) {
 
 // SetHeldGeneration clears the backoff's generation if the backoff keeps the whole pool from growing.
 func SetHeldGeneration(m *pb.Pool, st *inventory.State, p *inventory.Pool) {
-	if m.GetCreateBackoff() != nil && st.HoldsGrowthBack(p) {
+	if m.GetCreateBackoff() != nil && release.HoldsGrowthBack(st, p) {
 		m.CreateBackoff.Generation = 0
 	}
 }
