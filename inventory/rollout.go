@@ -115,6 +115,8 @@ type Rollout struct {
 	IsUntried bool `json:"untried,omitempty"`
 	// IsStableRejected is set while the cloud rejects the stable generation's template, for example because its image was deleted.
 	IsStableRejected bool `json:"stable_rejected,omitempty"`
+	// IsStableBroken means that the stable generation failed many of its clients before any later one served.
+	IsStableBroken bool `json:"stable_broken,omitempty"`
 	// Crashes has the new droplets that went down after they had served, by name.
 	Crashes map[string]Crash `json:"crashes,omitempty"`
 	// Proven is when the first droplet of this generation passed its trial; zero until then.

@@ -10,6 +10,7 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/health"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/text"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/scalein"
 )
@@ -42,8 +43,7 @@ func (demand Demand) surgeLimits(p *draft.Pool, status health.Status) (surge, ma
 	return min(surge, len(demand.candidates)), maxUnavailable
 }
 
-// sortCandidates orders the candidates: booting droplets, which serve no traffic, then unhealthy ones, then those of a rejected release
-// or an unproven build, then the rest.
+// sortCandidates orders the candidates: booting droplets, which serve no traffic, then unhealthy ones, then the rest by their release.
 func sortCandidates(p *draft.Pool, candidates []draft.Candidate) {
 	rank := func(c draft.Candidate) int {
 		switch {
@@ -53,10 +53,8 @@ func sortCandidates(p *draft.Pool, candidates []draft.Candidate) {
 			return 1
 		case !c.UnhealthySince.IsZero():
 			return 2
-		case p.IsRejected(c.Droplet), c.IsOnTrial:
-			return 3
 		}
-		return 4
+		return 3 + int(p.Rank(c.Droplet))
 	}
 	slices.SortFunc(candidates, func(a, b draft.Candidate) int {
 		return cmp.Or(rank(a)-rank(b), draft.NewestFirst(b.Record(), a.Record()))
@@ -116,6 +114,7 @@ func (demand Demand) proposeReplaced(p *draft.Pool) (all []draft.Candidate) {
 		}
 	}
 	desired := demand.target.Desired(p)
+	lowestStaying := release.RankStable
 	for _, c := range demand.candidates {
 		others := available + unavailable - 1
 		if p.View.Nodes.Health(c.Record()) == inventory.Up && isVoluntary(c.Reason) {
@@ -127,8 +126,11 @@ func (demand Demand) proposeReplaced(p *draft.Pool) (all []draft.Candidate) {
 		case c.Phase == inventory.Booting:
 		case len(all) > 0 && 2*(len(all)+1) > serving: // at most half, like the scale-in guard
 			return all
+		case c.Reason == inventory.ReasonOutdated && isInRotation(p, c.Droplet) && p.Rank(c.Droplet) > lowestStaying:
+			continue
 		case isAvailable[c.Droplet]:
 			if available-1 < desired-demand.maxUnavailable {
+				lowestStaying = min(lowestStaying, p.Rank(c.Droplet))
 				continue
 			}
 			available--

@@ -114,6 +114,8 @@ func evictionCost(p *draft.Pool, m *draft.Droplet, canaries []*draft.Droplet) in
 		booting
 		doubtful
 		unproved
+		broken
+		superseded
 		replaceable
 		proved
 		protected
@@ -154,6 +156,10 @@ func evictionCost(p *draft.Pool, m *draft.Droplet, canaries []*draft.Droplet) in
 		return unproved // it may be the reason for the wait
 	case isNew:
 		return proved
+	case isUnderWay && p.Rank(m) == release.RankBroken:
+		return broken
+	case isUnderWay && p.Rank(m) == release.RankSuperseded:
+		return superseded
 	case isUnderWay, m.TemplateHash != "" && !draft.IsOfTemplate(m.Droplet, p.CurrentVariants()):
 		return replaceable
 	}

@@ -26,6 +26,7 @@ func (m *machine) complete(decision Decision) {
 	r.Since = m.Now
 	r.Crashes = nil
 	r.IsStableRejected = false
+	r.IsStableBroken = false
 	r.IsUntried = m.Pool.Desired == 0 && !m.growsWithLatest()
 	if r.IsUntried {
 		return

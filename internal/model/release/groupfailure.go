@@ -63,7 +63,7 @@ func isRepairedBy(st *inventory.State, p, source *inventory.Pool, target *invent
 	if !LeavesSource(p, survivor) || IsBehind(p, source) { // it did not fail with this release
 		return false
 	}
-	if replacesBrokenRelease(st, source) {
+	if inventory.CurrentRollout(st, source).IsStableBroken {
 		return false
 	}
 	// If only secrets or variables have changed, they are not the cause in a pool that has never run the image.
@@ -71,8 +71,10 @@ func isRepairedBy(st *inventory.State, p, source *inventory.Pool, target *invent
 	return image != source.Template.Container.Digest || image == survivor.Template.Container.Digest
 }
 
-// replacesBrokenRelease reports whether a pool failed many of its clients when its rollout began.
-func replacesBrokenRelease(st *inventory.State, p *inventory.Pool) bool {
-	before := inventory.CurrentRollout(st, p).Baseline
-	return before.IsDown || float64(before.ErrorPercent) >= 100*working.Ratio
+// OwnerOfFailure returns the pool whose rollback ends a pool's failed rollout: its source, if the release came from there.
+func OwnerOfFailure(st *inventory.State, p *inventory.Pool) string {
+	if stable := stableOf(st, p); stable != nil && LeavesSource(p, stable) {
+		return p.Template.Source()
+	}
+	return p.Name
 }

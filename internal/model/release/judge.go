@@ -65,6 +65,9 @@ func (m *machine) decide() Decision {
 		m.recordHealth()
 	}
 	m.step.Decision = m.judge()
+	if m.step.Decision.Verdict == Outage && m.Pool.Desired == 0 { // no droplet is left that could end it
+		m.step.Decision = Decision{}
+	}
 	return m.step.Decision
 }
 

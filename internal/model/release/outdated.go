@@ -47,7 +47,7 @@ func Outdated(o Observation, t Target) []string {
 func (m *machine) superseded(isStable func(Droplet) bool) (all []Droplet) {
 	rejections := RejectionsOf(m.State, m.Pool, m.Rollout)
 	isBaseline := func(d Droplet) bool { return isStable(d) || d.TemplateHash == "" }
-	lacksBaseline := m.countStaying(isBaseline) < m.size()
+	lacksBaseline := m.Rollout.IsStableBroken || m.countStaying(isBaseline) < m.size()
 	for _, d := range m.staying() {
 		isNeeded := lacksBaseline && d.isServing()
 		switch {

@@ -11,6 +11,10 @@ type Rejections struct {
 	// byHash has the generation from which on the droplets of a template are rejected.
 	byHash    map[string]int64
 	areTrials bool
+
+	// These are set during a rollout.
+	stableHashes   []string
+	isStableBroken bool
 }
 
 // RejectionsOf returns the rejections of a pool. The latest generation with a template decides, so deploying it again accepts it again.
@@ -20,6 +24,11 @@ func RejectionsOf(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) 
 	if r == nil {
 		return rejections
 	}
+	if IsInProgress(r) {
+		rejections.stableHashes = stableHashes(st, r)
+		rejections.isStableBroken = r.IsStableBroken
+	}
+
 	hasCompleted := map[string]bool{}
 	for _, g := range slices.Backward(st.PoolGenerations(p.Name)) {
 		isRejected := IsRejected(st, g) || isRejectedInSource(st, g)
@@ -67,4 +76,29 @@ func isRejectedInSource(st *inventory.State, g *inventory.Generation) bool {
 		}
 	}
 	return false
+}
+
+// Rank orders the droplets that a rollout replaces. A healthy one stays for as long as one of a lower rank does.
+type Rank int
+
+// The ranks, from the lowest.
+const (
+	RankRejected   Rank = iota // or a replacement that has not passed its trial
+	RankBroken                 // the stable release, if it fails its clients
+	RankSuperseded             // a release whose rollout did not finish
+	RankStable
+)
+
+// Rank returns the rank of a droplet that does not have the latest template.
+func (r Rejections) Rank(d *inventory.Droplet) Rank {
+	isStable := d.TemplateHash == "" || slices.Contains(r.stableHashes, d.TemplateHash)
+	switch {
+	case r.Has(d), d.IsOnTrial:
+		return RankRejected
+	case !isStable:
+		return RankSuperseded
+	case r.isStableBroken:
+		return RankBroken
+	}
+	return RankStable
 }

@@ -48,6 +48,7 @@ func (s start) writes() Writes {
 	if s.mayBeStale() {
 		r.RecoveredRelease = running.Compare(s.st, s.next).Release()
 	}
+	r.IsStableBroken = s.isStableBroken(r)
 	s.markOutdated(r)
 
 	stable := s.st.Generation(r.Pool, r.Stable)
@@ -88,15 +89,27 @@ func (s start) stableNumber() int64 {
 
 // hasLastWorked reports whether the release that ends has served, in the pool or in its source. That is assumed of an empty pool.
 func (s start) hasLastWorked() bool {
-	droplets := s.st.PoolDroplets(s.current.Name)
-	if len(droplets) == 0 || slices.ContainsFunc(droplets, hasServed) {
+	p := s.current
+	droplets := s.st.PoolDroplets(p.Name)
+	hasHadOthers := p.NextOrdinal > int64(len(droplets))
+	switch {
+	case len(droplets) == 0, slices.ContainsFunc(droplets, hasServed):
+		return true
+	case p.Failures > 0:
+		return false
+	case !s.last.Proven.IsZero(), s.last.Generation == 1 && hasHadOthers: // the pool is waking from zero
 		return true
 	}
-	source := s.intent.Source
-	if source == nil || s.current.BootFailure != nil {
-		return false
+	return s.intent.Source != nil && isStableRelease(s.st, s.intent.Source, p.Template.Container)
+}
+
+// isStableBroken reports whether the pool fails many of its clients, and did so before the rollouts that have not finished.
+func (s start) isStableBroken(r *inventory.Rollout) bool {
+	isBroken := r.Baseline.IsDown || float64(r.Baseline.ErrorPercent) >= 100*working.Ratio
+	if !isBroken || s.isLastStable() {
+		return isBroken
 	}
-	return isStableRelease(s.st, source, s.current.Template.Container)
+	return s.last.IsStableBroken && s.last.Stable == r.Stable
 }
 
 // peakSize returns the first Rollout.PeakSize. It is inherited, so that each further command does not remove max_unavailable more.
