@@ -159,15 +159,19 @@ func (s *site) replaceInPlace() bool {
 	if s.maxUnavailable("web") > 0 {
 		return false
 	}
+	s.setSurge(&inventory.Amount{}, &inventory.Amount{N: 2})
+	return true
+}
+
+func (s *site) setSurge(maxSurge, maxUnavailable *inventory.Amount) {
 	for _, pool := range sitePools {
 		p := *s.pool(pool)
 		p.Rollout = new(*p.Rollout)
-		p.Rollout.MaxSurge = &inventory.Amount{}
-		p.Rollout.MaxUnavailable = &inventory.Amount{N: 2}
+		p.Rollout.MaxSurge = maxSurge
+		p.Rollout.MaxUnavailable = maxUnavailable
 		p.ClearFailures()
 		s.begin(release.Intent{Kind: release.Apply, Pool: &p})
 	}
-	return true
 }
 
 func (s *site) maxUnavailable(pool string) int {

@@ -69,6 +69,10 @@ func (s *site) checkReplacement(in *instance) {
 	}
 
 	successors := s.serving(in.Pool)
+	if s.pool(in.Pool).Desired > 0 && !slices.ContainsFunc(successors, s.isWorking) && !s.isWithin(actionTime, s.faultChangedAt) {
+		s.violatef(1, "%s is the last droplet that works, and is removed", in)
+	}
+
 	successors = slices.DeleteFunc(successors, func(other *instance) bool { return other.ID < in.ID })
 	if spare := len(s.serving(in.Pool)) - s.pool(in.Pool).Desired; countInstances(successors, s.isUnproven) > max(0, spare) {
 		s.violatef(1, "%s works, and leaves for %v, which fail or have not served long enough", in, successors)
@@ -84,8 +88,9 @@ func (s *site) isUnproven(in *instance) bool {
 		return false
 	}
 	isScaledIn := s.isWithin(actionTime, s.pools[in.Pool].shrunkAt)
-	if isScaledIn && in.release == releaseName(s.stable(in.Pool)) {
-		return in.hasBrokenBuild
+	isGrowth := s.record(in).Replaces == ""
+	if (isScaledIn || isGrowth) && in.release == releaseName(s.stable(in.Pool)) {
+		return !s.isWorking(in)
 	}
 	return !s.isWorking(in) || !s.hasServedLongEnough(in)
 }
@@ -133,6 +138,11 @@ func (s *site) checkFallback(in *instance) {
 	stable := releaseName(s.stable(in.Pool))
 	source := releaseName(s.stable("web"))
 	if in.release == source || s.exempt[in.release] {
+		return
+	}
+	isNewer := !slices.ContainsFunc(s.pools["web"].established, func(c *inventory.Container) bool { return releaseName(c) == in.release })
+	isAllowed := s.passed[in.release] && !s.pools["web"].rejected[in.release]
+	if in.Pool == "jobs" && isNewer && isAllowed { // web has migrated for it, and was given another before it finished
 		return
 	}
 	if in.release != stable {

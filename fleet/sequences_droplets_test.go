@@ -151,14 +151,8 @@ func (s *site) migrate(in *instance) {
 
 // reportExits fails the boot of a container that keeps exiting, unless another droplet would do no better.
 func (s *site) reportExits(in *instance) {
-	d := s.record(in)
-	servesTemplate := slices.ContainsFunc(s.st.PoolDroplets(in.Pool), func(other *inventory.Droplet) bool {
-		return other.Phase == inventory.Serving && other.TemplateHash == d.TemplateHash
-	})
-	isExcused := (servesTemplate && !d.IsOnTrial) || release.IsInOutage(s.rollout(in.Pool))
-
 	boot := inventory.Boot{State: inventory.BootFailed, Message: "the container exited", HasExited: true}
-	if isExcused || s.isWithin(release.ComparisonDelay, in.started) {
+	if release.IsBootExcused(s.st, s.record(in)) || s.isWithin(release.ComparisonDelay, in.started) {
 		boot.State = inventory.BootProgressing
 	}
 	s.setBoot(in, boot)

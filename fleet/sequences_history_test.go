@@ -33,6 +33,7 @@ type poolHistory struct {
 	// rejected are the releases that failed or were rolled back, and were not deployed again since.
 	rejected map[string]bool
 	shrunkAt time.Time
+	idleFor  time.Duration // it has wanted no droplet, and has had one
 	shortFor time.Duration // it has had too few droplets in service, for no outside reason
 }
 
@@ -76,13 +77,16 @@ func (s *site) recordAttempt(pool string) {
 
 // recordEstablished records a pool's latest release once no other is left in service.
 func (s *site) recordEstablished(pool string) {
+	if s.pool(pool).Desired == 0 { // the others have left without being replaced
+		return
+	}
 	staying := s.staying(pool)
 	if len(staying) == 0 || countInstances(staying, s.isLatest) < len(staying) {
 		return
 	}
 	history := s.pools[pool]
 	isProven := slices.ContainsFunc(staying, s.hasServedLongEnough) || s.state(pool).HasEnded()
-	if isProven && !slices.Contains(history.established, s.latest(pool)) {
+	if isProven && s.stable(pool) != s.latest(pool) {
 		history.established = append(history.established, s.latest(pool))
 	}
 }

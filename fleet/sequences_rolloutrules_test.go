@@ -7,9 +7,11 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// stateTransitions are the edges of the design record's diagram. Begin leads from any state to a new rollout, and so is not listed.
+// stateTransitions are the edges of the design record's diagram, and the pairs of them that one plan can take.
+// Begin leads from any state to a new rollout, and so is not listed.
 var stateTransitions = map[release.State][]release.State{
-	release.Untried:   {release.Held, release.Migrating, release.Canary, release.Progressing, release.Complete},
+	release.Untried:   {release.Held, release.Migrating, release.Canary, release.Progressing, release.Complete, release.Failed},
+	release.Complete:  {release.Progressing, release.RollingBack}, // an outdated droplet returns from its drain
 	release.Held:      {release.Progressing},
 	release.Migrating: {release.Canary, release.Progressing, release.Paused, release.Failed, release.RollingBack, release.Untried},
 	release.Canary:    {release.Progressing, release.Inconclusive, release.SharedOutage, release.Paused, release.Untried},
@@ -19,8 +21,9 @@ var stateTransitions = map[release.State][]release.State{
 	release.RollingBack: {release.Complete, release.SharedOutage, release.PriorOutage, release.Paused, release.Failed},
 	release.SharedOutage: {
 		release.Canary, release.Progressing, release.RollingBack, release.Complete, release.Held, release.Paused, release.Failed,
+		release.Untried,
 	},
-	release.PriorOutage:  {release.Progressing, release.RollingBack, release.Complete, release.Held, release.Failed},
+	release.PriorOutage:  {release.Progressing, release.RollingBack, release.Complete, release.Held, release.Failed, release.Untried},
 	release.Inconclusive: {release.Canary, release.Progressing},
 	release.Paused:       {release.Migrating, release.Canary, release.Progressing, release.RollingBack},
 	release.Failed:       {release.Held, release.Migrating, release.Canary, release.Progressing, release.RollingBack},
@@ -64,6 +67,9 @@ func (s *site) checkBegin(was *inventory.Pool, from release.State) {
 	if pool == "web" && s.trigger(pool) == inventory.TriggerRevert {
 		s.checkRevert(was.Template.Container, from)
 	}
+if release.IsRollback(s.st, s.rollout(pool)) {
+s.pools[pool].established = append(s.pools[pool].established, s.latest(pool))
+}
 	s.recordAttempt(pool)
 }
 
@@ -94,7 +100,9 @@ func (s *site) isBlameless(c *inventory.Container) bool {
 	if !behaves(c, imageWorks) || s.imageFailures(c) > 0 {
 		return false
 	}
-	hasOldWorker := slices.ContainsFunc(s.staying("jobs"), func(in *instance) bool { return in.release != releaseName(c) })
+	hasOldWorker := slices.ContainsFunc(s.staying("jobs"), func(in *instance) bool {
+return in.release != releaseName(c) && s.record(in).Phase == inventory.Serving
+})
 	if s.isQueueDown && !hasOldWorker { // its crash has nothing to be compared with
 		return false
 	}

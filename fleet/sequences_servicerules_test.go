@@ -13,6 +13,8 @@ const (
 	maxHarm = 50 * time.Second
 	// maxShortage is how long a pool may lack droplets. It allows for a failed boot and a backoff, and is shorter than a canary's deadline.
 	maxShortage = 50 * time.Second
+// maxIdle is how long a pool at zero may keep a droplet. One that boots stays for the minute that is billed anyway.
+maxIdle = 70 * time.Second
 	// maxSettling allows for the judge's longest doubt, a canary, two deadlines and the drains.
 	maxSettling = 5 * time.Minute
 )
@@ -30,6 +32,11 @@ func (s *site) checkService() {
 	for _, pool := range sitePools {
 		s.recordEstablished(pool)
 		history := s.pools[pool]
+		history.idleFor = extendWhile(s.pool(pool).Desired == 0 && len(s.staying(pool)) > 0, history.idleFor)
+		if history.idleFor == maxIdle {
+			s.violatef(12, pool+" wants no droplet and keeps %v, while it is "+string(s.state(pool)), s.staying(pool))
+		}
+
 		history.shortFor = extendWhile(s.isShort(pool), history.shortFor)
 		if history.shortFor == maxShortage {
 			s.violatef(12, pool+" keeps serving with %d of %d droplets, while it is "+string(s.state(pool)), len(s.serving(pool)), s.pool(pool).Desired)
@@ -79,8 +86,14 @@ func (s *site) isPoolAtRest(pool string) bool {
 	if short := s.pools[pool].shortFor; short > 0 && short < maxShortage {
 		return false
 	}
+	if idle := s.pools[pool].idleFor; idle > 0 && idle < maxIdle {
+		return false
+	}
+
 	p := s.pool(pool)
-	if !s.state(pool).HasEnded() || release.HasTrial(s.st, p) {
+	isOnTrial := func(in *instance) bool { return s.record(in).IsOnTrial }
+	hasTrial := release.HasTrial(s.st, p) && slices.ContainsFunc(s.staying(pool), isOnTrial)
+	if !s.state(pool).HasEnded() || hasTrial {
 		return s.saysWhatItAwaits(p)
 	}
 	return len(s.serving(pool)) <= p.Desired
@@ -97,7 +110,11 @@ func (s *site) saysWhatItAwaits(p *inventory.Pool) bool {
 		return s.saysWhatItAwaits(s.pool("web"))
 	}
 
-	lacksRoom := s.isAccountFull() && s.maxUnavailable(p.Name) == 0
+	lacksRoom := s.isAccountFull()
+	if s.maxUnavailable(p.Name) > 0 { // it makes its own room, but never removes the last web droplet
+		isReplaced := countInstances(s.serving(p.Name), s.isLatest) == len(s.staying(p.Name))
+		lacksRoom = (lacksRoom && isReplaced) || (!p.Worker && p.Desired == 1)
+	}
 	cannotStart := s.crashes(p.Name, s.stable(p.Name))
 	isReported := slices.ContainsFunc(s.decision.Conditions, func(c inventory.Condition) bool { return c.Pool == p.Name })
 	isOverdue := !s.isWithin(siteDeadline, s.rollout(p.Name).Since)
@@ -128,6 +145,9 @@ func (s *site) repair() {
 	s.accountLimit = 0
 	s.drainTime = 0
 	s.isQuiet = false
+	if s.maxUnavailable("web") > 0 {
+		s.setSurge(nil, nil)
+	}
 	for _, pool := range sitePools {
 		s.scale(pool, max(1, s.pool(pool).Desired))
 	}
@@ -142,7 +162,7 @@ func (s *site) repair() {
 
 	for _, pool := range sitePools {
 		fixed := countInstances(s.serving(pool), func(in *instance) bool { return in.release == fix })
-		if s.state(pool) != release.Complete || fixed < s.pool(pool).Desired-s.maxUnavailable(pool) {
+		if s.state(pool) != release.Complete || fixed != s.pool(pool).Desired {
 			s.violatef(7, "after a fix, "+pool+" ends as "+string(s.state(pool))+" with %v", s.serving(pool))
 		}
 	}

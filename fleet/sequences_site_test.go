@@ -47,8 +47,9 @@ type site struct {
 
 // siteOptions are what the starting worlds differ in.
 type siteOptions struct {
-	hasCanary bool
-	isQuiet   bool // a canary gets too few requests to pass
+	hasCanary   bool
+	hasNoWorker bool // jobs has never had a droplet
+	isQuiet     bool // a canary gets too few requests to pass
 	// timesFailures makes the node report the response times of failed requests too, as older versions do.
 	timesFailures bool
 	drainTime     time.Duration // of a web droplet
@@ -79,6 +80,9 @@ func newSite(options siteOptions, timeline func(string)) *site {
 	}
 
 	jobs := newSitePool("jobs", 1)
+	if options.hasNoWorker {
+		jobs.Desired = 0
+	}
 	jobs.Worker = true
 	jobs.Template.Container = &inventory.Container{From: "web"}
 	jobs.PoolSpec = release.Inherit(jobs.PoolSpec, web.Template.Container)

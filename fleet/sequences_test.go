@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+"github.com/doproxy/doproxy/internal/model/release"
 )
 
 // These tests run Plan and the release state machine through every sequence of actions up to a depth. They check the rules of
@@ -65,6 +67,7 @@ func (f findings) report(t *testing.T) {
 // explore checks a sequence and its continuations by up to depth actions, breadth first.
 func explore(t *testing.T, start sequence, depth int) {
 	found := findings{}
+	isRepaired := map[string]bool{}
 	count := 0
 	for queue := []sequence{start}; len(queue) > 0; queue = queue[1:] {
 		q := queue[0]
@@ -73,7 +76,10 @@ func explore(t *testing.T, start sequence, depth int) {
 			continue
 		}
 		count++
-		s.repair()
+if ending := s.ending(); !isRepaired[ending] { // a repair takes as long as the sequence, and most sequences end alike
+isRepaired[ending] = true
+s.repair()
+}
 		found.add(q, s.violations)
 		if len(q) < len(start)+depth {
 			queue = append(queue, q.continuations()...)
@@ -85,6 +91,20 @@ func explore(t *testing.T, start sequence, depth int) {
 	}
 	t.Logf("%d sequences", count)
 	found.report(t)
+}
+
+// ending describes a site at rest, without the names and numbers that tell how it got there.
+func (s *site) ending() string {
+parts := []any{s.isDatabaseDown, s.isQueueDown, s.isBuildBroken, s.maxUnavailable("web")}
+for _, pool := range sitePools {
+p := s.pool(pool)
+parts = append(parts, s.state(pool), p.Desired, p.Failures, p.IsAwaiting(), s.crashes(pool, s.latest(pool)))
+parts = append(parts, release.IsRollback(s.st, s.rollout(pool)), release.AreReplacementsStopped(s.rollout(pool)))
+for _, in := range s.staying(pool) {
+parts = append(parts, in.isUp(), s.isLatest(in), s.failures(in))
+}
+}
+return fmt.Sprintln(parts...)
 }
 
 func (q sequence) continuations() (all []sequence) {
@@ -131,7 +151,7 @@ func (s *site) outcome() string {
 		releases = append(releases, in.release)
 	}
 	slices.Sort(releases)
-	return fmt.Sprintf("%s %s", s.state("web"), strings.Join(slices.Compact(releases), " "))
+	return strings.Join(append([]string{string(s.state("web"))}, slices.Compact(releases)...), " ")
 }
 
 // TestReplaySequence prints the timeline of -sequence. Add -v for one that passes.

@@ -31,7 +31,7 @@ var startingWorlds = map[string]startingWorld{
 	},
 
 	"canary": {options: siteOptions{hasCanary: true}, actions: canaryActions + " deploy-slow deploy-unguarded"},
-	"quiet":  {options: siteOptions{hasCanary: true, isQuiet: true}, setup: "jobs=0 deploy", actions: canaryActions},
+	"quiet":  {options: siteOptions{hasCanary: true, hasNoWorker: true, isQuiet: true}, setup: "deploy", actions: canaryActions},
 	"promoted": {
 		options: siteOptions{hasCanary: true, drainTime: longDrain}, setup: "deploy promote wait wait",
 		actions: "deploy deploy-failing rollback promote web=3 wait",
@@ -41,8 +41,9 @@ var startingWorlds = map[string]startingWorld{
 	"broken-canary":   {options: siteOptions{hasCanary: true}, setup: "break", actions: fixActions},
 	"broken-old-node": {options: siteOptions{hasCanary: true, timesFailures: true}, setup: "break", actions: fixActions},
 
-	"no-web":  {setup: "web=0", actions: zeroActions + " web=3 jobs=2"},
-	"no-jobs": {setup: "jobs=0", actions: zeroActions + " web=0 jobs=2"},
+	"no-web":     {setup: "web=0", actions: zeroActions + " web=3 jobs=2"},
+	"no-jobs":    {setup: "jobs=0", actions: zeroActions + " web=0 jobs=2"},
+	"never-jobs": {options: siteOptions{hasNoWorker: true}, actions: "deploy deploy-failing deploy-bad-migration rollback jobs=2"},
 	"full": {
 		options: siteOptions{accountLimit: 6},
 		actions: "deploy deploy-failing rollback no-surge web=1 web=5 web=8 jobs=2 settle",
@@ -70,6 +71,7 @@ var namedSequences = []struct{ name, steps, want string }{
 	{"a worker fails after a later secret", "plain queue deploy-jobs-crash settle secret settle queue", "complete crashes-in-jobs:1+secret:2"},
 	{"a release never passes a health check in web", "plain deploy-web-crash", "complete works:0"},
 	{"workers wake after a failed migration", "no-jobs deploy-bad-migration jobs=2", ""},
+	{"the first workers start after a failed migration", "never-jobs deploy-bad-migration jobs=2", ""},
 	{"workers wake during a canary", "quiet jobs=2", ""},
 	{"workers wake after an inconclusive canary", "quiet settle jobs=2", ""},
 
@@ -77,7 +79,12 @@ var namedSequences = []struct{ name, steps, want string }{
 	{"a rollback has no room", "full deploy-half-failing settle web=5 web=8 rollback no-surge", "complete works:0"},
 	{"a rollback follows two failing releases", "plain deploy-half-failing settle deploy-half-failing settle rollback", "complete works:0"},
 
-	{"a fix flaps", "plain deploy-failing deploy flap", ""},
+	{"a deploy supersedes one that flaps", "deploying flap deploy", ""},
+	{"a pool with a canary is scaled to zero", "quiet web=0", ""},
+	{"workers are scaled to zero during an outage", "plain queue deploy-jobs-crash settle queue jobs=0", ""},
+{"a deploy supersedes a fix", "broken deploy deploy", ""},
+{"a deploy supersedes the canary of a fix", "broken-canary deploy deploy", ""},
+	{"a fix flaps", "plain deploy-failing deploy wait flap", ""},
 	{"the queue fails after two bad releases", "plain deploy-failing deploy-web-crash queue", ""},
 	{"a bad release follows an outage", "plain database deploy-failing wait", ""},
 }
