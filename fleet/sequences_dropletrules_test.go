@@ -73,6 +73,9 @@ func (s *site) checkReplacement(in *instance) {
 		s.violatef(1, "%s is the last droplet that works, and is removed", in)
 	}
 
+	if s.isUnproven(in) { // it is no better than its successors
+		return
+	}
 	successors = slices.DeleteFunc(successors, func(other *instance) bool { return other.ID < in.ID })
 	if spare := len(s.serving(in.Pool)) - s.pool(in.Pool).Desired; countInstances(successors, s.isUnproven) > max(0, spare) {
 		s.violatef(1, "%s works, and leaves for %v, which fail or have not served long enough", in, successors)

@@ -17,6 +17,8 @@ type siteHistory struct {
 	exempt    map[string]bool // releases that web had while it was at zero, and so could not try
 	unguarded map[string]bool // releases that were deployed with --skip-guard
 
+	newestPassed *inventory.Container // the last one that was added to passed, or nil
+
 	actions         int
 	brokenPurchases int
 	workedAtBegin   bool // the site worked when web's rollout began or resumed

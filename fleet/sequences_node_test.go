@@ -18,7 +18,8 @@ func (s *site) checkHealth() {
 		case !in.isUp():
 			in.upSince = s.now
 		}
-		if in.Pool == "web" && in.isUp() {
+		if in.Pool == "web" && in.isUp() && !s.passed[in.release] {
+			s.newestPassed = in.container
 			s.passed[in.release] = true
 		}
 	}

@@ -67,9 +67,9 @@ func (s *site) checkBegin(was *inventory.Pool, from release.State) {
 	if pool == "web" && s.trigger(pool) == inventory.TriggerRevert {
 		s.checkRevert(was.Template.Container, from)
 	}
-if release.IsRollback(s.st, s.rollout(pool)) {
-s.pools[pool].established = append(s.pools[pool].established, s.latest(pool))
-}
+	if release.IsRollback(s.st, s.rollout(pool)) {
+		s.pools[pool].established = append(s.pools[pool].established, s.latest(pool))
+	}
 	s.recordAttempt(pool)
 }
 
@@ -101,8 +101,8 @@ func (s *site) isBlameless(c *inventory.Container) bool {
 		return false
 	}
 	hasOldWorker := slices.ContainsFunc(s.staying("jobs"), func(in *instance) bool {
-return in.release != releaseName(c) && s.record(in).Phase == inventory.Serving
-})
+		return in.release != releaseName(c) && s.record(in).Phase == inventory.Serving
+	})
 	if s.isQueueDown && !hasOldWorker { // its crash has nothing to be compared with
 		return false
 	}

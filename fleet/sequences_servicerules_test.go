@@ -13,8 +13,8 @@ const (
 	maxHarm = 50 * time.Second
 	// maxShortage is how long a pool may lack droplets. It allows for a failed boot and a backoff, and is shorter than a canary's deadline.
 	maxShortage = 50 * time.Second
-// maxIdle is how long a pool at zero may keep a droplet. One that boots stays for the minute that is billed anyway.
-maxIdle = 70 * time.Second
+	// maxIdle is how long a pool at zero may keep a droplet. One that boots stays for the minute that is billed anyway.
+	maxIdle = 70 * time.Second
 	// maxSettling allows for the judge's longest doubt, a canary, two deadlines and the drains.
 	maxSettling = 5 * time.Minute
 )
@@ -71,7 +71,18 @@ func (s *site) isShort(pool string) bool {
 	if s.isAccountFull() || s.crashes(pool, s.stable("web")) {
 		return false
 	}
+	if pool == "jobs" && s.wakesWithCrash() {
+		return false
+	}
 	return len(s.serving(pool)) < s.pool(pool).Desired-s.maxUnavailable(pool)
+}
+
+// wakesWithCrash reports whether the newest release that workers may start crashes, and they have no older droplet.
+func (s *site) wakesWithCrash() bool {
+	if s.newestPassed == nil || len(s.serving("jobs")) > 0 {
+		return false
+	}
+	return s.crashes("jobs", s.newestPassed) && !s.pools["web"].rejected[releaseName(s.newestPassed)]
 }
 
 // isAtRest reports whether nothing changes until the next command or fault.

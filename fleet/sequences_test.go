@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/release"
 )
 
 // These tests run Plan and the release state machine through every sequence of actions up to a depth. They check the rules of
@@ -76,10 +76,10 @@ func explore(t *testing.T, start sequence, depth int) {
 			continue
 		}
 		count++
-if ending := s.ending(); !isRepaired[ending] { // a repair takes as long as the sequence, and most sequences end alike
-isRepaired[ending] = true
-s.repair()
-}
+		if ending := s.ending(); !isRepaired[ending] { // a repair takes as long as the sequence, and most sequences end alike
+			isRepaired[ending] = true
+			s.repair()
+		}
 		found.add(q, s.violations)
 		if len(q) < len(start)+depth {
 			queue = append(queue, q.continuations()...)
@@ -95,16 +95,16 @@ s.repair()
 
 // ending describes a site at rest, without the names and numbers that tell how it got there.
 func (s *site) ending() string {
-parts := []any{s.isDatabaseDown, s.isQueueDown, s.isBuildBroken, s.maxUnavailable("web")}
-for _, pool := range sitePools {
-p := s.pool(pool)
-parts = append(parts, s.state(pool), p.Desired, p.Failures, p.IsAwaiting(), s.crashes(pool, s.latest(pool)))
-parts = append(parts, release.IsRollback(s.st, s.rollout(pool)), release.AreReplacementsStopped(s.rollout(pool)))
-for _, in := range s.staying(pool) {
-parts = append(parts, in.isUp(), s.isLatest(in), s.failures(in))
-}
-}
-return fmt.Sprintln(parts...)
+	parts := []any{s.isDatabaseDown, s.isQueueDown, s.isBuildBroken, s.maxUnavailable("web")}
+	for _, pool := range sitePools {
+		p := s.pool(pool)
+		parts = append(parts, s.state(pool), p.Desired, p.Failures, p.IsAwaiting(), s.crashes(pool, s.latest(pool)))
+		parts = append(parts, release.IsRollback(s.st, s.rollout(pool)), release.AreReplacementsStopped(s.rollout(pool)))
+		for _, in := range s.staying(pool) {
+			parts = append(parts, in.isUp(), s.isLatest(in), s.failures(in))
+		}
+	}
+	return fmt.Sprintln(parts...)
 }
 
 func (q sequence) continuations() (all []sequence) {
