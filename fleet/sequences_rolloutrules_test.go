@@ -14,7 +14,7 @@ var stateTransitions = map[release.State][]release.State{
 	release.Complete:  {release.Progressing, release.RollingBack}, // an outdated droplet returns from its drain
 	release.Held:      {release.Progressing},
 	release.Migrating: {release.Canary, release.Progressing, release.Paused, release.Failed, release.RollingBack, release.Untried},
-	release.Canary:    {release.Progressing, release.Inconclusive, release.SharedOutage, release.Paused, release.Untried},
+	release.Canary:    {release.Progressing, release.Inconclusive, release.SharedOutage, release.Paused, release.Untried, release.Failed},
 	release.Progressing: {
 		release.Complete, release.Held, release.SharedOutage, release.PriorOutage, release.Paused, release.Failed, release.Untried,
 	},

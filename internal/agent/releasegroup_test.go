@@ -41,9 +41,12 @@ func TestOldWorkerRunsUntilSourceHasServed(t *testing.T) {
 		c.Doproxy("deploy", "shop", "shop:v2", "--no-wait")
 		time.Sleep(3 * time.Minute)
 		c.wantPhase("jobs-0", inventory.Serving)
-		c.expect(0, "rollout status jobs", "until pool shop has served the release")
+		c.expect(0, "rollout status jobs", "waiting for pool shop")
 
 		c.scriptPool("shop", "shop:v2", dosim.Behaviour{})
+		c.until("the new worker starts", func() bool { return !c.State().Pools.Get("jobs").IsAwaiting() })
+		c.wantPhase("jobs-0", inventory.Serving)
+		c.expect(0, "rollout status jobs", "until pool shop has served the release")
 		c.expect(0, "deploy shop shop:v2")
 		c.wantRelease("v2", "hunter22", "shop", "jobs")
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/rollout"
 	"github.com/doproxy/doproxy/fleet/internal/text"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -104,7 +105,6 @@ func (gr *grower) addBlocked(n int, b headroom) {
 func (gr *grower) reportLimits() {
 	p := gr.pool
 	gr.reportNoVariant()
-	gr.reportFullAccount()
 	if gr.blocked.byLimit == 0 || gr.isRecreating && !p.IsRolling() {
 		return
 	}
@@ -114,8 +114,8 @@ func (gr *grower) reportLimits() {
 	if c := p.Count(); c.Staying-c.Queued >= gr.demand.target.Desired(p.Pool) {
 		what = fmt.Sprintf("%d replacement %s", gr.blocked.byLimit, text.Plural(gr.blocked.byLimit, "droplet is waiting", "droplets are waiting"))
 	}
-	if gr.needsSurge() && gr.blocked.headroom.kind != event.LimitCreatesHourly {
-		fix = text.RaiseLimit + ", or " + removeFirstFix
+	if release.NeedsRoom(gr.view.State, p.Record()) && gr.blocked.headroom.kind != event.LimitCreatesHourly {
+		fix = text.RaiseLimit + ", or " + release.NoRoomAdvice
 	}
 	why := gr.blocked.headroom.why
 	stuck := slices.IndexFunc(p.Droplets(), func(m *draft.Droplet) bool { return m.IsBilled() && gr.view.IsUndeletable(m.Droplet) })

@@ -112,6 +112,7 @@ func evictionCost(p *draft.Pool, m *draft.Droplet, canaries []*draft.Droplet) in
 		rejected
 		requested
 		booting
+		onTrial
 		doubtful
 		unproved
 		broken
@@ -140,6 +141,8 @@ func evictionCost(p *draft.Pool, m *draft.Droplet, canaries []*draft.Droplet) in
 			return healed
 		}
 		return notWorking
+	case m.IsOnTrial:
+		return onTrial
 	case p.View.Nodes.HasQuorum(m.Droplet, inventory.Down), p.View.Nodes.IsPartlyUnreachable(m.Droplet), p.View.IsFlapping(m.Droplet):
 		return doubtful // it works only for some nodes, or intermittently
 	case serving.IsFailing(p.View.State, m.Droplet):
@@ -150,7 +153,7 @@ func evictionCost(p *draft.Pool, m *draft.Droplet, canaries []*draft.Droplet) in
 	isNew := isUnderWay && m.Generation == r.Generation
 	isWaiting := !p.IsRolling() || p.Permit().KeepsOld
 	switch {
-	case slices.Contains(canaries, m), m.IsOnTrial:
+	case slices.Contains(canaries, m):
 		return unproved
 	case isNew && !release.AwaitsCanary(r) && (isWaiting || !p.IsAvailable(m)):
 		return unproved // it may be the reason for the wait

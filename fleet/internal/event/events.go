@@ -235,7 +235,7 @@ const (
 	// LimitMax is a condition: the pool's max blocks creates.
 	// Severity: warning. Fix: Raise it, or lower the desired size.
 	LimitMax inventory.EventType = "limit.max"
-	// LimitAccount is a condition: the account has reached its droplet limit, so a rollout or a missing load balancer has no room.
+	// LimitAccount is a condition: the account has reached its droplet limit, and the pool's creates wait for a missing load balancer.
 	// Severity: warning. Fix: Request a higher limit from DigitalOcean, or delete other droplets.
 	LimitAccount inventory.EventType = "limit.account"
 	// LimitDroplets is a condition: limits.droplets blocks creates.

@@ -10,7 +10,7 @@ import (
 
 // ProposeOutdated returns the droplets that the rollout replaces.
 func (t Target) ProposeOutdated(p *draft.Pool) (all []draft.Candidate) {
-	if !release.IsRunning(p.Rollout()) {
+	if !release.IsInProgress(p.Rollout()) {
 		return nil
 	}
 	names := release.Outdated(observation(p), t.Target)

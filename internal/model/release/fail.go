@@ -27,7 +27,7 @@ func (m *machine) reject(decision Decision) {
 // must not stay on two releases, so Follow rolls it back from that pause: see GroupFailure.
 func (m *machine) isRolledBackFor(reason Reason) bool {
 	switch {
-	case reason == CommandFailed:
+	case reason == CommandFailed, servesUnfinishedFix(m.State, m.Pool):
 		return false
 	case reason.IsOfGuard(), m.Rollout.Phase == inventory.RolloutCanary:
 		return true
@@ -52,7 +52,7 @@ func revert(st *inventory.State, p *inventory.Pool, target *inventory.Generation
 	failed := w.Ended
 	recordFailure(failed, decision)
 	failed.Analysis = nil
-	if decision.Reason == CanaryIsWorse {
+	if decision.Reason == CanaryIsWorse || decision.Reason == RequestsFail {
 		failed.Analysis = decision.Analysis
 	}
 	w.addEvent(EventReverted, p.Name, fmt.Sprintf("generation %d was rolled back: %s", failed.Number, failed.Failure), "")

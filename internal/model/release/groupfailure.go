@@ -29,7 +29,7 @@ func mayRollBackGroup(st *inventory.State, source *inventory.Pool) bool {
 		return false
 	case !source.CurrentRelease().State.IsDone(): // no pool has begun
 		return false
-	case IsRollback(st, inventory.CurrentRollout(st, source)):
+	case IsRollback(st, inventory.CurrentRollout(st, source)), servesUnfinishedFix(st, source):
 		return false
 	}
 	isFinal := isStableRelease(st, source, source.Template.Container) && hasServedRelease(st, source)

@@ -87,13 +87,16 @@ func (m *machine) judge() Decision {
 // the old droplets do worse.
 func (m *machine) judgeTraffic() Decision {
 	decision := m.judgeRequests()
-	if decision.isFailing() || !m.hasAnalysis() {
+	if decision.Verdict == Outage || !m.hasAnalysis() {
 		return decision
 	}
 
 	result := m.analyzeCanary()
 	decision.Analysis = &result
 	switch {
+	case decision.Verdict == Bad:
+		result.Verdict = inventory.VerdictFailed
+		return decision
 	case result.Verdict != inventory.VerdictFailed:
 		return decision
 	case decision.AreOldBroken, m.areMostOldDown(), m.Canary.IsStableWorse():

@@ -15,31 +15,59 @@ func Outdated(o Observation, t Target) []string {
 
 	var all []Droplet
 	switch {
+	case m.isHalted():
+		return m.stranded()
 	case m.isReplacing():
 		all = slices.DeleteFunc(m.staying(), func(d Droplet) bool { return !d.IsOutdated })
-	case t.Canaries == 0, m.isHalted(), len(hashes) == 0:
-		return nil
-	default:
+	case t.Canaries > 0 && len(hashes) > 0:
 		all = m.superseded(isStable)
 	}
 
-	isEmpty := !m.Pool.Worker && m.count(Droplet.isServing) == 0
+	if !m.Pool.Worker && m.count(Droplet.isServing) == 0 {
+		all = m.spareFirstToServe(all, t, isStable)
+	}
+	return names(m.spareBooting(all, isStable))
+}
+
+// spareBooting drops the booting droplets that are known to work, or may already have clients.
+func (m *machine) spareBooting(all []Droplet, isStable func(Droplet) bool) []Droplet {
 	// In a pool that grew from zero, only the new template is known to work once it is proven.
 	isOvertaken := !m.servesOld() && m.isProven()
-	isSpared := func(d Droplet) bool {
+	return slices.DeleteFunc(all, func(d Droplet) bool {
 		switch {
 		case d.isServing():
 			return false
-		case d.Adopted: // it may already have clients
-			return true
-		case isEmpty && d.MayServe:
+		case d.Adopted:
 			return true
 		case isOvertaken && d.Health == inventory.Down:
 			return false
 		}
-		return isStable(d) // it is known to work
+		return isStable(d)
+	})
+}
+
+// spareFirstToServe drops the booting droplets that may end the outage of a pool in which none serves.
+func (m *machine) spareFirstToServe(all []Droplet, t Target, isStable func(Droplet) bool) []Droplet {
+	all = slices.DeleteFunc(all, func(d Droplet) bool { return d.MayServe })
+	bootsStable := m.countStaying(func(d Droplet) bool { return d.exists() && isStable(d) }) > 0
+	if bootsStable || t.Probes == 0 { // without a probe, the new release needs their places
+		return all
 	}
-	return names(slices.DeleteFunc(all, isSpared))
+	rejections := RejectionsOf(m.State, m.Pool, m.Rollout)
+	return slices.DeleteFunc(all, func(d Droplet) bool { return !rejections.Has(d.Droplet) && !m.failsToStart(d) })
+}
+
+// stranded returns the droplets that cannot start until a pause ends, if the pool needs their places for stable ones.
+func (m *machine) stranded() []string {
+	awaitsResume := m.state() == Paused && m.Pool.CurrentRelease().State == inventory.ReleasePending
+	if !awaitsResume || m.Fallback == nil {
+		return nil
+	}
+	waiting := m.namesOf(m.isNew)
+	if hasOthers := len(m.staying())-len(waiting) >= m.size(); hasOthers || AwaitsCanary(m.Rollout) { // canaries take no place
+		return nil
+	}
+	return waiting
 }
 
 // superseded returns the droplets of unfinished rollouts that leave while a canary is analyzed. Those that have replaced stable droplets

@@ -88,3 +88,15 @@ func (t Target) MinAvailable(size int, maxUnavailable *inventory.Amount) int {
 	attainable := size - t.Unattainable
 	return min(usual, max(1, attainable-maxUnavailable.Of(attainable)))
 }
+
+// NoRoomAdvice says how a rollout that NeedsRoom can proceed without it.
+const NoRoomAdvice = "set rollout.max_surge to 0 and rollout.max_unavailable to 1 to remove each droplet before its replacement is created"
+
+// NeedsRoom reports whether a pool's rollout has droplets left that it can replace only by creating others first.
+func NeedsRoom(st *inventory.State, p *inventory.Pool) bool {
+	if !IsReplacing(p, st.Rollouts.Get(p.Name)) {
+		return false
+	}
+	latest, outdated := countByRelease(st, p)
+	return outdated > 0 && p.RolloutWithDefaults().MaxUnavailable.Of(latest+outdated) == 0
+}

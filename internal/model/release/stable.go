@@ -49,6 +49,20 @@ func hasTakenOver(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) 
 	})
 }
 
+// servesUnfinishedFix reports whether the stable release is broken, and droplets of a superseded one serve in its place. A rollback would
+// remove those.
+func servesUnfinishedFix(st *inventory.State, p *inventory.Pool) bool {
+	r := inventory.CurrentRollout(st, p)
+	if !r.IsStableBroken {
+		return false
+	}
+	rejections := RejectionsOf(st, p, r)
+	return slices.ContainsFunc(st.PoolDroplets(p.Name), func(d *inventory.Droplet) bool {
+		isOld := d.Phase == inventory.Serving && !IsNew(st, r, d)
+		return isOld && rejections.Rank(d) == RankSuperseded
+	})
+}
+
 // restoredBy returns the generation that a rollback returns to, if that has served before. Otherwise it returns nil.
 func restoredBy(st *inventory.State, r *inventory.Rollout) *inventory.Generation {
 	begun := st.Generation(r.Pool, r.Generation)

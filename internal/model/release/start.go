@@ -1,7 +1,6 @@
 package release
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -65,61 +64,18 @@ func (s start) writes() Writes {
 	return Writes{Pool: s.next, Rollout: r, Generation: begun, Ended: ended, Expired: s.st.ExpiredGenerations(begun, ended, r.Stable)}
 }
 
-// isLastStable reports whether the generation that ends has replaced its predecessor. A rollback does not complete what it undoes.
-func (s start) isLastStable() bool {
-	if !IsInProgress(s.last) {
-		return IsRolledOut(s.last)
-	}
-	return !s.isRollback() && hasTakenOver(s.st, s.current, s.last)
-}
-
-// stableNumber returns the stable generation of the new rollout, or zero if no release is known to work.
-func (s start) stableNumber() int64 {
-	if s.isLastStable() {
-		if s.current.IsAwaiting() || !s.hasLastWorked() { // a pool can await a release without a rollout, as after a rebuild
-			return 0
+func (s start) countServing() (n int) {
+	for _, d := range s.st.PoolDroplets(s.current.Name) {
+		if d.Phase == inventory.Serving {
+			n++
 		}
-		return s.last.Generation
 	}
-	if restored := restoredBy(s.st, s.last); restored != nil && restored.Template.Container != nil {
-		return restored.Number // the release that was being rolled back is no fallback
-	}
-	return s.last.Stable
-}
-
-// hasLastWorked reports whether the release that ends has served, in the pool or in its source. That is assumed of an empty pool.
-func (s start) hasLastWorked() bool {
-	p := s.current
-	droplets := s.st.PoolDroplets(p.Name)
-	hasHadOthers := p.NextOrdinal > int64(len(droplets))
-	switch {
-	case len(droplets) == 0, slices.ContainsFunc(droplets, hasServed):
-		return true
-	case p.Failures > 0:
-		return false
-	case !s.last.Proven.IsZero(), s.last.Generation == 1 && hasHadOthers: // the pool is waking from zero
-		return true
-	}
-	return s.intent.Source != nil && isStableRelease(s.st, s.intent.Source, p.Template.Container)
-}
-
-// isStableBroken reports whether the pool fails many of its clients, and did so before the rollouts that have not finished.
-func (s start) isStableBroken(r *inventory.Rollout) bool {
-	isBroken := r.Baseline.IsDown || float64(r.Baseline.ErrorPercent) >= 100*working.Ratio
-	if !isBroken || s.isLastStable() {
-		return isBroken
-	}
-	return s.last.IsStableBroken && s.last.Stable == r.Stable
+	return n
 }
 
 // peakSize returns the first Rollout.PeakSize. It is inherited, so that each further command does not remove max_unavailable more.
 func (s start) peakSize() int {
-	peak := 0
-	for _, d := range s.st.PoolDroplets(s.current.Name) {
-		if d.Phase == inventory.Serving {
-			peak++
-		}
-	}
+	peak := s.countServing()
 	if IsInProgress(s.last) {
 		peak = max(peak, s.last.PeakSize)
 	}
@@ -128,7 +84,9 @@ func (s start) peakSize() int {
 
 // markOutdated records which droplets the rollout replaces besides those with another template.
 func (s start) markOutdated(r *inventory.Rollout) {
-	replacesAdopted := !s.mayBeStale() && s.st.HasAdopted(r.Pool)
+	// After a restore of the store, the leader may have yet to adopt the droplets that it lacks.
+	mayHaveAdopted := s.st.HasAdopted(r.Pool) || !s.current.RestoredAt.IsZero()
+	replacesAdopted := mayHaveAdopted && !s.mayBeStale()
 	switch s.trigger {
 	case inventory.TriggerRestart:
 		r.ReplaceBefore = r.Generation
@@ -224,45 +182,4 @@ func (s start) needsWatch(r *inventory.Rollout) bool {
 		return false
 	}
 	return verdict.ReportOf(s.st, r.Pool).IsBad(verdict.Gross)
-}
-
-// endGeneration returns the generation that ends, with its outcome.
-func (s start) endGeneration() *inventory.Generation {
-	p := s.current
-	ended := new(*cmp.Or(s.st.Generation(p.Name, s.last.Generation), inventory.FirstGeneration(p)))
-	ended.Number = s.last.Generation
-	ended.Template = p.Template // an older doproxy may have changed it without a rollout
-	ended.Ended = s.now
-	ended.Completed = s.completionOf(ended)
-	ended.Guard = s.last.Guard
-	if s.isLastStable() {
-		ended.Guard = finalGuard(p, s.last, s.last.Guard)
-	}
-
-	if ended.Failure != "" && StateOf(s.st, p) != Failed { // an operator has resumed it since
-		clearFailure(ended)
-	}
-	if ended.Completed.IsZero() && len(ended.FailureLog) == 0 {
-		ended.FailureLog = startLog(p, ended) // the pool's own copy is cleared now
-	}
-	return ended
-}
-
-// completionOf returns when the generation that ends completed, or zero if it is nothing to roll back to.
-func (s start) completionOf(ended *inventory.Generation) time.Time {
-	p := s.current
-	hasFailedToStart := p.BootFailure != nil || p.CurrentRelease().State.NeedsOperator()
-	switch {
-	case p.AwaitsSpec(): // its template was guessed from tags
-		return time.Time{}
-	case p.IsAwaiting():
-		return time.Time{}
-	case hasFailedToStart && !slices.ContainsFunc(s.st.PoolDroplets(p.Name), hasServed):
-		return time.Time{}
-	case !ended.Completed.IsZero(), !s.isLastStable():
-		return ended.Completed
-	case IsInProgress(s.last): // only its drains are left
-		return s.now
-	}
-	return s.last.Since
 }

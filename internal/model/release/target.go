@@ -91,10 +91,10 @@ func (m *machine) isProven() bool {
 
 // canarySize returns how many canaries the pool needs. A paused rollout gets no more than it has.
 func (m *machine) canarySize() int {
-	if !m.hasCanary() || m.Pool.IsAwaiting() {
+	switch {
+	case !m.hasCanary(), m.Pool.IsAwaiting(), m.state() == Failed:
 		return 0
-	}
-	if m.isHalted() {
+	case m.isHalted():
 		return min(m.firstRound(), m.countLatest(Droplet.isRequested))
 	}
 	return m.firstRound()

@@ -20,7 +20,7 @@ func Active(st *inventory.State) []inventory.Condition {
 		return derived[:1]
 	}
 	for _, p := range st.SortedPools() {
-		derived = append(derived, poolBlockers(p)...)
+		derived = append(derived, poolBlockers(st, p)...)
 		derived = append(derived, running.Compare(st, p).Conditions()...)
 	}
 	derived = slices.Concat(derived, cloudFailure(st), missingTokens(st), VersionSkew(st, st),

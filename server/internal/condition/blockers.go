@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/internal/model/nocloud"
 	"github.com/doproxy/doproxy/internal/model/release"
@@ -32,7 +33,7 @@ func Blockers(st *inventory.State, p *inventory.Pool) (out []inventory.Condition
 			Fix: inventory.ResumeFix("")})
 	}
 	if p != nil {
-		out = append(out, poolBlockers(p)...)
+		out = append(out, poolBlockers(st, p)...)
 	}
 	return out
 }
@@ -60,7 +61,7 @@ func NoCandidate(st *inventory.State) *inventory.Condition {
 }
 
 // poolBlockers returns what blocks only this pool.
-func poolBlockers(p *inventory.Pool) (out []inventory.Condition) {
+func poolBlockers(st *inventory.State, p *inventory.Pool) (out []inventory.Condition) {
 	add := func(c inventory.Condition) {
 		c.Key = string(c.Type)
 		out = append(out, c)
@@ -77,9 +78,16 @@ func poolBlockers(p *inventory.Pool) (out []inventory.Condition) {
 		if p.FailedGeneration != 0 {
 			message = fmt.Sprintf("generation %d only: %s", p.FailedGeneration, message)
 		}
-		add(inventory.Condition{Type: inventory.EventPoolBackoff, Pool: p.Name, Since: p.Stopped, Message: message, Fix: p.BackoffFix()})
+		add(inventory.Condition{Type: inventory.EventPoolBackoff, Pool: p.Name, Since: p.Stopped, Message: message, Fix: backoffFix(st, p)})
 	}
 	return out
+}
+
+func backoffFix(st *inventory.State, p *inventory.Pool) string {
+	if cloud.IsDropletLimit(p.Reason) && release.NeedsRoom(st, p) {
+		return "to continue within the limit, " + release.NoRoomAdvice + ", and run `doproxy apply -f FILE`"
+	}
+	return p.BackoffFix()
 }
 
 // Reported returns the leader's conditions that still apply.

@@ -1,0 +1,112 @@
+package release
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// This file decides what becomes of the generation that a new rollout ends.
+
+// isLastStable reports whether the generation that ends has replaced its predecessor. A rollback does not complete what it undoes.
+func (s start) isLastStable() bool {
+	if !IsInProgress(s.last) {
+		return IsRolledOut(s.last)
+	}
+	return !s.isRollback() && hasTakenOver(s.st, s.current, s.last)
+}
+
+// stableNumber returns the stable generation of the new rollout, or zero if no release is known to work.
+func (s start) stableNumber() int64 {
+	if s.isLastStable() {
+		if s.current.IsAwaiting() || !s.hasLastWorked() { // a pool can await a release without a rollout, as after a rebuild
+			return 0
+		}
+		return s.last.Generation
+	}
+	if restored := restoredBy(s.st, s.last); restored != nil {
+		return restored.Number // the release that was being rolled back is no fallback
+	}
+	if s.isBetweenDroplets() && s.isStableInSource() {
+		return s.last.Generation
+	}
+	return s.last.Stable
+}
+
+// isBetweenDroplets reports whether the last rollout has stopped the old droplets, and no new one serves yet.
+func (s start) isBetweenDroplets() bool {
+	return StateOf(s.st, s.current) == Progressing && s.countServing() == 0
+}
+
+// isStableInSource reports whether the release that ends in a linked pool is the stable one of its source.
+func (s start) isStableInSource() bool {
+	return s.intent.Source != nil && isStableRelease(s.st, s.intent.Source, s.current.Template.Container)
+}
+
+// hasLastWorked reports whether the release that ends has served, in the pool or in its source. That is assumed of an empty pool.
+func (s start) hasLastWorked() bool {
+	p := s.current
+	droplets := s.st.PoolDroplets(p.Name)
+	hasHadOthers := p.NextOrdinal > int64(len(droplets))
+	switch {
+	case len(droplets) == 0, slices.ContainsFunc(droplets, hasServed):
+		return true
+	case p.Failures > 0:
+		return false
+	case !s.last.Proven.IsZero(), restoredBy(s.st, s.last) != nil, s.last.Generation == 1 && hasHadOthers: // the pool is waking from zero
+		return true
+	}
+	return s.isStableInSource()
+}
+
+// isStableBroken reports whether the pool fails many of its clients, and did so before the rollouts that have not finished.
+func (s start) isStableBroken(r *inventory.Rollout) bool {
+	isBroken := r.Baseline.IsDown || float64(r.Baseline.ErrorPercent) >= 100*working.Ratio
+	if !isBroken || s.isLastStable() {
+		return isBroken
+	}
+	return s.last.IsStableBroken && s.last.Stable == r.Stable
+}
+
+// endGeneration returns the generation that ends, with its outcome.
+func (s start) endGeneration() *inventory.Generation {
+	p := s.current
+	ended := new(*cmp.Or(s.st.Generation(p.Name, s.last.Generation), inventory.FirstGeneration(p)))
+	ended.Number = s.last.Generation
+	ended.Template = p.Template // an older doproxy may have changed it without a rollout
+	ended.Ended = s.now
+	ended.Completed = s.completionOf(ended)
+	ended.Guard = s.last.Guard
+	if s.isLastStable() {
+		ended.Guard = finalGuard(p, s.last, s.last.Guard)
+	}
+
+	if ended.Failure != "" && StateOf(s.st, p) != Failed { // an operator has resumed it since
+		clearFailure(ended)
+	}
+	if ended.Completed.IsZero() && len(ended.FailureLog) == 0 {
+		ended.FailureLog = startLog(p, ended) // the pool's own copy is cleared now
+	}
+	return ended
+}
+
+// completionOf returns when the generation that ends completed, or zero if it is nothing to roll back to.
+func (s start) completionOf(ended *inventory.Generation) time.Time {
+	p := s.current
+	hasFailedToStart := p.BootFailure != nil || p.CurrentRelease().State.NeedsOperator()
+	switch {
+	case p.AwaitsSpec(): // its template was guessed from tags
+		return time.Time{}
+	case p.IsAwaiting():
+		return time.Time{}
+	case hasFailedToStart && !slices.ContainsFunc(s.st.PoolDroplets(p.Name), hasServed):
+		return time.Time{}
+	case !ended.Completed.IsZero(), !s.isLastStable():
+		return ended.Completed
+	case IsInProgress(s.last): // only its drains are left
+		return s.now
+	}
+	return s.last.Since
+}
