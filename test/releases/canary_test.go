@@ -42,3 +42,31 @@ func TestSkipGuardSkipsCanaryAnalysis(t *testing.T) {
 		s.wantList("serving", s.serving(), "v2", "v2")
 	})
 }
+
+func TestInconclusiveCanaryOutlastsSharedOutage(t *testing.T) {
+	run(t, shop(withBriefCanary), func(s site) {
+		s.expect(4, "deploy shop shop:v2", "not enough data")
+		defer s.StartClients("shop").Stop()
+
+		for _, behaviour := range []dosim.Behaviour{failsAll, {}} {
+			s.script("shop", "v1", behaviour)
+			s.script("shop", "v2", behaviour)
+			time.Sleep(time.Minute)
+			s.wantList("serving", s.serving(), "v1", "v1", "v2")
+		}
+	})
+}
+
+func TestPausedPoolKeepsCanaryThatFails(t *testing.T) {
+	run(t, shop(withBriefCanary), func(s site) {
+		s.expect(4, "deploy shop shop:v2", "not enough data")
+		s.expect(0, "pause shop")
+
+		s.script("shop", "v2", failsAll)
+		defer s.StartClients("shop").Stop()
+		time.Sleep(time.Minute)
+		if got := s.State().Rollouts.Get("shop").Generation; got != 2 {
+			t.Errorf("got generation %d, want 2", got)
+		}
+	})
+}

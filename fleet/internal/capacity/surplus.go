@@ -31,13 +31,13 @@ func (demand Demand) proposeSurplus(p *draft.Pool, usage *Usage) (all []draft.Ca
 	desired := p.Record().Desired
 	surplus := p.Count().Stored - p.CountAwaiting(p.IsRegionDown) - demand.surplusAbove(p)
 	if desired < 0 || surplus <= 0 {
-		return nil
+		return demand.proposeFailedTrial(p)
 	}
 	spare := countInRotation(p) - demand.target.Desired(p)
 	for _, m := range surplusOrder(p, demand.target, usage)[:surplus] {
 		text := "scaled in"
 		if p.IsRejected(m) {
-			text = "removed because its release was rejected"
+			text = rejectedText
 			if isInRotation(p, m) && spare <= 0 { // it stays until the droplets that boot can take its place
 				continue
 			}
@@ -50,6 +50,21 @@ func (demand Demand) proposeSurplus(p *draft.Pool, usage *Usage) (all []draft.Ca
 		all = append(all, draft.Candidate{Droplet: m, Reason: inventory.ReasonSurplus, Text: text})
 	}
 	return all
+}
+
+const rejectedText = "removed because its release was rejected"
+
+// proposeFailedTrial returns a rejected replacement that the pool can spare. It is no surplus while healing allows a surge.
+func (demand Demand) proposeFailedTrial(p *draft.Pool) []draft.Candidate {
+	if !release.AreReplacementsStopped(p.Rollout()) || countInRotation(p) <= demand.target.Desired(p) {
+		return nil
+	}
+	for _, m := range p.Droplets() {
+		if p.IsOnTrial(m) && p.MayBeReplaced(m) {
+			return []draft.Candidate{{Droplet: m, Reason: inventory.ReasonSurplus, Text: rejectedText}}
+		}
+	}
+	return nil
 }
 
 func isInRotation(p *draft.Pool, m *draft.Droplet) bool {

@@ -15,6 +15,8 @@ func Outdated(o Observation, t Target) []string {
 
 	var all []Droplet
 	switch {
+	case m.hasFailedCanary():
+		return m.namesOf(func(d Droplet) bool { return m.isNew(d) && d.isServing() })
 	case m.isHalted():
 		return m.stranded()
 	case m.isReplacing():
@@ -55,6 +57,14 @@ func (m *machine) spareFirstToServe(all []Droplet, t Target, isStable func(Dropl
 	}
 	rejections := RejectionsOf(m.State, m.Pool, m.Rollout)
 	return slices.DeleteFunc(all, func(d Droplet) bool { return !rejections.Has(d.Droplet) && !m.failsToStart(d) })
+}
+
+// hasFailedCanary reports whether a canary has failed without a rollback, and stable droplets can take its place.
+func (m *machine) hasFailedCanary() bool {
+	if m.Fallback == nil || m.Rollout.IsStableBroken {
+		return false
+	}
+	return m.state() == Failed && AwaitsCanary(m.Rollout)
 }
 
 // stranded returns the droplets that cannot start until a pause ends, if the pool needs their places for stable ones.
