@@ -73,7 +73,7 @@ func (s *site) checkReplacement(in *instance) {
 		s.violatef(1, "%s is the last droplet that works, and is removed", in)
 	}
 
-	if s.isUnproven(in) { // it is no better than its successors
+	if s.isUnproven(in) || in.recoveries > 1 { // it is no better than its successors, or healing replaces it
 		return
 	}
 	successors = slices.DeleteFunc(successors, func(other *instance) bool { return other.ID < in.ID })

@@ -37,6 +37,7 @@ type instance struct {
 	isWaiting      bool      // its container starts only when the leader says so
 	started        time.Time // zero while its container is stopped
 	upSince        time.Time // zero while it fails its health check
+	recoveries     int       // how often it came up again after it flapped
 	requests       int64
 }
 

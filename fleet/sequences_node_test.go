@@ -17,6 +17,9 @@ func (s *site) checkHealth() {
 			in.upSince = time.Time{}
 		case !in.isUp():
 			in.upSince = s.now
+			if s.now.Equal(s.flapsUntil) {
+				in.recoveries++
+			}
 		}
 		if in.Pool == "web" && in.isUp() && !s.passed[in.release] {
 			s.newestPassed = in.container

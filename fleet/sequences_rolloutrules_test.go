@@ -59,7 +59,8 @@ func (s *site) trigger(pool string) inventory.RolloutTrigger {
 // checkBegin records which releases a new rollout rejects or accepts, and checks an automatic rollback.
 func (s *site) checkBegin(was *inventory.Pool, from release.State) {
 	pool := was.Name
-	s.logf("%s begins generation %d (%s, %s): %s", pool, s.rollout(pool).Generation, s.trigger(pool), releaseName(s.latest(pool)), s.state(pool))
+	s.logf("%s begins generation %d (%s, %s): %s",
+		pool, s.rollout(pool).Generation, s.trigger(pool), releaseName(s.latest(pool)), s.state(pool))
 
 	if release.IsRollback(s.st, s.rollout(pool)) {
 		s.pools[pool].rejected[releaseName(was.Template.Container)] = true

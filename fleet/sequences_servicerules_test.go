@@ -39,7 +39,8 @@ func (s *site) checkService() {
 
 		history.shortFor = extendWhile(s.isShort(pool), history.shortFor)
 		if history.shortFor == maxShortage {
-			s.violatef(12, pool+" keeps serving with %d of %d droplets, while it is "+string(s.state(pool)), len(s.serving(pool)), s.pool(pool).Desired)
+			s.violatef(12, pool+" keeps serving with %d of %d droplets, while it is "+string(s.state(pool)),
+				len(s.serving(pool)), s.pool(pool).Desired)
 		}
 	}
 }
