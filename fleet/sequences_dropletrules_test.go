@@ -17,6 +17,7 @@ func (s *site) checkPhase(in *instance, from inventory.Phase) {
 
 	switch {
 	case from.Leaving() && !d.Phase.Leaving():
+		s.recordReturn(in)
 		s.checkReturn(in)
 	case from == inventory.Serving && s.isWorking(in):
 		s.checkRemoval(in)
@@ -154,7 +155,8 @@ func (s *site) checkFallback(in *instance) {
 	}
 
 	wakes := !slices.ContainsFunc(s.staying(in.Pool), func(other *instance) bool { return other.Created.Before(s.now) })
-	if wakes && !s.crashes(in.Pool, s.stable("web")) {
+	hasFailedHere := s.crashes(in.Pool, s.stable("web")) || s.pools[in.Pool].rejected[source]
+	if wakes && !hasFailedHere {
 		s.violatef(9, "%s wakes its pool, although web serves %s", in, source)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -57,7 +58,9 @@ func (s *site) stable(pool string) *inventory.Container {
 	return new(inventory.Container)
 }
 
-func (s *site) isRejected(in *instance) bool { return s.pools[in.Pool].rejected[in.release] }
+func (s *site) isRejected(in *instance) bool {
+	return s.pools[in.Pool].rejected[in.release] || s.pools["web"].rejected[in.release]
+}
 
 func (s *site) isLatest(in *instance) bool { return in.release == releaseName(s.latest(in.Pool)) }
 
@@ -91,6 +94,15 @@ func (s *site) recordEstablished(pool string) {
 	if isProven && s.stable(pool) != s.latest(pool) {
 		history.established = append(history.established, s.latest(pool))
 	}
+}
+
+// recordReturn records that the latest release has not replaced its predecessor after all, if a droplet of that is needed again.
+func (s *site) recordReturn(in *instance) {
+	if s.isLatest(in) || release.IsRollback(s.st, s.rollout(in.Pool)) {
+		return
+	}
+	history := s.pools[in.Pool]
+	history.established = slices.DeleteFunc(history.established, func(c *inventory.Container) bool { return c == s.latest(in.Pool) })
 }
 
 // violation is a breach of a rule of docs/designs/0014-releases.md.

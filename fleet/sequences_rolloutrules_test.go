@@ -117,7 +117,8 @@ func (s *site) checkTransition(pool string, from, to release.State) {
 	}
 
 	isBlamed := to == release.Failed && s.rollout(pool).Outage == nil
-	if isBlamed && !behaves(s.latest(pool), imageWorks) {
+	hasCause := !behaves(s.latest(pool), imageWorks) || s.crashes(pool, s.latest(pool))
+	if isBlamed && hasCause {
 		s.pools[pool].rejected[releaseName(s.latest(pool))] = true
 	}
 	if to == release.Complete && pool == "web" {
