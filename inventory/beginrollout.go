@@ -171,13 +171,6 @@ func beginRollout(st *State, next *Pool, trigger RolloutTrigger, cause *Cause, n
 	return &RolloutStart{Rollout: r, Generations: []*Generation{begun, ended}, Expired: st.ExpiredGenerations(begun, ended, r.Stable)}
 }
 
-// hasHealthy says whether a pool has a droplet that works, with which a canary can be compared.
-func hasHealthy(st *State, pool string) bool {
-	return slices.ContainsFunc(st.PoolDroplets(pool), func(d *Droplet) bool {
-		return d.Phase == Serving && 2*st.CountDown(d) <= st.Nodes.Len()
-	})
-}
-
 // hasServed says whether the pool's former droplets worked. Of those that are gone that is taken for granted.
 func hasServed(st *State, p *Pool) bool {
 	all := st.PoolDroplets(p.Name)

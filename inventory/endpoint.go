@@ -144,3 +144,10 @@ func IsServedAlike(a, b Pools) bool {
 	}
 	return true
 }
+
+// hasHealthy reports whether a pool has a droplet that passes its health check.
+func hasHealthy(st *State, pool string) bool {
+	return slices.ContainsFunc(st.PoolDroplets(pool), func(d *Droplet) bool {
+		return d.Phase == Serving && 2*st.CountDown(d) <= st.Nodes.Len()
+	})
+}

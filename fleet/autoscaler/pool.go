@@ -8,6 +8,7 @@ import (
 	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/fleet/autoscale"
 	"github.com/doproxy/doproxy/fleet/placement"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -88,10 +89,12 @@ func (p *pool) decide(v control.View, record *inventory.Pool, isHeld bool) bool 
 	droplets := v.State.PoolDroplets(record.Name)
 	p.boots.observe(droplets)
 	composition, isKnown := fleet.Composition(v.Now, v.State, record)
+	// At zero, its linked pools would start a release that it has not tested.
+	staysAwake := release.HoldsLinkedPool(v.State, record)
 	in := autoscale.Input{
 		Now: p.measured, Led: v.Began, Pool: record, Composition: composition, Loads: p.measurement.loads(record.Autoscaling),
 		ResponseTime: p.measurement.responseTime, Boot: p.boots.expected(), Blocked: p.blocked(v, record, isHeld),
-		HasRequests: p.measurement.hasRequests(), Unmeasured: p.measurement.unmeasured,
+		HasRequests: p.measurement.hasRequests() || staysAwake, Unmeasured: p.measurement.unmeasured,
 	}
 	if !isKnown {
 		in.Loads = withoutCapacity(in.Loads)

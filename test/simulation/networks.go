@@ -23,6 +23,8 @@ type networks struct {
 	troubled map[string]time.Time
 	// assigned is when the reserved IP last got a holder, and replaceable since when a leader without the API could have handed over.
 	assigned, replaceable time.Time
+	// unconfirmed is the node that the reserved IP was meant for and had not reached at the last check, or "".
+	unconfirmed string
 }
 
 func startNetworks(w *world, _ *rand.Rand) hooks {
@@ -183,13 +185,21 @@ func (n *networks) checkMove(state *inventory.State) {
 		}
 	}
 	a := state.Assignments.Get(w.ReservedIP)
-	if a == nil || a.Since.Equal(n.assigned) {
+	if a == nil {
+		return
+	}
+	neverArrived := n.unconfirmed == a.From
+	n.unconfirmed = ""
+	if a.Verified.IsZero() {
+		n.unconfirmed = a.Node
+	}
+	if a.Since.Equal(n.assigned) {
 		return
 	}
 
 	n.assigned = a.Since
 	hasLeftNode := w.Node(a.From) != nil && a.From != a.Node
-	wasRejected := a.Error != ""
+	wasRejected := a.Error != "" || neverArrived // the error is cleared as soon as the next holder is confirmed
 	if !hasLeftNode || wasRejected || time.Since(w.restored) < failoverLimit {
 		return
 	}

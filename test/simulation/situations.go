@@ -31,6 +31,8 @@ const (
 	FlappingAwaited       Situation = "a rollout waits for new droplets that flap"
 	AgeingStopped         Situation = "a broken image stops the replacements for max_age"
 	CanaryPassed          Situation = "a canary passes its analysis"
+	DeployWhileWaking     Situation = "a deploy begins while a pool has only booting droplets"
+	DeployAfterRestore    Situation = "a deploy begins before a restored pool has recovered"
 )
 
 // noteSituations records the situations that no check has to model. w.mu is held.
@@ -46,6 +48,7 @@ func (w *world) noteSituations(state *inventory.State) {
 	if isBooting && len(w.refusing) > 0 && state.Nodes.Len() < len(w.CurrentNodes()) {
 		w.reached[SingleVoter] = true
 	}
+	w.noteDeploy(state, answering)
 	isUp, exists := answering[inventory.Serving]
 	if exists && !isUp && answering[inventory.Draining] && slices.ContainsFunc(w.CurrentNodes(), isStale) {
 		w.reached[StaleReport] = true
@@ -54,5 +57,20 @@ func (w *world) noteSituations(state *inventory.State) {
 		if w.created[id].Equal(now) && now.Sub(w.restored) < callLife && state.Droplets.Get(name) == nil {
 			w.reached[CreateAfterRestore] = true
 		}
+	}
+}
+
+// noteDeploy records the situation in which a rollout has just begun. phases has those of the pool's droplets as its keys.
+func (w *world) noteDeploy(state *inventory.State, phases map[inventory.Phase]bool) {
+	r := state.Rollouts.Get(pool)
+	if r == nil || time.Since(r.Started) > time.Second {
+		return
+	}
+	_, isBooting := phases[inventory.Booting]
+	if _, isServing := phases[inventory.Serving]; isBooting && !isServing {
+		w.reached[DeployWhileWaking] = true
+	}
+	if p := state.Pools.Get(pool); p != nil && !p.RestoredAt.IsZero() {
+		w.reached[DeployAfterRestore] = true
 	}
 }

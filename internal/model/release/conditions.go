@@ -82,7 +82,7 @@ func ReturnAdvice(st *inventory.State, r *inventory.Rollout) string {
 		return "return to the previous release with `" + command + "`"
 	}
 
-	if g := lastWorkingAlternative(st, r); g != nil {
+	if g := lastAlternativeToSuggest(st, r); g != nil {
 		return fmt.Sprintf("return to the last release that worked with `doproxy rollback %s --to %d`", r.Pool, g.Number)
 	}
 	return fmt.Sprintf("deploy a fix, or return with `%s` to the previous release, in which %s", command, previous.Guard.Message)

@@ -141,6 +141,16 @@ func lastServedBefore(st *inventory.State, pool string, number int64) *inventory
 // lastWorkingAlternative returns the latest generation that has served with another template than the rollout's, or nil. That template
 // must not have failed or been rolled back since, and returning to it must not link or unlink the pool.
 func lastWorkingAlternative(st *inventory.State, r *inventory.Rollout) *inventory.Generation {
+	return lastAlternative(st, r, func(g *inventory.Generation) bool { return IsRejected(st, g) })
+}
+
+// lastAlternativeToSuggest also accepts a release that an operator has rolled back although it worked. Only an operator returns to that.
+func lastAlternativeToSuggest(st *inventory.State, r *inventory.Rollout) *inventory.Generation {
+	hasFailed := func(g *inventory.Generation) bool { return g.Failure != "" }
+	return cmp.Or(lastWorkingAlternative(st, r), lastAlternative(st, r, hasFailed))
+}
+
+func lastAlternative(st *inventory.State, r *inventory.Rollout, isExcluded func(*inventory.Generation) bool) *inventory.Generation {
 	current := st.Generation(r.Pool, r.Generation)
 	if current == nil {
 		return nil
@@ -151,7 +161,7 @@ func lastWorkingAlternative(st *inventory.State, r *inventory.Rollout) *inventor
 		if g.Template.Source() != current.Template.Source() {
 			return nil
 		}
-		if hasFailedRequests(g) || IsRejected(st, g) {
+		if hasFailedRequests(g) || isExcluded(g) {
 			excluded = append(excluded, &g.Template)
 		}
 		if !g.Completed.IsZero() && !slices.ContainsFunc(excluded, g.Template.IsEquivalent) {

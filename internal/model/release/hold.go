@@ -148,3 +148,11 @@ func wakesWithLatest(p *inventory.Pool) bool {
 	}
 	return p.Worker || p.Template.Source() != ""
 }
+
+// HoldsLinkedPool reports whether a linked pool waits for a source's droplets to test a release.
+func HoldsLinkedPool(st *inventory.State, source *inventory.Pool) bool {
+	if source.Desired == 0 || !IsRunning(st.Rollouts.Get(source.Name)) {
+		return false
+	}
+	return slices.ContainsFunc(Linked(st, source.Name), (*inventory.Pool).IsAwaiting)
+}

@@ -55,10 +55,18 @@ func (s start) hasLastWorked() bool {
 		return true
 	case p.Failures > 0:
 		return false
-	case !s.last.Proven.IsZero(), restoredBy(s.st, s.last) != nil, s.last.Generation == 1 && hasHadOthers: // the pool is waking from zero
+	case !s.last.Proven.IsZero(), s.hasCompletedBefore(), s.last.Generation == 1 && hasHadOthers: // the pool is waking from zero
 		return true
 	}
 	return s.isStableInSource()
+}
+
+// hasCompletedBefore reports whether an earlier generation has completed with the template that ends, as before a rollback or a restart.
+func (s start) hasCompletedBefore() bool {
+	return slices.ContainsFunc(s.st.PoolGenerations(s.current.Name), func(g *inventory.Generation) bool {
+		hasCompleted := g.Number < s.last.Generation && !g.Completed.IsZero()
+		return hasCompleted && g.Template.IsEquivalent(&s.current.Template)
+	})
 }
 
 // isStableBroken reports whether the pool fails many of its clients, and did so before the rollouts that have not finished.

@@ -115,12 +115,19 @@ func (m *machine) earlyBoots() int {
 	return max(0, m.firstRound()-kept)
 }
 
-// probeSize returns the size of the trial in a pool that has no old droplet in service yet, as when it grows from zero.
+// probeSize returns how many droplets are on trial above the pool's size, even if they have no old droplet to replace.
 func (m *machine) probeSize() int {
-	if !m.isReplacing() || m.servesOld() {
+	if !m.isReplacing() {
 		return 0
 	}
-	return min(1, m.size(), m.policy.MaxSurge.Of(m.size()))
+	n := 0
+	if m.policy.MaxUnavailable.Of(m.size()) == 0 { // they may never start, so they do not take the places of lost droplets
+		n = m.countLatest(func(d Droplet) bool { return d.Phase == inventory.Booting })
+	}
+	if !m.servesOld() { // as when the pool grows from zero
+		n = max(n, 1)
+	}
+	return min(n, m.firstRound())
 }
 
 func (m *machine) maxRestored() int {
