@@ -82,6 +82,9 @@ func (demand Demand) ProposeRemovals(p *draft.Pool, status health.Status, usage 
 	if len(all) == 0 {
 		all = demand.proposeHopeless(p, usage)
 	}
+	if len(all) == 0 && !status.IsPanicking {
+		all = demand.proposeDeadBesideTrial(p)
+	}
 	if len(all) == 0 && !status.IsPanicking && mayCreate(p) {
 		inProgress := countDeadReplaced(p)
 		if dead := demand.proposeDead(p, inProgress); inProgress+len(dead) > 0 && demand.isAtLimit(p, usage, pools) {

@@ -2,11 +2,13 @@ package capacity
 
 import (
 	"math"
+	"slices"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/health"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -23,6 +25,24 @@ func (demand Demand) proposeDead(p *draft.Pool, inProgress int) (all []draft.Can
 		}
 	}
 	return all
+}
+
+// proposeDeadBesideTrial returns a dead droplet to delete first, if a release that has yet to start takes the whole surge.
+func (demand Demand) proposeDeadBesideTrial(p *draft.Pool) []draft.Candidate {
+	t := demand.target
+	switch {
+	case t.Probes == 0, t.StopsSurge, release.ServesLatest(p.View.State, p.Rollout()):
+		return nil
+	case p.Count().Staying < t.Desired(p)+max(demand.surge, t.Probes): // its replacement has room
+		return nil
+	case countInRotation(p) == 0, createDelay(p) != createNow, isInBackoff(p, t.Fallback.Number): // a stable one might do no better
+		return nil
+	}
+	i := slices.IndexFunc(demand.candidates, func(c draft.Candidate) bool { return isDead(p.View.Nodes, c) })
+	if i < 0 {
+		return nil
+	}
+	return []draft.Candidate{demand.candidates[i]}
 }
 
 // countDeadReplaced counts the dead droplets that were removed first and have no serving replacement yet.

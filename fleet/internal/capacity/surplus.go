@@ -41,7 +41,7 @@ func (demand Demand) proposeSurplus(p *draft.Pool, usage *Usage) (all []draft.Ca
 			if isInRotation(p, m) && spare <= 0 { // it stays until the droplets that boot can take its place
 				continue
 			}
-		} else if keepStarting(p.View, p.Notes, m) {
+		} else if keepStarting(p.View, p.Notes, m) || awaitsStableProof(p, m) {
 			continue
 		}
 		if isInRotation(p, m) {
@@ -65,6 +65,22 @@ func (demand Demand) proposeFailedTrial(p *draft.Pool) []draft.Candidate {
 		}
 	}
 	return nil
+}
+
+// awaitsStableProof reports whether a working droplet predates a stable release whose droplets have yet to serve for min_healthy_time.
+// A linked pool can get such a stable release from its source.
+func awaitsStableProof(p *draft.Pool, m *draft.Droplet) bool {
+	stable := p.Fallback()
+	if stable == nil || m.Generation >= stable.Number {
+		return false
+	}
+	if !isInRotation(p, m) || p.Rank(m) != release.RankSuperseded {
+		return false
+	}
+	return slices.ContainsFunc(p.Droplets(), func(other *draft.Droplet) bool {
+		isSuccessor := other.Generation == stable.Number && isInRotation(p, other)
+		return isSuccessor && !p.IsAvailable(other)
+	})
 }
 
 func isInRotation(p *draft.Pool, m *draft.Droplet) bool {

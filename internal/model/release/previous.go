@@ -29,15 +29,18 @@ func (s start) stableNumber() int64 {
 	if restored := restoredBy(s.st, s.last); restored != nil {
 		return restored.Number // the release that was being rolled back is no fallback
 	}
-	if s.isBetweenDroplets() && s.isStableInSource() {
+	if s.isLastPromising() && s.isStableInSource() {
 		return s.last.Generation
 	}
 	return s.last.Stable
 }
 
-// isBetweenDroplets reports whether the last rollout has stopped the old droplets, and no new one serves yet.
-func (s start) isBetweenDroplets() bool {
-	return StateOf(s.st, s.current) == Progressing && s.countServing() == 0
+// isLastPromising reports whether the last rollout has shown no fault, and either serves or has already stopped the old droplets.
+func (s start) isLastPromising() bool {
+	if StateOf(s.st, s.current) != Progressing || HasEvidence(s.last) {
+		return false
+	}
+	return ServesLatest(s.st, s.last) || s.countServing() == 0
 }
 
 // isStableInSource reports whether the release that ends in a linked pool is the stable one of its source.
