@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/doproxy/doproxy/control/controltest"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/testutil/need"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -24,11 +25,11 @@ func canaryScene(t *testing.T) *scene {
 	}
 	next := *s.pool
 	next.Template.Image = "debian-13-x64"
-	start := inventory.BeginRollout(s.State, &next, inventory.TriggerTemplate, nil, noon.Add(-time.Minute))
-	s.State.Pools.Set("web", &next)
-	s.pool = &next
+	start := release.Begin(s.State, release.Intent{Pool: &next}, noon.Add(-time.Minute))
+	s.State.Pools.Set("web", start.Pool)
+	s.pool = start.Pool
 	s.State.Rollouts.Set("web", start.Rollout)
-	for _, g := range start.Generations {
+	for _, g := range start.Generations() {
 		s.State.Generations.Set(inventory.GenerationName("web", g.Number), g)
 	}
 	if start.Rollout.Phase != inventory.RolloutCanary {
@@ -144,11 +145,11 @@ func TestCanaryDecides(t *testing.T) {
 		actions["the template changes"] = func() {
 			next := *w.State().Pools.Get("web")
 			next.Template.Image = controltest.Pick(w.World, "image", "good", "bad", "better")
-			if start := inventory.BeginRollout(w.State(), &next, inventory.TriggerTemplate, nil, w.Now); start != nil {
+			if start := release.Begin(w.State(), release.Intent{Pool: &next}, w.Now); start.Rollout != nil {
 				wasUnjudged = wasUnjudged || next.Template.Image == "bad" && start.Rollout.Phase != inventory.RolloutCanary
-				w.Put(w.Keys.Pool("web"), next)
+				w.Put(w.Keys.Pool("web"), *start.Pool)
 				w.Put(w.Keys.Rollout("web"), start.Rollout)
-				for _, g := range start.Generations {
+				for _, g := range start.Generations() {
 					w.Put(w.Keys.Generation("web", g.Number), g)
 				}
 			}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -14,10 +15,10 @@ func rollOutImage(in Input, image string, droplets ...int) {
 	in.State.Pools.Get("web").Created = noon.Add(-time.Hour)
 	next := *in.State.Pools.Get("web")
 	next.Template.Image = image
-	start := inventory.BeginRollout(in.State, &next, inventory.TriggerTemplate, nil, noon.Add(-time.Minute))
-	in.State.Pools.Set("web", &next)
+	start := release.Begin(in.State, release.Intent{Pool: &next}, noon.Add(-time.Minute))
+	in.State.Pools.Set("web", start.Pool)
 	in.State.Rollouts.Set("web", start.Rollout)
-	for _, g := range start.Generations {
+	for _, g := range start.Generations() {
 		in.State.Generations.Set(inventory.GenerationName("web", g.Number), g)
 	}
 	for _, i := range droplets {

@@ -1,4 +1,3 @@
-//test:schedule background (simulated time)
 package fleet
 
 import (

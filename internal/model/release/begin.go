@@ -121,7 +121,8 @@ func join(st *inventory.State, in Intent) *inventory.Rollout {
 
 // baselineOf returns how a pool works now, according to the nodes' reports.
 func baselineOf(st *inventory.State, p *inventory.Pool) (b inventory.Baseline) {
-	serving, failing := 0, 0
+	serving := 0
+	failing := 0
 	for _, d := range st.PoolDroplets(p.Name) {
 		if d.Phase != inventory.Serving {
 			continue
@@ -145,7 +146,8 @@ func isReportedDown(st *inventory.State, d *inventory.Droplet) bool {
 
 // inheritBaseline is baselineOf without the failed requests that belong to the pool's last rollout.
 func inheritBaseline(st *inventory.State, p *inventory.Pool, now time.Time) inventory.Baseline {
-	b, last := baselineOf(st, p), inventory.CurrentRollout(st, p)
+	b := baselineOf(st, p)
+	last := inventory.CurrentRollout(st, p)
 	hasPassed := last.Guard != nil && last.Guard.Verdict == inventory.VerdictPassed
 	switch {
 	case hasPassed && now.Sub(last.Since) < working.Span: // the reports may still count the droplets that it replaced

@@ -77,7 +77,8 @@ func DescribeAnalysis(a inventory.Analysis) string {
 
 // advanceCanary has the transitions of a canary that is not bad.
 func (m *machine) advanceCanary(decision Decision) {
-	result, policy := decision.Analysis, m.policy.Canary
+	result := decision.Analysis
+	policy := m.policy.Canary
 	switch {
 	case m.IsFrozen:
 	case policy == nil, m.Rollout.SkipsGuard, m.lacksBaseline(), decision.isRepair():

@@ -23,7 +23,8 @@ func Pause(r *inventory.Rollout, message string, now time.Time) *inventory.Rollo
 // Resume starts or retries a pool's rollout, with new deadlines. Failures that the pool has now no longer count as a shared outage.
 // After a rollout has ended, it resumes the replacements for max_age and rebalancing.
 func Resume(st *inventory.State, p *inventory.Pool, now time.Time) *inventory.Rollout {
-	state, next := StateOf(st, p), *inventory.CurrentRollout(st, p)
+	state := StateOf(st, p)
+	next := *inventory.CurrentRollout(st, p)
 	if state.HasEnded() {
 		return ResumeReplacements(&next)
 	}

@@ -87,7 +87,8 @@ func (d Droplet) delaysCompletion() bool {
 
 // announceCompletion adds the events of a rollout that has completed.
 func (m *machine) announceCompletion() {
-	pool, number := m.Pool.Name, m.Rollout.Generation
+	pool := m.Pool.Name
+	number := m.Rollout.Generation
 	if guard := m.Rollout.Guard; guard != nil && guard.Verdict != inventory.VerdictPassed {
 		message := fmt.Sprintf("generation %d is unverified: %s", number, guard.Message)
 		m.step.addEvent(EventUnverified, pool, message, "check the application; "+UndoAdvice(m.State, m.Rollout))

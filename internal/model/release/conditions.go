@@ -23,7 +23,8 @@ func Conditions(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, no
 	switch state := StateWith(st, p, r); {
 	case state == Failed && !p.CurrentRelease().State.NeedsOperator():
 		return found("rollout failed", EventRolloutFailed, subject+" failed: "+r.Paused.Message, fmt.Sprintf(
-			"apply a fixed template, roll back with `doproxy rollback %s`, or retry with `doproxy rollout resume %s`", OwnerOfFailure(st, p), p.Name))
+			"apply a fixed template, roll back with `doproxy rollback %s`, or retry with `doproxy rollout resume %s`",
+			ownerOfFailure(st, p), p.Name))
 	case state == SharedOutage, state == PriorOutage:
 		return found("rollout outage", EventOutage, subject+" waits: "+r.Outage.Message, checkShared)
 	case AreReplacementsStopped(r) && replacesRoutinely(p):

@@ -69,7 +69,8 @@ func RoomForSource(st *inventory.State, p *inventory.Pool) int {
 
 // countByRelease counts a pool's existing droplets that have its template, and those that its rollout replaces.
 func countByRelease(st *inventory.State, p *inventory.Pool) (latest, outdated int) {
-	r, hashes := inventory.CurrentRollout(st, p), p.Template.Hashes()
+	r := inventory.CurrentRollout(st, p)
+	hashes := p.Template.Hashes()
 	for _, d := range st.PoolDroplets(p.Name) {
 		switch {
 		case d.ID == 0, d.Phase.Leaving():

@@ -56,7 +56,8 @@ func followSource(st *inventory.State, p, source *inventory.Pool, now time.Time)
 
 // takeRelease gives a linked pool its source's release. After a rollback, it also gets the command and size that it had with it.
 func takeRelease(st *inventory.State, next, source *inventory.Pool) origin {
-	current, shared := st.Pools.Get(next.Name), source.Template.Container
+	current := st.Pools.Get(next.Name)
+	shared := source.Template.Container
 	result := origin{trigger: inventory.TriggerTemplate}
 	begun := st.Generation(source.Name, inventory.CurrentRollout(st, source).Generation)
 
@@ -118,7 +119,8 @@ func shareSkippedGuard(st *inventory.State, p *inventory.Pool) Writes {
 // AwaitsSource reports whether a linked pool keeps its old droplets, because its source has not served their successor's release yet.
 // A source without droplets cannot, and holds it only for its release command.
 func AwaitsSource(st *inventory.State, p *inventory.Pool) bool {
-	source, r := st.Pools.Get(p.Template.Source()), st.Rollouts.Get(p.Name)
+	source := st.Pools.Get(p.Template.Source())
+	r := st.Rollouts.Get(p.Name)
 	switch {
 	case source == nil, source.Desired == 0, !IsInProgress(r):
 		return false

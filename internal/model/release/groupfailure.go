@@ -71,8 +71,8 @@ func isRepairedBy(st *inventory.State, p, source *inventory.Pool, target *invent
 	return image != source.Template.Container.Digest || image == survivor.Template.Container.Digest
 }
 
-// OwnerOfFailure returns the pool whose rollback ends a pool's failed rollout: its source, if the release came from there.
-func OwnerOfFailure(st *inventory.State, p *inventory.Pool) string {
+// ownerOfFailure returns the pool whose rollback ends a pool's failed rollout: its source, if the release came from there.
+func ownerOfFailure(st *inventory.State, p *inventory.Pool) string {
 	if stable := stableOf(st, p); stable != nil && LeavesSource(p, stable) {
 		return p.Template.Source()
 	}

@@ -168,7 +168,8 @@ func (m *machine) areOldDown() bool {
 }
 
 func (m *machine) areMostOldDown() bool {
-	old, down := 0, 0
+	old := 0
+	down := 0
 	for _, d := range m.Droplets {
 		if m.isNew(d) || d.Phase != inventory.Serving || d.IsInFailedRegion {
 			continue

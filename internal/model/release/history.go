@@ -55,7 +55,8 @@ func wasPromoted(g *inventory.Generation) bool {
 }
 
 func rolloutOutcome(st *inventory.State, p *inventory.Pool, g *inventory.Generation) (outcome Outcome, reason string) {
-	r, next := inventory.CurrentRollout(st, p), st.Generation(p.Name, g.Number+1)
+	r := inventory.CurrentRollout(st, p)
+	next := st.Generation(p.Name, g.Number+1)
 	switch {
 	case g.Number == r.Generation:
 		return currentOutcome(StateOf(st, p), r)

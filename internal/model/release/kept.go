@@ -29,7 +29,7 @@ func Keeps(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, d *inve
 	if !IsWorthRestoring(d) || slices.Contains(p.Template.Hashes(), d.TemplateHash) { // a restart keeps none
 		return false
 	}
-	return HasStableTemplate(st, r, d)
+	return hasStableTemplate(st, r, d)
 }
 
 // IsWorthRestoring reports whether a rollout has replaced a droplet whose template and build are known to work. A replacement for max_age
@@ -49,5 +49,5 @@ func MayRestore(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, d 
 	if !r.IsOutdated(d, p.Template.Hashes()) {
 		return true
 	}
-	return Fallback(st, p) != nil && HasStableTemplate(st, r, d)
+	return Fallback(st, p) != nil && hasStableTemplate(st, r, d)
 }

@@ -52,7 +52,8 @@ func RejectionsOf(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) 
 
 // hasFailed reports whether a pool's latest release has failed, in the pool or in the source that holds it. A resume ends that.
 func hasFailed(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) bool {
-	state, source := StateWith(st, p, r), st.Pools.Get(p.Template.Source())
+	state := StateWith(st, p, r)
+	source := st.Pools.Get(p.Template.Source())
 	if state == Held && source != nil {
 		return StateOf(st, source) == Failed
 	}

@@ -111,7 +111,8 @@ func (w *Watch) judge(now time.Time, s situation) Decision {
 
 	decision := Decision{Guard: w.result(now, s), AreOldBroken: w.areOldBroken(now)}
 	doOldWork := working.Judge(clients.old, now).Verdict == verdict.Good
-	if decision.AreNewWorse = doOldWork && decision.Guard.Verdict == inventory.VerdictFailed; decision.AreNewWorse {
+	decision.AreNewWorse = doOldWork && decision.Guard.Verdict == inventory.VerdictFailed
+	if decision.AreNewWorse {
 		decision.Message = clients.describe(now)
 	}
 	if byClients == suspect || byProbes == suspect {
@@ -178,8 +179,10 @@ func (w *Watch) result(now time.Time, s situation) *inventory.GuardResult {
 	unverified := func(message string) *inventory.GuardResult {
 		return &inventory.GuardResult{Verdict: inventory.VerdictInconclusive, Message: message}
 	}
-	clients, probes := working.Judge(w.clients.Subject, now), working.Judge(w.probes.latest, now)
-	clientsDown, probesDown := down.Judge(w.clients.Subject, now), down.Judge(w.probes.latest, now)
+	clients := working.Judge(w.clients.Subject, now)
+	probes := working.Judge(w.probes.latest, now)
+	clientsDown := down.Judge(w.clients.Subject, now)
+	probesDown := down.Judge(w.probes.latest, now)
 
 	switch {
 	case clientsDown.Verdict == verdict.Bad:

@@ -28,7 +28,8 @@ func (r responses) compare(now time.Time, errorsBefore float64, hasBaseline bool
 		return harmless
 	}
 	began := streak[0].Time
-	result, recentOld := broken.Judge(r.latest, now), r.old.Since(began)
+	result := broken.Judge(r.latest, now)
+	recentOld := r.old.Since(began)
 	isBroken := result.Verdict == verdict.Bad
 	isComparable := isBroken && recentOld.Requests >= working.MinRequests
 

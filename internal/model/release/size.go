@@ -25,7 +25,8 @@ func (r Resize) Size(p *inventory.Pool) int {
 func (m *machine) size() int { return m.resize.Size(m.Pool) }
 
 func (m *machine) planResize() Resize {
-	from, to := m.State.StableDesired(m.Pool), m.Pool.Desired
+	from := m.State.StableDesired(m.Pool)
+	to := m.Pool.Desired
 	if from == to {
 		return Resize{}
 	}

@@ -21,8 +21,8 @@ func isStableRelease(st *inventory.State, p *inventory.Pool, c *inventory.Contai
 	return stable != nil && Same(stable.Template.Container, c)
 }
 
-// HasStableTemplate reports whether a droplet was created from the stable template of a rollout.
-func HasStableTemplate(st *inventory.State, r *inventory.Rollout, d *inventory.Droplet) bool {
+// hasStableTemplate reports whether a droplet was created from the stable template of a rollout.
+func hasStableTemplate(st *inventory.State, r *inventory.Rollout, d *inventory.Droplet) bool {
 	return slices.Contains(stableHashes(st, r), d.TemplateHash)
 }
 

@@ -131,7 +131,8 @@ func splitSample(st *inventory.State, r *inventory.Rollout, sample inventory.Poo
 	if len(sample.Generations) == 0 {
 		return sample
 	}
-	latest, old := map[int64]inventory.GenerationSample{}, map[int64]inventory.GenerationSample{}
+	latest := map[int64]inventory.GenerationSample{}
+	old := map[int64]inventory.GenerationSample{}
 	for generation, counts := range sample.Generations {
 		if IsNew(st, r, &inventory.Droplet{Generation: generation, IsOnTrial: generation == TrialGeneration}) {
 			latest[generation] = counts
