@@ -46,7 +46,7 @@ var siteActions = map[string]func(*site) bool{
 	"age-broken": (*site).ageWithBrokenBuild,
 
 	"wait":   func(s *site) bool { return !s.isAtRest() },
-	"settle": (*site).settle,
+	"settle": (*site).runUntilRest,
 }
 
 // act performs an action, and lets time pass if it applies.

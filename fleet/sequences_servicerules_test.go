@@ -133,8 +133,8 @@ func (s *site) saysWhatItAwaits(p *inventory.Pool) bool {
 	return (lacksRoom || cannotStart) && isReported && isOverdue
 }
 
-// settle checks rule 7: without further actions, each rollout ends or says what it waits for. It reports whether that took any time.
-func (s *site) settle() bool {
+// runUntilRest checks rule 7: without further actions, each rollout ends or says what it waits for. It reports whether that took any time.
+func (s *site) runUntilRest() bool {
 	start := s.now
 	for !s.isAtRest() {
 		if !s.isWithin(maxSettling, start) {
@@ -170,7 +170,7 @@ func (s *site) repair() {
 	if s.state("web") == release.Paused {
 		s.resume("web")
 	}
-	s.settle()
+	s.runUntilRest()
 
 	for _, pool := range sitePools {
 		fixed := countInstances(s.serving(pool), func(in *instance) bool { return in.release == fix })

@@ -16,7 +16,7 @@ import (
 
 var (
 	sequenceDepth  = flag.Int("depth", 2, "how many actions TestLongSequences adds to each starting world")
-	replaySequence = flag.String("sequence", "", "the world and the actions that TestReplaySequence runs, such as 'canary deploy promote'")
+	replaySequence = flag.String("sequence", "plain deploy", "the world and the actions that TestReplaySequence runs, such as 'canary deploy promote'")
 )
 
 // A sequence is the name of a starting world, followed by the names of actions.
@@ -33,7 +33,7 @@ func (q sequence) play(timeline func(string)) *site {
 			return nil
 		}
 	}
-	s.settle()
+	s.runUntilRest()
 	return s
 }
 
@@ -157,7 +157,7 @@ func (s *site) outcome() string {
 func TestReplaySequence(t *testing.T) {
 	q := sequence(strings.Fields(*replaySequence))
 	if len(q) == 0 {
-		t.Skip("it needs -sequence")
+		t.Fatal("-sequence is empty")
 	}
 	if _, isKnown := startingWorlds[q[0]]; !isKnown {
 		t.Fatalf("got the world %q, want one of %v", q[0], slices.Sorted(maps.Keys(startingWorlds)))

@@ -65,16 +65,17 @@ func TestGenerationsSurviveReloads(t *testing.T) {
 		}
 	}
 	old, now := stable[0].served.Load()+stable[1].served.Load(), canary.served.Load()
+	succeeded := now - int64(len(failed))
 	sample := r.counted(fmt.Sprintf("%d and %d requests, %d errors", old, now, len(failed)), func(s inventory.PoolSample) bool {
 		a, b := s.Generations[1], s.Generations[2]
 		return a.Requests == old && b.Requests == now && a.ServerErrors == 0 && b.ServerErrors == int64(len(failed)) &&
-			a.ResponseTimes.Count() == old && b.ResponseTimes.Count() == now
+			a.ResponseTimes.Count() == old && b.ResponseTimes.Count() == succeeded
 	})
 	if a, b := sample.Generations[1].ResponseTimes.Quantile(0.5), sample.Generations[2].ResponseTimes.Quantile(0.1); b < 35*time.Millisecond || a > b {
 		t.Errorf("half of the stable droplets' answers took up to %s, a tenth of the canary's up to %s, which adds 40ms to each", a, b)
 	}
 	time.Sleep(3 * r.options.StatsInterval)
-	if later := total(r.sync.Sample().Pools["web"]); later.Requests != old+now || later.ResponseTimes.Count() != old+now {
+	if later := total(r.sync.Sample().Pools["web"]); later.Requests != old+now || later.ResponseTimes.Count() != old+succeeded {
 		t.Errorf("%d requests were counted, and later %+v", old+now, later)
 	}
 }

@@ -72,7 +72,7 @@ func (demand Demand) ProposeRemovals(p *draft.Pool, status health.Status, usage 
 		return Removals{}
 	}
 	all := proposeRemoved(p)
-	if p.IsQuarantined() || p.IsRolledBack() { // the next plan knows which droplets the rollback has rejected
+	if p.IsQuarantined() {
 		return Removals{Candidates: all}
 	}
 	demand.candidates = p.Refresh(demand.candidates)

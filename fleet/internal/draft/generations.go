@@ -31,8 +31,9 @@ func (p *Pool) IsRejected(m *Droplet) bool { return p.rejections().Has(m.Droplet
 // Rank returns how much the release of an old droplet is worth.
 func (p *Pool) Rank(m *Droplet) release.Rank { return p.rejections().Rank(m.Droplet) }
 
-func (p *Pool) resetRejections() {
-	st, record, rollout := p.View.State, p.record, p.rollout
+func (p *Pool) resetRejections(st *inventory.State) {
+	record := p.record
+	rollout := p.rollout
 	p.rejections = sync.OnceValue(func() release.Rejections { return release.RejectionsOf(st, record, rollout) })
 }
 

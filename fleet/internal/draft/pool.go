@@ -56,7 +56,7 @@ func NewPool(view *observe.View, notes *Notes, observed *observe.Pool) *Pool {
 		stored: record, record: record, steady: observed.Steady, strays: observed.Strays, isQuarantined: observed.IsQuarantined,
 		rollout: view.State.Rollouts.Get(record.Name), fallback: release.Fallback(view.State, record), variants: map[int64][]Variant{},
 	}
-	p.resetRejections()
+	p.resetRejections(view.State)
 	for _, d := range observed.Droplets {
 		p.add(&Droplet{
 			Droplet: d.Record, stored: d.Record, state: d.State,

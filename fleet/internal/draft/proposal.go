@@ -92,7 +92,7 @@ func (p *Proposal) acceptRollout(w release.Writes) {
 		p.variants = map[int64][]Variant{}
 	}
 	p.SetRollout(w.Rollout)
-	p.resetRejections()
+	p.resetRejections(w.ApplyTo(p.View.State)) // the plan that begins a rollback already removes what it rejects
 
 	for _, g := range w.Generations() {
 		writes.generations = append(writes.generations, Write{Generation: g})
