@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -120,6 +121,18 @@ func (w *world) serve(seconds int) {
 	}
 }
 
+// hasLostBaseline reports whether the canary of a bad template has just ended, and every old droplet has died.
+func hasLostBaseline(st *inventory.State, previous *inventory.Rollout) bool {
+	r := st.Rollouts.Get("web")
+	hasEnded := release.AwaitsCanary(previous) && !release.AwaitsCanary(r)
+	if !hasEnded || st.Pools.Get("web").Template.Image != "bad" {
+		return false
+	}
+	return !slices.ContainsFunc(st.PoolDroplets("web"), func(d *inventory.Droplet) bool {
+		return d.Phase == inventory.Serving && d.Generation != r.Generation
+	})
+}
+
 // TestCanaryDecides lets everything go wrong while templates change: a bad one never gets beyond its canary, and comes back
 // by itself, a good one gets everywhere.
 //
@@ -133,14 +146,17 @@ func TestCanaryDecides(t *testing.T) {
 		p.Rollout = &inventory.RolloutPolicy{Canary: &inventory.Canary{Duration: inventory.Duration(30 * time.Second)}}
 		p.Template.Image, p.Desired = "good", w.Number("droplets", 2, 12)
 		w.Put(w.Keys.Pool("web"), p)
+		wasUnjudged := false // a bad template had no droplet to compare a canary with
+		var previous *inventory.Rollout
 		step := func() {
 			w.step()
 			w.serve(3)
+			wasUnjudged = wasUnjudged || hasLostBaseline(w.State(), previous)
+			previous = w.State().Rollouts.Get("web")
 		}
 		for range 40 {
 			step()
 		}
-		wasUnjudged := false // a bad template came when there was no droplet to compare a canary with
 		actions := w.faults()
 		actions["the template changes"] = func() {
 			next := *w.State().Pools.Get("web")
