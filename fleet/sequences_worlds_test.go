@@ -21,6 +21,7 @@ const (
 	longDrain = 30 * time.Second
 )
 
+//nolint:dupword // a sequence may repeat an action
 var startingWorlds = map[string]startingWorld{
 	"plain":     {actions: plainActions + " " + sizeActions},
 	"deploying": {setup: "deploy", actions: plainActions + " " + sizeActions},
@@ -51,6 +52,8 @@ var startingWorlds = map[string]startingWorld{
 }
 
 // namedSequences are longer than the enumeration's, and most of them once did harm. want is the outcome, where the rules allow several.
+//
+//nolint:dupword // a sequence may repeat an action
 var namedSequences = []struct{ name, steps, want string }{
 	{"a canary passes", "canary deploy", "complete works:1"},
 	{"a canary fails requests", "canary deploy-half-failing", "complete works:0"},

@@ -16,7 +16,7 @@ func TestSecretThatJoinsCanaryReportsItsRollback(t *testing.T) {
 
 		rotate := "secret set shop -f " + s.file("DB=rotated")
 		output := s.expect(5, rotate, "shop:v2 has not finished rolling out", "DB has its old value", "set it again")
-		s.wantWithout(output, "shop shop")
+		s.wantWithout(output, "shop shop") //nolint:dupword // the name must not be repeated
 		time.Sleep(time.Minute)
 		s.wantSecret("original")
 
