@@ -65,6 +65,9 @@ func (f findings) report(t *testing.T) {
 
 // explore checks a sequence and its continuations by up to depth actions, breadth first.
 func explore(t *testing.T, start sequence, depth int) {
+	if depth > 0 && testing.Short() {
+		t.Skip("too slow for -short; it has one goroutine, so the race detector needs only the named sequences")
+	}
 	found := findings{}
 	isRepaired := map[string]bool{}
 	count := 0
