@@ -167,6 +167,16 @@ func TestCanaryEnds(t *testing.T) {
 	}
 }
 
+// awaitRequests waits for more than n requests, in steps, so that it fails if they stop and not if the machine is slow.
+func (r *rig) awaitRequests(n int64) (sample inventory.PoolSample) {
+	r.t.Helper()
+	for total(sample).Requests <= n {
+		next := min(n, total(sample).Requests+500)
+		sample = r.counted(fmt.Sprint(next, " requests"), func(s inventory.PoolSample) bool { return total(s).Requests > next })
+	}
+	return sample
+}
+
 // TestReaderHangs: requests do not wait for somebody who reads the log and hangs, and the log goes on when that one has gone.
 func TestReaderHangs(t *testing.T) {
 	t.Parallel()
@@ -184,7 +194,7 @@ func TestReaderHangs(t *testing.T) {
 		t.Fatal(err)
 	}
 	stop := r.load(8)
-	r.counted("5,000 requests", func(s inventory.PoolSample) bool { return total(s).Requests > 5000 }) // some 800 kB of log
+	r.awaitRequests(5000) // some 800 kB of log
 	if _, failed := stop(); len(failed) > 0 {
 		t.Fatal(failed[0])
 	}
@@ -213,7 +223,7 @@ func TestBusyPoolLogsAShare(t *testing.T) {
 		t.Fatalf("backends without a sampling rule: %v, %v", unsampled, err)
 	}
 	stop := r.load(16)
-	s := r.counted("2,000 requests", func(s inventory.PoolSample) bool { return total(s).Requests > 2000 })
+	s := r.awaitRequests(2000)
 	if _, failed := stop(); len(failed) > 0 {
 		t.Fatal(failed[0])
 	}
