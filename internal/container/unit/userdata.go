@@ -8,7 +8,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"io"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -57,15 +56,13 @@ const Packages = "podman crun catatonit netavark iptables nftables ca-certificat
 
 var (
 	//go:embed cloud-config.yml
-	cloudConfig string
+	cloudConfigSource string
 	//go:embed python/*.py
 	modules embed.FS
 
-	packedScript = sync.OnceValue(func() string { return pack(zipapp()) })
-	docstring    = regexp.MustCompile(`(?m)^( *)""".*"""$`)
-	commentLine  = regexp.MustCompile(`(?m)^[ \t]*# .*$`)
-
-	needrestartConf = strconv.Quote(deploy.Needrestart())
+	cloudConfig     = withoutCommentLines(cloudConfigSource)
+	needrestartConf = strconv.Quote(withoutCommentLines(deploy.Needrestart()))
+	packedScript    = sync.OnceValue(func() string { return pack(zipapp(), gzip.BestCompression) })
 )
 
 // configKey precedes the Config in cloudConfig.
@@ -75,7 +72,9 @@ const configKey = "  - path: /etc/doproxy-container.json\n    permissions: '0600
 // template engine or shell interprets it.
 func (c *Config) UserData() string {
 	config, _ := json.Marshal(c) //nolint:gosec // the droplet needs the password; strings and numbers cannot fail
-	return strings.NewReplacer("$NAME", strconv.QuoteToASCII(c.Name), "$CONFIG", pack(config), "$SCRIPT", packedScript(),
+	// The level decides which pools fit, so it must not change.
+	packedConfig := pack(config, gzip.DefaultCompression)
+	return strings.NewReplacer("$NAME", strconv.QuoteToASCII(c.Name), "$CONFIG", packedConfig, "$SCRIPT", packedScript(),
 		"$PORT", strconv.Itoa(Port), "$PACKAGES", Packages, "$NEEDRESTART_CONF", needrestartConf).Replace(cloudConfig)
 }
 
@@ -91,33 +90,33 @@ func ParseUserData(userData string) (c Config, ok bool) {
 	return c, err == nil
 }
 
-// zipapp returns the modules and install-packages as an archive that Python can run. It must fit beside the largest Config, so it omits
-// docstrings and comment lines, and leaves the compression to pack, which works across files. Line numbers stay the same.
+// zipapp returns the modules and install-packages as an archive that Python can run. It must fit beside the largest Config, so it minifies
+// them, and leaves the compression to pack, which works across files.
 func zipapp() []byte {
 	var archive bytes.Buffer
 	w := zip.NewWriter(&archive)
-	add := func(name string, content []byte) { // neither embedded files nor a buffer can fail
+	add := func(name, content string) { // neither embedded files nor a buffer can fail
 		member, _ := w.CreateHeader(&zip.FileHeader{Name: name, Method: zip.Store})
-		_, _ = member.Write(commentLine.ReplaceAll(content, nil))
+		_, _ = io.WriteString(member, content)
 	}
 
 	files, _ := modules.ReadDir("python")
 	for _, file := range files {
 		source, _ := modules.ReadFile("python/" + file.Name())
-		add(file.Name(), docstring.ReplaceAll(source, []byte(`$1""`)))
+		add(file.Name(), minifyPython(string(source)))
 	}
 	script, _ := deploy.Files.ReadFile("install-packages")
-	add("install-packages", script)
+	add("install-packages", withoutCommentLines(string(script)))
 
 	_ = w.Close()
 	return archive.Bytes()
 }
 
 // pack applies cloud-init's encoding gz+b64.
-func pack(data []byte) string {
+func pack(data []byte, level int) string {
 	var packed bytes.Buffer
-	w := gzip.NewWriter(&packed)
-	_, _ = w.Write(data) // writing to a buffer cannot fail
+	w, _ := gzip.NewWriterLevel(&packed, level) // neither a constant level nor a buffer can fail
+	_, _ = w.Write(data)
 	_ = w.Close()
 	return base64.StdEncoding.EncodeToString(packed.Bytes())
 }
