@@ -34,6 +34,7 @@ sys.path.insert(0, str(root / "unit.pyz"))
 import memory, server, supervisor
 server.CLOUD_INIT_LOG, memory.PROC = root / "cloud-init.log", root
 supervisor.FIRST_DELAY, supervisor.MAX_DELAY, supervisor.HEALTHY_AFTER = 0.01, 0.05, 0.1
+supervisor.STEADY_RUN = 1
 runpy.run_path(sys.path[0])
 `
 

@@ -2,6 +2,7 @@ package container_test
 
 import (
 	"errors"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -58,5 +59,32 @@ func TestUnitRunsJobs(t *testing.T) {
 	}
 	if d.awaitJob("report", "a", unit.ReleaseUnknown); d.read("runs") != strings.Repeat("run\n", 2) {
 		t.Errorf("runs: %q", d.read("runs"))
+	}
+}
+
+func TestJobSaysThatItLeftProcessesBehind(t *testing.T) {
+	t.Parallel()
+	if runtime.GOOS != "linux" {
+		t.Skip("the unit uses Linux's ptrace")
+	}
+	// A real container's process exists, and waits, before podman starts it. isTraced stands for that.
+	const isTraced = `for i in $(seq 200); do case $(cat /proc/$$/status) in *TracerPid:?0*) sleep 0.05;; *) break;; esac; done; `
+	for name, test := range map[string]struct {
+		script string
+		want   bool
+	}{
+		"a child in the background": {"sleep 600 >/dev/null 2>&1 &", true},
+		"a child that it waits for": {"sleep 0.1 & wait", false},
+		"a signal that it handles":  {"trap 'exit 0' USR1; kill -USR1 $$; exit 1", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			jobs := map[string]unit.Job{"tasks": {Command: shell(isTraced + test.script), Seconds: 600}}
+			d := newDroplet(t, unit.Config{Command: shell("exec sleep 600"), Jobs: jobs})
+			d.boot()
+			if got := d.awaitJob("tasks", "a", unit.ReleaseSucceeded).Run.LeftProcesses; got != test.want {
+				t.Errorf("it left processes: %t, want %t", got, test.want)
+			}
+		})
 	}
 }

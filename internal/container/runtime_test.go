@@ -20,9 +20,15 @@ func TestUnitAppliesRuntimeSettings(t *testing.T) {
 		config                 unit.Config
 		image, options, signal string
 	}{
-		"old defaults": {unit.Config{}, `"StopSignal": "SIGQUIT"`, "", "TERM"},
-		"new defaults": {unit.Config{Runtime: 1}, `"StopSignal": "SIGUSR1"`, "--init --memory=749m", "USR1"},
-		"s6-overlay":   {unit.Config{Runtime: 1, MemoryMiB: -1}, `"Entrypoint": ["/init"], "StopSignal": "rtmin+3"`, "", "37"},
+		"old defaults":         {unit.Config{}, `"StopSignal": "SIGQUIT"`, "", "TERM"},
+		"new defaults":         {unit.Config{Runtime: 1}, `"StopSignal": "SIGUSR1"`, "--init --memory=749m", "USR1"},
+		"s6-overlay":           {unit.Config{Runtime: 1, MemoryMiB: -1}, `"Entrypoint": ["/init"], "StopSignal": "rtmin+3"`, "", "37"},
+		"apache":               {unit.Config{Runtime: 1, MemoryMiB: -1}, `"StopSignal": "SIGWINCH"`, "--init", "WINCH"},
+		"worker on apache":     {unit.Config{Runtime: 1, MemoryMiB: -1, IsWorker: true}, `"StopSignal": "SIGWINCH"`, "--init", "TERM"},
+		"worker with a signal": {unit.Config{Runtime: 1, MemoryMiB: -1, IsWorker: true}, `"StopSignal": "SIGUSR2"`, "--init", "USR2"},
+		"stop_signal": {
+			unit.Config{Runtime: 1, MemoryMiB: -1, IsWorker: true, StopSignal: "SIGWINCH"}, `"StopSignal": "SIGUSR2"`, "--init", "WINCH",
+		},
 		"settings": {
 			unit.Config{Runtime: 1, Init: new(false), MemoryMiB: 300, Entrypoint: []string{"a b", "c"}}, `"StopSignal": "12"`,
 			`--entrypoint=["a b", "c"] --memory=300m`, "USR2",
@@ -43,6 +49,31 @@ func TestUnitAppliesRuntimeSettings(t *testing.T) {
 			d.do(unit.StopApp)
 			if d.awaitState(unit.Stopped); d.read("trapped") == "" {
 				t.Errorf("the signal was not %s", test.signal)
+			}
+		})
+	}
+}
+
+func TestUnitFindsTheImagesInitInItsCommand(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		entrypoint []string
+		wantsInit  bool
+	}{
+		"behind the image's entrypoint": {nil, false},
+		"discarded by an entrypoint":    {[]string{"env"}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := newDroplet(t, unit.Config{Runtime: 1, Entrypoint: test.entrypoint})
+			d.write("image", `"Entrypoint": ["prepare"], "Cmd": ["/init"]`)
+			d.boot()
+			d.await(func(s unit.Status) bool { return s.Restarts > 0 })
+			d.do(unit.StopApp)
+			d.awaitState(unit.Stopped)
+
+			if got := strings.Contains(d.read("app.options"), "--init\n"); got != test.wantsInit {
+				t.Errorf("podman got --init: %t, want %t", got, test.wantsInit)
 			}
 		})
 	}

@@ -24,7 +24,9 @@ func UserData(st *inventory.State, p *inventory.Pool, stored, plain *inventory.C
 	c.Token = Token(st.Meta, p.Name)
 	c.ReleaseID = stored.ReleaseID()
 	c.Wait = release.MustWait(st, p, stored)
-	c.Runtime = stored.RuntimeVersion // it counts toward the reserve
+	// These count toward the reserve.
+	c.Runtime = stored.RuntimeVersion
+	c.IsWorker = p.Worker
 	return c.UserData()
 }
 

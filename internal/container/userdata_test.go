@@ -83,8 +83,9 @@ func TestLargestReleasedPool(t *testing.T) {
 	if c.RuntimeVersion = 1; container.SizeViolation(c) != nil {
 		t.Error("the pool cannot get the new defaults")
 	}
-	t.Log(len(container.UserData(state, new(inventory.Pool), c, c)), "bytes of user data")
-	if size := len(container.UserData(state, new(inventory.Pool), c, c)); size > 64<<10 {
+	size := len(container.UserData(state, &inventory.Pool{PoolSpec: inventory.PoolSpec{Worker: true}}, c, c))
+	t.Log(size, "bytes of user data")
+	if size > 64<<10 {
 		t.Errorf("the user data has %d bytes: shorten the unit", size)
 	}
 	if got := (&inventory.Template{Container: of(8)}).Hash(); got != hash {

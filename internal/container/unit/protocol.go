@@ -8,9 +8,16 @@ import "time"
 const Port = 7439
 
 // Version is that of the protocol which new droplets speak. A droplet keeps its unit for life, so a version may only add to the protocol,
-// and clients must support all earlier ones. The first units report no version. Version 2 adds KillApp, version 3 JobPath, and
-// version 4 CrashLog and the host scripts.
-const Version = 4
+// and clients must support all earlier ones. The first units report no version. Version 2 adds KillApp, version 3 JobPath,
+// version 4 CrashLog and the host scripts, and version 5 clean exits and ReleaseStatus.LeftProcesses.
+const Version = 5
+
+// A worker's exit with code 0 is clean if it ran for SteadyRun, or did so in one of its two runs before. It restarts after a second, and
+// stays Running and healthy meanwhile. Status.CleanExits counts those of the last CleanExitWindow.
+const (
+	SteadyRun       = 3 * time.Second
+	CleanExitWindow = 3 * time.Minute
+)
 
 // The unit's paths. All but HealthPath require the header "Authorization: Bearer TOKEN".
 const (
@@ -79,9 +86,11 @@ type Status struct {
 	State   State `json:"state"`
 	// Message explains Failed, or the last error while the unit retries.
 	Message string `json:"message,omitempty"`
-	// Restarts counts the application's unrequested exits since the boot, and ExitCode is that of the last one.
+	// Restarts counts the application's unrequested exits since the boot, other than clean ones. ExitCode is that of the last one.
 	Restarts int `json:"restarts"`
 	ExitCode int `json:"exit_code"`
+	// CleanExits counts a worker's recent clean exits. See SteadyRun.
+	CleanExits int `json:"clean_exits,omitempty"`
 	// OOMKills counts the processes that the kernel killed for lack of memory in the last hour.
 	OOMKills int `json:"oom_kills,omitempty"`
 	// Busy is set while a command runs beside the application. None starts after StopApp, other than the shutdown script.
@@ -96,6 +105,9 @@ type Status struct {
 // CanKill reports whether the unit supports KillApp.
 func (s Status) CanKill() bool { return s.Version >= 2 }
 
+// HasCleanExits reports whether the unit tells clean exits from crashes.
+func (s Status) HasCleanExits() bool { return s.Version >= 5 }
+
 // HasCrashLog reports whether the unit has a CrashLog with the application's last exit.
 func (s Status) HasCrashLog() bool { return s.Version >= 4 && s.Restarts > 0 }
 
@@ -104,6 +116,8 @@ type ReleaseStatus struct {
 	State    ReleaseState `json:"state,omitempty"`
 	ExitCode int          `json:"exit_code,omitempty"`
 	TimedOut bool         `json:"timed_out,omitempty"` // the unit killed it
+	// LeftProcesses means that a job's command exited before its children, which were then killed. The unit checks no other command.
+	LeftProcesses bool `json:"left_processes,omitempty"`
 }
 
 // Source names a log.
@@ -113,7 +127,8 @@ type Source string
 const (
 	BootLog  Source = "boot"  // the output of cloud-init, apt, the host scripts and the pull
 	AppLog   Source = "app"   // the output of the release command, if it ran here, and then of the application
-	CrashLog Source = "crash" // the end of AppLog as it was at the application's last exit, with the start of its last seconds
+	CrashLog Source = "crash" // the end of AppLog as it was at the application's last crash, with the start of its last seconds
+	ExitLog  Source = "exit"  // like CrashLog, for the last clean exit
 )
 
 // MaxLines is the largest number of lines in a LogPage.

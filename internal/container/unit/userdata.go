@@ -33,6 +33,9 @@ type Config struct {
 	Entrypoint []string `json:"entrypoint,omitempty"`
 	Init       *bool    `json:"init,omitempty"`
 	MemoryMiB  int      `json:"memory_mib,omitempty"` // negative for no limit
+	StopSignal string   `json:"stop_signal,omitempty"`
+	// IsWorker allows clean exits, and replaces an image's stop signal with SIGTERM if processes ignore it by default.
+	IsWorker bool `json:"worker,omitempty"`
 
 	ReleaseID      string   `json:"release_id,omitempty"`
 	ReleaseCommand []string `json:"release_command,omitempty"`

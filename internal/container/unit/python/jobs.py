@@ -2,6 +2,7 @@
 import collections
 import fcntl
 
+from leftovers import Leftovers
 from logs import Log
 from supervisor import Unit
 from system import JSON, spawn
@@ -47,9 +48,12 @@ class Job:
 
     def execute(self, run: str) -> None:
         job, output = self.unit.config["jobs"][self.name], Output(self.unit.logs["app"], self.name)
+        leftovers = Leftovers(self.unit.host.memory / self.container)
         with open(self.unit.host.disk / "run.lock", "w") as lock:
             fcntl.flock(lock, fcntl.LOCK_SH)  # delays the droplet's deletion: see oneoff.is_running
             result = self.unit.run_once(self.container, job["command"], job["seconds"], output)
+        leftovers.ended.set()
+        result["left_processes"] = leftovers.found
         with self.unit.lock:
             self.running, self.output = "", {run: list(output.tail)}
             self.record(run, result)

@@ -7,6 +7,7 @@ from memory import default_limit
 from system import JSON
 
 OWN_INITS = "/init", "/sbin/init", "/usr/sbin/init"  # s6-overlay and systemd must be PID 1
+IGNORED_BY_DEFAULT = signal.SIGCHLD, signal.SIGCONT, signal.SIGURG, signal.SIGWINCH
 
 
 def process_options(name: str, command: list[str], config: JSON, image: JSON) -> list[str]:
@@ -17,8 +18,7 @@ def process_options(name: str, command: list[str], config: JSON, image: JSON) ->
     options = [f"--hostname={hostname}"]
     if "entrypoint" in config:
         options.append("--entrypoint=" + json.dumps(config["entrypoint"]))
-    program = (config.get("entrypoint") or image.get("Entrypoint") or command or image.get("Cmd") or [""])[0]
-    if config.get("init", is_current and program not in OWN_INITS):
+    if config.get("init", is_current and not has_own_init(command, config, image)):
         options += ["--init", "--init-path=/usr/bin/catatonit"]
     if (limit := config.get("memory_mib", default_limit() if is_current else 0)) > 0:
         options.append(f"--memory={limit}m")
@@ -27,9 +27,25 @@ def process_options(name: str, command: list[str], config: JSON, image: JSON) ->
     return options
 
 
-def stop_signal(image: JSON) -> int:
-    """Parses a STOPSIGNAL such as SIGQUIT, quit, 3 or SIGRTMIN+3. podman rejects an image with an invalid one."""
-    name = (image.get("StopSignal") or "TERM").upper().removeprefix("SIG")
+def has_own_init(command: list[str], config: JSON, image: JSON) -> bool:
+    """Reports whether a container starts an init system. An entrypoint script usually ends by executing its arguments."""
+    entrypoint = config.get("entrypoint") or image.get("Entrypoint") or []
+    if not command and "entrypoint" not in config:
+        command = image.get("Cmd") or []
+    return any(word in OWN_INITS for word in entrypoint + command[:1])
+
+
+def stop_signal(config: JSON, image: JSON) -> int:
+    """Returns the signal that stops the application. An image's may be meant for its web server, as SIGWINCH is for Apache."""
+    if "stop_signal" in config:
+        return parse_signal(config["stop_signal"])
+    number = parse_signal(image.get("StopSignal") or "TERM")
+    return signal.SIGTERM if config.get("worker") and number in IGNORED_BY_DEFAULT else number
+
+
+def parse_signal(name: str) -> int:
+    """Parses a signal such as SIGQUIT, quit, 3 or SIGRTMIN+3. podman rejects an image with an invalid one."""
+    name = name.upper().removeprefix("SIG")
     if name.isdigit():
         return int(name)
     name, offset = (name[:5], name[5:]) if name.startswith("RT") else (name, "")

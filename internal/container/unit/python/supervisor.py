@@ -15,9 +15,11 @@ from memory import OOMKills
 from options import stop_signal
 from system import JSON, Failure, spawn, write_synced
 
-VERSION = 4  # of the protocol
+VERSION = 5  # of the protocol
 HEALTHY_AFTER = 5  # seconds
 FIRST_DELAY, MAX_DELAY = 1, 15
+STEADY_RUN, CLEAN_EXIT_WINDOW = 3, 180  # seconds; see SteadyRun in protocol.go
+SHORT_RUNS = 2  # how many may follow a steady one
 
 T = TypeVar("T")
 
@@ -32,12 +34,14 @@ class Unit:
     def __init__(self, config: JSON, packages: Sequence[str]) -> None:
         secrets = secret_forms([config["token"], config.get("password", ""), login(config), *config.get("secrets", {}).values()])
         self.config = config
-        self.logs = {source: Log(secrets) for source in ("boot", "app", "crash")}
+        self.logs = {source: Log(secrets) for source in ("boot", "app", "crash", "exit")}
         self.host = Host(config, packages, self.logs["boot"])
         self.oom_kills = OOMKills(self.logs["app"])
         self.lock = threading.Condition()
         self.state, self.message, self.restarts, self.exit_code = "installing", "", 0, 0
         self.started, self.is_exiting = 0.0, False
+        self.clean_exits: list[float] = []  # their times
+        self.short_runs_left = 0
         self.shutdowns = 0  # runs of the shutdown script that are due or in progress
         self.stop_signal: int = signal.SIGTERM
         self.desired = self.load("desired", "waiting" if config.get("wait") else "running")
@@ -55,8 +59,12 @@ class Unit:
             is_busy = oneoff.is_running(self.host)
             return {"state": self.state, "message": self.message, "restarts": self.restarts, "exit_code": self.exit_code,
                     "release_id": self.config.get("release_id", ""), "release": self.release, "version": VERSION,
+                    "clean_exits": len(self.recent_clean_exits()),
                     "oom_kills": self.oom_kills.poll(), "busy": is_busy or self.shutdowns > 0,
                     "shutting_down": not is_busy and self.shutdowns > 0}
+
+    def recent_clean_exits(self) -> list[float]:
+        return [at for at in self.clean_exits if time.monotonic() - at < CLEAN_EXIT_WINDOW]
 
     def is_healthy(self) -> bool:
         with self.lock:
@@ -87,7 +95,7 @@ class Unit:
                     self.shutdowns += 1
                     spawn(self.run_shutdown)
             if desired == "stopped" and self.state == "running":
-                self.state, self.stop_signal = "stopping", stop_signal(self.host.image)
+                self.state, self.stop_signal = "stopping", stop_signal(self.config, self.host.image)
 
     def run_shutdown(self) -> None:
         """Runs the shutdown script once no container is left to log anything, unless a rollback needs the droplet first."""
@@ -146,13 +154,15 @@ class Unit:
             with self.lock:
                 while self.desired != "running":
                     self.state = self.desired
+                    self.lock.notify_all()
                     self.lock.wait()
             self.retry("create the container", 3, lambda: self.host.create("app", self.config.get("command", []), publish=True))
             with self.lock:
                 if self.desired != "running":
                     continue
-                self.state, self.started = "running", time.monotonic()
-            began = time.time()
+                if self.state != "running":  # a clean exit does not interrupt its health
+                    self.state, self.started = "running", time.monotonic()
+            began, began_monotonic = time.time(), time.monotonic()
             code = self.host.attach("app", self.logs["app"], lambda: self.state == "stopping" and self.stop_signal)
             with self.lock:
                 self.lock.notify_all()
@@ -160,10 +170,24 @@ class Unit:
                     self.state = "stopped"
                     continue
                 self.oom_kills.poll()
+                seconds = time.monotonic() - began_monotonic
+                if self.record_clean_exit(code, seconds):
+                    self.logs["exit"] = self.logs["app"].crash(began)
+                    crashes = 0
+                    self.lock.wait(FIRST_DELAY)
+                    continue
                 self.logs["crash"] = self.logs["app"].crash(began)
                 self.state, self.exit_code, self.restarts = "crashed", code, self.restarts + 1
-                crashes = 1 if time.monotonic() - self.started > 60 else crashes + 1
+                crashes = 1 if seconds > 60 else crashes + 1
                 self.lock.wait(delay(crashes))
+
+    def record_clean_exit(self, code: int, seconds: float) -> bool:
+        """Returns False for a crash. Workers exit with 0 to free their memory, and a backlog of short jobs makes some runs brief."""
+        self.short_runs_left = SHORT_RUNS if seconds >= STEADY_RUN else self.short_runs_left - 1
+        if code or not self.config.get("worker") or self.short_runs_left < 0:
+            return False
+        self.clean_exits = [*self.recent_clean_exits(), time.monotonic()]
+        return True
 
     def shut_down(self) -> None:
         """Stops the application until the next boot, and exits."""
