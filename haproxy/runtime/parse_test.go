@@ -79,6 +79,25 @@ smtp,BACKEND,,1,5,810,4,,,,UP,1,0,1,,,,,35,tcp,100,
 	}
 }
 
+func TestStatsReaderKeepsTheLastCheck(t *testing.T) {
+	var r StatsReader
+	for _, step := range []struct{ columns, want string }{
+		{"* L7STS,0", "L7STS/0"}, // no check has been seen to end
+		{"L7STS,500", "L7STS/500"},
+		{"* L7STS,0", "L7STS/500"},
+		{"L7STS,503", "L7STS/503"},
+		{"* L7STS,0", "L7STS/503"},
+		{"* L4CON,", "L4CON"},
+		{"* L7STS,0", "L7STS/0"}, // the 503 belongs to an earlier failure
+	} {
+		var got string
+		text := statsColumns + "web,www-1,,,0,,,,,,DOWN,1,0,2," + step.columns + ",,,,http,0,\n"
+		if err := r.Read([]byte(text), func(row *Row) { got = row.Check }); err != nil || got != step.want {
+			t.Errorf("after %q: got %q, %v; want %q", step.columns, got, err, step.want)
+		}
+	}
+}
+
 func TestParseResponse(t *testing.T) {
 	for line, want := range map[string]string{
 		"<6>2026-12-23T12:58:27.439308+00:00 web/www-1 0/0/0/12/12 500":                                                           "web www-1 12ms",

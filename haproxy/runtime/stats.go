@@ -97,16 +97,25 @@ func (c *Client) Stats(ctx context.Context, r *StatsReader, f func(*Row), questi
 }
 
 // StatsReader reads answers of "show stat". It remembers the names between answers, so
-// that those of a thousand servers are not made anew each time. Its zero value is ready.
+// that those of a thousand servers are not made anew each time. It also remembers the details of each
+// server's last health check, so one reader should read one worker at a time. Its zero value is ready.
 type StatsReader struct {
 	columns []column // by position
 	fields  [columnCount][]byte
 	names   map[string]rowName // by Row.Key
 	words   map[string]string
+	ended   map[string]checkResult // by Row.Key
 	key     []byte
 }
 
 type rowName struct{ key, proxy, name string }
+
+// checkResult is how a health check ended. HAProxy keeps its status while the next one runs, but clears the rest.
+type checkResult struct {
+	status    string // such as L7STS
+	code      int    // of the HTTP response
+	isRefused bool
+}
 
 // column is a column of "show stat" that is read.
 type column uint8
@@ -162,6 +171,7 @@ func (r *StatsReader) Read(answer []byte, f func(*Row)) error {
 	}
 	if r.names == nil {
 		r.names, r.words = map[string]rowName{}, map[string]string{}
+		r.ended = map[string]checkResult{}
 	}
 	var row Row
 	for len(rest) > 0 {
@@ -203,18 +213,19 @@ func (r *StatsReader) readHeader(header []byte) error {
 func (r *StatsReader) readRow(row *Row) {
 	figure := func(c column) int { return number(r.fields[c]) }
 	n := r.nameOf(r.fields[columnProxy], r.fields[columnName])
+	check := r.readCheck(n.key)
 	*row = Row{
 		Kind: RowKind(figure(columnType)), Proxy: n.proxy, Name: n.name, Key: n.key,
 		Status:    r.word(r.fields[columnStatus]),
-		Check:     r.word(bytes.TrimPrefix(r.fields[columnCheck], []byte("* "))), // the next one is under way
+		Check:     check.status,
 		CheckTime: time.Duration(figure(columnCheckTime)) * time.Millisecond,
 		Sessions:  figure(columnSessions), Queue: figure(columnQueue), Weight: figure(columnWeight),
 		Usable: figure(columnActive) + figure(columnBackup),
 	}
-	row.IsRedirected = row.Check == "L7OK" && figure(columnCheckCode)/100 == 3
-	row.IsRefused = row.Check == "L4CON" && bytes.Contains(bytes.ToLower(r.fields[columnCheckText]), []byte("refused"))
+	row.IsRedirected = row.Check == "L7OK" && check.code/100 == 3
+	row.IsRefused = check.isRefused
 	if row.Check == "L7STS" { // a wrong status, which says more than that it is wrong
-		row.Check = r.word(slices.Concat([]byte("L7STS/"), r.fields[columnCheckCode]))
+		row.Check = r.word(strconv.AppendInt([]byte("L7STS/"), int64(check.code), 10))
 	}
 	row.ConnectErrors = int64(figure(columnConnectErrors))
 	if row.Kind == ServerRow {
@@ -233,6 +244,22 @@ func (r *StatsReader) readRow(row *Row) {
 	}
 }
 
+// readCheck returns the result of a row's last health check. While the next one runs, it has the details that were last seen.
+func (r *StatsReader) readCheck(key string) checkResult {
+	status, isRunning := bytes.CutPrefix(r.fields[columnCheck], []byte("* "))
+	check := checkResult{status: r.word(status), code: number(r.fields[columnCheckCode])}
+	check.isRefused = check.status == "L4CON" && bytes.Contains(bytes.ToLower(r.fields[columnCheckText]), []byte("refused"))
+
+	last := r.ended[key]
+	if isRunning && check.status == last.status {
+		return last
+	}
+	if check != last {
+		r.ended[key] = check
+	}
+	return check
+}
+
 // maxNames bounds the names that a StatsReader remembers.
 const maxNames = 20_000
 
@@ -242,6 +269,7 @@ func (r *StatsReader) nameOf(proxy, name []byte) rowName {
 	if !ok {
 		if len(r.names) > maxNames { // most are gone for good
 			clear(r.names)
+			clear(r.ended)
 		}
 		key := string(r.key)
 		n = rowName{key: key, proxy: key[:len(proxy)], name: key[len(proxy)+1:]}

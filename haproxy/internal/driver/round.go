@@ -16,8 +16,10 @@ type round struct {
 	worker  int             // the pid of the newest
 	client  *runtime.Client // of the newest
 	process process.Process
-	reader  *runtime.StatsReader
 	now     func() time.Time
+
+	reader    *runtime.StatsReader // of the newest
+	oldReader *runtime.StatsReader // of the others, whose health checks are out of date
 
 	queries    []string // to the newest worker
 	isComplete bool     // they are about all servers
@@ -92,7 +94,7 @@ func (q *round) queryOldWorkers(ctx context.Context, a *roundResult) {
 		a.workers[pid] = nil
 		answer, err := q.process.AskWorker(ctx, pid, q.oldWorkerQuery)
 		worker := &stats.Reading{At: q.now(), HasAllServers: q.oldWorkerQuery == runtime.StatsOfAll}
-		if err == nil && q.reader.Read([]byte(answer), worker.Add) == nil {
+		if err == nil && q.oldReader.Read([]byte(answer), worker.Add) == nil {
 			a.workers[pid] = worker
 		}
 	}

@@ -33,11 +33,12 @@ type sampling struct {
 	interval time.Duration // Options.StatsInterval
 
 	client *runtime.Client
-	reader *runtime.StatsReader // the round's while isBusy
-	worker int                  // the pid that client was last used for
+	worker int // the pid that client was last used for
 	isBusy bool
 	done   chan roundResult // has room for one
 	next   time.Time
+
+	reader, oldReader *runtime.StatsReader // the round's while isBusy
 
 	last         stats.Sample
 	nextComplete time.Time // when HAProxy is to be asked for all servers
@@ -68,7 +69,8 @@ type sampling struct {
 func newSampling(o Options, servers *servers) sampling {
 	return sampling{
 		servers: servers, interval: o.StatsInterval,
-		client: o.Process.Client(o.AdminSocket), reader: new(runtime.StatsReader), done: make(chan roundResult, 1),
+		client: o.Process.Client(o.AdminSocket), done: make(chan roundResult, 1),
+		reader: new(runtime.StatsReader), oldReader: new(runtime.StatsReader),
 		changed: map[string]bool{}, held: map[int]*runtime.Client{},
 	}
 }
@@ -141,7 +143,8 @@ func (w *reconciler) sampleIfDue(ctx context.Context) {
 	}
 	s.changed = map[string]bool{} // a cleared one would stay as large as it once was
 	q := &round{
-		timeout: sampleTimeout, worker: w.link.worker, client: s.client, process: w.o.Process, reader: s.reader, now: w.o.Now,
+		timeout: sampleTimeout, worker: w.link.worker, client: s.client, process: w.o.Process, now: w.o.Now,
+		reader: s.reader, oldReader: s.oldReader,
 		queries: questions, isComplete: isComplete, oldWorkerQuery: w.oldWorkerQuery(isComplete), sessionCleanup: w.sessionCleanup(),
 		counts: w.desired != nil && len(w.desired.Counted) > 0 && now.Sub(s.last.Counted) >= w.o.StatsInterval/2, firstChecks: s.firstChecks,
 		streams: w.dueStreams(now),
