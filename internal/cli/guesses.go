@@ -24,4 +24,5 @@ var guesses = map[string]string{
 	"pool create": toCreatePool,
 	"certs add":   toAddSite,
 	"certs show":  toAddSite,
+	"maintenance": "set the pool's backend.maintenance.enabled to true or false, and run `doproxy apply FILE`",
 }

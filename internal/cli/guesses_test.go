@@ -36,6 +36,7 @@ func TestGuessedCommands(t *testing.T) {
 		{"stop web", ExitUsage, "`doproxy scale POOL 0`"},
 		{"config", ExitUsage, "`doproxy pool show POOL -o yaml`"},
 		{"login", ExitUsage, "`doproxy access join`"},
+		{"maintenance web", ExitUsage, "backend.maintenance.enabled"},
 		{"stop --json", ExitUsage, `{"error":`},
 		{"scale web", ExitUsage, "the number of droplets is missing, as in `doproxy scale web 3`"},
 		{"apply", ExitUsage, "FILE is missing, as in `doproxy apply web.yml`"},

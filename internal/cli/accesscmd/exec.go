@@ -64,6 +64,9 @@ func containerCommand(c *session.CLI, isNew bool, cmd *cobra.Command) *cobra.Com
 		if err != nil {
 			return err
 		}
+		if !isNew && req.GetDroplet() == "" { // the command may change the state of this container alone
+			s.Noticef("running on droplet %s only; choose another with --droplet", chosen.GetDroplet())
+		}
 		return runSSH(s, login, chosen.GetDroplet(), strings.Join(script, " "), output.If(needsTerminal, "-tt", "-T"))
 	})
 	return cmd

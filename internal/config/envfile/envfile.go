@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 )
@@ -19,23 +20,22 @@ var (
 	escapes    = strings.NewReplacer(`\n`, "\n", `\r`, "\r", `\t`, "\t", `\"`, `"`, `\\`, `\`, `\$`, `$`)
 	// expansion matches what a shell would replace, but not the $2b$10$ of a password hash.
 	expansion = regexp.MustCompile("(?:^|[^\\\\])\\$[{(]|(?:^|[^\\\\0-9])\\$[A-Za-z_]|`.*`")
-	// ordinary matches values that logs contain anyway. Those under four characters are never masked.
-	ordinary = regexp.MustCompile(`^(?i:\d{4,5}|true|false|null|none|debug|info|warn(ing)?|error|prod(uction)?|staging|https?|localhost)$`)
+	// ordinary matches values that logs contain anyway: numbers and short words. Those under four characters are never masked.
+	ordinary = regexp.MustCompile(`^(?:\d{4,5}|[A-Za-z][a-z]{3,9}|[A-Z]{4,10})$`)
 )
 
 // Parse returns the variables of a file of NAME=value lines. Quoted values may span lines, and double quotes allow escapes such as \n.
-// A comment starts with # after white space. It warns of values that a shell would expand, unless they are in single quotes.
+// A comment starts with # after white space. One warning names the values that a shell would expand, unless they are in single quotes.
 func Parse(data []byte) (values map[string]string, warnings []string, err error) {
 	if !utf8.Valid(data) {
 		return nil, nil, errors.New("it is not UTF-8 text: encode binary values with base64")
 	}
 	text := strings.ReplaceAll(strings.TrimPrefix(string(data), "\ufeff"), "\r\n", "\n") + "\n"
 	values = map[string]string{}
+	var expandable expansions
 	for rest := text; rest != ""; {
-		atLine := func(problem string) string {
-			return fmt.Sprintf("line %d %s", strings.Count(text[:len(text)-len(rest)], "\n")+1, problem)
-		}
-		fail := func(problem string) error { return errors.New(atLine(problem)) }
+		line := func() string { return strconv.Itoa(strings.Count(text[:len(text)-len(rest)], "\n") + 1) }
+		fail := func(problem string) error { return fmt.Errorf("line %s %s", line(), problem) }
 		if skipped := blank.FindString(rest); skipped != "" {
 			rest = rest[len(skipped):]
 			continue
@@ -58,14 +58,30 @@ func Parse(data []byte) (values map[string]string, warnings []string, err error)
 			}
 		}
 		if IsExpandable(m[len(m)-1]) { // the last group is empty for single quotes
-			warnings = append(warnings, atLine(ExpansionWarning(name)))
+			expandable.lines = append(expandable.lines, line())
+			expandable.names = append(expandable.names, name)
 		}
 		rest = tail[len(m[0]):]
 	}
 	if len(values) == 0 {
 		return nil, nil, errors.New("it has no variables: add NAME=value lines")
 	}
-	return values, warnings, nil
+	return values, expandable.warnings(), nil
+}
+
+// expansions are the places of a file's expandable values.
+type expansions struct{ lines, names []string }
+
+// warnings returns at most one warning.
+func (e expansions) warnings() []string {
+	switch len(e.names) {
+	case 0:
+		return nil
+	case 1:
+		return []string{"line " + e.lines[0] + " " + ExpansionWarning(e.names[0])}
+	}
+	return []string{fmt.Sprintf("lines %s have $ or backticks, which are not expanded: write the final values of %s, in single quotes",
+		strings.Join(e.lines, ", "), strings.Join(e.names, ", "))}
 }
 
 // IsExpandable reports whether a shell would replace a part of a value.
@@ -76,7 +92,7 @@ func ExpansionWarning(name string) string {
 	return "has $ or backticks, which are not expanded: write the final value of " + name + ", in single quotes"
 }
 
-// ParseSecrets is Parse with a warning about values whose masking would garble the application's log.
+// ParseSecrets is Parse, whose warning also names the values whose masking would garble the application's log.
 func ParseSecrets(data []byte) (values map[string]string, warnings []string, err error) {
 	values, warnings, err = Parse(data)
 	var names []string
@@ -85,9 +101,12 @@ func ParseSecrets(data []byte) (values map[string]string, warnings []string, err
 			names = append(names, name)
 		}
 	}
-	if slices.Sort(names); len(names) > 0 {
-		warnings = append(warnings, "secrets are masked everywhere in logs, even common words and numbers: move "+
-			strings.Join(names, ", ")+" to template.container.env or env_file")
+	if len(names) == 0 {
+		return values, warnings, err
 	}
-	return values, warnings, err
+
+	slices.Sort(names)
+	warnings = append(warnings, "secrets are masked everywhere in logs, even common words and numbers: move "+
+		strings.Join(names, ", ")+" to template.container.env or env_file, or lengthen those that are real secrets")
+	return values, []string{strings.Join(warnings, ". Also, ")}, err
 }

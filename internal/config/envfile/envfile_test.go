@@ -2,6 +2,7 @@ package envfile_test
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -52,5 +53,26 @@ func TestWarnsOfExpansions(t *testing.T) {
 		if got := strings.Join(warnings, ""); err != nil || strings.HasPrefix(got, "line 2 ") != isWarned || strings.Contains(got, "hunter") {
 			t.Errorf("%s: got %q, %v", value, warnings, err)
 		}
+	}
+}
+
+func TestOneWarningPerFile(t *testing.T) {
+	_, got, err := envfile.ParseSecrets([]byte(`APP_NAME=Laravel
+APP_KEY=base64:bm90IGEgcmVhbCBrZXk=
+APP_DEBUG=true
+DB_USERNAME=shop
+DB_PASSWORD=xKqTzmWv
+QUEUE_CONNECTION=database
+MAIL_FROM_NAME="${APP_NAME}"
+VITE_APP_NAME="${APP_NAME}"
+LOG=off
+`))
+	want := []string{
+		"lines 7, 8 have $ or backticks, which are not expanded: write the final values of MAIL_FROM_NAME, VITE_APP_NAME, in single quotes. " +
+			"Also, secrets are masked everywhere in logs, even common words and numbers: " +
+			"move APP_DEBUG, APP_NAME, DB_USERNAME, QUEUE_CONNECTION to template.container.env or env_file, or lengthen those that are real secrets",
+	}
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %q, %v; want %q", got, err, want)
 	}
 }

@@ -1,0 +1,32 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"testing"
+
+	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+// AnnounceCommand chooses a droplet that is not listed, so that the CLI stops before it runs ssh.
+func (f *fake) AnnounceCommand(_ context.Context, req *doproxyv1.AnnounceCommandRequest) (*doproxyv1.AnnounceCommandResponse, error) {
+	return &doproxyv1.AnnounceCommandResponse{Droplet: cmp.Or(req.GetDroplet(), "unlisted-1")}, nil
+}
+
+func TestExecNamesTheChosenDroplet(t *testing.T) {
+	const notice = "running on droplet unlisted-1"
+	for line, want := range map[string]bool{
+		"exec web -- true":                      true,
+		"exec web --droplet unlisted-1 -- true": false,
+		"run web -- true":                       false,
+	} {
+		got := newBench(t).run(strings.Fields(line)...)
+		if strings.Contains(got.err, notice) != want {
+			t.Errorf("doproxy %s: got %q, want the notice: %t", line, got.err, want)
+		}
+		if got.out != "" {
+			t.Errorf("doproxy %s: got the output %q, want none", line, got.out)
+		}
+	}
+}
