@@ -286,6 +286,9 @@ func (s *Service) UndoRollout(ctx context.Context, req *pb.UndoRolloutRequest) (
 		if release.LeavesSource(c.pool, restored) {
 			return nil, releaser.ErrLinked(c.pool)
 		}
+		if err := checkScripts(ctx, c, restored); err != nil {
+			return nil, err
+		}
 		next := *c.pool
 		next.RestoreTemplate(restored)
 		if err := rejected[restored.Number]; err != nil {
