@@ -75,7 +75,25 @@ func PoolViolations(spec *inventory.PoolSpec, isGiven func(field string) bool) [
 			found[i].Value = "***"
 		}
 	}
+	hideSecrets(spec, found)
 	return found
+}
+
+// hideSecrets removes a pool's secrets from the values of its violations, because errors reach logs and the audit trail.
+func hideSecrets(spec *inventory.PoolSpec, found []inventory.Violation) {
+	if len(found) == 0 {
+		return
+	}
+	spec.WithSecrets(func(field, text string) string {
+		for i, v := range found {
+			value, isText := v.Value.(string)
+			hasSecret := isText && text != ""
+			if hasSecret && v.Field == field {
+				found[i].Value = strings.ReplaceAll(value, text, "***")
+			}
+		}
+		return text
+	})
 }
 
 // SettingsViolations returns likewise what is wrong with settings.

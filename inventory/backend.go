@@ -39,7 +39,7 @@ type Backend struct {
 	Hosts         []string `json:"hosts,omitempty" none:"any" check:"host" fold:"lower" traits:"immediate admin public http backend"`
 	Paths         []string `json:"paths,omitempty" none:"any" check:"path" traits:"immediate admin public http backend"`
 	// Routes are further pairs of host and path. Hosts and Paths are shorthand for all of their combinations.
-	Routes []Route `json:"routes,omitempty" none:"none" traits:"immediate admin public http backend"`
+	Routes []Route `json:"routes,omitempty" none:"none" traits:"immediate admin secret http backend"`
 	// RedirectHosts are other names, whose clients are sent to the first of Hosts.
 	RedirectHosts []string `json:"redirect_hosts,omitempty" none:"none" check:"server_host" fold:"lower" like:"www.example.com" traits:"immediate admin public http backend"`
 	// HTTPSOnly sends clients to HTTPS that come without.

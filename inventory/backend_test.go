@@ -29,6 +29,9 @@ func TestBackendTraits(t *testing.T) {
 		for i := range b.Rules {
 			b.Rules[i].RequestHeaders = map[string]string{"Authorization": "hunter2"}
 		}
+		for i := range b.Routes {
+			b.Routes[i].Match = &RequestMatch{Headers: map[string]string{"Authorization": "hunter2"}}
+		}
 		var tcp violations
 		tcp.checkTCPOptions(&b, "")
 		hidden := PoolSpec{Backend: b}.WithSecrets(func(_, _ string) string { return "hidden" })

@@ -3,9 +3,11 @@ package inventory
 import (
 	"iter"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/model/lists"
+	"github.com/doproxy/doproxy/inventory/secret"
 )
 
 // RequestMatch narrows a route to the requests that have one of the methods, and all of the headers and query parameters.
@@ -108,8 +110,18 @@ func (m Matcher) Terms() iter.Seq[MatchTerm] {
 	}
 }
 
-// Describe names the requests for a host and a path prefix that the matcher selects, such as "POST example.com/inbox [exact]".
+// Describe names the requests for a host and a path prefix that the matcher selects, such as "POST example.com/inbox [exact]". It
+// hides values that are secrets by their name or form.
 func (m Matcher) Describe(host, path string) string {
+	terms := slices.Collect(m.Terms())
+	for i, t := range terms {
+		terms[i].Value = secret.HideValue(t.Name, t.Value)
+	}
+	return NewMatcher(terms...).Key(host, path)
+}
+
+// Key is Describe with the secrets. It tells matchers apart, and must not be displayed.
+func (m Matcher) Key(host, path string) string {
 	var method, rest string
 	for t := range m.Terms() {
 		switch t.Kind {

@@ -140,6 +140,7 @@ func withHeaderSecrets(rules []Rule, replace func(field, text string) string) []
 	rules = slices.Clone(rules)
 	for i := range rules {
 		r, at := &rules[i], fmt.Sprintf("backend.rules[%d].", i)
+		r.Match = r.Match.withSecrets(at+"match.", replace)
 		r.RequestHeaders = withSecrets(r.RequestHeaders, at+"request_headers.", replace)
 		r.ResponseHeaders = withSecrets(r.ResponseHeaders, at+"response_headers.", replace)
 		r.AddResponseHeaders = withSecrets(r.AddResponseHeaders, at+"add_response_headers.", replace)

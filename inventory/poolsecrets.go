@@ -11,9 +11,9 @@ import (
 
 var secretOptions = schema.WithTrait[Backend]("secret")
 
-// WithSecrets returns the specification with another text in place of each secret in it: user data, passwords of the servers that its
-// metrics are read from, and variables and headers that are secrets by their name or form. Each is what replace returns for the one before
-// and the path of its field. Hashes that stand for secrets are replaced likewise.
+// WithSecrets returns the specification with another text in place of each secret in it: user data, host scripts, passwords of the
+// servers that its metrics are read from, and variables, headers and matched values that are secrets by their name or form. Each is what
+// replace returns for the one before and the path of its field. Hashes that stand for secrets are replaced likewise.
 func (s PoolSpec) WithSecrets(replace func(field, text string) string) PoolSpec {
 	s.Template = s.Template.WithSecrets(replace)
 	if s.Autoscaling != nil {
@@ -30,6 +30,8 @@ func (s PoolSpec) WithSecrets(replace func(field, text string) string) PoolSpec 
 		switch option := f.In(&s.Backend).Addr().Interface().(type) {
 		case *[]Rule:
 			*option = withHeaderSecrets(*option, replace)
+		case *[]Route:
+			*option = withRouteSecrets(*option, replace)
 		case *[]AccessRule:
 			*option = withPasswordHashes(*option, replace)
 		case *map[string]string:
@@ -62,7 +64,9 @@ func (t Template) WithSecrets(replace func(field, text string) string) Template 
 	if c.HostScripts != nil {
 		c.HostScripts = new(*c.HostScripts)
 		for name, script := range map[string]*string{"setup": &c.HostScripts.Setup, "shutdown": &c.HostScripts.Shutdown} {
-			*script = secret.Replace(*script, func(text string) string { return replace("template.container.host_scripts."+name, text) })
+			if *script != "" {
+				*script = replace("template.container.host_scripts."+name, *script)
+			}
 		}
 	}
 	if c.Registry != nil && c.Registry.Password != "" {
@@ -70,6 +74,27 @@ func (t Template) WithSecrets(replace func(field, text string) string) Template 
 		c.Registry.Password = replace("template.container.registry.password", c.Registry.Password)
 	}
 	return t
+}
+
+// withRouteSecrets returns a copy of the routes with the secrets that they match replaced.
+func withRouteSecrets(routes []Route, replace func(field, text string) string) []Route {
+	routes = slices.Clone(routes)
+	for i := range routes {
+		routes[i].Match = routes[i].Match.withSecrets(fmt.Sprintf("backend.routes[%d].match.", i), replace)
+	}
+	return routes
+}
+
+// withSecrets returns a copy of the match, which may be nil, with the secrets in its values replaced.
+func (m *RequestMatch) withSecrets(path string, replace func(field, text string) string) *RequestMatch {
+	if m == nil {
+		return nil
+	}
+	next := *m
+	next.Headers = withSecrets(m.Headers, path+"headers.", replace)
+	next.HeadersContain = withSecrets(m.HeadersContain, path+"headers_contain.", replace)
+	next.Query = withSecrets(m.Query, path+"query.", replace)
+	return &next
 }
 
 // withSecrets returns texts with others in place of those that are secrets by their name or form.

@@ -53,8 +53,10 @@ func (all *violations) checkRoutes(routes []Route) {
 		all.checkExact(field+".", r.Exact, r.Path)
 		all.check(r.Host != "*", field+".host", r.Host, "is not a host name: omit it to match the pool's hosts, or any host")
 		for _, m := range r.Matchers() {
-			key := m.Describe(sentHost(r.Host), cmp.Or(CanonicalPath(r.Path), "/"))
-			all.check(!seen[key], field, key, "is a duplicate: remove one")
+			host := sentHost(r.Host)
+			path := cmp.Or(CanonicalPath(r.Path), "/")
+			key := m.Key(host, path)
+			all.check(!seen[key], field, m.Describe(host, path), "is a duplicate: remove one")
 			seen[key] = true
 		}
 	}

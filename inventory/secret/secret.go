@@ -50,6 +50,14 @@ func Hide(text string) string {
 	})
 }
 
+// HideValue is Hide for the value of a header or variable, which is hidden whole if its name is that of a secret.
+func HideValue(name, value string) string {
+	if value != "" && IsName(name) {
+		return hidden
+	}
+	return Hide(value)
+}
+
 // HideAll returns texts, by name, without the secrets that are in them.
 func HideAll(texts map[string]string) map[string]string {
 	texts = maps.Clone(texts)

@@ -262,7 +262,7 @@ func fileMode(content []byte) os.FileMode {
 	if bytes.Contains(content, []byte("stats auth")) || bytes.Contains(content, []byte("userlist")) {
 		return 0o600
 	}
-	for _, header := range setHeader.FindAllSubmatch(content, -1) {
+	for _, header := range namedHeader.FindAllSubmatch(content, -1) {
 		if secret.IsName(string(header[1])) {
 			return 0o600
 		}
@@ -270,7 +270,8 @@ func fileMode(content []byte) os.FileMode {
 	return 0o644
 }
 
-var setHeader = regexp.MustCompile(`http-request set-header ([A-Za-z0-9_-]+) `)
+// namedHeader matches a header that is set or compared, up to its value.
+var namedHeader = regexp.MustCompile(`(?:http-request set-header |req\.fhdr\()([A-Za-z0-9_-]+)\)? `)
 
 // writeIfDue begins to write the file if it is due.
 func (w *reconciler) writeIfDue() {

@@ -14,6 +14,8 @@ func TestAddedPasswordsAreNotWorldReadable(t *testing.T) {
 	}{
 		{"userlist ops\n", 0o644, 0o600},
 		{"userlist ops\n", 0o640, 0o640},
+		{"acl match_header_1 req.fhdr(x-hook-token) -m str -- a\n", 0o644, 0o600},
+		{"acl match_header_1 req.fhdr(accept) -m str -- a\n", 0o644, 0o644},
 		{"global\n", 0o644, 0o644},
 		{"global\n", 0o600, 0o600},
 	} {

@@ -1,6 +1,7 @@
 package treatment
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -74,7 +75,7 @@ func (r Rule) Counter() string {
 	period := time.Duration(schema.WithDefaults(*r.RateLimit).Period)
 	selected := make([]string, 0, 1)
 	for _, m := range r.Matches() {
-		selected = append(selected, m.String())
+		selected = append(selected, m.Matcher.Key(m.Host, cmp.Or(m.Path, "/")))
 	}
 	slices.Sort(selected)
 	return r.Pool + "." + hexid.ShortSum(fmt.Sprint(selected, period), 6)

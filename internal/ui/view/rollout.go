@@ -208,7 +208,7 @@ func templateChange(m *pb.GenerationTemplate) string {
 		switch {
 		case t.GetContainer() != nil && changesImage(c):
 			continue // GenerationText begins with them
-		case !strings.HasSuffix(c.GetField(), "user_data"):
+		case !hashedField.MatchString(c.GetField()):
 			name += " " + cmp.Or(c.GetBefore(), "none") + " → " + cmp.Or(c.GetAfter(), "none")
 		case c.GetBefore() == "":
 			name += " added"
@@ -221,6 +221,9 @@ func templateChange(m *pb.GenerationTemplate) string {
 	}
 	return ShortHashes(strings.Join(parts, ", "))
 }
+
+// hashedField matches the fields whose values are only hashes.
+var hashedField = regexp.MustCompile(`(user_data|host_scripts\.(setup|shutdown))$`)
 
 // ShortHashes abbreviates the SHA-256 hashes in a text.
 func ShortHashes(text string) string { return longHash.ReplaceAllString(text, "$1…") }

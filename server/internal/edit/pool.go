@@ -17,6 +17,7 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/scalein"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/auth"
 	"github.com/doproxy/doproxy/server/internal/apierror"
 	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/phrase"
@@ -75,21 +76,23 @@ func newPoolRequest(m *pb.Pool, request releaser.Request) *PoolRequest {
 }
 
 // withSecretsOf replaces the request's hashes with the secrets of p, which may be nil.
-func (w *PoolRequest) withSecretsOf(meta *inventory.Meta, p *inventory.Pool) (*PoolRequest, error) {
-	var known inventory.PoolSpec
+func (w *PoolRequest) withSecretsOf(ctx context.Context, meta *inventory.Meta, p *inventory.Pool) (*PoolRequest, error) {
+	var known withScriptParts
 	if p != nil {
-		known = p.PoolSpec
+		known.PoolSpec = p.PoolSpec
 	}
 	var v api.Violations
+	identity := auth.FromContext(ctx)
+	r := hashResolver{meta: meta, isAdmin: identity.IsAdmin(), prefix: w.Prefix, v: &v}
 	whole := *w
 	if w.Deploy != nil {
-		whole.Deploy = new(withSecretsOf(meta, known, *w.Deploy, w.Prefix, &v))
+		whole.Deploy = new(withSecretsOf(r, known, *w.Deploy))
 		return &whole, v.Err()
 	}
 	if w.IsRestore() && w.Spec.Template.Source() != "" { // only its source needs the secrets
 		whole.Spec = release.Inherit(w.Spec, new(inventory.Container))
 	}
-	whole.Spec = withSecretsOf(meta, known, whole.Spec, w.Prefix, &v)
+	whole.Spec = withSecretsOf(r, known, withScriptParts{whole.Spec}).PoolSpec
 	if x := whole.Spec.Template.UserDataViolation(); x != nil { // check again with the secrets in place
 		v.Check(false, w.Prefix+"template."+x.Field, x.Value, x.Fix)
 	}
@@ -137,7 +140,7 @@ func describeNewPool(p *inventory.Pool) string {
 // PlanPool adds a pool to a transaction and returns its record. It does not check claims.
 func (e *Editor) PlanPool(ctx context.Context, st *inventory.State, asked *PoolRequest, tx *inventory.Txn) (*inventory.Pool, error) {
 	p := st.Pools.Get(asked.Spec.Name)
-	w, err := asked.withSecretsOf(st.Meta, p)
+	w, err := asked.withSecretsOf(ctx, st.Meta, p)
 	if err != nil {
 		return nil, err
 	}

@@ -36,7 +36,7 @@ func TestDeployIgnoresPlaceholdersInUnreadFields(t *testing.T) {
 	} {
 		req := &pb.ApplyRequest{Deploy: true, Object: &pb.ApplyRequest_Pool{Pool: &pb.Pool{Name: "pools/shop", Template: c.template}}}
 		w := FromApply(new(api.Violations), req, nil)
-		if _, err := w.withSecretsOf(new(inventory.Meta), new(inventory.Pool)); (err != nil) != c.isRead {
+		if _, err := w.withSecretsOf(t.Context(), new(inventory.Meta), new(inventory.Pool)); (err != nil) != c.isRead {
 			t.Errorf("%s: got error %v, want one: %t", c.name, err, c.isRead)
 		}
 	}

@@ -84,7 +84,15 @@ func withoutSecrets(meta *inventory.Meta, kv inventory.KV) []byte {
 	folder, _, _ := strings.Cut(below, "/")
 	hasKey := slices.Contains([]string{"authority", "acme", "site-certificates"}, folder)
 	isSecret := func(member string) bool {
-		return secret.IsName(member) || hasKey && member == "key" || folder == "settings" && member == "headers"
+		switch member {
+		case "setup", "shutdown", "matcher": // host scripts, and what a pending route matches
+			return true
+		case "key":
+			return hasKey
+		case "headers":
+			return folder == "settings"
+		}
+		return secret.IsName(member)
 	}
 	return hashSecrets(meta, kv.Value, false, isSecret)
 }
