@@ -35,7 +35,7 @@ type Spec struct {
 	ID string
 
 	expiresPassword bool          // root gets an expired password, as on a droplet without an SSH key
-	vendorDelay     time.Duration // how long the vendor's script takes
+	vendorDelay     time.Duration // how long the vendor's script continues after it has released apt
 }
 
 // Machine is a Debian machine with a disk and a network interface, on or off. Its methods that change it may be called

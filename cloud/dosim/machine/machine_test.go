@@ -22,6 +22,7 @@ func TestMachines(t *testing.T) {
 		if got := m.Run("sh", "-c", `. /etc/os-release; echo "$(hostname) $VERSION_CODENAME"`); got != m.Name+" "+suite {
 			t.Errorf("%s is %s", m.Name, got)
 		}
+		m.Run("grep", "holds apt's locks", "/var/log/cloud-init-output.log")
 		for _, o := range all {
 			m.Run("ping", "-c1", "-W5", o.Addresses[0].String())
 		}

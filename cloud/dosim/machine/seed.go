@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"time"
 )
 
 // seed writes what a machine is to find on its disk at the first boot: its name, and the files from which cloud-init
@@ -40,6 +42,7 @@ func (m *Machine) seed(s Spec) error {
 }
 
 // vendorParts is vendor data as DigitalOcean sends it: a configuration, and a script that cloud-init runs before the user's commands.
+// Like the installers of DigitalOcean's agents, the script waits until apt is free, and then holds its locks.
 const vendorParts = `Content-Type: multipart/mixed; boundary="part"
 MIME-Version: 1.0
 
@@ -52,17 +55,31 @@ Content-Type: text/cloud-config
 --part
 Content-Type: text/x-shellscript
 
-#!/bin/sh
-sleep %.0f
+#!/usr/bin/python3
+import fcntl, time
+time.sleep(%.2[2]f)
+with open("/var/lib/dpkg/lock-frontend", "w") as dpkg, open("/var/lib/apt/lists/lock", "w") as lists:
+    fcntl.lockf(dpkg, fcntl.LOCK_EX)
+    fcntl.lockf(lists, fcntl.LOCK_EX)
+    print("the vendor's script holds apt's locks, after a pause of %.2[2]f s", flush=True)
+    time.sleep(%.2[3]f)
+time.sleep(%.2[4]f)
 --part--
 `
+
+const (
+	// maxVendorPause is long enough for the vendor's script to reach apt before, during or after another installation's first steps.
+	maxVendorPause = 2 * time.Second
+	vendorLockTime = 3 * time.Second
+)
 
 func (s Spec) vendorData() string {
 	config := "{}"
 	if s.expiresPassword {
 		config = "chpasswd: {expire: true, users: [{name: root, type: RANDOM}]}"
 	}
-	return fmt.Sprintf(vendorParts, config, s.vendorDelay.Seconds())
+	pause := rand.N(maxVendorPause) //nolint:gosec // no secret
+	return fmt.Sprintf(vendorParts, config, pause.Seconds(), vendorLockTime.Seconds(), s.vendorDelay.Seconds())
 }
 
 // AddFile puts a file, such as /etc/resolv.conf or a CA's certificate, on the disk of every machine that is created later.
