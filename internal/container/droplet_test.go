@@ -31,10 +31,11 @@ const driver = `
 import os, pathlib, runpy, sys
 root = pathlib.Path(os.environ["ROOT"])
 sys.path.insert(0, str(root / "unit.pyz"))
-import memory, server, supervisor
+import memory, scripts, server, supervisor
 server.CLOUD_INIT_LOG, memory.PROC = root / "cloud-init.log", root
 supervisor.FIRST_DELAY, supervisor.MAX_DELAY, supervisor.HEALTHY_AFTER = 0.01, 0.05, 0.1
 supervisor.STEADY_RUN = 1
+scripts.APT_DELAY, scripts.APT_SECONDS = 0.01, int(os.environ["APT_SECONDS"])
 runpy.run_path(sys.path[0])
 `
 
@@ -45,6 +46,7 @@ type droplet struct {
 	client               container.Client
 	target               container.Target
 	process              *exec.Cmd
+	aptPatience          time.Duration // how long the setup script is retried while apt fails
 }
 
 func newDroplet(t *testing.T, c unit.Config) *droplet {
@@ -55,7 +57,7 @@ func newDroplet(t *testing.T, c unit.Config) *droplet {
 	c.Token, c.Name, c.Image = "the-token", "shop:v1", "registry.example.com/shop:v1"
 	d := &droplet{
 		t: t, root: t.TempDir(), port: strconv.Itoa(freeport.Port(t)), metadata: metadata.URL + "/",
-		target: container.Target{Address: netip.MustParseAddr("127.0.0.1"), Token: c.Token},
+		target: container.Target{Address: netip.MustParseAddr("127.0.0.1"), Token: c.Token}, aptPatience: time.Hour,
 	}
 	d.client.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, network, "127.0.0.1:"+d.port)
@@ -65,7 +67,7 @@ func newDroplet(t *testing.T, c unit.Config) *droplet {
 	}
 	tool, err := filepath.Abs("testdata/tool.sh")
 	d.check(err)
-	for name := range strings.FieldsSeq("podman apt-get dpkg nft sysctl sync fallocate mkswap swapon") {
+	for name := range strings.FieldsSeq("podman apt-get cloud-init dpkg nft sysctl sync fallocate mkswap swapon") {
 		d.check(os.Symlink(tool, filepath.Join(d.root, "bin", name)))
 	}
 	for name := range strings.FieldsSeq("bash sh cat env seq sleep timeout") {
@@ -103,6 +105,7 @@ func (d *droplet) boot() {
 	cmd.Env = []string{
 		"ROOT=" + d.root, "PATH=" + d.root + "/bin", "METADATA_URL=" + d.metadata,
 		"STATE_DIRECTORY=" + d.root + "/state", "RUNTIME_DIRECTORY=" + d.root + "/run",
+		"APT_SECONDS=" + strconv.Itoa(int(d.aptPatience.Seconds())),
 	}
 	cmd.Stderr, cmd.SysProcAttr = d.t.Output(), &syscall.SysProcAttr{Setpgid: true}
 	d.check(cmd.Start())

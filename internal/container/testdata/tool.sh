@@ -9,6 +9,7 @@ if [ -e "$ROOT/fail-$name" ]; then
 	exit 1
 fi
 case $name in
+cloud-init) while [ -e "$ROOT/vendor-script" ]; do sleep 0.01; done ;;
 image) test -e "$ROOT/pulled" ;;
 pull) cat "$3" >"$ROOT/pulled" ;;
 inspect) echo "[{\"Config\": {$(cat "$ROOT/image")}}]" ;;

@@ -1,13 +1,17 @@
 """Runs threads and commands, and writes files."""
+import contextlib
 import os
+import signal
 import subprocess
 import threading
 from pathlib import Path
-from typing import Any, Callable, Sequence
+from typing import IO, Any, Callable, Sequence
 
 from logs import Log
 
 JSON = dict[str, Any]
+
+DRAIN_SECONDS = 2
 
 
 class Failure(Exception):
@@ -37,10 +41,20 @@ def execute(log: Log, args: Sequence[str | Path], timeout: int = 0, quiet: bool 
     if timeout:
         args = ["timeout", "--verbose", "--kill-after=10", str(timeout), *args]
     stdout = subprocess.DEVNULL if quiet else subprocess.PIPE
-    with subprocess.Popen(args, stdin=subprocess.DEVNULL, stdout=stdout, stderr=subprocess.PIPE, env=env) as process:
-        assert process.stderr
-        reader = None if quiet else spawn(log.copy, process.stdout)
-        last = log.copy(process.stderr)
-        if reader:
-            reader.join()
-    return process.returncode, last
+    process = subprocess.Popen(args, stdin=subprocess.DEVNULL, stdout=stdout, stderr=subprocess.PIPE, env=env)
+    last_lines: dict[object, str] = {}
+
+    def read(stream: IO[bytes]) -> None:
+        last_lines[stream] = log.copy(stream)
+
+    readers = [spawn(read, stream) for stream in (process.stdout, process.stderr) if stream]
+    code = process.wait()
+    if code and timeout:
+        # timeout leads a process group. What a failed command has started would run twice after a retry.
+        with contextlib.suppress(OSError):
+            os.killpg(process.pid, signal.SIGKILL)
+
+    # A background process keeps the pipes open. Their readers then stay, because it would die of writing to a closed pipe.
+    for reader in readers:
+        reader.join(DRAIN_SECONDS if timeout else None)
+    return code, last_lines.get(process.stderr, "")
