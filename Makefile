@@ -126,9 +126,10 @@ bin/keepalived-debs:
 	mmdebstrap --variant=extract --include=keepalived --extract-hook='cp "$$1"/var/cache/apt/archives/*.deb $(CURDIR)/$@.new' trixie /dev/null
 	mv $@.new $@
 
+EXAMPLE_IMAGES := $(patsubst examples/%/Dockerfile,bin/examples/%/manifest.json,$(wildcard examples/*/Dockerfile))
 .PHONY: test-examples
 test-examples: EXAMPLE =
-test-examples: build bin/docker-registry bin/pebble bin/pebble-challtestsrv bin/examples/servers/bin/gitea bin/examples/django/manifest.json bin/examples/rails/manifest.json bin/examples/nextjs/manifest.json ## examples/ on whole machines, or only EXAMPLE=Django, Rails, NextJS or Gitea (needs root, npm, micromamba)
+test-examples: build bin/docker-registry bin/pebble bin/pebble-challtestsrv bin/examples/servers/bin/gitea $(EXAMPLE_IMAGES) ## examples/ on whole machines, or only EXAMPLE=Django, Laravel, Rails, NextJS or Gitea (needs root, npm, micromamba)
 	DOSIM_MACHINES_REQUIRED=yes $(TEST) -count=1 -timeout 2h -v -run '^TestExample$(EXAMPLE)' ./test/e2e -examples
 
 bin/examples/%/manifest.json: tools/examples/build.sh $(shell git ls-files examples 2>/dev/null)
