@@ -78,8 +78,16 @@ func newDroplet(t *testing.T, c unit.Config) *droplet {
 	d.unpack(c.UserData(), "config.json", "unit.pyz")
 	d.write("meminfo", "MemTotal: 980000 kB\nSwapTotal: 0 kB\n")
 	d.write("vmstat", "oom_kill 5\n")
-	t.Cleanup(d.powerOff)
+	t.Cleanup(d.destroy)
 	return d
+}
+
+// destroy deletes the droplet's files. A command under `timeout` has its own process group, so it may still write one after the power cut.
+func (d *droplet) destroy() {
+	d.powerOff()
+	for attempt := 0; attempt < 100 && os.RemoveAll(d.root) != nil; attempt++ {
+		time.Sleep(50 * time.Millisecond)
+	}
 }
 
 // unpack writes the compressed files of user data under other names.
