@@ -77,7 +77,9 @@ func TestScriptsAndMatchedTokensAreSecret(t *testing.T) {
 func TestHashesKeepScriptsAndMatchedTokens(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		c.Doproxy("apply", "-f", writeFile(t, keyedPool))
-		want, meta, ci := c.pool().PoolSpec, c.State().Meta, c.asCI()
+		want := c.pool().PoolSpec
+		meta := c.State().Meta
+		ci := c.asCI()
 		setup := want.Template.Container.HostScripts.Setup
 
 		shown := writeFile(t, c.Doproxy("pool", "show", "shop", "-o", "yaml"))
