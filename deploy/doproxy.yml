@@ -536,6 +536,7 @@ pools:
   ##      entrypoint: [bin/docker-entrypoint]
   ##      memory: 512m
   ##      init: true
+  ##      stop_signal: SIGTERM
   ##      port: 3000
   ##      env: {LOG_LEVEL: info}
   ##      env_file: settings.env

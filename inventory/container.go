@@ -35,6 +35,7 @@ type Container struct {
 	Entrypoint   []string `json:"entrypoint,omitempty" none:"the image's" check:"argument" twice:"ok"`
 	Memory       string   `json:"memory,omitempty" none:"what the system does not need" check:"memory"`
 	Init         *bool    `json:"init,omitempty" none:"true, unless the image has its own"`
+	StopSignal   string   `json:"stop_signal,omitempty" none:"the image's" check:"signal"`
 	// RuntimeVersion is set by a server. From 1 on, a container has its own host name, its image's stop signal, an init process and a
 	// memory limit by default.
 	RuntimeVersion int `json:"runtime_version,omitempty" min:"0" max:"1" changes:"nothing"`

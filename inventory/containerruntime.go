@@ -66,3 +66,9 @@ func checkMemory(s string) string {
 	size := parseMemory(s)
 	return unless(size < 0 || size >= 16, "must be a size of at least 16m, such as 512m or 1.5g, or none")
 }
+
+var signalPattern = regexp.MustCompile(`^(?:SIG)?(?:HUP|INT|QUIT|ABRT|KILL|USR[12]|ALRM|TERM|CONT|TSTP|URG|WINCH|PWR|RTMIN(?:\+[12]?\d)?)$`)
+
+func checkSignal(s string) string {
+	return unless(signalPattern.MatchString(s), "must be the name of a signal, such as SIGTERM, SIGINT or SIGQUIT")
+}

@@ -49,7 +49,9 @@ type JobRun struct {
 	Droplet  string    `json:"droplet,omitempty"`
 	Timeout  Duration  `json:"timeout,omitempty"`
 	ExitCode int       `json:"exit_code,omitempty"`
-	// Message says why the run is pending, or did not succeed.
+	// LeftProcesses means that processes still ran when the command exited, and were killed with its container.
+	LeftProcesses bool `json:"left_processes,omitempty"`
+	// Message says why the run is pending or did not succeed, or that it left processes behind.
 	Message string   `json:"message,omitempty"`
 	Output  []string `json:"output,omitempty"`
 }

@@ -131,6 +131,8 @@ type Rollout struct {
 	SkipsGuard bool `json:"skip_guard,omitempty"`
 	// ReplacementStop is set after a bad replacement for max_age or rebalancing. It stops both until the next rollout or a resume.
 	ReplacementStop *RolloutPause `json:"replacement_stop,omitempty"`
+	// Killed names the replaced droplets whose containers did not exit in time after their stop signal.
+	Killed []string `json:"killed,omitempty"`
 
 	Mod Revision `json:"-"`
 
@@ -147,6 +149,8 @@ type Crash struct {
 	IsFatal bool `json:"fatal,omitempty"`
 	// Recovered is when it last came up again.
 	Recovered time.Time `json:"recovered,omitzero"`
+	// IsClean means that it is fatal because of a worker's frequent exits with code 0.
+	IsClean bool `json:"clean,omitempty"`
 }
 
 // Baseline is how a pool worked before a rollout. The zero value is a pool without known problems.

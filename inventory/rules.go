@@ -91,6 +91,7 @@ var Checks = schema.Checks{
 
 	"container_image": checkContainerImage,
 	"memory":          checkMemory,
+	"signal":          checkSignal,
 	"digest":          matches(digestPattern, "must be sha256: and 64 hexadecimal digits, or omitted to resolve the image's tag"),
 	"registry":        matches(registryPattern, "must be a host with an optional port, such as registry.example.com"),
 	"argument":        checkArgument,

@@ -76,6 +76,9 @@ func (b Behaviour) validate() error {
 	if c := b.Container; c.LogEvery < 0 || c.StopTime < 0 || c.ReleaseTime < 0 {
 		return errors.New("container has a negative log_every, stop_time or release_time: give a duration of 0 or more")
 	}
+	if b.Container.ExitAfter < 0 {
+		return fmt.Errorf("container.exit_after is %s: give a duration of 0 or more", b.Container.ExitAfter)
+	}
 	if b.VendorDelay < 0 {
 		return fmt.Errorf("vendor_delay is %s: give a duration of 0 or more", b.VendorDelay)
 	}

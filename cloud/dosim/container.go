@@ -25,8 +25,14 @@ type ContainerBehaviour struct {
 	// Log is what the application prints when it starts. With LogEvery, it then prints "line 1", "line 2" and so on at that interval.
 	Log      string   `json:"log,omitempty"`
 	LogEvery Duration `json:"log_every,omitempty"`
-	// StopTime is how long the application takes to exit after SIGTERM.
+	// ExitAfter makes the application exit with 0 each time that it has run for so long. It restarts a second later.
+	ExitAfter Duration `json:"exit_after,omitempty"`
+	// StopTime is how long the application takes to exit after its stop signal.
 	StopTime Duration `json:"stop_time,omitempty"`
+	// StopSignal is the image's STOPSIGNAL, such as SIGWINCH. The default is SIGTERM.
+	StopSignal string `json:"stop_signal,omitempty"`
+	// IgnoredSignal is a signal after which the application keeps running.
+	IgnoredSignal string `json:"ignored_signal,omitempty"`
 	// OOMKills is how many processes the kernel killed in the last hour.
 	OOMKills int `json:"oom_kills,omitempty"`
 	// Busy simulates a running `doproxy run`.
@@ -41,6 +47,8 @@ type ContainerBehaviour struct {
 	JobTime     Duration `json:"job_time,omitempty"`
 	JobExitCode int      `json:"job_exit_code,omitempty"`
 	JobLog      string   `json:"job_log,omitempty"`
+	// JobLeavesChildren makes each run of a job exit before its child processes.
+	JobLeavesChildren bool `json:"job_leaves_children,omitempty"`
 	// NoUnit makes the status unit unreachable. With DropResponses, it performs actions but does not respond to them.
 	NoUnit        bool `json:"no_unit,omitempty"`
 	DropResponses bool `json:"drop_responses,omitempty"`
@@ -85,9 +93,11 @@ type container struct {
 	Restarts bool        // StartApp arrived while it was stopping
 	Run      int         // the index in state.ReleaseRuns, if Status.Release has a state
 
-	logs  map[unit.Source]*containerLog
-	ticks int // lines printed for LogEvery
-	close func()
+	logs       map[unit.Source]*containerLog
+	ticks      int         // lines printed for LogEvery
+	nextExit   time.Time   // for ExitAfter; zero if none is due
+	cleanExits []time.Time // the recent ones
+	close      func()
 }
 
 // newContainer returns nil for a machine, and for user data that doproxy did not generate.
@@ -155,6 +165,7 @@ func (s *Sim) advanceContainer(d *droplet, now time.Time) {
 		c.Status.ExitCode = b.ExitCode
 		c.Status.Restarts = 1 + int(now.Sub(c.Started)/cmp.Or(time.Duration(b.CrashEvery), time.Second))
 	}
+	c.advanceExits(b, now)
 	if every := time.Duration(b.LogEvery); every > 0 && c.isRunning() {
 		due := int(now.Sub(c.Started) / every)
 		for c.ticks = max(c.ticks, due-unit.MaxLines); c.ticks < due; {
@@ -176,7 +187,7 @@ func containerState(d *droplet, now time.Time) unit.State {
 		return unit.Failed
 	case c.Config.Wait:
 		return unit.Waiting
-	case b.ExitCode != 0:
+	case b.ExitCode != 0, c.exitsBeforeHealthy(b):
 		return unit.Crashed
 	}
 	return unit.Running
@@ -238,6 +249,7 @@ func (c *container) log(source unit.Source) *containerLog {
 	if c.logs == nil {
 		c.logs = map[unit.Source]*containerLog{unit.BootLog: {}, unit.AppLog: {}}
 		c.logs[unit.CrashLog] = c.logs[unit.AppLog] // a crashing application prints nothing after its first exit
+		c.logs[unit.ExitLog] = c.logs[unit.AppLog]
 	}
 	return c.logs[source]
 }

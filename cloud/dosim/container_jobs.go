@@ -47,6 +47,7 @@ func (s *Sim) callJob(d *droplet, r *http.Request, now time.Time) (int, any) {
 	}
 	if r.Method == http.MethodPost && !status.IsBusy && status.Run.State == "" {
 		ends, result := commandResult(now, time.Duration(b.JobTime), job.Seconds, b.JobExitCode)
+		result.LeftProcesses = b.JobLeavesChildren
 		s.state.JobRuns = append(s.state.JobRuns, JobRun{name, id, d.ID, c.Config.Name, now, ends, result})
 		s.saveSoon()
 		if status.IsBusy, status.Run.State = true, unit.ReleaseRunning; b.DropResponses {

@@ -116,7 +116,7 @@ func (s *Sim) actOnUnit(d *droplet, action unit.Action, now time.Time) (status i
 		}
 	case unit.StopApp:
 		if c.Restarts = false; c.StopAt.IsZero() {
-			c.StopAt = now.Add(time.Duration(d.Behaviour.Container.StopTime))
+			c.StopAt = now.Add(c.stopTime(d.Behaviour.Container))
 			s.scheduleAdvance(c.StopAt, d.ID)
 		}
 	default:

@@ -268,3 +268,20 @@ func TestJobsAfterRecovery(t *testing.T) {
 		})
 	}
 }
+
+func TestSchedulerAsAJobIsAdvisedAgainst(t *testing.T) {
+	runJobs(t, 1, everyMinute, "", func(c jobRig) {
+		c.SetContainer("shop:v1", dosim.ContainerBehaviour{JobLeavesChildren: true})
+		c.until("the processes are reported", func() bool { return c.reports("job.left_processes") })
+		c.expect(0, "job list shop", "succeeded", "left processes behind, which were killed")
+		c.expect(0, "job list shop -o json", `"left_processes": true`)
+		c.expect(0, "status", "belongs in a worker pool", "lock")
+
+		c.setJobTime(0)
+		c.until("the warning ends", func() bool { return !c.reports("job.left_processes") })
+
+		c.setJobTime(150 * time.Second)
+		c.until("a run is missed", func() bool { return c.reports("job.missed") })
+		c.expect(0, "status", "belongs in a worker pool", "lock")
+	})
+}

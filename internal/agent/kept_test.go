@@ -86,7 +86,7 @@ func TestUndoRestoresKeptDroplets(t *testing.T) {
 		"defaults":           {},
 		"one at a time":      {keys: "rollout: {max_surge: 1}"},
 		"the first unit":     {v1: dosim.ContainerBehaviour{FirstUnit: true}},
-		"SIGTERM is ignored": {v1: dosim.ContainerBehaviour{StopTime: dosim.Duration(time.Hour)}},
+		"SIGTERM is ignored": {v1: dosim.ContainerBehaviour{IgnoredSignal: "SIGTERM"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			runKept(t, agenttest.Options{Nodes: 3}, test.v1, func(c keptRig) {

@@ -53,7 +53,7 @@ func TestWorkersFinishTheirJobs(t *testing.T) {
 		const job = 2 * time.Minute
 		c.Doproxy("pools", "delete", "web")
 		c.Registry.Push("jobs.test/app:v1", registrysim.Image{Ports: []uint16{}})
-		c.SetContainer("app:v1", dosim.ContainerBehaviour{StopTime: dosim.Duration(job)})
+		c.SetContainer("app:v1", dosim.ContainerBehaviour{StopTime: dosim.Duration(job), StopSignal: "SIGWINCH", IgnoredSignal: "SIGWINCH"})
 		c.expect(0, "", "", "apply -f "+workerFile(t, "desired: 2\nhealing: {powered_off: replace}"))
 		c.expect(0, "Nothing to restore", "", "restore --yes -f "+writeFile(t, c.Doproxy("backup")))
 		if out, errs, _ := c.Try("route", "http://shop.test/"); strings.Contains(out+errs, "jobs") {
@@ -90,6 +90,7 @@ func TestWorkersFinishTheirJobs(t *testing.T) {
 func TestWorkerCanary(t *testing.T) {
 	runWithSecrets(t, agenttest.Options{Nodes: 1}, func(c secretRig) {
 		c.SetContainer("app:v1", dosim.ContainerBehaviour{StopTime: dosim.Duration(time.Minute)})
+		c.SetContainer("app:v2", dosim.ContainerBehaviour{ExitAfter: dosim.Duration(2 * time.Minute)}) // it frees its memory
 		c.Doproxy("apply", "-f", workerFile(t, "desired: 2\nrollout: {canary: {duration: 5m}}"))
 		began := c.Elapsed()
 		c.expect(0, "", "", "deploy jobs jobs.test/app:v2")

@@ -44,7 +44,7 @@ func SizeViolation(plain *inventory.Container) *inventory.Violation {
 func configOf(plain *inventory.Container) *unit.Config {
 	c := &unit.Config{
 		Name: plain.Image, Image: plain.PinnedImage(), Command: plain.Command, Port: plain.Port, Env: plain.Env, Secrets: plain.Secrets,
-		Entrypoint: plain.Entrypoint, Init: plain.Init, MemoryMiB: plain.MemoryMiB(),
+		Entrypoint: plain.Entrypoint, Init: plain.Init, MemoryMiB: plain.MemoryMiB(), StopSignal: plain.StopSignal,
 		ReleaseCommand: plain.ReleaseCommand, ReleaseSeconds: int(time.Duration(schema.WithDefaults(*plain).ReleaseTimeout).Seconds()),
 	}
 	c.Jobs = map[string]unit.Job{}

@@ -57,3 +57,17 @@ func (s *containerSite) checkScaleInWaits() {
 	}
 	s.must("scale", "jobs=0")
 }
+
+// leftoverJobs are for a pool whose entrypoint is the application.
+const leftoverJobs = "jobs: [{name: detach, command: [detach]}, {name: tidy, command: [dial, 'host.containers.internal:22']}]"
+
+// checkLeftovers runs a job that exits before its child, and one that has none.
+func (s *containerSite) checkLeftovers(pool string) {
+	s.t.Helper()
+	for job, want := range map[string]bool{"detach": true, "tidy": false} {
+		out := s.must("job", "run", pool, job)
+		if got := strings.Contains(out, "left processes behind"); got != want {
+			s.t.Errorf("job %s left processes: %t, want %t\n%s", job, got, want, out)
+		}
+	}
+}

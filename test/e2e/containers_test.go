@@ -56,7 +56,7 @@ func TestContainers(t *testing.T) {
 	s.must("apply", "--no-wait", "-f", s.write("web.yml", web+`  - name: jobs
     worker: true
     desired: 1
-    template: {image: debian-12-x64, container: {`+container+`, entrypoint: [/app], command: [work], memory: 200m}}
+    template: {image: debian-12-x64, container: {`+container+`, entrypoint: [/app], command: [work], memory: 200m, `+leftoverJobs+`}}
 `))
 	s.must("secret", "set", "web", "-f", s.write("web.env", "PASSWORD='"+appPassword+"'\n"))
 	s.mustServe("v1|" + appPassword + "|" + appText)
@@ -89,6 +89,7 @@ func TestContainers(t *testing.T) {
 	s.awaitReports("v1 work", "v1 work stopped", "v1 work")
 	s.checkCommands("jobs", "v1")
 	s.checkReachesDroplet("jobs")
+	s.checkLeftovers("jobs")
 	s.checkScaleInWaits()
 	s.awaitReports("v1 work", "v1 work stopped", "v1 work", "v1 work stopped")
 	if got := s.reported("user data"); len(got) > 0 {

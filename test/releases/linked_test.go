@@ -36,7 +36,7 @@ func TestWorkerThatFailsAfterSuccessFailsAlone(t *testing.T) {
 
 func TestWorkerStartsOnlyAfterSourcePassesHealthCheck(t *testing.T) {
 	run(t, shop("min: 2")+jobs("min: 1"), func(s site) {
-		s.script("shop", "v2", dosim.Behaviour{Status: http.StatusInternalServerError})
+		s.script("shop", "v2", dosim.Behaviour{Status: http.StatusInternalServerError, Slow: dosim.Duration(400 * time.Millisecond)})
 		s.expect(0, "deploy shop shop:v2 --no-wait")
 		if got := timeWith("v2", 5*time.Minute, func() []string { return s.running("jobs") }); got > 0 {
 			s.t.Errorf("a worker ran v2 for %s, want never", got)

@@ -47,6 +47,7 @@ func runWith(t *testing.T, o agenttest.Options, pools string, test func(s site))
 	t.Helper()
 	agenttest.Run(t, o, func(c *agenttest.Cluster) {
 		s := site{c, c.T()}
+		s.check(s.Cloud.SetBehaviour(s.Context(), dosim.Selector{Tag: "is-jobs"}, dosim.Behaviour{Container: onApache}))
 		s.Doproxy("apply", "-f", s.file("pools:\n"+pools))
 		test(s)
 	})

@@ -99,7 +99,7 @@ func FollowRollout(s *session.Session, pool string, generation int64) (*doproxyv
 	req := &doproxyv1.WatchRolloutRequest{Name: api.RolloutName(pool), Generation: generation}
 	last, err := Follow(s, name, FromRequest(s, s.WatchRollout, req), "resume waiting with `doproxy rollout status "+pool+" --follow`")
 	if err == nil {
-		warnOfOutages(s, last.GetRollout())
+		warnOfSideEffects(s, last.GetRollout())
 	}
 	return last.GetRollout(), err
 }
@@ -119,10 +119,11 @@ func ShowRolledOut(s *session.Session, r *doproxyv1.Rollout) {
 	s.Print(render.RolledOutText(s.Style, r, image))
 }
 
-// warnOfOutages reports the linked pools that a rollout has not waited for, because they failed before it.
-func warnOfOutages(s *session.Session, m *doproxyv1.WatchRolloutResponse) {
+// warnOfSideEffects reports the containers that a rollout has killed, and the linked pools that it has not waited for because they
+// failed before it.
+func warnOfSideEffects(s *session.Session, m *doproxyv1.WatchRolloutResponse) {
 	for _, c := range m.GetConditions() {
-		if c.GetType() == string(release.EventOutage) {
+		if c.GetType() == string(release.EventOutage) || c.GetType() == string(release.EventKilled) {
 			s.Warnf("%s", api.ConditionText(output.Sanitized(c)))
 		}
 	}

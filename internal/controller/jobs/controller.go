@@ -142,24 +142,50 @@ func (c *controller) call(in input, run *inventory.JobRun, p *poll) control.Call
 	})
 }
 
-// conditions reports the newest run that has ended, unless it succeeded. A missed run does not hide a failure.
+// schedulerAdvice is for jobs that behave like a framework's scheduler, which starts tasks in the background and must run every minute.
+const schedulerAdvice = "a framework's scheduler belongs in a worker pool, with the framework's lock, because old and new workers overlap " +
+	"during a deploy"
+
+// conditions reports the newest run that has ended, unless it succeeded and left nothing behind.
 func conditions(h *inventory.JobHistory) []inventory.Condition {
-	var last inventory.JobRun
+	last := lastResult(h)
+	names := h.Pool + " " + h.Job
+	found := func(kind inventory.EventType, verb, fix string) []inventory.Condition {
+		message := fmt.Sprintf("job %s of pool %s %s: %s", h.Job, h.Pool, verb, last.Message)
+		return []inventory.Condition{{Key: string(kind) + " " + names, Type: kind, Pool: h.Pool, Message: message, Fix: fix}}
+	}
+	repeat := fmt.Sprintf("see `doproxy job list %s`, then run it with `doproxy job run %[1]s`", names)
+
+	switch last.State {
+	case inventory.JobFailed, inventory.JobUnknown:
+		return found(job.EventFailed, "failed", repeat)
+	case inventory.JobMissed:
+		if wasDueDuringRun(h, last) {
+			repeat += "; " + schedulerAdvice
+		}
+		return found(job.EventMissed, "missed a run", repeat)
+	}
+	if last.LeftProcesses {
+		return found(job.EventLeftProcesses, "exited with code 0", "make its command wait for its children; "+schedulerAdvice)
+	}
+	return nil
+}
+
+// lastResult returns the newest run that has ended, or an empty one. A missed run does not hide a failure.
+func lastResult(h *inventory.JobHistory) (last inventory.JobRun) {
 	for _, r := range h.Runs {
-		if !r.IsActive() && (last.State != inventory.JobFailed || r.State != inventory.JobMissed) {
+		hidesFailure := last.State == inventory.JobFailed && r.State == inventory.JobMissed
+		if !r.IsActive() && !hidesFailure {
 			last = r
 		}
 	}
-	kind, verb, names := job.EventFailed, "failed", h.Pool+" "+h.Job
-	switch last.State {
-	case "", inventory.JobSucceeded:
-		return nil
-	case inventory.JobMissed:
-		kind, verb = job.EventMissed, "missed a run"
-	}
-	return []inventory.Condition{{
-		Key: string(kind) + " " + names, Type: kind, Pool: h.Pool,
-		Message: fmt.Sprintf("job %s of pool %s %s: %s", h.Job, h.Pool, verb, last.Message),
-		Fix:     fmt.Sprintf("see `doproxy job list %s`, then run it with `doproxy job run %[1]s`", names),
-	}}
+	return last
+}
+
+// wasDueDuringRun reports whether another run was in progress when one came due.
+func wasDueDuringRun(h *inventory.JobHistory, due inventory.JobRun) bool {
+	return slices.ContainsFunc(h.Runs, func(r inventory.JobRun) bool {
+		hadStarted := !r.Started.IsZero() && r.Started.Before(due.Due)
+		return hadStarted && (r.IsActive() || r.Ended.After(due.Due))
+	})
 }

@@ -19,6 +19,8 @@ const (
 	// resultGrace is how long a result may take after the latest possible timeout, and the least time that a new leader asks for it.
 	resultGrace = time.Minute
 	keptRuns    = 10
+
+	leftProcesses = "it left processes behind, which were killed"
 )
 
 // report is what a droplet responded about a run.
@@ -162,10 +164,14 @@ func (in input) collectResult(r *inventory.JobRun) {
 	}
 	age, hasWaited := in.now.Sub(r.Started), in.poll.ended.Sub(in.poll.began) >= resultGrace
 	switch {
+	case o.Run.State == unit.ReleaseSucceeded && o.Run.LeftProcesses:
+		in.end(r, inventory.JobSucceeded, leftProcesses)
 	case o.Run.State == unit.ReleaseSucceeded:
 		in.end(r, inventory.JobSucceeded, "")
 	case o.Run.TimedOut:
 		in.end(r, inventory.JobFailed, fmt.Sprintf("it was killed after its timeout of %s", r.Timeout))
+	case o.Run.State == unit.ReleaseFailed && o.Run.LeftProcesses:
+		in.end(r, inventory.JobFailed, fmt.Sprintf("it exited with code %d, and %s", o.Run.ExitCode, leftProcesses))
 	case o.Run.State == unit.ReleaseFailed:
 		in.end(r, inventory.JobFailed, fmt.Sprintf("it exited with code %d", o.Run.ExitCode))
 	case o.Run.State == unit.ReleaseUnknown:
@@ -180,6 +186,7 @@ func (in input) collectResult(r *inventory.JobRun) {
 		return
 	}
 	r.ExitCode, r.Output = o.Run.ExitCode, release.LogTail(o.Output)
+	r.LeftProcesses = o.Run.LeftProcesses
 }
 
 func (in input) end(r *inventory.JobRun, state inventory.JobState, message string) {

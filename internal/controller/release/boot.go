@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"time"
 
@@ -14,10 +15,6 @@ import (
 )
 
 const (
-	// crashLoop is how many exits fail a boot. The unit's restart delays add up to 15 s by then.
-	crashLoop = 5
-	// sharedCrashLoop is how many fail it if another droplet exits in the same way. One exit may be a race at the first start.
-	sharedCrashLoop = 2
 	// silenceGrace is how long a unit may be unreachable before that is reported.
 	silenceGrace = 90 * time.Second
 	// startGrace is how long after a container starts its failing health checks are not shown. A worker passes only when it has run for
@@ -31,6 +28,7 @@ var (
 	bootRunning    = inventory.Boot{State: inventory.BootHeld, Message: "running the release command"}
 	bootStopped    = inventory.Boot{State: inventory.BootAbandoned, Message: "its release command did not succeed"}
 	bootSuperseded = inventory.Boot{State: inventory.BootAbandoned, Message: "its release was superseded"}
+	bootUnheard    = inventory.Boot{State: inventory.BootProgressing, Message: "booting"}
 )
 
 // bootOf returns the state of a booting droplet. It is nil if health checks tell as much.
@@ -48,7 +46,7 @@ func (in input) bootOf(d *inventory.Droplet) *inventory.Boot {
 		}
 		return &bootRunning
 	case isSpent(d), o.heard.IsZero() && (o.err == nil || d.Adopted):
-		return d.Boot
+		return in.lastBoot(d)
 	case r.State.NeedsOperator():
 		return &bootStopped
 	case !in.isWanted(r.ID) && (isWaiting || !r.State.IsDone()):
@@ -62,6 +60,17 @@ func (in input) bootOf(d *inventory.Droplet) *inventory.Boot {
 		return cmp.Or(in.heldBoot(d), in.reportedBoot(d, o))
 	}
 	return in.reportedBoot(d, o)
+}
+
+// lastBoot returns the state of a droplet without news. A worker's health check goes to its unit, and so tells nothing until that responds.
+func (in input) lastBoot(d *inventory.Droplet) *inventory.Boot {
+	isChecked := d.PrivateIPv4.IsValid()
+	isFirstBoot := d.Served.IsZero() && !d.Adopted
+	awaitsUnit := isChecked && isFirstBoot && in.seen[d.Name].heard.IsZero()
+	if in.pool.Worker && awaitsUnit {
+		return cmp.Or(d.Boot, &bootUnheard)
+	}
+	return d.Boot
 }
 
 // heldBoot returns the state of a droplet that waits although it has no release command, or nil if it may start. It has booted early.
@@ -80,8 +89,9 @@ func (in input) heldBoot(d *inventory.Droplet) *inventory.Boot {
 
 // silentBoot returns the state of a droplet whose unit does not respond.
 func (in input) silentBoot(d *inventory.Droplet, o observation) *inventory.Boot {
-	if in.elapsed(d.Active, o.heard) < silenceGrace && (d.Boot != nil || !in.isNearDeadline(d)) {
-		return d.Boot
+	isExplained := d.Boot != nil && d.Boot.Message != bootUnheard.Message
+	if in.elapsed(d.Active, o.heard) < silenceGrace && (isExplained || !in.isNearDeadline(d)) {
+		return in.lastBoot(d)
 	}
 	message := fmt.Sprintf("no logs, because its status unit at %s:%d does not respond; check that firewalls and VPCs let the load "+
 		"balancers reach that port, and that template.image is Debian or Ubuntu with cloud-init", d.PrivateIPv4, unit.Port)
@@ -113,7 +123,7 @@ func (in input) reportedBoot(d *inventory.Droplet, o observation) *inventory.Boo
 	case isRejected && o.rejectedFor() >= rejectionLimit:
 		return &inventory.Boot{State: inventory.BootFailed, Message: describeRejection(check), Log: o.log}
 	case s.Restarts > 0:
-		boot.Message = fmt.Sprintf("the container exited with code %d%s", s.ExitCode, exitHints[s.ExitCode])
+		boot.Message = fmt.Sprintf("the container exited with code %d%s", s.ExitCode, exitHint(s.ExitCode, o.log))
 	case in.isNearDeadline(d) && s.State != unit.Waiting:
 		boot.Message = "the container is " + sanitize(string(s.State))
 	case s.State == unit.Waiting || d.Boot != nil && in.now.Sub(o.notStarted) < in.startGrace():
@@ -121,7 +131,7 @@ func (in input) reportedBoot(d *inventory.Droplet, o observation) *inventory.Boo
 	default:
 		return nil
 	}
-	isFatal := (s.State == unit.Failed || in.keepsExiting(d)) && !d.Adopted && !release.IsBootExcused(in.state, d)
+	isFatal := release.IsBootFatal(in.state, in.pool, d, in.reports, in.now)
 	if isFatal {
 		boot.State = inventory.BootFailed
 	}
@@ -134,18 +144,15 @@ func (in input) reportedBoot(d *inventory.Droplet, o observation) *inventory.Boo
 // exitHints explain the exit codes that usually come without an error in the log.
 var exitHints = map[int]string{0: " (its command must stay in the foreground)", 137: " (killed, probably for lack of memory)"}
 
-// keepsExiting reports whether a booting container is in a crash loop. In a rollout, the old droplets first get time to show the same.
-func (in input) keepsExiting(d *inventory.Droplet) bool {
-	o := in.seen[d.Name]
-	isLooping := o.status.Restarts >= crashLoop || slices.ContainsFunc(in.droplets(), func(other *inventory.Droplet) bool {
-		return other != d && other.TemplateHash == d.TemplateHash && crashAlike(o.status, in.seen[other.Name].status)
-	})
-	isCompared := release.StateOf(in.state, in.pool).HasEnded() || in.now.Sub(o.firstExit) >= release.ComparisonDelay
-	return o.status.State == unit.Crashed && isLooping && isCompared
-}
+// needsPID1 matches the errors of s6-overlay and other init systems that are not the first process.
+var needsPID1 = regexp.MustCompile(`(?i)\b(?:only|must)\b.* as pid 1\b`)
 
-func crashAlike(a, b unit.Status) bool {
-	return min(a.Restarts, b.Restarts) >= sharedCrashLoop && a.ExitCode == b.ExitCode
+// exitHint explains an exit, given the log before it.
+func exitHint(code int, log []string) string {
+	if slices.ContainsFunc(log, needsPID1.MatchString) {
+		return " (it must be PID 1: set template.container.init to false)"
+	}
+	return exitHints[code]
 }
 
 func (in input) startGrace() time.Duration {

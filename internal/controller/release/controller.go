@@ -11,6 +11,7 @@ import (
 	"github.com/doproxy/doproxy/internal/container"
 	"github.com/doproxy/doproxy/internal/container/unit"
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -93,7 +94,19 @@ func (c *controller) plan(v control.View) (out control.Plan) {
 		}
 	}
 	c.watchExits(v, &out)
+	reportKills(v, &out)
 	return out
+}
+
+// reportKills adds the warnings about containers that rollouts have killed.
+func reportKills(v control.View, out *control.Plan) {
+	for _, p := range containerPools(v.State) {
+		warnings, end := release.KillWarning(v.State, p, v.Now)
+		out.Report.Conditions = append(out.Report.Conditions, warnings...)
+		if !end.IsZero() {
+			out.Next = timing.Sooner(out.Next, end)
+		}
+	}
 }
 
 // transaction writes a decision unless the pool or a pause has changed since it was made.

@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/internal/container"
 	"github.com/doproxy/doproxy/internal/container/unit"
+	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
@@ -19,12 +22,15 @@ const (
 	exitInterval, downInterval = time.Minute, 5 * time.Second
 	// loopWindow is the time within which two exits are a crash loop.
 	loopWindow = 3 * time.Minute
-	memoryFix  = "raise template.container.memory, or choose a larger template.size"
+	// quotedLines is how much of its log the warning about a worker's frequent exits has, and quotedBytes the limit for each line.
+	quotedLines, quotedBytes = 3, 200
+	memoryFix                = "raise template.container.memory, or choose a larger template.size"
 )
 
 // exitWatch is what the leader knows of a serving container's exits.
 type exitWatch struct {
 	status                       unit.Status
+	lastLines                    []string // before the last of a worker's frequent exits
 	polledAt, exitedAt, loopedAt time.Time
 }
 
@@ -56,6 +62,9 @@ func (c *controller) watchExits(v control.View, out *control.Plan) {
 					Message: fmt.Sprintf("%s ran out of memory (OOM kills in the last hour: %d)", d.Name, kills),
 				})
 			}
+			if w.status.CleanExits >= release.FrequentExits {
+				out.Report.Conditions = append(out.Report.Conditions, frequentExits(d, w.lastLines))
+			}
 			if code := w.status.ExitCode; v.Now.Sub(w.loopedAt) < loopWindow {
 				out.Report.Conditions = append(out.Report.Conditions, inventory.Condition{
 					Key: "crash " + d.Name, Type: release.EventCrashLoop, Pool: p.Name, Droplet: d.Name,
@@ -72,6 +81,10 @@ func (c *controller) pollExits(w *exitWatch, target container.Target) control.Ca
 	return control.NewCall("count exits", func(time.Time) {},
 		func(ctx context.Context) (r response, _ error) {
 			r.status, r.err = c.units.Status(ctx, target)
+			if r.status.CleanExits >= release.FrequentExits {
+				page, _ := c.units.Tail(ctx, target, unit.ExitLog, maxLogLines) // the warning does not depend on it
+				r.log = page.Texts()
+			}
 			return r, nil
 		},
 		func(a control.Answer[response]) {
@@ -85,7 +98,26 @@ func (c *controller) pollExits(w *exitWatch, target container.Target) control.Ca
 				w.exitedAt = a.Ended
 			}
 			w.status = a.Value.status
+			w.lastLines = a.Value.log
 		})
+}
+
+// frequentExits returns the warning about a worker that keeps exiting with code 0. Only its log can tell whether it works.
+func frequentExits(d *inventory.Droplet, log []string) inventory.Condition {
+	var quoted []string
+	for _, line := range log {
+		if line = strings.TrimSpace(sanitize(line)); line != "" {
+			quoted = append(quoted, strconv.Quote(prose.Truncate(line, quotedBytes)))
+		}
+	}
+	message := "the worker on " + d.Name + " keeps exiting with code 0, and may be unable to work"
+	if len(quoted) > 0 {
+		message += "; its last lines: " + strings.Join(quoted[max(0, len(quoted)-quotedLines):], ", ")
+	}
+	return inventory.Condition{
+		Key: "exits " + d.Name, Type: release.EventFrequentExits, Pool: d.Pool, Droplet: d.Name, Message: message,
+		Fix: "see `doproxy logs --app --pool " + d.Pool + "`; if it exits to free its memory, let it run for longer",
+	}
 }
 
 func isOOMKilled(s unit.Status) bool { return s.ExitCode == 137 && s.OOMKills > 0 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/container"
 	"github.com/doproxy/doproxy/internal/container/unit"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/secret"
 )
@@ -35,6 +36,8 @@ func logSource(s unit.Status) (source unit.Source, isFailing bool) {
 	switch {
 	case hasStarted(s) && s.HasCrashLog():
 		return unit.CrashLog, true
+	case hasStarted(s) && s.CleanExits >= release.FrequentExits:
+		return unit.ExitLog, true
 	case hasStarted(s):
 		return unit.AppLog, s.Restarts > 0
 	case s.Release.State == unit.ReleaseFailed || s.Release.State == unit.ReleaseUnknown:

@@ -14,6 +14,8 @@ const (
 	// pollInterval applies to new droplets and runners, and witnessInterval to other droplets that have not responded yet.
 	pollInterval    = time.Second
 	witnessInterval = 10 * time.Second
+	// freshFor is how long a status stands for the present.
+	freshFor = 3 * pollInterval
 	// maxWrites bounds the droplets in one transaction. The next plan writes the rest.
 	maxWrites = 64
 	// maxExits bounds the exits that are remembered of a container.
@@ -78,6 +80,7 @@ type input struct {
 	pool       *inventory.Pool
 	seen       map[string]observation
 	unheard    []*inventory.Droplet // those of inheritedDroplets that have not responded
+	reports    release.Containers   // plan derives them from seen
 }
 
 // request is a call to a unit. Without an action it gets the status.
@@ -103,6 +106,8 @@ func plan(in input) (d decision) {
 	if t, ok := in.nextTransition(); ok {
 		return in.apply(t)
 	}
+	in.reports = in.containers()
+	compared := in.comparedWorkers()
 	runner, witnesses := in.pool.RunningRelease().Runner, in.witnesses()
 	d.isWaiting = slices.ContainsFunc(in.pool.Releases, isUnsettled)
 	for _, droplet := range in.droplets() {
@@ -117,8 +122,9 @@ func plan(in input) (d decision) {
 			interval = witnessInterval
 		case in.isJudged(droplet):
 			if d.exits.IsEmpty() {
-				d.exits = release.RecordExits(in.state, in.pool, droplet, o.exits, o.log, in.now)
+				d.exits = in.recordExits(droplet)
 			}
+		case compared[droplet.Name]:
 		default:
 			continue
 		}
@@ -130,6 +136,45 @@ func plan(in input) (d decision) {
 		}
 	}
 	return d
+}
+
+// containers returns the evidence about the pool's containers.
+func (in input) containers() release.Containers {
+	all := release.Containers{}
+	for _, d := range in.droplets() {
+		o := in.seen[d.Name]
+		s := o.status
+		isFresh := o.isCurrent() && in.now.Sub(o.heard) <= freshFor
+		mayHaveExited := s.CleanExits > 0 || (!s.HasCleanExits() && s.Restarts > 0)
+		all[d.Name] = release.Container{
+			HasFailed: s.State == unit.Failed, IsCrashed: s.State == unit.Crashed, Crashes: s.Restarts, ExitCode: s.ExitCode,
+			FirstCrash: o.firstExit, CleanExits: s.CleanExits, IsSteady: isFresh && s.State == unit.Running && !mayHaveExited,
+		}
+	}
+	return all
+}
+
+// comparedWorkers returns the names of the old workers that must be polled, because a new one has exited cleanly.
+func (in input) comparedWorkers() map[string]bool {
+	names := map[string]bool{}
+	for _, d := range in.droplets() {
+		if in.reports[d.Name].CleanExits == 0 || !in.isJudged(d) {
+			continue
+		}
+		for _, old := range release.ComparableWorkers(in.state, in.pool, d) {
+			names[old.Name] = true
+		}
+	}
+	return names
+}
+
+// recordExits returns the writes for the exits of a droplet that is judged.
+func (in input) recordExits(d *inventory.Droplet) release.Writes {
+	o := in.seen[d.Name]
+	if release.AreCleanExitsFatal(in.state, in.pool, d, in.reports) {
+		return release.RecordCleanExits(in.state, in.pool, d, o.log)
+	}
+	return release.RecordExits(in.state, in.pool, d, o.exits, o.log, in.now)
 }
 
 // isJudged reports whether the exits of a serving container count against its release.

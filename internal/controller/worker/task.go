@@ -7,6 +7,7 @@ import (
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/internal/container"
 	"github.com/doproxy/doproxy/internal/container/unit"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -64,6 +65,7 @@ type task struct {
 	phaseSince time.Time // distinguishes a later task with the same goal
 	isBusy     bool
 	last       response
+	wasOverdue bool // the container outlasted its grace period
 
 	began, polled time.Time
 	responded     time.Time // initially began
@@ -74,6 +76,7 @@ func (t *task) begin(request, time.Time) { t.isBusy = true }
 func (t *task) end(_ request, a control.Answer[response]) {
 	if t.isBusy, t.polled = false, a.Ended; a.Err == nil {
 		t.responded, t.last = a.Ended, a.Value
+		t.wasOverdue = t.wasOverdue || t.isOverdue()
 	}
 }
 
@@ -134,4 +137,16 @@ func (t *task) outcome(st *inventory.State, d *inventory.Droplet) *inventory.Dro
 		return nil
 	}
 	return &next
+}
+
+// nextRollout returns the rollout to store with the task's outcome, or nil if it stays as it is.
+func (t *task) nextRollout(st *inventory.State, outcome *inventory.Droplet, now time.Time) *inventory.Rollout {
+	r := st.Rollouts.Get(outcome.Pool)
+	switch {
+	case t.goal == finishCommands && release.IsInProgress(r):
+		return release.WithProgress(r, now) // otherwise the wait would now count as a stall
+	case t.goal == shutDown && t.wasOverdue:
+		return release.WithKilled(r, outcome)
+	}
+	return nil
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/internal/container"
 	"github.com/doproxy/doproxy/internal/container/unit"
-	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -69,8 +68,8 @@ func (c *controller) plan(v control.View) control.Plan {
 		case next != nil:
 			var g control.Group
 			g.Writes.Add(inventory.Put(c.keys, next))
-			if r := v.State.Rollouts.Get(d.Pool); goal == finishCommands && release.IsInProgress(r) {
-				g.Writes.Add(inventory.Put(c.keys, release.WithProgress(r, v.Now))) // otherwise the wait would now count as a stall
+			if r := t.nextRollout(v.State, next, v.Now); r != nil {
+				g.Writes.Add(inventory.Put(c.keys, r))
 			}
 			plan.Groups = append(plan.Groups, g)
 		case !v.Now.Before(due):

@@ -25,6 +25,7 @@ const (
 // recordHealth stores what the health checks show now, so that the next leader judges them over the same time.
 func (m *machine) recordHealth() {
 	m.recordRecovery()
+	m.recordKilledWorkers()
 
 	crashes := maps.Collect(maps.All(m.Rollout.Crashes))
 	maps.DeleteFunc(crashes, func(_ string, c inventory.Crash) bool { return !c.IsFatal }) // only those outlive their droplets
@@ -114,25 +115,42 @@ func IsJudged(st *inventory.State, p *inventory.Pool, d *inventory.Droplet) bool
 
 // RecordExits returns the writes that add the exits of a serving container to the evidence. exits are their times, oldest first, and log
 // explains them. Each exit restarts the droplet's min_healthy_time.
-func RecordExits(st *inventory.State, p *inventory.Pool, d *inventory.Droplet, exits []time.Time, log []string, now time.Time) (w Writes) {
+func RecordExits(st *inventory.State, p *inventory.Pool, d *inventory.Droplet, exits []time.Time, log []string, now time.Time) Writes {
 	r := inventory.CurrentRollout(st, p)
-	stored := r.Crashes[d.Name]
 	exits = slices.DeleteFunc(slices.Clone(exits), func(at time.Time) bool { return !at.After(timing.Later(d.Served, r.Since)) })
 
-	crash := stored
+	crash := r.Crashes[d.Name]
 	if len(exits) > 0 {
 		keepsExiting := len(exits) >= fatalExits && now.Sub(exits[0]) >= ComparisonDelay
 		isBlamed := keepsExiting && r.Outage == nil
 		crash.Recovered = timing.Later(crash.Recovered, exits[len(exits)-1])
 		crash.IsFatal = crash.IsFatal || isBlamed
 	}
+	return recordCrash(st, r, d, crash, log)
+}
+
+// RecordCleanExits returns the writes that count a worker as crashed. See AreCleanExitsFatal.
+func RecordCleanExits(st *inventory.State, p *inventory.Pool, d *inventory.Droplet, log []string) Writes {
+	r := inventory.CurrentRollout(st, p)
+	crash := r.Crashes[d.Name]
+	if crash.IsFatal || r.Outage != nil {
+		return Writes{}
+	}
+	crash.IsFatal = true
+	crash.IsClean = true
+	return recordCrash(st, r, d, crash, log)
+}
+
+// recordCrash returns the writes that store a droplet's crash record, and the log that explains it.
+func recordCrash(st *inventory.State, r *inventory.Rollout, d *inventory.Droplet, crash inventory.Crash, log []string) (w Writes) {
+	stored := r.Crashes[d.Name]
 	if crash != stored {
 		w.Rollout = new(*r)
 		w.Rollout.Crashes = maps.Collect(maps.All(r.Crashes))
 		w.Rollout.Crashes[d.Name] = crash
 	}
 
-	g := st.Generation(p.Name, r.Generation)
+	g := st.Generation(d.Pool, r.Generation)
 	if hasHistory := g != nil && IsInProgress(r); !hasHistory || len(log) == 0 {
 		return w
 	}

@@ -27,6 +27,12 @@ const (
 	// EventCrashLoop is a condition: the container of a serving droplet keeps exiting.
 	// Severity: warning. Fix: See `doproxy logs --app`.
 	EventCrashLoop inventory.EventType = "droplet.crash_loop"
+	// EventFrequentExits is a condition: a worker has exited with code 0 three times in three minutes. It may be unable to work.
+	// Severity: warning. Fix: See `doproxy logs --app`. If it exits to free its memory, let it run for longer.
+	EventFrequentExits inventory.EventType = "droplet.frequent_exits"
+	// EventKilled is a condition: a rollout in the last hour killed containers that did not exit after their stop signal.
+	// Severity: warning. Fix: Set `template.container.stop_signal`, or raise a worker's `policy.drain_deadline`.
+	EventKilled inventory.EventType = "rollout.containers_killed"
 
 	// EventComplete is recorded when all droplets run the current template.
 	EventComplete inventory.EventType = "rollout.complete"

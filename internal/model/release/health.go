@@ -52,7 +52,9 @@ func (m *machine) healthFailure() Decision {
 	}
 
 	message := prose.List(crashed, listedNames) + " served and then failed the health check"
-	if check != "" {
+	if m.Rollout.Crashes[crashed[0]].IsClean {
+		message = prose.List(crashed, listedNames) + " kept exiting with code 0, and the old workers with the same command did not"
+	} else if check != "" {
 		message += " (" + healthcheck.Describe(check, 0) + ")"
 	} else if m.Pool.Template.Container != nil {
 		message = prose.List(crashed, listedNames) + " served and then crashed"
@@ -205,16 +207,5 @@ func (m *machine) healthOutage() *inventory.RolloutOutage {
 func isInCrashLoop(st *inventory.State, d *inventory.Droplet) bool {
 	return st.Report != nil && slices.ContainsFunc(st.Report.Conditions, func(c inventory.Condition) bool {
 		return c.Type == EventCrashLoop && c.Droplet == d.Name
-	})
-}
-
-// IsBootExcused reports whether a droplet's failure to start probably has an outside cause, such as a registry or a database, so that a
-// new droplet would do no better: the same template serves, or the old droplets fail too. A replacement on trial has the first by nature.
-func IsBootExcused(st *inventory.State, d *inventory.Droplet) bool {
-	if IsInOutage(st.Rollouts.Get(d.Pool)) {
-		return true
-	}
-	return !d.IsOnTrial && slices.ContainsFunc(st.PoolDroplets(d.Pool), func(other *inventory.Droplet) bool {
-		return other.Phase == inventory.Serving && other.TemplateHash == d.TemplateHash
 	})
 }

@@ -63,7 +63,8 @@ var guides = []guide{
 		fleet.EventOutliersLeft),
 		family: application, links: []offer{toErrors, toDroplets}, offers: []string{"undo"}, replacesFix: true},
 	{types: of(fleet.EventCheckFailing), family: application, links: []offer{toLogs, toDroplets}, offers: []string{"undo"}},
-	{types: of(releases.EventOutOfMemory, releases.EventOutage), family: application, links: []offer{toLogs}},
+	{types: of(releases.EventOutOfMemory, releases.EventOutage, releases.EventFrequentExits, releases.EventKilled),
+		family: application, links: []offer{toLogs}},
 	{types: of(fleet.EventDropletUnhealthy, fleet.EventDropletOff), family: application, links: []offer{toDroplets}},
 
 	{types: of(fleet.EventPoolStopped, inventory.EventPoolBackoff), family: creation, links: []offer{toDroplets}, offers: []string{"resume"}},

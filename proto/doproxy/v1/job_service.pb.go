@@ -344,10 +344,12 @@ type JobRun struct {
 	Droplet string `protobuf:"bytes,7,opt,name=droplet,proto3" json:"droplet,omitempty"`
 	// The exit code of a failed run.
 	ExitCode int32 `protobuf:"varint,8,opt,name=exit_code,json=exitCode,proto3" json:"exit_code,omitempty"`
-	// Why it is pending, or did not succeed.
+	// Why it is pending or did not succeed, or that it left processes behind.
 	Message string `protobuf:"bytes,9,opt,name=message,proto3" json:"message,omitempty"`
 	// The last lines, with secrets masked. Set only for operators, and if the request names a pool.
-	Output        []string `protobuf:"bytes,10,rep,name=output,proto3" json:"output,omitempty"`
+	Output []string `protobuf:"bytes,10,rep,name=output,proto3" json:"output,omitempty"`
+	// Whether processes still ran when the command exited, and were killed with its container.
+	LeftProcesses bool `protobuf:"varint,11,opt,name=left_processes,json=leftProcesses,proto3" json:"left_processes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -452,6 +454,13 @@ func (x *JobRun) GetOutput() []string {
 	return nil
 }
 
+func (x *JobRun) GetLeftProcesses() bool {
+	if x != nil {
+		return x.LeftProcesses
+	}
+	return false
+}
+
 var File_doproxy_v1_job_service_proto protoreflect.FileDescriptor
 
 const file_doproxy_v1_job_service_proto_rawDesc = "" +
@@ -476,7 +485,7 @@ const file_doproxy_v1_job_service_proto_rawDesc = "" +
 	"\tnext_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\bnextTime\x12&\n" +
 	"\x04runs\x18\x04 \x03(\v2\x12.doproxy.v1.JobRunR\x04runs\x12\x12\n" +
 	"\x04cron\x18\x05 \x01(\tR\x04cron\x12\x1b\n" +
-	"\ttime_zone\x18\x06 \x01(\tR\btimeZone\"\xd8\x02\n" +
+	"\ttime_zone\x18\x06 \x01(\tR\btimeZone\"\xff\x02\n" +
 	"\x06JobRun\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -489,7 +498,8 @@ const file_doproxy_v1_job_service_proto_rawDesc = "" +
 	"\texit_code\x18\b \x01(\x05R\bexitCode\x12\x18\n" +
 	"\amessage\x18\t \x01(\tR\amessage\x12\x16\n" +
 	"\x06output\x18\n" +
-	" \x03(\tR\x06output2\xe1\x01\n" +
+	" \x03(\tR\x06output\x12%\n" +
+	"\x0eleft_processes\x18\v \x01(\bR\rleftProcesses2\xe1\x01\n" +
 	"\n" +
 	"JobService\x12i\n" +
 	"\bListJobs\x12\x1b.doproxy.v1.ListJobsRequest\x1a\x1c.doproxy.v1.ListJobsResponse\"\"\xea\xe0\x18\n" +

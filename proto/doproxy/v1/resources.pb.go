@@ -1318,6 +1318,10 @@ type Container struct {
 	// Whether an init process forwards signals and reaps orphaned processes.
 	// Default: true, unless the image has its own.
 	Init *bool `protobuf:"varint,27,opt,name=init,proto3,oneof" json:"init,omitempty"`
+	// The signal that asks the application to exit, such as SIGTERM. Without it, a worker gets SIGTERM
+	// if processes ignore its image's signal by default, as they do SIGWINCH.
+	// Default: the image's.
+	StopSignal string `protobuf:"bytes,32,opt,name=stop_signal,json=stopSignal,proto3" json:"stop_signal,omitempty"`
 	// Set by doproxy, so that a template keeps the container defaults that it began with.
 	// Values: 0 to 1.
 	RuntimeVersion int32 `protobuf:"varint,28,opt,name=runtime_version,json=runtimeVersion,proto3" json:"runtime_version,omitempty"`
@@ -1463,6 +1467,13 @@ func (x *Container) GetInit() bool {
 		return *x.Init
 	}
 	return false
+}
+
+func (x *Container) GetStopSignal() string {
+	if x != nil {
+		return x.StopSignal
+	}
+	return ""
 }
 
 func (x *Container) GetRuntimeVersion() int32 {
@@ -7428,7 +7439,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\bvariants\x18\v \x03(\v2\x13.doproxy.v1.VariantB\x03\xe0A\x01R\bvariants\x12\x1d\n" +
 	"\abackups\x18\f \x01(\bB\x03\xe0A\x01R\abackups\x12\x1d\n" +
 	"\aproject\x18\r \x01(\tB\x03\xe0A\x01R\aproject\x128\n" +
-	"\tcontainer\x18\x0e \x01(\v2\x15.doproxy.v1.ContainerB\x03\xe0A\x01R\tcontainer\"\x86\a\n" +
+	"\tcontainer\x18\x0e \x01(\v2\x15.doproxy.v1.ContainerB\x03\xe0A\x01R\tcontainer\"\xac\a\n" +
 	"\tContainer\x12\x19\n" +
 	"\x05image\x18\x01 \x01(\tB\x03\xe0A\x01R\x05image\x12\x1b\n" +
 	"\x06digest\x18\x02 \x01(\tB\x03\xe0A\x01R\x06digest\x12(\n" +
@@ -7447,7 +7458,9 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"entrypoint\x18\x19 \x03(\tB\x03\xe0A\x01R\n" +
 	"entrypoint\x12\x1b\n" +
 	"\x06memory\x18\x1a \x01(\tB\x03\xe0A\x01R\x06memory\x12\x1c\n" +
-	"\x04init\x18\x1b \x01(\bB\x03\xe0A\x01H\x00R\x04init\x88\x01\x01\x12,\n" +
+	"\x04init\x18\x1b \x01(\bB\x03\xe0A\x01H\x00R\x04init\x88\x01\x01\x12$\n" +
+	"\vstop_signal\x18  \x01(\tB\x03\xe0A\x01R\n" +
+	"stopSignal\x12,\n" +
 	"\x0fruntime_version\x18\x1c \x01(\x05B\x03\xe0A\x01R\x0eruntimeVersion\x12(\n" +
 	"\x04jobs\x18\x1e \x03(\v2\x0f.doproxy.v1.JobB\x03\xe0A\x01R\x04jobs\x12?\n" +
 	"\fhost_scripts\x18\x1f \x01(\v2\x17.doproxy.v1.HostScriptsB\x03\xe0A\x01R\vhostScripts\x1a6\n" +

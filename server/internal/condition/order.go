@@ -42,7 +42,11 @@ func OutageFirst(all []inventory.Condition) []inventory.Condition {
 
 // isOfApplication reports whether a condition is about work inside of containers, which delays no operation.
 func isOfApplication(c inventory.Condition) bool {
-	return c.Type == release.EventOutOfMemory || c.Type == job.EventFailed || c.Type == job.EventMissed
+	switch c.Type {
+	case release.EventOutOfMemory, release.EventFrequentExits, release.EventKilled, job.EventFailed, job.EventMissed, job.EventLeftProcesses:
+		return true
+	}
+	return false
 }
 
 // TrialBackoffLast moves a pool's backoff to the end of its conditions if that only delays a generation which the pool can do without.

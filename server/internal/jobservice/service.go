@@ -66,6 +66,7 @@ func statusOf(j inventory.Job, h *inventory.JobHistory, showsOutput bool) *pb.Jo
 		status.Runs = append(status.Runs, &pb.JobRun{
 			Id: r.ID, State: string(r.State), Manual: r.IsManual, Droplet: r.Droplet, ExitCode: int32(r.ExitCode), Message: r.Message,
 			DueTime: api.Timestamp(r.Due), StartTime: api.Timestamp(r.Started), EndTime: api.Timestamp(r.Ended), Output: r.Output,
+			LeftProcesses: r.LeftProcesses,
 		})
 	}
 	return status

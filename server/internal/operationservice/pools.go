@@ -200,6 +200,8 @@ func (s *Service) rolloutOperation(pool string, generation int64) operation {
 			err = view.WithLog(api.RolloutStopped(m), m.GetRollout().GetStartFailure().GetLog())
 		}
 		op := api.RolloutOperation(m)
+		// Only the details get these, because they delay nothing.
+		m.Conditions = append(m.Conditions, api.ConditionsToProto(release.GroupKillWarnings(st, st.Pools.Get(pool), now))...)
 		wasFollowed = wasFollowed || op.State != pb.Operation_STATE_SUCCEEDED
 		if err == nil {
 			err = outageError(st, st.Pools.Get(pool), wasFollowed, now)

@@ -1,5 +1,5 @@
-// Command containerapp is the application in the images of TestContainers. Its argument is serve, migrate, work, idle, console or dial.
-// It needs an init process, stops on SIGQUIT, and listens on its host name, as Next.js does.
+// Command containerapp is the application in the images of TestContainers. Its argument is serve, migrate, work, idle, console, dial,
+// detach or sleep. It needs an init process, stops on SIGQUIT, and listens on its host name, as Next.js does.
 package main
 
 import (
@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"os/exec"
 	"os/signal"
 	"strings"
 	"syscall"
@@ -35,6 +36,15 @@ func main() {
 	if role == "dial" {
 		printPeer(os.Args[2])
 		return
+	}
+	if role == "detach" { // it exits immediately after it has started a child
+		if err := exec.Command("/app", "sleep").Start(); err != nil {
+			log.Fatal(err)
+		}
+		return
+	}
+	if role == "sleep" {
+		time.Sleep(time.Hour)
 	}
 	stop := make(chan os.Signal, 1)
 	signal.Notify(stop, syscall.SIGQUIT)

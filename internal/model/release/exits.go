@@ -1,0 +1,117 @@
+package release
+
+import (
+	"slices"
+	"time"
+
+	"github.com/doproxy/doproxy/inventory"
+)
+
+const (
+	// crashLoop is how many crashes fail a boot. The unit's restart delays add up to 15 s by then.
+	crashLoop = 5
+	// sharedCrashLoop is how many fail it if another droplet crashes in the same way. One may be a race at the first start.
+	sharedCrashLoop = 2
+	// FrequentExits is how many recent clean exits suggest that a worker cannot work, such as one that has lost its database.
+	FrequentExits = 3
+)
+
+// Container is what a droplet's status unit has reported. The zero value is a unit that has not responded.
+type Container struct {
+	// HasFailed means that the unit cannot get as far as starting the application.
+	HasFailed bool
+	// IsCrashed means that the application waits for its restart after a crash.
+	IsCrashed bool
+	// Crashes counts those since the boot. ExitCode is that of the last one, and FirstCrash when the leader learned of any.
+	Crashes    int
+	ExitCode   int
+	FirstCrash time.Time
+	// CleanExits counts a worker's recent exits with code 0 that were no crashes.
+	CleanExits int
+	// IsSteady means that the application is known to run now, and to have had no recent clean exit.
+	IsSteady bool
+}
+
+// Containers has the reports of a pool's droplets, by name.
+type Containers map[string]Container
+
+// IsBootFatal reports whether a booting droplet has failed, so that waiting for its deadline would be in vain.
+func IsBootFatal(st *inventory.State, p *inventory.Pool, d *inventory.Droplet, reports Containers, now time.Time) bool {
+	if d.Adopted || IsBootExcused(st, d) {
+		return false
+	}
+	own := reports[d.Name]
+	if own.HasFailed {
+		return true
+	}
+	if !own.IsCrashed || !isBootLooping(st, d, reports) {
+		return false
+	}
+
+	// In a rollout, the old droplets first get time to show the same.
+	return StateOf(st, p).HasEnded() || now.Sub(own.FirstCrash) >= ComparisonDelay
+}
+
+func isBootLooping(st *inventory.State, d *inventory.Droplet, reports Containers) bool {
+	own := reports[d.Name]
+	if own.Crashes >= crashLoop {
+		return true
+	}
+	return slices.ContainsFunc(st.PoolDroplets(d.Pool), func(other *inventory.Droplet) bool {
+		isPeer := other.Name != d.Name && other.TemplateHash == d.TemplateHash
+		return isPeer && crashAlike(own, reports[other.Name])
+	})
+}
+
+func crashAlike(a, b Container) bool {
+	return min(a.Crashes, b.Crashes) >= sharedCrashLoop && a.ExitCode == b.ExitCode
+}
+
+// IsBootExcused reports whether a droplet's failure to start probably has an outside cause, such as a registry or a database, so that a
+// new droplet would do no better: the same template serves, or the old droplets fail too. A replacement on trial has the first by nature.
+func IsBootExcused(st *inventory.State, d *inventory.Droplet) bool {
+	if IsInOutage(st.Rollouts.Get(d.Pool)) {
+		return true
+	}
+	return !d.IsOnTrial && slices.ContainsFunc(st.PoolDroplets(d.Pool), func(other *inventory.Droplet) bool {
+		return other.Phase == inventory.Serving && other.TemplateHash == d.TemplateHash
+	})
+}
+
+// AreCleanExitsFatal reports whether a new worker's clean exits count against its release. A worker that frees its memory looks like one
+// that has lost its database, so only old workers that have the same command and do not exit can tell them apart.
+func AreCleanExitsFatal(st *inventory.State, p *inventory.Pool, d *inventory.Droplet, reports Containers) bool {
+	if reports[d.Name].CleanExits < FrequentExits {
+		return false
+	}
+	old := ComparableWorkers(st, p, d)
+	mayExit := func(other *inventory.Droplet) bool { return !reports[other.Name].IsSteady }
+	return len(old) > 0 && !slices.ContainsFunc(old, mayExit)
+}
+
+// ComparableWorkers returns the serving droplets of an earlier release that have a new worker's command. A rollback has none: its
+// template has served before, and may be working off the backlog that the other one left.
+func ComparableWorkers(st *inventory.State, p *inventory.Pool, d *inventory.Droplet) (old []*inventory.Droplet) {
+	r := inventory.CurrentRollout(st, p)
+	if !IsInProgress(r) || IsRollback(st, r) {
+		return nil
+	}
+	for _, other := range st.PoolDroplets(p.Name) {
+		hasKnownCommand := !other.Adopted
+		isOtherRelease := !IsNew(st, r, other) && other.TemplateHash != d.TemplateHash
+		if other.Phase != inventory.Serving || !isOtherRelease {
+			continue
+		}
+		if hasKnownCommand && haveSameCommand(st.ContainerOf(p, d), st.ContainerOf(p, other)) {
+			old = append(old, other)
+		}
+	}
+	return old
+}
+
+func haveSameCommand(a, b *inventory.Container) bool {
+	if a == nil || b == nil {
+		return false
+	}
+	return slices.Equal(a.Entrypoint, b.Entrypoint) && slices.Equal(a.Command, b.Command)
+}

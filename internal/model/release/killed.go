@@ -1,0 +1,83 @@
+package release
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/model/prose"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// killWarningTime is for how long after a rollout its killed containers are reported.
+const killWarningTime = time.Hour
+
+// WithKilled returns a rollout which records that a droplet's container was killed. It returns nil if r is nil or has that already, or
+// if no rollout replaced the droplet.
+func WithKilled(r *inventory.Rollout, d *inventory.Droplet) *inventory.Rollout {
+	if r == nil || d.ReasonType != inventory.ReasonOutdated {
+		return nil
+	}
+	if slices.Contains(r.Killed, d.Name) {
+		return nil
+	}
+	next := *r
+	next.Killed = append(slices.Clone(r.Killed), d.Name)
+	return &next
+}
+
+// recordKilledWorkers records the workers whose drain has ended without their exit, so that their droplet's deletion kills them.
+func (m *machine) recordKilledWorkers() {
+	if !m.Pool.Worker || !IsInProgress(m.Rollout) {
+		return
+	}
+	for _, d := range m.Droplets {
+		mayHaveWorked := hasServed(d.Droplet) && d.PrivateIPv4.IsValid()
+		isCutOff := d.Phase == inventory.Deleting && d.Stopped == ""
+		if !mayHaveWorked || !isCutOff {
+			continue
+		}
+		if next := WithKilled(m.Rollout, d.Droplet); next != nil {
+			m.editRollout().Killed = next.Killed
+		}
+	}
+}
+
+// KillWarning returns the condition of a pool whose rollout has killed containers, if there is one. Its end is zero until the rollout's.
+func KillWarning(st *inventory.State, p *inventory.Pool, now time.Time) (found []inventory.Condition, end time.Time) {
+	r := inventory.CurrentRollout(st, p)
+	if !IsInProgress(r) {
+		end = r.Since.Add(killWarningTime)
+	}
+	hasEnded := !end.IsZero() && !now.Before(end)
+	if len(r.Killed) == 0 || hasEnded {
+		return nil, time.Time{}
+	}
+
+	names := prose.List(r.Killed, listedNames)
+	message := fmt.Sprintf("pool %s: the container on %s did not exit after its stop signal, and was killed", p.Name, names)
+	fix := "make the application exit on that signal, or set template.container.stop_signal to one that it handles"
+	if p.Worker {
+		message = fmt.Sprintf("pool %s: the worker on %s did not exit within %s of its stop signal, and was killed, possibly during a job",
+			p.Name, names, p.Policy.WithDefaults().DrainDeadline)
+		fix = "set template.container.stop_signal to a signal that the worker handles, or raise policy.drain_deadline for longer jobs"
+	}
+	return []inventory.Condition{{Key: "killed " + p.Name, Type: EventKilled, Pool: p.Name, Message: message, Fix: fix}}, end
+}
+
+// GroupKillWarnings returns the KillWarning of a pool whose rollout has ended, and of the linked pools that followed it.
+func GroupKillWarnings(st *inventory.State, p *inventory.Pool, now time.Time) []inventory.Condition {
+	r := inventory.CurrentRollout(st, p)
+	if IsInProgress(r) {
+		return nil
+	}
+
+	all, _ := KillWarning(st, p, now)
+	for _, linked := range Linked(st, p.Name) {
+		if hasFollowed := !inventory.CurrentRollout(st, linked).Started.Before(r.Started); hasFollowed {
+			found, _ := KillWarning(st, linked, now)
+			all = append(all, found...)
+		}
+	}
+	return all
+}
