@@ -143,8 +143,8 @@ func (c *controller) call(in input, run *inventory.JobRun, p *poll) control.Call
 }
 
 // schedulerAdvice is for jobs that behave like a framework's scheduler, which starts tasks in the background and must run every minute.
-const schedulerAdvice = "a framework's scheduler belongs in a worker pool, with the framework's lock, because old and new workers overlap " +
-	"during a deploy"
+const schedulerAdvice = "a framework's scheduler belongs in a worker pool, with the framework's lock, because old and new " +
+	"workers overlap during a deploy"
 
 // conditions reports the newest run that has ended, unless it succeeded and left nothing behind.
 func conditions(h *inventory.JobHistory) []inventory.Condition {
