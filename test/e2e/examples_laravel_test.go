@@ -1,7 +1,9 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
+	"net/http"
 	"strconv"
 	"strings"
 	"testing"
@@ -19,6 +21,9 @@ func TestExampleLaravel(t *testing.T) {
 	visitors, stopOrders := e.visit("/visits", 3), e.placeOrders()
 	defer stopOrders()
 	e.wantRelease("v1")
+	if err := post(e.client, "https://"+site+"/missing"); !errors.Is(err, refusal(http.StatusNotFound)) {
+		t.Errorf("got %v, want Laravel's page for status 404", err)
+	}
 
 	t.Log("a deploy with a migration")
 	files := map[string]string{"var/www/html/database/migrations/2026_01_02_000000_add_note.php": laravelMigration}

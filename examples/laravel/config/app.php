@@ -6,6 +6,7 @@ return [
     'name' => 'shop',
     'version' => env('APP_VERSION'),
     'env' => 'production',
+    'debug' => false,
     'key' => env('APP_KEY'),
     'cipher' => 'AES-256-CBC',
     'timezone' => 'UTC',
