@@ -18,7 +18,8 @@ func TestExampleLaravel(t *testing.T) {
 	e.pushVersion("v1", nil)
 	e.launch(e.poolFile("--max-time=3600", "--max-time=90"))
 	firstMinute := e.nextMinute()
-	visitors, stopOrders := e.visit("/visits", 3), e.placeOrders()
+	visitors := e.visit("/visits", 3)
+	stopOrders := e.placeOrders()
 	defer stopOrders()
 	e.wantRelease("v1")
 	if err := post(e.client, "https://"+site+"/missing"); !errors.Is(err, refusal(http.StatusNotFound)) {
