@@ -36,6 +36,37 @@ func TestRepeatedDeploySaysThatReleaseIsUnverified(t *testing.T) {
 	})
 }
 
+func TestReleaseThatNoDropletHasShownIsUnverified(t *testing.T) {
+	const reason = "unverified: none of its droplets was watched"
+
+	t.Run("the records of its droplets vanish", func(t *testing.T) {
+		run(t, shop("min: 2"), func(s site) {
+			s.script("shop", "v2", failsAll)
+			s.expect(0, "deploy shop shop:v2 --no-wait")
+			time.Sleep(10 * time.Second)
+			s.DeleteRecords("droplets/")
+			time.Sleep(5 * time.Minute)
+
+			s.expect(0, "rollout status shop", "none of its droplets was watched")
+		})
+	})
+	t.Run("all old droplets are protected", func(t *testing.T) {
+		run(t, shop("min: 2"), func(s site) {
+			s.expect(0, "droplet protect shop-0 shop-1")
+
+			s.expect(4, "deploy shop shop:v2 --require-verified", reason)
+		})
+	})
+	t.Run("the stable release is deployed again", func(t *testing.T) {
+		run(t, shop("min: 2"), func(s site) {
+			s.expect(0, "deploy shop shop:v2 --no-wait")
+			time.Sleep(10 * time.Second)
+
+			s.wantWithout(s.expect(0, "deploy shop shop:v1 --require-verified"), "unverified")
+		})
+	})
+}
+
 //test:tier full (slow)
 func TestHistoryNamesPromotion(t *testing.T) {
 	const promoted = "promoted without a verdict"

@@ -32,8 +32,11 @@ func (m *machine) complete(decision Decision) {
 		return
 	}
 
-	r.Stable = r.Generation
 	r.Guard = finalGuard(m.Pool, r, decision.Guard)
+	if r.Guard == nil && m.needsGuardResult() { // as when all droplets are protected or adopted
+		r.Guard = &inventory.GuardResult{Verdict: inventory.VerdictInconclusive, Message: "none of its droplets was watched"}
+	}
+	r.Stable = r.Generation
 	if g := m.State.Generation(r.Pool, r.Generation); g != nil && g.Failure != "" { // it succeeded after a resume
 		clearFailure(m.editGeneration())
 	}
@@ -50,6 +53,15 @@ func finalGuard(p *inventory.Pool, r *inventory.Rollout, measured *inventory.Gua
 		return &inventory.GuardResult{Verdict: inventory.VerdictInconclusive, Message: "the guard was skipped"}
 	}
 	return measured
+}
+
+// needsGuardResult reports whether a guarded pool gets a release that has yet to show what its clients get.
+func (m *machine) needsGuardResult() bool {
+	if m.Watch == nil || m.Pool.Desired == 0 || IsRollback(m.State, m.Rollout) {
+		return false
+	}
+	stable := m.State.Generation(m.Pool.Name, m.Rollout.Stable)
+	return stable == nil || !stable.Template.IsEquivalent(&m.Pool.Template)
 }
 
 // allowCanarySurplus accounts for canaries that were added to adopted droplets, and so replaced none. The scale-in guard would otherwise
