@@ -145,6 +145,9 @@ func (o *outages) checkFlap(state *inventory.State, pool string) {
 		return
 	}
 	o.w.reached[FlappingAwaited] = true
+	if keepsEnoughOld(state, r) { // one that leaves after a scale-in does not leave for a new one
+		return
+	}
 	for _, d := range state.PoolDroplets(pool) {
 		isWorking := o.w.served[d.Name] && !o.w.failing[int(d.ID)] && o.w.isReachedByMost(d.Name)
 		isReplaced := d.Phase == inventory.Draining && d.ReasonType == inventory.ReasonOutdated
@@ -152,6 +155,17 @@ func (o *outages) checkFlap(state *inventory.State, pool string) {
 			o.w.failf("%s leaves %s after the new droplets began to fail their health check", d.Name, d.Since.Sub(f.began))
 		}
 	}
+}
+
+// keepsEnoughOld reports whether a pool has its desired size in serving droplets of earlier generations.
+func keepsEnoughOld(state *inventory.State, r *inventory.Rollout) bool {
+	old := 0
+	for _, d := range state.PoolDroplets(r.Pool) {
+		if d.Phase == inventory.Serving && d.Generation != r.Generation {
+			old++
+		}
+	}
+	return old >= state.Pools.Get(r.Pool).Desired
 }
 
 // isOfFlawedRelease reports whether a droplet's own release fails requests. w.mu is held.
