@@ -23,6 +23,7 @@ var siteActions = map[string]func(*site) bool{
 	"deploy-jobs-crash":    func(s *site) bool { return s.deploy(imageCrashesInJobs) },
 	"deploy-bad-migration": func(s *site) bool { return s.deploy(imageFailsMigration) },
 	"deploy-unguarded":     (*site).deployUnguarded,
+	"redeploy":             (*site).redeploy,
 	"secret":               (*site).setSecret,
 	"rollback":             (*site).undo,
 	"restart":              (*site).restart,
@@ -90,6 +91,15 @@ func (s *site) deployUnguarded() bool {
 	next := s.withNewImage(imageFailsRequests)
 	s.unguarded[releaseName(next.Template.Container)] = true
 	return s.begin(release.Intent{Kind: release.Deploy, Pool: next, SkipsGuard: true})
+}
+
+// redeploy deploys the release before the latest one again, as a pipeline that is retried does.
+func (s *site) redeploy() bool {
+	previous := s.st.Generation("web", s.rollout("web").Generation-1)
+	if previous == nil || release.Same(previous.Template.Container, s.latest("web")) {
+		return false
+	}
+	return s.begin(release.Intent{Kind: release.Deploy, Pool: s.withContainer(*previous.Template.Container)})
 }
 
 // setSecret applies to the image that serves if the latest one has failed, as the API does.

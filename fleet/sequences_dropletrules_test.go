@@ -100,18 +100,26 @@ func (s *site) isUnproven(in *instance) bool {
 }
 
 func (s *site) checkWorkerReplacement(in *instance, successors []*instance) {
-	if len(s.serving("jobs"))-len(successors) >= s.pool("jobs").Desired {
+	couldCompare := s.workedAtBegin && !s.isDatabaseDown && s.imageFailures(in.container) == 0
+	var untried, worse []*instance
+	for _, next := range successors {
+		isFailing := behaves(next.container, imageFailsRequests) && !s.exempt[next.release]
+		switch {
+		case !s.mayRunInJobs(next.release):
+			untried = append(untried, next)
+		case isFailing && couldCompare:
+			worse = append(worse, next)
+		}
+	}
+
+	if others := len(s.serving("jobs")) - len(untried) - len(worse); others >= s.pool("jobs").Desired {
 		return
 	}
-	couldCompare := s.workedAtBegin && !s.isDatabaseDown
-	for _, next := range successors {
-		if !s.mayRunInJobs(next.release) {
-			s.violatef(3, "%s stops for %s, which web has not served", in, next)
-		}
-		isWorse := behaves(next.container, imageFailsRequests) && s.imageFailures(in.container) == 0
-		if isWorse && couldCompare && !s.exempt[next.release] {
-			s.violatef(3, "%s stops for %s, which fails in web", in, next)
-		}
+	if len(untried) > 0 {
+		s.violatef(3, "%s stops for %v, which web has not served", in, untried)
+	}
+	if len(worse) > 0 {
+		s.violatef(3, "%s stops for %v, which fails in web", in, worse)
 	}
 }
 
@@ -147,6 +155,9 @@ func (s *site) checkFallback(in *instance) {
 	isNewer := !slices.ContainsFunc(s.pools["web"].established, func(c *inventory.Container) bool { return releaseName(c) == in.release })
 	isAllowed := s.passed[in.release] && !s.pools["web"].rejected[in.release]
 	if in.Pool == "jobs" && isNewer && isAllowed { // web has migrated for it, and was given another before it finished
+		return
+	}
+	if isCrashing := s.crashes(in.Pool, s.latest(in.Pool)); isCrashing && s.isPredecessor(in) { // see "Where the plain rules do harm"
 		return
 	}
 	if in.release != stable {

@@ -58,6 +58,13 @@ func (s *site) stable(pool string) *inventory.Container {
 	return new(inventory.Container)
 }
 
+// isPredecessor reports whether a droplet has the release that was established just before its pool's latest one.
+func (s *site) isPredecessor(in *instance) bool {
+	established := s.pools[in.Pool].established
+	at := slices.Index(established, s.latest(in.Pool))
+	return at > 0 && releaseName(established[at-1]) == in.release
+}
+
 func (s *site) isRejected(in *instance) bool {
 	return s.pools[in.Pool].rejected[in.release] || s.pools["web"].rejected[in.release]
 }

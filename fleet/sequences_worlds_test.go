@@ -11,9 +11,9 @@ type startingWorld struct {
 
 const (
 	plainActions = "deploy deploy-failing deploy-web-crash deploy-jobs-crash deploy-bad-migration secret rollback restart pause-or-resume " +
-		"database queue flap age-broken wait"
+		"redeploy database queue flap age-broken wait"
 	sizeActions   = "web=0 web=1 web=3 jobs=0 jobs=2"
-	canaryActions = "deploy deploy-failing deploy-web-crash secret rollback pause-or-resume promote break database web=0 web=3 jobs=2 settle"
+	canaryActions = "deploy deploy-failing deploy-web-crash secret rollback pause-or-resume redeploy promote break database web=0 web=3 jobs=2 settle"
 	fixActions    = "deploy deploy-slow deploy-half-failing deploy-jobs-crash rollback web=3 settle"
 	zeroActions   = "deploy deploy-failing deploy-web-crash deploy-jobs-crash deploy-bad-migration secret rollback settle"
 
@@ -25,6 +25,7 @@ const (
 var startingWorlds = map[string]startingWorld{
 	"plain":     {actions: plainActions + " " + sizeActions},
 	"deploying": {setup: "deploy", actions: plainActions + " " + sizeActions},
+	"racing":    {setup: "deploy-failing deploy", actions: "redeploy deploy rollback pause-or-resume web=1 web=3 jobs=2 wait"},
 	"aging":     {setup: "age", actions: "deploy deploy-failing rollback restart database web=0 web=1 web=3 wait"},
 	"draining": {
 		options: siteOptions{drainTime: longDrain}, setup: "deploy wait wait",
@@ -96,4 +97,8 @@ var namedSequences = []struct{ name, steps, want string }{
 	{"a fix flaps", "plain deploy-failing deploy wait flap", ""},
 	{"the queue fails after two bad releases", "plain deploy-failing deploy-web-crash queue", ""},
 	{"a bad release follows an outage", "plain database deploy-failing wait", ""},
+	{"a deploy supersedes a restart that flaps", "plain restart flap deploy", ""},
+	{"a rollback returns to a release that new workers have only just started", "deploying jobs=2 deploy rollback", ""},
+	{"workers grow while the queue fails as their rollout ends", "deploying age-broken queue jobs=2", ""},
+	{"a restart follows a bad release while workers grow", "deploying jobs=2 deploy-failing restart", ""},
 }

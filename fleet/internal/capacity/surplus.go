@@ -70,15 +70,15 @@ func (demand Demand) proposeFailedTrial(p *draft.Pool) []draft.Candidate {
 // awaitsStableProof reports whether a working droplet predates a stable release whose droplets have yet to serve for min_healthy_time.
 // A linked pool can get such a stable release from its source.
 func awaitsStableProof(p *draft.Pool, m *draft.Droplet) bool {
-	stable := p.Fallback()
-	if stable == nil || m.Generation >= stable.Number {
+	r := p.Rollout()
+	if !release.IsInProgress(r) || m.Generation >= r.Stable {
 		return false
 	}
 	if !isInRotation(p, m) || p.Rank(m) != release.RankSuperseded {
 		return false
 	}
 	return slices.ContainsFunc(p.Droplets(), func(other *draft.Droplet) bool {
-		isSuccessor := other.Generation == stable.Number && isInRotation(p, other)
+		isSuccessor := other.Generation == r.Stable && isInRotation(p, other)
 		return isSuccessor && !p.IsAvailable(other)
 	})
 }

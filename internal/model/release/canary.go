@@ -14,7 +14,6 @@ import (
 // checkpointInterval is how often a canary's analysis is stored for the next leader.
 const checkpointInterval = 10 * time.Second
 
-// withCanary adds the analysis of a serving canary to a decision.
 func (m *machine) hasCanary() bool { return AwaitsCanary(m.Rollout) && m.policy.Canary != nil }
 
 // hasAnalysis reports whether a canary serves, and its analysis counts.

@@ -15,6 +15,7 @@ type Rejections struct {
 	// These are set during a rollout.
 	stableHashes   []string
 	isStableBroken bool
+	restarts       []int64 // the generations of restarts that were superseded before they finished
 }
 
 // RejectionsOf returns the rejections of a pool. The latest generation with a template decides, so deploying it again accepts it again.
@@ -27,6 +28,7 @@ func RejectionsOf(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) 
 	if IsInProgress(r) {
 		rejections.stableHashes = stableHashes(st, r)
 		rejections.isStableBroken = r.IsStableBroken
+		rejections.restarts = unfinishedRestarts(st, r)
 	}
 
 	hasCompleted := map[string]bool{}
@@ -48,6 +50,16 @@ func RejectionsOf(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) 
 		}
 	}
 	return rejections
+}
+
+func unfinishedRestarts(st *inventory.State, r *inventory.Rollout) (numbers []int64) {
+	for _, g := range st.PoolGenerations(r.Pool) {
+		isSuperseded := r.Stable < g.Number && g.Number < r.Generation
+		if isSuperseded && g.Trigger == inventory.TriggerRestart {
+			numbers = append(numbers, g.Number)
+		}
+	}
+	return numbers
 }
 
 // hasFailed reports whether a pool's latest release has failed, in the pool or in the source that holds it. A resume ends that.
@@ -96,7 +108,7 @@ func (r Rejections) Rank(d *inventory.Droplet) Rank {
 	switch {
 	case r.Has(d), d.IsOnTrial:
 		return RankRejected
-	case !isStable:
+	case !isStable, slices.Contains(r.restarts, d.Generation):
 		return RankSuperseded
 	case r.isStableBroken:
 		return RankBroken

@@ -59,7 +59,8 @@ func servesUnfinishedFix(st *inventory.State, p *inventory.Pool) bool {
 	rejections := RejectionsOf(st, p, r)
 	return slices.ContainsFunc(st.PoolDroplets(p.Name), func(d *inventory.Droplet) bool {
 		isOld := d.Phase == inventory.Serving && !IsNew(st, r, d)
-		return isOld && rejections.Rank(d) == RankSuperseded
+		isOtherRelease := isOld && !hasStableTemplate(st, r, d)
+		return isOtherRelease && rejections.Rank(d) == RankSuperseded
 	})
 }
 
