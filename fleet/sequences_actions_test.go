@@ -99,6 +99,7 @@ func (s *site) redeploy() bool {
 	if previous == nil || release.Same(previous.Template.Container, s.latest("web")) {
 		return false
 	}
+	delete(s.unguarded, releaseName(previous.Template.Container))
 	return s.begin(release.Intent{Kind: release.Deploy, Pool: s.withContainer(*previous.Template.Container)})
 }
 

@@ -49,7 +49,7 @@ func (d Droplet) isServing() bool { return d.Phase == inventory.Serving }
 func hasServed(d *inventory.Droplet) bool { return d.Phase == inventory.Serving || !d.Served.IsZero() }
 
 // IsNew reports whether a droplet is judged, as opposed to those that it is compared with. It depends only on the droplet's generation
-// and on whether it is on trial. The new droplets of a rollback include those that ran its template before.
+// and on whether it is on trial. They include those that an earlier rollout has left with the same template, unless a restart replaces them.
 func IsNew(st *inventory.State, r *inventory.Rollout, d *inventory.Droplet) bool {
 	switch {
 	case r.Phase == inventory.RolloutComplete:
@@ -59,7 +59,7 @@ func IsNew(st *inventory.State, r *inventory.Rollout, d *inventory.Droplet) bool
 	}
 	current := st.Generation(r.Pool, r.Generation)
 	isUnknownBuild := d.Adopted || d.Generation == TrialGeneration
-	if !isRollback(current) || isUnknownBuild {
+	if current == nil || isUnknownBuild || d.Generation < r.ReplaceBefore {
 		return false
 	}
 	own := st.Generation(r.Pool, max(d.Generation, 1))
