@@ -69,10 +69,13 @@ func (l *Ledger) Run(ctx context.Context) error {
 func (l *Ledger) observe(st *inventory.State) {
 	isChanged := false
 	for i := range st.Incidents.Values() {
-		if !slices.ContainsFunc(l.entries, func(e *ledgerEntry) bool { return e.Incident.ID == i.ID && e.Revision == i.Mod }) {
-			l.entries = slices.DeleteFunc(l.entries, func(e *ledgerEntry) bool { return e.Incident.ID == i.ID })
-			l.entries, isChanged = append(l.entries, &ledgerEntry{Incident: *i, Revision: i.Mod}), true
+		if slices.ContainsFunc(l.entries, func(e *ledgerEntry) bool { return e.isCurrent(i) }) {
+			continue
 		}
+		l.entries = slices.DeleteFunc(l.entries, func(e *ledgerEntry) bool { return e.Incident.ID == i.ID })
+		// A restored incident keeps its own revision, which may precede a resolution that it has since undone.
+		l.entries = append(l.entries, &ledgerEntry{Incident: *i, Revision: st.Revision})
+		isChanged = true
 	}
 	for _, e := range l.entries {
 		switch {
@@ -118,6 +121,12 @@ func (l *Ledger) resolveAbsent(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// isCurrent reports whether the entry has this version of a stored incident, which has not been absent since.
+func (e *ledgerEntry) isCurrent(i *inventory.Incident) bool {
+	isSameVersion := e.Incident.ID == i.ID && e.Incident.Mod == i.Mod
+	return isSameVersion && e.absentSince.IsZero()
 }
 
 func (e *ledgerEntry) isResolvedBy(event inventory.Event) bool {
