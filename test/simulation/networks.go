@@ -176,11 +176,19 @@ func (n *networks) isTroubled(state *inventory.State, node *agenttest.Node) bool
 	return isOut || hasBadHAProxy || node == w.outage.node || n.mayLookCutOff(node)
 }
 
+// wasJustDrained finds the drain of a restart that is so quick that it falls between two checks.
+func wasJustDrained(state *inventory.State, node *agenttest.Node) bool {
+	return slices.ContainsFunc(state.Events, func(e inventory.Event) bool {
+		isOwnDrain := e.Type == inventory.EventNodeDrained && e.Node == node.Name
+		return isOwnDrain && time.Since(e.Time).Abs() < time.Second
+	})
+}
+
 // checkMove: the reserved IP leaves no node that is well. w.mu is held.
 func (n *networks) checkMove(state *inventory.State) {
 	w := n.w
 	for _, node := range w.CurrentNodes() {
-		if n.isTroubled(state, node) {
+		if n.isTroubled(state, node) || wasJustDrained(state, node) {
 			n.troubled[node.Name] = time.Now()
 		}
 	}
