@@ -41,7 +41,7 @@ func (s *site) checkChanges(before *inventory.State) {
 	for _, pool := range sitePools {
 		was := before.Pools.Get(pool)
 		from := release.StateOf(before, was)
-		if inventory.CurrentRollout(before, was).Generation != s.rollout(pool).Generation {
+		if release.CurrentRollout(before, was).Generation != s.rollout(pool).Generation {
 			s.checkBegin(was, from)
 		} else if to := s.state(pool); from != to {
 			s.checkTransition(pool, from, to)

@@ -112,7 +112,7 @@ func (s *site) pool(name string) *inventory.Pool { return s.st.Pools.Get(name) }
 func (s *site) state(pool string) release.State { return release.StateOf(s.st, s.pool(pool)) }
 
 func (s *site) rollout(pool string) *inventory.Rollout {
-	return inventory.CurrentRollout(s.st, s.pool(pool))
+	return release.CurrentRollout(s.st, s.pool(pool))
 }
 
 // latest returns the container that a pool is asked to run.

@@ -8,6 +8,25 @@ import (
 
 // This file keeps the choices of released versions for Go callers. doproxy itself calls nothing in it.
 
+// CurrentRollout returns the last rollout of a pool. If its template never changed, that is a complete one of its first generation, which
+// is not stored.
+//
+// Deprecated: doproxy's own decisions use internal/model/release.
+func CurrentRollout(st *State, p *Pool) *Rollout {
+	if r := st.Rollouts.Get(p.Name); r != nil {
+		return r
+	}
+	number := CurrentGeneration(st, p)
+	return &Rollout{Pool: p.Name, Generation: number, Stable: number, Phase: RolloutComplete}
+}
+
+// FirstGeneration returns the generation of a pool whose template never changed.
+//
+// Deprecated: doproxy's own decisions use internal/model/release.
+func FirstGeneration(p *Pool) *Generation {
+	return &Generation{Pool: p.Name, Number: 1, Trigger: TriggerTemplate, Template: p.Template, Created: p.Created, Completed: p.Created}
+}
+
 // isProven reports whether the rollout has made its generation the stable one.
 func (r *Rollout) isProven() bool { return r.Phase == RolloutComplete && !r.IsUntried }
 

@@ -63,11 +63,10 @@ func (s *State) HasAdopted(pool string) bool {
 	})
 }
 
-// CurrentRollout returns the last rollout of a pool. If its template never changed, that is a complete one of its first
-// generation, which is not on record.
-func CurrentRollout(st *State, p *Pool) *Rollout {
+// CurrentGeneration returns the number of the generation that has a pool's template.
+func CurrentGeneration(st *State, p *Pool) int64 {
 	if r := st.Rollouts.Get(p.Name); r != nil {
-		return r
+		return r.Generation
 	}
 	number := int64(1)
 	for g := range st.Generations.Values() { // the record was lost, and theirs were not
@@ -78,21 +77,16 @@ func CurrentRollout(st *State, p *Pool) *Rollout {
 	for _, d := range st.PoolDroplets(p.Name) {
 		number = max(number, d.Generation)
 	}
-	return &Rollout{Pool: p.Name, Generation: number, Stable: number, Phase: RolloutComplete}
+	return number
 }
 
 // NextGeneration returns the number of the generation that a pool's next rollout begins.
 func NextGeneration(st *State, p *Pool) int64 {
-	number := CurrentRollout(st, p).Generation
+	number := CurrentGeneration(st, p)
 	if history := st.PoolGenerations(p.Name); len(history) > 0 {
 		number = max(number, history[0].Number)
 	}
 	return number + 1
-}
-
-// FirstGeneration returns the generation of a pool whose template never changed.
-func FirstGeneration(p *Pool) *Generation {
-	return &Generation{Pool: p.Name, Number: 1, Trigger: TriggerTemplate, Template: p.Template, Created: p.Created, Completed: p.Created}
 }
 
 // ExpiredGenerations returns the records to delete as one generation follows another. The stable one is never among them.

@@ -142,7 +142,7 @@ type BootFailure struct {
 // serves, and either all have failed or failures repeat.
 func (s *State) FatalBootFailure(p *Pool) *BootFailure {
 	f := p.BootFailure
-	if f == nil || max(f.Generation, 1) != CurrentRollout(s, p).Generation {
+	if f == nil || max(f.Generation, 1) != CurrentGeneration(s, p) {
 		return nil
 	}
 	hashes := p.Template.Hashes()

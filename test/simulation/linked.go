@@ -88,11 +88,11 @@ func (g *group) check(state *inventory.State) {
 		isRun := w.poolOf[d.ID].name == pool && !w.serving[d.ID].IsZero() && strings.Contains(d.UserData, image)
 		g.served[image] = g.served[image] || isRun || source.Desired == 0
 	}
-	if failed := state.Generation(pool, inventory.CurrentRollout(state, source).Generation-1); failed != nil {
+	if failed := state.Generation(pool, release.CurrentRollout(state, source).Generation-1); failed != nil {
 		w.reached[GroupRolledBack] = w.reached[GroupRolledBack] || strings.HasPrefix(failed.Failure, "in pool "+linkedPool)
 	}
 
-	r, image := inventory.CurrentRollout(state, linked), linked.Template.Container.Image
+	r, image := release.CurrentRollout(state, linked), linked.Template.Container.Image
 	stable := state.Generation(linkedPool, r.Stable)
 	if g.served[image] || source.Desired == 0 || stable == nil || release.IsRollback(state, r) {
 		return

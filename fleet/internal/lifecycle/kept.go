@@ -59,5 +59,5 @@ func discardAdopted(p *draft.Proposal, m *draft.Droplet, c *cloud.Droplet) {
 	}
 	p.SetPhase(m, inventory.Deleting, inventory.ReasonOutdated, "it was only kept for a rollback")
 	d := p.Edit(m)
-	d.KeptBy, d.IsDiscarded = inventory.CurrentRollout(p.View.State, p.Stored()).Generation, true
+	d.KeptBy, d.IsDiscarded = release.CurrentRollout(p.View.State, p.Stored()).Generation, true
 }

@@ -14,7 +14,7 @@ func observation(p *draft.Pool) release.Observation {
 		Pool: p.Record(), Rollout: p.Rollout(), Fallback: p.Fallback(), IsFrozen: p.View.IsPaused(p.Name()),
 	}
 	if o.Rollout == nil {
-		o.Rollout = inventory.CurrentRollout(o.State, o.Pool)
+		o.Rollout = release.CurrentRollout(o.State, o.Pool)
 	}
 
 	isReplaced := map[string]bool{}

@@ -115,7 +115,7 @@ func (c *controller) transaction(st *inventory.State, p *inventory.Pool, d decis
 	if d.pool == nil {
 		g.Writes.Guards = []inventory.Guard{{Key: c.keys.Pool(p.Name), Mod: p.Mod}}
 	} else {
-		g.Writes.Guards = []inventory.Guard{{Key: c.keys.Rollout(p.Name), Mod: inventory.CurrentRollout(st, p).Mod}}
+		g.Writes.Guards = []inventory.Guard{{Key: c.keys.Rollout(p.Name), Mod: release.CurrentRollout(st, p).Mod}}
 		if st.Pause == nil {
 			g.Writes.Guards = append(g.Writes.Guards, inventory.Guard{Key: c.keys.Pause()})
 		}

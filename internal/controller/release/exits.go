@@ -39,7 +39,7 @@ func (c *controller) watchExits(v control.View, out *control.Plan) {
 	known, reports := c.exits, v.State.Reports()
 	c.exits = map[string]*exitWatch{}
 	for _, p := range containerPools(v.State) {
-		isCompared := len(inventory.CurrentRollout(v.State, p).Crashes) > 0 // the old droplets may exit just as the new ones do
+		isCompared := len(release.CurrentRollout(v.State, p).Crashes) > 0 // the old droplets may exit just as the new ones do
 		for _, d := range v.State.PoolDroplets(p.Name) {
 			if d.Phase != inventory.Serving || v.State.ContainerOf(p, d) == nil {
 				continue

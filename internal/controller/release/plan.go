@@ -183,7 +183,7 @@ func (in input) isJudged(d *inventory.Droplet) bool {
 }
 
 func (in input) hasCrashed(d *inventory.Droplet) bool {
-	return in.isJudged(d) && inventory.CurrentRollout(in.state, in.pool).Crashes[d.Name] != inventory.Crash{}
+	return in.isJudged(d) && release.CurrentRollout(in.state, in.pool).Crashes[d.Name] != inventory.Crash{}
 }
 
 // actionFor returns what a waiting droplet should do, or "".

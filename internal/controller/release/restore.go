@@ -10,7 +10,7 @@ import (
 // doubt returns why a pending release must not run without an operator, or "". In most cases, the record of its run may have been lost.
 func (in input) doubt(r inventory.Release) string {
 	st, p := in.state, in.pool
-	rollout := inventory.CurrentRollout(st, p)
+	rollout := release.CurrentRollout(st, p)
 	g, isRetry := st.Generation(p.Name, rollout.Generation), !r.Since.IsZero()
 	requested, mayBeCopy := p.Created, p.Created.Before(in.began)
 	switch {

@@ -15,7 +15,7 @@ import (
 // Serving returns the jobs and the droplets of a pool's serving release. During a rollout that is the previous release, until only
 // the new one serves.
 func Serving(st *inventory.State, p *inventory.Pool) ([]inventory.Job, []*inventory.Droplet) {
-	t, rollout := &p.Template, inventory.CurrentRollout(st, p)
+	t, rollout := &p.Template, release.CurrentRollout(st, p)
 	dropletsOf := func(t *inventory.Template) []*inventory.Droplet {
 		hashes := t.Hashes()
 		return slices.DeleteFunc(slices.Clone(st.PoolDroplets(p.Name)), func(d *inventory.Droplet) bool {

@@ -18,7 +18,7 @@ type Observation struct {
 	Now   time.Time
 	Clock Clock
 	State *inventory.State
-	// Pool and Rollout may be newer than State. Rollout is never nil: see inventory.CurrentRollout.
+	// Pool and Rollout may be newer than State. Rollout is never nil: see CurrentRollout.
 	Pool    *inventory.Pool
 	Rollout *inventory.Rollout
 	// Fallback is the result of the function of that name.

@@ -45,7 +45,7 @@ func Begin(st *inventory.State, in Intent, now time.Time) Writes {
 	next, origin := resolve(st, in)
 	prepare(st, in.Kind, next, now)
 
-	s := start{origin: origin, st: st, intent: in, now: now, current: current, next: next, last: inventory.CurrentRollout(st, current)}
+	s := start{origin: origin, st: st, intent: in, now: now, current: current, next: next, last: CurrentRollout(st, current)}
 	if s.isNewTemplate() && next.Template.IsEquivalent(&current.Template) {
 		return Writes{Pool: next, Rollout: join(st, in)}
 	}
@@ -147,7 +147,7 @@ func isReportedDown(st *inventory.State, d *inventory.Droplet) bool {
 // inheritBaseline is baselineOf without the failed requests that belong to the pool's last rollout.
 func inheritBaseline(st *inventory.State, p *inventory.Pool, now time.Time) inventory.Baseline {
 	b := baselineOf(st, p)
-	last := inventory.CurrentRollout(st, p)
+	last := CurrentRollout(st, p)
 	hasPassed := last.Guard != nil && last.Guard.Verdict == inventory.VerdictPassed
 	switch {
 	case hasPassed && now.Sub(last.Since) < working.Span: // the reports may still count the droplets that it replaced

@@ -24,7 +24,7 @@ func Pause(r *inventory.Rollout, message string, now time.Time) *inventory.Rollo
 // After a rollout has ended, it resumes the replacements for max_age and rebalancing.
 func Resume(st *inventory.State, p *inventory.Pool, now time.Time) *inventory.Rollout {
 	state := StateOf(st, p)
-	next := *inventory.CurrentRollout(st, p)
+	next := *CurrentRollout(st, p)
 	if state.HasEnded() {
 		return ResumeReplacements(&next)
 	}

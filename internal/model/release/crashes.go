@@ -108,7 +108,7 @@ func hasFatalCrash(r *inventory.Rollout) bool {
 
 // IsJudged reports whether a droplet's failures could still stop its rollout or its replacement.
 func IsJudged(st *inventory.State, p *inventory.Pool, d *inventory.Droplet) bool {
-	r := inventory.CurrentRollout(st, p)
+	r := CurrentRollout(st, p)
 	isStopped := r.Paused != nil || AreReplacementsStopped(r)
 	return !isStopped && IsNew(st, r, d)
 }
@@ -116,7 +116,7 @@ func IsJudged(st *inventory.State, p *inventory.Pool, d *inventory.Droplet) bool
 // RecordExits returns the writes that add the exits of a serving container to the evidence. exits are their times, oldest first, and log
 // explains them. Each exit restarts the droplet's min_healthy_time.
 func RecordExits(st *inventory.State, p *inventory.Pool, d *inventory.Droplet, exits []time.Time, log []string, now time.Time) Writes {
-	r := inventory.CurrentRollout(st, p)
+	r := CurrentRollout(st, p)
 	exits = slices.DeleteFunc(slices.Clone(exits), func(at time.Time) bool { return !at.After(timing.Later(d.Served, r.Since)) })
 
 	crash := r.Crashes[d.Name]
@@ -131,7 +131,7 @@ func RecordExits(st *inventory.State, p *inventory.Pool, d *inventory.Droplet, e
 
 // RecordCleanExits returns the writes that count a worker as crashed. See AreCleanExitsFatal.
 func RecordCleanExits(st *inventory.State, p *inventory.Pool, d *inventory.Droplet, log []string) Writes {
-	r := inventory.CurrentRollout(st, p)
+	r := CurrentRollout(st, p)
 	crash := r.Crashes[d.Name]
 	if crash.IsFatal || r.Outage != nil {
 		return Writes{}

@@ -10,7 +10,7 @@
 //
 // # Where to read
 //
-//	state.go      the states, derived from the stored records
+//	state.go      the states, derived from the stored records; current.go has those of a pool that never changed
 //	begin.go      Begin: every way to start a rollout; start.go and previous.go choose its records
 //	command.go    an operator's pause, resume and promote
 //	advance.go    the leader's transitions; complete.go and fail.go have their ends, and deadlines.go their times

@@ -69,7 +69,7 @@ func RoomForSource(st *inventory.State, p *inventory.Pool) int {
 
 // countByRelease counts a pool's existing droplets that have its template, and those that its rollout replaces.
 func countByRelease(st *inventory.State, p *inventory.Pool) (latest, outdated int) {
-	r := inventory.CurrentRollout(st, p)
+	r := CurrentRollout(st, p)
 	hashes := p.Template.Hashes()
 	for _, d := range st.PoolDroplets(p.Name) {
 		switch {

@@ -92,7 +92,7 @@ func AreCleanExitsFatal(st *inventory.State, p *inventory.Pool, d *inventory.Dro
 // ComparableWorkers returns the serving droplets of an earlier release that have a new worker's command. A rollback has none: its
 // template has served before, and may be working off the backlog that the other one left.
 func ComparableWorkers(st *inventory.State, p *inventory.Pool, d *inventory.Droplet) (old []*inventory.Droplet) {
-	r := inventory.CurrentRollout(st, p)
+	r := CurrentRollout(st, p)
 	if !IsInProgress(r) || IsRollback(st, r) {
 		return nil
 	}

@@ -39,7 +39,7 @@ func Follow(st *inventory.State, p *inventory.Pool, now time.Time) Writes {
 
 // followSource begins the rollout of the source's release in a linked pool.
 func followSource(st *inventory.State, p, source *inventory.Pool, now time.Time) Writes {
-	rollout := inventory.CurrentRollout(st, source)
+	rollout := CurrentRollout(st, source)
 	intent := Intent{Kind: FollowSource, Pool: p, Source: source, SkipsGuard: rollout.SkipsGuard}
 	if g := st.Generation(source.Name, rollout.Generation); g != nil {
 		intent.Cause = g.Cause
@@ -59,7 +59,7 @@ func takeRelease(st *inventory.State, next, source *inventory.Pool) origin {
 	current := st.Pools.Get(next.Name)
 	shared := source.Template.Container
 	result := origin{trigger: inventory.TriggerTemplate}
-	begun := st.Generation(source.Name, inventory.CurrentRollout(st, source).Generation)
+	begun := st.Generation(source.Name, CurrentRollout(st, source).Generation)
 
 	switch earlier := lastWithRelease(st, current, source); {
 	case Same(current.Template.Container, shared):
@@ -142,7 +142,7 @@ func yieldsToSource(st *inventory.State, p *inventory.Pool) bool {
 
 // hasServedRelease reports whether a droplet of a source has proved its current release.
 func hasServedRelease(st *inventory.State, source *inventory.Pool) bool {
-	r := inventory.CurrentRollout(st, source)
+	r := CurrentRollout(st, source)
 	if StateOf(st, source) == Complete { // a rollout with nothing to replace is complete before any droplet serves
 		isServing := func(d *inventory.Droplet) bool { return d.Phase == inventory.Serving }
 		return !r.Proven.IsZero() || slices.ContainsFunc(st.PoolDroplets(source.Name), isServing)

@@ -29,7 +29,7 @@ func mayRollBackGroup(st *inventory.State, source *inventory.Pool) bool {
 		return false
 	case !source.CurrentRelease().State.IsDone(): // no pool has begun
 		return false
-	case IsRollback(st, inventory.CurrentRollout(st, source)), servesUnfinishedFix(st, source):
+	case IsRollback(st, CurrentRollout(st, source)), servesUnfinishedFix(st, source):
 		return false
 	}
 	isFinal := isStableRelease(st, source, source.Template.Container) && hasServedRelease(st, source)
@@ -63,7 +63,7 @@ func isRepairedBy(st *inventory.State, p, source *inventory.Pool, target *invent
 	if !LeavesSource(p, survivor) || IsBehind(p, source) { // it did not fail with this release
 		return false
 	}
-	if inventory.CurrentRollout(st, source).IsStableBroken {
+	if CurrentRollout(st, source).IsStableBroken {
 		return false
 	}
 	// If only secrets or variables have changed, they are not the cause in a pool that has never run the image.

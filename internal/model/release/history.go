@@ -55,7 +55,7 @@ func wasPromoted(g *inventory.Generation) bool {
 }
 
 func rolloutOutcome(st *inventory.State, p *inventory.Pool, g *inventory.Generation) (outcome Outcome, reason string) {
-	r := inventory.CurrentRollout(st, p)
+	r := CurrentRollout(st, p)
 	next := st.Generation(p.Name, g.Number+1)
 	switch {
 	case g.Number == r.Generation:
@@ -183,7 +183,7 @@ func hasFailedRequests(g *inventory.Generation) bool {
 // RollbackInProgress returns the generation of the rollback that a request for one joins, or nil. to is the generation that the request
 // names, or zero. A rollback lasts until the linked pools have followed it.
 func RollbackInProgress(st *inventory.State, p *inventory.Pool, to int64) *inventory.Generation {
-	g := st.Generation(p.Name, inventory.CurrentRollout(st, p).Generation)
+	g := st.Generation(p.Name, CurrentRollout(st, p).Generation)
 	if !isRollback(g) || (to != 0 && to != g.Restored) {
 		return nil
 	}
@@ -207,7 +207,7 @@ func Survivor(st *inventory.State, p *inventory.Pool) *inventory.Generation {
 
 // FailureLog returns the excerpt of the log that explains why one of a pool's generations did not complete, or nil.
 func FailureLog(st *inventory.State, p *inventory.Pool, g *inventory.Generation) []string {
-	isCurrent := g.Number == inventory.CurrentRollout(st, p).Generation
+	isCurrent := g.Number == CurrentRollout(st, p).Generation
 	switch {
 	case isCurrent && g.Failure == "":
 		return startLog(p, g)

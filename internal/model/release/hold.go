@@ -39,7 +39,7 @@ func HoldOf(st *inventory.State, p *inventory.Pool) Hold {
 	}
 
 	hold := Hold{pool: p, source: source}
-	switch run, r := source.CurrentRelease(), inventory.CurrentRollout(st, source); {
+	switch run, r := source.CurrentRelease(), CurrentRollout(st, source); {
 	case p.Template.Source() != "" && IsBehind(p, source):
 		hold.Reason = SourceChanged
 	case source.Template.Container.Digest != p.Awaits.Digest:
@@ -62,7 +62,7 @@ func HoldOf(st *inventory.State, p *inventory.Pool) Hold {
 
 // awaitsHealthCheck reports whether a source tries a new release, with which no droplet has passed its health check yet.
 func awaitsHealthCheck(st *inventory.State, source *inventory.Pool) bool {
-	r := inventory.CurrentRollout(st, source)
+	r := CurrentRollout(st, source)
 	switch {
 	case source.Desired == 0: // none ever would
 		return false

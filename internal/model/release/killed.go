@@ -45,7 +45,7 @@ func (m *machine) recordKilledWorkers() {
 
 // KillWarning returns the condition of a pool whose rollout has killed containers, if there is one. Its end is zero until the rollout's.
 func KillWarning(st *inventory.State, p *inventory.Pool, now time.Time) (found []inventory.Condition, end time.Time) {
-	r := inventory.CurrentRollout(st, p)
+	r := CurrentRollout(st, p)
 	if !IsInProgress(r) {
 		end = r.Since.Add(killWarningTime)
 	}
@@ -67,14 +67,14 @@ func KillWarning(st *inventory.State, p *inventory.Pool, now time.Time) (found [
 
 // GroupKillWarnings returns the KillWarning of a pool whose rollout has ended, and of the linked pools that followed it.
 func GroupKillWarnings(st *inventory.State, p *inventory.Pool, now time.Time) []inventory.Condition {
-	r := inventory.CurrentRollout(st, p)
+	r := CurrentRollout(st, p)
 	if IsInProgress(r) {
 		return nil
 	}
 
 	all, _ := KillWarning(st, p, now)
 	for _, linked := range Linked(st, p.Name) {
-		if hasFollowed := !inventory.CurrentRollout(st, linked).Started.Before(r.Started); hasFollowed {
+		if hasFollowed := !CurrentRollout(st, linked).Started.Before(r.Started); hasFollowed {
 			found, _ := KillWarning(st, linked, now)
 			all = append(all, found...)
 		}

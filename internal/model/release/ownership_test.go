@@ -108,7 +108,7 @@ func changesRollouts(fset *token.FileSet, file *ast.File, info *types.Info) (fou
 		case *ast.IncDecStmt:
 			found = found || isOwnedMember(n.X, info)
 		case *ast.CompositeLit:
-			found = found || (len(n.Elts) > 0 && isOwned(info.TypeOf(n)) && !isImplicitRecord(n))
+			found = found || (len(n.Elts) > 0 && isOwned(info.TypeOf(n)))
 		case *ast.Ident:
 			used, isFunction := info.Uses[n].(*types.Func)
 			found = found || (isFunction && strings.HasSuffix(fset.Position(used.Pos()).Filename, deprecatedFile))
@@ -116,16 +116,6 @@ func changesRollouts(fset *token.FileSet, file *ast.File, info *types.Info) (fou
 		return !found
 	})
 	return found
-}
-
-// isImplicitRecord reports whether a literal is how package inventory reads a record that is not stored: the first generation, or its
-// complete rollout.
-func isImplicitRecord(literal *ast.CompositeLit) bool {
-	_, isInInventory := literal.Type.(*ast.Ident)
-	return isInInventory && slices.ContainsFunc(literal.Elts, func(e ast.Expr) bool {
-		member, isNamed := e.(*ast.KeyValueExpr)
-		return isNamed && slices.Contains([]string{"Number: 1", "Phase: RolloutComplete"}, types.ExprString(member.Key)+": "+types.ExprString(member.Value))
-	})
 }
 
 func isOwnedMember(e ast.Expr, info *types.Info) bool {

@@ -84,7 +84,7 @@ func (s start) isStableBroken(r *inventory.Rollout) bool {
 // endGeneration returns the generation that ends, with its outcome.
 func (s start) endGeneration() *inventory.Generation {
 	p := s.current
-	ended := new(*cmp.Or(s.st.Generation(p.Name, s.last.Generation), inventory.FirstGeneration(p)))
+	ended := new(*cmp.Or(s.st.Generation(p.Name, s.last.Generation), FirstGeneration(p)))
 	ended.Number = s.last.Generation
 	ended.Template = p.Template // an older doproxy may have changed it without a rollout
 	ended.Ended = s.now

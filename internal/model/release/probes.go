@@ -62,7 +62,7 @@ func (w *Watch) DueProbes(st *inventory.State, p *inventory.Pool, now time.Time)
 // reachable returns the new and the old droplets that pass the leader's own health check.
 func reachable(st *inventory.State, p *inventory.Pool) (latest, old []*inventory.Droplet) {
 	self := st.Nodes.Get(st.Leader.Name)
-	r := inventory.CurrentRollout(st, p)
+	r := CurrentRollout(st, p)
 	for _, d := range st.PoolDroplets(p.Name) {
 		isInService := d.Phase == inventory.Serving || d.Phase == inventory.Draining
 		switch {

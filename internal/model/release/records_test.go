@@ -38,7 +38,7 @@ func newWorld() *world {
 func (w *world) pool(name string) *inventory.Pool { return w.st.Pools.Get(name) }
 
 func (w *world) rollout(name string) *inventory.Rollout {
-	return inventory.CurrentRollout(w.st, w.pool(name))
+	return CurrentRollout(w.st, w.pool(name))
 }
 
 func (w *world) state(name string) State { return StateOf(w.st, w.pool(name)) }

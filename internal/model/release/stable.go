@@ -12,7 +12,7 @@ import (
 
 // stableOf returns the stable generation of a pool, or nil if none is stored.
 func stableOf(st *inventory.State, p *inventory.Pool) *inventory.Generation {
-	return st.Generation(p.Name, inventory.CurrentRollout(st, p).Stable)
+	return st.Generation(p.Name, CurrentRollout(st, p).Stable)
 }
 
 // isStableRelease reports whether a pool's stable generation has the image, environment and secrets of a container.
@@ -52,7 +52,7 @@ func hasTakenOver(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) 
 // servesUnfinishedFix reports whether the stable release is broken, and droplets of a superseded one serve in its place. A rollback would
 // remove those.
 func servesUnfinishedFix(st *inventory.State, p *inventory.Pool) bool {
-	r := inventory.CurrentRollout(st, p)
+	r := CurrentRollout(st, p)
 	if !r.IsStableBroken {
 		return false
 	}

@@ -36,7 +36,7 @@ const (
 
 // StateOf returns the state of a pool's latest rollout.
 func StateOf(st *inventory.State, p *inventory.Pool) State {
-	return StateWith(st, p, inventory.CurrentRollout(st, p))
+	return StateWith(st, p, CurrentRollout(st, p))
 }
 
 // StateWith is StateOf for records that may be newer than st.

@@ -75,7 +75,7 @@ type Watch struct {
 // Observe returns the watch with the nodes' latest samples of a pool. w may be nil. The result is another watch if the new droplets are
 // others, or an outage has ended.
 func (w *Watch) Observe(st *inventory.State, p *inventory.Pool, now time.Time) *Watch {
-	r := inventory.CurrentRollout(st, p)
+	r := CurrentRollout(st, p)
 	serving := servingNew(st, r)
 	subject := Period(r)
 	if r.Phase == inventory.RolloutComplete { // each replacement may boot another build of the image

@@ -38,7 +38,7 @@ func addCauses(st *inventory.State, problems []inventory.Condition, now time.Tim
 			}
 		}
 		c.Message += describeFailedCheck(st, p)
-		g := st.Generation(p.Name, inventory.CurrentRollout(st, p).Generation)
+		g := st.Generation(p.Name, release.CurrentRollout(st, p).Generation)
 		switch {
 		case g == nil || g.Number == 1 || now.Sub(cmp.Or(g.Completed, g.Created)) > recentDeploy:
 		case g.Restored > 0:

@@ -38,7 +38,7 @@ func (s *Service) releaseOperation(pool string, generation int64) operation {
 			if release.StateOf(st, linked) == release.PriorOutage && !release.IsBehind(linked, p) { // op has its condition
 				continue
 			}
-			current := inventory.CurrentRollout(st, linked).Generation
+			current := release.CurrentRollout(st, linked).Generation
 			name := inventory.GenerationName(linked.Name, current)
 			if others[name] == nil {
 				others[name] = s.releaseOperation(linked.Name, current)
@@ -54,7 +54,7 @@ func (s *Service) releaseOperation(pool string, generation int64) operation {
 // outageError returns an error if a rollout cannot succeed because of an outage: its pool failed before and still does, or it has
 // completed with most requests failing. wasFollowed means that the caller has seen it in progress, and so gets that result as it was.
 func outageError(st *inventory.State, p *inventory.Pool, wasFollowed bool, now time.Time) error {
-	r := inventory.CurrentRollout(st, p)
+	r := release.CurrentRollout(st, p)
 	if release.StateOf(st, p) == release.PriorOutage {
 		c := release.Conditions(st, p, r, now)[0]
 		return view.WithLog(api.OperationStopped(api.PoolName(p.Name), c.Message, c.Fix), view.StartFailure(st, p).GetLog())

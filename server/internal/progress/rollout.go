@@ -99,7 +99,7 @@ func (f *RolloutFollower) Progress(st *inventory.State, now time.Time) (m *pb.Wa
 	if err != nil {
 		return nil, next, err
 	}
-	r := inventory.CurrentRollout(st, p)
+	r := release.CurrentRollout(st, p)
 	switch {
 	case f.Generation == 0:
 		f.Generation = r.Generation

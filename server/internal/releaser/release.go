@@ -118,7 +118,7 @@ func (res *Result) warnOfUnverified(st *inventory.State, p *inventory.Pool, w *R
 	if p == nil || release.StateOf(st, p) != release.Complete {
 		return
 	}
-	guard := inventory.CurrentRollout(st, p).Guard
+	guard := release.CurrentRollout(st, p).Guard
 	if guard == nil || guard.Verdict == inventory.VerdictPassed {
 		return
 	}

@@ -41,7 +41,7 @@ func (s *Service) GetRollout(_ context.Context, req *pb.GetRolloutRequest) (*pb.
 	if err != nil {
 		return nil, err
 	}
-	return s.Views.Rollout(st, p, inventory.CurrentRollout(st, p), time.Now()), nil
+	return s.Views.Rollout(st, p, release.CurrentRollout(st, p), time.Now()), nil
 }
 
 // WatchRollout implements pb.RolloutServiceServer.
@@ -87,9 +87,9 @@ func (s *Service) ListGenerations(ctx context.Context, req *pb.ListGenerationsRe
 	}
 	history := st.PoolGenerations(name)
 	if len(history) == 0 {
-		history = []*inventory.Generation{inventory.FirstGeneration(p)}
+		history = []*inventory.Generation{release.FirstGeneration(p)}
 	}
-	resp, r := &pb.ListGenerationsResponse{}, inventory.CurrentRollout(st, p)
+	resp, r := &pb.ListGenerationsResponse{}, release.CurrentRollout(st, p)
 	droplets := countByGeneration(st.PoolDroplets(name), history, r)
 	for i, g := range history {
 		m := &pb.GenerationTemplate{Generation: api.GenerationToProto(g), Template: api.TemplateToProto(st.Meta, g.Template, req.GetSecrets())}
@@ -199,7 +199,7 @@ func changeRollout[T any, M interface {
 		if err != nil {
 			return d, err
 		}
-		c := &rolloutChange{st: st, pool: p, rollout: inventory.CurrentRollout(st, p), now: timing.StampNow()}
+		c := &rolloutChange{st: st, pool: p, rollout: release.CurrentRollout(st, p), now: timing.StampNow()}
 		if want := req.GetGeneration(); want != 0 && want != c.rollout.Generation {
 			return d, rolloutChanged(c.rollout, want)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/fleet/preflight"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/apierror"
@@ -23,7 +24,7 @@ func (s *Service) checkUndo(ctx context.Context, req *pb.UndoRolloutRequest) map
 	if p == nil {
 		return nil
 	}
-	target, err := view.UndoTarget(st, p, inventory.CurrentRollout(st, p), req.GetToGeneration())
+	target, err := view.UndoTarget(st, p, release.CurrentRollout(st, p), req.GetToGeneration())
 	if err != nil || target.Template.IsEquivalent(&p.Template) {
 		return nil
 	}

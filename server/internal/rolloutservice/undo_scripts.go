@@ -50,7 +50,7 @@ func haveSameScripts(a, b *inventory.Template) bool {
 // abandonsTo returns the generation that a pool's unfinished rollout replaces, or nil. Every operator may return to it, as the leader
 // would after a failure. Older ones are not excused, because an operator can begin a rollout at any time.
 func abandonsTo(st *inventory.State, p *inventory.Pool) *inventory.Generation {
-	r := inventory.CurrentRollout(st, p)
+	r := release.CurrentRollout(st, p)
 	if !release.IsInProgress(r) {
 		return nil
 	}

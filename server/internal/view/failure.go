@@ -58,7 +58,7 @@ func ReleaseError(st *inventory.State, p *inventory.Pool) error {
 		}
 	}
 	fixes := []string{api.ReleaseFix(p.Name, string(run.State))}
-	if release.Fallback(st, p) != nil && UndoGeneration(st, p, inventory.CurrentRollout(st, p)) > 0 {
+	if release.Fallback(st, p) != nil && UndoGeneration(st, p, release.CurrentRollout(st, p)) > 0 {
 		fixes = append(fixes, "or roll back with `doproxy rollback "+p.Name+"`")
 	}
 	return WithLog(api.OperationStopped(api.PoolName(p.Name), run.Message, fixes...), run.Log)
