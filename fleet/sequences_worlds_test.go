@@ -98,6 +98,7 @@ var namedSequences = []struct{ name, steps, want string }{
 	{"the queue fails after two bad releases", "plain deploy-failing deploy-web-crash queue", ""},
 	{"a bad release follows an outage", "plain database deploy-failing wait", ""},
 	{"the broken release is deployed again during its fix", "canary break deploy redeploy", ""},
+	{"the database fails as the stable release is deployed again", "plain deploy-failing redeploy database", ""},
 	{"a deploy supersedes a restart that flaps", "plain restart flap deploy", ""},
 	{"a rollback returns to a release that new workers have only just started", "deploying jobs=2 deploy rollback", ""},
 	{"workers grow while the queue fails as their rollout ends", "deploying age-broken queue jobs=2", ""},

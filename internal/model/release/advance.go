@@ -92,6 +92,21 @@ func (m *machine) isRollingBack() bool {
 	return m.state() != Complete && IsRollback(m.State, m.Rollout)
 }
 
+// redeploysStable reports whether a deploy abandons an unfinished rollout, as a rollback does.
+func (m *machine) redeploysStable() bool {
+	begun := m.State.Generation(m.Pool.Name, m.Rollout.Generation)
+	if begun == nil || begun.Trigger != inventory.TriggerTemplate {
+		return false
+	}
+	return IsInProgress(m.Rollout) && m.isLatestStable()
+}
+
+// isLatestStable reports whether the pool's template is that of its stable generation.
+func (m *machine) isLatestStable() bool {
+	stable := m.State.Generation(m.Pool.Name, m.Rollout.Stable)
+	return stable != nil && stable.Template.IsEquivalent(&m.Pool.Template)
+}
+
 // baseline returns how the pool worked before its new droplets. A replacement for max_age or rebalancing starts only while it works.
 func (m *machine) baseline() inventory.Baseline {
 	if m.state() == Complete {

@@ -57,11 +57,10 @@ func finalGuard(p *inventory.Pool, r *inventory.Rollout, measured *inventory.Gua
 
 // needsGuardResult reports whether a guarded pool gets a release that has yet to show what its clients get.
 func (m *machine) needsGuardResult() bool {
-	if m.Watch == nil || m.Pool.Desired == 0 || IsRollback(m.State, m.Rollout) {
+	if m.Watch == nil || m.Pool.Desired == 0 {
 		return false
 	}
-	stable := m.State.Generation(m.Pool.Name, m.Rollout.Stable)
-	return stable == nil || !stable.Template.IsEquivalent(&m.Pool.Template)
+	return !IsRollback(m.State, m.Rollout) && !m.isLatestStable()
 }
 
 // allowCanarySurplus accounts for canaries that were added to adopted droplets, and so replaced none. The scale-in guard would otherwise

@@ -44,7 +44,7 @@ func (m *machine) judgeRequests() Decision {
 		errorsBefore: float64(m.baseline().ErrorPercent) / 100,
 		isCanary:     m.Rollout.Phase == inventory.RolloutCanary,
 		isInOutage:   isInOutage,
-		isRollback:   m.isRollingBack(),
+		isRollback:   m.isRollingBack() || m.redeploysStable(),
 		hasBaseline:  m.isAnyOldUp() && !m.isRollingBack(), // a rollback is watched, and never stopped
 	})
 	isInformed := m.hasPassed(m.informedAt()) && !w.awaitsResponse()
