@@ -173,6 +173,11 @@ func TestOnlyAdminRollsBackCompletedScripts(t *testing.T) {
 		c.expect(0, "rollback shop --to 2"+ci) // it has the same scripts
 		c.expect(0, "rollback shop --to 1")
 		c.wantSetup("shop", "old")
+
+		c.Doproxy("apply", "-f", writeFile(t, scriptedPool("v1", "new")))
+		if out := c.expect(8, "rollback shop"+ci, "have an admin roll back"); strings.Contains(out, "doproxy deploy") {
+			t.Errorf("got the advice to deploy the image that runs, want none:\n%s", out)
+		}
 	})
 }
 

@@ -65,6 +65,9 @@ func adviseImageOnly(p *inventory.Pool, target *inventory.Generation) string {
 	}
 
 	c := target.Template.Container
+	if c.PinnedImage() == p.Template.Container.PinnedImage() {
+		return askAdmin
+	}
 	image := c.Image
 	if c.Digest != "" && !strings.Contains(image, "@") {
 		image += "@" + c.Digest
