@@ -12,6 +12,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/ui/view"
+	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -119,11 +120,12 @@ func ShowRolledOut(s *session.Session, r *doproxyv1.Rollout) {
 	s.Print(render.RolledOutText(s.Style, r, image))
 }
 
-// warnOfSideEffects reports the containers that a rollout has killed, and the linked pools that it has not waited for because they
-// failed before it.
+// warnOfSideEffects reports the containers that a rollout has killed, the workers that keep exiting, and the linked pools that it has not
+// waited for because they failed before it.
 func warnOfSideEffects(s *session.Session, m *doproxyv1.WatchRolloutResponse) {
 	for _, c := range m.GetConditions() {
-		if c.GetType() == string(release.EventOutage) || c.GetType() == string(release.EventKilled) {
+		switch inventory.EventType(c.GetType()) {
+		case release.EventOutage, release.EventKilled, release.EventFrequentExits:
 			s.Warnf("%s", api.ConditionText(output.Sanitized(c)))
 		}
 	}

@@ -39,7 +39,9 @@ func (c *controller) watchExits(v control.View, out *control.Plan) {
 	known, reports := c.exits, v.State.Reports()
 	c.exits = map[string]*exitWatch{}
 	for _, p := range containerPools(v.State) {
-		isCompared := len(release.CurrentRollout(v.State, p).Crashes) > 0 // the old droplets may exit just as the new ones do
+		r := release.CurrentRollout(v.State, p)
+		isCompared := len(r.Crashes) > 0               // the old droplets may exit just as the new ones do
+		isReported := p.Worker && release.IsRunning(r) // the deploy warns of frequent exits
 		for _, d := range v.State.PoolDroplets(p.Name) {
 			if d.Phase != inventory.Serving || v.State.ContainerOf(p, d) == nil {
 				continue
@@ -47,7 +49,7 @@ func (c *controller) watchExits(v control.View, out *control.Plan) {
 			w, interval := cmp.Or(known[d.Name], &exitWatch{}), exitInterval
 			c.exits[d.Name] = w
 			isFailing := reports.CountDown(d) > 0 || !d.UnhealthySince.IsZero() || v.Now.Sub(w.exitedAt) < exitInterval
-			if isFailing || isCompared {
+			if isFailing || isCompared || isReported {
 				interval = downInterval
 			}
 			tick := v.Began.Add(v.Now.Sub(v.Began).Truncate(interval)) // one pass polls all droplets

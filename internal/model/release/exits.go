@@ -79,14 +79,34 @@ func IsBootExcused(st *inventory.State, d *inventory.Droplet) bool {
 }
 
 // AreCleanExitsFatal reports whether a new worker's clean exits count against its release. A worker that frees its memory looks like one
-// that has lost its database, so only old workers that have the same command and do not exit can tell them apart.
+// that has lost its database, so only old workers that have the same command and do not exit can tell them apart. An operator
+// who knows better skips the guard.
 func AreCleanExitsFatal(st *inventory.State, p *inventory.Pool, d *inventory.Droplet, reports Containers) bool {
-	if reports[d.Name].CleanExits < FrequentExits {
+	if reports[d.Name].CleanExits < FrequentExits || CurrentRollout(st, p).SkipsGuard {
 		return false
 	}
 	old := ComparableWorkers(st, p, d)
 	mayExit := func(other *inventory.Droplet) bool { return !reports[other.Name].IsSteady }
 	return len(old) > 0 && !slices.ContainsFunc(old, mayExit)
+}
+
+// GroupExitWarnings returns the conditions of the serving workers that exit frequently, in a pool whose rollout has ended and in its
+// linked pools.
+func GroupExitWarnings(st *inventory.State, p *inventory.Pool) (found []inventory.Condition) {
+	if st.Report == nil || IsInProgress(CurrentRollout(st, p)) {
+		return nil
+	}
+	group := append(Linked(st, p.Name), p)
+	for _, c := range st.Report.Conditions {
+		d := st.Droplets.Get(c.Droplet)
+		if c.Type != EventFrequentExits || d == nil {
+			continue
+		}
+		if d.Phase == inventory.Serving && slices.Contains(group, st.Pools.Get(d.Pool)) {
+			found = append(found, c)
+		}
+	}
+	return found
 }
 
 // ComparableWorkers returns the serving droplets of an earlier release that have a new worker's command. A rollback has none: its

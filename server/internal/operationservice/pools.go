@@ -201,7 +201,9 @@ func (s *Service) rolloutOperation(pool string, generation int64) operation {
 		}
 		op := api.RolloutOperation(m)
 		// Only the details get these, because they delay nothing.
-		m.Conditions = append(m.Conditions, api.ConditionsToProto(release.GroupKillWarnings(st, st.Pools.Get(pool), now))...)
+		p := st.Pools.Get(pool)
+		warnings := append(release.GroupKillWarnings(st, p, now), release.GroupExitWarnings(st, p)...)
+		m.Conditions = append(m.Conditions, api.ConditionsToProto(warnings)...)
 		wasFollowed = wasFollowed || op.State != pb.Operation_STATE_SUCCEEDED
 		if err == nil {
 			err = outageError(st, st.Pools.Get(pool), wasFollowed, now)
