@@ -1,11 +1,14 @@
 package releases_test
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 const lostDatabase = "SQLSTATE[08006] connection refused"
@@ -174,5 +177,37 @@ func TestBootingWorkerFailsNoCheck(t *testing.T) {
 		if got := s.State().Droplets.Get("jobs-1").Boot.Message; !strings.Contains(got, "check that firewalls") {
 			s.t.Errorf("a unit that stays silent has the state %q, want advice about firewalls", got)
 		}
+	})
+}
+
+func TestRollbackDoesNotWaitForTheLastJobOfAnOldWorker(t *testing.T) {
+	const lastJob = 4 * time.Minute
+	for _, command := range []string{"rollback shop", "deploy shop shop:v3"} {
+		t.Run(command, func(t *testing.T) {
+			run(t, shop("min: 1")+jobs("min: 1"), func(s site) {
+				s.script("jobs", "v1", dosim.Behaviour{Container: dosim.ContainerBehaviour{StopTime: dosim.Duration(lastJob)}})
+				s.expect(0, "deploy shop shop:v2 --no-wait")
+				s.Await("jobs-0 drains", func() error {
+					if phase := s.State().Droplets.Get("jobs-0").Phase; phase != inventory.Draining {
+						return fmt.Errorf("it is %s", phase)
+					}
+					return nil
+				})
+
+				s.expect(0, command+" --no-wait")
+				time.Sleep(lastJob / 2)
+				if got := s.running("jobs"); len(got) == 0 || slices.Contains(got, "v2") {
+					t.Errorf("got the workers %v while jobs-0 finishes its job, want one that has replaced v2", got)
+				}
+			})
+		})
+	}
+}
+
+func TestSkippedGuardAcceptsAndReportsAWorkerThatExits(t *testing.T) {
+	run(t, shop("min: 1")+jobs("min: 1"), func(s site) {
+		s.script("jobs", "v2", exitsAfter(4*time.Second, lostDatabase))
+		s.expect(0, "deploy shop shop:v2 --skip-guard", "with code 0", lostDatabase)
+		s.wantList("workers", s.running("jobs"), "v2")
 	})
 }

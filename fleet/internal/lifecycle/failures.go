@@ -41,7 +41,9 @@ type streakUpdate struct {
 func (pr *poolReconciler) addFailure(reason string, kind inventory.EventType, d *inventory.Droplet) {
 	p := pr.pool
 	generation := int64(0)
-	if release.IsInProgress(p.Rollout()) {
+	// A pool whose rollback fails grows with the release that it leaves. A full account is no reason for that.
+	isRollbackAtLimit := p.IsRestoring() && cloud.IsDropletLimit(reason)
+	if release.IsInProgress(p.Rollout()) && !isRollbackAtLimit {
 		generation = max(d.Generation, p.Rollout().Stable) // older droplets have the stable template
 	}
 	switch {

@@ -32,8 +32,23 @@ func mayRollBackGroup(st *inventory.State, source *inventory.Pool) bool {
 	case IsRollback(st, CurrentRollout(st, source)), servesUnfinishedFix(st, source):
 		return false
 	}
-	isFinal := isStableRelease(st, source, source.Template.Container) && hasServedRelease(st, source)
+	hasServed := hasServedRelease(st, source) || wasRolledOutBefore(st, source)
+	isFinal := hasServed && isStableRelease(st, source, source.Template.Container)
 	return !isFinal
+}
+
+// wasRolledOutBefore reports whether a source's release has replaced its predecessor in an earlier generation, as before a restart. A
+// generation that had no droplet to replace is complete from its creation.
+func wasRolledOutBefore(st *inventory.State, source *inventory.Pool) bool {
+	for _, g := range st.PoolGenerations(source.Name) { // the newest first
+		if !Same(g.Template.Container, source.Template.Container) {
+			return false
+		}
+		if g.Completed.After(g.Created) {
+			return true
+		}
+	}
+	return false
 }
 
 // previousRelease returns the latest generation in which a source has served another release that was not rejected, or nil.

@@ -46,7 +46,7 @@ func HoldOf(st *inventory.State, p *inventory.Pool) Hold {
 		hold.Reason = SourceHasOtherImage
 	case run.State.NeedsOperator():
 		hold.Reason = SourceCommandFailed
-	case r.Paused != nil:
+	case r.Paused != nil && !hasReturnedToStable(st, p, source):
 		hold.Reason = SourceIsPaused
 	case !run.State.IsDone() && source.Desired == 0:
 		hold.Reason = SourceIsEmpty
@@ -58,6 +58,11 @@ func HoldOf(st *inventory.State, p *inventory.Pool) Hold {
 		hold.Reason = SourceStarts
 	}
 	return hold
+}
+
+// hasReturnedToStable reports whether a linked pool awaits the release that its source serves anyway, so that no pause withholds it.
+func hasReturnedToStable(st *inventory.State, p, source *inventory.Pool) bool {
+	return p.Template.Source() != "" && isStableRelease(st, source, source.Template.Container)
 }
 
 // awaitsHealthCheck reports whether a source tries a new release, with which no droplet has passed its health check yet.

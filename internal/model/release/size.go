@@ -90,6 +90,15 @@ func (t Target) MinAvailable(size int, maxUnavailable *inventory.Amount) int {
 	return min(usual, max(1, attainable-maxUnavailable.Of(attainable)))
 }
 
+// FinishesEarlierJob reports whether a worker drains for a rollout before this one, which may be nil. It does not use this one's surge: it
+// cannot return before it has exited, so the release that is being replaced would get every job until then.
+func FinishesEarlierJob(p *inventory.Pool, r *inventory.Rollout, d *inventory.Droplet) bool {
+	if !p.Worker || !IsInProgress(r) {
+		return false
+	}
+	return d.Phase == inventory.Draining && !d.Since.After(r.Started)
+}
+
 // NoRoomAdvice says how a rollout that NeedsRoom can proceed without it.
 const NoRoomAdvice = "set rollout.max_surge to 0 and rollout.max_unavailable to 1 to remove each droplet before its replacement is created"
 
