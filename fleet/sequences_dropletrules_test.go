@@ -93,7 +93,10 @@ func (s *site) isUnproven(in *instance) bool {
 	}
 	isScaledIn := s.isWithin(actionTime, s.pools[in.Pool].shrunkAt)
 	isGrowth := s.record(in).Replaces == ""
-	if (isScaledIn || isGrowth) && in.release == releaseName(s.stable(in.Pool)) {
+	g := s.st.Generation(in.Pool, s.record(in).Generation)
+	isOfRollback := g != nil && g.Restored != 0
+	needsNoProof := isScaledIn || isGrowth || isOfRollback
+	if needsNoProof && in.release == releaseName(s.stable(in.Pool)) {
 		return !s.isWorking(in)
 	}
 	return !s.isWorking(in) || !s.hasServedLongEnough(in)

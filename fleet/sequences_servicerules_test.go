@@ -127,7 +127,7 @@ func (s *site) saysWhatItAwaits(p *inventory.Pool) bool {
 		isReplaced := countInstances(s.serving(p.Name), s.isLatest) == len(s.staying(p.Name))
 		lacksRoom = (lacksRoom && isReplaced) || (!p.Worker && p.Desired == 1)
 	}
-	cannotStart := s.crashes(p.Name, s.stable(p.Name))
+	cannotStart := s.crashes(p.Name, s.stable(p.Name)) || s.crashes(p.Name, s.stable("web")) // workers wake with the release of web
 	isReported := slices.ContainsFunc(s.decision.Conditions, func(c inventory.Condition) bool { return c.Pool == p.Name })
 	isOverdue := !s.isWithin(siteDeadline, s.rollout(p.Name).Since)
 	return (lacksRoom || cannotStart) && isReported && isOverdue

@@ -72,13 +72,27 @@ func (s start) hasCompletedBefore() bool {
 	})
 }
 
-// isStableBroken reports whether the pool fails many of its clients, and did so before the rollouts that have not finished.
+// isStableBroken reports whether the pool failed many of its clients before the rollouts that have not finished, and its stable release has
+// not been seen to work since.
 func (s start) isStableBroken(r *inventory.Rollout) bool {
 	isBroken := r.Baseline.IsDown || float64(r.Baseline.ErrorPercent) >= 100*working.Ratio
-	if !isBroken || s.isLastStable() {
+	if s.isLastStable() {
 		return isBroken
 	}
+	if hasRecovered := !isBroken && s.servesMostlyStable(); hasRecovered { // otherwise an unfinished fix is what works
+		return false
+	}
 	return s.last.IsStableBroken && s.last.Stable == r.Stable
+}
+
+func (s start) servesMostlyStable() bool {
+	stable := 0
+	for _, d := range s.st.PoolDroplets(s.current.Name) {
+		if d.Phase == inventory.Serving && hasStableTemplate(s.st, s.last, d) {
+			stable++
+		}
+	}
+	return stable > 0 && 2*stable >= s.countServing()
 }
 
 // endGeneration returns the generation that ends, with its outcome.
