@@ -107,7 +107,7 @@ func TestWorkerThatFreesItsMemoryIsDeployed(t *testing.T) {
 		for _, version := range []string{"v1", "v2"} {
 			s.script("jobs", version, exitsAfter(7*time.Second, "Ship DONE"))
 		}
-		s.wantNone(s.expect(0, "deploy shop shop:v2", "Success"), "killed", "keeps exiting")
+		s.wantNone(s.expect(0, "deploy shop shop:v2", "Success", "keeps exiting with code 0"), "killed", "crash", "held up")
 		time.Sleep(2 * time.Minute)
 		s.wantList("workers", s.running("jobs"), "v2")
 		s.wantConditions("droplet.frequent_exits")
