@@ -393,12 +393,15 @@ func TestHistoryHasEachOutcome(t *testing.T) {
 	runGuarded(t, "min: 1, "+checksHealth, func(c guardRig) {
 		c.script("shop:v2", failsAll)
 		c.expect(5, "deploy shop shop:v2")
-		c.expect(0, "deploy shop shop:v3")
+		time.Sleep(time.Minute) // otherwise the next deploy races the leader, and may supersede the rollback
+		c.expect(0, "deploy shop shop:v3 --no-wait")
+		c.expect(0, "deploy shop shop:v4")
 		c.expect(0, "rollback shop")
 
 		// A row of the table may wrap.
 		got := strings.Join(strings.Fields(c.Doproxy("rollout", "history", "shop", "-o", "table")), " ")
-		want := regexp.MustCompile(`undo: .*; rolled back: by request .* revert: .* generation 1 again; .*; rolled back: 12 of 12 requests failed`)
+		want := regexp.MustCompile(`undo: .*; rolled back: by request .* shop:v3 [^;]*; superseded.* revert: .* generation 1 again ` +
+			`[^;]*; rolled back: 12 of 12 requests failed`)
 		if !want.MatchString(got) {
 			t.Errorf("got %s\nwant %s", got, want)
 		}
