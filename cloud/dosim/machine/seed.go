@@ -78,7 +78,7 @@ func (s Spec) vendorData() string {
 	if s.expiresPassword {
 		config = "chpasswd: {expire: true, users: [{name: root, type: RANDOM}]}"
 	}
-	pause := rand.N(maxVendorPause) //nolint:gosec // no secret
+	pause := rand.N(maxVendorPause)
 	return fmt.Sprintf(vendorParts, config, pause.Seconds(), vendorLockTime.Seconds(), s.vendorDelay.Seconds())
 }
 

@@ -49,7 +49,7 @@ func (d Droplet) isServing() bool { return d.Phase == inventory.Serving }
 func hasServed(d *inventory.Droplet) bool { return d.Phase == inventory.Serving || !d.Served.IsZero() }
 
 // IsNew reports whether a droplet is judged, as opposed to those that it is compared with. It depends only on the droplet's generation
-// and on whether it is on trial. They include those that an earlier rollout has left with the same template, unless a restart replaces them.
+// and on whether it is on trial. One that an earlier rollout has left with the same template is new, unless a restart replaces it.
 func IsNew(st *inventory.State, r *inventory.Rollout, d *inventory.Droplet) bool {
 	switch {
 	case r.Phase == inventory.RolloutComplete:
