@@ -93,7 +93,9 @@ type SilenceRequest struct {
 	// Human-readable reason, at most 500 bytes.
 	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Dry run: validate the request and return the result without changing anything.
-	ValidateOnly  bool `protobuf:"varint,5,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	ValidateOnly bool `protobuf:"varint,5,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// Optional idempotency key, valid for one hour. See ScalePoolRequest.request_id.
+	RequestId     string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -161,6 +163,13 @@ func (x *SilenceRequest) GetValidateOnly() bool {
 		return x.ValidateOnly
 	}
 	return false
+}
+
+func (x *SilenceRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
 }
 
 type SilenceResponse struct {
@@ -658,7 +667,9 @@ type RenewSiteCertificateRequest struct {
 	// Revoke the current certificate because its key has leaked: when all nodes serve the new one, or after five minutes.
 	Revoke bool `protobuf:"varint,2,opt,name=revoke,proto3" json:"revoke,omitempty"`
 	// Dry run: validate the request without changing anything.
-	ValidateOnly  bool `protobuf:"varint,3,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	ValidateOnly bool `protobuf:"varint,3,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// Optional idempotency key, valid for one hour. See ScalePoolRequest.request_id.
+	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -714,10 +725,19 @@ func (x *RenewSiteCertificateRequest) GetValidateOnly() bool {
 	return false
 }
 
+func (x *RenewSiteCertificateRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
 type RenewSiteCertificateResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The certificate that is being replaced.
-	Certificate   *SiteCertificate `protobuf:"bytes,1,opt,name=certificate,proto3" json:"certificate,omitempty"`
+	Certificate *SiteCertificate `protobuf:"bytes,1,opt,name=certificate,proto3" json:"certificate,omitempty"`
+	// The operation to watch with WatchOperation. Empty for a dry run.
+	Operation     string `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -759,10 +779,19 @@ func (x *RenewSiteCertificateResponse) GetCertificate() *SiteCertificate {
 	return nil
 }
 
+func (x *RenewSiteCertificateResponse) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
+}
+
 type RotateAcmeAccountRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Dry run: validate the request without changing anything.
-	ValidateOnly  bool `protobuf:"varint,1,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	ValidateOnly bool `protobuf:"varint,1,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// Optional idempotency key, valid for one hour. See ScalePoolRequest.request_id.
+	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -802,6 +831,13 @@ func (x *RotateAcmeAccountRequest) GetValidateOnly() bool {
 		return x.ValidateOnly
 	}
 	return false
+}
+
+func (x *RotateAcmeAccountRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
 }
 
 type RotateAcmeAccountResponse struct {
@@ -1765,7 +1801,7 @@ type ApplyRequest struct {
 	UnsetSecrets []string `protobuf:"bytes,20,rep,name=unset_secrets,json=unsetSecrets,proto3" json:"unset_secrets,omitempty"`
 	// Deploy an image to an existing pool: resolve its tag even if the name is unchanged. Only the
 	// pool's name and the image, port, registry and secrets of template.container are read.
-	// Without an image, only the secrets change.
+	// Other fields get a warning. Without an image, only the secrets change.
 	Deploy bool `protobuf:"varint,21,opt,name=deploy,proto3" json:"deploy,omitempty"`
 	// Turn off the rollout guard for the rollout that this request begins or joins, and for those of
 	// the pool's linked pools.
@@ -1773,8 +1809,11 @@ type ApplyRequest struct {
 	// Delete this cluster's records of the names that the settings remove from ingress.dns. They
 	// remain if the name has no other record.
 	DeleteDnsRecords bool `protobuf:"varint,23,opt,name=delete_dns_records,json=deleteDnsRecords,proto3" json:"delete_dns_records,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Optional idempotency key, valid for one hour. See ScalePoolRequest.request_id.
+	// Setting it on one request applies it to the whole stream. A retry finishes a partial apply.
+	RequestId     string `protobuf:"bytes,24,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ApplyRequest) Reset() {
@@ -1888,13 +1927,20 @@ func (x *ApplyRequest) GetDeleteDnsRecords() bool {
 	return false
 }
 
+func (x *ApplyRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
 type isApplyRequest_Object interface {
 	isApplyRequest_Object()
 }
 
 type ApplyRequest_Pool struct {
 	// Output-only fields and etag are ignored. Unset fields reset to their defaults, except
-	// desired, which is kept.
+	// desired, which is kept. A stale etag gets a warning: use ApplyRequest.etag for a condition.
 	Pool *Pool `protobuf:"bytes,1,opt,name=pool,proto3,oneof"`
 }
 
@@ -1919,7 +1965,10 @@ type ApplyResponse struct {
 	Object isApplyResponse_Object `protobuf_oneof:"object"`
 	// The object's etag before the change, or "none" for a new pool. Send it as ApplyRequest.etag to
 	// apply exactly this result or nothing.
-	PreviousEtag  string `protobuf:"bytes,3,opt,name=previous_etag,json=previousEtag,proto3" json:"previous_etag,omitempty"`
+	PreviousEtag string `protobuf:"bytes,3,opt,name=previous_etag,json=previousEtag,proto3" json:"previous_etag,omitempty"`
+	// The operation to watch, which covers the whole call and is the same in every response. Empty
+	// for a dry run.
+	Operation     string `protobuf:"bytes,4,opt,name=operation,proto3" json:"operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1982,6 +2031,13 @@ func (x *ApplyResponse) GetSettings() *SettingsChange {
 func (x *ApplyResponse) GetPreviousEtag() string {
 	if x != nil {
 		return x.PreviousEtag
+	}
+	return ""
+}
+
+func (x *ApplyResponse) GetOperation() string {
+	if x != nil {
+		return x.Operation
 	}
 	return ""
 }
@@ -2468,7 +2524,9 @@ type UpdateSettingsRequest struct {
 	// resets to its default. Defaults to the fields set in settings.
 	UpdateMask *fieldmaskpb.FieldMask `protobuf:"bytes,2,opt,name=update_mask,json=updateMask,proto3" json:"update_mask,omitempty"`
 	// Dry run: validate the request and return the result without changing anything.
-	ValidateOnly  bool `protobuf:"varint,3,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	ValidateOnly bool `protobuf:"varint,3,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// Optional idempotency key, valid for one hour. See ScalePoolRequest.request_id.
+	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2522,6 +2580,13 @@ func (x *UpdateSettingsRequest) GetValidateOnly() bool {
 		return x.ValidateOnly
 	}
 	return false
+}
+
+func (x *UpdateSettingsRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
 }
 
 type PauseRequest struct {
@@ -2740,7 +2805,9 @@ type ConfirmScaleInRequest struct {
 	// held droplets. Returns FAILED_PRECONDITION if any is not held by the guard.
 	Droplets []string `protobuf:"bytes,2,rep,name=droplets,proto3" json:"droplets,omitempty"`
 	// Dry run: validate the request and return the result without changing anything.
-	ValidateOnly  bool `protobuf:"varint,3,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	ValidateOnly bool `protobuf:"varint,3,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// Optional idempotency key, valid for one hour. See ScalePoolRequest.request_id.
+	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2794,6 +2861,13 @@ func (x *ConfirmScaleInRequest) GetValidateOnly() bool {
 		return x.ValidateOnly
 	}
 	return false
+}
+
+func (x *ConfirmScaleInRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
 }
 
 type ConfirmScaleInResponse struct {
@@ -3087,7 +3161,9 @@ type RebuildResponse struct {
 	// Whether the uid is unknown to this node. If so, pools are created from the droplets' tags.
 	UnknownUid bool `protobuf:"varint,3,opt,name=unknown_uid,json=unknownUid,proto3" json:"unknown_uid,omitempty"`
 	// Changes with the rest of the response.
-	Etag          string `protobuf:"bytes,4,opt,name=etag,proto3" json:"etag,omitempty"`
+	Etag string `protobuf:"bytes,4,opt,name=etag,proto3" json:"etag,omitempty"`
+	// The operation to watch with WatchOperation. Empty for a dry run.
+	Operation     string `protobuf:"bytes,5,opt,name=operation,proto3" json:"operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3146,6 +3222,13 @@ func (x *RebuildResponse) GetUnknownUid() bool {
 func (x *RebuildResponse) GetEtag() string {
 	if x != nil {
 		return x.Etag
+	}
+	return ""
+}
+
+func (x *RebuildResponse) GetOperation() string {
+	if x != nil {
+		return x.Operation
 	}
 	return ""
 }
@@ -3219,7 +3302,9 @@ type RotateSecretKeyRequest struct {
 	// Keeps the current key, and only re-encrypts the pools that use an earlier one.
 	Resume bool `protobuf:"varint,1,opt,name=resume,proto3" json:"resume,omitempty"`
 	// Reports what would happen without changing anything.
-	ValidateOnly  bool `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	ValidateOnly bool `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// Optional idempotency key, valid for one hour. See ScalePoolRequest.request_id.
+	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3266,6 +3351,13 @@ func (x *RotateSecretKeyRequest) GetValidateOnly() bool {
 		return x.ValidateOnly
 	}
 	return false
+}
+
+func (x *RotateSecretKeyRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
 }
 
 type RotateSecretKeyResponse struct {
@@ -3382,13 +3474,15 @@ var File_doproxy_v1_cluster_service_proto protoreflect.FileDescriptor
 const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\n" +
 	" doproxy/v1/cluster_service.proto\x12\n" +
-	"doproxy.v1\x1a\x17doproxy/v1/access.proto\x1a\x1adoproxy/v1/resources.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc5\x01\n" +
+	"doproxy.v1\x1a\x17doproxy/v1/access.proto\x1a\x1adoproxy/v1/resources.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe9\x01\n" +
 	"\x0eSilenceRequest\x12\x17\n" +
 	"\x04pool\x18\x01 \x01(\tB\x03\xe0A\x01R\x04pool\x12\x17\n" +
 	"\x04node\x18\x02 \x01(\tB\x03\xe0A\x01R\x04node\x12:\n" +
 	"\bduration\x18\x03 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\bduration\x12\x1b\n" +
 	"\x06reason\x18\x04 \x01(\tB\x03\xe0A\x01R\x06reason\x12(\n" +
-	"\rvalidate_only\x18\x05 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"N\n" +
+	"\rvalidate_only\x18\x05 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\"\n" +
+	"\n" +
+	"request_id\x18\x06 \x01(\tB\x03\xe0A\x01R\trequestId\"N\n" +
 	"\x0fSilenceResponse\x12;\n" +
 	"\vexpire_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"expireTime\"3\n" +
@@ -3419,15 +3513,20 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"|\n" +
 	"\x1fRestoreSiteCertificatesResponse\x122\n" +
 	"\x15acme_account_restored\x18\x01 \x01(\bR\x13acmeAccountRestored\x12%\n" +
-	"\x0erestored_hosts\x18\x02 \x03(\tR\rrestoredHosts\"}\n" +
+	"\x0erestored_hosts\x18\x02 \x03(\tR\rrestoredHosts\"\xa1\x01\n" +
 	"\x1bRenewSiteCertificateRequest\x12\x17\n" +
 	"\x04host\x18\x01 \x01(\tB\x03\xe0A\x02R\x04host\x12\x1b\n" +
 	"\x06revoke\x18\x02 \x01(\bB\x03\xe0A\x01R\x06revoke\x12(\n" +
-	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"]\n" +
+	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\"\n" +
+	"\n" +
+	"request_id\x18\x04 \x01(\tB\x03\xe0A\x01R\trequestId\"{\n" +
 	"\x1cRenewSiteCertificateResponse\x12=\n" +
-	"\vcertificate\x18\x01 \x01(\v2\x1b.doproxy.v1.SiteCertificateR\vcertificate\"D\n" +
+	"\vcertificate\x18\x01 \x01(\v2\x1b.doproxy.v1.SiteCertificateR\vcertificate\x12\x1c\n" +
+	"\toperation\x18\x02 \x01(\tR\toperation\"h\n" +
 	"\x18RotateAcmeAccountRequest\x12(\n" +
-	"\rvalidate_only\x18\x01 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"5\n" +
+	"\rvalidate_only\x18\x01 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\"\n" +
+	"\n" +
+	"request_id\x18\x02 \x01(\tB\x03\xe0A\x01R\trequestId\"5\n" +
 	"\x19RotateAcmeAccountResponse\x12\x18\n" +
 	"\arotated\x18\x01 \x01(\bR\arotated\"c\n" +
 	"\x1aRestoreRecoveryDataRequest\x12\x1b\n" +
@@ -3515,7 +3614,7 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\x06filter\x18\x03 \x01(\v2\x17.doproxy.v1.EventFilterB\x03\xe0A\x01R\x06filter\"X\n" +
 	"\x13WatchEventsResponse\x12)\n" +
 	"\x06events\x18\x01 \x03(\v2\x11.doproxy.v1.EventR\x06events\x12\x16\n" +
-	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\x99\x03\n" +
+	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\xbd\x03\n" +
 	"\fApplyRequest\x12&\n" +
 	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolH\x00R\x04pool\x122\n" +
 	"\bsettings\x18\x02 \x01(\v2\x14.doproxy.v1.SettingsH\x00R\bsettings\x12\x17\n" +
@@ -3529,12 +3628,15 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\x06deploy\x18\x15 \x01(\bB\x03\xe0A\x01R\x06deploy\x12\"\n" +
 	"\n" +
 	"skip_guard\x18\x16 \x01(\bB\x03\xe0A\x01R\tskipGuard\x121\n" +
-	"\x12delete_dns_records\x18\x17 \x01(\bB\x03\xe0A\x01R\x10deleteDnsRecordsB\b\n" +
-	"\x06object\"\xa6\x01\n" +
+	"\x12delete_dns_records\x18\x17 \x01(\bB\x03\xe0A\x01R\x10deleteDnsRecords\x12\"\n" +
+	"\n" +
+	"request_id\x18\x18 \x01(\tB\x03\xe0A\x01R\trequestIdB\b\n" +
+	"\x06object\"\xc4\x01\n" +
 	"\rApplyResponse\x12,\n" +
 	"\x04pool\x18\x01 \x01(\v2\x16.doproxy.v1.PoolChangeH\x00R\x04pool\x128\n" +
 	"\bsettings\x18\x02 \x01(\v2\x1a.doproxy.v1.SettingsChangeH\x00R\bsettings\x12#\n" +
-	"\rprevious_etag\x18\x03 \x01(\tR\fpreviousEtagB\b\n" +
+	"\rprevious_etag\x18\x03 \x01(\tR\fpreviousEtag\x12\x1c\n" +
+	"\toperation\x18\x04 \x01(\tR\toperationB\b\n" +
 	"\x06object\"\xb4\x02\n" +
 	"\n" +
 	"PoolChange\x12$\n" +
@@ -3572,12 +3674,14 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"storeError\x12\x12\n" +
 	"\x04kind\x18\b \x01(\tR\x04kindB\b\n" +
 	"\x06object\"\x14\n" +
-	"\x12GetSettingsRequest\"\xba\x01\n" +
+	"\x12GetSettingsRequest\"\xde\x01\n" +
 	"\x15UpdateSettingsRequest\x125\n" +
 	"\bsettings\x18\x01 \x01(\v2\x14.doproxy.v1.SettingsB\x03\xe0A\x02R\bsettings\x12@\n" +
 	"\vupdate_mask\x18\x02 \x01(\v2\x1a.google.protobuf.FieldMaskB\x03\xe0A\x01R\n" +
 	"updateMask\x12(\n" +
-	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\x7f\n" +
+	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\"\n" +
+	"\n" +
+	"request_id\x18\x04 \x01(\tB\x03\xe0A\x01R\trequestId\"\x7f\n" +
 	"\fPauseRequest\x12\x1b\n" +
 	"\x06reason\x18\x01 \x01(\tB\x03\xe0A\x01R\x06reason\x12(\n" +
 	"\rvalidate_only\x18\x02 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12(\n" +
@@ -3590,13 +3694,15 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\fdoproxy/PoolR\x04pool\x12(\n" +
 	"\rvalidate_only\x18\x02 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"*\n" +
 	"\x0eResumeResponse\x12\x18\n" +
-	"\aresumed\x18\x01 \x01(\bR\aresumed\"\xa0\x01\n" +
+	"\aresumed\x18\x01 \x01(\bR\aresumed\"\xc4\x01\n" +
 	"\x15ConfirmScaleInRequest\x12(\n" +
 	"\x04pool\x18\x01 \x01(\tB\x14\xe0A\x01\xfaA\x0e\n" +
 	"\fdoproxy/PoolR\x04pool\x123\n" +
 	"\bdroplets\x18\x02 \x03(\tB\x17\xe0A\x01\xfaA\x11\n" +
 	"\x0fdoproxy/DropletR\bdroplets\x12(\n" +
-	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"O\n" +
+	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\"\n" +
+	"\n" +
+	"request_id\x18\x04 \x01(\tB\x03\xe0A\x01R\trequestId\"O\n" +
 	"\x16ConfirmScaleInResponse\x125\n" +
 	"\n" +
 	"conditions\x18\x01 \x03(\v2\x15.doproxy.v1.ConditionR\n" +
@@ -3618,28 +3724,31 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\x0eRebuildRequest\x12\x15\n" +
 	"\x03uid\x18\x01 \x01(\tB\x03\xe0A\x02R\x03uid\x12(\n" +
 	"\rvalidate_only\x18\x02 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\x17\n" +
-	"\x04etag\x18\x03 \x01(\tB\x03\xe0A\x01R\x04etag\"\x8a\x01\n" +
+	"\x04etag\x18\x03 \x01(\tB\x03\xe0A\x01R\x04etag\"\xa8\x01\n" +
 	"\x0fRebuildResponse\x12&\n" +
 	"\x05pools\x18\x01 \x03(\v2\x10.doproxy.v1.PoolR\x05pools\x12\x1a\n" +
 	"\bdroplets\x18\x02 \x01(\x05R\bdroplets\x12\x1f\n" +
 	"\vunknown_uid\x18\x03 \x01(\bR\n" +
 	"unknownUid\x12\x12\n" +
-	"\x04etag\x18\x04 \x01(\tR\x04etag\"w\n" +
+	"\x04etag\x18\x04 \x01(\tR\x04etag\x12\x1c\n" +
+	"\toperation\x18\x05 \x01(\tR\toperation\"w\n" +
 	"\fBackupStatus\x12\x18\n" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12;\n" +
 	"\vcreate_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"createTime\"U\n" +
+	"createTime\"y\n" +
 	"\x16RotateSecretKeyRequest\x12\x16\n" +
 	"\x06resume\x18\x01 \x01(\bR\x06resume\x12#\n" +
-	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\"I\n" +
+	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\x12\"\n" +
+	"\n" +
+	"request_id\x18\x03 \x01(\tB\x03\xe0A\x01R\trequestId\"I\n" +
 	"\x17RotateSecretKeyResponse\x12.\n" +
 	"\x05pools\x18\x01 \x03(\v2\x18.doproxy.v1.ReencryptionR\x05pools\"p\n" +
 	"\fReencryption\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12+\n" +
 	"\x11replaces_droplets\x18\x02 \x01(\bR\x10replacesDroplets\x12\x1f\n" +
 	"\vskip_reason\x18\x03 \x01(\tR\n" +
-	"skipReason2\xab\x14\n" +
+	"skipReason2\xb3\x14\n" +
 	"\x0eClusterService\x12h\n" +
 	"\tGetStatus\x12\x1c.doproxy.v1.GetStatusRequest\x1a\x1d.doproxy.v1.GetStatusResponse\"\x1e\xea\xe0\x18\x04\b\x01\x18\x01\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\f\x12\n" +
 	"/v1/status\x12k\n" +
@@ -3649,14 +3758,14 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\vWatchEvents\x12\x1e.doproxy.v1.WatchEventsRequest\x1a\x1f.doproxy.v1.WatchEventsResponse\"$\xea\xe0\x18\x04\b\x01\x18\x01\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\x12\x12\x10/v1/events:watch0\x01\x12h\n" +
 	"\x05Apply\x12\x18.doproxy.v1.ApplyRequest\x1a\x19.doproxy.v1.ApplyResponse\"&\xea\xe0\x18\x02\b\x03\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02\x16:\x01*\"\x11/v1/cluster:apply(\x010\x01\x12g\n" +
 	"\x06Export\x12\x19.doproxy.v1.ExportRequest\x1a\x1a.doproxy.v1.ExportResponse\"$\xea\xe0\x18\x02\b\x01\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\x14\x12\x12/v1/cluster:export0\x01\x12e\n" +
-	"\vGetSettings\x12\x1e.doproxy.v1.GetSettingsRequest\x1a\x14.doproxy.v1.Settings\" \xea\xe0\x18\x04\b\x01\x18\x01\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\x0e\x12\f/v1/settings\x12o\n" +
-	"\x0eUpdateSettings\x12!.doproxy.v1.UpdateSettingsRequest\x1a\x14.doproxy.v1.Settings\"$\xea\xe0\x18\x02\b\x03\x82\xd3\xe4\x93\x02\x18:\bsettings2\f/v1/settings\x12\x93\x01\n" +
+	"\vGetSettings\x12\x1e.doproxy.v1.GetSettingsRequest\x1a\x14.doproxy.v1.Settings\" \xea\xe0\x18\x04\b\x01\x18\x01\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\x0e\x12\f/v1/settings\x12s\n" +
+	"\x0eUpdateSettings\x12!.doproxy.v1.UpdateSettingsRequest\x1a\x14.doproxy.v1.Settings\"(\xea\xe0\x18\x02\b\x03\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02\x18:\bsettings2\f/v1/settings\x12\x93\x01\n" +
 	"\x14ListSiteCertificates\x12'.doproxy.v1.ListSiteCertificatesRequest\x1a(.doproxy.v1.ListSiteCertificatesResponse\"(\xea\xe0\x18\x04\b\x01\x18\x01\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\x16\x12\x14/v1/siteCertificates\x12\xa5\x01\n" +
 	"\x17RestoreSiteCertificates\x12*.doproxy.v1.RestoreSiteCertificatesRequest\x1a+.doproxy.v1.RestoreSiteCertificatesResponse\"1\xea\xe0\x18\x02\b\x03\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02!:\x01*\"\x1c/v1/siteCertificates:restore\x12\x9a\x01\n" +
 	"\x14RenewSiteCertificate\x12'.doproxy.v1.RenewSiteCertificateRequest\x1a(.doproxy.v1.RenewSiteCertificateResponse\"/\xea\xe0\x18\x02\b\x03\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02\x1f:\x01*\"\x1a/v1/siteCertificates:renew\x12\x8d\x01\n" +
 	"\x11RotateAcmeAccount\x12$.doproxy.v1.RotateAcmeAccountRequest\x1a%.doproxy.v1.RotateAcmeAccountResponse\"+\xea\xe0\x18\x02\b\x03\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/v1/acmeAccount:rotate\x12\x95\x01\n" +
-	"\x13RestoreRecoveryData\x12&.doproxy.v1.RestoreRecoveryDataRequest\x1a'.doproxy.v1.RestoreRecoveryDataResponse\"-\xea\xe0\x18\x02\b\x03\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/v1/recoveryData:restore\x12\x81\x01\n" +
-	"\x0fRotateSecretKey\x12\".doproxy.v1.RotateSecretKeyRequest\x1a#.doproxy.v1.RotateSecretKeyResponse\"%\xea\xe0\x18\x02\b\x03\x82\xd3\xe4\x93\x02\x19:\x01*\"\x14/v1/secretKey:rotate\x12\x89\x01\n" +
+	"\x13RestoreRecoveryData\x12&.doproxy.v1.RestoreRecoveryDataRequest\x1a'.doproxy.v1.RestoreRecoveryDataResponse\"-\xea\xe0\x18\x02\b\x03\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/v1/recoveryData:restore\x12\x85\x01\n" +
+	"\x0fRotateSecretKey\x12\".doproxy.v1.RotateSecretKeyRequest\x1a#.doproxy.v1.RotateSecretKeyResponse\")\xea\xe0\x18\x02\b\x03\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02\x19:\x01*\"\x14/v1/secretKey:rotate\x12\x89\x01\n" +
 	"\x05Pause\x12\x18.doproxy.v1.PauseRequest\x1a\x19.doproxy.v1.PauseResponse\"K\xea\xe0\x18\b\b\x02\x12\x04pool\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x025:\x01*Z\x1d:\x01*\"\x18/v1/{pool=pools/*}:pause\"\x11/v1/cluster:pause\x12\x8e\x01\n" +
 	"\x06Resume\x12\x19.doproxy.v1.ResumeRequest\x1a\x1a.doproxy.v1.ResumeResponse\"M\xea\xe0\x18\b\b\x02\x12\x04pool\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x027:\x01*Z\x1e:\x01*\"\x19/v1/{pool=pools/*}:resume\"\x12/v1/cluster:resume\x12\xb8\x01\n" +
 	"\x0eConfirmScaleIn\x12!.doproxy.v1.ConfirmScaleInRequest\x1a\".doproxy.v1.ConfirmScaleInResponse\"_\xea\xe0\x18\n" +

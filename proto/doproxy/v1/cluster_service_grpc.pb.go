@@ -60,6 +60,8 @@ type ClusterServiceClient interface {
 	// so pools can swap hosts and paths. A change too large for one transaction is split into several
 	// in a safe order, and the responses show which objects were changed. The caller half-closes
 	// after the last request and receives one response per object.
+	//
+	// Besides admins, a token with allow_apply may call it, for some fields of its own pools.
 	Apply(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ApplyRequest, ApplyResponse], error)
 	// Exports the settings and all pools at one revision, in the form that Apply accepts. Each
 	// response holds one object, starting with the settings.
@@ -355,6 +357,8 @@ type ClusterServiceServer interface {
 	// so pools can swap hosts and paths. A change too large for one transaction is split into several
 	// in a safe order, and the responses show which objects were changed. The caller half-closes
 	// after the last request and receives one response per object.
+	//
+	// Besides admins, a token with allow_apply may call it, for some fields of its own pools.
 	Apply(grpc.BidiStreamingServer[ApplyRequest, ApplyResponse]) error
 	// Exports the settings and all pools at one revision, in the form that Apply accepts. Each
 	// response holds one object, starting with the settings.

@@ -301,7 +301,9 @@ type CreateDropletsResponse struct {
 	// A complete progress snapshot, sent in every message.
 	Progress *Progress `protobuf:"bytes,1,opt,name=progress,proto3" json:"progress,omitempty"`
 	// The predicted effect. Set only with validate_only.
-	Forecast      *Forecast `protobuf:"bytes,2,opt,name=forecast,proto3" json:"forecast,omitempty"`
+	Forecast *Forecast `protobuf:"bytes,2,opt,name=forecast,proto3" json:"forecast,omitempty"`
+	// The operation to watch with WatchOperation. Empty for a dry run.
+	Operation     string `protobuf:"bytes,3,opt,name=operation,proto3" json:"operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -348,6 +350,13 @@ func (x *CreateDropletsResponse) GetForecast() *Forecast {
 		return x.Forecast
 	}
 	return nil
+}
+
+func (x *CreateDropletsResponse) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
 }
 
 type DeleteDropletsRequest struct {
@@ -438,7 +447,9 @@ type DeleteDropletsResponse struct {
 	// A complete progress snapshot, sent in every message.
 	Progress *Progress `protobuf:"bytes,1,opt,name=progress,proto3" json:"progress,omitempty"`
 	// The predicted effect. Set only with validate_only.
-	Forecast      *Forecast `protobuf:"bytes,2,opt,name=forecast,proto3" json:"forecast,omitempty"`
+	Forecast *Forecast `protobuf:"bytes,2,opt,name=forecast,proto3" json:"forecast,omitempty"`
+	// The operation to watch with WatchOperation. Empty for a dry run.
+	Operation     string `protobuf:"bytes,3,opt,name=operation,proto3" json:"operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -485,6 +496,13 @@ func (x *DeleteDropletsResponse) GetForecast() *Forecast {
 		return x.Forecast
 	}
 	return nil
+}
+
+func (x *DeleteDropletsResponse) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
 }
 
 // Progress of a create or delete request.
@@ -663,7 +681,9 @@ type ImportDropletsRequest struct {
 	// confirm first, because the pool may delete them later.
 	Untagged bool `protobuf:"varint,4,opt,name=untagged,proto3" json:"untagged,omitempty"`
 	// Do not protect the droplets from deletion.
-	Unprotected   bool `protobuf:"varint,5,opt,name=unprotected,proto3" json:"unprotected,omitempty"`
+	Unprotected bool `protobuf:"varint,5,opt,name=unprotected,proto3" json:"unprotected,omitempty"`
+	// Optional idempotency key, valid for one hour. See ScalePoolRequest.request_id.
+	RequestId     string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -733,6 +753,13 @@ func (x *ImportDropletsRequest) GetUnprotected() bool {
 	return false
 }
 
+func (x *ImportDropletsRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
 type ImportDropletsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The updated pool.
@@ -740,7 +767,9 @@ type ImportDropletsResponse struct {
 	// The IDs that were not already in the inventory.
 	Importing []int64 `protobuf:"varint,2,rep,packed,name=importing,proto3" json:"importing,omitempty"`
 	// The predicted effect. Set only with validate_only.
-	Forecast      *Forecast `protobuf:"bytes,3,opt,name=forecast,proto3" json:"forecast,omitempty"`
+	Forecast *Forecast `protobuf:"bytes,3,opt,name=forecast,proto3" json:"forecast,omitempty"`
+	// The operation to watch with WatchOperation. Empty for a dry run.
+	Operation     string `protobuf:"bytes,4,opt,name=operation,proto3" json:"operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -794,6 +823,13 @@ func (x *ImportDropletsResponse) GetForecast() *Forecast {
 		return x.Forecast
 	}
 	return nil
+}
+
+func (x *ImportDropletsResponse) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
 }
 
 type SetDropletProtectionRequest struct {
@@ -1175,10 +1211,11 @@ const file_doproxy_v1_droplet_service_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\x03\xe0A\x01R\trequestId\x12(\n" +
 	"\rvalidate_only\x18\x04 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\x1c\n" +
-	"\ano_wait\x18\x05 \x01(\bB\x03\xe0A\x01R\x06noWait\"|\n" +
+	"\ano_wait\x18\x05 \x01(\bB\x03\xe0A\x01R\x06noWait\"\x9a\x01\n" +
 	"\x16CreateDropletsResponse\x120\n" +
 	"\bprogress\x18\x01 \x01(\v2\x14.doproxy.v1.ProgressR\bprogress\x120\n" +
-	"\bforecast\x18\x02 \x01(\v2\x14.doproxy.v1.ForecastR\bforecast\"\xcb\x01\n" +
+	"\bforecast\x18\x02 \x01(\v2\x14.doproxy.v1.ForecastR\bforecast\x12\x1c\n" +
+	"\toperation\x18\x03 \x01(\tR\toperation\"\xcb\x01\n" +
 	"\x15DeleteDropletsRequest\x12-\n" +
 	"\x05names\x18\x01 \x03(\tB\x17\xe0A\x02\xfaA\x11\n" +
 	"\x0fdoproxy/DropletR\x05names\x12\x17\n" +
@@ -1186,10 +1223,11 @@ const file_doproxy_v1_droplet_service_proto_rawDesc = "" +
 	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\x1c\n" +
 	"\ano_wait\x18\x04 \x01(\bB\x03\xe0A\x01R\x06noWait\x12\"\n" +
 	"\n" +
-	"request_id\x18\x05 \x01(\tB\x03\xe0A\x01R\trequestId\"|\n" +
+	"request_id\x18\x05 \x01(\tB\x03\xe0A\x01R\trequestId\"\x9a\x01\n" +
 	"\x16DeleteDropletsResponse\x120\n" +
 	"\bprogress\x18\x01 \x01(\v2\x14.doproxy.v1.ProgressR\bprogress\x120\n" +
-	"\bforecast\x18\x02 \x01(\v2\x14.doproxy.v1.ForecastR\bforecast\"\xdb\x03\n" +
+	"\bforecast\x18\x02 \x01(\v2\x14.doproxy.v1.ForecastR\bforecast\x12\x1c\n" +
+	"\toperation\x18\x03 \x01(\tR\toperation\"\xdb\x03\n" +
 	"\bProgress\x12$\n" +
 	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolR\x04pool\x12/\n" +
 	"\bdroplets\x18\x02 \x03(\v2\x13.doproxy.v1.DropletR\bdroplets\x12\x14\n" +
@@ -1208,17 +1246,20 @@ const file_doproxy_v1_droplet_service_proto_rawDesc = "" +
 	"\x10deleted_droplets\x18\r \x03(\v2\x13.doproxy.v1.DropletR\x0fdeletedDroplets\x125\n" +
 	"\n" +
 	"conditions\x18\x0e \x03(\v2\x15.doproxy.v1.ConditionR\n" +
-	"conditions\"\xd1\x01\n" +
+	"conditions\"\xf5\x01\n" +
 	"\x15ImportDropletsRequest\x12/\n" +
 	"\x06parent\x18\x01 \x01(\tB\x17\xe0A\x01\xfaA\x11\x12\x0fdoproxy/DropletR\x06parent\x12\x15\n" +
 	"\x03ids\x18\x02 \x03(\x03B\x03\xe0A\x02R\x03ids\x12(\n" +
 	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\x1f\n" +
 	"\buntagged\x18\x04 \x01(\bB\x03\xe0A\x01R\buntagged\x12%\n" +
-	"\vunprotected\x18\x05 \x01(\bB\x03\xe0A\x01R\vunprotected\"\x8e\x01\n" +
+	"\vunprotected\x18\x05 \x01(\bB\x03\xe0A\x01R\vunprotected\x12\"\n" +
+	"\n" +
+	"request_id\x18\x06 \x01(\tB\x03\xe0A\x01R\trequestId\"\xac\x01\n" +
 	"\x16ImportDropletsResponse\x12$\n" +
 	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolR\x04pool\x12\x1c\n" +
 	"\timporting\x18\x02 \x03(\x03R\timporting\x120\n" +
-	"\bforecast\x18\x03 \x01(\v2\x14.doproxy.v1.ForecastR\bforecast\"\xb2\x01\n" +
+	"\bforecast\x18\x03 \x01(\v2\x14.doproxy.v1.ForecastR\bforecast\x12\x1c\n" +
+	"\toperation\x18\x04 \x01(\tR\toperation\"\xb2\x01\n" +
 	"\x1bSetDropletProtectionRequest\x12-\n" +
 	"\x05names\x18\x01 \x03(\tB\x17\xe0A\x02\xfaA\x11\n" +
 	"\x0fdoproxy/DropletR\x05names\x12!\n" +

@@ -192,7 +192,9 @@ func (x *RunJobRequest) GetRequestId() string {
 type RunJobResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The ID of the new run.
-	RunId         string `protobuf:"bytes,1,opt,name=run_id,json=runId,proto3" json:"run_id,omitempty"`
+	RunId string `protobuf:"bytes,1,opt,name=run_id,json=runId,proto3" json:"run_id,omitempty"`
+	// The operation to watch with WatchOperation.
+	Operation     string `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -230,6 +232,13 @@ func (*RunJobResponse) Descriptor() ([]byte, []int) {
 func (x *RunJobResponse) GetRunId() string {
 	if x != nil {
 		return x.RunId
+	}
+	return ""
+}
+
+func (x *RunJobResponse) GetOperation() string {
+	if x != nil {
+		return x.Operation
 	}
 	return ""
 }
@@ -476,9 +485,10 @@ const file_doproxy_v1_job_service_proto_rawDesc = "" +
 	"\x04pool\x18\x01 \x01(\tB\x03\xe0A\x02R\x04pool\x12\x15\n" +
 	"\x03job\x18\x02 \x01(\tB\x03\xe0A\x02R\x03job\x12\"\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tB\x03\xe0A\x01R\trequestId\"'\n" +
+	"request_id\x18\x03 \x01(\tB\x03\xe0A\x01R\trequestId\"E\n" +
 	"\x0eRunJobResponse\x12\x15\n" +
-	"\x06run_id\x18\x01 \x01(\tR\x05runId\"\xc5\x01\n" +
+	"\x06run_id\x18\x01 \x01(\tR\x05runId\x12\x1c\n" +
+	"\toperation\x18\x02 \x01(\tR\toperation\"\xc5\x01\n" +
 	"\tJobStatus\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x127\n" +

@@ -101,7 +101,9 @@ type DrainMemberResponse struct {
 	// The operations to watch, one for each pool and port.
 	Operations []string `protobuf:"bytes,1,rep,name=operations,proto3" json:"operations,omitempty"`
 	// Number of pools that have the server and were not selected.
-	OtherPools    int32 `protobuf:"varint,2,opt,name=other_pools,json=otherPools,proto3" json:"other_pools,omitempty"`
+	OtherPools int32 `protobuf:"varint,2,opt,name=other_pools,json=otherPools,proto3" json:"other_pools,omitempty"`
+	// The operation to watch with WatchOperation. Empty for a dry run.
+	Operation     string `protobuf:"bytes,3,opt,name=operation,proto3" json:"operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -148,6 +150,13 @@ func (x *DrainMemberResponse) GetOtherPools() int32 {
 		return x.OtherPools
 	}
 	return 0
+}
+
+func (x *DrainMemberResponse) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
 }
 
 // The request of UndrainMember.
@@ -218,7 +227,9 @@ func (x *UndrainMemberRequest) GetValidateOnly() bool {
 type UndrainMemberResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The operations to watch, one for each pool and port.
-	Operations    []string `protobuf:"bytes,1,rep,name=operations,proto3" json:"operations,omitempty"`
+	Operations []string `protobuf:"bytes,1,rep,name=operations,proto3" json:"operations,omitempty"`
+	// The operation to watch with WatchOperation. Empty for a dry run.
+	Operation     string `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -260,6 +271,13 @@ func (x *UndrainMemberResponse) GetOperations() []string {
 	return nil
 }
 
+func (x *UndrainMemberResponse) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
+}
+
 var File_doproxy_v1_member_service_proto protoreflect.FileDescriptor
 
 const file_doproxy_v1_member_service_proto_rawDesc = "" +
@@ -270,21 +288,23 @@ const file_doproxy_v1_member_service_proto_rawDesc = "" +
 	"\x06member\x18\x01 \x01(\tB\x03\xe0A\x02R\x06member\x12\x17\n" +
 	"\x04pool\x18\x02 \x01(\tB\x03\xe0A\x01R\x04pool\x12\x19\n" +
 	"\x05force\x18\x03 \x01(\bB\x03\xe0A\x01R\x05force\x12(\n" +
-	"\rvalidate_only\x18\x04 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"V\n" +
+	"\rvalidate_only\x18\x04 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"t\n" +
 	"\x13DrainMemberResponse\x12\x1e\n" +
 	"\n" +
 	"operations\x18\x01 \x03(\tR\n" +
 	"operations\x12\x1f\n" +
 	"\vother_pools\x18\x02 \x01(\x05R\n" +
-	"otherPools\"v\n" +
+	"otherPools\x12\x1c\n" +
+	"\toperation\x18\x03 \x01(\tR\toperation\"v\n" +
 	"\x14UndrainMemberRequest\x12\x1b\n" +
 	"\x06member\x18\x01 \x01(\tB\x03\xe0A\x02R\x06member\x12\x17\n" +
 	"\x04pool\x18\x02 \x01(\tB\x03\xe0A\x01R\x04pool\x12(\n" +
-	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"7\n" +
+	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"U\n" +
 	"\x15UndrainMemberResponse\x12\x1e\n" +
 	"\n" +
 	"operations\x18\x01 \x03(\tR\n" +
-	"operations2\x98\x02\n" +
+	"operations\x12\x1c\n" +
+	"\toperation\x18\x02 \x01(\tR\toperation2\x98\x02\n" +
 	"\rMemberService\x12~\n" +
 	"\vDrainMember\x12\x1e.doproxy.v1.DrainMemberRequest\x1a\x1f.doproxy.v1.DrainMemberResponse\".\xea\xe0\x18\n" +
 	"\b\x02\x12\x04pool(\x01\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02\x16:\x01*\"\x11/v1/members:drain\x12\x86\x01\n" +

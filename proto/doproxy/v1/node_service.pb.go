@@ -285,7 +285,9 @@ type DrainNodeResponse struct {
 	// Whether the node can restart without affecting clients.
 	Done bool `protobuf:"varint,6,opt,name=done,proto3" json:"done,omitempty"`
 	// Conditions that the drain is waiting on.
-	Conditions    []*Condition `protobuf:"bytes,7,rep,name=conditions,proto3" json:"conditions,omitempty"`
+	Conditions []*Condition `protobuf:"bytes,7,rep,name=conditions,proto3" json:"conditions,omitempty"`
+	// The operation to watch with WatchOperation. Empty for a dry run.
+	Operation     string `protobuf:"bytes,8,opt,name=operation,proto3" json:"operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -367,6 +369,13 @@ func (x *DrainNodeResponse) GetConditions() []*Condition {
 		return x.Conditions
 	}
 	return nil
+}
+
+func (x *DrainNodeResponse) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
 }
 
 type UndrainNodeRequest struct {
@@ -601,7 +610,9 @@ func (x *RestartAgentsRequest) GetForce() bool {
 type RestartAgentsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The agents, in restart order.
-	Agents        []*AgentRestart `protobuf:"bytes,1,rep,name=agents,proto3" json:"agents,omitempty"`
+	Agents []*AgentRestart `protobuf:"bytes,1,rep,name=agents,proto3" json:"agents,omitempty"`
+	// The operation to watch with WatchOperation. Empty for a dry run.
+	Operation     string `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -641,6 +652,13 @@ func (x *RestartAgentsResponse) GetAgents() []*AgentRestart {
 		return x.Agents
 	}
 	return nil
+}
+
+func (x *RestartAgentsResponse) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
 }
 
 // The restart of one agent.
@@ -773,7 +791,9 @@ type FailoverRequest struct {
 	NoWait bool `protobuf:"varint,4,opt,name=no_wait,json=noWait,proto3" json:"no_wait,omitempty"`
 	// Move the address even if another node serves clients better. The target keeps it for as long
 	// as it serves any client. Requires node.
-	Force         bool `protobuf:"varint,5,opt,name=force,proto3" json:"force,omitempty"`
+	Force bool `protobuf:"varint,5,opt,name=force,proto3" json:"force,omitempty"`
+	// Optional idempotency key, valid for one hour. See ScalePoolRequest.request_id.
+	RequestId     string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -843,6 +863,13 @@ func (x *FailoverRequest) GetForce() bool {
 	return false
 }
 
+func (x *FailoverRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
 type FailoverResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The current state.
@@ -850,7 +877,9 @@ type FailoverResponse struct {
 	// Whether DigitalOcean has confirmed the new holder.
 	Done bool `protobuf:"varint,2,opt,name=done,proto3" json:"done,omitempty"`
 	// The node that the address would move to: "nodes/{node}". Set only with validate_only.
-	TargetNode    string `protobuf:"bytes,3,opt,name=target_node,json=targetNode,proto3" json:"target_node,omitempty"`
+	TargetNode string `protobuf:"bytes,3,opt,name=target_node,json=targetNode,proto3" json:"target_node,omitempty"`
+	// The operation to watch with WatchOperation. Empty for a dry run.
+	Operation     string `protobuf:"bytes,4,opt,name=operation,proto3" json:"operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -902,6 +931,13 @@ func (x *FailoverResponse) GetDone() bool {
 func (x *FailoverResponse) GetTargetNode() string {
 	if x != nil {
 		return x.TargetNode
+	}
+	return ""
+}
+
+func (x *FailoverResponse) GetOperation() string {
+	if x != nil {
+		return x.Operation
 	}
 	return ""
 }
@@ -1399,7 +1435,9 @@ type ReplaceNodesResponse struct {
 	// The nodes that the request applies to.
 	Nodes []string `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	// Consequences to consider first.
-	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// The operation to watch with WatchOperation. Empty for a dry run.
+	Operation     string `protobuf:"bytes,3,opt,name=operation,proto3" json:"operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1448,6 +1486,13 @@ func (x *ReplaceNodesResponse) GetWarnings() []string {
 	return nil
 }
 
+func (x *ReplaceNodesResponse) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
+}
+
 var File_doproxy_v1_node_service_proto protoreflect.FileDescriptor
 
 const file_doproxy_v1_node_service_proto_rawDesc = "" +
@@ -1471,7 +1516,7 @@ const file_doproxy_v1_node_service_proto_rawDesc = "" +
 	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\x1c\n" +
 	"\ano_wait\x18\x04 \x01(\bB\x03\xe0A\x01R\x06noWait\x12\x19\n" +
 	"\x05leave\x18\x05 \x01(\bB\x03\xe0A\x01R\x05leave\x12\x19\n" +
-	"\x05force\x18\x06 \x01(\bB\x03\xe0A\x01R\x05force\"\xd7\x02\n" +
+	"\x05force\x18\x06 \x01(\bB\x03\xe0A\x01R\x05force\"\xf5\x02\n" +
 	"\x11DrainNodeResponse\x12$\n" +
 	"\x04node\x18\x01 \x01(\v2\x10.doproxy.v1.NodeR\x04node\x129\n" +
 	"\freserved_ips\x18\x02 \x03(\v2\x16.doproxy.v1.ReservedIpR\vreservedIps\x126\n" +
@@ -1482,7 +1527,8 @@ const file_doproxy_v1_node_service_proto_rawDesc = "" +
 	"\x04done\x18\x06 \x01(\bR\x04done\x125\n" +
 	"\n" +
 	"conditions\x18\a \x03(\v2\x15.doproxy.v1.ConditionR\n" +
-	"conditions\"h\n" +
+	"conditions\x12\x1c\n" +
+	"\toperation\x18\b \x01(\tR\toperation\"h\n" +
 	"\x12UndrainNodeRequest\x12(\n" +
 	"\x04name\x18\x01 \x01(\tB\x14\xe0A\x02\xfaA\x0e\n" +
 	"\fdoproxy/NodeR\x04name\x12(\n" +
@@ -1503,9 +1549,10 @@ const file_doproxy_v1_node_service_proto_rawDesc = "" +
 	"\rvalidate_only\x18\x05 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\"\n" +
 	"\n" +
 	"request_id\x18\x06 \x01(\tB\x03\xe0A\x01R\trequestId\x12\x19\n" +
-	"\x05force\x18\a \x01(\bB\x03\xe0A\x01R\x05force\"I\n" +
+	"\x05force\x18\a \x01(\bB\x03\xe0A\x01R\x05force\"g\n" +
 	"\x15RestartAgentsResponse\x120\n" +
-	"\x06agents\x18\x01 \x03(\v2\x18.doproxy.v1.AgentRestartR\x06agents\"r\n" +
+	"\x06agents\x18\x01 \x03(\v2\x18.doproxy.v1.AgentRestartR\x06agents\x12\x1c\n" +
+	"\toperation\x18\x02 \x01(\tR\toperation\"r\n" +
 	"\fAgentRestart\x12%\n" +
 	"\x04node\x18\x01 \x01(\tB\x11\xfaA\x0e\n" +
 	"\fdoproxy/NodeR\x04node\x12\x18\n" +
@@ -1514,7 +1561,7 @@ const file_doproxy_v1_node_service_proto_rawDesc = "" +
 	"\x11DeleteNodeRequest\x12(\n" +
 	"\x04name\x18\x01 \x01(\tB\x14\xe0A\x02\xfaA\x0e\n" +
 	"\fdoproxy/NodeR\x04name\x12(\n" +
-	"\rvalidate_only\x18\x02 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\xce\x01\n" +
+	"\rvalidate_only\x18\x02 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\xf2\x01\n" +
 	"\x0fFailoverRequest\x12.\n" +
 	"\x04name\x18\x01 \x01(\tB\x1a\xe0A\x02\xfaA\x14\n" +
 	"\x12doproxy/ReservedIpR\x04name\x12(\n" +
@@ -1522,14 +1569,17 @@ const file_doproxy_v1_node_service_proto_rawDesc = "" +
 	"\fdoproxy/NodeR\x04node\x12(\n" +
 	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\x1c\n" +
 	"\ano_wait\x18\x04 \x01(\bB\x03\xe0A\x01R\x06noWait\x12\x19\n" +
-	"\x05force\x18\x05 \x01(\bB\x03\xe0A\x01R\x05force\"\x93\x01\n" +
+	"\x05force\x18\x05 \x01(\bB\x03\xe0A\x01R\x05force\x12\"\n" +
+	"\n" +
+	"request_id\x18\x06 \x01(\tB\x03\xe0A\x01R\trequestId\"\xb1\x01\n" +
 	"\x10FailoverResponse\x127\n" +
 	"\vreserved_ip\x18\x01 \x01(\v2\x16.doproxy.v1.ReservedIpR\n" +
 	"reservedIp\x12\x12\n" +
 	"\x04done\x18\x02 \x01(\bR\x04done\x122\n" +
 	"\vtarget_node\x18\x03 \x01(\tB\x11\xfaA\x0e\n" +
 	"\fdoproxy/NodeR\n" +
-	"targetNode\"&\n" +
+	"targetNode\x12\x1c\n" +
+	"\toperation\x18\x04 \x01(\tR\toperation\"&\n" +
 	"\rReloadRequest\x12\x15\n" +
 	"\x03all\x18\x01 \x01(\bB\x03\xe0A\x01R\x03all\"D\n" +
 	"\x0eReloadResponse\x122\n" +
@@ -1557,11 +1607,12 @@ const file_doproxy_v1_node_service_proto_rawDesc = "" +
 	"\x06cancel\x18\x02 \x01(\bB\x03\xe0A\x01R\x06cancel\x12(\n" +
 	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\"\n" +
 	"\n" +
-	"request_id\x18\x04 \x01(\tB\x03\xe0A\x01R\trequestId\"[\n" +
+	"request_id\x18\x04 \x01(\tB\x03\xe0A\x01R\trequestId\"y\n" +
 	"\x14ReplaceNodesResponse\x12'\n" +
 	"\x05nodes\x18\x01 \x03(\tB\x11\xfaA\x0e\n" +
 	"\fdoproxy/NodeR\x05nodes\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarnings2\x86\f\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x1c\n" +
+	"\toperation\x18\x03 \x01(\tR\toperation2\x8a\f\n" +
 	"\vNodeService\x12_\n" +
 	"\aGetNode\x12\x1a.doproxy.v1.GetNodeRequest\x1a\x10.doproxy.v1.Node\"&\xea\xe0\x18\x04\b\x01\x18\x01\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\x14\x12\x12/v1/{name=nodes/*}\x12g\n" +
 	"\tListNodes\x12\x1c.doproxy.v1.ListNodesRequest\x1a\x1d.doproxy.v1.ListNodesResponse\"\x1d\xea\xe0\x18\x04\b\x01\x18\x01\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\v\x12\t/v1/nodes\x12y\n" +
@@ -1571,8 +1622,8 @@ const file_doproxy_v1_node_service_proto_rawDesc = "" +
 	"\rRestartAgents\x12 .doproxy.v1.RestartAgentsRequest\x1a!.doproxy.v1.RestartAgentsResponse\",\xea\xe0\x18\x02\b\x03\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02\x1c:\x01*\"\x17/v1/nodes:restartAgents\x12y\n" +
 	"\fReplaceNodes\x12\x1f.doproxy.v1.ReplaceNodesRequest\x1a .doproxy.v1.ReplaceNodesResponse\"&\xea\xe0\x18\x02\b\x03\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02\x16:\x01*\"\x11/v1/nodes:replace\x12e\n" +
 	"\n" +
-	"DeleteNode\x12\x1d.doproxy.v1.DeleteNodeRequest\x1a\x16.google.protobuf.Empty\" \xea\xe0\x18\x02\b\x03\x82\xd3\xe4\x93\x02\x14*\x12/v1/{name=nodes/*}\x12{\n" +
-	"\bFailover\x12\x1b.doproxy.v1.FailoverRequest\x1a\x1c.doproxy.v1.FailoverResponse\"2\xea\xe0\x18\x02\b\x02\x82\xd3\xe4\x93\x02&:\x01*\"!/v1/{name=reservedIps/*}:failover0\x01\x12d\n" +
+	"DeleteNode\x12\x1d.doproxy.v1.DeleteNodeRequest\x1a\x16.google.protobuf.Empty\" \xea\xe0\x18\x02\b\x03\x82\xd3\xe4\x93\x02\x14*\x12/v1/{name=nodes/*}\x12\x7f\n" +
+	"\bFailover\x12\x1b.doproxy.v1.FailoverRequest\x1a\x1c.doproxy.v1.FailoverResponse\"6\xea\xe0\x18\x02\b\x02\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02&:\x01*\"!/v1/{name=reservedIps/*}:failover0\x01\x12d\n" +
 	"\x06Reload\x12\x19.doproxy.v1.ReloadRequest\x1a\x1a.doproxy.v1.ReloadResponse\"#\xea\xe0\x18\x02\b\x02\x82\xd3\xe4\x93\x02\x17:\x01*\"\x12/v1/haproxy:reload\x12e\n" +
 	"\x06Render\x12\x19.doproxy.v1.RenderRequest\x1a\x1a.doproxy.v1.RenderResponse\"$\xea\xe0\x18\x02\b\x03\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\x14\x12\x12/v1/haproxy/config\x12\x86\x01\n" +
 	"\x0fGetTemplateData\x12\".doproxy.v1.GetTemplateDataRequest\x1a#.doproxy.v1.GetTemplateDataResponse\"*\xea\xe0\x18\x02\b\x03\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\x1a\x12\x18/v1/haproxy/templateData\x12\x8c\x01\n" +

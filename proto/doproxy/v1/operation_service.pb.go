@@ -276,11 +276,18 @@ func (x *WatchOperationRequest) GetName() string {
 // The status of a long-running operation.
 type Operation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One of:
+	// A call that starts lasting work returns operations/changes.{id}. That ends with the result that
+	// the CLI's exit code gives, and keeps it for at least an hour, whatever changes later. Append
+	// ".{number}" to watch only one of its steps, counting from 1.
 	//
-	//	operations/requests.{request_id}: the CreateDroplets or DeleteDroplets request with this ID
+	// operations/requests.{request_id} is the change of the caller's request with this ID. For
+	// CreateDroplets and DeleteDroplets, it is the current state of their droplets.
+	//
+	// The other names describe the cluster as it is now, whoever changed it:
+	//
 	//	operations/pools.{pool}.size: the pool reaches its desired size, with all droplets serving
-	//	operations/pools.{pool}.apply: like size, and every HAProxy has applied the stored pool
+	//	operations/pools.{pool}.apply: like size, and every HAProxy has applied the stored pool.
+	//	  It covers less than a change: old droplets count, so it can succeed while a release fails
 	//	operations/settings.{section}: ingress, firewalls or load_balancers is in effect
 	//	operations/pools.{pool}.rebalance
 	//	operations/pools.{pool}.rollout: the rollout; append ".{generation}" for a specific generation
@@ -312,6 +319,27 @@ type Operation struct {
 	Error string `protobuf:"bytes,10,opt,name=error,proto3" json:"error,omitempty"`
 	// When the operation started, if known.
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	// How the operation ended. Set in the last message, and repeated in an error's metadata as
+	// "outcome". More values may be added. With STATE_SUCCEEDED, one of:
+	//
+	//	complete: the cluster serves what was requested
+	//	unverified: it completed without evidence that its requests succeed
+	//	untried: the pool has no droplets to try the release on
+	//	deferred: a part is only stored, as it waits for a manual start, a pause or an earlier outage
+	//
+	// With an error, one of:
+	//
+	//	rolled-back: automatically, or by request before it had completed
+	//	superseded: another change replaced it
+	//	migration-failed: the release command failed, or its outcome is unknown
+	//	temporary-limit: a rate limit delays it, and it continues automatically
+	//	paused: the rollout waits for ResumeRollout or PromoteRollout
+	//	stalled: it made no progress for too long
+	//	failed: for any other cause, which needs an operator
+	Outcome string `protobuf:"bytes,17,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	// All steps of a change, in order. Set only in the first and last message of a watch of one step.
+	// A step that ends may insert others after it.
+	Steps []*OperationStep `protobuf:"bytes,18,rep,name=steps,proto3" json:"steps,omitempty"`
 	// The same status in the format of the service that owns the operation.
 	//
 	// Types that are valid to be assigned to Details:
@@ -433,6 +461,20 @@ func (x *Operation) GetStartTime() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Operation) GetOutcome() string {
+	if x != nil {
+		return x.Outcome
+	}
+	return ""
+}
+
+func (x *Operation) GetSteps() []*OperationStep {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
 func (x *Operation) GetDetails() isOperation_Details {
 	if x != nil {
 		return x.Details
@@ -524,6 +566,79 @@ func (*Operation_Failover) isOperation_Details() {}
 
 func (*Operation_Restart) isOperation_Details() {}
 
+// One of the things that a change waits for, or reports.
+type OperationStep struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Such as "rollout", "apply", "size", "settings", "note" or "warning". More may be added.
+	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	// The ID of the pool that it concerns, if any.
+	Pool string `protobuf:"bytes,2,opt,name=pool,proto3" json:"pool,omitempty"`
+	// The text of a note or a warning, or the section of the settings.
+	Subject string `protobuf:"bytes,3,opt,name=subject,proto3" json:"subject,omitempty"`
+	// The step's last message, once it has ended. That of a successful step may lack details.
+	Result        *Operation `protobuf:"bytes,4,opt,name=result,proto3" json:"result,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OperationStep) Reset() {
+	*x = OperationStep{}
+	mi := &file_doproxy_v1_operation_service_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OperationStep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OperationStep) ProtoMessage() {}
+
+func (x *OperationStep) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_operation_service_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OperationStep.ProtoReflect.Descriptor instead.
+func (*OperationStep) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_operation_service_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *OperationStep) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *OperationStep) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+func (x *OperationStep) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *OperationStep) GetResult() *Operation {
+	if x != nil {
+		return x.Result
+	}
+	return nil
+}
+
 // Progress through one stage of an operation.
 type OperationStage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -541,7 +656,7 @@ type OperationStage struct {
 
 func (x *OperationStage) Reset() {
 	*x = OperationStage{}
-	mi := &file_doproxy_v1_operation_service_proto_msgTypes[5]
+	mi := &file_doproxy_v1_operation_service_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -553,7 +668,7 @@ func (x *OperationStage) String() string {
 func (*OperationStage) ProtoMessage() {}
 
 func (x *OperationStage) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_operation_service_proto_msgTypes[5]
+	mi := &file_doproxy_v1_operation_service_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -566,7 +681,7 @@ func (x *OperationStage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationStage.ProtoReflect.Descriptor instead.
 func (*OperationStage) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_operation_service_proto_rawDescGZIP(), []int{5}
+	return file_doproxy_v1_operation_service_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *OperationStage) GetName() string {
@@ -619,7 +734,7 @@ type OperationItem struct {
 
 func (x *OperationItem) Reset() {
 	*x = OperationItem{}
-	mi := &file_doproxy_v1_operation_service_proto_msgTypes[6]
+	mi := &file_doproxy_v1_operation_service_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -631,7 +746,7 @@ func (x *OperationItem) String() string {
 func (*OperationItem) ProtoMessage() {}
 
 func (x *OperationItem) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_operation_service_proto_msgTypes[6]
+	mi := &file_doproxy_v1_operation_service_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -644,7 +759,7 @@ func (x *OperationItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationItem.ProtoReflect.Descriptor instead.
 func (*OperationItem) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_operation_service_proto_rawDescGZIP(), []int{6}
+	return file_doproxy_v1_operation_service_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *OperationItem) GetName() string {
@@ -705,7 +820,7 @@ const file_doproxy_v1_operation_service_proto_rawDesc = "" +
 	"operations\x12#\n" +
 	"\rapplied_pools\x18\x02 \x03(\tR\fappliedPools\"0\n" +
 	"\x15WatchOperationRequest\x12\x17\n" +
-	"\x04name\x18\x01 \x01(\tB\x03\xe0A\x02R\x04name\"\xc2\x06\n" +
+	"\x04name\x18\x01 \x01(\tB\x03\xe0A\x02R\x04name\"\x8d\a\n" +
 	"\tOperation\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x14\n" +
@@ -722,7 +837,9 @@ const file_doproxy_v1_operation_service_proto_rawDesc = "" +
 	"\x05error\x18\n" +
 	" \x01(\tR\x05error\x129\n" +
 	"\n" +
-	"start_time\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x122\n" +
+	"start_time\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x12\x18\n" +
+	"\aoutcome\x18\x11 \x01(\tR\aoutcome\x12/\n" +
+	"\x05steps\x18\x12 \x03(\v2\x19.doproxy.v1.OperationStepR\x05steps\x122\n" +
 	"\bprogress\x18\f \x01(\v2\x14.doproxy.v1.ProgressH\x00R\bprogress\x12<\n" +
 	"\arollout\x18\r \x01(\v2 .doproxy.v1.WatchRolloutResponseH\x00R\arollout\x125\n" +
 	"\x05drain\x18\x0e \x01(\v2\x1d.doproxy.v1.DrainNodeResponseH\x00R\x05drain\x12:\n" +
@@ -734,7 +851,12 @@ const file_doproxy_v1_operation_service_proto_rawDesc = "" +
 	"\rSTATE_WAITING\x10\x02\x12\x13\n" +
 	"\x0fSTATE_SUCCEEDED\x10\x03\x12\x10\n" +
 	"\fSTATE_FAILED\x10\x04B\t\n" +
-	"\adetails\"y\n" +
+	"\adetails\"\x80\x01\n" +
+	"\rOperationStep\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04pool\x18\x02 \x01(\tR\x04pool\x12\x18\n" +
+	"\asubject\x18\x03 \x01(\tR\asubject\x12-\n" +
+	"\x06result\x18\x04 \x01(\v2\x15.doproxy.v1.OperationR\x06result\"y\n" +
 	"\x0eOperationStage\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x05R\x05count\x12\x19\n" +
@@ -767,7 +889,7 @@ func file_doproxy_v1_operation_service_proto_rawDescGZIP() []byte {
 }
 
 var file_doproxy_v1_operation_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_doproxy_v1_operation_service_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_doproxy_v1_operation_service_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_doproxy_v1_operation_service_proto_goTypes = []any{
 	(Operation_State)(0),           // 0: doproxy.v1.Operation.State
 	(*CancelOperationRequest)(nil), // 1: doproxy.v1.CancelOperationRequest
@@ -775,41 +897,44 @@ var file_doproxy_v1_operation_service_proto_goTypes = []any{
 	(*ListOperationsResponse)(nil), // 3: doproxy.v1.ListOperationsResponse
 	(*WatchOperationRequest)(nil),  // 4: doproxy.v1.WatchOperationRequest
 	(*Operation)(nil),              // 5: doproxy.v1.Operation
-	(*OperationStage)(nil),         // 6: doproxy.v1.OperationStage
-	(*OperationItem)(nil),          // 7: doproxy.v1.OperationItem
-	(*Condition)(nil),              // 8: doproxy.v1.Condition
-	(*timestamppb.Timestamp)(nil),  // 9: google.protobuf.Timestamp
-	(*Progress)(nil),               // 10: doproxy.v1.Progress
-	(*WatchRolloutResponse)(nil),   // 11: doproxy.v1.WatchRolloutResponse
-	(*DrainNodeResponse)(nil),      // 12: doproxy.v1.DrainNodeResponse
-	(*FailoverResponse)(nil),       // 13: doproxy.v1.FailoverResponse
-	(*RestartAgentsResponse)(nil),  // 14: doproxy.v1.RestartAgentsResponse
+	(*OperationStep)(nil),          // 6: doproxy.v1.OperationStep
+	(*OperationStage)(nil),         // 7: doproxy.v1.OperationStage
+	(*OperationItem)(nil),          // 8: doproxy.v1.OperationItem
+	(*Condition)(nil),              // 9: doproxy.v1.Condition
+	(*timestamppb.Timestamp)(nil),  // 10: google.protobuf.Timestamp
+	(*Progress)(nil),               // 11: doproxy.v1.Progress
+	(*WatchRolloutResponse)(nil),   // 12: doproxy.v1.WatchRolloutResponse
+	(*DrainNodeResponse)(nil),      // 13: doproxy.v1.DrainNodeResponse
+	(*FailoverResponse)(nil),       // 14: doproxy.v1.FailoverResponse
+	(*RestartAgentsResponse)(nil),  // 15: doproxy.v1.RestartAgentsResponse
 }
 var file_doproxy_v1_operation_service_proto_depIdxs = []int32{
 	5,  // 0: doproxy.v1.ListOperationsResponse.operations:type_name -> doproxy.v1.Operation
 	0,  // 1: doproxy.v1.Operation.state:type_name -> doproxy.v1.Operation.State
-	6,  // 2: doproxy.v1.Operation.stages:type_name -> doproxy.v1.OperationStage
-	7,  // 3: doproxy.v1.Operation.items:type_name -> doproxy.v1.OperationItem
-	8,  // 4: doproxy.v1.Operation.conditions:type_name -> doproxy.v1.Condition
-	9,  // 5: doproxy.v1.Operation.start_time:type_name -> google.protobuf.Timestamp
-	10, // 6: doproxy.v1.Operation.progress:type_name -> doproxy.v1.Progress
-	11, // 7: doproxy.v1.Operation.rollout:type_name -> doproxy.v1.WatchRolloutResponse
-	12, // 8: doproxy.v1.Operation.drain:type_name -> doproxy.v1.DrainNodeResponse
-	13, // 9: doproxy.v1.Operation.failover:type_name -> doproxy.v1.FailoverResponse
-	14, // 10: doproxy.v1.Operation.restart:type_name -> doproxy.v1.RestartAgentsResponse
-	0,  // 11: doproxy.v1.OperationItem.state:type_name -> doproxy.v1.Operation.State
-	9,  // 12: doproxy.v1.OperationItem.deadline:type_name -> google.protobuf.Timestamp
-	2,  // 13: doproxy.v1.OperationService.ListOperations:input_type -> doproxy.v1.ListOperationsRequest
-	4,  // 14: doproxy.v1.OperationService.WatchOperation:input_type -> doproxy.v1.WatchOperationRequest
-	1,  // 15: doproxy.v1.OperationService.CancelOperation:input_type -> doproxy.v1.CancelOperationRequest
-	3,  // 16: doproxy.v1.OperationService.ListOperations:output_type -> doproxy.v1.ListOperationsResponse
-	5,  // 17: doproxy.v1.OperationService.WatchOperation:output_type -> doproxy.v1.Operation
-	5,  // 18: doproxy.v1.OperationService.CancelOperation:output_type -> doproxy.v1.Operation
-	16, // [16:19] is the sub-list for method output_type
-	13, // [13:16] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	7,  // 2: doproxy.v1.Operation.stages:type_name -> doproxy.v1.OperationStage
+	8,  // 3: doproxy.v1.Operation.items:type_name -> doproxy.v1.OperationItem
+	9,  // 4: doproxy.v1.Operation.conditions:type_name -> doproxy.v1.Condition
+	10, // 5: doproxy.v1.Operation.start_time:type_name -> google.protobuf.Timestamp
+	6,  // 6: doproxy.v1.Operation.steps:type_name -> doproxy.v1.OperationStep
+	11, // 7: doproxy.v1.Operation.progress:type_name -> doproxy.v1.Progress
+	12, // 8: doproxy.v1.Operation.rollout:type_name -> doproxy.v1.WatchRolloutResponse
+	13, // 9: doproxy.v1.Operation.drain:type_name -> doproxy.v1.DrainNodeResponse
+	14, // 10: doproxy.v1.Operation.failover:type_name -> doproxy.v1.FailoverResponse
+	15, // 11: doproxy.v1.Operation.restart:type_name -> doproxy.v1.RestartAgentsResponse
+	5,  // 12: doproxy.v1.OperationStep.result:type_name -> doproxy.v1.Operation
+	0,  // 13: doproxy.v1.OperationItem.state:type_name -> doproxy.v1.Operation.State
+	10, // 14: doproxy.v1.OperationItem.deadline:type_name -> google.protobuf.Timestamp
+	2,  // 15: doproxy.v1.OperationService.ListOperations:input_type -> doproxy.v1.ListOperationsRequest
+	4,  // 16: doproxy.v1.OperationService.WatchOperation:input_type -> doproxy.v1.WatchOperationRequest
+	1,  // 17: doproxy.v1.OperationService.CancelOperation:input_type -> doproxy.v1.CancelOperationRequest
+	3,  // 18: doproxy.v1.OperationService.ListOperations:output_type -> doproxy.v1.ListOperationsResponse
+	5,  // 19: doproxy.v1.OperationService.WatchOperation:output_type -> doproxy.v1.Operation
+	5,  // 20: doproxy.v1.OperationService.CancelOperation:output_type -> doproxy.v1.Operation
+	18, // [18:21] is the sub-list for method output_type
+	15, // [15:18] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_operation_service_proto_init() }
@@ -829,14 +954,14 @@ func file_doproxy_v1_operation_service_proto_init() {
 		(*Operation_Failover)(nil),
 		(*Operation_Restart)(nil),
 	}
-	file_doproxy_v1_operation_service_proto_msgTypes[5].OneofWrappers = []any{}
+	file_doproxy_v1_operation_service_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doproxy_v1_operation_service_proto_rawDesc), len(file_doproxy_v1_operation_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -28,15 +28,15 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Reports the progress of all long-running operations in one format. Progress is derived from the
-// inventory, so any node can report it.
+// Reports the progress of all long-running operations in one format, on any node. Each call that
+// starts lasting work returns the name of the operation to watch in its field "operation".
 type OperationServiceClient interface {
 	// Lists operations that are in progress or waiting for an operator, without details.
 	ListOperations(ctx context.Context, in *ListOperationsRequest, opts ...grpc.CallOption) (*ListOperationsResponse, error)
 	// Streams an operation's state and each change until it finishes. Returns immediately if it has
 	// already finished. On failure, the call returns the error of its last message: ABORTED if the
 	// operation was superseded, FAILED_PRECONDITION if an operator must act, or DEADLINE_EXCEEDED if
-	// it stalled.
+	// it stalled. A failed job or traffic shift is UNKNOWN, as the CLI exits with 1 for them.
 	WatchOperation(ctx context.Context, in *WatchOperationRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Operation], error)
 	// Cancels a rolling restart of agents: the current node finishes and the rest are skipped.
 	// Returns once the request is stored. Returns FAILED_PRECONDITION for other operations, which
@@ -95,15 +95,15 @@ func (c *operationServiceClient) CancelOperation(ctx context.Context, in *Cancel
 // All implementations must embed UnimplementedOperationServiceServer
 // for forward compatibility.
 //
-// Reports the progress of all long-running operations in one format. Progress is derived from the
-// inventory, so any node can report it.
+// Reports the progress of all long-running operations in one format, on any node. Each call that
+// starts lasting work returns the name of the operation to watch in its field "operation".
 type OperationServiceServer interface {
 	// Lists operations that are in progress or waiting for an operator, without details.
 	ListOperations(context.Context, *ListOperationsRequest) (*ListOperationsResponse, error)
 	// Streams an operation's state and each change until it finishes. Returns immediately if it has
 	// already finished. On failure, the call returns the error of its last message: ABORTED if the
 	// operation was superseded, FAILED_PRECONDITION if an operator must act, or DEADLINE_EXCEEDED if
-	// it stalled.
+	// it stalled. A failed job or traffic shift is UNKNOWN, as the CLI exits with 1 for them.
 	WatchOperation(*WatchOperationRequest, grpc.ServerStreamingServer[Operation]) error
 	// Cancels a rolling restart of agents: the current node finishes and the rest are skipped.
 	// Returns once the request is stored. Returns FAILED_PRECONDITION for other operations, which

@@ -212,14 +212,17 @@ type UpdatePoolRequest struct {
 	// The new values. Output-only fields are ignored. A stale etag returns ABORTED.
 	Pool *Pool `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
 	// The fields to update, such as "desired" or "template.size", or "*" for all. A listed field that
-	// is unset resets to its default. Defaults to the fields set in pool.
+	// is unset resets to its default. Defaults to the fields set in pool. Secrets that pool omits are
+	// kept, unless the mask lists "template.container.secrets".
 	UpdateMask *fieldmaskpb.FieldMask `protobuf:"bytes,2,opt,name=update_mask,json=updateMask,proto3" json:"update_mask,omitempty"`
 	// Create the pool if it does not exist, ignoring update_mask in that case.
 	AllowMissing bool `protobuf:"varint,3,opt,name=allow_missing,json=allowMissing,proto3" json:"allow_missing,omitempty"`
 	// Dry run: validate the request and return the result without changing anything.
 	ValidateOnly bool `protobuf:"varint,4,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
 	// Apply a backend change to all nodes simultaneously instead of staging it on one node first.
-	AtOnce        bool `protobuf:"varint,5,opt,name=at_once,json=atOnce,proto3" json:"at_once,omitempty"`
+	AtOnce bool `protobuf:"varint,5,opt,name=at_once,json=atOnce,proto3" json:"at_once,omitempty"`
+	// Optional idempotency key, valid for one hour. See ScalePoolRequest.request_id.
+	RequestId     string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -289,6 +292,13 @@ func (x *UpdatePoolRequest) GetAtOnce() bool {
 	return false
 }
 
+func (x *UpdatePoolRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
 type DeletePoolRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "pools/{pool}".
@@ -296,7 +306,9 @@ type DeletePoolRequest struct {
 	// If set, returns ABORTED unless it matches the pool's current etag.
 	Etag string `protobuf:"bytes,2,opt,name=etag,proto3" json:"etag,omitempty"`
 	// Dry run: validate the request without changing anything.
-	ValidateOnly  bool `protobuf:"varint,3,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	ValidateOnly bool `protobuf:"varint,3,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// Optional idempotency key, valid for one hour. See ScalePoolRequest.request_id.
+	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -352,6 +364,13 @@ func (x *DeletePoolRequest) GetValidateOnly() bool {
 	return false
 }
 
+func (x *DeletePoolRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
 type ScalePoolRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "pools/{pool}".
@@ -365,7 +384,8 @@ type ScalePoolRequest struct {
 	Target isScalePoolRequest_Target `protobuf_oneof:"target"`
 	// Optional idempotency key (AIP-155), such as a UUID: 1 to 64 letters, digits, "-", "_" and ".".
 	// If the same caller repeats it within an hour, the request runs only once and returns the first
-	// response. Reusing it with a different target returns INVALID_ARGUMENT.
+	// response. Reusing it with other content returns INVALID_ARGUMENT with the reason
+	// REQUEST_ID_REUSED. A dry run or a rejected request does not use up its ID.
 	RequestId string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// If set, returns ABORTED unless it matches the pool's current etag.
 	Etag string `protobuf:"bytes,5,opt,name=etag,proto3" json:"etag,omitempty"`
@@ -504,7 +524,9 @@ type ScalePoolResponse struct {
 	// The predicted effect. Set only with validate_only.
 	Forecast *Forecast `protobuf:"bytes,3,opt,name=forecast,proto3" json:"forecast,omitempty"`
 	// The resulting size override. Unset if no autoscaler resizes the pool.
-	Override      *SizeOverride `protobuf:"bytes,4,opt,name=override,proto3" json:"override,omitempty"`
+	Override *SizeOverride `protobuf:"bytes,4,opt,name=override,proto3" json:"override,omitempty"`
+	// The operation to watch with WatchOperation. Empty for a dry run.
+	Operation     string `protobuf:"bytes,5,opt,name=operation,proto3" json:"operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -565,6 +587,13 @@ func (x *ScalePoolResponse) GetOverride() *SizeOverride {
 		return x.Override
 	}
 	return nil
+}
+
+func (x *ScalePoolResponse) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
 }
 
 type RebalancePoolRequest struct {
@@ -644,7 +673,9 @@ type RebalancePoolResponse struct {
 	// The updated pool. Its rebalance_time is cleared when the rebalance completes.
 	Pool *Pool `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
 	// The predicted effect. Set only with validate_only.
-	Forecast      *Forecast `protobuf:"bytes,2,opt,name=forecast,proto3" json:"forecast,omitempty"`
+	Forecast *Forecast `protobuf:"bytes,2,opt,name=forecast,proto3" json:"forecast,omitempty"`
+	// The operation to watch with WatchOperation. Empty for a dry run.
+	Operation     string `protobuf:"bytes,3,opt,name=operation,proto3" json:"operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -691,6 +722,13 @@ func (x *RebalancePoolResponse) GetForecast() *Forecast {
 		return x.Forecast
 	}
 	return nil
+}
+
+func (x *RebalancePoolResponse) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
 }
 
 type GetAutoscalerRequest struct {
@@ -853,7 +891,9 @@ type SetSizeOverrideRequest struct {
 	// Human-readable reason, at most 500 bytes.
 	Reason string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Dry run: validate the request and return the result without changing anything.
-	ValidateOnly  bool `protobuf:"varint,7,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	ValidateOnly bool `protobuf:"varint,7,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// Optional idempotency key, valid for one hour. See ScalePoolRequest.request_id.
+	RequestId     string `protobuf:"bytes,8,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -937,6 +977,13 @@ func (x *SetSizeOverrideRequest) GetValidateOnly() bool {
 	return false
 }
 
+func (x *SetSizeOverrideRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
 var File_doproxy_v1_pool_service_proto protoreflect.FileDescriptor
 
 const file_doproxy_v1_pool_service_proto_rawDesc = "" +
@@ -955,19 +1002,23 @@ const file_doproxy_v1_pool_service_proto_rawDesc = "" +
 	"\x11ListPoolsResponse\x12&\n" +
 	"\x05pools\x18\x01 \x03(\v2\x10.doproxy.v1.PoolR\x05pools\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x12\n" +
-	"\x04full\x18\x03 \x01(\bR\x04full\"\xf2\x01\n" +
+	"\x04full\x18\x03 \x01(\bR\x04full\"\x96\x02\n" +
 	"\x11UpdatePoolRequest\x12)\n" +
 	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolB\x03\xe0A\x02R\x04pool\x12@\n" +
 	"\vupdate_mask\x18\x02 \x01(\v2\x1a.google.protobuf.FieldMaskB\x03\xe0A\x01R\n" +
 	"updateMask\x12(\n" +
 	"\rallow_missing\x18\x03 \x01(\bB\x03\xe0A\x01R\fallowMissing\x12(\n" +
 	"\rvalidate_only\x18\x04 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\x1c\n" +
-	"\aat_once\x18\x05 \x01(\bB\x03\xe0A\x01R\x06atOnce\"\x80\x01\n" +
+	"\aat_once\x18\x05 \x01(\bB\x03\xe0A\x01R\x06atOnce\x12\"\n" +
+	"\n" +
+	"request_id\x18\x06 \x01(\tB\x03\xe0A\x01R\trequestId\"\xa4\x01\n" +
 	"\x11DeletePoolRequest\x12(\n" +
 	"\x04name\x18\x01 \x01(\tB\x14\xe0A\x02\xfaA\x0e\n" +
 	"\fdoproxy/PoolR\x04name\x12\x17\n" +
 	"\x04etag\x18\x02 \x01(\tB\x03\xe0A\x01R\x04etag\x12(\n" +
-	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\xb0\x02\n" +
+	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\"\n" +
+	"\n" +
+	"request_id\x18\x04 \x01(\tB\x03\xe0A\x01R\trequestId\"\xb0\x02\n" +
 	"\x10ScalePoolRequest\x12(\n" +
 	"\x04name\x18\x01 \x01(\tB\x14\xe0A\x02\xfaA\x0e\n" +
 	"\fdoproxy/PoolR\x04name\x12\x1a\n" +
@@ -979,22 +1030,24 @@ const file_doproxy_v1_pool_service_proto_rawDesc = "" +
 	"\rvalidate_only\x18\x06 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x122\n" +
 	"\x04hold\x18\a \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\x04hold\x12\x19\n" +
 	"\x05fixed\x18\b \x01(\bB\x03\xe0A\x01R\x05fixedB\b\n" +
-	"\x06target\"\xcc\x01\n" +
+	"\x06target\"\xea\x01\n" +
 	"\x11ScalePoolResponse\x12$\n" +
 	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolR\x04pool\x12)\n" +
 	"\x10previous_desired\x18\x02 \x01(\x05R\x0fpreviousDesired\x120\n" +
 	"\bforecast\x18\x03 \x01(\v2\x14.doproxy.v1.ForecastR\bforecast\x124\n" +
-	"\boverride\x18\x04 \x01(\v2\x18.doproxy.v1.SizeOverrideR\boverride\"\xa7\x01\n" +
+	"\boverride\x18\x04 \x01(\v2\x18.doproxy.v1.SizeOverrideR\boverride\x12\x1c\n" +
+	"\toperation\x18\x05 \x01(\tR\toperation\"\xa7\x01\n" +
 	"\x14RebalancePoolRequest\x12(\n" +
 	"\x04name\x18\x01 \x01(\tB\x14\xe0A\x02\xfaA\x0e\n" +
 	"\fdoproxy/PoolR\x04name\x12\"\n" +
 	"\n" +
 	"request_id\x18\x02 \x01(\tB\x03\xe0A\x01R\trequestId\x12\x17\n" +
 	"\x04etag\x18\x03 \x01(\tB\x03\xe0A\x01R\x04etag\x12(\n" +
-	"\rvalidate_only\x18\x04 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"o\n" +
+	"\rvalidate_only\x18\x04 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\x8d\x01\n" +
 	"\x15RebalancePoolResponse\x12$\n" +
 	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolR\x04pool\x120\n" +
-	"\bforecast\x18\x02 \x01(\v2\x14.doproxy.v1.ForecastR\bforecast\"F\n" +
+	"\bforecast\x18\x02 \x01(\v2\x14.doproxy.v1.ForecastR\bforecast\x12\x1c\n" +
+	"\toperation\x18\x03 \x01(\tR\toperation\"F\n" +
 	"\x14GetAutoscalerRequest\x12.\n" +
 	"\x04name\x18\x01 \x01(\tB\x1a\xe0A\x02\xfaA\x14\n" +
 	"\x12doproxy/AutoscalerR\x04name\"E\n" +
@@ -1004,7 +1057,7 @@ const file_doproxy_v1_pool_service_proto_rawDesc = "" +
 	"\x14WatchSamplesResponse\x120\n" +
 	"\asamples\x18\x01 \x03(\v2\x16.doproxy.v1.LoadSampleR\asamples\x126\n" +
 	"\rmissing_nodes\x18\x02 \x03(\tB\x11\xfaA\x0e\n" +
-	"\fdoproxy/NodeR\fmissingNodes\"\xaa\x02\n" +
+	"\fdoproxy/NodeR\fmissingNodes\"\xce\x02\n" +
 	"\x16SetSizeOverrideRequest\x12(\n" +
 	"\x04name\x18\x01 \x01(\tB\x14\xe0A\x02\xfaA\x0e\n" +
 	"\fdoproxy/PoolR\x04name\x12\x1b\n" +
@@ -1014,15 +1067,17 @@ const file_doproxy_v1_pool_service_proto_rawDesc = "" +
 	"\vexpire_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x01R\n" +
 	"expireTime\x12\x1b\n" +
 	"\x06reason\x18\x06 \x01(\tB\x03\xe0A\x01R\x06reason\x12(\n" +
-	"\rvalidate_only\x18\a \x01(\bB\x03\xe0A\x01R\fvalidateOnlyB\a\n" +
-	"\x05_size2\xe4\b\n" +
+	"\rvalidate_only\x18\a \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\"\n" +
+	"\n" +
+	"request_id\x18\b \x01(\tB\x03\xe0A\x01R\trequestIdB\a\n" +
+	"\x05_size2\xec\b\n" +
 	"\vPoolService\x12c\n" +
 	"\aGetPool\x12\x1a.doproxy.v1.GetPoolRequest\x1a\x10.doproxy.v1.Pool\"*\xea\xe0\x18\b\b\x01\x12\x04name\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\x14\x12\x12/v1/{name=pools/*}\x12g\n" +
-	"\tListPools\x12\x1c.doproxy.v1.ListPoolsRequest\x1a\x1d.doproxy.v1.ListPoolsResponse\"\x1d\xea\xe0\x18\x04\b\x01\x18\x01\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\v\x12\t/v1/pools\x12j\n" +
+	"\tListPools\x12\x1c.doproxy.v1.ListPoolsRequest\x1a\x1d.doproxy.v1.ListPoolsResponse\"\x1d\xea\xe0\x18\x04\b\x01\x18\x01\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\v\x12\t/v1/pools\x12n\n" +
 	"\n" +
-	"UpdatePool\x12\x1d.doproxy.v1.UpdatePoolRequest\x1a\x10.doproxy.v1.Pool\"+\xea\xe0\x18\x02\b\x03\x82\xd3\xe4\x93\x02\x1f:\x04pool2\x17/v1/{pool.name=pools/*}\x12e\n" +
+	"UpdatePool\x12\x1d.doproxy.v1.UpdatePoolRequest\x1a\x10.doproxy.v1.Pool\"/\xea\xe0\x18\x02\b\x03\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02\x1f:\x04pool2\x17/v1/{pool.name=pools/*}\x12i\n" +
 	"\n" +
-	"DeletePool\x12\x1d.doproxy.v1.DeletePoolRequest\x1a\x16.google.protobuf.Empty\" \xea\xe0\x18\x02\b\x03\x82\xd3\xe4\x93\x02\x14*\x12/v1/{name=pools/*}\x12}\n" +
+	"DeletePool\x12\x1d.doproxy.v1.DeletePoolRequest\x1a\x16.google.protobuf.Empty\"$\xea\xe0\x18\x02\b\x03\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02\x14*\x12/v1/{name=pools/*}\x12}\n" +
 	"\tScalePool\x12\x1c.doproxy.v1.ScalePoolRequest\x1a\x1d.doproxy.v1.ScalePoolResponse\"3\xea\xe0\x18\b\b\x02\x12\x04name\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/v1/{name=pools/*}:scale\x12\x8d\x01\n" +
 	"\rRebalancePool\x12 .doproxy.v1.RebalancePoolRequest\x1a!.doproxy.v1.RebalancePoolResponse\"7\xea\xe0\x18\b\b\x02\x12\x04name\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02!:\x01*\"\x1c/v1/{name=pools/*}:rebalance\x12\x80\x01\n" +
 	"\rGetAutoscaler\x12 .doproxy.v1.GetAutoscalerRequest\x1a\x16.doproxy.v1.Autoscaler\"5\xea\xe0\x18\b\b\x01\x12\x04name\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\x1f\x12\x1d/v1/{name=pools/*/autoscaler}\x12\x98\x01\n" +

@@ -333,8 +333,10 @@ type Pool struct {
 	Kept int32 `protobuf:"varint,80,opt,name=kept,proto3" json:"kept,omitempty"`
 	// When the first of the kept droplets is deleted.
 	KeptExpireTime *timestamppb.Timestamp `protobuf:"bytes,81,opt,name=kept_expire_time,json=keptExpireTime,proto3" json:"kept_expire_time,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The operation to watch. Set only in the response of UpdatePool and SetSizeOverride.
+	Operation     *string `protobuf:"bytes,82,opt,name=operation,proto3,oneof" json:"operation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Pool) Reset() {
@@ -659,6 +661,13 @@ func (x *Pool) GetKeptExpireTime() *timestamppb.Timestamp {
 		return x.KeptExpireTime
 	}
 	return nil
+}
+
+func (x *Pool) GetOperation() string {
+	if x != nil && x.Operation != nil {
+		return *x.Operation
+	}
+	return ""
 }
 
 // Selects existing servers, which doproxy never creates, changes or deletes.
@@ -4412,7 +4421,9 @@ type Node struct {
 	// Why the node is not ready. At most 20 reasons are listed.
 	UnreadyReasons []string `protobuf:"bytes,61,rep,name=unready_reasons,json=unreadyReasons,proto3" json:"unready_reasons,omitempty"`
 	// Whether the node has left the cluster, and only its droplet remains.
-	Expelled      bool `protobuf:"varint,62,opt,name=expelled,proto3" json:"expelled,omitempty"`
+	Expelled bool `protobuf:"varint,62,opt,name=expelled,proto3" json:"expelled,omitempty"`
+	// The operation to watch. Set only in the response of RestartAgent.
+	Operation     *string `protobuf:"bytes,63,opt,name=operation,proto3,oneof" json:"operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4669,6 +4680,13 @@ func (x *Node) GetExpelled() bool {
 		return x.Expelled
 	}
 	return false
+}
+
+func (x *Node) GetOperation() string {
+	if x != nil && x.Operation != nil {
+		return *x.Operation
+	}
+	return ""
 }
 
 // Health of a pool's droplets in one region, as seen from one node.
@@ -5029,7 +5047,9 @@ type Settings struct {
 	// Automatic backups. Omitting it keeps the current value.
 	Backups *Backups `protobuf:"bytes,30,opt,name=backups,proto3" json:"backups,omitempty"`
 	// The consequences of a change. Set only in the responses of UpdateSettings and Apply, dry runs included.
-	Warnings      []*SettingsWarning `protobuf:"bytes,7,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []*SettingsWarning `protobuf:"bytes,7,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// The operation to watch. Set only in the response of UpdateSettings.
+	Operation     *string `protobuf:"bytes,31,opt,name=operation,proto3,oneof" json:"operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5132,6 +5152,13 @@ func (x *Settings) GetWarnings() []*SettingsWarning {
 		return x.Warnings
 	}
 	return nil
+}
+
+func (x *Settings) GetOperation() string {
+	if x != nil && x.Operation != nil {
+		return *x.Operation
+	}
+	return ""
 }
 
 // Automatic, encrypted backups to an S3-compatible bucket.
@@ -6333,7 +6360,10 @@ type SiteCertificate struct {
 	// Whether the CA has yet to revoke a certificate of the host.
 	RevocationPending bool `protobuf:"varint,15,opt,name=revocation_pending,json=revocationPending,proto3" json:"revocation_pending,omitempty"`
 	// Whether an operator added the certificate. It is not renewed automatically.
-	Custom        bool `protobuf:"varint,16,opt,name=custom,proto3" json:"custom,omitempty"`
+	Custom bool `protobuf:"varint,16,opt,name=custom,proto3" json:"custom,omitempty"`
+	// Whether the settings and pools no longer name the host. Its certificate is not renewed, and is
+	// served for at most another week.
+	Unconfigured  bool `protobuf:"varint,17,opt,name=unconfigured,proto3" json:"unconfigured,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6476,6 +6506,13 @@ func (x *SiteCertificate) GetRevocationPending() bool {
 func (x *SiteCertificate) GetCustom() bool {
 	if x != nil {
 		return x.Custom
+	}
+	return false
+}
+
+func (x *SiteCertificate) GetUnconfigured() bool {
+	if x != nil {
+		return x.Unconfigured
 	}
 	return false
 }
@@ -7327,7 +7364,7 @@ var File_doproxy_v1_resources_proto protoreflect.FileDescriptor
 const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\n" +
 	"\x1adoproxy/v1/resources.proto\x12\n" +
-	"doproxy.v1\x1a\x1cdoproxy/v1/autoscaling.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xad\x11\n" +
+	"doproxy.v1\x1a\x1cdoproxy/v1/autoscaling.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe3\x11\n" +
 	"\x04Pool\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12/\n" +
 	"\x0fhostname_prefix\x18\x02 \x01(\tB\x06\xe0A\x01\xe0A\x05R\x0ehostnamePrefix\x12\"\n" +
@@ -7375,10 +7412,13 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\amembers\x18< \x01(\v2\x17.doproxy.v1.PoolMembersB\x03\xe0A\x01R\amembers\x12\x1b\n" +
 	"\x06worker\x18K \x01(\bB\x03\xe0A\x01R\x06worker\x12\x17\n" +
 	"\x04kept\x18P \x01(\x05B\x03\xe0A\x03R\x04kept\x12I\n" +
-	"\x10kept_expire_time\x18Q \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x03R\x0ekeptExpireTime:,\xeaA)\n" +
+	"\x10kept_expire_time\x18Q \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x03R\x0ekeptExpireTime\x12&\n" +
+	"\toperation\x18R \x01(\tB\x03\xe0A\x03H\x01R\toperation\x88\x01\x01:,\xeaA)\n" +
 	"\fdoproxy/Pool\x12\fpools/{pool}*\x05pools2\x04poolB\n" +
 	"\n" +
-	"\b_desired\"G\n" +
+	"\b_desiredB\f\n" +
+	"\n" +
+	"_operation\"G\n" +
 	"\vPoolMembers\x12\x15\n" +
 	"\x03tag\x18\x01 \x01(\tB\x03\xe0A\x01R\x03tag\x12!\n" +
 	"\taddresses\x18\x02 \x03(\tB\x03\xe0A\x01R\taddresses\"\xef\x01\n" +
@@ -7775,7 +7815,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x06health\x18\x02 \x01(\tB\x03\xe0A\x03R\x06health\x12\x1f\n" +
 	"\bsessions\x18\x03 \x01(\x05B\x03\xe0A\x03R\bsessions\x12\x19\n" +
 	"\x05check\x18\x04 \x01(\tB\x03\xe0A\x03R\x05check\x12.\n" +
-	"\x10replaced_workers\x18\x05 \x01(\x05B\x03\xe0A\x03R\x0freplacedWorkers\"\x97\v\n" +
+	"\x10replaced_workers\x18\x05 \x01(\x05B\x03\xe0A\x03R\x0freplacedWorkers\"\xcd\v\n" +
 	"\x04Node\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12\x1d\n" +
 	"\aversion\x18\x02 \x01(\tB\x03\xe0A\x03R\aversion\x12\x1b\n" +
@@ -7823,8 +7863,11 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x11cloud_fingerprint\x18) \x01(\tB\x03\xe0A\x03R\x10cloudFingerprint\x12\x19\n" +
 	"\x05ready\x18< \x01(\bB\x03\xe0A\x03R\x05ready\x12,\n" +
 	"\x0funready_reasons\x18= \x03(\tB\x03\xe0A\x03R\x0eunreadyReasons\x12\x1f\n" +
-	"\bexpelled\x18> \x01(\bB\x03\xe0A\x03R\bexpelled:,\xeaA)\n" +
-	"\fdoproxy/Node\x12\fnodes/{node}*\x05nodes2\x04node\"\xc3\x01\n" +
+	"\bexpelled\x18> \x01(\bB\x03\xe0A\x03R\bexpelled\x12&\n" +
+	"\toperation\x18? \x01(\tB\x03\xe0A\x03H\x00R\toperation\x88\x01\x01:,\xeaA)\n" +
+	"\fdoproxy/Node\x12\fnodes/{node}*\x05nodes2\x04nodeB\f\n" +
+	"\n" +
+	"_operation\"\xc3\x01\n" +
 	"\fRegionHealth\x12(\n" +
 	"\x04pool\x18\x01 \x01(\tB\x14\xe0A\x03\xfaA\x0e\n" +
 	"\fdoproxy/PoolR\x04pool\x12\x1b\n" +
@@ -7872,7 +7915,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"parameters\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcd\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x83\x05\n" +
 	"\bSettings\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12/\n" +
 	"\x06limits\x18\x02 \x01(\v2\x12.doproxy.v1.LimitsB\x03\xe0A\x01R\x06limits\x122\n" +
@@ -7884,8 +7927,11 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	" \x01(\v2\x19.doproxy.v1.LoadBalancersB\x03\xe0A\x01R\rloadBalancers\x12?\n" +
 	"\tfirewalls\x18\b \x01(\v2\x1c.doproxy.v1.FirewallSettingsB\x03\xe0A\x01R\tfirewalls\x122\n" +
 	"\abackups\x18\x1e \x01(\v2\x13.doproxy.v1.BackupsB\x03\xe0A\x01R\abackups\x12<\n" +
-	"\bwarnings\x18\a \x03(\v2\x1b.doproxy.v1.SettingsWarningB\x03\xe0A\x03R\bwarnings:3\xeaA0\n" +
-	"\x10doproxy/Settings\x12\bsettings*\bsettings2\bsettings\"\x86\x02\n" +
+	"\bwarnings\x18\a \x03(\v2\x1b.doproxy.v1.SettingsWarningB\x03\xe0A\x03R\bwarnings\x12&\n" +
+	"\toperation\x18\x1f \x01(\tB\x03\xe0A\x03H\x00R\toperation\x88\x01\x01:3\xeaA0\n" +
+	"\x10doproxy/Settings\x12\bsettings*\bsettings2\bsettingsB\f\n" +
+	"\n" +
+	"_operation\"\x86\x02\n" +
 	"\aBackups\x12\x15\n" +
 	"\x03url\x18\x01 \x01(\tB\x03\xe0A\x01R\x03url\x12'\n" +
 	"\raccess_key_id\x18\x02 \x01(\tB\x03\xe0A\x01R\vaccessKeyId\x12/\n" +
@@ -7990,7 +8036,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\aheaders\x18\v \x03(\v2 .doproxy.v1.Webhook.HeadersEntryB\x03\xe0A\x01R\aheaders\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xee\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x92\x05\n" +
 	"\x0fSiteCertificate\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x1c\n" +
 	"\tauthority\x18\x02 \x01(\tR\tauthority\x129\n" +
@@ -8015,7 +8061,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"skipReason\x12+\n" +
 	"\x11renewal_requested\x18\x0e \x01(\bR\x10renewalRequested\x12-\n" +
 	"\x12revocation_pending\x18\x0f \x01(\bR\x11revocationPending\x12\x16\n" +
-	"\x06custom\x18\x10 \x01(\bR\x06custom\"q\n" +
+	"\x06custom\x18\x10 \x01(\bR\x06custom\x12\"\n" +
+	"\funconfigured\x18\x11 \x01(\bR\funconfigured\"q\n" +
 	"\aDnsName\x12\x1b\n" +
 	"\x06domain\x18\x01 \x01(\tB\x03\xe0A\x02R\x06domain\x12\x17\n" +
 	"\x04name\x18\x02 \x01(\tB\x03\xe0A\x02R\x04name\x120\n" +
@@ -8393,6 +8440,8 @@ func file_doproxy_v1_resources_proto_init() {
 	file_doproxy_v1_resources_proto_msgTypes[0].OneofWrappers = []any{}
 	file_doproxy_v1_resources_proto_msgTypes[7].OneofWrappers = []any{}
 	file_doproxy_v1_resources_proto_msgTypes[12].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[32].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[36].OneofWrappers = []any{}
 	file_doproxy_v1_resources_proto_msgTypes[41].OneofWrappers = []any{}
 	file_doproxy_v1_resources_proto_msgTypes[44].OneofWrappers = []any{}
 	type x struct{}

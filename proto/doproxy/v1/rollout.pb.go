@@ -367,7 +367,9 @@ type Rollout struct {
 	// The rollout's situation. It has ended in "complete" and "untried". It continues automatically in
 	// "held", "migrating", "canary", "progressing", "rolling-back", "shared-outage" and "prior-outage".
 	// It waits for an operator in "awaiting-start", "paused", "inconclusive" and "failed".
-	State         string `protobuf:"bytes,41,opt,name=state,proto3" json:"state,omitempty"`
+	State string `protobuf:"bytes,41,opt,name=state,proto3" json:"state,omitempty"`
+	// The operation to watch. Set only in the response of ResumeRollout and PromoteRollout.
+	Operation     *string `protobuf:"bytes,42,opt,name=operation,proto3,oneof" json:"operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -573,6 +575,13 @@ func (x *Rollout) GetStartFailure() *StartFailure {
 func (x *Rollout) GetState() string {
 	if x != nil {
 		return x.State
+	}
+	return ""
+}
+
+func (x *Rollout) GetOperation() string {
+	if x != nil && x.Operation != nil {
+		return *x.Operation
 	}
 	return ""
 }
@@ -1250,7 +1259,7 @@ const file_doproxy_v1_rollout_proto_rawDesc = "" +
 	"\bdroplets\x18\x01 \x01(\tB\x03\xe0A\x01R\bdroplets\x12:\n" +
 	"\bduration\x18\x02 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\bduration\x12&\n" +
 	"\fmin_requests\x18\x03 \x01(\x05B\x03\xe0A\x01R\vminRequests\x12:\n" +
-	"\bdeadline\x18\x04 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\bdeadline\"\xbd\t\n" +
+	"\bdeadline\x18\x04 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\bdeadline\"\xf3\t\n" +
 	"\aRollout\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12#\n" +
 	"\n" +
@@ -1283,8 +1292,11 @@ const file_doproxy_v1_rollout_proto_rawDesc = "" +
 	"\x0fnext_generation\x18\x15 \x01(\x03B\x03\xe0A\x03R\x0enextGeneration\x127\n" +
 	"\x15release_command_state\x18\x1e \x01(\tB\x03\xe0A\x03R\x13releaseCommandState\x12B\n" +
 	"\rstart_failure\x18\x1f \x01(\v2\x18.doproxy.v1.StartFailureB\x03\xe0A\x03R\fstartFailure\x12\x19\n" +
-	"\x05state\x18) \x01(\tB\x03\xe0A\x03R\x05state:=\xeaA:\n" +
-	"\x0fdoproxy/Rollout\x12\x14pools/{pool}/rollout*\brollouts2\arollout\"e\n" +
+	"\x05state\x18) \x01(\tB\x03\xe0A\x03R\x05state\x12&\n" +
+	"\toperation\x18* \x01(\tB\x03\xe0A\x03H\x00R\toperation\x88\x01\x01:=\xeaA:\n" +
+	"\x0fdoproxy/Rollout\x12\x14pools/{pool}/rollout*\brollouts2\arolloutB\f\n" +
+	"\n" +
+	"_operation\"e\n" +
 	"\fStartFailure\x12\x1d\n" +
 	"\amessage\x18\x01 \x01(\tB\x03\xe0A\x03R\amessage\x12\x15\n" +
 	"\x03log\x18\x02 \x03(\tB\x03\xe0A\x03R\x03log\x12\x1f\n" +
@@ -1411,6 +1423,7 @@ func file_doproxy_v1_rollout_proto_init() {
 	if File_doproxy_v1_rollout_proto != nil {
 		return
 	}
+	file_doproxy_v1_rollout_proto_msgTypes[3].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -673,7 +673,9 @@ type UndoRolloutResponse struct {
 	// The fields of the template that change.
 	Changes []*FieldChange `protobuf:"bytes,3,rep,name=changes,proto3" json:"changes,omitempty"`
 	// The predicted effect. Set only with validate_only.
-	Forecast      *RolloutForecast `protobuf:"bytes,4,opt,name=forecast,proto3" json:"forecast,omitempty"`
+	Forecast *RolloutForecast `protobuf:"bytes,4,opt,name=forecast,proto3" json:"forecast,omitempty"`
+	// The operation to watch with WatchOperation. Empty for a dry run.
+	Operation     string `protobuf:"bytes,5,opt,name=operation,proto3" json:"operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -734,6 +736,13 @@ func (x *UndoRolloutResponse) GetForecast() *RolloutForecast {
 		return x.Forecast
 	}
 	return nil
+}
+
+func (x *UndoRolloutResponse) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
 }
 
 type RestartRolloutRequest struct {
@@ -813,7 +822,9 @@ type RestartRolloutResponse struct {
 	// The initial state of the new rollout.
 	Rollout *Rollout `protobuf:"bytes,1,opt,name=rollout,proto3" json:"rollout,omitempty"`
 	// The predicted effect. Set only with validate_only.
-	Forecast      *RolloutForecast `protobuf:"bytes,2,opt,name=forecast,proto3" json:"forecast,omitempty"`
+	Forecast *RolloutForecast `protobuf:"bytes,2,opt,name=forecast,proto3" json:"forecast,omitempty"`
+	// The operation to watch with WatchOperation. Empty for a dry run.
+	Operation     string `protobuf:"bytes,3,opt,name=operation,proto3" json:"operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -860,6 +871,13 @@ func (x *RestartRolloutResponse) GetForecast() *RolloutForecast {
 		return x.Forecast
 	}
 	return nil
+}
+
+func (x *RestartRolloutResponse) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
 }
 
 var File_doproxy_v1_rollout_service_proto protoreflect.FileDescriptor
@@ -933,12 +951,13 @@ const file_doproxy_v1_rollout_service_proto_rawDesc = "" +
 	"generation\x12\"\n" +
 	"\n" +
 	"request_id\x18\x04 \x01(\tB\x03\xe0A\x01R\trequestId\x12(\n" +
-	"\rvalidate_only\x18\x05 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\xe1\x01\n" +
+	"\rvalidate_only\x18\x05 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\xff\x01\n" +
 	"\x13UndoRolloutResponse\x12-\n" +
 	"\arollout\x18\x01 \x01(\v2\x13.doproxy.v1.RolloutR\arollout\x12/\n" +
 	"\x13restored_generation\x18\x02 \x01(\x03R\x12restoredGeneration\x121\n" +
 	"\achanges\x18\x03 \x03(\v2\x17.doproxy.v1.FieldChangeR\achanges\x127\n" +
-	"\bforecast\x18\x04 \x01(\v2\x1b.doproxy.v1.RolloutForecastR\bforecast\"\xb7\x01\n" +
+	"\bforecast\x18\x04 \x01(\v2\x1b.doproxy.v1.RolloutForecastR\bforecast\x12\x1c\n" +
+	"\toperation\x18\x05 \x01(\tR\toperation\"\xb7\x01\n" +
 	"\x15RestartRolloutRequest\x12+\n" +
 	"\x04name\x18\x01 \x01(\tB\x17\xe0A\x02\xfaA\x11\n" +
 	"\x0fdoproxy/RolloutR\x04name\x12#\n" +
@@ -947,10 +966,11 @@ const file_doproxy_v1_rollout_service_proto_rawDesc = "" +
 	"generation\x12\"\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\x03\xe0A\x01R\trequestId\x12(\n" +
-	"\rvalidate_only\x18\x04 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\x80\x01\n" +
+	"\rvalidate_only\x18\x04 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\x9e\x01\n" +
 	"\x16RestartRolloutResponse\x12-\n" +
 	"\arollout\x18\x01 \x01(\v2\x13.doproxy.v1.RolloutR\arollout\x127\n" +
-	"\bforecast\x18\x02 \x01(\v2\x1b.doproxy.v1.RolloutForecastR\bforecast2\xea\b\n" +
+	"\bforecast\x18\x02 \x01(\v2\x1b.doproxy.v1.RolloutForecastR\bforecast\x12\x1c\n" +
+	"\toperation\x18\x03 \x01(\tR\toperation2\xea\b\n" +
 	"\x0eRolloutService\x12t\n" +
 	"\n" +
 	"GetRollout\x12\x1d.doproxy.v1.GetRolloutRequest\x1a\x13.doproxy.v1.Rollout\"2\xea\xe0\x18\b\b\x01\x12\x04name\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\x1c\x12\x1a/v1/{name=pools/*/rollout}\x12\x8d\x01\n" +

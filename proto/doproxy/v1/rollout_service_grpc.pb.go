@@ -38,9 +38,10 @@ const (
 type RolloutServiceClient interface {
 	// Returns the progress of a pool's rollout. It is complete if the template never changed.
 	GetRollout(ctx context.Context, in *GetRolloutRequest, opts ...grpc.CallOption) (*Rollout, error)
-	// Streams a rollout's state and each change until it is complete or paused for an operator, as
-	// the last message shows. Returns ABORTED if another generation supersedes it, or
-	// FAILED_PRECONDITION if droplet creation has stopped until an operator acts.
+	// Streams a rollout's state and each change until it and the rollouts of its linked pools have
+	// ended. It also ends with OK at a requested pause, a manual start or an inconclusive canary.
+	// Returns ABORTED if the release is rolled back or superseded, and FAILED_PRECONDITION if it fails
+	// in any of these pools or droplet creation has stopped. See Operation.outcome.
 	WatchRollout(ctx context.Context, in *WatchRolloutRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchRolloutResponse], error)
 	// Lists a pool's recent templates, newest first. About ten are kept, or fewer with large user
 	// data.
@@ -169,9 +170,10 @@ func (c *rolloutServiceClient) RestartRollout(ctx context.Context, in *RestartRo
 type RolloutServiceServer interface {
 	// Returns the progress of a pool's rollout. It is complete if the template never changed.
 	GetRollout(context.Context, *GetRolloutRequest) (*Rollout, error)
-	// Streams a rollout's state and each change until it is complete or paused for an operator, as
-	// the last message shows. Returns ABORTED if another generation supersedes it, or
-	// FAILED_PRECONDITION if droplet creation has stopped until an operator acts.
+	// Streams a rollout's state and each change until it and the rollouts of its linked pools have
+	// ended. It also ends with OK at a requested pause, a manual start or an inconclusive canary.
+	// Returns ABORTED if the release is rolled back or superseded, and FAILED_PRECONDITION if it fails
+	// in any of these pools or droplet creation has stopped. See Operation.outcome.
 	WatchRollout(*WatchRolloutRequest, grpc.ServerStreamingServer[WatchRolloutResponse]) error
 	// Lists a pool's recent templates, newest first. About ten are kept, or fewer with large user
 	// data.

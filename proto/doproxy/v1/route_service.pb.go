@@ -421,7 +421,9 @@ type Split struct {
 	// Whether the latest shift failed for rollback_reason but kept its weights, because the previous pools could not serve.
 	RollbackBlocked bool `protobuf:"varint,10,opt,name=rollback_blocked,json=rollbackBlocked,proto3" json:"rollback_blocked,omitempty"`
 	// Whether the last step passed with too few requests to judge it.
-	Unverified    bool `protobuf:"varint,11,opt,name=unverified,proto3" json:"unverified,omitempty"`
+	Unverified bool `protobuf:"varint,11,opt,name=unverified,proto3" json:"unverified,omitempty"`
+	// The operation to watch. Set only in the response of ShiftTraffic.
+	Operation     *string `protobuf:"bytes,12,opt,name=operation,proto3,oneof" json:"operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -533,6 +535,13 @@ func (x *Split) GetUnverified() bool {
 	return false
 }
 
+func (x *Split) GetOperation() string {
+	if x != nil && x.Operation != nil {
+		return *x.Operation
+	}
+	return ""
+}
+
 // One pool of a traffic split.
 type SplitShare struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -632,7 +641,7 @@ const file_doproxy_v1_route_service_proto_rawDesc = "" +
 	"\x05force\x18\x06 \x01(\bB\x03\xe0A\x01R\x05force\x12(\n" +
 	"\rvalidate_only\x18\a \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\"\n" +
 	"\n" +
-	"request_id\x18\b \x01(\tB\x03\xe0A\x01R\trequestId\"\x96\x03\n" +
+	"request_id\x18\b \x01(\tB\x03\xe0A\x01R\trequestId\"\xcc\x03\n" +
 	"\x05Split\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
 	"\x06shares\x18\x02 \x03(\v2\x16.doproxy.v1.SplitShareR\x06shares\x129\n" +
@@ -648,7 +657,10 @@ const file_doproxy_v1_route_service_proto_rawDesc = "" +
 	" \x01(\bR\x0frollbackBlocked\x12\x1e\n" +
 	"\n" +
 	"unverified\x18\v \x01(\bR\n" +
-	"unverified\"R\n" +
+	"unverified\x12&\n" +
+	"\toperation\x18\f \x01(\tB\x03\xe0A\x03H\x00R\toperation\x88\x01\x01B\f\n" +
+	"\n" +
+	"_operation\"R\n" +
 	"\n" +
 	"SplitShare\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x16\n" +
@@ -706,6 +718,7 @@ func file_doproxy_v1_route_service_proto_init() {
 		return
 	}
 	file_doproxy_v1_access_proto_init()
+	file_doproxy_v1_route_service_proto_msgTypes[5].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
