@@ -132,7 +132,6 @@ func (c *Client) Invoke(ctx context.Context, method string, request, answer any,
 	if srv, isChosen := ctx.Value(serverKey{c}).(*server); isChosen {
 		return srv.conn.Invoke(ctx, method, request, answer, options...)
 	}
-	request = withID(request)
 	return c.Try(ctx, retryFor(method, request, options), func(ctx context.Context, _ func()) error {
 		return c.Invoke(ctx, method, request, answer, options...)
 	})

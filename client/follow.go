@@ -21,7 +21,6 @@ type Opener[Req, Res any] func(context.Context, *Req, ...grpc.CallOption) (grpc.
 // Follow opens a stream and gives each message to seen, until that says that it is over. A stream that is lost is opened again as far as
 // r goes: its first messages then come anew.
 func Follow[Req, Res any](ctx context.Context, c *Client, r Retry, open Opener[Req, Res], request *Req, seen func(*Res) (over bool)) error {
-	request = withID(request).(*Req)
 	return c.Try(ctx, r, func(ctx context.Context, contact func()) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()

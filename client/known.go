@@ -1,9 +1,9 @@
 package client
 
 import (
+	"cmp"
 	"context"
-	"strings"
-	"sync"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -13,8 +13,6 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
-
-	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
 // knownWithin is how long a node may take to say what it knows.
@@ -30,31 +28,76 @@ func (e *unknownFieldError) GRPCStatus() *status.Status {
 	return status.New(codes.Unimplemented, e.Error())
 }
 
-// newKnownCheck returns a check for the requests of one call. It refuses a change that has something set which the node does not know.
-// An older one would leave that out without a word: the pause of a pool would become one of everything. What cannot be found out is no
-// reason to refuse. The node is asked once, however many requests a stream has.
-func newKnownCheck(ctx context.Context, cc *grpc.ClientConn, method string) func(request any) error {
-	var known knownFields
-	var ask sync.Once
-	return func(request any) error {
-		m, isMessage := request.(proto.Message)
-		if !isMessage || !strings.HasPrefix(method, "/doproxy.") || effectOf(method) == doproxyv1.Effect_EFFECT_NONE {
-			return nil
+// sender prepares the requests of one call for the node that gets them.
+type sender struct {
+	ctx    context.Context
+	cc     *grpc.ClientConn
+	method string
+
+	hasBegun  bool
+	known     knownFields
+	requestID string // for requests without one; empty if they get none
+}
+
+func newSender(ctx context.Context, cc *grpc.ClientConn, method string) *sender {
+	return &sender{ctx: ctx, cc: cc, method: method}
+}
+
+// prepare returns the request to send. It refuses a change that has something set which the node does not know. An older one would leave
+// that out without a word: the pause of a pool would become one of everything. What cannot be found out is no reason to refuse.
+func (s *sender) prepare(request any) (any, error) {
+	if err := checkText(request); err != nil {
+		return nil, err
+	}
+	m, isMessage := request.(proto.Message)
+	if !isMessage || !Changes(s.method, nil) {
+		return request, nil
+	}
+
+	if !s.hasBegun {
+		if err := s.begin(m); err != nil {
+			return nil, err
 		}
-		ask.Do(func() { known = fieldsOf(ctx, cc, m.ProtoReflect().Descriptor().FullName()) })
-		if field := known.lacking(m.ProtoReflect()); field != "" {
-			return &unknownFieldError{field}
-		}
+		s.hasBegun = true
+	}
+	if field := s.known.lacking(m.ProtoReflect()); field != "" {
+		return nil, &unknownFieldError{field}
+	}
+	return withID(m, s.requestID), nil
+}
+
+// begin asks the node what it knows, once however many requests a stream has, and chooses the call's request ID.
+func (s *sender) begin(first proto.Message) (err error) {
+	message := first.ProtoReflect().Descriptor()
+	needsID := idField(first) != nil && Changes(s.method, first)
+	mayIgnoreID := needsID && slices.Contains(releasedWithoutID, s.method)
+
+	limit := knownWithin
+	if mayIgnoreID {
+		limit = AnswerTime
+	}
+	s.known, err = fieldsOf(s.ctx, s.cc, message.FullName(), limit)
+	if !needsID {
 		return nil
 	}
+	if mayIgnoreID && IsPassing(err) { // another node can be asked as long as nothing was sent
+		return err
+	}
+
+	ids := invocationOf(s.ctx)
+	if !mayIgnoreID || s.known[message.FullName()][int32(idField(first).Number())] {
+		s.requestID = cmp.Or(idOf(first), ids.nextID())
+		return nil
+	}
+	return ids.admitWithoutID()
 }
 
 // knownFields are the fields that a node knows, by message.
 type knownFields map[protoreflect.FullName]map[int32]bool
 
 // fieldsOf asks a node for the definition of a message, and of all that it may hold; nil if it does not say.
-func fieldsOf(ctx context.Context, cc *grpc.ClientConn, message protoreflect.FullName) knownFields {
-	ctx, cancel := context.WithTimeout(ctx, knownWithin)
+func fieldsOf(ctx context.Context, cc *grpc.ClientConn, message protoreflect.FullName, limit time.Duration) (knownFields, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	var answer *reflectionpb.ServerReflectionResponse
 	err := withinQuota(ctx, func() error {
@@ -69,7 +112,7 @@ func fieldsOf(ctx context.Context, cc *grpc.ClientConn, message protoreflect.Ful
 		return err
 	})
 	if err != nil || answer.GetFileDescriptorResponse() == nil {
-		return nil
+		return nil, err
 	}
 	known := knownFields{}
 	for _, data := range answer.GetFileDescriptorResponse().GetFileDescriptorProto() {
@@ -78,7 +121,7 @@ func fieldsOf(ctx context.Context, cc *grpc.ClientConn, message protoreflect.Ful
 			known.add(protoreflect.FullName(file.GetPackage()), file.GetMessageType())
 		}
 	}
-	return known
+	return known, nil
 }
 
 func (k knownFields) add(parent protoreflect.FullName, messages []*descriptorpb.DescriptorProto) {

@@ -3,8 +3,8 @@ package client
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,7 +41,8 @@ type Retry struct {
 	grpc.EmptyCallOption
 
 	// Repeat: the request may arrive twice, because it changes nothing or
-	// because its request id makes it count once.
+	// because its request id makes it count once. A change is never repeated
+	// once an agent that may ignore its request id could have received it.
 	Repeat bool
 	// Persist: keep trying until the context's deadline, or for a while if it has none, when a server was reached and then lost,
 	// or refuses for now. Otherwise each server is asked once.
@@ -63,6 +64,13 @@ var (
 	once = Retry{Attempt: time.Minute}
 )
 
+// slowChanges may wait for a registry or DigitalOcean, or commit many transactions.
+var slowChanges = []string{
+	doproxyv1.PoolService_UpdatePool_FullMethodName,
+	doproxyv1.ClusterService_UpdateSettings_FullMethodName,
+	doproxyv1.ClusterService_RotateSecretKey_FullMethodName,
+}
+
 // retryFor returns the Retry among a call's options or, without one, what the effect of its method allows.
 func retryFor(method string, request any, options []grpc.CallOption) Retry {
 	for _, option := range options {
@@ -71,6 +79,10 @@ func retryFor(method string, request any, options []grpc.CallOption) Retry {
 		}
 	}
 	switch {
+	case slices.Contains(slowChanges, method):
+		r := Changing
+		r.Attempt = once.Attempt
+		return r
 	case effectOf(method) == doproxyv1.Effect_EFFECT_ONCE:
 		return Changing
 	case onlyReads(method, request):
@@ -104,21 +116,6 @@ func onlyReads(method string, request any) bool {
 	return effectOf(method) == doproxyv1.Effect_EFFECT_NONE
 }
 
-// withID returns a request with a random id if it can have one and has none: it may be sent twice, and counts once.
-func withID(request any) any {
-	m, isMessage := request.(proto.Message)
-	if !isMessage {
-		return request
-	}
-	field := m.ProtoReflect().Descriptor().Fields().ByName("request_id")
-	if field == nil || m.ProtoReflect().Has(field) {
-		return request
-	}
-	m = proto.Clone(m)
-	m.ProtoReflect().Set(field, protoreflect.ValueOfString(rand.Text()))
-	return m
-}
-
 // Attempt is one try at a call, or at several. Those that it makes with ctx go to one server. It reports contact when it has an answer
 // that proves the request to be on record. Contact that lasted starts the patience anew.
 type Attempt func(ctx context.Context, contact func()) error
@@ -135,11 +132,14 @@ type trial struct {
 	contacted, lost bool
 	// doubt is the last failed attempt that may have been put on record all the same.
 	doubt error
+	ids   *invocation
 }
 
-// Try makes an attempt at one server after the other as far as r goes.
+// Try makes an attempt at one server after the other as far as r goes. Changes without a request ID get one, which is the same in
+// every attempt.
 func (c *Client) Try(ctx context.Context, r Retry, call Attempt) error {
-	t := &trial{c: c, r: r, turn: int(c.turn.Load()), since: c.options.Now(), wait: firstWait}
+	t := &trial{c: c, r: r, turn: int(c.turn.Load()), since: c.options.Now(), wait: firstWait, ids: newInvocation()}
+	ctx = context.WithValue(ctx, invocationKey{}, t.ids)
 	for {
 		isFinal, err := t.round(ctx, call)
 		if err == nil {
@@ -167,6 +167,7 @@ func (t *trial) round(ctx context.Context, call Attempt) (isFinal bool, err erro
 		if err == nil {
 			return true, nil
 		}
+		isRepeatable := t.ids.endAttempt(sent && !isRejected(err) || !t.met.IsZero())
 		if _, isAway := errors.AsType[*unreachable](err); !isAway {
 			reached = err
 		}
@@ -175,6 +176,9 @@ func (t *trial) round(ctx context.Context, call Attempt) (isFinal bool, err erro
 		}
 		if ctx.Err() != nil {
 			return true, context.Cause(ctx)
+		}
+		if !isRepeatable {
+			return true, err
 		}
 		if isOfOtherVersion(err) && t.r.Repeat && i+1 < len(t.c.servers) {
 			t.next()
@@ -273,6 +277,11 @@ func IsPassing(err error) bool {
 
 // isOfOtherVersion tells whether a server does not know what it was asked, or this program does not know the answer.
 func isOfOtherVersion(err error) bool { return status.Code(err) == codes.Unimplemented }
+
+// isRejected reports whether a call certainly ended before it changed anything.
+func isRejected(err error) bool {
+	return changedNothing(err) || isOfOtherVersion(err) && !errors.Is(err, errUnread)
+}
 
 // changedNothing tells whether a server said so.
 func changedNothing(err error) bool {

@@ -38,11 +38,11 @@ func TestEffects(t *testing.T) {
 // A request that is repeated counts once only if it has an id. The caller's own message stays as it is, and can be used again.
 func TestRequestsGetAnID(t *testing.T) {
 	mine := &doproxyv1.ScalePoolRequest{Name: "pools/web"}
-	sent := withID(mine).(*doproxyv1.ScalePoolRequest)
+	sent := withID(mine, "first").(*doproxyv1.ScalePoolRequest)
 	if sent.GetRequestId() == "" || sent.GetName() != mine.GetName() || mine.GetRequestId() != "" {
 		t.Errorf("sent %v for %v", sent, mine)
 	}
-	if withID(sent) != any(sent) {
+	if withID(sent, "second") != sent {
 		t.Error("an id that was given is replaced")
 	}
 }

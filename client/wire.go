@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -67,7 +66,8 @@ func explainVersion(err error) (fix []string, why *status.Status) {
 func (w *wire) call(ctx context.Context, method string, request, answer any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker,
 	options ...grpc.CallOption,
 ) error {
-	if err := cmp.Or(checkText(request), newKnownCheck(ctx, cc, method)(request)); err != nil {
+	request, err := newSender(ctx, cc, method).prepare(request)
+	if err != nil {
 		return err
 	}
 	if err := withinQuota(ctx, func() error { return invoke(ctx, method, request, answer, cc, options...) }); err != nil {
@@ -83,18 +83,19 @@ func (w *wire) open(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientC
 	if err != nil {
 		return nil, err
 	}
-	return &wireStream{stream, w, newKnownCheck(ctx, cc, method)}, nil
+	return &wireStream{stream, w, newSender(ctx, cc, method)}, nil
 }
 
 type wireStream struct {
 	grpc.ClientStream
-	wire       *wire
-	checkKnown func(request any) error
+	wire   *wire
+	sender *sender
 }
 
 // SendMsg implements grpc.ClientStream.
 func (s *wireStream) SendMsg(request any) error {
-	if err := cmp.Or(checkText(request), s.checkKnown(request)); err != nil {
+	request, err := s.sender.prepare(request)
+	if err != nil {
 		return err
 	}
 	return s.ClientStream.SendMsg(request)

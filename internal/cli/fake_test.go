@@ -17,6 +17,7 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/reflection"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
@@ -794,6 +795,7 @@ func (f *fake) serve(path string) (stop func(), err error) {
 
 func (f *fake) serveOn(listener net.Listener, options ...grpc.ServerOption) (stop func()) {
 	s := grpc.NewServer(options...)
+	reflection.Register(s)
 	doproxyv1.RegisterPoolServiceServer(s, f)
 	doproxyv1.RegisterRolloutServiceServer(s, f.rollout)
 	doproxyv1.RegisterDropletServiceServer(s, f)

@@ -327,7 +327,7 @@ func (a applyResult) json(dryRun bool) any {
 // applyAll applies or validates all requests in one call. With an error, it returns the results received before it.
 func applyAll(s *session.Session, reqs []*doproxyv1.ApplyRequest, validate bool) (applyResult, error) {
 	answers := map[string]*doproxyv1.ApplyResponse{}
-	e := client.Changing // Apply is idempotent
+	e := client.Changing // the client adds a request ID
 	e.Attempt += time.Duration(len(reqs)) * client.AnswerTime / 100
 	for _, req := range reqs {
 		if req.GetPool().GetTemplate().GetContainer() != nil {
@@ -338,6 +338,9 @@ func applyAll(s *session.Session, reqs []*doproxyv1.ApplyRequest, validate bool)
 		req.ValidateOnly = validate
 	}
 	err := s.Try(s.Ctx, e, func(ctx context.Context, _ func()) error { return exchange(ctx, s, reqs, answers) })
+	if !validate && client.DoubtOf(err) != nil {
+		err = s.FailUncertain("doproxy events", err)
+	}
 	done := applyResult{etags: map[string]string{}, hasDesired: map[string]bool{}, isDryRun: validate}
 	for _, req := range reqs { // in the order of the file
 		name := objectName(req)

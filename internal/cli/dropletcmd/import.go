@@ -88,7 +88,6 @@ func importDroplets(s *session.Session, opts importOptions) error {
 }
 
 func requestImport(s *session.Session, req *doproxyv1.ImportDropletsRequest) (*doproxyv1.ImportDropletsResponse, error) {
-	// Retrying is safe because known droplets are skipped.
 	e := client.Retry{Repeat: true, Persist: true, Attempt: 6 * client.AnswerTime}
 	return s.ImportDroplets(s.Ctx, req, e)
 }

@@ -53,8 +53,7 @@ func failover(s *session.Session, address string, req *doproxyv1.FailoverRequest
 	if req.GetForce() {
 		warnOfOverride(s, func(node string) bool { return node == req.GetNode() })
 	}
-	// Without a target node, a retry could move the address twice.
-	m, err := progress.FirstResponse(s, client.Retry{Repeat: req.GetNode() != "" || req.GetValidateOnly(), Persist: true}, s.Failover, req)
+	m, err := progress.FirstResponse(s, progress.Idempotent, s.Failover, req)
 	if err != nil {
 		if client.IsPassing(err) && client.DoubtOf(err) != nil {
 			return s.Fail(err, "check with `doproxy status` whether it moved before you retry")

@@ -38,76 +38,75 @@ const (
 type applyRequest struct {
 	settings *pb.ApplyRequest // nil: none
 	pools    []*edit.PoolRequest
-	dryRun   bool
+	mutation txn.Mutation
 	// poolNames lists the pools of the whole request, even in the partition that has only the settings.
 	poolNames []string
+	// resultBytes has the stored size of each pool's response, if the request has an ID.
+	resultBytes map[string]int
 }
 
 // Apply implements pb.ClusterServiceServer.
 func (s *Service) Apply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.ApplyResponse]) error {
-	ctx := stream.Context()
 	a, err := receiveApply(stream)
 	if err != nil {
 		return err
 	}
+	if a.mutation.DryRun {
+		return s.previewApply(stream, a)
+	}
+
+	run := applyRun{service: s, stream: stream, rest: a}
+	if err := run.finish(stream.Context()); err != nil {
+		return partlyApplied(err, a.objects()-run.rest.objects(), a.objects())
+	}
+	return nil
+}
+
+// previewApply responds to a dry run.
+func (s *Service) previewApply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.ApplyResponse], a applyRequest) error {
+	ctx := stream.Context()
 	st, err := s.Store.CatchUp(ctx)
 	if err != nil {
 		return err
 	}
-	// Validate and measure everything before the first change.
-	all, err := s.decideApply(ctx, st, a, true)
+	all, _, err := s.validateApply(ctx, st, a)
 	if err != nil {
 		return err
 	}
-	for i, next := range all.Result.pools {
-		a.pools[i].After = releaser.MigratingPool(st, next, all.Result.pools)
-		if err := releaser.CheckReturn(st, next, all.Result.responses); err != nil && a.pools[i].IsFile {
-			return err
+
+	foreseen := s.Forecaster.CheckTemplates(ctx, st, all.pools...)
+	for i, response := range all.responses[len(all.responses)-len(all.pools):] {
+		forecast.AddConditions(response.GetPool().GetForecast(), all.pools[i].Name, foreseen)
+	}
+	addOrders(all.responses, st, all.pools)
+	return sendAll(stream, all.responses)
+}
+
+// validateApply checks a whole request without changing anything, and returns what it would do.
+func (s *Service) validateApply(ctx context.Context, st *inventory.State, a applyRequest) (applyPlan, *warning.Conflicts, error) {
+	d, err := s.decideApply(ctx, st, a, true)
+	all := d.Result
+	if err != nil {
+		return all, nil, err
+	}
+	for i, next := range all.pools {
+		a.pools[i].After = releaser.MigratingPool(st, next, all.pools)
+		if err := releaser.CheckReturn(st, next, all.responses); err != nil && a.pools[i].IsFile {
+			return all, nil, err
 		}
 	}
-	settings := all.Result.responses[0].GetSettings().GetSettings()
+
+	settings := all.responses[0].GetSettings().GetSettings()
 	if err := s.checkLoadBalancers(ctx, st, settings); err != nil {
-		return err
+		return all, nil, err
 	}
-	found, err := warning.FindConflicts(ctx, st, settings, all.Result.pools, func(pool string) string { return api.PoolName(pool) + "." })
+	found, err := warning.FindConflicts(ctx, st, settings, all.pools, func(pool string) string { return api.PoolName(pool) + "." })
 	if err != nil {
-		return err
+		return all, nil, err
 	}
-	if err := s.checkProjects(ctx, st, settings, all.Result.pools); err != nil {
-		return err
-	}
-	if a.dryRun {
-		found.WarnAll(all.Result.responses)
-		foreseen := s.Forecaster.CheckTemplates(ctx, st, all.Result.pools...)
-		for i, response := range all.Result.responses[len(all.Result.responses)-len(all.Result.pools):] {
-			forecast.AddConditions(response.GetPool().GetForecast(), all.Result.pools[i].Name, foreseen)
-		}
-		addOrders(all.Result.responses, st, all.Result.pools)
-		return sendAll(stream, all.Result.responses)
-	}
-	parts, err := partition(st.Pools, a, all.Result.pools)
-	if err != nil {
-		return err
-	}
-	done := 0
-	for i, part := range parts {
-		if i == 1 { // finish a partial apply even if the caller disconnects
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), applyTimeout) //nolint:fatcontext // once
-			defer cancel()
-		}
-		out, err := txn.Run(ctx, s.Store, txn.Mutation{Target: "apply"}, func(st *inventory.State) (txn.Decision[applyPlan], error) {
-			return s.decideApply(ctx, st, part, false)
-		})
-		if err != nil {
-			return partlyApplied(err, done, len(all.Result.responses))
-		}
-		done += len(out.Result.responses)
-		s.Editor.RestartChangedDeadlines(ctx, out.Result.responses)
-		found.WarnAll(out.Result.responses)
-		_ = sendAll(stream, out.Result.responses) // fails if the caller has disconnected
-	}
-	return nil
+	unreported := *found // WarnAll reports some conflicts only once
+	found.WarnAll(all.responses)
+	return all, &unreported, s.checkProjects(ctx, st, settings, all.pools)
 }
 
 // applyPlan is the result of an applyRequest.
@@ -118,7 +117,7 @@ type applyPlan struct {
 
 // receiveApply reads and checks the requests one by one.
 func receiveApply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.ApplyResponse]) (applyRequest, error) {
-	var a applyRequest
+	a := applyRequest{mutation: txn.Mutation{Target: "apply"}}
 	var v api.Violations
 	seen, size, lookups := map[string]bool{}, 0, releaser.Lookups{}
 	for n := 0; ; n++ {
@@ -133,7 +132,7 @@ func receiveApply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.ApplyRespo
 			return a, api.Invalid("object", n, fmt.Sprintf("is too large for one Apply: at most %d objects and %d MiB in total", maxApplyObjects,
 				maxApply>>20))
 		}
-		a.dryRun = a.dryRun || req.GetValidateOnly()
+		a.addToMutation(&v, req)
 		name := api.SettingsName
 		switch object := req.GetObject().(type) {
 		case *pb.ApplyRequest_Pool:
@@ -156,6 +155,15 @@ func receiveApply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.ApplyRespo
 		return cmp.Compare(x.Spec.Template.Source(), y.Spec.Template.Source())
 	})
 	return a, v.Err()
+}
+
+// addToMutation adds what a request says about the whole stream.
+func (a *applyRequest) addToMutation(v *api.Violations, req *pb.ApplyRequest) {
+	m, id := &a.mutation, req.GetRequestId()
+	m.DryRun = m.DryRun || req.GetValidateOnly()
+	m.RequestID = cmp.Or(m.RequestID, id)
+	m.AddContent(req)
+	v.Check(id == "" || id == m.RequestID, "request_id", id, "differs from that of an earlier object: use one ID for the whole call")
 }
 
 func sendAll(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.ApplyResponse], answers []*pb.ApplyResponse) error {

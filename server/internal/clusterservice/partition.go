@@ -17,18 +17,24 @@ import (
 const (
 	maxPartOps   = inventory.MaxOps - 8
 	maxPartBytes = 1 << 20
+	// maxPartTotal also counts the responses that are stored for retries.
+	maxPartTotal = maxPartBytes + 256<<10
 )
 
 // load is the size of a transaction.
-type load struct{ ops, bytes int }
+type load struct{ ops, bytes, resultBytes int }
 
-func (l load) plus(other load) load { return load{l.ops + other.ops, l.bytes + other.bytes} }
+func (l load) plus(other load) load {
+	return load{l.ops + other.ops, l.bytes + other.bytes, l.resultBytes + other.resultBytes}
+}
 
-func (l load) fits() bool { return l.ops <= maxPartOps && l.bytes <= maxPartBytes }
+func (l load) fits() bool {
+	return l.ops <= maxPartOps && l.bytes <= maxPartBytes && l.bytes+l.resultBytes <= maxPartTotal
+}
 
 // loadOf estimates the size of writing pools, with their ordinals, staged backends and rollouts. A rollout stores the template twice
 // more. now has the current pools.
-func loadOf(now inventory.Pools, next []*inventory.Pool) (sum load) {
+func (a *applyRequest) loadOf(now inventory.Pools, next []*inventory.Pool) (sum load) {
 	for _, p := range next {
 		one := load{ops: 2, bytes: jsonSize(p)}
 		old := now.Get(p.Name)
@@ -38,6 +44,7 @@ func loadOf(now inventory.Pools, next []*inventory.Pool) (sum load) {
 		if old != nil && !old.Template.Equals(&p.Template) {
 			one = load{ops: 2 + inventory.MaxRolloutOps, bytes: 2*one.bytes + jsonSize(old.Template)}
 		}
+		one.resultBytes = a.resultBytes[p.Name]
 		sum = sum.plus(one)
 	}
 	return sum
@@ -54,7 +61,7 @@ func jsonSize(v any) int {
 // partition splits a request into transactions, settings first. next has the resulting pools. Pools that exchange routes stay together
 // or, if too large, follow the pools whose routes they take. No transaction leaves conflicting pools.
 func partition(pools inventory.Pools, a applyRequest, next []*inventory.Pool) ([]applyRequest, error) {
-	if loadOf(pools, next).fits() {
+	if a.loadOf(pools, next).fits() {
 		return []applyRequest{a}, nil
 	}
 	now := edit.ClaimsOf(pools)
@@ -75,7 +82,7 @@ func partition(pools inventory.Pools, a applyRequest, next []*inventory.Pool) ([
 		placed = placed.plus(more)
 	}
 	for _, group := range related(now, next) {
-		if all := loadOf(pools, group); all.fits() {
+		if all := a.loadOf(pools, group); all.fits() {
 			place(group, all)
 			continue
 		}
@@ -84,7 +91,7 @@ func partition(pools inventory.Pools, a applyRequest, next []*inventory.Pool) ([
 				return nil, exchangeTooLarge(len(group))
 			}
 			one := []*inventory.Pool{p}
-			place(one, loadOf(pools, one))
+			place(one, a.loadOf(pools, one))
 		}
 	}
 	return parts, nil

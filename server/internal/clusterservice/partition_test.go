@@ -42,7 +42,7 @@ func TestPartition(t *testing.T) {
 		before := inventory.MapOf(now)
 		parts, err := partition(before, a, list)
 		if err != nil {
-			if !api.HasReason(err, api.ReasonExchangeTooLarge) || loadOf(before, list).fits() {
+			if !api.HasReason(err, api.ReasonExchangeTooLarge) || a.loadOf(before, list).fits() {
 				t.Fatal(err)
 			}
 			return
@@ -54,7 +54,7 @@ func TestPartition(t *testing.T) {
 				now[w.Spec.Name] = next[w.Spec.Name]
 				changed = append(changed, next[w.Spec.Name])
 			}
-			if all := loadOf(before, changed); !all.fits() {
+			if all := a.loadOf(before, changed); !all.fits() {
 				t.Fatalf("a transaction of %d operations, %d bytes", all.ops, all.bytes)
 			}
 			c := edit.ClaimsOf(inventory.MapOf(now))

@@ -24,15 +24,34 @@ func (s *Service) RotateSecretKey(ctx context.Context, req *pb.RotateSecretKeyRe
 		return nil, err
 	}
 	m := txn.For(req, "rotate the secret key")
-	if !req.GetResume() {
-		if _, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[bool], err error) {
+	_, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[bool], err error) {
+		if !req.GetResume() {
 			d.Event = &inventory.Event{Type: secrets.EventKeyRotated, Message: "the key of the pools' secrets was rotated"}
 			err = s.Editor.Secrets.Rotate(ctx, st, &d.Txn)
-			return d, err
-		}); err != nil {
-			return nil, err
 		}
+		return d, err
+	})
+	if err != nil {
+		return nil, err
 	}
+
+	// The last step only stores the response, so that a retry of a finished request visits no pool.
+	out, err := txn.Replay[*pb.RotateSecretKeyResponse](ctx, s.Store, m.Step("response"))
+	if err != nil || out.IsReplay {
+		return out.Result, err
+	}
+	res, err := s.reencryptPools(ctx, m, m.DryRun && !req.GetResume())
+	if err != nil {
+		return nil, err
+	}
+	out, err = txn.Run(ctx, s.Store, m.Step("response"), func(*inventory.State) (txn.Decision[*pb.RotateSecretKeyResponse], error) {
+		return txn.Decision[*pb.RotateSecretKeyResponse]{Result: res}, nil
+	})
+	return out.Result, err
+}
+
+// reencryptPools moves each pool to the current key. isPreview is that of decideReencryption.
+func (s *Service) reencryptPools(ctx context.Context, m txn.Mutation, isPreview bool) (*pb.RotateSecretKeyResponse, error) {
 	st, err := s.Store.CatchUp(ctx)
 	if err != nil {
 		return nil, err
@@ -42,8 +61,8 @@ func (s *Service) RotateSecretKey(ctx context.Context, req *pb.RotateSecretKeyRe
 		if len(secrets.Values(p.Template.Container)) == 0 || p.Template.Source() != "" {
 			continue
 		}
-		out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (txn.Decision[*pb.Reencryption], error) {
-			return s.decideReencryption(ctx, st, st.Pools.Get(p.Name), m.DryRun && !req.GetResume())
+		out, err := txn.Run(ctx, s.Store, m.Step("pool."+p.Name), func(st *inventory.State) (txn.Decision[*pb.Reencryption], error) {
+			return s.decideReencryption(ctx, st, st.Pools.Get(p.Name), isPreview)
 		})
 		if err != nil {
 			return nil, err

@@ -39,7 +39,8 @@ func (s *Service) Silence(ctx context.Context, req *pb.SilenceRequest) (*pb.Sile
 		res.ExpireTime = api.Timestamp(silence.Until)
 		event.Message = "alerts are silenced until " + prose.Time(silence.Until) + phrase.Because(silence.Reason)
 	}
-	_, err = txn.Run(ctx, s.Store, txn.For(req, "silence"), func(st *inventory.State) (d txn.Decision[struct{}], err error) {
+	out, err := txn.Run(ctx, s.Store, txn.For(req, "silence"), func(st *inventory.State) (d txn.Decision[*pb.SilenceResponse], err error) {
+		d.Result = res
 		d.Event = new(event)
 		if event.Pool != "" {
 			p, err := s.Store.FindPool(st, event.Pool, "")
@@ -58,5 +59,5 @@ func (s *Service) Silence(ctx context.Context, req *pb.SilenceRequest) (*pb.Sile
 		}
 		return d, err
 	})
-	return res, err
+	return out.Result, err
 }

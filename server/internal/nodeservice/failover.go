@@ -68,7 +68,7 @@ func (s *Service) Failover(req *pb.FailoverRequest, stream grpc.ServerStreamingS
 		return stream.Send(&pb.FailoverResponse{ReservedIp: out.Result.IP, TargetNode: out.Result.Target})
 	}
 	st, reached := s.Store.Await(ctx, out.Revision)
-	if !reached {
+	if !reached || out.IsReplay && req.GetNoWait() { // before a retry, the address may have moved again
 		out.Result.IP.Error = cmp.Or(out.Result.IP.Error, condition.DescribeFirst(condition.Blockers(st, nil)))
 		if err := stream.Send(&pb.FailoverResponse{ReservedIp: out.Result.IP}); err != nil || req.GetNoWait() {
 			return err

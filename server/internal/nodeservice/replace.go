@@ -22,10 +22,8 @@ func (s *Service) ReplaceNodes(ctx context.Context, req *pb.ReplaceNodesRequest)
 	if err != nil {
 		return nil, err
 	}
-	m := txn.Mutation{RequestID: req.GetRequestId(), DryRun: req.GetValidateOnly(),
-		Target: fmt.Sprintf("replace nodes %s cancel=%t", phrase.List(names), req.GetCancel())}
-	type answer = txn.ProtoResult[pb.ReplaceNodesResponse, *pb.ReplaceNodesResponse]
-	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[answer], err error) {
+	m := txn.For(req, fmt.Sprintf("replace nodes %s cancel=%t", phrase.List(names), req.GetCancel()))
+	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.ReplaceNodesResponse], err error) {
 		if err := s.checkReplaceable(st, names, req.GetCancel()); err != nil {
 			return d, err
 		}
@@ -40,11 +38,11 @@ func (s *Service) ReplaceNodes(ctx context.Context, req *pb.ReplaceNodesRequest)
 		if !req.GetCancel() {
 			result.Warnings = warning.ForReplacement(st, len(names) == 0)
 		}
-		d.Result.Message = result
+		d.Result = result
 		d.Txn.Add(inventory.Put(s.Store.Keys, &next))
 		return d, nil
 	})
-	return out.Result.Message, err
+	return out.Result, err
 }
 
 // checkReplaceable rejects a request that the leader would ignore.

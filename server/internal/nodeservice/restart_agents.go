@@ -39,14 +39,12 @@ func (s *Service) RestartAgents(ctx context.Context, req *pb.RestartAgentsReques
 			return nil, api.Invalid("timeout", timeout, "must be more than 0s, such as 120s")
 		}
 	}
-	m := txn.Mutation{RequestID: req.GetRequestId(), DryRun: req.GetValidateOnly(),
-		Target: fmt.Sprintf("restart agents %s drain=%t confirm=%t", phrase.List(names), req.GetDrain(), req.GetConfirm())}
-	type answer = txn.ProtoResult[pb.RestartAgentsResponse, *pb.RestartAgentsResponse]
-	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[answer], err error) {
+	m := txn.For(req, fmt.Sprintf("restart agents %s drain=%t confirm=%t", phrase.List(names), req.GetDrain(), req.GetConfirm()))
+	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.RestartAgentsResponse], err error) {
 		now := time.Now()
 		if len(names) == 1 {
 			if next := st.Restart.Confirmed(names[0]); next != nil {
-				d.Result.Message = api.RestartToProto(next)
+				d.Result = api.RestartToProto(next)
 				d.Txn.Add(inventory.Put(s.Store.Keys, next))
 				return d, nil
 			}
@@ -69,14 +67,14 @@ func (s *Service) RestartAgents(ctx context.Context, req *pb.RestartAgentsReques
 		if err := checkDrains(st, next); err != nil {
 			return d, err
 		}
-		d.Result.Message = api.RestartToProto(next)
+		d.Result = api.RestartToProto(next)
 		if st.Restart != nil {
 			next.Mod = st.Restart.Mod
 		}
 		d.Txn.Add(inventory.Put(s.Store.Keys, next))
 		return d, nil
 	})
-	return out.Result.Message, err
+	return out.Result, err
 }
 
 // checkDrains rejects a restart that would drain a node whose traffic no other one can take.

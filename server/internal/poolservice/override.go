@@ -38,11 +38,11 @@ func (s *Service) SetSizeOverride(ctx context.Context, req *pb.SetSizeOverrideRe
 	v.Check(o.Until.After(now) && o.Until.Before(now.Add(api.MaxHold+time.Minute)), "expire_time", o.Until.Format(time.RFC3339),
 		"must be in the future, and at most 31 days from now")
 	v.Check(len(o.Reason) <= apierror.MaxReason, "reason", o.Reason, fmt.Sprintf("is too long: at most %d bytes", apierror.MaxReason))
-	if err := v.Err(); err != nil {
-		return nil, err
-	}
 	m := txn.For(req, "override the size of "+name)
 	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.Pool], err error) {
+		if err := v.Err(); err != nil { // not for a retry, whose expire_time may have passed
+			return d, err
+		}
 		p, err := s.Store.FindManagedPool(st, name, "")
 		if err != nil {
 			return d, err

@@ -19,9 +19,8 @@ func (s *Service) RebalancePool(ctx context.Context, req *pb.RebalancePoolReques
 	if err != nil {
 		return nil, err
 	}
-	m := txn.Mutation{RequestID: req.GetRequestId(), Target: "rebalance " + name, DryRun: req.GetValidateOnly()}
-	type answer = txn.ProtoResult[pb.RebalancePoolResponse, *pb.RebalancePoolResponse]
-	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[answer], err error) {
+	m := txn.For(req, "rebalance "+name)
+	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.RebalancePoolResponse], err error) {
 		p, err := s.Store.FindManagedPool(st, name, req.GetEtag())
 		if err != nil {
 			return d, err
@@ -34,13 +33,13 @@ func (s *Service) RebalancePool(ctx context.Context, req *pb.RebalancePoolReques
 		next.Rebalance = &inventory.Rebalance{Since: timing.StampNow(), Cause: trail.CauseOf(ctx)}
 		s.Store.PutPool(&d.Txn, p, &next)
 		s.Editor.ResumeReplacements(st, name, &d.Txn)
-		d.Result.Message = &pb.RebalancePoolResponse{Pool: view.PoolSummary(st, &next)}
+		d.Result = &pb.RebalancePoolResponse{Pool: view.PoolSummary(st, &next)}
 		if req.GetValidateOnly() {
-			d.Result.Message.Forecast = s.Forecaster.Combined(st, &d.Txn, &next)
+			d.Result.Forecast = s.Forecaster.Combined(st, &d.Txn, &next)
 		}
 		d.Event = &inventory.Event{Type: eventtype.PoolRebalancing, Pool: name,
 			Message: "replacing droplets whose variant no longer matches the placement policy, by request"}
 		return d, nil
 	})
-	return out.Result.Message, err
+	return out.Result, err
 }

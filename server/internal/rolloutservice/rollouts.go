@@ -154,7 +154,6 @@ type rolloutRequest interface {
 	proto.Message
 	GetName() string
 	GetGeneration() int64
-	GetRequestId() string
 	GetValidateOnly() bool
 }
 
@@ -182,10 +181,8 @@ func (c *rolloutChange) put(s *Service, next *inventory.Rollout) bool {
 }
 
 // changeRollout runs a transaction on a pool's rollout. target describes the change, to detect a reused request ID.
-func changeRollout[T any, M interface {
-	*T
-	proto.Message
-}](ctx context.Context, s *Service, req rolloutRequest, target string, decide func(*rolloutChange) (M, error)) (M, error) {
+func changeRollout[M any](ctx context.Context, s *Service, req rolloutRequest, target string, decide func(*rolloutChange) (*M, error),
+) (*M, error) {
 	name, err := api.ParseRollout("name", req.GetName())
 	if err != nil {
 		return nil, err
@@ -193,8 +190,8 @@ func changeRollout[T any, M interface {
 	if req.GetGeneration() != 0 {
 		target += fmt.Sprintf(" generation=%d", req.GetGeneration())
 	}
-	m := txn.Mutation{RequestID: req.GetRequestId(), Target: "rollout " + name + ": " + target, DryRun: req.GetValidateOnly()}
-	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[txn.ProtoResult[T, M]], err error) {
+	m := txn.For(req, "rollout "+name+": "+target)
+	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*M], err error) {
 		p, err := s.Store.FindManagedPool(st, name, "")
 		if err != nil {
 			return d, err
@@ -206,14 +203,14 @@ func changeRollout[T any, M interface {
 		if why, bad := st.Unreadable[s.Store.Keys.Rollout(name)]; bad {
 			return d, apierror.Unreadable(s.Store.Keys.Rollout(name), why)
 		}
-		d.Result.Message, err = decide(c)
+		d.Result, err = decide(c)
 		if err != nil {
 			return d, err
 		}
 		d.Txn, d.Event = c.txn, c.event
 		return d, s.Store.CheckCapacity(st, d.Txn.Ops)
 	})
-	return out.Result.Message, err
+	return out.Result, err
 }
 
 // PauseRollout implements pb.RolloutServiceServer. An existing pause is unchanged.

@@ -38,10 +38,9 @@ func (s *Service) GetSplit(_ context.Context, req *pb.GetSplitRequest) (*pb.Spli
 
 // ShiftTraffic implements pb.RouteServiceServer.
 func (s *Service) ShiftTraffic(ctx context.Context, req *pb.ShiftTrafficRequest) (*pb.Split, error) {
-	m := txn.Mutation{RequestID: req.GetRequestId(), DryRun: req.GetValidateOnly(), Target: fmt.Sprintf("shift %s %s=%d steps=%v force=%t",
-		req.GetName(), req.GetTarget(), req.GetWeight(), req.GetSteps(), req.GetForce())}
-	type result = txn.ProtoResult[pb.Split, *pb.Split]
-	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[result], err error) {
+	m := txn.For(req, fmt.Sprintf("shift %s %s=%d steps=%v force=%t",
+		req.GetName(), req.GetTarget(), req.GetWeight(), req.GetSteps(), req.GetForce()))
+	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.Split], err error) {
 		p, err := s.findOwner(st, req.GetName())
 		if err != nil {
 			return d, err
@@ -64,10 +63,10 @@ func (s *Service) ShiftTraffic(ctx context.Context, req *pb.ShiftTrafficRequest)
 				Message: fmt.Sprintf("traffic goes to %s, by request", next.Shift.Weights)}
 		}
 		s.Store.PutPool(&d.Txn, p, &next)
-		d.Result.Message = splitToProto(st, &next)
+		d.Result = splitToProto(st, &next)
 		return d, nil
 	})
-	return out.Result.Message, err
+	return out.Result, err
 }
 
 func (s *Service) findOwner(st *inventory.State, resource string) (*inventory.Pool, error) {

@@ -3,16 +3,13 @@ package txn
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"time"
 
-	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
-	"github.com/doproxy/doproxy/server/auth"
 	"github.com/doproxy/doproxy/server/internal/apierror"
 	"github.com/doproxy/doproxy/server/internal/trail"
 )
@@ -24,23 +21,11 @@ const (
 	requestLife = time.Hour
 )
 
-// Mutation describes a write request.
-type Mutation struct {
-	RequestID string // optional
-	Target    string // shown in errors and compared on retries: "scale web desired=5"
-	DryRun    bool   // validate_only
-}
-
-// For returns the mutation of a request that has validate_only.
-func For(req interface{ GetValidateOnly() bool }, target string) Mutation {
-	return Mutation{Target: target, DryRun: req.GetValidateOnly()}
-}
-
 // Decision is the effect of a mutation on one state. A transaction with only guards is committed too, to prove that no change is
 // needed.
 type Decision[A any] struct {
 	Txn    inventory.Txn
-	Result A // stored as JSON for retries
+	Result A // stored as JSON for retries, so with a request ID it must hold no secret
 	Event  *inventory.Event
 	Events []*inventory.Event // further events; nil entries are skipped
 	// ReplacesUnreadable allows the transaction to overwrite quarantined records.
@@ -51,16 +36,18 @@ type Decision[A any] struct {
 type Outcome[A any] struct {
 	Result   A
 	Revision inventory.Revision
+	// IsReplay means that an earlier call with the same request ID made the change.
+	IsReplay bool
 }
 
 // Run commits a mutation. decide builds a guarded transaction from the current state, and runs again after a conflict. Its error is
 // returned only once the state is at least as new as the request.
 func Run[A any](ctx context.Context, s *Store, m Mutation, decide func(*inventory.State) (Decision[A], error)) (Outcome[A], error) {
 	var none Outcome[A]
-	if m.RequestID != "" && !trail.RequestIDPattern.MatchString(m.RequestID) {
-		return none, api.Invalid("request_id", m.RequestID, `must be 1 to 64 letters, digits, "-", "_" and ".", such as a UUID`)
+	if err := m.checkID(); err != nil {
+		return none, err
 	}
-	remember := m.RequestID != "" && !m.DryRun
+	remember := m.isRemembered()
 	lease := s.NewLease(requestLife)
 	defer lease.Release()
 	for try := range MaxTries {
@@ -108,8 +95,7 @@ func Run[A any](ctx context.Context, s *Store, m Mutation, decide func(*inventor
 			if err := lease.Grant(ctx); err != nil {
 				return none, err
 			}
-			value, err := json.Marshal(Request[A]{Target: m.Target, Identity: auth.FromContext(ctx).Name, Node: s.Node, Time: time.Now().UTC(),
-				Pools: poolsOf(st, d.Txn.Guards), Answer: d.Result})
+			value, err := s.encodeRequest(ctx, st, m, d.Txn, d.Result)
 			if err != nil {
 				return none, fmt.Errorf("encoding the request's record: %w", err)
 			}
@@ -128,7 +114,7 @@ func Run[A any](ctx context.Context, s *Store, m Mutation, decide func(*inventor
 				}
 			}
 			s.AwaitVisible(ctx, rev)
-			return Outcome[A]{d.Result, rev}, nil
+			return Outcome[A]{Result: d.Result, Revision: rev}, nil
 		case errors.Is(err, inventory.ErrConflict):
 		case errors.Is(err, inventory.ErrLeaseLost):
 			lease.Keep() // it is gone
