@@ -55,11 +55,12 @@ func (p *planner) beginOrder(d *draft) {
 	if p.slots == 0 {
 		return // an order that ends has this planned again
 	}
-	p.slots--
 	if !p.isLocated(d.f) {
-		p.out.Calls = append(p.out.Calls, Call{Step: StepLocate, Name: d.next.Name, Port: p.httpPort(), Own: p.ownAddresses()})
+		p.planCheck(d)
 		return
 	}
+	p.slots--
+	d.next.OrderedFrom = p.directory
 	d.next.Order = &inventory.CertificateOrder{Directory: directory, Began: p.now, ByDNS: byDNS}
 	if directory == p.directory {
 		d.next.Orders = append(slices.DeleteFunc(slices.Clone(d.next.Orders), func(t time.Time) bool {

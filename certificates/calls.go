@@ -25,8 +25,11 @@ func (c *controller) call(q Call) control.Call {
 		return c.revokeCall(q)
 	case StepLocate:
 		return c.locateCall(q)
+	case stepProbe:
+		return c.probeCall(q)
 	}
 	state, keys, now := c.state, c.keys, time.Time{}
+	switches := c.facts.switches
 	var n *nameFacts
 	call := control.NewCall(string(q.Step),
 		func(t time.Time) {
@@ -34,7 +37,11 @@ func (c *controller) call(q Call) control.Call {
 			n.begin(q.Step)
 		},
 		func(ctx context.Context) (answer, error) { return c.ask(ctx, q, state, keys, now) },
-		func(a control.Answer[answer]) { c.endStep(q, n, a) }, "name", q.Name)
+		func(a control.Answer[answer]) {
+			if isAbandoned := q.Step.asksCA() && switches != c.facts.switches; !isAbandoned {
+				c.endStep(q, n, a)
+			}
+		}, "name", q.Name)
 	if q.Step == StepFinish {
 		call.Timeout = finishTimeout
 	}
@@ -279,34 +286,39 @@ func (c *controller) registerCall(q Call) control.Call {
 		}, "directory", q.Directory)
 }
 
+// location is the result of a check.
+type location struct {
+	problem error // why the name cannot be validated, or nil
+}
+
 func (c *controller) locateCall(q Call) control.Call {
 	byDNS := c.state.Settings.Ingress.HTTPS.UsesDNSChallenge(q.Name)
 	question := Question{Name: q.Name, Port: q.Port, Own: q.Own, Thumbprint: c.state.ACMEAccount.Thumbprint}
 	var n *nameFacts
 	return control.NewCall(string(q.Step),
 		func(time.Time) { n = c.facts.names[q.Name]; n.begin(q.Step) },
-		func(ctx context.Context) (elsewhere string, err error) {
+		func(ctx context.Context) (found location, err error) {
 			if byDNS {
 				_, err = c.zoneOf(ctx, q.Name)
 				if refused, ok := errors.AsType[*cloud.RefusedError](err); ok {
-					return "cannot read its domain at DigitalOcean: " + refused.Message, nil
+					return location{errors.New("cannot read its domain at DigitalOcean: " + refused.Message)}, nil
 				}
 				if errors.Is(err, errNoZone) {
-					return err.Error(), nil
+					return location{err}, nil
 				}
-				return "", err
+				return found, err
 			}
-			if err = c.Locator.Locate(ctx, question); err != nil {
-				return err.Error(), nil
-			}
-			return "", nil
+			return location{c.Locator.Locate(ctx, question)}, nil
 		},
-		func(a control.Answer[string]) {
+		func(a control.Answer[location]) {
 			if n.end(a.Ended, a.Err); a.Err != nil {
 				return
 			}
 			n.located = a.Ended
-			if a.Value == "" {
+			if !byDNS {
+				n.clients.observe(a.Ended, a.Value.problem)
+			}
+			if a.Value.problem == nil {
 				n.elsewhere, n.checks = "", 0
 				return
 			}
@@ -314,9 +326,13 @@ func (c *controller) locateCall(q Call) control.Call {
 				n.elsewhereSince = a.Ended
 			}
 			n.checks++
-			n.elsewhere, n.until = a.Value, a.Ended.Add(control.Backoff(n.checks, shortestRetry, c.recheckInterval(q.Name, a.Ended)))
+			n.elsewhere = a.Value.problem.Error()
+			n.until = a.Ended.Add(control.Backoff(n.checks, shortestRetry, c.recheckInterval(q.Name, a.Ended)))
 		}, "name", q.Name)
 }
+
+// checkSpacing is the mean time between two HTTP checks while many names wait.
+const checkSpacing = 100 * time.Millisecond
 
 // recheckInterval returns the longest time between two checks of a name that resolves elsewhere. Without a valid certificate, clients
 // get errors from the DNS switch until the next check. The interval grows with the number of such names, to bound the request rate.
@@ -325,7 +341,7 @@ func (c *controller) recheckInterval(name string, now time.Time) time.Duration {
 		return longestRetry
 	}
 	https := c.state.Settings.Ingress.HTTPS
-	byDNS, each := https.UsesDNSChallenge(name), 100*time.Millisecond
+	byDNS, each := https.UsesDNSChallenge(name), checkSpacing
 	if byDNS {
 		each = 30 * time.Second // the check counts against DigitalOcean's rate limit
 	}

@@ -17,7 +17,7 @@ const (
 )
 
 // checkRenewals finds out, long before certificates are due, whether they can be renewed: the CA must accept the account, and each name
-// must resolve to the load balancers. Half of the slots are left to orders.
+// must resolve to the load balancers. The checks use up to half of the slots, if orders have left them.
 func (p *planner) checkRenewals() {
 	if !p.isReady {
 		return
@@ -27,6 +27,11 @@ func (p *planner) checkRenewals() {
 			p.register(p.directory, r)
 		}
 		return
+	}
+	for _, d := range p.current {
+		if d.f.isCheckingOverHTTP() {
+			p.slots--
+		}
 	}
 	shortest := checkInterval
 	for _, d := range p.current {
@@ -95,7 +100,7 @@ func (f *Facts) observeVerify(s *inventory.State, now time.Time) {
 func (f *Facts) answerVerify(plan *control.Plan, calls []Call, now time.Time) string {
 	isChecking := slices.ContainsFunc(calls, func(c Call) bool { return c.Step == StepLocate || c.Step == StepRegister })
 	for _, n := range f.names {
-		isChecking = isChecking || n.busy && n.step == StepLocate
+		isChecking = isChecking || n.isChecking()
 	}
 	for _, r := range f.registered {
 		isChecking = isChecking || r.busy

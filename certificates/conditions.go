@@ -85,6 +85,9 @@ func (p *planner) reportNodes(d *draft) {
 			break // one is enough to look into
 		}
 	}
+	if !c.HasHadCertificate() && !d.f.clients.arrive {
+		return // no client is known to get the fallback
+	}
 	if since := d.f.fallbackSince; since.IsZero() || !p.waitUntil(since.Add(fallbackGrace)) {
 		return
 	}

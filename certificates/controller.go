@@ -93,6 +93,7 @@ func (c *controller) plan(v control.View) control.Plan {
 	}
 	c.state = v.State
 	c.facts.Observe(v.State)
+	c.facts.observeDirectory(v.State, c.Directory)
 	c.facts.observeKeys(v.State, c.keys, v.Now)
 	c.facts.observeFallbacks(v.State, v.Now)
 	c.facts.observeVerify(v.State, v.Now)

@@ -40,6 +40,10 @@ type Facts struct {
 	// registered has what came of registering the account, by directory.
 	registered map[string]*registration
 
+	// directory is that of the configured CA, and firstDirectory was when the term began. switches counts its changes.
+	directory, firstDirectory string
+	switches                  int
+
 	names map[string]*nameFacts
 	// held are directories to which no new order is sent before a time, because of their limits or because they do not answer.
 	held map[string]*hold
@@ -125,7 +129,8 @@ type nameFacts struct {
 	revocation attempts
 	revoked    string // the chain that was revoked last
 
-	keys keyFacts
+	keys    keyFacts
+	clients clientFacts
 	// fallbackSince is since when some node has served the self-signed fallback for the name; zero: none does.
 	fallbackSince time.Time
 }

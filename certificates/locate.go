@@ -70,7 +70,7 @@ func (n Network) Locate(ctx context.Context, q Question) error {
 	found, err := n.resolver(n.NameServer).LookupNetIP(ctx, "ip", q.Name+".")
 	if err != nil || len(found) == 0 {
 		if dns, ok := errors.AsType[*net.DNSError](err); ok && !dns.IsNotFound {
-			return fmt.Errorf("the DNS lookup failed: %s", dns.Err)
+			return fmt.Errorf("%w: %s", errLookup, dns.Err)
 		}
 		return errors.New("it has no A or AAAA record")
 	}
@@ -79,6 +79,7 @@ func (n Network) Locate(ctx context.Context, q Question) error {
 	}
 	slices.SortFunc(found, netip.Addr.Compare)
 	found = slices.Compact(found)
+	hasOwn := slices.ContainsFunc(found, func(a netip.Addr) bool { return slices.Contains(q.Own, a) })
 	found = found[:min(len(found), maxAddresses)]
 	answers := make([]error, len(found))
 	var asked sync.WaitGroup
@@ -86,6 +87,22 @@ func (n Network) Locate(ctx context.Context, q Question) error {
 		asked.Go(func() { answers[i] = n.ask(ctx, q, a) })
 	}
 	asked.Wait()
+
+	err = judgeAnswers(q, found, answers)
+	if isReached := hasOwn || slices.Contains(answers, nil); err != nil && isReached {
+		return partlyHereError{err}
+	}
+	return err
+}
+
+// errLookup means that the addresses of a name are unknown.
+var errLookup = errors.New("the DNS lookup failed")
+
+// partlyHereError says why a name cannot be validated, although one of its addresses is the cluster's or routes to it.
+type partlyHereError struct{ error }
+
+// judgeAnswers returns why a CA could not validate a name whose addresses have given these answers, or nil.
+func judgeAnswers(q Question, found []netip.Addr, answers []error) error {
 	var silent []string
 	mayAnswer := false // others than this machine
 	for i, a := range found {

@@ -90,6 +90,22 @@ func TestLocate(t *testing.T) {
 			t.Errorf("%s: %v; want %q", test.name, err, test.want)
 		}
 	}
+	for _, test := range []struct {
+		name string
+		own  []netip.Addr
+		want bool
+	}{
+		{"proxied.example.com", nil, true},
+		{"half.example.com", nil, true},
+		{"gone.example.com", []netip.Addr{netip.MustParseAddr("127.0.0.8")}, true},
+		{"gone.example.com", nil, false},
+		{"loop.example.com", nil, false},
+	} {
+		err := Network{NameServer: dns.DNS}.Locate(t.Context(), Question{Name: test.name, Port: port, Thumbprint: "print", Own: test.own})
+		if got := reachesCluster(err); got != test.want {
+			t.Errorf("clients of %s arrive at %v: got %t, want %t", test.name, test.own, got, test.want)
+		}
+	}
 	if refuseLinkLocal("tcp", "[fe80::1]:80", nil) == nil || refuseLinkLocal("tcp", "192.0.2.1:80", nil) != nil {
 		t.Error("which addresses a name may lead to")
 	}

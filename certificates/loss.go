@@ -3,6 +3,7 @@ package certificates
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/inventory"
@@ -85,12 +86,38 @@ func fallbackNodes(s *inventory.State, name string, now time.Time) (nodes []stri
 	for n := range s.Nodes.Values() {
 		// A node that cannot load a renewed certificate has an error too, but still has the previous one.
 		lacksStored := c.IsValid(now) && n.CertificateErrors[name] != "" && n.SiteCertificates < c.First
-		if n.HAProxy == "running" && (lacksStored || n.CertificateErrors[inventory.FallbackKey(name)] != "") {
+		if n.HAProxy == "running" && (lacksStored || lacksAny(s, n, name, now)) {
 			nodes = append(nodes, n.Name)
 		}
 	}
 	slices.Sort(nodes)
 	return nodes
+}
+
+// lacksAny reports whether neither the store nor a node has a certificate for a name. Names that wait for DNS may fill the node's report,
+// and must not hide one that has clients, so the store answers for the names that did not fit.
+func lacksAny(s *inventory.State, n *inventory.Node, name string, now time.Time) bool {
+	key := inventory.FallbackKey(name)
+	if n.CertificateErrors[key] != "" {
+		return true
+	}
+	if len(n.CertificateErrors) < inventory.MaxCertificateErrors {
+		return false
+	}
+
+	_, parent, _ := strings.Cut(name, ".")
+	wildcard := "*." + parent
+	if s.SiteCertificates.Get(name).IsValid(now) || s.SiteCertificates.Get(wildcard).IsValid(now) {
+		return false
+	}
+	for reported := range n.CertificateErrors {
+		if reported > key {
+			return false // it would have fit
+		}
+	}
+	return !slices.ContainsFunc(n.CertificateFiles, func(f inventory.CertificateFile) bool {
+		return slices.Contains(f.Names, name) || slices.Contains(f.Names, wildcard)
+	})
 }
 
 // observeFallbacks notes since when names are served with the self-signed fallback.

@@ -86,7 +86,8 @@ func (p *planner) finishOrder(d *draft, a *answer) {
 	}
 	next.Issued, next.Starts, next.Ends = p.now, a.issued.Starts, a.issued.Ends
 	next.RenewAt = renewAt(next, a.issued.Window)
-	next.Order, next.Failures, next.RetryAt, next.Reason, next.Rehearsed = nil, 0, time.Time{}, "", false
+	next.Order = nil
+	next.ClearFailures()
 	d.Events = append(d.Events, event(kind, next.Name,
 		fmt.Sprintf("%s %s%s, valid until %s", next.Name, verb, AuthorityName(next.Directory), next.Ends.Format(time.DateTime+" MST"))))
 }
@@ -119,6 +120,8 @@ func (p *planner) fail(d *draft, why *RefusedError) {
 	next := &d.next
 	directory := next.Order.Directory
 	next.Order, next.Reason, d.changed = nil, why.Message, true
+	next.OrderedFrom = p.directory
+	next.IsRateLimited = why.Limited
 	wait := why.RetryAfter
 	if !why.Limited { // a limit says nothing of the name
 		next.Failures++

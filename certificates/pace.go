@@ -1,6 +1,7 @@
 package certificates
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -74,17 +75,27 @@ func (p *planner) countOrders() {
 		if c.Chain == "" && c.Order != nil {
 			since = c.Order.Began
 		}
-		if ends := since.Add(paceNewWindow); !c.Custom && p.isWithin(since, paceNewWindow) {
+		isOfThisCA := c.Order != nil || cmp.Or(c.Directory, p.directory) == p.directory
+		if ends := since.Add(paceNewWindow); isOfThisCA && p.isWithin(since, paceNewWindow) {
 			domain := registeredDomain(c.Name)
 			p.pace.fresh[domain] = p.pace.fresh[domain].with(ends)
 		}
 	}
+	p.countSlots(underWay)
+}
+
+// countSlots finds out how many orders and checks may begin beside those in progress.
+func (p *planner) countSlots(orders int) {
+	p.slots = atOnce - orders
+	p.checks = maxChecks
 	for _, f := range p.f.names {
-		if f.busy && f.step == StepLocate {
-			underWay++
+		if f.isCheckingOverHTTP() || f.clients.isProbing {
+			p.checks--
+		} else if f.isChecking() {
+			p.slots--
 		}
 	}
-	p.slots = max(0, atOnce-underWay)
+	p.slots = max(0, p.slots)
 }
 
 // isWithin reports whether a time still counts toward a limit. One far in the future comes from a wrong clock, and does not.

@@ -119,6 +119,7 @@ func Plan(in Input) Decision {
 	if p.directory != "" {
 		p.begin()
 		p.checkRenewals()
+		p.planProbes()
 	}
 	p.finishChanges()
 	p.reportHolds()
@@ -145,6 +146,7 @@ type planner struct {
 	current    []*draft // need none yet
 	last       int64    // the highest SiteCertificate.Number that was given
 	slots      int      // orders that may begin
+	checks     int      // HTTP checks that may begin
 	pace       pace
 }
 
@@ -200,6 +202,7 @@ func (p *planner) planName(name string) {
 			d.next.Unwanted = p.now
 		}
 	}
+	p.forgetPreviousCA(d)
 	if d.f.retryNow && !d.next.RetryAt.IsZero() {
 		d.next.RetryAt, d.changed = time.Time{}, true
 	}

@@ -130,6 +130,22 @@ func TestPlan(t *testing.T) {
 			node(in, 0, map[string]string{inventory.FallbackKey(www.Name): "none"})
 			in.Facts.observeFallbacks(in.State, noon)
 		}, "order www.example.com at Let's Encrypt"},
+		{"a name that had a certificate resolves elsewhere", []string{www.Name}, []inventory.SiteCertificate{{Name: www.Name, Number: 7, RetryAt: www.Ends}},
+			func(in *Input) {
+				node(in, 0, map[string]string{inventory.FallbackKey(www.Name): "none"})
+				in.Facts.observeFallbacks(in.State, noon.Add(-fallbackGrace))
+				in.Facts.names[www.Name].elsewhere = "it has no A or AAAA record"
+			}, "https.elsewhere, https.self_signed"},
+		{"a lookup fails after clients have arrived", []string{www.Name}, []inventory.SiteCertificate{{Name: www.Name, RetryAt: www.Ends}}, func(in *Input) {
+			node(in, 0, map[string]string{inventory.FallbackKey(www.Name): "none"})
+			in.Facts.observeFallbacks(in.State, noon.Add(-fallbackGrace))
+			in.Facts.names[www.Name].clients.observe(noon, nil)
+			in.Facts.names[www.Name].clients.observe(noon, errLookup)
+		}, "https.self_signed"},
+		{"the previous CA was asked often", []string{www.Name}, []inventory.SiteCertificate{{Name: www.Name, OrderedFrom: inventory.LetsEncryptStaging,
+			Failures: paceFailures, Orders: slices.Repeat([]time.Time{noon}, paceFailures)}}, nil, "order www.example.com at Let's Encrypt"},
+		{"an older version stored the previous CA's delay", []string{www.Name}, []inventory.SiteCertificate{{Name: www.Name, Reason: "no", RetryAt: www.Ends}},
+			func(in *Input) { in.Facts.observeDirectory(in.State, inventory.LetsEncryptStaging) }, "order www.example.com at Let's Encrypt"},
 		{"the settings record is deleted", nil, []inventory.SiteCertificate{www}, func(in *Input) { in.State.Settings.Mod = 0 }, "https.no_settings"},
 		{"the secret cannot be opened for now", []string{"www.example.com"}, []inventory.SiteCertificate{www}, func(in *Input) {
 			in.Facts.opened, in.Facts.account.n = "", 100

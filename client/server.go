@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/stats"
 	"google.golang.org/grpc/status"
 
+	"github.com/doproxy/doproxy/internal/model/idn"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -64,6 +65,7 @@ func parseTarget(s string) (target, error) {
 		}
 		return target{"unix", path, "localhost"}, nil
 	}
+	s = idn.ToASCII(s)
 	host, port, err := net.SplitHostPort(s)
 	if err != nil || host == "" || port == "" || strings.Contains(host, "/") {
 		return target{}, &inventory.ValueError{Value: s, Fix: "is neither host:port nor unix:///path"}

@@ -29,19 +29,19 @@ type Backend struct {
 	Balance    string `json:"balance,omitempty" oneof:"roundrobin leastconn random first source" traits:"staged deployer public tcp backend"`
 	HealthPath string `json:"health_path,omitempty" default:"/" check:"url_path" traits:"endpoint deployer public tcp backend"`
 	// HealthHost is the Host header of a health check, and HealthPort where it is sent. HealthStatus are the codes of healthy answers.
-	HealthHost    string   `json:"health_host,omitempty" none:"localhost, or tls.server_name" check:"host_header" fold:"lower" traits:"endpoint deployer public tcp backend"`
+	HealthHost    string   `json:"health_host,omitempty" none:"localhost, or tls.server_name" check:"host_header" fold:"host" traits:"endpoint deployer public tcp backend"`
 	HealthPort    uint16   `json:"health_port,omitempty" none:"port" min:"1" max:"65535" traits:"endpoint deployer public tcp backend"`
 	HealthStatus  string   `json:"health_status,omitempty" default:"200-399" check:"status" traits:"endpoint deployer public tcp backend"`
 	CheckInterval Duration `json:"check_interval,omitempty" default:"2s" min:"10ms" max:"1h" traits:"staged deployer public worker backend"`
 	Fall          int      `json:"fall,omitempty" default:"3" min:"1" max:"1000" traits:"staged deployer public worker backend"`
 	Rise          int      `json:"rise,omitempty" default:"2" min:"1" max:"1000" traits:"staged deployer public worker backend"`
 	MaxConn       int      `json:"maxconn,omitempty" none:"no limit" zero:"no limit" min:"1" max:"10000000" traits:"staged deployer public tcp backend"`
-	Hosts         []string `json:"hosts,omitempty" none:"any" check:"host" fold:"lower" traits:"immediate admin public http backend"`
+	Hosts         []string `json:"hosts,omitempty" none:"any" check:"host" fold:"host" traits:"immediate admin public http backend"`
 	Paths         []string `json:"paths,omitempty" none:"any" check:"path" traits:"immediate admin public http backend"`
 	// Routes are further pairs of host and path. Hosts and Paths are shorthand for all of their combinations.
 	Routes []Route `json:"routes,omitempty" none:"none" traits:"immediate admin secret http backend"`
 	// RedirectHosts are other names, whose clients are sent to the first of Hosts.
-	RedirectHosts []string `json:"redirect_hosts,omitempty" none:"none" check:"server_host" fold:"lower" like:"www.example.com" traits:"immediate admin public http backend"`
+	RedirectHosts []string `json:"redirect_hosts,omitempty" none:"none" check:"server_host" fold:"host" like:"www.example.com" traits:"immediate admin public http backend"`
 	// HTTPSOnly sends clients to HTTPS that come without.
 	HTTPSOnly bool `json:"https_only,omitempty" traits:"immediate deployer public http backend"`
 	// Variables are the operator's own, for HAProxy templates.

@@ -13,7 +13,7 @@ import (
 
 // Backups say where the leader writes automatic backups.
 type Backups struct {
-	URL             string `json:"url,omitempty" none:"" check:"webhook_url"`
+	URL             string `json:"url,omitempty" none:"" check:"webhook_url" fold:"idn"`
 	AccessKeyID     string `json:"access_key_id,omitempty" none:""`
 	SecretAccessKey string `json:"secret_access_key,omitempty" none:"" file:"secret_access_key_file"`
 	// Recipient and SigningKey derive from the recovery key. Neither can decrypt a backup.

@@ -131,8 +131,8 @@ func (i *Ingress) LongestTTL() (longest time.Duration) {
 
 // DNSName is a name whose A and AAAA records are the fit nodes' public addresses.
 type DNSName struct {
-	Domain string `json:"domain" check:"domain" fold:"lower"`
-	Name   string `json:"name" check:"name_in_domain" fold:"lower"`
+	Domain string `json:"domain" check:"domain" fold:"host"`
+	Name   string `json:"name" check:"name_in_domain" fold:"host"`
 	TTL    int    `json:"ttl,omitempty" default:"60" min:"30" max:"2147483647"`
 }
 

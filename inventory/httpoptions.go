@@ -14,9 +14,9 @@ import (
 
 // Redirect responds to some of a pool's requests with another URL.
 type Redirect struct {
-	Host   string `json:"host,omitempty" none:"any" check:"host" fold:"lower"`
+	Host   string `json:"host,omitempty" none:"any" check:"host" fold:"host"`
 	Path   string `json:"path,omitempty" none:"any" check:"path"`
-	To     string `json:"to" check:"location"`
+	To     string `json:"to" check:"location" fold:"idn"`
 	Status int    `json:"status,omitempty" default:"308" min:"301" max:"308"`
 	// KeepPath appends the rest of the path, and the query, to To.
 	KeepPath bool `json:"keep_path,omitempty"`
@@ -28,7 +28,7 @@ type Redirect struct {
 type CookieOptions struct {
 	MaxAge   Duration `json:"max_age,omitempty" none:"the browser session" min:"1s" max:"9600h" step:"1s"`
 	SameSite string   `json:"same_site,omitempty" oneof:"lax strict none"`
-	Domain   string   `json:"domain,omitempty" none:"the request's host" check:"server_host" fold:"lower"`
+	Domain   string   `json:"domain,omitempty" none:"the request's host" check:"server_host" fold:"host"`
 }
 
 // Matches reports whether the redirect applies to a canonical host and path.
@@ -42,7 +42,7 @@ func HasPathPrefix(path, declared string) bool {
 }
 
 func matchesHost(pattern, host string) bool {
-	suffix, isWildcard := strings.CutPrefix(sentHost(pattern), "*")
+	suffix, isWildcard := strings.CutPrefix(CanonicalHost(pattern), "*")
 	return suffix == "" || suffix == host || isWildcard && strings.HasSuffix(host, suffix)
 }
 
@@ -83,7 +83,7 @@ func (all *violations) checkHTTPOptions(b *Backend) {
 	}
 	for i, r := range b.Redirects {
 		field := fmt.Sprintf("redirects[%d].", i)
-		all.check(r.Host == "" || len(b.Hosts) == 0 || b.namesHost(sentHost(r.Host)), field+"host", r.Host,
+		all.check(r.Host == "" || len(b.Hosts) == 0 || b.namesHost(CanonicalHost(r.Host)), field+"host", r.Host,
 			"is not a host of this pool: add it to hosts")
 		all.check(!b.redirectLoops(i), field+"to", r.To, "leads back to this redirect: change it, narrow host or path, or set exact: true")
 	}
@@ -95,7 +95,7 @@ func (b *Backend) namesHost(host string) bool {
 
 // redirectLoops reports whether following the pool's redirects from one of them returns to it.
 func (b *Backend) redirectLoops(first int) bool {
-	host, i := sentHost(b.Redirects[first].Host), first
+	host, i := CanonicalHost(b.Redirects[first].Host), first
 	for range b.Redirects {
 		u, err := url.Parse(b.Redirects[i].To)
 		if err != nil || u.Port() != "" || u.Host != "" && !b.namesHost(CanonicalHost(u.Host)) {

@@ -19,9 +19,9 @@ const (
 // HTTPS has the leader get certificates for the names that clients use, and every node serve them.
 type HTTPS struct {
 	// Email is the contact of the ACME account. Let's Encrypt needs none, and sends no expiry mail.
-	Email string `json:"email,omitempty" none:"none" check:"email" like:"you@your-domain.com"`
+	Email string `json:"email,omitempty" none:"none" check:"email" fold:"idn" like:"you@your-domain.com"`
 	// Names are those that get a certificate; none are the hosts of the pools.
-	Names []string `json:"names,omitempty" none:"the pools' backend.hosts" check:"host" fold:"lower" most:"1000"`
+	Names []string `json:"names,omitempty" none:"the pools' backend.hosts" check:"host" fold:"host" most:"1000"`
 	// Directory is the ACME directory of the authority.
 	Directory string `json:"directory,omitempty" none:"Let's Encrypt" check:"https_url"`
 	// DirectoryCA has the certificates, as PEM, by which the leader knows the directory's server.
@@ -34,9 +34,9 @@ type HTTPS struct {
 	EABKeyID  string `json:"eab_key_id,omitempty" none:"no binding"`
 	EABSecret string `json:"eab_secret,omitempty" none:"no binding" file:"eab_secret_file"`
 	// DNSChallenge are further names that get a certificate. They are validated with DNS-01, so they may resolve elsewhere.
-	DNSChallenge []string `json:"dns_challenge,omitempty" none:"only wildcards" check:"host" fold:"lower" most:"100"`
+	DNSChallenge []string `json:"dns_challenge,omitempty" none:"only wildcards" check:"host" fold:"host" most:"100"`
 	// PlainHTTP are hosts that get neither the automatic redirect to HTTPS nor HSTS.
-	PlainHTTP []string `json:"plain_http,omitempty" none:"none" check:"host" fold:"lower" most:"100"`
+	PlainHTTP []string `json:"plain_http,omitempty" none:"none" check:"host" fold:"host" most:"100"`
 	// Ciphers overrides Meta.ModernCiphers.
 	Ciphers string `json:"ciphers,omitempty" oneof:"modern compatible" none:"modern in a new cluster"`
 	// CustomOnly turns ACME off.
@@ -98,12 +98,16 @@ type SiteCertificate struct {
 	Order *CertificateOrder `json:"order,omitempty"`
 	// Record is the DNS record that answers the authority. It is deleted once there is no order.
 	Record *ChallengeRecord `json:"record,omitempty"`
+	// OrderedFrom is the directory of the CA that the fields from Orders to Rehearsed are about. Older versions do not set it.
+	OrderedFrom string `json:"ordered_from,omitempty"`
 	// Orders are when those of the last hours began, without rehearsals.
 	Orders []time.Time `json:"orders,omitempty"`
 	// Failures counts orders that failed since the last certificate. No order before RetryAt. Reason has the authority's words.
 	Failures int       `json:"failures,omitempty"`
 	RetryAt  time.Time `json:"retry_at,omitzero"`
 	Reason   string    `json:"reason,omitempty"`
+	// IsRateLimited says that Reason, if there is one, is a rate limit of the CA and not a rejection of the name.
+	IsRateLimited bool `json:"is_rate_limited,omitempty"`
 	// FailedAt is when RetryAt was set, by the same clock.
 	FailedAt time.Time `json:"failed_at,omitzero"`
 	// Rehearsed says that an order at the authority's staging environment has been tried since the last failure.
@@ -120,6 +124,21 @@ type SiteCertificate struct {
 	Mod Revision `json:"-"`
 
 	unknown unknown
+}
+
+// HasHadCertificate reports whether the record, which may be nil, has or once had a certificate.
+func (c *SiteCertificate) HasHadCertificate() bool {
+	return c != nil && (c.Number != 0 || c.Chain != "")
+}
+
+// ClearFailures removes the delay and the reason that failed orders have left.
+func (c *SiteCertificate) ClearFailures() {
+	c.Failures = 0
+	c.RetryAt = time.Time{}
+	c.FailedAt = time.Time{}
+	c.Reason = ""
+	c.IsRateLimited = false
+	c.Rehearsed = false
 }
 
 // IsRenewalRequested reports whether an operator has requested that the current certificate be replaced.
@@ -163,6 +182,9 @@ type ChallengeRecord struct {
 	Data   string `json:"data"`
 	ID     int64  `json:"id,omitempty"` // the cloud's; zero while it is not known whether the record exists
 }
+
+// MaxCertificateErrors bounds Node.CertificateErrors, which has the keys that sort first.
+const MaxCertificateErrors = 20
 
 // FallbackKey is the key in Node.CertificateErrors by which a node says that it serves a name with the self-signed fallback while the store
 // has no valid certificate for it. It is not the name itself, which leaders of earlier versions would report as a node's fault, and it

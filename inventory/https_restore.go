@@ -57,7 +57,8 @@ func (s *State) RestoreCertificates(secret []byte, copies []CertificateCopy, now
 		if next.Key, err = EncryptKey(secret, []byte(given.Key), next.Name); err != nil {
 			return nil, err
 		}
-		next.Order, next.Failures, next.RetryAt, next.Reason, next.Rehearsed = nil, 0, time.Time{}, "", false
+		next.Order = nil
+		next.ClearFailures()
 		if block, _ := pem.Decode([]byte(next.Chain)); block == nil || !bytes.Equal(block.Bytes, leaf.Raw) {
 			last++
 			next.Custom = IsCustomDirectory(given.Directory)

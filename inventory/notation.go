@@ -7,13 +7,14 @@ import (
 	slashpath "path"
 	"slices"
 	"strings"
-	"unicode"
 
-	"golang.org/x/net/idna"
+	"github.com/doproxy/doproxy/internal/model/idn"
 )
 
-// CanonicalHost returns one of Backend.Hosts as it is compared: in lower case, without the dot that may end a whole name.
-func CanonicalHost(host string) string { return strings.TrimSuffix(strings.ToLower(host), ".") }
+// CanonicalHost returns a host as clients send it and as it is compared: in lower-case ASCII, without the dot that may end a whole name.
+func CanonicalHost(host string) string {
+	return idn.ToASCII(strings.TrimSuffix(strings.ToLower(host), "."))
+}
 
 // CanonicalPath returns one of Backend.Paths as it is compared: with no slash at its end, unless it is "/", which is all paths.
 // Like the path of a request, it is percent-decoded and has no dot segments.
@@ -57,18 +58,18 @@ func (b *Backend) normalizeRoutes() {
 	if slices.Equal(b.Hosts, []string{"*"}) {
 		b.Hosts = nil
 	}
-	b.Hosts, b.Paths = each(b.Hosts, sentHost), each(b.Paths, PathWithoutStar)
-	b.RedirectHosts = each(b.RedirectHosts, sentHost)
+	b.Hosts, b.Paths = each(b.Hosts, CanonicalHost), each(b.Paths, PathWithoutStar)
+	b.RedirectHosts = each(b.RedirectHosts, CanonicalHost)
 	b.Routes = slices.Clone(b.Routes)
 	for i := range b.Routes {
 		r := &b.Routes[i]
-		if r.Host = sentHost(r.Host); !r.Exact {
+		if r.Host = CanonicalHost(r.Host); !r.Exact {
 			r.Path = PathWithoutStar(r.Path)
 		}
 	}
 	b.Redirects = slices.Clone(b.Redirects)
 	for i := range b.Redirects {
-		b.Redirects[i].Host = sentHost(b.Redirects[i].Host)
+		b.Redirects[i].Host = CanonicalHost(b.Redirects[i].Host)
 	}
 }
 
@@ -93,29 +94,9 @@ func each(texts []string, form func(string) string) (all []string) {
 	return all
 }
 
-// sentHost returns a host as clients send it: a name with other letters than ASCII has a form in ASCII (RFC 5891).
-func sentHost(host string) string {
-	host = CanonicalHost(host)
-	name, isStar := strings.CutPrefix(host, "*.")
-	ascii, err := idna.Lookup.ToASCII(name)
-	if err != nil || ascii == name || strings.ContainsFunc(name, isForeignPunctuation) {
-		return host
-	}
-	if isStar {
-		ascii = "*." + ascii
-	}
-	return ascii
-}
-
-// isForeignPunctuation says whether a character is punctuation beyond ASCII, such as a word processor's quotes and dashes. Package idna
-// encodes it, though no name may have it but for the few characters that RFC 5892 lists.
-func isForeignPunctuation(r rune) bool {
-	return r > unicode.MaxASCII && unicode.IsPunct(r) && !strings.ContainsRune("·׳״・", r)
-}
-
 // checkHost says how to write a host that Backend.Hosts cannot have.
 func checkHost(host string) string {
-	if sent := sentHost(host); host == "*" || len(sent) <= maxFQDN && hostPattern.MatchString(sent) {
+	if sent := CanonicalHost(host); host == "*" || len(sent) <= maxFQDN && hostPattern.MatchString(sent) {
 		return ""
 	}
 	_, name, isURL := strings.Cut(host, "://")
@@ -161,6 +142,11 @@ func (i *Ingress) Normalize() {
 			name = "@"
 		}
 		d.Domain, d.Name = domain, strings.TrimSuffix(name, "."+domain)
+	}
+	if h := i.HTTPS; h != nil { // a name may be listed in both of its forms
+		h.Names = each(h.Names, idn.ToASCII)
+		h.DNSChallenge = each(h.DNSChallenge, idn.ToASCII)
+		h.PlainHTTP = each(h.PlainHTTP, idn.ToASCII)
 	}
 }
 

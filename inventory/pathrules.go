@@ -13,7 +13,7 @@ import (
 // Rule has options for some of a pool's requests. Every rule that matches applies, and a later one overrides an earlier one.
 type Rule struct {
 	// These select the requests, as they do in a Route. A rule without them applies to the whole pool.
-	Host  string        `json:"host,omitempty" none:"any" check:"host" fold:"lower"`
+	Host  string        `json:"host,omitempty" none:"any" check:"host" fold:"host"`
 	Path  string        `json:"path,omitempty" none:"any" check:"path"`
 	Exact bool          `json:"exact,omitempty"`
 	Match *RequestMatch `json:"match,omitempty" none:"any"`
@@ -103,7 +103,7 @@ func checkFixedBody(text string) string {
 
 // CORS lets pages of other origins call the application. It has the meaning of the Gateway API's filter.
 type CORS struct {
-	AllowOrigins     []string `json:"allow_origins" check:"origin" fold:"lower" most:"64"`
+	AllowOrigins     []string `json:"allow_origins" check:"origin" fold:"host" most:"64"`
 	AllowMethods     []string `json:"allow_methods,omitempty" none:"GET, HEAD and POST" check:"cors_method" most:"20"`
 	AllowHeaders     []string `json:"allow_headers,omitempty" none:"none" check:"cors_header" most:"30"`
 	ExposeHeaders    []string `json:"expose_headers,omitempty" none:"none" check:"cors_header" most:"30"`

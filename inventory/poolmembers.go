@@ -15,7 +15,7 @@ import (
 // PoolMembers selects the existing servers of a pool that has no template. Exactly one field is set.
 type PoolMembers struct {
 	Tag       string   `json:"tag,omitempty" none:"" check:"tag"`
-	Addresses []string `json:"addresses,omitempty" none:"" check:"member_address" most:"200"`
+	Addresses []string `json:"addresses,omitempty" none:"" check:"member_address" fold:"idn" most:"200"`
 }
 
 // ParseMemberAddress parses an IP address with an optional port, which is 0 if omitted. The result is invalid for any other text.

@@ -64,7 +64,7 @@ type BackendTLS struct {
 	// CA has the certificates of the authorities that sign those of the droplets, as PEM.
 	CA string `json:"ca" file:"ca_file"`
 	// ServerName is the name that is in the certificate of each droplet.
-	ServerName string `json:"server_name" none:"" check:"server_name" fold:"lower"`
+	ServerName string `json:"server_name" none:"" check:"server_name" fold:"host"`
 	// AcceptAny takes every certificate, so that whoever can answer in a droplet's place can read the requests.
 	AcceptAny bool `json:"accept_any,omitempty"`
 	// SystemCA trusts the CAs of the load balancer's operating system, in place of CA.

@@ -7,7 +7,7 @@ import (
 
 // Route is an entry of Backend.Routes. Package internal/model/routing expands it.
 type Route struct {
-	Host string `json:"host,omitempty" none:"backend.hosts, or any" check:"host" fold:"lower"`
+	Host string `json:"host,omitempty" none:"backend.hosts, or any" check:"host" fold:"host"`
 	Path string `json:"path,omitempty" none:"any" check:"path"`
 	// StripPrefix removes Path from the request, and ReplacePrefix substitutes another prefix.
 	StripPrefix   bool   `json:"strip_prefix,omitempty"`
@@ -53,7 +53,7 @@ func (all *violations) checkRoutes(routes []Route) {
 		all.checkExact(field+".", r.Exact, r.Path)
 		all.check(r.Host != "*", field+".host", r.Host, "is not a host name: omit it to match the pool's hosts, or any host")
 		for _, m := range r.Matchers() {
-			host := sentHost(r.Host)
+			host := CanonicalHost(r.Host)
 			path := cmp.Or(CanonicalPath(r.Path), "/")
 			key := m.Key(host, path)
 			all.check(!seen[key], field, m.Describe(host, path), "is a duplicate: remove one")

@@ -170,7 +170,7 @@ type certificateReport struct {
 }
 
 // maxCertificateErrors bounds the names in a report: what is wrong with many is mostly the same.
-const maxCertificateErrors = 20
+const maxCertificateErrors = inventory.MaxCertificateErrors
 
 // SetSiteCertificates takes the number up to which HAProxy has the certificates of all names, and why it lacks others.
 func (r *Reporter) SetSiteCertificates(last int64, errors map[string]string) {
@@ -180,7 +180,8 @@ func (r *Reporter) SetSiteCertificates(last int64, errors map[string]string) {
 // setSiteCertificates also takes the highest number that HAProxy has tried.
 func (r *Reporter) setSiteCertificates(last, tried int64, errors map[string]string) {
 	names := slices.Sorted(maps.Keys(errors))
-	if tried == last || len(names) > maxCertificateErrors { // a name whose error is omitted must not count as served
+	isErrorOmitted := len(names) > maxCertificateErrors && !strings.HasPrefix(names[maxCertificateErrors], inventory.FallbackKey(""))
+	if tried == last || isErrorOmitted { // a name whose error is omitted must not count as served
 		tried = 0
 	}
 	for _, name := range names[min(len(names), maxCertificateErrors):] {

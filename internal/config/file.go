@@ -162,7 +162,7 @@ type TLS struct {
 	Auto bool `json:"auto,omitzero"`
 	// Names are extra hostnames and IPs for that certificate. It already covers the machine, `node`, `api.listen` and
 	// `advertise`.
-	Names []string `json:"names,omitzero" none:"none" check:"tls_name" twice:"ok"`
+	Names []string `json:"names,omitzero" none:"none" check:"tls_name" fold:"idn" twice:"ok"`
 	// CertFile is your own TLS certificate for `api.listen`, and for `api.http` if that is reachable from other machines.
 	CertFile string `json:"cert_file,omitzero" path:"yes"`
 	// KeyFile is the certificate's private key.

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/netip"
 	"reflect"
@@ -256,4 +257,37 @@ func ParsePools(file string, data []byte) ([]Pool, error) {
 		return nil, err
 	}
 	return d.Pools, nil
+}
+
+// An international name means the same as its ASCII form, in every key that takes a host.
+func TestInternationalNames(t *testing.T) {
+	const file = `
+pools:
+- name: shop
+  members: {addresses: ["app.HOST:8080"]}
+  backend:
+    hosts: [HOST, "*.HOST", old.HOST]
+    redirect_hosts: [www.HOST]
+    health_host: "HOST:8080"
+    tls: {system_ca: true, server_name: HOST}
+    sticky_cookie: SRV
+    sticky_cookie_options: {domain: HOST}
+    routes: [{host: api.HOST, path: /v1}]
+    redirects: [{host: old.HOST, to: "https://HOST/New"}]
+    rules: [{host: HOST, path: /api, cors: {allow_origins: ["https://*.HOST:8443"]}}]
+ingress:
+  dns: [{domain: HOST, name: HOST.HOST}]
+  https: {email: Ops@HOST, names: [HOST, "*.HOST"], dns_challenge: [HOST], plain_http: [old.HOST]}
+`
+	parse := func(host string) string {
+		d, err := ParseDocument("pools.yml", []byte(strings.ReplaceAll(file, "HOST", host)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, _ := json.Marshal([]any{d.Pools[0].Members, d.Pools[0].Backend, d.Settings.Ingress})
+		return string(text)
+	}
+	if got, want := parse("Bücher.de"), parse("xn--bcher-kva.de"); got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
 }

@@ -21,6 +21,8 @@
 //	most:"20"          how many entries a list or a map may have; 100 if it is not there
 //	twice:"ok"         a list may have an entry twice
 //	fold:"lower"       letters that differ in case mean the same: the value is kept in lower case
+//	fold:"idn"         the value has a host, which is kept in its ASCII form if it is an international name
+//	fold:"host"        both of these
 //	traits:"a b"       words by which other packages select fields; see inventory.Backend
 //	changes:"droplets" what a change does: "droplets" replaces them, "haproxy" changes its configuration, "nothing" neither;
 //	                   fields without it do what the struct does that they are in
@@ -36,6 +38,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/doproxy/doproxy/internal/model/idn"
 )
 
 // Field is one field that people set.
@@ -167,8 +171,13 @@ func (f *Field) Fold(text string) string {
 	if alias, stored, ok := strings.Cut(f.Tag.Get("alias"), "="); ok && text == alias {
 		return stored
 	}
-	if f.Tag.Get("fold") == "lower" {
+	switch f.Tag.Get("fold") {
+	case "lower":
 		return strings.ToLower(text)
+	case "idn":
+		return idn.ToASCII(text)
+	case "host":
+		return idn.ToASCII(strings.ToLower(text))
 	}
 	return text
 }

@@ -17,8 +17,9 @@ const certificateLife = 90 * 24 * time.Hour
 // authority stands in for an authority of certificates and for DNS: every name leads to the load balancers, and gets a certificate that
 // its own key has signed.
 type authority struct {
-	fault func(step string) error
-	life  func() time.Duration
+	fault  func(step string) error
+	life   func() time.Duration
+	locate func(ctx context.Context, name string) error
 }
 
 func (ca authority) errorOf(step string) error {
@@ -28,7 +29,12 @@ func (ca authority) errorOf(step string) error {
 	return ca.fault(step)
 }
 
-func (ca authority) Locate(context.Context, certificates.Question) error { return ca.errorOf("locate") }
+func (ca authority) Locate(ctx context.Context, q certificates.Question) error {
+	if err := ca.errorOf("locate"); err != nil || ca.locate == nil {
+		return err
+	}
+	return ca.locate(ctx, q.Name)
+}
 
 func (authority) AwaitText(context.Context, string, string, string) {}
 

@@ -72,6 +72,8 @@ type Options struct {
 	OnCall func(c *Cluster, n *Node, r *http.Request)
 	// CertificateFault returns the error of a step, "register", "locate", "order" or "finish", of getting a certificate. It may be nil.
 	CertificateFault func(step string) error
+	// Locate returns why a name does not resolve to the cluster. Without it, all do.
+	Locate func(ctx context.Context, name string) error
 	// CertificateLife returns how long a new certificate lasts, which is then backdated by an hour. Without it that is 90 days.
 	CertificateLife func() time.Duration
 	// Env is the environment of commands.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/idn"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -89,7 +90,7 @@ func (b backendView) StickyCookieAttributes() string {
 			text += fmt.Sprintf("; Max-Age=%d", time.Duration(o.MaxAge)/time.Second)
 		}
 		if o.Domain != "" {
-			text += "; Domain=" + o.Domain
+			text += "; Domain=" + idn.ToASCII(o.Domain) // older versions stored it as it was written
 		}
 		sameSite = cmp.Or(map[string]string{"strict": "Strict", "none": "None"}[o.SameSite], sameSite)
 		if sameSite == "None" { // browsers reject it otherwise

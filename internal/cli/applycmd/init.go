@@ -144,6 +144,7 @@ func initFile(s *session.Session, o *initOptions) error {
 		return clierr.New(clierr.ExitUsage, errors.New("no image is given; nothing was written"),
 			"name your container image with --image, or try `doproxy init --image nginx`")
 	}
+	app.Domain = inventory.CanonicalHost(app.Domain) // as the application sees it in requests
 	for _, warning := range app.Detect(os.DirFS(".")) {
 		s.Warnf("%s", warning)
 	}

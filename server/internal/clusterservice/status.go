@@ -39,7 +39,8 @@ func (s *Service) GetStatus(ctx context.Context, req *pb.GetStatusRequest) (*pb.
 		ReservedIps: api.ReservedIPsToProto(st),
 		DnsRecords:  api.DNSRecordsToProto(st, nil),
 	}
-	resp.Conditions = api.ConditionsToProto(slices.Concat(s.Conditions(), condition.VersionSkew(st, own), condition.Reported(st)))
+	reported := condition.FoldWaitingNames(st, condition.Reported(st))
+	resp.Conditions = api.ConditionsToProto(slices.Concat(s.Conditions(), condition.VersionSkew(st, own), reported))
 	if st.Meta != nil {
 		resp.Uid = st.Meta.UID
 	}

@@ -30,7 +30,7 @@ func Problems(st *inventory.State, local []inventory.Condition, now time.Time) [
 		kind       inventory.EventType
 		pool, node string
 	}
-	all, active := slices.Concat(OfHealth(st, now), local, Active(st)), map[subject]bool{}
+	all, active := slices.Concat(OfHealth(st, now), local, FoldWaitingNames(st, Active(st))), map[subject]bool{}
 	for _, c := range all {
 		active[subject{c.Type, c.Pool, c.Node}] = true
 	}

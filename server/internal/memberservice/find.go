@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/idn"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/server/auth"
 )
@@ -30,6 +31,7 @@ func (s *Service) find(ctx context.Context, st *inventory.State, ref, pool strin
 			return nil, 0, err
 		}
 	}
+	ref = idn.ToASCII(ref)
 	identity := auth.FromContext(ctx)
 	addresses, err := resolve(st, &identity, ref)
 	if err != nil {

@@ -1,6 +1,7 @@
 package operationservice
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -12,11 +13,26 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
+	"github.com/doproxy/doproxy/server/internal/scope"
 	"github.com/doproxy/doproxy/server/internal/view"
 )
 
 // rejectionGrace is how long a node must report an error for a custom certificate. The first report may be about the previous one.
 const rejectionGrace = 10 * time.Second
+
+// certificateOperationOf returns the operation of a host that is configured, or whose certificate an operator has changed.
+func (s *Service) certificateOperationOf(ctx context.Context, host string) (operation, error) {
+	st, err := s.Store.State()
+	if err != nil {
+		return nil, err
+	}
+	exists := slices.Contains(st.SiteNames(), host) || hasRenewalRequest(st, host)
+	if !exists || !scope.SeesCertificate(ctx, st, host) {
+		return nil, &api.Error{Code: codes.NotFound, Reason: api.ReasonCertificateNotFound, Missing: []string{"siteCertificates/" + host},
+			Message: fmt.Sprintf("no certificate is ordered for %q: see `doproxy https list`, or add the name to ingress.https.names", host)}
+	}
+	return certificateOperation(host, (*inventory.State).SiteNames), nil
+}
 
 // certificateOperation waits until all nodes have a host's certificate. names returns the SiteNames of a state.
 func certificateOperation(host string, names func(*inventory.State) []string) operation {
@@ -41,12 +57,14 @@ func certificateOperation(host string, names func(*inventory.State) []string) op
 			return m, failAt, err
 		}
 		isRequested := hasRenewalRequest(st, host)
+		authority := certificates.AuthorityName(view.ConfiguredCA(st))
+		current := currentCertificate(st, host, wanted)
 		switch {
 		case !slices.Contains(wanted, host) && !isRequested:
 			return m, next, &api.Error{Code: codes.Aborted, Reason: api.ReasonOverridden, Subject: m.Target,
 				Message: "the certificate for " + host + " is no longer configured"}
 		case c.Ordering:
-			m.Message = "ordered from " + c.Authority
+			m.Message = "ordered from " + authority
 		case c.Reason != "" && !isReplacingExpiring(st, stored, now):
 			m.Message = "no order is in progress"
 			fix := "see `doproxy https`"
@@ -54,9 +72,9 @@ func certificateOperation(host string, names func(*inventory.State) []string) op
 				fix = found[0].Fix
 			}
 			return m, next, api.OperationStopped(m.Target, c.Reason, fix)
-		case c.CoveredBy == "" && c.IssueTime == nil, c.RenewalRequested:
-			m.Message = "waiting to order from " + c.Authority
-		case c.CoveredBy == "" && !c.Served, isRequested && c.RenewTime != nil && len(c.Nodes) < runningNodes(st):
+		case c.CoveredBy == "" && c.IssueTime == nil, c.RenewalRequested, view.IsPreviousCA(st, current.Directory):
+			m.Message = "waiting to order from " + authority
+		case c.CoveredBy == "" && !c.Served, c.RenewTime != nil && len(c.Nodes) < runningNodes(st):
 			m.Message = fmt.Sprintf("issued, on %d of %d nodes", len(c.Nodes), st.Nodes.Len())
 		case c.RevocationPending:
 			m.Message = "revoking the previous certificate"
@@ -67,13 +85,27 @@ func certificateOperation(host string, names func(*inventory.State) []string) op
 	}
 }
 
+// currentCertificate returns the record that the leader renews for a host: its own, or that of its wildcard. It is empty if there is none.
+func currentCertificate(st *inventory.State, host string, wanted []string) *inventory.SiteCertificate {
+	for _, name := range []string{host, inventory.CoveringName(wanted, host)} {
+		if c := st.SiteCertificates.Get(name); c.HasHadCertificate() && c.Unwanted.IsZero() {
+			return c
+		}
+	}
+	return &inventory.SiteCertificate{}
+}
+
 // isReplacingExpiring reports whether the only problem is the expiry of a certificate that is being replaced on request, or just was.
 func isReplacingExpiring(st *inventory.State, c *inventory.SiteCertificate, now time.Time) bool {
-	if c == nil || c.Reason != "" || !c.IsRenewalRequested() && !now.Before(c.RenewAt) {
+	if c == nil || c.Reason != "" && !view.IsPreviousCA(st, c.OrderedFrom) {
+		return false
+	}
+	isRequested := c.IsRenewalRequested() || view.IsPreviousCA(st, c.Directory)
+	if !isRequested && !now.Before(c.RenewAt) {
 		return false
 	}
 	return !slices.ContainsFunc(condition.OfCertificate(st, c.Name), func(found inventory.Condition) bool {
-		return found.Type != certificates.EventEnding
+		return found.Type != certificates.EventEnding && found.Type != certificates.EventRefused // the record has no rejection
 	})
 }
 

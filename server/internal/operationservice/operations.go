@@ -97,14 +97,8 @@ func (s *Service) operationNamed(ctx context.Context, name string) (operation, e
 		if count, err := strconv.ParseInt(parts[0], 10, 32); err == nil && count >= 0 {
 			return adoptionOperation(int32(count), parts[1] == "adopted"), nil
 		}
-	case collection == "siteCertificates":
-		st, err := s.Store.State()
-		if err != nil {
-			return nil, err
-		}
-		if (slices.Contains(st.SiteNames(), rest) || hasRenewalRequest(st, rest)) && scope.SeesCertificate(ctx, st, rest) {
-			return certificateOperation(rest, (*inventory.State).SiteNames), nil
-		}
+	case collection == "siteCertificates" && rest != "":
+		return s.certificateOperationOf(ctx, inventory.CanonicalHost(rest))
 	case inventory.ValidName(parts[0]) != nil:
 	case collection == "nodes" && slices.Equal(parts[1:], []string{api.OperationDrain}):
 		return drainOperation(parts[0]), nil

@@ -19,6 +19,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/model/accesslog"
+	"github.com/doproxy/doproxy/internal/model/idn"
 	"github.com/doproxy/doproxy/internal/traffic"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -86,7 +87,7 @@ func parseLogRequest(req *pb.GetAccessLogRequest) (traffic.LogRequest, error) {
 		r.Filter.PathPrefix = path
 	}
 	if host := req.GetHost(); host != "" {
-		r.Filter.Host = accesslog.NormalizeHost(host)
+		r.Filter.Host = accesslog.NormalizeHost(idn.ToASCII(host))
 		v.Check(hostPattern.MatchString(r.Filter.Host), "host", host,
 			"is invalid: use up to 128 characters without a scheme or port, such as example.com or *.example.com")
 	}

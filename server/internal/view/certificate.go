@@ -14,6 +14,10 @@ import (
 // SiteCertificate describes a host's certificate, which may have no record yet.
 func SiteCertificate(st *inventory.State, name string, wanted []string) *pb.SiteCertificate {
 	c := cmp.Or(st.SiteCertificates.Get(name), &inventory.SiteCertificate{Name: name})
+	if IsPreviousCA(st, c.OrderedFrom) { // the leader is about to do the same
+		c = new(*c)
+		c.ClearFailures()
+	}
 	directory := c.Directory
 	if https := st.Settings.Ingress.HTTPS; (directory == "" || inventory.IsCustomDirectory(directory)) && https != nil {
 		directory = https.Directory
@@ -42,12 +46,30 @@ func SiteCertificate(st *inventory.State, name string, wanted []string) *pb.Site
 		}
 	}
 	slices.Sort(m.Nodes)
-	// The self-signed fallback is not a failure: it is also served while an order is queued.
+	// The self-signed fallback is not a failure: it is also served while an order is queued. The record knows better than
+	// the report whether an order has failed.
 	found := slices.DeleteFunc(condition.OfCertificate(st, name), func(c inventory.Condition) bool {
-		return c.Type == certificates.EventSelfSigned
+		return c.Type == certificates.EventSelfSigned || c.Type == certificates.EventRefused
 	})
 	if m.Reason == "" && len(found) > 0 {
 		m.Reason = found[0].Message
 	}
 	return m
+}
+
+// ConfiguredCA returns the directory of the CA from which certificates are ordered, or "" if none are.
+func ConfiguredCA(st *inventory.State) string {
+	https := st.Settings.Ingress.HTTPS
+	if https == nil || https.CustomOnly {
+		return ""
+	}
+	return cmp.Or(https.Directory, inventory.LetsEncrypt)
+}
+
+// IsPreviousCA reports whether the settings have replaced the CA of a directory. An empty directory is unknown.
+func IsPreviousCA(st *inventory.State, directory string) bool {
+	if directory == "" || inventory.IsCustomDirectory(directory) {
+		return false
+	}
+	return directory != cmp.Or(ConfiguredCA(st), directory)
 }
