@@ -45,8 +45,8 @@ const (
 // newGRPC returns a grpc.Server with all services, reflection and health.
 func (s *Server) newGRPC(web *handover) (*grpc.Server, *health.Server) {
 	g := grpc.NewServer(
-		grpc.ChainUnaryInterceptor(countUnary, s.Unary),
-		grpc.ChainStreamInterceptor(countStream, s.Stream),
+		grpc.ChainUnaryInterceptor(countUnary, addUnaryTrailers, s.Unary),
+		grpc.ChainStreamInterceptor(countStream, addStreamTrailers, s.Stream),
 		grpc.Creds(newProtocols(web)),
 		// Streams last for hours, so both sides may send keepalive pings.
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
