@@ -3,8 +3,6 @@ package server_test
 import (
 	"encoding/json"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"sync"
 	"time"
 
@@ -107,8 +105,8 @@ var examples = map[string][]example{
 	"Resume":              {{given: calling("Pause", `{}`), request: `{}`}},
 	"Silence":             {{request: `{"pool": "pools/web", "duration": "7200s"}`}},
 	"ConfirmScaleIn":      {{given: (*shop).holdDroplets, request: `{"droplets": ["web-1"]}`}},
-	"Rebuild":             {{given: (*shop).lose, request: `{}`}},
-	"TestWebhook":         {{given: (*shop).addWebhook, request: `{"webhook": "ops"}`}},
+	"Rebuild":             {{build: (*shop).rebuildRequest}},
+	"TestWebhook":         {{given: (*shop).addWebhook, request: `{"webhook": "hook-a"}`}},
 	"RotateSecretKey":     {{request: `{}`}, {request: `{"resume": true}`}},
 	"RotateCloudToken":    {{request: `{"token": "second"}`}},
 	"RestoreRecoveryData": {{build: (*shop).recoveryRequest}},
@@ -201,10 +199,7 @@ func (s *shop) holdDroplets() {
 }
 
 func (s *shop) addWebhook() {
-	receiver := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	s.t.Cleanup(receiver.Close)
-	s.do("UpdateSettings", fmt.Sprintf(`{"settings": {"notifications": {"webhooks": [{"name": "ops", 
-		"format": "WEBHOOK_FORMAT_SLACK", "url": %q}]}}}`, receiver.URL))
+	s.do("UpdateSettings", `{"settings": `+protojson.Format(secretSettings())+`}`)
 }
 
 func (s *shop) recoveryRequest() string {
@@ -252,4 +247,10 @@ func (s *shop) issue() string {
 func (s *shop) deleteRecordRequest() string {
 	revision := s.overwrite(inventory.Op{Key: keys.Pool("broken"), Value: []byte("{")})
 	return fmt.Sprintf(`{"key": %q, "revision": %d}`, keys.Pool("broken"), revision)
+}
+
+func (s *shop) rebuildRequest() string {
+	uid := s.meta().UID
+	s.lose()
+	return fmt.Sprintf(`{"uid": %q}`, uid)
 }

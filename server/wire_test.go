@@ -27,6 +27,7 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/server"
 	"github.com/doproxy/doproxy/server/auth"
+	"github.com/doproxy/doproxy/webhook"
 )
 
 // shop is a cluster of two nodes with the container pool web, whose methods are called by name and with requests in JSON.
@@ -53,11 +54,18 @@ func (anyToken) CheckCloudToken(context.Context, *inventory.State, string) (stri
 	return "", nil
 }
 
+// noWebhooks sends nothing.
+type noWebhooks struct{}
+
+func (noWebhooks) Send(context.Context, *inventory.Webhook, inventory.Event) (webhook.Answer, error) {
+	return webhook.Answer{Status: http.StatusOK}, nil
+}
+
 func newShop(t *testing.T) *shop {
 	s := &shop{cluster: newCluster(t, 0), test: t, migrator: &migrator{}}
 	s.admin = &storeAdmin{members: []inventory.StoreMember{voter("lb1", true), voter("lb2", true), voter("lb3", false)}}
 	s.options = server.Options{
-		Registry: registrysim.New(8080), CloudTokens: anyToken{}, PageURL: "http://127.0.0.1:7480",
+		Registry: registrysim.New(8080), CloudTokens: anyToken{}, Webhooks: noWebhooks{}, PageURL: "http://127.0.0.1:7480",
 		StoreName: "raft", StoreAdmin: s.admin, Migrator: s.migrator,
 	}
 	socket := bufconn.Listen(1 << 20)

@@ -14,6 +14,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/doproxy/doproxy/server/internal/patch"
 )
 
 // call is a request to a method. It is the grpc.ServerStream of a method that has one: each message it sends is a line.
@@ -27,6 +29,7 @@ type call struct {
 	r          *http.Request
 	ctx        context.Context
 	body       body
+	patch      patch.Body
 	isRead     bool // of a request that is one message
 	hasBegun   bool // its answer
 	status     int  // of HTTP, where an error has another than its code

@@ -19,6 +19,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
+
+	"github.com/doproxy/doproxy/server/internal/patch"
 )
 
 // Options are what a grpc.Server has too: the interceptors that calls pass, and the stats.Handler that observes them. All are required.
@@ -126,7 +128,7 @@ func Context(r *http.Request) context.Context {
 
 // serve makes a call.
 func (g *Gateway) serve(c *call, do func(*call) error) {
-	ctx := grpc.NewContextWithServerTransportStream(Context(c.r), transport{c})
+	ctx := grpc.NewContextWithServerTransportStream(patch.NewContext(Context(c.r), &c.patch), transport{c})
 	c.ctx = g.Stats.TagRPC(ctx, &stats.RPCTagInfo{FullMethodName: c.method})
 	g.Stats.HandleRPC(c.ctx, &stats.Begin{BeginTime: time.Now(), IsClientStream: c.definition.IsStreamingClient(),
 		IsServerStream: c.definition.IsStreamingServer()})

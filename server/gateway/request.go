@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -50,6 +49,9 @@ func (c *call) read(m proto.Message) error {
 		if err := runtime.PopulateFieldFromPath(m, field, value); err != nil {
 			return api.Invalid(field, value, "cannot be read: "+err.Error())
 		}
+	}
+	if err := c.completeMask(m.ProtoReflect(), value); err != nil {
+		return err
 	}
 	return c.readPreconditions(m.ProtoReflect())
 }
@@ -111,26 +113,13 @@ func notJSON(err error) error {
 	return api.Invalid("body", nil, "is not valid for this method: "+text)
 }
 
-// readBody sets a request, or the field of it that is the body. What an update sets is what the body has, also where that is zero.
+// readBody sets a request, or the field of it that is the body.
 func (c *call) readBody(m proto.Message, value json.RawMessage) error {
-	whole := m.ProtoReflect()
-	field := whole.Descriptor().Fields().ByName(protoreflect.Name(c.field))
-	if field == nil {
-		if err := protojson.Unmarshal(value, m); err != nil {
-			return notJSON(err)
-		}
-		return nil
+	if field := m.ProtoReflect().Descriptor().Fields().ByName(protoreflect.Name(c.field)); field != nil {
+		m = m.ProtoReflect().Mutable(field).Message().Interface()
 	}
-	part := whole.Mutable(field).Message().Interface()
-	if err := protojson.Unmarshal(value, part); err != nil {
+	if err := protojson.Unmarshal(value, m); err != nil {
 		return notJSON(err)
-	}
-	if mask := whole.Descriptor().Fields().ByName("update_mask"); mask != nil {
-		paths, err := runtime.FieldMaskFromRequestBody(bytes.NewReader(value), part)
-		if err != nil {
-			return notJSON(err)
-		}
-		whole.Set(mask, protoreflect.ValueOfMessage(paths.ProtoReflect()))
 	}
 	return nil
 }

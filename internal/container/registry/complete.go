@@ -117,13 +117,17 @@ func Preview(ctx context.Context, transport http.RoundTripper, spec inventory.Po
 
 // chooseImage sets Image and AppliedImage, and sets Digest if the stored one stays.
 func (ch Change) chooseImage(c, old *inventory.Container) {
+	// No stored container has the same name in both fields, so the caller has read the deployed image and changed it back.
+	isChangedBack := c.Image == c.AppliedImage && c.Digest == old.Digest
+	isUnchangedFile := ch.Mode == Apply && c.Image == old.AppliedImage
+
 	c.Digest = ""
 	switch {
 	case ch.Mode == Deploy:
 		if c.AppliedImage = cmp.Or(old.AppliedImage, old.Image); c.AppliedImage == c.Image {
 			c.AppliedImage = ""
 		}
-	case ch.Mode == Apply && c.Image == old.AppliedImage:
+	case isUnchangedFile && !isChangedBack:
 		c.Image, c.Digest, c.AppliedImage = old.Image, old.Digest, old.AppliedImage
 		if c.Credentials() == nil && old.Credentials() != nil { // the file's are for its own image's registry
 			c.Registry = old.Registry

@@ -296,5 +296,8 @@ func (s *Service) planSettings(st *inventory.State, req *pb.ApplyRequest, tx *in
 	if req.GetEtag() != "" && req.GetEtag() != before.Etag && event != nil {
 		return nil, nil, settingsChanged(req.GetEtag(), before.Etag)
 	}
+	if ignored := req.GetSettings().GetEtag(); ignored != "" && ignored != before.Etag {
+		response.Settings.Warnings = append(response.Settings.Warnings, &pb.SettingsWarning{Field: "etag", Message: edit.IgnoredETag})
+	}
 	return &pb.ApplyResponse{PreviousEtag: before.Etag, Object: &pb.ApplyResponse_Settings{Settings: response}}, event, nil
 }

@@ -6,11 +6,14 @@ import (
 	"net/netip"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/edit"
+	"github.com/doproxy/doproxy/server/internal/patch"
 	"github.com/doproxy/doproxy/server/internal/phrase"
 	"github.com/doproxy/doproxy/server/internal/txn"
 	"github.com/doproxy/doproxy/server/internal/warning"
@@ -30,7 +33,11 @@ func (s *Service) UpdateSettings(ctx context.Context, req *pb.UpdateSettingsRequ
 	if req.GetSettings() == nil {
 		return nil, api.ValidateSettings(nil)
 	}
+	body := patch.FromContext(ctx)
+	req = proto.CloneOf(req)
+	req.UpdateMask = body.WrittenMask(req.GetUpdateMask())
 	m := txn.For(req, "update settings")
+	m.AddContent(body.Content())
 	hasNewLimits := false
 	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.Settings], err error) {
 		merged := api.SettingsToProto(st.Meta, st.Settings, true)
@@ -40,12 +47,14 @@ func (s *Service) UpdateSettings(ctx context.Context, req *pb.UpdateSettingsRequ
 		if err := api.Merge(merged, req.GetSettings(), req.GetUpdateMask(), "update_mask"); err != nil {
 			return d, err
 		}
+		body.ClearZeros(merged)
 		var v api.Violations
 		v.CheckSettings(merged, "settings.")
 		if err := v.Err(); err != nil {
 			return d, err
 		}
-		changed, event, err := s.putSettings(st, requestedSettings(st, merged, req.GetUpdateMask().GetPaths()), &d.Txn)
+		replaced := slices.Concat(req.GetUpdateMask().GetPaths(), body.Zeros)
+		changed, event, err := s.putSettings(st, requestedSettings(st, merged, replaced), &d.Txn)
 		if err != nil {
 			return d, err
 		}
@@ -68,7 +77,7 @@ func (s *Service) UpdateSettings(ctx context.Context, req *pb.UpdateSettingsRequ
 }
 
 // requestedSettings returns the settings of a request. Pinned addresses stay unless the request removes them explicitly: with
-// clear_reserved_ips, or with a path of its update mask.
+// clear_reserved_ips, with a path of its update mask, or with an empty list in JSON.
 func requestedSettings(st *inventory.State, m *pb.Settings, paths []string) inventory.Settings {
 	wanted := api.SettingsFromProto(m)
 	in, kept := &wanted.Ingress, st.Settings.Ingress.PinnedIPs

@@ -46,6 +46,9 @@ type PoolRequest struct {
 	AtOnce bool
 	// Result is set by PlanPool.
 	Result releaser.Result
+
+	ignored     []*pb.PoolWarning // of input without effect
+	ignoredETag string            // the etag inside the pool of an Apply
 }
 
 // HasDesired reports whether the request sets the size of the pool.
@@ -58,7 +61,10 @@ func NewPoolRequest(m *pb.Pool, prefix string) *PoolRequest {
 
 // FromApply validates and converts the pool of an ApplyRequest. All pools of one call share their lookups.
 func FromApply(v *api.Violations, req *pb.ApplyRequest, lookups releaser.Lookups) *PoolRequest {
+	req, ignored := withoutIgnored(req)
 	w := newPoolRequest(req.GetPool(), releaser.FromApply(v, req))
+	w.ignored = ignored
+	w.ignoredETag = req.GetPool().GetEtag()
 	w.Lookups = lookups
 	w.ETag = req.GetEtag()
 	w.OrSame = true
@@ -152,6 +158,7 @@ func (e *Editor) PlanPool(ctx context.Context, st *inventory.State, asked *PoolR
 	if w.Result, err = e.Resolve(ctx, st, p, &w.Request, tx); err != nil {
 		return nil, err
 	}
+	w.Result.Warnings = append(w.Result.Warnings, w.warnings(st.Meta, p)...)
 	asked.Result = w.Result
 	if p == nil {
 		if why, bad := st.Unreadable[e.Store.Keys.Pool(w.Spec.Name)]; bad {

@@ -10,6 +10,7 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/edit"
+	"github.com/doproxy/doproxy/server/internal/patch"
 	"github.com/doproxy/doproxy/server/internal/releaser"
 	"github.com/doproxy/doproxy/server/internal/txn"
 	"github.com/doproxy/doproxy/server/internal/view"
@@ -24,11 +25,15 @@ func (s *Service) UpdatePool(ctx context.Context, req *pb.UpdatePoolRequest) (*p
 		v.CheckPool(req.GetPool(), "pool.")
 		return nil, v.Err()
 	}
+	body := patch.FromContext(ctx)
+	req = proto.CloneOf(req)
+	req.UpdateMask = body.WrittenMask(req.GetUpdateMask())
 	m := txn.For(req, "update pool "+name)
+	m.AddContent(body.Content())
 	var changed *pb.PoolChange
 	lookups := releaser.Lookups{}
 	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.Pool], err error) {
-		wanted, err := s.mergedPool(st, name, req)
+		wanted, err := s.mergedPool(st, name, req, body)
 		if err != nil {
 			return d, err
 		}
@@ -48,7 +53,7 @@ func (s *Service) UpdatePool(ctx context.Context, req *pb.UpdatePoolRequest) (*p
 			return d, err
 		}
 		d.Result = view.PoolSummary(st, next)
-		d.Result.Warnings = warning.ForPoolChange(st, st.Settings, st.Pools.Get(name), next)
+		d.Result.Warnings = append(warning.ForPoolChange(st, st.Settings, st.Pools.Get(name), next), wanted.Result.Warnings...)
 		s.Editor.WarnOfReroutes([]*pb.Pool{d.Result}, st, next)
 		found, err := warning.FindConflicts(ctx, st, nil, []*inventory.Pool{next}, func(string) string { return wanted.Prefix })
 		if err != nil {
@@ -68,17 +73,12 @@ func (s *Service) UpdatePool(ctx context.Context, req *pb.UpdatePoolRequest) (*p
 }
 
 // mergedPool applies a request's update mask to the stored pool.
-func (s *Service) mergedPool(st *inventory.State, name string, req *pb.UpdatePoolRequest) (*edit.PoolRequest, error) {
+func (s *Service) mergedPool(st *inventory.State, name string, req *pb.UpdatePoolRequest, body patch.Body) (*edit.PoolRequest, error) {
 	merged := proto.CloneOf(req.GetPool())
 	if p := st.Pools.Get(name); p != nil {
-		now := api.SpecToProto(p.PoolSpec)
-		merged = proto.CloneOf(now)
-		api.DropDefaultNames(merged.Template)
-		if err := api.Merge(merged, req.GetPool(), req.GetUpdateMask(), "update_mask"); err != nil {
+		var err error
+		if merged, err = mergeUpdate(api.SpecToProto(p.PoolSpec), req, body); err != nil {
 			return nil, err
-		}
-		if len(req.GetUpdateMask().GetPaths()) == 0 && len(req.GetPool().GetTemplate().GetVariants()) > 0 {
-			api.KeepVariantFields(merged.Template, now.Template)
 		}
 	} else if _, err := s.Store.FindPool(st, name, ""); err != nil && !(req.GetAllowMissing() && api.HasReason(err, api.ReasonPoolNotFound)) {
 		return nil, err
@@ -92,4 +92,25 @@ func (s *Service) mergedPool(st *inventory.State, name string, req *pb.UpdatePoo
 	wanted.ETag, wanted.AtOnce = req.GetPool().GetEtag(), req.GetAtOnce()
 	wanted.ReplacesSecrets = slices.Contains(req.GetUpdateMask().GetPaths(), "template.container.secrets")
 	return wanted, nil
+}
+
+// mergeUpdate returns a stored pool with the changes of a request.
+func mergeUpdate(stored *pb.Pool, req *pb.UpdatePoolRequest, body patch.Body) (*pb.Pool, error) {
+	merged := proto.CloneOf(stored)
+	api.DropDefaultNames(merged.Template)
+	if err := api.Merge(merged, proto.CloneOf(req.GetPool()), req.GetUpdateMask(), "update_mask"); err != nil {
+		return nil, err
+	}
+	if len(req.GetUpdateMask().GetPaths()) == 0 && len(req.GetPool().GetTemplate().GetVariants()) > 0 {
+		api.KeepVariantFields(merged.Template, stored.Template)
+	}
+	body.ClearZeros(merged)
+
+	// An unchanged backend.port follows the container's port, from which it was derived.
+	derived := stored.GetTemplate().GetContainer().GetPort()
+	hasDerivedPort := derived != 0 && merged.GetBackend().GetPort() == derived
+	if port := merged.GetTemplate().GetContainer().GetPort(); hasDerivedPort && port != 0 {
+		merged.Backend.Port = port
+	}
+	return merged, nil
 }
