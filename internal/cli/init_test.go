@@ -67,6 +67,14 @@ ingress:  # apply replaces the cluster's whole section, so add any keys that it 
 	}
 }
 
+func TestInitWritesInternationalDomainInASCII(t *testing.T) {
+	t.Chdir(t.TempDir())
+	newBench(t).run("init", "--image", "nginx", "--domain", "bücher.example")
+	if got, want := folderContents(t)["pools.yml"], "xn--bcher-kva.example"; !strings.Contains(got, want) {
+		t.Errorf("got %q, want %q in it", got, want)
+	}
+}
+
 func TestInitOverwritesNothing(t *testing.T) {
 	t.Chdir(t.TempDir())
 	b := newBench(t)

@@ -32,6 +32,20 @@ func TestChangeOfCAClearsDelays(t *testing.T) {
 	}
 }
 
+func TestChangeOfCAAbandonsHangingCall(t *testing.T) {
+	run(t, 1, func(c *cluster) {
+		c.setFault("finish", errHangs)
+		c.configure(first, site)
+		time.Sleep(checkTimeout)
+
+		c.setFault("finish", nil)
+		c.configure(second, site)
+		c.must(c.watch(site))
+		c.expectPages()
+		c.expectIssuer(site, second)
+	})
+}
+
 func TestChangeOfCAWithoutLeader(t *testing.T) {
 	run(t, 3, func(c *cluster) {
 		c.setFault("order", errRateLimit)

@@ -118,5 +118,10 @@ func TestRemovedName(t *testing.T) {
 			t.Errorf("got %v, want NotFound", err)
 		}
 		c.expectIssuer(site, first)
+		for name, want := range map[string]bool{site: true, "example.com": false} {
+			if got := c.listed(name).GetUnconfigured(); got != want {
+				t.Errorf("%s is unconfigured: got %t, want %t", name, got, want)
+			}
+		}
 	})
 }

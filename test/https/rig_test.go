@@ -91,10 +91,17 @@ func (c *cluster) expectPages(want ...string) {
 	}
 }
 
+// errHangs is a fault that takes longer than a watch.
+var errHangs = errors.New("timed out")
+
 func (c *cluster) faultOf(step string) error {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.faults[step]
+	fault := c.faults[step]
+	c.mu.Unlock()
+	if errors.Is(fault, errHangs) {
+		time.Sleep(pageDelay)
+	}
+	return fault
 }
 
 func (c *cluster) setFault(step string, err error) {

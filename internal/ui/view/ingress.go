@@ -163,6 +163,8 @@ func certificateState(now time.Time, c *pb.SiteCertificate) Cell {
 		return Cell{Text: "valid, not renewed", Tone: Warn}
 	case c.GetOrdering(), c.GetRenewalRequested():
 		return Cell{Text: "ordering", Tone: Busy}
+	case c.GetServed() && c.GetUnconfigured():
+		return Cell{Text: "served, no longer configured", Piped: "served", Tone: Quiet}
 	case c.GetServed():
 		return Cell{Text: "served", Tone: Good}
 	case hasOne:

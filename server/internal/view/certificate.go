@@ -27,9 +27,10 @@ func SiteCertificate(st *inventory.State, name string, wanted []string) *pb.Site
 		IssueTime: api.Timestamp(c.Issued), ExpireTime: api.Timestamp(c.Ends), RetryTime: api.Timestamp(c.RetryAt),
 		RenewalRequested: c.IsRenewalRequested() && c.Unwanted.IsZero(), RevocationPending: len(c.Revocations) > 0,
 	}
+	m.Unconfigured = !slices.Contains(wanted, name)
 	if c.Custom {
 		m.Custom, m.Authority = true, certificates.IssuerName(c.Chain)
-	} else if slices.Contains(wanted, name) {
+	} else if !m.Unconfigured {
 		m.RenewTime = api.Timestamp(c.RenewAt)
 	}
 	if c.Chain == "" {
