@@ -24,8 +24,9 @@ func PoolHasMembers(pool string) error {
 
 // BackendReverted returns why a pool does not have the backend that was asked for.
 func BackendReverted(pool, reason string) error {
-	return OperationStopped(pool, "the backend change was rolled back before it reached the other load balancers: "+reason,
+	err := OperationStopped(pool, "the backend change was rolled back before it reached the other load balancers: "+reason,
 		"correct the backend and apply it again", "`doproxy apply --at-once` skips staging and updates all load balancers together")
+	return WithOutcome(err, OutcomeRolledBack)
 }
 
 // ChangeRefused returns an error that names the nodes whose HAProxy refused a pool's last change, once the others have taken it and nothing

@@ -65,7 +65,7 @@ const (
 	ReasonGenerationNotFound = "GENERATION_NOT_FOUND"
 	// ReasonJobNotFound means that the pool's serving release has no such job.
 	ReasonJobNotFound = "JOB_NOT_FOUND"
-	// ReasonRequestNotFound says that no request of the caller for droplets had this id within the hour.
+	// ReasonRequestNotFound says that no request of the caller had this id within the hour, or that a change is unknown or expired.
 	ReasonRequestNotFound = "REQUEST_NOT_FOUND"
 	// ReasonClusterNotFound says that DigitalOcean has no droplets of the cluster that is to be rebuilt.
 	ReasonClusterNotFound = "CLUSTER_NOT_FOUND"
@@ -179,6 +179,9 @@ const (
 
 // ReasonOperationStalled is the reason of DEADLINE_EXCEEDED: the operation which is followed makes no progress for too long.
 const ReasonOperationStalled = "OPERATION_STALLED"
+
+// ReasonOperationFailed is the reason of UNKNOWN: the work of an operation, such as a job or a traffic shift, ended without success.
+const ReasonOperationFailed = "OPERATION_FAILED"
 
 // Reasons of UNAVAILABLE: another node, or the same one later, may answer.
 const (

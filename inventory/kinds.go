@@ -309,6 +309,7 @@ var (
 var kinds = []*Kind{
 	metaKind, migrationKind, SettingsKind, PoolKind, DropletKind, upstreamKind, nodeKind, memberKind,
 	AssignmentKind, DNSKind, pauseKind, confirmKind, verifyKind, reportKind, leaderKind, eventKind,
+	changeKind, resultKind, // before requestKind, whose layout also matches their keys
 	requestKind, ordinalKind, backendsKind, reloadKind, RestartKind, samplesKind, autoscalerKind, RolloutKind, GenerationKind,
 	machinesKind, secretKeyKind, recoveryKeyKind,
 	StagedBackendKind, deleteBatchKind, firewallsKind, lastBackupKind, jobKind,

@@ -33,7 +33,7 @@ var recordTypes = map[*Kind]Record{
 	deleteBatchKind: new(DeleteBatch), tokenKind: new(Token), authorityKind: new(Authority), certificateKind: new(Certificate),
 	machinesKind:  new(Machines),
 	auditHeadKind: new(AuditHead), RestartKind: new(RollingRestart), acmeKind: new(ACMEAccount), siteCertificateKind: new(SiteCertificate),
-	incidentKind: new(Incident), upstreamKind: new(Upstream), jobKind: new(JobHistory),
+	incidentKind: new(Incident), upstreamKind: new(Upstream), jobKind: new(JobHistory), changeKind: new(Operation),
 	webhookKind: new(WebhookProgress), firewallsKind: new(FirewallStatus), lastBackupKind: new(LastBackup),
 }
 

@@ -217,6 +217,8 @@ type Generation struct {
 	FailureReason string `json:"failure_reason,omitempty"`
 	// FailureLog has the last log lines of the droplet that Failure names.
 	FailureLog []string `json:"failure_log,omitempty"`
+	// LastState is the state of its rollout when another generation followed. Older records lack it.
+	LastState string `json:"last_state,omitempty"`
 	// Guard is the Rollout.Guard of a generation that has ended.
 	Guard *GuardResult `json:"guard,omitempty"`
 

@@ -69,6 +69,9 @@ type State struct {
 	// Jobs are the runs of scheduled jobs, by pool and name: "web/cleanup".
 	Jobs Map[string, *JobHistory]
 
+	// Operations are those of changes that have no result yet, by ID.
+	Operations Map[string, *Operation]
+
 	// Firewalls is nil until firewalls are managed or a pool has a TCP port.
 	Firewalls *FirewallStatus
 	// LastBackup is nil until the first automatic backup.

@@ -174,6 +174,7 @@ func TestRetryFinishesAPartialApply(t *testing.T) {
 	if len(all) != len(largeApply()) {
 		t.Fatalf("got %d responses, want %d", len(all), len(largeApply()))
 	}
+	partial[0].Operation = all[len(all)-1].GetOperation() // a call that fails has none
 	if diff := cmp.Diff(partial[0], all[0], protocmp.Transform()); diff != "" {
 		t.Errorf("first response (-first +retry):\n%s", diff)
 	}

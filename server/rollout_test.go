@@ -343,11 +343,14 @@ func TestWatchRollout(t *testing.T) {
 	if got, err := watch(0); err != nil || got != "progressing 0/2 " {
 		t.Errorf("a rollout that waits: %q, %v", got, err)
 	}
-	_, err := watch(2)
-	wantProblem(t, err, codes.Aborted, api.ReasonOverridden)
+	if got, err := watch(2); err != nil || !strings.HasPrefix(got, "complete ") {
+		t.Errorf("an earlier generation: got %q and %v, want it complete", got, err)
+	}
 
 	// One that DigitalOcean refuses does not go on by itself.
 	c.change("debian-99-x64", nil)
+	_, err := watch(3)
+	wantProblem(t, err, codes.Aborted, api.ReasonOverridden)
 	p := c.pool("web")
 	p.Reason, p.RefusedField = "there is no such image", "template.image"
 	c.commit(inventory.Txn{Ops: []inventory.Op{inventory.Overwrite(keys, p, 0)}})

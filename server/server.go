@@ -16,6 +16,7 @@ import (
 	"github.com/doproxy/doproxy/server/internal/accessservice"
 	"github.com/doproxy/doproxy/server/internal/alertmanager"
 	"github.com/doproxy/doproxy/server/internal/clusterservice"
+	"github.com/doproxy/doproxy/server/internal/operationservice"
 	"github.com/doproxy/doproxy/server/internal/poolservice"
 	"github.com/doproxy/doproxy/server/internal/transport"
 	"github.com/doproxy/doproxy/server/internal/txn"
@@ -58,6 +59,7 @@ type Server struct {
 	pools      *poolservice.Service
 	cluster    *clusterservice.Service
 	access     *accessservice.Service
+	operations *operationservice.Service
 	guard      *access.Guard
 	transport  *transport.Server
 	endStreams func()
@@ -114,6 +116,9 @@ func (s *Server) EndStreams() { s.endStreams() }
 func (s *Server) KeepCertificates(ctx context.Context, hosts []string) error {
 	return s.access.KeepCertificates(ctx, hosts)
 }
+
+// RecordResults stores the results of the changes that no client watches, until ctx ends.
+func (s *Server) RecordResults(ctx context.Context) error { return s.operations.RecordResults(ctx) }
 
 // LogIn returns a session for the holder of a token.
 func (s *Server) LogIn(r *http.Request, token string) (*Session, error) {

@@ -30,6 +30,9 @@ func (s *Server) buildServices(o *Options, store *txn.Store) {
 	editor := &edit.Editor{Releaser: releaser.Releaser{Store: store, Registry: o.Registry, Secrets: o.Secrets}, Logger: o.Logger}
 	forecaster := &forecast.Forecaster{Keys: o.Keys, Logger: o.Logger, Preflight: o.Preflight}
 
+	s.operations = &operationservice.Service{Store: store, Views: views}
+	store.ConcludeEarlier = s.operations.ConcludeEarlier
+
 	s.pools = &poolservice.Service{Store: store, Editor: editor, Forecaster: forecaster, Views: views}
 	s.cluster = &clusterservice.Service{
 		Store: store, Editor: editor, Forecaster: forecaster, Views: views, Logger: o.Logger,
@@ -41,14 +44,16 @@ func (s *Server) buildServices(o *Options, store *txn.Store) {
 		Sealer: o.Sealer, Certificate: o.Certificate, OnAuthorities: o.OnAuthorities,
 	}
 	s.poolRPCs, s.clusterRPCs, s.accessRPCs = s.pools, s.cluster, s.access
-	s.rolloutRPCs = &rolloutservice.Service{Store: store, Editor: editor, Forecaster: forecaster, Views: views}
+	s.rolloutRPCs = &rolloutservice.Service{
+		Store: store, Editor: editor, Forecaster: forecaster, Views: views, WatchRelease: s.operations.WatchRelease,
+	}
 	s.dropletRPCs = &dropletservice.Service{Store: store, Forecaster: forecaster, Views: views}
 	s.nodeRPCs = &nodeservice.Service{Store: store, Local: o.Local, Trail: o.Trail, ReloadTimeout: o.ReloadTimeout, Target: o.Target}
 	s.storeRPCs = &storeservice.Service{
 		Store: store, Logger: o.Logger, StoreName: o.StoreName, StoreAdmin: o.StoreAdmin, Migrator: o.Migrator,
 		ReplacementWarning: o.Local.ReplacementWarning,
 	}
-	s.operationRPCs = &operationservice.Service{Store: store, Views: views}
+	s.operationRPCs = s.operations
 
 	s.services = []service{
 		{&pb.PoolService_ServiceDesc, s.poolRPCs},

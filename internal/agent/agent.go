@@ -312,6 +312,7 @@ func (a *agent) parts() ([]part, error) {
 		{"expiry", func(ctx context.Context) error { return a.watchExpiry(ctx, n.reporter) }},
 		{"etcd", func(ctx context.Context) error { return a.watchEtcd(ctx, n.reporter) }},
 		{"certificates", func(ctx context.Context) error { return api.KeepCertificates(ctx, a.hosts()) }},
+		{"results", api.RecordResults},
 		{"api", func(ctx context.Context) error { return api.Serve(ctx, a.o.API...) }},
 		{"readiness", notifyReady},
 	}, nil

@@ -14,6 +14,9 @@ func Samples(keys inventory.Keys) map[string]inventory.Op {
 	write := func(r inventory.Record) inventory.Op { return inventory.Overwrite(keys, r, 0) }
 	address := netip.MustParseAddr("203.0.113.7")
 	return map[string]inventory.Op{
+		"requests/~change-<id>": write(&inventory.Operation{ID: "c1", Node: "lb-1", Created: at}),
+		"requests/~result-<id>": {Key: keys.OperationResult("c2"), Value: []byte(`{}`)},
+
 		"meta":      write(&inventory.Meta{UID: "sample", Schema: inventory.Schema, Created: at}),
 		"migration": {Key: keys.Migration(), Value: []byte(`{"uid":"sample","from":"etcd"}`)},
 		"settings":  write(&inventory.Settings{Limits: inventory.Limits{Droplets: new(7)}}),

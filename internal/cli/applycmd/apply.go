@@ -16,6 +16,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/cli/clierr"
 	"github.com/doproxy/doproxy/internal/cli/command"
 	"github.com/doproxy/doproxy/internal/cli/output"
@@ -235,6 +236,10 @@ func applyPreviewed(s *session.Session, reqs []*doproxyv1.ApplyRequest, etags ma
 		}
 	}
 	done, err := applyAll(s, reqs, false)
+	isUnmarked := func(req *doproxyv1.ApplyRequest) bool { return req.GetPool() != nil && !req.GetFromBackup() }
+	if s.Op == "restore" && slices.ContainsFunc(reqs, isUnmarked) { // the server has planned the waits of an apply
+		done.operation = ""
+	}
 	done.print(s, err == nil && opts.wait())
 	if err == nil && !opts.ask { // otherwise the preview has named them
 		noteOmittedPools(s, done)
@@ -296,16 +301,13 @@ type applyResult struct {
 	// isDeploy makes a paused rollout an error even if only the credentials changed.
 	isDeploy bool
 	isDryRun bool
+	// operation is empty after a dry run, and with an older agent.
+	operation string
 }
 
 // hasChanges reports whether any pool or setting changed.
 func (a applyResult) hasChanges() bool {
-	for _, p := range a.pools {
-		if p.GetCreated() || len(p.GetChanges()) > 0 {
-			return true
-		}
-	}
-	return len(a.settings.GetChanges()) > 0
+	return slices.ContainsFunc(a.pools, change.IsChanged) || len(a.settings.GetChanges()) > 0
 }
 
 // isDisruptive reports whether any warning requires confirmation.
@@ -349,6 +351,7 @@ func applyAll(s *session.Session, reqs []*doproxyv1.ApplyRequest, validate bool)
 			continue
 		}
 		done.etags[name] = answer.GetPreviousEtag()
+		done.operation = cmp.Or(done.operation, answer.GetOperation())
 		if res := answer.GetSettings(); res != nil {
 			done.settings, done.requested = res, req.GetSettings()
 			continue

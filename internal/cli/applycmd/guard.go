@@ -2,7 +2,6 @@ package applycmd
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -10,7 +9,6 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/clierr"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/session"
-	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -71,9 +69,4 @@ func whyUnverified(r *doproxyv1.Rollout) string {
 		return guard.GetMessage()
 	}
 	return ""
-}
-
-// hasOutage reports whether a pool fails for a reason that its rollout reports.
-func hasOutage(p *doproxyv1.Pool) bool {
-	return slices.ContainsFunc(p.GetConditions(), func(c *doproxyv1.Condition) bool { return c.GetType() == string(release.EventOutage) })
 }

@@ -5,92 +5,152 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
-	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/progress"
-	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/cli/session"
-	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// awaitApplied waits until the cluster serves every pool of a file. That includes unchanged pools: an earlier run may have stored a
-// change that is still in progress, or that failed.
+// awaitApplied follows the operation of a deploy.
 func awaitApplied(s *session.Session, done applyResult) error {
-	verb, survey := s.Op, newPoolSurvey(s, len(done.pools))
-	stored := make([]*doproxyv1.Pool, len(done.pools))
-	for i, res := range done.pools { // before the first wait, during which others may change them
-		var err error
-		if stored[i], err = survey.pool(res.GetPool().GetName()); err != nil {
-			return progress.WaitError(s, err, progress.StatusHint)
-		}
+	return progress.FollowChange(s, done.operation, len(done.pools), func(c *progress.Change) error { return showPools(s, c, done) })
+}
+
+// awaitFile follows the operation of a file, which ends when the cluster serves its pools and settings.
+func awaitFile(s *session.Session, done applyResult, opts *applyOptions) error {
+	verb, takeOver := s.Op, opts.origin.takeOver
+	if takeOver != nil { // it makes further changes between the steps
+		done.operation = ""
 	}
-	hasChanges, summaries := done.hasChanges() && !done.isDeploy, newSummaries(s, done)
-	for i, res := range done.pools {
-		subject := " " + output.PoolID(res.GetPool().GetName())
-		s.Op = strings.TrimSuffix(verb, subject) + subject // a command whose only argument is the pool has named it
-		asked := request{hasChanges: hasChanges, hasDesired: done.hasDesired[res.GetPool().GetName()], isDeploy: done.isDeploy}
-		if err := awaitPool(s, survey, res, stored[i], asked); err != nil {
+	return progress.FollowChange(s, done.operation, len(done.pools), func(c *progress.Change) error {
+		if err := showPools(s, c, done); err != nil || opts.poolsOnly {
 			return err
 		}
-		s.Print(summaries(res))
+		s.Op = verb
+		if err := opts.guard.verify(s, done); err != nil {
+			return err
+		}
+		if err := showSettings(s, c, done, takeOver); err != nil {
+			return err
+		}
+		if err := awaitWithdrawal(s, opts.origin.withdrawn); err != nil {
+			return err
+		}
+		return takeOver.finish(s)
+	})
+}
+
+// showSettings shows the steps that follow those of the pools.
+func showSettings(s *session.Session, c *progress.Change, done applyResult, t *takeOver) error {
+	if err := t.applySettings(s, &done); err != nil {
+		return err
 	}
-	if done.isDeploy { // the source's rollout includes them, but an earlier run may have completed it
-		for _, linked := range done.pools[0].GetLinkedPools() {
-			p, err := s.Pool(linked, false)
-			if r := p.GetActiveRollout(); r != nil {
-				err = awaitLinked(s, done.pools[0], r)
-			}
-			if err != nil {
+	c.Plan(change.ForSettings(done.requested, done.settings.GetSettings()))
+	for c.Next() != nil {
+		if c.Next().GetSubject() == change.Ingress {
+			if err := t.moveAddresses(s); err != nil {
 				return err
 			}
 		}
+		if _, err := c.Await(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// showPools shows the steps of each pool, and updates the pools in done.
+func showPools(s *session.Session, c *progress.Change, done applyResult) error {
+	verb, summaries := s.Op, newSummaries(s, done)
+	asked := change.Request{HasChanges: done.hasChanges(), IsDeploy: done.isDeploy, IsRestore: verb == "restore"}
+	for _, res := range done.pools { // before the first wait, during which others may change them
+		asked.HasDesired = done.hasDesired[res.GetPool().GetName()]
+		if err := c.PlanPool(asked, res); err != nil {
+			return err
+		}
+	}
+
+	for _, res := range done.pools {
+		pool := output.PoolID(output.Sanitize(res.GetPool().GetName()))
+		s.Op = strings.TrimSuffix(verb, " "+pool) + " " + pool // a command whose only argument is the pool has named it
+		printer := stepPrinter{s: s, change: c, res: res}
+		for c.Next() != nil && c.Next().GetPool() == pool {
+			if err := printer.showNext(); err != nil {
+				return err
+			}
+		}
+		s.Print(summaries(res))
 	}
 	warnIgnoredSettings(s)
 	return nil
 }
 
-// awaitLinked waits for the rollout of a linked pool. One that failed before the deploy does not block it, and is reported instead.
-func awaitLinked(s *session.Session, source *doproxyv1.PoolChange, r *doproxyv1.Rollout) error {
-	switch {
-	case r.GetState() != string(release.PriorOutage):
-		last, hasResult, err := awaitRollout(s, view.RolloutPool(r), r.GetGeneration(), false)
-		if hasResult {
-			progress.ShowRolledOut(s, last)
-		}
+// stepPrinter prints the results of one pool's steps.
+type stepPrinter struct {
+	s      *session.Session
+	change *progress.Change
+	res    *doproxyv1.PoolChange
+	// rollout is the pool's own, between its end and that of the wait for the droplets. A brief view has one result for both, which
+	// isWithheld until then.
+	rollout    *doproxyv1.Rollout
+	isWithheld bool
+}
+
+func (p *stepPrinter) showNext() error {
+	step := p.change.Next()
+	last, err := p.change.Await()
+	if err != nil {
 		return err
-	case source.GetGeneration() == 0: // otherwise the source's rollout has reported it
-		s.Warnf("pool %s does not run this release yet, because its droplets already failed before: see `doproxy rollout status %[1]s`",
-			output.Sanitize(view.RolloutPool(r)))
+	}
+	switch change.Kind(step.GetKind()) {
+	case change.Note:
+		p.s.Print(step.GetSubject() + "\n")
+	case change.Warning:
+		p.s.Warnf("%s", step.GetSubject())
+	case change.Release, change.PartialRelease:
+		p.printRelease(step, last)
+	case change.Apply:
+		return p.printPool(step.GetPool())
 	}
 	return nil
 }
 
-// request is what a command asked of a pool.
-type request struct {
-	hasChanges bool // the file changed anything at all
-	hasDesired bool // it sets this pool's size
-	isDeploy   bool // it sets only the template
+func (p *stepPrinter) printRelease(step *doproxyv1.OperationStep, last *doproxyv1.Operation) {
+	r := last.GetRollout().GetRollout()
+	p.rollout = r
+	switch {
+	case change.AwaitsStart(last):
+		pool := view.RolloutPool(output.Sanitized(r)) // it may be a linked one
+		p.s.Print(fmt.Sprintf("%s: its droplets are replaced once you run `doproxy rollout resume %s`.\n", pool, pool))
+	case change.Kind(step.GetKind()) == change.PartialRelease:
+		p.s.Print(fmt.Sprintf("%s: generation %d is stored, but adopted droplets were not replaced: see `doproxy status`.\n",
+			step.GetPool(), r.GetGeneration()))
+	case r.GetUpdated()+r.GetProtected() == 0 && !view.IsUntried(r):
+	case p.s.Style.Brief && step.GetSubject() == step.GetPool():
+		p.isWithheld = true
+	default:
+		progress.ShowRolledOut(p.s, r)
+	}
 }
 
-// overriddenField returns a field of the request that another change has replaced between two versions of the pool, or "".
-func (r request) overriddenField(stored, now *doproxyv1.Pool) string {
-	switch {
-	case !proto.Equal(now.GetTemplate(), stored.GetTemplate()):
-		return "template"
-	case r.isDeploy:
-	case !proto.Equal(now.GetBackend(), stored.GetBackend()):
-		return "backend"
-	case !proto.Equal(now.GetMembers(), stored.GetMembers()):
-		return "members"
-	case r.hasDesired && !progress.IsAutoscaled(now) && now.GetDesired() < stored.GetDesired():
-		return "desired"
+func (p *stepPrinter) printPool(pool string) error {
+	now, err := p.change.Pool(pool)
+	if err != nil {
+		return err
 	}
-	return ""
+	switch {
+	case p.isWithheld:
+		progress.ShowRolledOut(p.s, p.rollout)
+	case p.rollout.GetGuard().GetVerdict() != string(inventory.VerdictFailed): // serving errors is no success
+		p.s.Print(progress.PoolReadyText(now, p.res.GetPool().GetDesired()))
+	}
+	p.res.Pool = now
+	p.rollout = nil
+	p.isWithheld = false
+	return nil
 }
 
 // warnIgnoredSettings names the settings that have no effect with the nodes' custom HAProxy templates.
@@ -101,151 +161,6 @@ func warnIgnoredSettings(s *session.Session) {
 			s.Warnf("%s: %s", output.Sanitize(view.ID(n.GetName())), output.Sanitize(warning))
 		}
 	}
-}
-
-// awaitPool waits for one pool of a file, and updates res. stored is the pool right after the apply.
-func awaitPool(s *session.Session, survey *poolSurvey, res *doproxyv1.PoolChange, stored *doproxyv1.Pool, asked request) error {
-	pool, isChanged := output.PoolID(output.Sanitize(stored.GetName())), res.GetCreated() || len(res.GetChanges()) > 0
-	pause := pauseOf(stored)
-	if pause != nil {
-		s.Print(pool + ": " + api.ConditionText(output.Sanitized(pause)) + "\n")
-	}
-	if err := repeatOutage(s, res, stored); err != nil {
-		return err
-	}
-	if !isChanged && isSettled(stored) {
-		return nil
-	}
-	if strings.HasPrefix(s.Op, "restore") && isDiverged(stored) && stored.GetActiveRollout() == nil {
-		survey.isStale = true
-		return awaitDiverged(s, stored)
-	}
-	// A file that changes nothing may be the retry of the very change that a pause holds, so it is never unrelated.
-	isUnrelated := asked.hasChanges && res.GetGeneration() == 0 && !res.GetCreated()
-	generation := generationToAwait(s, res, stored, isUnrelated)
-	isResized := slices.ContainsFunc(res.GetChanges(), func(c *doproxyv1.FieldChange) bool { return c.GetField() == "desired" })
-	isHeldByPause := pause != nil && stored.GetMembers() == nil && isUnrelated && !isResized && !hasDesiredDroplets(stored)
-	if generation == 0 && isHeldByPause {
-		s.Print(pool + ": its droplets do not match the file yet, and stay as they are until the pause ends.\n")
-		_, err := progress.FollowWith(s, progress.PollPool(s, stored.GetName(), progress.BackendOnly), "", nil, progress.StatusHint)
-		survey.isStale = true
-		return err
-	}
-
-	overridden := func(now *doproxyv1.Pool) string { return asked.overriddenField(stored, now) }
-	err := awaitDroplets(s, survey, res, stored, generation, overridden)
-	if err == nil && stored.GetActiveRollout() == nil && stored.GetServing() == 0 && res.GetPool().GetActiveRollout() != nil {
-		// The pool grew from zero with its previous template, and only now tries the one in the file.
-		return awaitPool(s, survey, res, res.GetPool(), asked)
-	}
-	return err
-}
-
-// repeatOutage returns the error of an earlier run that took the site down, while that lasts.
-func repeatOutage(s *session.Session, res *doproxyv1.PoolChange, stored *doproxyv1.Pool) error {
-	if res.GetGeneration() > 0 || stored.GetActiveRollout() != nil || !hasOutage(stored) {
-		return nil
-	}
-	_, err := progress.FollowRollout(s, output.PoolID(output.Sanitize(stored.GetName())), 0)
-	return err
-}
-
-func isSettled(p *doproxyv1.Pool) bool {
-	return p.GetMembers() == nil && hasDesiredDroplets(p) && isBackendApplied(p) && !awaitsFirewall(p)
-}
-
-// generationToAwait returns the generation whose rollout an apply waits for, or 0. It prints why it leaves a paused one alone.
-func generationToAwait(s *session.Session, res *doproxyv1.PoolChange, stored *doproxyv1.Pool, isUnrelated bool) int64 {
-	pool, isChanged := output.PoolID(output.Sanitize(stored.GetName())), res.GetCreated() || len(res.GetChanges()) > 0
-	switch rollout := stored.GetActiveRollout(); {
-	case res.GetGeneration() > 0:
-		return res.GetGeneration()
-	case isPauseAcceptable(rollout.GetPause(), isUnrelated, isChanged):
-		s.Print(fmt.Sprintf("%s: the rollout of generation %d is still paused: %s. Continue with `doproxy rollout resume %s`.\n", pool,
-			rollout.GetGeneration(), api.RolloutPauseText(output.Sanitized(rollout.GetPause())), pool))
-	case rollout.GetPause() != nil || pauseOf(stored) == nil || !isUnrelated:
-		return rollout.GetGeneration()
-	}
-	return 0
-}
-
-// awaitDroplets waits for the rollout of a generation, unless that is 0, and then for the pool's droplets. It updates res.
-func awaitDroplets(s *session.Session, survey *poolSurvey, res *doproxyv1.PoolChange, stored *doproxyv1.Pool, generation int64,
-	overridden func(*doproxyv1.Pool) string,
-) (err error) {
-	if generation > 0 {
-		survey.isStale = true
-		return awaitRelease(s, res, stored, generation, overridden)
-	}
-	if applied := survey.appliedPool(stored.GetName()); applied != nil {
-		res.Pool, err = progress.ConfirmPool(s, res.GetPool(), applied, overridden)
-		return err
-	}
-	res.Pool, err = progress.FollowPoolUnless(s, api.OperationApply, res.GetPool(), overridden)
-	return err
-}
-
-// awaitRelease is awaitDroplets with a rollout. A brief view has one result for both, which comes last.
-func awaitRelease(s *session.Session, res *doproxyv1.PoolChange, stored *doproxyv1.Pool, generation int64,
-	overridden func(*doproxyv1.Pool) string,
-) error {
-	done, hasResult, err := awaitRollout(s, output.PoolID(output.Sanitize(stored.GetName())), generation, keepsAdopted(stored))
-	if err != nil {
-		return err
-	}
-	showsLast := hasResult && s.Style.Brief
-	if hasResult && !showsLast {
-		progress.ShowRolledOut(s, done)
-	}
-
-	follow := progress.FollowPoolUnless
-	if showsLast || done.GetGuard().GetVerdict() == string(inventory.VerdictFailed) { // serving errors is no success
-		follow = progress.AwaitPoolUnless
-	}
-	if res.Pool, err = follow(s, api.OperationApply, res.GetPool(), overridden); err == nil && showsLast {
-		progress.ShowRolledOut(s, done)
-	}
-	return err
-}
-
-// isPauseAcceptable reports whether apply succeeds although a rollout that it did not begin is paused. It does not if the release failed.
-func isPauseAcceptable(pause *doproxyv1.RolloutPause, isUnrelated, isPoolChanged bool) bool {
-	switch inventory.PauseReason(pause.GetReason()) {
-	case inventory.PausedManualStart:
-		return true
-	case inventory.PausedByRequest:
-		return isUnrelated
-	case inventory.PausedInconclusive:
-		return isPoolChanged
-	}
-	return false
-}
-
-// pauseOf returns the pause condition of the pool or the cluster, or nil.
-func pauseOf(p *doproxyv1.Pool) *doproxyv1.Condition {
-	for _, c := range p.GetConditions() {
-		if t := inventory.EventType(c.GetType()); t == inventory.EventPoolPaused || t == inventory.EventClusterPaused {
-			return c
-		}
-	}
-	return nil
-}
-
-// hasDesiredDroplets reports whether a pool has exactly its desired droplets, all healthy and up to date.
-func hasDesiredDroplets(p *doproxyv1.Pool) bool {
-	return p.GetActiveRollout() == nil && p.GetServing() == p.GetDesired() && p.GetUnhealthy()+p.GetStarting()+p.GetLeaving() == 0
-}
-
-func awaitsFirewall(p *doproxyv1.Pool) bool {
-	return slices.ContainsFunc(p.GetConditions(), func(c *doproxyv1.Condition) bool {
-		return inventory.EventType(c.GetType()) == inventory.EventFirewallPending
-	})
-}
-
-// isBackendApplied reports whether every HAProxy runs a pool's stored backend.
-func isBackendApplied(p *doproxyv1.Pool) bool {
-	staged := p.GetStagedBackend()
-	return (staged == nil || staged.GetRevertTime() != nil) && len(p.GetLaggingNodes()) == 0
 }
 
 // noteOmittedPools names the cluster's pools that a file with pools does not have, since removing one from the file does not delete it.
@@ -268,23 +183,4 @@ func noteOmittedPools(s *session.Session, done applyResult) {
 		s.Noticef("not in the file: %s. Omitted pools keep running; to remove one, run `doproxy pool delete NAME`",
 			view.List(names))
 	}
-}
-
-// awaitRollout waits for the rollout of a template change, unless it requires a manual start. isPartial says that it leaves adopted
-// droplets as they are. hasResult says that the caller is to show the rollout's result.
-func awaitRollout(s *session.Session, pool string, generation int64, isPartial bool) (r *doproxyv1.Rollout, hasResult bool, err error) {
-	m, err := progress.FollowRollout(s, pool, generation)
-	r = m.GetRollout()
-	switch {
-	case r.GetPause().GetReason() == render.PausedManualStart:
-		pool = view.RolloutPool(output.Sanitized(r)) // it may be a linked one
-		s.Print(fmt.Sprintf("%s: its droplets are replaced once you run `doproxy rollout resume %s`.\n", pool, pool))
-		return r, false, nil
-	case err != nil:
-		return r, false, err
-	case isPartial:
-		s.Print(fmt.Sprintf("%s: generation %d is stored, but adopted droplets were not replaced: see `doproxy status`.\n", pool, generation))
-		return r, false, nil
-	}
-	return r, r.GetUpdated()+r.GetProtected() > 0 || view.IsUntried(r), nil
 }

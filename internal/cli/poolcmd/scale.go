@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/cli/clierr"
 	"github.com/doproxy/doproxy/internal/cli/command"
 	"github.com/doproxy/doproxy/internal/cli/output"
@@ -155,10 +155,9 @@ func scale(s *session.Session, reqs []*doproxyv1.ScalePoolRequest, dryRun, wait 
 			s.Print(render.ForecastText(s.Style, res.GetForecast()))
 		}
 	} else if wait {
-		for i, res := range done {
+		for _, res := range done {
 			s.Op = "scale " + output.PoolID(res.GetPool().GetName())
-			var err error
-			if done[i].Pool, err = progress.FollowPoolUnless(s, api.OperationSize, res.GetPool(), sizeOverridden(res)); err != nil {
+			if err := awaitScaled(s, res); err != nil {
 				return err
 			}
 		}
@@ -166,15 +165,18 @@ func scale(s *session.Session, reqs []*doproxyv1.ScalePoolRequest, dryRun, wait 
 	return s.Show(map[string]any{"dry_run": dryRun, "scaled": output.ProtoList(done)}, "")
 }
 
-// sizeOverridden returns a check for a size that another change has moved back. One that went further in the same direction includes
-// the request, as when two jobs each add a droplet.
-func sizeOverridden(res *doproxyv1.ScalePoolResponse) func(*doproxyv1.Pool) string {
-	wanted := res.GetPool().GetDesired()
-	isScaleIn := wanted < res.GetPreviousDesired()
-	return func(now *doproxyv1.Pool) string {
-		if !progress.IsAutoscaled(now) && now.GetDesired() != wanted && isScaleIn == (now.GetDesired() > wanted) {
-			return "desired"
-		}
-		return ""
+// awaitScaled follows the operation of a scale request, and updates the pool in its response.
+func awaitScaled(s *session.Session, res *doproxyv1.ScalePoolResponse) error {
+	asked := res.GetPool()
+	steps := change.ForScale(output.PoolID(asked.GetName()), res.GetPreviousDesired(), asked.GetDesired())
+	if _, err := progress.FollowStep(s, res.GetOperation(), steps); err != nil {
+		return err
 	}
+	now, err := s.Pool(asked.GetName(), false)
+	if err != nil {
+		return progress.WaitError(s, err, progress.StatusHint)
+	}
+	res.Pool = now
+	s.Print(progress.PoolReadyText(now, asked.GetDesired()))
+	return nil
 }

@@ -37,6 +37,9 @@ func FollowWith(s *session.Session, watch Source, name string, older Source, fix
 	hasShownLog := map[string]bool{} // by pool
 	frames := newFrames(d)
 	seen := func(m *doproxyv1.Operation) (over bool) {
+		if m.GetError() != "" && m.GetTitle() == "" { // it has only the outcome, and the error follows
+			return false
+		}
 		last, over = m, m.GetState() == doproxyv1.Operation_STATE_SUCCEEDED
 		if f := earlyFailure(m); f != nil && !hasShownLog[m.GetTarget()] {
 			hasShownLog[m.GetTarget()] = true

@@ -1,7 +1,10 @@
 package progress
 
 import (
+	"google.golang.org/protobuf/proto"
+
 	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/cli/session"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -20,6 +23,10 @@ func newFrames(d *Display) *frames { return &frames{d: d, rollouts: map[string]r
 
 // show displays a sanitized state of the operation.
 func (f *frames) show(m *doproxyv1.Operation) {
+	if change.AwaitsStart(m) { // its step succeeds, but the rollout has not
+		m = proto.CloneOf(m)
+		m.State = doproxyv1.Operation_STATE_WAITING
+	}
 	if !f.d.s.ErrStyle.Live || m.GetRollout() == nil {
 		f.d.Show(render.OperationView{Operation: m})
 		return
@@ -53,7 +60,7 @@ func endingOf(s *session.Session, last *doproxyv1.Operation, err error) render.E
 	pause := last.GetRollout().GetRollout().GetPause()
 	isPaused := pause != nil && pause.GetReason() != "failed"
 	switch {
-	case err == nil:
+	case err == nil && !isPaused:
 		return render.Succeeded
 	case isPaused || s.Ctx.Err() != nil || client.IsPassing(err):
 		return render.Left

@@ -1,3 +1,6 @@
+// This file has all that the CLI needs to wait on older agents: those without OperationService, and those whose changes return no
+// operation. It has no rules about what a change waits for, which are in package change.
+
 package progress
 
 import (
@@ -14,6 +17,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/session"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -86,9 +90,6 @@ func poll(look func(context.Context) (*doproxyv1.Operation, error)) Source {
 // loadTimeout is how long HAProxy may take to load a change, including queued ones.
 const loadTimeout = 30 * time.Second
 
-// BackendOnly makes PollPool wait for the load balancers but not for droplets.
-const BackendOnly = "backend"
-
 // PollPool returns a Source that polls a pool until it reaches its desired state. kind is the operation's kind.
 func PollPool(s *session.Session, name, kind string) Source {
 	var loading time.Time // when only HAProxy updates remained
@@ -107,8 +108,7 @@ func PollPool(s *session.Session, name, kind string) Source {
 		if p.GetActiveRollout() != nil || p.GetRebalanceTime() != nil || isRegionOut { // extra droplets are expected
 			isDone = p.GetServing() >= p.GetDesired() && (kind != api.OperationRebalance || p.GetRebalanceTime() == nil)
 		}
-		isDone = isDone || kind == BackendOnly
-		isApply := kind == api.OperationApply || kind == BackendOnly
+		isApply := kind == api.OperationApply
 		staged, behind := p.GetStagedBackend(), p.GetLaggingNodes()
 		switch {
 		case isApply && staged.GetRevertTime() != nil:
@@ -153,5 +153,114 @@ func PollFailover(s *session.Session, asked *doproxyv1.ReservedIp) Source {
 			m.Done = m.GetReservedIp().GetVerifyTime() != nil
 		}
 		return api.FailoverOperation(m), nil
+	})
+}
+
+// isUnknownOperation reports whether a node is too old for a change's operation, or the store has lost it.
+func isUnknownOperation(err error) bool {
+	return isOlderNode(err) || client.ReasonOf(err) == api.ReasonRequestNotFound
+}
+
+func isOlderNode(err error) bool {
+	return status.Code(err) == codes.Unimplemented || status.Code(err) == codes.InvalidArgument
+}
+
+// legacyChange follows the steps of a change in the CLI, with one call for each. It implements change.Cluster.
+type legacyChange struct {
+	s     *session.Session
+	pools *poolSurvey
+	steps []change.Step // those that are left
+}
+
+func newLegacyChange(s *session.Session, pools int) *Change {
+	survey := newPoolSurvey(s, pools)
+	return &Change{s: s, pools: survey, legacy: &legacyChange{s: s, pools: survey}}
+}
+
+// Plan adds steps to a change that has no operation. It does nothing otherwise, because the server has planned them.
+func (c *Change) Plan(steps []change.Step) {
+	if c.legacy != nil {
+		c.legacy.steps = append(c.legacy.steps, steps...)
+	}
+}
+
+// PlanPool is Plan for a pool of an Apply.
+func (c *Change) PlanPool(asked change.Request, res *doproxyv1.PoolChange) error {
+	if c.legacy == nil {
+		return nil
+	}
+	stored, err := c.pools.pool(res.GetPool().GetName())
+	if err == nil {
+		c.Plan(change.ForPool(asked, res, stored))
+	}
+	return err
+}
+
+func (c *legacyChange) Pool(id string) (*doproxyv1.Pool, error) {
+	return c.pools.pool(api.PoolName(id))
+}
+
+func (c *legacyChange) Settings() (*doproxyv1.Settings, error) {
+	now, err := c.s.Status(0)
+	if err != nil {
+		return nil, WaitError(c.s, err, StatusHint)
+	}
+	return now.GetSettings(), nil
+}
+
+func (c *legacyChange) next() *doproxyv1.OperationStep {
+	if len(c.steps) == 0 {
+		return nil
+	}
+	return output.Sanitized(c.steps[0].Proto())
+}
+
+func (c *legacyChange) await() (*doproxyv1.Operation, error) {
+	step := c.steps[0]
+	last, err := c.follow(step)
+	if err != nil && !step.AcceptsPause(last) {
+		return last, err
+	}
+	added, err := step.Conclude(c)
+	if err != nil {
+		return last, c.s.Fail(err)
+	}
+	c.steps = slices.Replace(c.steps, 0, 1, added...)
+	return last, nil
+}
+
+func (c *legacyChange) follow(step change.Step) (last *doproxyv1.Operation, err error) {
+	pool, kind := api.PoolName(step.Pool), string(step.Kind)
+	switch {
+	case step.Kind == change.Apply && c.pools.isApplied(pool):
+		return nil, nil
+	case step.Kind == change.Apply, step.Kind == change.Size:
+		last, err = Follow(c.s, "pools."+step.Pool+"."+kind, PollPool(c.s, pool, kind), StatusHint)
+	case step.Kind.FollowsRollout():
+		var m *doproxyv1.WatchRolloutResponse
+		m, err = FollowRollout(c.s, output.Sanitize(step.Subject), step.Generation)
+		last = &doproxyv1.Operation{Details: &doproxyv1.Operation_Rollout{Rollout: m}}
+	case step.Kind == change.Backend, step.Kind == change.Healthy:
+		last, err = FollowWith(c.s, c.pollStep(step), "", nil, StatusHint)
+	case step.Kind == change.Settings:
+		if last, err = Follow(c.s, api.SettingsName+"."+step.Subject, nil, StatusHint); isOlderNode(err) {
+			c.s.Noticef("this node's version cannot report whether %s is in effect: check `doproxy status`", step.Subject)
+			return nil, nil
+		}
+	default:
+		return nil, nil
+	}
+	c.pools.isStale = true
+	return last, err
+}
+
+func (c *legacyChange) pollStep(step change.Step) Source {
+	wait := change.PoolWait{Kind: step.Kind}
+	return poll(func(ctx context.Context) (*doproxyv1.Operation, error) {
+		p, err := c.s.GetPool(ctx, &doproxyv1.GetPoolRequest{Name: api.PoolName(step.Pool)})
+		if err != nil {
+			return nil, err
+		}
+		return wait.Progress(p, c.s.Options.Now())
 	})
 }

@@ -4,9 +4,8 @@ import (
 	"fmt"
 	"strconv"
 
-	"google.golang.org/grpc/codes"
-
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/cli/session"
@@ -16,8 +15,8 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// poolReadyText returns the final message for a pool. wanted is its desired size at the start of the wait.
-func poolReadyText(pool *doproxyv1.Pool, wanted int32) string {
+// PoolReadyText returns the final message for a pool. wanted is its desired size at the start of the wait.
+func PoolReadyText(pool *doproxyv1.Pool, wanted int32) string {
 	name, has := output.PoolID(output.Sanitize(pool.GetName())), "has "+view.Counted(pool.GetDesired(), "droplet")+", all serving"
 	if pool.GetMembers() != nil {
 		return fmt.Sprintf("Success: %s has %d of %s serving.\n", name, pool.GetServing(), view.Counted(view.PoolSize(pool), "member"))
@@ -40,21 +39,14 @@ func poolReadyText(pool *doproxyv1.Pool, wanted int32) string {
 
 // FollowPool waits until a pool reaches its desired state, and returns it. kind is the operation's kind.
 func FollowPool(s *session.Session, kind string, pool *doproxyv1.Pool) (*doproxyv1.Pool, error) {
-	return FollowPoolUnless(s, kind, pool, func(*doproxyv1.Pool) string { return "" })
-}
-
-// FollowPoolUnless is like FollowPool, but fails if overridden names a field that another change has replaced.
-func FollowPoolUnless(
-	s *session.Session, kind string, pool *doproxyv1.Pool, overridden func(*doproxyv1.Pool) string,
-) (*doproxyv1.Pool, error) {
-	now, err := AwaitPoolUnless(s, kind, pool, overridden)
+	now, err := AwaitPoolUnless(s, kind, pool, func(*doproxyv1.Pool) string { return "" })
 	if err == nil {
-		s.Print(poolReadyText(now, pool.GetDesired()))
+		s.Print(PoolReadyText(now, pool.GetDesired()))
 	}
 	return now, err
 }
 
-// AwaitPoolUnless is like FollowPoolUnless, but prints no final message.
+// AwaitPoolUnless is like FollowPool, but prints no final message, and fails if overridden names a field that another change has replaced.
 func AwaitPoolUnless(
 	s *session.Session, kind string, pool *doproxyv1.Pool, overridden func(*doproxyv1.Pool) string,
 ) (*doproxyv1.Pool, error) {
@@ -66,24 +58,8 @@ func AwaitPoolUnless(
 	if err != nil {
 		return nil, WaitError(s, err, StatusHint)
 	}
-	return checkOverridden(s, now, overridden)
-}
-
-// ConfirmPool is FollowPoolUnless for a pool that has already reached its desired state. now was read after that.
-func ConfirmPool(s *session.Session, pool, now *doproxyv1.Pool, overridden func(*doproxyv1.Pool) string) (*doproxyv1.Pool, error) {
-	now, err := checkOverridden(s, now, overridden)
-	if err == nil {
-		s.Print(poolReadyText(now, pool.GetDesired()))
-	}
-	return now, err
-}
-
-func checkOverridden(s *session.Session, now *doproxyv1.Pool, overridden func(*doproxyv1.Pool) string) (*doproxyv1.Pool, error) {
-	id := output.PoolID(now.GetName())
 	if field := overridden(now); field != "" {
-		cause := &api.Error{Code: codes.Aborted, Reason: api.ReasonOverridden, Metadata: map[string]string{"pool": id, "field": field},
-			Message: fmt.Sprintf("another change replaced the value of %s while this command was waiting", field)}
-		return nil, s.Fail(cause.GRPCStatus().Err(), "`doproxy events` shows who made it; run this command again to override it")
+		return nil, s.Fail(change.PoolOverridden(id, field).GRPCStatus().Err())
 	}
 	return now, nil
 }
@@ -98,11 +74,15 @@ func FollowRollout(s *session.Session, pool string, generation int64) (*doproxyv
 		name += "." + strconv.FormatInt(generation, 10)
 	}
 	req := &doproxyv1.WatchRolloutRequest{Name: api.RolloutName(pool), Generation: generation}
-	last, err := Follow(s, name, FromRequest(s, s.WatchRollout, req), "resume waiting with `doproxy rollout status "+pool+" --follow`")
+	last, err := Follow(s, name, FromRequest(s, s.WatchRollout, req), rolloutHint(pool))
 	if err == nil {
 		warnOfSideEffects(s, last.GetRollout())
 	}
 	return last.GetRollout(), err
+}
+
+func rolloutHint(pool string) string {
+	return "resume waiting with `doproxy rollout status " + pool + " --follow`"
 }
 
 // ShowRolledOut prints the result of a complete rollout.

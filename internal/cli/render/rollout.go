@@ -7,6 +7,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -101,7 +102,7 @@ func unverifiedText(st output.Style, r *doproxyv1.Rollout) string {
 // UnverifiedWarning, which belongs on standard error.
 func RolledOutText(st output.Style, r *doproxyv1.Rollout, image string) string {
 	r = output.Sanitized(r)
-	if view.IsUntried(r) {
+	if view.IsUntried(r) || r.GetState() == string(release.Replaced) {
 		return output.Wrap(view.RolloutOutcome(r)+".", st.Width, "  ") + "\n"
 	}
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/client"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/cli/clierr"
 	"github.com/doproxy/doproxy/internal/cli/command"
 	"github.com/doproxy/doproxy/internal/cli/output"
@@ -153,7 +154,7 @@ A failed release command runs again. If its outcome is unknown, --release-comman
 	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
 		req.Name = api.RolloutName(output.PoolID(args[0]))
 		r, err := s.ResumeRollout(s.Ctx, req)
-		return finishChange(s, steer, "resume", rolloutChange{rollout: r}, err)
+		return finishChange(s, steer, "resume", rolloutChange{rollout: r, operation: r.GetOperation()}, err)
 	})
 	return cmd
 }
@@ -173,7 +174,7 @@ func rolloutPromoteCommand(c *session.CLI) *cobra.Command {
 		}
 		req.Name = api.RolloutName(output.PoolID(args[0]))
 		r, err := s.PromoteRollout(s.Ctx, req)
-		return finishChange(s, steer, "promote", rolloutChange{rollout: r}, err)
+		return finishChange(s, steer, "promote", rolloutChange{rollout: r, operation: r.GetOperation()}, err)
 	})
 	return cmd
 }
@@ -201,7 +202,7 @@ Revert your pool file too, or the next doproxy apply deploys its template again.
 		req.Name = api.RolloutName(output.PoolID(args[0]))
 		res, err := s.UndoRollout(s.Ctx, req)
 		return finishChange(s, steer, "undo", rolloutChange{rollout: res.GetRollout(), restored: res.GetRestoredGeneration(),
-			changes: res.GetChanges(), forecast: res.GetForecast()}, err)
+			changes: res.GetChanges(), forecast: res.GetForecast(), operation: res.GetOperation()}, err)
 	})
 	return cmd
 }
@@ -220,7 +221,8 @@ the nodes, or to replace adopted droplets.`,
 	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
 		req.Name = api.RolloutName(output.PoolID(args[0]))
 		res, err := s.RestartRollout(s.Ctx, req)
-		return finishChange(s, steer, "restart", rolloutChange{rollout: res.GetRollout(), forecast: res.GetForecast()}, err)
+		return finishChange(s, steer, "restart",
+			rolloutChange{rollout: res.GetRollout(), forecast: res.GetForecast(), operation: res.GetOperation()}, err)
 	})
 	return cmd
 }
@@ -238,10 +240,11 @@ func addChangeFlags(cmd *cobra.Command, dryRun *bool, wait func() bool) changeFl
 
 // rolloutChange is the response to a request that changes a rollout.
 type rolloutChange struct {
-	rollout  *doproxyv1.Rollout
-	restored int64
-	changes  []*doproxyv1.FieldChange
-	forecast *doproxyv1.RolloutForecast
+	rollout   *doproxyv1.Rollout
+	restored  int64
+	changes   []*doproxyv1.FieldChange
+	forecast  *doproxyv1.RolloutForecast
+	operation string
 }
 
 // finishChange prints the result of a request and, if required, waits for the rollout.
@@ -253,10 +256,11 @@ func finishChange(s *session.Session, flags changeFlags, verb string, done rollo
 	s.Print(changeText(s.Style, verb, pool, done, *flags.dryRun))
 	out := map[string]any{"dry_run": *flags.dryRun, "rollout": output.ProtoJSON(done.rollout), "forecast": output.OrNull(done.forecast)}
 	if flags.wait != nil && flags.wait() && !*flags.dryRun {
-		m, err := progress.FollowRollout(s, pool, done.rollout.GetGeneration())
+		last, err := progress.FollowStep(s, done.operation, change.ForRollout(pool, done.rollout.GetGeneration()))
 		if err != nil {
 			return err
 		}
+		m := last.GetRollout()
 		out["rollout"] = output.ProtoJSON(m.GetRollout())
 		progress.ShowRolledOut(s, m.GetRollout())
 	}

@@ -103,6 +103,7 @@ func (s start) endGeneration() *inventory.Generation {
 	ended.Template = p.Template // an older doproxy may have changed it without a rollout
 	ended.Ended = s.now
 	ended.Completed = s.completionOf(ended)
+	ended.LastState = string(lastState(s.st, p))
 	ended.Guard = s.last.Guard
 	if s.isLastStable() {
 		ended.Guard = finalGuard(p, s.last, s.last.Guard)

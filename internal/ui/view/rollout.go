@@ -9,6 +9,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/prose"
+	"github.com/doproxy/doproxy/internal/model/release"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -49,6 +50,8 @@ func IsUntried(r *pb.Rollout) bool {
 // RolloutOutcome says what a rollout that is complete has brought.
 func RolloutOutcome(r *pb.Rollout) string {
 	switch state := r.GetReleaseCommandState(); {
+	case r.GetState() == string(release.Replaced):
+		return fmt.Sprintf("%s: generation %d has ended, and another has followed", RolloutPool(r), r.GetGeneration())
 	case state == "pending" && r.GetDesired() == 0:
 		return fmt.Sprintf("%s: generation %d is untested because the pool has no droplets. Its release command runs when the pool grows",
 			RolloutPool(r), r.GetGeneration())

@@ -3363,7 +3363,10 @@ func (x *RotateSecretKeyRequest) GetRequestId() string {
 type RotateSecretKeyResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The pools that used an earlier key, sorted by name.
-	Pools         []*Reencryption `protobuf:"bytes,1,rep,name=pools,proto3" json:"pools,omitempty"`
+	Pools []*Reencryption `protobuf:"bytes,1,rep,name=pools,proto3" json:"pools,omitempty"`
+	// The operation to watch, which waits for the rollouts and fails if a pool was skipped. Empty for
+	// a dry run.
+	Operation     string `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3403,6 +3406,13 @@ func (x *RotateSecretKeyResponse) GetPools() []*Reencryption {
 		return x.Pools
 	}
 	return nil
+}
+
+func (x *RotateSecretKeyResponse) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
 }
 
 // The result of encrypting one pool's secrets with the current key.
@@ -3741,9 +3751,10 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\x06resume\x18\x01 \x01(\bR\x06resume\x12#\n" +
 	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\x12\"\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tB\x03\xe0A\x01R\trequestId\"I\n" +
+	"request_id\x18\x03 \x01(\tB\x03\xe0A\x01R\trequestId\"g\n" +
 	"\x17RotateSecretKeyResponse\x12.\n" +
-	"\x05pools\x18\x01 \x03(\v2\x18.doproxy.v1.ReencryptionR\x05pools\"p\n" +
+	"\x05pools\x18\x01 \x03(\v2\x18.doproxy.v1.ReencryptionR\x05pools\x12\x1c\n" +
+	"\toperation\x18\x02 \x01(\tR\toperation\"p\n" +
 	"\fReencryption\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12+\n" +
 	"\x11replaces_droplets\x18\x02 \x01(\bR\x10replacesDroplets\x12\x1f\n" +

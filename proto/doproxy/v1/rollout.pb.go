@@ -366,7 +366,8 @@ type Rollout struct {
 	StartFailure *StartFailure `protobuf:"bytes,31,opt,name=start_failure,json=startFailure,proto3" json:"start_failure,omitempty"`
 	// The rollout's situation. It has ended in "complete" and "untried". It continues automatically in
 	// "held", "migrating", "canary", "progressing", "rolling-back", "shared-outage" and "prior-outage".
-	// It waits for an operator in "awaiting-start", "paused", "inconclusive" and "failed".
+	// It waits for an operator in "awaiting-start", "paused", "inconclusive" and "failed". A watch of
+	// an earlier generation that had ended shows "replaced", without droplet counts.
 	State string `protobuf:"bytes,41,opt,name=state,proto3" json:"state,omitempty"`
 	// The operation to watch. Set only in the response of ResumeRollout and PromoteRollout.
 	Operation     *string `protobuf:"bytes,42,opt,name=operation,proto3,oneof" json:"operation,omitempty"`

@@ -55,10 +55,15 @@ func (s *Service) Apply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.Appl
 		return s.previewApply(stream, a)
 	}
 
-	run := applyRun{service: s, stream: stream, rest: a}
+	run := applyRun{service: s, whole: a, rest: a}
 	if err := run.finish(stream.Context()); err != nil {
+		_ = sendAll(stream, run.responses) // fails if the caller has disconnected
 		return partlyApplied(err, a.objects()-run.rest.objects(), a.objects())
 	}
+	for _, m := range run.responses { // only now, because the last transaction stores the operation
+		m.Operation = run.operation
+	}
+	_ = sendAll(stream, run.responses)
 	return nil
 }
 

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 
-	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
@@ -22,7 +21,10 @@ import (
 // repeats those, and applies only the objects that have none.
 type applyRun struct {
 	service *Service
-	stream  grpc.BidiStreamingServer[pb.ApplyRequest, pb.ApplyResponse]
+	whole   applyRequest
+
+	responses []*pb.ApplyResponse
+	operation string
 
 	rest      applyRequest   // the objects without a response
 	parts     []applyRequest // the transactions for rest; empty until it is validated
@@ -55,7 +57,7 @@ func (r *applyRun) runStep(ctx context.Context, m txn.Mutation) error {
 		}
 		// What was applied is not validated again, because later changes may have made it invalid.
 		if first, err := txn.Replay[applyPlan](ctx, s.Store, m); err != nil || first.IsReplay {
-			r.respond(first.Result.responses)
+			r.collect(first)
 			return err
 		}
 		if err := r.planParts(ctx, st); err != nil {
@@ -68,6 +70,9 @@ func (r *applyRun) runStep(ctx context.Context, m txn.Mutation) error {
 		d, err := s.decideApply(ctx, st, r.parts[0], false)
 		*r.conflicts = unreported // an attempt that was not committed has reported nothing
 		r.conflicts.WarnAll(d.Result.responses)
+		if err == nil {
+			d.Operation, err = r.operationOf(st, d)
+		}
 		return d, err
 	})
 	if err != nil {
@@ -79,7 +84,7 @@ func (r *applyRun) runStep(ctx context.Context, m txn.Mutation) error {
 		r.parts = r.parts[1:]
 		s.Editor.RestartChangedDeadlines(ctx, out.Result.responses)
 	}
-	r.respond(out.Result.responses)
+	r.collect(out)
 	return nil
 }
 
@@ -97,17 +102,19 @@ func (r *applyRun) planParts(ctx context.Context, st *inventory.State) error {
 	return err
 }
 
-// respond sends responses, and removes their objects from the rest.
-func (r *applyRun) respond(responses []*pb.ApplyResponse) {
+// collect keeps a step's responses, and removes their objects from the rest.
+func (r *applyRun) collect(out txn.Outcome[applyPlan]) {
+	r.responses = append(r.responses, out.Result.responses...)
+	r.operation = out.Operation
+
 	isDone := map[string]bool{}
-	for _, m := range responses {
+	for _, m := range out.Result.responses {
 		if m.GetSettings() != nil {
 			r.rest.settings = nil
 		}
 		isDone[poolOf(m)] = true
 	}
 	r.rest.pools = slices.DeleteFunc(slices.Clone(r.rest.pools), func(w *edit.PoolRequest) bool { return isDone[w.Spec.Name] })
-	_ = sendAll(r.stream, responses) // fails if the caller has disconnected
 }
 
 // poolOf returns the pool that a response is for, or "" for the settings.

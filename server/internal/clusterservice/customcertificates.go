@@ -10,6 +10,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/certificates"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/keyring/pki"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
@@ -49,6 +50,7 @@ func (s *CustomCertificates) AddCustomCertificate(ctx context.Context, req *pb.A
 		if len(records) > 0 {
 			d.Event = &inventory.Event{Type: certificates.EventAdded, Message: "custom certificate added for " + strings.Join(c.names, ", ")}
 		}
+		d.Operation = txn.Awaiting(change.ForCertificates(c.names...)...)
 		d.Result = &pb.AddCustomCertificateResponse{Hosts: c.names, ExpireTime: api.Timestamp(c.expires)}
 		d.Result.Warnings = slices.Concat(c.warnings, c.replacements(st))
 		if settings := *st.Settings; settings.Ingress.HTTPS == nil {
@@ -131,6 +133,7 @@ func (s *CustomCertificates) RemoveCustomCertificate(ctx context.Context, req *p
 	out, err := txn.Run(ctx, store, m, func(st *inventory.State) (d txn.Decision[*pb.RemoveCustomCertificateResponse], err error) {
 		named := st.SiteCertificates.Get(host)
 		d.Result = new(pb.RemoveCustomCertificateResponse)
+		d.Operation = txn.Awaiting()
 		switch {
 		case named.IsTombstone() && inventory.CoveringName(st.CustomNames(), host) == "":
 			return d, nil
@@ -145,6 +148,7 @@ func (s *CustomCertificates) RemoveCustomCertificate(ctx context.Context, req *p
 				after.SiteCertificates.Set(name, c.Tombstone(c.Directory, number, now))
 			}
 		}
+		d.Operation.Steps = change.ForCertificates(d.Result.Hosts...)
 		wanted := after.SiteNames()
 		for _, name := range d.Result.Hosts {
 			next := after.SiteCertificates.Get(name)

@@ -80,6 +80,7 @@ func (s *Service) Rebuild(ctx context.Context, req *pb.RebuildRequest) (*pb.Rebu
 				Message: fmt.Sprintf("rebuilding the inventory of cluster %s with %d pools and adopting its droplets from the cloud, by request", uid,
 					len(resp.Pools))})
 			s.Store.AwaitVisible(ctx, rev)
+			resp.Operation = s.awaitAdoption(ctx, resp)
 			return resp, nil
 		} else if !errors.Is(err, inventory.ErrConflict) {
 			return nil, apierror.CommitFailed(err, "")

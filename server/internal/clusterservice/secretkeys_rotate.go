@@ -24,7 +24,8 @@ func (s *Service) RotateSecretKey(ctx context.Context, req *pb.RotateSecretKeyRe
 		return nil, err
 	}
 	m := txn.For(req, "rotate the secret key")
-	_, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[bool], err error) {
+	first, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[bool], err error) {
+		d.Operation = &txn.Operation{IsIncomplete: true}
 		if !req.GetResume() {
 			d.Event = &inventory.Event{Type: secrets.EventKeyRotated, Message: "the key of the pools' secrets was rotated"}
 			err = s.Editor.Secrets.Rotate(ctx, st, &d.Txn)
@@ -44,8 +45,12 @@ func (s *Service) RotateSecretKey(ctx context.Context, req *pb.RotateSecretKeyRe
 	if err != nil {
 		return nil, err
 	}
-	out, err = txn.Run(ctx, s.Store, m.Step("response"), func(*inventory.State) (txn.Decision[*pb.RotateSecretKeyResponse], error) {
-		return txn.Decision[*pb.RotateSecretKeyResponse]{Result: res}, nil
+	if _, err := s.Store.CatchUp(ctx); err != nil { // the steps name the generations that have just begun
+		return nil, err
+	}
+	out, err = txn.Run(ctx, s.Store, m.Step("response"), func(st *inventory.State) (txn.Decision[*pb.RotateSecretKeyResponse], error) {
+		operation := &txn.Operation{Name: first.Operation, Steps: reencryptionSteps(st, res)}
+		return txn.Decision[*pb.RotateSecretKeyResponse]{Result: res, Operation: operation}, nil
 	})
 	return out.Result, err
 }

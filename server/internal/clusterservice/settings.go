@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -66,6 +67,7 @@ func (s *Service) UpdateSettings(ctx context.Context, req *pb.UpdateSettingsRequ
 			return d, err
 		}
 		found.WarnSettings(changed.Settings)
+		d.Operation = txn.Awaiting(change.ForSettings(requestedSections(req), changed.Settings)...)
 		d.Result, d.Event, hasNewLimits = changed.Settings, event, edit.ChangesLimits(changed)
 		d.Result.Warnings = append(d.Result.Warnings, warning.ForWebhooks(st, d.Result, nil)...)
 		return d, s.Store.CheckCapacity(st, d.Txn.Ops)

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
@@ -52,18 +53,21 @@ func (s *Service) CreateDroplets(req *pb.CreateDropletsRequest, stream grpc.Serv
 			d.Result.Forecast = s.Forecaster.Combined(st, &d.Txn, next)
 			forecast.AddConditions(d.Result.Forecast, next.Name, s.Forecaster.CheckTemplates(ctx, st, next))
 		}
-		return d, nil
+		d.Operation, err = txn.AwaitingDroplets(change.Create, d.Result, p.Name)
+		return d, err
 	})
 	if err != nil {
 		return err
 	}
 	f := progress.CreateFollower{Creation: out.Result, ActiveRollout: s.Views.ActiveRollout}
-	send := func(p *pb.Progress) error { return stream.Send(&pb.CreateDropletsResponse{Progress: p}) }
+	send := func(p *pb.Progress) error {
+		return stream.Send(&pb.CreateDropletsResponse{Progress: p, Operation: out.Operation})
+	}
 	st, reached := s.Store.Await(ctx, out.Revision)
 	if !reached || m.DryRun {
 		f.Last = &pb.Progress{Pool: planned, Total: req.GetCount(), NodesLive: int32(st.Nodes.Len()),
 			Conditions: api.ConditionsToProto(condition.Blockers(st, nil))}
-		first := &pb.CreateDropletsResponse{Progress: f.Last, Forecast: f.Forecast}
+		first := &pb.CreateDropletsResponse{Progress: f.Last, Forecast: f.Forecast, Operation: out.Operation}
 		if err := stream.Send(first); err != nil || m.DryRun {
 			return err
 		}

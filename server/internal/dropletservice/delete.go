@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/scalein"
@@ -38,18 +39,24 @@ func (s *Service) DeleteDroplets(req *pb.DeleteDropletsRequest, stream grpc.Serv
 		DryRun:    req.GetValidateOnly(),
 	}
 	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (txn.Decision[progress.Deletion], error) {
-		return s.decideDelete(ctx, st, refs, req.GetEtag(), m.DryRun)
+		d, err := s.decideDelete(ctx, st, refs, req.GetEtag(), m.DryRun)
+		if err == nil {
+			d.Operation, err = txn.AwaitingDroplets(change.Delete, d.Result, d.Result.Pools()...)
+		}
+		return d, err
 	})
 	if err != nil {
 		return err
 	}
 	f := progress.NewDeleteFollower(out.Result)
-	send := func(p *pb.Progress) error { return stream.Send(&pb.DeleteDropletsResponse{Progress: p}) }
+	send := func(p *pb.Progress) error {
+		return stream.Send(&pb.DeleteDropletsResponse{Progress: p, Operation: out.Operation})
+	}
 	st, reached := s.Store.Await(ctx, out.Revision)
 	if !reached || m.DryRun {
 		f.Last = f.Progress(st)
 		f.Last.Done = false
-		first := &pb.DeleteDropletsResponse{Progress: f.Last, Forecast: f.Forecast}
+		first := &pb.DeleteDropletsResponse{Progress: f.Last, Forecast: f.Forecast, Operation: out.Operation}
 		if err := stream.Send(first); err != nil || m.DryRun {
 			return err
 		}

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -180,6 +181,7 @@ func (s *Service) ImportDroplets(ctx context.Context, req *pb.ImportDropletsRequ
 		}
 		s.Store.PutPool(&d.Txn, p, next)
 		d.Result = &pb.ImportDropletsResponse{Pool: view.PoolSummary(st, next), Importing: adding}
+		d.Operation = txn.Awaiting(change.Step{Kind: change.Import, Pool: p.Name, IDs: adding})
 		if m.DryRun {
 			d.Result.Forecast = s.Forecaster.Combined(st, &d.Txn, next)
 			if len(adding) > 0 {

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/model/job"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -91,6 +92,7 @@ func (s *Service) RunJob(ctx context.Context, req *pb.RunJobRequest) (*pb.RunJob
 			return d, blocked(h, "its previous run has not ended; see `doproxy job list "+p.Name+"`")
 		}
 		d.Result = &pb.RunJobResponse{RunId: rand.Text()}
+		d.Operation = txn.Awaiting(change.Step{Kind: change.Job, Pool: p.Name, Subject: h.Job, Names: []string{d.Result.GetRunId()}})
 		h.Runs = append(h.Runs, inventory.JobRun{ID: d.Result.GetRunId(), IsManual: true, State: inventory.JobPending, Due: time.Now().UTC()})
 		d.Txn.Guards = []inventory.Guard{{Key: s.Store.Keys.Pool(p.Name), Mod: p.Mod}}
 		d.Txn.Add(inventory.Put(s.Store.Keys, h))

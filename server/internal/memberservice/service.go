@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -39,6 +40,7 @@ func (s *Service) DrainMember(ctx context.Context, req *pb.DrainMemberRequest) (
 			return d, err
 		}
 		d.Result = &pb.DrainMemberResponse{Operations: operations(found, api.OperationDrain), OtherPools: int32(others)}
+		d.Operation = awaitAll(found, api.OperationDrain)
 		for _, u := range found {
 			if u.IsDrained && u.Phase == inventory.Draining {
 				s.guard(&d.Txn, u)
@@ -86,6 +88,7 @@ func (s *Service) UndrainMember(ctx context.Context, req *pb.UndrainMemberReques
 			return d, notFound(req.GetMember(), "it is leaving its pool")
 		}
 		d.Result = &pb.UndrainMemberResponse{Operations: operations(found, progress.OperationUndrain)}
+		d.Operation = awaitAll(found, progress.OperationUndrain)
 		for _, u := range found {
 			if u.Phase != inventory.Draining {
 				s.guard(&d.Txn, u)
@@ -142,4 +145,13 @@ func operations(found []*inventory.Upstream, kind string) (names []string) {
 		names = append(names, api.OperationName("pools", u.Pool, kind, strconv.FormatInt(u.ID, 10)))
 	}
 	return names
+}
+
+// awaitAll returns the one operation that includes those of all records.
+func awaitAll(found []*inventory.Upstream, kind string) *txn.Operation {
+	var steps []change.Step
+	for i, name := range operations(found, kind) {
+		steps = append(steps, change.ForOperation(found[i].Pool, api.ID(name)))
+	}
+	return txn.Awaiting(steps...)
 }

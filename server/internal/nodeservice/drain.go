@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
@@ -70,6 +71,7 @@ func (s *Service) DrainNode(req *pb.DrainNodeRequest, stream grpc.ServerStreamin
 			f.Expire = now.Add(min(longest, longest-now.Sub(m.Drained)))
 		}
 		s.putMember(&d.Txn, m, &next)
+		d.Operation = txn.Awaiting(change.ForOperation("", "nodes", name, api.OperationDrain))
 		d.Result = api.NodeToProto(st, name, now)
 		d.Result.DrainTime, d.Result.DrainReason = api.Timestamp(next.Drained), next.Reason
 		d.Result.DrainedForRestart = next.DrainedForRestart
@@ -82,6 +84,8 @@ func (s *Service) DrainNode(req *pb.DrainNodeRequest, stream grpc.ServerStreamin
 	if !reached || m.DryRun {
 		first := f.Snapshot(st, now)
 		first.Node, first.Conditions = out.Result, api.ConditionsToProto(condition.Blockers(st, nil))
+		first.Operation = out.Operation
+		first.Node.Operation = nil
 		for _, ip := range first.ReservedIps {
 			if address, err := netip.ParseAddr(ip.Address); err == nil && m.DryRun && s.Target != nil {
 				if _, err := s.Target(st, address, ""); err != nil {
@@ -107,6 +111,7 @@ func (s *Service) DrainNode(req *pb.DrainNodeRequest, stream grpc.ServerStreamin
 		if err != nil {
 			return next, true, err
 		}
+		m.Operation = out.Operation
 		if !proto.Equal(m, last) {
 			last = m
 			if err := stream.Send(m); err != nil {

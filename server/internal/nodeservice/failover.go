@@ -12,6 +12,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/ingress"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
@@ -52,6 +53,7 @@ func (s *Service) Failover(req *pb.FailoverRequest, stream grpc.ServerStreamingS
 			d.Result.Target, err = s.failoverTarget(&requested, d.Result)
 			return d, err
 		}
+		d.Operation = txn.Awaiting(change.ForOperation("", api.MoveID(d.Result.IP)))
 		guard, op := inventory.Put(s.Store.Keys, next)
 		d.Txn.Guards = append(d.Txn.Guards, guard)
 		if a := st.Assignments.Get(address); a == nil || a.Want != next.Want || a.Forced != next.Forced {
@@ -70,7 +72,7 @@ func (s *Service) Failover(req *pb.FailoverRequest, stream grpc.ServerStreamingS
 	st, reached := s.Store.Await(ctx, out.Revision)
 	if !reached || out.IsReplay && req.GetNoWait() { // before a retry, the address may have moved again
 		out.Result.IP.Error = cmp.Or(out.Result.IP.Error, condition.DescribeFirst(condition.Blockers(st, nil)))
-		if err := stream.Send(&pb.FailoverResponse{ReservedIp: out.Result.IP}); err != nil || req.GetNoWait() {
+		if err := stream.Send(&pb.FailoverResponse{ReservedIp: out.Result.IP, Operation: out.Operation}); err != nil || req.GetNoWait() {
 			return err
 		}
 	}
@@ -83,6 +85,7 @@ func (s *Service) Failover(req *pb.FailoverRequest, stream grpc.ServerStreamingS
 		if err != nil {
 			return true, err
 		}
+		m.Operation = out.Operation
 		if !proto.Equal(m, last) {
 			last = m
 			if err := stream.Send(m); err != nil {

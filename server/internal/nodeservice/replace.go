@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/phrase"
@@ -35,7 +36,9 @@ func (s *Service) ReplaceNodes(ctx context.Context, req *pb.ReplaceNodesRequest)
 				next.ByName[m.Name], result.Nodes = m, append(result.Nodes, api.NodeName(m.Name))
 			}
 		}
+		d.Operation = txn.Awaiting()
 		if !req.GetCancel() {
+			d.Operation = txn.Awaiting(change.Step{Kind: change.Replace, Names: result.Nodes})
 			result.Warnings = warning.ForReplacement(st, len(names) == 0)
 		}
 		d.Result = result

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -31,6 +32,7 @@ func (s *Service) RestartAgent(ctx context.Context, req *pb.RestartAgentRequest)
 		d.Result = api.NodeToProto(st, name, time.Now())
 		n := st.Nodes.Get(name)
 		now := timing.StampNow()
+		d.Operation = awaitRestart(name, n, req)
 		if next := st.Restart.Confirmed(name); next != nil && !req.GetReserveOnly() {
 			d.Txn.Add(inventory.Put(s.Store.Keys, next))
 			return d, nil
@@ -69,4 +71,18 @@ func (s *Service) RestartAgent(ctx context.Context, req *pb.RestartAgentRequest)
 		return d, nil
 	})
 	return out.Result, err
+}
+
+// awaitRestart returns the operation of a request. n is the node's report, or nil.
+func awaitRestart(name string, n *inventory.Node, req *pb.RestartAgentRequest) *txn.Operation {
+	step := change.Step{Kind: change.Restart, Subject: name}
+	switch {
+	case req.GetReserveOnly():
+		return txn.Awaiting()
+	case req.GetStartTime() != nil:
+		step.Time = req.GetStartTime().AsTime()
+	case n != nil:
+		step.Time = n.Started
+	}
+	return txn.Awaiting(step)
 }

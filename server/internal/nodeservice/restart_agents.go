@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/timing"
@@ -42,6 +43,7 @@ func (s *Service) RestartAgents(ctx context.Context, req *pb.RestartAgentsReques
 	m := txn.For(req, fmt.Sprintf("restart agents %s drain=%t confirm=%t", phrase.List(names), req.GetDrain(), req.GetConfirm()))
 	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.RestartAgentsResponse], err error) {
 		now := time.Now()
+		d.Operation = txn.Awaiting(change.ForOperation("", api.OperationRestart))
 		if len(names) == 1 {
 			if next := st.Restart.Confirmed(names[0]); next != nil {
 				d.Result = api.RestartToProto(next)

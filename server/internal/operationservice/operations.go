@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
@@ -21,7 +20,6 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
-	"github.com/doproxy/doproxy/server/internal/apierror"
 	"github.com/doproxy/doproxy/server/internal/pending"
 	"github.com/doproxy/doproxy/server/internal/progress"
 	"github.com/doproxy/doproxy/server/internal/scope"
@@ -33,18 +31,19 @@ import (
 // explains why it cannot complete. It is stateful, so each watcher needs its own.
 type operation func(st *inventory.State, now time.Time) (m *pb.Operation, next time.Time, err error)
 
-// at evaluates the operation and fills in its name and error. The message is nil if the work does not exist.
+// at evaluates the operation and fills in its name, outcome and error. The message is nil if the work does not exist.
 func (o operation) at(name string, st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
 	m, next, err := o(st, now)
-	if m != nil {
-		m.Name = name
+	if m == nil && api.HasReason(err, api.ReasonOverridden) {
+		m = new(pb.Operation) // for the outcome
 	}
-	if m != nil && err != nil {
-		wrong := apierror.From(err)
-		m.Error, m.State = wrong.Error(), pb.Operation_STATE_WAITING
-		if wrong.Code == codes.Aborted {
-			m.State = pb.Operation_STATE_FAILED
-		}
+	if m == nil {
+		return nil, next, err
+	}
+	m.Name = name
+	if err != nil || m.State == pb.Operation_STATE_SUCCEEDED {
+		m = proto.CloneOf(m) // the operation may have returned it before
+		err = describeEnd(m, err)
 	}
 	return m, next, err
 }
@@ -54,7 +53,7 @@ func (s *Service) WatchOperation(req *pb.WatchOperationRequest, stream grpc.Serv
 	ctx := stream.Context()
 	// A lagging mirror would show the state before the request. If the store is down, use the mirror anyway.
 	_, _ = s.Store.CatchUp(ctx)
-	follow, err := s.operationNamed(ctx, req.GetName())
+	follow, err := s.watchNamed(ctx, req.GetName())
 	if err != nil {
 		return err
 	}
@@ -64,7 +63,7 @@ func (s *Service) WatchOperation(req *pb.WatchOperationRequest, stream grpc.Serv
 		if err != nil {
 			return next, false, err
 		}
-		m, next, err := follow.at(req.GetName(), scope.Visible(ctx, st), time.Now())
+		m, next, err := follow(st, time.Now())
 		if m != nil && !proto.Equal(m, last) {
 			last = m
 			if err := stream.Send(m); err != nil {
@@ -75,48 +74,90 @@ func (s *Service) WatchOperation(req *pb.WatchOperationRequest, stream grpc.Serv
 	})
 }
 
-// operationNamed parses a name in one of the forms of operation_service.proto.
-func (s *Service) operationNamed(ctx context.Context, name string) (operation, error) {
-	id, _ := strings.CutPrefix(name, "operations/")
-	collection, rest, _ := strings.Cut(id, ".")
-	parts := strings.Split(rest, ".")
-	switch {
+// watchNamed parses a name in one of the forms of operation_service.proto. The result takes the whole state, and returns what to send.
+func (s *Service) watchNamed(ctx context.Context, name string) (_ operation, err error) {
+	id := strings.TrimPrefix(name, "operations/")
+	var o operation
+	switch collection, rest, _ := strings.Cut(id, "."); {
+	case collection == "changes":
+		return s.changeOperation(ctx, rest)
 	case collection == "requests":
-		return s.requestOperation(ctx, rest)
+		return s.requestOperation(ctx, name, rest)
+	case collection == "siteCertificates" && rest != "":
+		o, err = s.certificateOperationOf(ctx, inventory.CanonicalHost(rest))
+	default:
+		o = s.parseOperation(id)
+	}
+	if pool, generation, ok := parseRollout(id); ok {
+		err = s.checkGeneration(ctx, pool, generation)
+	}
+	if o == nil && err == nil {
+		err = api.Invalid("name", name,
+			"is not an operation name such as pools.web.size: list them with `doproxy operation list` (ListOperations)")
+	}
+	return o.forCaller(ctx, name), err
+}
+
+// forCaller returns an operation that sees only the caller's pools, and whose messages are complete.
+func (o operation) forCaller(ctx context.Context, name string) operation {
+	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
+		return o.at(name, scope.Visible(ctx, st), now)
+	}
+}
+
+// parseOperation returns the operation with an ID that needs no lookup, or nil.
+func (s *Service) parseOperation(id string) operation {
+	if pool, generation, ok := parseRollout(id); ok {
+		return s.releaseOperation(pool, generation, s.awaitSize)
+	}
+	collection, rest, _ := strings.Cut(id, ".")
+	subject, kind, _ := strings.Cut(rest, ".")
+	switch {
 	case id == api.OperationRestart:
-		return restartOperation(), nil
+		return restartOperation()
 	case collection == api.SettingsName:
 		if w := pending.Watch(rest); w != nil {
-			return w.Progress, nil
+			return w.Progress
 		}
 	case collection == "reservedIps":
 		if f, ok := parseMove(rest); ok {
-			return f.Operation, nil
+			return f.Operation
 		}
-	case collection == "droplets" && len(parts) == 2 && (parts[1] == "serving" || parts[1] == "adopted"):
-		if count, err := strconv.ParseInt(parts[0], 10, 32); err == nil && count >= 0 {
-			return adoptionOperation(int32(count), parts[1] == "adopted"), nil
+	case collection == "droplets" && (kind == "serving" || kind == "adopted"):
+		if count, err := strconv.ParseInt(subject, 10, 32); err == nil && count >= 0 {
+			return adoptionOperation(int32(count), kind == "adopted")
 		}
-	case collection == "siteCertificates" && rest != "":
-		return s.certificateOperationOf(ctx, inventory.CanonicalHost(rest))
-	case inventory.ValidName(parts[0]) != nil:
-	case collection == "nodes" && slices.Equal(parts[1:], []string{api.OperationDrain}):
-		return drainOperation(parts[0]), nil
-	case collection == "pools" && len(parts) == 2 && parts[1] != api.OperationRollout:
-		if slices.Contains([]string{api.OperationSize, api.OperationApply, api.OperationRebalance}, parts[1]) {
-			return s.poolOperation(parts[0], parts[1]), nil
-		}
-	case collection == "pools" && len(parts) == 3 && (parts[1] == api.OperationDrain || parts[1] == progress.OperationUndrain):
-		return (&progress.MemberFollower{Pool: parts[0], ID: parts[2], IsUndrain: parts[1] == progress.OperationUndrain}).Operation, nil
-	case collection == "pools" && len(parts) == 2:
-		return s.releaseOperation(parts[0], 0), nil
-	case collection == "pools" && len(parts) == 3 && parts[1] == api.OperationRollout:
-		if generation, err := strconv.ParseInt(parts[2], 10, 64); err == nil && generation > 0 {
-			return s.releaseOperation(parts[0], generation), nil
-		}
+	case inventory.ValidName(subject) != nil:
+	case collection == "nodes" && kind == api.OperationDrain:
+		return drainOperation(subject)
+	case collection == "pools":
+		return s.parsePoolOperation(subject, kind)
 	}
-	return nil, api.Invalid("name", name,
-		"is not an operation name such as pools.web.size: list them with `doproxy operation list` (ListOperations)")
+	return nil
+}
+
+func (s *Service) parsePoolOperation(pool, kind string) operation {
+	switch parts := strings.Split(kind, "."); {
+	case slices.Contains([]string{api.OperationSize, api.OperationApply, api.OperationRebalance}, kind):
+		return s.poolOperation(pool, kind)
+	case len(parts) != 2:
+	case parts[0] == api.OperationDrain, parts[0] == progress.OperationUndrain:
+		return (&progress.MemberFollower{Pool: pool, ID: parts[1], IsUndrain: parts[0] == progress.OperationUndrain}).Operation
+	}
+	return nil
+}
+
+// parseRollout parses "pools.{pool}.rollout", which may end with ".{generation}".
+func parseRollout(id string) (pool string, generation int64, ok bool) {
+	parts := strings.SplitN(id, ".", 4)
+	switch {
+	case len(parts) < 3, parts[0] != "pools", inventory.ValidName(parts[1]) != nil, parts[2] != api.OperationRollout:
+		return "", 0, false
+	case len(parts) == 3:
+		return parts[1], 0, true
+	}
+	generation, err := strconv.ParseInt(parts[3], 10, 64)
+	return parts[1], generation, err == nil && generation > 0
 }
 
 // ListOperations implements pb.OperationServiceServer.
@@ -164,7 +205,7 @@ func (s *Service) operations(st *inventory.State, now time.Time) (all []*pb.Oper
 	}
 	for _, p := range st.SortedPools() {
 		if r := st.Rollouts.Get(p.Name); release.IsInProgress(r) {
-			add(s.rolloutOperation(p.Name, 0), "pools", p.Name, api.OperationRollout)
+			add(s.rolloutOperation(p.Name, 0, s.awaitSize(p.Name)), "pools", p.Name, api.OperationRollout)
 		}
 		kinds := []string{api.OperationSize, api.OperationApply} // the second includes the first
 		if p.Rebalance != nil {
@@ -267,8 +308,9 @@ func drainOperation(name string) operation {
 	}
 }
 
-// requestOperation follows the droplets of a create or delete request.
-func (s *Service) requestOperation(ctx context.Context, id string) (operation, error) {
+// requestOperation follows the change of a request. For a create or delete it follows the droplets as they are now, so that a repeated
+// command resumes waiting.
+func (s *Service) requestOperation(ctx context.Context, name, id string) (operation, error) {
 	if !trail.RequestIDPattern.MatchString(id) {
 		return nil, api.Invalid("name", id, "has no request id after requests.")
 	}
@@ -281,30 +323,15 @@ func (s *Service) requestOperation(ctx context.Context, id string) (operation, e
 	if remade, err := s.Store.RecreatedPool(ctx, head.Pools); err != nil || remade != "" || isOthers {
 		return nil, cmp.Or(err, requestNotFound(id))
 	}
-	var first txn.Request[struct {
-		progress.Creation
-		progress.Deletion
-	}]
+	var first txn.Request[json.RawMessage]
 	if err := json.Unmarshal(kv.Value, &first); err != nil {
 		return nil, fmt.Errorf("%s: %w", kv.Key, err)
 	}
-	switch made, gone := first.Answer.Creation, first.Answer.Deletion; {
-	case made.Count > 0:
-		f := progress.CreateFollower{Creation: made, ActiveRollout: s.Views.ActiveRollout}
-		return func(st *inventory.State, _ time.Time) (m *pb.Operation, next time.Time, err error) {
-			if f.Last, err = f.Progress(st); f.Last != nil {
-				m = api.CreateOperation(f.Last)
-			}
-			return m, next, err
-		}, nil
-	case len(gone.Droplets) > 0:
-		f := progress.NewDeleteFollower(gone)
-		return func(st *inventory.State, _ time.Time) (m *pb.Operation, next time.Time, err error) {
-			if f.Last = f.Progress(st); !f.Last.Done {
-				err = f.CheckRejected(st)
-			}
-			return api.DeleteOperation(f.Last), next, err
-		}, nil
+	if o := s.dropletsOperation(first.Answer); o != nil {
+		return o.forCaller(ctx, name), nil
 	}
-	return nil, requestNotFound(id)
+	if first.Operation == "" {
+		return nil, requestWithoutOperation(id, first.Target)
+	}
+	return s.watchNamed(ctx, first.Operation)
 }

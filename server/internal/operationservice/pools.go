@@ -184,10 +184,11 @@ func stagedText(staged *inventory.StagedBackend) string {
 	return staged.Node + " is testing the backend change; the other load balancers follow if it stays healthy"
 }
 
-// rolloutOperation follows a pool's rollout. A zero generation selects the current one.
-func (s *Service) rolloutOperation(pool string, generation int64) operation {
+func (s *Service) awaitSize(pool string) operation { return s.poolOperation(pool, api.OperationSize) }
+
+// rolloutOperation follows a pool's rollout, and then size until enough droplets serve. A zero generation selects the current one.
+func (s *Service) rolloutOperation(pool string, generation int64, size operation) operation {
 	f := progress.RolloutFollower{Store: s.Store, Views: s.Views, Pool: pool, Generation: generation}
-	size := s.poolOperation(pool, api.OperationSize)
 	wasFollowed := false
 	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
 		m, next, err := f.Progress(st, now)

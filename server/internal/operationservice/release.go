@@ -11,44 +11,77 @@ import (
 	"github.com/doproxy/doproxy/server/internal/view"
 )
 
-// releaseOperation follows a pool's rollout, and then those of its linked pools.
-func (s *Service) releaseOperation(pool string, generation int64) operation {
-	own, others := s.rolloutOperation(pool, generation), map[string]operation{}
-	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
-		op, next, err := own(st, now)
-		if op == nil {
-			return nil, next, err
-		}
-		wait := func(why string) (*pb.Operation, time.Time, error) {
-			op.State, op.Message = pb.Operation_STATE_RUNNING, why
-			return op, next, nil
-		}
-		p := st.Pools.Get(pool)
-		source := st.Pools.Get(p.Template.Source())
-		if _, failed := release.GroupFailure(st, cmp.Or(source, p)); failed != nil || release.IsBehind(p, source) {
-			return wait("waiting for the leader to change the release")
-		}
-		if hold := release.HoldOf(st, p); err == nil && !hold.NeedsOperator() && p.IsAwaiting() {
-			return wait(cmp.Or(hold.Message(), op.GetMessage()))
-		}
-		if err != nil || source != nil || op.GetState() != pb.Operation_STATE_SUCCEEDED {
-			return op, next, err
-		}
-		for _, linked := range release.Linked(st, pool) {
-			if release.StateOf(st, linked) == release.PriorOutage && !release.IsBehind(linked, p) { // op has its condition
-				continue
-			}
-			current := release.CurrentRollout(st, linked).Generation
-			name := inventory.GenerationName(linked.Name, current)
-			if others[name] == nil {
-				others[name] = s.releaseOperation(linked.Name, current)
-			}
-			if other, next, err := others[name](st, now); err != nil || other.GetState() != pb.Operation_STATE_SUCCEEDED {
-				return other, next, err
-			}
-		}
+// releaseOperation follows a pool's rollout, and then those of its linked pools. A zero generation selects the current one. size returns
+// the wait for a pool's droplets after its rollout.
+func (s *Service) releaseOperation(pool string, generation int64, size func(pool string) operation) operation {
+	w := &releaseWait{s: s, pool: pool, generation: generation, size: size, linked: map[string]operation{}}
+	w.own = s.rolloutOperation(pool, generation, size(pool))
+	return w.progress
+}
+
+type releaseWait struct {
+	s          *Service
+	pool       string
+	generation int64
+	size       func(pool string) operation
+	own        operation
+	linked     map[string]operation // by the name of a generation
+}
+
+func (w *releaseWait) progress(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
+	if op, err := pastResult(st, w.pool, w.generation); op != nil {
+		return op, time.Time{}, err
+	}
+	op, next, err := w.own(st, now)
+	if op == nil {
+		return nil, next, err
+	}
+	wait := func(why string) (*pb.Operation, time.Time, error) {
+		op.State, op.Message = pb.Operation_STATE_RUNNING, why
 		return op, next, nil
 	}
+
+	p := st.Pools.Get(w.pool)
+	w.generation = release.CurrentRollout(st, p).Generation
+	source := st.Pools.Get(p.Template.Source())
+	if _, failed := release.GroupFailure(st, cmp.Or(source, p)); failed != nil || release.IsBehind(p, source) {
+		return wait("waiting for the leader to change the release")
+	}
+	if err != nil {
+		return op, next, err
+	}
+	if hold := release.HoldOf(st, p); !hold.NeedsOperator() && p.IsAwaiting() {
+		return wait(cmp.Or(hold.Message(), op.GetMessage()))
+	}
+	if source != nil || op.GetState() != pb.Operation_STATE_SUCCEEDED {
+		return op, next, nil
+	}
+	return w.awaitLinked(st, p, op, now)
+}
+
+// awaitLinked returns the first rollout of a linked pool that has not succeeded, or else the source's op with the group's outcome.
+func (w *releaseWait) awaitLinked(st *inventory.State, p *inventory.Pool, op *pb.Operation, now time.Time) (
+	*pb.Operation, time.Time, error,
+) {
+	outcomes := []string{successOutcome(op)}
+	for _, linked := range release.Linked(st, p.Name) {
+		if release.StateOf(st, linked) == release.PriorOutage && !release.IsBehind(linked, p) { // op has its condition
+			outcomes = append(outcomes, api.OutcomeDeferred)
+			continue
+		}
+		current := release.CurrentRollout(st, linked).Generation
+		name := inventory.GenerationName(linked.Name, current)
+		if w.linked[name] == nil {
+			w.linked[name] = w.s.releaseOperation(linked.Name, current, w.size)
+		}
+		other, next, err := w.linked[name](st, now)
+		if err != nil || other.GetState() != pb.Operation_STATE_SUCCEEDED {
+			return other, next, err
+		}
+		outcomes = append(outcomes, successOutcome(other))
+	}
+	op.Outcome = weakest(outcomes...)
+	return op, time.Time{}, nil
 }
 
 // outageError returns an error if a rollout cannot succeed because of an outage: its pool failed before and still does, or it has

@@ -38,7 +38,7 @@ func restartOperation() operation {
 
 // CancelOperation implements pb.OperationServiceServer.
 func (s *Service) CancelOperation(ctx context.Context, req *pb.CancelOperationRequest) (*pb.Operation, error) {
-	if _, err := s.operationNamed(ctx, req.GetName()); err != nil {
+	if _, err := s.watchNamed(ctx, req.GetName()); err != nil {
 		return nil, err
 	}
 	if req.GetName() != api.OperationName(api.OperationRestart) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -63,6 +64,10 @@ func (s *Service) SetSizeOverride(ctx context.Context, req *pb.SetSizeOverrideRe
 			text = describeOverride(o) + ", by " + o.Source + phrase.Because(o.Reason)
 		}
 		s.Store.PutPool(&d.Txn, p, &next)
+		d.Operation = txn.Awaiting()
+		if req.Size != nil {
+			d.Operation = txn.Awaiting(change.Step{Kind: change.Size, Pool: name})
+		}
 		d.Result = view.PoolSummary(st, &next)
 		d.Event = &inventory.Event{Type: eventtype.PoolScaled, Pool: name, Message: text}
 		return d, nil

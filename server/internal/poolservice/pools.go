@@ -8,14 +8,11 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/internal/model/running"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
-	"github.com/doproxy/doproxy/server/internal/condition"
 	"github.com/doproxy/doproxy/server/internal/edit"
 	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/paging"
-	"github.com/doproxy/doproxy/server/internal/pending"
 	"github.com/doproxy/doproxy/server/internal/scope"
 	"github.com/doproxy/doproxy/server/internal/txn"
 	"github.com/doproxy/doproxy/server/internal/view"
@@ -38,19 +35,7 @@ func (s *Service) GetPool(ctx context.Context, req *pb.GetPoolRequest) (*pb.Pool
 	if err != nil {
 		return nil, err
 	}
-	return s.fullPool(st, p, req.GetSecrets()), nil
-}
-
-// fullPool returns a pool with all of its status.
-func (s *Service) fullPool(st *inventory.State, p *inventory.Pool, hasSecrets bool) *pb.Pool {
-	m := api.PoolToProto(st.Meta, p, st.PoolServers(p.Name), hasSecrets)
-	s.Views.SetStatus(m, st, p)
-	m.Conditions = api.ConditionsToProto(
-		slices.Concat(condition.Blockers(st, p), condition.ReportedFor(st, p.Name), condition.RejectingNodes(st, p),
-			pending.FirewallConditions(st, p), running.Compare(st, p).Conditions()))
-	m.LaggingNodes = view.LaggingNodes(st, p)
-	m.StagedBackend = api.StagedBackendToProto(st.StagedBackends.Get(p.Name))
-	return m
+	return s.Views.FullPool(st, p, req.GetSecrets()), nil
 }
 
 // ListPools implements pb.PoolServiceServer.
@@ -62,7 +47,7 @@ func (s *Service) ListPools(ctx context.Context, req *pb.ListPoolsRequest) (*pb.
 	pools, next, err := paging.Page(scope.Visible(ctx, st).SortedPools(), func(p *inventory.Pool) string { return p.Name },
 		func(p *inventory.Pool) *pb.Pool {
 			if req.GetFull() {
-				return s.fullPool(st, p, false)
+				return s.Views.FullPool(st, p, false)
 			}
 			return s.Views.ListedPool(st, p)
 		},

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -33,6 +34,7 @@ func (s *Service) RebalancePool(ctx context.Context, req *pb.RebalancePoolReques
 		next.Rebalance = &inventory.Rebalance{Since: timing.StampNow(), Cause: trail.CauseOf(ctx)}
 		s.Store.PutPool(&d.Txn, p, &next)
 		s.Editor.ResumeReplacements(st, name, &d.Txn)
+		d.Operation = txn.Awaiting(change.ForOperation(name, "pools", name, api.OperationRebalance))
 		d.Result = &pb.RebalancePoolResponse{Pool: view.PoolSummary(st, &next)}
 		if req.GetValidateOnly() {
 			d.Result.Forecast = s.Forecaster.Combined(st, &d.Txn, &next)

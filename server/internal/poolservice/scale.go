@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/scalein"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -52,6 +53,7 @@ func (s *Service) ScalePool(ctx context.Context, req *pb.ScalePoolRequest) (*pb.
 		return nil, err
 	}
 	response := &pb.ScalePoolResponse{Pool: out.Result.Pool.Pool, PreviousDesired: int32(out.Result.Previous), Forecast: out.Result.forecast}
+	response.Operation = out.Operation
 	isRequested := func(o *pb.SizeOverride) bool { return o.GetSource() == edit.SourceRequest }
 	if i := slices.IndexFunc(response.Pool.GetOverrides(), isRequested); i >= 0 {
 		response.Override = response.Pool.Overrides[i]
@@ -89,6 +91,7 @@ func (s *Service) decideScale(
 	next.ClearFailures()
 	scalein.AcceptRestore(next)
 	s.Store.PutPool(&d.Txn, p, next)
+	d.Operation = txn.Awaiting(change.ForScale(name, int32(p.Desired), int32(next.Desired))...)
 	d.Result = scaled{Previous: p.Desired, Pool: message{view.PoolSummary(st, next)}}
 	d.Result.Pool.Warnings = append(warning.ForScaleToZero(st, p, next), warning.ForRunning(st, next)...)
 	if req.GetValidateOnly() {

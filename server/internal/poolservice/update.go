@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/edit"
@@ -64,6 +65,12 @@ func (s *Service) UpdatePool(ctx context.Context, req *pb.UpdatePoolRequest) (*p
 		if m.DryRun {
 			return d, nil
 		}
+		stored, err := s.Store.After(st, d.Txn)
+		if err != nil {
+			return d, err
+		}
+		asked := change.Request{HasChanges: change.IsChanged(changed), HasDesired: wanted.HasDesired()}
+		d.Operation = txn.Awaiting(s.Views.PoolSteps(stored, asked, changed)...)
 		return d, s.Editor.SerializeClaims(ctx, st, []*inventory.Pool{next}, &d.Txn)
 	})
 	if err == nil && !m.DryRun && edit.ChangesRunningRollout(changed) {

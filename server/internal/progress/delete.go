@@ -19,6 +19,16 @@ type Deletion struct {
 	Forecast *pb.Forecast `json:"-"` // of a dry run
 }
 
+// Pools returns the pools of the droplets.
+func (d Deletion) Pools() (pools []string) {
+	for _, one := range d.Droplets {
+		if !slices.Contains(pools, one.Pool) {
+			pools = append(pools, one.Pool)
+		}
+	}
+	return pools
+}
+
 // DeletedDroplet identifies a droplet of a Deletion.
 type DeletedDroplet struct {
 	Pool string `json:"pool"`

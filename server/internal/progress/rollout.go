@@ -48,6 +48,9 @@ func SupersededBy(pool string, followed int64, by, former *inventory.Generation)
 	message += revertedSecretsText(by, former)
 
 	metadata := map[string]string{"pool": pool, "generation": fmt.Sprint(by.Number), "trigger": string(by.Trigger)}
+	if by.Trigger == inventory.TriggerRevert || by.Trigger == inventory.TriggerUndo {
+		metadata[api.MetadataOutcome] = api.OutcomeRolledBack
+	}
 	if by.Trigger == inventory.TriggerRevert && former != nil && release.Reason(former.FailureReason).IsOfGuard() {
 		metadata["fix"] = "if these failures are expected, repeat the command with --skip-guard, or set rollout.guard to none"
 	}
@@ -126,12 +129,6 @@ func (f *RolloutFollower) Progress(st *inventory.State, now time.Time) (m *pb.Wa
 		next = at
 	}
 	return m, next, nil
-}
-
-// IsOver reports whether a rollout is complete or paused.
-func (*RolloutFollower) IsOver(r *pb.Rollout) bool {
-	state := release.State(r.GetState())
-	return state.HasEnded() || state.NeedsOperator()
 }
 
 // superseded returns SupersededBy for the first generation after the followed one.

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
@@ -20,7 +21,6 @@ import (
 	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/forecast"
 	"github.com/doproxy/doproxy/server/internal/phrase"
-	"github.com/doproxy/doproxy/server/internal/progress"
 	"github.com/doproxy/doproxy/server/internal/releaser"
 	"github.com/doproxy/doproxy/server/internal/scope"
 	"github.com/doproxy/doproxy/server/internal/txn"
@@ -50,22 +50,7 @@ func (s *Service) WatchRollout(req *pb.WatchRolloutRequest, stream grpc.ServerSt
 	if err != nil {
 		return err
 	}
-	f := progress.RolloutFollower{Store: s.Store, Views: s.Views, Pool: name, Generation: req.GetGeneration()}
-	var last *pb.WatchRolloutResponse
-	return s.Store.FollowUntil(stream.Context(), func(*inventory.State) (next time.Time, done bool, err error) {
-		st, err := s.Store.State()
-		if err != nil {
-			return next, false, err
-		}
-		m, next, err := f.Progress(st, time.Now())
-		if m != nil && !proto.Equal(m, last) {
-			last = m
-			if err := stream.Send(m); err != nil {
-				return next, false, err
-			}
-		}
-		return next, f.IsOver(m.GetRollout()), err
-	})
+	return s.WatchRelease(stream.Context(), name, req.GetGeneration(), stream.Send)
 }
 
 // ListGenerations implements pb.RolloutServiceServer.
@@ -164,8 +149,14 @@ type rolloutChange struct {
 	rollout *inventory.Rollout
 	now     time.Time
 
-	txn   inventory.Txn
-	event *inventory.Event
+	txn       inventory.Txn
+	event     *inventory.Event
+	operation *txn.Operation
+}
+
+// await makes the change's operation wait for the rollout of a generation.
+func (c *rolloutChange) await(generation int64) {
+	c.operation = txn.Awaiting(change.ForRollout(c.pool.Name, generation)...)
 }
 
 func (c *rolloutChange) state() release.State { return release.StateWith(c.st, c.pool, c.rollout) }
@@ -208,6 +199,7 @@ func changeRollout[M any](ctx context.Context, s *Service, req rolloutRequest, t
 			return d, err
 		}
 		d.Txn, d.Event = c.txn, c.event
+		d.Operation = c.operation
 		return d, s.Store.CheckCapacity(st, d.Txn.Ops)
 	})
 	return out.Result, err
@@ -244,6 +236,7 @@ func (s *Service) ResumeRollout(ctx context.Context, req *pb.ResumeRolloutReques
 			s.Store.PutPool(&c.txn, c.pool, pool)
 		}
 		c.put(s, release.Resume(c.st, c.pool, c.now))
+		c.await(c.rollout.Generation)
 		c.event = &inventory.Event{Type: eventtype.RolloutResumed, Pool: c.pool.Name,
 			Message: fmt.Sprintf("the rollout of generation %d was resumed, by request%s", c.rollout.Generation, decided)}
 		return s.Views.Rollout(c.st, pool, c.rollout, c.now), nil
@@ -259,6 +252,7 @@ func (s *Service) PromoteRollout(ctx context.Context, req *pb.PromoteRolloutRequ
 		if g := release.PromotedGeneration(c.st, c.rollout, c.now); g != nil {
 			c.txn.Add(inventory.Put(s.Store.Keys, g))
 		}
+		c.await(c.rollout.Generation)
 		c.event = &inventory.Event{Type: eventtype.RolloutPromoted, Pool: c.pool.Name,
 			Message: fmt.Sprintf("the canary of generation %d was promoted by request: replacing all droplets", c.rollout.Generation)}
 		return s.Views.Rollout(c.st, c.pool, c.rollout, c.now), nil
@@ -274,6 +268,7 @@ func (s *Service) UndoRollout(ctx context.Context, req *pb.UndoRolloutRequest) (
 	rejected := s.checkUndo(ctx, req)
 	return changeRollout(ctx, s, req, target, func(c *rolloutChange) (*pb.UndoRolloutResponse, error) {
 		if g := release.RollbackInProgress(c.st, c.pool, req.GetToGeneration()); g != nil {
+			c.await(g.Number)
 			return &pb.UndoRolloutResponse{RestoredGeneration: g.Restored, Rollout: s.Views.Rollout(c.st, c.pool, c.rollout, c.now)}, nil
 		}
 		restored, err := view.UndoTarget(c.st, c.pool, c.rollout, req.GetToGeneration())
@@ -292,9 +287,9 @@ func (s *Service) UndoRollout(ctx context.Context, req *pb.UndoRolloutRequest) (
 			return nil, err
 		}
 		m := &pb.UndoRolloutResponse{RestoredGeneration: restored.Number, Changes: api.TemplateChanges(c.st.Meta, c.pool.Template, next.Template)}
-		for _, change := range api.PoolChanges(c.st.Meta, c.pool, &next) {
-			if !strings.HasPrefix(change.GetField(), "template.") {
-				m.Changes = append(m.Changes, change)
+		for _, other := range api.PoolChanges(c.st.Meta, c.pool, &next) {
+			if !strings.HasPrefix(other.GetField(), "template.") {
+				m.Changes = append(m.Changes, other)
 			}
 		}
 		if m.Rollout, m.Forecast, err = s.beginRollout(ctx, c, release.Intent{Kind: release.Undo, Pool: c.pool, Target: restored}); err != nil {
@@ -335,6 +330,7 @@ func (s *Service) beginRollout(ctx context.Context, c *rolloutChange, in release
 		return nil, nil, err
 	}
 	s.Editor.StageBackend(&c.txn, c.st, w.Pool, false, c.now)
+	c.await(w.Rollout.Generation)
 
 	m := s.Views.Rollout(w.ApplyTo(c.st), w.Pool, w.Rollout, c.now)
 	m.NextGeneration = w.Rollout.Generation

@@ -1,6 +1,8 @@
 package rolloutservice
 
 import (
+	"context"
+
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/edit"
 	"github.com/doproxy/doproxy/server/internal/forecast"
@@ -16,4 +18,6 @@ type Service struct {
 	Editor     *edit.Editor
 	Forecaster *forecast.Forecaster
 	Views      *view.Builder
+	// WatchRelease follows a release as OperationService does.
+	WatchRelease func(ctx context.Context, pool string, generation int64, send func(*pb.WatchRolloutResponse) error) error
 }

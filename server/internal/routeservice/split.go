@@ -1,6 +1,7 @@
 package routeservice
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -11,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/model/routing"
 	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/inventory"
@@ -63,6 +65,8 @@ func (s *Service) ShiftTraffic(ctx context.Context, req *pb.ShiftTrafficRequest)
 				Message: fmt.Sprintf("traffic goes to %s, by request", next.Shift.Weights)}
 		}
 		s.Store.PutPool(&d.Txn, p, &next)
+		shift := cmp.Or(next.Shift, new(inventory.Shift))
+		d.Operation = txn.Awaiting(change.Step{Kind: change.Shift, Pool: p.Name, Time: shift.Started, Subject: shift.RollbackReason})
 		d.Result = splitToProto(st, &next)
 		return d, nil
 	})

@@ -28,13 +28,17 @@ type Request[A any] struct {
 	// Pools has the creation times of the affected pools, to detect one that was deleted and created again.
 	Pools  map[string]time.Time `json:"pools,omitempty"`
 	Answer A                    `json:"answer"`
+	// Operation is the name that the request returned, if any.
+	Operation string `json:"operation,omitempty"`
 }
 
 // encodeRequest returns the record of a request that a transaction carries out.
-func (s *Store) encodeRequest(ctx context.Context, st *inventory.State, m Mutation, tx inventory.Txn, answer any) ([]byte, error) {
+func (s *Store) encodeRequest(ctx context.Context, st *inventory.State, m Mutation, tx inventory.Txn, answer any, operation string) (
+	[]byte, error,
+) {
 	return json.Marshal(Request[result[any]]{
 		Target: m.Target, Content: st.Meta.HashSecret(m.content), Identity: auth.FromContext(ctx).Name,
-		Node: s.Node, Time: time.Now().UTC(), Pools: poolsOf(ctx, st, tx), Answer: result[any]{answer},
+		Node: s.Node, Time: time.Now().UTC(), Pools: poolsOf(ctx, st, tx), Answer: result[any]{answer}, Operation: operation,
 	})
 }
 
@@ -132,7 +136,7 @@ func storedOutcome[A any](ctx context.Context, s *Store, m Mutation) (o Outcome[
 	if err := json.Unmarshal(kv.Value, &first); err != nil {
 		return o, "", fmt.Errorf("%s: %w", kv.Key, err)
 	}
-	return Outcome[A]{Result: first.Answer.value, Revision: kv.Mod, IsReplay: true}, "", nil
+	return Outcome[A]{Result: first.Answer.value, Revision: kv.Mod, IsReplay: true, Operation: first.Operation}, "", nil
 }
 
 // result stores a protobuf message in its own JSON mapping, and any other value as encoding/json does.

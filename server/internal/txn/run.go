@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/timing"
@@ -30,6 +31,8 @@ type Decision[A any] struct {
 	Events []*inventory.Event // further events; nil entries are skipped
 	// ReplacesUnreadable allows the transaction to overwrite quarantined records.
 	ReplacesUnreadable bool
+	// Operation is set by a call that starts lasting work. Run puts its name in a Result that has the field "operation".
+	Operation *Operation
 }
 
 // Outcome is a mutation's result and revision. The revision is zero for a dry run.
@@ -38,6 +41,8 @@ type Outcome[A any] struct {
 	Revision inventory.Revision
 	// IsReplay means that an earlier call with the same request ID made the change.
 	IsReplay bool
+	// Operation is the name of Decision.Operation. It is empty for a dry run.
+	Operation string
 }
 
 // Run commits a mutation. decide builds a guarded transaction from the current state, and runs again after a conflict. Its error is
@@ -91,18 +96,24 @@ func Run[A any](ctx context.Context, s *Store, m Mutation, decide func(*inventor
 		if _, bad := st.Unreadable[s.Keys.Meta()]; st.Meta != nil && !bad {
 			d.Txn.Guards = append(d.Txn.Guards, inventory.Guard{Key: s.Keys.Meta(), Mod: st.Meta.Mod})
 		}
+		s.concludeEarlier(ctx, st, d.Txn)
+		operation, record, err := s.prepareOperation(ctx, st, d.Operation)
+		if err != nil {
+			return none, err
+		}
+		setOperation(d.Result, operation)
 		if remember {
 			if err := lease.Grant(ctx); err != nil {
 				return none, err
 			}
-			value, err := s.encodeRequest(ctx, st, m, d.Txn, d.Result)
+			value, err := s.encodeRequest(ctx, st, m, d.Txn, d.Result, operation)
 			if err != nil {
 				return none, fmt.Errorf("encoding the request's record: %w", err)
 			}
 			d.Txn.Add(inventory.Guard{Key: key}, inventory.Op{Key: key, Value: value, Lease: lease.ID})
 		}
 		changes := s.attributeChanges(ctx, st, d.Txn.Ops)
-		rev, err := s.Commit(ctx, d.Txn)
+		rev, err := s.Commit(ctx, inventory.Txn{Guards: d.Txn.Guards, Ops: slices.Concat(d.Txn.Ops, record)})
 		switch {
 		case err == nil:
 			lease.Keep()
@@ -114,7 +125,7 @@ func Run[A any](ctx context.Context, s *Store, m Mutation, decide func(*inventor
 				}
 			}
 			s.AwaitVisible(ctx, rev)
-			return Outcome[A]{Result: d.Result, Revision: rev}, nil
+			return Outcome[A]{Result: d.Result, Revision: rev, Operation: operation}, nil
 		case errors.Is(err, inventory.ErrConflict):
 		case errors.Is(err, inventory.ErrLeaseLost):
 			lease.Keep() // it is gone

@@ -21,6 +21,8 @@ type Store struct {
 	Logger      *slog.Logger
 	CallTimeout time.Duration   // bounds each call to Backend
 	Stopping    <-chan struct{} // closed when streams must end
+	// ConcludeEarlier stores the results of earlier changes of some pools, before they change again. It may be nil.
+	ConcludeEarlier func(ctx context.Context, st *inventory.State, pools []string)
 }
 
 // Mirror is the node's watched copy of the inventory, such as *mirror.Mirror.

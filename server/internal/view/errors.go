@@ -38,7 +38,8 @@ func nothingToUndo(p *inventory.Pool, history []*inventory.Generation, why strin
 	return apierror.RolloutPrecondition(api.ReasonNothingToUndo, p.Name, message)
 }
 
-func generationNotFound(pool string, number int64, history []*inventory.Generation) error {
+// GenerationNotFound reports a number that is not in a pool's history.
+func GenerationNotFound(pool string, number int64, history []*inventory.Generation) error {
 	return &api.Error{Code: codes.NotFound, Reason: api.ReasonGenerationNotFound, Claim: api.NothingChanged,
 		Missing: []string{api.GenerationName(pool, number)}, Metadata: map[string]string{"pool": pool},
 		Message: fmt.Sprintf("generation %d is not in the history: pool %s has %s (doproxy rollout history %[2]s)",

@@ -46,7 +46,11 @@ func StartFailure(st *inventory.State, p *inventory.Pool) *pb.StartFailure {
 // ReleaseError returns an error if a pool's release command, or a release that it awaits, needs an operator.
 func ReleaseError(st *inventory.State, p *inventory.Pool) error {
 	if hold := release.HoldOf(st, p); hold.NeedsOperator() {
-		return api.OperationStopped(api.PoolName(p.Name), hold.Message(), hold.Fix())
+		err := api.OperationStopped(api.PoolName(p.Name), hold.Message(), hold.Fix())
+		if hold.Reason == release.SourceCommandFailed {
+			return api.WithOutcome(err, api.OutcomeMigrationFailed)
+		}
+		return err
 	}
 	run := p.CurrentRelease()
 	if !run.State.NeedsOperator() {
@@ -61,7 +65,7 @@ func ReleaseError(st *inventory.State, p *inventory.Pool) error {
 	if release.Fallback(st, p) != nil && UndoGeneration(st, p, release.CurrentRollout(st, p)) > 0 {
 		fixes = append(fixes, "or roll back with `doproxy rollback "+p.Name+"`")
 	}
-	return WithLog(api.OperationStopped(api.PoolName(p.Name), run.Message, fixes...), run.Log)
+	return WithLog(api.WithOutcome(api.OperationStopped(api.PoolName(p.Name), run.Message, fixes...), api.OutcomeMigrationFailed), run.Log)
 }
 
 // StartError returns an error if a pool cannot grow, because its containers do not start and it has no earlier template to use.

@@ -9,9 +9,11 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/running"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
+	"github.com/doproxy/doproxy/server/internal/pending"
 	"github.com/doproxy/doproxy/server/internal/warning"
 )
 
@@ -141,4 +143,16 @@ func LaggingNodes(st *inventory.State, p *inventory.Pool) []*pb.LaggingNode {
 		out = append(out, m)
 	}
 	return out
+}
+
+// FullPool returns a pool as GetPool shows it.
+func (b *Builder) FullPool(st *inventory.State, p *inventory.Pool, hasSecrets bool) *pb.Pool {
+	m := api.PoolToProto(st.Meta, p, st.PoolServers(p.Name), hasSecrets)
+	b.SetStatus(m, st, p)
+	m.Conditions = api.ConditionsToProto(
+		slices.Concat(condition.Blockers(st, p), condition.ReportedFor(st, p.Name), condition.RejectingNodes(st, p),
+			pending.FirewallConditions(st, p), running.Compare(st, p).Conditions()))
+	m.LaggingNodes = LaggingNodes(st, p)
+	m.StagedBackend = api.StagedBackendToProto(st.StagedBackends.Get(p.Name))
+	return m
 }

@@ -33,7 +33,7 @@ func UndoTarget(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, to
 	case to == 0 && wentBack && hasRestart:
 		return origin, nil // it has the same template: the restart alone is undone
 	case to != 0 && to != r.Generation && target == nil:
-		return nil, generationNotFound(p.Name, to, history)
+		return nil, GenerationNotFound(p.Name, to, history)
 	case to == 0 && wentBack:
 		if !release.EndedInOutage(r) { // otherwise the template that it removed may be the one that works
 			history = withoutUndone(history, origin)

@@ -1,4 +1,4 @@
-package applycmd
+package progress
 
 import (
 	"slices"
@@ -21,9 +21,7 @@ type poolSurvey struct {
 }
 
 func newPoolSurvey(s *session.Session, pools int) *poolSurvey {
-	v := &poolSurvey{s: s, isEnabled: pools > fewPools}
-	v.refresh()
-	return v
+	return &poolSurvey{s: s, isEnabled: pools > fewPools, isStale: true}
 }
 
 func (v *poolSurvey) refresh() {
@@ -46,21 +44,22 @@ func (v *poolSurvey) refresh() {
 	}
 }
 
-// pool returns a pool as it was last listed, or else reads it.
+// pool returns a pool as it is since the last wait.
 func (v *poolSurvey) pool(name string) (*doproxyv1.Pool, error) {
-	if p := v.pools[name]; p != nil {
-		return p, nil
-	}
-	return v.s.Pool(name, false)
-}
-
-// appliedPool returns a pool that needs no waiting. If it returns nil, the caller waits, which outdates the survey.
-func (v *poolSurvey) appliedPool(name string) *doproxyv1.Pool {
 	if v.isStale {
 		v.refresh()
 	}
-	if v.isStale = v.pools[name] == nil || !slices.Contains(v.applied, name); v.isStale {
-		return nil
+	if v.pools[name] == nil {
+		p, err := v.s.Pool(name, false)
+		if err != nil {
+			return nil, WaitError(v.s, err, StatusHint)
+		}
+		v.pools[name] = p
 	}
-	return v.pools[name]
+	return v.pools[name], nil
+}
+
+// isApplied reports whether a pool is known to need no waiting.
+func (v *poolSurvey) isApplied(name string) bool {
+	return !v.isStale && slices.Contains(v.applied, name)
 }

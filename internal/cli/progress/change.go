@@ -1,0 +1,124 @@
+package progress
+
+import (
+	"context"
+	"strconv"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/change"
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
+	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+// Change shows the steps of a change, one after the other. The server decides what they are and how they end.
+type Change struct {
+	s     *session.Session
+	name  string // of the operation, without "operations/"
+	steps []*doproxyv1.OperationStep
+	done  int // how many of them were awaited
+	pools *poolSurvey
+	// legacy is set if there is no operation to watch.
+	legacy *legacyChange
+	// isForgotten says that a node does not know the operation.
+	isForgotten bool
+}
+
+// FollowChange gives show the change whose operation a response has named, which may be empty. pools is how many it concerns.
+func FollowChange(s *session.Session, operation string, pools int, show func(*Change) error) error {
+	if operation == "" {
+		return show(newLegacyChange(s, pools))
+	}
+	c := &Change{s: s, name: api.ID(operation), pools: newPoolSurvey(s, pools)}
+	verb := s.Op
+	err := c.readSteps()
+	if err == nil {
+		err = show(c)
+	}
+	if !c.isForgotten {
+		return err
+	}
+	s.Op = verb
+	return show(newLegacyChange(s, pools))
+}
+
+// FollowStep waits for a change that has one step, and returns its last message. steps is for Plan.
+func FollowStep(s *session.Session, operation string, steps []change.Step) (last *doproxyv1.Operation, err error) {
+	err = FollowChange(s, operation, 1, func(c *Change) (err error) {
+		if hasStopped(c.Next().GetResult()) { // a command with an earlier --request-id resumes waiting, as the cause may be fixed
+			c = newLegacyChange(s, 1)
+		}
+		c.Plan(steps)
+		for err == nil && c.Next() != nil {
+			last, err = c.Await()
+		}
+		return err
+	})
+	return last, err
+}
+
+// hasStopped reports whether a step has ended with an error although its work may continue. result may be nil.
+func hasStopped(result *doproxyv1.Operation) bool {
+	isAbandoned := result.GetOutcome() == api.OutcomeSuperseded || result.GetOutcome() == api.OutcomeRolledBack
+	return result.GetState() == doproxyv1.Operation_STATE_FAILED && !isAbandoned
+}
+
+func (c *Change) readSteps() error {
+	if api.OperationName(c.name) == change.OperationName(change.None) {
+		return nil
+	}
+	first, err := FirstResponse(c.s, Idempotent, c.s.WatchOperation, &doproxyv1.WatchOperationRequest{Name: api.OperationName(c.name, "1")})
+	if err != nil {
+		c.isForgotten = isUnknownOperation(err)
+		return WaitError(c.s, err, StatusHint)
+	}
+	c.steps = first.GetSteps()
+	return nil
+}
+
+// Next returns the step that Await waits for, or nil after the last.
+func (c *Change) Next() *doproxyv1.OperationStep {
+	switch {
+	case c.legacy != nil:
+		return c.legacy.next()
+	case c.done < len(c.steps):
+		return output.Sanitized(c.steps[c.done])
+	}
+	return nil
+}
+
+// Await shows the next step until it ends, and returns its last message.
+func (c *Change) Await() (*doproxyv1.Operation, error) {
+	if c.legacy != nil {
+		return c.legacy.await()
+	}
+	step := c.Next()
+	c.done++
+
+	var source Source = c.s.WatchOperation
+	if step.GetResult().GetState() == doproxyv1.Operation_STATE_SUCCEEDED { // this saves a call for each of many pools
+		source = poll(func(context.Context) (*doproxyv1.Operation, error) { return step.GetResult(), nil })
+	} else {
+		c.pools.isStale = true
+	}
+	hint := StatusHint
+	if change.Kind(step.GetKind()).FollowsRollout() {
+		hint = rolloutHint(step.GetSubject())
+	}
+
+	last, err := FollowWith(c.s, source, c.name+"."+strconv.Itoa(c.done), nil, hint)
+	if err != nil {
+		c.isForgotten = isUnknownOperation(err)
+		return last, err
+	}
+	if len(last.GetSteps()) > 0 {
+		c.steps = last.GetSteps()
+	}
+	if !change.AwaitsStart(last) {
+		warnOfSideEffects(c.s, last.GetRollout())
+	}
+	return last, nil
+}
+
+// Pool returns a pool as it is after the last step.
+func (c *Change) Pool(id string) (*doproxyv1.Pool, error) { return c.pools.pool(api.PoolName(id)) }

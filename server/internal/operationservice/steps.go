@@ -1,0 +1,202 @@
+package operationservice
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/change"
+	"github.com/doproxy/doproxy/internal/model/readiness"
+	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/view"
+)
+
+// stallGrace is how long a step ignores a stall that it finds. A call restarts the rollout's deadline only after its change is stored.
+const stallGrace = 5 * time.Second
+
+// stepOperation returns the wait of a step. That of a newer version's step never ends, which leaves it to the nodes that know it.
+func (s *Service) stepOperation(step change.Step) operation {
+	switch step.Kind {
+	case change.Note, change.Warning, change.Linked:
+		m := &pb.Operation{State: pb.Operation_STATE_SUCCEEDED}
+		if step.Defers {
+			m.Outcome = api.OutcomeDeferred
+		}
+		return constant(m, nil)
+	case change.Rollout, change.Release, change.PartialRelease, change.Outage:
+		return s.rolloutStep(step)
+	case change.Size, change.Apply:
+		return s.poolOperation(step.Pool, string(step.Kind))
+	case change.Backend, change.Healthy:
+		return s.poolStep(step)
+	case change.Failure:
+		return constant(nil, change.Failed(step.Subject, "see `doproxy status`"))
+	case change.Verdict:
+		return s.verdictStep(step.Subject)
+	case change.Settings:
+		return s.namedStep(api.SettingsName + "." + step.Subject)
+	case change.Named:
+		return s.namedStep(step.Subject)
+	case change.Create, change.Delete:
+		return s.dropletsStep(step)
+	case change.Import:
+		return s.importStep(step)
+	case change.Shift:
+		return s.shiftStep(step)
+	case change.Job:
+		return jobStep(step)
+	case change.Replace:
+		return s.replaceStep(step.Names)
+	case change.Restart:
+		return restartStep(step)
+	}
+	return constant(nil, nil)
+}
+
+func constant(m *pb.Operation, err error) operation {
+	return func(*inventory.State, time.Time) (*pb.Operation, time.Time, error) { return m, time.Time{}, err }
+}
+
+func inProgress(target, title string) *pb.Operation {
+	return &pb.Operation{Target: target, Title: title, State: pb.Operation_STATE_RUNNING}
+}
+
+func (s *Service) namedStep(id string) operation {
+	if host, ok := strings.CutPrefix(id, "siteCertificates."); ok {
+		return certificateOperation(host, (*inventory.State).SiteNames)
+	}
+	if o := s.parseOperation(id); o != nil {
+		return o
+	}
+	return constant(nil, nil)
+}
+
+func (s *Service) rolloutStep(step change.Step) operation {
+	rollout := s.releaseOperation(step.Subject, step.Generation, s.awaitSize)
+	var graceEnd time.Time
+	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
+		graceEnd = cmp.Or(graceEnd, now.Add(stallGrace))
+		m, next, err := rollout(st, now)
+		switch {
+		case err != nil && step.AcceptsPause(m):
+			m.State = pb.Operation_STATE_SUCCEEDED
+			m.Outcome = api.OutcomeDeferred
+			return m, next, nil
+		case api.HasReason(err, api.ReasonOperationStalled) && now.Before(graceEnd):
+			return m, graceEnd, nil
+		case step.Kind == change.PartialRelease && m.GetState() == pb.Operation_STATE_SUCCEEDED:
+			m.Outcome = api.OutcomeDeferred
+		}
+		return m, next, err
+	}
+}
+
+func (s *Service) poolStep(step change.Step) operation {
+	wait := change.PoolWait{Kind: step.Kind}
+	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
+		p, err := cluster{s, st}.Pool(step.Pool)
+		if err != nil {
+			return nil, time.Time{}, err
+		}
+		m, err := wait.Progress(p, now)
+		return m, wait.Deadline, err
+	}
+}
+
+func (s *Service) verdictStep(pool string) operation {
+	return func(st *inventory.State, _ time.Time) (*pb.Operation, time.Time, error) {
+		m := &pb.Operation{Target: api.PoolName(pool), State: pb.Operation_STATE_SUCCEEDED}
+		if p := st.Pools.Get(pool); p != nil {
+			m.Outcome = s.Views.ReleaseOutcome(st, p)
+		}
+		return m, time.Time{}, nil
+	}
+}
+
+func (s *Service) shiftStep(step change.Step) operation {
+	fix := "see `doproxy traffic " + step.Pool + "` and `doproxy events`"
+	return func(st *inventory.State, _ time.Time) (m *pb.Operation, next time.Time, err error) {
+		p, err := s.Store.FindPool(st, step.Pool, "")
+		if err != nil {
+			return nil, next, err
+		}
+		m = inProgress(api.PoolName(p.Name), "Shifting the traffic of "+p.Name)
+		m.Message = p.SplitWeights().String()
+		switch shift := cmp.Or(p.Shift, new(inventory.Shift)); {
+		case !shift.Started.Equal(step.Time):
+			err = api.WithOutcome(change.Failed("another change replaced this shift", fix), api.OutcomeSuperseded)
+		case shift.IsRollbackBlocked():
+			err = change.Failed("the shift failed, and was not rolled back: "+shift.RollbackReason, fix)
+		case shift.RollbackReason != step.Subject:
+			err = api.WithOutcome(change.Failed("the shift was rolled back: "+shift.RollbackReason, fix), api.OutcomeRolledBack)
+		case len(shift.Steps) == 0 && len(view.LaggingNodes(st, p)) == 0:
+			m.State = pb.Operation_STATE_SUCCEEDED
+			if shift.IsUnverified {
+				m.Outcome = api.OutcomeUnverified
+			}
+		}
+		return m, next, err
+	}
+}
+
+// jobStep follows a run. It leaves out the output, which viewers may not read.
+func jobStep(step change.Step) operation {
+	fix := "see `doproxy job list " + step.Pool + " " + step.Subject + "`"
+	return func(st *inventory.State, _ time.Time) (m *pb.Operation, next time.Time, err error) {
+		m = inProgress(api.PoolName(step.Pool), "Running job "+step.Subject+" of "+step.Pool)
+		runs := st.JobHistory(step.Pool, step.Subject).Runs
+		i := slices.IndexFunc(runs, func(r inventory.JobRun) bool { return slices.Contains(step.Names, r.ID) })
+		if i < 0 {
+			return m, next, change.Failed("the run is no longer recorded", fix)
+		}
+
+		m.Message = string(runs[i].State)
+		switch run := runs[i]; {
+		case run.State == inventory.JobSucceeded:
+			m.State = pb.Operation_STATE_SUCCEEDED
+		case !run.IsActive():
+			err = change.Failed("job "+step.Subject+" did not succeed: "+cmp.Or(run.Message, m.Message), fix)
+		}
+		return m, next, err
+	}
+}
+
+// replaceStep waits until the leader has nothing left to do for the load balancers, and fails unless the old nodes are gone by then.
+func (s *Service) replaceStep(old []string) operation {
+	settings := s.namedStep(api.SettingsName + ".load_balancers")
+	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
+		m, next, err := settings(st, now)
+		if err != nil || m.GetState() != pb.Operation_STATE_SUCCEEDED {
+			return m, next, err
+		}
+		for _, node := range api.NodeIDs(st) {
+			if slices.Contains(old, api.NodeName(node)) {
+				why := node + " still exists: its replacement was cancelled, or its droplet could not be deleted"
+				return m, next, change.Failed(why, "see `doproxy status`")
+			}
+		}
+		return m, next, nil
+	}
+}
+
+// agentReturnTime is how long a single agent may take to restart.
+const agentReturnTime = 2 * time.Minute
+
+func restartStep(step change.Step) operation {
+	var end time.Time
+	return func(st *inventory.State, now time.Time) (m *pb.Operation, next time.Time, err error) {
+		end = cmp.Or(end, now.Add(agentReturnTime))
+		m = inProgress(api.NodeName(step.Subject), "Restarting the agent of "+step.Subject)
+		switch n := st.Nodes.Get(step.Subject); {
+		case readiness.IsRunning(n) && !n.Started.Equal(step.Time):
+			m.State = pb.Operation_STATE_SUCCEEDED
+		case !now.Before(end):
+			err = change.Failed(fmt.Sprintf("%s did not return within %v of its restart", step.Subject, agentReturnTime), "see `doproxy status`")
+		}
+		return m, end, err
+	}
+}

@@ -1,0 +1,49 @@
+package view
+
+import (
+	"time"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/change"
+	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+// PoolSteps returns what a request for a pool waits for. after is the state with the change.
+func (b *Builder) PoolSteps(after *inventory.State, asked change.Request, res *pb.PoolChange) []change.Step {
+	name := api.ID(res.GetPool().GetName())
+	p := after.Pools.Get(name)
+	if p == nil { // it was deleted during an Apply of several transactions, which the step reports
+		return []change.Step{{Kind: change.Apply, Pool: name}}
+	}
+	steps := change.ForPool(asked, res, b.FullPool(after, p, false))
+	if asked.HasChanges {
+		return steps
+	}
+
+	// The call may repeat one whose release has already ended without proof.
+	for _, member := range append([]string{name}, res.GetLinkedPools()...) {
+		if p := after.Pools.Get(api.ID(member)); p != nil && b.ReleaseOutcome(after, p) != api.OutcomeComplete {
+			steps = append(steps, change.Step{Kind: change.Verdict, Pool: name, Subject: p.Name})
+		}
+	}
+	return steps
+}
+
+// ReleaseOutcome returns RolloutOutcome for a pool's latest rollout.
+func (b *Builder) ReleaseOutcome(st *inventory.State, p *inventory.Pool) string {
+	return RolloutOutcome(b.Rollout(st, p, release.CurrentRollout(st, p), time.Now()))
+}
+
+// RolloutOutcome returns the outcome of an operation that has succeeded with a rollout, which may be nil.
+func RolloutOutcome(r *pb.Rollout) string {
+	awaitsDroplet := r.GetDesired() == 0 && r.GetReleaseCommandState() == string(inventory.ReleasePending)
+	switch {
+	case r.GetState() == string(release.Untried), awaitsDroplet:
+		return api.OutcomeUntried
+	case r.GetGuard() != nil && r.GetGuard().GetVerdict() != string(inventory.VerdictPassed):
+		return api.OutcomeUnverified
+	}
+	return api.OutcomeComplete
+}
