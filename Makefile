@@ -79,7 +79,7 @@ test-programs: test-dependencies ## install and build everything that the tests 
 .PHONY: test-full-programs
 test-full-programs:
 	@MAKEFLAGS= $(MAKE) --no-print-directory ARCHITECTURES='$(ARCHITECTURES)' \
-	  test-core-programs package released bin/doproxy-later $(FULL_TOOLS:%=bin/%)
+	  test-core-programs package released bin/doproxy-later $(FULL_TOOLS:%=bin/%) node-client
 
 .PHONY: test-disks
 test-disks:
@@ -93,7 +93,7 @@ test-core-dependencies:
 # The second line is for whole machines. Debian 13 is signed with keys that early point releases of Debian 12 lack.
 .PHONY: test-dependencies
 test-dependencies: test-core-dependencies
-	@tools/install-missing chromium pgrep:procps systemd-analyze:systemd openssl ssh:openssh-client ip:iproute2 \
+	@tools/install-missing chromium jq pgrep:procps systemd-analyze:systemd openssl ssh:openssh-client ip:iproute2 \
 	  mmdebstrap nft:nftables systemd-nspawn:systemd-container '/usr/share/keyrings/debian-archive-trixie-*:debian-archive-keyring'
 
 bin/runtests: $(wildcard internal/testutil/runtests/*.go internal/testutil/need/*.go)
@@ -187,7 +187,7 @@ lint: linters bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openapiv2 
 
 # What `make lint` has beside tests of the core tier.
 .PHONY: linters
-linters: lint-python lint-density bin/golangci-lint bin/buf
+linters: lint-python lint-node lint-density bin/golangci-lint bin/buf
 	$(GO) mod tidy -diff
 	bin/buf lint
 	bin/golangci-lint run
@@ -207,6 +207,16 @@ lint-python: ## flake8 on all Python files, and mypy on those that are not tests
 	$(MYPY) --strict internal/container/unit/python
 	git ls-files '*.py' ':!internal/container/unit/python' ':!test/' | \
 	  xargs -r $(MYPY) --disallow-untyped-defs --ignore-missing-imports --explicit-package-bases
+
+.PHONY: lint-node
+lint-node: node-client ## tsc and Biome on the Node client
+	cd examples/node-client && npm run --silent lint
+
+.PHONY: node-client
+node-client:
+	@tools/install-missing node:nodejs npm
+	@cd examples/node-client && if ! cmp -s package-lock.json node_modules/.installed; then \
+	  npm ci --include=dev --ignore-scripts && cp package-lock.json node_modules/.installed; fi
 
 .PHONY: lint-scripts
 lint-scripts: bin/actionlint ## actionlint on the GitHub workflows, and shellcheck on the shell scripts
@@ -364,7 +374,7 @@ bin/alertmanager:
 
 .PHONY: clean
 clean: ## remove what was built
-	rm -rf bin
+	rm -rf bin examples/node-client/node_modules
 
 # Each tool has a module of its own, so that go.mod holds only what doproxy needs.
 bin/actionlint: PACKAGE = github.com/rhysd/actionlint/cmd/actionlint

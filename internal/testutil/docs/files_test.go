@@ -15,7 +15,7 @@ func repositoryFiles(t *testing.T, match func(path string) bool) (paths []string
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && path != "." && (strings.HasPrefix(d.Name(), ".") || slices.Contains([]string{"bin", "testdata"}, d.Name())):
+		case d.IsDir() && path != "." && (strings.HasPrefix(d.Name(), ".") || slices.Contains([]string{"bin", "node_modules", "testdata"}, d.Name())):
 			return fs.SkipDir
 		case d.Type().IsRegular() && match(path):
 			paths = append(paths, path)
