@@ -6,6 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	"google.golang.org/grpc/status"
+
+	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/certificates"
 )
 
@@ -96,4 +100,34 @@ func TestWatchWaitsForNewCA(t *testing.T) {
 		c.must(c.watch(site))
 		c.expectIssuer(site, second)
 	})
+}
+
+func TestRateLimitIsToldFromRejection(t *testing.T) {
+	run(t, 1, func(c *cluster) {
+		for want, fault := range map[string]error{
+			api.OutcomeTemporaryLimit: &certificates.RefusedError{Message: "slow down", Limited: true, RetryAfter: 2 * time.Second},
+			api.OutcomeFailed:         &certificates.RefusedError{Message: "CAA forbids it"},
+		} {
+			name := want + ".example.com"
+			c.setFault("order", fault)
+			c.configure(first, name)
+
+			info := errorInfo(c.watch(name))
+			if got := info.GetMetadata()[api.MetadataOutcome]; got != want {
+				t.Errorf("%v: got the outcome %q, want %q", fault, got, want)
+			}
+			if got := info.GetReason(); got != api.ReasonOperationStopped {
+				t.Errorf("%v: got the reason %q, want %q", fault, got, api.ReasonOperationStopped)
+			}
+		}
+	})
+}
+
+func errorInfo(err error) *errdetails.ErrorInfo {
+	for _, detail := range status.Convert(err).Details() {
+		if info, ok := detail.(*errdetails.ErrorInfo); ok {
+			return info
+		}
+	}
+	return nil
 }

@@ -7,9 +7,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
+	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/certificates"
 )
 
@@ -114,8 +113,8 @@ func TestRemovedName(t *testing.T) {
 		c.must(c.watch(site))
 		c.configure(first, "example.com")
 
-		if err := c.watch(site); status.Code(err) != codes.NotFound {
-			t.Errorf("got %v, want NotFound", err)
+		if err := c.watch(site); errorInfo(err).GetReason() != api.ReasonCertificateNotFound {
+			t.Errorf("got %v, want %s", err, api.ReasonCertificateNotFound)
 		}
 		c.expectIssuer(site, first)
 		for name, want := range map[string]bool{site: true, "example.com": false} {

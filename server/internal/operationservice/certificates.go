@@ -67,11 +67,7 @@ func certificateOperation(host string, names func(*inventory.State) []string) op
 			m.Message = "ordered from " + authority
 		case c.Reason != "" && !isReplacingExpiring(st, stored, now):
 			m.Message = "no order is in progress"
-			fix := "see `doproxy https`"
-			if found := condition.OfCertificate(st, host); len(found) > 0 && found[0].Fix != "" {
-				fix = found[0].Fix
-			}
-			return m, next, api.OperationStopped(m.Target, c.Reason, fix)
+			return m, next, certificateStopped(st, host, c.Reason)
 		case c.CoveredBy == "" && c.IssueTime == nil, c.RenewalRequested, view.IsPreviousCA(st, current.Directory):
 			m.Message = "waiting to order from " + authority
 		case c.CoveredBy == "" && !c.Served, c.RenewTime != nil && len(c.Nodes) < runningNodes(st):
@@ -83,6 +79,22 @@ func certificateOperation(host string, names func(*inventory.State) []string) op
 		}
 		return m, next, nil
 	}
+}
+
+// certificateStopped returns the error for a host that gets no certificate for a reason.
+func certificateStopped(st *inventory.State, host, reason string) error {
+	target := "siteCertificates/" + host
+	stored := st.SiteCertificates.Get(host)
+	if isFromCA := stored != nil && stored.Reason == reason; isFromCA && stored.IsRateLimited {
+		return api.WithOutcome(api.OperationStopped(target, reason, "the order is retried automatically when the CA's rate limit ends"),
+			api.OutcomeTemporaryLimit)
+	}
+
+	fix := "see `doproxy https`"
+	if found := condition.OfCertificate(st, host); len(found) > 0 && found[0].Fix != "" {
+		fix = found[0].Fix
+	}
+	return api.OperationStopped(target, reason, fix)
 }
 
 // currentCertificate returns the record that the leader renews for a host: its own, or that of its wildcard. It is empty if there is none.
