@@ -51,6 +51,13 @@ func ResultOf(st *inventory.State, p *inventory.Pool, g *inventory.Generation) R
 	return result
 }
 
+// PastRollout returns what the history knows of a rollout that is Replaced. It is for display only.
+func PastRollout(g *inventory.Generation) *inventory.Rollout {
+	return &inventory.Rollout{
+		Pool: g.Pool, Generation: g.Number, Phase: inventory.RolloutComplete, Started: g.Created, Since: g.Completed, Guard: g.Guard,
+	}
+}
+
 // followerOf returns the last generation with which a linked pool ran the release of its source's generation, or nil.
 func followerOf(st *inventory.State, linked *inventory.Pool, source *inventory.Generation) *inventory.Generation {
 	for _, g := range st.PoolGenerations(linked.Name) { // the newest first

@@ -54,9 +54,7 @@ func pastResult(st *inventory.State, pool string, number int64) (*pb.Operation, 
 		return &pb.Operation{Target: api.PoolName(pool)}, pastFailure(result)
 	}
 
-	r := api.RolloutToProto(&inventory.Rollout{
-		Pool: pool, Generation: number, Phase: inventory.RolloutComplete, Started: g.Created, Since: g.Completed, Guard: g.Guard,
-	}, g)
+	r := api.RolloutToProto(release.PastRollout(g), g)
 	r.State = string(release.Replaced)
 	m := api.RolloutOperation(&pb.WatchRolloutResponse{Rollout: r})
 	m.Stages = nil
