@@ -21,7 +21,7 @@ const (
 // PoolWait follows a step of the kind Backend or Healthy.
 type PoolWait struct {
 	Kind Kind
-	// Deadline is set by Progress.
+	// Deadline is set by Progress, and zero while none applies.
 	Deadline time.Time
 }
 
@@ -35,16 +35,18 @@ func (w *PoolWait) Progress(p *pb.Pool, now time.Time) (*pb.Operation, error) {
 	}
 
 	staged := p.GetStagedBackend()
-	if staged != nil || w.Deadline.IsZero() { // the timeout starts after staging
-		w.Deadline = now.Add(loadTimeout)
+	w.Deadline = cmp.Or(w.Deadline, now.Add(loadTimeout))
+	if staged != nil { // the timeout starts after staging
+		w.Deadline = time.Time{}
 	}
+	isLate := staged == nil && !now.Before(w.Deadline)
 	switch {
 	case staged.GetRevertTime() != nil:
 		m.Message = fmt.Sprintf("serving %d/%d, starting %d, leaving %d", p.GetServing(), p.GetDesired(), p.GetStarting(), p.GetLeaving())
 		return m, api.BackendReverted(p.GetName(), staged.GetReason())
 	case !isBackendApplied(p):
 		m.Message = "the change has not reached every HAProxy yet"
-		return m, api.ChangeRefused(p.GetName(), p.GetLaggingNodes(), &pb.Progress{Done: true}, !now.Before(w.Deadline))
+		return m, api.ChangeRefused(p.GetName(), p.GetLaggingNodes(), &pb.Progress{Done: true}, isLate)
 	}
 	m.State = pb.Operation_STATE_SUCCEEDED
 	return m, nil
