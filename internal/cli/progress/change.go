@@ -4,6 +4,8 @@ import (
 	"context"
 	"strconv"
 
+	"google.golang.org/grpc"
+
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/cli/output"
@@ -18,6 +20,8 @@ type Change struct {
 	steps []*doproxyv1.OperationStep
 	done  int // how many of them were awaited
 	pools *poolSurvey
+	// unshown is the progress that came with the steps, until it is shown.
+	unshown *doproxyv1.Operation
 	// legacy is set if there is no operation to watch.
 	legacy *legacyChange
 	// isForgotten says that a node does not know the operation.
@@ -73,6 +77,9 @@ func (c *Change) readSteps() error {
 		return WaitError(c.s, err, StatusHint)
 	}
 	c.steps = first.GetSteps()
+	if first.GetState() == doproxyv1.Operation_STATE_RUNNING {
+		c.unshown = first
+	}
 	return nil
 }
 
@@ -95,7 +102,7 @@ func (c *Change) Await() (*doproxyv1.Operation, error) {
 	step := c.Next()
 	c.done++
 
-	var source Source = c.s.WatchOperation
+	source := c.watch
 	if step.GetResult().GetState() == doproxyv1.Operation_STATE_SUCCEEDED { // this saves a call for each of many pools
 		source = poll(func(context.Context) (*doproxyv1.Operation, error) { return step.GetResult(), nil })
 	} else {
@@ -118,6 +125,20 @@ func (c *Change) Await() (*doproxyv1.Operation, error) {
 		warnOfSideEffects(c.s, last.GetRollout())
 	}
 	return last, nil
+}
+
+// watch is a Source that begins with the unshown progress.
+func (c *Change) watch(ctx context.Context, req *doproxyv1.WatchOperationRequest, options ...grpc.CallOption) (
+	grpc.ServerStreamingClient[doproxyv1.Operation], error,
+) {
+	stream, err := c.s.WatchOperation(ctx, req, options...)
+	return &operationStream{next: func() (*doproxyv1.Operation, error) {
+		if m := c.unshown; m != nil {
+			c.unshown = nil
+			return m, nil
+		}
+		return stream.Recv()
+	}}, err
 }
 
 // Pool returns a pool as it is after the last step.
