@@ -78,10 +78,13 @@ func TestSettings(t *testing.T) {
 	// What get answers can be applied as it is, and changes nothing.
 	s := must(a.GetSettings(ctx, &pb.GetSettingsRequest{}))
 	before = c.contents()
-	if again := must(b.UpdateSettings(ctx, &pb.UpdateSettingsRequest{Settings: s, UpdateMask: everyField})); again.Etag != s.Etag {
+	again := must(b.UpdateSettings(ctx, &pb.UpdateSettingsRequest{Settings: s, UpdateMask: everyField}))
+	if again.Etag != s.Etag {
 		t.Errorf("applying the same again answered %v", again)
 	}
-	if !maps.Equal(before, c.contents()) {
+	after := c.contents()
+	delete(after, keys.Operation(strings.TrimPrefix(again.GetOperation(), "operations/changes."))) // the addresses are not assigned yet
+	if !maps.Equal(before, after) {
 		t.Error("applying the same again wrote")
 	}
 	if st := must(a.GetStatus(ctx, &pb.GetStatusRequest{})); !proto.Equal(st.Settings, s) || len(st.ReservedIps) != 2 || st.ReservedIps[0].Name != "reservedIps/203.0.113.7" {

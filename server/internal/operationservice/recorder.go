@@ -79,7 +79,9 @@ func (s *Service) recordAll(ctx context.Context, st *inventory.State, trackers m
 func (s *Service) ConcludeEarlier(ctx context.Context, st *inventory.State, pools []string) {
 	var earlier []*inventory.Operation
 	for o := range st.Operations.Values() {
-		if len(o.Pools) == 0 || slices.ContainsFunc(o.Pools, func(pool string) bool { return slices.Contains(pools, pool) }) {
+		isRelated := len(o.Pools) == 0 || slices.ContainsFunc(o.Pools, func(pool string) bool { return slices.Contains(pools, pool) })
+		isOverdue := time.Since(o.Created) >= maxWait // a program that embeds the server may not run RecordResults
+		if isRelated || isOverdue {
 			earlier = append(earlier, o)
 		}
 	}
