@@ -74,6 +74,9 @@ func (s *site) checkReplacement(in *instance) {
 		s.violatef(1, "%s is the last droplet that works, and is removed", in)
 	}
 
+	if s.brokenAndBlamed[in.release] { // by rule 5, its workers do not wait for a proof
+		return
+	}
 	if s.isUnproven(in) || in.recoveries > 1 { // it is no better than its successors, or healing replaces it
 		return
 	}
@@ -160,7 +163,7 @@ func (s *site) checkFallback(in *instance) {
 	if in.Pool == "jobs" && isNewer && isAllowed { // web has migrated for it, and was given another before it finished
 		return
 	}
-	if isCrashing := s.crashes(in.Pool, s.latest(in.Pool)); isCrashing && s.isPredecessor(in) { // see "Where the plain rules do harm"
+	if s.precedesCrash(in) { // see "Where the plain rules do harm"
 		return
 	}
 	if in.release != stable {

@@ -39,6 +39,7 @@ type instance struct {
 	upSince        time.Time // zero while it fails its health check
 	recoveries     int       // how often it came up again after it flapped
 	requests       int64
+	failingFor     time.Duration // it has failed most of its requests
 }
 
 func (in *instance) String() string { return in.Name + " (" + in.release + ")" }

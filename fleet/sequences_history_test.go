@@ -17,6 +17,8 @@ type siteHistory struct {
 	passed    map[string]bool // releases that have passed a health check in web
 	exempt    map[string]bool // releases that web had while it was at zero, and so could not try
 	unguarded map[string]bool // releases that were deployed with --skip-guard
+	// brokenAndBlamed are releases whose rollout failed for their requests. One that broke in service may still be the stable one.
+	brokenAndBlamed map[string]bool
 
 	newestPassed *inventory.Container // the last one that was added to passed, or nil
 
@@ -28,11 +30,14 @@ type siteHistory struct {
 
 	downFor   time.Duration // no web droplet has worked
 	harmedFor time.Duration // a new droplet has failed its requests, beside old ones that work
+	aheadFor  time.Duration // a spare worker has run a release that web has paused
 }
 
 type poolHistory struct {
 	// established are the releases that have replaced their predecessors in service, oldest first.
 	established []*inventory.Container
+	// completed is the release of the last rollout that completed.
+	completed string
 	// rejected are the releases that failed or were rolled back, and were not deployed again since.
 	rejected map[string]bool
 	shrunkAt time.Time
@@ -44,6 +49,7 @@ func newSiteHistory() siteHistory {
 	return siteHistory{
 		pools:    map[string]*poolHistory{"web": {rejected: map[string]bool{}}, "jobs": {rejected: map[string]bool{}}},
 		migrated: map[string]bool{}, passed: map[string]bool{}, exempt: map[string]bool{}, unguarded: map[string]bool{},
+		brokenAndBlamed: map[string]bool{},
 	}
 }
 
@@ -58,11 +64,15 @@ func (s *site) stable(pool string) *inventory.Container {
 	return new(inventory.Container)
 }
 
-// isPredecessor reports whether a droplet has the release that was established just before its pool's latest one.
-func (s *site) isPredecessor(in *instance) bool {
-	established := s.pools[in.Pool].established
-	at := slices.Index(established, s.latest(in.Pool))
-	return at > 0 && releaseName(established[at-1]) == in.release
+// precedesCrash reports whether a droplet has the release that was established just before one that crashed during its rollout.
+func (s *site) precedesCrash(in *instance) bool {
+	history := s.pools[in.Pool]
+	last := len(history.established) - 1
+	if last < 1 || releaseName(history.established[last-1]) != in.release {
+		return false
+	}
+	successor := history.established[last]
+	return s.crashes(in.Pool, successor) && releaseName(successor) != history.completed
 }
 
 func (s *site) isRejected(in *instance) bool {
@@ -82,6 +92,7 @@ func (s *site) mayRunInJobs(release string) bool { return s.passed[release] || s
 func (s *site) recordAttempt(pool string) {
 	delete(s.pools[pool].rejected, releaseName(s.latest(pool)))
 	if pool == "web" {
+		delete(s.brokenAndBlamed, releaseName(s.latest(pool)))
 		s.workedAtBegin = s.downFor == 0 && !s.isDatabaseDown
 		s.harmedFor = 0
 	}

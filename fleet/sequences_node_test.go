@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -84,6 +85,7 @@ func (s *site) serveClients() (rate inventory.ErrorRate) {
 			generation = release.TrialGeneration
 		}
 		failed := s.respond(in, each)
+		in.failingFor = extendWhile(!s.isWorking(in), in.failingFor)
 		totals[generation] = s.addResponses(totals[generation], in, each, failed)
 		rate.Requests += float64(each) / siteTick.Seconds()
 		rate.AppErrors += float64(failed) / siteTick.Seconds()
@@ -128,6 +130,9 @@ func (s *site) report(rate inventory.ErrorRate) {
 		if s.record(in).Phase != inventory.Deleting {
 			node.Servers[in.Name] = s.serverState(in)
 		}
+		if in.failingFor >= verdict.Gross.Span {
+			node.FailingDroplets = append(node.FailingDroplets, in.Name)
+		}
 	}
 
 	if last := s.st.Nodes.Get("lb"); last != nil && isSameReport(last, node) {
@@ -139,7 +144,8 @@ func (s *site) report(rate inventory.ErrorRate) {
 }
 
 func isSameReport(a, b *inventory.Node) bool {
-	return a.Applied == b.Applied && maps.Equal(a.Servers, b.Servers) && maps.Equal(a.PoolErrors, b.PoolErrors)
+	hasSameErrors := maps.Equal(a.PoolErrors, b.PoolErrors) && slices.Equal(a.FailingDroplets, b.FailingDroplets)
+	return hasSameErrors && a.Applied == b.Applied && maps.Equal(a.Servers, b.Servers)
 }
 
 func (s *site) serverState(in *instance) inventory.ServerState {

@@ -24,8 +24,8 @@ var stateTransitions = map[release.State][]release.State{
 		release.Untried,
 	},
 	release.PriorOutage:  {release.Progressing, release.RollingBack, release.Complete, release.Held, release.Failed, release.Untried},
-	release.Inconclusive: {release.Canary, release.Progressing},
-	release.Paused:       {release.Migrating, release.Canary, release.Progressing, release.RollingBack},
+	release.Inconclusive: {release.Canary, release.Progressing, release.Failed},
+	release.Paused:       {release.Migrating, release.Canary, release.Progressing, release.RollingBack, release.Failed},
 	release.Failed:       {release.Held, release.Migrating, release.Canary, release.Progressing, release.RollingBack},
 }
 
@@ -118,8 +118,14 @@ func (s *site) checkTransition(pool string, from, to release.State) {
 
 	isBlamed := to == release.Failed && s.rollout(pool).Outage == nil
 	hasCause := !behaves(s.latest(pool), imageWorks) || s.crashes(pool, s.latest(pool))
+	if isBlamed && s.imageFailures(s.latest(pool)) > 0 {
+		s.brokenAndBlamed[releaseName(s.latest(pool))] = true
+	}
 	if isBlamed && hasCause {
 		s.pools[pool].rejected[releaseName(s.latest(pool))] = true
+	}
+	if to == release.Complete {
+		s.pools[pool].completed = releaseName(s.latest(pool))
 	}
 	if to == release.Complete && pool == "web" {
 		s.checkCompletion()

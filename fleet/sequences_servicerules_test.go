@@ -29,6 +29,11 @@ func (s *site) checkService() {
 		s.violatef(10, "%s keeps failing requests beside droplets that work, while web is "+string(s.state("web")), releaseName(s.latest("web")))
 	}
 
+	s.aheadFor = extendWhile(s.hasWorkerAhead(), s.aheadFor)
+	if s.aheadFor > maxShortage {
+		s.violatef(3, "%v keep taking jobs, although web has paused their release", s.serving("jobs"))
+	}
+
 	for _, pool := range sitePools {
 		s.recordEstablished(pool)
 		history := s.pools[pool]
@@ -91,6 +96,9 @@ func (s *site) isAtRest() bool {
 	if s.harmedFor > 0 && s.harmedFor <= maxHarm {
 		return false
 	}
+	if s.aheadFor > 0 && s.aheadFor <= maxShortage {
+		return false
+	}
 	return s.isPoolAtRest("web") && s.isPoolAtRest("jobs")
 }
 
@@ -144,7 +152,29 @@ func (s *site) runUntilRest() bool {
 		}
 		s.pass(siteTick)
 	}
+	s.checkGuard()
 	return s.now.After(start)
+}
+
+// checkGuard checks rule 12 for a site at rest. No record is lost here, so a request or a rollout accounts for all surplus.
+func (s *site) checkGuard() {
+	for _, c := range s.decision.Conditions {
+		if c.Type == EventHeld && len(c.Names) > 0 { // the names are for `doproxy confirm`
+			s.violatef(12, "the scale-in guard holds %v", c.Names)
+		}
+	}
+}
+
+// hasWorkerAhead reports whether a worker of a paused release takes jobs that old workers could take, although web runs none of it.
+func (s *site) hasWorkerAhead() bool {
+	if s.state("web") != release.Paused || s.pool("web").Desired == 0 {
+		return false
+	}
+	if slices.ContainsFunc(s.staying("web"), s.isLatest) {
+		return false
+	}
+	ahead := countInstances(s.serving("jobs"), s.isLatest)
+	return ahead > 0 && len(s.serving("jobs"))-ahead >= s.pool("jobs").Desired
 }
 
 // repair checks that no sequence leads to a dead end: once the faults end, a release that works reaches both pools.

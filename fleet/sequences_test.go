@@ -139,6 +139,12 @@ func TestNamedSequences(t *testing.T) {
 	}
 }
 
+func TestPinnedSequences(t *testing.T) {
+	for name, steps := range pinnedSequences {
+		t.Run(name, func(t *testing.T) { explore(t, strings.Fields(steps), 0) })
+	}
+}
+
 //test:tier full (slow)
 func TestContinuedSequences(t *testing.T) {
 	for _, named := range namedSequences {

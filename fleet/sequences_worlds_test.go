@@ -109,4 +109,15 @@ var namedSequences = []struct{ name, steps, want string }{
 	{"a rollback returns to a release that new workers have only just started", "deploying jobs=2 deploy rollback", ""},
 	{"workers grow while the queue fails as their rollout ends", "deploying age-broken queue jobs=2", ""},
 	{"a restart follows a bad release while workers grow", "deploying jobs=2 deploy-failing restart", ""},
+	{"a release is paused after its worker started", "deploying pause-or-resume", "paused works:0"},
+}
+
+// pinnedSequences are continuations of namedSequences that once did harm. They are not continued again.
+var pinnedSequences = map[string]string{
+	"most droplets are the surge of unfinished rollouts":    "canary break deploy redeploy deploy-unguarded redeploy",
+	"the older of two superseded releases works":            "canary break deploy redeploy deploy-failing deploy",
+	"a stable release works again after an outage":          "plain database deploy-failing wait flap pause-or-resume",
+	"a worker fails while the fix of its source is at zero": "plain database deploy-failing wait deploy-jobs-crash web=0",
+	"a completed release follows an untried one":            "plain queue deploy-jobs-crash settle queue restart web=0 deploy redeploy",
+	"a release is paused while the queue is down":           "deploying flap deploy queue pause-or-resume",
 }

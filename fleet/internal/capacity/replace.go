@@ -3,6 +3,7 @@ package capacity
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
@@ -54,7 +55,7 @@ func sortCandidates(p *draft.Pool, candidates []draft.Candidate) {
 		case !c.UnhealthySince.IsZero():
 			return 2
 		}
-		return 3 + int(p.Rank(c.Droplet))
+		return 3 + p.Worth(c.Droplet)
 	}
 	slices.SortFunc(candidates, func(a, b draft.Candidate) int {
 		return cmp.Or(rank(a)-rank(b), draft.NewestFirst(b.Record(), a.Record()))
@@ -117,7 +118,7 @@ func (demand Demand) proposeReplaced(p *draft.Pool) (all []draft.Candidate) {
 		}
 	}
 	desired := demand.target.Desired(p)
-	lowestStaying := release.RankStable
+	lowestStaying := math.MaxInt
 	for _, c := range demand.candidates {
 		others := available + unavailable - 1
 		if p.View.Nodes.Health(c.Record()) == inventory.Up && isVoluntary(c.Reason) {
@@ -129,11 +130,11 @@ func (demand Demand) proposeReplaced(p *draft.Pool) (all []draft.Candidate) {
 		case c.Phase == inventory.Booting:
 		case len(all) > 0 && 2*(len(all)+1) > serving: // at most half, like the scale-in guard
 			return all
-		case c.Reason == inventory.ReasonOutdated && isInRotation(p, c.Droplet) && p.Rank(c.Droplet) > lowestStaying:
+		case c.Reason == inventory.ReasonOutdated && isInRotation(p, c.Droplet) && p.Worth(c.Droplet) > lowestStaying:
 			continue
 		case isAvailable[c.Droplet]:
 			if available-1 < desired-demand.maxUnavailable {
-				lowestStaying = min(lowestStaying, p.Rank(c.Droplet))
+				lowestStaying = min(lowestStaying, p.Worth(c.Droplet))
 				continue
 			}
 			available--

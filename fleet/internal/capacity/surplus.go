@@ -138,6 +138,7 @@ func evictionCost(p *draft.Pool, m *draft.Droplet, canaries []*draft.Droplet) in
 		waiting = iota
 		gone
 		rejectedAndNotWorking
+		withheld
 		healed
 		notWorking
 		rejected
@@ -165,6 +166,8 @@ func evictionCost(p *draft.Pool, m *draft.Droplet, canaries []*draft.Droplet) in
 		return rejected
 	case m.State() == observe.Creating:
 		return requested
+	case m.Phase == inventory.Booting && p.BootsEarly(m.Droplet):
+		return withheld // it cannot take the place of one that is down
 	case m.Phase == inventory.Booting:
 		return booting // it will serve soon
 	case p.View.Nodes.WasDown(m.Droplet), m.IsEjected():

@@ -81,7 +81,7 @@ func accountForSurplus(p *draft.Pool, candidates []draft.Candidate) (
 				leaving[m] = true
 				continue
 			}
-		case !p.MayServe(m) && !restored:
+		case !p.MayServe(m) && !restored, p.IsSurge(m):
 		default:
 			unrequested = append(unrequested, c)
 			continue

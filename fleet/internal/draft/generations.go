@@ -31,6 +31,14 @@ func (p *Pool) IsRejected(m *Droplet) bool { return p.rejections().Has(m.Droplet
 // Rank returns how much the release of an old droplet is worth.
 func (p *Pool) Rank(m *Droplet) release.Rank { return p.rejections().Rank(m.Droplet) }
 
+// Worth orders the droplets that a rollout replaces, from the first to leave.
+func (p *Pool) Worth(m *Droplet) int { return p.rejections().Worth(p.View.State, m.Droplet) }
+
+// IsSurge reports whether unfinished rollouts account for a surplus droplet.
+func (p *Pool) IsSurge(m *Droplet) bool {
+	return release.IsSurge(p.record, p.rollout, m.Droplet, p.Rank(m))
+}
+
 func (p *Pool) resetRejections(st *inventory.State) {
 	record := p.record
 	rollout := p.rollout

@@ -26,7 +26,6 @@ func (m *machine) complete(decision Decision) {
 	r.Since = m.Now
 	r.Crashes = nil
 	r.IsStableRejected = false
-	r.IsStableBroken = false
 	r.IsUntried = m.Pool.Desired == 0 && !m.growsWithLatest()
 	if r.IsUntried {
 		return
@@ -37,6 +36,7 @@ func (m *machine) complete(decision Decision) {
 		r.Guard = &inventory.GuardResult{Verdict: inventory.VerdictInconclusive, Message: "none of its droplets was watched"}
 	}
 	r.Stable = r.Generation
+	r.IsStableBroken = false
 	if g := m.State.Generation(r.Pool, r.Generation); g != nil && g.Failure != "" { // it succeeded after a resume
 		clearFailure(m.editGeneration())
 	}

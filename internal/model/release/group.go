@@ -100,13 +100,15 @@ func isAbandonedFor(p *inventory.Pool, stable *inventory.Generation, source *inv
 	return stable.Template.Source() == source.Name && stable.Template.Container.Digest == digest
 }
 
-// mustHoldAgain reports whether a linked pool's new droplets must leave too, because its source has failed without a rollback.
+// mustHoldAgain reports whether a linked pool's new droplets must leave too, because its source is paused, or has failed without a rollback.
 func mustHoldAgain(st *inventory.State, p *inventory.Pool) bool {
 	source := st.Pools.Get(p.Template.Source())
 	if source == nil || p.IsAwaiting() {
 		return false
 	}
-	return StateOf(st, source) == Failed && AwaitsSource(st, p)
+	state := StateOf(st, source)
+	isStopped := state == Failed || state == Paused
+	return isStopped && AwaitsSource(st, p)
 }
 
 // shareSkippedGuard turns off the guard of a linked pool's rollout, if that of its source was turned off after both had begun.

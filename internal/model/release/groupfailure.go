@@ -41,6 +41,9 @@ func mayRollBackGroup(st *inventory.State, source *inventory.Pool) bool {
 // generation that had no droplet to replace is complete from its creation.
 func wasRolledOutBefore(st *inventory.State, source *inventory.Pool) bool {
 	for _, g := range st.PoolGenerations(source.Name) { // the newest first
+		if g.Completed.IsZero() { // it has replaced nothing
+			continue
+		}
 		if !Same(g.Template.Container, source.Template.Container) {
 			return false
 		}

@@ -3,6 +3,7 @@ package release
 import (
 	"slices"
 
+	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -91,7 +92,7 @@ func isRejectedInSource(st *inventory.State, g *inventory.Generation) bool {
 	return false
 }
 
-// Rank orders the droplets that a rollout replaces. A healthy one stays for as long as one of a lower rank does.
+// Rank is what the records say about the release of a droplet that a rollout replaces.
 type Rank int
 
 // The ranks, from the lowest.
@@ -114,4 +115,28 @@ func (r Rejections) Rank(d *inventory.Droplet) Rank {
 		return RankBroken
 	}
 	return RankStable
+}
+
+// Worth orders the droplets that a rollout replaces. A healthy one stays for as long as one that is worth less does. What clients get now
+// counts for more than the rank, because a superseded release was never judged, and a broken one may have recovered.
+func (r Rejections) Worth(st *inventory.State, d *inventory.Droplet) int {
+	rank := r.Rank(d)
+	if rank == RankRejected || serving.IsFailing(st, d) {
+		return int(rank)
+	}
+	return int(RankStable + rank)
+}
+
+// IsSurge reports whether unfinished rollouts account for a surplus droplet, so that the scale-in guard need not hold it. Several of them
+// can add more droplets than the pool has. r may be nil.
+func IsSurge(p *inventory.Pool, r *inventory.Rollout, d *inventory.Droplet, rank Rank) bool {
+	switch {
+	case !IsInProgress(r):
+		return false
+	case d.Adopted, !p.RestoredAt.IsZero(): // records were lost
+		return false
+	case r.PeakSize == 0, p.Desired < r.PeakSize: // the size may have fallen without a request
+		return false
+	}
+	return rank != RankStable
 }
