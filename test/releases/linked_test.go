@@ -91,3 +91,19 @@ func TestWorkerWakesWithTheReleaseThatItsSourceServes(t *testing.T) {
 		})
 	}
 }
+
+// A linked pool cannot follow its source back to a template without a container.
+func TestFirstContainerOfASourceFailsWithoutLeavingItsWorker(t *testing.T) {
+	const plain = "- {name: shop, min: 2, backend: {hosts: [shop.test], port: 8080, health_path: /health}, " +
+		"template: {region: nyc3, size: s-1vcpu-1gb, image: debian-13-x64}}\n"
+	run(t, plain, func(s site) {
+		s.script("shop", "v1", crashes)
+		s.Doproxy("apply", "--no-wait", "-f", s.file("pools:\n"+shop(withBriefCanary)+jobs("min: 1")))
+		time.Sleep(3 * time.Minute)
+		s.wantList("the workers", s.running("jobs"))
+		s.wantGoodResponses()
+
+		s.expect(0, "deploy shop shop:v2 --skip-guard")
+		s.wantList("the workers after a fix", s.running("jobs"), "v2")
+	})
+}

@@ -11,16 +11,24 @@ import (
 // reject ends a rollout whose release is bad. The old droplets stay in either case.
 func (m *machine) reject(decision Decision) {
 	stable := m.State.Generation(m.Pool.Name, m.Rollout.Stable)
-	hasBetterTemplate := stable != nil && !stable.Template.IsEquivalent(&m.Pool.Template) // a restart has none
-
-	// Follow rolls back a linked pool's source, and so the whole group.
-	canRollBack := hasBetterTemplate && !LeavesSource(m.Pool, stable)
-	if canRollBack && m.isRolledBackFor(decision.Reason) {
+	if m.canReturnTo(stable) && m.isRolledBackFor(decision.Reason) {
 		m.revert(stable, decision)
 		return
 	}
 	m.editRollout().Outage = nil // a failure that keeps its outage blames no release
 	m.fail(decision)
+}
+
+// canReturnTo reports whether the pool alone can be rolled back to a generation, which may be nil.
+func (m *machine) canReturnTo(g *inventory.Generation) bool {
+	switch {
+	case g == nil, g.Template.IsEquivalent(&m.Pool.Template): // a restart has no better template
+		return false
+	case LeavesSource(m.Pool, g): // Follow rolls back its source, and so the whole group
+		return false
+	}
+	// Linked pools cannot follow to a template without an image, and would start the rejected release.
+	return CanShare(&g.Template) || len(Linked(m.State, m.Pool.Name)) == 0
 }
 
 // isRolledBackFor reports whether a failure rolls the pool back. Otherwise the rollout pauses, so that an operator can retry it. A group
