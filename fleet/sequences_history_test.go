@@ -26,6 +26,7 @@ type siteHistory struct {
 	brokenPurchases int
 	workedAtBegin   bool // the site worked when web's rollout began or resumed
 	faultChangedAt  time.Time
+	queueDownAt     time.Time // when the queue was last down
 	refusedAt       time.Time // when the account last had no room
 
 	downFor   time.Duration // no web droplet has worked
@@ -72,7 +73,9 @@ func (s *site) precedesCrash(in *instance) bool {
 		return false
 	}
 	successor := history.established[last]
-	return s.crashes(in.Pool, successor) && releaseName(successor) != history.completed
+	isRecovering := in.Pool == "jobs" && s.isWithin(siteHealthyTime, s.queueDownAt)
+	hasCrashed := s.crashes(in.Pool, successor) || isRecovering
+	return hasCrashed && releaseName(successor) != history.completed
 }
 
 func (s *site) isRejected(in *instance) bool {

@@ -21,6 +21,10 @@ const (
 
 // checkService checks rules 10 and 12 by what clients and queues have got in the last tick.
 func (s *site) checkService() {
+	if s.isQueueDown {
+		s.queueDownAt = s.now
+	}
+
 	isDown := s.pool("web").Desired > 0 && !slices.ContainsFunc(s.serving("web"), s.isWorking)
 	s.downFor = extendWhile(isDown, s.downFor)
 
