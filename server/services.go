@@ -47,7 +47,7 @@ func (s *Server) buildServices(o *Options, store *txn.Store) {
 	s.rolloutRPCs = &rolloutservice.Service{
 		Store: store, Editor: editor, Forecaster: forecaster, Views: views, WatchRelease: s.operations.WatchRelease,
 	}
-	s.dropletRPCs = &dropletservice.Service{Store: store, Forecaster: forecaster, Views: views}
+	s.dropletRPCs = &dropletservice.Service{Store: store, Forecaster: forecaster, Views: views, StoredSuccess: s.operations.StoredSuccess}
 	s.nodeRPCs = &nodeservice.Service{Store: store, Local: o.Local, Trail: o.Trail, ReloadTimeout: o.ReloadTimeout, Target: o.Target}
 	s.storeRPCs = &storeservice.Service{
 		Store: store, Logger: o.Logger, StoreName: o.StoreName, StoreAdmin: o.StoreAdmin, Migrator: o.Migrator,

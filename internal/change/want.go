@@ -6,6 +6,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/hexid"
+	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -37,7 +38,7 @@ func (w Want) overriddenField(now *pb.Pool) string {
 		return "backend"
 	case differs(w.Members, now.GetMembers()):
 		return "members"
-	case api.SpecFromProto(now).Autoscaling.ChangesSize():
+	case api.SpecFromProto(now).Autoscaling.ChangesSize() && now.GetDesiredBy() != inventory.DesiredByRequest:
 		return ""
 	case now.GetDesired() < w.AtLeast, w.AtMost != nil && now.GetDesired() > *w.AtMost:
 		return "desired"

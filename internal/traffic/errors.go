@@ -8,6 +8,7 @@ import (
 
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/model/eligibility"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
@@ -46,6 +47,9 @@ func (c *Collector) errorRates(state *inventory.State, now time.Time) map[string
 		if t := i.Condition.Type; t == inventory.EventPoolErrors || t == inventory.EventPoolDown {
 			hasOutage[i.Condition.Pool] = true
 		}
+	}
+	for pool, r := range state.Rollouts.All() {
+		hasOutage[pool] = hasOutage[pool] || release.IsSuspect(r, now)
 	}
 	rates := map[string]inventory.ErrorRate{}
 	for pool, w := range c.outcomes.pools {

@@ -61,9 +61,24 @@ func EndedInOutage(r *inventory.Rollout) bool {
 	return r.Phase == inventory.RolloutComplete && r.Guard != nil && r.Guard.IsOutage
 }
 
-// IsSiteDown reports whether a rollout has recently EndedInOutage, and the nodes still report that.
+// IsSuspect reports whether a rollout has recently EndedInOutage. Nodes then report its pool's requests, even if they succeed.
+func IsSuspect(r *inventory.Rollout, now time.Time) bool {
+	return EndedInOutage(r) && now.Sub(r.Since) < suspectTime
+}
+
+// IsSiteDown reports whether a rollout IsSuspect, and the nodes report that most requests still fail.
 func IsSiteDown(st *inventory.State, r *inventory.Rollout, now time.Time) bool {
-	return EndedInOutage(r) && now.Sub(r.Since) < suspectTime && verdict.ReportOf(st, r.Pool).IsBad(verdict.Gross)
+	return IsSuspect(r, now) && verdict.ReportOf(st, r.Pool).IsBad(verdict.Gross)
+}
+
+// MayBeSiteDown is IsSiteDown, and also true while no request shows a recovery. That is too little for an alert, and enough to deny
+// a command its success.
+func MayBeSiteDown(st *inventory.State, r *inventory.Rollout, now time.Time) bool {
+	if !IsSuspect(r, now) {
+		return false
+	}
+	report := verdict.ReportOf(st, r.Pool)
+	return report.Requests == 0 || report.Ratio() >= verdict.Gross.Ratio
 }
 
 // SiteDownMessage describes a rollout that EndedInOutage.

@@ -99,7 +99,7 @@ func lastState(st *inventory.State, p *inventory.Pool) State {
 		return State(MigrationFailed)
 	case state != Complete:
 		return state
-	case p.Desired == 0 && !run.State.IsDone():
+	case p.Desired == 0 && !run.State.IsDone(), p.Desired == 0 && lacksProof(st, p):
 		return Untried
 	case p.Desired == 0, slices.ContainsFunc(st.PoolDroplets(p.Name), hasServed):
 		return Complete
@@ -107,4 +107,15 @@ func lastState(st *inventory.State, p *inventory.Pool) State {
 		return Failed
 	}
 	return Progressing
+}
+
+// IsUntried reports whether a pool is at zero with a release that it has not tried. Unlike the State, it includes a pool that wakes with
+// that release, as a worker does.
+func IsUntried(st *inventory.State, p *inventory.Pool) bool { return lastState(st, p) == Untried }
+
+// lacksProof reports whether a pool has got a new template, and no droplet proved it during its rollout.
+func lacksProof(st *inventory.State, p *inventory.Pool) bool {
+	r := CurrentRollout(st, p)
+	isNewTemplate := r.Generation > 1 && !IsRollback(st, r)
+	return isNewTemplate && r.Proven.IsZero()
 }

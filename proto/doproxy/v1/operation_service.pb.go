@@ -281,7 +281,7 @@ type Operation struct {
 	// ".{number}" to watch only one of its steps, counting from 1.
 	//
 	// operations/requests.{request_id} is the change of the caller's request with this ID. For
-	// CreateDroplets and DeleteDroplets, it is the current state of their droplets.
+	// CreateDroplets and DeleteDroplets, it follows their droplets until it has succeeded.
 	//
 	// The other names describe the cluster as it is now, whoever changed it:
 	//

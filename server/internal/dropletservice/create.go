@@ -63,6 +63,11 @@ func (s *Service) CreateDroplets(req *pb.CreateDropletsRequest, stream grpc.Serv
 	send := func(p *pb.Progress) error {
 		return stream.Send(&pb.CreateDropletsResponse{Progress: p, Operation: out.Operation})
 	}
+	if out.IsReplay {
+		if first := s.StoredSuccess(ctx, out.Operation); first != nil { // a later change may have removed its droplets
+			return send(first.GetProgress())
+		}
+	}
 	st, reached := s.Store.Await(ctx, out.Revision)
 	if !reached || m.DryRun {
 		f.Last = &pb.Progress{Pool: planned, Total: req.GetCount(), NodesLive: int32(st.Nodes.Len()),

@@ -93,6 +93,24 @@ func (w *changeWatch) find(ctx context.Context, st *inventory.State) (*inventory
 	return nil, changeNotFound(w.id)
 }
 
+// StoredSuccess returns the last message of the change with an operation's name, or nil unless it is known to have succeeded.
+func (s *Service) StoredSuccess(ctx context.Context, name string) *pb.Operation {
+	id, isChange := strings.CutPrefix(name, change.OperationName(""))
+	if !isChange {
+		return nil
+	}
+	kv, err := s.Store.Get(ctx, s.Store.Keys.OperationResult(id))
+	stored := new(inventory.Operation)
+	if err != nil || json.Unmarshal(kv.Value, stored) != nil {
+		return nil
+	}
+	r, err := decodeRecord(stored)
+	if err != nil || r.succeeded() < len(r.steps) {
+		return nil
+	}
+	return summarize(r.steps)
+}
+
 // mayWatch reports whether the caller may see every pool of a change. One without pools is about the whole cluster.
 func mayWatch(ctx context.Context, o *inventory.Operation) bool {
 	caller := auth.FromContext(ctx)

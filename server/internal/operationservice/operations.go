@@ -308,8 +308,8 @@ func drainOperation(name string) operation {
 	}
 }
 
-// requestOperation follows the change of a request. For a create or delete it follows the droplets as they are now, so that a repeated
-// command resumes waiting.
+// requestOperation follows the change of a request. Until a create or delete has succeeded, it follows the droplets as they are now, so
+// that a repeated command resumes waiting.
 func (s *Service) requestOperation(ctx context.Context, name, id string) (operation, error) {
 	if !trail.RequestIDPattern.MatchString(id) {
 		return nil, api.Invalid("name", id, "has no request id after requests.")
@@ -327,7 +327,7 @@ func (s *Service) requestOperation(ctx context.Context, name, id string) (operat
 	if err := json.Unmarshal(kv.Value, &first); err != nil {
 		return nil, fmt.Errorf("%s: %w", kv.Key, err)
 	}
-	if o := s.dropletsOperation(first.Answer); o != nil {
+	if o := s.dropletsOperation(first.Answer); o != nil && s.StoredSuccess(ctx, first.Operation) == nil {
 		return o.forCaller(ctx, name), nil
 	}
 	if first.Operation == "" {

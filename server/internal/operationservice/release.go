@@ -53,7 +53,14 @@ func (w *releaseWait) progress(st *inventory.State, now time.Time) (*pb.Operatio
 	if hold := release.HoldOf(st, p); !hold.NeedsOperator() && p.IsAwaiting() {
 		return wait(cmp.Or(hold.Message(), op.GetMessage()))
 	}
-	if source != nil || op.GetState() != pb.Operation_STATE_SUCCEEDED {
+	if op.GetState() != pb.Operation_STATE_SUCCEEDED {
+		return op, next, nil
+	}
+
+	if release.IsUntried(st, p) {
+		op.Outcome = api.OutcomeUntried
+	}
+	if source != nil {
 		return op, next, nil
 	}
 	return w.awaitLinked(st, p, op, now)
@@ -92,7 +99,7 @@ func outageError(st *inventory.State, p *inventory.Pool, wasFollowed bool, now t
 		c := release.Conditions(st, p, r, now)[0]
 		return view.WithLog(api.OperationStopped(api.PoolName(p.Name), c.Message, c.Fix), view.StartFailure(st, p).GetLog())
 	}
-	if (wasFollowed && release.EndedInOutage(r)) || release.IsSiteDown(st, r, now) {
+	if (wasFollowed && release.EndedInOutage(r)) || release.MayBeSiteDown(st, r, now) {
 		return api.OperationStopped(api.PoolName(p.Name), release.SiteDownMessage(r), release.ReturnAdvice(st, r))
 	}
 	return nil

@@ -22,7 +22,10 @@ func (b *Builder) PoolSteps(after *inventory.State, asked change.Request, res *p
 		return steps
 	}
 
-	// The call may repeat one whose release has already ended without proof.
+	// The call may repeat one whose release has already ended in an outage, or without proof.
+	if release.MayBeSiteDown(after, release.CurrentRollout(after, p), time.Now()) {
+		steps = append(steps, change.Step{Kind: change.Outage, Pool: name, Subject: name})
+	}
 	for _, member := range append([]string{name}, res.GetLinkedPools()...) {
 		if p := after.Pools.Get(api.ID(member)); p != nil && b.ReleaseOutcome(after, p) != api.OutcomeComplete {
 			steps = append(steps, change.Step{Kind: change.Verdict, Pool: name, Subject: p.Name})
@@ -33,6 +36,9 @@ func (b *Builder) PoolSteps(after *inventory.State, asked change.Request, res *p
 
 // ReleaseOutcome returns RolloutOutcome for a pool's latest rollout.
 func (b *Builder) ReleaseOutcome(st *inventory.State, p *inventory.Pool) string {
+	if release.IsUntried(st, p) {
+		return api.OutcomeUntried
+	}
 	return RolloutOutcome(b.Rollout(st, p, release.CurrentRollout(st, p), time.Now()))
 }
 
