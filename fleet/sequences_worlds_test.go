@@ -118,6 +118,8 @@ var pinnedSequences = map[string]string{
 	"the older of two superseded releases works":            "canary break deploy redeploy deploy-failing deploy",
 	"a stable release works again after an outage":          "plain database deploy-failing wait flap pause-or-resume",
 	"a worker fails while the fix of its source is at zero": "plain database deploy-failing wait deploy-jobs-crash web=0",
+	"a rollback removes workers as it begins":               "deploying jobs=2 flap deploy-failing",
+	"a redeploy removes workers as it begins":               "racing web=3 jobs=2 redeploy",
 	"a completed release follows an untried one":            "plain queue deploy-jobs-crash settle queue restart web=0 deploy redeploy",
 	"a release is paused while the queue is down":           "deploying flap deploy queue pause-or-resume",
 }

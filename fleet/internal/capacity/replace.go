@@ -67,7 +67,8 @@ func (demand Demand) surgeHeadroom(p *draft.Pool) int {
 	leaving := 0
 	for _, m := range p.Droplets() {
 		isReplaced := m.Phase.Leaving() && draft.IsReplacement(m.ReasonType) && !m.IsOutOfService()
-		if release.FinishesEarlierJob(p.Record(), p.Rollout(), m.Droplet) {
+		// One that this plan removes is counted in demand.surge, even if the rollout began at the same instant.
+		if !m.IsBeingReplaced() && release.FinishesEarlierJob(p.Record(), p.Rollout(), m.Droplet) {
 			continue
 		}
 		if isReplaced && !m.IsDropped() && m.State() != observe.Gone && !p.View.IsUndeletable(m.Droplet) {
