@@ -140,7 +140,7 @@ func (g apiGuide) followScaleAndDeploy() {
 }
 
 func (g apiGuide) followNodeClient() {
-	g.expect(g.commands("examples/node-client/README.md", "A gRPC client in Node"), 0, "complete\ncomplete\n")
+	g.expect(g.commands("examples/node-client/README.md", "A gRPC client in Node"), 0, strings.Repeat("complete\n", 2))
 	g.expectServed(2, "v3")
 
 	g.expect("node client.js deploy web ghcr.io/acme/app:broken", 5, "rolled-back\n")

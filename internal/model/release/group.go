@@ -100,7 +100,7 @@ func isAbandonedFor(p *inventory.Pool, stable *inventory.Generation, source *inv
 	return stable.Template.Source() == source.Name && stable.Template.Container.Digest == digest
 }
 
-// mustHoldAgain reports whether a linked pool's new droplets must leave too, because its source is paused, or has failed without a rollback.
+// mustHoldAgain reports whether a linked pool's new droplets must leave too, because its source is Paused or Failed.
 func mustHoldAgain(st *inventory.State, p *inventory.Pool) bool {
 	source := st.Pools.Get(p.Template.Source())
 	if source == nil || p.IsAwaiting() {

@@ -1,6 +1,7 @@
 package operationservice
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -195,8 +196,8 @@ func (s *Service) rolloutOperation(pool string, generation int64, size operation
 		if m == nil {
 			return nil, next, err
 		}
-		if stall := m.GetRollout().GetStallTime(); stall != nil && len(m.GetConditions()) == 0 && now.Sub(stall.AsTime()) < stallReportWait {
-			next = stall.AsTime().Add(stallReportWait)
+		if awaitsStallReport(m, now) {
+			next = m.GetRollout().GetStallTime().AsTime().Add(stallReportWait)
 		} else if err == nil {
 			err = view.WithLog(api.RolloutStopped(m), m.GetRollout().GetStartFailure().GetLog())
 		}
@@ -206,9 +207,7 @@ func (s *Service) rolloutOperation(pool string, generation int64, size operation
 		warnings := append(release.GroupKillWarnings(st, p, now), release.GroupExitWarnings(st, p)...)
 		m.Conditions = append(m.Conditions, api.ConditionsToProto(warnings)...)
 		wasFollowed = wasFollowed || op.State != pb.Operation_STATE_SUCCEEDED
-		if err == nil {
-			err = outageError(st, st.Pools.Get(pool), wasFollowed, now)
-		}
+		err = cmp.Or(err, outageError(st, p, wasFollowed, now))
 		if err != nil || op.State != pb.Operation_STATE_SUCCEEDED {
 			return op, explainDrain(op, st, st.Pools.Get(pool), now, next), err
 		}
@@ -222,4 +221,13 @@ func (s *Service) rolloutOperation(pool string, generation int64, size operation
 		}
 		return op, time.Time{}, nil
 	}
+}
+
+// awaitsStallReport reports whether a rollout has just stalled, and the leader has yet to report why.
+func awaitsStallReport(m *pb.WatchRolloutResponse, now time.Time) bool {
+	stall := m.GetRollout().GetStallTime()
+	if stall == nil || len(m.GetConditions()) > 0 {
+		return false
+	}
+	return now.Sub(stall.AsTime()) < stallReportWait
 }
