@@ -30,7 +30,7 @@ type networks struct {
 func startNetworks(w *world, _ *rand.Rand) hooks {
 	n := &networks{
 		w: w, noInternet: periods[*agenttest.Node]{}, noAPI: periods[*agenttest.Node]{}, closed: periods[*agenttest.Node]{},
-		troubled: map[string]time.Time{},
+		troubled: map[string]time.Time{}, replaceable: time.Now(),
 	}
 	return hooks{
 		options: func(o *agenttest.Options) { o.ReservedIP = true },
