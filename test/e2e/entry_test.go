@@ -396,9 +396,7 @@ func TestRollingRestart(t *testing.T) {
 		c.awaitHolder(ask, c.entry(0), name)
 		kill(t, c.Nodes[i].PID, syscall.SIGTERM)
 		c.gone(c.Nodes[i].PID)
-		proxy := c.haproxy(i)
-		kill(t, proxy, syscall.SIGUSR1)
-		c.gone(proxy)
+		c.stopGracefully(c.haproxy(i))
 		c.restart(i)
 		eventually(t, name+" is ready", func() error { return ready(c.Nodes[i]) })
 		c.ok(ask, "node", "undrain", name)
@@ -411,12 +409,26 @@ func TestRollingRestart(t *testing.T) {
 
 func (c *cluster) gone(pid int) {
 	c.t.Helper()
-	eventually(c.t, fmt.Sprintf("process %d ends", pid), func() error {
-		if data, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)); err == nil && len(data) > 0 {
-			return errors.New("it runs")
+	eventually(c.t, fmt.Sprintf("process %d ends", pid), func() error { return checkExited(pid) })
+}
+
+// stopGracefully repeats its signal, because HAProxy's master ignores it during a reload, and a drain can end with one.
+func (c *cluster) stopGracefully(master int) {
+	c.t.Helper()
+	eventually(c.t, fmt.Sprintf("HAProxy %d ends", master), func() error {
+		err := checkExited(master)
+		if err != nil {
+			_ = syscall.Kill(master, syscall.SIGUSR1) // it may have exited since
 		}
-		return nil
+		return err
 	})
+}
+
+func checkExited(pid int) error {
+	if data, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)); err == nil && len(data) > 0 {
+		return errors.New("it runs")
+	}
+	return nil
 }
 
 func ready(n node) error {
