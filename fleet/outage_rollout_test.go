@@ -88,3 +88,15 @@ func TestStrandedSurplusGetsASubstitute(t *testing.T) {
 		t.Errorf("%s: %s", images(d), story(d))
 	}
 }
+
+// TestRolloutReplacesDropletsOfARecoveringRegion: they get traffic, and the region may stay on probation for 80 minutes.
+func TestRolloutReplacesDropletsOfARecoveringRegion(t *testing.T) {
+	in := outageOfRegion()
+	findDroplets(in)
+	outage := inventory.RegionOutage{Region: "fra1", Since: noon.Add(-time.Hour), BackSince: noon.Add(-time.Minute), Count: 4}
+	in.State.Pools.Get("web").Outages = []inventory.RegionOutage{outage}
+	rollOutImage(in, "fixed", 3, 4, 5)
+	if got, want := images(Plan(in)), "web-6 web-7 from fixed"; got != want {
+		t.Errorf("got the creates %q, want %q", got, want)
+	}
+}

@@ -121,15 +121,17 @@ func (w *world) endFaults() {
 const awaitLimit = 30 * time.Minute
 
 // await waits until check returns nil, and ends the history if that takes too long.
-func (w *world) await(what string, check func() error) {
-	for deadline := time.Now().Add(awaitLimit); ; time.Sleep(time.Second) {
+func (w *world) await(what string, check func() error) { w.awaitWithin(awaitLimit, what, check) }
+
+func (w *world) awaitWithin(limit time.Duration, what string, check func() error) {
+	for deadline := time.Now().Add(limit); ; time.Sleep(time.Second) {
 		w.runHooks(func(h hooks) func() { return h.attend })
 		err := check()
 		if err == nil {
 			return
 		}
 		if time.Now().After(deadline) || w.t.Failed() {
-			w.failf("waited %s until %s: %v; conditions:\n%s", awaitLimit, what, err, w.standing())
+			w.failf("waited %s until %s: %v; conditions:\n%s", limit, what, err, w.standing())
 			w.logPools()
 			w.T().FailNow()
 		}

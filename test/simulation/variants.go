@@ -110,9 +110,17 @@ func (f *variantFaults) failRegion(w *world) (string, func()) {
 	}
 }
 
-// awaitRegions waits for the end of each outage, which takes at least 10 minutes after its region is reachable.
+// awaitRegions waits for the end of each outage, which takes 10 minutes after its region is reachable, or up to 80 if it is a repeated one.
 func (w *world) awaitRegions() {
-	w.await("all regions are stable", func() error {
+	repeats := 0
+	for p := range w.State().Pools.Values() {
+		for _, o := range p.Outages {
+			repeats = max(repeats, o.Count-1)
+		}
+	}
+	extension := 10*time.Minute<<min(repeats, 3) - 10*time.Minute
+
+	w.awaitWithin(awaitLimit+extension, "all regions are stable", func() error {
 		for p := range w.State().Pools.Values() {
 			for _, o := range p.Outages {
 				if o.EndedAt.IsZero() {

@@ -15,11 +15,24 @@ func (t Target) ProposeOutdated(p *draft.Pool) (all []draft.Candidate) {
 	}
 	names := release.Outdated(observation(p), t.Target)
 	for _, m := range p.Droplets() {
-		if _, isOutdated := slices.BinarySearch(names, m.Name); isOutdated && p.MayBeReplaced(m) {
+		if _, isOutdated := slices.BinarySearch(names, m.Name); isOutdated && isReplaceable(p, m) {
 			all = append(all, draft.Candidate{Droplet: m, Reason: inventory.ReasonOutdated, Text: "replaced by a droplet with the current template"})
 		}
 	}
 	return all
+}
+
+// isReplaceable is MayBeReplaced, and also true of a droplet that serves clients again while its region's outage has yet to end.
+func isReplaceable(p *draft.Pool, m *draft.Droplet) bool {
+	if p.MayBeReplaced(m) {
+		return true
+	}
+	if !m.IsEstablished() || m.Protected {
+		return false
+	}
+	outage := p.OutageOf(m.Region)
+	isBack := outage != nil && !outage.BackSince.IsZero()
+	return isBack && m.Phase == inventory.Serving && m.UnhealthySince.IsZero()
 }
 
 // SpareOld drops the working old droplets from the candidates for removal, while the release state machine still needs them. It needs no
