@@ -138,5 +138,5 @@ func IsSurge(p *inventory.Pool, r *inventory.Rollout, d *inventory.Droplet, rank
 	case r.PeakSize == 0, p.Desired < r.PeakSize: // the size may have fallen without a request
 		return false
 	}
-	return rank != RankStable
+	return rank == RankRejected || rank == RankSuperseded
 }

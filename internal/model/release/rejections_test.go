@@ -22,6 +22,7 @@ func TestOnlyRecordedSurgePassesTheScaleInGuard(t *testing.T) {
 		{"a superseded release", func(*records) {}, true},
 		{"a rejected release", func(r *records) { r.rank = RankRejected }, true},
 		{"the stable release", func(r *records) { r.rank = RankStable }, false},
+		{"a stable release that is down", func(r *records) { r.rank = RankBroken }, false},
 		{"no rollout", func(r *records) { r.rollout.Phase = inventory.RolloutComplete }, false},
 		{"the size has fallen", func(r *records) { r.pool.Desired = 1 }, false},
 		{"an older agent began the rollout", func(r *records) { r.rollout.PeakSize = 0 }, false},
