@@ -100,3 +100,18 @@ func TestRolloutReplacesDropletsOfARecoveringRegion(t *testing.T) {
 		t.Errorf("got the creates %q, want %q", got, want)
 	}
 }
+
+func TestRecoveryByAWrongClockExpiresNoBoot(t *testing.T) {
+	in := outageOfRegion()
+	findDroplets(in)
+	outage := inventory.RegionOutage{Region: "fra1", Since: noon.Add(-time.Hour), BackSince: noon.Add(time.Hour), EndedAt: noon, Count: 1}
+	in.State.Pools.Get("web").Outages = []inventory.RegionOutage{outage}
+	loseDroplets(in, 0)
+	booting := in.State.Droplets.Get("web-0")
+	booting.Phase = inventory.Booting
+	booting.Since = noon.Add(-time.Second)
+
+	if got := story(Plan(in)); strings.Contains(got, "web-0 deleting") {
+		t.Errorf("got the plan %q, want web-0 to keep booting", got)
+	}
+}

@@ -218,8 +218,10 @@ func isBootDeadlineSuspended(p *draft.Pool, d *inventory.Droplet) bool {
 func bootsSince(p *draft.Pool, d *inventory.Droplet) (since time.Time, wasOut bool) {
 	since = d.Since
 	for _, o := range p.Record().Outages {
-		if o.BackSince.After(since) {
-			since, wasOut = o.BackSince, true
+		// A time from a clock that was ahead would outrank every later droplet's own, and then expire its deadline immediately.
+		if back := p.View.RecordedTime(o.BackSince); back.After(since) {
+			since = back
+			wasOut = true
 		}
 	}
 	return since, wasOut
