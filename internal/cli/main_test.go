@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -14,10 +15,12 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/spf13/cobra"
 	"go.uber.org/goleak"
+	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/doproxy/doproxy/internal/config"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -102,6 +105,22 @@ type bench struct {
 	terminal string // that the commands are typed at
 	// answer is what the user types at a terminal; without it stdin is none.
 	answer string
+	// dial replaces the network. It may be nil.
+	dial func(ctx context.Context, network, address string) (net.Conn, error)
+}
+
+// inSimulatedTime runs a test whose command has a time limit. The clock advances only while both the command and the fake wait,
+// so a slow machine cannot reach the limit early.
+func inSimulatedTime(t *testing.T, test func(t *testing.T, b *bench)) {
+	defer catchBrokenPipe()() // the runtime's signal goroutines must start outside the bubble
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t)
+		b.stop()
+		listener := bufconn.Listen(1 << 20)
+		b.stop = b.fake.serveOn(listener)
+		b.dial = func(ctx context.Context, _, _ string) (net.Conn, error) { return listener.DialContext(ctx) }
+		test(t, b)
+	})
 }
 
 func newBench(t *testing.T) *bench {
@@ -146,6 +165,7 @@ func (b *bench) runContext(ctx context.Context, args ...string) result {
 func (b *bench) runOn(ctx context.Context, out, errs io.Writer, args ...string) int {
 	root := newRoot(Options{
 		Now:    b.now,
+		Dial:   b.dial,
 		Getenv: func(name string) string { return b.env[name] },
 		Terminal: func(w io.Writer) (int, int, bool) {
 			t, ok := w.(*terminal)

@@ -101,13 +101,14 @@ lb2: 0 addresses, 0 DNS records, 0 sessions
 }
 
 func TestNodeDrainStopped(t *testing.T) {
-	b := newBench(t)
-	b.fake.pause = time.Hour
-	got := b.run("node", "drain", "lb2", "--timeout", "50ms", "--no-progress")
-	if want := "doproxy: node drain lb2: stopped waiting, but the operation continues: not finished within --timeout 50ms\n" +
-		"  fix: resume waiting with `doproxy node drain lb2`, or cancel with `doproxy node undrain lb2`\n"; !strings.HasSuffix(got.err, want) || got.exit != ExitTimeout {
-		t.Errorf("exit %d, stderr:\n%s\nwant:\n%s", got.exit, got.err, want)
-	}
+	inSimulatedTime(t, func(t *testing.T, b *bench) {
+		b.fake.pause = time.Hour
+		got := b.run("node", "drain", "lb2", "--timeout", "50ms", "--no-progress")
+		if want := "doproxy: node drain lb2: stopped waiting, but the operation continues: not finished within --timeout 50ms\n" +
+			"  fix: resume waiting with `doproxy node drain lb2`, or cancel with `doproxy node undrain lb2`\n"; !strings.HasSuffix(got.err, want) || got.exit != ExitTimeout {
+			t.Errorf("exit %d, stderr:\n%s\nwant:\n%s", got.exit, got.err, want)
+		}
+	})
 }
 
 func TestNodes(t *testing.T) {
@@ -366,12 +367,13 @@ func TestCompletionOfNodesAndAddresses(t *testing.T) {
 }
 
 func TestWatchTellsWhatStands(t *testing.T) {
-	b := newBench(t)
-	b.fake.conditions = []*doproxyv1.Condition{guard("web-1", "web-2")}
-	got := b.run("watch", "--timeout", "200ms")
-	if want := "doproxy: warning: web for 12m: 2 of 8 serving droplets are surplus although nobody asked for it\n"; !strings.HasPrefix(got.err, want) {
-		t.Errorf("stderr:\n%s\nwant first:\n%s", got.err, want)
-	}
+	inSimulatedTime(t, func(t *testing.T, b *bench) {
+		b.fake.conditions = []*doproxyv1.Condition{guard("web-1", "web-2")}
+		got := b.run("watch", "--timeout", "200ms")
+		if want := "doproxy: warning: web for 12m: 2 of 8 serving droplets are surplus although nobody asked for it\n"; !strings.HasPrefix(got.err, want) {
+			t.Errorf("stderr:\n%s\nwant first:\n%s", got.err, want)
+		}
+	})
 }
 
 // TestRestoreIntoAnotherCluster: while the cluster of a backup runs, another one with the same pools has droplets of its own.
