@@ -21,7 +21,7 @@ jobs:
           fetch-depth: 0 # upgrade tests build the released commits
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/cache@v4
+      - uses: actions/cache@v6
         with:
           path: ~/.cache/doproxy/released
           key: released-${{ hashFiles('internal/testutil/released/commits.txt') }}
