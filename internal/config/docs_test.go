@@ -172,7 +172,7 @@ func TestReadmeExample(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, steps, _ := strings.Cut(string(page), "## First steps on DigitalOcean")
+	steps, _, _ := strings.Cut(string(page), "\n## ")
 	block := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(steps)
 	if block == nil {
 		t.Fatal("the first steps have no file")
