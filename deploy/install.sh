@@ -105,7 +105,9 @@ main() {
   [ -f "$work/usr/bin/doproxy" ] || fail "$archive does not contain doproxy"
 
   { mkdir -p "$prefix/bin" && [ -w "$prefix/bin" ]; } || fail "cannot write to $prefix/bin: run this as root, or pass another --prefix"
-  place share/doc/doproxy/copyright lib/doproxy/doproxy-linux-amd64 bin/doproxy
+  set -- share/doc/doproxy/copyright lib/doproxy/doproxy-linux-amd64 bin/doproxy
+  for page in "$work"/usr/share/doproxy/docs/*.md; do set -- "${page#"$work"/usr/}" "$@"; done
+  place "$@"
   echo "Verified the checksum and installed $prefix/bin/doproxy"
   [ "$(command -v doproxy)" = "$prefix/bin/doproxy" ] || echo "To use it, add $prefix/bin to the start of your PATH."
 }

@@ -36,6 +36,7 @@ func smallRelease(t *testing.T, platforms ...string) string {
 		root, name := t.TempDir(), "doproxy_1.2.0_"+platform+".tar.gz"
 		writeExecutable(t, root+"/usr/bin/doproxy", platform)
 		writeExecutable(t, root+"/usr/lib/doproxy/doproxy-linux-amd64", platform)
+		writeExecutable(t, root+"/usr/share/doproxy/docs/README.md", platform)
 		archive, err := exec.Command("tar", "-czC", root, ".").Output()
 		if err != nil {
 			t.Fatal(err)
@@ -71,7 +72,7 @@ func TestInstallScript(t *testing.T) {
 	} {
 		tools, prefix := t.TempDir(), filepath.Join(t.TempDir(), "my programs")
 		writeExecutable(t, tools+"/uname", fmt.Sprintf("#!/bin/sh\n[ $1 = -s ] && echo %s || echo %s\n", c.system, c.machine))
-		files := []string{prefix + "/bin/doproxy", prefix + "/lib/doproxy/doproxy-linux-amd64"}
+		files := []string{prefix + "/bin/doproxy", prefix + "/lib/doproxy/doproxy-linux-amd64", prefix + "/share/doproxy/docs/README.md"}
 		for _, file := range files {
 			writeExecutable(t, file, "old")
 		}
@@ -94,8 +95,14 @@ func TestInstallScript(t *testing.T) {
 func TestInstallScriptFromSnapshot(t *testing.T) {
 	url := serveRelease(t, filepath.Dir(need.Built(t, "package/install.sh")))
 	const script = `curl -fsSL "$1/install.sh" | sh -s -- --from "$1" --prefix "$2" && "$2/bin/doproxy" version --client`
-	if out, err := exec.Command("sh", "-c", script, "sh", url, t.TempDir()).CombinedOutput(); err != nil || !strings.Contains(string(out), "client: ") {
+	prefix := t.TempDir()
+	if out, err := exec.Command("sh", "-c", script, "sh", url, prefix).CombinedOutput(); err != nil || !strings.Contains(string(out), "client: ") {
 		t.Errorf("%v\n%s", err, out)
+	}
+
+	got, err := exec.Command(prefix+"/bin/doproxy", "help", "docs/configuration.md#token-scopes").CombinedOutput()
+	if want := "# Token scopes\n"; !strings.Contains(string(got), want) {
+		t.Errorf("a section of the manual: got %q (%v), want %q", got, err, want)
 	}
 }
 

@@ -28,7 +28,7 @@ func TestHelpHasStandardTerms(t *testing.T) {
 	help := helpOutput(t, "--help")
 	for _, term := range []string{
 		"sticky session", "wildcard", "rollback", "TLS certificate", "high availability", "troubleshooting", "web UI",
-		"disaster recovery", "CI/CD", "audit log", "mTLS", "RBAC", "rolling update",
+		"disaster recovery", "CI/CD", "audit log", "mTLS", "RBAC", "rolling update", "worker", "manual",
 	} {
 		if !strings.Contains(help, term) {
 			t.Errorf("--help does not mention %q", term)
@@ -46,7 +46,7 @@ func TestAliases(t *testing.T) {
 
 // TestHelpTopicExamples checks that the commands in each help topic exist and that its YAML is valid.
 func TestHelpTopicExamples(t *testing.T) {
-	yamlBlock := regexp.MustCompile(`(?m)(?:^ {4,}\w+:.*\n)+`)
+	yamlBlock := regexp.MustCompile(`(?m)(?:^ {4,}(?:- )?\w+:.*\n)+`)
 	files := 0
 	for _, topic := range Command("").Commands() {
 		if !topic.IsAdditionalHelpTopicCommand() {

@@ -3,6 +3,7 @@ package cli
 const (
 	toRemovePool = "`doproxy pool delete POOL` deletes a pool, and `doproxy cluster delete NAME` a cluster"
 	toCreatePool = "describe the pool in a file, and run `doproxy apply FILE`"
+	toAddDomain  = "add the name to the pool's backend.hosts, and run `doproxy apply FILE`; for HTTPS, see `doproxy help tls`"
 	toAddSite    = "for a site's TLS certificate, see `doproxy help tls`"
 )
 
@@ -24,5 +25,14 @@ var guesses = map[string]string{
 	"pool create": toCreatePool,
 	"certs add":   toAddSite,
 	"certs show":  toAddSite,
-	"maintenance": "set the pool's backend.maintenance.enabled to true or false, and run `doproxy apply FILE`",
+	"env": "set variables in the pool's template.container.env and run `doproxy apply FILE`, " +
+		"or set a secret with `doproxy secret set POOL NAME`",
+	"domain":        toAddDomain,
+	"domains":       toAddDomain,
+	"secret import": "`doproxy secret set POOL -f FILE` sets the secrets in a file of NAME=value lines",
+	"open":          "`doproxy status` shows each site's URL, and `doproxy ui` a link to the web UI",
+	"console":       "`doproxy run POOL -- COMMAND` opens a console in a new container",
+	"validate":      "`doproxy apply FILE --dry-run` checks a file, and `doproxy launch FILE --dry-run` does so without a cluster",
+	"docs":          "`doproxy help docs` shows the manual",
+	"maintenance":   "set the pool's backend.maintenance.enabled to true or false, and run `doproxy apply FILE`",
 }

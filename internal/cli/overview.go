@@ -39,5 +39,6 @@ func printOverview(root *cobra.Command) {
 	fmt.Fprintf(w, "Shortcuts:\n  %s\n", strings.Join(shortcuts, "  "))
 	fmt.Fprintf(w, "\nHelp topics:\n%s\nRun `doproxy dev` for a demo on this machine, without an account.\n"+
 		"Run `doproxy help NAME` for a command or topic.\n"+
+		"Run `doproxy help docs` for the manual.\n"+
 		"Run `doproxy help --all` for all commands and the global flags.\n", topics)
 }

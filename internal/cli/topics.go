@@ -1,6 +1,32 @@
 package cli
 
-import "github.com/spf13/cobra"
+import (
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/doproxy/doproxy/internal/cli/manual"
+)
+
+// printManual prints the page or section of the installed manual that a reference names.
+func printManual(cmd *cobra.Command, reference string) error {
+	program, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("find the manual: %w", err)
+	}
+	pages, err := manual.Beside(program)
+	if err != nil {
+		return &Failure{Err: err, Exit: ExitFailed}
+	}
+
+	text, err := manual.Read(pages, reference)
+	if err != nil {
+		return &Failure{Err: err, Exit: ExitUsage}
+	}
+	_, err = fmt.Fprint(cmd.OutOrStdout(), text)
+	return err
+}
 
 // helpTopics returns the pages of `doproxy help TOPIC`. They cover tasks that are set in a file or that span several commands, so
 // that a search of --help finds them.
@@ -9,6 +35,7 @@ func helpTopics() []*cobra.Command {
 		{Use: "routing", Short: "Host and path routing, sticky sessions and rate limiting", Long: routingTopic},
 		{Use: "tls", Short: "HTTPS with automatic TLS certificates, including wildcards", Long: tlsTopic},
 		{Use: "deployments", Short: "Zero-downtime deployments from CI/CD, and rollbacks", Long: deploymentsTopic},
+		{Use: "workers", Short: "Queue workers, database migrations and scheduled jobs", Long: workersTopic},
 		{Use: "availability", Short: "Failover, high availability and disaster recovery", Long: availabilityTopic},
 		{Use: "troubleshooting", Short: "Find out what is wrong, and where the logs are", Long: troubleshootingTopic},
 	}
@@ -30,7 +57,9 @@ To change an existing pool, export it, edit the file and apply it:
     doproxy pool show web -o yaml > web.yml
     doproxy apply -f web.yml
 
-See docs/configuration.md for all keys.`
+The manual lists all keys:
+
+    doproxy help docs/configuration.md`
 
 const tlsTopic = `With ingress.https, the cluster obtains and renews TLS certificates from Let's Encrypt.
 An empty https section covers the hosts of all pools. To choose the names, list them:
@@ -50,7 +79,9 @@ To use your own certificate, store it in the cluster. All load balancers then se
 
     doproxy https add origin.pem --key-file origin.key
 
-See docs/https.md.`
+The manual has more:
+
+    doproxy help docs/https.md`
 
 const deploymentsTopic = `Deploy a container image, or change a pool's template (such as its size or user data) and
 apply the file. A rolling update replaces the droplets, and the command waits for the result:
@@ -60,8 +91,37 @@ apply the file. A rolling update replaces the droplets, and the command waits fo
     doproxy rollout history web  # releases and their outcomes
     doproxy rollback web         # return to the previous release
 
-In CI/CD, set DOPROXY_SERVER, DOPROXY_CA_FILE and DOPROXY_API_TOKEN.
-See docs/ci-cd.md for tokens and exit codes, and docs/deployments.md for canary releases.`
+In CI/CD, set DOPROXY_SERVER, DOPROXY_CA_FILE and DOPROXY_API_TOKEN. The manual has more:
+
+    doproxy help docs/ci-cd.md        # tokens and exit codes
+    doproxy help docs/deployments.md  # canary releases`
+
+const workersTopic = `A worker is a pool that gets no requests. It runs a background process, such as Sidekiq or
+Celery. Link it to your web pool, so that both share their image, variables and secrets:
+
+    pools:
+      - name: web
+        min: 2
+        template:
+          container:
+            image: ghcr.io/acme/shop:v1
+            release_command: [bin/rails, "db:migrate"]  # once for each release
+      - name: jobs
+        worker: true
+        min: 1
+        template:
+          container: {from: web, command: [bundle, exec, sidekiq]}
+
+A deploy then runs the migration and updates both pools:
+
+    doproxy apply pools.yml
+    doproxy deploy web ghcr.io/acme/shop:v2
+    doproxy logs jobs --app
+
+More about workers, and about jobs that run on a cron schedule:
+
+    doproxy help docs/containers.md#queue-workers
+    doproxy help docs/jobs.md`
 
 const availabilityTopic = `For high availability, run three load balancers to tolerate one failure, or five to
 tolerate two. A reserved IP (floating IP) fails over to a healthy node automatically.
@@ -77,7 +137,9 @@ For disaster recovery:
     doproxy cluster recover                 # recover from quorum loss manually
     doproxy restore -f backup.yml           # pools, settings and certificates
 
-See docs/disaster-recovery.md.`
+The manual has more:
+
+    doproxy help docs/disaster-recovery.md`
 
 const troubleshootingTopic = `Start troubleshooting with status, which lists current problems and how to fix them:
 
@@ -95,4 +157,6 @@ On a load balancer:
     doproxy agent --check           # validate doproxy.yml
     journalctl -u doproxy -u haproxy
 
-See docs/troubleshooting.md.`
+The manual has more:
+
+    doproxy help docs/troubleshooting.md`

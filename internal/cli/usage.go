@@ -13,6 +13,7 @@ import (
 
 	"github.com/doproxy/doproxy/api/suggest"
 	"github.com/doproxy/doproxy/internal/cli/clierr"
+	"github.com/doproxy/doproxy/internal/cli/manual"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/session"
 )
@@ -92,9 +93,12 @@ func noCommand(cmd *cobra.Command, word string) error {
 func helpCommand(c *session.CLI) *cobra.Command {
 	var all bool
 	help := &cobra.Command{
-		Use: "help [COMMAND ...]", Short: "Help about any command",
+		Use: "help [COMMAND ...]", Short: "Help about a command or topic, or a page of the manual",
 		Args: cobra.ArbitraryArgs, ValidArgsFunction: completeHelp,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 1 && manual.IsReference(args[0]) {
+				return printManual(cmd, args[0])
+			}
 			about, rest, err := cmd.Root().Find(args)
 			if err != nil || len(rest) > 0 {
 				if len(rest) == 0 {

@@ -6,15 +6,15 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/doproxy/doproxy/internal/cli/manual"
 )
 
 var (
 	link       = regexp.MustCompile(`\]\(([^)\s]+)\)`)
-	heading    = regexp.MustCompile(`(?m)^#+ (.+)$`)
 	codeBlock  = regexp.MustCompile("(?s)```.*?```")
 	pageInCode = regexp.MustCompile(`\b(docs/[a-z0-9/-]+\.md)\b(?:#([a-z0-9-]+))?`)
 	sourceFile = regexp.MustCompile("`([a-z][a-z0-9_/]*/[a-z0-9_]+\\.go)`")
-	notInSlug  = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 )
 
 // TestLinks fails on a link between the pages whose file or heading does not exist.
@@ -72,13 +72,4 @@ func readPage(t *testing.T, path string) string {
 	return codeBlock.ReplaceAllString(string(text), "")
 }
 
-// hasHeading compares anchors as GitHub makes them.
-func hasHeading(page, anchor string) bool {
-	for _, h := range heading.FindAllStringSubmatch(page, -1) {
-		slug := strings.ReplaceAll(notInSlug.ReplaceAllString(strings.ToLower(strings.TrimSpace(h[1])), ""), " ", "-")
-		if slug == anchor {
-			return true
-		}
-	}
-	return false
-}
+func hasHeading(page, anchor string) bool { return manual.Section(page, anchor) != "" }
