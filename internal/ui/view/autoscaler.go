@@ -11,7 +11,6 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/fleet/autoscale"
-	"github.com/doproxy/doproxy/fleet/autoscaler"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -221,12 +220,12 @@ var ChangeColumns = []Column[*pb.ScalingDecision]{
 
 // blockedSentences say why nothing is removed from a pool.
 var blockedSentences = map[string]string{
-	autoscaler.BlockedMissingSample: "a load balancer is not reporting its load",
-	autoscaler.BlockedMissingMetric: "a load metric is unavailable",
-	autoscaler.BlockedNoRequests:    "clients are connected, but no request reaches any pool",
-	autoscaler.BlockedNewLeader:     "the leader has not collected enough load history",
-	autoscaler.BlockedHeld:          "the scale-in guard is blocking removals in this pool",
-	autoscaler.BlockedRestored:      "the store was restored from an older copy",
+	autoscale.BlockedMissingSample: "a load balancer is not reporting its load",
+	autoscale.BlockedMissingMetric: "a load metric is unavailable",
+	autoscale.BlockedNoRequests:    "clients are connected, but no request reaches any pool",
+	autoscale.BlockedNewLeader:     "the leader has not collected enough load history",
+	autoscale.BlockedHeld:          "the scale-in guard is blocking removals in this pool",
+	autoscale.BlockedRestored:      "the store was restored from an older copy",
 }
 
 // AutoscalerText says in sentences what a pool's autoscaler does, and why; empty if the pool has none.
