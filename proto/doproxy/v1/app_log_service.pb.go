@@ -104,7 +104,9 @@ type GetAppLogResponse struct {
 	// Why lines are missing, by hostname. Unreachable droplets are listed only if they are serving.
 	Errors map[string]string `protobuf:"bytes,3,rep,name=errors,proto3" json:"errors,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The number of droplets that responded.
-	Droplets      int32 `protobuf:"varint,4,opt,name=droplets,proto3" json:"droplets,omitempty"`
+	Droplets int32 `protobuf:"varint,4,opt,name=droplets,proto3" json:"droplets,omitempty"`
+	// The pool's last failed start, whose log outlives its droplets. Unset with a cursor or a droplet.
+	StartFailure  *StartFailure `protobuf:"bytes,5,opt,name=start_failure,json=startFailure,proto3" json:"start_failure,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -165,6 +167,13 @@ func (x *GetAppLogResponse) GetDroplets() int32 {
 		return x.Droplets
 	}
 	return 0
+}
+
+func (x *GetAppLogResponse) GetStartFailure() *StartFailure {
+	if x != nil {
+		return x.StartFailure
+	}
+	return nil
 }
 
 // One line of a container's output.
@@ -236,18 +245,19 @@ var File_doproxy_v1_app_log_service_proto protoreflect.FileDescriptor
 const file_doproxy_v1_app_log_service_proto_rawDesc = "" +
 	"\n" +
 	" doproxy/v1/app_log_service.proto\x12\n" +
-	"doproxy.v1\x1a\x17doproxy/v1/access.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x91\x01\n" +
+	"doproxy.v1\x1a\x17doproxy/v1/access.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x91\x01\n" +
 	"\x10GetAppLogRequest\x12\x17\n" +
 	"\x04pool\x18\x01 \x01(\tB\x03\xe0A\x01R\x04pool\x12\x1d\n" +
 	"\adroplet\x18\x02 \x01(\tB\x03\xe0A\x01R\adroplet\x12\x1e\n" +
 	"\x05limit\x18\x03 \x01(\x05B\x03\xe0A\x01H\x00R\x05limit\x88\x01\x01\x12\x1b\n" +
 	"\x06cursor\x18\x04 \x01(\tB\x03\xe0A\x01R\x06cursorB\b\n" +
-	"\x06_limit\"\xf8\x01\n" +
+	"\x06_limit\"\xb7\x02\n" +
 	"\x11GetAppLogResponse\x121\n" +
 	"\aentries\x18\x01 \x03(\v2\x17.doproxy.v1.AppLogEntryR\aentries\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12A\n" +
 	"\x06errors\x18\x03 \x03(\v2).doproxy.v1.GetAppLogResponse.ErrorsEntryR\x06errors\x12\x1a\n" +
-	"\bdroplets\x18\x04 \x01(\x05R\bdroplets\x1a9\n" +
+	"\bdroplets\x18\x04 \x01(\x05R\bdroplets\x12=\n" +
+	"\rstart_failure\x18\x05 \x01(\v2\x18.doproxy.v1.StartFailureR\fstartFailure\x1a9\n" +
 	"\vErrorsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"k\n" +
@@ -278,19 +288,21 @@ var file_doproxy_v1_app_log_service_proto_goTypes = []any{
 	(*GetAppLogResponse)(nil),     // 1: doproxy.v1.GetAppLogResponse
 	(*AppLogEntry)(nil),           // 2: doproxy.v1.AppLogEntry
 	nil,                           // 3: doproxy.v1.GetAppLogResponse.ErrorsEntry
-	(*timestamppb.Timestamp)(nil), // 4: google.protobuf.Timestamp
+	(*StartFailure)(nil),          // 4: doproxy.v1.StartFailure
+	(*timestamppb.Timestamp)(nil), // 5: google.protobuf.Timestamp
 }
 var file_doproxy_v1_app_log_service_proto_depIdxs = []int32{
 	2, // 0: doproxy.v1.GetAppLogResponse.entries:type_name -> doproxy.v1.AppLogEntry
 	3, // 1: doproxy.v1.GetAppLogResponse.errors:type_name -> doproxy.v1.GetAppLogResponse.ErrorsEntry
-	4, // 2: doproxy.v1.AppLogEntry.time:type_name -> google.protobuf.Timestamp
-	0, // 3: doproxy.v1.AppLogService.GetAppLog:input_type -> doproxy.v1.GetAppLogRequest
-	1, // 4: doproxy.v1.AppLogService.GetAppLog:output_type -> doproxy.v1.GetAppLogResponse
-	4, // [4:5] is the sub-list for method output_type
-	3, // [3:4] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	4, // 2: doproxy.v1.GetAppLogResponse.start_failure:type_name -> doproxy.v1.StartFailure
+	5, // 3: doproxy.v1.AppLogEntry.time:type_name -> google.protobuf.Timestamp
+	0, // 4: doproxy.v1.AppLogService.GetAppLog:input_type -> doproxy.v1.GetAppLogRequest
+	1, // 5: doproxy.v1.AppLogService.GetAppLog:output_type -> doproxy.v1.GetAppLogResponse
+	5, // [5:6] is the sub-list for method output_type
+	4, // [4:5] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_app_log_service_proto_init() }
@@ -299,6 +311,7 @@ func file_doproxy_v1_app_log_service_proto_init() {
 		return
 	}
 	file_doproxy_v1_access_proto_init()
+	file_doproxy_v1_rollout_proto_init()
 	file_doproxy_v1_app_log_service_proto_msgTypes[0].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -1127,9 +1127,16 @@ type GetStatusResponse struct {
 	// The last automatic backup. Unset only by versions without automatic backups.
 	Backup *BackupStatus `protobuf:"bytes,50,opt,name=backup,proto3" json:"backup,omitempty"`
 	// The name from `doproxy launch`, if the cluster manages its load balancers.
-	LaunchName    string `protobuf:"bytes,51,opt,name=launch_name,json=launchName,proto3" json:"launch_name,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	LaunchName string `protobuf:"bytes,51,opt,name=launch_name,json=launchName,proto3" json:"launch_name,omitempty"`
+	// The sum of all pools' steady_cost_hourly_micros. Unset by older versions.
+	SteadyCostHourlyMicros *int64 `protobuf:"varint,60,opt,name=steady_cost_hourly_micros,json=steadyCostHourlyMicros,proto3,oneof" json:"steady_cost_hourly_micros,omitempty"`
+	// Hourly cost of the load balancers, which no other cost includes, in millionths of a US dollar.
+	// Unset unless the cluster manages them and knows their price.
+	LoadBalancersCostHourlyMicros *int64 `protobuf:"varint,61,opt,name=load_balancers_cost_hourly_micros,json=loadBalancersCostHourlyMicros,proto3,oneof" json:"load_balancers_cost_hourly_micros,omitempty"`
+	// Names that get no certificate until their DNS records point to the load balancers, sorted.
+	NamesAwaitingDns []string `protobuf:"bytes,62,rep,name=names_awaiting_dns,json=namesAwaitingDns,proto3" json:"names_awaiting_dns,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *GetStatusResponse) Reset() {
@@ -1337,6 +1344,27 @@ func (x *GetStatusResponse) GetLaunchName() string {
 	return ""
 }
 
+func (x *GetStatusResponse) GetSteadyCostHourlyMicros() int64 {
+	if x != nil && x.SteadyCostHourlyMicros != nil {
+		return *x.SteadyCostHourlyMicros
+	}
+	return 0
+}
+
+func (x *GetStatusResponse) GetLoadBalancersCostHourlyMicros() int64 {
+	if x != nil && x.LoadBalancersCostHourlyMicros != nil {
+		return *x.LoadBalancersCostHourlyMicros
+	}
+	return 0
+}
+
+func (x *GetStatusResponse) GetNamesAwaitingDns() []string {
+	if x != nil {
+		return x.NamesAwaitingDns
+	}
+	return nil
+}
+
 // The cluster's health, judged by the conditions that the caller may see.
 type Health struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1345,7 +1373,9 @@ type Health struct {
 	// Human-readable description of the worst problem.
 	Summary string `protobuf:"bytes,2,opt,name=summary,proto3" json:"summary,omitempty"`
 	// Active conditions of the cluster, its pools and its nodes, most severe first.
-	Problems      []*Condition `protobuf:"bytes,3,rep,name=problems,proto3" json:"problems,omitempty"`
+	Problems []*Condition `protobuf:"bytes,3,rep,name=problems,proto3" json:"problems,omitempty"`
+	// The same conditions, grouped by cause.
+	Diagnosis     *Diagnosis `protobuf:"bytes,4,opt,name=diagnosis,proto3,oneof" json:"diagnosis,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1397,6 +1427,13 @@ func (x *Health) GetSummary() string {
 func (x *Health) GetProblems() []*Condition {
 	if x != nil {
 		return x.Problems
+	}
+	return nil
+}
+
+func (x *Health) GetDiagnosis() *Diagnosis {
+	if x != nil {
+		return x.Diagnosis
 	}
 	return nil
 }
@@ -3550,7 +3587,8 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\x10missing_droplets\x18\x05 \x03(\tR\x0fmissingDroplets\x120\n" +
 	"\x14secret_keys_restored\x18\x06 \x01(\bR\x12secretKeysRestored\"/\n" +
 	"\x10GetStatusRequest\x12\x1b\n" +
-	"\x06events\x18\x01 \x01(\x05B\x03\xe0A\x01R\x06events\"\xa8\b\n" +
+	"\x06events\x18\x01 \x01(\x05B\x03\xe0A\x01R\x06events\"\xa9\n" +
+	"\n" +
 	"\x11GetStatusResponse\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x10\n" +
 	"\x03uid\x18\x02 \x01(\tR\x03uid\x12\x1a\n" +
@@ -3587,16 +3625,24 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\x06health\x18\x1e \x01(\v2\x12.doproxy.v1.HealthR\x06health\x120\n" +
 	"\x06backup\x182 \x01(\v2\x18.doproxy.v1.BackupStatusR\x06backup\x12\x1f\n" +
 	"\vlaunch_name\x183 \x01(\tR\n" +
-	"launchName\"\xdf\x01\n" +
+	"launchName\x12>\n" +
+	"\x19steady_cost_hourly_micros\x18< \x01(\x03H\x00R\x16steadyCostHourlyMicros\x88\x01\x01\x12M\n" +
+	"!load_balancers_cost_hourly_micros\x18= \x01(\x03H\x01R\x1dloadBalancersCostHourlyMicros\x88\x01\x01\x12,\n" +
+	"\x12names_awaiting_dns\x18> \x03(\tR\x10namesAwaitingDnsB\x1c\n" +
+	"\x1a_steady_cost_hourly_microsB$\n" +
+	"\"_load_balancers_cost_hourly_micros\"\xa7\x02\n" +
 	"\x06Health\x12.\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x18.doproxy.v1.Health.StateR\x05state\x12\x18\n" +
 	"\asummary\x18\x02 \x01(\tR\asummary\x121\n" +
-	"\bproblems\x18\x03 \x03(\v2\x15.doproxy.v1.ConditionR\bproblems\"X\n" +
+	"\bproblems\x18\x03 \x03(\v2\x15.doproxy.v1.ConditionR\bproblems\x128\n" +
+	"\tdiagnosis\x18\x04 \x01(\v2\x15.doproxy.v1.DiagnosisH\x00R\tdiagnosis\x88\x01\x01\"X\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSTATE_HEALTHY\x10\x01\x12\x11\n" +
 	"\rSTATE_WARNING\x10\x02\x12\x12\n" +
-	"\x0eSTATE_CRITICAL\x10\x03\":\n" +
+	"\x0eSTATE_CRITICAL\x10\x03B\f\n" +
+	"\n" +
+	"_diagnosis\":\n" +
 	"\x10UnreadableRecord\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\"\x8f\x01\n" +
@@ -3862,10 +3908,11 @@ var file_doproxy_v1_cluster_service_proto_goTypes = []any{
 	(*Pause)(nil),                           // 58: doproxy.v1.Pause
 	(*ReservedIp)(nil),                      // 59: doproxy.v1.ReservedIp
 	(*DnsRecord)(nil),                       // 60: doproxy.v1.DnsRecord
-	(*FieldChange)(nil),                     // 61: doproxy.v1.FieldChange
-	(*Forecast)(nil),                        // 62: doproxy.v1.Forecast
-	(*fieldmaskpb.FieldMask)(nil),           // 63: google.protobuf.FieldMask
-	(*Difference)(nil),                      // 64: doproxy.v1.Difference
+	(*Diagnosis)(nil),                       // 61: doproxy.v1.Diagnosis
+	(*FieldChange)(nil),                     // 62: doproxy.v1.FieldChange
+	(*Forecast)(nil),                        // 63: doproxy.v1.Forecast
+	(*fieldmaskpb.FieldMask)(nil),           // 64: google.protobuf.FieldMask
+	(*Difference)(nil),                      // 65: doproxy.v1.Difference
 }
 var file_doproxy_v1_cluster_service_proto_depIdxs = []int32{
 	49, // 0: doproxy.v1.SilenceRequest.duration:type_name -> google.protobuf.Duration
@@ -3890,78 +3937,79 @@ var file_doproxy_v1_cluster_service_proto_depIdxs = []int32{
 	45, // 19: doproxy.v1.GetStatusResponse.backup:type_name -> doproxy.v1.BackupStatus
 	0,  // 20: doproxy.v1.Health.state:type_name -> doproxy.v1.Health.State
 	55, // 21: doproxy.v1.Health.problems:type_name -> doproxy.v1.Condition
-	22, // 22: doproxy.v1.ListEventsRequest.filter:type_name -> doproxy.v1.EventFilter
-	50, // 23: doproxy.v1.EventFilter.start_time:type_name -> google.protobuf.Timestamp
-	54, // 24: doproxy.v1.ListEventsResponse.events:type_name -> doproxy.v1.Event
-	22, // 25: doproxy.v1.WatchEventsRequest.filter:type_name -> doproxy.v1.EventFilter
-	54, // 26: doproxy.v1.WatchEventsResponse.events:type_name -> doproxy.v1.Event
-	53, // 27: doproxy.v1.ApplyRequest.pool:type_name -> doproxy.v1.Pool
-	57, // 28: doproxy.v1.ApplyRequest.settings:type_name -> doproxy.v1.Settings
-	28, // 29: doproxy.v1.ApplyResponse.pool:type_name -> doproxy.v1.PoolChange
-	29, // 30: doproxy.v1.ApplyResponse.settings:type_name -> doproxy.v1.SettingsChange
-	53, // 31: doproxy.v1.PoolChange.pool:type_name -> doproxy.v1.Pool
-	61, // 32: doproxy.v1.PoolChange.changes:type_name -> doproxy.v1.FieldChange
-	62, // 33: doproxy.v1.PoolChange.forecast:type_name -> doproxy.v1.Forecast
-	57, // 34: doproxy.v1.SettingsChange.settings:type_name -> doproxy.v1.Settings
-	61, // 35: doproxy.v1.SettingsChange.changes:type_name -> doproxy.v1.FieldChange
-	53, // 36: doproxy.v1.ExportResponse.pool:type_name -> doproxy.v1.Pool
-	57, // 37: doproxy.v1.ExportResponse.settings:type_name -> doproxy.v1.Settings
-	8,  // 38: doproxy.v1.ExportResponse.acme_account:type_name -> doproxy.v1.AcmeAccountBackup
-	7,  // 39: doproxy.v1.ExportResponse.site_certificate:type_name -> doproxy.v1.SiteCertificateBackup
-	57, // 40: doproxy.v1.UpdateSettingsRequest.settings:type_name -> doproxy.v1.Settings
-	63, // 41: doproxy.v1.UpdateSettingsRequest.update_mask:type_name -> google.protobuf.FieldMask
-	58, // 42: doproxy.v1.PauseResponse.pause:type_name -> doproxy.v1.Pause
-	55, // 43: doproxy.v1.ConfirmScaleInResponse.conditions:type_name -> doproxy.v1.Condition
-	64, // 44: doproxy.v1.VerifyResponse.differences:type_name -> doproxy.v1.Difference
-	42, // 45: doproxy.v1.VerifyResponse.unanswered:type_name -> doproxy.v1.Unanswered
-	53, // 46: doproxy.v1.RebuildResponse.pools:type_name -> doproxy.v1.Pool
-	50, // 47: doproxy.v1.BackupStatus.create_time:type_name -> google.protobuf.Timestamp
-	48, // 48: doproxy.v1.RotateSecretKeyResponse.pools:type_name -> doproxy.v1.Reencryption
-	17, // 49: doproxy.v1.ClusterService.GetStatus:input_type -> doproxy.v1.GetStatusRequest
-	21, // 50: doproxy.v1.ClusterService.ListEvents:input_type -> doproxy.v1.ListEventsRequest
-	24, // 51: doproxy.v1.ClusterService.WatchEvents:input_type -> doproxy.v1.WatchEventsRequest
-	26, // 52: doproxy.v1.ClusterService.Apply:input_type -> doproxy.v1.ApplyRequest
-	30, // 53: doproxy.v1.ClusterService.Export:input_type -> doproxy.v1.ExportRequest
-	32, // 54: doproxy.v1.ClusterService.GetSettings:input_type -> doproxy.v1.GetSettingsRequest
-	33, // 55: doproxy.v1.ClusterService.UpdateSettings:input_type -> doproxy.v1.UpdateSettingsRequest
-	5,  // 56: doproxy.v1.ClusterService.ListSiteCertificates:input_type -> doproxy.v1.ListSiteCertificatesRequest
-	9,  // 57: doproxy.v1.ClusterService.RestoreSiteCertificates:input_type -> doproxy.v1.RestoreSiteCertificatesRequest
-	11, // 58: doproxy.v1.ClusterService.RenewSiteCertificate:input_type -> doproxy.v1.RenewSiteCertificateRequest
-	13, // 59: doproxy.v1.ClusterService.RotateAcmeAccount:input_type -> doproxy.v1.RotateAcmeAccountRequest
-	15, // 60: doproxy.v1.ClusterService.RestoreRecoveryData:input_type -> doproxy.v1.RestoreRecoveryDataRequest
-	46, // 61: doproxy.v1.ClusterService.RotateSecretKey:input_type -> doproxy.v1.RotateSecretKeyRequest
-	34, // 62: doproxy.v1.ClusterService.Pause:input_type -> doproxy.v1.PauseRequest
-	36, // 63: doproxy.v1.ClusterService.Resume:input_type -> doproxy.v1.ResumeRequest
-	38, // 64: doproxy.v1.ClusterService.ConfirmScaleIn:input_type -> doproxy.v1.ConfirmScaleInRequest
-	40, // 65: doproxy.v1.ClusterService.Verify:input_type -> doproxy.v1.VerifyRequest
-	43, // 66: doproxy.v1.ClusterService.Rebuild:input_type -> doproxy.v1.RebuildRequest
-	3,  // 67: doproxy.v1.ClusterService.TestWebhook:input_type -> doproxy.v1.TestWebhookRequest
-	1,  // 68: doproxy.v1.ClusterService.Silence:input_type -> doproxy.v1.SilenceRequest
-	18, // 69: doproxy.v1.ClusterService.GetStatus:output_type -> doproxy.v1.GetStatusResponse
-	23, // 70: doproxy.v1.ClusterService.ListEvents:output_type -> doproxy.v1.ListEventsResponse
-	25, // 71: doproxy.v1.ClusterService.WatchEvents:output_type -> doproxy.v1.WatchEventsResponse
-	27, // 72: doproxy.v1.ClusterService.Apply:output_type -> doproxy.v1.ApplyResponse
-	31, // 73: doproxy.v1.ClusterService.Export:output_type -> doproxy.v1.ExportResponse
-	57, // 74: doproxy.v1.ClusterService.GetSettings:output_type -> doproxy.v1.Settings
-	57, // 75: doproxy.v1.ClusterService.UpdateSettings:output_type -> doproxy.v1.Settings
-	6,  // 76: doproxy.v1.ClusterService.ListSiteCertificates:output_type -> doproxy.v1.ListSiteCertificatesResponse
-	10, // 77: doproxy.v1.ClusterService.RestoreSiteCertificates:output_type -> doproxy.v1.RestoreSiteCertificatesResponse
-	12, // 78: doproxy.v1.ClusterService.RenewSiteCertificate:output_type -> doproxy.v1.RenewSiteCertificateResponse
-	14, // 79: doproxy.v1.ClusterService.RotateAcmeAccount:output_type -> doproxy.v1.RotateAcmeAccountResponse
-	16, // 80: doproxy.v1.ClusterService.RestoreRecoveryData:output_type -> doproxy.v1.RestoreRecoveryDataResponse
-	47, // 81: doproxy.v1.ClusterService.RotateSecretKey:output_type -> doproxy.v1.RotateSecretKeyResponse
-	35, // 82: doproxy.v1.ClusterService.Pause:output_type -> doproxy.v1.PauseResponse
-	37, // 83: doproxy.v1.ClusterService.Resume:output_type -> doproxy.v1.ResumeResponse
-	39, // 84: doproxy.v1.ClusterService.ConfirmScaleIn:output_type -> doproxy.v1.ConfirmScaleInResponse
-	41, // 85: doproxy.v1.ClusterService.Verify:output_type -> doproxy.v1.VerifyResponse
-	44, // 86: doproxy.v1.ClusterService.Rebuild:output_type -> doproxy.v1.RebuildResponse
-	4,  // 87: doproxy.v1.ClusterService.TestWebhook:output_type -> doproxy.v1.TestWebhookResponse
-	2,  // 88: doproxy.v1.ClusterService.Silence:output_type -> doproxy.v1.SilenceResponse
-	69, // [69:89] is the sub-list for method output_type
-	49, // [49:69] is the sub-list for method input_type
-	49, // [49:49] is the sub-list for extension type_name
-	49, // [49:49] is the sub-list for extension extendee
-	0,  // [0:49] is the sub-list for field type_name
+	61, // 22: doproxy.v1.Health.diagnosis:type_name -> doproxy.v1.Diagnosis
+	22, // 23: doproxy.v1.ListEventsRequest.filter:type_name -> doproxy.v1.EventFilter
+	50, // 24: doproxy.v1.EventFilter.start_time:type_name -> google.protobuf.Timestamp
+	54, // 25: doproxy.v1.ListEventsResponse.events:type_name -> doproxy.v1.Event
+	22, // 26: doproxy.v1.WatchEventsRequest.filter:type_name -> doproxy.v1.EventFilter
+	54, // 27: doproxy.v1.WatchEventsResponse.events:type_name -> doproxy.v1.Event
+	53, // 28: doproxy.v1.ApplyRequest.pool:type_name -> doproxy.v1.Pool
+	57, // 29: doproxy.v1.ApplyRequest.settings:type_name -> doproxy.v1.Settings
+	28, // 30: doproxy.v1.ApplyResponse.pool:type_name -> doproxy.v1.PoolChange
+	29, // 31: doproxy.v1.ApplyResponse.settings:type_name -> doproxy.v1.SettingsChange
+	53, // 32: doproxy.v1.PoolChange.pool:type_name -> doproxy.v1.Pool
+	62, // 33: doproxy.v1.PoolChange.changes:type_name -> doproxy.v1.FieldChange
+	63, // 34: doproxy.v1.PoolChange.forecast:type_name -> doproxy.v1.Forecast
+	57, // 35: doproxy.v1.SettingsChange.settings:type_name -> doproxy.v1.Settings
+	62, // 36: doproxy.v1.SettingsChange.changes:type_name -> doproxy.v1.FieldChange
+	53, // 37: doproxy.v1.ExportResponse.pool:type_name -> doproxy.v1.Pool
+	57, // 38: doproxy.v1.ExportResponse.settings:type_name -> doproxy.v1.Settings
+	8,  // 39: doproxy.v1.ExportResponse.acme_account:type_name -> doproxy.v1.AcmeAccountBackup
+	7,  // 40: doproxy.v1.ExportResponse.site_certificate:type_name -> doproxy.v1.SiteCertificateBackup
+	57, // 41: doproxy.v1.UpdateSettingsRequest.settings:type_name -> doproxy.v1.Settings
+	64, // 42: doproxy.v1.UpdateSettingsRequest.update_mask:type_name -> google.protobuf.FieldMask
+	58, // 43: doproxy.v1.PauseResponse.pause:type_name -> doproxy.v1.Pause
+	55, // 44: doproxy.v1.ConfirmScaleInResponse.conditions:type_name -> doproxy.v1.Condition
+	65, // 45: doproxy.v1.VerifyResponse.differences:type_name -> doproxy.v1.Difference
+	42, // 46: doproxy.v1.VerifyResponse.unanswered:type_name -> doproxy.v1.Unanswered
+	53, // 47: doproxy.v1.RebuildResponse.pools:type_name -> doproxy.v1.Pool
+	50, // 48: doproxy.v1.BackupStatus.create_time:type_name -> google.protobuf.Timestamp
+	48, // 49: doproxy.v1.RotateSecretKeyResponse.pools:type_name -> doproxy.v1.Reencryption
+	17, // 50: doproxy.v1.ClusterService.GetStatus:input_type -> doproxy.v1.GetStatusRequest
+	21, // 51: doproxy.v1.ClusterService.ListEvents:input_type -> doproxy.v1.ListEventsRequest
+	24, // 52: doproxy.v1.ClusterService.WatchEvents:input_type -> doproxy.v1.WatchEventsRequest
+	26, // 53: doproxy.v1.ClusterService.Apply:input_type -> doproxy.v1.ApplyRequest
+	30, // 54: doproxy.v1.ClusterService.Export:input_type -> doproxy.v1.ExportRequest
+	32, // 55: doproxy.v1.ClusterService.GetSettings:input_type -> doproxy.v1.GetSettingsRequest
+	33, // 56: doproxy.v1.ClusterService.UpdateSettings:input_type -> doproxy.v1.UpdateSettingsRequest
+	5,  // 57: doproxy.v1.ClusterService.ListSiteCertificates:input_type -> doproxy.v1.ListSiteCertificatesRequest
+	9,  // 58: doproxy.v1.ClusterService.RestoreSiteCertificates:input_type -> doproxy.v1.RestoreSiteCertificatesRequest
+	11, // 59: doproxy.v1.ClusterService.RenewSiteCertificate:input_type -> doproxy.v1.RenewSiteCertificateRequest
+	13, // 60: doproxy.v1.ClusterService.RotateAcmeAccount:input_type -> doproxy.v1.RotateAcmeAccountRequest
+	15, // 61: doproxy.v1.ClusterService.RestoreRecoveryData:input_type -> doproxy.v1.RestoreRecoveryDataRequest
+	46, // 62: doproxy.v1.ClusterService.RotateSecretKey:input_type -> doproxy.v1.RotateSecretKeyRequest
+	34, // 63: doproxy.v1.ClusterService.Pause:input_type -> doproxy.v1.PauseRequest
+	36, // 64: doproxy.v1.ClusterService.Resume:input_type -> doproxy.v1.ResumeRequest
+	38, // 65: doproxy.v1.ClusterService.ConfirmScaleIn:input_type -> doproxy.v1.ConfirmScaleInRequest
+	40, // 66: doproxy.v1.ClusterService.Verify:input_type -> doproxy.v1.VerifyRequest
+	43, // 67: doproxy.v1.ClusterService.Rebuild:input_type -> doproxy.v1.RebuildRequest
+	3,  // 68: doproxy.v1.ClusterService.TestWebhook:input_type -> doproxy.v1.TestWebhookRequest
+	1,  // 69: doproxy.v1.ClusterService.Silence:input_type -> doproxy.v1.SilenceRequest
+	18, // 70: doproxy.v1.ClusterService.GetStatus:output_type -> doproxy.v1.GetStatusResponse
+	23, // 71: doproxy.v1.ClusterService.ListEvents:output_type -> doproxy.v1.ListEventsResponse
+	25, // 72: doproxy.v1.ClusterService.WatchEvents:output_type -> doproxy.v1.WatchEventsResponse
+	27, // 73: doproxy.v1.ClusterService.Apply:output_type -> doproxy.v1.ApplyResponse
+	31, // 74: doproxy.v1.ClusterService.Export:output_type -> doproxy.v1.ExportResponse
+	57, // 75: doproxy.v1.ClusterService.GetSettings:output_type -> doproxy.v1.Settings
+	57, // 76: doproxy.v1.ClusterService.UpdateSettings:output_type -> doproxy.v1.Settings
+	6,  // 77: doproxy.v1.ClusterService.ListSiteCertificates:output_type -> doproxy.v1.ListSiteCertificatesResponse
+	10, // 78: doproxy.v1.ClusterService.RestoreSiteCertificates:output_type -> doproxy.v1.RestoreSiteCertificatesResponse
+	12, // 79: doproxy.v1.ClusterService.RenewSiteCertificate:output_type -> doproxy.v1.RenewSiteCertificateResponse
+	14, // 80: doproxy.v1.ClusterService.RotateAcmeAccount:output_type -> doproxy.v1.RotateAcmeAccountResponse
+	16, // 81: doproxy.v1.ClusterService.RestoreRecoveryData:output_type -> doproxy.v1.RestoreRecoveryDataResponse
+	47, // 82: doproxy.v1.ClusterService.RotateSecretKey:output_type -> doproxy.v1.RotateSecretKeyResponse
+	35, // 83: doproxy.v1.ClusterService.Pause:output_type -> doproxy.v1.PauseResponse
+	37, // 84: doproxy.v1.ClusterService.Resume:output_type -> doproxy.v1.ResumeResponse
+	39, // 85: doproxy.v1.ClusterService.ConfirmScaleIn:output_type -> doproxy.v1.ConfirmScaleInResponse
+	41, // 86: doproxy.v1.ClusterService.Verify:output_type -> doproxy.v1.VerifyResponse
+	44, // 87: doproxy.v1.ClusterService.Rebuild:output_type -> doproxy.v1.RebuildResponse
+	4,  // 88: doproxy.v1.ClusterService.TestWebhook:output_type -> doproxy.v1.TestWebhookResponse
+	2,  // 89: doproxy.v1.ClusterService.Silence:output_type -> doproxy.v1.SilenceResponse
+	70, // [70:90] is the sub-list for method output_type
+	50, // [50:70] is the sub-list for method input_type
+	50, // [50:50] is the sub-list for extension type_name
+	50, // [50:50] is the sub-list for extension extendee
+	0,  // [0:50] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_cluster_service_proto_init() }
@@ -3971,6 +4019,8 @@ func file_doproxy_v1_cluster_service_proto_init() {
 	}
 	file_doproxy_v1_access_proto_init()
 	file_doproxy_v1_resources_proto_init()
+	file_doproxy_v1_cluster_service_proto_msgTypes[17].OneofWrappers = []any{}
+	file_doproxy_v1_cluster_service_proto_msgTypes[18].OneofWrappers = []any{}
 	file_doproxy_v1_cluster_service_proto_msgTypes[25].OneofWrappers = []any{
 		(*ApplyRequest_Pool)(nil),
 		(*ApplyRequest_Settings)(nil),

@@ -334,7 +334,12 @@ type Pool struct {
 	// When the first of the kept droplets is deleted.
 	KeptExpireTime *timestamppb.Timestamp `protobuf:"bytes,81,opt,name=kept_expire_time,json=keptExpireTime,proto3" json:"kept_expire_time,omitempty"`
 	// The operation to watch. Set only in the response of UpdatePool and SetSizeOverride.
-	Operation     *string `protobuf:"bytes,82,opt,name=operation,proto3,oneof" json:"operation,omitempty"`
+	Operation *string `protobuf:"bytes,82,opt,name=operation,proto3,oneof" json:"operation,omitempty"`
+	// Hourly cost of the desired number of droplets, in millionths of a US dollar. It omits kept,
+	// leaving and surge droplets. Unset by older versions.
+	SteadyCostHourlyMicros *int64 `protobuf:"varint,90,opt,name=steady_cost_hourly_micros,json=steadyCostHourlyMicros,proto3,oneof" json:"steady_cost_hourly_micros,omitempty"`
+	// The cluster's problems that affect this pool. Set by GetPool and ListPools.
+	Diagnosis     *Diagnosis `protobuf:"bytes,91,opt,name=diagnosis,proto3,oneof" json:"diagnosis,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -668,6 +673,20 @@ func (x *Pool) GetOperation() string {
 		return *x.Operation
 	}
 	return ""
+}
+
+func (x *Pool) GetSteadyCostHourlyMicros() int64 {
+	if x != nil && x.SteadyCostHourlyMicros != nil {
+		return *x.SteadyCostHourlyMicros
+	}
+	return 0
+}
+
+func (x *Pool) GetDiagnosis() *Diagnosis {
+	if x != nil {
+		return x.Diagnosis
+	}
+	return nil
 }
 
 // Selects existing servers, which doproxy never creates, changes or deletes.
@@ -4423,7 +4442,9 @@ type Node struct {
 	// Whether the node has left the cluster, and only its droplet remains.
 	Expelled bool `protobuf:"varint,62,opt,name=expelled,proto3" json:"expelled,omitempty"`
 	// The operation to watch. Set only in the response of RestartAgent.
-	Operation     *string `protobuf:"bytes,63,opt,name=operation,proto3,oneof" json:"operation,omitempty"`
+	Operation *string `protobuf:"bytes,63,opt,name=operation,proto3,oneof" json:"operation,omitempty"`
+	// The cluster's problems that involve this node. Set by GetNode and ListNodes.
+	Diagnosis     *Diagnosis `protobuf:"bytes,70,opt,name=diagnosis,proto3,oneof" json:"diagnosis,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4689,6 +4710,13 @@ func (x *Node) GetOperation() string {
 	return ""
 }
 
+func (x *Node) GetDiagnosis() *Diagnosis {
+	if x != nil {
+		return x.Diagnosis
+	}
+	return nil
+}
+
 // Health of a pool's droplets in one region, as seen from one node.
 type RegionHealth struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4907,6 +4935,128 @@ func (x *Condition) GetSeverity() Severity {
 	return Severity_SEVERITY_UNSPECIFIED
 }
 
+// What is wrong, as the CLI and the web UI show it. Older versions send none.
+type Diagnosis struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One problem for each cause, most severe first.
+	Problems      []*Problem `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Diagnosis) Reset() {
+	*x = Diagnosis{}
+	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Diagnosis) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Diagnosis) ProtoMessage() {}
+
+func (x *Diagnosis) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Diagnosis.ProtoReflect.Descriptor instead.
+func (*Diagnosis) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *Diagnosis) GetProblems() []*Problem {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
+// The active conditions that have one cause.
+type Problem struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The most severe condition. Its message includes the cause, if that is known.
+	Condition *Condition `protobuf:"bytes,1,opt,name=condition,proto3" json:"condition,omitempty"`
+	// The other conditions, which may be about other pools. Those that merely follow from a failed
+	// release have no fix of their own.
+	Related []*Condition `protobuf:"bytes,2,rep,name=related,proto3" json:"related,omitempty"`
+	// An excerpt of the log of the release that failed, with secrets masked. Empty unless the caller
+	// may read the pool's logs.
+	Log []string `protobuf:"bytes,3,rep,name=log,proto3" json:"log,omitempty"`
+	// Position among all problems that the caller may see, from 1. Sort by it to merge the problems
+	// of several pools or nodes.
+	Rank          int32 `protobuf:"varint,4,opt,name=rank,proto3" json:"rank,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Problem) Reset() {
+	*x = Problem{}
+	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Problem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Problem) ProtoMessage() {}
+
+func (x *Problem) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Problem.ProtoReflect.Descriptor instead.
+func (*Problem) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *Problem) GetCondition() *Condition {
+	if x != nil {
+		return x.Condition
+	}
+	return nil
+}
+
+func (x *Problem) GetRelated() []*Condition {
+	if x != nil {
+		return x.Related
+	}
+	return nil
+}
+
+func (x *Problem) GetLog() []string {
+	if x != nil {
+		return x.Log
+	}
+	return nil
+}
+
+func (x *Problem) GetRank() int32 {
+	if x != nil {
+		return x.Rank
+	}
+	return 0
+}
+
 // An entry in the cluster's event log.
 type Event struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4934,7 +5084,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4946,7 +5096,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4959,7 +5109,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{35}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Event) GetId() string {
@@ -5056,7 +5206,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5068,7 +5218,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5081,7 +5231,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{36}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Settings) GetName() string {
@@ -5185,7 +5335,7 @@ type Backups struct {
 
 func (x *Backups) Reset() {
 	*x = Backups{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5197,7 +5347,7 @@ func (x *Backups) String() string {
 func (*Backups) ProtoMessage() {}
 
 func (x *Backups) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5210,7 +5360,7 @@ func (x *Backups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backups.ProtoReflect.Descriptor instead.
 func (*Backups) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{37}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Backups) GetUrl() string {
@@ -5277,7 +5427,7 @@ type SettingsWarning struct {
 
 func (x *SettingsWarning) Reset() {
 	*x = SettingsWarning{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5289,7 +5439,7 @@ func (x *SettingsWarning) String() string {
 func (*SettingsWarning) ProtoMessage() {}
 
 func (x *SettingsWarning) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5302,7 +5452,7 @@ func (x *SettingsWarning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsWarning.ProtoReflect.Descriptor instead.
 func (*SettingsWarning) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{38}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SettingsWarning) GetField() string {
@@ -5364,7 +5514,7 @@ type LoadBalancers struct {
 
 func (x *LoadBalancers) Reset() {
 	*x = LoadBalancers{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5376,7 +5526,7 @@ func (x *LoadBalancers) String() string {
 func (*LoadBalancers) ProtoMessage() {}
 
 func (x *LoadBalancers) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5389,7 +5539,7 @@ func (x *LoadBalancers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadBalancers.ProtoReflect.Descriptor instead.
 func (*LoadBalancers) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{39}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *LoadBalancers) GetCount() int32 {
@@ -5479,7 +5629,7 @@ type Defaults struct {
 
 func (x *Defaults) Reset() {
 	*x = Defaults{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5491,7 +5641,7 @@ func (x *Defaults) String() string {
 func (*Defaults) ProtoMessage() {}
 
 func (x *Defaults) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5504,7 +5654,7 @@ func (x *Defaults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Defaults.ProtoReflect.Descriptor instead.
 func (*Defaults) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{40}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Defaults) GetSshKeys() []string {
@@ -5534,7 +5684,7 @@ type FirewallSettings struct {
 
 func (x *FirewallSettings) Reset() {
 	*x = FirewallSettings{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5546,7 +5696,7 @@ func (x *FirewallSettings) String() string {
 func (*FirewallSettings) ProtoMessage() {}
 
 func (x *FirewallSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5559,7 +5709,7 @@ func (x *FirewallSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirewallSettings.ProtoReflect.Descriptor instead.
 func (*FirewallSettings) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{41}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *FirewallSettings) GetManaged() bool {
@@ -5580,7 +5730,7 @@ type PoolFirewall struct {
 
 func (x *PoolFirewall) Reset() {
 	*x = PoolFirewall{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5592,7 +5742,7 @@ func (x *PoolFirewall) String() string {
 func (*PoolFirewall) ProtoMessage() {}
 
 func (x *PoolFirewall) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5605,7 +5755,7 @@ func (x *PoolFirewall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolFirewall.ProtoReflect.Descriptor instead.
 func (*PoolFirewall) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{42}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *PoolFirewall) GetInbound() []*InboundRule {
@@ -5631,7 +5781,7 @@ type InboundRule struct {
 
 func (x *InboundRule) Reset() {
 	*x = InboundRule{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5643,7 +5793,7 @@ func (x *InboundRule) String() string {
 func (*InboundRule) ProtoMessage() {}
 
 func (x *InboundRule) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5656,7 +5806,7 @@ func (x *InboundRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboundRule.ProtoReflect.Descriptor instead.
 func (*InboundRule) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{43}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *InboundRule) GetProtocol() string {
@@ -5705,7 +5855,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5717,7 +5867,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5730,7 +5880,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{44}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Limits) GetDroplets() int32 {
@@ -5827,7 +5977,7 @@ type Ingress struct {
 
 func (x *Ingress) Reset() {
 	*x = Ingress{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5839,7 +5989,7 @@ func (x *Ingress) String() string {
 func (*Ingress) ProtoMessage() {}
 
 func (x *Ingress) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5852,7 +6002,7 @@ func (x *Ingress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ingress.ProtoReflect.Descriptor instead.
 func (*Ingress) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{45}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Ingress) GetReservedIps() []string {
@@ -6006,7 +6156,7 @@ type Https struct {
 
 func (x *Https) Reset() {
 	*x = Https{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6018,7 +6168,7 @@ func (x *Https) String() string {
 func (*Https) ProtoMessage() {}
 
 func (x *Https) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6031,7 +6181,7 @@ func (x *Https) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Https.ProtoReflect.Descriptor instead.
 func (*Https) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{46}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Https) GetEmail() string {
@@ -6133,7 +6283,7 @@ type Notifications struct {
 
 func (x *Notifications) Reset() {
 	*x = Notifications{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6145,7 +6295,7 @@ func (x *Notifications) String() string {
 func (*Notifications) ProtoMessage() {}
 
 func (x *Notifications) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6158,7 +6308,7 @@ func (x *Notifications) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notifications.ProtoReflect.Descriptor instead.
 func (*Notifications) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{47}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Notifications) GetWebhooks() []*Webhook {
@@ -6219,7 +6369,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[48]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6231,7 +6381,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[48]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6244,7 +6394,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{48}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Webhook) GetName() string {
@@ -6370,7 +6520,7 @@ type SiteCertificate struct {
 
 func (x *SiteCertificate) Reset() {
 	*x = SiteCertificate{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[49]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6382,7 +6532,7 @@ func (x *SiteCertificate) String() string {
 func (*SiteCertificate) ProtoMessage() {}
 
 func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[49]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6395,7 +6545,7 @@ func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteCertificate.ProtoReflect.Descriptor instead.
 func (*SiteCertificate) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{49}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SiteCertificate) GetHost() string {
@@ -6535,7 +6685,7 @@ type DnsName struct {
 
 func (x *DnsName) Reset() {
 	*x = DnsName{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[50]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6547,7 +6697,7 @@ func (x *DnsName) String() string {
 func (*DnsName) ProtoMessage() {}
 
 func (x *DnsName) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[50]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6560,7 +6710,7 @@ func (x *DnsName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsName.ProtoReflect.Descriptor instead.
 func (*DnsName) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{50}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *DnsName) GetDomain() string {
@@ -6615,7 +6765,7 @@ type ReservedIp struct {
 
 func (x *ReservedIp) Reset() {
 	*x = ReservedIp{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[51]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6627,7 +6777,7 @@ func (x *ReservedIp) String() string {
 func (*ReservedIp) ProtoMessage() {}
 
 func (x *ReservedIp) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[51]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6640,7 +6790,7 @@ func (x *ReservedIp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReservedIp.ProtoReflect.Descriptor instead.
 func (*ReservedIp) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{51}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ReservedIp) GetName() string {
@@ -6738,7 +6888,7 @@ type DnsRecord struct {
 
 func (x *DnsRecord) Reset() {
 	*x = DnsRecord{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[52]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6750,7 +6900,7 @@ func (x *DnsRecord) String() string {
 func (*DnsRecord) ProtoMessage() {}
 
 func (x *DnsRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[52]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6763,7 +6913,7 @@ func (x *DnsRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsRecord.ProtoReflect.Descriptor instead.
 func (*DnsRecord) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{52}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DnsRecord) GetFqdn() string {
@@ -6845,7 +6995,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[53]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6857,7 +7007,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[53]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6870,7 +7020,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{53}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Usage) GetDroplets() int32 {
@@ -6941,7 +7091,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[54]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6953,7 +7103,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[54]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6966,7 +7116,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{54}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Difference) GetType() string {
@@ -7033,7 +7183,7 @@ type Forecast struct {
 
 func (x *Forecast) Reset() {
 	*x = Forecast{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[55]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7045,7 +7195,7 @@ func (x *Forecast) String() string {
 func (*Forecast) ProtoMessage() {}
 
 func (x *Forecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[55]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7058,7 +7208,7 @@ func (x *Forecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forecast.ProtoReflect.Descriptor instead.
 func (*Forecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{55}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Forecast) GetCreates() []string {
@@ -7154,7 +7304,7 @@ type VariantForecast struct {
 
 func (x *VariantForecast) Reset() {
 	*x = VariantForecast{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[56]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7166,7 +7316,7 @@ func (x *VariantForecast) String() string {
 func (*VariantForecast) ProtoMessage() {}
 
 func (x *VariantForecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[56]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7179,7 +7329,7 @@ func (x *VariantForecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VariantForecast.ProtoReflect.Descriptor instead.
 func (*VariantForecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{56}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *VariantForecast) GetName() string {
@@ -7246,7 +7396,7 @@ type Pause struct {
 
 func (x *Pause) Reset() {
 	*x = Pause{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[57]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7258,7 +7408,7 @@ func (x *Pause) String() string {
 func (*Pause) ProtoMessage() {}
 
 func (x *Pause) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[57]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7271,7 +7421,7 @@ func (x *Pause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pause.ProtoReflect.Descriptor instead.
 func (*Pause) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{57}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Pause) GetStartTime() *timestamppb.Timestamp {
@@ -7310,7 +7460,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[58]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7322,7 +7472,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[58]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7335,7 +7485,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{58}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *FieldChange) GetField() string {
@@ -7364,7 +7514,7 @@ var File_doproxy_v1_resources_proto protoreflect.FileDescriptor
 const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\n" +
 	"\x1adoproxy/v1/resources.proto\x12\n" +
-	"doproxy.v1\x1a\x1cdoproxy/v1/autoscaling.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe3\x11\n" +
+	"doproxy.v1\x1a\x1cdoproxy/v1/autoscaling.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x93\x13\n" +
 	"\x04Pool\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12/\n" +
 	"\x0fhostname_prefix\x18\x02 \x01(\tB\x06\xe0A\x01\xe0A\x05R\x0ehostnamePrefix\x12\"\n" +
@@ -7413,12 +7563,17 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x06worker\x18K \x01(\bB\x03\xe0A\x01R\x06worker\x12\x17\n" +
 	"\x04kept\x18P \x01(\x05B\x03\xe0A\x03R\x04kept\x12I\n" +
 	"\x10kept_expire_time\x18Q \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x03R\x0ekeptExpireTime\x12&\n" +
-	"\toperation\x18R \x01(\tB\x03\xe0A\x03H\x01R\toperation\x88\x01\x01:,\xeaA)\n" +
+	"\toperation\x18R \x01(\tB\x03\xe0A\x03H\x01R\toperation\x88\x01\x01\x12C\n" +
+	"\x19steady_cost_hourly_micros\x18Z \x01(\x03B\x03\xe0A\x03H\x02R\x16steadyCostHourlyMicros\x88\x01\x01\x12=\n" +
+	"\tdiagnosis\x18[ \x01(\v2\x15.doproxy.v1.DiagnosisB\x03\xe0A\x03H\x03R\tdiagnosis\x88\x01\x01:,\xeaA)\n" +
 	"\fdoproxy/Pool\x12\fpools/{pool}*\x05pools2\x04poolB\n" +
 	"\n" +
 	"\b_desiredB\f\n" +
 	"\n" +
-	"_operation\"G\n" +
+	"_operationB\x1c\n" +
+	"\x1a_steady_cost_hourly_microsB\f\n" +
+	"\n" +
+	"_diagnosis\"G\n" +
 	"\vPoolMembers\x12\x15\n" +
 	"\x03tag\x18\x01 \x01(\tB\x03\xe0A\x01R\x03tag\x12!\n" +
 	"\taddresses\x18\x02 \x03(\tB\x03\xe0A\x01R\taddresses\"\xef\x01\n" +
@@ -7815,7 +7970,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x06health\x18\x02 \x01(\tB\x03\xe0A\x03R\x06health\x12\x1f\n" +
 	"\bsessions\x18\x03 \x01(\x05B\x03\xe0A\x03R\bsessions\x12\x19\n" +
 	"\x05check\x18\x04 \x01(\tB\x03\xe0A\x03R\x05check\x12.\n" +
-	"\x10replaced_workers\x18\x05 \x01(\x05B\x03\xe0A\x03R\x0freplacedWorkers\"\xcd\v\n" +
+	"\x10replaced_workers\x18\x05 \x01(\x05B\x03\xe0A\x03R\x0freplacedWorkers\"\x9a\f\n" +
 	"\x04Node\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12\x1d\n" +
 	"\aversion\x18\x02 \x01(\tB\x03\xe0A\x03R\aversion\x12\x1b\n" +
@@ -7864,10 +8019,13 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x05ready\x18< \x01(\bB\x03\xe0A\x03R\x05ready\x12,\n" +
 	"\x0funready_reasons\x18= \x03(\tB\x03\xe0A\x03R\x0eunreadyReasons\x12\x1f\n" +
 	"\bexpelled\x18> \x01(\bB\x03\xe0A\x03R\bexpelled\x12&\n" +
-	"\toperation\x18? \x01(\tB\x03\xe0A\x03H\x00R\toperation\x88\x01\x01:,\xeaA)\n" +
+	"\toperation\x18? \x01(\tB\x03\xe0A\x03H\x00R\toperation\x88\x01\x01\x12=\n" +
+	"\tdiagnosis\x18F \x01(\v2\x15.doproxy.v1.DiagnosisB\x03\xe0A\x03H\x01R\tdiagnosis\x88\x01\x01:,\xeaA)\n" +
 	"\fdoproxy/Node\x12\fnodes/{node}*\x05nodes2\x04nodeB\f\n" +
 	"\n" +
-	"_operation\"\xc3\x01\n" +
+	"_operationB\f\n" +
+	"\n" +
+	"_diagnosis\"\xc3\x01\n" +
 	"\fRegionHealth\x12(\n" +
 	"\x04pool\x18\x01 \x01(\tB\x14\xe0A\x03\xfaA\x0e\n" +
 	"\fdoproxy/PoolR\x04pool\x12\x1b\n" +
@@ -7897,7 +8055,14 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\bseverity\x18\v \x01(\x0e2\x14.doproxy.v1.SeverityB\x03\xe0A\x03R\bseverity\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xae\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"A\n" +
+	"\tDiagnosis\x124\n" +
+	"\bproblems\x18\x01 \x03(\v2\x13.doproxy.v1.ProblemB\x03\xe0A\x03R\bproblems\"\xa9\x01\n" +
+	"\aProblem\x128\n" +
+	"\tcondition\x18\x01 \x01(\v2\x15.doproxy.v1.ConditionB\x03\xe0A\x03R\tcondition\x124\n" +
+	"\arelated\x18\x02 \x03(\v2\x15.doproxy.v1.ConditionB\x03\xe0A\x03R\arelated\x12\x15\n" +
+	"\x03log\x18\x03 \x03(\tB\x03\xe0A\x03R\x03log\x12\x17\n" +
+	"\x04rank\x18\x04 \x01(\x05B\x03\xe0A\x03R\x04rank\"\xae\x03\n" +
 	"\x05Event\x12\x13\n" +
 	"\x02id\x18\x01 \x01(\tB\x03\xe0A\x03R\x02id\x123\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x03R\x04time\x12\x17\n" +
@@ -8186,7 +8351,7 @@ func file_doproxy_v1_resources_proto_rawDescGZIP() []byte {
 }
 
 var file_doproxy_v1_resources_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_doproxy_v1_resources_proto_msgTypes = make([]protoimpl.MessageInfo, 76)
+var file_doproxy_v1_resources_proto_msgTypes = make([]protoimpl.MessageInfo, 78)
 var file_doproxy_v1_resources_proto_goTypes = []any{
 	(Phase)(0),                    // 0: doproxy.v1.Phase
 	(Severity)(0),                 // 1: doproxy.v1.Severity
@@ -8226,208 +8391,215 @@ var file_doproxy_v1_resources_proto_goTypes = []any{
 	(*Node)(nil),                  // 35: doproxy.v1.Node
 	(*RegionHealth)(nil),          // 36: doproxy.v1.RegionHealth
 	(*Condition)(nil),             // 37: doproxy.v1.Condition
-	(*Event)(nil),                 // 38: doproxy.v1.Event
-	(*Settings)(nil),              // 39: doproxy.v1.Settings
-	(*Backups)(nil),               // 40: doproxy.v1.Backups
-	(*SettingsWarning)(nil),       // 41: doproxy.v1.SettingsWarning
-	(*LoadBalancers)(nil),         // 42: doproxy.v1.LoadBalancers
-	(*Defaults)(nil),              // 43: doproxy.v1.Defaults
-	(*FirewallSettings)(nil),      // 44: doproxy.v1.FirewallSettings
-	(*PoolFirewall)(nil),          // 45: doproxy.v1.PoolFirewall
-	(*InboundRule)(nil),           // 46: doproxy.v1.InboundRule
-	(*Limits)(nil),                // 47: doproxy.v1.Limits
-	(*Ingress)(nil),               // 48: doproxy.v1.Ingress
-	(*Https)(nil),                 // 49: doproxy.v1.Https
-	(*Notifications)(nil),         // 50: doproxy.v1.Notifications
-	(*Webhook)(nil),               // 51: doproxy.v1.Webhook
-	(*SiteCertificate)(nil),       // 52: doproxy.v1.SiteCertificate
-	(*DnsName)(nil),               // 53: doproxy.v1.DnsName
-	(*ReservedIp)(nil),            // 54: doproxy.v1.ReservedIp
-	(*DnsRecord)(nil),             // 55: doproxy.v1.DnsRecord
-	(*Usage)(nil),                 // 56: doproxy.v1.Usage
-	(*Difference)(nil),            // 57: doproxy.v1.Difference
-	(*Forecast)(nil),              // 58: doproxy.v1.Forecast
-	(*VariantForecast)(nil),       // 59: doproxy.v1.VariantForecast
-	(*Pause)(nil),                 // 60: doproxy.v1.Pause
-	(*FieldChange)(nil),           // 61: doproxy.v1.FieldChange
-	nil,                           // 62: doproxy.v1.Container.EnvEntry
-	nil,                           // 63: doproxy.v1.Container.SecretsEntry
-	nil,                           // 64: doproxy.v1.Backend.VariablesEntry
-	nil,                           // 65: doproxy.v1.Backend.RequestHeadersEntry
-	nil,                           // 66: doproxy.v1.Backend.ResponseHeadersEntry
-	nil,                           // 67: doproxy.v1.Backend.RequestHeadersFromEntry
-	nil,                           // 68: doproxy.v1.Rule.RequestHeadersEntry
-	nil,                           // 69: doproxy.v1.Rule.ResponseHeadersEntry
-	nil,                           // 70: doproxy.v1.Rule.AddResponseHeadersEntry
-	nil,                           // 71: doproxy.v1.Rule.DefaultResponseHeadersEntry
-	nil,                           // 72: doproxy.v1.RequestMatch.HeadersEntry
-	nil,                           // 73: doproxy.v1.RequestMatch.HeadersContainEntry
-	nil,                           // 74: doproxy.v1.RequestMatch.QueryEntry
-	nil,                           // 75: doproxy.v1.AccessRule.BasicAuthEntry
-	nil,                           // 76: doproxy.v1.Condition.ParametersEntry
-	nil,                           // 77: doproxy.v1.Event.ParametersEntry
-	nil,                           // 78: doproxy.v1.Webhook.HeadersEntry
-	(*timestamppb.Timestamp)(nil), // 79: google.protobuf.Timestamp
-	(*Autoscaling)(nil),           // 80: doproxy.v1.Autoscaling
-	(*SizeOverride)(nil),          // 81: doproxy.v1.SizeOverride
-	(*ScalingDecision)(nil),       // 82: doproxy.v1.ScalingDecision
-	(*Healing)(nil),               // 83: doproxy.v1.Healing
-	(*RolloutPolicy)(nil),         // 84: doproxy.v1.RolloutPolicy
-	(*Rollout)(nil),               // 85: doproxy.v1.Rollout
-	(*StartFailure)(nil),          // 86: doproxy.v1.StartFailure
-	(*durationpb.Duration)(nil),   // 87: google.protobuf.Duration
-	(*AutoscalerForecast)(nil),    // 88: doproxy.v1.AutoscalerForecast
-	(*RolloutForecast)(nil),       // 89: doproxy.v1.RolloutForecast
+	(*Diagnosis)(nil),             // 38: doproxy.v1.Diagnosis
+	(*Problem)(nil),               // 39: doproxy.v1.Problem
+	(*Event)(nil),                 // 40: doproxy.v1.Event
+	(*Settings)(nil),              // 41: doproxy.v1.Settings
+	(*Backups)(nil),               // 42: doproxy.v1.Backups
+	(*SettingsWarning)(nil),       // 43: doproxy.v1.SettingsWarning
+	(*LoadBalancers)(nil),         // 44: doproxy.v1.LoadBalancers
+	(*Defaults)(nil),              // 45: doproxy.v1.Defaults
+	(*FirewallSettings)(nil),      // 46: doproxy.v1.FirewallSettings
+	(*PoolFirewall)(nil),          // 47: doproxy.v1.PoolFirewall
+	(*InboundRule)(nil),           // 48: doproxy.v1.InboundRule
+	(*Limits)(nil),                // 49: doproxy.v1.Limits
+	(*Ingress)(nil),               // 50: doproxy.v1.Ingress
+	(*Https)(nil),                 // 51: doproxy.v1.Https
+	(*Notifications)(nil),         // 52: doproxy.v1.Notifications
+	(*Webhook)(nil),               // 53: doproxy.v1.Webhook
+	(*SiteCertificate)(nil),       // 54: doproxy.v1.SiteCertificate
+	(*DnsName)(nil),               // 55: doproxy.v1.DnsName
+	(*ReservedIp)(nil),            // 56: doproxy.v1.ReservedIp
+	(*DnsRecord)(nil),             // 57: doproxy.v1.DnsRecord
+	(*Usage)(nil),                 // 58: doproxy.v1.Usage
+	(*Difference)(nil),            // 59: doproxy.v1.Difference
+	(*Forecast)(nil),              // 60: doproxy.v1.Forecast
+	(*VariantForecast)(nil),       // 61: doproxy.v1.VariantForecast
+	(*Pause)(nil),                 // 62: doproxy.v1.Pause
+	(*FieldChange)(nil),           // 63: doproxy.v1.FieldChange
+	nil,                           // 64: doproxy.v1.Container.EnvEntry
+	nil,                           // 65: doproxy.v1.Container.SecretsEntry
+	nil,                           // 66: doproxy.v1.Backend.VariablesEntry
+	nil,                           // 67: doproxy.v1.Backend.RequestHeadersEntry
+	nil,                           // 68: doproxy.v1.Backend.ResponseHeadersEntry
+	nil,                           // 69: doproxy.v1.Backend.RequestHeadersFromEntry
+	nil,                           // 70: doproxy.v1.Rule.RequestHeadersEntry
+	nil,                           // 71: doproxy.v1.Rule.ResponseHeadersEntry
+	nil,                           // 72: doproxy.v1.Rule.AddResponseHeadersEntry
+	nil,                           // 73: doproxy.v1.Rule.DefaultResponseHeadersEntry
+	nil,                           // 74: doproxy.v1.RequestMatch.HeadersEntry
+	nil,                           // 75: doproxy.v1.RequestMatch.HeadersContainEntry
+	nil,                           // 76: doproxy.v1.RequestMatch.QueryEntry
+	nil,                           // 77: doproxy.v1.AccessRule.BasicAuthEntry
+	nil,                           // 78: doproxy.v1.Condition.ParametersEntry
+	nil,                           // 79: doproxy.v1.Event.ParametersEntry
+	nil,                           // 80: doproxy.v1.Webhook.HeadersEntry
+	(*timestamppb.Timestamp)(nil), // 81: google.protobuf.Timestamp
+	(*Autoscaling)(nil),           // 82: doproxy.v1.Autoscaling
+	(*SizeOverride)(nil),          // 83: doproxy.v1.SizeOverride
+	(*ScalingDecision)(nil),       // 84: doproxy.v1.ScalingDecision
+	(*Healing)(nil),               // 85: doproxy.v1.Healing
+	(*RolloutPolicy)(nil),         // 86: doproxy.v1.RolloutPolicy
+	(*Rollout)(nil),               // 87: doproxy.v1.Rollout
+	(*StartFailure)(nil),          // 88: doproxy.v1.StartFailure
+	(*durationpb.Duration)(nil),   // 89: google.protobuf.Duration
+	(*AutoscalerForecast)(nil),    // 90: doproxy.v1.AutoscalerForecast
+	(*RolloutForecast)(nil),       // 91: doproxy.v1.RolloutForecast
 }
 var file_doproxy_v1_resources_proto_depIdxs = []int32{
 	9,   // 0: doproxy.v1.Pool.template:type_name -> doproxy.v1.Template
 	15,  // 1: doproxy.v1.Pool.backend:type_name -> doproxy.v1.Backend
 	28,  // 2: doproxy.v1.Pool.policy:type_name -> doproxy.v1.Policy
-	79,  // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
+	81,  // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
 	30,  // 4: doproxy.v1.Pool.create_backoff:type_name -> doproxy.v1.CreateBackoff
-	60,  // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
-	79,  // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
+	62,  // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
+	81,  // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
 	37,  // 7: doproxy.v1.Pool.conditions:type_name -> doproxy.v1.Condition
 	31,  // 8: doproxy.v1.Pool.lagging_nodes:type_name -> doproxy.v1.LaggingNode
-	80,  // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
-	81,  // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
-	79,  // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
-	82,  // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
-	83,  // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
-	84,  // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
-	85,  // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
+	82,  // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
+	83,  // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
+	81,  // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
+	84,  // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
+	85,  // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
+	86,  // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
+	87,  // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
 	8,   // 16: doproxy.v1.Pool.staged_backend:type_name -> doproxy.v1.StagedBackend
 	6,   // 17: doproxy.v1.Pool.variant_statuses:type_name -> doproxy.v1.VariantStatus
-	79,  // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
+	81,  // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
 	5,   // 19: doproxy.v1.Pool.warnings:type_name -> doproxy.v1.PoolWarning
-	45,  // 20: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
+	47,  // 20: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
 	37,  // 21: doproxy.v1.Pool.traffic_problem:type_name -> doproxy.v1.Condition
-	86,  // 22: doproxy.v1.Pool.start_failure:type_name -> doproxy.v1.StartFailure
+	88,  // 22: doproxy.v1.Pool.start_failure:type_name -> doproxy.v1.StartFailure
 	4,   // 23: doproxy.v1.Pool.members:type_name -> doproxy.v1.PoolMembers
-	79,  // 24: doproxy.v1.Pool.kept_expire_time:type_name -> google.protobuf.Timestamp
-	7,   // 25: doproxy.v1.VariantStatus.refusal:type_name -> doproxy.v1.VariantRefusal
-	87,  // 26: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
-	79,  // 27: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
-	79,  // 28: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
-	79,  // 29: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
-	79,  // 30: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
-	14,  // 31: doproxy.v1.Template.variants:type_name -> doproxy.v1.Variant
-	10,  // 32: doproxy.v1.Template.container:type_name -> doproxy.v1.Container
-	62,  // 33: doproxy.v1.Container.env:type_name -> doproxy.v1.Container.EnvEntry
-	13,  // 34: doproxy.v1.Container.registry:type_name -> doproxy.v1.Registry
-	87,  // 35: doproxy.v1.Container.release_timeout:type_name -> google.protobuf.Duration
-	63,  // 36: doproxy.v1.Container.secrets:type_name -> doproxy.v1.Container.SecretsEntry
-	12,  // 37: doproxy.v1.Container.jobs:type_name -> doproxy.v1.Job
-	11,  // 38: doproxy.v1.Container.host_scripts:type_name -> doproxy.v1.HostScripts
-	87,  // 39: doproxy.v1.Job.timeout:type_name -> google.protobuf.Duration
-	87,  // 40: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
-	20,  // 41: doproxy.v1.Backend.routes:type_name -> doproxy.v1.Route
-	64,  // 42: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
-	19,  // 43: doproxy.v1.Backend.split:type_name -> doproxy.v1.SplitTarget
-	27,  // 44: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
-	87,  // 45: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
-	87,  // 46: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
-	65,  // 47: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
-	66,  // 48: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
-	26,  // 49: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
-	25,  // 50: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
-	22,  // 51: doproxy.v1.Backend.access:type_name -> doproxy.v1.AccessRule
-	23,  // 52: doproxy.v1.Backend.redirects:type_name -> doproxy.v1.Redirect
-	24,  // 53: doproxy.v1.Backend.sticky_cookie_options:type_name -> doproxy.v1.CookieOptions
-	16,  // 54: doproxy.v1.Backend.rules:type_name -> doproxy.v1.Rule
-	67,  // 55: doproxy.v1.Backend.request_headers_from:type_name -> doproxy.v1.Backend.RequestHeadersFromEntry
-	21,  // 56: doproxy.v1.Rule.match:type_name -> doproxy.v1.RequestMatch
-	87,  // 57: doproxy.v1.Rule.timeout:type_name -> google.protobuf.Duration
-	87,  // 58: doproxy.v1.Rule.client_timeout:type_name -> google.protobuf.Duration
-	87,  // 59: doproxy.v1.Rule.websocket_timeout:type_name -> google.protobuf.Duration
-	68,  // 60: doproxy.v1.Rule.request_headers:type_name -> doproxy.v1.Rule.RequestHeadersEntry
-	69,  // 61: doproxy.v1.Rule.response_headers:type_name -> doproxy.v1.Rule.ResponseHeadersEntry
-	70,  // 62: doproxy.v1.Rule.add_response_headers:type_name -> doproxy.v1.Rule.AddResponseHeadersEntry
-	71,  // 63: doproxy.v1.Rule.default_response_headers:type_name -> doproxy.v1.Rule.DefaultResponseHeadersEntry
-	18,  // 64: doproxy.v1.Rule.cors:type_name -> doproxy.v1.Cors
-	26,  // 65: doproxy.v1.Rule.rate_limit:type_name -> doproxy.v1.RateLimit
-	17,  // 66: doproxy.v1.Rule.respond:type_name -> doproxy.v1.FixedResponse
-	87,  // 67: doproxy.v1.Cors.max_age:type_name -> google.protobuf.Duration
-	21,  // 68: doproxy.v1.Route.match:type_name -> doproxy.v1.RequestMatch
-	72,  // 69: doproxy.v1.RequestMatch.headers:type_name -> doproxy.v1.RequestMatch.HeadersEntry
-	73,  // 70: doproxy.v1.RequestMatch.headers_contain:type_name -> doproxy.v1.RequestMatch.HeadersContainEntry
-	74,  // 71: doproxy.v1.RequestMatch.query:type_name -> doproxy.v1.RequestMatch.QueryEntry
-	75,  // 72: doproxy.v1.AccessRule.basic_auth:type_name -> doproxy.v1.AccessRule.BasicAuthEntry
-	87,  // 73: doproxy.v1.CookieOptions.max_age:type_name -> google.protobuf.Duration
-	87,  // 74: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
-	87,  // 75: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
-	87,  // 76: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
-	87,  // 77: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
-	87,  // 78: doproxy.v1.Policy.max_age:type_name -> google.protobuf.Duration
-	29,  // 79: doproxy.v1.Policy.maintenance_window:type_name -> doproxy.v1.MaintenanceWindow
-	87,  // 80: doproxy.v1.Policy.stream_drain_deadline:type_name -> google.protobuf.Duration
-	87,  // 81: doproxy.v1.MaintenanceWindow.duration:type_name -> google.protobuf.Duration
-	79,  // 82: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
-	79,  // 83: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
-	0,   // 84: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
-	79,  // 85: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
-	79,  // 86: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
-	79,  // 87: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
-	34,  // 88: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
-	79,  // 89: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
-	33,  // 90: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
-	79,  // 91: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
-	79,  // 92: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
-	79,  // 93: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
-	79,  // 94: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
-	79,  // 95: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
-	79,  // 96: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
-	37,  // 97: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
-	36,  // 98: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
-	87,  // 99: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
-	76,  // 100: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
-	79,  // 101: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
-	1,   // 102: doproxy.v1.Condition.severity:type_name -> doproxy.v1.Severity
-	79,  // 103: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
-	77,  // 104: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
-	47,  // 105: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
-	48,  // 106: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
-	50,  // 107: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
-	43,  // 108: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
-	42,  // 109: doproxy.v1.Settings.load_balancers:type_name -> doproxy.v1.LoadBalancers
-	44,  // 110: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
-	40,  // 111: doproxy.v1.Settings.backups:type_name -> doproxy.v1.Backups
-	41,  // 112: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
-	87,  // 113: doproxy.v1.LoadBalancers.replace_after:type_name -> google.protobuf.Duration
-	87,  // 114: doproxy.v1.LoadBalancers.drain_timeout:type_name -> google.protobuf.Duration
-	87,  // 115: doproxy.v1.LoadBalancers.max_age:type_name -> google.protobuf.Duration
-	29,  // 116: doproxy.v1.LoadBalancers.maintenance_window:type_name -> doproxy.v1.MaintenanceWindow
-	46,  // 117: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
-	53,  // 118: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
-	87,  // 119: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
-	87,  // 120: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
-	87,  // 121: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
-	87,  // 122: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
-	49,  // 123: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
-	87,  // 124: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
-	51,  // 125: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
-	2,   // 126: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
-	1,   // 127: doproxy.v1.Webhook.incidents:type_name -> doproxy.v1.Severity
-	78,  // 128: doproxy.v1.Webhook.headers:type_name -> doproxy.v1.Webhook.HeadersEntry
-	79,  // 129: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
-	79,  // 130: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
-	79,  // 131: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
-	79,  // 132: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
-	87,  // 133: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
-	79,  // 134: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
-	79,  // 135: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
-	79,  // 136: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
-	79,  // 137: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
-	37,  // 138: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
-	88,  // 139: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
-	89,  // 140: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
-	59,  // 141: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
-	79,  // 142: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
-	143, // [143:143] is the sub-list for method output_type
-	143, // [143:143] is the sub-list for method input_type
-	143, // [143:143] is the sub-list for extension type_name
-	143, // [143:143] is the sub-list for extension extendee
-	0,   // [0:143] is the sub-list for field type_name
+	81,  // 24: doproxy.v1.Pool.kept_expire_time:type_name -> google.protobuf.Timestamp
+	38,  // 25: doproxy.v1.Pool.diagnosis:type_name -> doproxy.v1.Diagnosis
+	7,   // 26: doproxy.v1.VariantStatus.refusal:type_name -> doproxy.v1.VariantRefusal
+	89,  // 27: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
+	81,  // 28: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
+	81,  // 29: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
+	81,  // 30: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
+	81,  // 31: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
+	14,  // 32: doproxy.v1.Template.variants:type_name -> doproxy.v1.Variant
+	10,  // 33: doproxy.v1.Template.container:type_name -> doproxy.v1.Container
+	64,  // 34: doproxy.v1.Container.env:type_name -> doproxy.v1.Container.EnvEntry
+	13,  // 35: doproxy.v1.Container.registry:type_name -> doproxy.v1.Registry
+	89,  // 36: doproxy.v1.Container.release_timeout:type_name -> google.protobuf.Duration
+	65,  // 37: doproxy.v1.Container.secrets:type_name -> doproxy.v1.Container.SecretsEntry
+	12,  // 38: doproxy.v1.Container.jobs:type_name -> doproxy.v1.Job
+	11,  // 39: doproxy.v1.Container.host_scripts:type_name -> doproxy.v1.HostScripts
+	89,  // 40: doproxy.v1.Job.timeout:type_name -> google.protobuf.Duration
+	89,  // 41: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
+	20,  // 42: doproxy.v1.Backend.routes:type_name -> doproxy.v1.Route
+	66,  // 43: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
+	19,  // 44: doproxy.v1.Backend.split:type_name -> doproxy.v1.SplitTarget
+	27,  // 45: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
+	89,  // 46: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
+	89,  // 47: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
+	67,  // 48: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
+	68,  // 49: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
+	26,  // 50: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
+	25,  // 51: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
+	22,  // 52: doproxy.v1.Backend.access:type_name -> doproxy.v1.AccessRule
+	23,  // 53: doproxy.v1.Backend.redirects:type_name -> doproxy.v1.Redirect
+	24,  // 54: doproxy.v1.Backend.sticky_cookie_options:type_name -> doproxy.v1.CookieOptions
+	16,  // 55: doproxy.v1.Backend.rules:type_name -> doproxy.v1.Rule
+	69,  // 56: doproxy.v1.Backend.request_headers_from:type_name -> doproxy.v1.Backend.RequestHeadersFromEntry
+	21,  // 57: doproxy.v1.Rule.match:type_name -> doproxy.v1.RequestMatch
+	89,  // 58: doproxy.v1.Rule.timeout:type_name -> google.protobuf.Duration
+	89,  // 59: doproxy.v1.Rule.client_timeout:type_name -> google.protobuf.Duration
+	89,  // 60: doproxy.v1.Rule.websocket_timeout:type_name -> google.protobuf.Duration
+	70,  // 61: doproxy.v1.Rule.request_headers:type_name -> doproxy.v1.Rule.RequestHeadersEntry
+	71,  // 62: doproxy.v1.Rule.response_headers:type_name -> doproxy.v1.Rule.ResponseHeadersEntry
+	72,  // 63: doproxy.v1.Rule.add_response_headers:type_name -> doproxy.v1.Rule.AddResponseHeadersEntry
+	73,  // 64: doproxy.v1.Rule.default_response_headers:type_name -> doproxy.v1.Rule.DefaultResponseHeadersEntry
+	18,  // 65: doproxy.v1.Rule.cors:type_name -> doproxy.v1.Cors
+	26,  // 66: doproxy.v1.Rule.rate_limit:type_name -> doproxy.v1.RateLimit
+	17,  // 67: doproxy.v1.Rule.respond:type_name -> doproxy.v1.FixedResponse
+	89,  // 68: doproxy.v1.Cors.max_age:type_name -> google.protobuf.Duration
+	21,  // 69: doproxy.v1.Route.match:type_name -> doproxy.v1.RequestMatch
+	74,  // 70: doproxy.v1.RequestMatch.headers:type_name -> doproxy.v1.RequestMatch.HeadersEntry
+	75,  // 71: doproxy.v1.RequestMatch.headers_contain:type_name -> doproxy.v1.RequestMatch.HeadersContainEntry
+	76,  // 72: doproxy.v1.RequestMatch.query:type_name -> doproxy.v1.RequestMatch.QueryEntry
+	77,  // 73: doproxy.v1.AccessRule.basic_auth:type_name -> doproxy.v1.AccessRule.BasicAuthEntry
+	89,  // 74: doproxy.v1.CookieOptions.max_age:type_name -> google.protobuf.Duration
+	89,  // 75: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
+	89,  // 76: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	89,  // 77: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
+	89,  // 78: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
+	89,  // 79: doproxy.v1.Policy.max_age:type_name -> google.protobuf.Duration
+	29,  // 80: doproxy.v1.Policy.maintenance_window:type_name -> doproxy.v1.MaintenanceWindow
+	89,  // 81: doproxy.v1.Policy.stream_drain_deadline:type_name -> google.protobuf.Duration
+	89,  // 82: doproxy.v1.MaintenanceWindow.duration:type_name -> google.protobuf.Duration
+	81,  // 83: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
+	81,  // 84: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
+	0,   // 85: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
+	81,  // 86: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
+	81,  // 87: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
+	81,  // 88: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
+	34,  // 89: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
+	81,  // 90: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
+	33,  // 91: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
+	81,  // 92: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
+	81,  // 93: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
+	81,  // 94: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
+	81,  // 95: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
+	81,  // 96: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
+	81,  // 97: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
+	37,  // 98: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
+	36,  // 99: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
+	38,  // 100: doproxy.v1.Node.diagnosis:type_name -> doproxy.v1.Diagnosis
+	89,  // 101: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
+	78,  // 102: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
+	81,  // 103: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
+	1,   // 104: doproxy.v1.Condition.severity:type_name -> doproxy.v1.Severity
+	39,  // 105: doproxy.v1.Diagnosis.problems:type_name -> doproxy.v1.Problem
+	37,  // 106: doproxy.v1.Problem.condition:type_name -> doproxy.v1.Condition
+	37,  // 107: doproxy.v1.Problem.related:type_name -> doproxy.v1.Condition
+	81,  // 108: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
+	79,  // 109: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
+	49,  // 110: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
+	50,  // 111: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
+	52,  // 112: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
+	45,  // 113: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
+	44,  // 114: doproxy.v1.Settings.load_balancers:type_name -> doproxy.v1.LoadBalancers
+	46,  // 115: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
+	42,  // 116: doproxy.v1.Settings.backups:type_name -> doproxy.v1.Backups
+	43,  // 117: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
+	89,  // 118: doproxy.v1.LoadBalancers.replace_after:type_name -> google.protobuf.Duration
+	89,  // 119: doproxy.v1.LoadBalancers.drain_timeout:type_name -> google.protobuf.Duration
+	89,  // 120: doproxy.v1.LoadBalancers.max_age:type_name -> google.protobuf.Duration
+	29,  // 121: doproxy.v1.LoadBalancers.maintenance_window:type_name -> doproxy.v1.MaintenanceWindow
+	48,  // 122: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
+	55,  // 123: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
+	89,  // 124: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
+	89,  // 125: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
+	89,  // 126: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
+	89,  // 127: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
+	51,  // 128: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
+	89,  // 129: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
+	53,  // 130: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
+	2,   // 131: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
+	1,   // 132: doproxy.v1.Webhook.incidents:type_name -> doproxy.v1.Severity
+	80,  // 133: doproxy.v1.Webhook.headers:type_name -> doproxy.v1.Webhook.HeadersEntry
+	81,  // 134: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
+	81,  // 135: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
+	81,  // 136: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
+	81,  // 137: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
+	89,  // 138: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
+	81,  // 139: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
+	81,  // 140: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
+	81,  // 141: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
+	81,  // 142: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
+	37,  // 143: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
+	90,  // 144: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
+	91,  // 145: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
+	61,  // 146: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
+	81,  // 147: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
+	148, // [148:148] is the sub-list for method output_type
+	148, // [148:148] is the sub-list for method input_type
+	148, // [148:148] is the sub-list for extension type_name
+	148, // [148:148] is the sub-list for extension extendee
+	0,   // [0:148] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_resources_proto_init() }
@@ -8441,16 +8613,16 @@ func file_doproxy_v1_resources_proto_init() {
 	file_doproxy_v1_resources_proto_msgTypes[7].OneofWrappers = []any{}
 	file_doproxy_v1_resources_proto_msgTypes[12].OneofWrappers = []any{}
 	file_doproxy_v1_resources_proto_msgTypes[32].OneofWrappers = []any{}
-	file_doproxy_v1_resources_proto_msgTypes[36].OneofWrappers = []any{}
-	file_doproxy_v1_resources_proto_msgTypes[41].OneofWrappers = []any{}
-	file_doproxy_v1_resources_proto_msgTypes[44].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[38].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[43].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[46].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doproxy_v1_resources_proto_rawDesc), len(file_doproxy_v1_resources_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   76,
+			NumMessages:   78,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
