@@ -9,6 +9,9 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
+// DefaultPoolFile is the file that `init` writes, and that `apply` and `launch` read if they are given none.
+const DefaultPoolFile = "pools.yml"
+
 // Document is what a file of `doproxy apply -f` says.
 type Document struct {
 	Pools []Pool

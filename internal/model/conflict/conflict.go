@@ -56,7 +56,7 @@ func FindAfter(current, st *inventory.State) []Conflict {
 		f.checkSchedules(p)
 		f.checkMonitoring(p)
 		f.checkRegistry(p)
-		f.checkCommands(p)
+		f.found = append(f.found, FindInContainer(&p.PoolSpec)...)
 		f.checkPlaceholders(p)
 		f.checkClientTimeouts(p)
 		f.checkRequestsPerClient(p)

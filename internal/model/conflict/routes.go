@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/model/routing"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // checkRedirectLoops finds the loops that take the whole routing table to see. Validation rejects those within one list of redirects.
@@ -50,4 +51,13 @@ func (f *finder) checkMatcherCount(names []string) {
 				routing.MaxMatchers)
 		}
 	}
+}
+
+// SecondCatchAll returns the conflict of a pool that matches every request, as the pool rival does.
+func SecondCatchAll(p *inventory.PoolSpec, rival string) Conflict {
+	message := "matches every request, but pool " + rival + " is already the catch-all: set hosts or paths on one of the pools"
+	if p.Template.Container != nil {
+		message += ", or `worker: true` on one that takes no requests"
+	}
+	return Conflict{Pool: p.Name, Field: "backend", Value: "no hosts and no paths", Message: message}
 }

@@ -2,10 +2,7 @@ package conflict
 
 import (
 	"regexp"
-	"strconv"
-	"strings"
 
-	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -40,19 +37,5 @@ func (f *finder) checkRegistry(p *inventory.Pool) {
 	if c := p.Template.Container; c != nil && c.Credentials() != nil && ecrHost.MatchString(c.Reference().Host) {
 		f.warnf(p.Name, "template.container.registry", "an Amazon ECR password", "expires after 12 hours, and then the pool cannot "+
 			"scale up or heal: deploy a new password on a schedule, or use another registry")
-	}
-}
-
-// checkCommands warns about a whole command line in one argument, which would be taken for the name of a program.
-func (f *finder) checkCommands(p *inventory.Pool) {
-	c := p.Template.Container
-	if c == nil || len(c.Entrypoint) > 0 {
-		return
-	}
-	for key, command := range lists.ByKey(map[string][]string{"command": c.Command, "release_command": c.ReleaseCommand}) {
-		if len(command) == 1 && strings.Contains(command[0], " ") {
-			f.warnf(p.Name, "template.container."+key, strconv.Quote(command[0]), "is one argument, and no shell splits it: "+
-				"write [%s], unless the image's entrypoint is a shell", strings.Join(strings.Fields(command[0]), ", "))
-		}
 	}
 }
