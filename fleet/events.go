@@ -1,111 +1,108 @@
 package fleet
 
-import (
-	"github.com/doproxy/doproxy/fleet/internal/event"
-	"github.com/doproxy/doproxy/internal/model/release"
-)
+import "github.com/doproxy/doproxy/internal/model/condition"
 
 // Types of events, conditions and differences. docs/events.md describes each.
 const (
-	EventDropletRequested  = event.DropletRequested
-	EventDropletBooting    = event.DropletBooting
-	EventDropletServing    = event.DropletServing
-	EventDropletDraining   = event.DropletDraining
-	EventDropletDeleting   = event.DropletDeleting
-	EventDropletDeleted    = event.DropletDeleted
-	EventDropletAdopted    = event.DropletAdopted
-	EventDropletEjected    = event.DropletEjected
-	EventDropletReadmitted = event.DropletReadmitted
-	EventDropletDied       = event.DropletDied
+	EventDropletRequested  = condition.DropletRequested
+	EventDropletBooting    = condition.DropletBooting
+	EventDropletServing    = condition.DropletServing
+	EventDropletDraining   = condition.DropletDraining
+	EventDropletDeleting   = condition.DropletDeleting
+	EventDropletDeleted    = condition.DropletDeleted
+	EventDropletAdopted    = condition.DropletAdopted
+	EventDropletEjected    = condition.DropletEjected
+	EventDropletReadmitted = condition.DropletReadmitted
+	EventDropletDied       = condition.DropletDied
 
-	EventDropletRefused     = event.DropletRefused
-	EventDropletProtected   = event.DropletProtected
-	EventBatchFailed        = event.BatchFailed
-	EventDropletServed      = event.DropletServed
-	EventDropletUnhealthy   = event.DropletUnhealthy
-	EventCheckFailing       = event.CheckFailing
-	EventDropletUntagged    = event.DropletUntagged
-	EventDropletUnaddressed = event.DropletUnaddressed
-	EventDropletInvalid     = event.DropletInvalid
-	EventDropletStranger    = event.DropletStranger
-	EventDropletRenamed     = event.DropletRenamed
-	EventDropletDuplicate   = event.DropletDuplicate
-	EventDropletOff         = event.DropletOff
-	EventDropletResized     = event.DropletResized
-	EventDropletMoved       = event.DropletMoved
-	EventDropletRetagged    = event.DropletRetagged
-	EventTokenRejected      = event.TokenRejected
-	EventTagLost            = event.TagLost
+	EventDropletRefused     = condition.DropletRefused
+	EventDropletProtected   = condition.DropletProtected
+	EventBatchFailed        = condition.BatchFailed
+	EventDropletServed      = condition.DropletServed
+	EventDropletUnhealthy   = condition.DropletUnhealthy
+	EventCheckFailing       = condition.PoolCheckFailing
+	EventDropletUntagged    = condition.DropletUntagged
+	EventDropletUnaddressed = condition.DropletUnaddressed
+	EventDropletInvalid     = condition.DropletInvalid
+	EventDropletStranger    = condition.DropletStranger
+	EventDropletRenamed     = condition.DropletRenamed
+	EventDropletDuplicate   = condition.DropletDuplicate
+	EventDropletOff         = condition.DropletOff
+	EventDropletResized     = condition.DropletResized
+	EventDropletMoved       = condition.DropletMoved
+	EventDropletRetagged    = condition.DropletRetagged
+	EventTokenRejected      = condition.TokenRejected
+	EventTagLost            = condition.TagLost
 
-	EventImportRefused     = event.ImportRefused
-	EventImportUnconfirmed = event.ImportUnconfirmed
-	EventImportWaiting     = event.ImportWaiting
+	EventImportRefused     = condition.ImportRefused
+	EventImportUnconfirmed = condition.ImportUnconfirmed
+	EventImportWaiting     = condition.ImportWaiting
 
-	EventPoolMissing      = event.PoolMissing
-	EventPoolRefused      = event.PoolRefused
-	EventVariantRefused   = event.VariantRefused
-	EventPricesOld        = event.PricesOld
-	EventRebalanced       = event.Rebalanced
-	EventRebalanceWaiting = event.RebalanceWaiting
-	EventVariantsRefused  = event.VariantsRefused
-	EventRegionOutage     = event.RegionOutage
-	EventRegionBack       = event.RegionBack
-	EventRegionRecovered  = event.RegionRecovered
-	EventPoolUnhealthy    = event.PoolUnhealthy
-	EventPoolStopped      = event.PoolStopped
-	EventPoolRebuilt      = event.PoolRebuilt
-	EventPoolRecovered    = event.PoolRecovered
+	EventPoolMissing      = condition.PoolMissing
+	EventPoolRefused      = condition.PoolRefused
+	EventVariantRefused   = condition.VariantRefused
+	EventPricesOld        = condition.VariantPrices
+	EventRebalanced       = condition.PoolRebalanced
+	EventRebalanceWaiting = condition.RebalanceWaiting
+	EventVariantsRefused  = condition.VariantNone
+	EventRegionOutage     = condition.RegionOutage
+	EventRegionBack       = condition.RegionBack
+	EventRegionRecovered  = condition.RegionRecovered
+	EventPoolUnhealthy    = condition.PoolUnhealthy
+	EventPoolStopped      = condition.PoolStopped
+	EventPoolRebuilt      = condition.PoolRebuilt
+	EventPoolRecovered    = condition.PoolRecovered
 
-	EventHealing             = event.Healing
-	EventHealingHeld         = event.HealingHeld
-	EventHealingRepeated     = event.HealingRepeated
-	EventEjected             = event.Ejected
-	EventOutliersLeft        = event.OutliersLeft
-	EventRolloutComplete     = release.EventComplete
-	EventRolloutPassed       = release.EventCanaryPassed
-	EventRolloutReverted     = release.EventReverted
-	EventRolloutInconclusive = release.EventInconclusive
-	EventRolloutFailed       = release.EventRolloutFailed
-	EventRolloutStalled      = event.RolloutStalled
+	EventHealing             = condition.HealingReplacing
+	EventHealingHeld         = condition.HealingHeld
+	EventHealingRepeated     = condition.HealingRepeated
+	EventEjected             = condition.HealingEjected
+	EventOutliersLeft        = condition.HealingOutliers
+	EventRolloutComplete     = condition.RolloutComplete
+	EventRolloutPassed       = condition.RolloutPassed
+	EventRolloutReverted     = condition.RolloutReverted
+	EventRolloutInconclusive = condition.RolloutInconclusive
+	EventRolloutFailed       = condition.RolloutFailed
+	EventRolloutStalled      = condition.RolloutStalled
 
-	EventBackendStaged    = event.BackendStaged
-	EventBackendConfirmed = event.BackendConfirmed
-	EventBackendReverted  = event.BackendReverted
-	EventRoutesPending    = event.RoutesPending
-	EventRoutesMoved      = event.RoutesMoved
+	EventBackendStaged    = condition.BackendStaged
+	EventBackendConfirmed = condition.BackendConfirmed
+	EventBackendReverted  = condition.BackendReverted
+	EventRoutesPending    = condition.RoutePending
+	EventRoutesMoved      = condition.RouteMoved
 
-	EventNodeSilent   = event.NodeSilent
-	EventDrainWaiting = event.DrainWaiting
-	EventNodeBack     = event.NodeBack
+	EventNodeSilent   = condition.NodeSilent
+	EventDrainWaiting = condition.DrainWaiting
+	EventNodeBack     = condition.NodeBack
 
-	EventPaused             = event.Paused
-	EventHeld               = event.Held
-	EventClockSet           = event.ClockSet
-	EventLimitMax           = event.LimitMax
-	EventLimitDroplets      = event.LimitDroplets
-	EventLimitCostHourly    = event.LimitCostHourly
-	EventLimitCreatesHourly = event.LimitCreatesHourly
-	EventLimitLeavePercent  = event.LimitLeavePercent
-	EventBudgetDelete       = event.BudgetDelete
-	EventBudgetCreate       = event.BudgetCreate
-	EventBudgetPoll         = event.BudgetPoll
+	EventPaused             = condition.FleetPaused
+	EventHeld               = condition.FleetHeld
+	EventClockSet           = condition.ClockSet
+	EventLimitMax           = condition.LimitMax
+	EventLimitDroplets      = condition.LimitDroplets
+	EventLimitCostHourly    = condition.LimitCostHourly
+	EventLimitCreatesHourly = condition.LimitCreatesHourly
+	EventLimitLeavePercent  = condition.LimitLeavePercent
+	EventBudgetDelete       = condition.BudgetDelete
+	EventBudgetCreate       = condition.BudgetCreate
+	EventBudgetPoll         = condition.BudgetPoll
 
-	EventDropletMissing    = event.DropletMissing
-	EventDropletChanged    = event.DropletChanged
-	EventDropletUnrecorded = event.DropletUnrecorded
-	EventPoolUnknown       = event.PoolUnknown
-	EventRecordUnreadable  = event.RecordUnreadable
-	EventMoreDifferences   = event.MoreDifferences
+	EventDropletMissing    = condition.DropletMissing
+	EventDropletChanged    = condition.DropletChanged
+	EventDropletUnrecorded = condition.DropletUnrecorded
+	EventPoolUnknown       = condition.PoolUnknown
+	EventRecordUnreadable  = condition.RecordUnreadable
+	EventMoreDifferences   = condition.MoreDifferences
 )
 
 // Names of event parameters.
 const (
-	ParameterNodes     = event.ParameterNodes
-	ParameterVariant   = event.ParameterVariant
-	ParameterDropletID = event.ParameterDropletID
-	ParameterReason    = event.ParameterReason
-	ParameterMissing   = event.ParameterMissing
+	ParameterNodes     = condition.ParameterNodes
+	ParameterVariant   = condition.ParameterVariant
+	ParameterDropletID = condition.ParameterDropletID
+	ParameterReason    = condition.ParameterReason
+	ParameterMissing   = condition.ParameterMissing
 )
 
 // EventParameters lists the parameters of each type that has any.
-var EventParameters = event.Parameters
+var EventParameters = condition.ParametersOf("drain", "import", "variant")

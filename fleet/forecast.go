@@ -11,6 +11,7 @@ import (
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -170,7 +171,7 @@ func (f *forecast) round() bool {
 	f.full = nil
 	for i := range d.Conditions {
 		switch c := &d.Conditions[i]; {
-		case c.Type == EventLimitMax || c.Type == EventLimitDroplets || c.Type == EventLimitCostHourly:
+		case condition.Of(c.Type).Has(condition.SizeLimit):
 			f.full = append(f.full, *c)
 		case isHoldup(c):
 			f.report(*c)
@@ -192,12 +193,7 @@ func (f *forecast) round() bool {
 
 // isHoldup reports whether a condition is worth showing before a change.
 func isHoldup(c *inventory.Condition) bool {
-	switch c.Type {
-	case EventVariantsRefused, EventHeld, EventPaused, inventory.EventPoolPaused, EventPoolStopped,
-		EventRebalanceWaiting, EventLimitCreatesHourly, EventLimitLeavePercent:
-		return true
-	}
-	return len(c.Names) > 0
+	return condition.Of(c.Type).Has(condition.InForecast) || len(c.Names) > 0
 }
 
 func (f *forecast) report(c inventory.Condition) {

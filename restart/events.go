@@ -1,7 +1,6 @@
 package restart
 
-import "github.com/doproxy/doproxy/inventory"
+import "github.com/doproxy/doproxy/internal/model/condition"
 
-// EventAbsent is a condition: a rolling restart stopped because a node did not recover.
-// Severity: warning. Fix: See journalctl -u doproxy there.
-const EventAbsent inventory.EventType = "node.absent"
+// EventAbsent is the type of a condition. docs/events.md describes it.
+const EventAbsent = condition.NodeAbsent

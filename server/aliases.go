@@ -6,11 +6,11 @@ import (
 	"log/slog"
 	"net"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/server/internal/access"
 	"github.com/doproxy/doproxy/server/internal/cloudtokenservice"
 	"github.com/doproxy/doproxy/server/internal/clusterservice"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/nodeservice"
 	"github.com/doproxy/doproxy/server/internal/storeservice"
 	"github.com/doproxy/doproxy/server/internal/trail"
@@ -48,43 +48,43 @@ type (
 
 // Event and condition types that the API produces. docs/events.md describes them.
 const (
-	EventPoolApplied         = eventtype.PoolApplied
-	EventPoolRebalancing     = eventtype.PoolRebalancing
-	EventPoolScaled          = eventtype.PoolScaled
-	EventPoolDeleted         = eventtype.PoolDeleted
-	EventPoolResumed         = eventtype.PoolResumed
-	EventRolloutPaused       = eventtype.RolloutPaused
-	EventRolloutResumed      = eventtype.RolloutResumed
-	EventRolloutPromoted     = eventtype.RolloutPromoted
-	EventRolloutUndone       = eventtype.RolloutUndone
-	EventRolloutRestarted    = eventtype.RolloutRestarted
-	EventCreateRequested     = eventtype.CreateRequested
-	EventDeleteRequested     = eventtype.DeleteRequested
-	EventImportRequested     = eventtype.ImportRequested
-	EventDropletsProtected   = eventtype.DropletsProtected
-	EventDropletsUnprotected = eventtype.DropletsUnprotected
-	EventScaleInConfirmed    = eventtype.ScaleInConfirmed
-	EventClusterResumed      = eventtype.ClusterResumed
-	EventClusterRebuilt      = eventtype.ClusterRebuilt
-	EventRecordDeleted       = eventtype.RecordDeleted
-	EventVerifyRequested     = eventtype.VerifyRequested
-	EventReloadRequested     = eventtype.ReloadRequested
-	EventFailoverRequested   = eventtype.FailoverRequested
-	EventTokenCreated        = eventtype.TokenCreated
-	EventTokenRevoked        = eventtype.TokenRevoked
-	EventCertificateIssued   = eventtype.CertificateIssued
-	EventCertificateRevoked  = eventtype.CertificateRevoked
-	EventAuthorityRotated    = eventtype.AuthorityRotated
-	EventAuthoritiesRetired  = eventtype.AuthoritiesRetired
-	EventStoreCreated        = eventtype.StoreCreated
-	EventStoreJoined         = eventtype.StoreJoined
-	EventStoreMemberRemoved  = eventtype.StoreMemberRemoved
-	EventStoreSteppedDown    = eventtype.StoreSteppedDown
-	EventStoreKeysRotated    = eventtype.StoreKeysRotated
-	EventDropletFailed       = eventtype.DropletFailed
-	EventSurplusKept         = eventtype.SurplusKept
-	EventDrainWaiting        = eventtype.DrainWaiting
-	EventCostUnknown         = eventtype.CostUnknown
+	EventPoolApplied         = condition.PoolApplied
+	EventPoolRebalancing     = condition.PoolRebalancing
+	EventPoolScaled          = condition.PoolScaled
+	EventPoolDeleted         = condition.PoolDeleted
+	EventPoolResumed         = condition.PoolResumed
+	EventRolloutPaused       = condition.RolloutPaused
+	EventRolloutResumed      = condition.RolloutResumed
+	EventRolloutPromoted     = condition.RolloutPromoted
+	EventRolloutUndone       = condition.RolloutUndone
+	EventRolloutRestarted    = condition.RolloutRestarted
+	EventCreateRequested     = condition.DropletsCreateRequested
+	EventDeleteRequested     = condition.DropletsDeleteRequested
+	EventImportRequested     = condition.DropletsImportRequested
+	EventDropletsProtected   = condition.DropletsProtected
+	EventDropletsUnprotected = condition.DropletsUnprotected
+	EventScaleInConfirmed    = condition.GuardConfirmed
+	EventClusterResumed      = condition.ClusterResumed
+	EventClusterRebuilt      = condition.ClusterRebuilt
+	EventRecordDeleted       = condition.RecordDeleted
+	EventVerifyRequested     = condition.VerifyRequested
+	EventReloadRequested     = condition.ReloadRequested
+	EventFailoverRequested   = condition.ReservedIPFailoverRequested
+	EventTokenCreated        = condition.AccessTokenCreated
+	EventTokenRevoked        = condition.AccessTokenRevoked
+	EventCertificateIssued   = condition.AccessCertificateIssued
+	EventCertificateRevoked  = condition.AccessCertificateRevoked
+	EventAuthorityRotated    = condition.AccessAuthorityRotated
+	EventAuthoritiesRetired  = condition.AccessAuthoritiesRetired
+	EventStoreCreated        = condition.StoreBegun
+	EventStoreJoined         = condition.StoreJoined
+	EventStoreMemberRemoved  = condition.StoreRemoved
+	EventStoreSteppedDown    = condition.StoreSteppedDown
+	EventStoreKeysRotated    = condition.StoreKeysRotated
+	EventDropletFailed       = condition.DropletFailed
+	EventSurplusKept         = condition.PoolSurplusKept
+	EventDrainWaiting        = condition.NodeDraining
+	EventCostUnknown         = condition.ForecastCostUnknown
 )
 
 // CheckListen validates an API address: "unix:/path" or host:port. Addresses other than loopback need TLS.

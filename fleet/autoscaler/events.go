@@ -7,43 +7,23 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/autoscale"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/schema"
 )
 
 const (
-	// EventPoolAutoscaled is recorded when the autoscaler resizes a pool. See doproxy autoscale explain POOL.
-	EventPoolAutoscaled inventory.EventType = "pool.autoscaled"
-	// EventLimited is a condition: the load needs more droplets than max or a limit allows.
-	// Severity: warning. Fix: Raise it, or accept higher utilization.
-	EventLimited inventory.EventType = "autoscaler.limited"
-	// EventMissingSample is a condition: a node sends no load samples, so scale-in is suspended.
-	// Severity: warning. Fix: Start its agent, or run doproxy node delete NODE if it is permanently gone.
-	EventMissingSample inventory.EventType = "autoscaler.missing_sample"
-	// EventMissingMetric is a condition: one of autoscaling.metrics cannot be read. Its last value is used, and scale-in is suspended.
-	// Severity: warning. Fix: Check the metric's source.
-	EventMissingMetric inventory.EventType = "autoscaler.missing_metric"
-	// EventSlow is a condition: response times have at least doubled without more requests. Requests in flight are ignored, as more droplets
-	// would not help.
-	// Severity: warning. Fix: Check the application's dependencies.
-	EventSlow inventory.EventType = "autoscaler.slow"
-	// EventFailing is a condition: at least 10% of requests returned 5xx for a minute without overload. The pool is not resized.
-	// Severity: warning. Fix: Check the application.
-	EventFailing inventory.EventType = "autoscaler.failing"
-	// EventNoRequests is a condition: clients are connected but no request reaches any pool, so scale-in is suspended.
-	// Severity: warning. Fix: Check the responses to clients.
-	EventNoRequests inventory.EventType = "autoscaler.no_requests"
+	EventPoolAutoscaled = condition.PoolAutoscaled
+	EventLimited        = condition.AutoscalerLimited
+	EventMissingSample  = condition.AutoscalerMissingSample
+	EventMissingMetric  = condition.AutoscalerMissingMetric
+	EventSlow           = condition.AutoscalerSlow
+	EventFailing        = condition.AutoscalerFailing
+	EventNoRequests     = condition.AutoscalerNoRequests
 )
 
 // EventParameters has the names of the parameters of each type that has some.
-var EventParameters = map[inventory.EventType][]string{
-	EventPoolAutoscaled: {"from", "limited_by", "reason", "to", "wanted"},
-	EventLimited:        {"limit", "limited_by", "wanted"},
-	EventMissingSample:  {"nodes"},
-	EventMissingMetric:  {"metric"},
-	EventSlow:           {"response_time", "usual"},
-	EventFailing:        {"share"},
-}
+var EventParameters = condition.ParametersOf("autoscaler", string(EventPoolAutoscaled))
 
 // scaledEvent is the event of a pool whose size a decision changes.
 func scaledEvent(pool *inventory.Pool, d *inventory.ScalingDecision) inventory.Event {

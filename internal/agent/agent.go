@@ -28,10 +28,10 @@ import (
 	"github.com/doproxy/doproxy/internal/container"
 	"github.com/doproxy/doproxy/internal/controller/backup"
 	"github.com/doproxy/doproxy/internal/controller/balancers"
-	"github.com/doproxy/doproxy/internal/controller/failover"
 	"github.com/doproxy/doproxy/internal/controller/incident"
 	"github.com/doproxy/doproxy/internal/controller/uplink"
 	"github.com/doproxy/doproxy/internal/keyring/secrets"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/internal/remote/osupdates"
 	"github.com/doproxy/doproxy/internal/remote/peer"
@@ -402,8 +402,7 @@ func (a *agent) newServer(local server.Local, trail *audit.Trail) (*server.Serve
 		Roles: a.cfg.API.Roles, Worker: a.cfg.HAProxy.Global.User, Statistics: a.statistics, Registry: a.o.Registry,
 		PageURL: a.pageURL(), Certificate: a.o.Certificate, OnAuthorities: a.reporter.SetAuthorities, Sealer: a.o.Membership,
 		Secrets: a.secrets, Units: a.o.Units,
-		VerifyConditions: append([]inventory.EventType{failover.EventUnavailable, EventTokenMissingScopes, EventEndpointUnreachable,
-			EventTLSFilesInvalid}, certificates.VerifyConditions...),
+		VerifyConditions: condition.With(condition.FailsVerify),
 	}
 	if len(a.cfg.Token) > 0 {
 		service.Account, service.Preflight = account{a.digitalOcean}, a.preflight
@@ -430,7 +429,8 @@ func (a *agent) accessConditions() []inventory.Condition {
 		return nil
 	}
 	return []inventory.Condition{{
-		Key: string(EventCertificatesWithoutRoles) + "/" + a.cfg.Node, Type: EventCertificatesWithoutRoles, Node: a.cfg.Node, Since: a.started,
+		Key: string(condition.AccessCertificatesWithoutRoles) + "/" + a.cfg.Node, Type: condition.AccessCertificatesWithoutRoles,
+		Node: a.cfg.Node, Since: a.started,
 		Message: "every client certificate from the CA in " + security.ClientCAFile + " has full access, because no certificate roles " +
 			"are configured",
 		Fix: "assign roles in api.roles of doproxy.yml, such as `certificate:alice: operator`, or `certificate:*: admin` for all",
@@ -445,7 +445,7 @@ func (a *agent) storeConditions() []inventory.Condition {
 		return nil
 	}
 	return []inventory.Condition{{
-		Key: string(EventStoreReadOnly), Type: EventStoreReadOnly, Node: a.cfg.Node, Since: timing.Stamp(since),
+		Key: string(condition.StoreReadOnly), Type: condition.StoreReadOnly, Node: a.cfg.Node, Since: timing.Stamp(since),
 		Message: fmt.Sprintf("the store is read-only: changes are rejected, scaling is suspended, and reserved IPs and DNS records cannot "+
 			"fail over: %v", err),
 		Fix: "see docs/troubleshooting.md#the-store-is-read-only",

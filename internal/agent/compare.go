@@ -10,6 +10,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/container/registry"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/hexid"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -139,7 +140,7 @@ func findUnapplied(cfg *config.Config, parts []filePart, agreed digests, since t
 			now[p.name] = p.digest
 		case p.isUnapplied(agreed):
 			conditions = append(conditions, inventory.Condition{
-				Key: "config " + p.name, Type: EventConfigDiffers, Node: cfg.Node, Pool: p.pool, Since: since, Message: p.message(cfg.File),
+				Key: "config " + p.name, Type: condition.ConfigDiffers, Node: cfg.Node, Pool: p.pool, Since: since, Message: p.message(cfg.File),
 				Fix: applyFix(cfg.File),
 			})
 		}

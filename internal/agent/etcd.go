@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/storeaccess"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
@@ -54,7 +55,7 @@ func etcdConditions(name string, unreachable []etcd.UnreachableEndpoint, files e
 			message += ": " + endpoint.Err.Error()
 		}
 		all = append(all, inventory.Condition{
-			Key: string(EventEndpointUnreachable) + " " + endpoint.Host, Type: EventEndpointUnreachable, Node: name,
+			Key: string(condition.StoreEndpointUnreachable) + " " + endpoint.Host, Type: condition.StoreEndpointUnreachable, Node: name,
 			Since: timing.Stamp(endpoint.Since), Message: message,
 			Fix: cmp.Or(storeaccess.Fix(endpoint.Err),
 				"start that member; if it was replaced, update etcd.endpoints in doproxy.yml and restart the agent"),
@@ -63,7 +64,7 @@ func etcdConditions(name string, unreachable []etcd.UnreachableEndpoint, files e
 
 	if files.Err != nil && now.Sub(files.Since) >= etcdWarningDelay {
 		all = append(all, inventory.Condition{
-			Key: string(EventTLSFilesInvalid), Type: EventTLSFilesInvalid, Node: name, Since: timing.Stamp(files.Since),
+			Key: string(condition.StoreTLSFilesInvalid), Type: condition.StoreTLSFilesInvalid, Node: name, Since: timing.Stamp(files.Since),
 			Message: "the TLS files for etcd do not load, so the agent uses their previous contents, and would not start again: " +
 				files.Err.Error(),
 			Fix: "correct the files, and let the agent's user read them: they are reloaded automatically",

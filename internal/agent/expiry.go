@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/node"
@@ -117,7 +118,7 @@ func (c *ownedCertificate) condition(name string, now time.Time) inventory.Condi
 		fix = "add the new CA certificate to the file, and remove this one once no etcd member uses it: it is reloaded automatically"
 	}
 	return inventory.Condition{
-		Key: string(EventCertificateEnding) + " " + c.setting + " " + c.name, Type: EventCertificateEnding, Node: name,
+		Key: string(condition.CertificateEnding) + " " + c.setting + " " + c.name, Type: condition.CertificateEnding, Node: name,
 		Since:   c.Ends.Add(-c.Notice()).Truncate(time.Millisecond),
 		Message: "the certificate of " + c.setting + " in " + c.name + verb + c.Ends.Format(time.DateOnly), Fix: fix,
 	}

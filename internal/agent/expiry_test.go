@@ -19,6 +19,7 @@ import (
 
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/inventorytest"
 	"github.com/doproxy/doproxy/inventory/mirror"
@@ -72,7 +73,7 @@ func TestCertificateEnds(t *testing.T) {
 
 	got := reporter.Conditions(node.SourceCertificates)
 	if len(got) != 2 || !strings.Contains(got[0].Message, "ended.pem expired on 2026-11-30") ||
-		!strings.Contains(got[1].Message, "ending.pem expires on 2026-12-11") || got[1].Type != EventCertificateEnding {
+		!strings.Contains(got[1].Message, "ending.pem expires on 2026-12-11") || got[1].Type != condition.CertificateEnding {
 		t.Errorf("reported: %+v", got)
 	}
 	families, err := registry.Gather()

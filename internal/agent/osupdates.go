@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/internal/remote/osupdates"
@@ -42,16 +43,16 @@ func updateConditions(node string, s osupdates.Status, isReplaceable bool) (all 
 		fix = "run `doproxy node replace " + node + "`; load_balancers.max_age does that regularly"
 	}
 	if s.Failure != "" {
-		add(EventUpdatesFailed, "security updates were not installed when "+node+" was created: "+s.Failure, fix)
+		add(condition.NodeUpdatesFailed, "security updates were not installed when "+node+" was created: "+s.Failure, fix)
 	}
 	if len(s.Pending) > 0 {
 		names := prose.List(s.Pending, maxPackageNames)
-		add(EventUpdatesPending, node+" has pending security updates: "+names, fix)
+		add(condition.NodeUpdatesPending, node+" has pending security updates: "+names, fix)
 	} else if s.Unknown != "" {
-		add(EventUpdatesPending, node+" may have pending security updates: "+s.Unknown, "run `apt-get update` on it")
+		add(condition.NodeUpdatesPending, node+" may have pending security updates: "+s.Unknown, "run `apt-get update` on it")
 	}
 	if s.NeedsReboot {
-		add(EventRebootRequired, node+" needs a reboot to complete an update", fix)
+		add(condition.NodeRebootRequired, node+" needs a reboot to complete an update", fix)
 	}
 	return all
 }

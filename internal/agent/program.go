@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/node"
@@ -39,7 +40,7 @@ func (a *agent) watchProgram(ctx context.Context, reporter *node.Reporter) error
 			since = timing.Stamp(a.o.Now())
 		}
 		reporter.SetConditions(node.SourceProgram, inventory.Condition{
-			Key: string(EventProgramReplaced), Type: EventProgramReplaced, Node: a.cfg.Node, Since: since, Message: message, Fix: fix,
+			Key: string(condition.NodeUpgrade), Type: condition.NodeUpgrade, Node: a.cfg.Node, Since: since, Message: message, Fix: fix,
 		})
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/cloud/digitalocean"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/node"
@@ -88,9 +89,9 @@ func scopeConditions(name string, since time.Time, missing, excess []string) (al
 				Message: fmt.Sprintf(format, strings.Join(scopes, ", "))})
 		}
 	}
-	add(EventTokenMissingScopes, "DigitalOcean rejects requests: this node's token lacks scopes, or the account is locked or unpaid: %s",
+	add(condition.TokenMissingScopes, "DigitalOcean rejects requests: this node's token lacks scopes, or the account is locked or unpaid: %s",
 		"check the account's status at DigitalOcean; if it is active, "+fix, missing)
-	add(EventTokenExcessScopes, "this node's DigitalOcean token has more scopes than doproxy needs, such as %s, which increases the damage "+
-		"if it leaks", fix, excess)
+	add(condition.TokenExcessScopes,
+		"this node's DigitalOcean token has more scopes than doproxy needs, such as %s, which increases the damage if it leaks", fix, excess)
 	return all
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud/digitalocean"
 	"github.com/doproxy/doproxy/cloud/dosim"
-	"github.com/doproxy/doproxy/internal/agent"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/test/agenttest"
 )
@@ -25,9 +25,9 @@ func TestTokenScopes(t *testing.T) {
 		want   map[inventory.EventType]string // what the message names
 	}{
 		"enough":            {least, nil},
-		"a read is missed":  {without("vpc:read", "sizes:read"), map[inventory.EventType]string{agent.EventTokenMissingScopes: "sizes:read, vpc:read"}},
-		"a write is missed": {without("droplet:create"), map[inventory.EventType]string{agent.EventTokenMissingScopes: "droplet:create"}},
-		"too much":          {append(without(), "account:read"), map[inventory.EventType]string{agent.EventTokenExcessScopes: "account:read"}},
+		"a read is missed":  {without("vpc:read", "sizes:read"), map[inventory.EventType]string{condition.TokenMissingScopes: "sizes:read, vpc:read"}},
+		"a write is missed": {without("droplet:create"), map[inventory.EventType]string{condition.TokenMissingScopes: "droplet:create"}},
+		"too much":          {append(without(), "account:read"), map[inventory.EventType]string{condition.TokenExcessScopes: "account:read"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cloud := dosim.Options{LimitedTokens: map[string][]string{agenttest.Token: test.scopes}}

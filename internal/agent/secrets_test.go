@@ -15,7 +15,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/container/registry/registrysim"
 	"github.com/doproxy/doproxy/internal/container/unit"
-	"github.com/doproxy/doproxy/internal/keyring/secrets"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/test/agenttest"
 )
@@ -236,7 +236,7 @@ func TestSecretKeyRecovery(t *testing.T) {
 		c.expect(0, "", "hunter0", "deploy shop registry.test/shop:v1 --username ci --password-file - --no-wait")
 		c.expect(0, "", "hunter2", "secret set shop A")
 		c.checkDroplets("A", "hunter2")
-		if slices.ContainsFunc(c.Conditions(), func(c inventory.Condition) bool { return c.Type == secrets.EventLost }) {
+		if slices.ContainsFunc(c.Conditions(), func(c inventory.Condition) bool { return c.Type == condition.SecretsLost }) {
 			t.Error("the secrets are still reported as lost")
 		}
 	})

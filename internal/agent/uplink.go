@@ -9,6 +9,7 @@ import (
 	"github.com/doproxy/doproxy/cloud/digitalocean"
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/controller/uplink"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
@@ -65,7 +66,7 @@ func (a *agent) handOverWithoutAPI(ctx context.Context, resign context.CancelCau
 			continue
 		}
 		a.uplink.NoteHandover()
-		a.journal.Record(inventory.Event{Type: EventLeaderHandedOver, Node: a.cfg.Node, Message: fmt.Sprintf(
+		a.journal.Record(inventory.Event{Type: condition.LeaderHandedOver, Node: a.cfg.Node, Message: fmt.Sprintf(
 			"%s handed the leadership over, because DigitalOcean's API does not respond to it, but does to %s", a.cfg.Node, successors[0])})
 		return
 	}

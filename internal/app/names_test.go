@@ -111,7 +111,7 @@ func checkNames(cmd *cobra.Command, words, rest []string, isCode bool) string {
 	return ""
 }
 
-// userText returns what users may read of a file. For Go, that is its strings and the fixes from which docs/events.md is generated.
+// userText returns what users may read of a file. For Go, that is its strings.
 func userText(t *testing.T, path string) string {
 	t.Helper()
 	isGo := filepath.Ext(path) == ".go" && !strings.HasSuffix(path, "_test.go") && !strings.Contains(path, ".pb.")
@@ -130,7 +130,7 @@ func userText(t *testing.T, path string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	texts := regexp.MustCompile(`Fix: [A-Z].*`).FindAllString(string(data), -1)
+	var texts []string
 	ast.Inspect(file, func(node ast.Node) bool {
 		if e, isExpr := node.(ast.Expr); isExpr {
 			texts = append(texts, concatenated(e))

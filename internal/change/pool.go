@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/release"
-	"github.com/doproxy/doproxy/internal/model/running"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -51,14 +51,14 @@ func (r Request) steps(p *pb.Pool) (steps []Step) {
 		steps = append(steps, Step{Kind: Note, Pool: pool, Subject: pool + ": " + api.ConditionText(pause)})
 	}
 	hasRollout := r.Generation > 0 || p.GetActiveRollout() != nil
-	if !hasRollout && hasCondition(p, release.EventOutage) {
+	if !hasRollout && hasCondition(p, condition.RolloutOutage) {
 		steps = append(steps, Step{Kind: Outage, Pool: pool, Subject: pool})
 	}
 
 	if !r.IsChanged && isSettled(p) {
 		return steps
 	}
-	runsOtherRelease := hasCondition(p, running.EventDiverged) && p.GetActiveRollout() == nil
+	runsOtherRelease := hasCondition(p, condition.PoolDiverged) && p.GetActiveRollout() == nil
 	if r.IsRestore && runsOtherRelease { // its size is not awaited, because the backup's release may no longer start
 		return append(steps, Step{Kind: Backend, Pool: pool}, Step{Kind: Healthy, Pool: pool})
 	}
@@ -159,7 +159,7 @@ func (s Step) forLinked(r *pb.Rollout) []Step {
 
 // releaseKind returns PartialRelease if a pool has adopted droplets that may not run its template, and that no rollout replaces.
 func releaseKind(p *pb.Pool) Kind {
-	if hasCondition(p, running.EventDiverged, running.EventUnverified) {
+	if hasCondition(p, condition.PoolDiverged, condition.PoolUnverified) {
 		return PartialRelease
 	}
 	return Release

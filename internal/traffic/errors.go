@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/serving"
@@ -44,7 +45,7 @@ func (c *Collector) errorRates(state *inventory.State, now time.Time) map[string
 		}
 	}
 	for i := range state.Incidents.Values() {
-		if t := i.Condition.Type; t == inventory.EventPoolErrors || t == inventory.EventPoolDown {
+		if condition.Of(i.Condition.Type).Paging.Outage == condition.PoolOutage {
 			hasOutage[i.Condition.Pool] = true
 		}
 	}

@@ -5,28 +5,19 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// Types of events and conditions of the audit trail itself.
+// Types of events and conditions of the audit trail itself. docs/events.md describes each.
 const (
-	// EventTrailCut is an event and a condition: a node's audit log was truncated or modified externally.
-	// Severity: warning. Fix: On that node, inspect it with doproxy audit verify and clear the condition with doproxy audit acknowledge. A new
-	// machine that reuses a node name starts a new log.
-	EventTrailCut inventory.EventType = "audit.cut"
-	// EventTrailFailing is a condition: a node cannot write its audit log. Calls are still served, and recent entries are buffered in memory.
-	// Severity: warning. Fix: Free disk space.
-	EventTrailFailing inventory.EventType = "audit.failing"
+	EventTrailCut     = condition.AuditCut
+	EventTrailFailing = condition.AuditFailing
 )
 
 // EventParameters are the parameters of each type.
-var EventParameters = map[inventory.EventType][]string{
-	inventory.EventCallMade:    callParameters,
-	inventory.EventCallRefused: callParameters,
-}
-
-var callParameters = []string{"address", "count", "credential", "identity", "method", "outcome", "request_id", "role", "target"}
+var EventParameters = condition.ParametersOf("audit")
 
 // eventOf returns an entry as an event. The file has more.
 func eventOf(e Entry) inventory.Event {

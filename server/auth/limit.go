@@ -1,7 +1,6 @@
 package auth
 
 import (
-	"slices"
 	"strings"
 
 	"google.golang.org/grpc/status"
@@ -10,6 +9,7 @@ import (
 	"google.golang.org/protobuf/protoadapt"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -158,10 +158,6 @@ func hasNodeError(m protoreflect.Message, fd protoreflect.FieldDescriptor) bool 
 	return false
 }
 
-// general are the conditions of no pool that everybody sees, since they hold up the work on every pool. Others may be about any pool.
-var general = []inventory.EventType{inventory.EventStoreUnreachable, inventory.EventNoLeader, inventory.EventClusterPaused,
-	inventory.EventThrottled, inventory.EventCloudUnavailable, inventory.EventNodeBehind}
-
 // sees says whether the caller may see a value that stands in a field, or in its list.
 func (l *limiter) sees(fd protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 	if fd.Name() == "unready_reasons" { // they may name any pool, droplet or host
@@ -179,7 +175,7 @@ func (l *limiter) sees(fd protoreflect.FieldDescriptor, v protoreflect.Value) bo
 	case *pb.Droplet:
 		return l.seesName(m.GetName())
 	case *pb.Condition:
-		return m.GetPool() == "" && slices.Contains(general, inventory.EventType(m.GetType())) || l.seesName(m.GetPool())
+		return m.GetPool() == "" && condition.Of(m.GetType()).Has(condition.VisibleToAll) || l.seesName(m.GetPool())
 	case *pb.Operation:
 		return !strings.HasPrefix(m.GetTarget(), "pools/") || l.seesName(m.GetTarget())
 	case *pb.Event: // one that is of no pool may name any

@@ -8,7 +8,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/internal/cli"
-	"github.com/doproxy/doproxy/internal/controller/backup"
+	"github.com/doproxy/doproxy/internal/model/condition"
 )
 
 func TestCopyIntoOwnClusterIsRejected(t *testing.T) {
@@ -123,7 +123,7 @@ func TestTakeOver(t *testing.T) {
 		c.wantShared(allShared...)
 		c.wantHolder(c.Nodes[0].Droplet())
 		time.Sleep(time.Minute)
-		if c.hasCondition(backup.EventHeld) {
+		if c.hasCondition(condition.BackupHeld) {
 			t.Errorf("the folder is still the original's: %v", c.Conditions())
 		}
 		c.expect(0, "backup list "+folderURL, c.State().Meta.UID)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/container/unit"
-	"github.com/doproxy/doproxy/internal/model/running"
+	"github.com/doproxy/doproxy/internal/model/condition"
 )
 
 // backup is a file from `doproxy backup --secrets`.
@@ -122,7 +122,7 @@ func (w *world) checkDivergenceReported() {
 		container, _ := unit.ParseUserData(d.UserData)
 		isOther := record.Image != t.Image || t.Container != nil && container.Image != t.Container.PinnedImage() ||
 			slices.ContainsFunc(t.Tags, func(tag string) bool { return !slices.Contains(d.Tags, tag) })
-		if isOther && !strings.Contains(w.Doproxy("pools", "get", record.Pool, "-o", "json"), string(running.EventDiverged)) {
+		if isOther && !strings.Contains(w.Doproxy("pools", "get", record.Pool, "-o", "json"), string(condition.PoolDiverged)) {
 			w.failf("%s runs another release than its pool has, and no condition says so", d.Name)
 		}
 	}

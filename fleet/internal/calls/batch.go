@@ -7,8 +7,8 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -202,7 +202,7 @@ func (q *Queue) reportBatchFailure() {
 		return
 	}
 	q.notes.WakeAt(f.At.Add(2 * batchRetry))
-	q.notes.AddCondition("batch", event.BatchFailed, "", "", "bulk deletion failed, so droplets are deleted one by one: "+
+	q.notes.AddCondition("batch", condition.BatchFailed, "", "", "bulk deletion failed, so droplets are deleted one by one: "+
 		f.Message).Fix = fmt.Sprintf("no action is needed: it is retried after %s. If the token lacks scopes, create one with those in "+
 		"docs/configuration.md#token-scopes", batchRetry)
 }

@@ -8,8 +8,8 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/internal/model/timing"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // listPage is the number of droplets per page of a list.
@@ -45,7 +45,7 @@ func (q *Queue) reportBudgetUsed(c cloud.Class, what string) {
 	}
 	until := timing.Later(a.Until, q.view.Now.Add(time.Second))
 	q.notes.WakeAt(until)
-	q.notes.AddCondition("budget."+c.String(), event.OfBudget(c), "", "", fmt.Sprintf(
+	q.notes.AddCondition("budget."+c.String(), budgetType(c), "", "", fmt.Sprintf(
 		"%s are delayed until %s: the rest of the account's DigitalOcean API rate limit for this minute or hour is reserved for more "+
 			"urgent calls", what, until.UTC().Format(time.RFC3339)))
 }
@@ -107,4 +107,9 @@ func (q *Queue) stretchInterval(every time.Duration) time.Duration {
 		return every
 	}
 	return every * time.Duration(min(scarceCalls/max(left, 1), maxStretch))
+}
+
+// budgetType returns the type of the condition that says that calls of a class wait.
+func budgetType(c cloud.Class) inventory.EventType {
+	return inventory.EventType("budget." + c.String())
 }

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -50,7 +50,7 @@ func (q *Queue) Delete(d *inventory.Droplet) {
 // it requests a GET.
 func (q *Queue) confirmOwnership(d *inventory.Droplet) bool {
 	if node := q.view.State.LoadBalancer(d.ID); node != "" {
-		q.notes.AddCondition("delete "+d.Name, event.DropletRefused, d.Pool, d.Name, fmt.Sprintf(
+		q.notes.AddCondition("delete "+d.Name, condition.DropletRefused, d.Pool, d.Name, fmt.Sprintf(
 			"droplet %d, recorded as %s, is load balancer %s and will not be deleted", d.ID, d.Name, node))
 		return false
 	}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 )
 
 // The control.Shares of the calls that may repeat for any number of droplets. Lists and creates need none: their intervals bound them.
@@ -27,7 +26,7 @@ func (q *Queue) withinShare(name string, class cloud.Class, n, requestsEach int)
 	}
 	q.notes.WakeAt(more)
 	if left/requestsEach < q.view.Settings.CallParallel {
-		q.notes.AddCondition("share "+name, event.OfBudget(class), "", "", name+" are throttled: they have used their share of the account's "+
+		q.notes.AddCondition("share "+name, budgetType(class), "", "", name+" are throttled: they have used their share of the account's "+
 			"DigitalOcean API rate limit, and the rest is reserved for other calls")
 	}
 	return left / requestsEach

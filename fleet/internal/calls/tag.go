@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/doproxy/doproxy/cloud"
-	"github.com/doproxy/doproxy/fleet/internal/event"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -17,7 +17,7 @@ func (q *Queue) RestoreTags(d *inventory.Droplet, isFresh bool) {
 			d.ID, d.Name, tagging.Rejection)).Fix = fmt.Sprintf("if it is the right droplet, tag it doproxy-pool:%s at DigitalOcean; otherwise "+
 			"`doproxy store delete droplets/%s/%s` removes the record and keeps the droplet", d.Pool, d.Pool, d.Name)
 	} else {
-		q.notes.AddCondition("untagged "+d.Name, event.DropletUntagged, d.Pool, d.Name, "restoring its missing tag at DigitalOcean")
+		q.notes.AddCondition("untagged "+d.Name, condition.DropletUntagged, d.Pool, d.Name, "restoring its missing tag at DigitalOcean")
 	}
 	if isFresh {
 		q.Tag(cloud.AdoptRequest{ID: d.ID, Pool: d.Pool})

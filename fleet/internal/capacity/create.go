@@ -8,9 +8,9 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/rollout"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -65,7 +65,7 @@ func (gr *grower) awaitCreates(pool *inventory.Pool, delay creationDelay) {
 		gr.notes.WakeAt(pool.RetryAt)
 	case createAfterBalancer:
 		gr.notes.WakeAt(gr.view.State.Machines.SlotClaim)
-		gr.notes.AddCondition("account "+pool.Name, event.LimitAccount, pool.Name, "", "pool "+pool.Name+
+		gr.notes.AddCondition("account "+pool.Name, condition.LimitAccount, pool.Name, "", "pool "+pool.Name+
 			": the account has reached its droplet limit, and a missing load balancer gets the next free slot",
 		).Fix = "request a higher limit from DigitalOcean, or delete other droplets"
 	}
@@ -151,7 +151,7 @@ func (gr *grower) reserveNames(n int) {
 			d.Cause, message = cause, strings.TrimPrefix(message+", "+text, ", ")
 		}
 		d.HasRamp = d.Replaces != "" || isOfRollout // other droplets are needed immediately
-		p.SetEvent(p.AddQueued(d), event.DropletRequested, message)
+		p.SetEvent(p.AddQueued(d), condition.DropletRequested, message)
 	}
 }
 
@@ -240,7 +240,8 @@ func (demand Demand) reserveQueued(p *draft.Pool, usage *Usage, waiting []*draft
 // reportPartialList reports that a pool waits for a complete list.
 func reportPartialList(view *observe.View, notes *draft.Notes, pool *inventory.Pool) {
 	notes.AwaitList(timing.Later(view.RestoredAt(pool), view.Term))
-	notes.AddCondition("partial "+pool.Name, event.Held, pool.Name, "", fmt.Sprintf("pool %s: DigitalOcean's droplet list is incomplete and "+
-		"may omit unrecorded droplets: creates are suspended until it is complete, or this leader has waited %.0f minutes", pool.Name,
+	notes.AddCondition("partial "+pool.Name, condition.FleetHeld, pool.Name, "", fmt.Sprintf(
+		"pool %s: DigitalOcean's droplet list is incomplete and "+
+			"may omit unrecorded droplets: creates are suspended until it is complete, or this leader has waited %.0f minutes", pool.Name,
 		observe.MaxListWait.Minutes()))
 }

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/rollout"
 	"github.com/doproxy/doproxy/fleet/internal/text"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -36,7 +36,7 @@ func (b *headroom) limit(n int, kind inventory.EventType, explain func() (why, f
 func (demand Demand) dropletHeadroom(p *draft.Pool, usage *Usage, c draft.Count) headroom {
 	pool := p.Record()
 	b := headroom{n: math.MaxInt}
-	b.limit(max(pool.Max, demand.target.ResizeSize)+demand.surgeHeadroom(p)-c.Existing, event.LimitMax, func() (why, fix string) {
+	b.limit(max(pool.Max, demand.target.ResizeSize)+demand.surgeHeadroom(p)-c.Existing, condition.LimitMax, func() (why, fix string) {
 		return fmt.Sprintf("the pool's max is %d and %s at DigitalOcean", pool.Max, are(c.Existing)), text.RaiseOrFree
 	})
 	limits, used := p.View.Limits(), usage.withQueued()
@@ -46,12 +46,12 @@ func (demand Demand) dropletHeadroom(p *draft.Pool, usage *Usage, c draft.Count)
 	}
 	switch n, limit := limitHeadroom(limits, used, price); limit {
 	case LimitDroplets:
-		b.limit(n, event.LimitDroplets, func() (why, fix string) {
+		b.limit(n, condition.LimitDroplets, func() (why, fix string) {
 			return fmt.Sprintf("limits.droplets is %d and %s in use across all pools",
 				valueOf(limits.Droplets), are(used.Droplets)), text.RaiseOrFree
 		})
 	case LimitCostHourly:
-		b.limit(n, event.LimitCostHourly, func() (why, fix string) { return explainCostLimit(limits, used, size, price) })
+		b.limit(n, condition.LimitCostHourly, func() (why, fix string) { return explainCostLimit(limits, used, size, price) })
 	}
 	return b
 }
@@ -83,11 +83,11 @@ func limitCreates(view *observe.View, usage *Usage, b *headroom) {
 	if limit <= 0 {
 		return
 	}
-	b.limit(limit-used.Creates, event.LimitCreatesHourly, func() (why, fix string) {
+	b.limit(limit-used.Creates, condition.LimitCreatesHourly, func() (why, fix string) {
 		return fmt.Sprintf("limits.creates_hourly is %d and %d %s created in the last hour; the next is allowed at %s",
 			limit, used.Creates, text.Plural(used.Creates, "was", "were"), used.nextCreateAt.UTC().Format("15:04Z")), text.RaiseLimit
 	})
-	if b.kind == event.LimitCreatesHourly {
+	if b.kind == condition.LimitCreatesHourly {
 		b.at = used.nextCreateAt
 	}
 }
@@ -114,12 +114,12 @@ func (gr *grower) reportLimits() {
 	if c := p.Count(); c.Staying-c.Queued >= gr.demand.target.Desired(p.Pool) {
 		what = fmt.Sprintf("%d replacement %s", gr.blocked.byLimit, text.Plural(gr.blocked.byLimit, "droplet is waiting", "droplets are waiting"))
 	}
-	if release.NeedsRoom(gr.view.State, p.Record()) && gr.blocked.headroom.kind != event.LimitCreatesHourly {
+	if release.NeedsRoom(gr.view.State, p.Record()) && gr.blocked.headroom.kind != condition.LimitCreatesHourly {
 		fix = text.RaiseLimit + ", or " + release.NoRoomAdvice
 	}
 	why := gr.blocked.headroom.why
 	stuck := slices.IndexFunc(p.Droplets(), func(m *draft.Droplet) bool { return m.IsBilled() && gr.view.IsUndeletable(m.Droplet) })
-	if stuck >= 0 && gr.blocked.headroom.kind != event.LimitCreatesHourly {
+	if stuck >= 0 && gr.blocked.headroom.kind != condition.LimitCreatesHourly {
 		m := p.Droplets()[stuck]
 		why += fmt.Sprintf("; %s is still billed because its deletion fails (%s)", m.Name, gr.view.Deletion(m.ID).Failure)
 		fix = text.RaiseLimit + ", or delete " + m.Name + " at DigitalOcean"

@@ -5,8 +5,8 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -48,9 +48,9 @@ func (gr *grower) claimKept() claim {
 	switch b, kind := gr.blocked, gr.blocked.headroom.kind; {
 	case b.byAccount: // the cloud does not say how many slots are missing
 		return claim{n: gr.usage.kept}
-	case kind == event.LimitMax:
+	case kind == condition.LimitMax:
 		return claim{n: min(b.byLimit, countYielding(gr.pool.Pool)), isOfPool: true}
-	case kind == event.LimitDroplets, (kind == event.LimitCostHourly || b.isCostLimited) && gr.usage.Unpriced == "":
+	case kind == condition.LimitDroplets, (kind == condition.LimitCostHourly || b.isCostLimited) && gr.usage.Unpriced == "":
 		return claim{n: min(b.byLimit+b.forVariant, gr.usage.kept)}
 	}
 	return claim{}

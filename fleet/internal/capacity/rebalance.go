@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/rollout"
 	"github.com/doproxy/doproxy/fleet/placement"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -21,12 +21,12 @@ func proposeMisplaced(p *draft.Pool, target rollout.Target, usage *Usage) (all [
 		return nil
 	}
 	if !slices.ContainsFunc(p.Droplets(), p.IsOnTrial) && !release.MayStartReplacement(p.View.State, p.Record()) {
-		p.Notes.AddCondition("rebalance "+p.Name(), event.RebalanceWaiting, p.Name(), "",
+		p.Notes.AddCondition("rebalance "+p.Name(), condition.RebalanceWaiting, p.Name(), "",
 			fmt.Sprintf("pool %s: the rebalance is waiting until its requests no longer fail", p.Name()))
 		return nil
 	}
 	if p.IsAnyRegionDown() { // any placement would be temporary
-		p.Notes.AddCondition("rebalance "+p.Name(), event.RebalanceWaiting, p.Name(), "",
+		p.Notes.AddCondition("rebalance "+p.Name(), condition.RebalanceWaiting, p.Name(), "",
 			fmt.Sprintf("pool %s: the rebalance is waiting until all its regions have recovered and are stable", p.Name()))
 		return nil
 	}
@@ -60,7 +60,7 @@ func endRebalance(p *draft.Proposal, target rollout.Target, usage *Usage) {
 		}
 	}
 	p.EditPool().Rebalance = nil
-	p.AddEvent(event.Rebalanced, strings.Join(message, "; "))
+	p.AddEvent(condition.PoolRebalanced, strings.Join(message, "; "))
 }
 
 // misplaced returns the droplets that exceed their variant's share under the placement policy.

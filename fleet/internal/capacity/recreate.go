@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/health"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -115,5 +115,6 @@ func (demand Demand) isAtLimit(p *draft.Pool, usage *Usage, pools []*draft.Pool)
 		queued += other.Count().Queued
 	}
 	room := demand.dropletHeadroom(p, usage, p.Count())
-	return room.n+usage.kept <= queued && (room.kind == event.LimitDroplets || room.kind == event.LimitCostHourly && usage.Unpriced == "")
+	return room.n+usage.kept <= queued &&
+		(room.kind == condition.LimitDroplets || room.kind == condition.LimitCostHourly && usage.Unpriced == "")
 }

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/health"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/placement"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -122,6 +122,6 @@ func reportRejectedVariant(p *draft.Pool, usage *Usage, r *inventory.RefusedVari
 	default:
 		return // the next create shows whether it is available
 	}
-	condition := p.Notes.AddCondition("variant "+p.Name()+" "+r.Variant, event.VariantRefused, p.Name(), "", message)
-	condition.Fix, condition.Parameters = fix, map[string]string{event.ParameterVariant: r.Variant}
+	raised := p.Notes.AddCondition("variant "+p.Name()+" "+r.Variant, condition.VariantRefused, p.Name(), "", message)
+	raised.Fix, raised.Parameters = fix, map[string]string{condition.ParameterVariant: r.Variant}
 }

@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/health"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/text"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/scalein"
@@ -208,6 +208,6 @@ func (demand Demand) reportHealing(p *draft.Pool, isRecreating bool) {
 	if isRecreating {
 		how = "a limit prevents an extra droplet, so the old one, which serves no traffic, is removed first"
 	}
-	p.Notes.AddCondition("replaced "+p.Name(), event.Healing, p.Name(), "", fmt.Sprintf("pool %s: %s %s replaced: %s", p.Name(),
+	p.Notes.AddCondition("replaced "+p.Name(), condition.HealingReplacing, p.Name(), "", fmt.Sprintf("pool %s: %s %s replaced: %s", p.Name(),
 		text.FirstNames(names), text.Plural(len(names), "is being", "are being"), how))
 }

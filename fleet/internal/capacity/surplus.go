@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/rollout"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/inventory"
@@ -258,5 +258,5 @@ func clearScaleInAllowance(p *draft.Proposal) {
 	}
 	pool = p.EditPool()
 	pool.RestoredAt = time.Time{}
-	p.AddEvent(event.PoolRecovered, "all droplets are recorded, and none is surplus")
+	p.AddEvent(condition.PoolRecovered, "all droplets are recorded, and none is surplus")
 }

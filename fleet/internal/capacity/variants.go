@@ -9,10 +9,10 @@ import (
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/fleet/internal/calls"
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/text"
 	"github.com/doproxy/doproxy/fleet/placement"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -131,7 +131,7 @@ func (gr *grower) ofOneVariant(waiting []*draft.Droplet) (ready []*draft.Droplet
 			continue
 		}
 		if m.Event() == "" && d.Variant != m.Variant {
-			gr.pool.SetEvent(m, event.DropletRequested, describePlacement(&d))
+			gr.pool.SetEvent(m, condition.DropletRequested, describePlacement(&d))
 		}
 		*gr.pool.Edit(m) = d
 		ready = append(ready, m)
@@ -153,7 +153,7 @@ func reportOldPrices(p *draft.Pool) {
 	if !p.IsPlacedByPrice() || listed.IsZero() || p.View.Now.Sub(listed) < 2*calls.FreshPricesInterval {
 		return
 	}
-	p.Notes.AddCondition("prices "+p.Name(), event.PricesOld, p.Name(), "", fmt.Sprintf(
+	p.Notes.AddCondition("prices "+p.Name(), condition.VariantPrices, p.Name(), "", fmt.Sprintf(
 		"pool %s selects the cheapest variant with stale prices from %s: DigitalOcean has not returned newer ones", p.Name(),
 		listed.UTC().Format("2006-01-02 15:04Z"))).Fix = "see `doproxy status`; policy.placement: priority does not need prices"
 }
@@ -173,9 +173,9 @@ func (gr *grower) reportNoVariant() {
 	if gr.blocked.forVariant == 0 {
 		return
 	}
-	kind, fix := event.VariantsRefused, "add a variant to the pool's template with `doproxy apply`"
+	kind, fix := condition.VariantNone, "add a variant to the pool's template with `doproxy apply`"
 	if gr.blocked.isCostLimited {
-		kind, fix = event.LimitCostHourly, text.RaiseOrFree
+		kind, fix = condition.LimitCostHourly, text.RaiseOrFree
 	}
 	gr.notes.AddCondition(string(kind)+" "+p.Name(), kind, p.Name(), "", fmt.Sprintf("pool %s: %d of %d desired droplets %s: %s",
 		p.Name(), gr.blocked.forVariant, p.Record().Desired,

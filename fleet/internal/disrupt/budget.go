@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/text"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -54,7 +54,7 @@ func ReportDeferred(p *draft.Pool, n int) {
 		return
 	}
 	_, leaving, all := removalBudget(p)
-	p.Notes.AddCondition("limit.leave_percent "+p.Name(), event.LimitLeavePercent, p.Name(), "", fmt.Sprintf(
+	p.Notes.AddCondition("limit.leave_percent "+p.Name(), condition.LimitLeavePercent, p.Name(), "", fmt.Sprintf(
 		"pool %s: %d %s for removal: limits.leave_percent is %d%% and %d of %d %s being removed; the next starts when one is deleted",
 		p.Name(), n, text.Plural(n, "droplet is waiting", "droplets are waiting"),
 		p.View.Limits().LeavePercent, leaving, all, text.Plural(leaving, "is", "are"))).Fix = text.RaiseLimit

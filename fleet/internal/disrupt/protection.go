@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/scalein"
@@ -22,7 +22,7 @@ func reportProtectedSurplus(p *draft.Pool, n int) {
 	}
 	slices.Sort(protected)
 	shown := prose.List(protected, 5)
-	p.Notes.AddCondition("protected "+p.Name(), event.Held, p.Name(), "", fmt.Sprintf(
+	p.Notes.AddCondition("protected "+p.Name(), condition.FleetHeld, p.Name(), "", fmt.Sprintf(
 		"pool %s is %d above its desired size of %d because these droplets are protected: %s",
 		p.Name(), n, p.Record().Desired, shown)).Fix = fmt.Sprintf(
 		"allow deletion with `doproxy droplet unprotect NAME`, or change the desired size with `doproxy scale %s=N`", p.Name())
@@ -96,7 +96,7 @@ func keepLastServing(p *draft.Pool, candidates []draft.Candidate) []draft.Candid
 		}
 	}
 	name := candidates[last].Droplet.Name
-	p.Notes.AddCondition("last "+p.Name(), event.Held, p.Name(), name, fmt.Sprintf(
+	p.Notes.AddCondition("last "+p.Name(), condition.FleetHeld, p.Name(), name, fmt.Sprintf(
 		"%s is kept until another droplet of pool %s is serving", name, p.Name())).Fix = fmt.Sprintf(
 		"to remove all droplets, run `doproxy scale %s=0`", p.Name())
 	return slices.Delete(slices.Clone(candidates), last, last+1)
@@ -120,7 +120,7 @@ func keepLastReachable(p *draft.Pool, candidates []draft.Candidate) []draft.Cand
 			if c.IsInRotation() && node.Health(c.Record()).Health != inventory.Down {
 				message := fmt.Sprintf("%s is kept because the remaining droplets of pool %s are down on %s", c.Name, p.Name(), node.Name)
 				fix := "see `doproxy droplet list` for health check results"
-				p.Notes.AddCondition("last "+p.Name(), event.Held, p.Name(), c.Name, message).Fix = fix
+				p.Notes.AddCondition("last "+p.Name(), condition.FleetHeld, p.Name(), c.Name, message).Fix = fix
 				remaining, candidates = append(remaining, c.Droplet), slices.Delete(candidates, i, i+1)
 				break
 			}

@@ -3,7 +3,7 @@ package draft
 import (
 	"slices"
 
-	"github.com/doproxy/doproxy/fleet/internal/event"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -33,7 +33,7 @@ func (p *Pool) ReportHeld(what, message, fix string, held []*Droplet) {
 	for _, m := range held {
 		names = append(names, m.Name)
 	}
-	p.Notes.AddCondition(what+" "+p.Name(), event.Held, p.Name(), "", message, names...).Fix = fix
+	p.Notes.AddCondition(what+" "+p.Name(), condition.FleetHeld, p.Name(), "", message, names...).Fix = fix
 }
 
 // HasReplacement reports whether a replacement for a droplet has been requested.

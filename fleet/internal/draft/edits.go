@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -38,7 +38,7 @@ func (p *Proposal) SetPhase(m *Droplet, phase inventory.Phase, reason inventory.
 	if d.KeptBy, d.NeedsStart, d.StopRequested = 0, false, (time.Time{}); !phase.Leaving() {
 		d.Stopped, d.IsDiscarded, d.BusySince = "", false, time.Time{}
 	}
-	p.SetEvent(m, event.OfPhase(phase), message)
+	p.SetEvent(m, inventory.EventType("droplet."+string(phase)), message)
 }
 
 // SetEvent sets the event that is written with a droplet's record.
@@ -84,13 +84,13 @@ func (p *Proposal) ReturnToService(m *Droplet, message string) {
 func (p *Proposal) Discard(m *Droplet, why string) {
 	d := p.Edit(m)
 	d.IsDiscarded, d.Since = true, p.View.Now
-	p.SetEvent(m, event.DropletDeleting, "no longer kept: "+why)
+	p.SetEvent(m, condition.DropletDeleting, "no longer kept: "+why)
 }
 
 // Drop deletes the record of a droplet that does not exist.
 func (p *Proposal) Drop(m *Droplet, message string) {
 	p.own(m).isDropped = true
-	p.SetEvent(m, event.DropletDeleted, message)
+	p.SetEvent(m, condition.DropletDeleted, message)
 }
 
 // Postpone discards all changes to a stored droplet, for the next plan to repeat.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/doproxy/doproxy/fleet/internal/event"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -38,7 +38,7 @@ func (n *Notes) SortedConditions() []inventory.Condition {
 
 // ReportProtected reports that deletion protection keeps a droplet.
 func (n *Notes) ReportProtected(d *inventory.Droplet, why string) {
-	n.AddCondition("protected "+d.Name, event.DropletProtected, d.Pool, d.Name, fmt.Sprintf(
+	n.AddCondition("protected "+d.Name, condition.DropletProtected, d.Pool, d.Name, fmt.Sprintf(
 		"%s is kept because it is protected, although %s", d.Name, why)).Fix = "`doproxy droplet unprotect " + d.Name + "` allows its deletion"
 }
 

@@ -3,8 +3,8 @@ package draft
 import (
 	"slices"
 
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -71,7 +71,7 @@ func (p *Pool) onlyMovesRoutes(own []Group) bool {
 		return false
 	}
 	g := &own[0]
-	return len(g.Writes) == 1 && len(g.Creates) == 0 && len(g.Events) == 1 && g.Events[0].Type == event.RoutesMoved
+	return len(g.Writes) == 1 && len(g.Creates) == 0 && len(g.Events) == 1 && g.Events[0].Type == condition.RouteMoved
 }
 
 // mergeMoves combines moves of routes. Every node compiles all routes after each transaction, so one for each pool would make the cost of
@@ -151,13 +151,10 @@ func (p *Pool) addWrite(g *Group, m *Droplet) {
 
 // hasCause reports whether a droplet's event results from the request in its Cause.
 func hasCause(m *Droplet) bool {
-	switch m.event {
-	case event.DropletRequested:
-		return true
-	case event.DropletDraining, event.DropletDeleting, event.DropletDeleted:
+	if condition.Of(m.event).Has(condition.RemovalStep) {
 		return m.ReasonType == inventory.ReasonRemoved || m.ReasonType == inventory.ReasonSurplus
 	}
-	return false
+	return m.event == condition.DropletRequested
 }
 
 // changed returns the droplets to write, sorted by name.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/text"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -99,9 +99,9 @@ func reportNoQuorum(p *draft.Pool, droplets []string) {
 	}
 	slices.Sort(unresponsive)
 	slices.Sort(droplets)
-	condition := p.Notes.AddCondition("healing "+p.Name(), event.HealingHeld, p.Name(), "", fmt.Sprintf(
+	raised := p.Notes.AddCondition("healing "+p.Name(), condition.HealingHeld, p.Name(), "", fmt.Sprintf(
 		"%s stopped reporting, and %s HAProxy may see %s as healthy: %s not replaced, although down on the reporting nodes",
 		strings.Join(unresponsive, ", "),
 		text.Plural(len(unresponsive), "its", "their"), text.FirstNames(droplets), text.Plural(len(droplets), "it is", "they are")))
-	condition.Fix = text.UnresponsiveFix(unresponsive)
+	raised.Fix = text.UnresponsiveFix(unresponsive)
 }

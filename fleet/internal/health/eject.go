@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/text"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -96,7 +96,7 @@ func eject(p *draft.Proposal, o outlier) {
 	d.Ejection = e
 	p.Notes.WakeAt(e.Until)
 	if o.m.Event() == "" {
-		p.SetEvent(o.m, event.DropletEjected, fmt.Sprintf("ejected for %s: %s", EjectionDuration(count), e.Reason))
+		p.SetEvent(o.m, condition.DropletEjected, fmt.Sprintf("ejected for %s: %s", EjectionDuration(count), e.Reason))
 	}
 }
 
@@ -125,7 +125,7 @@ func updateEjection(p *draft.Proposal, m *draft.Droplet, mayContinue bool) {
 	}
 	p.Readmit(m)
 	if m.Event() == "" {
-		p.SetEvent(m, event.DropletReadmitted, "back in rotation")
+		p.SetEvent(m, condition.DropletReadmitted, "back in rotation")
 	}
 }
 
@@ -144,7 +144,8 @@ func reportEjections(p *draft.Pool, ejected []*draft.Droplet, left []outlier) {
 		if len(ejected) > 1 {
 			why = ", because they perform far worse than the other droplets"
 		}
-		p.Notes.AddCondition("ejected "+p.Name(), event.Ejected, p.Name(), "", fmt.Sprintf("pool %s: %s %s no requests while ejected%s",
+		p.Notes.AddCondition("ejected "+p.Name(), condition.HealingEjected, p.Name(), "", fmt.Sprintf(
+			"pool %s: %s %s no requests while ejected%s",
 			p.Name(), text.FirstNames(namesOf(ejected)), text.Plural(len(ejected), "gets", "get"), why)).Fix =
 			"check the application's log on the droplet"
 	}
@@ -160,7 +161,7 @@ func reportEjections(p *draft.Pool, ejected []*draft.Droplet, left []outlier) {
 	if first.Upstream != nil {
 		remove = "drain " + first.Upstream.Name
 	}
-	p.Notes.AddCondition("outliers "+p.Name(), event.OutliersLeft, p.Name(), "", fmt.Sprintf(
+	p.Notes.AddCondition("outliers "+p.Name(), condition.HealingOutliers, p.Name(), "", fmt.Sprintf(
 		"pool %s: %s %s far worse than the other droplets but still %s requests, because %s. %s: %s",
 		p.Name(), text.FirstNames(namesOf(outliers)),
 		text.Plural(len(left), "performs", "perform"), text.Plural(len(left), "gets", "get"), whyNotEjected(p, first), first.Name,

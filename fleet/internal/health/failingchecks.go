@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/healthcheck"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -48,7 +48,7 @@ func ReportFailingChecks(p *draft.Pool) {
 		return
 	}
 	backend := p.Record().BackendOf(first).WithDefaults()
-	p.Notes.AddCondition("check failing "+p.Name(), event.CheckFailing, p.Name(), "", fmt.Sprintf(
+	p.Notes.AddCondition("check failing "+p.Name(), condition.PoolCheckFailing, p.Name(), "", fmt.Sprintf(
 		"pool %s: new droplet %s fails its health check: %s", p.Name(), first.Name,
 		healthcheck.Describe(result, cmp.Or(backend.HealthPort, backend.Port)))).Fix = checkFix(p.Record(), result)
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -44,7 +44,7 @@ func isFlappingWithPool(p *draft.Pool, status Status, d *inventory.Droplet) bool
 
 // reportFlapping reports that most of a pool is flapping.
 func reportFlapping(p *draft.Pool) {
-	p.Notes.AddCondition("healing "+p.Name(), event.HealingHeld, p.Name(), "", fmt.Sprintf(
+	p.Notes.AddCondition("healing "+p.Name(), condition.HealingHeld, p.Name(), "", fmt.Sprintf(
 		"pool %s: most droplets are flapping: the application or its health check is the likely cause, so none is replaced",
 		p.Name())).Fix = "see `doproxy droplet list` for health check results"
 }

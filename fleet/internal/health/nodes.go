@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -25,7 +25,7 @@ func UpdateMembers(view *observe.View, notes *draft.Notes) (groups []draft.Group
 		switch alive := view.State.Nodes.Get(name) != nil; {
 		case alive && !m.Silent.IsZero():
 			next.Silent = time.Time{}
-			e.Type = event.NodeBack
+			e.Type = condition.NodeBack
 			e.Message = fmt.Sprintf("responsive again after %s", view.Now.Sub(m.Silent).Round(time.Second))
 		case alive && hasRestarted(view, m):
 			next.EndRestart()
@@ -47,7 +47,7 @@ func UpdateMembers(view *observe.View, notes *draft.Notes) (groups []draft.Group
 				groups = append(groups, draft.Group{Writes: []draft.Write{{Member: &next}}}) // expected, so without an event
 				continue
 			}
-			e.Type = event.NodeSilent
+			e.Type = condition.NodeSilent
 			e.Message = "the node is unresponsive"
 			if seen := view.LastSeen(name); !seen.IsZero() {
 				e.Message += " (last seen " + seen.UTC().Format("15:04:05Z") + ")"

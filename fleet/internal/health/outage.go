@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/text"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -87,7 +87,7 @@ func updateOutage(p *draft.Proposal, o *inventory.RegionOutage) (stays bool) {
 		return p.View.Now.Before(forgotten)
 	case health.IsDownByRelease(!o.BackSince.IsZero()):
 		o.EndedAt, o.InterruptedAt = p.View.Now, time.Time{}
-		p.AddEvent(event.RegionRecovered, o.Region+" is used again: its droplets run a release that works in no region, and are replaced")
+		p.AddEvent(condition.RegionRecovered, o.Region+" is used again: its droplets run a release that works in no region, and are replaced")
 	case health.IsStillDown():
 		if !o.BackSince.IsZero() {
 			interruptRecovery(p, o)
@@ -100,14 +100,14 @@ func updateOutage(p *draft.Proposal, o *inventory.RegionOutage) (stays bool) {
 		if !health.HasDropletUp() {
 			message = fmt.Sprintf("no droplet is left in %s to check, so it is tried again in %s", o.Region, stabilizationOf(o))
 		}
-		p.AddEvent(event.RegionBack, message)
+		p.AddEvent(condition.RegionBack, message)
 	case !o.InterruptedAt.IsZero():
 		o.BackSince, o.InterruptedAt = p.View.Now, time.Time{}
 	default:
 		reliable := p.View.Deadline(o.BackSince, stabilizationOf(o))
 		if p.Notes.WakeAt(reliable); !p.View.Now.Before(reliable) {
 			o.EndedAt = p.View.Now
-			p.AddEvent(event.RegionRecovered, fmt.Sprintf("%s is back in normal use; surplus droplets will be removed", o.Region))
+			p.AddEvent(condition.RegionRecovered, fmt.Sprintf("%s is back in normal use; surplus droplets will be removed", o.Region))
 		}
 	}
 	return true
@@ -141,7 +141,7 @@ func outageSince(p *draft.Pool, region string) (since time.Time, isDue bool) {
 
 func recordOutage(p *draft.Proposal, region string) {
 	message := fmt.Sprintf("all droplets in %s are down on most nodes: replacing their capacity in other regions", region)
-	p.AddEvent(event.RegionOutage, message).Fix = fixForOutage
+	p.AddEvent(condition.RegionOutage, message).Fix = fixForOutage
 }
 
 // allowSurplusAfter raises the scale-in allowance by the number of droplets in regions whose outage has ended, so that their
@@ -190,7 +190,7 @@ func reportOutage(p *draft.Pool, o *inventory.RegionOutage) {
 	}
 	there := p.CountAwaiting(func(region string) bool { return region == o.Region })
 	clock := func(t time.Time) string { return t.UTC().Format("15:04Z") }
-	kind, fix := event.RegionOutage, fixForOutage
+	kind, fix := condition.RegionOutage, fixForOutage
 	message := fmt.Sprintf("pool %s: all droplets in %s have been unreachable since %s", p.Name(), o.Region, clock(o.Since))
 	switch {
 	case there == 0:
@@ -201,7 +201,7 @@ func reportOutage(p *draft.Pool, o *inventory.RegionOutage) {
 			text.Plural(there, "The droplet there is kept", fmt.Sprintf("The %d droplets there are kept", there)))
 	}
 	if !o.BackSince.IsZero() {
-		kind, fix = event.RegionBack, ""
+		kind, fix = condition.RegionBack, ""
 		message = fmt.Sprintf("pool %s: %s recovered at %s. The replacements in other regions are kept until %s in case it fails again",
 			p.Name(), o.Region, clock(o.BackSince), clock(p.View.Deadline(o.BackSince, stabilizationOf(o))))
 	}

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -111,7 +111,7 @@ func reportPanic(p *draft.Pool, down []*draft.Droplet, serving int) {
 		outcome += ", and the completed rollout is not rolled back automatically"
 		fix = "if the recent release is at fault, `doproxy rollback " + p.Name() + "` rolls it back; " + fix
 	}
-	p.Notes.AddCondition("healing "+p.Name(), event.HealingHeld, p.Name(), "", fmt.Sprintf(
+	p.Notes.AddCondition("healing "+p.Name(), condition.HealingHeld, p.Name(), "", fmt.Sprintf(
 		"pool %s: %d of %d droplets fail their health check%s: the application or the check is the likely cause, so %s",
 		p.Name(), len(down), serving, p.View.Nodes.DescribeCheck(down[0].Droplet), outcome)).Fix =
 		"see `doproxy droplet list` for health check results; " + fix

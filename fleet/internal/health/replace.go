@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -117,7 +117,7 @@ func throttleReplacement(view *observe.View, notes *draft.Notes, d *inventory.Dr
 	if d.IsEjected() && !view.Nodes.IsDown(d) {
 		what = "is an outlier (" + d.Ejection.Reason + ")"
 	}
-	notes.AddCondition("healing "+d.Name, event.HealingRepeated, d.Pool, d.Name, fmt.Sprintf(
+	notes.AddCondition("healing "+d.Name, condition.HealingRepeated, d.Pool, d.Name, fmt.Sprintf(
 		"%s %s, and %d of its predecessors were replaced within an hour: the next replacement is delayed until %s",
 		d.Name, what, len(recent), next.UTC().Format("15:04Z"))).Fix =
 		"find out why they fail, then run `doproxy droplet delete " + d.Name + "`"
@@ -166,7 +166,7 @@ func reportProtectedDown(p *draft.Pool, d *inventory.Droplet) {
 	}
 	deadline := unhealthyDeadline(p, d)
 	if p.Notes.WakeAt(deadline); !p.View.Now.Before(deadline) {
-		p.Notes.AddCondition("unhealthy "+d.Name, event.DropletUnhealthy, d.Pool, d.Name, fmt.Sprintf(
+		p.Notes.AddCondition("unhealthy "+d.Name, condition.DropletUnhealthy, d.Pool, d.Name, fmt.Sprintf(
 			"%s is down on most nodes%s. It is protected, so it is not replaced", d.Name, p.View.Nodes.DescribeCheck(d))).Fix =
 			"repair it, or `doproxy droplet unprotect " + d.Name + "`"
 	}

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -22,7 +22,7 @@ func (pr *poolReconciler) advanceContainer(m *draft.Droplet) bool {
 		pr.removeBooting(m, inventory.ReasonOutdated, m.Boot.Message)
 	case m.Boot.State == inventory.BootFailed && !m.Adopted:
 		pr.removeBooting(m, inventory.ReasonUnhealthy, "unable to start: "+m.Boot.Message)
-		pr.addFailure(m.Name+" was "+m.Reason, event.PoolUnhealthy, m.Droplet)
+		pr.addFailure(m.Name+" was "+m.Reason, condition.PoolUnhealthy, m.Droplet)
 	default:
 		return false
 	}
@@ -64,7 +64,7 @@ func (pr *poolReconciler) awaitRestart(m *draft.Droplet) {
 
 // bootFailure returns the explanation of a container droplet's failed boot, or nil for any other failure.
 func bootFailure(reason string, kind inventory.EventType, d *inventory.Droplet) *inventory.BootFailure {
-	if kind != event.PoolUnhealthy || d.Boot == nil {
+	if kind != condition.PoolUnhealthy || d.Boot == nil {
 		return nil
 	}
 	return &inventory.BootFailure{Generation: d.Generation, Message: reason, Log: d.Boot.Log}

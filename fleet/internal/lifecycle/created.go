@@ -8,8 +8,8 @@ import (
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/fleet/internal/capacity"
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -56,7 +56,7 @@ func (pr *poolReconciler) requeue(m *draft.Droplet, result *observe.CreateResult
 		if strings.HasPrefix(result.Field, "template.") && !result.IsSoldOut {
 			setStableRejected(p, d, true)
 		}
-		pr.addFailure(result.Rejection, event.PoolRefused, d)
+		pr.addFailure(result.Rejection, condition.PoolRefused, d)
 		if pr.streak.failure.Droplet == d.Name {
 			pr.streak.rejectedField = p.TemplateField(d.TemplateHash, result.Field)
 		}

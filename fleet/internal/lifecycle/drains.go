@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/text"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 )
 
@@ -40,12 +40,12 @@ func (pr *poolReconciler) reportBlockedDrains() {
 	}
 	slices.Sort(w.droplets)
 	slices.Sort(w.nodes)
-	condition := pr.notes.AddCondition("drain "+pr.pool.Name(), event.DrainWaiting, pr.pool.Name(), "", fmt.Sprintf(
+	raised := pr.notes.AddCondition("drain "+pr.pool.Name(), condition.DrainWaiting, pr.pool.Name(), "", fmt.Sprintf(
 		"%s stopped reporting, and %s HAProxy may still be serving: %s %s until %s at the latest", strings.Join(w.nodes, ", "),
 		text.Plural(len(w.nodes), "its", "their"),
 		text.FirstNames(w.droplets), text.Plural(len(w.droplets), "drains", "drain"), w.until.UTC().Format("15:04:05Z")))
-	condition.Fix = text.UnresponsiveFix(w.nodes)
-	condition.Parameters = map[string]string{event.ParameterNodes: strings.Join(w.nodes, ",")}
+	raised.Fix = text.UnresponsiveFix(w.nodes)
+	raised.Parameters = map[string]string{condition.ParameterNodes: strings.Join(w.nodes, ",")}
 }
 
 // assetGrace is how long after a droplet's last page browsers may still request that page's assets.

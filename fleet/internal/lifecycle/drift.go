@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/doproxy/doproxy/cloud"
-	"github.com/doproxy/doproxy/fleet/internal/event"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -26,20 +26,20 @@ func driftsOf(d *inventory.Droplet, c *cloud.Droplet, policy inventory.Healing) 
 	switch {
 	case c.Status != "off" && c.Status != "archive":
 	case c.Status == "archive" || policy.IsOff || d.Protected || policy.PoweredOff == inventory.ActionNone:
-		add(event.DropletOff, "power it on", off)
+		add(condition.DropletOff, "power it on", off)
 	case policy.PoweredOff == inventory.ActionReplace:
-		add(event.DropletOff, "", off+" and will be replaced")
+		add(condition.DropletOff, "", off+" and will be replaced")
 	default:
-		add(event.DropletOff, "", off+": it will be powered on once, and replaced if it stays down")
+		add(condition.DropletOff, "", off+": it will be powered on once, and replaced if it stays down")
 	}
 	if c.Size != "" && d.Size != "" && c.Size != d.Size {
-		add(event.DropletResized, keep, "has size %s at DigitalOcean but %s in the inventory", c.Size, d.Size)
+		add(condition.DropletResized, keep, "has size %s at DigitalOcean but %s in the inventory", c.Size, d.Size)
 	}
 	if c.Region != "" && d.Region != "" && c.Region != d.Region {
-		add(event.DropletMoved, keep, "is in region %s at DigitalOcean but %s in the inventory", c.Region, d.Region)
+		add(condition.DropletMoved, keep, "is in region %s at DigitalOcean but %s in the inventory", c.Region, d.Region)
 	}
 	if c.Pool != "" && c.Pool != d.Pool {
-		add(event.DropletRetagged, "remove that tag", "has the tag of pool %s at DigitalOcean", c.Pool)
+		add(condition.DropletRetagged, "remove that tag", "has the tag of pool %s at DigitalOcean", c.Pool)
 	}
 	return all
 }
@@ -88,17 +88,17 @@ func (rc *reconciler) reportInvalidEntries(invalid []invalidEntry) {
 	slices.SortFunc(invalid, func(a, b invalidEntry) int { return cmp.Compare(a.droplet.ID, b.droplet.ID) })
 	for i, at := range invalid {
 		if i == maxConditions {
-			rc.notes.AddCondition("problems", event.DropletInvalid, "", "", fmt.Sprintf("DigitalOcean returned invalid data for %d more "+
+			rc.notes.AddCondition("problems", condition.DropletInvalid, "", "", fmt.Sprintf("DigitalOcean returned invalid data for %d more "+
 				"droplets", len(invalid)-i))
 			break
 		}
 		c := at.droplet
-		rc.notes.AddCondition(fmt.Sprintf("problem %d", c.ID), event.DropletInvalid, c.Pool, at.name,
+		rc.notes.AddCondition(fmt.Sprintf("problem %d", c.ID), condition.DropletInvalid, c.Pool, at.name,
 			fmt.Sprintf("DigitalOcean returned invalid data for droplet %d (%s): %s: %s", c.ID, c.Name, at.problem, at.outcome))
 	}
 	if len(rc.fleet.WithoutID) > 0 {
 		first := rc.fleet.WithoutID[0]
-		rc.notes.AddCondition("problem 0", event.DropletInvalid, "", "", fmt.Sprintf("ignoring %d entries without an id in DigitalOcean's "+
+		rc.notes.AddCondition("problem 0", condition.DropletInvalid, "", "", fmt.Sprintf("ignoring %d entries without an id in DigitalOcean's "+
 			"list, the first named %q: %s",
 			len(rc.fleet.WithoutID), first.Name, first.Problem))
 	}

@@ -6,8 +6,8 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
@@ -101,7 +101,7 @@ func (pr *poolReconciler) countEarlyDeaths() {
 		if p.TransactionSize() < draft.MaxWrites {
 			p.WriteWithPool(m)
 		}
-		pr.addFailure("early death: "+m.Name+" was "+how, event.DropletDied, m.Droplet)
+		pr.addFailure("early death: "+m.Name+" was "+how, condition.DropletDied, m.Droplet)
 	}
 }
 
@@ -208,7 +208,7 @@ func (pr *poolReconciler) extendStreak() {
 	pool.RetryAt = pr.view.Now.Add(pr.view.Backoff(pool.Failures))
 	reason := pr.streak.failure.Message
 	switch {
-	case pr.streak.failure.Type == event.DropletDied:
+	case pr.streak.failure.Type == condition.DropletDied:
 		pool.EarlyDeath = reason
 	case pool.Failures == 1:
 		pool.EarlyDeath = ""
@@ -223,7 +223,7 @@ func (pr *poolReconciler) extendStreak() {
 	pool.Reason = fmt.Sprintf("%d consecutive failures, most recently: %s", pool.Failures, reason)
 	if pool.Stopped.IsZero() {
 		pool.Stopped = pr.view.Now
-		p.AddEvent(event.PoolStopped, "creates are stopped: "+pool.Reason).Fix = pool.BackoffFix()
+		p.AddEvent(condition.PoolStopped, "creates are stopped: "+pool.Reason).Fix = pool.BackoffFix()
 	}
 }
 
@@ -266,8 +266,8 @@ func reportStopped(p *draft.Pool) {
 		what = fmt.Sprintf("no droplets of generation %d", pool.FailedGeneration)
 	}
 	message := "pool " + pool.Name + " creates " + what + ": " + pool.Reason
-	condition := p.Notes.AddCondition("stopped "+pool.Name, event.PoolStopped, pool.Name, "", message)
-	condition.Fix, condition.Recorded = pool.BackoffFix(), true
+	raised := p.Notes.AddCondition("stopped "+pool.Name, condition.PoolStopped, pool.Name, "", message)
+	raised.Fix, raised.Recorded = pool.BackoffFix(), true
 }
 
 func (pr *poolReconciler) addFailureEvent() {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -24,8 +24,8 @@ func (pr *poolReconciler) importDroplets() {
 			endImport(pool, id)
 			pool.Desired = max(pool.Desired-1, pool.Min)
 			p.AddEvent(kind, fmt.Sprintf("droplet %d: %s", id, why)).Parameters = map[string]string{
-				event.ParameterDropletID: strconv.FormatInt(id, 10), event.ParameterReason: why,
-				event.ParameterMissing: strconv.FormatBool(pr.view.Lookup(id).Result == observe.NotFound),
+				condition.ParameterDropletID: strconv.FormatInt(id, 10), condition.ParameterReason: why,
+				condition.ParameterMissing: strconv.FormatBool(pr.view.Lookup(id).Result == observe.NotFound),
 			}
 		}
 	}

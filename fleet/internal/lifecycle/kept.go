@@ -6,7 +6,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -25,7 +25,7 @@ func (pr *poolReconciler) keepForRollback(m *draft.Droplet) {
 		return
 	}
 	p.Edit(m).KeptBy = r.Generation
-	p.SetEvent(m, event.DropletKept, fmt.Sprintf("kept for %s, in case of a rollback", keep))
+	p.SetEvent(m, condition.DropletKept, fmt.Sprintf("kept for %s, in case of a rollback", keep))
 }
 
 // reviewKept discards a kept droplet that no rollback will use. Package capacity restores the others, or discards them at a limit.

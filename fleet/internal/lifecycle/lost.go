@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/scalein"
 )
@@ -29,7 +29,7 @@ func (rc *reconciler) reviewMissing() (isExplained bool) {
 	}
 	if len(missing) == 0 {
 		if rc.view.ListTrust == observe.ListSuspect {
-			rc.notes.AddCondition("unlisted", event.Held, "", "", fmt.Sprintf("DigitalOcean's droplet list is empty, but %d unrecorded "+
+			rc.notes.AddCondition("unlisted", condition.FleetHeld, "", "", fmt.Sprintf("DigitalOcean's droplet list is empty, but %d unrecorded "+
 				"droplets may exist: creates are suspended", rc.fleet.Unlisted)).Fix = "check that the token belongs to the right account"
 		}
 		return false
@@ -79,7 +79,7 @@ func (rc *reconciler) investigateEmptyList(missing []missingDroplet) (confirmed 
 		switch lookup := rc.view.Lookup(m.ID); {
 		case lookup.Result == observe.Untagged, lookup.Result == observe.Retagged:
 			rc.notes.AwaitList(rc.view.Term)
-			rc.notes.AddCondition("tag", event.TagLost, "", "", fmt.Sprintf("the cluster's tag was deleted at DigitalOcean: restoring it on %d "+
+			rc.notes.AddCondition("tag", condition.TagLost, "", "", fmt.Sprintf("the cluster's tag was deleted at DigitalOcean: restoring it on %d "+
 				"droplets", len(missing)))
 			return missing, true
 		case lookup.Result == observe.Found && !lookup.SentAt.Before(rc.view.List.Sent):
@@ -111,7 +111,7 @@ func (rc *reconciler) investigateEmptyList(missing []missingDroplet) (confirmed 
 		if !isConfirmable {
 			names, fix = nil, ""
 		}
-		rc.notes.AddCondition("vanished "+pr.pool.Name(), event.Held, pr.pool.Name(), "", message, names...).Fix = fix
+		rc.notes.AddCondition("vanished "+pr.pool.Name(), condition.FleetHeld, pr.pool.Name(), "", message, names...).Fix = fix
 	}
 	return confirmed, isExplained
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -93,7 +93,7 @@ func (pr *poolReconciler) advanceBooting(m *draft.Droplet) {
 			d := p.Edit(m)
 			d.ReasonType, d.Reason = inventory.ReasonUnhealthy, reason
 		}
-		pr.notes.AddCondition("unhealthy "+d.Name, event.DropletUnhealthy, d.Pool, d.Name, fmt.Sprintf(
+		pr.notes.AddCondition("unhealthy "+d.Name, condition.DropletUnhealthy, d.Pool, d.Name, fmt.Sprintf(
 			"%s was %s. Because it was %s, it is only deleted on request and still counts toward the pool's size",
 			d.Name, reason+pr.view.Nodes.DescribeCheck(d), kept)).Fix = "repair it, or `doproxy droplet delete " + d.Name + "`"
 		return
@@ -104,7 +104,7 @@ func (pr *poolReconciler) advanceBooting(m *draft.Droplet) {
 	}
 	pr.removeBooting(m, inventory.ReasonUnhealthy, reason)
 	if !wasOut {
-		pr.addFailure(d.Name+" was "+reason, event.PoolUnhealthy, d)
+		pr.addFailure(d.Name+" was "+reason, condition.PoolUnhealthy, d)
 	}
 }
 
@@ -181,7 +181,7 @@ func (pr *poolReconciler) advanceDeleting(m *draft.Droplet) {
 	}
 	deletion := pr.view.Deletion(d.ID)
 	if why := cmp.Or(deletion.Rejection, deletion.Failure); why != "" {
-		pr.notes.AddCondition("delete "+d.Name, event.DropletRefused, d.Pool, d.Name, "deletion rejected: "+why)
+		pr.notes.AddCondition("delete "+d.Name, condition.DropletRefused, d.Pool, d.Name, "deletion rejected: "+why)
 	}
 	switch l := pr.view.List; {
 	case deletion.Accepted.IsZero():
@@ -194,7 +194,7 @@ func (pr *poolReconciler) advanceDeleting(m *draft.Droplet) {
 		}
 	}
 	if d.Adopted && pr.view.Nodes.Unmigrated != "" && !pr.view.Nodes.IsRemoved(d) {
-		pr.notes.AddCondition("delete "+d.Name, event.DropletServed, d.Pool, d.Name, fmt.Sprintf(
+		pr.notes.AddCondition("delete "+d.Name, condition.DropletServed, d.Pool, d.Name, fmt.Sprintf(
 			"%s is not deleted yet: HAProxy on %s still routes to it with its pre-migration configuration", d.Name, pr.view.Nodes.Unmigrated))
 		return // no deadline: that configuration never takes it out
 	}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -39,7 +39,7 @@ func (rc *reconciler) rebuildPools() (groups []draft.Group) {
 		taken[strings.ToLower(pool.HostnamePrefix)] = true
 		groups = append(groups, draft.Group{
 			Writes: []draft.Write{{Pool: pool}},
-			Events: []inventory.Event{{Time: rc.view.Now, Type: event.PoolRebuilt, Pool: name, Fix: pool.BackoffFix(), Message: fmt.Sprintf(
+			Events: []inventory.Event{{Time: rc.view.Now, Type: condition.PoolRebuilt, Pool: name, Fix: pool.BackoffFix(), Message: fmt.Sprintf(
 				"rebuilt from the tags of %d droplets, hostname prefix %s", pool.Desired, pool.HostnamePrefix)}},
 		})
 	}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -38,13 +38,13 @@ func (rc *reconciler) reviewStrays() (invalid []invalidEntry) {
 		case observe.Renamed:
 			name := rc.view.RecordOf(c.ID)
 			message := fmt.Sprintf("droplet %d is recorded as %s but named %s at DigitalOcean", c.ID, name, c.Name)
-			rc.notes.AddCondition(fmt.Sprintf("renamed %d", c.ID), event.DropletRenamed, c.Pool, name, message).Fix =
+			rc.notes.AddCondition(fmt.Sprintf("renamed %d", c.ID), condition.DropletRenamed, c.Pool, name, message).Fix =
 				"rename it back, or " + replaceWith(name)
 		case observe.Foreign:
-			rc.notes.AddCondition(fmt.Sprintf("stranger %d", c.ID), event.DropletStranger, c.Pool, c.Name,
+			rc.notes.AddCondition(fmt.Sprintf("stranger %d", c.ID), condition.DropletStranger, c.Pool, c.Name,
 				fmt.Sprintf("droplet %d %s: ignoring it", c.ID, s.Reason))
 		case observe.PoolMissing:
-			rc.notes.AddCondition("pool "+c.Pool, event.PoolMissing, c.Pool, "",
+			rc.notes.AddCondition("pool "+c.Pool, condition.PoolMissing, c.Pool, "",
 				fmt.Sprintf("pool %q has droplets but no record: ignoring them", c.Pool))
 		}
 	}
@@ -93,12 +93,12 @@ func (pr *poolReconciler) reviewStray(s observe.Stray) {
 	case observe.Shadowed:
 		detectRestore(p, c)
 	case observe.ImportBlocked:
-		pr.notes.AddCondition(fmt.Sprintf("import %d", c.ID), event.ImportWaiting, c.Pool, c.Name,
+		pr.notes.AddCondition(fmt.Sprintf("import %d", c.ID), condition.ImportWaiting, c.Pool, c.Name,
 			fmt.Sprintf("droplet %d cannot be imported as %s: the name is already in use", c.ID, c.Name)).Fix = "rename it at DigitalOcean"
 	case observe.Duplicate:
 		// It is deleted only while the recorded droplet is known to exist.
 		if d := pr.view.State.Droplets.Get(c.Name); pr.view.IsListed(d.ID) && pr.view.Lookup(d.ID).Result != observe.NotFound {
-			pr.notes.AddCondition(fmt.Sprintf("duplicate %d", c.ID), event.DropletDuplicate, c.Pool, c.Name,
+			pr.notes.AddCondition(fmt.Sprintf("duplicate %d", c.ID), condition.DropletDuplicate, c.Pool, c.Name,
 				fmt.Sprintf("droplet %d is a duplicate of %s (id %d) and will be deleted", c.ID, c.Name, d.ID))
 			pr.calls.Delete(&c.Droplet)
 		}
@@ -124,7 +124,7 @@ func adopt(p *draft.Proposal, s observe.Stray) {
 		Name: c.Name, Pool: p.Name(), Phase: inventory.Booting, Since: p.View.Now, Release: release,
 		ID: c.ID, Created: p.View.Now, Adopted: true, Protected: slices.Contains(p.Stored().ImportProtected, c.ID),
 	})
-	p.SetEvent(m, event.DropletAdopted, fmt.Sprintf("found at DigitalOcean with id %d", c.ID))
+	p.SetEvent(m, condition.DropletAdopted, fmt.Sprintf("found at DigitalOcean with id %d", c.ID))
 	if lookup := p.View.Lookup(c.ID); lookup.Result == observe.Found {
 		c = &lookup.Droplet // a list may mix up values, and later lists are compared with this record
 	}

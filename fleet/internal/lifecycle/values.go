@@ -9,9 +9,9 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/text"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -40,7 +40,7 @@ func (pr *poolReconciler) compareWithList(m *draft.Droplet, c *cloud.Droplet) {
 	if c.Problem != "" {
 		pr.listed.invalid = append(pr.listed.invalid, invalidEntry{c, m.Name, c.Problem, "keeping its last known values"})
 	} else if c.Pool == "" {
-		pr.notes.AddCondition("untagged "+m.Name, event.DropletUntagged, m.Pool, m.Name, "restoring its missing pool tag at DigitalOcean")
+		pr.notes.AddCondition("untagged "+m.Name, condition.DropletUntagged, m.Pool, m.Name, "restoring its missing pool tag at DigitalOcean")
 		// An earlier list may lack the new tag.
 		if tagging := pr.view.Tagging(c.ID); !tagging.IsDone || pr.view.List.Sent.After(tagging.Sent.Add(pr.view.Settings.ListLag)) {
 			pr.calls.Tag(cloud.AdoptRequest{ID: c.ID, Pool: m.Pool})
@@ -131,7 +131,7 @@ func (pr *poolReconciler) applyChanges() {
 	pr.reportDrifts()
 	if n := len(pr.listed.unaddressed); n > 0 {
 		slices.Sort(pr.listed.unaddressed)
-		pr.notes.AddCondition("unaddressed "+p.Name(), event.DropletUnaddressed, p.Name(), "", fmt.Sprintf(
+		pr.notes.AddCondition("unaddressed "+p.Name(), condition.DropletUnaddressed, p.Name(), "", fmt.Sprintf(
 			"DigitalOcean's list omits the private addresses of %s: HAProxy keeps the last known addresses", text.FirstNames(pr.listed.unaddressed)))
 	}
 	all := len(p.Droplets()) + p.Steady().Len()
@@ -162,7 +162,7 @@ func holdChanges(p *draft.Pool, serving []change, all int) {
 		return cmp.Compare(a.droplet.Name, b.droplet.Name)
 	})
 	d := first.droplet.Droplet
-	p.Notes.AddCondition("changed "+p.Name(), event.Held, p.Name(), "", fmt.Sprintf(
+	p.Notes.AddCondition("changed "+p.Name(), condition.FleetHeld, p.Name(), "", fmt.Sprintf(
 		"pool %s: DigitalOcean's list changed for %d of %d droplets simultaneously (for %s, the %s): the changes are not applied",
 		p.Name(), len(serving), all, d.Name, strings.Join(changes(d, first.listed), ", the "))).Fix =
 		"if the changes are correct, accept them with `doproxy verify --repair`"

@@ -9,6 +9,7 @@ import (
 
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/fleet/internal/draft"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -90,7 +91,7 @@ func (p *planner) resolve(entry string, port uint16, l *lookup) (usable []netip.
 		if problem == "" {
 			usable = append(usable, a)
 		} else {
-			p.reportf(EventExcluded, "correct the name or its address", "%s resolves to %s, which %s", entry, a, problem)
+			p.reportf(condition.MemberExcluded, "correct the name or its address", "%s resolves to %s, which %s", entry, a, problem)
 		}
 	}
 	if len(usable) == 0 {
@@ -100,9 +101,9 @@ func (p *planner) resolve(entry string, port uint16, l *lookup) (usable []netip.
 	}
 	const fix = "check the name and the leader's DNS servers"
 	if l.err != nil && len(usable) == 0 {
-		p.reportf(EventUnresolved, fix, "%s has no address: %v", entry, l.err)
+		p.reportf(condition.MemberUnresolved, fix, "%s has no address: %v", entry, l.err)
 	} else if l.failures > 1 {
-		p.reportf(EventUnresolved, fix, "%s keeps its last addresses: %v", entry, l.err)
+		p.reportf(condition.MemberUnresolved, fix, "%s keeps its last addresses: %v", entry, l.err)
 	}
 	return usable
 }

@@ -10,9 +10,9 @@ import (
 
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/health"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/healthcheck"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -64,7 +64,7 @@ func (p *planner) plan(l listing) control.Group {
 			p.identify(&next, &want)
 		case next.IsRemoved && p.isDrainOver(d):
 			p.group.Writes.Add(inventory.Delete(p.keys, &next))
-			p.record(EventRemoved, &next, "left the pool")
+			p.record(condition.MemberRemoved, &next, "left the pool")
 			continue
 		case next.IsRemoved, len(selected) == 0:
 		case !isComplete && !next.IsSelectedBy(p.pool): // an unresolved name may be its replacement
@@ -72,7 +72,8 @@ func (p *planner) plan(l listing) control.Group {
 			next.IsRemoved = true
 			p.setPhase(&next, inventory.Draining)
 		case p.isPast(p.lastChange(), unhealthyGrace):
-			p.reportf(EventKept, "see `doproxy droplet list`", "%s is no longer selected, but serves until the other members are healthy", next.Name)
+			p.reportf(condition.MemberKept, "see `doproxy droplet list`",
+				"%s is no longer selected, but serves until the other members are healthy", next.Name)
 		}
 		if next.Phase == d.Phase {
 			p.advance(d, &next, ejections[d.ID])
@@ -145,7 +146,7 @@ func (p *planner) addIfNew(id int64, want *inventory.Upstream) {
 	}
 	if guard, op := inventory.Put(p.keys, u); p.view.State.Unreadable[op.Key] == "" {
 		p.group.Writes.Add(guard, op)
-		p.record(EventAdded, u, "joined the pool")
+		p.record(condition.MemberAdded, u, "joined the pool")
 	}
 }
 
@@ -168,21 +169,21 @@ func (p *planner) advance(d *inventory.Droplet, next *inventory.Upstream, ejecti
 	case d.Phase == inventory.Serving:
 		next.Ejection = ejection
 		if isEjected := next.Server().IsEjected(); isEjected && !d.IsEjected() {
-			p.record(event.DropletEjected, next, "is ejected: "+ejection.Reason)
+			p.record(condition.DropletEjected, next, "is ejected: "+ejection.Reason)
 		} else if !isEjected && d.IsEjected() {
-			p.record(event.DropletReadmitted, next, "is back in rotation")
+			p.record(condition.DropletReadmitted, next, "is back in rotation")
 		}
 	case d.Phase == inventory.Draining:
 		if !next.IsRemoved && p.isPast(d.Since, drainedGrace) {
-			p.reportf(EventStillDrained, "`doproxy undrain "+next.Name+"`", "%s is still drained", next.Name)
+			p.reportf(condition.MemberStillDrained, "`doproxy undrain "+next.Name+"`", "%s is still drained", next.Name)
 		}
 	case nodes.IsHealthyOnQuorum(d) && (!next.IsDrained || p.isRechecked(d)):
 		next.IsDrained = false
 		p.setPhase(next, inventory.Serving)
-		p.record(EventServing, next, "is healthy and serving")
+		p.record(condition.MemberServing, next, "is healthy and serving")
 	case nodes.FailedCheck(d) != "" && p.isPast(d.Since, unhealthyGrace):
 		b := p.pool.Backend.WithDefaults()
-		p.reportf(EventUnhealthy, healthcheck.MemberFix(nodes.FailedCheck(d)), "%s fails its health check: %s", next.Name,
+		p.reportf(condition.MemberUnhealthy, healthcheck.MemberFix(nodes.FailedCheck(d)), "%s fails its health check: %s", next.Name,
 			healthcheck.Describe(nodes.FailedCheck(d), cmp.Or(b.HealthPort, next.Port, b.Port)))
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -44,7 +45,7 @@ func (p *planner) selectAddresses() (all selection, isComplete bool) {
 		}
 	}
 	if len(all) > maxMembers {
-		p.reportf(EventExcluded, "remove entries or DNS records", "it has over %d addresses, so the members do not change", maxMembers)
+		p.reportf(condition.MemberExcluded, "remove entries or DNS records", "it has over %d addresses, so the members do not change", maxMembers)
 		return nil, false
 	}
 	return all, isComplete
@@ -54,7 +55,7 @@ func (p *planner) selectAddresses() (all selection, isComplete bool) {
 func (p *planner) selectTagged(l listing) selection {
 	tag, all, rejected := p.pool.Members.Tag, selection{}, slices.Clone(l.gone)
 	if l.failures > 1 || l.failures > 0 && len(p.servers) == 0 {
-		p.reportf(EventListFailed, "check the token and DigitalOcean's status",
+		p.reportf(condition.MemberListFailed, "check the token and DigitalOcean's status",
 			"cannot list tag %s, so the members do not change: %v", tag, l.err)
 	}
 	if !l.isKnown {
@@ -65,18 +66,18 @@ func (p *planner) selectTagged(l listing) selection {
 		case p.isManaged(d):
 			rejected = append(rejected, d.ID)
 		case d.Problem != "":
-			p.reportf(EventExcluded, "", "the list's entry for %s is ignored: %s", d.Name, d.Problem)
+			p.reportf(condition.MemberExcluded, "", "the list's entry for %s is ignored: %s", d.Name, d.Problem)
 		case !d.PrivateIPv4.IsValid(): // it is still being created
 		case !p.isReachable(d, l):
 			rejected = append(rejected, d.ID)
-			p.reportf(EventExcluded, "remove its tag, or set backend.remote_address to private if the VPCs are peered",
+			p.reportf(condition.MemberExcluded, "remove its tag, or set backend.remote_address to private if the VPCs are peered",
 				"%s has the tag %s, but is not in the load balancers' VPC", d.Name, tag)
 		default:
 			all[d.ID] = inventory.Upstream{Name: d.Name, Tag: tag, Address: d.PrivateIPv4, PublicIPv4: d.PublicIPv4, Region: d.Region}
 		}
 	}
 	if len(all) == 0 || len(all) > maxMembers {
-		p.reportf(EventListFailed, fmt.Sprintf("tag 1 to %d droplets, or correct members.tag", maxMembers),
+		p.reportf(condition.MemberListFailed, fmt.Sprintf("tag 1 to %d droplets, or correct members.tag", maxMembers),
 			"tag %s selects %d usable droplets, so the members do not change", tag, len(all))
 		return nil
 	}

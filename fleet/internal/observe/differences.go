@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/text"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -45,14 +45,14 @@ func Differences(v *View) []inventory.Difference {
 		c.compareListed(&c.list.All[i])
 	}
 	for key, why := range v.State.Unreadable {
-		c.addf(event.RecordUnreadable, key, "%s", why)
+		c.addf(condition.RecordUnreadable, key, "%s", why)
 	}
 	slices.SortFunc(c.out, func(a, b inventory.Difference) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Message, b.Message))
 	})
 	if more := len(c.out) - maxDifferences; more > 0 {
 		c.out = c.out[:maxDifferences]
-		c.addf(event.MoreDifferences, strconv.Itoa(more), "further differences are not shown")
+		c.addf(condition.MoreDifferences, strconv.Itoa(more), "further differences are not shown")
 	}
 	return c.out
 }
@@ -74,7 +74,7 @@ func (c *comparison) addf(kind inventory.EventType, subject, format string, args
 // compareRecord compares a record with the cloud's list.
 func (c *comparison) compareRecord(d *inventory.Droplet) {
 	if c.State.Pools.Get(d.Pool) == nil {
-		c.addf(event.PoolMissing, d.Name, "is recorded in pool %s, which has no record", d.Pool)
+		c.addf(condition.PoolMissing, d.Name, "is recorded in pool %s, which has no record", d.Pool)
 	}
 	if d.ID == 0 {
 		return
@@ -83,18 +83,18 @@ func (c *comparison) compareRecord(d *inventory.Droplet) {
 	switch {
 	case d.Phase == inventory.Deleting:
 		if took := c.Now.Sub(c.RecordedTime(d.Since)); took > stuckAfter && !d.IsRestorable() {
-			c.addf(event.DropletDeleting, d.Name, "id %d has been pending deletion for %s", d.ID, took.Round(time.Minute))
+			c.addf(condition.DropletDeleting, d.Name, "id %d has been pending deletion for %s", d.ID, took.Round(time.Minute))
 		}
 	case seen != nil:
 		c.compareValues(d, seen)
 	case c.ShouldBeListed(d):
 		switch state := c.Lookup(d.ID).Result; {
 		case state == Untagged, state == Retagged, c.tagLost && state != NotFound:
-			c.addf(event.DropletUntagged, d.Name, "id %d exists at DigitalOcean without the cluster's tag", d.ID)
+			c.addf(condition.DropletUntagged, d.Name, "id %d exists at DigitalOcean without the cluster's tag", d.ID)
 		case state == Found:
-			c.addf(event.DropletMissing, d.Name, "id %d is recorded as %s and exists, but is missing from DigitalOcean's list", d.ID, d.Phase)
+			c.addf(condition.DropletMissing, d.Name, "id %d is recorded as %s and exists, but is missing from DigitalOcean's list", d.ID, d.Phase)
 		default:
-			c.addf(event.DropletMissing, d.Name, "id %d is recorded as %s but missing from DigitalOcean's list", d.ID, d.Phase)
+			c.addf(condition.DropletMissing, d.Name, "id %d is recorded as %s but missing from DigitalOcean's list", d.ID, d.Phase)
 		}
 	}
 }
@@ -102,7 +102,7 @@ func (c *comparison) compareRecord(d *inventory.Droplet) {
 // compareValues compares a record with the droplet of its ID.
 func (c *comparison) compareValues(d *inventory.Droplet, seen *cloud.Droplet) {
 	if seen.Name != d.Name {
-		c.addf(event.DropletRenamed, d.Name, "id %d is named %s at DigitalOcean", d.ID, seen.Name)
+		c.addf(condition.DropletRenamed, d.Name, "id %d is named %s at DigitalOcean", d.ID, seen.Name)
 	}
 	if !c.list.Sent.After(c.RecordedTime(d.Since)) {
 		return // the record is newer
@@ -114,13 +114,13 @@ func (c *comparison) compareValues(d *inventory.Droplet, seen *cloud.Droplet) {
 		}
 	}
 	if seen.Pool == "" && seen.Problem == "" {
-		c.addf(event.DropletUntagged, d.Name, "id %d has no pool tag at DigitalOcean but is recorded in pool %s", d.ID, d.Pool)
+		c.addf(condition.DropletUntagged, d.Name, "id %d has no pool tag at DigitalOcean but is recorded in pool %s", d.ID, d.Pool)
 	}
 	if seen.Problem != "" {
-		c.addf(event.DropletInvalid, d.Name, "DigitalOcean returned invalid data for id %d: %s", d.ID, seen.Problem)
+		c.addf(condition.DropletInvalid, d.Name, "DigitalOcean returned invalid data for id %d: %s", d.ID, seen.Problem)
 	}
 	if off := seen.Status == "off" || seen.Status == "archive"; off && d.Phase == inventory.Serving {
-		c.addf(event.DropletOff, d.Name, "id %d is recorded as serving but powered off at DigitalOcean", d.ID)
+		c.addf(condition.DropletOff, d.Name, "id %d is recorded as serving but powered off at DigitalOcean", d.ID)
 	}
 	differ("pool", d.Pool, seen.Pool)
 	differ("size", d.Size, seen.Size)
@@ -129,7 +129,7 @@ func (c *comparison) compareValues(d *inventory.Droplet, seen *cloud.Droplet) {
 	differ("public address", text.Address(d.PublicIPv4), text.Address(seen.PublicIPv4))
 	differ("public IPv6 address", text.Address(d.PublicIPv6), text.Address(seen.PublicIPv6))
 	if len(parts) > 0 {
-		c.addf(event.DropletChanged, d.Name, "id %d: %s", d.ID, strings.Join(parts, "; "))
+		c.addf(condition.DropletChanged, d.Name, "id %d: %s", d.ID, strings.Join(parts, "; "))
 	}
 }
 
@@ -142,17 +142,17 @@ func (c *comparison) compareListed(seen *cloud.Droplet) {
 	first := c.list.byName[seen.Name]
 	switch {
 	case seen.Problem != "":
-		c.addf(event.DropletInvalid, seen.Name, "DigitalOcean returned invalid data for id %d: %s", seen.ID, seen.Problem)
+		c.addf(condition.DropletInvalid, seen.Name, "DigitalOcean returned invalid data for id %d: %s", seen.ID, seen.Problem)
 	case seen.Pool == "":
-		c.addf(event.PoolUnknown, seen.Name, "id %d has the cluster's tag but no pool tag", seen.ID)
+		c.addf(condition.PoolUnknown, seen.Name, "id %d has the cluster's tag but no pool tag", seen.ID)
 	case c.State.Pools.Get(seen.Pool) == nil:
-		c.addf(event.PoolUnknown, seen.Name, "id %d is tagged with pool %s, which has no record", seen.ID, seen.Pool)
+		c.addf(condition.PoolUnknown, seen.Name, "id %d is tagged with pool %s, which has no record", seen.ID, seen.Pool)
 	case d != nil && d.ID != 0:
-		c.addf(event.DropletDuplicate, seen.Name, "id %d has the same name as the recorded droplet with id %d", seen.ID, d.ID)
+		c.addf(condition.DropletDuplicate, seen.Name, "id %d has the same name as the recorded droplet with id %d", seen.ID, d.ID)
 	case first != seen.ID:
-		c.addf(event.DropletDuplicate, seen.Name, "id %d has the same name as id %d", seen.ID, first)
+		c.addf(condition.DropletDuplicate, seen.Name, "id %d has the same name as id %d", seen.ID, first)
 	case d != nil && d.Pool == seen.Pool: // the next plan records its ID
 	case seen.Created.IsZero() || c.list.Sent.After(seen.Created.Add(c.Settings.ListLag)):
-		c.addf(event.DropletUnrecorded, seen.Name, "id %d of pool %s has no record", seen.ID, seen.Pool)
+		c.addf(condition.DropletUnrecorded, seen.Name, "id %d of pool %s has no record", seen.ID, seen.Pool)
 	}
 }

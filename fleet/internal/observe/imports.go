@@ -3,7 +3,7 @@ package observe
 import (
 	"cmp"
 
-	"github.com/doproxy/doproxy/fleet/internal/event"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -20,11 +20,11 @@ func (v *View) ImportRejection(id int64) (kind inventory.EventType, why string) 
 	node := v.State.LoadBalancer(id, addresses.PrivateIPv4, addresses.PublicIPv4)
 	switch {
 	case node != "":
-		return event.ImportRefused, "it is load balancer " + node + " of this cluster"
+		return condition.ImportRefused, "it is load balancer " + node + " of this cluster"
 	case tagging.NeedsConfirmation:
-		return event.ImportUnconfirmed, tagging.Rejection
+		return condition.ImportUnconfirmed, tagging.Rejection
 	case tagging.Rejection != "" || known.Result == NotFound:
-		return event.ImportRefused, cmp.Or(tagging.Rejection, notAtDigitalOcean)
+		return condition.ImportRefused, cmp.Or(tagging.Rejection, notAtDigitalOcean)
 	}
 	return "", ""
 }

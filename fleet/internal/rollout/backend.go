@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/text"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/verdict"
@@ -77,7 +77,7 @@ func chooseFirstNode(p *draft.Proposal, staged *inventory.StagedBackend) {
 	next.Since, next.Applied = p.View.Now, time.Time{}
 	p.SetStagedBackend(draft.Write{StagedBackend: &next})
 	message := fmt.Sprintf("%s is testing the backend change of pool %s", next.Node, p.Name())
-	p.AddEvent(event.BackendStaged, message).Node = next.Node
+	p.AddEvent(condition.BackendStaged, message).Node = next.Node
 }
 
 // compareFirstNodes orders nodes by the harm that a bad change would do. It prefers a node that already tests another change, then
@@ -173,7 +173,7 @@ func confirmBackend(p *draft.Proposal, evidence *Evidence, staged *inventory.Sta
 func endStaged(p *draft.Proposal, staged *inventory.StagedBackend, why string) {
 	p.EditPool()
 	p.SetStagedBackend(draft.Write{StagedBackend: staged, Delete: true})
-	p.AddEvent(event.BackendConfirmed, fmt.Sprintf("applying the backend change of pool %s to all nodes: %s", p.Name(), why))
+	p.AddEvent(condition.BackendConfirmed, fmt.Sprintf("applying the backend change of pool %s to all nodes: %s", p.Name(), why))
 }
 
 // rollBackBackend restores the previous backend.
@@ -193,7 +193,7 @@ func reportReverted(p *draft.Proposal, staged *inventory.StagedBackend) {
 		p.SetStagedBackend(draft.Write{StagedBackend: staged, Delete: true})
 		return
 	}
-	p.Notes.AddCondition("backend "+p.Name(), event.BackendReverted, p.Name(), "", fmt.Sprintf(
+	p.Notes.AddCondition("backend "+p.Name(), condition.BackendReverted, p.Name(), "", fmt.Sprintf(
 		"the backend change of pool %s was rolled back because it failed on the first node: %s", p.Name(), staged.Reason)).Fix =
 		"correct the backend and apply it again; `doproxy apply --at-once` skips staging and updates all nodes together"
 }

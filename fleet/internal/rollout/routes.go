@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/text"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -30,12 +30,12 @@ func advancePendingRoutes(p *draft.Proposal) {
 	}
 	from := text.Plural(len(keepers), "pool ", "pools ") + text.FirstNames(keepers)
 	if why, fix := reasonToKeepRoutes(p.Pool, keepers); why != "" {
-		p.Notes.AddCondition("routes "+pool.Name, event.RoutesPending, pool.Name, "", fmt.Sprintf(
+		p.Notes.AddCondition("routes "+pool.Name, condition.RoutePending, pool.Name, "", fmt.Sprintf(
 			"requests for %s stay with %s until pool %s serves: %s", text.FirstNames(requests), from, pool.Name, why)).Fix = fix
 		return
 	}
 	p.EditPool().PendingRoutes = nil
-	p.AddEvent(event.RoutesMoved, fmt.Sprintf("requests for %s move from %s to pool %s", text.FirstNames(requests), from, pool.Name))
+	p.AddEvent(condition.RouteMoved, fmt.Sprintf("requests for %s move from %s to pool %s", text.FirstNames(requests), from, pool.Name))
 }
 
 // reasonToKeepRoutes returns why a pool cannot take its pending routes yet; empty if it can. Half of the droplets that are starting must

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
-	"github.com/doproxy/doproxy/fleet/internal/event"
 	"github.com/doproxy/doproxy/fleet/internal/text"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -25,7 +25,7 @@ func ReportStalled(p *draft.Pool, progress Progress, o Obstacles) {
 		return
 	}
 	why, fix := explainStall(p, o)
-	p.Notes.AddCondition("rollout "+p.Name(), event.RolloutStalled, p.Name(), "", fmt.Sprintf(
+	p.Notes.AddCondition("rollout "+p.Name(), condition.RolloutStalled, p.Name(), "", fmt.Sprintf(
 		"the rollout of generation %d in pool %s has made no progress for %s, and %d outdated %s left: %s",
 		p.Rollout().Generation, p.Name(), p.RolloutPolicy.HealthyDeadline, progress.outdated,
 		text.Plural(progress.outdated, "droplet is", "droplets are"), why)).Fix = fix + "; " + release.UndoAdvice(p.View.State, p.Rollout())

@@ -13,7 +13,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/progress"
 	"github.com/doproxy/doproxy/internal/cli/session"
-	autobackup "github.com/doproxy/doproxy/internal/controller/backup"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/remote/bucket"
 	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -38,7 +38,7 @@ func (t *takeOver) isIncomplete() bool {
 		return false
 	}
 	lacksAddress := len(heldAddresses(t.before, t.wanted)) < len(t.wanted.GetIngress().GetReservedIps())
-	return lacksAddress || len(conditionsOf(t.before, autobackup.EventHeld)) > 0
+	return lacksAddress || len(conditionsOf(t.before, condition.BackupHeld)) > 0
 }
 
 // deferSettings takes the shared settings out of the requests, so that no client arrives before the pools serve.

@@ -9,9 +9,8 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/cli/session"
-	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/ui/view"
-	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -104,8 +103,7 @@ func ShowRolledOut(s *session.Session, r *doproxyv1.Rollout) {
 // waited for because they failed before it.
 func warnOfSideEffects(s *session.Session, m *doproxyv1.WatchRolloutResponse) {
 	for _, c := range m.GetConditions() {
-		switch inventory.EventType(c.GetType()) {
-		case release.EventOutage, release.EventKilled, release.EventFrequentExits:
+		if condition.Of(c.GetType()).Has(condition.WarnsAfterRollout) {
 			s.Warnf("%s", api.ConditionText(output.Sanitized(c)))
 		}
 	}

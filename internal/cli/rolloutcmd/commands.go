@@ -14,7 +14,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/progress"
 	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/cli/session"
-	"github.com/doproxy/doproxy/internal/model/running"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -78,7 +78,7 @@ After an automatic rollback it exits 5, unless --generation names the rollback i
 func warnOfDivergence(s *session.Session, pool string) {
 	p, _ := s.Pool(api.PoolName(pool), false) // the warning is not worth failing the command for
 	for _, c := range p.GetConditions() {
-		if c.GetType() == string(running.EventDiverged) {
+		if c.GetType() == string(condition.PoolDiverged) {
 			s.Warnf("%s; %s", output.Sanitize(c.GetMessage()), output.Sanitize(c.GetFix()))
 		}
 	}

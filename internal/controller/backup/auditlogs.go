@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/renameio/v2"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/remote/bucket"
 	"github.com/doproxy/doproxy/internal/remote/peer"
 	"github.com/doproxy/doproxy/inventory"
@@ -117,7 +118,7 @@ func (a *AuditArchive) Save(ctx context.Context, st *inventory.State, m inventor
 	case err != nil && time.Since(m.Since).Abs() < copyPatience:
 		return fmt.Errorf("copy its audit log: %w", err)
 	case err != nil:
-		a.Record(inventory.Event{Type: EventAuditLost, Node: m.Name, Message: "its audit log could not be copied: " + err.Error(),
+		a.Record(inventory.Event{Type: condition.BackupAuditLost, Node: m.Name, Message: "its audit log could not be copied: " + err.Error(),
 			Fix: "`doproxy events --audit` has a summary of recent entries"})
 	case count > 0:
 		place := a.Dir + " on " + a.Node
@@ -128,7 +129,7 @@ func (a *AuditArchive) Save(ctx context.Context, st *inventory.State, m inventor
 				place = settings.URL
 			}
 		}
-		a.Record(inventory.Event{Type: EventAuditArchived, Node: m.Name, Message: "its audit log was saved to " + place})
+		a.Record(inventory.Event{Type: condition.BackupAuditArchived, Node: m.Name, Message: "its audit log was saved to " + place})
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/internal/remote/bucket"
 	"github.com/doproxy/doproxy/inventory"
@@ -69,7 +70,7 @@ func (c *controller) plan(v control.View) (out control.Plan) {
 	}
 	if !c.hasBegun && st.Report != nil { // a change of leader does not end the conditions
 		c.problems = slices.DeleteFunc(slices.Clone(st.Report.Conditions), func(c inventory.Condition) bool {
-			return c.Type != EventFailing && c.Type != EventHeld
+			return c.Type != condition.BackupFailing && c.Type != condition.BackupHeld
 		})
 	}
 	if c.hasBegun = true; !st.Settings.Backups.IsEnabled() {
@@ -147,14 +148,14 @@ func (o Options) write(ctx context.Context, st *inventory.State, now time.Time) 
 		names, err = folder.List(ctx)
 	}
 	if err != nil {
-		return report(EventFailing, bucketFix, "backups fail: %v", err)
+		return report(condition.BackupFailing, bucketFix, "backups fail: %v", err)
 	}
 	next := bucket.Backup{Time: now, UID: st.Meta.UID}
 	existing := bucket.Until(bucket.Backups(names...), now)
 	if len(existing) > 0 {
 		newest := existing[len(existing)-1]
 		if why := reasonToHold(st, newest); why != "" {
-			return report(EventHeld, "finish the recovery, or choose another folder with `doproxy backup enable`",
+			return report(condition.BackupHeld, "finish the recovery, or choose another folder with `doproxy backup enable`",
 				"no backup is written after %s, because %s", folder.URL(newest.Name()), why)
 		}
 		if !now.After(newest.Time) { // the previous leader's clock was ahead
@@ -163,16 +164,17 @@ func (o Options) write(ctx context.Context, st *inventory.State, now time.Time) 
 	}
 	content, err := o.Export(ctx, st, next.Time)
 	if err != nil {
-		return report(EventFailing, "resolve the other problems in `doproxy status`", "a backup would be incomplete: %v", err)
+		return report(condition.BackupFailing, "resolve the other problems in `doproxy status`", "a backup would be incomplete: %v", err)
 	}
 	if err := upload(ctx, folder, settings, next.Name(), content); err != nil {
-		return report(EventFailing, bucketFix, "backups fail: %v", err)
+		return report(condition.BackupFailing, bucketFix, "backups fail: %v", err)
 	}
 	out.written = &inventory.LastBackup{URL: folder.URL(next.Name()), Time: next.Time, Pools: st.Pools.Len()}
 	old := expired(ctx, folder, existing, next, schema.WithDefaults(*settings).KeepDays)
 	for _, b := range old[:min(len(old), maxDeletes)] {
 		if err := folder.Delete(ctx, b.Name()); err != nil {
-			return report(EventFailing, "let the access key delete objects, or raise backups.keep_days", "expired backups remain: %v", err)
+			return report(condition.BackupFailing, "let the access key delete objects, or raise backups.keep_days",
+				"expired backups remain: %v", err)
 		}
 	}
 	return out

@@ -199,7 +199,7 @@ func (p *planner) setUp(m inventory.Machine) {
 	case m.Phase == inventory.MachineInstalling && p.state.Nodes.Get(m.Name) != nil:
 		p.enter(m, inventory.MachineJoining)
 	case doing == "":
-		p.event(EventAdded, m, "was added because "+m.Reason)
+		p.event(condition.LoadBalancerAdded, m, "was added because "+m.Reason)
 		m.Bootstrap, m.Reason, p.record.Backoff, p.out.conditions = nil, "", inventory.MachineBackoff{}, nil
 		p.record.HasVacancy = p.record.HasVacancy && len(p.takeCensus().removable) == 0 // each of those must make its own room
 		p.enter(m, inventory.MachineActive)
@@ -248,5 +248,5 @@ func (p *planner) backOff(m inventory.Machine, why string) {
 		Failures: failures, Until: p.now.Add(control.Backoff(failures, minBackoff, maxBackoff)), Error: why,
 		Settings: p.state.Settings.Mod, IsRepair: p.record.Backoff.IsRepair,
 	}
-	p.event(EventFailed, m, "could not be added: "+why)
+	p.event(condition.LoadBalancerFailed, m, "could not be added: "+why)
 }

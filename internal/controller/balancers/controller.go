@@ -129,8 +129,7 @@ func (c *controller) unchanged(s *inventory.State) control.Plan {
 		return control.Plan{}
 	}
 	return reporting(slices.DeleteFunc(slices.Clone(cmp.Or(s.Report, &inventory.Report{}).Conditions), func(c inventory.Condition) bool {
-		return c.Type != condition.LoadBalancerChanging && c.Type != condition.LoadBalancerBlocked && c.Type != condition.LoadBalancerKept &&
-			c.Type != condition.LoadBalancerStuck
+		return !c.Type.IsAmong([]string{"load_balancer"})
 	})...)
 }
 

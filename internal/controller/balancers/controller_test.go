@@ -163,7 +163,7 @@ func TestRecoveryDuringReplacement(t *testing.T) {
 				w.endTerm(nil)
 			})
 			w.expectDroplets(5*time.Minute, want)
-			if failed := w.Events(EventFailed); len(failed) > 0 {
+			if failed := w.Events(condition.LoadBalancerFailed); len(failed) > 0 {
 				w.t.Errorf("%s: %+v", phase, failed)
 			}
 		})
@@ -197,7 +197,7 @@ func TestBadSettingsDoNotPreventRepair(t *testing.T) {
 		w.expectDroplets(time.Hour, "1 2 3")
 		w.destroy("shop-lb-2")
 		time.Sleep(5 * time.Minute)
-		if len(w.Events(EventAdded)) != 1 || len(w.droplets()) != 3 {
+		if len(w.Events(condition.LoadBalancerAdded)) != 1 || len(w.droplets()) != 3 {
 			w.t.Errorf("droplets %v: %+v", w.droplets(), w.Report().Conditions)
 		}
 	})

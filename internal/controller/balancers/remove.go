@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/remote/provision"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -94,7 +95,7 @@ func (p *planner) delete(m inventory.Machine) {
 	case p.isDeleted(m) && (p.hasSucceeded(stepDelete, m) || m.IsStuck):
 		p.drop(m)
 		p.out.forget = p.state.Members.Get(m.Name)
-		p.event(EventRemoved, m, "was removed because "+m.Reason)
+		p.event(condition.LoadBalancerRemoved, m, "was removed because "+m.Reason)
 	case !p.hasSucceeded(stepDelete, m) || !isGone && p.now.Sub(p.last[m.Name].ended) >= listLag:
 		p.progress(m, "deleting its droplet")
 		p.start(stepDelete, m)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/remote/provision"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -63,7 +64,7 @@ func TestSlowAdditionsCompleteTwoRepairs(t *testing.T) {
 		w.setDown("shop-lb-4", true)
 		w.setDown("shop-lb-5", true)
 		w.await("second attempt", func() bool { return w.State().Machines.ByName["shop-lb-7"].Phase == inventory.MachineJoining })
-		if failed := w.Events(EventFailed); len(failed) != 1 || failed[0].Node != "shop-lb-6" {
+		if failed := w.Events(condition.LoadBalancerFailed); len(failed) != 1 || failed[0].Node != "shop-lb-6" {
 			w.t.Errorf("want only the first attempt to yield, got %+v", failed)
 		}
 	})

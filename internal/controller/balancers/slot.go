@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -52,7 +53,7 @@ func (p *planner) vacate(c census, t inventory.Template) bool {
 // does not grow. The rejected create uses up neither its name nor limits.creates_hourly.
 func (p *planner) awaitSlot(m inventory.Machine, err error) {
 	if !p.isRejectedForRoom() {
-		p.event(EventFailed, m, "could not be added: "+err.Error())
+		p.event(condition.LoadBalancerFailed, m, "could not be added: "+err.Error())
 	}
 	r := &p.record
 	r.Backoff.Until, r.Backoff.Error, r.Backoff.Settings = p.now.Add(minBackoff), err.Error(), p.state.Settings.Mod

@@ -11,6 +11,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -134,7 +135,9 @@ func previousConditions(s *inventory.State) []inventory.Condition {
 	if s.Report == nil {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(s.Report.Conditions), func(c inventory.Condition) bool { return c.Type != EventUnavailable })
+	return slices.DeleteFunc(slices.Clone(s.Report.Conditions), func(c inventory.Condition) bool {
+		return c.Type != condition.IngressNoFailover
+	})
 }
 
 // candidates returns the load balancers that can hold a reserved IP, by droplet.
@@ -163,7 +166,7 @@ func conditions(s *inventory.State, account []cloud.ReservedIP, voters int) (all
 	const addNodes = "add load balancers with `doproxy launch` or `doproxy setup --join`"
 	add := func(a netip.Addr, why, fix string) {
 		all = append(all, inventory.Condition{
-			Key: string(EventUnavailable) + " " + a.String(), Type: EventUnavailable, Fix: fix,
+			Key: string(condition.IngressNoFailover) + " " + a.String(), Type: condition.IngressNoFailover, Fix: fix,
 			Message: fmt.Sprintf("reserved IP %s has no failover: %s", a, why),
 		})
 	}

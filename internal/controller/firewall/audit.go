@@ -8,13 +8,14 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/inventory"
 )
 
 const enableFix = "apply `firewalls: {managed: true}`"
 
-func condition(kind inventory.EventType, subject, pool, message, fix string) inventory.Condition {
+func newCondition(kind inventory.EventType, subject, pool, message, fix string) inventory.Condition {
 	return inventory.Condition{Key: fmt.Sprint(kind, " ", subject, " ", pool), Type: kind, Pool: pool, Message: message, Fix: fix}
 }
 
@@ -102,12 +103,12 @@ func (in *input) audit() (all []inventory.Condition) {
 			problem, fix = in.blocksClients(port, true)
 		}
 		if problem != "" {
-			all = append(all, condition(EventBlocked, fmt.Sprint(port), "", problem, fix))
+			all = append(all, newCondition(condition.FirewallBlocked, fmt.Sprint(port), "", problem, fix))
 		}
 	}
 	if tag := in.balancerTag(); tag != "" && (in.isManaged || !in.isDecided) && in.balancerFirewall() == nil {
 		if names, _ := in.filter(&in.balancers[0]); len(names) == 0 {
-			all = append(all, condition(EventExposed, "load balancers", "", "the load balancers have no cloud firewall",
+			all = append(all, newCondition(condition.FirewallExposed, "load balancers", "", "the load balancers have no cloud firewall",
 				"run `doproxy launch --name "+strings.TrimPrefix(tag, balancerTagPrefix)+"` to recreate it"))
 		}
 	}
@@ -123,7 +124,7 @@ func (in *input) audit() (all []inventory.Condition) {
 	const most = 5
 	exposed = prose.Shorten(exposed, most)
 	if len(exposed) > 0 {
-		all = append(all, condition(EventExposed, "pools", "", "no cloud firewall keeps the internet from the droplets of "+
+		all = append(all, newCondition(condition.FirewallExposed, "pools", "", "no cloud firewall keeps the internet from the droplets of "+
 			strings.Join(exposed, ", "), enableFix+" to admit only the load balancers, or set it to false to accept this"))
 	}
 	return all

@@ -10,6 +10,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -130,7 +131,7 @@ func (c *controller) decide(v control.View, recorded inventory.FirewallStatus) *
 func planUnreadable(d *desired, recorded inventory.FirewallStatus, err error) result {
 	out := result{rules: recorded.Rules}
 	if d.isManaged {
-		out.conditions = []inventory.Condition{condition(EventFailed, "read", "", err.Error(), failureFix)}
+		out.conditions = []inventory.Condition{newCondition(condition.FirewallFailed, "read", "", err.Error(), failureFix)}
 	}
 	for _, p := range d.pools {
 		check := inventory.FirewallCheck{Pool: p.name, Digest: p.digest}
@@ -269,5 +270,5 @@ func (c *controller) endChange(done change, a control.Answer[control.None]) {
 		c.rounds = 1
 	}
 	delete(c.failures, done.firewall)
-	c.events = append(c.events, inventory.Event{Type: EventChanged, Message: done.String()})
+	c.events = append(c.events, inventory.Event{Type: condition.FirewallChanged, Message: done.String()})
 }

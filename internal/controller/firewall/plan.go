@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/remote/cloudaccess"
 	"github.com/doproxy/doproxy/inventory"
@@ -107,7 +108,7 @@ func (out *result) add(p progress, isPaused bool, pool string) {
 		out.changes = append(out.changes, *p.next)
 	}
 	if p.problem != "" && !isPaused {
-		out.conditions = append(out.conditions, condition(EventFailed, "", pool, p.problem, p.fix))
+		out.conditions = append(out.conditions, newCondition(condition.FirewallFailed, "", pool, p.problem, p.fix))
 	}
 }
 
@@ -128,11 +129,12 @@ func (out *result) check(in *input, p pool, steps []progress) {
 	}
 	if p.tcpPort != 0 {
 		if check.Problem, check.Fix = in.blocksClients(p.tcpPort, false); check.Problem != "" {
-			out.conditions = append(out.conditions, condition(EventBlocked, "clients", p.name, "pool "+p.name+": "+check.Problem, check.Fix))
+			out.conditions = append(out.conditions,
+				newCondition(condition.FirewallBlocked, "clients", p.name, "pool "+p.name+": "+check.Problem, check.Fix))
 		}
 	}
 	if problem, fix := in.blocksBalancers(p); problem != "" {
-		out.conditions = append(out.conditions, condition(EventBlocked, "droplets", p.name, problem, fix))
+		out.conditions = append(out.conditions, newCondition(condition.FirewallBlocked, "droplets", p.name, problem, fix))
 	}
 	if p.digest != "" {
 		out.checks = append(out.checks, check)

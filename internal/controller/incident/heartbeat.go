@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/webhook"
 )
@@ -50,7 +51,7 @@ func (h *heartbeat) plan(v control.View) control.Plan {
 		}
 	}
 	if h.failures >= heartbeatFailures {
-		plan.Report.Conditions = []inventory.Condition{{Key: string(EventHeartbeatFailing), Type: EventHeartbeatFailing,
+		plan.Report.Conditions = []inventory.Condition{{Key: string(condition.HeartbeatFailing), Type: condition.HeartbeatFailing,
 			Message: "the heartbeat is failing: " + h.err.Error(), Fix: "check notifications.heartbeat_url"}}
 	}
 	plan.Next = h.due

@@ -10,6 +10,7 @@ import (
 
 	"github.com/oklog/ulid/v2"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/webhook"
 )
@@ -149,7 +150,7 @@ func (l *Ledger) resolve(ctx context.Context, st *inventory.State, i *inventory.
 		return inventory.ErrWiped
 	}
 	event := resolvedEvent(i, ulid.Make().String(), time.Now())
-	if outages[i.Condition.Type] == "pool" {
+	if outageOf(i.Condition) == condition.PoolOutage {
 		event.Message += " (the store lost this incident, and no request has confirmed the recovery)"
 	}
 	isAbsent, _ := inventory.Delete(l.Keys, &inventory.Incident{ID: i.ID})

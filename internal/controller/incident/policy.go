@@ -6,16 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"slices"
 	"strings"
 	"time"
 
-	"github.com/doproxy/doproxy/certificates"
-	"github.com/doproxy/doproxy/fleet"
-	"github.com/doproxy/doproxy/ingress"
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
-	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/secret"
 	"github.com/doproxy/doproxy/webhook"
@@ -36,7 +31,7 @@ const (
 
 func startDelay(t inventory.EventType) time.Duration {
 	switch {
-	case t == fleet.EventRolloutReverted, t == serving.EventReverted: // it is never a blip
+	case condition.Of(t).Paging.Immediate:
 		return 0
 	case condition.SeverityOf(t) == condition.Critical:
 		return criticalDelay
@@ -44,25 +39,16 @@ func startDelay(t inventory.EventType) time.Duration {
 	return routineDelay
 }
 
-// outages names the conditions that are forms of one failure, so that a change from one to another is not a new incident.
-var outages = map[inventory.EventType]string{
-	inventory.EventPoolDown: "pool", inventory.EventPoolErrors: "pool",
-	fleet.EventNodeSilent: "node", inventory.EventHAProxyDown: "node",
-}
+// outageOf returns the outage of which a condition is one form, or "".
+func outageOf(c inventory.Condition) condition.Outage { return condition.Of(c.Type).Paging.Outage }
 
 // uidFeature is in features.txt. An older leader would resolve an incident without the cluster's UID, and so leave its alert open.
 const uidFeature = "incidents/cluster_uid"
 
-// needsAction lists the incidents that webhooks with needs_action get, because no event with a fix announces them.
-var needsAction = []inventory.EventType{
-	fleet.EventNodeSilent, inventory.EventHAProxyDown, inventory.EventPoolDown, inventory.EventPoolErrors,
-	fleet.EventRolloutReverted, serving.EventReverted, certificates.EventRefused, ingress.EventNoInternet,
-}
-
 // keyOf returns the key of a condition's incident. Droplets of a pool that have the same problem share one.
 func keyOf(c inventory.Condition) string {
-	if kind := outages[c.Type]; kind != "" {
-		return path.Join("outage", kind, c.Pool, c.Node)
+	if kind := outageOf(c); kind != "" {
+		return path.Join("outage", string(kind), c.Pool, c.Node)
 	}
 	return path.Join(string(c.Type), subjectOf(c))
 }
@@ -70,7 +56,7 @@ func keyOf(c inventory.Condition) string {
 // subjectOf returns what a condition is about, or "" for the whole cluster.
 func subjectOf(c inventory.Condition) string {
 	p := c.Parameters
-	return path.Join(c.Pool, c.Node, p[certificates.ParameterHost], p[inventory.ParameterAddress], p[webhook.ParameterWebhook])
+	return path.Join(c.Pool, c.Node, p[condition.ParameterHost], p[inventory.ParameterAddress], p[webhook.ParameterWebhook])
 }
 
 func newIncident(st *inventory.State, key string, c inventory.Condition, since time.Time) *inventory.Incident {
@@ -110,11 +96,6 @@ func ClusterName(configured string, st *inventory.State, e inventory.Event) stri
 	return cmp.Or(e.Parameters[webhook.ParameterLaunchName], configured)
 }
 
-// indirectTypes are the types and prefixes of conditions whose messages do not say whether clients are affected.
-var indirectTypes = []string{
-	"token", "cloud", "limit", "rollout", "release", "droplet", string(inventory.EventPoolBackoff), string(fleet.EventPoolStopped),
-}
-
 // summarize returns one condition for those of an incident, with the effect on clients.
 func summarize(key string, active map[string][]inventory.Condition) inventory.Condition {
 	c := active[key][0]
@@ -124,11 +105,13 @@ func summarize(key string, active map[string][]inventory.Condition) inventory.Co
 	if c.Type == inventory.EventPoolBackoff && c.Fix == "" {
 		c.Fix = "correct the cause; `doproxy resume " + c.Pool + "` then retries immediately"
 	}
-	if !c.Type.IsAmong(indirectTypes) {
+	if !condition.Of(c.Type).Paging.AddsImpact {
 		return c
 	}
 	for _, others := range lists.ByKey(active) {
-		if o := others[0]; (outages[o.Type] == "pool" || o.Type == inventory.EventPoolEmpty) && (c.Pool == "" || c.Pool == o.Pool) {
+		o := others[0]
+		isOutage := outageOf(o) == condition.PoolOutage || o.Type == inventory.EventPoolEmpty
+		if isOutage && (c.Pool == "" || c.Pool == o.Pool) {
 			effect, _, _ := strings.Cut(o.Message, ";")
 			c.Message += "; in pool " + o.Pool + ", " + effect
 			return c
@@ -140,7 +123,7 @@ func summarize(key string, active map[string][]inventory.Condition) inventory.Co
 
 func startedEvent(i *inventory.Incident, id string, now time.Time) inventory.Event {
 	e := webhook.IncidentEvent(i, id, now)
-	if slices.Contains(needsAction, i.Condition.Type) {
+	if condition.Of(i.Condition.Type).Paging.NeedsAction {
 		e.Parameters[webhook.ParameterNeedsAction] = "true"
 	}
 	return e

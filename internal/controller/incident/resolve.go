@@ -17,7 +17,7 @@ import (
 // resolution returns the event that ends an incident whose condition is absent, and whether it is due.
 func resolution(v control.View, i *inventory.Incident, s *sighting) (e inventory.Event, isDue bool) {
 	e, absence := resolvedEvent(i, ulid.Make().String(), v.Now.Add(v.WallAhead)), s.absence(v.Now)
-	if outages[i.Condition.Type] != "pool" {
+	if outageOf(i.Condition) != condition.PoolOutage {
 		return e, absence >= resolveDelay
 	}
 	switch p := v.State.Pools.Get(i.Condition.Pool); {

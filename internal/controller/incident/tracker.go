@@ -65,8 +65,7 @@ func (t *tracker) plan(v control.View) control.Plan {
 	}
 	active := map[string][]inventory.Condition{}
 	for _, c := range t.sources.Problems() {
-		// While a recovery is unknown, the outage's own incident stays open.
-		if c.Type != inventory.EventPoolRecoveryUnknown && c.Type != condition.Silenced {
+		if !condition.Of(c.Type).Paging.Never {
 			active[keyOf(c)] = append(active[keyOf(c)], c)
 		}
 	}
@@ -163,7 +162,7 @@ func mayPersist(v control.View, c inventory.Condition, active map[string][]inven
 	switch {
 	case v.State.Members.Get(c.Node) != nil && v.State.Nodes.Get(c.Node) == nil:
 		return true
-	case outages[c.Type] == "":
+	case outageOf(c) == "":
 		return v.Now.Sub(v.Began) < rediscoveryTime
 	}
 	return active[keyOf(inventory.Condition{Type: inventory.EventPoolEmpty, Pool: c.Pool})] != nil

@@ -22,6 +22,7 @@ import (
 
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/internal/container"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/job"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -158,15 +159,15 @@ func conditions(h *inventory.JobHistory) []inventory.Condition {
 
 	switch last.State {
 	case inventory.JobFailed, inventory.JobUnknown:
-		return found(job.EventFailed, "failed", repeat)
+		return found(condition.JobFailed, "failed", repeat)
 	case inventory.JobMissed:
 		if wasDueDuringRun(h, last) {
 			repeat += "; " + schedulerAdvice
 		}
-		return found(job.EventMissed, "missed a run", repeat)
+		return found(condition.JobMissed, "missed a run", repeat)
 	}
 	if last.LeftProcesses {
-		return found(job.EventLeftProcesses, "exited with code 0", "make its command wait for its children; "+schedulerAdvice)
+		return found(condition.JobLeftProcesses, "exited with code 0", "make its command wait for its children; "+schedulerAdvice)
 	}
 	return nil
 }

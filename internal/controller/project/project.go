@@ -11,6 +11,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -98,7 +99,7 @@ func (c *controller) plan(v control.View) control.Plan {
 		f := c.failures[project]
 		if f.count >= reportAfter {
 			plan.Report.Conditions = append(plan.Report.Conditions, inventory.Condition{
-				Key: "project " + project, Type: EventFailed, Message: f.err.Error(),
+				Key: "project " + project, Type: condition.ProjectFailed, Message: f.err.Error(),
 				Fix: "check template.project and defaults.project, and that the token has project:read and project:assign_resource",
 			})
 		}

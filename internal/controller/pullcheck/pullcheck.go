@@ -11,6 +11,7 @@ import (
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/internal/container/registry"
 	"github.com/doproxy/doproxy/internal/keyring/secrets"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -57,7 +58,7 @@ func (c *controller) plan(v control.View) control.Plan {
 		}
 		if k.rejected != "" {
 			plan.Report.Conditions = append(plan.Report.Conditions, inventory.Condition{
-				Key: string(EventPullRejected) + " " + p.Name, Type: EventPullRejected, Pool: p.Name, Message: k.rejected,
+				Key: string(condition.PoolPullRejected) + " " + p.Name, Type: condition.PoolPullRejected, Pool: p.Name, Message: k.rejected,
 				Fix: fmt.Sprintf("run `doproxy deploy %s %s --username NAME --password-file FILE`", p.Name, stored.Image),
 			})
 		}
@@ -89,7 +90,7 @@ func (c *controller) call(st *inventory.State, p *inventory.Pool, k *check) cont
 func previousMessage(r *inventory.Report, pool string) string {
 	if r != nil {
 		for _, c := range r.Conditions {
-			if c.Type == EventPullRejected && c.Pool == pool {
+			if c.Type == condition.PoolPullRejected && c.Pool == pool {
 				return c.Message
 			}
 		}

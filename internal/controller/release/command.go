@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/container/unit"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/schema"
@@ -150,7 +151,7 @@ func (in input) obstacle() string {
 func (in input) apply(t transition) decision {
 	d := decision{pool: new(*in.pool)}
 	record := func(t transition) {
-		if kind := release.EventTypes[t.State]; kind != "" {
+		if kind := condition.ForReleaseState(t.State); kind != "" {
 			name := cmp.Or(t.droplet, new(inventory.Droplet)).Name
 			d.events = append(d.events, inventory.Event{Type: kind, Pool: in.pool.Name, Droplet: name, Message: t.Message})
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/internal/container"
 	"github.com/doproxy/doproxy/internal/container/unit"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
@@ -70,7 +71,7 @@ func (c *controller) plan(v control.View) (out control.Plan) {
 		}
 		if hold := release.HoldOf(st, p); hold.NeedsOperator() {
 			out.Report.Conditions = append(out.Report.Conditions, inventory.Condition{
-				Key: "blocked " + p.Name, Type: release.EventBlocked, Pool: p.Name, Message: hold.Message(), Fix: hold.Fix(),
+				Key: "blocked " + p.Name, Type: condition.ReleaseBlocked, Pool: p.Name, Message: hold.Message(), Fix: hold.Fix(),
 			})
 		}
 		c.inherited[p.Name] = slices.DeleteFunc(c.inherited[p.Name], func(d *inventory.Droplet) bool {
@@ -88,7 +89,7 @@ func (c *controller) plan(v control.View) (out control.Plan) {
 		}
 		if r := p.CurrentRelease(); r.State.NeedsOperator() {
 			out.Report.Conditions = append(out.Report.Conditions, inventory.Condition{
-				Key: string(release.EventTypes[r.State]) + " " + p.Name, Type: release.EventTypes[r.State], Pool: p.Name, Recorded: true,
+				Key: string(condition.ForReleaseState(r.State)) + " " + p.Name, Type: condition.ForReleaseState(r.State), Pool: p.Name, Recorded: true,
 				Message: "pool " + p.Name + ": " + r.Message, Fix: api.ReleaseFix(p.Name, string(r.State)),
 			})
 		}

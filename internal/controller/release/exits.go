@@ -11,6 +11,7 @@ import (
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/internal/container"
 	"github.com/doproxy/doproxy/internal/container/unit"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/timing"
@@ -60,7 +61,7 @@ func (c *controller) watchExits(v control.View, out *control.Plan) {
 			out.Next = timing.Sooner(out.Next, tick.Add(interval))
 			if kills := w.status.OOMKills; kills > 0 {
 				out.Report.Conditions = append(out.Report.Conditions, inventory.Condition{
-					Key: "memory " + d.Name, Type: release.EventOutOfMemory, Pool: p.Name, Droplet: d.Name, Fix: memoryFix,
+					Key: "memory " + d.Name, Type: condition.DropletOutOfMemory, Pool: p.Name, Droplet: d.Name, Fix: memoryFix,
 					Message: fmt.Sprintf("%s ran out of memory (OOM kills in the last hour: %d)", d.Name, kills),
 				})
 			}
@@ -69,7 +70,7 @@ func (c *controller) watchExits(v control.View, out *control.Plan) {
 			}
 			if code := w.status.ExitCode; v.Now.Sub(w.loopedAt) < loopWindow {
 				out.Report.Conditions = append(out.Report.Conditions, inventory.Condition{
-					Key: "crash " + d.Name, Type: release.EventCrashLoop, Pool: p.Name, Droplet: d.Name,
+					Key: "crash " + d.Name, Type: condition.DropletCrashLoop, Pool: p.Name, Droplet: d.Name,
 					Message: fmt.Sprintf("%s is in a crash loop: the container exited with code %d%s", d.Name, code, exitHints[code]),
 					Fix:     "see `doproxy logs --app --pool " + p.Name + "`",
 				})
@@ -117,7 +118,7 @@ func frequentExits(d *inventory.Droplet, log []string) inventory.Condition {
 		message += "; its last lines: " + strings.Join(quoted[max(0, len(quoted)-quotedLines):], ", ")
 	}
 	return inventory.Condition{
-		Key: "exits " + d.Name, Type: release.EventFrequentExits, Pool: d.Pool, Droplet: d.Name, Message: message,
+		Key: "exits " + d.Name, Type: condition.DropletFrequentExits, Pool: d.Pool, Droplet: d.Name, Message: message,
 		Fix: "see `doproxy logs --app --pool " + d.Pool + "`; if it exits to free its memory, let it run for longer",
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
@@ -67,7 +68,7 @@ func (c *controller) plan(v control.View) (plan control.Plan) {
 		plan.Next = v.Now.Add(sampleInterval)
 		if p.Shift.IsHeld {
 			if serving.CheckDeclared(v.State, p) == nil {
-				plan.Groups = append(plan.Groups, c.write(p, nil, serving.EventShifted,
+				plan.Groups = append(plan.Groups, c.write(p, nil, condition.TrafficShifted,
 					fmt.Sprintf("traffic goes to %s, as declared", inventory.WeightsOf(p.Name, p.Backend.Split))))
 			}
 			continue
@@ -89,7 +90,7 @@ func (c *controller) plan(v control.View) (plan control.Plan) {
 		switch {
 		case failure != "":
 			next := fail(v.State, p, failure)
-			plan.Groups = append(plan.Groups, c.write(p, next, serving.EventReverted, serving.DescribeFailedShift(next)))
+			plan.Groups = append(plan.Groups, c.write(p, next, condition.TrafficReverted, serving.DescribeFailedShift(next)))
 		case passed && !serving.IsShiftPaused(v.State, p):
 			next, outcome := new(*p.Shift), "passed its analysis"
 			if next.Steps = p.Shift.Steps[1:]; next.IsActive() {
@@ -98,7 +99,7 @@ func (c *controller) plan(v control.View) (plan control.Plan) {
 			if next.IsUnverified = isQuiet; isQuiet {
 				outcome = "is unverified, because it got too few requests"
 			}
-			plan.Groups = append(plan.Groups, c.write(p, next, serving.EventShifted,
+			plan.Groups = append(plan.Groups, c.write(p, next, condition.TrafficShifted,
 				fmt.Sprintf("pool %s %s; traffic goes to %s", p.Shift.Candidate, outcome, next.Weights)))
 		}
 	}

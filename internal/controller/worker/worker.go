@@ -11,6 +11,7 @@ import (
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/internal/container"
 	"github.com/doproxy/doproxy/internal/container/unit"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -51,7 +52,7 @@ func (c *controller) plan(v control.View) control.Plan {
 				until = "its job ends or times out"
 			}
 			plan.Report.Conditions = append(plan.Report.Conditions, inventory.Condition{
-				Key: "busy " + d.Name, Type: EventBusy, Pool: d.Pool, Droplet: d.Name,
+				Key: "busy " + d.Name, Type: condition.DropletBusy, Pool: d.Pool, Droplet: d.Name,
 				Message: fmt.Sprintf("%s is deleted when %s", d.Name, until),
 				Fix:     "wait, or end it with `doproxy ssh " + d.Name + " podman stop --all`",
 			})

@@ -8,10 +8,9 @@ import (
 	"slices"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/ingress"
 	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/config"
-	"github.com/doproxy/doproxy/internal/model/running"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/remote/bucket"
 	"github.com/doproxy/doproxy/internal/remote/provision"
 	"github.com/doproxy/doproxy/inventory"
@@ -98,8 +97,7 @@ func (l *launcher) awaitBackup(ctx context.Context, member *provision.Remote) er
 	}
 	l.steps.Done("backup", "restored")
 	for _, c := range statusOf(ctx, member).GetConditions() {
-		switch inventory.EventType(c.GetType()) {
-		case ingress.EventDNSForeign, running.EventDiverged, running.EventUnverified:
+		if condition.Of(c.GetType()).Has(condition.WarnsAfterRestore) {
 			l.wait.outdated = append(l.wait.outdated, c)
 		}
 	}
@@ -129,7 +127,7 @@ func (l *launcher) runRestore(ctx context.Context, member *provision.Remote, sta
 // divergedPools returns the pools whose droplets run another release than the stored one.
 func divergedPools(s *pb.GetStatusResponse) (names []string) {
 	for _, c := range s.GetConditions() {
-		if c.GetType() == string(running.EventDiverged) {
+		if c.GetType() == string(condition.PoolDiverged) {
 			names = append(names, c.GetPool())
 		}
 	}

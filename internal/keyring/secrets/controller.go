@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -118,7 +119,7 @@ func lostCondition(p *inventory.Pool, names []string) inventory.Condition {
 	const shown = 10
 	names = prose.Shorten(names, shown)
 	return inventory.Condition{
-		Key: string(EventLost) + " " + pool, Type: EventLost, Pool: pool, Fix: fix,
+		Key: string(condition.SecretsLost) + " " + pool, Type: condition.SecretsLost, Pool: pool, Fix: fix,
 		Message: fmt.Sprintf("pool %s cannot create droplets: the key of its secrets is lost (%s)", pool, strings.Join(names, ", ")),
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/analysis"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -92,7 +93,7 @@ func (m *machine) advanceCanary(decision Decision) {
 		m.endCanary()
 		m.editRollout().Analysis = result
 		m.editGeneration().Analysis = result
-		m.step.addEvent(EventCanaryPassed, m.Pool.Name, fmt.Sprintf("the canary of generation %d is no worse than the others",
+		m.step.addEvent(condition.RolloutPassed, m.Pool.Name, fmt.Sprintf("the canary of generation %d is no worse than the others",
 			m.Rollout.Generation), "")
 	case result.Verdict == inventory.VerdictInconclusive:
 		m.editRollout().Analysis = result
@@ -144,7 +145,7 @@ func (m *machine) checkpoint(result *inventory.Analysis) {
 
 func (m *machine) pauseInconclusive(why string) {
 	m.editRollout().Paused = &inventory.RolloutPause{Since: m.Now, Reason: inventory.PausedInconclusive, Message: why}
-	m.step.addEvent(EventInconclusive, m.Pool.Name,
+	m.step.addEvent(condition.RolloutInconclusive, m.Pool.Name,
 		fmt.Sprintf("the canary analysis of generation %d is inconclusive: %s", m.Rollout.Generation, why),
 		fmt.Sprintf("continue with `doproxy rollout promote %s`, or roll back with `doproxy rollback %[1]s`", m.Pool.Name))
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -102,7 +103,7 @@ func (m *machine) announceCompletion() {
 	number := m.Rollout.Generation
 	if guard := m.Rollout.Guard; guard != nil && guard.Verdict != inventory.VerdictPassed {
 		message := fmt.Sprintf("generation %d is unverified: %s", number, guard.Message)
-		m.step.addEvent(EventUnverified, pool, message, "check the application; "+UndoAdvice(m.State, m.Rollout))
+		m.step.addEvent(condition.RolloutUnverified, pool, message, "check the application; "+UndoAdvice(m.State, m.Rollout))
 	}
 
 	protected := m.namesOf(func(d Droplet) bool { return d.Protected && d.IsOutdated })
@@ -115,14 +116,14 @@ func (m *machine) announceCompletion() {
 	switch {
 	case len(protected) == 1:
 		message := except(protected, "it is protected and keeps its previous template")
-		m.step.addEvent(EventComplete, pool, message, "to replace it too: "+unprotect)
+		m.step.addEvent(condition.RolloutComplete, pool, message, "to replace it too: "+unprotect)
 	case len(protected) > 1:
 		message := except(protected, "they are protected and keep their previous template")
-		m.step.addEvent(EventComplete, pool, message, "to replace them too: "+unprotect)
+		m.step.addEvent(condition.RolloutComplete, pool, message, "to replace them too: "+unprotect)
 	case len(adopted) > 0:
-		m.step.addEvent(EventComplete, pool, except(adopted, "adopted droplets stay"), "to replace them too: "+restart)
+		m.step.addEvent(condition.RolloutComplete, pool, except(adopted, "adopted droplets stay"), "to replace them too: "+restart)
 	default:
-		m.step.addEvent(EventComplete, pool, fmt.Sprintf("all droplets run generation %d", number), "")
+		m.step.addEvent(condition.RolloutComplete, pool, fmt.Sprintf("all droplets run generation %d", number), "")
 	}
 }
 

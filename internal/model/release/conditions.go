@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -22,18 +23,19 @@ func Conditions(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, no
 
 	switch state := StateWith(st, p, r); {
 	case state == Failed && !p.CurrentRelease().State.NeedsOperator():
-		return found("rollout failed", EventRolloutFailed, subject+" failed: "+r.Paused.Message, fmt.Sprintf(
+		return found("rollout failed", condition.RolloutFailed, subject+" failed: "+r.Paused.Message, fmt.Sprintf(
 			"apply a fixed template, roll back with `doproxy rollback %s`, or retry with `doproxy rollout resume %s`",
 			ownerOfFailure(st, p), p.Name))
 	case state == SharedOutage, state == PriorOutage:
-		return found("rollout outage", EventOutage, subject+" waits: "+r.Outage.Message, checkShared)
+		return found("rollout outage", condition.RolloutOutage, subject+" waits: "+r.Outage.Message, checkShared)
 	case AreReplacementsStopped(r) && replacesRoutinely(p):
 		message := "pool " + p.Name + ": replacements are stopped for max_age and rebalancing: " + r.ReplacementStop.Message
-		return found("replacements", EventReplacementsStopped, message, "apply a fixed template, or retry with `doproxy resume "+p.Name+"`")
+		return found("replacements", condition.RolloutReplacementsStopped, message,
+			"apply a fixed template, or retry with `doproxy resume "+p.Name+"`")
 	case IsSiteDown(st, r, now):
-		return found("rollout outage", EventOutage, SiteDownMessage(r), ReturnAdvice(st, r))
+		return found("rollout outage", condition.RolloutOutage, SiteDownMessage(r), ReturnAdvice(st, r))
 	case state == Complete && r.Outage != nil:
-		return found("rollout outage", EventOutage, "a replacement in pool "+p.Name+" waits: "+r.Outage.Message, checkShared)
+		return found("rollout outage", condition.RolloutOutage, "a replacement in pool "+p.Name+" waits: "+r.Outage.Message, checkShared)
 	}
 	return nil
 }
@@ -42,7 +44,7 @@ func Conditions(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, no
 // linked pool fails as it did before.
 func GroupConditions(st *inventory.State, p *inventory.Pool, now time.Time) (all []inventory.Condition) {
 	if StateOf(st, p) == Progressing && AwaitsSource(st, p) {
-		all = append(all, inventory.Condition{Key: "source " + p.Name, Type: EventAwaitsSource, Pool: p.Name,
+		all = append(all, inventory.Condition{Key: "source " + p.Name, Type: condition.ReleaseAwaitsSource, Pool: p.Name,
 			Message: fmt.Sprintf("pool %s keeps its old droplets until pool %s has served the release", p.Name, p.Template.Source())})
 	}
 	for _, linked := range Linked(st, p.Name) {

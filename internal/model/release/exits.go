@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -99,7 +100,7 @@ func GroupExitWarnings(st *inventory.State, p *inventory.Pool) (found []inventor
 	group := append(Linked(st, p.Name), p)
 	for _, c := range st.Report.Conditions {
 		d := st.Droplets.Get(c.Droplet)
-		if c.Type != EventFrequentExits || d == nil {
+		if c.Type != condition.DropletFrequentExits || d == nil {
 			continue
 		}
 		if d.Phase == inventory.Serving && slices.Contains(group, st.Pools.Get(d.Pool)) {

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -63,7 +64,7 @@ func revert(st *inventory.State, p *inventory.Pool, target *inventory.Generation
 	if decision.Reason == CanaryIsWorse || decision.Reason == RequestsFail {
 		failed.Analysis = decision.Analysis
 	}
-	w.addEvent(EventReverted, p.Name, fmt.Sprintf("generation %d was rolled back: %s", failed.Number, failed.Failure), "")
+	w.addEvent(condition.RolloutReverted, p.Name, fmt.Sprintf("generation %d was rolled back: %s", failed.Number, failed.Failure), "")
 	return w
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -50,7 +51,7 @@ func followSource(st *inventory.State, p, source *inventory.Pool, now time.Time)
 	if isReverted && w.Ended.Failure == "" {
 		recordFailure(w.Ended, Decision{Reason: SourceReverted, Message: "pool " + source.Name + " was rolled back"})
 	}
-	w.addEvent(EventInherited, p.Name, "took the release of pool "+source.Name+": "+source.Template.Container.Image, "")
+	w.addEvent(condition.ReleaseInherited, p.Name, "took the release of pool "+source.Name+": "+source.Template.Container.Image, "")
 	return w
 }
 

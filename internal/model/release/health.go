@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/healthcheck"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/prose"
@@ -206,6 +207,6 @@ func (m *machine) healthOutage() *inventory.RolloutOutage {
 // isInCrashLoop reports whether the leader has found that a droplet's container keeps exiting.
 func isInCrashLoop(st *inventory.State, d *inventory.Droplet) bool {
 	return st.Report != nil && slices.ContainsFunc(st.Report.Conditions, func(c inventory.Condition) bool {
-		return c.Type == EventCrashLoop && c.Droplet == d.Name
+		return c.Type == condition.DropletCrashLoop && c.Droplet == d.Name
 	})
 }

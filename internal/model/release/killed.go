@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -62,7 +63,9 @@ func KillWarning(st *inventory.State, p *inventory.Pool, now time.Time) (found [
 			p.Name, names, p.Policy.WithDefaults().DrainDeadline)
 		fix = "set template.container.stop_signal to a signal that the worker handles, or raise policy.drain_deadline for longer jobs"
 	}
-	return []inventory.Condition{{Key: "killed " + p.Name, Type: EventKilled, Pool: p.Name, Message: message, Fix: fix}}, end
+	return []inventory.Condition{{
+		Key: "killed " + p.Name, Type: condition.RolloutContainersKilled, Pool: p.Name, Message: message, Fix: fix,
+	}}, end
 }
 
 // GroupKillWarnings returns the KillWarning of a pool whose rollout has ended, and of the linked pools that followed it.

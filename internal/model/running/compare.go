@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -96,10 +97,10 @@ func (c Comparison) Conditions() (all []inventory.Condition) {
 		})
 	}
 	if len(c.Diverged) > 0 || c.Release() != "" {
-		add(EventDiverged, c.since, c.Message(), c.Fix())
+		add(condition.PoolDiverged, c.since, c.Message(), c.Fix())
 	}
 	if len(c.Unknown) > 0 {
-		add(EventUnverified, c.Unknown[0].Created, subject(c.Unknown)+" an unknown release, which may differ from the pool's",
+		add(condition.PoolUnverified, c.Unknown[0].Created, subject(c.Unknown)+" an unknown release, which may differ from the pool's",
 			"if the pool's template is up to date, replace its droplets with `doproxy rollout restart "+c.pool.Name+"`")
 	}
 	return all

@@ -11,16 +11,17 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/testutil/released"
 )
 
 // TestReleasedEvents: alerts and webhook receivers select by the types of events and conditions, and read their parameters.
 func TestReleasedEvents(t *testing.T) {
 	var lines []string
-	for _, e := range eventTypes(t) {
-		lines = append(lines, e.value)
-		for _, name := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(parametersOf(e.value), -1) {
-			lines = append(lines, e.value+" "+name[1])
+	for _, e := range condition.All() {
+		lines = append(lines, string(e.Type))
+		for _, name := range e.Parameters {
+			lines = append(lines, string(e.Type)+" "+name)
 		}
 	}
 	released.Check(t, testdata+"/events.txt", lines)

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -20,7 +20,7 @@ var EventColumns = []Column[*pb.Event]{
 	text("By", EventActor).spare(),
 	{Head: "What", Cell: func(e *pb.Event) Cell {
 		text := strings.NewReplacer("_", " ", "-", " ", ".", " ").Replace(e.GetType())
-		if e.GetType() == string(fleet.EventPoolRefused) {
+		if e.GetType() == string(condition.PoolRefused) {
 			text = "DigitalOcean rejected a create"
 		}
 		if rest, repeats := strings.CutPrefix(e.GetMessage(), text[strings.LastIndexByte(text, ' ')+1:]+" "); repeats {

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -113,23 +113,6 @@ func clusterFindings(s *pb.GetStatusResponse, add func(Finding)) {
 	}
 }
 
-// isSaid says whether another finding of the cluster says the same as a condition.
-func isSaid(s *pb.GetStatusResponse, c *pb.Condition) bool {
-	switch inventory.EventType(c.GetType()) {
-	case fleet.EventPaused, inventory.EventClusterPaused:
-		return s.GetPause() != nil
-	case inventory.EventPoolPaused:
-		return slices.ContainsFunc(s.GetPools(), func(p *pb.Pool) bool { return p.GetName() == c.GetPool() && p.GetPause() != nil })
-	case inventory.EventStoreUnreachable:
-		return s.GetStoreError() != ""
-	case inventory.EventNoLeader:
-		return s.GetLeader() == ""
-	case inventory.EventCloudUnavailable:
-		return s.GetCloudError() != ""
-	}
-	return false
-}
-
 // NodeFindings are those about nodes.
 func NodeFindings(nodes []*pb.Node) (all []Finding) {
 	for _, n := range nodes {
@@ -182,42 +165,43 @@ func PoolFindings(now time.Time, pools []*pb.Pool, shown []*pb.Condition) (all [
 	return all
 }
 
-// poolFindingTypes are the types of conditions, or their prefixes, that correspond to the kinds of poolFindings.
-var poolFindingTypes = map[string]inventory.EventType{
-	"down": inventory.EventPoolDegraded, "pause": inventory.EventPoolPaused, "backoff": inventory.EventPoolBackoff,
-	"rewound": inventory.EventPoolRestored, "rollout": "rollout",
-}
-
 func poolFindings(now time.Time, p *pb.Pool, conditions []*pb.Condition, add func(Finding)) {
 	id := ID(p.GetName())
-	found := func(kind string, tone Tone, since *timestamppb.Timestamp, message, fix string) {
-		add(Finding{ID: kind + "-" + id, Type: string(poolFindingTypes[kind]), Tone: tone, About: p.GetName(), Since: at(since),
+	found := func(kind string, t inventory.EventType, tone Tone, since *timestamppb.Timestamp, message, fix string) {
+		add(Finding{ID: kind + "-" + id, Type: string(t), Tone: tone, About: p.GetName(), Since: at(since),
 			Message: message, Fix: fix})
 	}
-	isSaid := func(types ...inventory.EventType) bool {
-		return slices.ContainsFunc(conditions, func(c *pb.Condition) bool { return c.GetPool() == p.GetName() && HasType(types...)(c) })
+	isSaid := func(t inventory.EventType) bool {
+		return slices.ContainsFunc(conditions, func(c *pb.Condition) bool {
+			other := inventory.EventType(c.GetType())
+			return c.GetPool() == p.GetName() && (other == t || condition.Of(t).IsSymptomOf(other))
+		})
 	}
 	switch {
 	case p.GetTrafficProblem().GetPool() != "":
 		add(conditionFinding(p.GetTrafficProblem(), ""))
 	case p.GetDesired() > 0 && p.GetServing() <= p.GetUnhealthy() && p.GetServing() > 0:
-		found("down", Bad, nil, "no droplet is healthy: clients get errors", "")
+		found("down", inventory.EventPoolDegraded, Bad, nil, "no droplet is healthy: clients get errors", "")
 	case p.GetUnhealthy() > 0:
-		found("down", Warn, nil, fmt.Sprintf("%d of %s are unhealthy and receive no requests", p.GetUnhealthy(),
+		found("down", inventory.EventPoolDegraded, Warn, nil, fmt.Sprintf("%d of %s are unhealthy and receive no requests", p.GetUnhealthy(),
 			Count(p.GetServing(), "droplet")), "")
 	}
 	if pause := p.GetPause(); pause != nil {
-		found("pause", Warn, pause.GetStartTime(), "this pool is paused"+inBrackets(pause.GetReason()), "`doproxy resume "+id+"`")
+		found("pause", inventory.EventPoolPaused, Warn, pause.GetStartTime(),
+			"this pool is paused"+inBrackets(pause.GetReason()), "`doproxy resume "+id+"`")
 	}
-	if b := p.GetCreateBackoff(); b.GetMessage() != "" && !isSaid(inventory.EventPoolBackoff, fleet.EventPoolStopped) {
-		found("backoff", Warn, b.GetStopTime(), "cannot create droplets: "+b.GetMessage()+nextTry(now, b), b.GetFix())
+	if b := p.GetCreateBackoff(); b.GetMessage() != "" && !isSaid(inventory.EventPoolBackoff) {
+		found("backoff", inventory.EventPoolBackoff, Warn, b.GetStopTime(),
+			"cannot create droplets: "+b.GetMessage()+nextTry(now, b), b.GetFix())
 	}
 	if p.GetRestoreTime() != nil && !isSaid(inventory.EventPoolRestored) {
-		found("rewound", Warn, p.GetRestoreTime(), "the pool's record is older than its droplets, so surplus droplets are not removed",
+		found("rewound", inventory.EventPoolRestored, Warn, p.GetRestoreTime(),
+			"the pool's record is older than its droplets, so surplus droplets are not removed",
 			"`doproxy scale "+id+"=N` or `doproxy confirm "+id+"`")
 	}
 	if pause := p.GetActiveRollout().GetPause(); pause != nil {
-		found("rollout", Warn, pause.GetStartTime(), "the rollout is paused: "+api.RolloutPauseText(pause), "`doproxy rollout resume "+id+"`")
+		found("rollout", "rollout", Warn, pause.GetStartTime(),
+			"the rollout is paused: "+api.RolloutPauseText(pause), "`doproxy rollout resume "+id+"`")
 	}
 	poolAdvice(p, add)
 }

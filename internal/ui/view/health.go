@@ -71,11 +71,6 @@ func healthLines(h *pb.Health) string {
 	})
 }
 
-// trafficNotes qualify a pool's state where its droplet count alone would mislead.
-var trafficNotes = map[inventory.EventType]string{
-	inventory.EventPoolErrors: ", failing", inventory.EventPoolMaintenance: ", maintenance", inventory.EventStoreUnreachable: ", stale",
-}
-
 // isDown reports whether a serving droplet fails its health check on most nodes, even if the leader has not marked it.
 func isDown(d *pb.Droplet) bool {
 	down := 0

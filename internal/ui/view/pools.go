@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -19,7 +19,9 @@ func PoolState(p *pb.Pool) Cell {
 	}
 	switch problem := p.GetTrafficProblem(); {
 	case problem != nil:
-		c.Text += trafficNotes[inventory.EventType(problem.GetType())]
+		if note := condition.Of(problem.GetType()).StateNote; note != "" {
+			c.Text += ", " + note
+		}
 		c.Tone = severityTone(problem)
 	case p.GetUnhealthy() > 0:
 		c.Tone = Bad

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -115,10 +115,8 @@ func eventTable(events []*pb.Event) view.Table {
 // latest has the last events, like ones in one row. Of a droplet's way it has where that ends.
 func latest(events []*pb.Event) view.Table {
 	const most, longest = 10, 160
-	steps := []inventory.EventType{fleet.EventDropletRequested, fleet.EventDropletBooting, fleet.EventDropletDraining,
-		fleet.EventDropletDeleting}
 	events = slices.DeleteFunc(slices.Clone(events), func(e *pb.Event) bool {
-		return slices.Contains(steps, inventory.EventType(e.GetType()))
+		return condition.Of(e.GetType()).Has(condition.IntermediateStep)
 	})
 	for i, e := range events { // the cards above have the fixes that still apply
 		events[i] = proto.CloneOf(e)

@@ -11,8 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/certificates"
-	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -45,7 +44,7 @@ func (p *Page) cards(ctx context.Context, conn grpc.ClientConnInterface, c clust
 		isInspected := isProminent && isPool(k.About)
 		calls.Go(func() {
 			suspect := c.pool(k.About).GetActiveRollout()
-			if isInspected && suspect == nil && k.has(application) {
+			if isInspected && suspect == nil && k.has(condition.Application) {
 				suspect = recentDeploy(ctx, conn, k.About, p.Now())
 			}
 			c.advise(k, suspect)
@@ -58,8 +57,8 @@ func (p *Page) cards(ctx context.Context, conn grpc.ClientConnInterface, c clust
 
 func (k *card) findings() []view.Finding { return append([]view.Finding{k.Finding}, k.Related...) }
 
-func (k *card) has(wanted family) bool {
-	return slices.ContainsFunc(k.findings(), func(f view.Finding) bool { return guideOf(f).family == wanted })
+func (k *card) has(wanted condition.Family) bool {
+	return slices.ContainsFunc(k.findings(), func(f view.Finding) bool { return familyOf(f) == wanted })
 }
 
 // attributeCoverage makes the note about missing statistics a symptom of a missing node's failure, if that is among the findings.
@@ -67,7 +66,7 @@ func (c cluster) attributeCoverage(findings []view.Finding) []view.Finding {
 	note := slices.IndexFunc(findings, func(f view.Finding) bool { return f.ID == "coverage" })
 	cause := slices.IndexFunc(findings, func(f view.Finding) bool {
 		isSubject := func(m *pb.MissingNode) bool { return m.GetNode() == f.About }
-		return slices.ContainsFunc(c.Traffic.Response.GetCoverage().GetMissing(), isSubject) && guideOf(f).family == machine
+		return slices.ContainsFunc(c.Traffic.Response.GetCoverage().GetMissing(), isSubject) && familyOf(f) == condition.Machine
 	})
 	if note >= 0 && cause >= 0 {
 		findings = slices.Clone(findings)
@@ -97,25 +96,23 @@ func foldCauses(findings []view.Finding) (all []*card) {
 // subjectOf returns the pool, node or host at which a finding's cause lies. It is empty for the cluster.
 func subjectOf(f view.Finding) string {
 	parameters := f.Condition.GetParameters()
-	if node, _, _ := strings.Cut(parameters[fleet.ParameterNodes], ","); node != "" && guideOf(f).family == machine {
+	if node, _, _ := strings.Cut(parameters[condition.ParameterNodes], ","); node != "" && familyOf(f) == condition.Machine {
 		return api.NodeName(node)
 	}
-	return cmp.Or(parameters[certificates.ParameterHost], f.About)
+	return cmp.Or(parameters[condition.ParameterHost], f.About)
 }
 
 // shares reports whether a finding about the card's subject has the card's cause.
 func (k *card) shares(f view.Finding) bool {
-	switch own := guideOf(f).family; {
+	switch own := familyOf(f); {
 	case f.Type == dropletDetail:
-		return k.Type == dropletDetail || k.has(application) || k.has(creation) || k.has(deployment)
-	case own == "" && f.Tone == view.Quiet && k.has(machine): // such as the sessions that a drained node still has
+		return k.Type == dropletDetail || k.has(condition.Application) || k.has(condition.Creation) || k.has(condition.Deployment)
+	case own == "" && f.Tone == view.Quiet && k.has(condition.Machine): // such as the sessions that a drained node still has
 		return true
 	case own == "":
 		return f.Type != "" && f.Type == k.Type
-	case own == creation || own == deployment: // either keeps a pool that is down from recovering
-		return k.has(own) || k.Type == string(inventory.EventPoolDown)
 	default:
-		return k.has(own)
+		return k.has(own) || slices.Contains(condition.Of(k.Type).ProlongedBy, own)
 	}
 }
 
@@ -138,7 +135,7 @@ func (c cluster) foldWork(cards []*card) (others []*pb.Operation) {
 func (c cluster) isRepair(o *pb.Operation, cards []*card) bool {
 	pool := c.pool(o.GetTarget())
 	isSize := o.GetName() == api.OperationName("pools", view.ID(o.GetTarget()), api.OperationSize)
-	isFailing := slices.ContainsFunc(cards, func(k *card) bool { return k.About == o.GetTarget() && k.has(application) })
+	isFailing := slices.ContainsFunc(cards, func(k *card) bool { return k.About == o.GetTarget() && k.has(condition.Application) })
 	return isSize && isFailing && pool.GetServing() == pool.GetDesired()
 }
 
@@ -168,7 +165,7 @@ func groupSimilar(all []*card) (groups []*card) {
 		if counts[key+" "+k.Message] >= many {
 			key += " " + k.Message
 		}
-		isOfNodes := k.Tone != view.Bad && strings.HasPrefix(k.About, "nodes/") && guideOf(k.Finding).offers == nil // such as a pending update
+		isOfNodes := k.Tone != view.Bad && strings.HasPrefix(k.About, "nodes/") && guideOf(k.Finding).Actions == nil // such as a pending update
 		if g := first[key]; g != nil && (counts[key] >= many || isOfNodes) {
 			g.Similar = append(g.Similar, k)
 			continue
@@ -185,7 +182,7 @@ func (c cluster) advise(k *card, suspect *pb.Rollout) {
 		buttons, links := c.remediesOf(f, suspect), c.linksOf(f)
 		k.Buttons = appendNew(k.Buttons, buttons...)
 		k.Links = appendNew(k.Links, links...)
-		isReplaced := guideOf(f).replacesFix && len(buttons)+len(links) > 0
+		isReplaced := guideOf(f).ReplacesFix && len(buttons)+len(links) > 0
 		if f.Fix != "" && !isReplaced {
 			k.Fixes = appendNew(k.Fixes, f.Fix)
 		}

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	responses "github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	"github.com/doproxy/doproxy/inventory"
@@ -58,7 +59,7 @@ func (p *Page) date(ctx context.Context, conn grpc.ClientConnInterface, k *card,
 	id := k.About + " " + k.ID
 	o := p.onsets.get(id, p.Now())
 	var starts []time.Time
-	if maySearch && !o.wasSearched && k.has(application) {
+	if maySearch && !o.wasSearched && k.has(condition.Application) {
 		o.wasSearched = true
 		starts = append(starts, firstUnhealthy(ctx, conn, k.About))
 		if k.Type != string(inventory.EventPoolDegraded) {
@@ -66,7 +67,7 @@ func (p *Page) date(ctx context.Context, conn grpc.ClientConnInterface, k *card,
 		}
 	}
 	for _, f := range k.Related {
-		if guideOf(f).family == guideOf(k.Finding).family { // a limit, say, may be much older than the outage
+		if familyOf(f) == familyOf(k.Finding) { // a limit, say, may be much older than the outage
 			starts = append(starts, f.Since)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	"github.com/doproxy/doproxy/inventory"
@@ -310,7 +311,7 @@ func (p *Page) pool(r *http.Request, conn grpc.ClientConnInterface) (any, error)
 	}
 	v.RolloutOffers = append(c.offers(name, rolloutActions(v.Rollout)...), c.lastGoodRollback(name, v.Rollout)...)
 	for _, f := range c.Findings {
-		affectsAll := f.About == "" && (f.Tone == view.Bad || guideOf(f).family == suspension)
+		affectsAll := f.About == "" && (f.Tone == view.Bad || familyOf(f) == condition.Suspension)
 		if f.About == name || affectsAll {
 			v.Own = append(v.Own, f)
 		}

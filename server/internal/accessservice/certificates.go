@@ -13,13 +13,13 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
 	"github.com/doproxy/doproxy/server/auth/authority"
 	"github.com/doproxy/doproxy/server/internal/apierror"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
@@ -124,8 +124,9 @@ func (s *Service) issue(ctx context.Context, record *inventory.Certificate, requ
 					"another name", maxOfName, record.Name)}
 		}
 		d.Txn.Add(inventory.Put(s.Store.Keys, record))
-		d.Event = &inventory.Event{Type: eventtype.CertificateIssued, Message: fmt.Sprintf("certificate %s (%s) was issued by %s: role %s%s",
-			record.Name, record.Serial, identity.Name, record.Role, limitedTo(record.Pools))}
+		d.Event = &inventory.Event{Type: condition.AccessCertificateIssued,
+			Message: fmt.Sprintf("certificate %s (%s) was issued by %s: role %s%s",
+				record.Name, record.Serial, identity.Name, record.Role, limitedTo(record.Pools))}
 		d.Result = &pb.IssueCertificateResponse{
 			Certificate: certificateToProto(record), CertificatePem: string(authority.EncodeDER(issued.Raw)),
 			AuthorityPem: authorityToProto(st.Authority).CertificatePem,

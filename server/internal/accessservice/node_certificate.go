@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/keyring/sealing"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/server/auth/authority"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
@@ -159,7 +159,7 @@ func (s *Service) replaceLostCA(ctx context.Context, known *inventory.Authority)
 		return d, err
 	}
 	d.Txn.Add(inventory.Put(s.Store.Keys, next))
-	d.Event = &inventory.Event{Type: eventtype.AuthorityRotated,
+	d.Event = &inventory.Event{Type: condition.AccessAuthorityRotated,
 		Message: "a new CA signs the certificates of the API: the key of the previous one is lost",
 		Fix: "on each client, run `doproxy client-cert renew` or `doproxy client-cert authority --update`: " +
 			"until then it does not trust new nodes"}

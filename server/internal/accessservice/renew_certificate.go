@@ -10,12 +10,12 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
 	"github.com/doproxy/doproxy/server/auth/authority"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/trail"
 	"github.com/doproxy/doproxy/server/internal/transport"
 	"github.com/doproxy/doproxy/server/internal/txn"
@@ -78,8 +78,9 @@ func (s *Service) RenewCertificate(ctx context.Context, req *pb.RenewCertificate
 		d.Result = renewalResponse(st, renewal{record: record, certificate: issued})
 		d.Txn.Add(inventory.Put(s.Store.Keys, &former))
 		d.Txn.Add(inventory.Put(s.Store.Keys, record))
-		d.Event = &inventory.Event{Type: eventtype.CertificateIssued, Message: fmt.Sprintf("certificate %s (%s) was renewed: the new one is %s",
-			former.Name, former.Serial, record.Serial)}
+		d.Event = &inventory.Event{Type: condition.AccessCertificateIssued,
+			Message: fmt.Sprintf("certificate %s (%s) was renewed: the new one is %s",
+				former.Name, former.Serial, record.Serial)}
 		return d, nil
 	})
 	return out.Result, err

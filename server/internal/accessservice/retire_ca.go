@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
 	"github.com/doproxy/doproxy/server/internal/apierror"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
@@ -59,8 +59,9 @@ func (s *Service) RetireAuthorities(ctx context.Context, req *pb.RetireAuthoriti
 		d.Result = retirement(st)
 		next := retired(st.Authority)
 		d.Txn.Add(inventory.Put(s.Store.Keys, next))
-		d.Event = &inventory.Event{Type: eventtype.AuthoritiesRetired, Message: fmt.Sprintf("%s retired %d previous API CAs and their %d client "+
-			"certificates", identity.Name, len(st.Authority.Certificates)-1, len(d.Result.GetCertificates()))}
+		d.Event = &inventory.Event{Type: condition.AccessAuthoritiesRetired,
+			Message: fmt.Sprintf("%s retired %d previous API CAs and their %d client certificates",
+				identity.Name, len(st.Authority.Certificates)-1, len(d.Result.GetCertificates()))}
 		return d, nil
 	})
 	return out.Result, err

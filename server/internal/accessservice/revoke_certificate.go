@@ -9,11 +9,11 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
@@ -123,7 +123,7 @@ func revocationEvent(revoked []*inventory.Certificate, by string) *inventory.Eve
 	if len(revoked) > 1 {
 		message = fmt.Sprintf("%d certificates of %s were revoked by %s", len(revoked), one.Name, by)
 	}
-	return &inventory.Event{Type: eventtype.CertificateRevoked, Message: message}
+	return &inventory.Event{Type: condition.AccessCertificateRevoked, Message: message}
 }
 
 // renewalsOf returns the other unrevoked certificates of a renewal chain. Earlier versions did not record chains, so it includes every

@@ -10,12 +10,12 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/keyring/sealing"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
 	"github.com/doproxy/doproxy/server/auth/authority"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
@@ -45,7 +45,7 @@ func (s *Service) RotateAuthority(ctx context.Context, _ *pb.RotateAuthorityRequ
 			return d, err
 		}
 		d.Txn.Add(inventory.Put(s.Store.Keys, d.Result))
-		d.Event = &inventory.Event{Type: eventtype.AuthorityRotated, Message: "the API CA was rotated by " +
+		d.Event = &inventory.Event{Type: condition.AccessAuthorityRotated, Message: "the API CA was rotated by " +
 			identity.Name}
 		return d, nil
 	})

@@ -12,13 +12,13 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
 	"github.com/doproxy/doproxy/server/internal/apierror"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
@@ -73,7 +73,7 @@ func (s *Service) CreateToken(ctx context.Context, req *pb.CreateTokenRequest) (
 		}
 		d.Txn.Add(inventory.Put(s.Store.Keys, token))
 		d.Result = tokenToProto(token)
-		d.Event = &inventory.Event{Type: eventtype.TokenCreated,
+		d.Event = &inventory.Event{Type: condition.AccessTokenCreated,
 			Message: fmt.Sprintf("token %s was created by %s: role %s%s", token.Name, token.Creator,
 				token.Role, limitedTo(token.Pools)+describeUse(token))}
 		return d, nil
@@ -194,7 +194,7 @@ func (s *Service) RevokeToken(ctx context.Context, req *pb.RevokeTokenRequest) (
 		}
 		d.Txn.Add(inventory.Delete(s.Store.Keys, token))
 		d.Result = tokenToProto(token)
-		d.Event = &inventory.Event{Type: eventtype.TokenRevoked, Message: fmt.Sprintf("token %s was revoked by %s", name, identity.Name)}
+		d.Event = &inventory.Event{Type: condition.AccessTokenRevoked, Message: fmt.Sprintf("token %s was revoked by %s", name, identity.Name)}
 		return d, nil
 	})
 	return &pb.RevokeTokenResponse{Token: out.Result}, err

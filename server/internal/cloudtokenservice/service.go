@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/nocloud"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -67,7 +68,9 @@ func (s *Service) RotateCloudToken(ctx context.Context, req *pb.RotateCloudToken
 			return d, err
 		}
 		d.Txn.Add(inventory.Put(s.Store.Keys, chain))
-		d.Event = &inventory.Event{Type: EventRotated, Message: "the DigitalOcean token was replaced; its fingerprint is " + fingerprint}
+		d.Event = &inventory.Event{
+			Type: condition.TokenRotated, Message: "the DigitalOcean token was replaced; its fingerprint is " + fingerprint,
+		}
 		return d, nil
 	})
 	return &pb.RotateCloudTokenResponse{Fingerprint: fingerprint, Changed: out.Result}, err

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
@@ -15,7 +16,6 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
 	"github.com/doproxy/doproxy/server/internal/apierror"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/phrase"
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
@@ -65,7 +65,7 @@ func (s *Service) ConfirmScaleIn(ctx context.Context, req *pb.ConfirmScaleInRequ
 			op.Lease = lease.ID
 			d.Txn.Add(guard, op)
 		}
-		d.Event = &inventory.Event{Type: eventtype.ScaleInConfirmed,
+		d.Event = &inventory.Event{Type: condition.GuardConfirmed,
 			Message: "confirmed the removal blocked by the scale-in guard: " + strings.Join(described, "; ")}
 		if len(names) == 1 {
 			d.Event.Pool = slices.Sorted(maps.Keys(names))[0]

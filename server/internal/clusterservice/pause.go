@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/apierror"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/phrase"
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
@@ -107,7 +107,7 @@ func (s *Service) resume(ctx context.Context) func(*inventory.State) (txn.Decisi
 		}
 		d.Txn.Add(inventory.Delete(s.Store.Keys, &p))
 		d.Result = true
-		d.Event = &inventory.Event{Type: eventtype.ClusterResumed, Message: "cloud changes resumed, by request"}
+		d.Event = &inventory.Event{Type: condition.ClusterResumed, Message: "cloud changes resumed, by request"}
 		return d, nil
 	}
 }
@@ -125,7 +125,7 @@ func (s *Service) resumePool(pool string) func(*inventory.State) (txn.Decision[b
 		s.Store.PutPool(&d.Txn, p, &next)
 		s.Editor.ResumeReplacements(st, pool, &d.Txn)
 		d.Result = len(d.Txn.Ops) > 0
-		d.Event = &inventory.Event{Type: eventtype.PoolResumed, Pool: pool, Message: "resumed, by request"}
+		d.Event = &inventory.Event{Type: condition.PoolResumed, Pool: pool, Message: "resumed, by request"}
 		return d, nil
 	}
 }

@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/apierror"
 	"github.com/doproxy/doproxy/server/internal/edit"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/phrase"
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
@@ -76,7 +76,7 @@ func (s *Service) Rebuild(ctx context.Context, req *pb.RebuildRequest) (*pb.Rebu
 		}
 		rev, err := r.commit(ctx)
 		if err == nil {
-			s.Store.RecordEvent(ctx, inventory.Event{Type: eventtype.ClusterRebuilt, Node: s.Store.Node,
+			s.Store.RecordEvent(ctx, inventory.Event{Type: condition.ClusterRebuilt, Node: s.Store.Node,
 				Message: fmt.Sprintf("rebuilding the inventory of cluster %s with %d pools and adopting its droplets from the cloud, by request", uid,
 					len(resp.Pools))})
 			s.Store.AwaitVisible(ctx, rev)

@@ -8,12 +8,12 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/keyring/secrets"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/running"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
@@ -27,7 +27,7 @@ func (s *Service) RotateSecretKey(ctx context.Context, req *pb.RotateSecretKeyRe
 	first, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[bool], err error) {
 		d.Operation = &txn.Operation{IsIncomplete: true}
 		if !req.GetResume() {
-			d.Event = &inventory.Event{Type: secrets.EventKeyRotated, Message: "the key of the pools' secrets was rotated"}
+			d.Event = &inventory.Event{Type: condition.SecretsKeyRotated, Message: "the key of the pools' secrets was rotated"}
 			err = s.Editor.Secrets.Rotate(ctx, st, &d.Txn)
 		}
 		return d, err
@@ -122,7 +122,7 @@ func (s *Service) decideReencryption(ctx context.Context, st *inventory.State, p
 	if isPreview {
 		d.Txn = inventory.Txn{} // it has plain values
 	}
-	d.Event = &inventory.Event{Type: eventtype.PoolApplied, Pool: p.Name, Message: "pool changed: its secrets were re-encrypted"}
+	d.Event = &inventory.Event{Type: condition.PoolApplied, Pool: p.Name, Message: "pool changed: its secrets were re-encrypted"}
 	return d, err
 }
 

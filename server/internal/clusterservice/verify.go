@@ -12,12 +12,11 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/fleet"
-	"github.com/doproxy/doproxy/internal/model/running"
+	catalog "github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/apierror"
 	"github.com/doproxy/doproxy/server/internal/condition"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 )
 
 // Verify implements pb.ClusterServiceServer. It waits until the leader and each live node have reported or gone, for at most
@@ -33,7 +32,7 @@ func (s *Service) Verify(ctx context.Context, req *pb.VerifyRequest) (*pb.Verify
 	if err != nil {
 		return nil, err
 	}
-	event := inventory.Event{Type: eventtype.VerifyRequested, Node: s.Store.Node,
+	event := inventory.Event{Type: catalog.VerifyRequested, Node: s.Store.Node,
 		Message: "verification of the store, the cloud and every HAProxy requested"}
 	if req.GetRepair() {
 		event.Message += ", with immediate repair"
@@ -84,7 +83,7 @@ func (s *Service) verifyResponse(st *inventory.State, id string, asked []string)
 		missing("", "the leader %s did not respond within %s%s", st.Leader.Name, s.VerifyTimeout, cloudErrorSuffix(st))
 	}
 	for _, c := range condition.Active(st) {
-		if slices.Contains(s.VerifyConditions, c.Type) || c.Type == running.EventDiverged {
+		if slices.Contains(s.VerifyConditions, c.Type) || c.Type == catalog.PoolDiverged {
 			subject := strings.TrimSpace(strings.TrimPrefix(c.Key, string(c.Type)))
 			resp.Differences = append(resp.Differences, &pb.Difference{
 				Type: string(c.Type), Subject: cmp.Or(subject, "cluster"), Node: api.NodeName(c.Node), Message: c.Message, Fix: c.Fix,
@@ -120,8 +119,7 @@ func cloudErrorSuffix(st *inventory.State) string {
 		return ""
 	}
 	for _, c := range st.Report.Conditions {
-		switch c.Type {
-		case inventory.EventThrottled, fleet.EventBudgetDelete, fleet.EventBudgetCreate, fleet.EventBudgetPoll:
+		if catalog.Of(c.Type).Has(catalog.APIRateLimit) {
 			return ": " + c.Message
 		}
 	}

@@ -5,12 +5,10 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/certificates"
-	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/running"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 )
 
 // Active returns a state's conditions. If the store is unreachable it returns only that, because the others may be stale.
@@ -41,7 +39,7 @@ func Active(st *inventory.State) []inventory.Condition {
 func unresponsiveNodes(st *inventory.State) (out []inventory.Condition) {
 	for _, name := range slices.Sorted(st.Members.Keys()) {
 		if st.Nodes.Get(name) == nil && !isRetiring(st, name) {
-			out = append(out, inventory.Condition{Key: string(fleet.EventNodeSilent) + " " + name, Type: fleet.EventNodeSilent, Node: name,
+			out = append(out, inventory.Condition{Key: string(condition.NodeSilent) + " " + name, Type: condition.NodeSilent, Node: name,
 				Since: st.Members.Get(name).Silent, Message: "this load balancer is unresponsive; its HAProxy may still be serving",
 				Fix: "check its agent with `systemctl status doproxy`; if the node is permanently lost: `doproxy node delete " + name + "`"})
 		}
@@ -72,7 +70,7 @@ func drainingNodes(st *inventory.State) (out []inventory.Condition) {
 		}
 		isInUse = isInUse || len(api.DNSRecordsToProto(st, func(r inventory.DNSRecord) bool { return r.Node == n.Name })) > 0
 		if isInUse {
-			out = append(out, inventory.Condition{Key: string(eventtype.DrainWaiting) + " " + n.Name, Type: eventtype.DrainWaiting, Node: n.Name,
+			out = append(out, inventory.Condition{Key: string(condition.NodeDraining) + " " + n.Name, Type: condition.NodeDraining, Node: n.Name,
 				Since: member.Drained, Message: n.Name + " is drained and still has clients, addresses or DNS records"})
 		}
 	}
@@ -93,7 +91,7 @@ func OfCertificate(st *inventory.State, host string) (all []inventory.Condition)
 		return nil
 	}
 	for _, c := range st.Report.Conditions {
-		if c.Parameters[certificates.ParameterHost] == host && strings.HasPrefix(string(c.Type), "https.") {
+		if c.Parameters[condition.ParameterHost] == host && strings.HasPrefix(string(c.Type), "https.") {
 			all = append(all, c)
 		}
 	}

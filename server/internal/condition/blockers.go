@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
-	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/nocloud"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/storeaccess"
@@ -110,11 +110,11 @@ func ReportedFor(st *inventory.State, pool string) []inventory.Condition {
 // isStaleStall reports whether c is the stall of a rollout that has since ended or progressed.
 func isStaleStall(st *inventory.State, c inventory.Condition) bool {
 	r := st.Rollouts.Get(c.Pool)
-	return c.Type == fleet.EventRolloutStalled && r != nil && (c.Since.Before(r.Since) || c.Since.Before(r.Progressed))
+	return c.Type == condition.RolloutStalled && r != nil && (c.Since.Before(r.Since) || c.Since.Before(r.Progressed))
 }
 
 func isOfRelease(c inventory.Condition) bool {
-	return c.Type == release.EventFailed || c.Type == release.EventUnknown
+	return c.Type == condition.ReleaseFailed || c.Type == condition.ReleaseUnknown
 }
 
 // isStaleRelease reports whether c is about a failed rollout or release command that has since been retried, skipped or superseded.
@@ -123,7 +123,7 @@ func isStaleRelease(st *inventory.State, c inventory.Condition) bool {
 	if p == nil {
 		return false
 	}
-	if r := st.Rollouts.Get(c.Pool); c.Type == fleet.EventRolloutFailed {
+	if r := st.Rollouts.Get(c.Pool); c.Type == condition.RolloutFailed {
 		return r != nil && !release.StateOf(st, p).NeedsOperator()
 	}
 	return isOfRelease(c) && !p.CurrentRelease().State.NeedsOperator()
@@ -133,15 +133,15 @@ func isStaleRelease(st *inventory.State, c inventory.Condition) bool {
 // command, which the rollout itself shows.
 func Delaying(st *inventory.State, pool string) []inventory.Condition {
 	return slices.DeleteFunc(ReportedFor(st, pool), func(c inventory.Condition) bool {
-		return c.Type == fleet.EventHealing || c.Type == fleet.EventEjected || isOfApplication(c) || isOfRelease(c)
+		progress := condition.Of(c.Type).Progress
+		return progress == condition.Concurrent || progress == condition.Unrelated
 	})
 }
 
 // CloudBlockers returns the reported cloud problems that block creates in every pool.
 func CloudBlockers(st *inventory.State) []inventory.Condition {
 	all := slices.DeleteFunc(Reported(st), func(c inventory.Condition) bool {
-		isOfCloud := c.Type == inventory.EventThrottled || c.Type == fleet.EventBudgetCreate || c.Type == fleet.EventHeld
-		return c.Pool != "" || !isOfCloud
+		return c.Pool != "" || !condition.Of(c.Type).Has(condition.BlocksAllCreates)
 	})
 	return append(all, cloudFailure(st)...)
 }

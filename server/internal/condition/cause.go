@@ -3,11 +3,10 @@ package condition
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/healthcheck"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/release"
@@ -17,25 +16,17 @@ import (
 // recentDeploy is for how long after its rollout a deploy is a suspect.
 const recentDeploy = time.Hour
 
-// causeTypes are the types and prefixes of conditions that explain their pool's outage, the most specific first.
-var causeTypes = []inventory.EventType{
-	release.EventOutOfMemory, release.EventCrashLoop, release.EventFailed, fleet.EventPoolStopped, inventory.EventPoolBackoff, "limit",
-}
-
 // addCauses adds what is known of the cause to the problems that a pool's clients have.
 func addCauses(st *inventory.State, problems []inventory.Condition, now time.Time) {
 	for i := range problems {
 		c := &problems[i]
 		p := st.Pools.Get(c.Pool)
-		if p == nil || c.Type != inventory.EventPoolDown && c.Type != inventory.EventPoolErrors && c.Type != inventory.EventPoolDegraded {
+		if p == nil || !condition.Of(c.Type).Has(condition.ClientImpact) {
 			continue
 		}
-		for _, kind := range causeTypes {
-			j := slices.IndexFunc(problems, func(o inventory.Condition) bool { return o.Pool == c.Pool && o.Type.IsAmong([]string{string(kind)}) })
-			if j >= 0 {
-				c.Message, c.Fix = c.Message+"; "+problems[j].Message, cmp.Or(problems[j].Fix, c.Fix)
-				break
-			}
+		if cause, ok := condition.CauseOf(*c, problems); ok {
+			c.Message += "; " + cause.Message
+			c.Fix = cmp.Or(cause.Fix, c.Fix)
 		}
 		c.Message += describeFailedCheck(st, p)
 		g := st.Generation(p.Name, release.CurrentRollout(st, p).Generation)

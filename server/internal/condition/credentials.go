@@ -3,9 +3,9 @@ package condition
 import (
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 )
 
 const (
@@ -40,7 +40,7 @@ func expiringCredentials(st *inventory.State, now time.Time) []inventory.Conditi
 func oldestReportedExpiry(st *inventory.State, now time.Time) time.Time {
 	oldest := now.Add(-expiryNotice)
 	for i := range st.Incidents.Values() {
-		if i.Condition.Type == eventtype.CredentialExpiring {
+		if i.Condition.Type == condition.AccessExpiring {
 			oldest = timing.Sooner(oldest, i.Condition.Since)
 		}
 	}
@@ -72,7 +72,7 @@ func (e *expiry) conditions(credential, fix string) []inventory.Condition {
 		verb = " expired at "
 	}
 	return []inventory.Condition{{
-		Key: string(eventtype.CredentialExpiring) + " " + credential, Type: eventtype.CredentialExpiring, Since: e.since,
+		Key: string(condition.AccessExpiring) + " " + credential, Type: condition.AccessExpiring, Since: e.since,
 		Message: credential + verb + e.at.UTC().Format(time.RFC3339), Fix: fix,
 	}}
 }

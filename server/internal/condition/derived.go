@@ -7,13 +7,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/phrase"
 )
 
@@ -54,7 +52,7 @@ func OfHealth(st *inventory.State, now time.Time) (all []inventory.Condition) {
 		all = append(all, plannedDowntime(st, st.Members.Get(name), now)...)
 	}
 	for key, reason := range lists.ByKey(st.Unreadable) {
-		all = append(all, inventory.Condition{Key: "unreadable " + key, Type: fleet.EventRecordUnreadable,
+		all = append(all, inventory.Condition{Key: "unreadable " + key, Type: condition.RecordUnreadable,
 			Message: "the record " + key + " cannot be read: " + reason})
 	}
 	return append(all, expiringCredentials(st, now)...)
@@ -67,13 +65,13 @@ func ofRollout(st *inventory.State, pool string, now time.Time) (all []inventory
 	}
 	if state := release.StateOf(st, st.Pools.Get(pool)); state.NeedsOperator() && state != release.Failed {
 		p := r.Paused
-		all = append(all, ofPool(eventtype.RolloutPaused, pool, p.Since, "the rollout is paused: "+cmp.Or(p.Message, string(p.Reason)),
+		all = append(all, ofPool(condition.RolloutPaused, pool, p.Since, "the rollout is paused: "+cmp.Or(p.Message, string(p.Reason)),
 			"`doproxy rollout resume "+pool+"`"))
 	}
 	current := st.Generations.Get(inventory.GenerationName(pool, r.Generation))
 	failed := st.Generations.Get(inventory.GenerationName(pool, r.Generation-1))
 	if current != nil && failed != nil && current.Trigger == inventory.TriggerRevert && now.Sub(current.Created) < rollbackNotice {
-		all = append(all, ofPool(fleet.EventRolloutReverted, pool, current.Created,
+		all = append(all, ofPool(condition.RolloutReverted, pool, current.Created,
 			fmt.Sprintf("%s was rolled back: %s", describeGeneration(failed), failed.Failure),
 			"see `doproxy rollout status "+pool+"`, and deploy a fixed release"))
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/doproxy/doproxy/certificates"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -18,18 +18,18 @@ const maxWaitingNames = 3
 func FoldWaitingNames(st *inventory.State, all []inventory.Condition) []inventory.Condition {
 	hasClients := map[string]bool{}
 	for _, c := range all {
-		if c.Type == certificates.EventSelfSigned {
-			hasClients[c.Parameters[certificates.ParameterHost]] = true
+		if c.Type == condition.HTTPSSelfSigned {
+			hasClients[c.Parameters[condition.ParameterHost]] = true
 		}
 	}
 
-	folded := inventory.Condition{Key: string(certificates.EventElsewhere), Type: certificates.EventElsewhere}
+	folded := inventory.Condition{Key: string(condition.HTTPSElsewhere), Type: condition.HTTPSElsewhere}
 	var others []inventory.Condition
 	var waiting []string
 	for _, c := range all {
-		host := c.Parameters[certificates.ParameterHost]
+		host := c.Parameters[condition.ParameterHost]
 		isInUse := hasClients[host] || st.SiteCertificates.Get(host).HasHadCertificate()
-		if c.Type != certificates.EventElsewhere || isInUse {
+		if c.Type != condition.HTTPSElsewhere || isInUse {
 			others = append(others, c)
 			continue
 		}

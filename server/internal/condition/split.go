@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/routing"
 	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/inventory"
@@ -44,7 +45,7 @@ func ofShift(st *inventory.State, p *inventory.Pool, now time.Time) []inventory.
 	s := p.Shift
 	if s != nil && s.IsHeld {
 		if o := serving.CheckDeclared(st, p); o != nil {
-			return []inventory.Condition{ofPool(serving.EventHeld, p.Name, s.Started,
+			return []inventory.Condition{ofPool(condition.TrafficHeld, p.Name, s.Started,
 				fmt.Sprintf("traffic stays with %s, because %s", s.Weights, o), o.Fix+", or change backend.split")}
 		}
 	}
@@ -53,17 +54,17 @@ func ofShift(st *inventory.State, p *inventory.Pool, now time.Time) []inventory.
 	}
 	since := s.Started // only the event has the time of the rollback, and it may have been pruned
 	for i := range st.Events {
-		if e := &st.Events[i]; e.Type == serving.EventReverted && e.Pool == p.Name && e.Time.After(since) {
+		if e := &st.Events[i]; e.Type == condition.TrafficReverted && e.Pool == p.Name && e.Time.After(since) {
 			since = e.Time
 		}
 	}
 	if s.IsRollbackBlocked() {
-		return []inventory.Condition{ofPool(serving.EventReverted, p.Name, since, serving.DescribeFailedShift(s),
+		return []inventory.Condition{ofPool(condition.TrafficReverted, p.Name, since, serving.DescribeFailedShift(s),
 			"repair the previous pool and run `doproxy traffic "+p.Name+" --rollback`, or confirm the current weights with `doproxy traffic`")}
 	}
 	if now.Sub(since) >= rollbackNotice {
 		return nil
 	}
-	return []inventory.Condition{ofPool(serving.EventReverted, p.Name, since,
+	return []inventory.Condition{ofPool(condition.TrafficReverted, p.Name, since,
 		serving.DescribeFailedShift(s), "fix the cause, then repeat `doproxy traffic`")}
 }

@@ -7,38 +7,20 @@ import (
 	"slices"
 	"time"
 
-	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
-	"github.com/doproxy/doproxy/node"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// explainedBy lists, for a type, the conditions of the same pool or node that make it redundant.
-var explainedBy = map[inventory.EventType][]inventory.EventType{
-	fleet.EventNodeSilent:           {inventory.EventNodeRestarting, inventory.EventNodeDrained},
-	inventory.EventHAProxyDown:      {inventory.EventNodeRestarting, inventory.EventNodeDrained},
-	inventory.EventNodeBehind:       {inventory.EventNodeRestarting, inventory.EventHAProxyDown, node.EventHAProxyRefused},
-	inventory.EventPoolBackoff:      {fleet.EventPoolStopped},
-	inventory.EventCloudUnavailable: {fleet.EventTokenRejected},
-	fleet.EventPaused:               {inventory.EventClusterPaused},
-}
-
 // Problems returns the conditions behind the verdict and incidents, most severe first. local are those that only this node knows.
 func Problems(st *inventory.State, local []inventory.Condition, now time.Time) []inventory.Condition {
-	type subject struct {
-		kind       inventory.EventType
-		pool, node string
-	}
-	all, active := slices.Concat(OfHealth(st, now), local, FoldWaitingNames(st, Active(st))), map[subject]bool{}
-	for _, c := range all {
-		active[subject{c.Type, c.Pool, c.Node}] = true
-	}
-	all = slices.DeleteFunc(all, func(c inventory.Condition) bool {
+	active := slices.Concat(OfHealth(st, now), local, FoldWaitingNames(st, Active(st)))
+	all := slices.DeleteFunc(slices.Clone(active), func(c inventory.Condition) bool {
 		if c.Type == inventory.EventNodeDrained && isRetiring(st, c.Node) { // load_balancer.changing reports it
 			return true
 		}
-		return slices.ContainsFunc(explainedBy[c.Type], func(t inventory.EventType) bool { return active[subject{t, c.Pool, c.Node}] })
+		_, isSymptom := condition.CauseOf(c, active)
+		return isSymptom && !condition.Of(c.Type).Has(condition.ClientImpact)
 	})
 	addCauses(st, all, now)
 	slices.SortStableFunc(all, func(a, b inventory.Condition) int {

@@ -10,11 +10,11 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
+	catalog "github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
 	"github.com/doproxy/doproxy/server/internal/edit"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/forecast"
 	"github.com/doproxy/doproxy/server/internal/progress"
 	"github.com/doproxy/doproxy/server/internal/txn"
@@ -46,7 +46,7 @@ func (s *Service) CreateDroplets(req *pb.CreateDropletsRequest, stream grpc.Serv
 		s.Store.PutPool(&d.Txn, p, next)
 		d.Result = progress.Creation{Pool: p.Name, Prefix: p.HostnamePrefix, Count: int(req.GetCount()), Desired: next.Desired,
 			First: p.NextOrdinal, Behind: max(0, progress.AwaitedSize(st, p)-progress.CountTowardDesired(st, p, 0))}
-		d.Event = &inventory.Event{Type: eventtype.CreateRequested, Pool: p.Name,
+		d.Event = &inventory.Event{Type: catalog.DropletsCreateRequested, Pool: p.Name,
 			Message: fmt.Sprintf("%d more requested; desired: %d → %d", req.GetCount(), p.Desired, next.Desired)}
 		planned = view.PoolSummary(st, next)
 		if m.DryRun {

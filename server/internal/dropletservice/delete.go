@@ -12,12 +12,12 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/scalein"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/edit"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/progress"
 	"github.com/doproxy/doproxy/server/internal/scope"
 	"github.com/doproxy/doproxy/server/internal/txn"
@@ -155,7 +155,7 @@ func (s *Service) decideDelete(ctx context.Context, st *inventory.State, refs []
 	if dryRun {
 		d.Result.Forecast = s.Forecaster.Combined(st, &d.Txn, slices.Collect(maps.Values(next))...)
 	}
-	d.Event = &inventory.Event{Type: eventtype.DeleteRequested, Message: "deletion requested: " + strings.Join(described, "; ")}
+	d.Event = &inventory.Event{Type: condition.DropletsDeleteRequested, Message: "deletion requested: " + strings.Join(described, "; ")}
 	if len(taken) == 1 {
 		d.Event.Pool = slices.Sorted(maps.Keys(taken))[0]
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
+	catalog "github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -19,7 +20,6 @@ import (
 	"github.com/doproxy/doproxy/server/internal/apierror"
 	"github.com/doproxy/doproxy/server/internal/condition"
 	"github.com/doproxy/doproxy/server/internal/edit"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/paging"
 	"github.com/doproxy/doproxy/server/internal/scope"
 	"github.com/doproxy/doproxy/server/internal/txn"
@@ -186,11 +186,11 @@ func (s *Service) ImportDroplets(ctx context.Context, req *pb.ImportDropletsRequ
 			d.Result.Forecast = s.Forecaster.Combined(st, &d.Txn, next)
 			if len(adding) > 0 {
 				d.Result.Forecast.Conditions = append(d.Result.Forecast.Conditions, api.ConditionToProto(inventory.Condition{
-					Key: string(eventtype.CostUnknown), Type: eventtype.CostUnknown, Pool: p.Name,
+					Key: string(catalog.ForecastCostUnknown), Type: catalog.ForecastCostUnknown, Pool: p.Name,
 					Message: "the cost of the droplets is unknown until they are imported"}))
 			}
 		}
-		d.Event = &inventory.Event{Type: eventtype.ImportRequested, Pool: p.Name,
+		d.Event = &inventory.Event{Type: catalog.DropletsImportRequested, Pool: p.Name,
 			Message: fmt.Sprintf("import of %d droplets requested %v; desired: %d → %d", len(adding), adding, p.Desired, next.Desired)}
 		return d, nil
 	})

@@ -9,9 +9,9 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/phrase"
 	"github.com/doproxy/doproxy/server/internal/scope"
 	"github.com/doproxy/doproxy/server/internal/txn"
@@ -79,9 +79,9 @@ func (s *Service) decideProtection(ctx context.Context, st *inventory.State, ref
 	if req.GetValidateOnly() {
 		d.Result.Forecast = s.Forecaster.Combined(st, &d.Txn, touched...)
 	}
-	kind, what := eventtype.DropletsUnprotected, "deletion protection removed"
+	kind, what := condition.DropletsUnprotected, "deletion protection removed"
 	if req.GetProtected() {
-		kind, what = eventtype.DropletsProtected, "protected from deletion"
+		kind, what = condition.DropletsProtected, "protected from deletion"
 	}
 	d.Event = &inventory.Event{Type: kind, Message: strings.Join(changed, ", ") + ": " + what + ", by request"}
 	if len(pools) == 1 {

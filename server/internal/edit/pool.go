@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
@@ -19,7 +20,6 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
 	"github.com/doproxy/doproxy/server/internal/apierror"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/phrase"
 	"github.com/doproxy/doproxy/server/internal/releaser"
 	"github.com/doproxy/doproxy/server/internal/view"
@@ -126,7 +126,7 @@ func DescribeChange(st *inventory.State, p, next *inventory.Pool) (*pb.PoolChang
 	case len(c.Changes) == 0: // a default became explicit, or failures were cleared
 		return c, nil
 	}
-	return c, &inventory.Event{Type: eventtype.PoolApplied, Pool: next.Name, Message: message}
+	return c, &inventory.Event{Type: condition.PoolApplied, Pool: next.Name, Message: message}
 }
 
 // describeNewPool returns the event message for a pool that was just created.

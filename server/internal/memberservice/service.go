@@ -12,6 +12,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -52,7 +53,9 @@ func (s *Service) DrainMember(ctx context.Context, req *pb.DrainMemberRequest) (
 				}
 			}
 			s.setPhase(&d.Txn, u, inventory.Draining)
-			d.Events = append(d.Events, &inventory.Event{Type: EventDrain, Pool: u.Pool, Message: "draining member " + u.Name + ", by request"})
+			d.Events = append(d.Events, &inventory.Event{
+				Type: condition.MemberDrainRequested, Pool: u.Pool, Message: "draining member " + u.Name + ", by request",
+			})
 		}
 		return d, nil
 	})
@@ -95,7 +98,9 @@ func (s *Service) UndrainMember(ctx context.Context, req *pb.UndrainMemberReques
 				continue
 			}
 			s.setPhase(&d.Txn, u, inventory.Booting)
-			d.Events = append(d.Events, &inventory.Event{Type: EventUndrain, Pool: u.Pool, Message: "undraining member " + u.Name + ", by request"})
+			d.Events = append(d.Events, &inventory.Event{
+				Type: condition.MemberUndrainRequested, Pool: u.Pool, Message: "undraining member " + u.Name + ", by request",
+			})
 		}
 		return d, nil
 	})

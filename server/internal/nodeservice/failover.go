@@ -13,13 +13,13 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/ingress"
 	"github.com/doproxy/doproxy/internal/change"
+	catalog "github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/apierror"
 	"github.com/doproxy/doproxy/server/internal/condition"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/phrase"
 	"github.com/doproxy/doproxy/server/internal/progress"
 	"github.com/doproxy/doproxy/server/internal/txn"
@@ -59,7 +59,7 @@ func (s *Service) Failover(req *pb.FailoverRequest, stream grpc.ServerStreamingS
 		if a := st.Assignments.Get(address); a == nil || a.Want != next.Want || a.Forced != next.Forced {
 			d.Txn.Ops = append(d.Txn.Ops, op)
 		}
-		d.Event = &inventory.Event{Type: eventtype.FailoverRequested, Message: fmt.Sprintf(
+		d.Event = &inventory.Event{Type: catalog.ReservedIPFailoverRequested, Message: fmt.Sprintf(
 			"reserved IP %s is moving to %s, by request", address, phrase.NodeOrAny(to))}
 		return d, nil
 	})

@@ -13,9 +13,9 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 )
 
 // Render implements pb.NodeServiceServer.
@@ -80,7 +80,7 @@ func (s *Service) reloadAll(ctx context.Context) (*pb.ReloadResponse, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.Store.RecordEvent(ctx, inventory.Event{Type: eventtype.ReloadRequested, Node: s.Store.Node, Message: "reload of all nodes requested"})
+	s.Store.RecordEvent(ctx, inventory.Event{Type: condition.ReloadRequested, Node: s.Store.Node, Message: "reload of all nodes requested"})
 	st, _ := s.Store.Await(ctx, rev)
 	err = s.Store.Follow(ctx, func(now *inventory.State) (bool, error) {
 		st = now

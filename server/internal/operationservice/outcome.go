@@ -7,9 +7,8 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/release"
-	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/apierror"
 	"github.com/doproxy/doproxy/server/internal/view"
@@ -70,8 +69,5 @@ func failureOutcome(m *pb.Operation, e *api.Error) string {
 
 // isTemporaryLimit reports whether a condition is a limit that ends as time passes.
 func isTemporaryLimit(c *pb.Condition) bool {
-	return slices.Contains([]inventory.EventType{
-		fleet.EventLimitCreatesHourly, fleet.EventLimitLeavePercent, fleet.EventBudgetCreate, fleet.EventBudgetDelete, fleet.EventBudgetPoll,
-		inventory.EventThrottled,
-	}, inventory.EventType(c.GetType()))
+	return condition.Of(c.GetType()).Has(condition.TemporaryLimit)
 }

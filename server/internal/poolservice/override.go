@@ -8,12 +8,12 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/apierror"
 	"github.com/doproxy/doproxy/server/internal/edit"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/phrase"
 	"github.com/doproxy/doproxy/server/internal/txn"
 	"github.com/doproxy/doproxy/server/internal/view"
@@ -69,7 +69,7 @@ func (s *Service) SetSizeOverride(ctx context.Context, req *pb.SetSizeOverrideRe
 			d.Operation = txn.Awaiting(change.Step{Kind: change.Size, Pool: name})
 		}
 		d.Result = view.PoolSummary(st, &next)
-		d.Event = &inventory.Event{Type: eventtype.PoolScaled, Pool: name, Message: text}
+		d.Event = &inventory.Event{Type: condition.PoolScaled, Pool: name, Message: text}
 		return d, nil
 	})
 	return out.Result, err

@@ -8,10 +8,10 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/edit"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/paging"
 	"github.com/doproxy/doproxy/server/internal/scope"
 	"github.com/doproxy/doproxy/server/internal/txn"
@@ -126,7 +126,7 @@ func (s *Service) DeletePool(ctx context.Context, req *pb.DeletePoolRequest) (*e
 		if err := s.pruneOrdinals(ctx, st, &d.Txn); err != nil {
 			return d, err
 		}
-		d.Event = &inventory.Event{Type: eventtype.PoolDeleted, Pool: name, Message: "pool deleted, by request"}
+		d.Event = &inventory.Event{Type: condition.PoolDeleted, Pool: name, Message: "pool deleted, by request"}
 		return d, nil
 	})
 	if err != nil {

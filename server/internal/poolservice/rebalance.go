@@ -5,10 +5,10 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/trail"
 	"github.com/doproxy/doproxy/server/internal/txn"
 	"github.com/doproxy/doproxy/server/internal/view"
@@ -39,7 +39,7 @@ func (s *Service) RebalancePool(ctx context.Context, req *pb.RebalancePoolReques
 		if req.GetValidateOnly() {
 			d.Result.Forecast = s.Forecaster.Combined(st, &d.Txn, &next)
 		}
-		d.Event = &inventory.Event{Type: eventtype.PoolRebalancing, Pool: name,
+		d.Event = &inventory.Event{Type: condition.PoolRebalancing, Pool: name,
 			Message: "replacing droplets whose variant no longer matches the placement policy, by request"}
 		return d, nil
 	})

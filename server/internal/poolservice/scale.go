@@ -10,11 +10,11 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/scalein"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/edit"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/forecast"
 	"github.com/doproxy/doproxy/server/internal/txn"
 	"github.com/doproxy/doproxy/server/internal/view"
@@ -102,7 +102,7 @@ func (s *Service) decideScale(
 	if next.Autoscaling.ChangesSize() {
 		text += "; " + describeOverride(next.Overrides[len(next.Overrides)-1])
 	}
-	d.Event = &inventory.Event{Type: eventtype.PoolScaled, Pool: name, Message: text}
+	d.Event = &inventory.Event{Type: condition.PoolScaled, Pool: name, Message: text}
 	return d, nil
 }
 

@@ -7,12 +7,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
+	catalog "github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/apierror"
 	"github.com/doproxy/doproxy/server/internal/condition"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/view"
 )
 
@@ -114,8 +114,10 @@ func (f *CreateFollower) Progress(st *inventory.State) (*pb.Progress, error) {
 		return m, overridden(p.Name, p.Desired)
 	case full:
 		m.Done = true
-		m.Conditions = api.ConditionsToProto([]inventory.Condition{{Key: string(eventtype.SurplusKept), Type: eventtype.SurplusKept, Pool: p.Name,
-			Message: fmt.Sprintf("pool %s already has the desired %d droplets: its surplus droplets are kept", p.Name, p.Desired)}})
+		m.Conditions = api.ConditionsToProto([]inventory.Condition{{
+			Key: string(catalog.PoolSurplusKept), Type: catalog.PoolSurplusKept, Pool: p.Name,
+			Message: fmt.Sprintf("pool %s already has the desired %d droplets: its surplus droplets are kept", p.Name, p.Desired),
+		}})
 	}
 	return m, nil
 }
@@ -136,7 +138,7 @@ func (f *CreateFollower) blockers(st *inventory.State, p *inventory.Pool, full, 
 	}
 	if len(all) == 0 && lacking && len(f.failed) > 0 {
 		d := f.failed[len(f.failed)-1]
-		all = []inventory.Condition{{Key: "failed " + d.Hostname, Type: eventtype.DropletFailed, Pool: p.Name, Droplet: d.Hostname,
+		all = []inventory.Condition{{Key: "failed " + d.Hostname, Type: catalog.DropletFailed, Pool: p.Name, Droplet: d.Hostname,
 			Message: d.Hostname + ": " + d.Reason}}
 	}
 	return all

@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/api"
+	catalog "github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/readiness"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/apierror"
 	"github.com/doproxy/doproxy/server/internal/condition"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/phrase"
 )
 
@@ -112,7 +112,7 @@ func (f *DrainFollower) Progress(st *inventory.State, now time.Time) (m *pb.Drai
 		m.Done = true
 		return m, next, nil
 	}
-	m.Conditions = api.ConditionsToProto([]inventory.Condition{{Key: string(eventtype.DrainWaiting), Type: eventtype.DrainWaiting,
+	m.Conditions = api.ConditionsToProto([]inventory.Condition{{Key: string(catalog.NodeDraining), Type: catalog.NodeDraining,
 		Node:    f.Name,
 		Message: waiting}})
 	return m, next, nil

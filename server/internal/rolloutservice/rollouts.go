@@ -13,12 +13,12 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/apierror"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/forecast"
 	"github.com/doproxy/doproxy/server/internal/phrase"
 	"github.com/doproxy/doproxy/server/internal/releaser"
@@ -215,7 +215,7 @@ func (s *Service) PauseRollout(ctx context.Context, req *pb.PauseRolloutRequest)
 			return nil, noRollout(c.rollout, "pause")
 		}
 		if c.put(s, release.Pause(c.rollout, req.GetReason(), c.now)) {
-			c.event = &inventory.Event{Type: eventtype.RolloutPaused, Pool: c.pool.Name,
+			c.event = &inventory.Event{Type: condition.RolloutPaused, Pool: c.pool.Name,
 				Message: fmt.Sprintf("the rollout of generation %d is paused, by request%s", c.rollout.Generation, phrase.Because(req.GetReason()))}
 		}
 		return s.Views.Rollout(c.st, c.pool, c.rollout, c.now), nil
@@ -237,7 +237,7 @@ func (s *Service) ResumeRollout(ctx context.Context, req *pb.ResumeRolloutReques
 		}
 		c.put(s, release.Resume(c.st, c.pool, c.now))
 		c.await(c.rollout.Generation)
-		c.event = &inventory.Event{Type: eventtype.RolloutResumed, Pool: c.pool.Name,
+		c.event = &inventory.Event{Type: condition.RolloutResumed, Pool: c.pool.Name,
 			Message: fmt.Sprintf("the rollout of generation %d was resumed, by request%s", c.rollout.Generation, decided)}
 		return s.Views.Rollout(c.st, pool, c.rollout, c.now), nil
 	})
@@ -253,7 +253,7 @@ func (s *Service) PromoteRollout(ctx context.Context, req *pb.PromoteRolloutRequ
 			c.txn.Add(inventory.Put(s.Store.Keys, g))
 		}
 		c.await(c.rollout.Generation)
-		c.event = &inventory.Event{Type: eventtype.RolloutPromoted, Pool: c.pool.Name,
+		c.event = &inventory.Event{Type: condition.RolloutPromoted, Pool: c.pool.Name,
 			Message: fmt.Sprintf("the canary of generation %d was promoted by request: replacing all droplets", c.rollout.Generation)}
 		return s.Views.Rollout(c.st, c.pool, c.rollout, c.now), nil
 	})
@@ -295,7 +295,7 @@ func (s *Service) UndoRollout(ctx context.Context, req *pb.UndoRolloutRequest) (
 		if m.Rollout, m.Forecast, err = s.beginRollout(ctx, c, release.Intent{Kind: release.Undo, Pool: c.pool, Target: restored}); err != nil {
 			return nil, err
 		}
-		c.event = &inventory.Event{Type: eventtype.RolloutUndone, Pool: next.Name, Message: fmt.Sprintf(
+		c.event = &inventory.Event{Type: condition.RolloutUndone, Pool: next.Name, Message: fmt.Sprintf(
 			"generation %d rolls back to the template of generation %d, by request", m.Rollout.Generation, restored.Number)}
 		if !req.GetValidateOnly() {
 			m.Forecast = nil
@@ -314,7 +314,7 @@ func (s *Service) RestartRollout(ctx context.Context, req *pb.RestartRolloutRequ
 		if m.Rollout, m.Forecast, err = s.beginRollout(ctx, c, release.Intent{Kind: release.Restart, Pool: c.pool}); err != nil {
 			return nil, err
 		}
-		c.event = &inventory.Event{Type: eventtype.RolloutRestarted, Pool: c.pool.Name,
+		c.event = &inventory.Event{Type: condition.RolloutRestarted, Pool: c.pool.Name,
 			Message: fmt.Sprintf("replacing all droplets with generation %d, by request", m.Rollout.Generation)}
 		if !req.GetValidateOnly() {
 			m.Forecast = nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/routing"
 	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/inventory"
@@ -61,7 +62,7 @@ func (s *Service) ShiftTraffic(ctx context.Context, req *pb.ShiftTrafficRequest)
 			if next.Shift.Started = time.Now().UTC(); p.Shift != nil && !next.Shift.Started.After(p.Shift.Started) {
 				next.Shift.Started = p.Shift.Started.Add(time.Millisecond)
 			}
-			d.Event = &inventory.Event{Type: serving.EventShifted, Pool: p.Name,
+			d.Event = &inventory.Event{Type: condition.TrafficShifted, Pool: p.Name,
 				Message: fmt.Sprintf("traffic goes to %s, by request", next.Shift.Weights)}
 		}
 		s.Store.PutPool(&d.Txn, p, &next)

@@ -11,11 +11,11 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/secret"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/edit"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 	"github.com/doproxy/doproxy/server/internal/paging"
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
@@ -186,7 +186,7 @@ func (s *Service) DeleteRecord(ctx context.Context, req *pb.DeleteRecordRequest)
 		d.ReplacesUnreadable = true
 		d.Result = api.RecordToProto(kv, why)
 		d.Txn.Add(inventory.Guard{Key: key, Mod: kv.Mod}, inventory.Op{Key: key, Delete: true})
-		d.Event = &inventory.Event{Type: eventtype.RecordDeleted,
+		d.Event = &inventory.Event{Type: condition.RecordDeleted,
 			Message: "record " + key + " was deleted by request; it had been ignored: " + why}
 		return d, nil
 	})

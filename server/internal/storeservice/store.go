@@ -11,11 +11,11 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
+	catalog "github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/apierror"
 	"github.com/doproxy/doproxy/server/internal/condition"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 )
 
 // StoreAdmin initializes the Raft store and changes its members. Errors that wrap inventory.ErrRefused are user-facing, and mean that
@@ -159,7 +159,7 @@ func (s *Service) InitStore(ctx context.Context, req *pb.InitStoreRequest) (*pb.
 	if c := condition.NoCandidate(s.Store.Mirror.State()); c != nil {
 		resp.Warning = condition.Describe(*c)
 	}
-	s.recordMember(ctx, eventtype.StoreCreated, s.Store.Node, "a new store was initialized on "+s.Store.Node+", by request")
+	s.recordMember(ctx, catalog.StoreBegun, s.Store.Node, "a new store was initialized on "+s.Store.Node+", by request")
 	return resp, nil
 }
 
@@ -188,7 +188,7 @@ func (s *Service) JoinStore(ctx context.Context, req *pb.JoinStoreRequest) (*pb.
 	if err != nil {
 		return nil, err
 	}
-	s.recordMember(ctx, eventtype.StoreJoined, s.Store.Node, s.Store.Node+" joined the store, by request")
+	s.recordMember(ctx, catalog.StoreJoined, s.Store.Node, s.Store.Node+" joined the store, by request")
 	resp := &pb.JoinStoreResponse{Node: api.NodeName(s.Store.Node)}
 	if m, err := s.members(ctx, admin); err == nil {
 		resp.Membership = api.MembershipToProto(m)
@@ -281,7 +281,7 @@ func (s *Service) RemoveMember(ctx context.Context, req *pb.RemoveMemberRequest)
 		return resp, nil
 	}
 	if gone.Node == s.Store.Node { // it can write nothing into the store afterwards
-		s.recordMember(ctx, eventtype.StoreMemberRemoved, gone.Node, gone.Node+" is leaving the store, by request")
+		s.recordMember(ctx, catalog.StoreRemoved, gone.Node, gone.Node+" is leaving the store, by request")
 	}
 	err = changeStore(ctx, storeTimeout, api.NodeName(gone.Node), "check doproxy cluster member list before retrying",
 		func(ctx context.Context) error {
@@ -291,7 +291,7 @@ func (s *Service) RemoveMember(ctx context.Context, req *pb.RemoveMemberRequest)
 		return nil, err
 	}
 	if gone.Node != s.Store.Node {
-		s.recordMember(ctx, eventtype.StoreMemberRemoved, gone.Node, gone.Node+" was removed from the store, by request")
+		s.recordMember(ctx, catalog.StoreRemoved, gone.Node, gone.Node+" was removed from the store, by request")
 		if err := s.forgetRemovedNode(ctx, gone.Node, left); err != nil {
 			s.Logger.Warn("a node that was removed from the store is still in the inventory: see `doproxy node delete`",
 				"node", gone.Node, "error", err)
@@ -316,7 +316,7 @@ func (s *Service) StepDown(ctx context.Context, _ *pb.StepDownRequest) (*pb.Step
 	}
 	resp := &pb.StepDownResponse{PreviousLeader: leaderOf(before)}
 	resp.Leader = s.successor(ctx, admin, resp.PreviousLeader)
-	s.recordMember(ctx, eventtype.StoreSteppedDown, s.Store.Node, "store leadership was transferred, by request")
+	s.recordMember(ctx, catalog.StoreSteppedDown, s.Store.Node, "store leadership was transferred, by request")
 	return resp, nil
 }
 
@@ -330,7 +330,7 @@ func (s *Service) RotateKeys(ctx context.Context, _ *pb.RotateKeysRequest) (*pb.
 	if err != nil {
 		return nil, err
 	}
-	s.recordMember(ctx, eventtype.StoreKeysRotated, s.Store.Node, "the keys of all store members were rotated, by request")
+	s.recordMember(ctx, catalog.StoreKeysRotated, s.Store.Node, "the keys of all store members were rotated, by request")
 	resp := &pb.RotateKeysResponse{}
 	if m, err := s.members(ctx, admin); err == nil {
 		resp.Membership = api.MembershipToProto(m)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/access"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
-	"github.com/doproxy/doproxy/server/internal/eventtype"
 )
 
 // maxExposureBytes keeps the warnings of one response within the header limits of gRPC clients.
@@ -24,7 +24,7 @@ func (s *Store) reportExposures(ctx context.Context, before *inventory.State, op
 	}
 	room := maxExposureBytes
 	for _, e := range access.Exposures(before, s.poolsAfter(before, ops)) {
-		events = append(events, &inventory.Event{Type: eventtype.PoolExposed, Pool: e.To, Message: "made public by request: " + e.Subject()})
+		events = append(events, &inventory.Event{Type: condition.PoolExposed, Pool: e.To, Message: "made public by request: " + e.Subject()})
 		if room > 0 {
 			text := strconv.QuoteToASCII(e.Subject() + " " + e.Consequence())
 			room -= len(text)

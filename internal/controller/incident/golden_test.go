@@ -1,0 +1,24 @@
+package incident
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/model/condition/conditiontest"
+	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/webhook"
+)
+
+func TestGoldenAnswers(t *testing.T) {
+	conditiontest.Check(t, func(kind inventory.EventType) conditiontest.Answers {
+		c := inventory.Condition{Type: kind}
+		started := startedEvent(&inventory.Incident{Condition: c}, "", time.Time{})
+		return conditiontest.Answers{
+			"pages after":      startDelay(kind),
+			"incident":         strings.TrimPrefix(keyOf(c), string(kind)),
+			"needs action":     started.Parameters[webhook.ParameterNeedsAction],
+			"page adds impact": summarize("key", map[string][]inventory.Condition{"key": {c}}).Message != "",
+		}
+	})
+}

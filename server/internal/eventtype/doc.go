@@ -1,2 +1,0 @@
-// Package eventtype declares the event and condition types that the API produces.
-package eventtype
