@@ -41,7 +41,7 @@ func (s *Service) poolOperation(pool, kind string) operation {
 		if kind == api.OperationRebalance {
 			m = api.RebalanceOperation(progress)
 		} else {
-			m = sizeOperation(progress)
+			m = sizeOperationDuringReload(st, p, progress)
 		}
 		hadToWait = hadToWait || !progress.Done
 		if kind == api.OperationApply {
