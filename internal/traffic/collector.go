@@ -58,6 +58,7 @@ type Collector struct {
 	o       Options
 	history history
 	sampler sampler
+	roster  roster
 
 	// These belong to Run.
 	meter     meter
@@ -127,6 +128,7 @@ func (c *Collector) collect(ctx context.Context, sample haproxy.Sample) {
 	}
 	addMarkers(p, sample.Traffic.At.UTC().Truncate(time.Second), c.state, state)
 	c.state = state
+	c.roster.update(state)
 	c.history.add(p)
 
 	c.mu.Lock()

@@ -34,12 +34,12 @@ const (
 
 // GetAccessLog implements pb.StatisticsServiceServer.
 func (s *Service) GetAccessLog(ctx context.Context, req *pb.GetAccessLogRequest) (*pb.GetAccessLogResponse, error) {
-	state := s.state().WithUpstreams()
+	state := s.state()
 	query, err := parseLogRequest(req)
 	if err != nil {
 		return nil, err
 	}
-	if query.Filter.Pools, query.Filter.Server, err = selectLogSource(ctx, state, req); err != nil {
+	if query.Filter.Pools, query.Filter.Server, err = s.selectLogSource(ctx, state, req); err != nil {
 		return nil, err
 	}
 	results := s.log(ctx, query)
@@ -50,7 +50,7 @@ func (s *Service) GetAccessLog(ctx context.Context, req *pb.GetAccessLogRequest)
 	}
 	nodes, coverage := splitResults(state, results)
 	hostnames := map[string]string{}
-	for d := range state.Droplets.Values() {
+	for _, d := range s.logged() {
 		hostnames[haproxy.ServerName(d.ID)] = api.Hostname(d)
 	}
 	resp := &pb.GetAccessLogResponse{Coverage: coverage}
@@ -111,7 +111,8 @@ func parseLogRequest(req *pb.GetAccessLogRequest) (traffic.LogRequest, error) {
 
 // selectLogSource returns the pools and the server of a filter. Only a caller with access to all pools gets none, which also selects the
 // requests that matched no pool.
-func selectLogSource(ctx context.Context, state *inventory.State, req *pb.GetAccessLogRequest) (pools []string, server string, err error) {
+func (s *Service) selectLogSource(ctx context.Context, state *inventory.State, req *pb.GetAccessLogRequest,
+) (pools []string, server string, err error) {
 	if req.GetPool() == "" && req.GetDroplet() == "" {
 		return auth.FromContext(ctx).Pools, "", nil
 	}
@@ -119,7 +120,7 @@ func selectLogSource(ctx context.Context, state *inventory.State, req *pb.GetAcc
 		return pools, "", err
 	}
 	var sharing []string // a member may be in several pools
-	for d := range state.Droplets.Values() {
+	for _, d := range s.logged() {
 		if api.Hostname(d) == req.GetDroplet() && slices.Contains(pools, d.Pool) {
 			sharing, server = append(sharing, d.Pool), haproxy.ServerName(d.ID)
 		}

@@ -21,6 +21,7 @@ type Service struct {
 	pb.UnimplementedStatisticsServiceServer
 
 	state   func() *inventory.State
+	logged  func() []*inventory.Droplet
 	current peer.Query[traffic.CurrentRequest, traffic.Period]
 	history peer.Query[traffic.HistoryRequest, []traffic.Period]
 	log     peer.Query[traffic.LogRequest, traffic.Log]
@@ -30,6 +31,7 @@ type Service struct {
 func New(peers *peer.Network, local *traffic.Collector, state func() *inventory.State) *Service {
 	return &Service{
 		state:   state,
+		logged:  local.LoggedDroplets,
 		current: peer.Register(peers, "traffic", local.Current),
 		history: peer.Register(peers, "traffic-history", local.History),
 		log:     peer.Register(peers, "access-log", local.Log),
