@@ -137,6 +137,7 @@ func TestTutorial(t *testing.T) {
 				s.write("web.yml", yaml)
 			case strings.HasPrefix(step.Command, "doproxy launch"):
 				c.Doproxy("apply", "-f", "web.yml")
+				s.apply("load_balancers: {count: 3}\n")
 			case strings.HasPrefix(step.Command, "doproxy cluster delete"):
 			case strings.HasPrefix(step.Command, "doproxy "):
 				c.Await("the certificates are served", func() error { return checkServed(c) })

@@ -112,6 +112,7 @@ func TestDeployViews(t *testing.T) {
   image: app:v1 → app:v2
 doproxy: warning: web: the release is unverified: the guard was skipped
 Success: web runs app:v2 on 3 droplets.
+  URL  http://127.64.252.1:8080/
 `)
 
 		verbose, _ := s.run("doproxy deploy web app:v3 --verbose")

@@ -99,6 +99,7 @@ func sendDeploy(s *session.Session, pool string, container *doproxyv1.Container,
 		if err := opts.guard.verify(s, done); err != nil {
 			return err
 		}
+		printSites(s, done)
 	}
 	return s.Show(done.json(opts.dryRun), "")
 }

@@ -54,6 +54,17 @@ func newSummaries(s *session.Session, done applyResult) func(*doproxyv1.PoolChan
 	}
 }
 
+// printSites ends a deploy with the address to open. Piped output still ends with its result, which scripts read.
+func printSites(s *session.Session, done applyResult) {
+	if s.Format != "table" {
+		return
+	}
+	status, _ := s.Status(1) // the URL is not worth failing the command for
+	for _, res := range done.pools {
+		s.Print(render.PoolSite(s.Style, "  ", res.GetPool(), status))
+	}
+}
+
 // httpsHint says where to follow certificate orders after a change to ingress.https, because apply does not wait for them.
 func httpsHint(res *doproxyv1.SettingsChange, dryRun bool) string {
 	isHTTPS := func(c *doproxyv1.FieldChange) bool { return strings.HasPrefix(c.GetField(), "ingress.https") }

@@ -9,6 +9,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/model/lists"
+	"github.com/doproxy/doproxy/internal/ui/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -45,20 +46,52 @@ func runAppLogs(s *session.Session, flags *doproxyv1.GetAccessLogRequest, window
 		last, req.Cursor = res, res.GetCursor()
 		return nil
 	}
-	switch err := poll(s.Ctx); {
-	case err != nil:
+	if err := poll(s.Ctx); err != nil {
 		return s.Fail(err)
-	case last.GetDroplets() == 0 && len(last.GetErrors()) > 0 && !flags.GetFollow():
-		return s.Fail(errors.New("no droplet responded"), "check `doproxy status`")
-	case len(last.GetEntries()) == 0 && !window.start.IsZero():
-		s.Noticef("no container has written any output in that time")
-	case len(last.GetEntries()) == 0 && flags.GetLimit() > 0:
-		s.Noticef("no container has written any output yet")
+	}
+	if err := explainAppLog(s, last, flags, window); err != nil {
+		return err
 	}
 	if flags.GetFollow() {
 		return followLogs(s, poll)
 	}
 	return nil
+}
+
+// explainAppLog follows the first response with the kept log of a failure, or says why there is no output.
+func explainAppLog(s *session.Session, res *doproxyv1.GetAppLogResponse, flags *doproxyv1.GetAccessLogRequest, window logWindow) error {
+	showsKept := flags.GetLimit() > 0 && hasKeptLog(res)
+	if showsKept {
+		printKeptLog(s, res.GetStartFailure())
+	}
+	switch {
+	case res.GetDroplets() == 0 && len(res.GetErrors()) > 0 && !flags.GetFollow():
+		return s.Fail(errors.New("no droplet responded"), "check `doproxy status`")
+	case showsKept, len(res.GetEntries()) > 0:
+	case !window.start.IsZero():
+		s.Noticef("no container has written any output in that time")
+	case flags.GetLimit() > 0:
+		s.Noticef("no container has written any output yet")
+	}
+	return nil
+}
+
+// hasKeptLog reports whether a failed start has lines that the entries may lack. A droplet that still retries sends its own.
+func hasKeptLog(res *doproxyv1.GetAppLogResponse) bool {
+	failure := res.GetStartFailure()
+	isInEntries := failure.GetRetrying() && len(res.GetEntries()) > 0
+	return len(failure.GetLog()) > 0 && !isInEntries
+}
+
+// printKeptLog writes to standard error, because these lines lack the time and the droplet that scripts expect of each entry.
+func printKeptLog(s *session.Session, failure *doproxyv1.StartFailure) {
+	notice := "kept from the last failure: " + failure.GetMessage()
+	if s.Format == "json" {
+		_ = output.WriteJSONLine(s.ErrOut, map[string]any{"notice": notice, "log": failure.GetLog()})
+		return
+	}
+	s.Noticef("%s", notice)
+	fmt.Fprint(s.ErrOut, view.Each(failure.GetLog(), output.LogLine))
 }
 
 func filtersRequests(flags *doproxyv1.GetAccessLogRequest) bool {

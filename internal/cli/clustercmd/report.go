@@ -21,7 +21,7 @@ type statusQuery struct {
 	readKeys bool   // q ends a live display
 	pool     string // if set, the traffic is that of this pool's droplets
 
-	isPoolOnly bool // only that pool and its droplets are read
+	isPoolOnly bool // only that pool and its droplets are shown
 }
 
 // statusReport is the result of a statusQuery.
@@ -30,7 +30,7 @@ type statusReport struct {
 	traffic  *doproxyv1.GetTrafficResponse // nil if unavailable
 	droplets []*doproxyv1.Droplet
 	splits   []*doproxyv1.Split
-	pool     *doproxyv1.Pool // set instead of status if the query is for one pool only
+	pool     *doproxyv1.Pool // set if the query is for one pool only; status may then be nil
 }
 
 // statusLayout formats a report for a terminal.

@@ -40,7 +40,8 @@ func DropletsTable(st output.Style, now time.Time, droplets []*doproxyv1.Droplet
 		t.Rows[i].Cells = append([]view.Cell{{Text: strconv.Itoa(i)}}, t.Rows[i].Cells...)
 	}
 	cost, unknown := view.CostOf(droplets)
-	text := fmt.Sprintf("%s: %s an hour, about %s a month", view.Counted(len(droplets), "droplet"), view.Money(cost), view.Monthly(cost))
+	text := fmt.Sprintf("%s: %s an hour, about %s a month", view.Counted(len(droplets), "droplet"), view.Money(cost),
+		view.DropletsMonthly(droplets))
 	if unknown > 0 {
 		text += fmt.Sprintf(", and %d of unknown price", unknown)
 	}

@@ -34,6 +34,11 @@ func PoolSummary(st output.Style, p *doproxyv1.Pool, status *doproxyv1.GetStatus
 	return factLines(st, "  ", view.PoolFacts(output.Sanitized(p), output.Sanitized(status)))
 }
 
+// PoolSite says where clients reach a pool, and which DNS records are missing. status may be nil.
+func PoolSite(st output.Style, indent string, p *doproxyv1.Pool, status *doproxyv1.GetStatusResponse) string {
+	return factLines(st, indent, view.SiteFacts(output.Sanitized(p), output.Sanitized(status)))
+}
+
 // factLines aligns the facts that have a value.
 func factLines(st output.Style, indent string, facts []view.Fact) string {
 	facts = slices.DeleteFunc(facts, func(f view.Fact) bool { return f.Value == "" })

@@ -46,6 +46,14 @@ func (s Status) full() []string {
 	return s.join(0, slices.Concat(s.essentials(s.problems(len(s.findings))), []output.Section{notes}, s.details())...)
 }
 
+// sites has the URLs and the monthly cost, which a summary has among its facts.
+func (s Status) sites() string {
+	if cost := view.ClusterCostText(s.res); cost != "" {
+		return view.SiteLines(s.res) + "cost: " + cost + "\n"
+	}
+	return view.SiteLines(s.res)
+}
+
 // Summary returns a few lines if all is well and the style is brief, and otherwise the result of Fitted.
 func (s Status) Summary() []string {
 	if !s.st.Brief || !s.isAllWell() {
@@ -157,6 +165,7 @@ func (s Status) essentials(problems output.Section) []output.Section {
 
 func (s Status) details() []output.Section {
 	return []output.Section{
+		output.NewSection(s.st.Text(s.sites()), 5),
 		s.table(view.Regions(s.res.GetNodes()), 5),
 		s.table(output.TableOf(view.ReservedIPs(s.res), view.AddressColumns), 6),
 		s.table(output.TableOf(view.DNSRecords(s.res), view.RecordColumns(s.res)), 8),

@@ -15,6 +15,7 @@ import (
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/internal/remote/cloudaccess"
 	"github.com/doproxy/doproxy/internal/remote/provision"
+	"github.com/doproxy/doproxy/internal/ui/view"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -351,6 +352,11 @@ type outcome struct {
 	Folder  string        `json:"folder"`
 	// Unrecovered are the pools that need their current files to serve.
 	Unrecovered []string `json:"unrecovered_pools,omitempty"`
+	// Sites have the pools' URLs, while URL is the cluster's address. Records are for the operator to create.
+	Sites   []view.Site   `json:"sites,omitempty"`
+	Records []view.Record `json:"dns_records,omitempty"`
+
+	ordersCertificates bool
 }
 
 type nodeOutcome struct {
@@ -415,6 +421,7 @@ func (l *launcher) finish(ctx context.Context, member *provision.Remote) (*outco
 		return out, fmt.Errorf("%s is not responding: %w", out.URL, err)
 	}
 	l.steps.Done("address", out.URL)
+	out.addSites(statusOf(ctx, member), known.ReservedIP)
 	return out, nil
 }
 

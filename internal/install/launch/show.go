@@ -173,8 +173,9 @@ func (w *spec) planJSON(p *plan) planOutcome {
 
 // showOutcome ends with the address to open.
 func (l *launcher) showOutcome(out *outcome) {
-	l.console.Printf("%s is up, with %s in %s.\n\n  %s\n\n",
-		out.Name, counted(len(out.Nodes), "load balancer"), l.template.Region, out.URL)
+	l.console.Printf("%s is up, with %s in %s.\n\n", out.Name, counted(len(out.Nodes), "load balancer"), l.template.Region)
+	l.showSites(out)
+	l.showRecords(out)
 	switch {
 	case l.rebuilds && l.backup == nil:
 		l.console.Printf("It has adopted the droplets, but not their pools' settings or certificates. Restore them now:\n"+

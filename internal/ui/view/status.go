@@ -38,7 +38,7 @@ func StatusLines(now time.Time, s *pb.GetStatusResponse) string {
 		Each(ReservedIPs(s), addressLine) +
 		Each(DNSRecords(s), func(r *pb.DnsRecord) string { return recordLine(r, ttl[r.GetFqdn()]) }) +
 		Each(s.GetPools(), func(p *pb.Pool) string { return poolStatusLine(now, p, s.GetConditions()) }) +
-		Each(s.GetNodes(), regionLines) + healthLines(s.GetHealth()) +
+		SiteLines(s) + Each(s.GetNodes(), regionLines) + healthLines(s.GetHealth()) +
 		Each(s.GetEvents(), func(e *pb.Event) string { return "event: " + EventLine(e) + "\n" })
 }
 

@@ -26,7 +26,7 @@ func PoolFacts(p *pb.Pool, s *pb.GetStatusResponse) []Fact {
 	}
 	cost := ""
 	if hourly := p.GetCostHourlyMicros(); hourly > 0 {
-		cost = fmt.Sprintf("%s an hour, about %s a month", Money(hourly), Monthly(hourly))
+		cost = fmt.Sprintf("%s an hour, about %s a month", Money(hourly), PoolMonthly(p))
 	}
 	image := cmp.Or(ImageName(t), fieldOf(t, made.GetImage))
 	return []Fact{{"Image", image}, {"Size", size}, {"Cost", cost}, {"URL", poolAddress(p, s)}}
@@ -41,18 +41,37 @@ func memberSources(m *pb.PoolMembers) string {
 	return Few(sources)
 }
 
-// ClusterFacts summarize the entry point and the load balancers of a cluster whose nodes are all in service.
+// ClusterFacts summarize the sites, the load balancers and the cost of a cluster whose nodes are all in service.
 func ClusterFacts(s *pb.GetStatusResponse) []Fact {
 	addresses := lists.Map(ReservedIPs(s), func(ip *pb.ReservedIp) string { return ip.GetAddress() + " on " + ID(ip.GetNode()) })
 	nodes := ""
 	if names := lists.Map(s.GetNodes(), nodeLabel); len(names) > 0 {
 		nodes = fmt.Sprintf("%d in service: %s", len(names), Few(names))
 	}
-	return []Fact{
-		{"URL", siteURL(s, firstName(s.GetSettings().GetIngress().GetHttps().GetNames()), "")},
-		{"Reserved IP", Few(addresses)},
-		{"Load balancers", nodes},
+	return append(urlFacts(s), Fact{"Reserved IP", Few(addresses)}, Fact{"Load balancers", nodes}, Fact{"Cost", ClusterCostText(s)})
+}
+
+// urlFacts has each pool's URL, or the cluster's address if no pool has one.
+func urlFacts(s *pb.GetStatusResponse) []Fact {
+	switch sites := Sites(s); len(sites) {
+	case 0:
+		return []Fact{{"URL", siteURL(s, "", "")}}
+	case 1:
+		return []Fact{{"URL", sites[0].URL}}
+	default:
+		facts := lists.Map(sites, func(site Site) Fact { return Fact{Value: site.URL + inBrackets(site.Pool)} })
+		facts[0].Label = "URLs"
+		return facts
 	}
+}
+
+// SiteFacts are a pool's URL and its missing DNS records. There are none if s is nil, because the scheme is then unknown.
+func SiteFacts(p *pb.Pool, s *pb.GetStatusResponse) []Fact {
+	if s == nil {
+		return nil
+	}
+	records := lists.Map(MissingRecordNotes(p, s), func(note string) Fact { return Fact{"DNS", note} })
+	return append([]Fact{{"URL", PoolURL(p, s)}}, records...)
 }
 
 // BriefPoolColumns are those of pools in a cluster's summary.

@@ -14,9 +14,39 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// poolAddress returns the URL at which clients reach a pool, and where its host must point. It is empty if the pool gets no requests of its
-// own, or the address is unknown. s may be nil.
-func poolAddress(p *pb.Pool, s *pb.GetStatusResponse) string {
+// Site is a pool that clients reach.
+type Site struct {
+	Pool string `json:"pool"`
+	URL  string `json:"url"`
+}
+
+// Sites returns the pools that have a URL.
+func Sites(s *pb.GetStatusResponse) (all []Site) {
+	if lacksBackends(s) {
+		return nil
+	}
+	for _, p := range s.GetPools() {
+		if address := PoolURL(p, s); address != "" {
+			all = append(all, Site{ID(p.GetName()), address})
+		}
+	}
+	return all
+}
+
+// lacksBackends reports whether a status was too large to have the pools' routes.
+func lacksBackends(s *pb.GetStatusResponse) bool {
+	return slices.Contains(s.GetOmitted(), "pools.backend")
+}
+
+// SiteLines has a line for each DNS record that is missing, and for each pool's URL.
+func SiteLines(s *pb.GetStatusResponse) string {
+	return Each(recordNotes(s, s.GetNamesAwaitingDns()), func(note string) string { return "dns-missing: " + note + "\n" }) +
+		Each(Sites(s), func(site Site) string { return "url: " + site.Pool + ": " + site.URL + "\n" })
+}
+
+// PoolURL returns the URL at which clients reach a pool. It is empty if the pool gets no requests of its own, or the address is unknown.
+// s may be nil.
+func PoolURL(p *pb.Pool, s *pb.GetStatusResponse) string {
 	b, entry := p.GetBackend(), entryAddress(s)
 	switch {
 	case p.GetWorker() || b.GetTargetOnly():
@@ -29,12 +59,22 @@ func poolAddress(p *pb.Pool, s *pb.GetStatusResponse) string {
 
 	host, path := firstRoute(b)
 	if host == "" {
-		return siteURL(s, unroutedName(s), path)
+		host = firstName(unroutedNames(s))
 	}
-	if _, isManaged := ttls(s)[host]; isManaged || entry == "" {
-		return siteURL(s, host, path)
+	return siteURL(s, host, path)
+}
+
+// poolAddress returns a new pool's URL, and where its host must point. s may be nil.
+func poolAddress(p *pb.Pool, s *pb.GetStatusResponse) string {
+	address, entry := PoolURL(p, s), entryAddress(s)
+	host, _ := firstRoute(p.GetBackend())
+	if address == "" || entry == "" {
+		return address
 	}
-	return siteURL(s, host, path) + " (point its DNS at " + entry + ")"
+	if needsRecord(s, host) {
+		address += " (point its DNS at " + entry + ")"
+	}
+	return address
 }
 
 // firstRoute returns a host and a path that a backend serves. Each is empty if any will do.
@@ -57,18 +97,22 @@ func firstName(names []string) string {
 	return cmp.Or(names...)
 }
 
-// unroutedName returns a name with a certificate that no pool claims, and which thus routes to the pool without hosts. It may be empty.
-func unroutedName(s *pb.GetStatusResponse) string {
-	var claimed []string
-	for _, p := range s.GetPools() {
-		b := p.GetBackend()
-		claimed = slices.Concat(claimed, b.GetHosts(), b.GetRedirectHosts())
-		for _, r := range b.GetRoutes() {
-			claimed = append(claimed, r.GetHost())
-		}
-	}
+// unroutedNames returns the names with a certificate that no pool claims, and which thus route to the pools without hosts.
+func unroutedNames(s *pb.GetStatusResponse) []string {
 	names := slices.Clone(s.GetSettings().GetIngress().GetHttps().GetNames())
-	return firstName(slices.DeleteFunc(names, func(name string) bool { return coversHost(claimed, name) }))
+	if len(names) == 0 || lacksBackends(s) {
+		return nil
+	}
+	claimed := []string{""} // the API blanks the names of pools that the caller may not see
+	for _, p := range s.GetPools() {
+		claimed = append(claimed, claimedNames(p.GetBackend())...)
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return coversHost(claimed, name) })
+}
+
+// claimedNames returns the hosts that a backend serves or redirects. A route for any host adds an empty one.
+func claimedNames(b *pb.Backend) []string {
+	return slices.Concat(b.GetHosts(), lists.Map(b.GetRoutes(), (*pb.Route).GetHost), b.GetRedirectHosts())
 }
 
 func coversHost(names []string, host string) bool {

@@ -31,6 +31,8 @@ type logs struct {
 	Requests                 []*pb.AccessLogEntry
 	Output                   []*pb.AppLogEntry
 	RequestsNote, OutputNote string // why lines are missing
+	// Failure has the lines that are kept of a failed start. Viewers may read them too.
+	Failure *pb.StartFailure
 }
 
 func (c cluster) mayReadLogs() bool {
@@ -41,11 +43,14 @@ func (c cluster) mayReadLogs() bool {
 // loadLogs reads both logs. An error becomes a note, so that the rest of the page still appears.
 func (c cluster) loadLogs(ctx context.Context, conn grpc.ClientConnInterface, pool *pb.Pool, filter url.Values, lines int32) logs {
 	if !c.mayReadLogs() {
-		return logs{IsDenied: true}
+		return logs{IsDenied: true, Failure: pool.GetStartFailure()}
 	}
 	ctx, cancel := context.WithTimeout(ctx, view.TrafficTimeout)
 	defer cancel()
 	l := logs{Filter: filter, HasRequests: !pool.GetWorker(), HasOutput: pool.GetTemplate().GetContainer() != nil}
+	if l.field("droplet") == "" {
+		l.Failure = pool.GetStartFailure()
+	}
 	var calls sync.WaitGroup
 	if l.HasRequests {
 		calls.Go(func() { l.readRequests(ctx, conn, pool.GetName(), lines) })
@@ -87,6 +92,8 @@ func (l *logs) readOutput(ctx context.Context, conn grpc.ClientConnInterface, po
 		l.OutputNote = status.Convert(err).Message()
 	case len(missing) > 0:
 		l.OutputNote = api.JoinFirst(missing)
+	case len(l.Output) == 0 && l.Failure != nil:
+		l.OutputNote = "The current droplets have no output."
 	case len(l.Output) == 0:
 		l.OutputNote = "No container has written any output yet."
 	}

@@ -181,6 +181,8 @@ func TestViews(t *testing.T) {
 	s := newSite(t)
 	s.logIn()
 	inline := regexp.MustCompile(`<script>|<script [^>]*>[^<]|<style|\sstyle=|\son[a-z]+=|https?://`)
+	// The link to the pool's site loads nothing, and must not reveal the session's path.
+	const siteLink = `<a href="http://203.0.113.9/" rel="noreferrer"><span class="whole">http://203.0.113.9/</span></a>`
 	for _, path := range views {
 		w := s.do("GET", path, nil)
 		body := w.Body.String()
@@ -190,7 +192,7 @@ func TestViews(t *testing.T) {
 		if !strings.Contains(body, `href="`+s.cookie.Path+path+`#main"`) {
 			t.Errorf("%s cannot skip to its content", path)
 		}
-		if found := inline.FindString(body); found != "" {
+		if found := inline.FindString(strings.Replace(body, siteLink, "", 1)); found != "" {
 			t.Errorf("%s has %q", path, found)
 		}
 		for header, want := range map[string]string{"Content-Security-Policy": "default-src 'none'; script-src 'self'; ", "X-Frame-Options": "DENY",

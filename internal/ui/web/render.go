@@ -16,7 +16,7 @@ import (
 
 // words are what the templates call. Nothing here returns template.HTML: all that comes from the cluster is escaped.
 var words = template.FuncMap{
-	"id": view.ID, "money": view.Money, "monthly": view.Monthly, "prose": prose, "sentence": sentence,
+	"id": view.ID, "money": view.Money, "monthly": view.PoolMonthly, "prose": prose, "sentence": sentence,
 	"count":  view.Count[int32],
 	"number": func(n int32) string { return view.Number(int64(n)) },
 	"heldUp": view.HeldUp,
@@ -25,7 +25,8 @@ var words = template.FuncMap{
 	"clock":  clock,
 	"path":   path,
 	"names":  splitNames, "cellClass": cellClass, "lastRun": lastRun, "runSummary": view.JobRunSummary,
-	"list": func(all ...any) []any { return all },
+	"fields": strings.Fields,
+	"list":   func(all ...any) []any { return all },
 }
 
 // path is where the page shows a resource such as "pools/web"; the cluster if it has no name.

@@ -26,8 +26,11 @@ func loadTraffic(ctx context.Context, conn grpc.ClientConnInterface, pool string
 	return view.NewTraffic(res)
 }
 
-// addTraffic adds the pool's current statistics and their history.
+// addTraffic adds the pool's current statistics and their history. A worker has none.
 func (v *poolView) addTraffic(ctx context.Context, conn grpc.ClientConnInterface, span time.Duration, now time.Time) {
+	if v.GetWorker() {
+		return
+	}
 	ctx, cancel := context.WithTimeout(ctx, view.TrafficTimeout)
 	defer cancel()
 	var calls sync.WaitGroup

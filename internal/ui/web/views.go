@@ -70,6 +70,8 @@ type overview struct {
 	Span      string // a key of spans
 	Timeline  *timeline
 	Events    view.Table
+
+	Monthly, MonthlyScope string
 }
 
 // verdict is the answer to the first question: is all well?
@@ -114,6 +116,7 @@ func (p *Page) overview(r *http.Request, conn grpc.ClientConnInterface) (any, er
 	o := overview{cluster: c, Verdict: judge(c), Cost: max(c.Status.GetCostHourlyMicros(), c.Status.GetUsage().GetCostHourlyMicros()),
 		Events: latest(c.Status.GetEvents()), Query: r.FormValue("q"), Span: r.FormValue("span"), Timeline: totalTimeline(history, p.Now())}
 	o.Head.Title = o.Verdict.Short
+	o.Monthly, o.MonthlyScope = view.ClusterMonthly(c.Status)
 	if c.Status.GetPause() == nil {
 		o.Offers = c.offers("", "pause")
 	}
@@ -253,7 +256,7 @@ var poolColumns = []view.Column[*pb.Pool]{
 		if p.GetMembers() != nil {
 			return view.Cell{}
 		}
-		return view.Cell{Text: view.Monthly(p.GetCostHourlyMicros())}
+		return view.Cell{Text: view.PoolMonthly(p)}
 	}},
 }
 

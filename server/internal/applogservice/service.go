@@ -19,6 +19,7 @@ import (
 	"github.com/doproxy/doproxy/server/internal/phrase"
 	"github.com/doproxy/doproxy/server/internal/scope"
 	"github.com/doproxy/doproxy/server/internal/txn"
+	"github.com/doproxy/doproxy/server/internal/view"
 )
 
 const (
@@ -65,7 +66,7 @@ func (s *Service) GetAppLog(ctx context.Context, req *pb.GetAppLogRequest) (*pb.
 	if err != nil {
 		return nil, err
 	}
-	droplets, err := s.selectDroplets(scope.Visible(ctx, st), req)
+	p, droplets, err := s.selectDroplets(scope.Visible(ctx, st), req)
 	if err != nil {
 		return nil, err
 	}
@@ -79,37 +80,46 @@ func (s *Service) GetAppLog(ctx context.Context, req *pb.GetAppLogRequest) (*pb.
 		})
 	}
 	_ = reads.Wait() // errors are per droplet
-	return merge(droplets, readings), nil
+
+	res := merge(droplets, readings)
+	if req.GetCursor() == "" && req.GetDroplet() == "" {
+		res.StartFailure = view.StartFailure(st, p)
+	}
+	return res, nil
 }
 
-// selectDroplets returns the droplets that a request names. st has only the caller's pools.
-func (s *Service) selectDroplets(st *inventory.State, req *pb.GetAppLogRequest) (droplets []*inventory.Droplet, err error) {
+// selectDroplets returns the pool and the droplets that a request names. st has only the caller's pools.
+func (s *Service) selectDroplets(st *inventory.State, req *pb.GetAppLogRequest,
+) (p *inventory.Pool, droplets []*inventory.Droplet, err error) {
 	var name string
 	if req.GetPool() != "" {
 		if name, err = api.ParsePool("pool", req.GetPool()); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
 	switch d := st.Droplets.Get(req.GetDroplet()); {
 	case d != nil && (name == "" || name == d.Pool):
 		name, droplets = d.Pool, []*inventory.Droplet{d}
 	case req.GetDroplet() != "":
-		return nil, api.Invalid("droplet", req.GetDroplet(), "does not exist, was deleted or is in another pool: see `doproxy droplet list`")
+		return nil, nil, api.Invalid("droplet", req.GetDroplet(), "does not exist, was deleted or is in another pool: see `doproxy droplet list`")
 	case name == "":
 		names := slices.Sorted(st.Pools.Keys())
 		if len(names) != 1 {
-			return nil, api.Invalid("pool", "", "is missing: name one of the pools ("+phrase.ShortList(names)+") or a droplet")
+			return nil, nil, api.Invalid("pool", "", "is missing: name one of the pools ("+phrase.ShortList(names)+") or a droplet")
 		}
 		name = names[0]
 		fallthrough
 	default:
 		droplets = st.PoolDroplets(name)
 	}
-	p, err := s.Store.FindManagedPool(st, name, "")
-	if err == nil && p.Template.Container == nil {
-		err = api.Invalid("pool", name, "has no template.container, so doproxy cannot read its application's output: use SSH")
+	p, err = s.Store.FindManagedPool(st, name, "")
+	switch {
+	case err != nil, p.Template.Container != nil:
+		return p, droplets, err
+	case req.GetDroplet() == "" && view.StartFailure(st, p) != nil: // its first container was rolled back
+		return p, nil, nil
 	}
-	return droplets, err
+	return nil, nil, api.Invalid("pool", name, "has no template.container, so doproxy cannot read its application's output: use SSH")
 }
 
 // read returns the lines after a cursor, or the last ones without it. Of more than maxBytes, it drops the oldest.

@@ -14,6 +14,7 @@ import (
 	"github.com/doproxy/doproxy/server/auth"
 	"github.com/doproxy/doproxy/server/internal/condition"
 	"github.com/doproxy/doproxy/server/internal/scope"
+	"github.com/doproxy/doproxy/server/internal/view"
 )
 
 // GetStatus implements pb.ClusterServiceServer. It responds even without an inventory.
@@ -61,6 +62,9 @@ func (s *Service) GetStatus(ctx context.Context, req *pb.GetStatusRequest) (*pb.
 		resp.InventoryRevision = max(resp.InventoryRevision, int64(p.Mod))
 	}
 	resp.CostHourlyMicros = int64(api.Cost(st))
+	resp.SteadyCostHourlyMicros = new(int64(view.TotalSteadyCost(st)))
+	resp.LoadBalancersCostHourlyMicros = view.LoadBalancersCost(st)
+	resp.NamesAwaitingDns = view.NamesAwaitingDNS(st)
 	for d := range st.WithUpstreams().Droplets.Values() {
 		resp.InventoryRevision = max(resp.InventoryRevision, int64(d.Mod))
 	}

@@ -74,3 +74,19 @@ func IsPreviousCA(st *inventory.State, directory string) bool {
 	}
 	return directory != cmp.Or(ConfiguredCA(st), directory)
 }
+
+// NamesAwaitingDNS returns the names that the leader has found not to resolve to the load balancers, sorted. A name with a DNS challenge
+// waits for its domain instead, which says nothing about its records.
+func NamesAwaitingDNS(st *inventory.State) (names []string) {
+	if st.Report == nil {
+		return nil
+	}
+	for _, c := range st.Report.Conditions {
+		name := c.Parameters[certificates.ParameterHost]
+		if c.Type == certificates.EventElsewhere && !st.Settings.Ingress.HTTPS.UsesDNSChallenge(name) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
