@@ -47,17 +47,25 @@ pools:
   - name: web
     min: 2  # droplets; with two, one can fail
     template:
-      region: nyc3  # the load balancers' region
       size: s-1vcpu-1gb
       container:
         image: "ghcr.io/acme/shop:v1"  # built for linux/amd64
         # port: 8080  # unless the image exposes it
+        # release_command: [bin/migrate]  # runs once before each release starts
         # env: {LOG_LEVEL: info}
         # secrets_file: secrets.env  # NAME=value lines
         # registry: {username: ci, password_file: registry.token}  # for a private image
     backend:
       # health_path: /health  # must respond with status 200 to 399; the default is /
       hosts: [www.example.com]  # the pool gets only the requests for these names
+  # A worker gets no requests, and shares the image, env and secrets of web. See: doproxy help workers
+  # - name: worker
+  #   worker: true
+  #   min: 1
+  #   template:
+  #     container:
+  #       from: web
+  #       command: [bin/jobs]
 ingress:  # apply replaces the cluster's whole section, so add any keys that it has
   https: {}  # certificates from Let's Encrypt for the pools' hosts
   strip_proxy_headers: true  # clients cannot forge X-Forwarded-Host; behind a CDN, also set trusted_proxies
@@ -84,7 +92,7 @@ func TestInitOverwritesNothing(t *testing.T) {
 	if err := os.Symlink("elsewhere.yml", "link.yml"); err != nil {
 		t.Fatal(err)
 	}
-	b.want(ExitOK, "Wrote pools.yml: pool web runs nginx in nyc3.\n\nCreate a cluster for it:\n  doproxy launch pools.yml\n"+
+	b.want(ExitOK, "Wrote pools.yml: pool web runs nginx.\n\nCreate a cluster for it:\n  doproxy launch pools.yml\n"+
 		"Or apply it to a cluster that you have:\n  doproxy apply -f pools.yml\n", "", "init", "--image", "nginx")
 	before := folderContents(t)
 	if got := before["doproxy.schema.json"]; got != "{}" {
@@ -109,6 +117,9 @@ func TestInitRejects(t *testing.T) {
 		"a.yml -f b.yml":                 "both name the file",
 		"--image https://a/b":            `--image "https://a/b" must be an image`,
 		"--image a --domain 203.0.113.7": `--domain "203.0.113.7" must be one domain name`,
+		"--image a --domain a_b.example": `--domain "a_b.example" must be one domain name`,
+		"--image a --from fly.toml":      "fly.toml cannot be read",
+		"--image a --from ../fly.toml":   "is outside this folder",
 		"--image a --name Web":           `--name "Web"`,
 		"--image a --region NYC!":        `--region "NYC!"`,
 		"--image a --port 0":             "--port 0 must be 1 to 65535",

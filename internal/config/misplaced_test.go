@@ -84,16 +84,20 @@ func TestOneErrorForEachMistake(t *testing.T) {
 
 func TestFilesOfOtherTools(t *testing.T) {
 	for text, tool := range map[string]string{
-		"services:\n  web:\n    image: nginx\n":                                 "Docker Compose",
-		"\ufeffname: shop\r\nservices:\r\n  web: {build: .}\r\nvolumes: {}\r\n": "Docker Compose",
-		"service: shop\nimage: acme/shop\nservers:\n  web: [10.0.0.1]\n":        "Kamal",
-		"<% require \"dotenv\" %>\nservice: shop\nservers: [10.0.0.1]\n":        "Kamal",
+		"name: shop\nservices:\n# web\n- name: web\n":                           "an App Platform spec",
+		"name: shop\ningress: {rules: []}\nworkers:\n  - name: a\n":             "an App Platform spec",
+		"app = 'shop'\n[http_service]\n":                                        "a Fly.io file",
+		"web: bin/rails server\nworker: bin/jobs\n":                             "a Procfile",
+		"services:\n  web:\n    image: nginx\n":                                 "a Docker Compose file",
+		"\ufeffname: shop\r\nservices:\r\n  web: {build: .}\r\nvolumes: {}\r\n": "a Docker Compose file",
+		"service: shop\nimage: acme/shop\nservers:\n  web: [10.0.0.1]\n":        "a Kamal file",
+		"<% require \"dotenv\" %>\nservice: shop\nservers: [10.0.0.1]\n":        "a Kamal file",
 	} {
 		path := filepath.Join(t.TempDir(), "deploy.yml")
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		want := path + ": is a " + tool + " file, which doproxy does not read: run `doproxy init` to write a pool file"
+		want := path + ": is " + tool + ", not a pool file: convert it with `doproxy init --from FILE`"
 		if _, err := config.ParseDocument(path, []byte(text)); fmt.Sprint(err) != want {
 			t.Errorf("apply: got %v, want %s", err, want)
 		}

@@ -129,8 +129,8 @@ func (p *problems) err() error {
 	if len(p.errors) == 0 {
 		return nil
 	}
-	if format := foreignFormat(p.data); format != "" {
-		return &Error{File: p.file, Message: "is a " + format + " file, which doproxy does not read: run `doproxy init` to write a pool file"}
+	if format := DetectForeignFormat(p.data); format != "" {
+		return &Error{File: p.file, Message: "is " + string(format) + ", not a pool file: convert it with `doproxy init --from FILE`"}
 	}
 
 	slices.SortStableFunc(p.errors, func(a, b *Error) int { return a.Line - b.Line })

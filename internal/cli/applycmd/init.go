@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,20 +13,19 @@ import (
 
 	"github.com/doproxy/doproxy/internal/cli/clierr"
 	"github.com/doproxy/doproxy/internal/cli/command"
-	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/scaffold"
+	"github.com/doproxy/doproxy/internal/cli/scaffold/manifest"
 	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/container/registry"
 	"github.com/doproxy/doproxy/inventory"
 )
 
-const defaultPoolFile = "pools.yml"
-
 // initOptions configures init.
 type initOptions struct {
 	app  scaffold.App
 	file string
+	from string
 	port int
 }
 
@@ -35,14 +33,21 @@ func initCommand(c *session.CLI) *cobra.Command {
 	var opts initOptions
 	cmd := &cobra.Command{
 		Use: "init [FILE]", GroupID: command.GroupPools, Short: "Write a first pool file for your application",
-		Long: `Write a short, commented pool file for launch and apply. FILE is ` + defaultPoolFile + ` by
+		Long: `Write a short, commented pool file for launch and apply. FILE is ` + config.DefaultPoolFile + ` by
 default. In a terminal, init asks for the image and the domain, unless flags
 give them. It never overwrites a file, and needs no cluster.
 
 Run it in your application's folder. It reads the port from the Dockerfile, and
-adds the usual settings of Rails, Django and Next.js. It also writes
-` + scaffold.SchemaFile + `, with which editors complete keys.`,
+adds the usual settings of Rails, Django, Laravel and Next.js. It also writes
+` + scaffold.SchemaFile + `, with which editors complete keys.
+
+It converts the first of these that it finds: fly.toml, App Platform's
+.do/app.yaml, Kamal's config/deploy.yml, Heroku's Procfile, or a Docker Compose
+file. It takes the port, health path, domains, variables, release command,
+workers and jobs, and lists what it could not convert. It names the secrets,
+and leaves out their values.`,
 		Example: "  doproxy init\n  doproxy init --image ghcr.io/acme/shop:v1 --domain www.example.com\n" +
+			"  doproxy init --from compose.production.yml\n" +
 			"  doproxy init --image $DEMO_REGISTRY/app:v1    # for doproxy dev",
 	}
 	f := cmd.Flags()
@@ -50,7 +55,8 @@ adds the usual settings of Rails, Django and Next.js. It also writes
 	f.StringVar(&opts.app.Domain, "domain", "", "`DOMAIN` to serve with HTTPS (default: any host, over HTTP)")
 	f.IntVar(&opts.port, "port", 0, "`PORT` on which the application listens (default: detected)")
 	f.StringVar(&opts.app.Name, "name", "web", "`NAME` of the pool")
-	f.StringVar(&opts.app.Region, "region", "nyc3", "`REGION` of the droplets")
+	f.StringVar(&opts.app.Region, "region", "", "`REGION` of the droplets (default: that of the load balancers)")
+	f.StringVar(&opts.from, "from", "", "another tool's `FILE` to convert, or none (default: detected)")
 	f.VarP((*command.OneFile)(&opts.file), "file", "f", "`FILE` to write, in place of the argument")
 	command.CompleteWith(cmd, "image")
 	command.CompleteWith(cmd, "domain")
@@ -79,7 +85,7 @@ func (o *initOptions) check(hasPort bool) error {
 		name, value string
 		check       func(string) string
 	}{
-		{"image", o.app.Image, checkImage}, {"domain", o.app.Domain, checkDomain},
+		{"image", o.app.Image, checkImage}, {"domain", o.app.Domain, manifest.CheckDomain},
 		{"name", o.app.Name, inventory.Checks["name"]}, {"region", o.app.Region, checkRegion},
 	} {
 		if problem := flag.check(flag.value); flag.value != "" && problem != "" {
@@ -99,7 +105,7 @@ func (o *initOptions) check(hasPort bool) error {
 
 func (o *initOptions) chooseFile() error {
 	if o.file == "" {
-		o.file = defaultPoolFile
+		o.file = config.DefaultPoolFile
 	}
 
 	if extension := filepath.Ext(o.file); extension != ".yml" && extension != ".yaml" {
@@ -122,18 +128,35 @@ func checkRegion(region string) string {
 	return ""
 }
 
-// checkDomain is the check of backend.hosts, for one name that can get a certificate without further settings.
-func checkDomain(domain string) string {
-	_, err := netip.ParseAddr(domain)
-	isAddress := err == nil
-	if isAddress || !strings.Contains(domain, ".") || strings.Contains(domain, "*") {
-		return "must be one domain name, such as www.example.com"
+// readSource reads the file that --from names, or else the one that the folder has.
+func (o *initOptions) readSource() (warnings []string, err error) {
+	switch o.from {
+	case "none":
+		return nil, nil
+	case "":
+		o.app.Source, warnings = manifest.Find(os.DirFS("."))
+		return warnings, nil
 	}
-	return inventory.Checks["host"](domain)
+
+	name := filepath.Clean(o.from)
+	if folder, err := os.Getwd(); err == nil {
+		name = strings.TrimPrefix(name, folder+string(filepath.Separator))
+	}
+	if !filepath.IsLocal(name) {
+		return nil, clierr.Usagef("--from %q is outside this folder: run init in the application's folder", o.from)
+	}
+	if o.app.Source, err = manifest.Read(os.DirFS("."), name); err != nil {
+		return nil, clierr.Usagef("--from %v", err)
+	}
+	return nil, nil
 }
 
 // initFile asks for what the flags lack, and writes the pool file and its schema.
 func initFile(s *session.Session, o *initOptions) error {
+	warnings, err := o.readSource()
+	if err != nil {
+		return err
+	}
 	app := &o.app
 	if s.Format != "json" && s.Options.Interactive(s.In) {
 		if err := askForApp(s, app); err != nil {
@@ -144,8 +167,8 @@ func initFile(s *session.Session, o *initOptions) error {
 		return clierr.New(clierr.ExitUsage, errors.New("no image is given; nothing was written"),
 			"name your container image with --image, or try `doproxy init --image nginx`")
 	}
-	app.Domain = inventory.CanonicalHost(app.Domain) // as the application sees it in requests
-	for _, warning := range app.Detect(os.DirFS(".")) {
+	warnings = append(warnings, app.Detect(os.DirFS("."))...)
+	for _, warning := range append(warnings, app.Check(o.file)...) {
 		s.Warnf("%s", warning)
 	}
 
@@ -165,12 +188,7 @@ func initFile(s *session.Session, o *initOptions) error {
 		s.Warnf("editors cannot complete keys: %v", err)
 	}
 
-	return s.Show(struct {
-		File      string `json:"file"`
-		Schema    string `json:"schema"`
-		Framework string `json:"framework"`
-		Port      uint16 `json:"port"`
-	}{o.file, schemaFile, app.Framework.Name, app.Port}, initText(app, output.Sanitize(o.file)))
+	return s.Show(newInitResult(app, o.file, schemaFile), initText(app, o.file))
 }
 
 // askForApp prompts for the image and the domain, unless they are set.
@@ -179,8 +197,9 @@ func askForApp(s *session.Session, app *scaffold.App) (err error) {
 	if app.Image == "" {
 		app.Image, err = ask(s, "Container image, such as nginx or ghcr.io/acme/shop:v1", checkImage)
 	}
-	if err == nil && app.Image != "" && app.Domain == "" {
-		app.Domain, err = ask(s, "Domain for HTTPS, such as www.example.com (Enter for none)", checkDomain)
+	needsDomain := app.Domain == "" && len(app.Source.Domains) == 0 && !app.Source.IsWorker
+	if err == nil && app.Image != "" && needsDomain {
+		app.Domain, err = ask(s, "Domain for HTTPS, such as www.example.com (Enter for none)", manifest.CheckDomain)
 	}
 	return err
 }
@@ -212,26 +231,4 @@ func createFile(name string, data []byte) error {
 		_ = os.Remove(name)
 	}
 	return err
-}
-
-// initText says what was written, and what to do next.
-func initText(app *scaffold.App, file string) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "Wrote %s: pool %s runs %s in %s.\n", file, app.Name, app.Image, app.Region)
-	if app.Framework.Name != "" {
-		fmt.Fprintf(&b, "  It has the usual settings of %s.\n", app.Framework.Name)
-	}
-	if app.PortSource != "" {
-		fmt.Fprintf(&b, "  The port is %d, %s.\n", app.Port, app.PortSource)
-	}
-	if f := app.Framework; f.Secret != "" {
-		fmt.Fprintf(&b, "  %s needs secrets such as %s: set secrets_file in the file.\n", f.Name, f.Secret)
-	}
-
-	fmt.Fprintf(&b, "\nCreate a cluster for it:\n  doproxy launch %s\n", file)
-	fmt.Fprintf(&b, "Or apply it to a cluster that you have:\n  doproxy apply -f %s\n", file)
-	if app.Domain != "" {
-		fmt.Fprintf(&b, "Then point %s at the cluster's IP address.\n", app.Domain)
-	}
-	return b.String()
 }

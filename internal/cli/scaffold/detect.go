@@ -2,111 +2,156 @@
 package scaffold
 
 import (
-	"encoding/json"
-	"errors"
+	"cmp"
 	"fmt"
 	"io/fs"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
 	"strings"
+
+	"github.com/doproxy/doproxy/internal/cli/scaffold/manifest"
+	"github.com/doproxy/doproxy/internal/model/lists"
+	"github.com/doproxy/doproxy/inventory"
 )
 
-// App is what a first pool file says.
+// App is what a first pool file says. The caller sets the first group of fields, and Detect the second.
 type App struct {
-	Name, Region, Image string
-	Domain              string // empty for plain HTTP on any host
-	Port                uint16 // zero for the port that the image exposes
+	Name, Image string
+	Region      string // empty for that of the load balancers
+	Domain      string // empty for those of Source
+	Port        uint16 // zero to detect it, and then for the port that the image exposes
+	// Source is what another tool's file says. It takes precedence over the Dockerfile and the framework.
+	Source manifest.Manifest
+
 	// PortSource says where Port is from. It is empty if the user gave it.
 	PortSource string
 	Framework  Framework
+	Hosts      []string // empty for plain HTTP on any host
+	HealthPath string
+	Env        map[string]string
+	Main       Pool
+	// ExampleWorkers are written as comments.
+	Workers, ExampleWorkers []Pool
+	// LocalData is the warning about data on the container's disk, or empty.
+	LocalData string
+
+	warnings []string
 }
 
-// Framework has the settings that suit a framework's application, as in the folder examples. The zero value is no framework.
-type Framework struct {
-	Name           string
-	Port           uint16
-	HealthPath     string
-	ReleaseCommand []string
-	// HostsVariable is the variable that lists the host names which the application accepts.
-	HostsVariable string
-	// Secret is an example of the secrets that the application needs to start.
-	Secret string
-}
-
-// Detect sets the framework from the files in the application's folder, and the port unless it is set. It returns warnings about what it
+// Detect completes the application from Source and the files in its folder. It returns warnings about what will not work, and what it
 // had to guess or could not read.
 func (a *App) Detect(folder fs.FS) (warnings []string) {
-	a.Framework = detectFramework(folder)
-	if a.Port != 0 {
-		return nil
+	code, err := fs.Sub(folder, path.Clean(a.Source.Build.Context))
+	if err != nil { // the build context is outside the folder
+		code = folder
 	}
-	if a.Framework.Port != 0 {
-		a.Port = a.Framework.Port
-		a.PortSource = "the default of " + a.Framework.Name
+	a.Framework = detectFramework(code)
+	image, err := readImage(folder, code, a.Source.Build)
+	if err != nil {
+		a.warnf("the port, entrypoint and volumes cannot be read: %v", err)
 	}
 
-	name, text, err := readDockerfile(folder)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
-		return []string{fmt.Sprintf("the port cannot be read from %s: %v", name, err)}
+	a.Env = map[string]string{}
+	maps.Copy(a.Env, a.Source.Env)
+	if a.Domain != "" || a.Port != 0 { // the user says that it gets requests
+		a.Source.IsWorker = false
 	}
-	ports := finalStage(text).ports()
-	if len(ports) > 0 {
-		a.Port = ports[0]
-		a.PortSource = "from the " + name
+	if !a.Source.IsWorker {
+		a.HealthPath = cmp.Or(a.Source.HealthPath, a.Framework.HealthPath)
+		a.choosePort(image)
+		a.chooseHosts()
 	}
-	if len(ports) > 1 {
-		return []string{fmt.Sprintf("%s exposes the ports %v: using %d; change port in the file if another one serves HTTP", name, ports, a.Port)}
+	a.planPools(image)
+
+	a.LocalData = a.describeLocalData(code, image)
+	if a.LocalData != "" {
+		a.warnf("%s", a.LocalData)
 	}
-	return nil
+	return a.warnings
 }
 
-func readDockerfile(folder fs.FS) (name, text string, err error) {
-	var data []byte
-	for _, name = range []string{"Dockerfile", "Containerfile", "dockerfile"} {
-		if data, err = fs.ReadFile(folder, name); !errors.Is(err, fs.ErrNotExist) {
-			break
-		}
+func (a *App) warnf(format string, args ...any) {
+	if warning := fmt.Sprintf(format, args...); !slices.Contains(a.warnings, warning) {
+		a.warnings = append(a.warnings, warning)
 	}
-	return name, string(data), err
 }
 
-// detectFramework tries the server frameworks first, because their repositories often have a package.json too.
-func detectFramework(folder fs.FS) Framework {
-	switch {
-	case contains(folder, "config/application.rb", "Rails::Application"):
-		rails := Framework{Name: "Rails", Port: 3000, Secret: "SECRET_KEY_BASE"}
-		if contains(folder, "config/routes.rb", `"up" => "rails/health#show"`) {
-			rails.HealthPath = "/up"
-		}
-		if _, err := fs.Stat(folder, "config/database.yml"); err == nil {
-			rails.ReleaseCommand = []string{"bin/rails", "db:migrate"}
-		}
-		return rails
-	case contains(folder, "manage.py", "django"):
-		return Framework{
-			Name: "Django", Port: 8000, Secret: "SECRET_KEY", HostsVariable: "ALLOWED_HOSTS",
-			ReleaseCommand: []string{"python3", "manage.py", "migrate"},
-		}
-	case dependsOn(folder, "next"):
-		return Framework{Name: "Next.js", Port: 3000}
+var (
+	portOption    = regexp.MustCompile(`(?: --port[ =]| -p ?|(?:0\.0\.0\.0|\[::\]|[ =]):)(\d{2,5})\b`)
+	portVariable  = regexp.MustCompile(`\$\{?PORT\b`)
+	exampleDomain = regexp.MustCompile(`(^|\.)example\.(com|net|org)$`)
+)
+
+// portOfCommand returns the port in the options of a command's last program, or zero. Earlier ones may wait for a database.
+func portOfCommand(line string) uint16 {
+	m := portOption.FindStringSubmatch(line[strings.LastIndexAny(line, "&;\n")+1:])
+	if m == nil {
+		return 0
 	}
-	return Framework{}
+	return manifest.ParsePort(m[1])
 }
 
-// contains reports whether a file has a text outside of its # comments. Both kinds of quotes are the same.
-func contains(folder fs.FS, name, text string) bool {
-	data, _ := fs.ReadFile(folder, name) // a file that cannot be read identifies no framework
-	code := commentOrBlank.ReplaceAllString(string(data)+"\n", "")
-	return strings.Contains(quotes.Replace(code), quotes.Replace(text))
+// choosePort takes the first port that is known, and warns if the application may listen on another.
+func (a *App) choosePort(image *image) {
+	file := cmp.Or(a.Source.Files...)
+	command := a.Source.Main.Command.Line()
+	exposed := image.ports()
+	inCommand := portOfCommand(command)
+	inVariable := manifest.ParsePort(a.Env["PORT"])
+
+	offer := func(port uint16, source string) {
+		if a.Port == 0 && port != 0 {
+			a.Port = port
+			a.PortSource = source
+		}
+	}
+	offer(cmp.Or(a.Source.Port, inCommand, inVariable), "from "+file)
+	if a.Port == 0 && len(exposed) > 1 {
+		a.warnf("%s exposes the ports %v: using %d; change port in the file if another one serves HTTP", image.file, exposed, exposed[0])
+	}
+	offer(cmp.Or(exposed...), "from the "+image.file)
+	offer(a.Framework.Port, "the default of "+a.Framework.Name)
+	offer(a.Source.DefaultPort, "which the application gets in PORT")
+
+	compare := func(port uint16, source string) {
+		if port != 0 && port != a.Port {
+			a.warnf("the port is %d, but %s has %d: set port to the one on which the application listens", a.Port, source, port)
+		}
+	}
+	compare(a.Source.Port, file)
+	compare(inCommand, "the command")
+	overridesImage := cmp.Or(inCommand, inVariable) != 0 || portVariable.MatchString(command)
+	if !overridesImage && !slices.Contains(image.exposed, a.Port) {
+		compare(cmp.Or(image.exposed...), "the "+image.file)
+	}
 }
 
-// dependsOn reports whether package.json lists a package.
-func dependsOn(folder fs.FS, name string) bool {
-	var manifest struct {
-		Dependencies    map[string]string `json:"dependencies"`
-		DevDependencies map[string]string `json:"devDependencies"`
+// chooseHosts sets the host names as the application sees them in requests.
+func (a *App) chooseHosts() {
+	a.Hosts = lists.Map(a.Source.Domains, inventory.CanonicalHost)
+	if a.Domain != "" {
+		host := inventory.CanonicalHost(a.Domain)
+		others := slices.DeleteFunc(a.Hosts, func(other string) bool { return other == host })
+		a.Source.Notes.Add("replaced by --domain: add it to backend.hosts to serve it too", others...)
+		a.Hosts = []string{host}
+	} else if i := slices.IndexFunc(a.Hosts, exampleDomain.MatchString); i >= 0 {
+		a.warnf("%s is a placeholder, and cannot get a certificate: put your domain in backend.hosts", a.Hosts[i])
 	}
-	data, _ := fs.ReadFile(folder, "package.json")
-	_ = json.Unmarshal([]byte(strings.TrimPrefix(string(data), "\ufeff")), &manifest) // as in contains
-	return manifest.Dependencies[name] != "" || manifest.DevDependencies[name] != ""
+
+	name := a.Framework.HostsVariable
+	if name == "" || len(a.Hosts) == 0 {
+		return
+	}
+	if !a.hasVariable(name) {
+		a.Env[name] = strings.Join(a.Hosts, ",")
+	} else if value := a.Env[name]; value != "*" && !strings.Contains(value, a.Hosts[0]) {
+		a.warnf("check that %s allows %s, or the application will reject requests and health checks", name, a.Hosts[0])
+	}
+}
+
+func (a *App) hasVariable(name string) bool {
+	_, isSet := a.Env[name]
+	return isSet || slices.Contains(a.Source.Secrets, name)
 }

@@ -2,20 +2,40 @@ package scaffold
 
 import (
 	"cmp"
+	"encoding/json"
 	"maps"
 	"os"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/doproxy/doproxy/internal/container/registry"
+	"github.com/doproxy/doproxy/internal/cli/scaffold/manifest"
 )
 
 // stage is what a build stage of a Dockerfile declares. See https://docs.docker.com/reference/dockerfile/.
 type stage struct {
 	args, env map[string]string
 	exposed   []uint16
+	volumes   []string
+	// entrypoint and command are those that the Dockerfile sets. Its base image may have others.
+	entrypoint, command []string
+	hasOwnCommand       bool
+}
+
+// instruction is one instruction of a Dockerfile.
+type instruction struct {
+	name     string
+	operands []string // without quotes
+	text     string   // the operands as they are written
+}
+
+// list returns the operands of the JSON form, or else those of the plain form.
+func (in instruction) list(plain ...string) []string {
+	var list []string
+	if json.Unmarshal([]byte(in.text), &list) != nil {
+		return plain
+	}
+	return list
 }
 
 var (
@@ -26,8 +46,8 @@ var (
 	quotes          = strings.NewReplacer(`"`, "", "'", "")
 )
 
-// instructions returns the words of each instruction in a Dockerfile, without quotes, comments and here-documents.
-func instructions(text string) (all [][]string) {
+// instructions returns the instructions of a Dockerfile, without comments and here-documents.
+func instructions(text string) (all []instruction) {
 	text = strings.NewReplacer("\ufeff", "", "\r\n", "\n").Replace(text) + "\n"
 	escape := `\\`
 	if escapeDirective.MatchString(text) {
@@ -46,7 +66,8 @@ func instructions(text string) (all [][]string) {
 			words[i] = quotes.Replace(words[i])
 		}
 		if len(words) > 1 {
-			all = append(all, words)
+			_, rest, _ := strings.Cut(line, words[0])
+			all = append(all, instruction{strings.ToUpper(words[0]), words[1:], strings.TrimSpace(rest)})
 		}
 	}
 	return all
@@ -61,12 +82,12 @@ func skipHeredocs(instruction string, lines []string) []string {
 	return lines
 }
 
-// finalStage returns the stage that `docker build` produces by default.
-func finalStage(dockerfile string) *stage {
+// finalStage returns the stage that `docker build` produces for a target, which may be empty.
+func finalStage(dockerfile, target string) *stage {
 	global := newStage(nil)
 	current, named := global, map[string]*stage{}
-	for _, words := range instructions(dockerfile) {
-		switch operands := words[1:]; strings.ToUpper(words[0]) {
+	for _, in := range instructions(dockerfile) {
+		switch operands := in.operands; in.name {
 		case "FROM": // FROM [--platform=PLATFORM] IMAGE [AS NAME]
 			operands = append(slices.DeleteFunc(operands, func(w string) bool { return strings.HasPrefix(w, "--") }), "", "", "")
 			current = newStage(named[strings.ToLower(global.expand(operands[0]))])
@@ -78,9 +99,21 @@ func finalStage(dockerfile string) *stage {
 			current.setEnv(operands)
 		case "EXPOSE":
 			current.expose(operands)
+		case "VOLUME":
+			for _, volume := range in.list(operands...) {
+				current.volumes = append(current.volumes, current.expand(volume))
+			}
+		case "ENTRYPOINT":
+			current.entrypoint = in.list("/bin/sh", "-c", in.text)
+			if !current.hasOwnCommand {
+				current.command = nil
+			}
+		case "CMD":
+			current.command = in.list("/bin/sh", "-c", in.text)
+			current.hasOwnCommand = true
 		}
 	}
-	return current
+	return cmp.Or(named[strings.ToLower(target)], current)
 }
 
 // newStage returns a stage that inherits from an earlier one, or from nothing if base is nil.
@@ -88,7 +121,10 @@ func newStage(base *stage) *stage {
 	if base == nil {
 		return &stage{args: map[string]string{}, env: map[string]string{}}
 	}
-	return &stage{args: maps.Clone(base.args), env: maps.Clone(base.env), exposed: slices.Clone(base.exposed)}
+	return &stage{
+		args: maps.Clone(base.args), env: maps.Clone(base.env), exposed: slices.Clone(base.exposed),
+		volumes: slices.Clone(base.volumes), entrypoint: base.entrypoint, command: base.command,
+	}
 }
 
 // declare applies ARG. An argument without a default takes the one from before the first FROM.
@@ -120,7 +156,7 @@ func (s *stage) setEnv(operands []string) {
 func (s *stage) expose(operands []string) {
 	for spec := range strings.FieldsSeq(s.expand(strings.Join(operands, " "))) {
 		spec = spec[strings.LastIndex(spec, ":")+1:] // Docker ignores a host port
-		if port := parsePort(strings.TrimSuffix(strings.ToLower(spec), "/tcp")); port != 0 && !slices.Contains(s.exposed, port) {
+		if port := manifest.ParsePort(strings.TrimSuffix(strings.ToLower(spec), "/tcp")); port != 0 && !slices.Contains(s.exposed, port) {
 			s.exposed = append(s.exposed, port)
 		}
 	}
@@ -141,7 +177,7 @@ func (s *stage) expand(text string) string {
 
 // ports returns the ports on which the application may serve HTTP, the likeliest first.
 func (s *stage) ports() []uint16 {
-	variable := parsePort(s.env["PORT"])
+	variable := manifest.ParsePort(s.env["PORT"])
 	switch {
 	case variable != 0 && (len(s.exposed) == 0 || slices.Contains(s.exposed, variable)):
 		return []uint16{variable}
@@ -149,13 +185,4 @@ func (s *stage) ports() []uint16 {
 		return []uint16{80}
 	}
 	return s.exposed
-}
-
-// parsePort returns a port that a container may use, or zero.
-func parsePort(text string) uint16 {
-	port, err := strconv.ParseUint(text, 10, 16)
-	if err != nil || registry.IsReservedPort(uint16(port)) {
-		return 0
-	}
-	return uint16(port)
 }

@@ -84,6 +84,12 @@ func TestRailsWithoutHealthCheckOrDatabase(t *testing.T) {
 	}
 }
 
+// detected completes an application that has no files.
+func detected(app scaffold.App) *scaffold.App {
+	app.Detect(fstest.MapFS{})
+	return &app
+}
+
 func parsedPool(t *testing.T, app *scaffold.App) config.Pool {
 	t.Helper()
 	data, err := app.File()
@@ -111,10 +117,11 @@ func TestExamples(t *testing.T) {
 		Port                                                uint16
 	}
 	for example, want := range map[string]settings{
-		"rails":  {"Rails", "/up", "bin/rails db:migrate", "", 3000},
-		"django": {"Django", "", "python3 manage.py migrate", "www.example.com", 8000},
-		"nextjs": {"Next.js", "", "", "", 3000},
-		"gitea":  {},
+		"rails":   {"Rails", "/up", "bin/rails db:migrate", "", 3000},
+		"django":  {"Django", "", "python3 manage.py migrate", "www.example.com", 8000},
+		"nextjs":  {"Next.js", "", "", "", 3000},
+		"laravel": {"Laravel", "", "php artisan migrate --force", "", 80},
+		"gitea":   {},
 	} {
 		app := scaffold.App{Name: "web", Region: "nyc3", Image: "nginx", Domain: "www.example.com"}
 		app.Detect(os.DirFS("../../../examples/" + example))
@@ -129,7 +136,7 @@ func TestExamples(t *testing.T) {
 
 func TestValuesStayText(t *testing.T) {
 	for _, text := range []string{"null", "true", "123", "1e3", "0x10", "2026-01-02"} {
-		p := parsedPool(t, &scaffold.App{Name: text, Region: "nyc3", Image: text})
+		p := parsedPool(t, detected(scaffold.App{Name: text, Image: text}))
 		if diff := cmp.Diff([]string{text, text}, []string{p.Name, p.Template.Container.Image}); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
@@ -138,7 +145,7 @@ func TestValuesStayText(t *testing.T) {
 
 // Frameworks that trust every proxy build password-reset links from X-Forwarded-Host.
 func TestProxyHeadersAreStripped(t *testing.T) {
-	data, err := (&scaffold.App{Name: "web", Region: "nyc3", Image: "nginx", Domain: "www.example.com"}).File()
+	data, err := detected(scaffold.App{Name: "web", Image: "nginx", Domain: "www.example.com"}).File()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -156,12 +163,14 @@ func TestCommentedKeys(t *testing.T) {
 		}
 	}
 	for _, framework := range []scaffold.Framework{{}, {HostsVariable: "ALLOWED_HOSTS"}} {
-		data, err := (&scaffold.App{Name: "web", Region: "nyc3", Image: "nginx", Framework: framework}).File()
+		app := detected(scaffold.App{Name: "web", Image: "nginx"})
+		app.Framework = framework
+		data, err := app.File()
 		if err != nil {
 			t.Fatal(err)
 		}
 		_, keys, _ := strings.Cut(string(data), "\n")
-		p := parse(t, regexp.MustCompile(`(?m)^( *)# `).ReplaceAll([]byte(keys), []byte("$1")))
+		p := parse(t, regexp.MustCompile(`(?m)^( *)# ([^A-Z])`).ReplaceAll([]byte(keys), []byte("$1$2")))
 		if got := len(p.Template.Container.Env); got != 1 {
 			t.Errorf("got %d variables, want 1", got)
 		}

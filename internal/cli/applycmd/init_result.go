@@ -1,0 +1,89 @@
+package applycmd
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/scaffold"
+	"github.com/doproxy/doproxy/internal/cli/scaffold/manifest"
+	"github.com/doproxy/doproxy/internal/model/prose"
+)
+
+// initResult is what init prints as JSON.
+type initResult struct {
+	File         string         `json:"file"`
+	Schema       string         `json:"schema"`
+	Framework    string         `json:"framework"`
+	Port         uint16         `json:"port"`
+	Read         []string       `json:"read,omitempty"`
+	Secrets      []string       `json:"secrets,omitempty"`
+	NotConverted manifest.Notes `json:"not_converted,omitempty"`
+}
+
+func newInitResult(app *scaffold.App, file, schema string) initResult {
+	return initResult{file, schema, app.Framework.Name, app.Port, app.Source.Files, app.Source.Secrets, app.Source.Notes}
+}
+
+// initText says what was written, and what to do next.
+func initText(app *scaffold.App, file string) string {
+	var b strings.Builder
+	line := func(format string, args ...any) { b.WriteString(output.Sanitize(fmt.Sprintf(format, args...)) + "\n") }
+
+	region := ""
+	if app.Region != "" {
+		region = " in " + app.Region
+	}
+	line("Wrote %s: pool %s runs %s%s.", file, app.Name, app.Image, region)
+	for _, fact := range initFacts(app) {
+		line("  %s.", fact)
+	}
+	if len(app.Source.Notes) > 0 {
+		b.WriteString("\nNot converted:\n")
+	}
+	for _, note := range app.Source.Notes {
+		line("  %s", note.Names())
+		line("    %s", note.Fix)
+	}
+
+	b.WriteString("\n")
+	if secrets := app.Source.Secrets; len(secrets) > 0 {
+		line("Write these secrets to %s as NAME=value lines, and do not commit it:", filepath.Join(filepath.Dir(file), scaffold.SecretsFile))
+		line("  %s", strings.Join(secrets, ", "))
+	}
+	line("Create a cluster for it:")
+	line("  doproxy launch %s", manifest.Quote(file))
+	line("Or apply it to a cluster that you have:")
+	line("  doproxy apply -f %s", manifest.Quote(file))
+	if len(app.Hosts) > 0 {
+		line("Then point %s at the cluster's IP address.", strings.Join(app.Hosts, ", "))
+	}
+	return b.String()
+}
+
+// initFacts says where the file's settings are from.
+func initFacts(app *scaffold.App) (facts []string) {
+	source, framework := &app.Source, &app.Framework
+	if len(source.Files) > 0 {
+		facts = append(facts, "It is converted from "+strings.Join(source.Files, " and "))
+	} else if framework.Name != "" {
+		facts = append(facts, "It has the usual settings of "+framework.Name)
+	}
+	isRecognized := len(facts) > 0
+	if source.IsWorker {
+		facts = append(facts, "It is a worker and gets no requests, because no web process was found")
+	} else if isRecognized && app.Port == 0 {
+		facts = append(facts, "No port was found: set port in the file, unless the image exposes it")
+	}
+	if app.PortSource != "" {
+		facts = append(facts, fmt.Sprintf("The port is %d, %s", app.Port, app.PortSource))
+	}
+	for _, worker := range app.Workers {
+		facts = append(facts, fmt.Sprintf("Pool %s is a worker, with %s", worker.Name, prose.Count(worker.Min, "droplet")))
+	}
+	if framework.Secret != "" && len(source.Secrets) == 0 {
+		facts = append(facts, fmt.Sprintf("%s needs secrets such as %s: set secrets_file in the file", framework.Name, framework.Secret))
+	}
+	return facts
+}

@@ -1,0 +1,200 @@
+package manifest
+
+import (
+	"cmp"
+	"errors"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/doproxy/doproxy/inventory"
+)
+
+var (
+	webName       = regexp.MustCompile(`(^|[-_])(web|app|api|server|backend)$`)
+	migrationName = regexp.MustCompile(`migrat|^release$`)
+	oneOffName    = regexp.MustCompile(`^(console|shell|rake|tests?|seed|setup|postdeploy)$`)
+	// supportImage matches proxies and development tools.
+	supportImage = regexp.MustCompile(`nginx|traefik|caddy|haproxy|` +
+		`adminer|pgadmin|myadmin|mail(hog|pit|catcher|dev)|minio|memcached|rabbitmq`)
+	localURL = regexp.MustCompile(`(?:localhost|127\.0\.0\.1|0\.0\.0\.0)(?::(\d+))?(/[^\s"'|;)]*)`)
+)
+
+// readCompose reads a Compose file. See https://compose-spec.io.
+func (r *reader) readCompose(text string) error {
+	root, err := parseYAML(text)
+	if err != nil {
+		return err
+	}
+	root.walk(interpolate)
+	services := root.at("services").members()
+	candidates := slices.DeleteFunc(slices.Clone(services), isSupportService)
+	if len(candidates) == 0 {
+		return errors.New("has no service for the application, only databases, proxies or tools")
+	}
+	main := slices.MaxFunc(candidates, func(a, b *node) int { return webRank(a) - webRank(b) })
+
+	r.Build = r.serviceBuild(main)
+	r.Main = r.takeService(main)
+	r.variables = r.takeVariables(main.at("environment"))
+	r.readComposeHealth(main.at("healthcheck"))
+	r.readComposePorts(main)
+	for _, service := range services {
+		if service != main {
+			r.addService(service, main)
+		}
+	}
+
+	root.ignoreKeys("version", "name", "volumes") // volumes count where they are mounted
+	ignoreExtensions(root)
+	r.noteUnused(root, fixOther)
+	return nil
+}
+
+// ignoreExtensions ignores the keys that only hold YAML anchors.
+func ignoreExtensions(root *node) {
+	for _, n := range root.children {
+		if strings.HasPrefix(n.key, "x-") {
+			n.ignore()
+		}
+	}
+}
+
+// programOf returns a name for what a service runs. It leaves out an image's tag, which may name the database that an application uses.
+func programOf(service *node) string {
+	if service.at("build") != nil {
+		return service.key
+	}
+	name, _, _ := strings.Cut(path.Base(service.at("image").peek()), ":")
+	return name
+}
+
+func isSupportService(service *node) bool {
+	return datastore.MatchString(programOf(service)) || supportImage.MatchString(programOf(service))
+}
+
+func hasPorts(service *node) bool {
+	return !service.at("ports").isEmpty() || !service.at("expose").isEmpty()
+}
+
+// webRank is highest for the service that most likely serves the application. Each sign outweighs all later ones.
+func webRank(service *node) (rank int) {
+	signs := []bool{service.at("build") != nil, hasPorts(service), webName.MatchString(service.key), service.at("command") == nil}
+	for _, sign := range signs {
+		rank *= 2
+		if sign {
+			rank++
+		}
+	}
+	return rank
+}
+
+func (r *reader) serviceBuild(service *node) Build {
+	build := service.at("build")
+	if build == nil {
+		return Build{}
+	}
+	context := path.Join(path.Dir(r.Files[0]), cmp.Or(build.at("context"), build).peek())
+	return Build{context, path.Join(context, cmp.Or(build.at("dockerfile").peek(), "Dockerfile")), build.at("target").peek()}
+}
+
+func (r *reader) hasSameImage(a, b *node) bool {
+	if a.at("build") != nil && b.at("build") != nil {
+		return r.serviceBuild(a) == r.serviceBuild(b)
+	}
+	return a.at("image") != nil && a.at("image").peek() == b.at("image").peek()
+}
+
+func (r *reader) takeService(service *node) Process {
+	service.ignoreKeys("container_name", "depends_on", "restart")
+	r.addVolumes(service.at("volumes"))
+	for _, word := range slices.Concat(service.at("entrypoint").list(), service.at("command").list()) {
+		if word.isComputed {
+			r.Notes.Add("Compose filled in its variables: set them in env or secrets_file", word.path)
+		}
+	}
+	return Process{
+		Name: service.key, Command: takeWithEntrypoint(service.at("entrypoint"), service.at("command")),
+		Count: replicasOf(service).takeCount(), StopSignal: service.at("stop_signal").takeValid("signal"),
+	}
+}
+
+func replicasOf(service *node) *node {
+	return cmp.Or(service.at("deploy", "replicas"), service.at("scale"))
+}
+
+// addService takes a service other than the main one as a worker or as the release command, if it runs the same image.
+func (r *reader) addService(service, main *node) {
+	own := r.takeVariables(service.at("environment"))
+	r.noteReferences(service.key)
+	service.ignoreKeys("build", "image")
+
+	runsFirst := main.at("depends_on", service.key, "condition").peek() == "service_completed_successfully"
+	isOptional := service.at("profiles") != nil && main.at("profiles") == nil
+	switch {
+	case !r.hasSameImage(service, main):
+		r.reject(service, fixForService(programOf(service)))
+	case hasPorts(service):
+		r.reject(service, fixWeb)
+	case isOptional, replicasOf(service).peek() == "0":
+		r.reject(service, fixOneOff)
+	case runsFirst, migrationName.MatchString(service.key):
+		r.setRelease(service, r.takeService(service).Command)
+		r.noteOwnVariables(service.key, own)
+	case oneOffName.MatchString(service.key):
+		r.reject(service, fixOneOff)
+	default:
+		r.Workers = append(r.Workers, r.takeService(service))
+		r.noteOwnVariables(service.key, own)
+	}
+}
+
+// readComposeHealth takes the path and the port of a check that requests a local URL.
+func (r *reader) readComposeHealth(check *node) {
+	if check.at("disable").peek() == "true" {
+		return
+	}
+	for _, word := range check.at("test").list() {
+		m := localURL.FindStringSubmatch(word.value)
+		if m == nil || word.isComputed {
+			continue
+		}
+		if inventory.Checks["url_path"](m[2]) == "" && !hasSecret(word.value) {
+			r.Port = ParsePort(cmp.Or(m[1], "80"))
+			r.HealthPath = m[2]
+			check.ignoreKeys("test")
+		}
+	}
+}
+
+// readComposePorts takes the container's port for HTTP: that of the health check, that in PORT, 80, or the first.
+func (r *reader) readComposePorts(service *node) {
+	entries := slices.Concat(service.at("ports").list(), service.at("expose").list())
+	var ports []uint16
+	for _, entry := range entries {
+		ports = append(ports, containerPort(entry))
+	}
+
+	for _, port := range append([]uint16{r.Port, ParsePort(r.variables["PORT"].value), 80}, ports...) {
+		i := slices.Index(ports, port)
+		if port == 0 || i < 0 {
+			continue
+		}
+		if r.HealthPath != "" && port != r.Port { // a droplet publishes only one port
+			r.HealthPath = ""
+			r.reject(service.at("healthcheck"), fixHealth)
+		}
+		r.Port = port
+		entries[i].ignore()
+		return
+	}
+}
+
+func containerPort(entry *node) uint16 {
+	if entry.at("protocol").peek() == "udp" {
+		return 0
+	}
+	text := cmp.Or(entry.at("target"), entry).peek()
+	return ParsePort(strings.TrimSuffix(text[strings.LastIndex(text, ":")+1:], "/tcp"))
+}

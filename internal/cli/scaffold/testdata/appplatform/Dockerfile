@@ -1,0 +1,3 @@
+FROM scratch
+ENTRYPOINT ["shop"]
+CMD ["serve"]
