@@ -26,6 +26,7 @@ func (s *Sim) adminHost(r *http.Request, d *droplet) (any, error) {
 	d.Private, d.Public = body.Address, body.Address
 	s.entry.dropletMoved(d.ID, d.Private)
 	s.advance(d, time.Now())
+	s.applyIsolation()
 	s.log.Info("droplet hosted", "id", d.ID, "name", d.Name, "address", d.Private.String())
 	return d.view(), nil
 }

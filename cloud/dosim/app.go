@@ -2,6 +2,7 @@ package dosim
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -24,7 +25,9 @@ type app struct {
 	id        int
 	version   string       // the tag of its container image, if it has one
 	addresses []netip.Addr // the private one is the first
-	link      link
+	private   link
+	public    link
+	latency   atomic.Int64 // in nanoseconds, added to each answer
 	requests  atomic.Int64
 	responses atomic.Pointer[responses]
 	places    atomic.Pointer[places]
@@ -51,7 +54,7 @@ func (a *app) open(o *Options, port int, authority *authority) error {
 				a.closeListeners()
 				return fmt.Errorf("open the application of droplet %d: %w", a.id, err)
 			}
-			a.listeners = append(a.listeners, &linkListener{Listener: l, link: &a.link})
+			a.listeners = append(a.listeners, &linkListener{Listener: l, link: a.linkTo(address)})
 		}
 	}
 	a.opened, a.cut = context.WithCancel(context.Background())
@@ -84,14 +87,22 @@ func (a *app) closeListeners() {
 	a.listeners = nil
 }
 
-// setNetwork sets how the network to the droplet behaves.
-func (a *app) setNetwork(n Network) error {
-	a.link.latency.Store(int64(n.Latency))
-	var o *outage
-	if n.Unreachable {
-		o = &outage{from: n.From, ended: make(chan struct{})}
+// linkTo returns the link of one of the droplet's addresses.
+func (a *app) linkTo(address netip.Addr) *link {
+	if address == a.addresses[0] {
+		return &a.private
 	}
-	return a.link.setOutage(o, a.listeners)
+	return &a.public
+}
+
+// setNetwork sets how the network to the droplet behaves. An isolated droplet is reachable only at its public address.
+func (a *app) setNetwork(n Network, isIsolated bool) error {
+	a.latency.Store(int64(n.Latency))
+	private := n
+	if isIsolated {
+		private = Network{Unreachable: true}
+	}
+	return errors.Join(a.private.setOutage(private.outage(), a.listeners), a.public.setOutage(n.outage(), a.listeners))
 }
 
 // isOpen reports whether the app serves.
@@ -153,7 +164,7 @@ func (a *app) serve(w http.ResponseWriter, r *http.Request) {
 		defer markLongLived(r)()
 	}
 	a.requests.Add(1)
-	if !pause(r, time.Duration(a.link.latency.Load())) {
+	if !pause(r, time.Duration(a.latency.Load())) {
 		return
 	}
 	release, ok := a.acquire(r)

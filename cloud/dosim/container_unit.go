@@ -68,6 +68,9 @@ func (s *Sim) callUnit(d *droplet, r *http.Request) (status int, body any) {
 	if network := s.state.Networks[d.Region]; s.closed || c.close == nil || network.Unreachable && len(network.From) == 0 {
 		return 0, nil
 	}
+	if s.state.isIsolated(d) {
+		return 0, nil
+	}
 	s.advanceContainer(d, now)
 	switch {
 	case r.URL.Path == unit.HealthPath:

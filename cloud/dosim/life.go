@@ -57,7 +57,7 @@ func (s *Sim) openApp(d *droplet) {
 	a.close()
 	err := a.open(&s.options, port, s.authority)
 	if err == nil {
-		err = a.setNetwork(s.state.Networks[d.Region]) // of the listeners that are open now
+		err = a.setNetwork(s.state.Networks[d.Region], s.state.isIsolated(d)) // of the listeners that are open now
 	}
 	if err != nil {
 		s.log.Error("cannot start the droplet's application", "id", d.ID, "error", err)
@@ -80,7 +80,7 @@ func (s *Sim) configureApp(d *droplet) *app {
 	}
 	d.app.name.Store(&d.Name)
 	d.app.setBehaviour(d.Behaviour)
-	if err := d.app.setNetwork(s.state.Networks[d.Region]); err != nil {
+	if err := d.app.setNetwork(s.state.Networks[d.Region], s.state.isIsolated(d)); err != nil {
 		s.log.Error("cannot set up the droplet's network", "id", d.ID, "error", err)
 	}
 	return d.app
@@ -97,7 +97,8 @@ func (s *Sim) destroy(d *droplet, now time.Time) {
 // remove completes a delete: connections are cut or go silent, and the address is free.
 func (s *Sim) remove(d *droplet, now time.Time) {
 	if d.app != nil {
-		d.app.link.deletedBy.Store(s)
+		d.app.private.deletedBy.Store(s)
+		d.app.public.deletedBy.Store(s)
 	}
 	s.closeApp(d)
 	s.haltContainer(d, now)
@@ -109,6 +110,9 @@ func (s *Sim) remove(d *droplet, now time.Time) {
 	st.action(d.Action).finish(actionErrored, now)
 	st.action(d.Pending).finish(actionErrored, now)
 	deleteFrom(&st.Droplets, d)
+	if d.Hosted {
+		s.applyIsolation()
+	}
 	for _, r := range st.ReservedIPs {
 		if r.Droplet == d.ID {
 			r.Droplet = 0

@@ -12,10 +12,9 @@ import (
 	"syscall"
 )
 
-// link is the network between a droplet and its clients. During an outage packets are lost: connections time out
+// link is the network between a droplet's address and its clients. During an outage packets are lost: connections time out
 // while they are established, and those that are open stay silent until it ends.
 type link struct {
-	latency   atomic.Int64           // in nanoseconds, added to each answer
 	outage    atomic.Pointer[outage] // nil while packets pass
 	deletedBy atomic.Pointer[Sim]    // nil while the droplet exists
 }
@@ -58,7 +57,7 @@ func (o *outage) isSame(other *outage) bool {
 }
 
 // setOutage begins an outage, ends it with nil, or replaces it by one that is about other clients. It returns once no
-// client that next is about can establish a connection to the listeners.
+// client that next is about can establish a connection to those of the listeners that are behind the link.
 func (k *link) setOutage(next *outage, listeners []*linkListener) error {
 	now := k.outage.Load()
 	if now.isSame(next) {
@@ -67,7 +66,9 @@ func (k *link) setOutage(next *outage, listeners []*linkListener) error {
 	k.outage.Store(next)
 	var errs []error
 	for _, l := range listeners {
-		errs = append(errs, l.setOutage(next))
+		if l.link == k {
+			errs = append(errs, l.setOutage(next))
+		}
 	}
 	if now != nil && now != next {
 		close(now.ended)

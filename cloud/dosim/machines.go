@@ -49,6 +49,9 @@ type Machine struct {
 	// Abrupt has it switched off without that its services are stopped before.
 	Abrupt bool
 
+	// Unrouted are the private addresses in VPCs that are neither its own nor peered with it.
+	Unrouted []netip.Addr
+
 	// IsFiltered reports whether the droplet has a firewall. Traffic that no rule allows is dropped then.
 	IsFiltered        bool
 	Inbound, Outbound []MachineRule
@@ -130,7 +133,7 @@ func (s *Sim) applyMachines() {
 		if m := d.machine; m != nil && (d.Status != statusNew || !d.Behaviour.NeverBoot) {
 			w := Machine{
 				ID: d.ID, Name: m.hostname, Region: d.Region, Image: m.image, UserData: d.UserData, Keys: m.keys,
-				Private: d.Private, Public: d.Public, Anchor: d.anchor(), ReservedIP: held[d.ID],
+				Private: d.Private, Public: d.Public, Anchor: d.anchor(), ReservedIP: held[d.ID], Unrouted: s.state.unroutedFrom(d),
 				Disk: m.disk, Boots: m.boots, Off: m.off, Abrupt: m.abrupt, VendorDelay: time.Duration(d.Behaviour.VendorDelay),
 			}
 			s.filter(d, &w)

@@ -36,6 +36,14 @@ func (n Network) validate() error {
 	return nil
 }
 
+// outage returns a new outage, or nil if packets pass.
+func (n Network) outage() *outage {
+	if !n.Unreachable {
+		return nil
+	}
+	return &outage{from: n.From, ended: make(chan struct{})}
+}
+
 // adminNetworks is GET /_sim/regions: the network of each region.
 func (s *account) adminNetworks(*http.Request) (any, error) {
 	all := map[string]Network{}
@@ -75,7 +83,7 @@ func (s *Sim) applyNetwork(region string, n Network) error {
 		if d.Region != region || d.app == nil {
 			continue
 		}
-		if err := d.app.setNetwork(n); err != nil {
+		if err := d.app.setNetwork(n, s.state.isIsolated(d)); err != nil {
 			return fmt.Errorf("droplet %d: %w", d.ID, err)
 		}
 	}

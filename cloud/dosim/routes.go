@@ -39,6 +39,7 @@ func (s *Sim) apiRoutes(api register) {
 	projectAPI{a}.routes(api)
 	tagAPI{a}.routes(api)
 	vpcAPI{a}.routes(api)
+	peeringAPI{vpcAPI{a}, s.applyIsolation}.routes(api)
 	dnsAPI{a}.routes(api)
 	dropletAPI{a, s}.routes(api)
 	firewallAPI{a, s.timeline, s.applyMachines}.routes(api)

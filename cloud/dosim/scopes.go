@@ -28,6 +28,7 @@ var scopeResources = []struct{ path, resource string }{
 	{"/v2/reserved_ip", "reserved_ip"},
 	{"/v2/sizes", "sizes"},
 	{"/v2/tags", "tag"},
+	{"/v2/vpcs/{vpc_id}/peerings", "vpc_peering"},
 	{"/v2/vpcs", "vpc"},
 }
 

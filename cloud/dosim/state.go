@@ -33,6 +33,7 @@ type state struct {
 	Images       []*image   // snapshots; the catalogue is not here
 	Keys         []*sshKey
 	VPCs         []*vpc
+	Peerings     []*peering  `json:",omitempty"`
 	Firewalls    []*firewall `json:",omitempty"`
 	Projects     []project   `json:",omitempty"` // without the default project
 	ReservedIPs  []*reservedIP

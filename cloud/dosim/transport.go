@@ -27,14 +27,14 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Host == t.Host {
 		return t.callAPI(r)
 	}
-	a, closed := t.Sim.appAt(r.URL.Host)
+	a, link, closed := t.Sim.appAt(r.URL.Host)
 	if a == nil {
 		return t.Others.RoundTrip(r)
 	}
 	if r.Body != nil {
 		defer r.Body.Close()
 	}
-	if o := a.link.outage.Load(); o != nil {
+	if o := link.outage.Load(); o != nil {
 		select {
 		case <-o.ended:
 		case <-r.Context().Done():
@@ -82,19 +82,20 @@ func (s *Sim) ServeIfWell(host, path string) bool {
 	if path != "/" && path != healthPath {
 		return false
 	}
-	a, _ := s.appAt(host)
-	if a == nil || a.link.outage.Load() != nil || a.link.latency.Load() != 0 || a.responses.Load().behaviour != (Behaviour{}) {
+	a, link, _ := s.appAt(host)
+	if a == nil || link.outage.Load() != nil || a.latency.Load() != 0 || a.responses.Load().behaviour != (Behaviour{}) {
 		return false
 	}
 	a.requests.Add(1)
 	return true
 }
 
-// appAt returns the application that serves HTTP at an address and port, and a context that ends when it closes; nil if there is none.
-func (s *Sim) appAt(host string) (*app, context.Context) {
+// appAt returns the application that serves HTTP at an address and port, the link of that address, and a context that ends when the
+// application closes; nil if there is none.
+func (s *Sim) appAt(host string) (*app, *link, context.Context) {
 	at, err := netip.ParseAddrPort(host)
 	if err != nil {
-		return nil, nil
+		return nil, nil, nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -102,15 +103,15 @@ func (s *Sim) appAt(host string) (*app, context.Context) {
 		return a != nil && a.isOpen() && a.port == int(at.Port()) && slices.Contains(a.addresses, at.Addr())
 	}
 	if a := s.lastApps[at]; serves(a) {
-		return a, a.opened
+		return a, a.linkTo(at.Addr()), a.opened
 	}
 	for _, d := range s.state.Droplets {
 		if serves(d.app) {
 			s.lastApps[at] = d.app
-			return d.app, d.app.opened
+			return d.app, d.app.linkTo(at.Addr()), d.app.opened
 		}
 	}
-	return nil, nil
+	return nil, nil, nil
 }
 
 // answerOf returns what a handler answers to a client's request.

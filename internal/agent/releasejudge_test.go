@@ -453,6 +453,7 @@ func TestBadReplacementStopsRebalance(t *testing.T) {
 	runMigrations(t, 3, func(m migrationRig) {
 		c := guardRig{migrationRig: m}
 		c.check(c.Cloud.SetSoldOut(c.Context(), dosim.SoldOut{Size: "s-4vcpu-8gb", Region: "fra1"}))
+		c.PeerRegion("fra1")
 		c.Doproxy("apply", "-f", writeFile(t, fmt.Sprintf(twoVariants, 2)))
 		c.old = c.serving()
 		c.check(c.Cloud.SetSoldOut(c.Context()))
@@ -475,6 +476,7 @@ func TestBadReplacementStopsRebalance(t *testing.T) {
 func TestRebalanceOfPoolAtZeroEnds(t *testing.T) {
 	runMigrations(t, 3, func(m migrationRig) {
 		c := guardRig{migrationRig: m}
+		c.PeerRegion("fra1")
 		c.Doproxy("apply", "-f", writeFile(t, fmt.Sprintf(twoVariants, 0)))
 		defer c.load(fiveHertz)()
 		time.Sleep(time.Minute)

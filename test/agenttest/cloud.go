@@ -111,6 +111,25 @@ func (c *Cluster) createLoadBalancers() {
 	}
 }
 
+// PeerRegion peers the default VPC of another region with that of the load balancers.
+func (c *Cluster) PeerRegion(other string) {
+	c.t.Helper()
+	vpcs, _, err := c.API.VPCs.List(c.ctx, &godo.ListOptions{PerPage: 200})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	defaults := map[string]string{}
+	for _, v := range vpcs {
+		if v.Default {
+			defaults[v.RegionSlug] = v.ID
+		}
+	}
+	request := &godo.VPCPeeringCreateRequestByVPCID{Name: region + "-" + other, VPCID: defaults[other]}
+	if _, _, err := c.API.VPCs.CreateVPCPeeringByVPCID(c.ctx, defaults[region], request); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
 // Holder returns the node to which the reserved IP leads now; nil if that is none.
 func (c *Cluster) Holder() *Node {
 	assigns := c.sim.Assigns()

@@ -40,9 +40,26 @@ func ruleSet(wanted dosim.Wanted) string {
 		}
 	}
 	fmt.Fprintln(&b, "}")
+	writeIsolation(&b, wanted.Machines)
 	writeFirewalls(&b, wanted.Machines)
 	fmt.Fprintln(&b, "}")
 	return b.String()
+}
+
+// writeIsolation drops new connections to other VPCs. It runs before a reserved IP is translated to a private address.
+func writeIsolation(b *strings.Builder, machines []dosim.Machine) {
+	var pairs []string
+	for _, m := range machines {
+		for _, from := range m.Addresses() {
+			for _, to := range m.Unrouted {
+				pairs = append(pairs, fmt.Sprintf("%s . %s", from, to))
+			}
+		}
+	}
+	if len(pairs) > 0 {
+		fmt.Fprintln(b, "chain vpcs { type filter hook prerouting priority -150")
+		fmt.Fprintf(b, "ct state new ip saddr . ip daddr { %s } drop\n}\n", strings.Join(pairs, ", "))
+	}
 }
 
 func writeFirewalls(b *strings.Builder, machines []dosim.Machine) {

@@ -52,6 +52,18 @@ func TestTrafficBetweenDroplets(t *testing.T) {
 		return asks(lb, private(webDroplet)) == "web" && asks(web, private(lbDroplet)) == "lb"
 	})
 
+	far, r, err := cloud.API.Droplets.Create(ctx, &godo.DropletCreateRequest{
+		Name: "far", Region: "fra1", Size: "s-1vcpu-1gb", Image: godo.DropletCreateImage{Slug: "ubuntu-24-04-x64"},
+	})
+	must(r, err)
+	addresses := cloud.Droplets()[2]
+	eventually(t, "another region to respond only at its public address", func() bool {
+		return asks(lb, addresses.Public+":8080") != "" && asks(lb, addresses.Address+":8080") == ""
+	})
+	_, r, err = cloud.API.VPCs.CreateVPCPeeringByVPCID(ctx, far.VPCUUID, &godo.VPCPeeringCreateRequestByVPCID{Name: "far", VPCID: lbDroplet.VPCUUID})
+	must(r, err)
+	eventually(t, "a peered region to respond", func() bool { return asks(lb, addresses.Address+":8080") != "" })
+
 	if out := lb.Run("chage", "--list", "root"); !strings.Contains(out, "password must be changed") {
 		t.Errorf("a droplet without an SSH key has no expired root password:\n%s", out)
 	}
