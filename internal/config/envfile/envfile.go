@@ -13,10 +13,10 @@ import (
 )
 
 var (
-	blank      = regexp.MustCompile(`^[ \t]*(?:#.*)?\n`)
+	blank      = regexp.MustCompile(`^[ \t]*(?:#.*?)?[\r\n]`)
 	assignment = regexp.MustCompile(`^[ \t]*(?:export[ \t]+)?([A-Za-z_]\w*)[ \t]*=`)
-	quoted     = regexp.MustCompile(`^[ \t]*(?:'([^']*)'|"((?s:[^"\\]|\\.)*)")[ \t]*(?:#.*)?\n`)
-	unquoted   = regexp.MustCompile(`^(.*?)(?:[ \t]#.*)?\n`)
+	quoted     = regexp.MustCompile(`^[ \t]*(?:'([^']*)'|"((?s:[^"\\]|\\.)*)")[ \t]*(?:#.*?)?[\r\n]`)
+	unquoted   = regexp.MustCompile(`^(.*?)(?:[ \t]#.*?)?[\r\n]`)
 	escapes    = strings.NewReplacer(`\n`, "\n", `\r`, "\r", `\t`, "\t", `\"`, `"`, `\\`, `\`, `\$`, `$`)
 	// expansion matches what a shell would replace, but not the $2b$10$ of a password hash.
 	expansion = regexp.MustCompile("(?:^|[^\\\\])\\$[{(]|(?:^|[^\\\\0-9])\\$[A-Za-z_]|`.*`")
@@ -34,7 +34,7 @@ func Parse(data []byte) (values map[string]string, warnings []string, err error)
 	values = map[string]string{}
 	var expandable expansions
 	for rest := text; rest != ""; {
-		line := func() string { return strconv.Itoa(strings.Count(text[:len(text)-len(rest)], "\n") + 1) }
+		line := func() string { return strconv.Itoa(countLineEnds(text[:len(text)-len(rest)]) + 1) }
 		fail := func(problem string) error { return fmt.Errorf("line %s %s", line(), problem) }
 		if skipped := blank.FindString(rest); skipped != "" {
 			rest = rest[len(skipped):]
@@ -68,6 +68,8 @@ func Parse(data []byte) (values map[string]string, warnings []string, err error)
 	}
 	return values, expandable.warnings(), nil
 }
+
+func countLineEnds(text string) int { return strings.Count(text, "\n") + strings.Count(text, "\r") }
 
 // expansions are the places of a file's expandable values.
 type expansions struct{ lines, names []string }

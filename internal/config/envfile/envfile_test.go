@@ -76,3 +76,13 @@ LOG=off
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}
 }
+
+func TestBareCarriageReturns(t *testing.T) {
+	got, _, err := envfile.Parse([]byte("# comment\rA=1\r\rB=2 # comment\rC='x\ry' # comment\rD=4\n"))
+	if want := map[string]string{"A": "1", "B": "2", "C": "x\ry", "D": "4"}; !maps.Equal(got, want) {
+		t.Errorf("got %q and %v, want %q", got, err, want)
+	}
+	if _, _, err := envfile.Parse([]byte("A=1\rB\r")); err == nil || !strings.HasPrefix(err.Error(), "line 2 ") {
+		t.Errorf("got %v, want an error in line 2", err)
+	}
+}
