@@ -233,6 +233,7 @@ func IsPoolTag(tag string) bool { return cloud.IsPoolTag(tag) }
 
 // launchOperations are the requests that an Account sends and a Client does not.
 var launchOperations = []operation{
+	{method: http.MethodGet, path: "/v2/account", scopes: []string{"account:read"}},
 	{method: http.MethodGet, path: "/v2/firewalls", scopes: []string{"firewall:read"}},
 	{method: http.MethodPost, path: "/v2/firewalls", scopes: []string{"firewall:create"}},
 	{method: http.MethodPut, path: "/v2/firewalls/{firewall_id}", scopes: []string{"firewall:update"}},

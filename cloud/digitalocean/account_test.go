@@ -2,9 +2,12 @@ package digitalocean
 
 import (
 	"errors"
+	"io"
 	"net/http"
+	"net/http/httptest"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/doproxy/doproxy/cloud"
@@ -95,5 +98,24 @@ func TestAccount(t *testing.T) {
 		if err := f(); !errors.Is(err, cloud.ErrNotFound) {
 			t.Errorf("%s: removed again: %v", what, err)
 		}
+	}
+}
+
+// TestFirewallPortsHaveOneSpelling: DigitalOcean documents only "0" for all ports.
+func TestFirewallPortsHaveOneSpelling(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		if got := strings.Count(string(body), `"ports":"0"`); got != 4 {
+			t.Errorf(`got %d rules with the ports "0", want 4: %s`, got, body)
+		}
+		io.WriteString(w, "{}")
+	}))
+	defer server.Close()
+	a, err := NewAccount(Options{Token: StaticToken("token"), BaseURL: server.URL, Transport: server.Client().Transport})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := a.SetFirewall(t.Context(), Firewall{Name: "lb", Rules: []FirewallRule{{Protocol: "tcp", Ports: "all", FromTag: "lb"}}}); err != nil {
+		t.Fatal(err)
 	}
 }

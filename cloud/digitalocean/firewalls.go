@@ -85,8 +85,8 @@ func (a *Account) SetFirewall(ctx context.Context, f Firewall) error {
 	request := &godo.FirewallRequest{
 		Name: f.Name, Tags: f.Tags, DropletIDs: f.Droplets, InboundRules: inboundRules(f.Rules),
 		OutboundRules: []godo.OutboundRule{
-			{Protocol: "tcp", PortRange: allPorts, Destinations: everywhere},
-			{Protocol: "udp", PortRange: allPorts, Destinations: everywhere},
+			{Protocol: "tcp", PortRange: noPorts, Destinations: everywhere},
+			{Protocol: "udp", PortRange: noPorts, Destinations: everywhere},
 			{Protocol: icmp, PortRange: noPorts, Destinations: everywhere},
 		},
 	}

@@ -93,7 +93,7 @@ var operations = []operation{
 
 // needless is a request that doproxy has no use for. A token that may send it has more scopes than
 // it needs: most likely all.
-var needless = operation{method: http.MethodGet, path: "/v2/account", scopes: []string{"account:read"}}
+var needless = operation{method: http.MethodGet, path: "/v2/customers/my/balance", scopes: []string{"billing:read"}}
 
 // Scopes returns the scopes that a feature needs, sorted.
 func (f Feature) Scopes() []string {

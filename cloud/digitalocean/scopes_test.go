@@ -178,7 +178,7 @@ func TestMissingScopes(t *testing.T) {
 func TestExcessScopes(t *testing.T) {
 	_, full, _ := scoped(t)
 	excess, err := full.CheckScopes(t.Context(), FeatureDroplets)
-	if err != nil || !slices.Equal(excess, []string{"account:read"}) || len(full.MissingScopes()) > 0 {
+	if err != nil || !slices.Equal(excess, []string{"billing:read"}) || len(full.MissingScopes()) > 0 {
 		t.Errorf("a token with every scope has %q beyond need, and lacks %q: %v", excess, full.MissingScopes(), err)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/conflict"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -39,6 +41,17 @@ func newCondition(kind inventory.EventType, p *inventory.Pool, field, message st
 		Key: strings.Join([]string{string(kind), p.Name, field}, " "), Type: kind, Pool: p.Name,
 		Message: "pool " + p.Name + ": " + message, Parameters: map[string]string{ParameterField: field},
 	}
+}
+
+// unreachableRegions returns a condition for each of a pool's regions that no load balancer has a route to. Check omits them, because
+// the response to a change has the same warning.
+func unreachableRegions(s *inventory.State, p *inventory.Pool) (all []inventory.Condition) {
+	for _, u := range conflict.FindUnreachable(s, &p.PoolSpec) {
+		c := newCondition(condition.TemplateUnpeered, p, u.Field, u.Problem)
+		c.Fix = u.Fix
+		all = append(all, c)
+	}
+	return all
 }
 
 // separated returns a condition for each VPC that new droplets get and that no load balancer of their region is in.

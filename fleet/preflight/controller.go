@@ -74,8 +74,9 @@ func (c *controller) plan(v control.View) control.Plan {
 	}
 	plan := control.Plan{Report: &control.Report{}}
 	pools := withTemplates(s.SortedPools())
-	if c.answer != nil {
-		for _, p := range pools {
+	for _, p := range pools {
+		plan.Report.Conditions = append(plan.Report.Conditions, unreachableRegions(s, p)...)
+		if c.answer != nil {
 			plan.Report.Conditions = append(plan.Report.Conditions, c.answer.conditions(s, p)...)
 		}
 	}

@@ -200,7 +200,7 @@ func (c *checker) completeContainer(ctx context.Context, p *config.Pool) bool {
 		return false
 	}
 	var err error
-	if p.PoolSpec, err = registry.Preview(ctx, nil, p.PoolSpec, c.cfg.Advertise.Region); err != nil {
+	if p.PoolSpec, _, err = registry.Preview(ctx, nil, p.PoolSpec, c.cfg.Advertise.Region); err != nil {
 		c.Warnf("pool %s: %v", p.Name, err)
 	}
 	return err == nil

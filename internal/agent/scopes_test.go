@@ -27,7 +27,8 @@ func TestTokenScopes(t *testing.T) {
 		"enough":            {least, nil},
 		"a read is missed":  {without("vpc:read", "sizes:read"), map[inventory.EventType]string{condition.TokenMissingScopes: "sizes:read, vpc:read"}},
 		"a write is missed": {without("droplet:create"), map[inventory.EventType]string{condition.TokenMissingScopes: "droplet:create"}},
-		"too much":          {append(without(), "account:read"), map[inventory.EventType]string{condition.TokenExcessScopes: "account:read"}},
+		"those of launch":   {append(without(), digitalocean.LaunchScopes()...), nil},
+		"too much":          {append(without(), "billing:read"), map[inventory.EventType]string{condition.TokenExcessScopes: "billing:read"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cloud := dosim.Options{LimitedTokens: map[string][]string{agenttest.Token: test.scopes}}

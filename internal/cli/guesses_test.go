@@ -48,7 +48,7 @@ func TestGuessedCommands(t *testing.T) {
 		{"help workers", ExitOK, "release_command"},
 		{"stop --json", ExitUsage, `{"error":`},
 		{"scale web", ExitUsage, "the number of droplets is missing, as in `doproxy scale web 3`"},
-		{"apply", ExitUsage, "FILE is missing, as in `doproxy apply web.yml`"},
+		{"apply", ExitUsage, "FILE is missing, and there is no pools.yml here"},
 		{"certs", ExitOK, "`doproxy https list`"},
 		{"certs add www.example.com", ExitUsage, "`doproxy help tls`"},
 		{"https add www.example.com", ExitUsage, "add the name to a pool's backend.hosts"},

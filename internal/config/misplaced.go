@@ -10,6 +10,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/doproxy/doproxy/api/suggest"
+	"github.com/doproxy/doproxy/internal/model/conflict"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -28,6 +29,12 @@ var poolSynonyms = map[string]string{
 	"environment": "env", "ports": "port", "healthcheck": "health_path", "health_check": "health_path",
 }
 
+// volumeKeys are what other tools call a container's lasting directories.
+var volumeKeys = []string{"volumes", "volume", "mounts"}
+
+// storedKeys are the keys of a container that doproxy sets. A backup has them, so they are accepted, but never suggested.
+var storedKeys = []string{"digest", "applied_image", "port_detected", "runtime_version"}
+
 // section is a mapping of a file, and the struct that declares its keys.
 type section struct {
 	path string
@@ -38,6 +45,12 @@ func (s section) has(name string) bool {
 	_, keys := keysIn(s.of)
 	_, ok := keys[name]
 	return ok
+}
+
+// suggestedKeys returns the keys that users write in s.
+func (s section) suggestedKeys() []string {
+	names, _ := keysIn(s.of)
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return s.of == containerType && slices.Contains(storedKeys, name) })
 }
 
 // children returns the mappings directly below s. Entries of lists are left out, because their keys (name, type, path) say too little.
@@ -106,7 +119,10 @@ func (d *decoder) homes(name string) []section {
 func (d *decoder) reportUnknown(k, value *yaml.Node, name string) {
 	here := d.open[len(d.open)-1]
 	report := func(message string) { d.addAt(k.Line, join(here.path, showKey(name)), message) }
-	names, _ := keysIn(here.of)
+	if _, isInPool := d.pool(); slices.Contains(volumeKeys, name) && (isInPool || here.of == fileType) {
+		report("is not supported, and " + conflict.LocalData("data on disk"))
+		return
+	}
 
 	meant, homes := d.locate(name, value)
 	switch {
@@ -114,7 +130,7 @@ func (d *decoder) reportUnknown(k, value *yaml.Node, name string) {
 		report("unknown key: use one of pools, " + strings.Join(settingsKeys, ", ") + ", or a node setting such as cluster or haproxy")
 		return
 	case len(homes) == 0:
-		report("unknown key: use one of " + strings.Join(names, ", "))
+		report("unknown key: use one of " + strings.Join(here.suggestedKeys(), ", "))
 		return
 	case homes[0] == here:
 		report("unknown key: did you mean " + meant + "?")
@@ -150,8 +166,7 @@ func (d *decoder) locate(name string, value *yaml.Node) (meant string, homes []s
 		return name, homes
 	}
 
-	names, _ := keysIn(here.of)
-	if nearest := suggest.Nearest(name, names); nearest != "" {
+	if nearest := suggest.Nearest(name, here.suggestedKeys()); nearest != "" {
 		return nearest, []section{here}
 	}
 	if synonym := poolSynonyms[name]; mayBeOfPool && synonym != "" {

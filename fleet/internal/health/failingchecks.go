@@ -64,5 +64,10 @@ func checkFix(p *inventory.Pool, result string) string {
 	case healthcheck.IsErrorResponse(result): // it listens
 		return cmp.Or(healthcheck.Suggest(result), "check backend.health_path") + logs
 	}
-	return "check the port, backend.health_path and that the application listens on 0.0.0.0" + logs
+
+	fix := "check the port, backend.health_path and that the application listens on 0.0.0.0"
+	if c := p.Template.Container; len(c.Command)+len(c.Entrypoint) > 0 && healthcheck.IsConnectError(result) {
+		fix += "; if the command takes no requests, delete the pool and apply it with `worker: true`"
+	}
+	return fix + logs
 }

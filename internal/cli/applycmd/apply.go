@@ -34,6 +34,8 @@ func applyCommand(c *session.CLI) *cobra.Command {
 		Use: "apply [FILE]", GroupID: command.GroupPools,
 		Short: "Create or update pools and settings from a file",
 		Long: `Create or update the pools and cluster settings (limits:, ingress:) in a YAML file.
+FILE defaults to pools.yml in the current directory.
+
 The whole file is validated before anything changes, so pools can swap hosts and paths.
 Anything that is not in the file is left unchanged. The command waits until the pools
 and settings are in effect; Ctrl-C stops waiting but does not cancel the change.
@@ -57,7 +59,17 @@ balancer for at least 30 s first, and is rolled back if it fails there.`,
 	cmd.Flags().BoolVar(&opts.atOnce, "at-once", false, "change the backend on all load balancers at the same time")
 	cmd.Flags().BoolVar(&opts.poolsOnly, "wait-pools-only", false, "do not wait for cluster settings")
 	_ = cmd.Flags().MarkHidden("wait-pools-only")
-	cmd.RunE = c.Run(func(s *session.Session, _ []string) error { return applyFile(s, &opts) })
+	cmd.RunE = c.Run(func(s *session.Session, _ []string) error {
+		if _, err := os.Stat(config.DefaultPoolFile); err == nil && opts.file == "" {
+			opts.file = config.DefaultPoolFile
+			s.Noticef("using %s", opts.file)
+		}
+		if opts.file == "" {
+			return clierr.Usagef("apply: FILE is missing, and there is no %s here: name a file (- for standard input), or run `doproxy init`",
+				config.DefaultPoolFile)
+		}
+		return applyFile(s, &opts)
+	})
 	return cmd
 }
 
@@ -117,7 +129,7 @@ func (a *applyOptions) flags(cmd *cobra.Command) {
 
 func applyFile(s *session.Session, opts *applyOptions) error {
 	if opts.file == "" {
-		return clierr.Usagef("%s: FILE is missing, as in `doproxy %[1]s web.yml` (- for standard input)", s.Op)
+		return clierr.Usagef("%s: FILE is missing, as in `doproxy %[1]s backup.yml` (- for standard input)", s.Op)
 	}
 	if opts.file == "-" && opts.ask && !opts.yes && !opts.dryRun {
 		return clierr.Usagef("%s -f - cannot prompt while it reads the file from standard input: preview with --dry-run, then %s", s.Op,

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -38,8 +39,9 @@ const (
 
 // Image describes an image that droplets can run.
 type Image struct {
-	Digest string   // of the index if there is one, as `docker push` prints it
-	Ports  []uint16 // exposed TCP ports, sorted
+	Digest  string   // of the index if there is one, as `docker push` prints it
+	Ports   []uint16 // exposed TCP ports, sorted
+	Volumes []string // the directories of VOLUME instructions, sorted
 }
 
 // Error explains why a container cannot run.
@@ -142,7 +144,7 @@ func inspect(ctx context.Context, repo *remote.Repository) (Image, error) {
 	if platform := config.OS + "/" + config.Architecture; platform != dropletPlatform {
 		return Image{}, platformError{platform}
 	}
-	image := Image{Digest: top.Digest.String()}
+	image := Image{Digest: top.Digest.String(), Volumes: slices.Sorted(maps.Keys(config.Config.Volumes))}
 	for exposed := range config.Config.ExposedPorts {
 		if port, err := strconv.ParseUint(strings.TrimSuffix(exposed, "/tcp"), 10, 16); err == nil && port > 0 {
 			image.Ports = append(image.Ports, uint16(port))

@@ -110,9 +110,14 @@ func checkPorts(c *inventory.Container, healthPort uint16) error {
 	return nil
 }
 
-// Preview returns a new pool as a cluster in a region would complete it. transport is that of Lookup.
-func Preview(ctx context.Context, transport http.RoundTripper, spec inventory.PoolSpec, region string) (inventory.PoolSpec, error) {
-	return Change{Region: region, Lookup: func(c *inventory.Container) (Image, error) { return Lookup(ctx, transport, c) }}.Complete(spec)
+// Preview returns a new pool as a cluster in a region would complete it, and its own image if it has one. transport is that of Lookup.
+func Preview(ctx context.Context, transport http.RoundTripper, spec inventory.PoolSpec, region string) (inventory.PoolSpec, Image, error) {
+	var image Image
+	spec, err := Change{Region: region, Lookup: func(c *inventory.Container) (_ Image, err error) {
+		image, err = Lookup(ctx, transport, c)
+		return image, err
+	}}.Complete(spec)
+	return spec, image, err
 }
 
 // chooseImage sets Image and AppliedImage, and sets Digest if the stored one stays.
@@ -200,7 +205,8 @@ func detectPort(c *inventory.Container, exposed []uint16) error {
 	case slices.Contains(exposed, 80):
 		c.Port = 80
 	case len(exposed) == 0:
-		return invalid("container.port", nil, "is missing, and %s exposes no TCP port: "+fix, c.Image)
+		return invalid("container.port", nil, "is missing, and %s exposes no TCP port: "+fix+
+			", or `worker: true` if the pool takes no requests", c.Image)
 	default:
 		return invalid("container.port", nil, "is missing, and %s exposes several ports %v: "+fix, c.Image, exposed[:min(len(exposed), 10)])
 	}

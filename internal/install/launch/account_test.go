@@ -11,7 +11,6 @@ import (
 
 	"github.com/digitalocean/godo"
 
-	"github.com/doproxy/doproxy/cloud/digitalocean"
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/internal/cli"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -133,7 +132,7 @@ func TestNewResourcesAreNotFound(t *testing.T) {
 func TestDropletLimit(t *testing.T) {
 	const limited, fix = "limited-token", "request a higher limit"
 	w := newWorld(t, dosim.Options{DropletLimit: 4, LimitedTokens: map[string][]string{
-		limited: slices.Concat(digitalocean.LeastScopes(), digitalocean.LaunchScopes()),
+		limited: scopesWithout("account:read"),
 	}})
 	file := w.file(poolOf("debian-13-x64"))
 	w.refuses(cli.ExitRefused, []string{"--dry-run", file}, "needs 5", "limit is 4", fix)

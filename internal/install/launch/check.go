@@ -80,6 +80,7 @@ func (pl *planner) checkPlan(ctx context.Context, q *request, p *plan, s *observ
 		if err := pl.checkPoolTemplates(ctx); err != nil {
 			return err
 		}
+		pl.warnOfUnreachablePools(ctx)
 	}
 	return pl.checkDropletLimit(ctx, len(p.create)-len(p.twins)-len(p.lost), pooled)
 }
@@ -144,16 +145,23 @@ func (pl *planner) checkPoolTemplates(ctx context.Context) error {
 	return nil
 }
 
-// checkDropletLimit rejects a plan that exceeds the account's droplet limit, if the token may read that.
+// checkDropletLimit rejects a plan that exceeds the account's droplet limit. It warns if the token may not read that.
 func (pl *planner) checkDropletLimit(ctx context.Context, machines, pooled int) error {
 	used, limit, err := pl.account.DropletQuota(ctx)
-	if err != nil || limit == 0 || used+machines+pooled <= limit {
+	if err != nil || used+machines+pooled <= limit {
 		return err
 	}
+	needs := fmt.Sprintf("the launch needs %s (%s, %d for pools)",
+		counted(machines+pooled, "more droplet"), counted(machines, "load balancer"), pooled)
+	if limit == 0 {
+		pl.console.Warnf("%s, and the account's droplet limit could not be checked: use a token with the scope account:read, or look up "+
+			"the limit at DigitalOcean. A new account may allow only 3", needs)
+		return nil
+	}
+
 	fix := []string{cloud.DropletLimitFix}
 	if pl.isNew && used+1+pooled <= limit {
 		fix = append(fix, "or try it with one load balancer, without failover: --nodes 1")
 	}
-	return refused(fmt.Sprintf("the launch needs %d more droplets (%s, %d for pools); the account has %d, and its droplet limit is %d",
-		machines+pooled, counted(machines, "load balancer"), pooled, used, limit), fix...)
+	return refused(fmt.Sprintf("%s; the account has %d, and its droplet limit is %d", needs, used, limit), fix...)
 }

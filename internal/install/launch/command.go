@@ -7,11 +7,13 @@ import (
 	"net/netip"
 	"os"
 	"regexp"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/cli/command"
+	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/remote/provision"
 )
 
@@ -30,6 +32,7 @@ type request struct {
 	adminFrom, sshKeys             []string
 	tokenFile, program, project    string
 	isDryRun, isUndo, isAgreed     bool
+	isDefaultFile                  bool // file was not named
 	deletesPools                   bool
 }
 
@@ -44,6 +47,7 @@ func newCommand(opts cli.Options, times timing) *cobra.Command {
 		Long: `Create a highly available cluster on DigitalOcean: droplets with HAProxy and doproxy, a
 firewall, a reserved IP that fails over between them, and a context on this machine. The
 plan and its price are shown first. FILE is a doproxy.yml with pools, limits and ingress.
+For a new cluster, it defaults to pools.yml if you confirm the plan in a terminal.
 
 The DigitalOcean token comes from DIGITALOCEAN_ACCESS_TOKEN, --token-file or a prompt.
 
@@ -171,6 +175,10 @@ func (q *request) check() error {
 	}
 	if q.nodes < 0 || q.nodes > maxNodes {
 		return misused(fmt.Sprintf("--nodes %d: must be 1 to %d", q.nodes, maxNodes))
+	}
+	if strings.ContainsAny(q.image, "/:@") && !q.isUndo { // no slug or ID has these
+		return refused(fmt.Sprintf("--image %q is a container image, but this flag sets the load balancers' operating system", q.image),
+			"run `doproxy init --image "+q.image+"`, and then launch "+config.DefaultPoolFile+" without --image")
 	}
 	if q.backup != "" && q.isUndo {
 		return misused("--backup cannot be combined with --undo", "to recover the cluster, omit --undo")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/container/registry"
+	"github.com/doproxy/doproxy/internal/model/conflict"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -21,7 +22,7 @@ func (w *spec) placeContainerPools() {
 	}
 }
 
-// checkContainer looks up a pool's image as the cluster will, and returns the pool with its defaults.
+// checkContainer looks up a pool's image as the cluster will, warns of its volumes, and returns the pool with its defaults.
 func (pl *planner) checkContainer(ctx context.Context, pool inventory.PoolSpec) (inventory.PoolSpec, error) {
 	from := pool.Template.Source()
 	isSource := func(p config.Pool) bool { return p.Name == from && release.CanShare(&p.Template) }
@@ -30,5 +31,7 @@ func (pl *planner) checkContainer(ctx context.Context, pool inventory.PoolSpec) 
 	}
 	transport := registry.NewTransport(pl.ssh.dial)
 	defer transport.CloseIdleConnections()
-	return registry.Preview(ctx, transport, pool, pl.template.Region)
+	pool, image, err := registry.Preview(ctx, transport, pool, pl.template.Region)
+	pl.warnOf(conflict.FindVolumes(pool.Name, image.Volumes)...)
+	return pool, err
 }

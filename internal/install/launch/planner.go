@@ -24,6 +24,7 @@ type planner struct {
 
 // prepare joins what the flags, the file and the record say.
 func (pl *planner) prepare(ctx context.Context, q *request) error {
+	pl.chooseDefaultFile(q)
 	var err error
 	if pl.shared, err = config.LoadShared(q.file); err != nil {
 		return &cli.Failure{Op: op, Err: err, Exit: cli.ExitUsage}
@@ -155,7 +156,7 @@ func (pl *planner) confirmPlan(ctx context.Context, q *request) (*plan, error) {
 		pl.console.Printf("Nothing was changed.\n")
 		return p, nil
 	}
-	if p.changesAccount() && !q.isAgreed {
+	if (p.changesAccount() || q.isDefaultFile) && !q.isAgreed {
 		question := "Create these resources?"
 		if len(p.lost) > 0 {
 			question = "Delete " + strings.Join(names(p.lost), ", ") + " and recover the cluster?"

@@ -24,9 +24,14 @@ import (
 // poolDelay returns why the pool does not have its droplets yet, such as a failing health check. It is empty if status knows no reason.
 func poolDelay(p *pb.Pool, conditions []*pb.Condition) string {
 	for _, c := range conditions {
-		if c.Pool == p.Name && p.CreateBackoff.GetMessage() == "" {
-			return strings.TrimPrefix(c.Message, "pool "+poolID(p)+": ")
+		if c.Pool != p.Name || p.CreateBackoff.GetMessage() != "" {
+			continue
 		}
+		why := strings.TrimPrefix(c.Message, "pool "+poolID(p)+": ")
+		if c.Fix == "" {
+			return why
+		}
+		return why + "; " + c.Fix
 	}
 	return p.CreateBackoff.GetMessage()
 }

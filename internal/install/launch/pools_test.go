@@ -13,3 +13,10 @@ func TestPoolDelayNamesItsCondition(t *testing.T) {
 		t.Errorf("got %q, want %q", got, why)
 	}
 }
+
+func TestPoolDelayHasTheFix(t *testing.T) {
+	got := poolDelay(&pb.Pool{Name: "pools/web"}, []*pb.Condition{{Pool: "pools/web", Message: "pool web: it fails", Fix: "set a port"}})
+	if want := "it fails; set a port"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -11,6 +11,7 @@ const (
 	PoolStopped         inventory.EventType = "pool.stopped"
 	PoolSurplusKept     inventory.EventType = "pool.surplus_kept"
 	PoolUnverified      inventory.EventType = "pool.unverified"
+	TemplateUnpeered    inventory.EventType = "template.unpeered"
 	TemplateUnreachable inventory.EventType = "template.unreachable"
 	TemplateUnusable    inventory.EventType = "template.unusable"
 	HealingEjected      inventory.EventType = "healing.ejected"
@@ -169,6 +170,15 @@ var poolTypes = []Entry{
 		Fix:     "Check the pool's template, then run doproxy rollout restart POOL.",
 		Traits:  WarnsAfterRestore,
 		Guide:   Guide{Links: []Link{ToReleases}},
+	},
+	{
+		Type: TemplateUnpeered, Kind: Condition, Severity: Warning,
+		Meaning:    "New droplets are in a region without load balancers, and their VPC is not known to be peered.",
+		Fix:        "Use the load balancers' region, or peer the VPCs and set backend.remote_address to private.",
+		Parameters: []string{ParameterField},
+		Family:     Creation,
+		Paging:     Paging{Never: true}, // the VPCs may be peered after all
+		Traits:     FailsVerify,
 	},
 	{
 		Type: TemplateUnreachable, Kind: Condition, Severity: Warning,

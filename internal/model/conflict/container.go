@@ -42,7 +42,7 @@ func FindSecondPort(pool string, c *inventory.Container) []Conflict {
 		fix += " from pool " + c.From
 	}
 	if isSecret {
-		fix += " with `doproxy secret unset`, and from the file"
+		fix += " with `doproxy secret delete`, and from the file"
 	}
 	return []Conflict{{Pool: pool, Field: "template.container." + field, Value: "PORT", Message: fmt.Sprintf(
 		"differs from port %d, so an application that listens on PORT gets no requests: make them equal, or %s", c.Port, fix)}}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/conflict"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/routing"
 	"github.com/doproxy/doproxy/inventory"
@@ -85,8 +86,8 @@ func CheckClaims(v *api.Violations, c Claims, spec inventory.PoolSpec, prefix st
 		isNamed[*request] = true
 		switch *request {
 		case catchAll:
-			v.Check(false, prefix+"backend", "no hosts and no paths",
-				fmt.Sprintf("matches every request, but pool %s is already the catch-all: set hosts or paths on one of the pools", name))
+			x := conflict.SecondCatchAll(&spec, name)
+			v.Check(false, prefix+x.Field, x.Value, x.Message)
 		default:
 			v.Check(false, prefix+"backend", request.String(), fmt.Sprintf("is already routed to pool %s: remove it from one of the pools", name))
 		}

@@ -60,7 +60,9 @@ func (r *Releaser) completeContainer(ctx context.Context, st *inventory.State, p
 			if w.Lookups[key] == nil {
 				w.Lookups[key] = sync.OnceValues(func() (registry.Image, error) { return registry.Lookup(ctx, r.Registry, c) })
 			}
-			return w.Lookups[key]()
+			image, err := w.Lookups[key]()
+			w.volumes = image.Volumes
+			return image, err
 		},
 	}.Complete(w.Spec)
 	switch failure, ok := errors.AsType[*registry.Error](err); {

@@ -50,6 +50,7 @@ func (r *Releaser) resolveLink(ctx context.Context, st *inventory.State, p *inve
 	if err := r.completeContainer(ctx, st, p, w, shared); err != nil {
 		return res, err
 	}
+	r.warnOfContainer(ctx, st, w, &res)
 	return res, r.checkSpec(ctx, st, w.Spec, w.Prefix)
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/keyring/secrets"
+	"github.com/doproxy/doproxy/internal/model/conflict"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
@@ -47,6 +48,8 @@ type Request struct {
 	RequestedHosts map[string][]string
 	// After names the pool that must release the same image first.
 	After string
+
+	volumes []string // of the image, if Resolve has looked it up
 }
 
 // IsRestore reports whether the pool comes from a backup.
@@ -83,6 +86,7 @@ func (r *Releaser) Resolve(ctx context.Context, st *inventory.State, p *inventor
 	}
 	res.warnOfUnfinishedSecrets(st, p, w.Spec.Template.Container)
 	res.warnOfUnverified(st, p, w)
+	r.warnOfContainer(ctx, st, w, &res)
 	if w.Deploy != nil {
 		res.addReplacedSecrets(p.Template.Container, w.Spec.Template.Container)
 	}
@@ -111,6 +115,20 @@ type Result struct {
 
 func (res *Result) warnf(field, format string, args ...any) {
 	res.Warnings = append(res.Warnings, &pb.PoolWarning{Field: "template.container." + field, Message: fmt.Sprintf(format, args...)})
+}
+
+// warnOfContainer adds the conflicts that a stored pool does not show, because they are in its image or in an encrypted secret.
+func (r *Releaser) warnOfContainer(ctx context.Context, st *inventory.State, w *Request, res *Result) {
+	c := w.Spec.Template.Container
+	found := conflict.FindVolumes(w.Spec.Name, w.volumes)
+	if c != nil && c.Secrets["PORT"] != "" {
+		if plain, err := r.Secrets.Open(ctx, st, w.Spec.Name, c); err == nil { // lost secrets block nothing
+			found = append(found, conflict.FindSecondPort(w.Spec.Name, plain)...)
+		}
+	}
+	for _, x := range found {
+		res.Warnings = append(res.Warnings, &pb.PoolWarning{Field: x.Field, Message: x.Text()})
+	}
 }
 
 // warnOfUnverified repeats that a release is unverified, if a request asks for it again. p is nil for a new pool.

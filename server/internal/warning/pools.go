@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/doproxy/doproxy/internal/model/conflict"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/forecast"
@@ -13,8 +14,16 @@ import (
 // after the change.
 func ForPoolChange(st *inventory.State, settings *inventory.Settings, before, next *inventory.Pool) []*pb.PoolWarning {
 	return slices.Concat(ForPool(st, next), changedUnits(st, before, next), changedLimit(st, before, next), poolLosses(before, next),
-		skippedHosts(st, settings, before, next), unusedFirewall(settings, next),
+		skippedHosts(st, settings, before, next), unusedFirewall(settings, next), unreachableRegions(st, next),
 		missingSSHKey(settings, before, next), ForScaleToZero(st, before, next), failedBefore(st, before, next), maxBelowLoad(st, before, next))
+}
+
+// unreachableRegions warns of the pool's regions that no load balancer has a route to.
+func unreachableRegions(st *inventory.State, p *inventory.Pool) (all []*pb.PoolWarning) {
+	for _, u := range conflict.FindUnreachable(st, &p.PoolSpec) {
+		all = append(all, &pb.PoolWarning{Field: u.Field, Message: u.Text()})
+	}
+	return all
 }
 
 // failedBefore warns when a pool gets a template again whose last rollout was rolled back.

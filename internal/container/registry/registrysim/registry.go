@@ -22,6 +22,7 @@ import (
 type Image struct {
 	Build        int      // a different number gives a different digest
 	Ports        []uint16 // exposed; nil is the port given to New
+	Volumes      []string // declared with VOLUME
 	Architecture string   // empty is amd64
 	Status       int      // an HTTP error to respond with, such as 404
 }
@@ -134,6 +135,10 @@ func (r *Registry) build(ref inventory.ImageReference) oci.Descriptor {
 	config.OS, config.Architecture = "linux", cmp.Or(image.Architecture, "amd64")
 	for _, port := range image.Ports {
 		config.Config.ExposedPorts[fmt.Sprintf("%d/tcp", port)] = struct{}{}
+	}
+	config.Config.Volumes = map[string]struct{}{}
+	for _, volume := range image.Volumes {
+		config.Config.Volumes[volume] = struct{}{}
 	}
 	manifest := r.store(oci.MediaTypeImageManifest, oci.Manifest{Config: r.store(oci.MediaTypeImageConfig, config)})
 	manifest.Platform = &config.Platform
