@@ -95,7 +95,7 @@ func addFields(g *output.Grid, prefix string, m protoreflect.Message) {
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
 		fd := fields.Get(i)
-		name, v, isMessage := prefix+string(fd.Name()), m.Get(fd), fd.Kind() == protoreflect.MessageKind
+		name, v, isMessage := prefix+string(fd.Name()), m.Get(fd), fd.Kind() == protoreflect.MessageKind && !fd.IsMap()
 		switch {
 		case !m.Has(fd), fd.IsList() && isMessage:
 		case isMessage && strings.HasPrefix(string(fd.Message().FullName()), "doproxy."):
