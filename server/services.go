@@ -33,7 +33,7 @@ func (s *Server) buildServices(o *Options, store *txn.Store) {
 	s.operations = &operationservice.Service{Store: store, Views: views}
 	store.ConcludeEarlier = s.operations.ConcludeEarlier
 
-	s.pools = &poolservice.Service{Store: store, Editor: editor, Forecaster: forecaster, Views: views}
+	s.pools = &poolservice.Service{Store: store, Conditions: o.Conditions, Editor: editor, Forecaster: forecaster, Views: views}
 	s.cluster = &clusterservice.Service{
 		Store: store, Editor: editor, Forecaster: forecaster, Views: views, Logger: o.Logger,
 		Cluster: o.Cluster, StoreName: o.StoreName, Account: o.Account, Sealer: o.Sealer, Webhooks: o.Webhooks,
@@ -48,7 +48,9 @@ func (s *Server) buildServices(o *Options, store *txn.Store) {
 		Store: store, Editor: editor, Forecaster: forecaster, Views: views, WatchRelease: s.operations.WatchRelease,
 	}
 	s.dropletRPCs = &dropletservice.Service{Store: store, Forecaster: forecaster, Views: views, StoredSuccess: s.operations.StoredSuccess}
-	s.nodeRPCs = &nodeservice.Service{Store: store, Local: o.Local, Trail: o.Trail, ReloadTimeout: o.ReloadTimeout, Target: o.Target}
+	s.nodeRPCs = &nodeservice.Service{
+		Store: store, Conditions: o.Conditions, Local: o.Local, Trail: o.Trail, ReloadTimeout: o.ReloadTimeout, Target: o.Target,
+	}
 	s.storeRPCs = &storeservice.Service{
 		Store: store, Logger: o.Logger, StoreName: o.StoreName, StoreAdmin: o.StoreAdmin, Migrator: o.Migrator,
 		ReplacementWarning: o.Local.ReplacementWarning,

@@ -65,6 +65,7 @@ func Run(t *testing.T, o Options) map[Situation]bool {
 	}
 	agenttest.Run(t, options, func(c *agenttest.Cluster) {
 		w.Cluster, w.began = c, time.Now().Add(-c.Elapsed())
+		w.displays = newDisplays(w)
 		defer w.watch()()
 		for _, p := range w.pools {
 			n := 2
@@ -89,6 +90,7 @@ type world struct {
 	began    time.Time
 	options  Options
 	features []activeFeature
+	displays *displays
 	random   *rand.Rand // of the event that is drawn
 	pools    []*poolModel
 	target   *poolModel // of the event that is drawn

@@ -124,6 +124,7 @@ func (w *world) lookAtCloud() {
 		w.checkReportedDown(state, p)
 	}
 	w.checkLimit(w.countLimited(state))
+	w.displays.check(state)
 	for _, f := range w.features {
 		if f.check != nil {
 			f.check(state)

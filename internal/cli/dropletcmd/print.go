@@ -3,6 +3,7 @@ package dropletcmd
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -44,16 +45,17 @@ func printDroplets(s *session.Session, pool string) error {
 	if s.Format == "json" {
 		return output.WriteJSON(s.Out, dropletsJSON(list))
 	}
-	held, members := heldPools(s, pool), list.GetMembers()
+	pools, members := listedPools(s, pool), list.GetMembers()
 	showsDroplets := len(list.GetDroplets()) > 0 || len(members) == 0
 	if s.Format == "table" {
 		var tables []string
-		if showsDroplets || len(held) > 0 || list.GetStoreError() != "" {
-			tables = append(tables, render.DropletsTable(s.Style, now, list.GetDroplets(), held, list.GetStoreError()))
+		if showsDroplets || list.GetStoreError() != "" {
+			tables = append(tables, render.DropletsTable(s.Style, now, list.GetDroplets(), pools, list.GetStoreError()))
+			pools = nil // their problems are shown once
 		}
 		if len(members) > 0 {
 			tables = append(tables, s.Style.Table(now, output.TableOf(members, view.PoolMemberColumns(members)), true),
-				s.Style.Findings(now, view.DropletFindings(members, nil)))
+				s.Style.Findings(now, render.ServerFindings(now, members, pools)))
 		}
 		s.Print(output.JoinParagraphs(tables...))
 		return nil
@@ -67,7 +69,7 @@ func printDroplets(s *session.Session, pool string) error {
 	if list.GetStoreError() != "" {
 		s.Warnf("the store is unreachable; showing the last known inventory: %s", output.Sanitize(list.GetStoreError()))
 	}
-	for _, p := range held {
+	for _, p := range pools {
 		for _, line := range view.HeldLines(now, output.Sanitized(p)) {
 			s.Warnf("%s", line)
 		}
@@ -75,18 +77,13 @@ func printDroplets(s *session.Session, pool string) error {
 	return nil
 }
 
-// heldPools returns the pools whose creates are blocked. Errors are ignored because the listing is useful without them.
-func heldPools(s *session.Session, pool string) (held []*doproxyv1.Pool) {
+// listedPools returns the named pool, or all. Errors are ignored because the listing is useful without them.
+func listedPools(s *session.Session, pool string) []*doproxyv1.Pool {
 	pools, err := s.Pools()
 	if err != nil {
 		return nil
 	}
-	for _, p := range pools {
-		if len(view.HeldLines(s.Options.Now(), p)) > 0 && (pool == "" || p.GetName() == output.PoolName(pool)) {
-			held = append(held, p)
-		}
-	}
-	return held
+	return slices.DeleteFunc(pools, func(p *doproxyv1.Pool) bool { return pool != "" && p.GetName() != output.PoolName(pool) })
 }
 
 // dropletsJSON returns the JSON output of print, with an index for each droplet.

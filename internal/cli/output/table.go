@@ -80,24 +80,6 @@ func (st Style) Tone(t view.Tone, text string) string {
 	return st.paint(codes[t], text)
 }
 
-// Findings formats problems and their fixes.
-func (st Style) Findings(now time.Time, all []view.Finding) string {
-	var b strings.Builder
-	for _, f := range all {
-		sign := map[view.Tone]string{view.Bad: "✗ ", view.Warn: "▲ ", view.Quiet: "· "}[f.Tone]
-		if !st.Terminal {
-			sign = "warning: "
-		}
-		b.WriteString(st.Tone(f.Tone, strings.TrimSuffix(st.Text(sign+Sanitize(f.Text(now))), "\n")) + "\n")
-		for _, more := range []string{f.Names, f.Fix} {
-			if more != "" {
-				b.WriteString(st.Text("  " + Sanitize(more)))
-			}
-		}
-	}
-	return b.String()
-}
-
 // Text wraps each line to the terminal's width, with a hanging indent.
 func (st Style) Text(s string) string {
 	var b strings.Builder

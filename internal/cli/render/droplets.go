@@ -2,6 +2,7 @@ package render
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/ui/view"
+	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -26,8 +28,12 @@ func DropletsPlain(droplets []*doproxyv1.Droplet) (text string) {
 }
 
 // DropletsTable lists droplets for a terminal, with indexes, problems and cost.
-func DropletsTable(st output.Style, now time.Time, droplets []*doproxyv1.Droplet, held []*doproxyv1.Pool, stale string) string {
-	findings := st.Findings(now, append(view.PoolFindings(now, held, nil), view.DropletFindings(droplets, held)...))
+func DropletsTable(st output.Style, now time.Time, droplets []*doproxyv1.Droplet, pools []*doproxyv1.Pool, stale string) string {
+	problems := ServerFindings(now, droplets, pools)
+	if stale != "" { // the note above the table says it
+		problems = slices.DeleteFunc(problems, func(f view.Finding) bool { return f.Type == string(inventory.EventStoreUnreachable) })
+	}
+	findings := st.Findings(now, problems)
 	if stale != "" {
 		stale = st.Note(view.Bad, "the store is unreachable; showing the last known inventory: "+output.Sanitize(stale))
 	}
@@ -46,6 +52,12 @@ func DropletsTable(st output.Style, now time.Time, droplets []*doproxyv1.Droplet
 		text += fmt.Sprintf(", and %d of unknown price", unknown)
 	}
 	return output.JoinParagraphs(stale, st.Table(now, t, true), findings, st.Text(text))
+}
+
+// ServerFindings returns the problems of pools and their droplets or members, without advice on the pools' files.
+func ServerFindings(now time.Time, servers []*doproxyv1.Droplet, pools []*doproxyv1.Pool) []view.Finding {
+	isAdvice := func(f view.Finding) bool { return f.Type == "" }
+	return view.WithDroplets(slices.DeleteFunc(view.PoolFindings(now, pools...), isAdvice), servers, pools...)
 }
 
 // HeldDroplets returns the distinct names of the droplets whose removal is blocked.

@@ -98,6 +98,7 @@ func addFields(g *output.Grid, prefix string, m protoreflect.Message) {
 		name, v, isMessage := prefix+string(fd.Name()), m.Get(fd), fd.Kind() == protoreflect.MessageKind && !fd.IsMap()
 		switch {
 		case !m.Has(fd), fd.IsList() && isMessage:
+		case name == "traffic_problem" && g.Style.Terminal: // it follows the fields, with its cause
 		case isMessage && strings.HasPrefix(string(fd.Message().FullName()), "doproxy."):
 			addFields(g, name+".", v.Message())
 		case name == "cost_hourly_micros", name == "price_hourly_micros":
@@ -119,7 +120,7 @@ func PoolText(st output.Style, now time.Time, p *doproxyv1.Pool) string {
 		variants = st.Table(now, output.TableOf(p.GetVariantStatuses(), view.VariantColumns), true) + st.Text(view.VariantNotes(now, p))
 		p.VariantStatuses = nil // the table has them
 	}
-	findings := append(view.ConditionFindings(p.GetConditions()), view.PoolFindings(now, []*doproxyv1.Pool{p}, p.GetConditions())...)
+	findings := view.PoolFindings(now, p)
 	return output.JoinParagraphs(fields, variants, poolNotes(st, now, []*doproxyv1.Pool{p}, nil), st.Findings(now, findings))
 }
 
@@ -142,7 +143,7 @@ const noPools = "There are no pools. Define one in a file and run doproxy apply 
 // PoolsTable lists pools and their problems for a terminal.
 func PoolsTable(st output.Style, now time.Time, pools []*doproxyv1.Pool) string {
 	return output.JoinParagraphs(st.Table(now, output.TableOf(pools, view.PoolColumns), true)+poolNotes(st, now, pools, nil),
-		st.Findings(now, view.PoolFindings(now, pools, nil)))
+		st.Findings(now, view.PoolFindings(now, pools...)))
 }
 
 func poolNotes(st output.Style, now time.Time, pools []*doproxyv1.Pool, shown []*doproxyv1.Condition) string {

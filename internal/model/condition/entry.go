@@ -106,6 +106,10 @@ const (
 	WarnsAfterRollout
 	// WarnsAfterRestore marks a sign that the backup from which a cluster was launched is outdated.
 	WarnsAfterRestore
+	// FailedRelease marks a release that has stopped until an operator acts. Its problem has the log, and includes what waits for it.
+	FailedRelease
+	// FailedStart marks a sign that new droplets do not come into service. It is shown with the release or boot that has failed, if any.
+	FailedStart
 	// IntermediateStep marks an event of a droplet that summaries omit, because a later one has the result.
 	IntermediateStep
 	// RemovalStep marks an event of a droplet's removal.

@@ -50,6 +50,7 @@ var poolTypes = []Entry{
 		SymptomOf: []inventory.EventType{PoolStopped},
 		Paging:    Paging{AddsImpact: true},
 		Guide:     Guide{Links: []Link{ToDroplets}, Actions: []Action{Resume}},
+		Traits:    FailedStart,
 	},
 	{
 		Type: PoolCheckFailing, Kind: Condition, Severity: Info,
@@ -59,6 +60,7 @@ var poolTypes = []Entry{
 		Family:   Application,
 		Progress: Vague,
 		Guide:    Guide{Links: []Link{ToLogs, ToDroplets}, Actions: []Action{Undo}},
+		Traits:   FailedStart,
 	},
 	{
 		Type: inventory.EventCheckRedirected, Kind: Condition, Severity: Warning,
@@ -99,6 +101,7 @@ var poolTypes = []Entry{
 		Fix:     "If it is scaled to zero, run doproxy scale POOL=1.",
 		Family:  Creation,
 		Guide:   Guide{Links: []Link{ToSize}, ReplacesFix: true},
+		Traits:  FailedStart,
 	},
 	{
 		Type: inventory.EventPoolErrors, Kind: Condition, Severity: Critical,
@@ -154,7 +157,7 @@ var poolTypes = []Entry{
 		Type: PoolStopped, Kind: Condition, Severity: Warning,
 		Meaning: "Creates stopped after repeated failures.",
 		Fix:     "Fix the cause, then run doproxy apply -f FILE or doproxy resume pools/NAME.",
-		Traits:  InForecast,
+		Traits:  InForecast | FailedStart,
 		Family:  Creation,
 		Paging:  Paging{AddsImpact: true},
 		Guide:   Guide{Links: []Link{ToDroplets}, Actions: []Action{Resume}},

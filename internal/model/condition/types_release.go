@@ -50,6 +50,7 @@ var releaseTypes = []Entry{
 		Family:  Deployment,
 		Paging:  Paging{AddsImpact: true},
 		Guide:   Guide{Links: []Link{ToLogs, ToReleases}, Actions: []Action{ResumeRollout, Undo}, ReplacesFix: true},
+		Traits:  FailedRelease,
 	},
 	{
 		Type: RolloutOutage, Kind: Condition, Severity: Warning,
@@ -90,6 +91,7 @@ var releaseTypes = []Entry{
 		Paging:   Paging{AddsImpact: true},
 		Progress: Vague,
 		Guide:    Guide{Links: []Link{ToLogs, ToReleases}, Actions: []Action{ResumeRollout, Undo}, ReplacesFix: true},
+		Traits:   FailedStart,
 	},
 	{
 		Type: ReleaseAwaitsSource, Kind: Condition, Severity: Info,
@@ -113,6 +115,7 @@ var releaseTypes = []Entry{
 		Paging:   Paging{AddsImpact: true},
 		Progress: Concurrent,
 		Guide:    Guide{Links: []Link{ToReleases}, Actions: []Action{Undo}},
+		Traits:   FailedRelease,
 	},
 	{
 		Type: ReleaseUnknown, Kind: EventAndCondition, Severity: Warning,
@@ -122,6 +125,7 @@ var releaseTypes = []Entry{
 		Paging:   Paging{AddsImpact: true},
 		Progress: Concurrent,
 		Guide:    Guide{Links: []Link{ToReleases}, Actions: []Action{Undo}},
+		Traits:   FailedRelease,
 	},
 	{
 		Type: JobFailed, Kind: Condition, Severity: Warning,

@@ -70,8 +70,12 @@ func TestLayers(t *testing.T) {
 			if !isOurs {
 				continue
 			}
-			if other, ok := all.find(target); ok && other.depth < own.depth {
+			other, ok := all.find(target)
+			if ok && other.depth < own.depth {
 				t.Errorf("%s (%s) imports %s from a higher layer (%s)", pkg, own.name, target, other.name)
+			}
+			if strings.HasPrefix(pkg, "internal/ui") && other.name == "Controllers" {
+				t.Errorf("%s imports the controller %s: views display what the API sends, and take names from the model", pkg, target)
 			}
 			for _, rule := range restrictedImports {
 				if rule.packages.MatchString(target) && !rule.importers.MatchString(pkg) {

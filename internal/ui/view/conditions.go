@@ -43,8 +43,8 @@ func conditionLine(c *pb.Condition, node string) string {
 	return text + "\n"
 }
 
-// ConditionFindings are conditions for people.
-func ConditionFindings(conditions []*pb.Condition) (all []Finding) {
+// conditionFindings are conditions for people.
+func conditionFindings(conditions []*pb.Condition) (all []Finding) {
 	for _, c := range conditions {
 		all = append(all, conditionFinding(c, ""))
 	}

@@ -128,6 +128,26 @@ func DropletFindings(droplets []*pb.Droplet, pools []*pb.Pool) (all []Finding) {
 	return all
 }
 
+// WithDroplets adds DropletFindings to the findings of pools. Each joins the problem that explains it, if there is one.
+func WithDroplets(findings []Finding, droplets []*pb.Droplet, pools ...*pb.Pool) []Finding {
+	findings = slices.Clone(findings)
+	for _, detail := range DropletFindings(droplets, pools) {
+		detail.Type = dropletDetail
+		isCause := func(f Finding) bool {
+			return f.ExplainsDroplets(detail.About) || (f.Type == dropletDetail && f.About == detail.About)
+		}
+		if i := slices.IndexFunc(findings, isCause); i >= 0 {
+			findings[i].Related = append(slices.Clip(findings[i].Related), detail)
+		} else {
+			findings = append(findings, detail)
+		}
+	}
+	return findings
+}
+
+// dropletDetail is the type of the findings that come from droplets, and not from conditions.
+const dropletDetail = "droplet"
+
 // isHeldBack says that DigitalOcean refused to create the droplet, and that one of the pools says why nothing is created in it.
 func isHeldBack(pools []*pb.Pool, d *pb.Droplet) bool {
 	return d.GetReasonType() == string(inventory.ReasonRefused) && slices.ContainsFunc(pools, func(p *pb.Pool) bool {

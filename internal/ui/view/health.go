@@ -17,15 +17,10 @@ var verdicts = map[pb.Health_State]Cell{
 
 // Verdict returns the cluster's health as the agent judged it. For an older agent, it follows from the first of the Findings.
 func Verdict(s *pb.GetStatusResponse, findings []Finding) Cell {
-	switch verdict, isKnown := verdicts[s.GetHealth().GetState()]; {
-	case isKnown:
+	if verdict, isKnown := verdicts[s.GetHealth().GetState()]; isKnown {
 		return verdict
-	case len(findings) == 0 || findings[0].Tone == Quiet:
-		return verdicts[pb.Health_STATE_HEALTHY]
-	case findings[0].Tone == Bad:
-		return verdicts[pb.Health_STATE_CRITICAL]
 	}
-	return verdicts[pb.Health_STATE_WARNING]
+	return legacyVerdict(findings)
 }
 
 func severityTone(c *pb.Condition) Tone {
@@ -37,27 +32,6 @@ func severityTone(c *pb.Condition) Tone {
 	default:
 		return Warn
 	}
-}
-
-// healthFindings returns the problems behind the verdict, followed by configuration advice, which does not affect it.
-func healthFindings(s *pb.GetStatusResponse) []Finding {
-	var all []Finding
-	for _, c := range s.GetHealth().GetProblems() {
-		f := conditionFinding(c, c.GetNode())
-		f.ID += ID(c.GetPool())
-		all = append(all, f)
-	}
-	note := func(f Finding) {
-		f.Tone = Quiet
-		all = append(all, f)
-	}
-	for _, n := range s.GetNodes() {
-		nodeAdvice(n, note)
-	}
-	for _, p := range s.GetPools() {
-		poolAdvice(p, note)
-	}
-	return all
 }
 
 // healthLines formats the verdict and its problems for a pipe.
@@ -80,4 +54,14 @@ func isDown(d *pb.Droplet) bool {
 		}
 	}
 	return d.GetUnhealthyTime() != nil || d.GetPhase() == pb.Phase_PHASE_SERVING && 2*down > max(len(d.GetHealth()), int(d.GetNodesLive()))
+}
+
+// storeFix returns the agent's advice for an unreachable store. Older agents send none.
+func storeFix(s *pb.GetStatusResponse) string {
+	for _, c := range s.GetHealth().GetProblems() {
+		if inventory.EventType(c.GetType()) == inventory.EventStoreUnreachable && c.GetFix() != "" {
+			return c.GetFix()
+		}
+	}
+	return "restart the store's members; if most are lost, see docs/disaster-recovery.md"
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/doproxy/doproxy/node"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -72,7 +72,7 @@ func NodeLine(now time.Time, n *pb.Node) string {
 
 // ownError is a node's error, unless a condition of the node reports it.
 func ownError(n *pb.Node) string {
-	if slices.ContainsFunc(n.GetConditions(), HasType(node.EventHAProxyRefused)) {
+	if slices.ContainsFunc(n.GetConditions(), HasType(condition.HAProxyRefused)) {
 		return ""
 	}
 	return n.GetError()

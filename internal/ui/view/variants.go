@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -36,7 +36,7 @@ func variantsLine(now time.Time, p *pb.Pool, shown []*pb.Condition) string {
 
 // refusedVariants are those of which DigitalOcean makes no droplets now, and why where none of the conditions that are shown says so.
 func refusedVariants(now time.Time, p *pb.Pool, shown []*pb.Condition) (refused []string) {
-	isRefusal := HasType(fleet.EventVariantRefused)
+	isRefusal := HasType(condition.VariantRefused)
 	for _, v := range p.GetVariantStatuses() {
 		r := v.GetRefusal()
 		if r == nil || r.GetRetryTime() != nil && !r.GetRetryTime().AsTime().After(now) { // the next droplet shows whether it can be had
@@ -47,7 +47,7 @@ func refusedVariants(now time.Time, p *pb.Pool, shown []*pb.Condition) (refused 
 			text += " until " + Stamp(r.GetRetryTime())
 		}
 		if !slices.ContainsFunc(shown, func(c *pb.Condition) bool {
-			variant := c.GetParameters()[fleet.ParameterVariant] // older leaders leave it out, and report each variant all the same
+			variant := c.GetParameters()[condition.ParameterVariant] // older leaders leave it out, and report each variant all the same
 			return isRefusal(c) && c.GetPool() == p.GetName() && (variant == "" || variant == v.GetName())
 		}) {
 			text += ": " + r.GetMessage()

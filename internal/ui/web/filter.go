@@ -11,9 +11,11 @@ import (
 // matchingPools returns the pools whose name, routes, image or problems contain every word of a query, problems first.
 func (c cluster) matchingPools(query string) []*pb.Pool {
 	problems := map[string]string{}
-	for _, f := range c.Findings {
-		if f.Tone != view.Quiet {
-			problems[f.About] += " " + f.Message
+	for _, worst := range c.Findings {
+		for _, f := range worst.All() {
+			if f.Tone != view.Quiet {
+				problems[f.About] += " " + f.Message
+			}
 		}
 	}
 	pools := slices.Clone(c.Status.GetPools())

@@ -12,15 +12,16 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/lists"
+	problems "github.com/doproxy/doproxy/internal/model/problem"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// card is one cause. Its Finding is the most severe of those that follow from it.
+// card shows one problem.
 type card struct {
 	view.Finding
-	Related []view.Finding  // the other findings with this cause
 	Blocks  []*pb.Operation // that wait for it
 	Similar []*card         // the same kind of problem elsewhere
 
@@ -29,9 +30,9 @@ type card struct {
 	Fixes          []string // that no button or link replaces
 }
 
-// cards returns a card for each cause among findings, and the operations of c that no card explains.
+// cards returns a card for each finding, and the operations of c that no card explains.
 func (p *Page) cards(ctx context.Context, conn grpc.ClientConnInterface, c cluster, findings []view.Finding) ([]*card, []*pb.Operation) {
-	all := foldCauses(c.attributeCoverage(findings))
+	all := lists.Map(c.attributeCoverage(findings), newCard)
 	work := c.foldWork(all)
 	groups := groupSimilar(all)
 
@@ -44,7 +45,7 @@ func (p *Page) cards(ctx context.Context, conn grpc.ClientConnInterface, c clust
 		isInspected := isProminent && isPool(k.About)
 		calls.Go(func() {
 			suspect := c.pool(k.About).GetActiveRollout()
-			if isInspected && suspect == nil && k.has(condition.Application) {
+			if isInspected && suspect == nil && k.Has(condition.Application) {
 				suspect = recentDeploy(ctx, conn, k.About, p.Now())
 			}
 			c.advise(k, suspect)
@@ -55,10 +56,14 @@ func (p *Page) cards(ctx context.Context, conn grpc.ClientConnInterface, c clust
 	return groups, work
 }
 
-func (k *card) findings() []view.Finding { return append([]view.Finding{k.Finding}, k.Related...) }
-
-func (k *card) has(wanted condition.Family) bool {
-	return slices.ContainsFunc(k.findings(), func(f view.Finding) bool { return familyOf(f) == wanted })
+func newCard(f view.Finding) *card {
+	all := f.All()
+	for i := range all {
+		all[i].Message = strings.TrimPrefix(all[i].Message, "pool "+view.ID(all[i].About)+": ") // the link names it
+	}
+	k := &card{Finding: all[0]}
+	k.Related = all[1:]
+	return k
 }
 
 // attributeCoverage makes the note about missing statistics a symptom of a missing node's failure, if that is among the findings.
@@ -68,52 +73,12 @@ func (c cluster) attributeCoverage(findings []view.Finding) []view.Finding {
 		isSubject := func(m *pb.MissingNode) bool { return m.GetNode() == f.About }
 		return slices.ContainsFunc(c.Traffic.Response.GetCoverage().GetMissing(), isSubject) && familyOf(f) == condition.Machine
 	})
-	if note >= 0 && cause >= 0 {
-		findings = slices.Clone(findings)
-		findings[note].About = findings[cause].About
-		findings[note].Type = findings[cause].Type
+	if note < 0 || cause < 0 {
+		return findings
 	}
-	return findings
-}
-
-// foldCauses returns a card for each cause. findings has the most severe first.
-func foldCauses(findings []view.Finding) (all []*card) {
-	bySubject := map[string][]*card{}
-	for _, f := range findings {
-		f.Message = strings.TrimPrefix(f.Message, "pool "+view.ID(f.About)+": ") // the link names it
-		subject := subjectOf(f)
-		if i := slices.IndexFunc(bySubject[subject], func(k *card) bool { return k.shares(f) }); i >= 0 {
-			bySubject[subject][i].Related = append(bySubject[subject][i].Related, f)
-			continue
-		}
-		k := &card{Finding: f}
-		all = append(all, k)
-		bySubject[subject] = append(bySubject[subject], k)
-	}
-	return all
-}
-
-// subjectOf returns the pool, node or host at which a finding's cause lies. It is empty for the cluster.
-func subjectOf(f view.Finding) string {
-	parameters := f.Condition.GetParameters()
-	if node, _, _ := strings.Cut(parameters[condition.ParameterNodes], ","); node != "" && familyOf(f) == condition.Machine {
-		return api.NodeName(node)
-	}
-	return cmp.Or(parameters[condition.ParameterHost], f.About)
-}
-
-// shares reports whether a finding about the card's subject has the card's cause.
-func (k *card) shares(f view.Finding) bool {
-	switch own := familyOf(f); {
-	case f.Type == dropletDetail:
-		return k.Type == dropletDetail || k.has(condition.Application) || k.has(condition.Creation) || k.has(condition.Deployment)
-	case own == "" && f.Tone == view.Quiet && k.has(condition.Machine): // such as the sessions that a drained node still has
-		return true
-	case own == "":
-		return f.Type != "" && f.Type == k.Type
-	default:
-		return k.has(own) || slices.Contains(condition.Of(k.Type).ProlongedBy, own)
-	}
+	findings = slices.Clone(findings)
+	findings[cause].Related = append(slices.Clip(findings[cause].Related), findings[note])
+	return slices.Delete(findings, note, note+1)
 }
 
 // foldWork moves operations into the cards that block them, and returns the others.
@@ -122,8 +87,8 @@ func (c cluster) foldWork(cards []*card) (others []*pb.Operation) {
 		if c.isRepair(o, cards) {
 			continue
 		}
-		if i := slices.IndexFunc(cards, func(k *card) bool { return k.isBlocking(o) }); i >= 0 {
-			cards[i].Blocks = append(cards[i].Blocks, o)
+		if i := slices.IndexFunc(cards, func(k *card) bool { return c.isBlockedBy(o, k) }); i >= 0 {
+			cards[i].addBlocked(o)
 		} else {
 			others = append(others, o)
 		}
@@ -131,22 +96,38 @@ func (c cluster) foldWork(cards []*card) (others []*pb.Operation) {
 	return others
 }
 
+// addBlocked adds an operation that waits for the card's problem, and its error if that says more.
+func (k *card) addBlocked(o *pb.Operation) {
+	k.Blocks = append(k.Blocks, o)
+	if !slices.ContainsFunc(k.All(), func(f view.Finding) bool { return strings.Contains(f.Message, o.GetError()) }) {
+		k.Related = append(k.Related, view.Finding{About: o.GetTarget(), Message: o.GetError()})
+	}
+}
+
 // isRepair reports whether a pool's size operation only waits for failing droplets. The API lists one although the size has not changed.
 func (c cluster) isRepair(o *pb.Operation, cards []*card) bool {
 	pool := c.pool(o.GetTarget())
-	isSize := o.GetName() == api.OperationName("pools", view.ID(o.GetTarget()), api.OperationSize)
-	isFailing := slices.ContainsFunc(cards, func(k *card) bool { return k.About == o.GetTarget() && k.has(condition.Application) })
-	return isSize && isFailing && pool.GetServing() == pool.GetDesired()
+	isFailing := slices.ContainsFunc(cards, func(k *card) bool { return k.About == o.GetTarget() && k.Has(condition.Application) })
+	return isSizeOperation(o) && isFailing && pool.GetServing() == pool.GetDesired()
 }
 
-// isBlocking reports whether the card has the condition that an operation waits for.
-func (k *card) isBlocking(o *pb.Operation) bool {
-	if len(o.GetConditions()) == 0 || o.GetError() != "" {
+// isBlockedBy reports whether a card has the condition that an operation waits for, or the failed release that has stopped it.
+func (c cluster) isBlockedBy(o *pb.Operation, k *card) bool {
+	if conditions := o.GetConditions(); len(conditions) > 0 && o.GetError() == "" {
+		return k.Problem != nil && problems.Explains(k.Problem, conditions[0])
+	}
+	if !k.Involves(o.GetTarget()) {
 		return false
 	}
-	blocker := view.ConditionFindings(o.GetConditions()[:1])[0]
-	isSame := func(f view.Finding) bool { return f.Type != "" && f.Type == blocker.Type && f.About == blocker.About }
-	return slices.ContainsFunc(k.findings(), isSame) || (subjectOf(blocker) == subjectOf(k.Finding) && k.shares(blocker))
+
+	hasStopped := o.GetError() != "" && k.Has(condition.Deployment, condition.Creation)
+	lacksDroplets := k.Has(condition.Creation) || k.Type == string(inventory.EventPoolDown)
+	failsToStart := lacksDroplets && isSizeOperation(o) && c.pool(o.GetTarget()).GetStartFailure() != nil
+	return hasStopped || failsToStart
+}
+
+func isSizeOperation(o *pb.Operation) bool {
+	return o.GetName() == api.OperationName("pools", view.ID(o.GetTarget()), api.OperationSize)
 }
 
 // groupSimilar folds many cards of one type into the first, so that a wide outage does not hide other problems. A message that many
@@ -178,7 +159,10 @@ func groupSimilar(all []*card) (groups []*card) {
 
 // advise gives a card its buttons and links, and the fixes that they do not replace.
 func (c cluster) advise(k *card, suspect *pb.Rollout) {
-	for _, f := range k.findings() {
+	for _, f := range k.All() {
+		if isPool(k.About) && f.About != k.About { // a linked pool recovers with its source
+			continue
+		}
 		buttons, links := c.remediesOf(f, suspect), c.linksOf(f)
 		k.Buttons = appendNew(k.Buttons, buttons...)
 		k.Links = appendNew(k.Links, links...)

@@ -8,9 +8,6 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// dropletDetail is the type of the findings that a pool's page derives from its droplets.
-const dropletDetail = "droplet"
-
 // linkTargets has the page of each link. "POOL" in a path is the finding's pool.
 var linkTargets = map[condition.Link]offer{
 	condition.ToDroplets:     {"POOL#droplets", "Droplets"},
@@ -31,7 +28,11 @@ func familyOf(f view.Finding) condition.Family { return condition.Of(f.Type).Fam
 
 // linksOf returns the pages that say more about a finding.
 func (c cluster) linksOf(f view.Finding) (all []offer) {
-	for _, to := range guideOf(f).Links {
+	links := guideOf(f).Links
+	if len(f.Log) > 0 {
+		links = appendNew([]condition.Link{condition.ToLogs}, links...)
+	}
+	for _, to := range links {
 		link := linkTargets[to]
 		isLog := to == condition.ToLogs || to == condition.ToErrors
 		needsPool := strings.HasPrefix(link.Path, "POOL")

@@ -59,7 +59,7 @@ func (p *Page) date(ctx context.Context, conn grpc.ClientConnInterface, k *card,
 	id := k.About + " " + k.ID
 	o := p.onsets.get(id, p.Now())
 	var starts []time.Time
-	if maySearch && !o.wasSearched && k.has(condition.Application) {
+	if maySearch && !o.wasSearched && k.Has(condition.Application) {
 		o.wasSearched = true
 		starts = append(starts, firstUnhealthy(ctx, conn, k.About))
 		if k.Type != string(inventory.EventPoolDegraded) {

@@ -12,7 +12,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	"github.com/doproxy/doproxy/inventory"
@@ -195,7 +194,8 @@ func judge(c cluster) verdict {
 	if balancers == 1 {
 		verb = " distributes"
 	}
-	v := verdict{Tone: view.Good, Short: "Healthy",
+	judged := view.Verdict(c.Status, c.Findings)
+	v := verdict{Tone: judged.Tone, Short: judged.Text,
 		Long: view.Count(balancers, "load balancer") + verb + " traffic across " + view.Count(serving, "droplet") + "."}
 	if starting > 0 {
 		v.Long += " Starting: " + view.Number(int64(starting)) + "."
@@ -208,18 +208,6 @@ func judge(c cluster) verdict {
 	}
 	if c.Status.GetStoreError() != "" {
 		v.Long = "Pools and droplets show their last known state."
-	}
-	if c.Status.GetHealth() != nil {
-		judged := view.Verdict(c.Status, c.Findings)
-		v.Tone, v.Short = judged.Tone, judged.Text
-		return v
-	}
-	isQuiet := func(f view.Finding) bool { return f.Tone == view.Quiet }
-	if n := len(slices.DeleteFunc(slices.Clone(c.Findings), isQuiet)); n > 0 {
-		v.Tone, v.Short = view.Warn, view.Count(n, "warning")+" to review"
-		if c.Findings[0].Tone == view.Bad {
-			v.Tone, v.Short = view.Bad, "Needs attention"
-		}
 	}
 	return v
 }
@@ -313,11 +301,9 @@ func (p *Page) pool(r *http.Request, conn grpc.ClientConnInterface) (any, error)
 		v.Offers = c.offers(name, "pause-pool")
 	}
 	v.RolloutOffers = append(c.offers(name, rolloutActions(v.Rollout)...), c.lastGoodRollback(name, v.Rollout)...)
-	for _, f := range c.Findings {
-		affectsAll := f.About == "" && (f.Tone == view.Bad || familyOf(f) == condition.Suspension)
-		if f.About == name || affectsAll {
-			v.Own = append(v.Own, f)
-		}
+	v.Own = view.PoolFindings(p.Now(), pool)
+	if pool.GetDiagnosis() == nil {
+		v.Own = view.LegacyFindingsOfPool(c.Findings, name)
 	}
 	if len(v.Own) > 0 && v.Own[0].Tone != view.Quiet {
 		v.State.Tone = v.Own[0].Tone
@@ -333,10 +319,7 @@ func (p *Page) pool(r *http.Request, conn grpc.ClientConnInterface) (any, error)
 	}
 	columns := slices.DeleteFunc(columnsOf(servers), isOfAll)
 	v.Droplets = view.NewTable(servers, (*pb.Droplet).GetHostname, columns)
-	for _, f := range view.DropletFindings(servers, c.Status.GetPools()) {
-		f.Type = dropletDetail
-		v.Own = append(v.Own, f)
-	}
+	v.Own = view.WithDroplets(v.Own, servers, c.Status.GetPools()...)
 	var calls sync.WaitGroup
 	filter := url.Values{}
 	if v.IsFailing() && pool.GetBackend().GetTcpPort() == 0 {

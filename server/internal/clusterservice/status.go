@@ -52,7 +52,7 @@ func (s *Service) GetStatus(ctx context.Context, req *pb.GetStatusRequest) (*pb.
 		resp.StoreErrorTime = api.Timestamp(st.Since)
 	}
 	now := time.Now()
-	resp.Health = s.health(ctx, st, now)
+	resp.Health = condition.Diagnose(st, s.Conditions(), auth.FromContext(ctx), now)
 	for _, id := range api.NodeIDs(st) {
 		resp.Nodes = append(resp.Nodes, api.NodeToProto(st, id, now))
 	}
@@ -98,13 +98,4 @@ func (s *Service) StandingConditions() []inventory.Condition {
 // Problems returns the conditions behind the cluster's verdict, most severe first.
 func (s *Service) Problems() []inventory.Condition {
 	return condition.Problems(s.Store.Mirror.State(), s.Conditions(), time.Now())
-}
-
-// health judges only what the caller may see, so that the verdict reveals nothing about other pools.
-func (s *Service) health(ctx context.Context, st *inventory.State, now time.Time) *pb.Health {
-	h := &pb.Health{Problems: api.ConditionsToProto(condition.Problems(st, s.Conditions(), now))}
-	if identity := auth.FromContext(ctx); len(identity.Pools) > 0 {
-		h, _ = identity.Limit(st, h).(*pb.Health)
-	}
-	return condition.Verdict(h.GetProblems())
 }

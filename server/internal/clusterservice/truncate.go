@@ -37,12 +37,13 @@ func truncateStatus(m *pb.GetStatusResponse) {
 	if proto.Size(m) <= maxStatus {
 		return
 	}
-	m.Omitted = append(m.Omitted, "long texts", "list items after the first 200")
+	m.Omitted = append(m.Omitted, "long texts", "list items after the first 200", "details of problems")
 	m.Conditions = m.Conditions[:min(len(m.Conditions), maxStatusItems)]
 	if h := m.Health; h != nil {
 		n := min(len(h.Problems), maxStatusItems)
 		silences := slices.DeleteFunc(h.Problems[n:], func(c *pb.Condition) bool { return c.GetType() != string(condition.Silenced) })
 		h.Problems = slices.Concat(h.Problems[:n], silences) // no other method lists them
+		truncateDiagnosis(h.GetDiagnosis())
 	}
 	m.Unreadable = m.Unreadable[:min(len(m.Unreadable), maxStatusItems)]
 	m.Events = m.Events[max(0, len(m.Events)-maxStatusItems):]
@@ -50,6 +51,19 @@ func truncateStatus(m *pb.GetStatusResponse) {
 		n.Conditions = n.Conditions[:min(len(n.Conditions), maxStatusItems/10)]
 	}
 	truncateStrings(m.ProtoReflect())
+}
+
+// truncateDiagnosis keeps the worst problems, and the details of only the first few.
+func truncateDiagnosis(d *pb.Diagnosis) {
+	const few = maxStatusItems / 10
+	d.Problems = d.Problems[:min(len(d.Problems), maxStatusItems)]
+	for i, p := range d.Problems {
+		p.Related = p.Related[:min(len(p.Related), few)]
+		if i >= few {
+			p.Related = nil
+			p.Log = nil
+		}
+	}
 }
 
 // truncateStrings shortens every text in a message, except in maps.

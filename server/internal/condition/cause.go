@@ -43,6 +43,24 @@ func addCauses(st *inventory.State, problems []inventory.Condition, now time.Tim
 	}
 }
 
+// addBootFailures says why a pool has no droplet yet, if they fail to start. During an attempt, no other condition does.
+func addBootFailures(st *inventory.State, problems []inventory.Condition) {
+	for i := range problems {
+		c := &problems[i]
+		p := st.Pools.Get(c.Pool)
+		lacksDroplets := c.Type == inventory.EventPoolEmpty || c.Type == inventory.EventPoolDown
+		if p == nil || !lacksDroplets {
+			continue
+		}
+		if _, isExplained := condition.CauseOf(*c, problems); isExplained || p.Desired == 0 {
+			continue
+		}
+		if f := BootFailure(st, p); f != nil {
+			c.Message += "; " + f.GetMessage()
+		}
+	}
+}
+
 // describeFailedCheck returns a clause about the first serving droplet that fails its health check, or "".
 func describeFailedCheck(st *inventory.State, p *inventory.Pool) string {
 	nodes := st.SortedNodes()

@@ -7,11 +7,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/phrase"
 )
 
@@ -65,12 +67,12 @@ func ofRollout(st *inventory.State, pool string, now time.Time) (all []inventory
 	}
 	if state := release.StateOf(st, st.Pools.Get(pool)); state.NeedsOperator() && state != release.Failed {
 		p := r.Paused
-		all = append(all, ofPool(condition.RolloutPaused, pool, p.Since, "the rollout is paused: "+cmp.Or(p.Message, string(p.Reason)),
+		why := api.RolloutPauseText(&pb.RolloutPause{Reason: string(p.Reason), Message: p.Message})
+		all = append(all, ofPool(condition.RolloutPaused, pool, p.Since, "the rollout is paused: "+why,
 			"`doproxy rollout resume "+pool+"`"))
 	}
 	current := st.Generations.Get(inventory.GenerationName(pool, r.Generation))
-	failed := st.Generations.Get(inventory.GenerationName(pool, r.Generation-1))
-	if current != nil && failed != nil && current.Trigger == inventory.TriggerRevert && now.Sub(current.Created) < rollbackNotice {
+	if failed := revertedGeneration(st, pool); failed != nil && now.Sub(current.Created) < rollbackNotice {
 		all = append(all, ofPool(condition.RolloutReverted, pool, current.Created,
 			fmt.Sprintf("%s was rolled back: %s", describeGeneration(failed), failed.Failure),
 			"see `doproxy rollout status "+pool+"`, and deploy a fixed release"))

@@ -23,34 +23,35 @@ func Problems(st *inventory.State, local []inventory.Condition, now time.Time) [
 		return isSymptom && !condition.Of(c.Type).Has(condition.ClientImpact)
 	})
 	addCauses(st, all, now)
+	addBootFailures(st, all)
 	slices.SortStableFunc(all, func(a, b inventory.Condition) int {
 		return cmp.Compare(condition.SeverityOf(b.Type), condition.SeverityOf(a.Type))
 	})
 	return all
 }
 
-// Verdict returns the health that follows from problems, which are sorted by severity.
-func Verdict(problems []*pb.Condition) *pb.Health {
-	h := &pb.Health{State: pb.Health_STATE_HEALTHY, Summary: "no problems", Problems: problems}
+// judge returns the verdict that follows from problems, which are sorted by severity.
+func judge(problems []*pb.Problem) (state pb.Health_State, summary string) {
 	count := 0
-	for _, c := range problems {
-		if c.GetSeverity() > pb.Severity_SEVERITY_INFO {
+	for _, p := range problems {
+		if p.GetCondition().GetSeverity() > pb.Severity_SEVERITY_INFO {
 			count++
 		}
 	}
 	if count == 0 {
-		return h
+		return pb.Health_STATE_HEALTHY, "no problems"
 	}
-	worst := problems[0]
-	h.State, h.Summary = pb.Health_STATE_WARNING, worst.GetMessage()
-	if worst.GetSeverity() == pb.Severity_SEVERITY_CRITICAL {
-		h.State = pb.Health_STATE_CRITICAL
-	}
+
+	worst := problems[0].GetCondition()
+	summary = worst.GetMessage()
 	if name := cmp.Or(worst.GetPool(), worst.GetNode()); name != "" {
-		h.Summary = path.Base(name) + ": " + h.Summary
+		summary = path.Base(name) + ": " + summary
 	}
 	if count > 1 {
-		h.Summary += fmt.Sprintf(" (and %d more)", count-1)
+		summary += fmt.Sprintf(" (and %d more)", count-1)
 	}
-	return h
+	if worst.GetSeverity() == pb.Severity_SEVERITY_CRITICAL {
+		return pb.Health_STATE_CRITICAL, summary
+	}
+	return pb.Health_STATE_WARNING, summary
 }

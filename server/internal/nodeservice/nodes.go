@@ -10,13 +10,15 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/auth"
 	"github.com/doproxy/doproxy/server/internal/apierror"
+	"github.com/doproxy/doproxy/server/internal/condition"
 	"github.com/doproxy/doproxy/server/internal/paging"
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
 // GetNode implements pb.NodeServiceServer.
-func (s *Service) GetNode(_ context.Context, req *pb.GetNodeRequest) (*pb.Node, error) {
+func (s *Service) GetNode(ctx context.Context, req *pb.GetNodeRequest) (*pb.Node, error) {
 	id, err := api.ParseNode("name", req.GetName())
 	if err != nil {
 		return nil, err
@@ -28,18 +30,27 @@ func (s *Service) GetNode(_ context.Context, req *pb.GetNodeRequest) (*pb.Node, 
 	if ids := api.NodeIDs(st); !slices.Contains(ids, id) {
 		return nil, apierror.NodeNotFound(id, ids)
 	}
-	return api.NodeToProto(st, id, time.Now()), nil
+	return s.describer(ctx, st)(id), nil
+}
+
+// describer returns a function that describes a node with its problems.
+func (s *Service) describer(ctx context.Context, st *inventory.State) func(id string) *pb.Node {
+	now := time.Now()
+	health := condition.Diagnose(st, s.Conditions(), auth.FromContext(ctx), now)
+	return func(id string) *pb.Node {
+		m := api.NodeToProto(st, id, now)
+		m.Diagnosis = condition.NodeDiagnosis(health, id)
+		return m
+	}
 }
 
 // ListNodes implements pb.NodeServiceServer.
-func (s *Service) ListNodes(_ context.Context, req *pb.ListNodesRequest) (*pb.ListNodesResponse, error) {
+func (s *Service) ListNodes(ctx context.Context, req *pb.ListNodesRequest) (*pb.ListNodesResponse, error) {
 	st, err := s.Store.State()
 	if err != nil {
 		return nil, err
 	}
-	now := time.Now()
-	nodes, next, err := paging.Page(api.NodeIDs(st), func(id string) string { return id },
-		func(id string) *pb.Node { return api.NodeToProto(st, id, now) },
+	nodes, next, err := paging.Page(api.NodeIDs(st), func(id string) string { return id }, s.describer(ctx, st),
 		paging.Request{Listing: "nodes", Size: req.GetPageSize(), DefaultSize: 100, MaxSize: 1000, Token: req.GetPageToken()})
 	if err != nil {
 		return nil, err

@@ -15,6 +15,7 @@ type Service struct {
 	pb.UnimplementedNodeServiceServer
 
 	Store         *txn.Store
+	Conditions    func() []inventory.Condition // that only this node knows
 	Local         Local
 	Trail         trail.Trail // nil without an audit log
 	ReloadTimeout time.Duration

@@ -4,13 +4,16 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/internal/model/condition"
+	catalog "github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/auth"
+	"github.com/doproxy/doproxy/server/internal/condition"
 	"github.com/doproxy/doproxy/server/internal/edit"
 	"github.com/doproxy/doproxy/server/internal/paging"
 	"github.com/doproxy/doproxy/server/internal/scope"
@@ -35,7 +38,9 @@ func (s *Service) GetPool(ctx context.Context, req *pb.GetPoolRequest) (*pb.Pool
 	if err != nil {
 		return nil, err
 	}
-	return s.Views.FullPool(st, p, req.GetSecrets()), nil
+	m := s.Views.FullPool(st, p, req.GetSecrets())
+	m.Diagnosis = condition.PoolDiagnosis(st, condition.Diagnose(st, s.Conditions(), auth.FromContext(ctx), time.Now()), p)
+	return m, nil
 }
 
 // ListPools implements pb.PoolServiceServer.
@@ -44,12 +49,16 @@ func (s *Service) ListPools(ctx context.Context, req *pb.ListPoolsRequest) (*pb.
 	if err != nil {
 		return nil, err
 	}
+	health := condition.Diagnose(st, s.Conditions(), auth.FromContext(ctx), time.Now())
 	pools, next, err := paging.Page(scope.Visible(ctx, st).SortedPools(), func(p *inventory.Pool) string { return p.Name },
-		func(p *inventory.Pool) *pb.Pool {
+		func(p *inventory.Pool) (m *pb.Pool) {
 			if req.GetFull() {
-				return s.Views.FullPool(st, p, false)
+				m = s.Views.FullPool(st, p, false)
+			} else {
+				m = s.Views.ListedPool(st, p)
 			}
-			return s.Views.ListedPool(st, p)
+			m.Diagnosis = condition.PoolDiagnosis(st, health, p)
+			return m
 		},
 		paging.Request{Listing: "pools", Size: req.GetPageSize(), DefaultSize: 100, MaxSize: 1000, Token: req.GetPageToken()})
 	if err != nil {
@@ -126,7 +135,7 @@ func (s *Service) DeletePool(ctx context.Context, req *pb.DeletePoolRequest) (*e
 		if err := s.pruneOrdinals(ctx, st, &d.Txn); err != nil {
 			return d, err
 		}
-		d.Event = &inventory.Event{Type: condition.PoolDeleted, Pool: name, Message: "pool deleted, by request"}
+		d.Event = &inventory.Event{Type: catalog.PoolDeleted, Pool: name, Message: "pool deleted, by request"}
 		return d, nil
 	})
 	if err != nil {

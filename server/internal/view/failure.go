@@ -10,6 +10,7 @@ import (
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/condition"
 )
 
 // StartFailure explains why the containers of a pool's last requested template do not start. It is nil if no failure is known.
@@ -29,18 +30,7 @@ func StartFailure(st *inventory.State, p *inventory.Pool) *pb.StartFailure {
 	if failed != nil && len(failed.FailureLog) > 0 {
 		return &pb.StartFailure{Message: fmt.Sprintf("generation %d failed: %s", failed.Number, failed.Failure), Log: failed.FailureLog}
 	}
-	if f := p.BootFailure; f != nil {
-		return &pb.StartFailure{Message: f.Message, Log: f.Log}
-	}
-	if p.Template.Container == nil {
-		return nil
-	}
-	for _, d := range st.PoolDroplets(p.Name) {
-		if d.Phase == inventory.Booting && d.Boot != nil && len(d.Boot.Log) > 0 {
-			return &pb.StartFailure{Message: d.Name + " is not healthy yet: " + d.Boot.Message, Log: d.Boot.Log, Retrying: true}
-		}
-	}
-	return nil
+	return condition.BootFailure(st, p)
 }
 
 // ReleaseError returns an error if a pool's release command, or a release that it awaits, needs an operator.
