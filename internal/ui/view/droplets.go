@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/healthcheck"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -130,11 +131,27 @@ func DropletFindings(droplets []*pb.Droplet, pools []*pb.Pool) (all []Finding) {
 
 // WithDroplets adds DropletFindings to the findings of pools. Each joins the problem that explains it, if there is one.
 func WithDroplets(findings []Finding, droplets []*pb.Droplet, pools ...*pb.Pool) []Finding {
+	var serving, others []*pb.Droplet
+	for _, d := range droplets {
+		if d.GetPhase() == pb.Phase_PHASE_SERVING {
+			serving = append(serving, d)
+		} else {
+			others = append(others, d)
+		}
+	}
+
+	// What keeps new droplets from starting does not explain why a serving one fails.
+	findings = withDetails(findings, DropletFindings(serving, pools), condition.Application)
+	return withDetails(findings, DropletFindings(others, pools), condition.Application, condition.Creation, condition.Deployment)
+}
+
+// withDetails relates each detail to the first finding about its pool that has one of the families, or is such a detail too.
+func withDetails(findings, details []Finding, families ...condition.Family) []Finding {
 	findings = slices.Clone(findings)
-	for _, detail := range DropletFindings(droplets, pools) {
+	for _, detail := range details {
 		detail.Type = dropletDetail
 		isCause := func(f Finding) bool {
-			return f.ExplainsDroplets(detail.About) || (f.Type == dropletDetail && f.About == detail.About)
+			return f.Involves(detail.About) && (f.Has(families...) || f.Type == dropletDetail)
 		}
 		if i := slices.IndexFunc(findings, isCause); i >= 0 {
 			findings[i].Related = append(slices.Clip(findings[i].Related), detail)

@@ -54,11 +54,6 @@ func (f Finding) Involves(name string) bool {
 	return slices.ContainsFunc(f.All(), func(o Finding) bool { return o.About == name })
 }
 
-// ExplainsDroplets reports whether the finding says why droplets of a pool fail or are missing.
-func (f Finding) ExplainsDroplets(pool string) bool {
-	return f.Involves(pool) && f.Has(condition.Application, condition.Creation, condition.Deployment)
-}
-
 // Findings returns the cluster's problems, worst first, followed by advice on its configuration. Only older agents need certificates.
 func Findings(now time.Time, s *pb.GetStatusResponse, certificates []*pb.SiteCertificate) []Finding {
 	d := s.GetHealth().GetDiagnosis()
