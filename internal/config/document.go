@@ -12,6 +12,9 @@ import (
 // DefaultPoolFile is the file that `init` writes, and that `apply` and `launch` read if they are given none.
 const DefaultPoolFile = "pools.yml"
 
+// DefaultRegion is where `launch` puts a new cluster whose container pools name no region, such as those that `init` writes.
+const DefaultRegion = "nyc3"
+
 // Document is what a file of `doproxy apply -f` says.
 type Document struct {
 	Pools []Pool

@@ -55,7 +55,8 @@ and leaves out their values.`,
 	f.StringVar(&opts.app.Domain, "domain", "", "`DOMAIN` to serve with HTTPS (default: any host, over HTTP)")
 	f.IntVar(&opts.port, "port", 0, "`PORT` on which the application listens (default: detected)")
 	f.StringVar(&opts.app.Name, "name", "web", "`NAME` of the pool")
-	f.StringVar(&opts.app.Region, "region", "", "`REGION` of the droplets (default: that of the load balancers)")
+	f.StringVar(&opts.app.Region, "region", config.DefaultRegion,
+		"`REGION` of the droplets; without this flag, they follow the region that launch uses")
 	f.StringVar(&opts.from, "from", "", "another tool's `FILE` to convert, or none (default: detected)")
 	f.VarP((*command.OneFile)(&opts.file), "file", "f", "`FILE` to write, in place of the argument")
 	command.CompleteWith(cmd, "image")
@@ -64,6 +65,9 @@ and leaves out their values.`,
 
 	cmd.RunE = c.RunOffline(func(s *session.Session, _ []string) error {
 		s.Op = "init"
+		if !f.Changed("region") { // launch applies the default, so that the file also suits a cluster elsewhere
+			opts.app.Region = ""
+		}
 		err := opts.check(f.Changed("port"))
 		if err == nil {
 			err = initFile(s, &opts)

@@ -67,7 +67,7 @@ To delete the cluster, run doproxy cluster delete NAME.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&q.name, "name", defaultName, "`NAME` of the cluster, used for its droplets, firewall and context")
-	f.StringVar(&q.region, "region", "", "`REGION`, such as nyc3 (default: the region of FILE's pools)")
+	f.StringVar(&q.region, "region", "", "`REGION`, such as fra1 (default: that of FILE's pools, or "+config.DefaultRegion+" for containers)")
 	f.StringVar(&q.size, "size", "", "`SIZE` of the load balancers (default "+defaultSize+")")
 	f.StringVar(&q.image, "image", "", "Debian or Ubuntu `IMAGE` for the load balancers (default "+defaultImage+
 		", or the newest Debian if DigitalOcean has withdrawn that)")

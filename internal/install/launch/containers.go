@@ -13,10 +13,12 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// placeContainerPools puts the container pools that name no region into the load balancers' region and VPC.
+// placeContainerPools puts the container pools that name no region into the load balancers' region and VPC. If nothing has chosen that
+// region either, both go to the default one.
 func (w *spec) placeContainerPools() {
 	for i := range w.shared.Pools {
 		if t := &w.shared.Pools[i].Template; t.Container != nil && t.Region == "" && len(t.Variants) == 0 {
+			w.template.Region = cmp.Or(w.template.Region, config.DefaultRegion)
 			t.Region, t.VPC = w.template.Region, cmp.Or(t.VPC, w.template.VPC)
 		}
 	}

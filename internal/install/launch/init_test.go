@@ -25,7 +25,7 @@ func TestLaunchAcceptsFileOfInit(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		out, errs := w.must("--dry-run", "--region", "fra1", w.file(string(text)))
+		out, errs := w.must("--dry-run", w.file(string(text)))
 		if want := "With 2 droplets in the file's pools"; !strings.Contains(out, want) {
 			t.Errorf("%q: got %s, want %q in it", flags, out, want)
 		}
@@ -38,7 +38,7 @@ func TestLaunchAcceptsFileOfInit(t *testing.T) {
 func TestLaunchWarnsOfEmptyPool(t *testing.T) {
 	w := newWorld(t, dosim.Options{})
 	for size, want := range map[string]bool{"max: 5": true, "min: 1": false, "desired: 0": false} {
-		_, errs := w.must("--dry-run", "--region", "fra1", w.file(strings.Replace(poolFile("backend: {}"), "min: 1", size, 1)))
+		_, errs := w.must("--dry-run", w.file(strings.Replace(poolFile("backend: {}"), "min: 1", size, 1)))
 		if got := strings.Contains(errs, "pool web: min: 0 (the default) creates no droplets"); got != want {
 			t.Errorf("%s: warned is %t, want %t: %s", size, got, want, errs)
 		}

@@ -193,10 +193,10 @@ func (pl *planner) planLaunch(ctx context.Context, q *request) (*plan, error) {
 			return nil, err
 		}
 	}
+	pl.placeContainerPools()
 	if pl.template.Region == "" {
 		return nil, misused("--region is missing", "choose the region closest to your clients, such as --region nyc3, fra1 or sgp1")
 	}
-	pl.placeContainerPools()
 	if !pl.isNew {
 		if err := pl.prepareLogin(ctx, q); err != nil {
 			return nil, err
