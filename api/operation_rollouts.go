@@ -102,7 +102,7 @@ func RolloutStopped(m *pb.WatchRolloutResponse) error {
 				why += "; " + d.GetHostname() + " fails its health check: " + check
 			}
 		}
-		return OperationStalled(why, append([]string{"see docs/troubleshooting.md#a-rollout-is-stuck"}, undo...)...)
+		return OperationStalled(why, append([]string{"see `doproxy help docs/troubleshooting.md#a-rollout-is-stuck`"}, undo...)...)
 	}
 	return nil
 }

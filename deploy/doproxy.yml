@@ -1,7 +1,7 @@
 # doproxy agent configuration: /etc/doproxy/doproxy.yml.
 #
 # Commented-out keys show their defaults. Uncomment a key to change it.
-# docs/configuration.md explains every key.
+# `doproxy help docs/configuration.md` explains every key.
 
 # Cluster name. All nodes of a cluster use the same name and store.
 #cluster: default

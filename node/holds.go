@@ -52,5 +52,5 @@ func heldMessage(h scalein.HeldServers) string {
 // heldFix says what a person can do about it.
 func heldFix(h scalein.HeldServers) string {
 	return fmt.Sprintf("to remove them, run `doproxy confirm %s`; "+
-		"otherwise see docs/troubleshooting.md#the-scale-in-guard-blocks-a-removal", h.Pool)
+		"otherwise see `doproxy help docs/troubleshooting.md#the-scale-in-guard-blocks-a-removal`", h.Pool)
 }

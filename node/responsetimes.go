@@ -44,7 +44,7 @@ func (t *timesCheck) missingTimes(node string, sample haproxy.Sample, before []i
 			Key: "response-times " + pool, Type: EventResponseTimesMissing, Pool: pool, Node: node, Since: timing.Stamp(sample.Counted),
 			Message: fmt.Sprintf("HAProxy on %s does not log response times for pool %s: canary analysis uses only the error rate", node, pool),
 			Fix: "copy the .LogResponses lines from `doproxy generate --default-template` into your HAProxy template, then run `doproxy " +
-				"reload --all`; see docs/haproxy-template.md#response-times",
+				"reload --all`; see `doproxy help docs/haproxy-template.md#response-times`",
 		}
 		if i := slices.IndexFunc(before, func(old inventory.Condition) bool { return old.Key == c.Key }); i >= 0 {
 			c.Since = before[i].Since

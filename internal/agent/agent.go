@@ -448,6 +448,6 @@ func (a *agent) storeConditions() []inventory.Condition {
 		Key: string(condition.StoreReadOnly), Type: condition.StoreReadOnly, Node: a.cfg.Node, Since: timing.Stamp(since),
 		Message: fmt.Sprintf("the store is read-only: changes are rejected, scaling is suspended, and reserved IPs and DNS records cannot "+
 			"fail over: %v", err),
-		Fix: "see docs/troubleshooting.md#the-store-is-read-only",
+		Fix: "see `doproxy help docs/troubleshooting.md#the-store-is-read-only`",
 	}}
 }

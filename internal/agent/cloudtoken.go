@@ -125,7 +125,7 @@ func (a *agent) probeToken(ctx context.Context, st *inventory.State, token strin
 	}
 	if missing := api.MissingScopes(); len(missing) > 0 {
 		return "was denied requests that need " + strings.Join(missing, ", ") +
-			": create one with the scopes in docs/configuration.md#token-scopes", nil
+			": create one with the scopes in `doproxy help docs/configuration.md#token-scopes`", nil
 	}
 	droplets := sampleDroplets(st)
 	if len(droplets) == 0 {

@@ -66,7 +66,8 @@ func (a *agent) newLedger() *incident.Ledger {
 // storeProblem returns why no leader can record an incident, as this node sees it, or nil.
 func (a *agent) storeProblem() *inventory.Condition {
 	const effect = ": scaling, healing and failover are suspended"
-	c := &inventory.Condition{Node: a.cfg.Node, Fix: "start the nodes that are down; if most are lost, see docs/disaster-recovery.md"}
+	c := &inventory.Condition{Node: a.cfg.Node,
+		Fix: "start the nodes that are down; if most are lost, see `doproxy help docs/disaster-recovery.md`"}
 	switch st, readOnly := a.mirror.State(), a.storeConditions(); {
 	case storeaccess.Fix(st.Err) != "":
 		c.Type = inventory.EventStoreUnreachable

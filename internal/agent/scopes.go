@@ -82,7 +82,7 @@ func usedFeatures(s *inventory.State) []digitalocean.Feature {
 // scopeConditions returns a condition for scopes that a node's token lacks, and one for those that
 // it has beyond need.
 func scopeConditions(name string, since time.Time, missing, excess []string) (all []inventory.Condition) {
-	const fix = "create a token with the scopes in docs/configuration.md, and run `doproxy cluster rotate-token`"
+	const fix = "create a token with the scopes in `doproxy help docs/configuration.md#token-scopes`, and run `doproxy cluster rotate-token`"
 	add := func(kind inventory.EventType, format, fix string, scopes []string) {
 		if len(scopes) > 0 {
 			all = append(all, inventory.Condition{Key: string(kind), Type: kind, Node: name, Since: since, Fix: fix,

@@ -199,7 +199,7 @@ var bad = []problem{
 	{"haproxy: {mode: docker}\n", `:1: haproxy.mode: "docker" is unknown: use systemd or managed`},
 	{"haproxy: {config_file: /etc/my haproxy.cfg}\n", `:1: haproxy.config_file: "/etc/my haproxy.cfg" is not allowed in HAProxy's configuration: use a path of letters, digits and ._-+@/`},
 	{"haproxy: {admin_socket: /run/a b}\n", `:1: haproxy.admin_socket: "/run/a b" must be an absolute path of letters, digits and ._-+@/`},
-	{"haproxy: {template: my.erb}\n", `:1: haproxy.template: "my.erb" is a DOProxy ERB template, which is not supported: port your changes to a Go template (docs/haproxy-template.md)`},
+	{"haproxy: {template: my.erb}\n", `:1: haproxy.template: "my.erb" is a DOProxy ERB template, which is not supported: port your changes to a Go template ` + "(`doproxy help docs/haproxy-template.md`)"},
 	{"haproxy: {template: none}\n", `:1: haproxy.template: cannot read "/etc/doproxy/none": file does not exist: create the file, or correct the path`},
 	{"haproxy:\n  bind:\n  - '*:80'\n  - www:80\n", `:4: haproxy.bind[1]: "www:80" is not a bind address: use an IP address (or *) and a port, such as *:80 or [::]:80`},
 	{"haproxy: {bind_tls: '443'}\n", `:1: haproxy.bind_tls[0]: "443" is not a bind address: use an IP address (or *) and a port, such as *:80 or [::]:80`},

@@ -445,7 +445,7 @@ func TestWarnings(t *testing.T) {
 		"etcd: {cert_file: c, key_file: k}\n":                      `:1: etcd.cert_file: "c" is ignored, and the connection is not encrypted, because etcd.endpoints has http://: use https://`,
 		"etcd: {ca_file: c}\n":                                     `:1: etcd.ca_file: "c" is ignored, and the connection is not encrypted, because etcd.endpoints has http://: use https://`,
 		"etcd: {endpoints: ['http://a:2379', 'https://b:2379']}\n": `:1: etcd.endpoints: mixes http:// and https://, but the first scheme is used for all: use one scheme`,
-		"haproxy_template_file: old\n":                             `:1: haproxy_template_file: "old" is a DOProxy ERB template, which is not supported, so the built-in template is used: port your changes to a Go template (docs/haproxy-template.md), set haproxy.template to it and remove this key`,
+		"haproxy_template_file: old\n":                             `:1: haproxy_template_file: "old" is a DOProxy ERB template, which is not supported, so the built-in template is used: port your changes to a Go template ` + "(`doproxy help docs/haproxy-template.md`), set haproxy.template to it and remove this key",
 	} {
 		c := mustParse(t, text, testWorld(map[string]string{"inventory": "1\n", "old": "<%= x %>"}))
 		if len(c.Warnings) != 1 || c.Warnings[0] != file+want {

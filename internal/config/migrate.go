@@ -101,7 +101,7 @@ func (r *resolver) template() string {
 	if name == "" {
 		return ""
 	}
-	const fix = "port your changes to a Go template (docs/haproxy-template.md)"
+	const fix = "port your changes to a Go template (`doproxy help docs/haproxy-template.md`)"
 	if old && filepath.Ext(name) == ".erb" {
 		r.warnf(key, "%s is a DOProxy ERB template, which is not supported, so the built-in template is used: %s, set haproxy.template to "+
 			"it and remove this key", show(name), fix)

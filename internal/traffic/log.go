@@ -46,7 +46,7 @@ func (c *Collector) Log(ctx context.Context, r LogRequest) (Log, error) {
 		return Log{}, errors.New("the HAProxy template has a custom log format: use `option httplog`")
 	}
 	if r.Filter.Host != "" && lacksHosts(logs) {
-		return Log{}, errors.New("the HAProxy template does not log hosts: see docs/haproxy-template.md#response-times")
+		return Log{}, errors.New("the HAProxy template does not log hosts: see `doproxy help docs/haproxy-template.md#response-times`")
 	}
 	entries = slices.DeleteFunc(entries, func(e accesslog.Entry) bool { return e.Time.IsZero() || !r.Filter.Matches(&e) })
 	excess := max(0, len(entries)-int(r.Limit))

@@ -41,7 +41,7 @@ func translate(ctx context.Context, op string, err error) error {
 
 // addAccessFix makes err a storeaccess.Error if its cause concerns the etcd user.
 func addAccessFix(err, cause error) error {
-	const see = ": see docs/storage.md#etcd-authentication"
+	const see = ": see `doproxy help docs/storage.md#etcd-authentication`"
 	switch {
 	case isError(cause, rpctypes.ErrPermissionDenied):
 		return &storeaccess.Error{Err: err, Fix: "grant this node's etcd user readwrite permission for the cluster's keys" + see}

@@ -119,7 +119,7 @@ func Abort(ctx context.Context, o Options) error {
 	switch {
 	case err != nil && m.meta.Moved != nil && !m.meta.Moved.Pending:
 		return inventory.Refuse("the migration is complete, but the inventory is in %s, which is not responding: restore that store, or "+
-			"see docs/disaster-recovery.md#the-store-is-lost", m.ToName)
+			"see `doproxy help docs/disaster-recovery.md#the-store-is-lost`", m.ToName)
 	case err != nil && m.Lost && m.meta.Moved != nil:
 		m.reportf("%s is not responding: reactivating %s without it", m.ToName, m.FromName)
 		return m.thaw(ctx, run)

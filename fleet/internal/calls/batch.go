@@ -204,7 +204,7 @@ func (q *Queue) reportBatchFailure() {
 	q.notes.WakeAt(f.At.Add(2 * batchRetry))
 	q.notes.AddCondition("batch", condition.BatchFailed, "", "", "bulk deletion failed, so droplets are deleted one by one: "+
 		f.Message).Fix = fmt.Sprintf("no action is needed: it is retried after %s. If the token lacks scopes, create one with those in "+
-		"docs/configuration.md#token-scopes", batchRetry)
+		"`doproxy help docs/configuration.md#token-scopes`", batchRetry)
 }
 
 // isUnresolved reports whether any droplet of a batch still has a record.

@@ -10,7 +10,7 @@ import (
 	"github.com/doproxy/doproxy/haproxy/runtime"
 )
 
-var errNoRing = errors.New("the HAProxy template has no log buffer: see docs/haproxy-template.md#response-times")
+var errNoRing = errors.New("the HAProxy template has no log buffer: see `doproxy help docs/haproxy-template.md#response-times`")
 
 // ReadLogs returns the contents of each worker's log buffer by pid. That of an old worker is empty if it does not respond.
 func (s *Sync) ReadLogs(ctx context.Context) (map[int]string, error) {

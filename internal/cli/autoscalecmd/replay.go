@@ -39,7 +39,7 @@ func replayCommand(c *session.CLI) *cobra.Command {
 		Long: "Replay recorded traffic through the autoscaling policy and through models of other autoscalers.\n\n" +
 			"FILE is a CSV file with the columns time_s (seconds) and rps (requests per second), an export\n" +
 			"from Grafana, CloudWatch or a spreadsheet, or - for standard input. The simulation runs\n" +
-			"locally and changes nothing. See docs/autoscaling.md for its assumptions.",
+			"locally and changes nothing. See `doproxy help docs/autoscaling.md` for its assumptions.",
 		Example: "  doproxy autoscale replay traffic.csv --capacity 150\n" +
 			"  doproxy autoscale replay traffic.csv --policy web.yml --svg traffic.svg\n" +
 			"  doproxy autoscale replay traffic.csv --search",

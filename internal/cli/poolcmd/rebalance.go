@@ -22,7 +22,9 @@ func rebalanceCommand(c *session.CLI) *cobra.Command {
 		Long: `Replace droplets whose variant the pool's placement would no longer choose, such as small
 droplets created while large ones were sold out. As in a rollout, a few are replaced at a
 time, and new droplets serve before old ones are removed. Variants that are currently
-unavailable are left unchanged. See docs/multi-region.md for examples.`,
+unavailable are left unchanged. The manual has examples:
+
+    doproxy help docs/multi-region.md`,
 		Example: "  doproxy rebalance web --dry-run\n  doproxy rebalance web",
 	}
 	wait := command.WaitFlags(cmd)

@@ -72,7 +72,8 @@ func RolloutText(st output.Style, now time.Time, m *doproxyv1.WatchRolloutRespon
 		line(st.Yellow, st.Symbol("▲", "!")+" Paused: "+api.RolloutPauseText(r.GetPause())+". Continue with `doproxy rollout resume "+pool+"`.")
 	}
 	if r.GetStallTime() != nil {
-		line(st.Yellow, fmt.Sprintf("%s %s: stalled since %s: see docs/troubleshooting.md#a-rollout-is-stuck.", st.Symbol("▲", "!"),
+		line(st.Yellow, fmt.Sprintf("%s %s: stalled since %s: see `doproxy help docs/troubleshooting.md#a-rollout-is-stuck`.",
+			st.Symbol("▲", "!"),
 			pool, view.Stamp(r.GetStallTime())))
 	}
 	if r.GetProtected() > 0 {

@@ -29,7 +29,9 @@ func rolloutCommand(c *session.CLI) *cobra.Command {
 		Use: "rollout", Aliases: []string{"rollouts"}, GroupID: command.GroupPools,
 		Short: "Follow and control rolling updates and canaries",
 		Long: `Changing a pool's template starts a rollout (rolling update): outdated droplets are replaced
-a few at a time while the others keep serving. See docs/deployments.md for examples.`,
+a few at a time while the others keep serving. The manual has examples:
+
+    doproxy help docs/deployments.md`,
 		Example: "  doproxy rollout status web --follow\n  doproxy rollout history web\n  doproxy rollback web",
 	}
 	cmd.AddCommand(rolloutStatusCommand(c), rolloutHistoryCommand(c), rolloutPauseCommand(c), rolloutResumeCommand(c),

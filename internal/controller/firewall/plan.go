@@ -72,7 +72,7 @@ type progress struct {
 	problem, fix string
 }
 
-const failureFix = "check the firewall at DigitalOcean, and the token's scopes in docs/firewalls.md"
+const failureFix = "check the firewall at DigitalOcean, and the token's scopes in `doproxy help docs/firewalls.md`"
 
 // plan compares the firewalls with the pools. It is pure.
 func plan(in *input) (out result) {

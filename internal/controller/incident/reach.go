@@ -68,7 +68,7 @@ func (r reach) explain(c inventory.Condition) inventory.Condition {
 	// A store that responds with an error has its own fix, and recovering it would do harm.
 	mayBeDown := storeaccess.Fix(r.state.Err) == ""
 	if mayBeDown && len(r.silent) > 0 {
-		c.Fix = "start " + prose.List(r.silent, mostNodes) + "; if they are lost, see docs/disaster-recovery.md"
+		c.Fix = "start " + prose.List(r.silent, mostNodes) + "; if they are lost, see `doproxy help docs/disaster-recovery.md`"
 	}
 	if mayBeDown && r.mayBeCutOff() {
 		c = r.addDoubt(c)

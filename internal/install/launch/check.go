@@ -30,7 +30,7 @@ func checkNotExisting(name, path string, r *record, s *observed) error {
 		return refused(fmt.Sprintf("the cluster %s already exists (%s), and this machine does not have its keys; nothing was changed",
 			name, strings.Join(unknown, ", ")),
 			"copy its directory from the machine that launched it to "+path,
-			"if the directory is lost, see docs/disaster-recovery.md#the-cluster-directory-is-lost", otherName)
+			"if the directory is lost, see `doproxy help docs/disaster-recovery.md#the-cluster-directory-is-lost`", otherName)
 	}
 	if r.Founder != "" { // the droplets of its pools may be this launch's own
 		return nil

@@ -54,7 +54,7 @@ func failure(err error) *cli.Failure {
 		f.Fix = append(f.Fix, "run launch on the machine that created the cluster, or copy ~/.config/doproxy/clusters from it")
 	case isRefused && refusal.Field == inventory.TokenField:
 		f.Exit = cli.ExitDenied
-		f.Fix = append(f.Fix, "use a token with the scopes that docs/configuration.md lists for `doproxy launch`")
+		f.Fix = append(f.Fix, "use a token with the scopes in `doproxy help docs/configuration.md#token-scopes`")
 	case isRefused:
 		f.Exit = cli.ExitRefused
 	case errors.Is(err, cloud.ErrThrottled), errors.Is(err, cloud.ErrAmbiguous):

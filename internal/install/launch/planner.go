@@ -90,7 +90,8 @@ func (pl *planner) chooseTemplate(q *request) error {
 
 // readToken returns the DigitalOcean token, which nobody can give as an argument.
 func (pl *planner) readToken(q *request) (string, error) {
-	const fix = "create one with the scopes in docs/configuration.md, at https://cloud.digitalocean.com/account/api/tokens"
+	const fix = "create one with the scopes in `doproxy help docs/configuration.md#token-scopes`, " +
+		"at https://cloud.digitalocean.com/account/api/tokens"
 	text, from := pl.local.cli.Getenv(tokenName), tokenName
 	if q.tokenFile != "" {
 		data, err := os.ReadFile(q.tokenFile)

@@ -18,10 +18,10 @@ import (
 // What a user can do about a cluster that launch cannot repair. None of it releases the site's address.
 const (
 	allLostFix = "to restore the cluster with its droplets and its address, use --backup FILE: " +
-		"see docs/disaster-recovery.md#all-load-balancers-are-lost"
+		"see `doproxy help docs/disaster-recovery.md#all-load-balancers-are-lost`"
 	silentFix = "power on those that are off, run `systemctl start doproxy` where the agent is down, and check that --admin-from admits " +
 		"this machine"
-	noLeaderFix = `see docs/troubleshooting.md#the-store-has-no-leader`
+	noLeaderFix = "see `doproxy help docs/troubleshooting.md#the-store-has-no-leader`"
 )
 
 // recovery finds out whether the store has lost its quorum, and restores it.
@@ -231,7 +231,7 @@ func (rec *recovery) recoverStore(ctx context.Context, survivors []string, lost 
 	}
 	if log.Index == 0 {
 		return "", refused("no running load balancer has a copy of the store; nothing was deleted", silentFix,
-			"otherwise, see docs/disaster-recovery.md#the-store-is-lost")
+			"otherwise, see `doproxy help docs/disaster-recovery.md#the-store-is-lost`")
 	}
 	if err := rec.account.deleteLost(ctx, lost); err != nil {
 		return "", err

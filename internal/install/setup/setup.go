@@ -279,7 +279,7 @@ func (s *setup) finish(cfg *config.Config, address string) error {
 		s.console.Printf("On the next machine, run: %s\n", next)
 	default:
 		if s.document == "" && len(cfg.Pools) == 0 {
-			s.console.Printf("It has no pools yet: define one and run `doproxy apply -f pool.yml` (docs/pools.md).\n")
+			s.console.Printf("It has no pools yet: define one and run `doproxy apply -f pool.yml` (`doproxy help docs/pools.md`).\n")
 		}
 		s.console.Printf("Add two more for high availability. On each, "+
 			"run this and enter a token from `doproxy cluster token` on this node:\n  %s\n",

@@ -115,7 +115,7 @@ func (h *host) Check(ctx context.Context) error {
 		return errors.New("doproxy is installed as a package: pass the release's .deb file")
 	}
 	if help, _ := run(ctx, h.file(binaryName), "node", "upgrade", "--help"); !strings.Contains(help, "node upgrade") {
-		return errors.New("this version is too old for the installed systemd units: see docs/upgrading.md#update-systemd-units")
+		return errors.New("this version is too old for the installed systemd units: see `doproxy help docs/upgrading.md#update-systemd-units`")
 	}
 	if haveSameContent(h.file(binaryName), "/proc/self/exe") {
 		return nil // Install has loaded the configuration

@@ -54,13 +54,13 @@ var accessTypes = []Entry{
 	{
 		Type: TokenExcessScopes, Kind: Condition, Severity: Info,
 		Meaning: "The leader's DigitalOcean token has more scopes than doproxy needs.",
-		Fix:     "Create a token with the scopes in docs/configuration.md, and run doproxy cluster rotate-token.",
+		Fix:     "Create a token with the scopes in doproxy help docs/configuration.md#token-scopes, and run doproxy cluster rotate-token.",
 		Paging:  Paging{AddsImpact: true},
 	},
 	{
 		Type: TokenMissingScopes, Kind: Condition, Severity: Warning,
 		Meaning: "DigitalOcean rejected the leader's requests because its token lacks scopes.",
-		Fix:     "Create a token with the scopes in docs/configuration.md, and run doproxy cluster rotate-token.",
+		Fix:     "Create a token with the scopes in doproxy help docs/configuration.md#token-scopes, and run doproxy cluster rotate-token.",
 		Traits:  FailsVerify,
 		Paging:  Paging{AddsImpact: true},
 	},

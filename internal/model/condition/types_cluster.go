@@ -82,7 +82,7 @@ var clusterTypes = []Entry{
 	{
 		Type: StoreReadOnly, Kind: Condition, Severity: Critical,
 		Meaning: "The store is read-only.",
-		Fix:     "See docs/troubleshooting.md#the-store-is-read-only.",
+		Fix:     "See doproxy help docs/troubleshooting.md#the-store-is-read-only.",
 		Guide:   Guide{Links: []Link{ToNodes}},
 	},
 	{
@@ -95,7 +95,7 @@ var clusterTypes = []Entry{
 	{
 		Type: inventory.EventStoreUnreachable, Kind: Condition, Severity: Critical,
 		Meaning:   "The responding node cannot reach the store.",
-		Fix:       "Correct any TLS or permission error in the message. Otherwise see docs/troubleshooting.md#the-store.",
+		Fix:       "Correct any TLS or permission error in the message. Otherwise see doproxy help docs/troubleshooting.md#the-store.",
 		Traits:    VisibleToAll,
 		Guide:     Guide{Links: []Link{ToNodes}},
 		StateNote: "stale",

@@ -4,7 +4,7 @@ package nocloud
 import "github.com/doproxy/doproxy/inventory"
 
 // Fix tells an operator how to turn on the features that need DigitalOcean.
-const Fix = "to add a token, see docs/without-digitalocean.md#add-a-token-later"
+const Fix = "to add a token, see `doproxy help docs/without-digitalocean.md#add-a-token-later`"
 
 // Unsupported names the fields in use that need DigitalOcean. A wildcard host is not among them, since it may get a custom certificate.
 func Unsupported(st *inventory.State) (fields []string) {

@@ -22,7 +22,7 @@ func TestLinks(t *testing.T) {
 	for _, page := range repositoryFiles(t, func(path string) bool { return filepath.Ext(path) == ".md" }) {
 		for _, m := range link.FindAllStringSubmatch(readPage(t, page), -1) {
 			target, anchor, _ := strings.Cut(m[1], "#")
-			if strings.Contains(target, ":") || strings.HasPrefix(target, "https") {
+			if strings.Contains(target, ":") {
 				continue
 			}
 			path := page
@@ -57,6 +57,23 @@ func TestPagesNamedInCode(t *testing.T) {
 				t.Errorf("%s names %s, which does not exist", path, m[0])
 			} else if m[2] != "" && !hasHeading(readPage(t, m[1]), m[2]) {
 				t.Errorf("%s names %s, which has no such heading", path, m[0])
+			}
+		}
+	}
+}
+
+// TestMessagesSayHowToOpenPages fails on a message with a bare path, which someone without the source cannot follow.
+func TestMessagesSayHowToOpenPages(t *testing.T) {
+	for path, literals := range stringLiterals(t) {
+		if !isUserFacing(path) {
+			continue
+		}
+		for _, text := range literals {
+			if strings.HasPrefix(text, "# ") { // setup recognizes its files by their first comment
+				continue
+			}
+			for _, got := range pageInCode.FindAllString(strings.ReplaceAll(text, "doproxy help docs/", ""), -1) {
+				t.Errorf("%s: got %s, want `doproxy help %[2]s`", path, got)
 			}
 		}
 	}

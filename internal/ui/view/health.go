@@ -63,5 +63,5 @@ func storeFix(s *pb.GetStatusResponse) string {
 			return c.GetFix()
 		}
 	}
-	return "restart the store's members; if most are lost, see docs/disaster-recovery.md"
+	return "restart the store's members; if most are lost, see `doproxy help docs/disaster-recovery.md`"
 }

@@ -28,7 +28,7 @@ func From(err error) *api.Error {
 	switch fix := storeaccess.Fix(err); {
 	case errors.Is(err, inventory.ErrRejected):
 		return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonStoreRejects, Subject: "store",
-			Message: err.Error(), Claim: noHarm, Advice: cmp.Or(fix, "see docs/troubleshooting.md#the-store-is-read-only")}
+			Message: err.Error(), Claim: noHarm, Advice: cmp.Or(fix, "see `doproxy help docs/troubleshooting.md#the-store-is-read-only`")}
 	case fix != "": // another node may have access
 		return &api.Error{Code: codes.Unavailable, Reason: api.ReasonStoreUnavailable, Retry: 2 * time.Second,
 			Message: err.Error(), Claim: noHarm, Advice: fix}

@@ -38,12 +38,13 @@ func NodeBehind(cause error) error {
 
 // Untrusted reports a store that responds, but whose records must not be used.
 func Untrusted(cause error) error {
-	fix := "if the store was lost, recreate the inventory with `doproxy rebuild`; see docs/disaster-recovery.md#the-store-is-lost"
+	fix := "if the store was lost, recreate the inventory with `doproxy rebuild`; " +
+		"see `doproxy help docs/disaster-recovery.md#the-store-is-lost`"
 	switch {
 	case errors.Is(cause, inventory.ErrSchema):
 		fix = "use a node that runs the newer version"
 	case errors.Is(cause, inventory.ErrMoved):
-		fix = "see docs/storage.md#migrate-between-stores"
+		fix = "see `doproxy help docs/storage.md#migrate-between-stores`"
 	}
 	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonUntrusted, Cause: cause,
 		Message: cause.Error(), Claim: noHarm, Advice: fix}

@@ -51,7 +51,7 @@ func TestStoreAccessError(t *testing.T) {
 	for err, want := range map[error]string{
 		fmt.Errorf("listing: %w", denied): denied.Fix,
 		inventory.ErrUnavailable: "run `doproxy status` on another load balancer: if the store works there, repair this node's private " +
-			"network; otherwise restart the store's members; if most are lost, see docs/disaster-recovery.md",
+			"network; otherwise restart the store's members; if most are lost, see `doproxy help docs/disaster-recovery.md`",
 	} {
 		if got := Active(&inventory.State{Err: err})[0].Fix; got != want {
 			t.Errorf("%v: got the fix %q, want %q", err, got, want)

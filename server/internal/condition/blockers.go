@@ -47,7 +47,7 @@ func unreachableStore(st *inventory.State) inventory.Condition {
 	return inventory.Condition{Type: inventory.EventStoreUnreachable, Since: st.Since,
 		Message: "the quorum is lost or this node cannot reach the store, so it shows its last known state: " + st.Err.Error(),
 		Fix: "run `doproxy status` on another load balancer: if the store works there, repair this node's private network; otherwise " +
-			"restart the store's members; if most are lost, see docs/disaster-recovery.md"}
+			"restart the store's members; if most are lost, see `doproxy help docs/disaster-recovery.md`"}
 }
 
 // NoCandidate returns a condition if no election can succeed, or nil.

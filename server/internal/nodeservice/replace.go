@@ -54,7 +54,7 @@ func (s *Service) checkReplaceable(st *inventory.State, names []string, isCancel
 		return &api.Error{Code: codes.FailedPrecondition, Reason: reason, Claim: api.NothingChanged, Message: message,
 			Metadata: map[string]string{"fix": fix}}
 	}
-	const turnOn = "see docs/load-balancers.md#turn-on-automatic-replacement"
+	const turnOn = "see `doproxy help docs/load-balancers.md#turn-on-automatic-replacement`"
 	if st.Machines == nil || !isCancel && !st.Settings.LoadBalancers.IsEnabled() {
 		return rejection(api.ReasonNodeUnmanaged, "the cluster does not manage its load balancers", "set load_balancers.count: "+turnOn)
 	}

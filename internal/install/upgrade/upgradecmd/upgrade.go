@@ -150,5 +150,5 @@ func explain(s *session.Session, err error) error {
 	case errors.Is(err, upgrade.ErrUnhealthy):
 		return clierr.New(clierr.ExitRefused, err, "repair or remove the node first; if this version is the repair, add --force")
 	}
-	return s.Fail(err, "see docs/upgrading.md#if-an-upgrade-fails")
+	return s.Fail(err, "see `doproxy help docs/upgrading.md#if-an-upgrade-fails`")
 }
