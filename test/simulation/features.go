@@ -54,6 +54,8 @@ type hooks struct {
 	// options and configure change the cluster and each node's doproxy.yml before they start.
 	options   func(o *agenttest.Options)
 	configure func(node string, f *config.File)
+	// prepare runs before any droplet has booted, and must take no time.
+	prepare func()
 	// setup runs before the first event.
 	setup func()
 	// events is how many events are drawn from kinds, in addition to those of other features.

@@ -66,6 +66,7 @@ func Run(t *testing.T, o Options) map[Situation]bool {
 	agenttest.Run(t, options, func(c *agenttest.Cluster) {
 		w.Cluster, w.began = c, time.Now().Add(-c.Elapsed())
 		w.displays = newDisplays(w)
+		w.runHooks(func(h hooks) func() { return h.prepare })
 		defer w.watch()()
 		for _, p := range w.pools {
 			n := 2

@@ -41,8 +41,8 @@ func startVariants(w *world, random *rand.Rand) hooks {
 			}
 			first(&f.Pools[0].PoolSpec)
 		},
-		setup:  func() { w.PeerRegion(remoteRegion) },
-		events: 4,
+		prepare: func() { w.PeerRegion(remoteRegion) },
+		events:  4,
 		kinds: []kind{
 			{3, func(w *world) (string, func()) {
 				what, change := drawVariants(w.random)
