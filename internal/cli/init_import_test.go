@@ -118,7 +118,7 @@ func TestInitWarnsOfTwoPorts(t *testing.T) {
 func TestInitImports(t *testing.T) {
 	checkInit(t, map[string]initCase{
 		"Fly":          {appFiles{"fly.toml": "[deploy]\nrelease_command = 'bin/migrate up'"}, "release_command: [bin/migrate, up]"},
-		"Procfile":     {appFiles{"Procfile": "web: a\r\nmail: b c\r\n"}, "from: web\n        command: [b, c]"},
+		"Procfile":     {appFiles{"Procfile": "web: a\r\nworker: b c\r\n"}, "from: web\n        command: [b, c]"},
 		"App Platform": {appFiles{".do/app.yaml": "services:\n- {name: a, http_port: 81}"}, "port: 81 "},
 		"Compose":      {composeWith("environment: {VERSION: 1.10}"), `VERSION: "1.10"`},
 		"Kamal":        {kamalWith("proxy: {healthcheck: {path: /ok}}"), "health_path: /ok "},
@@ -220,4 +220,59 @@ func TestInitQuotesTheFileName(t *testing.T) {
 	if got, want := newBench(t).run("init", "a b.yml", "--image", "nginx").out, "doproxy launch 'a b.yml'\n"; !strings.Contains(got, want) {
 		t.Errorf("got %q, want %q in it", got, want)
 	}
+}
+
+func TestInitMergesAKamalDestination(t *testing.T) {
+	files := appFiles{
+		"config/deploy.yml":      "service: a\nimage: a\nservers: [a]\nvolumes: ['a:/storage']\nenv: {clear: {A: base, B: base}}",
+		"config/deploy.prod.yml": "env: {clear: {B: prod}}",
+	}
+	checkInit(t, map[string]initCase{
+		"volume":     {files, "/storage is not kept"},
+		"inherited":  {files, "A: base"},
+		"overridden": {files, "B: prod"},
+	}, "--from", "config/deploy.prod.yml")
+}
+
+func TestInitNamesTheBaseOfAComposeFile(t *testing.T) {
+	files := appFiles{
+		"compose.yml":      "services: {web: {image: a, volumes: ['a:/storage']}}",
+		"compose.prod.yml": "services: {web: {image: b, ports: [80]}}",
+	}
+	checkInit(t, map[string]initCase{
+		"volume": {files, "/storage is not kept"},
+		"fix":    {files, "docker compose -f compose.yml -f compose.prod.yml config"},
+	}, "--from", "compose.prod.yml")
+}
+
+func TestInitSendsNoRequestsToAWorker(t *testing.T) {
+	checkInit(t, map[string]initCase{
+		"Procfile": {appFiles{"Procfile": "worker: celery worker"}, "from: web\n        command: [celery, worker]"},
+	}, "--domain", "www.shop.test")
+}
+
+// A worker is restarted forever, and a release command runs at each deploy, both with the production secrets.
+func TestInitRepeatsNoOneOffTask(t *testing.T) {
+	beside := func(services string) appFiles {
+		return appFiles{"compose.yml": "services: {web: {image: a, ports: [80]}, " + services + "}"}
+	}
+	checkInit(t, map[string]initCase{
+		"down migration": {beside("migrate-1: {image: a, command: a downgrade}, migrate-2: {image: a, command: a up}"), "release_command: [a, up]"},
+		"summary":        {beside("migrate: {image: a, command: a up}"), "Each release first runs `a up`"},
+		"loader":         {beside("loader: {image: a, command: a loaddata, restart: on-failure}"), "!is a worker"},
+		"restarted":      {beside("indexer: {image: a, command: a index, restart: always}"), "is a worker"},
+		"unknown type":   {appFiles{"Procfile": "web: a\nbill: a charge"}, "!is a worker"},
+		"queue's task":   {appFiles{"Procfile": "web: a\njobs: rake jobs:clear"}, "!is a worker"},
+	})
+}
+
+func TestInitNamesWhatItCannotKnow(t *testing.T) {
+	conditional := kamalWith("env:\n<% if ENV['STAGING'] %>\n  OPEN: always\n<% end %>\n  AFTER: kept")
+	checkInit(t, map[string]initCase{
+		"default":         {composeWith("environment: {A: '${REQUIRE_LOGIN:-false}'}"), "${REQUIRE_LOGIN}: its default"},
+		"condition":       {conditional, "OPEN: the file has no final value"},
+		"after condition": {conditional, "AFTER: kept"},
+		"source":          {appFiles{"Procfile": "web: source env && a"}, "if it needs Bash"},
+		"brackets":        {appFiles{"Procfile": "web: a && [[ -f b ]] && c"}, "if it needs Bash"},
+	})
 }

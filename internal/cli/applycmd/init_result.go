@@ -79,6 +79,9 @@ func initFacts(app *scaffold.App) (facts []string) {
 	if app.PortSource != "" {
 		facts = append(facts, fmt.Sprintf("The port is %d, %s", app.Port, app.PortSource))
 	}
+	if !source.Release.IsEmpty() {
+		facts = append(facts, "Each release first runs `"+source.Release.Line()+"`")
+	}
 	for _, worker := range app.Workers {
 		facts = append(facts, fmt.Sprintf("Pool %s is a worker, with %s", worker.Name, prose.Count(worker.Min, "droplet")))
 	}

@@ -56,7 +56,7 @@ func (a *App) Detect(folder fs.FS) (warnings []string) {
 	a.Env = map[string]string{}
 	maps.Copy(a.Env, a.Source.Env)
 	if a.Domain != "" || a.Port != 0 { // the user says that it gets requests
-		a.Source.IsWorker = false
+		a.Source.ServeRequests()
 	}
 	if !a.Source.IsWorker {
 		a.HealthPath = cmp.Or(a.Source.HealthPath, a.Framework.HealthPath)

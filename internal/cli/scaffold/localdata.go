@@ -13,7 +13,6 @@ import (
 )
 
 var (
-	sqliteValue    = regexp.MustCompile(`^sqlite3?($|[:+])|\.sqlite3?($|\?)|^file:.*\.db\b`)
 	prismaSQLite   = regexp.MustCompile(`provider\s*=\s*sqlite`)
 	djangoDatabase = regexp.MustCompile(`backends\.(postg|mysql|oracle)|DATABASE_URL|dj_database_url|env\.db`)
 	railsUploads   = regexp.MustCompile(`active_storage\.service\s*=\s*:?local\b`)
@@ -41,12 +40,12 @@ func (a *App) describeLocalData(code fs.FS, image *image) string {
 // usesSQLite reports whether the production database is SQLite, as far as the files show.
 func (a *App) usesSQLite(code fs.FS, image *image) bool {
 	for name, value := range image.env {
-		if !a.hasVariable(name) && sqliteValue.MatchString(value) {
+		if !a.hasVariable(name) && conflict.IsSQLite(value) {
 			return true
 		}
 	}
 	for _, value := range a.Env {
-		if sqliteValue.MatchString(value) {
+		if conflict.IsSQLite(value) {
 			return true
 		}
 	}

@@ -8,16 +8,17 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// FindInContainer returns the conflicts in a pool's commands and ports. Find includes them.
+// FindInContainer returns the conflicts in a pool's commands, ports and variables. Find includes them.
 func FindInContainer(p *inventory.PoolSpec) []Conflict {
 	c := p.Template.Container
 	if c == nil {
 		return nil
 	}
-	return append(findShellSyntax(p.Name, c), FindSecondPort(p.Name, c)...)
+	return slices.Concat(findShellSyntax(p.Name, c), FindSecondPort(p.Name, c), findSQLite(p.Name, c))
 }
 
 // FindSecondPort returns the conflict of a container whose variable PORT is not the port that its droplet publishes. It cannot judge an
@@ -53,6 +54,28 @@ const notKept = "is not kept: each droplet has its own copy, which is lost at ev
 
 // LocalData explains what happens to data on a container's disk. what is the subject of the sentence, such as "the SQLite database".
 func LocalData(what string) string { return what + " " + notKept }
+
+// IsLocalData reports whether a conflict is about data on a container's disk.
+func (c Conflict) IsLocalData() bool { return c.Message == notKept }
+
+var sqliteValue = regexp.MustCompile(`^sqlite3?($|[:+])|\.sqlite3?($|\?)|^file:.*\.db\b`)
+
+// IsSQLite reports whether a variable's value selects a SQLite database on disk.
+func IsSQLite(value string) bool {
+	return sqliteValue.MatchString(value) && !strings.Contains(value, ":memory:")
+}
+
+func findSQLite(pool string, c *inventory.Container) []Conflict {
+	if c.From != "" { // its source gets the warning
+		return nil
+	}
+	for name, value := range lists.ByKey(c.Env) {
+		if IsSQLite(value) {
+			return []Conflict{{Pool: pool, Field: "template.container.env", Value: "the SQLite database of " + name, Message: notKept}}
+		}
+	}
+	return nil
+}
 
 var scratchPath = regexp.MustCompile(`^(/var)?/(run|tmp|log|cache)(/|$)|^/(dev|sys)/|(^|/)(tmp|temp|logs?|\.?cache|node_modules)$`)
 

@@ -44,6 +44,7 @@ func (c Command) After(words []string) []string {
 var (
 	plainWord      = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 	startsShell    = regexp.MustCompile(`^(\S*/)?(ba|da|a)?sh\s+(-\w+\s+)*-\w*c\s+["']`)
+	bashCommand    = regexp.MustCompile(`(^|[;&|(\n]|\b(if|then|while|until|do))\s*(source|\[\[)\s`)
 	escape         = regexp.MustCompile(`\\(.)`)
 	escapeInQuotes = regexp.MustCompile("\\\\([$`\"\\\\])")
 )
@@ -183,7 +184,7 @@ func (r *reader) obstacle(c Command) string {
 		return "the command seems to have a secret in it: move that to a variable, and add the command to the pool file"
 	case strings.Contains(line, erbResult), bindable.MatchString(line):
 		return fixComputed
-	case err != nil:
+	case err != nil, bashCommand.MatchString(c.Script):
 		return "the command cannot be parsed for sh: add it to the pool file, as [bash, -c, LINE] if it needs Bash"
 	case strings.Contains(line, "heroku-php-"):
 		return "only the PHP buildpack has that server, so the pool runs the image's command: build on an image such as php:apache"

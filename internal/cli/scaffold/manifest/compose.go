@@ -12,9 +12,7 @@ import (
 )
 
 var (
-	webName       = regexp.MustCompile(`(^|[-_])(web|app|api|server|backend)$`)
-	migrationName = regexp.MustCompile(`migrat|^release$`)
-	oneOffName    = regexp.MustCompile(`^(console|shell|rake|tests?|seed|setup|postdeploy)$`)
+	webName = regexp.MustCompile(`(^|[-_])(web|app|api|server|backend)$`)
 	// supportImage matches proxies and development tools.
 	supportImage = regexp.MustCompile(`nginx|traefik|caddy|haproxy|` +
 		`adminer|pgadmin|myadmin|mail(hog|pit|catcher|dev)|minio|memcached|rabbitmq`)
@@ -49,6 +47,7 @@ func (r *reader) readCompose(text string) error {
 	root.ignoreKeys("version", "name", "volumes") // volumes count where they are mounted
 	ignoreExtensions(root)
 	r.noteUnused(root, fixOther)
+	r.noteComposeBase()
 	return nil
 }
 
@@ -109,6 +108,7 @@ func (r *reader) hasSameImage(a, b *node) bool {
 func (r *reader) takeService(service *node) Process {
 	service.ignoreKeys("container_name", "depends_on", "restart")
 	r.addVolumes(service.at("volumes"))
+	service.walk(func(n *node) { r.Notes.Add(fixDefault, n.defaulted...) })
 	for _, word := range slices.Concat(service.at("entrypoint").list(), service.at("command").list()) {
 		if word.isComputed {
 			r.Notes.Add("Compose filled in its variables: set them in env or secrets_file", word.path)
@@ -132,6 +132,9 @@ func (r *reader) addService(service, main *node) {
 
 	runsFirst := main.at("depends_on", service.key, "condition").peek() == "service_completed_successfully"
 	isOptional := service.at("profiles") != nil && main.at("profiles") == nil
+	isRelease := runsFirst || migrationName.MatchString(service.key)
+	isRestarted := slices.Contains([]string{"always", "unless-stopped"}, service.at("restart").peek())
+	process := Process{Name: service.key, Command: takeWithEntrypoint(service.at("entrypoint"), service.at("command"))}
 	switch {
 	case !r.hasSameImage(service, main):
 		r.reject(service, fixForService(programOf(service)))
@@ -139,11 +142,15 @@ func (r *reader) addService(service, main *node) {
 		r.reject(service, fixWeb)
 	case isOptional, replicasOf(service).peek() == "0":
 		r.reject(service, fixOneOff)
-	case runsFirst, migrationName.MatchString(service.key):
+	case isRelease && seemsDestructive(process):
+		r.reject(service, "seems to delete data: set release_command only if it should run at every deploy")
+	case isRelease:
 		r.setRelease(service, r.takeService(service).Command)
 		r.noteOwnVariables(service.key, own)
 	case oneOffName.MatchString(service.key):
 		r.reject(service, fixOneOff)
+	case !isRestarted && !seemsWorker(process):
+		r.reject(service, fixDoubtful)
 	default:
 		r.Workers = append(r.Workers, r.takeService(service))
 		r.noteOwnVariables(service.key, own)

@@ -16,6 +16,10 @@ const erbResult = "__ERB__"
 var (
 	erbTag     = regexp.MustCompile(`(?s)<%.*?%>`)
 	erbOwnLine = regexp.MustCompile(`(?m)^[ \t]*` + erbResult + `[ \t]*$`)
+
+	erbBlockStart = regexp.MustCompile(`<%-?\s*((if|unless|case)\b|[^%]*\bdo\s*(\|[^%]*)?-?%>)`)
+	erbBlockEnd   = regexp.MustCompile(`\bend\s*-?%>`)
+	plainSetting  = regexp.MustCompile(`^(\s*[\w-]+: +)[\w"'/.].*`)
 )
 
 // parseERB parses YAML with embedded Ruby. hasLogic means that the code does more than fill in values.
@@ -45,14 +49,37 @@ func RailsAdapters(text string) (adapters []string) {
 	return adapters
 }
 
+func (r *reader) parseKamal(text string) (*node, error) {
+	root, hasLogic, err := parseERB(hideConditionalValues(text))
+	if hasLogic {
+		r.Notes.Add("not run, so check the settings that depend on it", "Ruby code")
+	}
+	return root, err
+}
+
+// hideConditionalValues makes the values inside Ruby's conditions and loops count as computed, since they may not apply.
+func hideConditionalValues(text string) string {
+	var b strings.Builder
+	depth := 0
+	for line := range strings.Lines(text) {
+		if depth > 0 {
+			b.WriteString(plainSetting.ReplaceAllString(line, "${1}"+erbResult))
+		} else {
+			b.WriteString(line)
+		}
+		depth += len(erbBlockStart.FindAllString(line, -1)) - len(erbBlockEnd.FindAllString(line, -1))
+	}
+	return b.String()
+}
+
 // readKamal reads deploy.yml. See https://kamal-deploy.org/docs/configuration/overview/.
 func (r *reader) readKamal(text string) error {
-	root, hasLogic, err := parseERB(text)
+	root, err := r.parseKamal(text)
 	if err != nil {
 		return err
 	}
-	if hasLogic {
-		r.Notes.Add("not run, so check the settings that depend on it", "Ruby code")
+	if err := r.inheritKamalBase(root); err != nil {
+		return err
 	}
 	builder := root.at("builder")
 	r.Build = Build{builder.at("context").peek(), builder.at("dockerfile").peek(), builder.at("target").peek()}

@@ -126,12 +126,16 @@ func Read(folder fs.FS, name string) (Manifest, error) {
 	}
 
 	r := reader{Manifest: Manifest{Files: []string{name}}, folder: folder, variables: variables{}}
-	if err := read(&r, strings.NewReplacer("\ufeff", "", "\r\n", "\n").Replace(string(data))); err != nil {
+	if err := read(&r, textOf(data)); err != nil {
 		return Manifest{}, fmt.Errorf("%s %w", name, err)
 	}
 	r.sortVariables()
 	r.dropUnusableCommands()
 	return r.Manifest, nil
+}
+
+func textOf(data []byte) string {
+	return strings.NewReplacer("\ufeff", "", "\r\n", "\n").Replace(string(data))
 }
 
 func formatOf(name string, data []byte) config.ForeignFormat {
@@ -141,6 +145,9 @@ func formatOf(name string, data []byte) config.ForeignFormat {
 	byContent := config.DetectForeignFormat(data)
 	if i := slices.IndexFunc(usualFiles, func(f usualFile) bool { return f.name == name }); i >= 0 {
 		return cmp.Or(usualFiles[i].format, byContent)
+	}
+	if isKamalDestination(name) {
+		return cmp.Or(byContent, config.Kamal)
 	}
 	return byContent
 }
@@ -170,4 +177,14 @@ func (r *reader) promoteWorker() {
 		r.Main = r.Workers[0]
 		r.Workers = r.Workers[1:]
 	}
+}
+
+// ServeRequests gives an application without a web process one that runs the image's command. Its workers stay workers.
+func (m *Manifest) ServeRequests() {
+	hasOwnCommand := !m.Main.Command.IsEmpty() && !webName.MatchString(m.Main.Name)
+	if m.IsWorker && hasOwnCommand {
+		m.Workers = slices.Insert(m.Workers, 0, m.Main)
+		m.Main = Process{}
+	}
+	m.IsWorker = false
 }

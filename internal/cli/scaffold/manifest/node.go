@@ -26,6 +26,8 @@ type node struct {
 	// isComputed means that the value has a reference which the other tool resolves when it deploys.
 	isComputed bool
 	isUsed     bool
+	// defaulted has the references in the value that were replaced with their defaults.
+	defaulted []string
 }
 
 // at returns the node at a path of keys.

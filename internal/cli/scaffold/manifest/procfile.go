@@ -51,6 +51,10 @@ func (r *reader) addProcessType(name string, c Command, quantity *node) {
 		r.Release = c
 	case oneOffName.MatchString(name), migrationName.MatchString(name), quantity.peek() == "0":
 		r.Notes.Add(fixOneOff, "process "+name)
+	case r.obstacle(c) != "":
+		r.Notes.Add(r.obstacle(c), "process "+name)
+	case p.Count == 0 && !seemsWorker(p):
+		r.Notes.Add(fixDoubtful, "process "+name)
 	default:
 		r.Workers = append(r.Workers, p)
 	}

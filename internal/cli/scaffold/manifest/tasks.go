@@ -1,0 +1,23 @@
+package manifest
+
+import "regexp"
+
+// Procfiles and Compose files list one-off tasks beside workers. A worker is restarted whenever it exits, so a process becomes one only
+// if something shows that it keeps running.
+var (
+	migrationName = regexp.MustCompile(`migrat|^release$`)
+	oneOffName    = regexp.MustCompile(`^(console|shell|rake|tests?|seed|setup|postdeploy)$`)
+	workerWord    = regexp.MustCompile(`(?i)worker|celery|sidekiq|resque|horizon|dramatiq|huey|qcluster|consume|` +
+		`(\b|_)(work|queues?|jobs?|clock|scheduler|beat|cron|listener|daemon|bot)(\b|_)`)
+	destructiveWord = regexp.MustCompile(`(?i)(\b|_)(down|downgrade|rollback|revert|undo|redo|reset|drop|(re)?fresh|purge|clear|flush)(\b|_)`)
+)
+
+const fixDoubtful = "may be a one-off task for `doproxy run`; if it keeps running, add a pool as in `doproxy help workers`"
+
+func seemsDestructive(p Process) bool {
+	return destructiveWord.MatchString(p.Name + " " + p.Command.Line())
+}
+
+func seemsWorker(p Process) bool {
+	return workerWord.MatchString(p.Name+" "+p.Command.Line()) && !seemsDestructive(p)
+}
