@@ -42,6 +42,8 @@ func BenchmarkLargeClusters(b *testing.B) {
 		}
 		all := grpc.MaxCallRecvMsgSize(64 << 20)
 		run("status", func() proto.Message { return must(n.cluster.GetStatus(b.Context(), &pb.GetStatusRequest{}, all)) })
+		first := must(n.pools.ListPools(b.Context(), &pb.ListPoolsRequest{PageSize: 1})).GetPools()[0].GetName()
+		run("pool", func() proto.Message { return must(n.pools.GetPool(b.Context(), &pb.GetPoolRequest{Name: first})) })
 		run("operations", func() proto.Message {
 			return must(pb.NewOperationServiceClient(n.conn).ListOperations(b.Context(), &pb.ListOperationsRequest{}, all))
 		})
