@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/protoadapt"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -71,6 +72,8 @@ func (l *limiter) limited(m protoreflect.Message) protoreflect.Message {
 			if texts, isSame := l.limitedMap(m, fd, v.Map()); !isSame {
 				change(fd, protoreflect.ValueOfMap(texts))
 			}
+		case fd.IsList() && l.hasHiddenLog(fd, v.List()):
+			change(fd, protoreflect.Value{})
 		case fd.IsList():
 			if list, isSame := l.limitedList(m, fd, v.List()); !isSame {
 				change(fd, protoreflect.ValueOfList(list))
@@ -124,6 +127,10 @@ func (l *limiter) limitedMap(m protoreflect.Message, fd protoreflect.FieldDescri
 	kept protoreflect.Map, isSame bool) {
 	kept, isSame = m.NewField(fd).Map(), true
 	texts.Range(func(key protoreflect.MapKey, v protoreflect.Value) bool {
+		if key.String() == api.MetadataLog && l.isHiddenLog(v.String()) {
+			isSame = false
+			return true
+		}
 		if fd.MapValue().Kind() == protoreflect.StringKind {
 			text := l.mask(v.String(), true)
 			isSame = isSame && text == v.String()

@@ -2,6 +2,7 @@ package release
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/condition"
@@ -23,7 +24,7 @@ func Follow(st *inventory.State, p *inventory.Pool, now time.Time) Writes {
 		return followSource(st, p, source, now)
 	}
 	if target, failed := GroupFailure(st, p); failed != nil {
-		message := "in pool " + failed.Pool + ", " + failed.Failure
+		message := groupFailurePrefix + failed.Pool + ", " + failed.Failure
 		decision := Decision{Reason: Reason(failed.FailureReason), Message: message, Log: failed.FailureLog}
 		return revert(st, p, target, decision, now)
 	}
@@ -36,6 +37,20 @@ func Follow(st *inventory.State, p *inventory.Pool, now time.Time) Writes {
 		return w
 	}
 	return endHold(st, p, now)
+}
+
+// groupFailurePrefix precedes the name of the pool that failed in the Failure of its source. It is part of the stored format, because
+// the records of released versions say nowhere else whose log they have.
+const groupFailurePrefix = "in pool "
+
+// FailedPool returns the pool that a generation's Failure and FailureLog are from: its own, or a linked one.
+func FailedPool(g *inventory.Generation) string {
+	rest, isOfGroup := strings.CutPrefix(g.Failure, groupFailurePrefix)
+	if !isOfGroup {
+		return g.Pool
+	}
+	pool, _, _ := strings.Cut(rest, ",")
+	return pool
 }
 
 // followSource begins the rollout of the source's release in a linked pool.
