@@ -331,6 +331,21 @@ func TestRollbackThatLeavesSiteDownFails(t *testing.T) {
 	}
 }
 
+// A rollback that replaces no droplet ends before a quiet site has had enough requests for a verdict.
+func TestRollbackThatLeavesQuietSiteDownFails(t *testing.T) {
+	runGuarded(t, "min: 2, "+checksHealth, func(c guardRig) {
+		c.script("shop:v2", dosim.Behaviour{Container: dosim.ContainerBehaviour{ExitCode: 1}})
+		c.expect(4, "deploy shop shop:v2")
+		c.script("shop:v1", failsAll)
+		stop := c.load(time.Second)
+		time.Sleep(2 * time.Minute)
+		stop()
+		time.Sleep(3 * time.Second)
+
+		c.wantWithout(c.expect(4, "rollback shop", "fails most of its requests"), "--to 2")
+	})
+}
+
 func TestSecondDeployInheritsOutage(t *testing.T) {
 	runGuarded(t, "min: 2, rollout: {healthy_deadline: 90s}, "+checksHealth, func(c guardRig) {
 		defer c.load(fiveHertz)()

@@ -95,6 +95,9 @@ func ReturnAdvice(st *inventory.State, r *inventory.Rollout) string {
 	if IsRollback(st, r) { // a second rollback must name its target
 		command += fmt.Sprintf(" --to %d", r.Generation-1)
 		previous = st.Generation(r.Pool, r.Generation-1)
+		if previous != nil && previous.Failure != "" {
+			return "the release that was rolled back failed too, so check the services that both use, or deploy a fix"
+		}
 	}
 	if !hasFailedRequests(previous) {
 		return "return to the previous release with `" + command + "`"

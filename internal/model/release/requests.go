@@ -183,6 +183,9 @@ func (w *Watch) result(now time.Time, s situation) *inventory.GuardResult {
 	probes := working.Judge(w.probes.latest, now)
 	clientsDown := down.Judge(w.clients.Subject, now)
 	probesDown := down.Judge(w.probes.latest, now)
+	// The probed path may always have failed. Probes count if it has not, or if they confirm the outage that a rollback was to end.
+	wasToEndOutage := s.isRollback && s.errorsBefore >= down.Ratio
+	doProbesCount := (w.passedBefore() || wasToEndOutage) && !w.mayServeClients()
 
 	switch {
 	case clientsDown.Verdict == verdict.Bad:
@@ -196,7 +199,7 @@ func (w *Watch) result(now time.Time, s situation) *inventory.GuardResult {
 		return passed(clients.Counts.String())
 	case probes.Verdict == verdict.Good:
 		return passed(probes.Counts.String() + " (probes)")
-	case probesDown.Verdict == verdict.Bad && w.passedBefore() && !w.mayServeClients():
+	case probesDown.Verdict == verdict.Bad && doProbesCount:
 		message := fmt.Sprintf("%s, in probes of %s", probesDown.Counts, w.probeFailure)
 		return &inventory.GuardResult{Verdict: inventory.VerdictFailed, Message: message, IsOutage: true}
 	case w.probeFailure != nil:
