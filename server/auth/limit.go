@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -51,6 +50,8 @@ func (i *Identity) LimitError(st *inventory.State, request any, err error) error
 type limiter struct {
 	*Identity
 	others *others
+
+	isInNodeDiagnosis bool
 }
 
 // limited returns m, or a copy without what the caller must not see. Copies share with m what is the same in both.
@@ -96,7 +97,7 @@ func (l *limiter) limited(m protoreflect.Message) protoreflect.Message {
 func (l *limiter) value(fd protoreflect.FieldDescriptor, v protoreflect.Value) (limited protoreflect.Value, isSame bool) {
 	switch {
 	case fd.Message() != nil:
-		inner := l.limited(v.Message())
+		inner := l.within(fd).limited(v.Message())
 		return protoreflect.ValueOfMessage(inner), inner == v.Message()
 	case fd.Kind() == protoreflect.StringKind:
 		text := l.mask(v.String(), false)
@@ -160,7 +161,7 @@ func hasNodeError(m protoreflect.Message, fd protoreflect.FieldDescriptor) bool 
 	case *pb.Node, *pb.LaggingNode:
 		return fd.Name() == "error"
 	case *pb.Condition:
-		return fd.Name() == "message" && m.GetPool() == "" && m.GetNode() != ""
+		return fd.Name() == "message" && mayQuoteNodeError(m)
 	}
 	return false
 }
@@ -182,7 +183,7 @@ func (l *limiter) sees(fd protoreflect.FieldDescriptor, v protoreflect.Value) bo
 	case *pb.Droplet:
 		return l.seesName(m.GetName())
 	case *pb.Condition:
-		return m.GetPool() == "" && condition.Of(m.GetType()).Has(condition.VisibleToAll) || l.seesName(m.GetPool())
+		return l.seesCondition(m)
 	case *pb.Operation:
 		return !strings.HasPrefix(m.GetTarget(), "pools/") || l.seesName(m.GetTarget())
 	case *pb.Event: // one that is of no pool may name any

@@ -1,13 +1,16 @@
 package releases_test
 
 import (
+	"net/http"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/testutil/terminaltest"
+	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/test/agenttest"
 )
 
@@ -122,5 +125,85 @@ func TestFailedMigrationIsOneProblemOfItsGroup(t *testing.T) {
 		s.wantOneProblem(parts...)
 		s.wantCards("/", parts)
 		s.expect(0, "status", "problem: warning release.failed shop", "problem: warning release.blocked jobs")
+	})
+}
+
+// addPager adds a webhook, without which no incident is recorded.
+func (s site) addPager() {
+	s.Serve("10.9.9.9:80", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	s.Doproxy("apply", "-f", s.file(`notifications: {webhooks: [{name: pager, url: "http://10.9.9.9:80", format: slack, incidents: info}]}`))
+}
+
+// pagedFix returns the fix of a pool's open incident.
+func (s site) pagedFix(kind inventory.EventType, pool string) string {
+	for i := range s.State().Incidents.Values() {
+		if i.Condition.Type == kind && i.Condition.Pool == pool {
+			return i.Condition.Fix
+		}
+	}
+	return "no incident"
+}
+
+func (s site) wantPagedFix(kind inventory.EventType, pool, want string) {
+	s.t.Helper()
+	if got := s.pagedFix(kind, pool); !strings.Contains(got, want) {
+		s.t.Errorf("the page for %s of %s has the fix %q, want %q in it", kind, pool, got, want)
+	}
+}
+
+func TestReleaseThatNeverServed(t *testing.T) {
+	run(t, strings.Replace(shop("min: 1"), ", release_command: [migrate]", "", 1), func(s site) {
+		s.addPager()
+		s.script("shop", "v2", crashes)
+		s.try("deploy shop shop:v2")
+		time.Sleep(70 * time.Second)
+		s.wantPagedFix(inventory.EventPoolBackoff, "shop", "`doproxy rollout resume shop`")
+
+		s.script("shop", "v1", failsAll)
+		clients := s.StartClients("shop")
+		time.Sleep(20 * time.Second)
+		cards, err := agenttest.NewBrowser(s.Nodes[0].Connect()).Cards("/")
+		s.check(err)
+		for _, got := range []string{s.problems("status")[0], cards[0]} {
+			if !strings.Contains(got, "requests fail") || strings.Contains(got, "generation") {
+				s.t.Errorf("got %q, want failing requests, and no generation as their cause or fix", got)
+			}
+		}
+		clients.Stop()
+
+		s.script("shop", "v1", works)
+		s.try("rollback shop")
+		s.expect(0, "logs --app --pool shop", "cannot start")
+	})
+}
+
+func TestRollbackOfAGroupHasOneFix(t *testing.T) {
+	run(t, shop("min: 1")+jobs("min: 1"), func(s site) {
+		s.addPager()
+		s.script("jobs", "v2", crashes)
+		s.try("deploy shop shop:v2")
+		time.Sleep(5 * time.Second)
+		s.wantPagedFix(condition.RolloutReverted, "jobs", "`doproxy rollout status shop`")
+	})
+}
+
+func TestNewPoolBesideACatchAll(t *testing.T) {
+	const blog = "{name: blog, min: 1, backend: {hosts: [blog.test]}, template: {tags: [is-blog], container: {image: 'shop:v3', port: 8080}}}"
+	run(t, shop("min: 1"), func(s site) {
+		s.Doproxy("scale", "web=1") // the catch-all
+		const fix = "a fixed image or configuration, or retry now with"
+		s.script("blog", "v3", crashes)
+		s.expect(4, "apply -f "+s.file(blog), fix)
+		for range 6 { // backoffs and new attempts
+			time.Sleep(5 * time.Second)
+			s.wantTexts("status", s.problems("status"), []string{fix})
+			s.wantCards("/", []string{fix, "stay with pool web"})
+		}
+
+		s.check(s.Cloud.SetSoldOut(s.Context(), dosim.SoldOut{Size: s.State().Pools.Get("blog").Template.Size, Listed: true}))
+		time.Sleep(3 * time.Minute)
+		s.wantCards("/", []string{"no droplet is serving yet; creates are in backoff", "template.size"})
+		s.wantTexts("status", s.problems("status"), []string{"template.size"})
+		s.expect(0, "logs --app --pool blog", "cannot start")
 	})
 }

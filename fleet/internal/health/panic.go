@@ -7,6 +7,7 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/problem"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -109,7 +110,7 @@ func reportPanic(p *draft.Pool, down []*draft.Droplet, serving int) {
 		outcome, fix = "none is replaced for that reason alone", "the rollout in progress replaces outdated droplets"
 	} else if failsAfterRelease(p) {
 		outcome += ", and the completed rollout is not rolled back automatically"
-		fix = "if the recent release is at fault, `doproxy rollback " + p.Name() + "` rolls it back; " + fix
+		fix = "if the recent release is at fault, " + problem.RollbackCommand(p.View.State, p.Record()) + " rolls it back; " + fix
 	}
 	p.Notes.AddCondition("healing "+p.Name(), condition.HealingHeld, p.Name(), "", fmt.Sprintf(
 		"pool %s: %d of %d droplets fail their health check%s: the application or the check is the likely cause, so %s",

@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
@@ -215,7 +216,7 @@ func (pr *poolReconciler) extendStreak() {
 	case pool.EarlyDeath != "":
 		reason += "; previously " + pool.EarlyDeath
 	}
-	pool.Reason, pool.RefusedField, pool.BootFailure = reason, pr.streak.rejectedField, pr.streak.boot
+	pool.Reason, pool.RefusedField, pool.BootFailure = reason, pr.streak.rejectedField, pr.lastBootFailure()
 	pr.addFailureEvent()
 	if pr.view.Settings.StopAfter < 0 || pool.Failures < pr.view.Settings.StopAfter {
 		return
@@ -225,6 +226,18 @@ func (pr *poolReconciler) extendStreak() {
 		pool.Stopped = pr.view.Now
 		p.AddEvent(condition.PoolStopped, "creates are stopped: "+pool.Reason).Fix = pool.BackoffFix()
 	}
+}
+
+// lastBootFailure returns the boot failure to store with this plan's failure. A rejected create keeps the previous one of a pool that
+// has nothing else to run, because no other record has its log. In other pools, a kept one could fail a rollout.
+func (pr *poolReconciler) lastBootFailure() *inventory.BootFailure {
+	p, st := pr.pool, pr.view.State
+	isServing := func(d *inventory.Droplet) bool { return d.Phase == inventory.Serving }
+	hasAlternative := release.Fallback(st, p.Record()) != nil || slices.ContainsFunc(st.PoolDroplets(p.Name()), isServing)
+	if pr.streak.failure.Type == condition.PoolRefused && !hasAlternative {
+		return p.Record().BootFailure
+	}
+	return pr.streak.boot
 }
 
 // recordTokenError stores a rejection of the API token in the pool while it blocks creates or deletes.

@@ -102,9 +102,6 @@ func summarize(key string, active map[string][]inventory.Condition) inventory.Co
 	if more := len(active[key]) - 1; more > 0 {
 		c.Message += fmt.Sprintf(" (and %d more)", more)
 	}
-	if c.Type == inventory.EventPoolBackoff && c.Fix == "" {
-		c.Fix = "correct the cause; `doproxy resume " + c.Pool + "` then retries immediately"
-	}
 	if !condition.Of(c.Type).Paging.AddsImpact {
 		return c
 	}

@@ -90,6 +90,8 @@ const (
 	ClientImpact Trait = 1 << iota
 	// VisibleToAll marks a condition of no pool that even callers who are limited to some pools see, because it holds up every pool.
 	VisibleToAll
+	// VisibleInNode marks a condition that such callers see only in a node's diagnosis, because the node's fields say the same.
+	VisibleInNode
 	// FailsVerify marks a condition that an agent's verification reports as a difference.
 	FailsVerify
 	// BlocksAllCreates marks a cloud problem that blocks creates in every pool.

@@ -36,6 +36,7 @@ var haproxyTypes = []Entry{
 		SymptomOf: []inventory.EventType{inventory.EventNodeRestarting, inventory.EventNodeDrained},
 		Paging:    Paging{Outage: NodeOutage, NeedsAction: true},
 		Guide:     Guide{Links: []Link{ToNodes}},
+		Traits:    VisibleInNode,
 	},
 	{
 		Type: inventory.EventFormerConfiguration, Kind: Condition, Severity: Warning,
@@ -85,6 +86,8 @@ var haproxyTypes = []Entry{
 		Meaning: "Hosts or paths stay with their previous pool until the new one is serving.",
 		Fix:     noFix,
 		Guide:   Guide{Links: []Link{ToRouting}},
+		Traits:  FailedStart,
+		Family:  Creation,
 	},
 	{
 		Type: TrafficHeld, Kind: Condition, Severity: Warning,

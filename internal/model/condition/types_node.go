@@ -60,6 +60,7 @@ var nodeTypes = []Entry{
 		Fix:     "Return it to service with doproxy node undrain NODE.",
 		Family:  Machine,
 		Guide:   Guide{Actions: []Action{Undrain}, ReplacesFix: true},
+		Traits:  VisibleInNode,
 	},
 	{
 		Type: NodeDraining, Kind: Condition, Severity: Info,
@@ -124,6 +125,7 @@ var nodeTypes = []Entry{
 		SymptomOf: []inventory.EventType{inventory.EventNodeRestarting, inventory.EventNodeDrained},
 		Paging:    Paging{Outage: NodeOutage, NeedsAction: true},
 		Guide:     Guide{Links: []Link{ToNodes}},
+		Traits:    VisibleInNode,
 	},
 	{
 		Type: NodeUnreachable, Kind: Condition, Severity: Warning,

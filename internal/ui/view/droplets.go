@@ -131,27 +131,34 @@ func DropletFindings(droplets []*pb.Droplet, pools []*pb.Pool) (all []Finding) {
 
 // WithDroplets adds DropletFindings to the findings of pools. Each joins the problem that explains it, if there is one.
 func WithDroplets(findings []Finding, droplets []*pb.Droplet, pools ...*pb.Pool) []Finding {
-	var serving, others []*pb.Droplet
+	var serving, leaving, others []*pb.Droplet
 	for _, d := range droplets {
-		if d.GetPhase() == pb.Phase_PHASE_SERVING {
+		switch d.GetPhase() {
+		case pb.Phase_PHASE_SERVING:
 			serving = append(serving, d)
-		} else {
+		case pb.Phase_PHASE_DRAINING, pb.Phase_PHASE_DELETING:
+			leaving = append(leaving, d)
+		default:
 			others = append(others, d)
 		}
 	}
 
 	// What keeps new droplets from starting does not explain why a serving one fails.
-	findings = withDetails(findings, DropletFindings(serving, pools), condition.Application)
-	return withDetails(findings, DropletFindings(others, pools), condition.Application, condition.Creation, condition.Deployment)
+	explainsFailure := func(f Finding) bool { return f.Has(condition.Application) }
+	explainsStart := func(f Finding) bool { return f.Has(condition.Application, condition.Creation, condition.Deployment) }
+	explainsRemoval := func(f Finding) bool { return explainsStart(f) || f.Type == string(condition.RolloutReverted) }
+	findings = withDetails(findings, DropletFindings(serving, pools), explainsFailure)
+	findings = withDetails(findings, DropletFindings(leaving, pools), explainsRemoval)
+	return withDetails(findings, DropletFindings(others, pools), explainsStart)
 }
 
-// withDetails relates each detail to the first finding about its pool that has one of the families, or is such a detail too.
-func withDetails(findings, details []Finding, families ...condition.Family) []Finding {
+// withDetails relates each detail to the first finding about its pool that explains it, or is such a detail too.
+func withDetails(findings, details []Finding, explains func(Finding) bool) []Finding {
 	findings = slices.Clone(findings)
 	for _, detail := range details {
 		detail.Type = dropletDetail
 		isCause := func(f Finding) bool {
-			return f.Involves(detail.About) && (f.Has(families...) || f.Type == dropletDetail)
+			return f.Involves(detail.About) && (explains(f) || f.Type == dropletDetail)
 		}
 		if i := slices.IndexFunc(findings, isCause); i >= 0 {
 			findings[i].Related = append(slices.Clip(findings[i].Related), detail)

@@ -28,3 +28,13 @@ func TestColumnsOfManyNodes(t *testing.T) {
 		t.Errorf("a row takes %s with 30 nodes and %s with 900", few, many)
 	}
 }
+
+func TestRollbackExplainsOnlyLeavingDroplets(t *testing.T) {
+	rollback := []Finding{{Type: "rollout.reverted", About: "pools/shop"}}
+	for phase, want := range map[pb.Phase]int{pb.Phase_PHASE_DELETING: 1, pb.Phase_PHASE_DRAINING: 1, pb.Phase_PHASE_BOOTING: 2} {
+		got := WithDroplets(rollback, []*pb.Droplet{{Pool: "pools/shop", Phase: phase, Reason: "unable to start"}})
+		if len(got) != want {
+			t.Errorf("%s: got %v, want %d problems", phase, got, want)
+		}
+	}
+}

@@ -51,8 +51,12 @@ func ClusterFacts(s *pb.GetStatusResponse) []Fact {
 	return append(urlFacts(s), Fact{"Reserved IP", Few(addresses)}, Fact{"Load balancers", nodes}, Fact{"Cost", ClusterCostText(s)})
 }
 
-// urlFacts has each pool's URL, or the cluster's address if no pool has one.
+// urlFacts has each pool's URL, or the cluster's address if no pool has one. Workers alone have no address.
 func urlFacts(s *pb.GetStatusResponse) []Fact {
+	takesRequests := func(p *pb.Pool) bool { return !p.GetWorker() }
+	if pools := s.GetPools(); len(pools) > 0 && !slices.ContainsFunc(pools, takesRequests) {
+		return nil
+	}
 	switch sites := Sites(s); len(sites) {
 	case 0:
 		return []Fact{{"URL", siteURL(s, "", "")}}

@@ -44,3 +44,10 @@ func TestPoolAddress(t *testing.T) {
 		}
 	}
 }
+
+func TestWorkersAloneHaveNoURL(t *testing.T) {
+	s := &pb.GetStatusResponse{Pools: []*pb.Pool{{Worker: true}}, Nodes: []*pb.Node{{PublicIpv4: "192.0.2.1"}}}
+	if got := urlFacts(s); len(got) > 0 {
+		t.Errorf("got %v, want no URL", got)
+	}
+}

@@ -159,6 +159,9 @@ func groupSimilar(all []*card) (groups []*card) {
 
 // advise gives a card its buttons and links, and the fixes that they do not replace.
 func (c cluster) advise(k *card, suspect *pb.Rollout) {
+	if isBlameless(suspect, k) {
+		suspect = nil
+	}
 	for _, f := range k.All() {
 		if isPool(k.About) && f.About != k.About { // a linked pool recovers with its source
 			continue
@@ -166,14 +169,29 @@ func (c cluster) advise(k *card, suspect *pb.Rollout) {
 		buttons, links := c.remediesOf(f, suspect), c.linksOf(f)
 		k.Buttons = appendNew(k.Buttons, buttons...)
 		k.Links = appendNew(k.Links, links...)
-		isReplaced := guideOf(f).ReplacesFix && len(buttons)+len(links) > 0
-		if f.Fix != "" && !isReplaced {
-			k.Fixes = appendNew(k.Fixes, f.Fix)
+		isReplaced := guideOf(f).ReplacesFix && len(buttons)+len(links) > 0 && !c.cannotStart(f)
+		isGiven := slices.ContainsFunc(k.Fixes, func(given string) bool { return strings.Contains(given, f.Fix) })
+		if f.Fix != "" && !isReplaced && !isGiven {
+			k.Fixes = append(k.Fixes, f.Fix)
 		}
 	}
 	if k.Tone != view.Quiet {
 		k.Links = append(k.Links, eventsLink(k.Finding))
 	}
+}
+
+// isBlameless reports whether a card is about serving droplets, while a rollout has none and has not started a release command.
+func isBlameless(r *pb.Rollout, k *card) bool {
+	command := inventory.ReleaseState(r.GetReleaseCommandState())
+	isIdle := r.GetOutdated() > 0 && r.GetUpdated() == 0 && (command == "" || command == inventory.ReleasePending)
+	return isIdle && view.HasType(inventory.EventPoolErrors, inventory.EventPoolDegraded)(k.Condition)
+}
+
+// cannotStart reports whether a finding is about a pool that is empty because its containers do not start. No link fixes that.
+func (c cluster) cannotStart(f view.Finding) bool {
+	pool := c.pool(f.About)
+	lacksDroplets := view.HasType(inventory.EventPoolEmpty, inventory.EventPoolDown)(f.Condition)
+	return lacksDroplets && pool.GetServing() == 0 && pool.GetStartFailure() != nil
 }
 
 // appendNew appends the items that a list lacks.

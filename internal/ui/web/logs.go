@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -83,6 +84,7 @@ func (l *logs) readRequests(ctx context.Context, conn grpc.ClientConnInterface, 
 func (l *logs) readOutput(ctx context.Context, conn grpc.ClientConnInterface, pool string, lines int32) {
 	res, err := pb.NewAppLogServiceClient(conn).GetAppLog(ctx, &pb.GetAppLogRequest{Pool: pool, Droplet: l.field("droplet"), Limit: &lines})
 	l.Output = res.GetEntries()[max(0, len(res.GetEntries())-int(lines)):]
+	l.Failure = cmp.Or(res.GetStartFailure(), l.Failure)
 	var missing []string
 	for droplet, reason := range lists.ByKey(res.GetErrors()) {
 		missing = append(missing, droplet+": "+reason)

@@ -180,7 +180,7 @@ func judge(c cluster) verdict {
 		if p.GetCreateBackoff().GetMessage() == "" {
 			starting += p.GetStarting()
 		}
-		if (poolCard{Pool: p}).IsFailing() {
+		if (poolCard{Pool: p}).IsFailing() && !p.GetWorker() {
 			failing = append(failing, view.ID(p.GetName()))
 		}
 	}

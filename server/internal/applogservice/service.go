@@ -83,7 +83,7 @@ func (s *Service) GetAppLog(ctx context.Context, req *pb.GetAppLogRequest) (*pb.
 
 	res := merge(droplets, readings)
 	if req.GetCursor() == "" && req.GetDroplet() == "" {
-		res.StartFailure = view.StartFailure(st, p)
+		res.StartFailure = view.LastStartFailure(st, p)
 	}
 	return res, nil
 }
@@ -116,7 +116,7 @@ func (s *Service) selectDroplets(st *inventory.State, req *pb.GetAppLogRequest,
 	switch {
 	case err != nil, p.Template.Container != nil:
 		return p, droplets, err
-	case req.GetDroplet() == "" && view.StartFailure(st, p) != nil: // its first container was rolled back
+	case req.GetDroplet() == "" && view.LastStartFailure(st, p) != nil: // its first container was rolled back
 		return p, nil, nil
 	}
 	return nil, nil, api.Invalid("pool", name, "has no template.container, so doproxy cannot read its application's output: use SSH")

@@ -97,5 +97,5 @@ func (s *Service) StandingConditions() []inventory.Condition {
 
 // Problems returns the conditions behind the cluster's verdict, most severe first.
 func (s *Service) Problems() []inventory.Condition {
-	return condition.Problems(s.Store.Mirror.State(), s.Conditions(), time.Now())
+	return condition.ForIncidents(s.Store.Mirror.State(), s.Conditions(), time.Now())
 }

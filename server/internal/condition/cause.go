@@ -3,11 +3,14 @@ package condition
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/healthcheck"
+	"github.com/doproxy/doproxy/internal/model/problem"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
@@ -24,41 +27,91 @@ func addCauses(st *inventory.State, problems []inventory.Condition, now time.Tim
 		if p == nil || !condition.Of(c.Type).Has(condition.ClientImpact) {
 			continue
 		}
-		if cause, ok := condition.CauseOf(*c, problems); ok {
+		// Droplets that do not start prolong an outage, but do not make the serving ones fail.
+		isBlameless := c.Type != inventory.EventPoolDown && hasIdleRelease(st, p)
+		if cause, ok := condition.CauseOf(*c, problems); ok && (!isBlameless || !isFailedTrial(st, p, cause)) {
 			c.Message += "; " + cause.Message
 			c.Fix = cmp.Or(cause.Fix, c.Fix)
 		}
 		c.Message += describeFailedCheck(st, p)
-		g := st.Generation(p.Name, release.CurrentRollout(st, p).Generation)
-		switch {
-		case g == nil || g.Number == 1 || now.Sub(cmp.Or(g.Completed, g.Created)) > recentDeploy:
-		case g.Restored > 0:
-			c.Message += fmt.Sprintf("; the pool was rolled back to generation %d at %s", g.Restored, prose.Time(g.Created))
-		default:
-			c.Message += "; " + describeGeneration(g) + " was deployed at " + prose.Time(g.Created)
-			if c.Fix != "" && g.Trigger == inventory.TriggerTemplate {
-				c.Fix += "; roll back with `doproxy rollback " + p.Name + "`"
-			}
+		if !isBlameless {
+			addRecentDeploy(st, p, c, now)
 		}
 	}
 }
 
-// addBootFailures says why a pool has no droplet yet, if they fail to start. During an attempt, no other condition does.
-func addBootFailures(st *inventory.State, problems []inventory.Condition) {
-	for i := range problems {
-		c := &problems[i]
-		p := st.Pools.Get(c.Pool)
-		lacksDroplets := c.Type == inventory.EventPoolEmpty || c.Type == inventory.EventPoolDown
-		if p == nil || !lacksDroplets {
-			continue
-		}
-		if _, isExplained := condition.CauseOf(*c, problems); isExplained || p.Desired == 0 {
-			continue
-		}
-		if f := BootFailure(st, p); f != nil {
-			c.Message += "; " + f.GetMessage()
+func addRecentDeploy(st *inventory.State, p *inventory.Pool, c *inventory.Condition, now time.Time) {
+	g := st.Generation(p.Name, release.CurrentRollout(st, p).Generation)
+	switch {
+	case g == nil || g.Number == 1 || now.Sub(cmp.Or(g.Completed, g.Created)) > recentDeploy:
+	case g.Restored > 0:
+		c.Message += fmt.Sprintf("; the pool was rolled back to generation %d at %s", g.Restored, prose.Time(g.Created))
+	default:
+		c.Message += "; " + describeGeneration(g) + " was deployed at " + prose.Time(g.Created)
+		if c.Fix != "" && g.Trigger == inventory.TriggerTemplate {
+			c.Fix += "; roll back with " + problem.RollbackCommand(st, p)
 		}
 	}
+}
+
+// hasIdleRelease reports whether a pool is deploying a release that has neither served nor started its release command.
+func hasIdleRelease(st *inventory.State, p *inventory.Pool) bool {
+	r := release.CurrentRollout(st, p)
+	g := st.Generation(p.Name, r.Generation)
+	if g == nil || g.Restored > 0 || !release.IsInProgress(r) || g.FailureReason == string(release.Crashed) {
+		return false
+	}
+	run := cmp.Or(st.Pools.Get(p.Template.Source()), p).CurrentRelease()
+	if run.State != inventory.ReleasePending && !run.Since.Before(g.Created) {
+		return false
+	}
+	return !slices.ContainsFunc(st.PoolDroplets(p.Name), func(d *inventory.Droplet) bool {
+		return release.IsNew(st, r, d) && (d.Phase == inventory.Serving || !d.Served.IsZero())
+	})
+}
+
+// isFailedTrial reports whether a condition only says that the droplets of a pool's latest generation do not start.
+func isFailedTrial(st *inventory.State, p *inventory.Pool, c inventory.Condition) bool {
+	return condition.Of(c.Type).Has(condition.FailedStart) && p.FailedGeneration == release.CurrentRollout(st, p).Generation
+}
+
+// addCreateFailures says why a pool gets no droplets, and how to fix that.
+func addCreateFailures(st *inventory.State, problems []inventory.Condition) {
+	for i := range problems {
+		c := &problems[i]
+		switch p := st.Pools.Get(c.Pool); {
+		case p == nil:
+		case c.Type == inventory.EventPoolBackoff:
+			c.Fix = cmp.Or(c.Fix, createFix(st, p))
+		case p.Desired > 0 && (c.Type == inventory.EventPoolEmpty || c.Type == inventory.EventPoolDown):
+			explainMissingDroplets(st, p, c, problems)
+		}
+	}
+}
+
+// explainMissingDroplets completes pool.empty or pool.down. During an attempt, no other condition says that the last one has failed.
+func explainMissingDroplets(st *inventory.State, p *inventory.Pool, c *inventory.Condition, problems []inventory.Condition) {
+	cause, hasCause := condition.CauseOf(inventory.Condition{Type: inventory.EventPoolDown, Pool: p.Name}, problems)
+	blocksCreates := hasCause && condition.Of(cause.Type).Family == condition.Creation
+	switch {
+	case hasCause && c.Type == inventory.EventPoolDown: // addCauses has quoted it
+	case failsToStart(st, p):
+		c.Message += "; " + BootFailure(st, p).GetMessage()
+	case blocksCreates:
+		c.Message += "; " + cause.Message
+	}
+	if serving, _ := CountServing(st, p.Name); serving == 0 && (blocksCreates || !hasCause) {
+		fix := cmp.Or(cause.Fix, createFix(st, p))
+		c.Fix = joinFixes(fix, c.Fix)
+	}
+}
+
+// joinFixes puts a fix before another one, unless that includes it. Either may be empty.
+func joinFixes(first, second string) string {
+	if strings.Contains(second, first) {
+		return second
+	}
+	return strings.TrimSuffix(first+"; "+second, "; ")
 }
 
 // describeFailedCheck returns a clause about the first serving droplet that fails its health check, or "".

@@ -21,13 +21,27 @@ func Diagnose(st *inventory.State, local []inventory.Condition, caller auth.Iden
 	if len(caller.Pools) > 0 {
 		h, _ = caller.Limit(st, h).(*pb.Health)
 	}
+	return diagnose(st, h, caller)
+}
 
+// DiagnoseNodes is Diagnose for NodeDiagnosis. A caller who is limited to some pools also gets what the nodes' own fields say.
+func DiagnoseNodes(st *inventory.State, local []inventory.Condition, caller auth.Identity, now time.Time) *pb.Health {
+	h := &pb.Health{Problems: api.ConditionsToProto(Problems(st, local, now))}
+	if len(caller.Pools) > 0 {
+		h = caller.LimitForNodes(st, h)
+	}
+	return diagnose(st, h, caller)
+}
+
+// diagnose completes h, which has the conditions that the caller may see.
+func diagnose(st *inventory.State, h *pb.Health, caller auth.Identity) *pb.Health {
 	causes := releaseCauses(st, h.GetProblems())
 	h.Diagnosis = problem.Fold(h.GetProblems(), causes)
 	for _, p := range h.Diagnosis.Problems {
 		p.Log = visibleLog(st, p, caller)
 		for i, c := range p.Related {
-			if cause := causes[c]; cause != nil && cause.GetPool() != c.GetPool() { // the fix is in the other pool
+			if isFixedByCause(st, c, causes) { // the flat list repeats the fix, and the problem has it once
+				c.Fix = causes[c].GetFix()
 				p.Related[i] = proto.CloneOf(c)
 				p.Related[i].Fix = ""
 			}
@@ -48,12 +62,26 @@ func PoolDiagnosis(st *inventory.State, h *pb.Health, p *inventory.Pool) *pb.Dia
 			return c.GetPool() == name
 		}
 		if certified := c.GetParameters()[condition.ParameterHost]; certified != "" {
-			return slices.ContainsFunc(hosts, func(host string) bool { return inventory.CoversHost(certified, inventory.CanonicalHost(host)) })
+			return coversAny(certified, hosts)
+		}
+		if condition.Of(c.GetType()).Family == condition.Certificate && lacksCertificate(st, hosts) {
+			return true
 		}
 		if slices.ContainsFunc(rejecting, func(r inventory.Condition) bool { return api.NodeName(r.Node) == c.GetNode() }) {
 			return condition.Of(c.GetType()).Family == condition.Machine
 		}
 		return problem.AffectsAllPools(c)
+	})
+}
+
+func coversAny(certified string, hosts []string) bool {
+	return slices.ContainsFunc(hosts, func(host string) bool { return inventory.CoversHost(certified, inventory.CanonicalHost(host)) })
+}
+
+// lacksCertificate reports whether one of the hosts should have a certificate, and has no valid one.
+func lacksCertificate(st *inventory.State, hosts []string) bool {
+	return slices.ContainsFunc(st.SiteNames(), func(name string) bool {
+		return coversAny(name, hosts) && !st.SiteCertificates.Get(name).IsValid(time.Now())
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/condition"
@@ -106,4 +107,33 @@ func TestDiagnosisOfPoolsAndNodes(t *testing.T) {
 	wantProblems(t, PoolDiagnosis(st, h, st.Pools.Get("jobs")), lost, paused)
 	wantProblems(t, NodeDiagnosis(h, "lb-2"), lost)
 	wantProblems(t, NodeDiagnosis(h, "lb-1"))
+}
+
+func TestLimitedRoleSeesAnUnresponsiveNode(t *testing.T) {
+	st := newGroup()
+	st.Members.Set("lb-2", &inventory.Member{Name: "lb-2"})
+	hidden := []inventory.Condition{{Type: condition.DrainWaiting, Pool: "jobs", Node: "lb-2"}, {Type: "node.other", Node: "lb-2"}}
+	viewer := auth.Identity{Role: inventory.RoleViewer, Pools: []string{"shop"}}
+
+	node := &pb.Node{Diagnosis: NodeDiagnosis(DiagnoseNodes(st, hidden, viewer, time.Now()), "lb-2")}
+	node, _ = viewer.Limit(st, node).(*pb.Node)
+	want := NodeDiagnosis(Diagnose(st, nil, admin, time.Now()), "lb-2")
+	if got := node.GetDiagnosis(); !proto.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	if got := Diagnose(st, hidden, viewer, time.Now()); got.GetState() != pb.Health_STATE_HEALTHY {
+		t.Errorf("got the health %v, want no problems", got)
+	}
+}
+
+func TestFailingCAAffectsPoolsWithoutACertificate(t *testing.T) {
+	st := newGroup()
+	st.Settings.Ingress.HTTPS = &inventory.HTTPS{}
+	for p := range st.Pools.Values() {
+		p.Backend.Hosts = []string{p.Name + ".doproxy.dev"}
+	}
+	st.SiteCertificates.Set("jobs.doproxy.dev", &inventory.SiteCertificate{Chain: "chain", Ends: time.Now().Add(time.Hour)})
+	h := Diagnose(st, []inventory.Condition{{Type: condition.HTTPSAuthorityUnavailable}}, admin, time.Now())
+	wantProblems(t, PoolDiagnosis(st, h, st.Pools.Get("shop")), "1 https.authority_unavailable()")
+	wantProblems(t, PoolDiagnosis(st, h, st.Pools.Get("jobs")))
 }

@@ -23,7 +23,7 @@ func Problems(st *inventory.State, local []inventory.Condition, now time.Time) [
 		return isSymptom && !condition.Of(c.Type).Has(condition.ClientImpact)
 	})
 	addCauses(st, all, now)
-	addBootFailures(st, all)
+	addCreateFailures(st, all)
 	slices.SortStableFunc(all, func(a, b inventory.Condition) int {
 		return cmp.Compare(condition.SeverityOf(b.Type), condition.SeverityOf(a.Type))
 	})

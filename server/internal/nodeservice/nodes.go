@@ -36,7 +36,7 @@ func (s *Service) GetNode(ctx context.Context, req *pb.GetNodeRequest) (*pb.Node
 // describer returns a function that describes a node with its problems.
 func (s *Service) describer(ctx context.Context, st *inventory.State) func(id string) *pb.Node {
 	now := time.Now()
-	health := condition.Diagnose(st, s.Conditions(), auth.FromContext(ctx), now)
+	health := condition.DiagnoseNodes(st, s.Conditions(), auth.FromContext(ctx), now)
 	return func(id string) *pb.Node {
 		m := api.NodeToProto(st, id, now)
 		m.Diagnosis = condition.NodeDiagnosis(health, id)

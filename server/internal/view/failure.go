@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -31,6 +32,24 @@ func StartFailure(st *inventory.State, p *inventory.Pool) *pb.StartFailure {
 		return &pb.StartFailure{Message: fmt.Sprintf("generation %d failed: %s", failed.Number, failed.Failure), Log: failed.FailureLog}
 	}
 	return condition.BootFailure(st, p)
+}
+
+// LastStartFailure is StartFailure, or else the failure of the generation that an operator has rolled back.
+func LastStartFailure(st *inventory.State, p *inventory.Pool) *pb.StartFailure {
+	if f := StartFailure(st, p); f != nil {
+		return f
+	}
+	number := release.CurrentRollout(st, p).Generation
+	current, undone := st.Generation(p.Name, number), st.Generation(p.Name, number-1)
+	if current == nil || undone == nil || current.Trigger != inventory.TriggerUndo {
+		return nil
+	}
+	log := release.FailureLog(st, p, undone)
+	if len(log) == 0 {
+		return nil
+	}
+	why := cmp.Or(undone.Failure, "it did not start")
+	return &pb.StartFailure{Message: fmt.Sprintf("generation %d failed: %s", undone.Number, why), Log: log}
 }
 
 // ReleaseError returns an error if a pool's release command, or a release that it awaits, needs an operator.
@@ -67,8 +86,7 @@ func StartError(st *inventory.State, p *inventory.Pool) error {
 	if err := ReleaseError(st, p); err != nil || f == nil {
 		return err
 	}
-	fix := fmt.Sprintf("deploy a fixed image or configuration, or retry now with `doproxy resume %s`", p.Name)
-	return WithLog(api.OperationStopped(api.PoolName(p.Name), f.Message, fix), f.Log)
+	return WithLog(api.OperationStopped(api.PoolName(p.Name), f.Message, condition.StartFix(p.Name)), f.Log)
 }
 
 // WithLog adds log lines to an API error, which may be nil.

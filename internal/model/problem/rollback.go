@@ -1,0 +1,15 @@
+package problem
+
+import (
+	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// RollbackCommand returns the command that undoes a pool's last deploy. It names the pool's source if the release came from there.
+func RollbackCommand(st *inventory.State, p *inventory.Pool) string {
+	pool := p.Name
+	if target := release.LastGood(st, release.CurrentRollout(st, p)); target != nil && release.LeavesSource(p, target) {
+		pool = p.Template.Source()
+	}
+	return "`doproxy rollback " + pool + "`"
+}
