@@ -135,7 +135,7 @@ else:
 
 var userDataBlock = regexp.MustCompile("(?s)## User data.*?```yaml\n(.*?)```")
 
-var yamlBlock = regexp.MustCompile("(?s)## First steps on DigitalOcean.*?```yaml\n(.*?)```")
+var yamlBlock = regexp.MustCompile("(?s)```yaml\n(.*?)```")
 
 // documented returns the first group of a pattern in a file of the repository.
 func documented(t *testing.T, file string, pattern *regexp.Regexp) string {
