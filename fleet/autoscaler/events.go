@@ -12,6 +12,7 @@ import (
 	"github.com/doproxy/doproxy/inventory/schema"
 )
 
+// These are the types of the events and conditions of the autoscaler. docs/events.md describes them.
 const (
 	EventPoolAutoscaled = condition.PoolAutoscaled
 	EventLimited        = condition.AutoscalerLimited

@@ -2,6 +2,7 @@ package preflight
 
 import "github.com/doproxy/doproxy/internal/model/condition"
 
+// These are the types of the events and conditions of the checks. docs/events.md describes them.
 const (
 	EventTemplateUnusable    = condition.TemplateUnusable
 	EventTemplateUnreachable = condition.TemplateUnreachable
