@@ -71,7 +71,8 @@ func newShop(t *testing.T) *shop {
 	socket := bufconn.Listen(1 << 20)
 	s.nodes = []*node{s.start("lb1", auth.AsPeer(socket, auth.SocketPeer{})), s.start("lb2")}
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return socket.DialContext(ctx) }}
-	t.Cleanup(transport.CloseIdleConnections)
+	// net/http sets a past read deadline after each request. bufconn may apply it late, which would cancel the next request.
+	transport.DisableKeepAlives = true
 	s.web = &web{t: t, url: "http://localhost", client: http.Client{Transport: transport}}
 
 	s.members()
