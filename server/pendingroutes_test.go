@@ -105,6 +105,44 @@ func TestPendingRoutes(t *testing.T) {
 	}
 }
 
+// TestPendingRoutesKeepDenials: a pool does not keep requests that it has stopped denying because the denial moved with them.
+func TestPendingRoutesKeepDenials(t *testing.T) {
+	denial := []*pb.Rule{{Path: "/admin", Deny: true}}
+	notFound := []*pb.Rule{{Path: "/admin", Respond: &pb.FixedResponse{Status: 404}}}
+	robots := []*pb.Rule{{Path: "/robots.txt", Respond: &pb.FixedResponse{Body: "none"}}}
+	for name, test := range map[string]struct {
+		before, after, taker []*pb.Rule
+		isKept               bool
+	}{
+		"a denial moves":          {before: denial, taker: denial},
+		"an error response moves": {before: notFound, taker: notFound},
+		"a denial is copied":      {before: denial, after: denial, taker: denial, isKept: true},
+		"a denial becomes a 404":  {before: denial, after: notFound, taker: denial, isKept: true},
+		"a denial is removed":     {before: denial, isKept: true},
+		"a denial is new":         {taker: denial, isKept: true},
+		"another rule moves":      {before: robots, taker: robots, isKept: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newRoutedCluster(t)
+			web := routed("web", 2, "a.test b.test")
+			web.Backend.Rules = test.before
+			c.apply(web)
+
+			web.Backend = &pb.Backend{Hosts: []string{"b.test"}, Rules: test.after}
+			next := routed("next", 1, "a.test")
+			next.Backend.Rules = test.taker
+			results := must(c.nodes[0].applyAll(t, wants(web, next)...))
+
+			if got := len(c.pool("next").PendingRoutes) > 0; got != test.isKept {
+				t.Errorf("the old pool keeps the route: got %v, want %v", got, test.isKept)
+			}
+			if got := strings.Contains(fmt.Sprint(results), "will fail with 503"); got == test.isKept {
+				t.Errorf("warning of failed requests: got %v, want %v", got, !test.isKept)
+			}
+		})
+	}
+}
+
 // TestWarningsOfMovedRequests: the dry run and the result say who serves moved requests meanwhile, or how they fail.
 func TestWarningsOfMovedRequests(t *testing.T) {
 	const takes = "takes requests from pool web: a.test; "

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/doproxy/doproxy/internal/model/routing"
+	"github.com/doproxy/doproxy/internal/model/treatment"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -37,11 +38,8 @@ func (e *Editor) planRoutes(st *inventory.State, next []*inventory.Pool) routePl
 	plan.after = routing.PoolsOf(declared)
 	plan.pending = routing.PendingRoutes(plan.before, plan.after, func(from, to string) bool {
 		taker := plan.pools.Get(to)
-		if access := taker.Backend.Access; len(access) > 0 && !reflect.DeepEqual(access, plan.pools.Get(from).Backend.Access) {
-			return false // the old pool would serve the requests without these rules
-		}
-		if len(taker.Backend.Access) == 0 && dropsAccessRule(st.Pools.Get(from), plan.pools.Get(from)) {
-			return false // its application would get the requests unprotected
+		if losesProtection(st.Pools.Get(from), plan.pools.Get(from), taker) {
+			return false
 		}
 		if losesRewrite[from] {
 			return false // its application would get paths that the rewrite kept from it, and that its access rules do not expect
@@ -72,6 +70,36 @@ func dropsRewrittenRoute(before, after *inventory.Pool) bool {
 	return slices.ContainsFunc(old.Rules(), func(r routing.Rule) bool {
 		return r.Entry >= 0 && !isClaimed[r.Match] && (old.Routes[r.Entry].StripPrefix || old.Routes[r.Entry].ReplacePrefix != "")
 	})
+}
+
+// losesProtection reports whether requests would be unprotected if a pool, which changes from before to after, kept them for taker.
+func losesProtection(before, after, taker *inventory.Pool) bool {
+	// If the taker denies nothing, the change itself makes the path public, and gets a warning of that.
+	if len(denialsOf(taker)) > 0 && dropsDenial(before, after) {
+		return true
+	}
+	if access := taker.Backend.Access; len(access) > 0 {
+		return !reflect.DeepEqual(access, after.Backend.Access) // the old pool would serve the requests without these rules
+	}
+	return dropsAccessRule(before, after)
+}
+
+// dropsDenial reports whether a change removes one of a pool's denials, or alters which requests it selects.
+func dropsDenial(before, after *inventory.Pool) bool {
+	remaining := denialsOf(after)
+	return before != nil && slices.ContainsFunc(denialsOf(before), func(old inventory.Route) bool {
+		return !slices.ContainsFunc(remaining, func(r inventory.Route) bool { return reflect.DeepEqual(r, old) })
+	})
+}
+
+// denialsOf returns the requests to which a pool's path rules respond with an error.
+func denialsOf(p *inventory.Pool) (denied []inventory.Route) {
+	for _, r := range treatment.RulesOf(p.Name, &p.Backend) {
+		if r.Closes() {
+			denied = append(denied, r.Route())
+		}
+	}
+	return denied
 }
 
 // dropsAccessRule reports whether a change removes or alters one of a pool's access rules.
