@@ -36,6 +36,10 @@ func (s *CustomCertificates) AddCustomCertificate(ctx context.Context, req *pb.A
 	}
 	m := txn.For(req, "add a certificate for "+c.names[0])
 	out, err := txn.Run(ctx, store, m, func(st *inventory.State) (d txn.Decision[*pb.AddCustomCertificateResponse], err error) {
+		keyWarnings, err := c.checkKeyType(st, now)
+		if err != nil {
+			return d, err
+		}
 		secret, err := s.openSecret(ctx, st, &d.Txn, now)
 		if err != nil {
 			return d, err
@@ -51,18 +55,26 @@ func (s *CustomCertificates) AddCustomCertificate(ctx context.Context, req *pb.A
 			d.Event = &inventory.Event{Type: certificates.EventAdded, Message: "custom certificate added for " + strings.Join(c.names, ", ")}
 		}
 		d.Operation = txn.Awaiting(change.ForCertificates(c.names...)...)
-		d.Result = &pb.AddCustomCertificateResponse{Hosts: c.names, ExpireTime: api.Timestamp(c.expires)}
-		d.Result.Warnings = slices.Concat(c.warnings, c.replacements(st))
-		if settings := *st.Settings; settings.Ingress.HTTPS == nil {
-			if settings.Mod == 0 && st.SiteCertificates.Len() > 0 {
-				return d, api.Invalid("ingress.https", "", "is lost with the cluster's settings: run `doproxy restore` or `doproxy apply` first")
-			}
-			settings.Ingress.HTTPS, d.Result.HttpsEnabled = &inventory.HTTPS{CustomOnly: true}, true
-			d.Txn.Add(inventory.Put(store.Keys, &settings))
-		}
-		return d, nil
+		d.Result = &pb.AddCustomCertificateResponse{Hosts: c.names, ExpireTime: api.Timestamp(c.leaf.NotAfter)}
+		d.Result.Warnings = slices.Concat(c.warnings, keyWarnings, c.replacements(st))
+		d.Result.HttpsEnabled, err = s.enableHTTPS(st, &d.Txn)
+		return d, err
 	})
 	return out.Result, err
+}
+
+// enableHTTPS makes t turn on HTTPS for custom certificates if it is off.
+func (s *CustomCertificates) enableHTTPS(st *inventory.State, t *inventory.Txn) (wasOff bool, err error) {
+	settings := *st.Settings
+	if settings.Ingress.HTTPS != nil {
+		return false, nil
+	}
+	if settings.Mod == 0 && st.SiteCertificates.Len() > 0 {
+		return false, api.Invalid("ingress.https", "", "is lost with the cluster's settings: run `doproxy restore` or `doproxy apply` first")
+	}
+	settings.Ingress.HTTPS = &inventory.HTTPS{CustomOnly: true}
+	t.Add(inventory.Put(s.Cluster.Store.Keys, &settings))
+	return true, nil
 }
 
 // replacements returns a warning if the certificate takes the place of another custom one.

@@ -23,7 +23,7 @@ const maxCustomBytes = 14 << 10
 type customCertificate struct {
 	chain, key string
 	names      []string
-	expires    time.Time
+	leaf       *x509.Certificate
 	warnings   []string
 }
 
@@ -53,7 +53,7 @@ func parseCustomCertificate(chain, key string, now time.Time) (*customCertificat
 		members = append(members, member)
 		encoded = append(encoded, pki.EncodeCertificates(der)...)
 	}
-	c := &customCertificate{chain: string(encoded), expires: pair.Leaf.NotAfter}
+	c := &customCertificate{chain: string(encoded), leaf: pair.Leaf}
 	if c.warnings, err = checkChain(members); err != nil {
 		return nil, err
 	}
@@ -83,8 +83,18 @@ func leafProblem(leaf *x509.Certificate, now time.Time) string {
 		return fmt.Sprintf("has %d names, and the limit is %d: split it, or use a wildcard", len(leaf.DNSNames), maxRestoredCertificates)
 	case leaf.SignatureAlgorithm == x509.SHA1WithRSA, leaf.SignatureAlgorithm == x509.ECDSAWithSHA1:
 		return "is signed with SHA-1: request a new certificate"
+	case !allowsServerAuth(leaf):
+		return "is not for servers, so clients reject it: request a certificate whose extended key usage includes serverAuth"
 	case isRSA && rsaKey.N.BitLen() >= 2048, isEC && ecKey.Params().BitSize >= 256:
 		return ""
 	}
 	return "has a weak or unsupported key: use RSA with at least 2048 bits, or ECDSA with at least 256"
+}
+
+// allowsServerAuth reports whether a certificate may identify a TLS server. One without an extended key usage has no restriction.
+func allowsServerAuth(leaf *x509.Certificate) bool {
+	if len(leaf.ExtKeyUsage) == 0 && len(leaf.UnknownExtKeyUsage) == 0 {
+		return true
+	}
+	return slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageServerAuth) || slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageAny)
 }
