@@ -69,7 +69,7 @@ func (a *App) Detect(folder fs.FS) (warnings []string) {
 	if a.LocalData != "" {
 		a.warnf("%s", a.LocalData)
 	}
-	return a.warnings
+	return slices.Concat(a.Source.Warnings, a.warnings)
 }
 
 func (a *App) warnf(format string, args ...any) {

@@ -38,6 +38,10 @@ func (r *reader) readCompose(text string) error {
 	r.variables = r.takeVariables(main.at("environment"))
 	r.readComposeHealth(main.at("healthcheck"))
 	r.readComposePorts(main)
+	if !isPublished(main, r.Port) {
+		r.warn(main, "becomes public, although Compose does not publish its port on all addresses: "+
+			"if it is private, set backend.access before you apply the file; see `doproxy help docs/access-rules.md`")
+	}
 	for _, service := range services {
 		if service != main {
 			r.addService(service, main)
@@ -142,9 +146,12 @@ func (r *reader) addService(service, main *node) {
 		r.reject(service, fixWeb)
 	case isOptional, replicasOf(service).peek() == "0":
 		r.reject(service, fixOneOff)
-	case isRelease && seemsDestructive(process):
+	case isRelease && seemsToLoseData(process):
 		r.reject(service, "seems to delete data: set release_command only if it should run at every deploy")
 	case isRelease:
+		if r.Release.IsEmpty() && !process.Command.IsEmpty() {
+			r.warn(service, "would run on the production database at every deploy: remove release_command if it resets or seeds data")
+		}
 		r.setRelease(service, r.takeService(service).Command)
 		r.noteOwnVariables(service.key, own)
 	case oneOffName.MatchString(service.key):
@@ -196,6 +203,20 @@ func (r *reader) readComposePorts(service *node) {
 		entries[i].ignore()
 		return
 	}
+}
+
+// isPublished reports whether a service publishes a container's port on all of the host's addresses.
+func isPublished(service *node, port uint16) bool {
+	return slices.ContainsFunc(service.at("ports").list(), func(entry *node) bool {
+		return containerPort(entry) == port && slices.Contains([]string{"", "0.0.0.0", "::"}, hostAddress(entry))
+	})
+}
+
+// hostAddress returns the address to which an entry of ports is bound, or "" if it names none.
+func hostAddress(entry *node) string {
+	parts := strings.Split(entry.peek(), ":")
+	address := strings.Join(parts[:max(0, len(parts)-2)], ":")
+	return strings.Trim(cmp.Or(entry.at("host_ip").peek(), address), "[]")
 }
 
 func containerPort(entry *node) uint16 {

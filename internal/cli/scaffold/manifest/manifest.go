@@ -39,6 +39,8 @@ type Manifest struct {
 
 	Volumes []string // paths in the container
 	Notes   Notes
+	// Warnings are about what was converted, but may do harm in production.
+	Warnings []string
 }
 
 // Build says how the image is built. Paths are relative to the application's folder, and empty for Docker's defaults.

@@ -115,6 +115,11 @@ func (r *reader) noteUnused(n *node, fix string) {
 	}
 }
 
+// warn adds a warning that begins with a setting's name.
+func (r *reader) warn(n *node, text string) {
+	r.Warnings = append(r.Warnings, secret.Hide(n.path)+" "+text)
+}
+
 // reject notes a whole setting as not converted.
 func (r *reader) reject(n *node, fix string) {
 	if n != nil {

@@ -10,12 +10,19 @@ var (
 	workerWord    = regexp.MustCompile(`(?i)worker|celery|sidekiq|resque|horizon|dramatiq|huey|qcluster|consume|` +
 		`(\b|_)(work|queues?|jobs?|clock|scheduler|beat|cron|listener|daemon|bot)(\b|_)`)
 	destructiveWord = regexp.MustCompile(`(?i)(\b|_)(down|downgrade|rollback|revert|undo|redo|reset|drop|(re)?fresh|purge|clear|flush)(\b|_)`)
+	// reloadTask matches the frameworks' tasks that replace a database's tables or rows.
+	reloadTask = regexp.MustCompile(`(?i)(fixtures|schema|structure):load|db:setup|loaddata|data-loss|flyway.* clean\b|` +
+		`(\b|_)(wipe|truncate|replant|recreate|dropall|dropdb)(\b|_)`)
 )
 
 const fixDoubtful = "may be a one-off task for `doproxy run`; if it keeps running, add a pool as in `doproxy help workers`"
 
 func seemsDestructive(p Process) bool {
 	return destructiveWord.MatchString(p.Name + " " + p.Command.Line())
+}
+
+func seemsToLoseData(p Process) bool {
+	return seemsDestructive(p) || reloadTask.MatchString(p.Command.Line())
 }
 
 func seemsWorker(p Process) bool {
