@@ -45,6 +45,9 @@ func (l *launcher) launch(ctx context.Context, p *plan) error {
 		}
 		return f
 	}
+	for _, warning := range out.siteWarnings {
+		l.console.Warnf("%s", warning)
+	}
 	out.Unrecovered = l.wait.unrecovered
 	if l.console.IsJSON() {
 		return l.console.JSON(out)
@@ -357,6 +360,7 @@ type outcome struct {
 	Records []view.Record `json:"dns_records,omitempty"`
 
 	ordersCertificates bool
+	siteWarnings       []string
 }
 
 type nodeOutcome struct {
@@ -421,7 +425,9 @@ func (l *launcher) finish(ctx context.Context, member *provision.Remote) (*outco
 		return out, fmt.Errorf("%s is not responding: %w", out.URL, err)
 	}
 	l.steps.Done("address", out.URL)
-	out.addSites(statusOf(ctx, member), known.ReservedIP)
+	current := statusOf(ctx, member)
+	out.addSites(current, known.ReservedIP)
+	out.siteWarnings = l.checkSites(ctx, current, address)
 	return out, nil
 }
 

@@ -45,3 +45,39 @@ Create these DNS records, unless they exist. HTTPS works once they resolve.
 		t.Errorf("-o json (-want +got):\n%s", diff)
 	}
 }
+
+func TestLaunchWarnsOfFailingSites(t *testing.T) {
+	const failing, redirect = "500 Internal Server Error", "301 Moved Permanently\r\nLocation: "
+	sites := map[string]struct {
+		response string
+		serving  int32
+		want     string
+	}{
+		"broken":    {failing, 1, "http://broken.test/ responds with status 500"},
+		"forced":    {redirect + "https://forced.test/", 1, "http://forced.test/ redirects to HTTPS"},
+		"good":      {"200 OK", 1, ""},
+		"api":       {"404 Not Found", 1, ""},
+		"login":     {redirect + "/login", 1, ""},
+		"elsewhere": {redirect + "https://sso.test/", 1, ""},
+		"garbled":   {"?", 1, ""},
+		"asleep":    {failing, 0, ""},
+		"closed":    {failing, 1, ""},
+	}
+	w := newWorld(t, dosim.Options{})
+	w.responses = map[string]string{}
+	for name, site := range sites {
+		backend := &pb.Backend{Hosts: []string{name + ".test"}}
+		if name == "closed" {
+			backend.Maintenance = &pb.Maintenance{}
+		}
+		w.responses[name+".test"] = site.response
+		w.shell.pools = append(w.shell.pools, &pb.Pool{Name: "pools/" + name, Desired: &site.serving, Serving: site.serving, Backend: backend})
+	}
+
+	_, errs := w.must(w.file(""), "--region", "nyc3", "--nodes", "1", "--yes")
+	for name, site := range sites {
+		if strings.Contains(errs, "warning: pool "+name+": "+site.want) != (site.want != "") {
+			t.Errorf("got:\n%s\nwant for %s the warning %q", errs, name, site.want)
+		}
+	}
+}

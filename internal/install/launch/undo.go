@@ -241,6 +241,9 @@ func (u *undoer) showRemains(r *remains) {
 	u.console.Printf("To be removed:\n")
 	u.console.Table(nil, rows)
 	u.console.Printf("and this machine's context, keys and certificate for %s.\n", u.cluster)
+	if len(r.staying) > 0 {
+		u.console.Noticef("these droplets will stay, and are still billed: %s", strings.Join(names(r.staying), ", "))
+	}
 	for _, address := range r.addresses {
 		u.console.Warnf("%s is released permanently: DNS names that resolve to it stop working, and another customer may get it", address)
 	}

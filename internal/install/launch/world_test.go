@@ -3,6 +3,7 @@ package launch
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -57,6 +58,8 @@ type world struct {
 	close func()
 	token string
 	times timing
+	// responses has the status and headers that port 80 sends for each host. The default is 200.
+	responses map[string]string
 	// dropsSSH makes connections to port 22 time out, as behind a firewall.
 	dropsSSH atomic.Bool
 	// emptyPoolLists is how many more lists of the pools' droplets lag, and are empty.
@@ -319,11 +322,11 @@ func (w *world) dial(ctx context.Context, network, address string) (net.Conn, er
 	if err != nil {
 		return nil, err
 	}
-	if port == "80" { // that HAProxy answers is all that counts
+	if port == "80" {
 		go func() {
 			defer far.Close()
-			if _, err := http.ReadRequest(bufio.NewReader(far)); err == nil {
-				_, _ = io.WriteString(far, "HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
+			if r, err := http.ReadRequest(bufio.NewReader(far)); err == nil {
+				_, _ = io.WriteString(far, "HTTP/1.1 "+cmp.Or(w.responses[r.Host], "200 OK")+"\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
 			}
 		}()
 		return near, nil
