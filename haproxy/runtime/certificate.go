@@ -44,7 +44,7 @@ func (c *Client) CertificateList(ctx context.Context, list string) (entries map[
 		case file == "#":
 			isThere = isThere || names == list
 		case file != "":
-			entries[file] = strings.TrimSpace(names)
+			entries[file] = strings.TrimSpace(entries[file] + " " + names) // a file can have several entries
 		}
 	}
 	return entries, isThere, nil
@@ -56,6 +56,7 @@ type LoadedCertificate struct {
 	Names       []string // that it is for
 	Ends        time.Time
 	Begins      time.Time
+	IsRSA       bool // whether it has an RSA key
 }
 
 // Certificates returns the certificates that HAProxy has, by the files from which it has them.
@@ -90,6 +91,8 @@ func parseCertificate(answer string) (c LoadedCertificate) {
 			c.Begins, _ = time.Parse(certificateTime, value)
 		case "notAfter":
 			c.Ends, _ = time.Parse(certificateTime, value)
+		case "Algorithm":
+			c.IsRSA = strings.HasPrefix(value, "RSA")
 		case "SHA1 FingerPrint":
 			c.Fingerprint = value
 		case "Subject Alternative Name":
@@ -164,9 +167,48 @@ func (c *Client) ListCertificate(ctx context.Context, list, file, name string) e
 	return c.command(ctx, "add ssl crt-list "+list, file+" "+name+"\n", "Success!")
 }
 
+// RelistCertificate replaces the SNI filters of a listed certificate. It adds the new entry first, so that no handshake finds none.
+func (c *Client) RelistCertificate(ctx context.Context, list, file, filters string) error {
+	if err := c.ListCertificate(ctx, list, file, filters); err != nil {
+		return err
+	}
+	return c.removeOlderEntries(ctx, list, file)
+}
+
+// removeOlderEntries removes all but the newest entry of a file from a list.
+func (c *Client) removeOlderEntries(ctx context.Context, list, file string) error {
+	answers, err := c.Ask(ctx, "show ssl crt-list -n "+list)
+	if err != nil {
+		return err
+	}
+	var entries []string // as FILE:LINE, oldest first
+	for word := range strings.FieldsSeq(answers[0]) {
+		if strings.HasPrefix(word, file+":") {
+			entries = append(entries, word)
+		}
+	}
+
+	for ; len(entries) > 1; entries = entries[1:] {
+		if err := c.command(ctx, "del ssl crt-list "+list+" "+entries[0], "", "deleted in crtlist"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // RemoveCertificate has HAProxy forget a certificate of a list.
 func (c *Client) RemoveCertificate(ctx context.Context, list, file string) error {
-	_, err := c.Ask(ctx, "del ssl crt-list "+list+" "+file, "del ssl cert "+file)
+	commands := []string{"del ssl crt-list " + list + " " + file, "del ssl cert " + file}
+	answers, err := c.Ask(ctx, commands...)
+	if err != nil || !strings.Contains(answers[0], "in several entries") {
+		return err
+	}
+
+	// RelistCertificate was interrupted.
+	if err := c.removeOlderEntries(ctx, list, file); err != nil {
+		return err
+	}
+	_, err = c.Ask(ctx, commands...)
 	return err
 }
 

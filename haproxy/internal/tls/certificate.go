@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy/internal/config"
+	"github.com/doproxy/doproxy/haproxy/runtime"
 	"github.com/doproxy/doproxy/internal/keyring/pki"
 )
 
@@ -63,6 +64,16 @@ func (c *Certificate) Check(now time.Time) error {
 		return errors.New("the certificate expired on " + c.Ends.Format(time.DateTime) + " UTC")
 	}
 	return nil
+}
+
+// describe returns what HAProxy says of the certificate once it is loaded.
+func (c *Certificate) describe() runtime.LoadedCertificate {
+	loaded := runtime.LoadedCertificate{Fingerprint: c.Fingerprint, Begins: c.Begins, Ends: c.Ends}
+	if leaf, err := pki.DecodeCertificate([]byte(c.Content)); err == nil {
+		loaded.Names = strings.Fields(strings.ToLower(strings.Join(leaf.DNSNames, " ")))
+		loaded.IsRSA = leaf.PublicKeyAlgorithm == x509.RSA
+	}
+	return loaded
 }
 
 // fingerprint returns a certificate's SHA-1 as HAProxy writes it.

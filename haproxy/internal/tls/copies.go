@@ -136,7 +136,8 @@ func (c *Copies) listedNames() (names []string) {
 	}
 	list, _ := os.ReadFile(config.CertificateList(c.host.ConfigFile)) // it does not exist at first
 	for line := range strings.Lines(string(list)) {
-		_, name, _ := strings.Cut(strings.TrimSpace(line), " ")
+		_, filters, _ := strings.Cut(strings.TrimSpace(line), " ")
+		name, _, _ := strings.Cut(filters, " ")
 		names = append(names, name)
 	}
 	return names

@@ -10,17 +10,17 @@ import (
 	"github.com/doproxy/doproxy/haproxy/runtime"
 )
 
-// convergeDefaultCertificate keeps the default certificate equal to the first valid one that is served. An error means that HAProxy does
-// not respond.
-func (c *Sites) convergeDefaultCertificate(ctx context.Context) error {
+// convergeDefaultCertificate keeps the default certificate equal to the first valid one that is served. HAProxy also serves the default
+// for all of its names, without filters, so it must not hide any of the given ones. An error means that HAProxy does not respond.
+func (c *Sites) convergeDefaultCertificate(ctx context.Context, names rsaNames) error {
 	for _, wanted := range c.desired.All {
 		file := certificateFile(c.host.ConfigFile, wanted.Name)
-		if c.listed[file] == "" {
+		if c.listed[file] == "" || names.isAnyHiddenBy(c.has[file]) {
 			continue
 		}
 		content, _ := os.ReadFile(file) // a file that cannot be read is no candidate
 		saved, err := NewCertificate(wanted.Name, string(content), content)
-		if err != nil || saved.Fingerprint != c.has[file] || saved.Check(c.host.Now()) != nil {
+		if err != nil || saved.Fingerprint != c.has[file].Fingerprint || saved.Check(c.host.Now()) != nil {
 			continue
 		}
 		if isSet, err := c.setDefaultCertificate(ctx, []byte(saved.Content)); isSet || err != nil {
@@ -47,14 +47,14 @@ func (c *Sites) setDefaultCertificate(ctx context.Context, content []byte) (isSe
 	}
 	before, _ := os.ReadFile(file)
 	isWritten := string(before) == string(content) // the chain may differ although the leaf is the same
-	if next := fingerprint(pair.Leaf); c.has[file] != "" && (c.has[file] != next || !isWritten) {
+	if next := fingerprint(pair.Leaf); c.has[file].Fingerprint != "" && (c.has[file].Fingerprint != next || !isWritten) {
 		err := c.host.Client.SetCertificate(ctx, file, string(content), false)
 		if _, isRejected := errors.AsType[*runtime.CommandError](err); isRejected || errors.Is(err, runtime.ErrTooLong) {
 			return false, nil
 		} else if err != nil {
 			return false, err
 		}
-		c.has[file] = next
+		c.has[file] = runtime.LoadedCertificate{Fingerprint: next}
 	}
 	if !isWritten {
 		if err := writeSecret(file, content); err != nil {

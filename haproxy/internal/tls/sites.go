@@ -40,15 +40,17 @@ type Sites struct {
 	host    Host
 	desired *Desired // nil before the first SetCertificates
 	// isServed says that the worker has read the list of certificates with its configuration. listed is what it has of that: names by file.
-	// has are the fingerprints of the certificates, by file.
+	// has are the cluster's certificates that it has loaded, by file.
 	isServed bool
 	listed   map[string]string
-	has      map[string]string
+	has      map[string]runtime.LoadedCertificate
 	worker   int // that was asked
 	// others are the names for which the operator has brought valid certificates: these are served.
 	others []string
 	// supplied are the operator's certificates that HAProxy has, valid or not.
 	supplied []runtime.LoadedCertificate
+	// copied are those of supplied that come from Bind.Certificate, and so share their listeners with the list.
+	copied []runtime.LoadedCertificate
 	// written are the files that are known to have a desired certificate.
 	written map[string]writtenCertificate
 	failed  map[string]failedCertificate // by name
@@ -117,16 +119,25 @@ func (c *Sites) Audit(ctx context.Context, worker int) (drift []config.Drift, er
 	if err != nil {
 		return nil, err
 	}
-	c.has, c.supplied = make(map[string]string, len(loaded)), nil
-	for file, certificate := range loaded {
-		if filepath.Dir(file) == config.HTTPSDir(c.host.ConfigFile) {
-			c.has[file] = certificate.Fingerprint
-		} else {
-			c.supplied = append(c.supplied, certificate)
-		}
-	}
+	c.recordLoaded(loaded)
 	c.listed, c.isServed, c.worker, c.next = listed, isServed, worker, time.Time{}
 	return drift, nil
+}
+
+// recordLoaded sorts the certificates that HAProxy has by their source.
+func (c *Sites) recordLoaded(loaded map[string]runtime.LoadedCertificate) {
+	c.has = make(map[string]runtime.LoadedCertificate, len(loaded))
+	c.supplied, c.copied = nil, nil
+	for file, certificate := range loaded {
+		if filepath.Dir(file) == config.HTTPSDir(c.host.ConfigFile) {
+			c.has[file] = certificate
+			continue
+		}
+		c.supplied = append(c.supplied, certificate)
+		if certcopy.IsDir(filepath.Dir(file)) {
+			c.copied = append(c.copied, certificate)
+		}
+	}
 }
 
 // Converge gives HAProxy certificates that it lacks, and removes those that are not desired any more, as many as it can
@@ -153,11 +164,8 @@ func (c *Sites) Converge(ctx context.Context, worker int, isCurrent bool) error 
 	if err != nil || !isDone {
 		return err
 	}
-	if err := c.removeCertificates(ctx, isCurrent); err != nil {
-		return err
-	}
 	c.next = handover
-	if err := c.convergeDefaultCertificate(ctx); err != nil {
+	if err := c.convergeSelection(ctx, now, isCurrent); err != nil {
 		c.next = time.Time{}
 		return err
 	}
@@ -177,6 +185,23 @@ func (c *Sites) Converge(ctx context.Context, worker int, isCurrent bool) error 
 	}
 	c.reportCertificates(problems)
 	return nil
+}
+
+// convergeSelection has HAProxy choose the right one of its certificates for each name. A wildcard covers a name again before the
+// name's own certificate is removed.
+func (c *Sites) convergeSelection(ctx context.Context, now time.Time, isCurrent bool) error {
+	names := c.rsaNames(now)
+	for _, ends := range names {
+		c.wakeAt(ends.Add(-certcopy.Handover))
+	}
+
+	if err := c.convergeFilters(ctx, names); err != nil {
+		return err
+	}
+	if err := c.removeCertificates(ctx, isCurrent); err != nil {
+		return err
+	}
+	return c.convergeDefaultCertificate(ctx, names)
 }
 
 // findOthers updates others, and returns when to do so again.
@@ -257,7 +282,7 @@ func (c *Sites) loadAll(ctx context.Context) (isDone bool, err error) {
 func (c *Sites) load(ctx context.Context, certificate *Certificate) (reason, err error) {
 	now, file := c.host.Now(), certificateFile(c.host.ConfigFile, certificate.Name)
 	// The fingerprint identifies the leaf. Only the file shows which chain HAProxy has accepted with it.
-	hasLeaf := c.has[file] == certificate.Fingerprint && c.listed[file] != ""
+	hasLeaf := c.has[file].Fingerprint == certificate.Fingerprint && c.listed[file] != ""
 	if certificate.Content == "" || hasLeaf && c.written[file].content == certificate.Content || c.hasOther(certificate.Name) {
 		return nil, nil
 	}
@@ -291,10 +316,10 @@ func (c *Sites) load(ctx context.Context, certificate *Certificate) (reason, err
 
 // serve gives the worker a certificate and lists it there. HAProxy checks the chain only of a certificate that is listed.
 func (c *Sites) serve(ctx context.Context, file string, certificate *Certificate) error {
-	if err := c.host.Client.SetCertificate(ctx, file, certificate.Content, c.has[file] == ""); err != nil {
+	if err := c.host.Client.SetCertificate(ctx, file, certificate.Content, c.has[file].Fingerprint == ""); err != nil {
 		return err
 	}
-	c.has[file] = certificate.Fingerprint
+	c.has[file] = certificate.describe()
 	if c.listed[file] == "" {
 		if err := c.host.Client.ListCertificate(ctx, config.CertificateList(c.host.ConfigFile), file, certificate.Name); err != nil {
 			return err
@@ -379,13 +404,15 @@ func (c *Sites) listCertificates() error {
 	}
 	isListed := map[string]bool{}
 	for line := range strings.Lines(string(before)) {
-		isListed[line] = true
+		file, _, _ := strings.Cut(line, " ")
+		isListed[file] = true
 	}
+	names := c.rsaNames(c.host.Now())
 	var now []byte
 	for _, certificate := range c.desired.All {
 		file := certificateFile(c.host.ConfigFile, certificate.Name)
-		line := file + " " + certificate.Name + "\n"
-		if (c.written[file].content != "" || isListed[line]) && !c.hasOther(certificate.Name) {
+		line := file + " " + c.filters(certificate.Name, names) + "\n"
+		if (c.written[file].content != "" || isListed[file]) && !c.hasOther(certificate.Name) {
 			now = append(now, line...)
 		}
 	}

@@ -1,0 +1,141 @@
+package haproxy_test
+
+import (
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/x509"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/haproxy/runtime"
+	"github.com/doproxy/doproxy/internal/keyring/pki"
+)
+
+// issueRSA returns a certificate with an RSA key. The rig's other certificates have ECDSA keys.
+func (r *securedRig) issueRSA(name string, end time.Time) *haproxy.Certificate {
+	r.t.Helper()
+	key, err := rsa.GenerateKey(rand.Reader, 2048)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	leaf := &x509.Certificate{DNSNames: []string{name}, NotBefore: end.Add(-2 * time.Hour), NotAfter: end}
+	der, err := x509.CreateCertificate(rand.Reader, leaf, r.authority.cert, key.Public(), r.authority.key)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	c, err := haproxy.NewCertificate(name, string(pki.EncodeCertificates(der)), pki.EncodeKey(key))
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return c
+}
+
+// servesEach gives HAProxy certificates, and fails unless each is served for its name.
+func (r *securedRig) servesEach(all ...*haproxy.Certificate) {
+	r.t.Helper()
+	if problems := r.certify(all...); len(problems) > 0 {
+		r.t.Fatalf("got problems %v, want none", problems)
+	}
+	for _, c := range all {
+		r.showsCertificate(c)
+	}
+}
+
+// showsWildcard fails unless clients of a host are shown the wildcard certificate.
+func (r *securedRig) showsWildcard(wildcard *haproxy.Certificate, host string) {
+	r.t.Helper()
+	r.showsCertificate(&haproxy.Certificate{Name: host, Content: wildcard.Content})
+}
+
+// TestExactNameBeatsWildcard: a name gets its own certificate, whatever the key types and the order, without a reload.
+func TestExactNameBeatsWildcard(t *testing.T) {
+	t.Parallel()
+	r := newSecuredRig(t)
+	r.start()
+	r.apply()
+	later := time.Now().Add(time.Hour)
+	wildcard := r.issue("*.example.com")
+	a, b := r.issueRSA("a.example.com", later), r.issueRSA("b.example.com", later)
+
+	r.servesEach(wildcard)
+	r.servesEach(wildcard, a)
+	r.servesEach(a)
+	r.servesEach(wildcard, a, b)
+	r.servesEach(r.issue(wildcard.Name), a, b)
+	r.servesEach(r.issueRSA(wildcard.Name, later), a, r.issue(b.Name))
+	r.servesEach(wildcard, a, b)
+	if s := r.sync.Status(); s.Reloads != 0 || s.Repairs != 0 {
+		t.Errorf("got %d reloads and %d repairs, want none", s.Reloads, s.Repairs)
+	}
+
+	r.stop()
+	r.restartHAProxy()
+	r.showsCertificate(a)
+	r.showsCertificate(wildcard)
+
+	// An agent that cannot read the keys keeps what HAProxy has.
+	r.start()
+	r.apply()
+	r.certify(&haproxy.Certificate{Name: wildcard.Name}, &haproxy.Certificate{Name: a.Name})
+	r.showsCertificate(a)
+	r.showsWildcard(wildcard, b.Name)
+}
+
+// TestExactFileBeatsWildcard: the cluster's wildcard does not hide a certificate file.
+func TestExactFileBeatsWildcard(t *testing.T) {
+	t.Parallel()
+	r := newSecuredRig(t)
+	exact, file := r.issueRSA("a.example.com", time.Now().Add(time.Hour)), filepath.Join(r.dir, "own.pem")
+	if err := os.WriteFile(file, []byte(exact.Content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r.cfg.Binds = append(r.cfg.Binds, haproxy.Bind{Address: r.secure, Certificate: file})
+	r.start()
+	r.apply()
+
+	r.servesEach(r.issue("*.example.com"))
+	r.showsCertificate(exact)
+}
+
+// TestWildcardReplacesExpiredName: an exclusion ends with the certificate that it is for.
+func TestWildcardReplacesExpiredName(t *testing.T) {
+	t.Parallel()
+	r := newSecuredRig(t)
+	r.start()
+	r.apply()
+	wildcard, expired := r.issue("*.example.com"), r.issueRSA("a.example.com", time.Now().Add(-time.Hour))
+	r.servesEach(wildcard, r.issueRSA(expired.Name, time.Now().Add(time.Hour)))
+
+	r.stop()
+	if err := os.WriteFile(filepath.Join(r.cfg.File+".https", "a.example.com.pem"), []byte(expired.Content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r.restartHAProxy()
+	r.start()
+	r.apply()
+	r.certify(wildcard, expired)
+	r.showsWildcard(wildcard, expired.Name)
+}
+
+// TestWildcardListedTwice: an agent that is killed while it replaces a wildcard's entry leaves two. The next one removes the older.
+func TestWildcardListedTwice(t *testing.T) {
+	t.Parallel()
+	r := newSecuredRig(t)
+	r.start()
+	r.apply()
+	wildcard := r.issue("*.example.com")
+	r.servesEach(wildcard)
+
+	r.stop()
+	client, dir := runtime.NewClient(r.cfg.Global.AdminSocket), r.cfg.File+".https/"
+	defer client.Close()
+	if err := client.ListCertificate(t.Context(), dir+"list", dir+"@.example.com.pem", "*.example.com !a.example.com"); err != nil {
+		t.Fatal(err)
+	}
+	r.start()
+	r.apply()
+	r.servesEach(wildcard, r.issueRSA("a.example.com", time.Now().Add(time.Hour)))
+}
