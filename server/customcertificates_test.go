@@ -28,7 +28,7 @@ func TestCustomCertificateKeyIsNotLogged(t *testing.T) {
 	}
 }
 
-// TestCustomCertificateThatClientsCannotUse: adding a certificate that clients reject, or never get, is no plain success.
+// TestCustomCertificateThatClientsCannotUse: adding a certificate that clients reject is no plain success.
 func TestCustomCertificateThatClientsCannotUse(t *testing.T) {
 	p256 := must(pki.NewKey())
 	p521 := must(ecdsa.GenerateKey(elliptic.P521(), rand.Reader))
@@ -42,29 +42,19 @@ func TestCustomCertificateThatClientsCannotUse(t *testing.T) {
 	stored := func(name string, key crypto.Signer, ends time.Time) *inventory.SiteCertificate {
 		return &inventory.SiteCertificate{Name: name, Chain: issue(name, key, ends).Chain, Key: []byte("key"), Ends: ends, Number: 1}
 	}
-	wildcard := stored("*.b.test", p256, later)
 	expired := stored("*.b.test", p256, time.Now().Add(-time.Hour))
-	const host, hidden = "a.b.test", "clients of a.b.test get the wildcard"
+	const host = "a.b.test"
 
 	for name, test := range map[string]struct {
 		stored       *inventory.SiteCertificate
 		add          *pb.AddCustomCertificateRequest
 		err, warning string
 	}{
-		"only for clients":       {add: issue(host, p256, later, x509.ExtKeyUsageClientAuth), err: "serverAuth"},
-		"also for clients":       {add: issue(host, p256, later, x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth)},
-		"P-521 for a new name":   {add: issue(host, p521, later), warning: "P-521"},
-		"P-521 is renewed":       {stored: stored(host, p521, later), add: issue(host, p521, later), warning: "P-521"},
-		"P-521 replaces P-256":   {stored: stored(host, p256, later), add: issue(host, p521, later), err: "P-521"},
-		"P-521 below a wildcard": {stored: wildcard, add: issue(host, p521, later), err: "P-521"},
-		"P-521 above a name":     {stored: stored(host, p256, later), add: issue("*.b.test", p521, later), err: "P-521"},
-		"RSA below ECDSA":        {stored: wildcard, add: issue(host, rsaKey, later), warning: hidden},
-		"RSA below expired":      {stored: expired, add: issue(host, rsaKey, later), err: "expired wildcard"},
-		"RSA partly below":       {stored: expired, add: issue("a.b.test c.test", rsaKey, later), warning: hidden},
-		"RSA replaces both":      {stored: expired, add: issue("a.b.test *.b.test", rsaKey, later)},
-		"RSA below RSA":          {stored: stored("*.b.test", rsaKey, later), add: issue(host, rsaKey, later)},
-		"ECDSA below expired":    {stored: expired, add: issue(host, p256, later)},
-		"ECDSA above RSA":        {stored: stored(host, rsaKey, later), add: issue("*.b.test", p256, later), warning: hidden},
+		"only for clients":     {add: issue(host, p256, later, x509.ExtKeyUsageClientAuth), err: "serverAuth"},
+		"also for clients":     {add: issue(host, p256, later, x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth)},
+		"P-521 for a new name": {add: issue(host, p521, later), warning: "P-521"},
+		"P-521 replaces P-256": {stored: stored(host, p256, later), add: issue(host, p521, later), warning: "P-521"},
+		"RSA below expired":    {stored: expired, add: issue(host, rsaKey, later)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, 1)

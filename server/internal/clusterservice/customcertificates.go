@@ -36,10 +36,6 @@ func (s *CustomCertificates) AddCustomCertificate(ctx context.Context, req *pb.A
 	}
 	m := txn.For(req, "add a certificate for "+c.names[0])
 	out, err := txn.Run(ctx, store, m, func(st *inventory.State) (d txn.Decision[*pb.AddCustomCertificateResponse], err error) {
-		keyWarnings, err := c.checkKeyType(st, now)
-		if err != nil {
-			return d, err
-		}
 		secret, err := s.openSecret(ctx, st, &d.Txn, now)
 		if err != nil {
 			return d, err
@@ -56,7 +52,7 @@ func (s *CustomCertificates) AddCustomCertificate(ctx context.Context, req *pb.A
 		}
 		d.Operation = txn.Awaiting(change.ForCertificates(c.names...)...)
 		d.Result = &pb.AddCustomCertificateResponse{Hosts: c.names, ExpireTime: api.Timestamp(c.leaf.NotAfter)}
-		d.Result.Warnings = slices.Concat(c.warnings, keyWarnings, c.replacements(st))
+		d.Result.Warnings = slices.Concat(c.warnings, c.replacements(st))
 		d.Result.HttpsEnabled, err = s.enableHTTPS(st, &d.Txn)
 		return d, err
 	})

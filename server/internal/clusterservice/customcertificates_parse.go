@@ -2,6 +2,7 @@ package clusterservice
 
 import (
 	"crypto/ecdsa"
+	"crypto/elliptic"
 	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
@@ -57,6 +58,9 @@ func parseCustomCertificate(chain, key string, now time.Time) (*customCertificat
 	if c.warnings, err = checkChain(members); err != nil {
 		return nil, err
 	}
+	if isP521(pair.Leaf) { // other clients accept it
+		c.warnings = append(c.warnings, "it has a P-521 key, which Chrome rejects: request a certificate with a P-256, P-384 or RSA key")
+	}
 	c.key = string(pki.EncodeKey(pair.PrivateKey))
 	if size := len(c.chain) + len(c.key); size > maxCustomBytes {
 		return nil, api.Invalid("chain", nil, fmt.Sprintf("has %d bytes with its key, and the limit is %d: omit root CAs", size, maxCustomBytes))
@@ -89,6 +93,11 @@ func leafProblem(leaf *x509.Certificate, now time.Time) string {
 		return ""
 	}
 	return "has a weak or unsupported key: use RSA with at least 2048 bits, or ECDSA with at least 256"
+}
+
+func isP521(leaf *x509.Certificate) bool {
+	key, isEC := leaf.PublicKey.(*ecdsa.PublicKey)
+	return isEC && key.Curve == elliptic.P521()
 }
 
 // allowsServerAuth reports whether a certificate may identify a TLS server. One without an extended key usage has no restriction.
