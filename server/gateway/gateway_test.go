@@ -155,6 +155,11 @@ func TestRequests(t *testing.T) {
 		{"PATCH /v1/pools/web", `{"min": 0, "backend": {"port": 80}}`, `pool:{name:"pools/web" backend:{port:80}} update_mask:{paths:"backend.port" paths:"min"}`},
 		{"PATCH /v1/pools/web?update_mask=max", `{"min": 0, "max": 9}`, `pool:{name:"pools/web" max:9} update_mask:{paths:"max"}`},
 		{"GET /v1/events?filter.pool=pools/web&filter.types=a&filter.types=b", "", `filter:{types:"a" types:"b" pool:"pools/web"}`},
+		{"PATCH /v1/pools/web?update_mask=max", `{"name": "web"}`, `pool:{name:"pools/web"} update_mask:{paths:"max"}`},
+		{
+			"PATCH /v1/pools/copy?allowMissing=true&update_mask=*", `{"name": "pools/web"}`,
+			`pool:{name:"pools/copy"} allow_missing:true update_mask:{paths:"*"}`,
+		},
 		{"GET /v1/record?key=pools/web", "", `key:"pools/web"`},
 		{"POST /v1/reservedIps/2001:db8::1:failover", "", `name:"reservedIps/2001:db8::1"`},
 	} {
@@ -193,6 +198,7 @@ func TestBadRequests(t *testing.T) {
 		{"POST /v1/pools/web:scale", `{"request_id": "` + strings.Repeat("x", 1<<20) + `"}`, 413, "larger than 1 MiB"},
 		{"DELETE /v1/pools/web?validateonly=true", "", 400, "validateonly"},
 		{"DELETE /v1/pools/web?name=pools/other", "", 400, "already set in the path"},
+		{"PATCH /v1/pools/web", `{"name": "pools/other", "min": 1}`, 400, "differs from pools/web"},
 		{"GET /v1/events?filter.poool=a", "", 400, "filter.poool"},
 		{"GET /v1/events?page_size=a", "", 400, "cannot be read"},
 	} {

@@ -46,6 +46,9 @@ func (c *call) read(m proto.Message) error {
 		return err
 	}
 	for field, value := range c.path {
+		if err := c.checkResourceName(m, field, value); err != nil {
+			return err
+		}
 		if err := runtime.PopulateFieldFromPath(m, field, value); err != nil {
 			return api.Invalid(field, value, "cannot be read: "+err.Error())
 		}
@@ -54,6 +57,22 @@ func (c *call) read(m proto.Message) error {
 		return err
 	}
 	return c.readPreconditions(m.ProtoReflect())
+}
+
+// checkResourceName rejects a body that is another resource than the path names. With allow_missing, that is a way to copy a resource.
+func (c *call) checkResourceName(m proto.Message, field, inPath string) error {
+	if field != c.field+".name" {
+		return nil
+	}
+	if update, ok := m.(interface{ GetAllowMissing() bool }); ok && update.GetAllowMissing() {
+		return nil
+	}
+
+	inBody := findField(m.ProtoReflect().Descriptor(), field).valueIn(m).String()
+	if inBody == "" || api.ID(inBody) == api.ID(inPath) {
+		return nil
+	}
+	return api.Invalid(field, inBody, "differs from "+inPath+" in the path: correct the path, or remove the name from the body")
 }
 
 // nextRequest returns the JSON of the next request. A stream of requests may be an array, since generated clients send one value.
