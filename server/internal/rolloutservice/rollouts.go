@@ -278,7 +278,7 @@ func (s *Service) UndoRollout(ctx context.Context, req *pb.UndoRolloutRequest) (
 		if release.LeavesSource(c.pool, restored) {
 			return nil, releaser.ErrLinked(c.pool)
 		}
-		if err := checkScripts(ctx, c, restored); err != nil {
+		if err := checkAccess(ctx, c, restored); err != nil {
 			return nil, err
 		}
 		next := *c.pool

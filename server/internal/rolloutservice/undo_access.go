@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/model/release"
@@ -12,39 +13,53 @@ import (
 	"github.com/doproxy/doproxy/server/auth"
 )
 
-// checkScripts rejects a rollback that changes host scripts which the caller may not change, in the pool or in one that is linked to it.
-func checkScripts(ctx context.Context, c *rolloutChange, target *inventory.Generation) error {
+// checkAccess rejects a rollback by which an operator would change who has access, in the pool or in one that is linked to it.
+func checkAccess(ctx context.Context, c *rolloutChange, target *inventory.Generation) error {
 	if g := abandonsTo(c.st, c.pool); g != nil && g.Number == target.Number {
 		return nil
 	}
 
 	identity := auth.FromContext(ctx)
 	advice := adviseImageOnly(c.pool, target)
-	if needsAdmin(c.st, c.pool, &target.Template) {
-		return identity.CheckScriptRollback(c.pool.Name, advice)
+	if field := adminField(c.st, c.pool, &target.Template); field != "" {
+		return identity.CheckAccessRollback(c.pool.Name, field, advice)
 	}
 
 	after := release.Begin(c.st, release.Intent{Kind: release.Undo, Pool: c.pool, Target: target}, c.now).ApplyTo(c.st)
 	for _, linked := range release.Linked(after, c.pool.Name) {
 		next := cmp.Or(release.Follow(after, linked, c.now).Pool, linked)
-		if needsAdmin(c.st, linked, &next.Template) {
-			return identity.CheckScriptRollback(linked.Name, advice)
+		if field := adminField(c.st, linked, &next.Template); field != "" {
+			return identity.CheckAccessRollback(linked.Name, field, advice)
 		}
 	}
 	return nil
 }
 
-// needsAdmin reports whether a template has neither the host scripts of a pool, nor those that its unfinished rollout replaces.
-func needsAdmin(st *inventory.State, p *inventory.Pool, next *inventory.Template) bool {
-	if g := abandonsTo(st, p); g != nil && haveSameScripts(&g.Template, next) {
-		return false
+// adminField returns a field that only an admin may roll back to its value in a template, or "". A template is also allowed if it gives
+// the same access as the one that the pool's unfinished rollout replaces.
+func adminField(st *inventory.State, p *inventory.Pool, next *inventory.Template) string {
+	if g := abandonsTo(st, p); g != nil && changedAccess(&g.Template, next) == "" {
+		return ""
 	}
-	return !haveSameScripts(&p.Template, next)
+	return changedAccess(&p.Template, next)
 }
 
-func haveSameScripts(a, b *inventory.Template) bool {
+// changedAccess returns a differing field that decides who is root on a droplet, or which firewalls admit it, or "".
+func changedAccess(a, b *inventory.Template) string {
 	none := new(inventory.Container)
-	return reflect.DeepEqual(cmp.Or(a.Container, none).HostScripts, cmp.Or(b.Container, none).HostScripts)
+	switch {
+	case !reflect.DeepEqual(cmp.Or(a.Container, none).HostScripts, cmp.Or(b.Container, none).HostScripts):
+		return "template.container.host_scripts"
+	case !haveSameItems(a.SSHKeys, b.SSHKeys):
+		return "template.ssh_keys"
+	case !haveSameItems(a.Tags, b.Tags):
+		return "template.tags"
+	}
+	return ""
+}
+
+func haveSameItems(a, b []string) bool {
+	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }
 
 // abandonsTo returns the generation that a pool's unfinished rollout replaces, or nil. Every operator may return to it, as the leader
