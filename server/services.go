@@ -19,6 +19,7 @@ import (
 	"github.com/doproxy/doproxy/server/internal/releaser"
 	"github.com/doproxy/doproxy/server/internal/rolloutservice"
 	"github.com/doproxy/doproxy/server/internal/routeservice"
+	"github.com/doproxy/doproxy/server/internal/statisticsservice"
 	"github.com/doproxy/doproxy/server/internal/storeservice"
 	"github.com/doproxy/doproxy/server/internal/txn"
 	"github.com/doproxy/doproxy/server/internal/view"
@@ -27,6 +28,9 @@ import (
 // buildServices gives each service its dependencies. A row in s.services serves it over gRPC, over HTTP and to sessions.
 func (s *Server) buildServices(o *Options, store *txn.Store) {
 	views := new(view.Builder)
+	if statistics, ok := o.Statistics.(*statisticsservice.Service); ok {
+		views.HasRequests = statistics.HasLocalRequests
+	}
 	editor := &edit.Editor{Releaser: releaser.Releaser{Store: store, Registry: o.Registry, Secrets: o.Secrets}, Logger: o.Logger}
 	forecaster := &forecast.Forecaster{Keys: o.Keys, Logger: o.Logger, Preflight: o.Preflight}
 

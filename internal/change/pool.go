@@ -17,6 +17,8 @@ type Request struct {
 	HasDesired bool `json:"has_desired,omitempty"` // it sets this pool's size
 	IsDeploy   bool `json:"deploy,omitempty"`      // it sets only the template
 	IsRestore  bool `json:"restore,omitempty"`
+	// IsOutsideTrial means that the call asks for no staged backend option. ForPool sets it for a deploy.
+	IsOutsideTrial bool `json:"outside_trial,omitempty"`
 
 	// ForPool takes these from the response.
 	Generation int64 `json:"generation,omitempty"`
@@ -35,6 +37,8 @@ func ForPool(r Request, res *pb.PoolChange, stored *pb.Pool) []Step {
 	r.IsCreated = res.GetCreated()
 	r.IsChanged = IsChanged(res)
 	r.IsResized = slices.ContainsFunc(res.GetChanges(), func(c *pb.FieldChange) bool { return c.GetField() == "desired" })
+	// A call can change a staged option without naming it, as health_host follows hosts.
+	r.IsOutsideTrial = (r.IsOutsideTrial || r.IsDeploy) && !ChangesStagedField(res)
 
 	steps := r.steps(stored)
 	if r.IsDeploy { // the source's rollout includes them, but an earlier call may have completed it
@@ -127,7 +131,7 @@ func (r Request) isHeldByPause(p *pb.Pool) bool {
 }
 
 func (r Request) applyStep(p *pb.Pool) Step {
-	step := Step{Kind: Apply, Pool: api.ID(p.GetName()), Want: Want{Template: digest(p.GetTemplate())}}
+	step := Step{Kind: Apply, Pool: api.ID(p.GetName()), Want: Want{Template: digest(p.GetTemplate())}, IsOutsideTrial: r.IsOutsideTrial}
 	if p.GetActiveRollout() == nil && p.GetServing() == 0 {
 		step.Again = &r // it grows from zero with its previous template, and only then tries the requested one
 	}
@@ -135,7 +139,11 @@ func (r Request) applyStep(p *pb.Pool) Step {
 		return step
 	}
 
-	step.Want.Backend = digest(p.GetBackend())
+	if r.IsOutsideTrial {
+		step.Want.Immediate = digest(immediatePart(p.GetBackend()))
+	} else {
+		step.Want.Backend = digest(p.GetBackend())
+	}
 	step.Want.Members = digest(p.GetMembers())
 	if r.HasDesired {
 		step.Want.AtLeast = p.GetDesired()

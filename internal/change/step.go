@@ -78,6 +78,10 @@ type Step struct {
 	Want Want `json:"want,omitzero"`
 	// Defers marks a note or warning about a part of the change that is not waited for.
 	Defers bool `json:"defers,omitempty"`
+	// IsOutsideTrial marks an Apply whose change stays in effect if a staged backend is rolled back.
+	IsOutsideTrial bool `json:"outside_trial,omitempty"`
+	// WatchesRequests marks an Apply that fails if most of the pool's requests fail shortly after it.
+	WatchesRequests bool `json:"watches_requests,omitempty"`
 	// Again is planned once more if the pool has a rollout after this step.
 	Again *Request `json:"again,omitempty"`
 

@@ -17,6 +17,8 @@ type Want struct {
 	Backend  string `json:"backend,omitempty"`
 	Members  string `json:"members,omitempty"`
 	Section  string `json:"section,omitempty"`
+	// Immediate replaces Backend for a change that asks for no staged option, and covers only the others.
+	Immediate string `json:"immediate,omitempty"`
 	// AtLeast and AtMost bound the desired size, unless the autoscaler sets it.
 	AtLeast int32  `json:"at_least,omitempty"`
 	AtMost  *int32 `json:"at_most,omitempty"`
@@ -34,7 +36,7 @@ func (w Want) overriddenField(now *pb.Pool) string {
 	switch {
 	case differs(w.Template, now.GetTemplate()):
 		return "template"
-	case differs(w.Backend, now.GetBackend()):
+	case differs(w.Backend, now.GetBackend()), differs(w.Immediate, immediatePart(now.GetBackend())):
 		return "backend"
 	case differs(w.Members, now.GetMembers()):
 		return "members"

@@ -26,6 +26,9 @@ func withoutIgnored(req *pb.ApplyRequest) (*pb.ApplyRequest, []*pb.PoolWarning) 
 			return req, nil
 		}
 		message := "a deploy ignores " + strings.Join(fields, ", ") + ": use UpdatePool, or apply the whole pool"
+		if slices.Contains(fields, "template.container.digest") {
+			message += "; to choose a digest, append @sha256:… to the image instead"
+		}
 		return req, []*pb.PoolWarning{{Field: fields[0], Message: message}}
 	}
 

@@ -29,8 +29,10 @@ func (s *Service) stepOperation(step change.Step) operation {
 		return constant(m, nil)
 	case change.Rollout, change.Release, change.PartialRelease, change.Outage:
 		return s.rolloutStep(step)
-	case change.Size, change.Apply:
-		return s.poolOperation(step.Pool, string(step.Kind))
+	case change.Size:
+		return s.awaitSize(step.Pool)
+	case change.Apply:
+		return s.applyStep(step)
 	case change.Backend, change.Healthy:
 		return s.poolStep(step)
 	case change.Failure:

@@ -70,6 +70,7 @@ func (s *Service) UpdatePool(ctx context.Context, req *pb.UpdatePoolRequest) (*p
 			return d, err
 		}
 		asked := change.Request{HasChanges: change.IsChanged(changed), HasDesired: wanted.HasDesired()}
+		asked.IsOutsideTrial = !asksForStagedField(req, body)
 		d.Operation = txn.Awaiting(s.Views.PoolSteps(stored, asked, changed)...)
 		return d, s.Editor.SerializeClaims(ctx, st, []*inventory.Pool{next}, &d.Txn)
 	})
@@ -77,6 +78,19 @@ func (s *Service) UpdatePool(ctx context.Context, req *pb.UpdatePoolRequest) (*p
 		s.Editor.RestartDeadlines(ctx, name)
 	}
 	return out.Result, err
+}
+
+// asksForStagedField reports whether an update sets or clears a backend option that one node tries first, even to its stored value.
+func asksForStagedField(req *pb.UpdatePoolRequest, body patch.Body) bool {
+	if paths := req.GetUpdateMask().GetPaths(); len(paths) > 0 {
+		return slices.ContainsFunc(paths, change.IsStagedField)
+	}
+	for field := range req.GetPool().GetBackend().ProtoReflect().Range {
+		if change.IsStagedField("backend." + field.TextName()) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(body.Zeros, change.IsStagedField)
 }
 
 // mergedPool applies a request's update mask to the stored pool.

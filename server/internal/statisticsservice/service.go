@@ -20,6 +20,7 @@ import (
 type Service struct {
 	pb.UnimplementedStatisticsServiceServer
 
+	local   *traffic.Collector
 	state   func() *inventory.State
 	logged  func() []*inventory.Droplet
 	current peer.Query[traffic.CurrentRequest, traffic.Period]
@@ -30,12 +31,19 @@ type Service struct {
 // New returns the service, and makes this node's collector available to the other nodes.
 func New(peers *peer.Network, local *traffic.Collector, state func() *inventory.State) *Service {
 	return &Service{
+		local:   local,
 		state:   state,
 		logged:  local.LoggedDroplets,
 		current: peer.Register(peers, "traffic", local.Current),
 		history: peer.Register(peers, "traffic-history", local.History),
 		log:     peer.Register(peers, "access-log", local.Log),
 	}
+}
+
+// HasLocalRequests reports whether this node's current statistics have requests for a pool.
+func (s *Service) HasLocalRequests(pool string) bool {
+	period, err := s.local.Current(context.Background(), traffic.CurrentRequest{Pools: []string{pool}})
+	return err == nil && period.Pools[pool].Requests > 0
 }
 
 // selectPools returns the pool that a request names, or all that the caller may access, sorted by name.

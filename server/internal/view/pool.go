@@ -19,6 +19,9 @@ import (
 
 // Builder builds the messages that need cached hashes. The zero value is ready for concurrent use.
 type Builder struct {
+	// HasRequests reports whether this node has had requests for a pool in the last seconds. It is nil if that is unknown.
+	HasRequests func(pool string) bool
+
 	etags  poolETags
 	hashes templateHashes
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -18,6 +19,11 @@ func (b *Builder) PoolSteps(after *inventory.State, asked change.Request, res *p
 		return []change.Step{{Kind: change.Apply, Pool: name}}
 	}
 	steps := change.ForPool(asked, res, b.FullPool(after, p, false))
+	if b.needsRequestWatch(after, res) {
+		for i := range steps {
+			steps[i].WatchesRequests = steps[i].Kind == change.Apply
+		}
+	}
 	if asked.HasChanges {
 		return steps
 	}
@@ -52,4 +58,18 @@ func RolloutOutcome(r *pb.Rollout) string {
 		return api.OutcomeUnverified
 	}
 	return api.OutcomeComplete
+}
+
+// needsRequestWatch reports whether a call changes the backend of a working site, while there is no second node for a trial.
+func (b *Builder) needsRequestWatch(after *inventory.State, res *pb.PoolChange) bool {
+	pool := api.ID(res.GetPool().GetName())
+	switch {
+	case after.Nodes.Len() > 1, !change.ChangesStagedField(res):
+		return false
+	case res.GetGeneration() > 0: // the rollout guard watches it
+		return false
+	case verdict.ReportOf(after, pool).IsBad(verdict.Gross): // the change is not the cause
+		return false
+	}
+	return b.HasRequests != nil && b.HasRequests(pool)
 }
