@@ -90,6 +90,25 @@ func TestPendingRoutes(t *testing.T) {
 			next.Backend.Maintenance = &pb.Maintenance{Enabled: true}
 			move(c, next)
 		}, "[]"},
+		"an access rule that is added during the move": {func(c *cluster) {
+			next := routed("next", 1, "a.test")
+			move(c, next)
+			next.Backend.Access = []*pb.AccessRule{{Allow: []string{"cloudflare"}}}
+			c.apply(next)
+		}, "[]"},
+		"a denial that the old pool drops during the move": {func(c *cluster) {
+			web, next := routed("web", 2, "b.test"), routed("next", 1, "a.test")
+			web.Backend.Rules = []*pb.Rule{{Path: "/admin", Deny: true}}
+			next.Backend.Rules = web.GetBackend().GetRules()
+			must(c.nodes[0].applyAll(t, wants(web, next)...))
+			c.apply(routed("web", 2, "b.test"))
+		}, "[]"},
+		"a health check that is corrected during the move": {func(c *cluster) {
+			next := routed("next", 1, "a.test")
+			move(c, next)
+			next.Backend.HealthPath = "/up"
+			c.apply(next)
+		}, kept},
 		"beside an older agent": {func(c *cluster) {
 			c.report(&inventory.Node{Name: "old", Version: "1", HAProxy: "running"})
 			move(c, routed("next", 1, "a.test"))
@@ -109,6 +128,9 @@ func TestPendingRoutes(t *testing.T) {
 func TestPendingRoutesKeepDenials(t *testing.T) {
 	denial := []*pb.Rule{{Path: "/admin", Deny: true}}
 	notFound := []*pb.Rule{{Path: "/admin", Respond: &pb.FixedResponse{Status: 404}}}
+	below := []*pb.Rule{{Path: "/admin/users", Deny: true}}
+	onHost := func(host string) []*pb.Rule { return []*pb.Rule{{Host: host, Path: "/admin", Deny: true}} }
+	exact := func(path string) []*pb.Rule { return []*pb.Rule{{Path: path, Exact: true, Deny: true}} }
 	robots := []*pb.Rule{{Path: "/robots.txt", Respond: &pb.FixedResponse{Body: "none"}}}
 	for name, test := range map[string]struct {
 		before, after, taker []*pb.Rule
@@ -119,6 +141,12 @@ func TestPendingRoutesKeepDenials(t *testing.T) {
 		"a denial is copied":      {before: denial, after: denial, taker: denial, isKept: true},
 		"a denial becomes a 404":  {before: denial, after: notFound, taker: denial, isKept: true},
 		"a denial is removed":     {before: denial, isKept: true},
+		"a denial is widened":     {before: below, after: denial, taker: denial, isKept: true},
+		"a denial is narrowed":    {before: denial, after: below, taker: denial},
+		"another exact path":      {before: exact("/admin/users"), after: exact("/admin"), taker: denial},
+		"of the host that stays":  {before: onHost("b.test"), taker: denial, isKept: true},
+		"of the host that moves":  {before: onHost("a.test"), taker: denial},
+		"left on the other host":  {before: denial, after: onHost("b.test"), taker: denial},
 		"a denial is new":         {taker: denial, isKept: true},
 		"another rule moves":      {before: robots, taker: robots, isKept: true},
 	} {

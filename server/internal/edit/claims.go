@@ -95,13 +95,13 @@ func CheckClaims(v *api.Violations, c Claims, spec inventory.PoolSpec, prefix st
 }
 
 // SerializeClaims makes transactions that change routes conflict with each other, so that two pools cannot claim a route concurrently.
-// It also adds the resulting pending routes.
+// It also adds the resulting pending routes, which other changes of a backend can end too.
 func (e *Editor) SerializeClaims(ctx context.Context, st *inventory.State, next []*inventory.Pool, tx *inventory.Txn) error {
 	same := func(p *inventory.Pool) bool {
 		old := st.Pools.Get(p.Name)
 		return old != nil && slices.Equal(routing.Claims(&old.PoolSpec), routing.Claims(&p.PoolSpec))
 	}
-	if !slices.ContainsFunc(next, func(p *inventory.Pool) bool { return !same(p) }) {
+	if !slices.ContainsFunc(next, func(p *inventory.Pool) bool { return !same(p) || affectsPendingRoutes(st, p) }) {
 		return nil
 	}
 	e.putPendingRoutes(st, next, tx)

@@ -58,6 +58,21 @@ func (e *Editor) planRoutes(st *inventory.State, next []*inventory.Pool) routePl
 	return plan
 }
 
+// affectsPendingRoutes reports whether next changes the backend of a pool that keeps a pending route, or waits for one.
+func affectsPendingRoutes(st *inventory.State, next *inventory.Pool) bool {
+	old := st.Pools.Get(next.Name)
+	if old == nil || reflect.DeepEqual(old.Backend, next.Backend) {
+		return false
+	}
+
+	for p := range st.Pools.Values() {
+		if slices.ContainsFunc(p.PendingRoutes, func(r inventory.PendingRoute) bool { return r.From == next.Name }) {
+			return true
+		}
+	}
+	return len(old.PendingRoutes) > 0
+}
+
 // dropsRewrittenRoute reports whether a pool stops claiming requests whose path it rewrote. before is nil for a new pool.
 func dropsRewrittenRoute(before, after *inventory.Pool) bool {
 	if before == nil || len(before.Backend.Routes) == 0 {
@@ -75,7 +90,7 @@ func dropsRewrittenRoute(before, after *inventory.Pool) bool {
 // losesProtection reports whether requests would be unprotected if a pool, which changes from before to after, kept them for taker.
 func losesProtection(before, after, taker *inventory.Pool) bool {
 	// If the taker denies nothing, the change itself makes the path public, and gets a warning of that.
-	if len(denialsOf(taker)) > 0 && dropsDenial(before, after) {
+	if len(denialsOf(taker)) > 0 && dropsDenial(before, after, taker) {
 		return true
 	}
 	if access := taker.Backend.Access; len(access) > 0 {
@@ -84,19 +99,29 @@ func losesProtection(before, after, taker *inventory.Pool) bool {
 	return dropsAccessRule(before, after)
 }
 
-// dropsDenial reports whether a change removes one of a pool's denials, or alters which requests it selects.
-func dropsDenial(before, after *inventory.Pool) bool {
-	remaining := denialsOf(after)
-	return before != nil && slices.ContainsFunc(denialsOf(before), func(old inventory.Route) bool {
-		return !slices.ContainsFunc(remaining, func(r inventory.Route) bool { return reflect.DeepEqual(r, old) })
-	})
+// dropsDenial reports whether a pool stops denying some request for one of taker's hosts. It ignores taker's paths, because a denial
+// also matches after a rewrite.
+func dropsDenial(before, after, taker *inventory.Pool) bool {
+	if before == nil {
+		return false
+	}
+
+	remaining, claims := denialsOf(after), routing.Claims(&taker.PoolSpec)
+	for _, old := range denialsOf(before) {
+		isStillDenied := slices.ContainsFunc(remaining, func(m routing.Match) bool { return m.Includes(old) })
+		sharesHost := func(m routing.Match) bool { return m.CoversHost(old.Host) || old.CoversHost(m.Host) }
+		if !isStillDenied && slices.ContainsFunc(claims, sharesHost) {
+			return true
+		}
+	}
+	return false
 }
 
 // denialsOf returns the requests to which a pool's path rules respond with an error.
-func denialsOf(p *inventory.Pool) (denied []inventory.Route) {
+func denialsOf(p *inventory.Pool) (denied []routing.Match) {
 	for _, r := range treatment.RulesOf(p.Name, &p.Backend) {
 		if r.Closes() {
-			denied = append(denied, r.Route())
+			denied = append(denied, r.Matches()...)
 		}
 	}
 	return denied
