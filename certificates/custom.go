@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/keyring/certchain"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -13,16 +14,22 @@ const customNotice = 30 * 24 * time.Hour
 // reportCustom reports what the operator has to do about a custom certificate.
 func (p *planner) reportCustom(d *draft) {
 	const fix = "replace it with `doproxy https add`, or remove it with `doproxy https delete`"
-	switch c := &d.next; {
+	c := &d.next
+	what, ends := "custom certificate", c.Ends
+	if issuer := certchain.ShorterLivedIssuer(certchain.Parse(c.Chain)); issuer != nil {
+		what, ends = "intermediate of the custom certificate", issuer.NotAfter
+	}
+
+	switch {
 	case c.Chain == "":
 		p.condition(EventNotServed, c.Name, "the key of the custom certificate of "+c.Name+" is lost").Fix = fix
-	case p.waitUntil(c.Ends.Add(-min(customNotice, c.Ends.Sub(c.Starts)/4))):
+	case p.waitUntil(ends.Add(-min(customNotice, c.Ends.Sub(c.Starts)/4))):
 		verb := "expires"
-		if p.waitUntil(c.Ends) {
+		if p.waitUntil(ends) {
 			verb = "expired"
 		}
-		p.condition(EventEnding, c.Name, fmt.Sprintf("the custom certificate of %s %s on %s and is not renewed automatically",
-			c.Name, verb, c.Ends.Format(time.DateTime+" MST"))).Fix = fix
+		p.condition(EventEnding, c.Name, fmt.Sprintf("the %s of %s %s on %s and is not renewed automatically",
+			what, c.Name, verb, ends.Format(time.DateTime+" MST"))).Fix = fix
 	}
 	p.reportNodes(d)
 }

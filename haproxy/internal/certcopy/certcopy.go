@@ -18,6 +18,7 @@ import (
 
 	"github.com/google/renameio/v2"
 
+	"github.com/doproxy/doproxy/internal/keyring/certchain"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -139,6 +140,13 @@ func (s Store) validate(file string, e entry, now time.Time) error {
 			return fmt.Errorf("the certificate in %s expired on %s: replace it with a valid one", file, is.Ends.Format(time.DateOnly))
 		case now.Before(is.Starts):
 			return fmt.Errorf("the certificate in %s is not valid before %s UTC", file, is.Starts.Format(time.DateTime))
+		}
+		// The driver rejects every configuration while a changed file has an expired member, even one that clients would skip.
+		for i, member := range certchain.Parse(e.next[""]) {
+			if !now.Before(member.NotAfter) {
+				return fmt.Errorf("certificate %d (%s) in %s expired on %s: download the current chain from your CA",
+					i+1, member.Subject, file, member.NotAfter.Format(time.DateOnly))
+			}
 		}
 	}
 	trial := filepath.Join(s.Dir, "trial", "certificate.pem")

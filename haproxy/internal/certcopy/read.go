@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/keyring/certchain"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -121,14 +122,7 @@ func readPEM(file string) (text string, hasKey bool, err error) {
 // describe returns what is public about a bundle. Only Path is set if Go cannot parse the certificate; OpenSSL may still accept it.
 func (b bundle) describe(path string) inventory.CertificateFile {
 	f := inventory.CertificateFile{Path: path}
-	var chain []*x509.Certificate
-	for block, rest := pem.Decode([]byte(b[""])); block != nil; block, rest = pem.Decode(rest) {
-		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
-			chain = append(chain, c)
-		} else if block.Type == "CERTIFICATE" {
-			break
-		}
-	}
+	chain := certchain.Parse(b[""])
 	if len(chain) == 0 {
 		return f
 	}

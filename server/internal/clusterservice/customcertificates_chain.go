@@ -8,13 +8,15 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/keyring/certchain"
 )
 
 // checkChain rejects a chain that HAProxy cannot load, or that has the wrong intermediate. The order of the members is free, and unneeded
 // ones are harmless. A missing issuer is only a warning, because clients may trust it directly.
-func checkChain(chain []*x509.Certificate) (warnings []string, err error) {
+func checkChain(chain []*x509.Certificate, now time.Time) (warnings []string, err error) {
 	leaf := chain[0]
 	for i, member := range chain {
 		if weakness := weaknessOf(member); weakness != "" {
@@ -24,7 +26,7 @@ func checkChain(chain []*x509.Certificate) (warnings []string, err error) {
 	}
 	isOrigin := strings.Contains(strings.ToLower(leaf.Issuer.String()), "cloudflare origin") // Cloudflare trusts it without a chain
 	if isOrigin || slices.ContainsFunc(chain, func(c *x509.Certificate) bool { return isIssuedBy(leaf, c) }) {
-		return nil, nil
+		return checkIntermediateExpiry(chain, now)
 	}
 	if i := slices.IndexFunc(chain, func(c *x509.Certificate) bool { return c != leaf && c.IsCA && !isRoot(c) }); i >= 0 {
 		return nil, api.Invalid("chain", nil, fmt.Sprintf("has the wrong intermediate: certificate %d (%s) did not sign your certificate: "+
@@ -32,6 +34,27 @@ func checkChain(chain []*x509.Certificate) (warnings []string, err error) {
 	}
 	return []string{fmt.Sprintf("the chain lacks its issuer (%s), so clients that do not have that certificate reject the connection: "+
 		"append it and add the file again; with certbot, use fullchain.pem", leaf.Issuer)}, nil
+}
+
+// checkIntermediateExpiry rejects a chain whose issuer has expired. Another expired member is only a warning: it is often a cross-signed
+// root, which clients skip.
+func checkIntermediateExpiry(chain []*x509.Certificate, now time.Time) (warnings []string, err error) {
+	const fix = "download the current chain from your CA"
+	if issuer := certchain.ShorterLivedIssuer(chain); issuer != nil {
+		date := issuer.NotAfter.Format(time.DateOnly)
+		if !now.Before(issuer.NotAfter) {
+			return nil, api.Invalid("chain", nil, fmt.Sprintf("has an intermediate (%s) that expired on %s: %s", issuer.Subject, date, fix))
+		}
+		warnings = append(warnings, fmt.Sprintf("the intermediate (%s) expires on %s, before your certificate: %s", issuer.Subject, date, fix))
+	}
+
+	for i, member := range chain {
+		if !isRoot(member) && !now.Before(member.NotAfter) {
+			warnings = append(warnings, fmt.Sprintf("certificate %d (%s) expired on %s, so clients that need it reject the connection: %s",
+				i+1, member.Subject, member.NotAfter.Format(time.DateOnly), fix))
+		}
+	}
+	return warnings, nil
 }
 
 // weaknessOf returns what OpenSSL's security level 2, the default of Debian and Ubuntu, rejects in a member of a chain, or "".

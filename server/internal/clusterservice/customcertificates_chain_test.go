@@ -19,9 +19,10 @@ func TestCustomCertificateChain(t *testing.T) {
 	key, _ := rsa.GenerateKey(rand.Reader, 2048)
 	otherKey, _ := rsa.GenerateKey(rand.Reader, 2048)
 	weakKey, _ := rsa.GenerateKey(rand.Reader, 1024)
+	ends := time.Now().Add(time.Hour)
 	issue := func(subject, issuer string, key *rsa.PrivateKey, algorithm x509.SignatureAlgorithm) string {
 		der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
-			SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: subject}, DNSNames: []string{"a.test"}, NotAfter: time.Now().Add(time.Hour),
+			SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: subject}, DNSNames: []string{"a.test"}, NotAfter: ends,
 			IsCA: subject != "leaf", BasicConstraintsValid: true, SignatureAlgorithm: algorithm,
 		}, &x509.Certificate{Subject: pkix.Name{CommonName: issuer}}, key.Public(), key)
 		if err != nil {
@@ -31,6 +32,11 @@ func TestCustomCertificateChain(t *testing.T) {
 	}
 	leaf, issuer, other := issue("leaf", "issuer", key, 0), issue("issuer", "root", key, 0), issue("other", "root", otherKey, 0)
 	root := issue("root", "root", key, x509.SHA1WithRSA)
+	ends = time.Now().Add(30 * time.Minute)
+	expiring := issue("issuer", "root", key, 0)
+	ends = time.Now().Add(-time.Hour)
+	expired, crossSigned := issue("issuer", "root", key, 0), issue("root", "old", key, 0)
+	ends = time.Now().Add(time.Hour)
 	encoded := string(pki.EncodeKey(key))
 	for name, c := range map[string]struct{ chain, err, warning string }{
 		"complete":                  {chain: leaf + issuer},
@@ -42,6 +48,10 @@ func TestCustomCertificateChain(t *testing.T) {
 		"another intermediate":      {chain: leaf + other, err: "certificate 2 (CN=other) did not sign"},
 		"another key of the issuer": {chain: leaf + issue("issuer", "root", otherKey, 0), err: "wrong intermediate"},
 		"SHA-1 intermediate":        {chain: leaf + issue("issuer", "root", key, x509.SHA1WithRSA), err: "(SHA1-RSA) in certificate 2 (CN=issuer)"},
+		"expired intermediate":      {chain: leaf + expired, err: "intermediate (CN=issuer) that expired"},
+		"expiring intermediate":     {chain: leaf + expiring, warning: "before your certificate"},
+		"renewed intermediate":      {chain: leaf + expired + issuer, warning: "certificate 2 (CN=issuer) expired"},
+		"expired cross-signature":   {chain: leaf + issuer + crossSigned, warning: "certificate 3 (CN=root) expired"},
 		"weak root":                 {chain: leaf + issuer + issue("old", "old", weakKey, 0), err: "1024-bit RSA key in certificate 3 (CN=old)"},
 	} {
 		got, err := parseCustomCertificate(c.chain, encoded, time.Now())

@@ -55,7 +55,7 @@ func parseCustomCertificate(chain, key string, now time.Time) (*customCertificat
 		encoded = append(encoded, pki.EncodeCertificates(der)...)
 	}
 	c := &customCertificate{chain: string(encoded), leaf: pair.Leaf}
-	if c.warnings, err = checkChain(members); err != nil {
+	if c.warnings, err = checkChain(members, now); err != nil {
 		return nil, err
 	}
 	if isP521(pair.Leaf) { // other clients accept it

@@ -1,0 +1,54 @@
+package certcopy
+
+import (
+	"crypto/rand"
+	"crypto/x509"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/keyring/pki"
+)
+
+func TestExpiredIntermediateKeepsLastGoodCopy(t *testing.T) {
+	key, err := pki.NewKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	now := time.Now()
+	issue := func(life time.Duration) string {
+		c := &x509.Certificate{DNSNames: []string{"a.test"}, NotAfter: now.Add(life)}
+		der, err := x509.CreateCertificate(rand.Reader, c, c, key.Public(), key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(pki.EncodeCertificates(der))
+	}
+	store := Store{Dir: t.TempDir(), Check: func(string) error { return nil }}
+	source := filepath.Join(t.TempDir(), "site.pem")
+
+	for _, step := range []struct {
+		name         string
+		intermediate time.Duration
+		isCopied     bool
+	}{
+		{"expired, without a previous copy", -time.Hour, true},
+		{"valid", time.Hour, true},
+		{"expired", -time.Hour, false},
+		{"corrected", time.Hour, true},
+	} {
+		content := issue(time.Hour) + issue(step.intermediate) + string(pki.EncodeKey(key))
+		if err := os.WriteFile(source, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+
+		got := store.Update(Request{Source: source, Now: now})
+		if got.IsChanged != step.isCopied {
+			t.Errorf("%s: copied: got %v, want %v", step.name, got.IsChanged, step.isCopied)
+		}
+		if (len(got.Problems) == 0) != step.isCopied {
+			t.Errorf("%s: got problems %q, want one only if the file is not copied", step.name, got.Problems)
+		}
+	}
+}

@@ -1,0 +1,44 @@
+// Package certchain inspects the certificate chains that operators supply.
+package certchain
+
+import (
+	"bytes"
+	"crypto/x509"
+	"encoding/pem"
+	"strings"
+)
+
+// Parse returns the certificates in PEM text, up to the first that cannot be parsed. It skips other blocks, such as keys.
+func Parse(text string) (chain []*x509.Certificate) {
+	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
+			chain = append(chain, c)
+		} else if block.Type == "CERTIFICATE" {
+			break
+		}
+	}
+	return chain
+}
+
+// ShorterLivedIssuer returns the intermediate that issued the first certificate if it expires before that one, and otherwise nil. Of
+// several versions, the last to expire counts. A root does not count, because clients use their own copy.
+func ShorterLivedIssuer(chain []*x509.Certificate) (issuer *x509.Certificate) {
+	if len(chain) == 0 {
+		return nil
+	}
+
+	leaf := chain[0]
+	for _, c := range chain {
+		if !strings.EqualFold(c.Subject.String(), leaf.Issuer.String()) {
+			continue
+		}
+		isRoot := bytes.Equal(c.RawIssuer, c.RawSubject)
+		if isRoot || !c.NotAfter.Before(leaf.NotAfter) {
+			return nil
+		}
+		if issuer == nil || c.NotAfter.After(issuer.NotAfter) {
+			issuer = c
+		}
+	}
+	return issuer
+}
