@@ -46,6 +46,7 @@ func (m *machine) judgeRequests() Decision {
 		isInOutage:   isInOutage,
 		isRollback:   m.isRollingBack() || m.redeploysStable(),
 		hasBaseline:  m.isAnyOldUp() && !m.isRollingBack(), // a rollback is watched, and never stopped
+		patience:     patience(m.Pool),
 	})
 	isInformed := m.hasPassed(m.informedAt()) && !w.awaitsResponse()
 	isUndecided := !isInformed || decision.Verdict == Pending
@@ -88,6 +89,7 @@ type situation struct {
 	isInOutage   bool
 	isRollback   bool
 	hasBaseline  bool // old droplets could take the traffic back
+	patience     time.Duration
 }
 
 // judge decides by clients' requests, and by probes while too few of those succeed.
@@ -115,7 +117,7 @@ func (w *Watch) judge(now time.Time, s situation) Decision {
 	if decision.AreNewWorse {
 		decision.Message = clients.describe(now)
 	}
-	if byClients == suspect || byProbes == suspect {
+	if byClients == suspect || byProbes == suspect || w.awaitsClients(now, s) {
 		decision.Verdict = Pending
 	} else if decision.Guard.Verdict == inventory.VerdictPassed {
 		decision.Verdict = Proven
@@ -197,6 +199,8 @@ func (w *Watch) result(now time.Time, s situation) *inventory.GuardResult {
 		return unverified("probes failed (" + w.probeFailure.Error() + ")")
 	case clients.Verdict == verdict.Good:
 		return passed(clients.Counts.String())
+	case probes.Verdict == verdict.Good && w.leavesClientsWaiting():
+		return unverified("probes succeeded, but no client has had a good response yet")
 	case probes.Verdict == verdict.Good:
 		return passed(probes.Counts.String() + " (probes)")
 	case probesDown.Verdict == verdict.Bad && doProbesCount:
