@@ -158,6 +158,12 @@ func onlyOne(a netip.Addr) string {
 	return "each droplet can hold one reserved IPv6"
 }
 
+// The reasons of manual failovers. The stored one decides where the address goes if DigitalOcean rejects the move.
+const (
+	reasonNamedNode = "manual failover"
+	reasonAnyNode   = "manual failover to any node"
+)
+
 // applyManualFailover carries out what an operator asked for, when it can be.
 func (p *addressPlanner) applyManualFailover(q *plan) {
 	a := q.assignment()
@@ -176,8 +182,10 @@ func (p *addressPlanner) applyManualFailover(q *plan) {
 		}
 	}
 	to := a.Want
+	reason := reasonNamedNode
 	var why, fix string
 	if to == inventory.AnyNode {
+		reason = reasonAnyNode
 		to, why = p.chooseNode(q, a.Node)
 		fix = p.nodes.fixForNoHolder(q)
 	} else {
@@ -191,7 +199,7 @@ func (p *addressPlanner) applyManualFailover(q *plan) {
 			fmt.Sprintf("the requested failover of %s is not possible: %s", q.address, why)).Fix = fix
 		return
 	}
-	p.setNode(q, to, "manual failover", false)
+	p.setNode(q, to, reason, false)
 	q.next.Moves = nil // somebody has looked at it
 }
 

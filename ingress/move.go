@@ -116,17 +116,33 @@ func (p *addressPlanner) moveFromRefusedNode(q *plan, words string) {
 	if p.acceptExchange(q, words) {
 		return
 	}
-	to, why := p.chooseNode(q, node, a.From) // it was to leave that one
-	if why != "" {
-		to, why = p.chooseNode(q, node)
-	}
-	if why != "" {
+	to := p.nodeAfterRefusal(q)
+	if to == "" {
 		p.recordFailure(q, words)
 		return
 	}
 	p.setNode(q, to, fmt.Sprintf("DigitalOcean rejected the assignment to %s: %s", node, words), false)
 	q.edit().Error = words
 	p.event(q, EventRefused, node, fmt.Sprintf("DigitalOcean rejected assigning %s to %s: %s", q.address, node, words))
+}
+
+// nodeAfterRefusal returns the node that gets an address in place of the rejected one, or "" to keep trying that one.
+func (p *addressPlanner) nodeAfterRefusal(q *plan) string {
+	a := q.assignment()
+	holder := p.nodes.nodeOfDroplet(q.ip.seen.droplet)
+	// The operator asked for one node. A move to a third one would cut the holder's connections for nothing.
+	if a.Reason == reasonNamedNode && p.canKeep(q, holder) {
+		if q.ip.seen.locked { // the move may still complete
+			return ""
+		}
+		return holder
+	}
+
+	to, why := p.chooseNode(q, a.Node, a.From) // it was to leave that one
+	if why != "" {
+		to, _ = p.chooseNode(q, a.Node)
+	}
+	return to
 }
 
 // acceptExchange takes two addresses as they are that each stand at the node of the other:
