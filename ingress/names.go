@@ -290,16 +290,28 @@ func (d *namePlanner) compareRecords() {
 func (d *namePlanner) adoptRecords() {
 	for _, name := range d.nodes.order {
 		for _, a := range publicAddresses(d.State.Nodes.Get(name)) {
-			if slices.ContainsFunc(d.next.Records, func(r inventory.DNSRecord) bool { return r.Address == a }) {
-				continue
-			}
-			if id := d.findUnrecorded(a); id != 0 && !d.f.changing[id] {
-				r := inventory.DNSRecord{Address: a, Node: name, ID: id, Since: d.now}
-				d.next.Records = append(d.next.Records, r)
-				d.ours[id], d.changed = true, true
-				d.dnsEventf(EventDNSAdopted, name, "%s already exists", text(r))
-			}
+			d.adoptRecord(name, a)
 		}
+	}
+	// Unresponsive nodes come last, because a live one may have their address now.
+	for _, name := range slices.Sorted(d.State.Members.Keys()) {
+		if m := d.State.Members.Get(name); d.State.Nodes.Get(name) == nil {
+			d.adoptRecord(name, m.PublicIPv4.Unmap())
+			d.adoptRecord(name, m.PublicIPv6)
+		}
+	}
+}
+
+// adoptRecord stores the listed record with a node's address, if there is one and it is not stored yet.
+func (d *namePlanner) adoptRecord(node string, a netip.Addr) {
+	if !a.IsValid() || slices.ContainsFunc(d.next.Records, func(r inventory.DNSRecord) bool { return r.Address == a }) {
+		return
+	}
+	if id := d.findUnrecorded(a); id != 0 && !d.f.changing[id] {
+		r := inventory.DNSRecord{Address: a, Node: node, ID: id, Since: d.now}
+		d.next.Records = append(d.next.Records, r)
+		d.ours[id], d.changed = true, true
+		d.dnsEventf(EventDNSAdopted, node, "%s already exists", text(r))
 	}
 }
 
