@@ -50,6 +50,9 @@ func keyOf(c inventory.Condition) string {
 	if kind := outageOf(c); kind != "" {
 		return path.Join("outage", string(kind), c.Pool, c.Node)
 	}
+	if c.Type == condition.IngressFailing {
+		c.Node = "" // the leader tries one node after another
+	}
 	return path.Join(string(c.Type), subjectOf(c))
 }
 

@@ -152,7 +152,16 @@ func (t *tracker) announceForm(v control.View, i *inventory.Incident, active map
 	return g
 }
 
+// failedFailovers name a node, but mean that the cluster cannot send its clients to the right one.
+var failedFailovers = []inventory.EventType{
+	condition.IngressStays, condition.IngressFailing, condition.IngressDiffers, condition.DNSKept, condition.DNSFailing,
+}
+
 func isSilenced(v control.View, c inventory.Condition) bool {
+	// Whoever silences one of several nodes expects the others to take its traffic.
+	if v.State.Members.Len() > 1 && slices.Contains(failedFailovers, c.Type) {
+		return false
+	}
 	p, m, now := v.State.Pools.Get(c.Pool), v.State.Members.Get(c.Node), v.Now.Add(v.WallAhead)
 	return p != nil && p.Silence.IsActive(now) || m != nil && m.Silence.IsActive(now)
 }
