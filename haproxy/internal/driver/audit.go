@@ -28,8 +28,12 @@ func (w *reconciler) audit(ctx context.Context) error {
 	} else if driftOfCertificates, err = w.sites.Audit(ctx, w.link.worker); err != nil {
 		return err
 	}
+	driftOfFrontends, err := w.reopenFrontends(ctx)
+	if err != nil {
+		return err
+	}
 	w.nextAudit = w.o.Now().Add(w.o.AuditInterval)
-	drift = slices.Concat(drift, driftOfMaps, driftOfCertificates)
+	drift = slices.Concat(drift, driftOfMaps, driftOfCertificates, driftOfFrontends)
 	w.servers.lastKnown = has
 	w.servers.compareAll()
 	if w.loaded.config != nil && w.file.isEdited() {
