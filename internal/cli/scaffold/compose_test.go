@@ -25,6 +25,7 @@ func TestPrivateServiceIsNotPublishedSilently(t *testing.T) {
 		`ports: ["${BIND:-127.0.0.1}:90:90"]`:       true,
 		`ports: [{target: 90, host_ip: 127.0.0.1}]`: true,
 		`ports: ["127.0.0.1:90:90", "91:91"]`:       true,
+		`ports: [90], profiles: [debug]`:            true,
 		`expose: [90]`:                              true,
 		`restart: always`:                           true,
 		`ports: [90]`:                               false,
@@ -34,9 +35,19 @@ func TestPrivateServiceIsNotPublishedSilently(t *testing.T) {
 		`ports: ["${A}:${B}"]`:                      false,
 		`ports: [{target: 90}]`:                     false,
 	} {
-		_, warnings := convertServices("admin: {image: a, " + keys + "}")
-		if got := strings.Contains(warnings, "services.admin becomes public"); got != want {
-			t.Errorf("%s: got the warnings %q, want one that it becomes public: %t", keys, warnings, want)
+		app, warnings := convertServices("admin: {image: a, " + keys + "}")
+		file, err := app.File()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Contains(string(file), "access: [{allow:"); got != want {
+			t.Errorf("%s: got:\n%s\nwant an access rule: %t", keys, file, want)
+		}
+		if got := strings.Join(app.Check("pools.yml"), "\n"); strings.Contains(got, "access") {
+			t.Errorf("%s: got %q, want a valid access rule", keys, got)
+		}
+		if got := strings.Contains(warnings, "services.admin is closed"); got != want {
+			t.Errorf("%s: got the warnings %q, want one that it is closed: %t", keys, warnings, want)
 		}
 	}
 }
@@ -46,6 +57,8 @@ func TestReleaseCommandFromCompose(t *testing.T) {
 		"console doctrine:fixtures:load -n":   false,
 		"rails db:create db:schema:load":      false,
 		"rails db:structure:load":             false,
+		"rails db:migrate VERSION=0":          false,
+		"manage.py migrate shop zero":         false,
 		"rails db:setup":                      false,
 		"rails db:seed:replant":               false,
 		"prisma db push --accept-data-loss":   false,
@@ -64,6 +77,22 @@ func TestReleaseCommandFromCompose(t *testing.T) {
 		}
 		if got := strings.Contains(warnings, "production database"); got != want {
 			t.Errorf("%s: got the warnings %q, want one about the database: %t", command, warnings, want)
+		}
+	}
+}
+
+func TestOptionalOrPrivateServiceIsNotTheSite(t *testing.T) {
+	const shop = `shop: {build: ., command: serve, ports: ["80:8000"]}`
+	for _, other := range []string{
+		`debug: {build: ., command: debug, ports: [5000], profiles: [debug]}`,
+		`debug-web: {build: ., ports: [5000], profiles: [debug]}`,
+		`admin: {build: ., command: admin, ports: ["127.0.0.1:90:90"]}`,
+	} {
+		for _, services := range []string{shop + ", " + other, other + ", " + shop} {
+			app, _ := convertServices(services)
+			if got := app.Source.Main.Name; got != "shop" {
+				t.Errorf("%s: got the service %s, want shop", services, got)
+			}
 		}
 	}
 }

@@ -38,9 +38,10 @@ func (r *reader) readCompose(text string) error {
 	r.variables = r.takeVariables(main.at("environment"))
 	r.readComposeHealth(main.at("healthcheck"))
 	r.readComposePorts(main)
-	if !isPublished(main, r.Port) {
-		r.warn(main, "becomes public, although Compose does not publish its port on all addresses: "+
-			"if it is private, set backend.access before you apply the file; see `doproxy help docs/access-rules.md`")
+	r.IsPrivate = !isPublished(main, r.Port) || main.at("profiles") != nil
+	if r.IsPrivate {
+		r.warn(main, "is closed to the internet, because Compose does not publish it by default: "+
+			"to make it public, remove backend.access from the pool file")
 	}
 	for _, service := range services {
 		if service != main {
@@ -83,7 +84,10 @@ func hasPorts(service *node) bool {
 
 // webRank is highest for the service that most likely serves the application. Each sign outweighs all later ones.
 func webRank(service *node) (rank int) {
-	signs := []bool{service.at("build") != nil, hasPorts(service), webName.MatchString(service.key), service.at("command") == nil}
+	signs := []bool{
+		service.at("build") != nil, hasPorts(service), service.at("profiles") == nil, webName.MatchString(service.key),
+		service.at("command") == nil, slices.ContainsFunc(service.at("ports").list(), isOnAllAddresses),
+	}
 	for _, sign := range signs {
 		rank *= 2
 		if sign {
@@ -208,8 +212,12 @@ func (r *reader) readComposePorts(service *node) {
 // isPublished reports whether a service publishes a container's port on all of the host's addresses.
 func isPublished(service *node, port uint16) bool {
 	return slices.ContainsFunc(service.at("ports").list(), func(entry *node) bool {
-		return containerPort(entry) == port && slices.Contains([]string{"", "0.0.0.0", "::"}, hostAddress(entry))
+		return containerPort(entry) == port && isOnAllAddresses(entry)
 	})
+}
+
+func isOnAllAddresses(entry *node) bool {
+	return slices.Contains([]string{"", "0.0.0.0", "::"}, hostAddress(entry))
 }
 
 // hostAddress returns the address to which an entry of ports is bound, or "" if it names none.

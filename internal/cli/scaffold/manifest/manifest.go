@@ -39,6 +39,8 @@ type Manifest struct {
 
 	Volumes []string // paths in the container
 	Notes   Notes
+	// IsPrivate says that the other tool does not publish the main process.
+	IsPrivate bool
 	// Warnings are about what was converted, but may do harm in production.
 	Warnings []string
 }
