@@ -26,3 +26,32 @@ func TestClusterDelete(t *testing.T) {
 		}
 	}
 }
+
+// TestClusterDeleteInAnotherAccount checks that the token of another team neither counts as success nor costs the cluster's keys.
+func TestClusterDeleteInAnotherAccount(t *testing.T) {
+	for name, edit := range map[string]func(*record){
+		"running":            func(*record) {},
+		"interrupted launch": func(r *record) { r.UID = "" },
+		"interrupted delete": func(r *record) { r.IsUndone = true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, dosim.Options{})
+			w.must("--region", "nyc3", "--nodes", "1", "--yes", w.file(""))
+			other := newWorld(t, dosim.Options{})
+			other.home = w.home
+			w.editRecord(edit)
+			w.editRecord(func(r *record) { r.URL = other.sim.URL + "/" })
+
+			out, errs, code := other.doproxy(t.Context(), "cluster", "delete", defaultName, "--yes")
+			if code == 0 || !strings.Contains(errs, "team") {
+				t.Fatalf("got exit code %d and:\n%s%s\nwant an error about the token's team", code, out, errs)
+			}
+
+			w.editRecord(func(r *record) { r.URL = w.sim.URL + "/" })
+			out, errs, _ = w.doproxy(t.Context(), "cluster", "delete", defaultName, "--yes")
+			if want := "doproxy is removed."; !strings.Contains(out, want) {
+				t.Errorf("with the right token, got:\n%s%s\nwant %q", out, errs, want)
+			}
+		})
+	}
+}

@@ -74,9 +74,10 @@ func (pl *planner) checkRebuild(ctx context.Context, known *record, s *observed)
 	why := fmt.Sprintf("all load balancers of the cluster %s (uid %s) are lost, and the account has no droplet of its pools; "+
 		"nothing was created", pl.cluster, known.UID)
 	if known.ReservedIP.IsValid() {
-		return refused(why, allLostFix, "list its address in the new load balancers' ingress.reserved_ips: "+known.ReservedIP.String())
+		return refused(why, otherTeamFix, allLostFix,
+			"list its address in the new load balancers' ingress.reserved_ips: "+known.ReservedIP.String())
 	}
-	return refused(why, allLostFix)
+	return refused(why, otherTeamFix, allLostFix)
 }
 
 // rebuild gives the new store of the first machine the lost cluster's uid, so that it adopts the pools' droplets.

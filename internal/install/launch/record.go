@@ -56,6 +56,8 @@ type record struct {
 	IsUndone bool     `json:"undone,omitempty"`
 	Tags     []string `json:"tags,omitempty"`
 	Kept     []int64  `json:"kept,omitempty"`
+	// IsEmptied says that an undo has deleted the droplets, so that the next one may find nothing of the cluster.
+	IsEmptied bool `json:"emptied,omitempty"`
 }
 
 // machineRecord is what is known of one load balancer.

@@ -69,6 +69,10 @@ func (u *undoer) findRemains(ctx context.Context, deletesPools bool) (*remains, 
 		return nil, nil, err
 	}
 	member, now := u.ssh.anyMember(ctx, r.machines)
+	if member == nil && known.mayHaveDroplets() && !r.hasTraceOf(u.cluster, &known, s) {
+		return nil, nil, refused("this account has nothing of the cluster "+u.cluster+" that this machine knows; nothing was changed",
+			otherTeamFix, "if the cluster is already deleted, remove "+u.folder.path+" and run `doproxy context remove "+u.cluster+"`")
+	}
 	r.uid = cmp.Or(known.UID, s.markedUID(u.cluster))
 	if now != nil {
 		r.uid = now.Uid
@@ -87,6 +91,40 @@ func (u *undoer) findRemains(ctx context.Context, deletesPools bool) (*remains, 
 	r.findTags(u.cluster, &known, s)
 	r.findPoolFirewalls(u.cluster, s)
 	return r, member, err
+}
+
+const otherTeamFix = "check that the DigitalOcean token belongs to the team in which the cluster was launched"
+
+// mayHaveDroplets reports whether droplets were created, and no undo has deleted them.
+func (k *record) mayHaveDroplets() bool {
+	if k.IsEmptied {
+		return false
+	}
+	for _, m := range k.Machines {
+		if m.Droplet != 0 {
+			return true
+		}
+	}
+	return k.UID != ""
+}
+
+// hasTraceOf reports whether the account has anything of the recorded cluster. A name alone counts only until the cluster has a uid,
+// because another team may use the same name.
+func (r *remains) hasTraceOf(cluster string, known *record, s *observed) bool {
+	for _, m := range known.Machines {
+		if slices.Contains(ids(s.tagged), m.Droplet) {
+			return true
+		}
+	}
+	hasOwnKey := len(r.fingerprints) > 0 && !known.IsDiscovered
+	if hasOwnKey || slices.Contains(r.addresses, known.ReservedIP) {
+		return true
+	}
+	if known.UID == "" {
+		_, hasTag := s.tags[tagOf(cluster)]
+		return hasTag
+	}
+	return s.isMarked(cluster, known.UID) || s.countPooled(known.UID) > 0
 }
 
 // findFirewall finds the cluster's firewall. It stays if it also protects other droplets.

@@ -85,10 +85,8 @@ func (u *undoer) removeAll(ctx context.Context, r *remains, member *provision.Re
 	if err := u.deleteLateMachines(ctx, r, wasChanging); err != nil {
 		return err
 	}
-	if !r.isUnclear {
-		if err := u.deletePooled(ctx, r); err != nil {
-			return err
-		}
+	if err := u.finishDroplets(ctx, r); err != nil {
+		return err
 	}
 	for _, part := range u.partsOf(ctx, r) {
 		u.steps.Set(part.place, "removing "+part.what)
@@ -104,6 +102,17 @@ func (u *undoer) removeAll(ctx context.Context, r *remains, member *provision.Re
 		}
 	}
 	return u.folder.remove()
+}
+
+// finishDroplets deletes the pools' droplets unless all of them stay, and records that no droplet is left to delete.
+func (u *undoer) finishDroplets(ctx context.Context, r *remains) error {
+	if r.isUnclear {
+		return nil
+	}
+	if err := u.deletePooled(ctx, r); err != nil || !u.folder.isKnown() {
+		return err
+	}
+	return u.folder.change(func(k *record) { k.IsEmptied = true })
 }
 
 // deleteLateMachines deletes the load balancers that the leader has created since the undo was planned, and finds their tags.
