@@ -132,9 +132,18 @@ func newBench(t *testing.T) *bench {
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	b := &bench{t: t, fake: newFake(), sock: filepath.Join(dir, "s"), now: func() time.Time { return epoch }}
 	b.env = map[string]string{"DOPROXY_SERVER": "unix://" + b.sock, "XDG_STATE_HOME": filepath.Join(dir, "state"), "LANG": "C.UTF-8"}
+	b.dial = dialLocally
 	b.start()
 	t.Cleanup(func() { b.stop() })
 	return b
+}
+
+// dialLocally keeps commands from connecting to the fake's public addresses.
+func dialLocally(ctx context.Context, network, address string) (net.Conn, error) {
+	if host, _, _ := net.SplitHostPort(address); net.ParseIP(host).IsGlobalUnicast() {
+		return nil, syscall.ENETUNREACH
+	}
+	return (&net.Dialer{}).DialContext(ctx, network, address)
 }
 
 func (b *bench) start() {

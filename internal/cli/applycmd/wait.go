@@ -1,7 +1,10 @@
 package applycmd
 
 import (
+	"cmp"
 	"fmt"
+	"net"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -9,6 +12,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/progress"
 	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/internal/cli/sitecheck"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -39,8 +43,34 @@ func awaitFile(s *session.Session, done applyResult, opts *applyOptions) error {
 		if err := awaitWithdrawal(s, opts.origin.withdrawn); err != nil {
 			return err
 		}
+		warnOfFailingSites(s, done)
 		return takeOver.finish(s)
 	})
+}
+
+// warnOfFailingSites requests the URLs that a terminal shows for new pools, whose first release has no other to be compared with.
+func warnOfFailingSites(s *session.Session, done applyResult) {
+	var created []*doproxyv1.Pool
+	for _, res := range done.pools {
+		if res.GetCreated() {
+			created = append(created, res.GetPool())
+		}
+	}
+	isRestore := s.Op == "restore" // the address may still be another cluster's
+	if len(created) == 0 || !s.Style.Terminal || isRestore {
+		return
+	}
+
+	status, _ := s.Status(0) // the warning is not worth failing the command for
+	// A pool without routes or certificates has the load balancers' own URL.
+	entry, err := url.Parse(view.PoolURL(nil, &doproxyv1.GetStatusResponse{Nodes: status.GetNodes(), ReservedIps: status.GetReservedIps()}))
+	if err != nil || entry.Host == "" {
+		return
+	}
+	checker := sitecheck.Checker{Dial: s.Options.Dial, Address: net.JoinHostPort(entry.Hostname(), cmp.Or(entry.Port(), "80")), Status: status}
+	for _, warning := range checker.Warnings(s.Ctx, created) {
+		s.Warnf("%s", output.Sanitize(warning))
+	}
 }
 
 // showSettings shows the steps that follow those of the pools.

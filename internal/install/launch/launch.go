@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/internal/cli/sitecheck"
 	"github.com/doproxy/doproxy/internal/remote/cloudaccess"
 	"github.com/doproxy/doproxy/internal/remote/provision"
 	"github.com/doproxy/doproxy/internal/ui/view"
@@ -427,7 +429,8 @@ func (l *launcher) finish(ctx context.Context, member *provision.Remote) (*outco
 	l.steps.Done("address", out.URL)
 	current := statusOf(ctx, member)
 	out.addSites(current, known.ReservedIP)
-	out.siteWarnings = l.checkSites(ctx, current, address)
+	checker := sitecheck.Checker{Dial: l.ssh.dial, Address: net.JoinHostPort(address, "80"), Status: current}
+	out.siteWarnings = checker.Warnings(ctx, current.GetPools())
 	return out, nil
 }
 

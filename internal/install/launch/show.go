@@ -175,6 +175,9 @@ func (w *spec) planJSON(p *plan) planOutcome {
 func (l *launcher) showOutcome(out *outcome) {
 	l.console.Printf("%s is up, with %s in %s.\n\n", out.Name, counted(len(out.Nodes), "load balancer"), l.template.Region)
 	l.showSites(out)
+	if len(out.siteWarnings) > 0 {
+		l.console.Printf("Not every site works yet: see the warnings above.\n")
+	}
 	l.showRecords(out)
 	switch {
 	case l.rebuilds && l.backup == nil:

@@ -74,7 +74,10 @@ func TestLaunchWarnsOfFailingSites(t *testing.T) {
 		w.shell.pools = append(w.shell.pools, &pb.Pool{Name: "pools/" + name, Desired: &site.serving, Serving: site.serving, Backend: backend})
 	}
 
-	_, errs := w.must(w.file(""), "--region", "nyc3", "--nodes", "1", "--yes")
+	out, errs := w.must(w.file(""), "--region", "nyc3", "--nodes", "1", "--yes")
+	if want := "Not every site works"; !strings.Contains(out, want) {
+		t.Errorf("got:\n%s\nwant %q", out, want)
+	}
 	for name, site := range sites {
 		if strings.Contains(errs, "warning: pool "+name+": "+site.want) != (site.want != "") {
 			t.Errorf("got:\n%s\nwant for %s the warning %q", errs, name, site.want)

@@ -1,0 +1,41 @@
+package cli
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+func TestApplyChecksTheSiteOfANewPool(t *testing.T) {
+	site := httptest.NewServer(http.RedirectHandler("https://blog.test/", http.StatusMovedPermanently))
+	defer site.Close()
+	b := newBench(t)
+	b.width = 200
+	b.fake.ips = []*doproxyv1.ReservedIp{{Address: "203.0.113.10"}}
+	b.dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+		if address == "203.0.113.10:80" {
+			address = site.Listener.Addr().String()
+		}
+		return dialLocally(ctx, network, address)
+	}
+	file := filepath.Join(t.TempDir(), "pools.yml")
+	const pools = "pools: [{name: blog, desired: 1, backend: {hosts: [blog.test]},\n" +
+		"  template: {region: nyc3, size: s-1vcpu-1gb, image: debian-13-x64}}]"
+	if err := os.WriteFile(file, []byte(pools), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, isNew := range []bool{true, false} {
+		got := b.run("apply", "-f", file)
+		if strings.Contains(got.err, "redirects to HTTPS") != isNew {
+			t.Errorf("got:\n%s%s\nwant a warning of the redirect: %t", got.out, got.err, isNew)
+		}
+	}
+}
