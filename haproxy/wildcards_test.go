@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"os"
 	"path/filepath"
 	"testing"
@@ -138,4 +139,63 @@ func TestWildcardListedTwice(t *testing.T) {
 	r.start()
 	r.apply()
 	r.servesEach(wildcard, r.issueRSA("a.example.com", time.Now().Add(time.Hour)))
+}
+
+// issueShared returns a certificate that is served for its first name, and has further names and a common name.
+func (r *securedRig) issueShared(commonName string, names ...string) *haproxy.Certificate {
+	r.t.Helper()
+	key, err := pki.NewKey()
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	leaf := &x509.Certificate{
+		Subject: pkix.Name{CommonName: commonName}, DNSNames: names, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+	}
+	der, err := x509.CreateCertificate(rand.Reader, leaf, r.authority.cert, key.Public(), r.authority.key)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	c, err := haproxy.NewCertificate(names[0], string(pki.EncodeCertificates(der)), pki.EncodeKey(key))
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return c
+}
+
+// TestDefaultHidesNoCertificate: the first certificate is the default, unless HAProxy would then serve it in place of another.
+func TestDefaultHidesNoCertificate(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		commonName, alias, second, host string
+		isDefault                       bool
+	}{
+		"replaced name":                {"a.test", "B.test", "b.test", "b.test", false},
+		"replaced wildcard":            {"a.test", "*.b.test", "*.b.test", "x.b.test", false},
+		"common name":                  {"b.test", "c.test", "b.test", "b.test", false},
+		"common name below a wildcard": {"x.b.test", "c.test", "*.b.test", "x.b.test", false},
+		"own name below a wildcard":    {"y.b.test", "y.b.test", "*.b.test", "x.b.test", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newSecuredRig(t)
+			r.start()
+			r.apply()
+			first, second := r.issueShared(test.commonName, "a.test", test.alias), r.issue(test.second)
+			r.servesEach(first)
+			r.certify(first, second)
+
+			r.stop()
+			r.showsWildcard(second, test.host)
+			r.restartHAProxy()
+			r.showsWildcard(second, test.host)
+			r.showsCertificate(first)
+
+			content, err := os.ReadFile(filepath.Join(r.cfg.File+".https", "default"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := string(content) == first.Content; got != test.isDefault {
+				t.Errorf("the first certificate is the default: got %v, want %v", got, test.isDefault)
+			}
+		})
+	}
 }

@@ -5,22 +5,30 @@ import (
 	"crypto/tls"
 	"errors"
 	"os"
+	"slices"
+	"strings"
 
+	"github.com/doproxy/doproxy/haproxy/internal/certcopy"
 	"github.com/doproxy/doproxy/haproxy/internal/config"
 	"github.com/doproxy/doproxy/haproxy/runtime"
+	"github.com/doproxy/doproxy/internal/keyring/pki"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // convergeDefaultCertificate keeps the default certificate equal to the first valid one that is served. HAProxy also serves the default
-// for all of its names, without filters, so it must not hide any of the given ones. An error means that HAProxy does not respond.
+// for all of its names, without filters, so it must not hide another certificate. An error means that HAProxy does not respond.
 func (c *Sites) convergeDefaultCertificate(ctx context.Context, names rsaNames) error {
 	for _, wanted := range c.desired.All {
 		file := certificateFile(c.host.ConfigFile, wanted.Name)
-		if c.listed[file] == "" || names.isAnyHiddenBy(c.has[file]) {
+		if c.listed[file] == "" {
 			continue
 		}
 		content, _ := os.ReadFile(file) // a file that cannot be read is no candidate
 		saved, err := NewCertificate(wanted.Name, string(content), content)
 		if err != nil || saved.Fingerprint != c.has[file].Fingerprint || saved.Check(c.host.Now()) != nil {
+			continue
+		}
+		if c.hidesAnother(saved, names) {
 			continue
 		}
 		if isSet, err := c.setDefaultCertificate(ctx, []byte(saved.Content)); isSet || err != nil {
@@ -36,6 +44,48 @@ func (c *Sites) convergeDefaultCertificate(ctx context.Context, names rsaNames) 
 	}
 	_, err := c.setDefaultCertificate(ctx, content)
 	return err
+}
+
+// hidesAnother reports whether HAProxy would serve a default certificate in place of another valid one.
+func (c *Sites) hidesAnother(candidate *Certificate, names rsaNames) bool {
+	unfiltered := candidate.describe()
+	if name := strayCommonName(candidate, unfiltered.Names); name != "" {
+		// An exact name beats a wildcard, which is harmless only if clients accept the candidate for it.
+		_, parent, _ := strings.Cut(name, ".")
+		if c.wouldReplace(unfiltered, "*."+parent) {
+			return true
+		}
+		unfiltered.Names = append(unfiltered.Names, name)
+	}
+
+	isReplaced := func(name string) bool { return c.wouldReplace(unfiltered, name) }
+	return names.isAnyHiddenBy(unfiltered) || slices.ContainsFunc(unfiltered.Names, isReplaced)
+}
+
+// wouldReplace reports whether a name has another valid certificate, which loses to the unfiltered one.
+func (c *Sites) wouldReplace(unfiltered runtime.LoadedCertificate, name string) bool {
+	file := certificateFile(c.host.ConfigFile, name)
+	own := c.has[file]
+	if c.listed[file] == "" || own.Fingerprint == unfiltered.Fingerprint {
+		return false
+	}
+	if unfiltered.IsRSA && !own.IsRSA {
+		return false // HAProxy prefers ECDSA
+	}
+	return certcopy.IsValid(own.Begins, own.Ends, c.host.Now())
+}
+
+// strayCommonName returns a certificate's common name unless its names cover that. HAProxy selects by it, but clients ignore it.
+func strayCommonName(c *Certificate, names []string) string {
+	leaf, err := pki.DecodeCertificate([]byte(c.Content))
+	if err != nil {
+		return ""
+	}
+	common := strings.ToLower(leaf.Subject.CommonName)
+	if slices.ContainsFunc(names, func(name string) bool { return inventory.CoversHost(name, common) }) {
+		return ""
+	}
+	return common
 }
 
 // setDefaultCertificate changes the default certificate in HAProxy, if that uses one, and on disk.
