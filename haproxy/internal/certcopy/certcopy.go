@@ -141,8 +141,12 @@ func (s Store) validate(file string, e entry, now time.Time) error {
 		case now.Before(is.Starts):
 			return fmt.Errorf("the certificate in %s is not valid before %s UTC", file, is.Starts.Format(time.DateTime))
 		}
+		chain := certchain.Parse(e.next[""])
+		if issuer := certchain.FutureIssuer(chain, now); issuer != nil {
+			return fmt.Errorf("the intermediate in %s is not valid before %s UTC", file, issuer.NotBefore.UTC().Format(time.DateTime))
+		}
 		// The driver rejects every configuration while a changed file has an expired member, even one that clients would skip.
-		for i, member := range certchain.Parse(e.next[""]) {
+		for i, member := range chain {
 			if !now.Before(member.NotAfter) {
 				return fmt.Errorf("certificate %d (%s) in %s expired on %s: download the current chain from your CA",
 					i+1, member.Subject, file, member.NotAfter.Format(time.DateOnly))

@@ -3,6 +3,7 @@ package certcopy
 import (
 	"crypto/rand"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"os"
 	"path/filepath"
 	"testing"
@@ -11,15 +12,15 @@ import (
 	"github.com/doproxy/doproxy/internal/keyring/pki"
 )
 
-func TestExpiredIntermediateKeepsLastGoodCopy(t *testing.T) {
+func TestInvalidIntermediateKeepsLastGoodCopy(t *testing.T) {
 	key, err := pki.NewKey()
 	if err != nil {
 		t.Fatal(err)
 	}
 	now := time.Now()
-	issue := func(life time.Duration) string {
-		c := &x509.Certificate{DNSNames: []string{"a.test"}, NotAfter: now.Add(life)}
-		der, err := x509.CreateCertificate(rand.Reader, c, c, key.Public(), key)
+	issue := func(subject, issuer string, life time.Duration) string {
+		c := &x509.Certificate{Subject: pkix.Name{CommonName: subject}, NotBefore: now.Add(life - 2*time.Hour), NotAfter: now.Add(life)}
+		der, err := x509.CreateCertificate(rand.Reader, c, &x509.Certificate{Subject: pkix.Name{CommonName: issuer}}, key.Public(), key)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -36,9 +37,10 @@ func TestExpiredIntermediateKeepsLastGoodCopy(t *testing.T) {
 		{"expired, without a previous copy", -time.Hour, true},
 		{"valid", time.Hour, true},
 		{"expired", -time.Hour, false},
+		{"not valid yet", 3 * time.Hour, false},
 		{"corrected", time.Hour, true},
 	} {
-		content := issue(time.Hour) + issue(step.intermediate) + string(pki.EncodeKey(key))
+		content := issue("a.test", "ca", time.Hour) + issue("ca", "root", step.intermediate) + string(pki.EncodeKey(key))
 		if err := os.WriteFile(source, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}

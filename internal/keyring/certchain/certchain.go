@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"strings"
+	"time"
 )
 
 // Parse returns the certificates in PEM text, up to the first that cannot be parsed. It skips other blocks, such as keys.
@@ -39,6 +40,22 @@ func ShorterLivedIssuer(chain []*x509.Certificate) (issuer *x509.Certificate) {
 		if issuer == nil || c.NotAfter.After(issuer.NotAfter) {
 			issuer = c
 		}
+	}
+	return issuer
+}
+
+// FutureIssuer returns the intermediate that issued the first certificate if it is not valid yet, and no other version of it is valid
+// now. A root does not count.
+func FutureIssuer(chain []*x509.Certificate, now time.Time) (issuer *x509.Certificate) {
+	for _, c := range chain {
+		if !strings.EqualFold(c.Subject.String(), chain[0].Issuer.String()) || !now.Before(c.NotAfter) {
+			continue
+		}
+		isRoot := bytes.Equal(c.RawIssuer, c.RawSubject)
+		if isRoot || !now.Before(c.NotBefore) {
+			return nil
+		}
+		issuer = c
 	}
 	return issuer
 }

@@ -24,6 +24,10 @@ func checkChain(chain []*x509.Certificate, now time.Time) (warnings []string, er
 				"or download the current chain from your CA", weakness, i+1, member.Subject))
 		}
 	}
+	if issuer := certchain.FutureIssuer(chain, now); issuer != nil {
+		return nil, api.Invalid("chain", nil, fmt.Sprintf("has an intermediate (%s) that is not valid before %s: add it then",
+			issuer.Subject, issuer.NotBefore.Format(time.DateTime+" MST")))
+	}
 	isOrigin := strings.Contains(strings.ToLower(leaf.Issuer.String()), "cloudflare origin") // Cloudflare trusts it without a chain
 	if isOrigin || slices.ContainsFunc(chain, func(c *x509.Certificate) bool { return isIssuedBy(leaf, c) }) {
 		return checkIntermediateExpiry(chain, now)

@@ -19,11 +19,12 @@ func TestCustomCertificateChain(t *testing.T) {
 	key, _ := rsa.GenerateKey(rand.Reader, 2048)
 	otherKey, _ := rsa.GenerateKey(rand.Reader, 2048)
 	weakKey, _ := rsa.GenerateKey(rand.Reader, 1024)
+	var starts time.Time
 	ends := time.Now().Add(time.Hour)
 	issue := func(subject, issuer string, key *rsa.PrivateKey, algorithm x509.SignatureAlgorithm) string {
 		der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
 			SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: subject}, DNSNames: []string{"a.test"}, NotAfter: ends,
-			IsCA: subject != "leaf", BasicConstraintsValid: true, SignatureAlgorithm: algorithm,
+			IsCA: subject != "leaf", BasicConstraintsValid: true, SignatureAlgorithm: algorithm, NotBefore: starts,
 		}, &x509.Certificate{Subject: pkix.Name{CommonName: issuer}}, key.Public(), key)
 		if err != nil {
 			t.Fatal(err)
@@ -37,6 +38,9 @@ func TestCustomCertificateChain(t *testing.T) {
 	ends = time.Now().Add(-time.Hour)
 	expired, crossSigned := issue("issuer", "root", key, 0), issue("root", "old", key, 0)
 	ends = time.Now().Add(time.Hour)
+	starts = time.Now().Add(30 * time.Minute)
+	future := issue("issuer", "root", key, 0)
+	starts = time.Time{}
 	encoded := string(pki.EncodeKey(key))
 	for name, c := range map[string]struct{ chain, err, warning string }{
 		"complete":                  {chain: leaf + issuer},
@@ -52,6 +56,9 @@ func TestCustomCertificateChain(t *testing.T) {
 		"expiring intermediate":     {chain: leaf + expiring, warning: "before your certificate"},
 		"renewed intermediate":      {chain: leaf + expired + issuer, warning: "certificate 2 (CN=issuer) expired"},
 		"expired cross-signature":   {chain: leaf + issuer + crossSigned, warning: "certificate 3 (CN=root) expired"},
+		"future intermediate":       {chain: leaf + future, err: "(CN=issuer) that is not valid before"},
+		"expired and future":        {chain: leaf + expired + future, err: "not valid before"},
+		"future and current":        {chain: leaf + future + issuer},
 		"weak root":                 {chain: leaf + issuer + issue("old", "old", weakKey, 0), err: "1024-bit RSA key in certificate 3 (CN=old)"},
 	} {
 		got, err := parseCustomCertificate(c.chain, encoded, time.Now())
