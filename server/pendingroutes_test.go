@@ -171,6 +171,39 @@ func TestPendingRoutesKeepDenials(t *testing.T) {
 	}
 }
 
+// TestPendingRoutesCompareDeniedPaths: a path moves early only if the denial that its old pool drops could match it.
+func TestPendingRoutesCompareDeniedPaths(t *testing.T) {
+	for name, test := range map[string]struct {
+		denied string
+		routes []*pb.Route
+		isKept bool
+	}{
+		"another path":     {denied: "/admin", isKept: true},
+		"a longer segment": {denied: "/api/v10", isKept: true},
+		"above":            {denied: "/api"},
+		"below":            {denied: "/API/v1/admin"},
+		"after a rewrite":  {denied: "/admin", routes: []*pb.Route{{Path: "/api", StripPrefix: true}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newRoutedCluster(t)
+			web := routed("web", 2, "a.test b.test")
+			web.Backend.Routes = test.routes
+			web.Backend.Rules = []*pb.Rule{{Path: test.denied, Deny: true}}
+			c.apply(web)
+
+			web.Backend.Rules = nil
+			next := routed("next", 1, "a.test")
+			next.Backend.Paths = []string{"/api/v1"}
+			next.Backend.Rules = []*pb.Rule{{Path: "/api/v1/admin", Deny: true}}
+			must(c.nodes[0].applyAll(t, wants(web, next)...))
+
+			if got := len(c.pool("next").PendingRoutes) > 0; got != test.isKept {
+				t.Errorf("the old pool keeps the route: got %v, want %v", got, test.isKept)
+			}
+		})
+	}
+}
+
 // TestWarningsOfMovedRequests: the dry run and the result say who serves moved requests meanwhile, or how they fail.
 func TestWarningsOfMovedRequests(t *testing.T) {
 	const takes = "takes requests from pool web: a.test; "

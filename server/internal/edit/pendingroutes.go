@@ -3,6 +3,7 @@ package edit
 import (
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/doproxy/doproxy/internal/model/routing"
 	"github.com/doproxy/doproxy/internal/model/treatment"
@@ -99,22 +100,37 @@ func losesProtection(before, after, taker *inventory.Pool) bool {
 	return dropsAccessRule(before, after)
 }
 
-// dropsDenial reports whether a pool stops denying some request for one of taker's hosts. It ignores taker's paths, because a denial
-// also matches after a rewrite.
+// dropsDenial reports whether a pool stops denying some request that taker claims. If the pool rewrites paths, only hosts are compared,
+// because a denial also matches after a rewrite.
 func dropsDenial(before, after, taker *inventory.Pool) bool {
 	if before == nil {
 		return false
 	}
 
 	remaining, claims := denialsOf(after), routing.Claims(&taker.PoolSpec)
+	rewrites := slices.ContainsFunc(before.Backend.Routes, func(r inventory.Route) bool { return r.StripPrefix || r.ReplacePrefix != "" })
 	for _, old := range denialsOf(before) {
 		isStillDenied := slices.ContainsFunc(remaining, func(m routing.Match) bool { return m.Includes(old) })
-		sharesHost := func(m routing.Match) bool { return m.CoversHost(old.Host) || old.CoversHost(m.Host) }
-		if !isStillDenied && slices.ContainsFunc(claims, sharesHost) {
+		overlaps := func(m routing.Match) bool {
+			sharesHost := m.CoversHost(old.Host) || old.CoversHost(m.Host)
+			return sharesHost && (rewrites || mayShareRequests(m.Path, old.Path))
+		}
+		if !isStillDenied && slices.ContainsFunc(claims, overlaps) {
 			return true
 		}
 	}
 	return false
+}
+
+// mayShareRequests reports whether a request could be below both paths. Denials ignore case. Escapes and parameters give a path several
+// spellings, so such paths are assumed to overlap.
+func mayShareRequests(a, b string) bool {
+	if strings.ContainsAny(a+b, "%;") {
+		return true
+	}
+	a = strings.ToLower(strings.TrimSuffix(a, "/")) + "/"
+	b = strings.ToLower(strings.TrimSuffix(b, "/")) + "/"
+	return strings.HasPrefix(a, b) || strings.HasPrefix(b, a)
 }
 
 // denialsOf returns the requests to which a pool's path rules respond with an error.
