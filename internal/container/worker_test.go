@@ -50,3 +50,29 @@ func TestOtherExitsAreCrashes(t *testing.T) {
 		})
 	}
 }
+
+func TestStopSignalReachesAWorkerBelowAShell(t *testing.T) {
+	t.Parallel()
+	const worker = `trap 'echo signal >>seen; echo finishing' TERM; echo up; until [ -e finished ]; do sleep 0.05; done; echo done >>seen`
+	for name, script := range map[string]string{
+		"a loop":                 "while true; do sh worker; done",
+		"two shells":             "bash -c 'sh worker; sh worker'; exit",
+		"a shell that passes it": `trap 'kill $!' TERM; sh worker & wait; wait`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := newDroplet(t, unit.Config{IsWorker: true, Command: shell(script)})
+			d.write("worker", worker)
+			d.boot()
+			d.awaitLine(unit.AppLog, "up")
+
+			d.do(unit.StopApp)
+			d.awaitLine(unit.AppLog, "finishing")
+			d.write("finished", "")
+			d.awaitState(unit.Stopped)
+			if got, want := d.read("seen"), "signal\ndone\n"; got != want {
+				t.Errorf("the worker recorded %q, want %q", got, want)
+			}
+		})
+	}
+}

@@ -3,6 +3,7 @@ import base64
 import contextlib
 import json
 import os
+import signal
 import socket
 import subprocess
 import threading
@@ -15,6 +16,7 @@ from typing import Callable, Sequence
 from logs import Log
 from memory import counters
 from options import process_options
+from shells import stop
 from system import JSON, Failure, execute, spawn, write_synced
 
 NETWORK = "doproxy"
@@ -134,7 +136,11 @@ class Host:
                 # Ubuntu's AppArmor profiles can deny the signals of `podman kill`.
                 with contextlib.suppress(OSError, ValueError):
                     if (number := due_signal()) and number not in sent:
-                        os.kill(int((self.memory / name).read_text()), number)
+                        pid = int((self.memory / name).read_text())
+                        if number == signal.SIGKILL:
+                            os.kill(pid, number)
+                        else:
+                            spawn(stop, pid, number)
                         sent.add(number)
 
         spawn(watch)
