@@ -211,3 +211,53 @@ func TestSkippedGuardAcceptsAndReportsAWorkerThatExits(t *testing.T) {
 		s.wantList("workers", s.running("jobs"), "v2")
 	})
 }
+
+func TestRollbackToAWorkerThatCrashesAfterItsStartFails(t *testing.T) {
+	for pool, file := range map[string]string{"jobs": worker("v1", "command: [work]"), "shop": shop("min: 1") + jobs("min: 1")} {
+		t.Run(pool, func(t *testing.T) {
+			run(t, file, func(s site) {
+				s.expect(0, "deploy "+pool+" shop:v2")
+				crash := time.AfterFunc(25*time.Second, func() {
+					s.wantList("workers before the crash", s.running("jobs"), "v1")
+					s.script("jobs", "v1", dosim.Behaviour{Container: dosim.ContainerBehaviour{ExitCode: 1, Log: lostDatabase}})
+				})
+				defer crash.Stop()
+				s.expect(4, "rollback "+pool, "the release failed", lostDatabase)
+
+				s.expect(0, "rollback "+pool+" --to 2")
+				s.wantList("workers", s.running("jobs"), "v2")
+				if got := s.State().Droplets.Get("jobs-1"); got == nil || got.Phase != inventory.Serving {
+					t.Errorf("got %+v, want the kept jobs-1 to serve again", got)
+				}
+			})
+		})
+	}
+}
+
+func TestWebContainerHasItsDrainDeadlineToExit(t *testing.T) {
+	const lastTask = 3 * time.Minute
+	for name, test := range map[string]struct {
+		keys       string
+		conditions []string
+	}{
+		"kept":     {keys: "policy: {drain_deadline: 4m}"},
+		"deleted":  {keys: "policy: {drain_deadline: 4m}, rollout: {keep_previous: 0s, healthy_deadline: 90s}"},
+		"too slow": {"policy: {drain_deadline: 170s}", []string{"rollout.containers_killed"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, shop("min: 1, "+test.keys), func(s site) {
+				s.script("shop", "v1", dosim.Behaviour{Container: dosim.ContainerBehaviour{StopTime: dosim.Duration(lastTask)}})
+				s.expect(0, "deploy shop shop:v2 --no-wait")
+				s.awaitVersions("v2")
+
+				time.Sleep(lastTask - 30*time.Second)
+				if got := s.State().Droplets.Get("shop-0"); got == nil || got.Stopped != "" {
+					t.Errorf("got %+v, want shop-0 with a container that is still stopping", got)
+				}
+				s.wantConditions()
+				time.Sleep(time.Minute)
+				s.wantConditions(test.conditions...)
+			})
+		})
+	}
+}

@@ -53,6 +53,8 @@ func restore(p *draft.Proposal, m *draft.Droplet) {
 	d.HasRamp = isDeployed
 	if isDeployed {
 		d.Generation = r.Generation
+	}
+	if isDeployed || p.Record().Worker && p.IsRestoring() { // a worker has no share, and must stay up for min_healthy_time again
 		d.Served = served
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -29,14 +30,17 @@ func (pr *poolReconciler) advanceContainer(m *draft.Droplet) bool {
 	return true
 }
 
-// containerDeadline bounds the wait for package worker, whose own timeouts are shorter, to stop or restart a container.
+// containerDeadline bounds the wait for package worker, whose own timeouts are shorter, to restart a container.
 const containerDeadline = 40 * time.Second
+
+// killWait is how long package worker has to kill a container after its grace period.
+const killWait = 10 * time.Second
 
 // stopContainer requests a graceful stop of the container on a droplet that has left HAProxy. It reports whether the wait for that is over.
 // Workers are stopped while they drain.
 func (pr *poolReconciler) stopContainer(m *draft.Droplet) bool {
 	p := pr.pool
-	switch deadline := pr.view.DrainDeadline(m.StopRequested, containerDeadline); {
+	switch deadline := pr.view.DrainDeadline(m.StopRequested, release.StopGrace(pr.view.State, m.Droplet)+killWait); {
 	case m.Stopped != "", p.Stored().Worker, !m.PrivateIPv4.IsValid(), observe.IsOff(m.Droplet),
 		pr.view.State.ContainerOf(p.Stored(), m.Droplet) == nil:
 		return true

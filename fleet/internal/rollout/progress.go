@@ -55,6 +55,8 @@ func trackDrains(p *draft.Proposal) (end time.Time) {
 		case m.Stored() != nil && m.Stored().Phase == inventory.Draining:
 			p.SetRollout(release.WithProgress(p.Rollout(), p.View.Now))
 			end = timing.Later(end, p.View.Now)
+		case release.IsStopping(m.Droplet):
+			end = timing.Later(end, p.View.DrainDeadline(m.StopRequested, release.StopGrace(p.View.State, m.Droplet)))
 		}
 	}
 	return end

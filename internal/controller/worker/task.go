@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -17,7 +18,7 @@ type goal uint8
 const (
 	none       goal = iota
 	finishJobs      // a worker exits when it is done
-	shutDown        // any other container exits within stopGrace
+	shutDown        // any other container exits within release.StopGrace
 	restart
 	finishCommands // those beside the application end within commandWait
 )
@@ -31,10 +32,10 @@ var (
 	}
 )
 
-// The fleet planner's containerDeadline must exceed stopGrace and listenWait.
+// The fleet planner's containerDeadline must exceed listenWait.
 const (
-	// stopGrace is the time between SIGTERM and SIGKILL. A rollback shortens it to restartGrace, because clients are waiting.
-	stopGrace, restartGrace = 30 * time.Second, 2 * time.Second
+	// restartGrace replaces release.StopGrace in a rollback, because clients are waiting.
+	restartGrace = 2 * time.Second
 	// listenWait is how long a restarted application may take to open its port. After that, health checks alone decide.
 	listenWait = 30 * time.Second
 	// workerSilence is how long a worker that no node reaches is assumed to be working, and unitSilence how long any other unit is retried.
@@ -63,6 +64,7 @@ func goalOf(st *inventory.State, d *inventory.Droplet) goal {
 type task struct {
 	goal       goal
 	phaseSince time.Time // distinguishes a later task with the same goal
+	stopGrace  time.Duration
 	isBusy     bool
 	last       response
 	wasOverdue bool // the container outlasted its grace period
@@ -83,7 +85,7 @@ func (t *task) end(_ request, a control.Answer[response]) {
 // isOverdue reports whether the container is still exiting after its grace period.
 func (t *task) isOverdue() bool {
 	waited := t.responded.Sub(t.began)
-	return t.last.State == unit.Stopping && (t.goal == shutDown && waited >= stopGrace || t.goal == restart && waited >= restartGrace)
+	return t.last.State == unit.Stopping && (t.goal == shutDown && waited >= t.stopGrace || t.goal == restart && waited >= restartGrace)
 }
 
 func (t *task) nextRequest(st *inventory.State, d *inventory.Droplet) request {
@@ -132,7 +134,7 @@ func (t *task) outcome(st *inventory.State, d *inventory.Droplet) *inventory.Dro
 	case isUnreachable, d.PrivateIPv4.IsValid() && container.SharesAddress(st, d):
 		next.Stopped, next.IsDiscarded = subject+" is unreachable", true
 	case t.isOverdue() && (!t.last.CanKill() || t.polled.Sub(t.began) >= commandWait):
-		next.Stopped, next.IsDiscarded = fmt.Sprintf("the container did not exit within %s", stopGrace), true
+		next.Stopped, next.IsDiscarded = fmt.Sprintf("the container did not exit within %s", t.stopGrace), true
 	default:
 		return nil
 	}
@@ -145,8 +147,16 @@ func (t *task) nextRollout(st *inventory.State, outcome *inventory.Droplet, now 
 	switch {
 	case t.goal == finishCommands && release.IsInProgress(r):
 		return release.WithProgress(r, now) // otherwise the wait would now count as a stall
-	case t.goal == shutDown && t.wasOverdue:
-		return release.WithKilled(r, outcome)
+	case t.goal != shutDown:
+		return nil
 	}
-	return nil
+
+	var next *inventory.Rollout
+	if t.wasOverdue {
+		next = release.WithKilled(r, outcome)
+	}
+	if t.stopGrace > release.MinStopGrace && release.IsInProgress(r) { // this wait, too, is no stall
+		return release.WithProgress(cmp.Or(next, r), now)
+	}
+	return next
 }

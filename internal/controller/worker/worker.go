@@ -12,6 +12,7 @@ import (
 	"github.com/doproxy/doproxy/internal/container"
 	"github.com/doproxy/doproxy/internal/container/unit"
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -64,6 +65,7 @@ func (c *controller) plan(v control.View) control.Plan {
 		if t == nil || t.goal != goal || !t.phaseSince.Equal(d.Since) {
 			t = &task{goal: goal, phaseSince: d.Since, began: v.Now, responded: v.Now}
 		}
+		t.stopGrace = release.StopGrace(v.State, d)
 		c.tasks[d.Name] = t
 		switch next, due := t.outcome(v.State, d), t.polled.Add(pollIntervals[goal]); {
 		case next != nil:

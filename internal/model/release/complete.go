@@ -83,8 +83,17 @@ func (m *machine) isReplaced() bool {
 		return false
 	}
 	needed := Target{Unattainable: m.unattainable()}.MinAvailable(m.Pool.Desired, m.policy.MaxUnavailable)
-	available := m.count(func(d Droplet) bool { return d.Presence != Gone && m.isAvailable(d) })
+	available := m.count(func(d Droplet) bool { return d.Presence != Gone && m.isShownToWork(d) })
 	return available >= max(min(1, m.Pool.Desired), needed)
+}
+
+// isShownToWork reports whether a droplet counts toward completion. A worker passes its health check before its application has loaded,
+// and has no requests to judge. A rollback therefore replaces workers immediately, but ends only once they have stayed up.
+func (m *machine) isShownToWork(d Droplet) bool {
+	if m.Pool.Worker && m.permit.WaivesProof {
+		return m.hasServedLongEnough(d)
+	}
+	return m.isAvailable(d)
 }
 
 func (d Droplet) delaysCompletion() bool {

@@ -13,6 +13,30 @@ import (
 // killWarningTime is for how long after a rollout its killed containers are reported.
 const killWarningTime = time.Hour
 
+// The bounds of StopGrace. A drain deadline of days is meant for connections, and must not keep an application that ignores its signal.
+const (
+	MinStopGrace = 30 * time.Second
+	maxStopGrace = time.Hour
+)
+
+// StopGrace returns the time between the stop signal and SIGKILL for a container that is not a worker. Work can outlast its request, so
+// a pool that sets a drain deadline gets that long. A faulty droplet may hang, and does not.
+func StopGrace(st *inventory.State, d *inventory.Droplet) time.Duration {
+	p := st.Pools.Get(d.Pool)
+	drained := *d
+	drained.Phase = inventory.Draining // IsFaulty reads why a droplet leaves only in this phase
+	if p == nil || !hasServed(d) || st.IsFaulty(&drained) {
+		return MinStopGrace
+	}
+	return min(max(MinStopGrace, time.Duration(p.Policy.DrainDeadline)), maxStopGrace)
+}
+
+// IsStopping reports whether a droplet that has served waits for its container to exit, for at most StopGrace.
+func IsStopping(d *inventory.Droplet) bool {
+	isRequested := d.Phase == inventory.Deleting && !d.StopRequested.IsZero()
+	return isRequested && hasServed(d) && d.Stopped == ""
+}
+
 // WithKilled returns a rollout which records that a droplet's container was killed. It returns nil if r is nil or has that already, or
 // if no rollout replaced the droplet.
 func WithKilled(r *inventory.Rollout, d *inventory.Droplet) *inventory.Rollout {
@@ -57,7 +81,7 @@ func KillWarning(st *inventory.State, p *inventory.Pool, now time.Time) (found [
 
 	names := prose.List(r.Killed, listedNames)
 	message := fmt.Sprintf("pool %s: the container on %s did not exit after its stop signal, and was killed", p.Name, names)
-	fix := "make the application exit on that signal, or set template.container.stop_signal to one that it handles"
+	fix := "set template.container.stop_signal to a signal that the application handles, or set policy.drain_deadline to give it longer"
 	if p.Worker {
 		message = fmt.Sprintf("pool %s: the worker on %s did not exit within %s of its stop signal, and was killed, possibly during a job",
 			p.Name, names, p.Policy.WithDefaults().DrainDeadline)

@@ -106,6 +106,8 @@ func (b *Builder) StallTime(st *inventory.State, p *inventory.Pool, r *inventory
 			// Its boot deadline explains more than a stall, and by default expires at about the same time.
 			at = d.Since.Add(bootVerdictWait)
 		case !fleet.RolloutAwaits(r, d, hashes):
+		case release.IsStopping(d):
+			at = d.StopRequested.Add(release.StopGrace(st, d))
 		case d.Phase == inventory.Deleting:
 			if !d.Served.IsZero() {
 				at = d.Since // the end of its drain
