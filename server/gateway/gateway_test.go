@@ -158,7 +158,7 @@ func TestRequests(t *testing.T) {
 		{"PATCH /v1/pools/web?update_mask=max", `{"name": "web"}`, `pool:{name:"pools/web"} update_mask:{paths:"max"}`},
 		{
 			"PATCH /v1/pools/copy?allowMissing=true&update_mask=*", `{"name": "pools/web"}`,
-			`pool:{name:"pools/copy"} allow_missing:true update_mask:{paths:"*"}`,
+			`pool:{name:"pools/copy" etag:"none"} allow_missing:true update_mask:{paths:"*"}`,
 		},
 		{"GET /v1/record?key=pools/web", "", `key:"pools/web"`},
 		{"POST /v1/reservedIps/2001:db8::1:failover", "", `name:"reservedIps/2001:db8::1"`},

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/doproxy/doproxy/api"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
 // body reads the JSON values of a request's body.
@@ -59,17 +60,19 @@ func (c *call) read(m proto.Message) error {
 	return c.readPreconditions(m.ProtoReflect())
 }
 
-// checkResourceName rejects a body that is another resource than the path names. With allow_missing, that is a way to copy a resource.
+// checkResourceName rejects a body that is another resource than the path names. With allow_missing, that is a way to copy a pool, so the
+// request may create one, but not overwrite one.
 func (c *call) checkResourceName(m proto.Message, field, inPath string) error {
 	if field != c.field+".name" {
 		return nil
 	}
-	if update, ok := m.(interface{ GetAllowMissing() bool }); ok && update.GetAllowMissing() {
+	inBody := findField(m.ProtoReflect().Descriptor(), field).valueIn(m).String()
+	if inBody == "" || api.ID(inBody) == api.ID(inPath) {
 		return nil
 	}
 
-	inBody := findField(m.ProtoReflect().Descriptor(), field).valueIn(m).String()
-	if inBody == "" || api.ID(inBody) == api.ID(inPath) {
+	if update, ok := m.(*pb.UpdatePoolRequest); ok && update.GetAllowMissing() {
+		update.Pool.Etag = api.NoPool
 		return nil
 	}
 	return api.Invalid(field, inBody, "differs from "+inPath+" in the path: correct the path, or remove the name from the body")

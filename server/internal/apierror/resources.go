@@ -47,7 +47,7 @@ func PoolChanged(pool, want, have string) error {
 	case have == "":
 		what = "was deleted concurrently"
 	case want == api.NoPool:
-		what = "was created concurrently"
+		what = "already exists, and this request may only create it"
 	}
 	return &api.Error{Code: codes.Aborted, Reason: api.ReasonPoolChanged, Claim: api.NothingChanged,
 		Message:  fmt.Sprintf("pool %s %s: read it again and retry", pool, what),
