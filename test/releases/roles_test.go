@@ -5,9 +5,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/digitalocean/godo"
 	"golang.org/x/crypto/ssh"
+
+	"github.com/doproxy/doproxy/cloud/dosim"
 )
 
 func TestOnlyAdminRollsBackAccessToDroplets(t *testing.T) {
@@ -36,6 +39,40 @@ func TestOnlyAdminRollsBackAccessToDroplets(t *testing.T) {
 				s.expect(0, removal)
 				s.expect(8, "rollback shop --token-file "+token, field, "have an admin roll back")
 				s.expect(0, "rollback shop")
+			})
+		})
+	}
+}
+
+func TestFailedDeployKeepsUnfinishedRemovalOfAccess(t *testing.T) {
+	for name, tc := range map[string]struct {
+		pools, tagged, failing string
+		behaviour              dosim.Behaviour
+	}{
+		"alone":         {shop("min: 2"), "shop", "shop", failsAll},
+		"canary":        {shop(withCanary), "shop", "shop", failsAll},
+		"source fails":  {shop("min: 1") + jobs("min: 1"), "shop", "shop", failsAll},
+		"worker fails":  {shop("min: 1") + jobs("min: 1"), "shop", "jobs", crashes},
+		"tag of worker": {shop("min: 1") + jobs("min: 1"), "jobs", "shop", failsAll},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, strings.Replace(tc.pools, "is-"+tc.tagged, "is-"+tc.tagged+", database", 1), func(s site) {
+				defer s.StartClients("shop").Stop()
+				token := filepath.Join(s.t.TempDir(), "token")
+				s.expect(0, "token create --name alice --role operator --output-file "+token)
+				s.script(tc.failing, "v2", tc.behaviour)
+				s.expect(0, "apply --no-wait -f "+s.file("pools:\n"+tc.pools))
+
+				s.expect(4, "deploy shop shop:v2", "the release failed")
+				time.Sleep(5 * time.Second)
+				s.wantGoodResponses()
+				s.wantWithout(s.expect(0, "pool show -o yaml "+tc.tagged), "database")
+				if tc.tagged == "shop" {
+					s.expect(8, "rollback shop --token-file "+token, "template.tags")
+				}
+
+				s.expect(0, "deploy shop shop:v3")
+				s.wantWithout(s.expect(0, "pool show -o yaml "+tc.tagged), "database")
 			})
 		})
 	}

@@ -29,7 +29,7 @@ func mayRollBackGroup(st *inventory.State, source *inventory.Pool) bool {
 		return false
 	case !source.CurrentRelease().State.IsDone(): // no pool has begun
 		return false
-	case IsRollback(st, CurrentRollout(st, source)), servesUnfinishedFix(st, source):
+	case IsRollback(st, CurrentRollout(st, source)), servesUnfinishedFix(st, source), CarriesAccessChange(st, source):
 		return false
 	}
 	hasServed := hasServedRelease(st, source) || wasRolledOutBefore(st, source)

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"reflect"
-	"slices"
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/model/release"
@@ -38,35 +36,17 @@ func checkAccess(ctx context.Context, c *rolloutChange, target *inventory.Genera
 // adminField returns a field that only an admin may roll back to its value in a template, or "". A template is also allowed if it gives
 // the same access as the one that the pool's unfinished rollout replaces.
 func adminField(st *inventory.State, p *inventory.Pool, next *inventory.Template) string {
-	if g := abandonsTo(st, p); g != nil && changedAccess(&g.Template, next) == "" {
+	if g := abandonsTo(st, p); g != nil && release.ChangedAccess(&g.Template, next) == "" {
 		return ""
 	}
-	return changedAccess(&p.Template, next)
-}
-
-// changedAccess returns a differing field that decides who is root on a droplet, or which firewalls admit it, or "".
-func changedAccess(a, b *inventory.Template) string {
-	none := new(inventory.Container)
-	switch {
-	case !reflect.DeepEqual(cmp.Or(a.Container, none).HostScripts, cmp.Or(b.Container, none).HostScripts):
-		return "template.container.host_scripts"
-	case !haveSameItems(a.SSHKeys, b.SSHKeys):
-		return "template.ssh_keys"
-	case !haveSameItems(a.Tags, b.Tags):
-		return "template.tags"
-	}
-	return ""
-}
-
-func haveSameItems(a, b []string) bool {
-	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
+	return release.ChangedAccess(&p.Template, next)
 }
 
 // abandonsTo returns the generation that a pool's unfinished rollout replaces, or nil. Every operator may return to it, as the leader
 // would after a failure. Older ones are not excused, because an operator can begin a rollout at any time.
 func abandonsTo(st *inventory.State, p *inventory.Pool) *inventory.Generation {
 	r := release.CurrentRollout(st, p)
-	if !release.IsInProgress(r) {
+	if !release.IsInProgress(r) || release.CarriesAccessChange(st, p) {
 		return nil
 	}
 	return release.LastGood(st, r)

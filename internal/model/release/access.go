@@ -1,0 +1,59 @@
+package release
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// ChangedAccess returns a differing field that decides who is root on a droplet, or which networks and firewalls admit it, or "".
+func ChangedAccess(a, b *inventory.Template) string {
+	none := new(inventory.Container)
+	vpc := func(v inventory.Variant) string { return v.VPC }
+	source := func(v inventory.Variant) string { return string(v.UserDataSource) }
+	switch {
+	case !reflect.DeepEqual(cmp.Or(a.Container, none).HostScripts, cmp.Or(b.Container, none).HostScripts):
+		return "template.container.host_scripts"
+	case !haveSameItems(a.SSHKeys, b.SSHKeys):
+		return "template.ssh_keys"
+	case !haveSameItems(a.Tags, b.Tags):
+		return "template.tags"
+	case !haveSameItems(variantValues(a, vpc), variantValues(b, vpc)):
+		return "template.vpc"
+	case !haveSameItems(variantValues(a, source), variantValues(b, source)):
+		return "template.user_data_source"
+	}
+	return ""
+}
+
+// variantValues returns the distinct values that a template's variants set for a field.
+func variantValues(t *inventory.Template, field func(inventory.Variant) string) (values []string) {
+	for _, v := range t.Resolve() {
+		if value := field(v); value != "" && !slices.Contains(values, value) {
+			values = append(values, value)
+		}
+	}
+	return values
+}
+
+func haveSameItems(a, b []string) bool {
+	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
+}
+
+// CarriesAccessChange reports whether the rollout of a pool, or of one that is linked to it, took over a change of access from the rollout
+// that it superseded. A rollback would undo that change, and whoever made it would not be told.
+func CarriesAccessChange(st *inventory.State, p *inventory.Pool) bool {
+	carries := func(member *inventory.Pool) bool { return inheritsAccessChange(st, member) }
+	return carries(p) || slices.ContainsFunc(Linked(st, p.Name), carries)
+}
+
+func inheritsAccessChange(st *inventory.State, p *inventory.Pool) bool {
+	stable := stableOf(st, p)
+	if stable == nil || ChangedAccess(&stable.Template, &p.Template) == "" {
+		return false
+	}
+	previous := st.Generation(p.Name, CurrentRollout(st, p).Generation-1)
+	return previous != nil && ChangedAccess(&stable.Template, &previous.Template) != ""
+}
