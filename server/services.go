@@ -30,6 +30,7 @@ func (s *Server) buildServices(o *Options, store *txn.Store) {
 	views := new(view.Builder)
 	if statistics, ok := o.Statistics.(*statisticsservice.Service); ok {
 		views.HasRequests = statistics.HasLocalRequests
+		views.Outcomes = statistics.LocalOutcomes
 	}
 	editor := &edit.Editor{Releaser: releaser.Releaser{Store: store, Registry: o.Registry, Secrets: o.Secrets}, Logger: o.Logger}
 	forecaster := &forecast.Forecaster{Keys: o.Keys, Logger: o.Logger, Preflight: o.Preflight}

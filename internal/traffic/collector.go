@@ -73,6 +73,8 @@ type Collector struct {
 	recent  []*Period // oldest first; only the current ones have servers
 	updated time.Time
 	totals  Table // by pool and by pool/server, since the agent started
+
+	windows map[string]verdict.Window // a copy of the pools' outcomes, also guarded by mu
 }
 
 // New returns a Collector that measures while it runs.

@@ -23,6 +23,7 @@ const recentRequests = time.Minute
 
 // reportErrors updates the only statistics that go through the store; see inventory.Node.PoolErrors.
 func (c *Collector) reportErrors() {
+	c.publishOutcomes()
 	state, now := c.o.State(), time.Now()
 	if next := c.errorRates(state, now); !maps.Equal(next, c.reported) {
 		c.reported = next
@@ -32,6 +33,24 @@ func (c *Collector) reportErrors() {
 		c.failing = next
 		c.o.OnFailing(next)
 	}
+}
+
+func (c *Collector) publishOutcomes() {
+	windows := make(map[string]verdict.Window, len(c.outcomes.pools))
+	for pool, w := range c.outcomes.pools {
+		windows[pool] = slices.Clone(w.all)
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.windows = windows
+}
+
+// Outcomes returns what became of this node's latest requests to a pool. The caller owns the result.
+func (c *Collector) Outcomes(pool string) verdict.Window {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.windows[pool])
 }
 
 // errorRates returns the rates of the pools that have an outage, elevated errors on any node, or recent requests that some node could not

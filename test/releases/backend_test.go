@@ -1,6 +1,7 @@
 package releases_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -68,8 +69,53 @@ func TestBackendChangeOnOneNodeIsJudgedByRequests(t *testing.T) {
 		harmful := s.sendBackend(&pb.Backend{MaxConnections: 300})
 		s.script("shop", "v1", failsAll)
 		s.wantResult(harmful, failed)
+		repeated := s.sendBackend(&pb.Backend{MaxConnections: 300})
+		s.wantResult(repeated, failed)
 
 		duringOutage := s.sendBackend(&pb.Backend{MaxConnections: 400})
 		s.wantResult(duringOutage, complete)
+
+		s.script("shop", "v1", works)
+		afterRecovery := s.sendBackend(&pb.Backend{MaxConnections: 400})
+		s.wantResult(afterRecovery, complete)
+	})
+}
+
+// Clients that wait for each failure send far fewer requests than before the change.
+func TestBackendChangeIsJudgedByFewRequests(t *testing.T) {
+	for name, tc := range map[string]struct {
+		failures int
+		want     result
+	}{"one failure": {1, complete}, "only failures": {6, failed}} {
+		t.Run(name, func(t *testing.T) {
+			run(t, shop("min: 1"), func(s site) {
+				clients := s.StartClients("shop")
+				time.Sleep(15 * time.Second)
+				clients.Stop()
+
+				operation := s.sendBackend(&pb.Backend{MaxConnections: 100})
+				s.script("shop", "v1", failsAll)
+				for range tc.failures {
+					time.Sleep(7 * time.Second)
+					if err := s.Request(s.Nodes[0], "shop"); err == nil {
+						s.t.Fatal("the request succeeded, want a failure")
+					}
+				}
+				s.wantResult(operation, tc.want)
+			})
+		})
+	}
+}
+
+func TestRepeatedBackendChangeOnTwoNodesIsJudgedByRequests(t *testing.T) {
+	runWith(t, agenttest.Options{Nodes: 2}, shop("min: 1"), func(s site) {
+		defer s.StartClients("shop").Stop()
+		time.Sleep(15 * time.Second)
+		apply := "apply --at-once -f " + s.file("pools:\n"+strings.Replace(shop("min: 1"), "backend: {", "backend: {timeout: 1s, ", 1))
+
+		s.script("shop", "v1", failsAll)
+		s.expect(0, apply+" --no-wait")
+		time.Sleep(20 * time.Second)
+		s.expect(4, apply, "unchanged", "stays in effect")
 	})
 }

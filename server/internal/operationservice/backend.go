@@ -12,8 +12,14 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// requestWatchTime is how long it takes until a node's error rates cover only requests from after a change: three traffic periods.
-const requestWatchTime = 15 * time.Second
+const (
+	// trafficPeriod is how often a node counts its requests.
+	trafficPeriod = 5 * time.Second
+	// requestWatchTime is how long it takes until a node's error rates cover only requests from after a change.
+	requestWatchTime = 3 * trafficPeriod
+	// maxRequestWatchTime bounds the wait for more requests, after too few have failed for a verdict.
+	maxRequestWatchTime = time.Minute
+)
 
 // applyStep returns the wait of a step of the kind Apply.
 func (s *Service) applyStep(step change.Step) operation {
@@ -22,7 +28,7 @@ func (s *Service) applyStep(step change.Step) operation {
 	case step.IsOutsideTrial:
 		return withoutFailedTrial(step.Pool, wait)
 	case step.WatchesRequests:
-		return withRequestWatch(step.Pool, wait)
+		return s.withRequestWatch(step.Pool, wait)
 	}
 	return wait
 }
@@ -39,9 +45,9 @@ func withoutFailedTrial(pool string, inner operation) operation {
 	}
 }
 
-// withRequestWatch prolongs an operation by requestWatchTime, and fails it if most of the pool's requests then fail.
-func withRequestWatch(pool string, inner operation) operation {
-	var end time.Time
+// withRequestWatch prolongs an operation by at least requestWatchTime, and fails it if most of the pool's requests then fail.
+func (s *Service) withRequestWatch(pool string, inner operation) operation {
+	var start time.Time
 	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
 		m, next, err := inner(st, now)
 		if err != nil || m.GetState() != pb.Operation_STATE_SUCCEEDED {
@@ -50,16 +56,19 @@ func withRequestWatch(pool string, inner operation) operation {
 
 		watching := inProgress(api.PoolName(pool), "Changing the backend of "+pool)
 		watching.Message = "checking that requests still succeed"
-		end = cmp.Or(end, now.Add(requestWatchTime))
-		if now.Before(end) {
+		start = cmp.Or(start, now)
+		if end := start.Add(requestWatchTime); now.Before(end) {
 			return watching, end, nil
 		}
 
-		report := verdict.ReportOf(st, pool)
-		if !report.IsBad(verdict.Gross) {
-			return m, next, nil
+		switch result, ratio := s.Views.JudgeRequests(st, pool, start.Add(trafficPeriod), now); {
+		case result == verdict.Bad:
+			why := fmt.Sprintf("%.0f%% of the requests to pool %s fail with this backend, which stays in effect", 100*ratio, pool)
+			fix := "if you changed the backend, apply the previous one; otherwise see `doproxy logs --pool " + pool + "`"
+			return watching, next, api.OperationStopped(api.PoolName(pool), why, fix)
+		case result == verdict.Unknown && now.Sub(start) < maxRequestWatchTime:
+			return watching, now.Add(trafficPeriod), nil
 		}
-		why := fmt.Sprintf("%.0f%% of the requests to pool %s fail after its backend change, which stays in effect", 100*report.Ratio(), pool)
-		return watching, next, api.OperationStopped(api.PoolName(pool), why, "apply the previous backend, or see `doproxy logs --pool "+pool+"`")
+		return m, next, nil
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/internal/remote/peer"
 	"github.com/doproxy/doproxy/internal/traffic"
 	"github.com/doproxy/doproxy/inventory"
@@ -45,6 +46,9 @@ func (s *Service) HasLocalRequests(pool string) bool {
 	period, err := s.local.Current(context.Background(), traffic.CurrentRequest{Pools: []string{pool}})
 	return err == nil && period.Pools[pool].Requests > 0
 }
+
+// LocalOutcomes returns what became of this node's latest requests to a pool.
+func (s *Service) LocalOutcomes(pool string) verdict.Window { return s.local.Outcomes(pool) }
 
 // selectPools returns the pool that a request names, or all that the caller may access, sorted by name.
 func selectPools(ctx context.Context, state *inventory.State, name string) (pools []string, err error) {

@@ -10,6 +10,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/running"
+	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
@@ -21,6 +22,8 @@ import (
 type Builder struct {
 	// HasRequests reports whether this node has had requests for a pool in the last seconds. It is nil if that is unknown.
 	HasRequests func(pool string) bool
+	// Outcomes returns a copy of what became of this node's latest requests to a pool. It is nil if that is unknown.
+	Outcomes func(pool string) verdict.Window
 
 	etags  poolETags
 	hashes templateHashes

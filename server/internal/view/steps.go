@@ -1,11 +1,13 @@
 package view
 
 import (
+	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -36,6 +38,9 @@ func (b *Builder) PoolSteps(after *inventory.State, asked change.Request, res *p
 		if p := after.Pools.Get(api.ID(member)); p != nil && b.ReleaseOutcome(after, p) != api.OutcomeComplete {
 			steps = append(steps, change.Step{Kind: change.Verdict, Pool: name, Subject: p.Name})
 		}
+	}
+	if b.mayRepeatFailedBackend(after, p, asked) {
+		steps = append(steps, change.Step{Kind: change.Apply, Pool: name, WatchesRequests: true})
 	}
 	return steps
 }
@@ -68,8 +73,53 @@ func (b *Builder) needsRequestWatch(after *inventory.State, res *pb.PoolChange) 
 		return false
 	case res.GetGeneration() > 0: // the rollout guard watches it
 		return false
-	case verdict.ReportOf(after, pool).IsBad(verdict.Gross): // the change is not the cause
+	case b.isFailing(after, pool): // the change is not the cause
 		return false
 	}
 	return b.HasRequests != nil && b.HasRequests(pool)
+}
+
+// mayRepeatFailedBackend reports whether a call that changes nothing asks for a backend with which most requests fail.
+func (b *Builder) mayRepeatFailedBackend(st *inventory.State, p *inventory.Pool, asked change.Request) bool {
+	switch r := release.CurrentRollout(st, p); {
+	case asked.IsDeploy, asked.IsOutsideTrial, asked.IsRestore:
+		return false
+	case r.SkipsGuard: // the operator has accepted that this release fails requests
+		return false
+	case release.IsInProgress(r), serving.IsInMaintenance(p):
+		return false
+	}
+	return b.isFailing(st, p.Name)
+}
+
+func (b *Builder) isFailing(st *inventory.State, pool string) bool {
+	result, _ := b.JudgeRequests(st, pool, time.Time{}, time.Now())
+	return result == verdict.Bad
+}
+
+// minBackendFailures is lower than that of verdict.Gross, because clients that wait for each failure send few requests.
+const minBackendFailures = 3
+
+// JudgeRequests returns Bad if most of a pool's requests fail, and the share of those that fail. It returns Unknown if too few have failed
+// since start to tell, and otherwise Good, even without requests.
+func (b *Builder) JudgeRequests(st *inventory.State, pool string, start, now time.Time) (verdict.Verdict, float64) {
+	report := verdict.ReportOf(st, pool)
+	if report.IsBad(verdict.Gross) {
+		return verdict.Bad, report.Ratio()
+	}
+	if b.Outcomes == nil {
+		return verdict.Good, report.Ratio()
+	}
+
+	// A report makes up for few requests with older ones, which may precede the change.
+	window := slices.DeleteFunc(b.Outcomes(pool), func(i verdict.Interval) bool { return i.Time.Before(start) })
+	threshold := verdict.Gross
+	threshold.MinFailures = minBackendFailures
+	switch local := threshold.Judge(window, now); {
+	case local.Verdict == verdict.Bad && st.Nodes.Len() == 1: // with more nodes, the fault may be this one's
+		return verdict.Bad, local.Counts.Ratio()
+	case local.Verdict != verdict.Good && window.Since(start).Ratio() >= threshold.Ratio:
+		return verdict.Unknown, report.Ratio()
+	}
+	return verdict.Good, report.Ratio()
 }
