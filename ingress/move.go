@@ -24,6 +24,9 @@ func (p *addressPlanner) evacuate(q *plan) {
 	switch late := p.lateNode(q); {
 	case late != "":
 		p.setNode(q, late, "the delayed assignment completed", false)
+	case p.isMoveObsolete(q):
+		p.adopt(q, a.From)
+		q.next.From = ""
 	case st.MustLeave() && !q.isForced(a.Node, st):
 		p.moveFromLostNode(q, st)
 	case words != "":
@@ -36,6 +39,30 @@ func (p *addressPlanner) evacuate(q *plan) {
 		}
 		p.setNode(q, a.Node, fmt.Sprintf("%s is now droplet %d", a.Node, st.node.Droplet), false)
 	}
+}
+
+// isMoveObsolete reports whether an automatic move has failed so far, and the holder no longer needs to give up the address.
+func (p *addressPlanner) isMoveObsolete(q *plan) bool {
+	a := q.assignment()
+	isRequested := a.Reason == reasonNamedNode || a.Reason == reasonAnyNode
+	if isRequested || !a.Verified.IsZero() || !q.hasMoveFailed() {
+		return false
+	}
+
+	holder := p.nodes.nodeOfDroplet(q.ip.seen.droplet)
+	if holder != a.From || holder == a.Node {
+		return false
+	}
+	return p.canKeep(q, holder) && p.nodes.holderStatusFor(q, holder).isSettled()
+}
+
+// hasMoveFailed reports whether the last assign failed, and a later read showed no action in progress.
+func (q *plan) hasMoveFailed() bool {
+	isAtRest := q.isFresh() && q.ip.seen.sure && !q.ip.seen.locked && !q.ip.calling
+	if !isAtRest || q.ip.tried.droplet != q.assignment().Droplet {
+		return false
+	}
+	return q.ip.tried.outcome != accepted || q.refusal() != ""
 }
 
 // lateNode is the fit node at which an address arrived once another one was to get
