@@ -16,6 +16,14 @@ type Options struct {
 	Reserved cloud.ReservedIPs
 	DNS      cloud.DNS
 	Settings Settings
+	// Migrating may be nil.
+	Migrating Migrating
+}
+
+// Migrating knows the nodes that have yet to switch stores after a migration.
+type Migrating interface {
+	// ServingNodes returns those that keep their traffic although the state lacks their reports. It must not block.
+	ServingNodes(st *inventory.State) []string
 }
 
 // Validate names what is missing or cannot be.
@@ -66,7 +74,11 @@ func (c *controller) plan(v control.View) control.Plan {
 	}
 	c.facts.Prune(v.State)
 	c.facts.Observe(v.State, v.Now)
-	d := c.decide(Input{Now: v.Now, Settings: c.Settings, UID: c.UID, State: v.State, Facts: c.facts, Budget: v.Budget, shares: v.Shares})
+	in := Input{Now: v.Now, Settings: c.Settings, UID: c.UID, State: v.State, Facts: c.facts, Budget: v.Budget, shares: v.Shares}
+	if c.Migrating != nil {
+		in.migrating = c.Migrating.ServingNodes(v.State)
+	}
+	d := c.decide(in)
 	plan := control.Plan{Calls: c.calls(d), Next: d.Next}
 	for _, g := range d.Groups {
 		group := control.Group{Events: g.Events}

@@ -211,6 +211,8 @@ type agent struct {
 	peers      *peer.Network
 	statistics pb.StatisticsServiceServer
 
+	switchover switchover
+
 	uplink *uplink.Monitor
 	// nextHandover belongs to the current term.
 	nextHandover time.Time
@@ -285,6 +287,7 @@ func (a *agent) parts() ([]part, error) {
 		{"mirror", a.mirror.Run},
 		{"writes", a.store.Run},
 		{"store", a.beginStore},
+		{"switchover", a.watchSwitchover},
 		{"haproxy", after(n.balancer.Ready(), n.haproxy.Run)},
 		{"balancer", n.balancer.Run},
 		{"requests", after(n.balancer.Ready(), n.requests.Run)},
