@@ -300,6 +300,7 @@ func (a *agent) parts() ([]part, error) {
 		{"uplink", a.watchUplink},
 		{"incidents", a.newLedger().Run},
 		{"journal", a.journal.Run},
+		{"revocations", a.keepRevocations},
 		{"bootstrap", a.bootstrap.run},
 		{"configuration", func(ctx context.Context) error { return a.watchConfig(ctx, n.reporter) }},
 		{"program", func(ctx context.Context) error { return a.watchProgram(ctx, n.reporter) }},
