@@ -16,6 +16,7 @@ func TestQuery(t *testing.T) {
 		{"nothing", `{"status":"success","data":{"resultType":"vector","result":[]}}`, "or vector(0)"},
 		{"matrix", `{"status":"success","data":{"resultType":"matrix","result":[]}}`, "matrix"},
 		{"no number", `{"status":"success","data":{"resultType":"scalar","result":[1,"NaN"]}}`, "NaN"},
+		{"error code", `{"status":"success","data":{"resultType":"scalar","result":[1,"-1"]}}`, "clamp_min"},
 		{"refused", `{"status":"error","errorType":"bad_data","error":"parse error: unexpected end of input"}`, "parse error"},
 		{"not Prometheus", `<html>`, "not a Prometheus response"},
 		{"empty", `{}`, ""},
