@@ -96,6 +96,9 @@ func (p *pool) decide(v control.View, record *inventory.Pool, isHeld bool) bool 
 		ResponseTime: p.measurement.responseTime, Boot: p.boots.expected(), Blocked: p.blocked(v, record, isHeld),
 		HasRequests: p.measurement.hasRequests() || staysAwake, Unmeasured: p.measurement.unmeasured,
 	}
+	if p.measurement.hung > 0 && record.Autoscaling.Concurrency > 0 { // they may be real load after all
+		in.Unmeasured = record.Desired
+	}
 	if !isKnown {
 		in.Loads = withoutCapacity(in.Loads)
 	}

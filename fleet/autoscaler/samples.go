@@ -40,6 +40,7 @@ type nodeLoad struct {
 	// busy is the sum of requests in flight and queued of so many samples since the last measurement.
 	busy, samples int
 	queued        int // the highest number of requests queued in one of them
+	hung          hungRequests
 
 	// What the last measurement found. Without new samples it stands.
 	requests    float64 // a second
@@ -59,6 +60,7 @@ func (l *nodeLoads) observe(s *inventory.State, pool string, now time.Time) {
 		if record := s.Samples.Get(name); record != nil && record.Mod != n.read {
 			n.read = record.Mod
 			if sample, hasPool := record.Pools[pool]; hasPool {
+				n.hung = n.hung.after(s, name, pool, sample)
 				n.add(sample, now)
 			}
 		}
@@ -79,7 +81,7 @@ func (n *nodeLoad) add(sample inventory.PoolSample, now time.Time) {
 		n.first = sample
 	}
 	n.last, n.seen = sample, now
-	n.busy += sample.InFlight + sample.Queued
+	n.busy += sample.InFlight - n.hung.count + sample.Queued
 	n.queued = max(n.queued, sample.Queued)
 	n.samples++
 }
@@ -101,6 +103,7 @@ func (n *nodeLoad) measure() {
 type measurement struct {
 	requests, concurrency float64
 	queued                int // at a moment
+	hung                  int // in flight, and left out of concurrency
 	responseTime          time.Duration
 	// missing are the nodes whose part is old or not known; among them late those whose agent reports and that
 	// take no samples, and silent those whose agent does not, while their HAProxy may serve on.
@@ -116,7 +119,7 @@ type measurement struct {
 }
 
 // hasRequests reports whether a request arrived or was in progress.
-func (m *measurement) hasRequests() bool { return m.requests > 0 || m.concurrency > 0 }
+func (m *measurement) hasRequests() bool { return m.requests > 0 || m.concurrency > 0 || m.hung > 0 }
 
 // measure returns the load since the last measurement. The last share of a node whose samples are late
 // is kept.
@@ -127,6 +130,7 @@ func (l *nodeLoads) measure(s *inventory.State, now time.Time) measurement {
 	var recent, duration, failed float64
 	for name, n := range l.nodes {
 		m.queued += n.queued
+		m.hung += n.hung.count
 		n.measure()
 		m.requests += n.requests
 		m.concurrency += n.concurrency

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/test/agenttest"
 )
 
 // startPatientClients requests the paths in turn, without waiting for earlier responses. A request fails after HAProxy's default timeout.
@@ -53,4 +54,71 @@ func TestGuardWaitsForOpenRequests(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestNewLeaderWaitsForOpenRequests(t *testing.T) {
+	runWith(t, agenttest.Options{}, shop("min: 2"), func(s site) {
+		s.script("shop", "v2", dosim.Behaviour{HangsAt: "/orders"})
+		defer s.startPatientClients(5*time.Second, "/orders")()
+		s.expect(0, "deploy shop shop:v2 --no-wait")
+		s.awaitVersions("v1", "v1", "v2", "v2")
+		time.Sleep(25 * time.Second)
+
+		leader := s.Leader()
+		leader.Stop()
+		leader.Start()
+		time.Sleep(3 * time.Minute)
+		s.wantList("serving", s.serving(), "v1", "v1")
+	})
+}
+
+func TestHungRequestsAreNotLoad(t *testing.T) {
+	for path, want := range map[string]struct {
+		exit  int
+		grows bool
+	}{"/orders": {5, false}, "/slow?ms=10000": {0, true}} {
+		t.Run(path, func(t *testing.T) {
+			run(t, shop("min: 1, max: 4, autoscaling: {mode: on, concurrency: 4}"), func(s site) {
+				s.script("shop", "v2", dosim.Behaviour{HangsAt: "/orders"})
+				s.expect(0, "deploy shop shop:v2 --no-wait")
+				s.awaitVersions("v1", "v2")
+				defer s.startPatientClients(time.Second/2, path)()
+
+				s.expect(want.exit, "rollout status shop --follow")
+				time.Sleep(time.Minute)
+				if got := s.State().Pools.Get("shop").Desired; (got > 1) != want.grows {
+					t.Errorf("got %d droplets, want more than one: %t", got, want.grows)
+				}
+			})
+		})
+	}
+}
+
+func TestShiftWaitsForOpenRequests(t *testing.T) {
+	const pools = `
+- {name: blue, min: 1, template: {container: {image: 'shop:v1', port: 8080}},
+   backend: {hosts: [blue.test], health_path: /health, split: [{pool: shop, weight: 0}]}}
+`
+	for path, exit := range map[string]int{"/orders": 1, "/slow?ms=25000": 0} {
+		t.Run(path, func(t *testing.T) {
+			run(t, pools+shop("min: 1, rollout: {canary: {duration: 15s}}"), func(s site) {
+				s.script("shop", "v1", dosim.Behaviour{HangsAt: "/orders"})
+				defer s.startPatientClients(time.Second, path)()
+
+				s.expect(exit, "traffic blue shop=100")
+			})
+		})
+	}
+}
+
+func TestGuardWaitsForOneOpenRequest(t *testing.T) {
+	run(t, shop("min: 1"), func(s site) {
+		s.script("shop", "v2", dosim.Behaviour{HangsAt: "/orders"})
+		s.expect(0, "deploy shop shop:v2 --no-wait")
+		s.awaitVersions("v1", "v2")
+		time.Sleep(12 * time.Second) // two requests fit in the rest of min_healthy_time, and one of them reaches v2
+		defer s.startPatientClients(11*time.Second, "/orders")()
+
+		s.expect(5, "rollout status shop --follow")
+	})
 }

@@ -91,6 +91,7 @@ func (c *controller) plan(v control.View) (plan control.Plan) {
 		case failure != "":
 			next := fail(v.State, p, failure)
 			plan.Groups = append(plan.Groups, c.write(p, next, condition.TrafficReverted, serving.DescribeFailedShift(next)))
+		case awaitsResponses(v, p.Shift, &h.clients):
 		case passed && !serving.IsShiftPaused(v.State, p):
 			next, outcome := new(*p.Shift), "passed its analysis"
 			if next.Steps = p.Shift.Steps[1:]; next.IsActive() {

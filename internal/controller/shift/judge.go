@@ -8,6 +8,7 @@ import (
 
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/fleet/analysis"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
@@ -44,6 +45,21 @@ func judge(v control.View, p *inventory.Pool, c *verdict.Comparison) (passed boo
 		return false, fmt.Sprintf("not enough data was collected within %s (--force skips the analysis)", s.Policy.Deadline)
 	}
 	return result.Verdict == inventory.VerdictPassed, ""
+}
+
+// awaitsResponses reports whether enough requests are open to fail the step. One that hangs counts as a success until its timeout.
+func awaitsResponses(v control.View, s *inventory.Shift, c *verdict.Comparison) bool {
+	target := v.State.Pools.Get(s.Candidate)
+	if target == nil || v.Now.Sub(c.Since) >= min(release.TimeToFindHangs(target), time.Duration(s.Policy.Deadline)) {
+		return false
+	}
+
+	var waiting int64
+	for of := range v.State.Samples.Values() {
+		sample := of.Pools[s.Candidate]
+		waiting += verdict.Waiting(analysis.Total(sample), sample) + int64(sample.Queued)
+	}
+	return verdict.Counts{Requests: c.Canary.Requests, Failures: waiting}.Ratio() >= alone.Ratio
 }
 
 func describeCounts(st *inventory.State, p *inventory.Pool, c verdict.Counts) string {

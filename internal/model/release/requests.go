@@ -47,6 +47,7 @@ func (m *machine) judgeRequests() Decision {
 		isRollback:   m.isRollingBack() || m.redeploysStable(),
 		hasBaseline:  m.isAnyOldUp() && !m.isRollingBack(), // a rollback is watched, and never stopped
 		patience:     patience(m.Pool),
+		maxPatience:  maxPatience(m.Pool),
 	})
 	isInformed := m.hasPassed(m.informedAt()) && !w.awaitsResponse()
 	isUndecided := !isInformed || decision.Verdict == Pending
@@ -90,6 +91,7 @@ type situation struct {
 	isRollback   bool
 	hasBaseline  bool // old droplets could take the traffic back
 	patience     time.Duration
+	maxPatience  time.Duration
 }
 
 // judge decides by clients' requests, and by probes while too few of those succeed.

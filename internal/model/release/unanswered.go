@@ -1,6 +1,7 @@
 package release
 
 import (
+	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/verdict"
@@ -13,10 +14,18 @@ import (
 // timeToCountTimeouts is how long a quiet site gets after its first timeout to have enough of them for a verdict.
 const timeToCountTimeouts = time.Minute
 
+// TimeToFindHangs returns how long a pool's hanging requests can take to become enough failures for a verdict.
+func TimeToFindHangs(p *inventory.Pool) time.Duration {
+	return max(maxSuspicion, time.Duration(p.Backend.Timeout)+timeToCountTimeouts)
+}
+
 // patience returns for how long after a watch began unanswered requests may postpone its verdict. That ends before the rollout stalls.
 func patience(p *inventory.Pool) time.Duration {
-	needed := max(maxSuspicion, time.Duration(p.Backend.Timeout)+timeToCountTimeouts)
-	return min(needed, time.Duration(p.RolloutWithDefaults().HealthyDeadline)/2)
+	return min(TimeToFindHangs(p), maxPatience(p))
+}
+
+func maxPatience(p *inventory.Pool) time.Duration {
+	return time.Duration(p.RolloutWithDefaults().HealthyDeadline) / 2
 }
 
 // worstCase returns the counts of a sample if all of its unanswered requests fail.
@@ -28,6 +37,10 @@ func worstCase(s inventory.GenerationSample) verdict.Counts {
 // mayHang reports whether the new droplets' unanswered requests could still change the verdict.
 func (w *Watch) mayHang() bool {
 	latest := w.clients.Canary
+	if w.waiting > 0 && w.waiting > latest.Unfinished { // they are from before the watch, or replace those that were
+		latest.Requests += w.waiting - latest.Unfinished
+		latest.Unfinished = w.waiting
+	}
 	worst := worstCase(latest)
 	switch {
 	case latest.Unfinished <= 0, worst.Failures < working.MinFailures:
@@ -45,11 +58,55 @@ func (w *Watch) awaitsClients(now time.Time, s situation) bool {
 	if !s.hasBaseline || s.isRollback || w.areOldBroken(now) {
 		return false
 	}
-	return now.Sub(w.since) < s.patience && w.mayHang()
+	if w.hasServedNobody() && w.finished.Failures > 0 { // a quiet site takes longer to have enough timeouts
+		return now.Sub(w.since) < s.maxPatience
+	}
+	return now.Sub(w.since) < s.patience && (w.mayHang() || w.hasServedNobody())
 }
 
 // leavesClientsWaiting reports whether the new droplets may hang, and no client has had a good response from them.
 func (w *Watch) leavesClientsWaiting() bool {
 	finished := verdict.Count(w.clients.Canary)
-	return finished.Requests <= finished.Failures && w.mayHang()
+	hasSuccess := finished.Requests > finished.Failures
+	return w.hasServedNobody() || !hasSuccess && w.mayHang()
+}
+
+func (w *Watch) observeTotals(samples map[string]inventory.PoolSample) {
+	w.finished = verdict.Counts{}
+	w.waiting = 0
+	for _, sample := range samples {
+		totals := sample.Generations[newKey]
+		w.finished = w.finished.Add(verdict.Count(totals))
+		w.waiting += verdict.Waiting(totals, sample)
+	}
+	w.hasWaited = w.hasWaited || w.waiting > 0
+}
+
+// hasServedNobody reports whether every client of the new droplets still waits or has failed, while those of the old ones do better.
+// One failure that came immediately is not enough.
+func (w *Watch) hasServedNobody() bool {
+	switch {
+	case w.finished.Requests > w.finished.Failures:
+		return false
+	case verdict.Count(w.clients.Stable).Ratio() >= working.Ratio:
+		return false
+	case w.waiting > 0, w.finished.Failures >= working.MinFailures:
+		return true
+	}
+	return w.hasWaited && w.finished.Failures > 0
+}
+
+// SuspectRequests returns how many of the requests in flight in a node's sample may hang in a release that is not proven yet.
+func SuspectRequests(st *inventory.State, r *inventory.Rollout, sample inventory.PoolSample) int {
+	if !IsInProgress(r) || !r.Proven.IsZero() || IsRollback(st, r) {
+		return 0
+	}
+	totals := splitSample(st, r, sample).Generations[newKey]
+	servesOld := slices.ContainsFunc(st.PoolDroplets(r.Pool), func(d *inventory.Droplet) bool {
+		return d.Phase == inventory.Serving && !IsNew(st, r, d)
+	})
+	if !servesOld || worstCase(totals).Ratio() < working.Ratio {
+		return 0
+	}
+	return int(verdict.Waiting(totals, sample))
 }

@@ -56,6 +56,10 @@ type Watch struct {
 	subject string    // identifies the new droplets
 	since   time.Time // when this watch first saw one of them serve, or zero
 	clients verdict.Comparison
+	// finished and waiting are the new droplets' requests in the nodes' totals, which include the time under earlier leaders.
+	finished  verdict.Counts
+	waiting   int64
+	hasWaited bool // waiting has been above 0
 
 	// before are the probes of the old droplets before a new one served.
 	before       verdict.Counts
@@ -95,6 +99,7 @@ func (w *Watch) Observe(st *inventory.State, p *inventory.Pool, now time.Time) *
 		samples[node] = splitSample(st, r, of.Pools[p.Name])
 	}
 	w.clients = w.clients.Observe(now, samples)
+	w.observeTotals(samples)
 	return w
 }
 
