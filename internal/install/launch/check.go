@@ -165,3 +165,11 @@ func (pl *planner) checkDropletLimit(ctx context.Context, machines, pooled int) 
 	}
 	return refused(fmt.Sprintf("%s; the account has %d, and its droplet limit is %d", needs, used, limit), fix...)
 }
+
+// checkIdentity rejects a launch that would take another cluster's resources for its own.
+func checkIdentity(name, directory string, known *record, s *observed) error {
+	if s.hasNamesake(name, known) {
+		return notInAccount(name, directory)
+	}
+	return checkNotExisting(name, directory, known, s)
+}

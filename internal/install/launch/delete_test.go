@@ -55,3 +55,35 @@ func TestClusterDeleteInAnotherAccount(t *testing.T) {
 		})
 	}
 }
+
+// TestNamesakeInAnotherAccount uses the token of a team that has a cluster of the same name, while SSH still reaches the recorded one.
+func TestNamesakeInAnotherAccount(t *testing.T) {
+	for name, edit := range map[string]func(*record){
+		"running":            func(*record) {},
+		"interrupted launch": func(r *record) { r.UID = "" },
+		"interrupted delete": func(r *record) { r.IsEmptied = true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, dosim.Options{})
+			w.must("--region", "nyc3", "--nodes", "1", "--yes", w.file(""))
+			other := newWorld(t, dosim.Options{})
+			other.create("unrelated") // both simulators start with the same droplet ID
+			other.deleteNamed("unrelated")
+			other.create(defaultName+"-lb-1", tagOf(defaultName), uidMarker(defaultName, "another"))
+			w.registry = strings.TrimPrefix(other.sim.URL, "http://") // makes it reachable
+			w.editRecord(edit)
+			w.editRecord(func(r *record) { r.URL = other.sim.URL + "/" })
+			want := other.account()
+
+			for _, args := range [][]string{{"launch", "--program", "/bin/true", "--dry-run"}, {"cluster", "delete", defaultName, "--yes"}} {
+				out, errs, code := w.doproxy(t.Context(), args...)
+				if code == 0 || !strings.Contains(errs, "team") {
+					t.Errorf("%v: got exit code %d and:\n%s%s\nwant an error about the token's team", args, code, out, errs)
+				}
+			}
+			if got := other.account(); !reflect.DeepEqual(got, want) {
+				t.Errorf("got %v in the other account, want %v", got, want)
+			}
+		})
+	}
+}

@@ -186,7 +186,7 @@ func (pl *planner) planLaunch(ctx context.Context, q *request) (*plan, error) {
 	}
 	known := pl.folder.read()
 	pl.isNew = known.UID == ""
-	if err := checkNotExisting(q.name, pl.folder.path, &known, s); err != nil {
+	if err := checkIdentity(q.name, pl.folder.path, &known, s); err != nil {
 		return nil, err
 	}
 	if known.Region == "" {

@@ -68,11 +68,11 @@ func (u *undoer) findRemains(ctx context.Context, deletesPools bool) (*remains, 
 	if err := u.findLoginKeys(ctx, r, s); err != nil {
 		return nil, nil, err
 	}
-	member, now := u.ssh.anyMember(ctx, r.machines)
-	if member == nil && known.mayHaveDroplets() && !r.hasTraceOf(u.cluster, &known, s) {
-		return nil, nil, refused("this account has nothing of the cluster "+u.cluster+" that this machine knows; nothing was changed",
-			otherTeamFix, "if the cluster is already deleted, remove "+u.folder.path+" and run `doproxy context remove "+u.cluster+"`")
+	isMissing := known.mayHaveDroplets() && !r.hasTraceOf(u.cluster, &known, s)
+	if isMissing || s.hasNamesake(u.cluster, &known) {
+		return nil, nil, notInAccount(u.cluster, u.folder.path)
 	}
+	member, now := u.ssh.anyMember(ctx, r.machines)
 	r.uid = cmp.Or(known.UID, s.markedUID(u.cluster))
 	if now != nil {
 		r.uid = now.Uid
@@ -95,6 +95,32 @@ func (u *undoer) findRemains(ctx context.Context, deletesPools bool) (*remains, 
 
 const otherTeamFix = "check that the DigitalOcean token belongs to the team in which the cluster was launched"
 
+func notInAccount(cluster, directory string) error {
+	return refused("this account has nothing of the cluster "+cluster+" that this machine knows; nothing was changed",
+		otherTeamFix, "if the cluster is already deleted, remove "+directory+" and run `doproxy context remove "+cluster+"`")
+}
+
+// hasNamesake reports whether the account's load balancers of this name belong to another cluster than the recorded one.
+// SSH cannot tell, because it reaches the recorded addresses with any token.
+func (s *observed) hasNamesake(cluster string, known *record) bool {
+	if known.UID == "" && !known.mayHaveDroplets() {
+		return false // nothing is recorded to compare with
+	}
+	if len(s.tagged) == 0 || s.hasMachineOf(known) {
+		return false
+	}
+	return s.markedUID(cluster) != "" && !s.isMarked(cluster, known.UID)
+}
+
+func (s *observed) hasMachineOf(known *record) bool {
+	for _, m := range known.Machines {
+		if slices.Contains(ids(s.tagged), m.Droplet) {
+			return true
+		}
+	}
+	return false
+}
+
 // mayHaveDroplets reports whether droplets were created, and no undo has deleted them.
 func (k *record) mayHaveDroplets() bool {
 	if k.IsEmptied {
@@ -111,10 +137,8 @@ func (k *record) mayHaveDroplets() bool {
 // hasTraceOf reports whether the account has anything of the recorded cluster. A name alone counts only until the cluster has a uid,
 // because another team may use the same name.
 func (r *remains) hasTraceOf(cluster string, known *record, s *observed) bool {
-	for _, m := range known.Machines {
-		if slices.Contains(ids(s.tagged), m.Droplet) {
-			return true
-		}
+	if s.hasMachineOf(known) {
+		return true
 	}
 	hasOwnKey := len(r.fingerprints) > 0 && !known.IsDiscovered
 	if hasOwnKey || slices.Contains(r.addresses, known.ReservedIP) {
