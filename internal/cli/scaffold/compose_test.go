@@ -96,3 +96,27 @@ func TestOptionalOrPrivateServiceIsNotTheSite(t *testing.T) {
 		}
 	}
 }
+
+func TestSiteThatLabelsProtectStaysClosed(t *testing.T) {
+	places := map[string]string{
+		"{service: a, servers: {web: {hosts: [a], labels: LABELS}}}":       "config/deploy.yml",
+		"{service: a, servers: [a], labels: LABELS}":                       "config/deploy.yml",
+		"services: {a: {image: a, ports: [80], labels: LABELS}}":           "compose.yaml",
+		"services: {a: {image: a, ports: [80], deploy: {labels: LABELS}}}": "compose.yaml",
+	}
+	for labels, want := range map[string]bool{
+		"{traefik.http.middlewares.a.basicauth.users: u}": true,
+		"[traefik.http.routers.a.middlewares=sso@file]":   true,
+		"{caddy.basic_auth.bob: hash}":                    true,
+		"[traefik.http.routers.a.rule=www.auth.test]":     false,
+		"{org.opencontainers.image.authors: a}":           false,
+	} {
+		for text, name := range places {
+			text = strings.Replace(text, "LABELS", labels, 1)
+			source, warnings := manifest.Find(folderOf(map[string]string{name: text}))
+			if source.IsPrivate != want {
+				t.Errorf("%s: got closed: %t and the warnings %q, want closed: %t", text, source.IsPrivate, warnings, want)
+			}
+		}
+	}
+}

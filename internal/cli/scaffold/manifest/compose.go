@@ -43,6 +43,8 @@ func (r *reader) readCompose(text string) error {
 		r.warn(main, "is closed to the internet, because Compose does not publish it by default: "+
 			"to make it public, remove backend.access from the pool file")
 	}
+	r.keepProtected(main.at("labels"))
+	r.keepProtected(main.at("deploy", "labels"))
 	for _, service := range services {
 		if service != main {
 			r.addService(service, main)

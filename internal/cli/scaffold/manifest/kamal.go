@@ -90,6 +90,8 @@ func (r *reader) readKamal(text string) error {
 	r.IsWorker = primary.at("proxy").take() == "false"
 	if !r.IsWorker {
 		r.readKamalProxy(root, primary)
+		r.keepProtected(root.at("labels"))
+		r.keepProtected(primary.at("labels"))
 	}
 
 	service := root.at("service").take()

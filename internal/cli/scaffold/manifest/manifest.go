@@ -39,7 +39,7 @@ type Manifest struct {
 
 	Volumes []string // paths in the container
 	Notes   Notes
-	// IsPrivate says that the other tool does not publish the main process.
+	// IsPrivate says that the other tool does not publish the main process, or may restrict access to it.
 	IsPrivate bool
 	// Warnings are about what was converted, but may do harm in production.
 	Warnings []string
