@@ -48,6 +48,8 @@ type fake struct {
 	rollout    *rolloutFake
 	sites      []*doproxyv1.SiteCertificate
 
+	newPoolWarnings []*doproxyv1.PoolWarning // only in the response to Apply
+
 	mu        sync.Mutex
 	pools     []*doproxyv1.Pool
 	droplets  []*doproxyv1.Droplet
@@ -565,6 +567,10 @@ func (f *fake) applyPool(pool *doproxyv1.Pool, validate bool) *doproxyv1.PoolCha
 			for range pool.GetDesired() {
 				go f.raise(f.newDroplet(pool).GetHostname())
 			}
+		}
+		if f.newPoolWarnings != nil {
+			res.Pool = proto.CloneOf(pool)
+			res.Pool.Warnings = f.newPoolWarnings
 		}
 		return res
 	}

@@ -14,10 +14,22 @@ import (
 )
 
 func TestApplyChecksTheSiteOfANewPool(t *testing.T) {
+	t.Run("in a terminal", func(t *testing.T) {
+		b := newBench(t)
+		b.width = 200
+		wantSiteCheck(t, b)
+	})
+	t.Run("in a script, taking requests", func(t *testing.T) {
+		b := newBench(t)
+		b.fake.newPoolWarnings = []*doproxyv1.PoolWarning{{FromPool: "pools/web", ToPool: "pools/blog"}}
+		wantSiteCheck(t, b)
+	})
+}
+
+func wantSiteCheck(t *testing.T, b *bench) {
+	t.Helper()
 	site := httptest.NewServer(http.RedirectHandler("https://blog.test/", http.StatusMovedPermanently))
 	defer site.Close()
-	b := newBench(t)
-	b.width = 200
 	b.fake.ips = []*doproxyv1.ReservedIp{{Address: "203.0.113.10"}}
 	b.dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 		if address == "203.0.113.10:80" {

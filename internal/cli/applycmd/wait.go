@@ -29,6 +29,7 @@ func awaitFile(s *session.Session, done applyResult, opts *applyOptions) error {
 	if takeOver != nil { // it makes further changes between the steps
 		done.operation = ""
 	}
+	sites := sitesToCheck(s, done) // before showPools, which reads the pools again without the warnings of this change
 	return progress.FollowChange(s, done.operation, len(done.pools), func(c *progress.Change) error {
 		if err := showPools(s, c, done); err != nil || opts.poolsOnly {
 			return err
@@ -43,21 +44,30 @@ func awaitFile(s *session.Session, done applyResult, opts *applyOptions) error {
 		if err := awaitWithdrawal(s, opts.origin.withdrawn); err != nil {
 			return err
 		}
-		warnOfFailingSites(s, done)
+		warnOfFailingSites(s, sites)
 		return takeOver.finish(s)
 	})
 }
 
-// warnOfFailingSites requests the URLs that a terminal shows for new pools, whose first release has no other to be compared with.
-func warnOfFailingSites(s *session.Session, done applyResult) {
-	var created []*doproxyv1.Pool
+// sitesToCheck returns the new pools, whose first release has no other to be compared with. A script checks only those that affect the
+// clients of an existing site.
+func sitesToCheck(s *session.Session, done applyResult) (sites []*doproxyv1.PoolChange) {
 	for _, res := range done.pools {
-		if res.GetCreated() {
-			created = append(created, res.GetPool())
+		if res.GetCreated() && (s.Style.Terminal || takesRequests(res.GetPool())) {
+			sites = append(sites, res)
 		}
 	}
+	return sites
+}
+
+// warnOfFailingSites requests the URLs of new pools.
+func warnOfFailingSites(s *session.Session, sites []*doproxyv1.PoolChange) {
+	var created []*doproxyv1.Pool
+	for _, res := range sites {
+		created = append(created, res.GetPool())
+	}
 	isRestore := s.Op == "restore" // the address may still be another cluster's
-	if len(created) == 0 || !s.Style.Terminal || isRestore {
+	if len(created) == 0 || isRestore {
 		return
 	}
 
@@ -71,6 +81,13 @@ func warnOfFailingSites(s *session.Session, done applyResult) {
 	for _, warning := range checker.Warnings(s.Ctx, created) {
 		s.Warnf("%s", output.Sanitize(warning))
 	}
+}
+
+// takesRequests reports whether an applied pool gets requests that another pool has served so far.
+func takesRequests(p *doproxyv1.Pool) bool {
+	return slices.ContainsFunc(p.GetWarnings(), func(w *doproxyv1.PoolWarning) bool {
+		return w.GetFromPool() != "" && w.GetToPool() == p.GetName()
+	})
 }
 
 // showSettings shows the steps that follow those of the pools.
