@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -141,16 +142,8 @@ func (s Store) validate(file string, e entry, now time.Time) error {
 		case now.Before(is.Starts):
 			return fmt.Errorf("the certificate in %s is not valid before %s UTC", file, is.Starts.Format(time.DateTime))
 		}
-		chain := certchain.Parse(e.next[""])
-		if issuer := certchain.FutureIssuer(chain, now); issuer != nil {
-			return fmt.Errorf("the intermediate in %s is not valid before %s UTC", file, issuer.NotBefore.UTC().Format(time.DateTime))
-		}
-		// The driver rejects every configuration while a changed file has an expired member, even one that clients would skip.
-		for i, member := range chain {
-			if !now.Before(member.NotAfter) {
-				return fmt.Errorf("certificate %d (%s) in %s expired on %s: download the current chain from your CA",
-					i+1, member.Subject, file, member.NotAfter.Format(time.DateOnly))
-			}
+		if err := checkChain(file, certchain.Parse(e.next[""]), certchain.Parse(e.kept[""])[0], now); err != nil {
+			return err
 		}
 	}
 	trial := filepath.Join(s.Dir, "trial", "certificate.pem")
@@ -160,6 +153,24 @@ func (s Store) validate(file string, e entry, now time.Time) error {
 	}
 	if err := s.Check(trial); err != nil {
 		return fmt.Errorf("the certificate in %s cannot be used: %w", file, cmp.Or(checkPair([]byte(e.next[""])), err))
+	}
+	return nil
+}
+
+// checkChain returns why a chain must not replace a valid certificate.
+func checkChain(file string, chain []*x509.Certificate, previous *x509.Certificate, now time.Time) error {
+	if certchain.AllowsServerAuth(previous) && !certchain.AllowsServerAuth(chain[0]) {
+		return fmt.Errorf("the certificate in %s is not valid for servers: get one with the extended key usage serverAuth", file)
+	}
+	if issuer := certchain.FutureIssuer(chain, now); issuer != nil {
+		return fmt.Errorf("the intermediate in %s is not valid before %s UTC", file, issuer.NotBefore.UTC().Format(time.DateTime))
+	}
+	// The driver rejects every configuration while a changed file has an expired member, even one that clients would skip.
+	for i, member := range chain {
+		if !now.Before(member.NotAfter) {
+			return fmt.Errorf("certificate %d (%s) in %s expired on %s: download the current chain from your CA",
+				i+1, member.Subject, file, member.NotAfter.Format(time.DateOnly))
+		}
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"crypto/x509"
 	"encoding/pem"
+	"slices"
 	"strings"
 	"time"
 )
@@ -58,4 +59,12 @@ func FutureIssuer(chain []*x509.Certificate, now time.Time) (issuer *x509.Certif
 		issuer = c
 	}
 	return issuer
+}
+
+// AllowsServerAuth reports whether a certificate may identify a TLS server. One without an extended key usage has no restriction.
+func AllowsServerAuth(leaf *x509.Certificate) bool {
+	if len(leaf.ExtKeyUsage) == 0 && len(leaf.UnknownExtKeyUsage) == 0 {
+		return true
+	}
+	return slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageServerAuth) || slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageAny)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/keyring/certchain"
 	"github.com/doproxy/doproxy/internal/keyring/pki"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
@@ -87,7 +88,7 @@ func leafProblem(leaf *x509.Certificate, now time.Time) string {
 		return fmt.Sprintf("has %d names, and the limit is %d: split it, or use a wildcard", len(leaf.DNSNames), maxRestoredCertificates)
 	case leaf.SignatureAlgorithm == x509.SHA1WithRSA, leaf.SignatureAlgorithm == x509.ECDSAWithSHA1:
 		return "is signed with SHA-1: request a new certificate"
-	case !allowsServerAuth(leaf):
+	case !certchain.AllowsServerAuth(leaf):
 		return "is not for servers, so clients reject it: request a certificate whose extended key usage includes serverAuth"
 	case isRSA && rsaKey.N.BitLen() >= 2048, isEC && ecKey.Params().BitSize >= 256:
 		return ""
@@ -98,12 +99,4 @@ func leafProblem(leaf *x509.Certificate, now time.Time) string {
 func isP521(leaf *x509.Certificate) bool {
 	key, isEC := leaf.PublicKey.(*ecdsa.PublicKey)
 	return isEC && key.Curve == elliptic.P521()
-}
-
-// allowsServerAuth reports whether a certificate may identify a TLS server. One without an extended key usage has no restriction.
-func allowsServerAuth(leaf *x509.Certificate) bool {
-	if len(leaf.ExtKeyUsage) == 0 && len(leaf.UnknownExtKeyUsage) == 0 {
-		return true
-	}
-	return slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageServerAuth) || slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageAny)
 }
