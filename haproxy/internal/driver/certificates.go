@@ -38,3 +38,33 @@ func (w *reconciler) updateCopies(ctx context.Context) {
 
 // hasHTTPS reports whether the desired configuration serves the certificates of SetCertificates.
 func (w *reconciler) hasHTTPS() bool { return w.desired != nil && w.desired.HTTPS != nil }
+
+// replaceDroppedFiles prepares a reload that takes certificate files out of service.
+func (w *reconciler) replaceDroppedFiles(ctx context.Context) error {
+	if !w.hasHTTPS() || !w.link.isUp() {
+		return nil
+	}
+	dropped, err := w.sites.DroppedNames(ctx, w.link.worker, w.copies.Served)
+	if err != nil || len(dropped) == 0 {
+		return err
+	}
+
+	w.awaitCertificates(ctx)
+	return w.sites.TakeOver(ctx, dropped)
+}
+
+// awaitCertificates waits briefly for the first SetCertificates. A starting agent may have its configuration before the keys.
+func (w *reconciler) awaitCertificates(ctx context.Context) {
+	const patience, interval = 3 * time.Second, 20 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+
+	for !w.sites.IsSet() {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(interval):
+			w.acceptCertificates()
+		}
+	}
+}

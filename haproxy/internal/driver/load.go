@@ -209,6 +209,9 @@ func (w *reconciler) loadServers(ctx context.Context) {
 // soon as HAProxy runs it. After an error HAProxy runs what it ran before, and the file
 // on disk says so.
 func (w *reconciler) install(ctx context.Context, d *draft, markInstalled func()) error {
+	if err := w.replaceDroppedFiles(ctx); err != nil { // the reload may be what repairs the worker
+		w.o.Logger.Warn("cannot load certificates before the reload", "error", err)
+	}
 	before := w.file.lastRun()
 	if err := w.file.unconfirm(); err != nil {
 		return err
