@@ -26,6 +26,9 @@ func (p *planner) begin() {
 
 // isLocated says whether a name is known to lead here now.
 func (p *planner) isLocated(f *nameFacts) bool {
+	if f.dns == dnsUnchecked {
+		return false
+	}
 	return f.elsewhere == "" && !f.located.IsZero() && p.now.Sub(f.located) <= locatedFor
 }
 
@@ -61,7 +64,7 @@ func (p *planner) beginOrder(d *draft) {
 	}
 	p.slots--
 	d.next.OrderedFrom = p.directory
-	d.next.Order = &inventory.CertificateOrder{Directory: directory, Began: p.now, ByDNS: byDNS}
+	d.next.Order = &inventory.CertificateOrder{Directory: directory, Began: p.now, ByDNS: byDNS && d.f.dns != dnsReplaced}
 	if directory == p.directory {
 		d.next.Orders = append(slices.DeleteFunc(slices.Clone(d.next.Orders), func(t time.Time) bool {
 			return !p.isWithin(t, paceWindow)

@@ -289,32 +289,28 @@ func (c *controller) registerCall(q Call) control.Call {
 // location is the result of a check.
 type location struct {
 	problem error // why the name cannot be validated, or nil
+	dns     dnsVerdict
 }
 
 func (c *controller) locateCall(q Call) control.Call {
 	byDNS := c.state.Settings.Ingress.HTTPS.UsesDNSChallenge(q.Name)
 	question := Question{Name: q.Name, Port: q.Port, Own: q.Own, Thumbprint: c.state.ACMEAccount.Thumbprint}
+	record := c.state.SiteCertificates.Get(q.Name)
 	var n *nameFacts
 	return control.NewCall(string(q.Step),
 		func(time.Time) { n = c.facts.names[q.Name]; n.begin(q.Step) },
-		func(ctx context.Context) (found location, err error) {
+		func(ctx context.Context) (location, error) {
 			if byDNS {
-				_, err = c.zoneOf(ctx, q.Name)
-				if refused, ok := errors.AsType[*cloud.RefusedError](err); ok {
-					return location{errors.New("cannot read its domain at DigitalOcean: " + refused.Message)}, nil
-				}
-				if errors.Is(err, errNoZone) {
-					return location{err}, nil
-				}
-				return found, err
+				return c.checkDNS(ctx, q, question, record)
 			}
-			return location{c.Locator.Locate(ctx, question)}, nil
+			return location{problem: c.Locator.Locate(ctx, question)}, nil
 		},
 		func(a control.Answer[location]) {
 			if n.end(a.Ended, a.Err); a.Err != nil {
 				return
 			}
 			n.located = a.Ended
+			n.dns = a.Value.dns
 			if !byDNS {
 				n.clients.observe(a.Ended, a.Value.problem)
 			}

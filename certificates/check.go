@@ -47,7 +47,7 @@ func (p *planner) checkRenewals() {
 		isThrottled := p.IsThrottled && p.https.UsesDNSChallenge(d.next.Name)
 		if !d.f.busy && !d.isInquiring && !isThrottled && p.slots > atOnce/2 && p.waitUntil(next) && p.waitUntil(d.f.until) {
 			p.slots--
-			p.out.Calls = append(p.out.Calls, Call{Step: StepLocate, Name: d.next.Name, Port: p.httpPort(), Own: p.ownAddresses()})
+			p.out.Calls = append(p.out.Calls, Call{Step: StepLocate, Name: d.next.Name, Port: p.httpPort(), Own: p.ownAddresses(), isRoutine: true})
 		}
 	}
 	r := cmp.Or(p.f.registered[p.directory], &registration{})

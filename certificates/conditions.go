@@ -48,9 +48,12 @@ func (p *planner) report(d *draft, isWanted bool) {
 		}
 		found := p.condition(EventElsewhere, c.Name, message)
 		found.Fix = "point its DNS records to the load balancers, or remove it from ingress.https.names or backend.hosts"
-		if strings.HasPrefix(c.Name, "*.") {
+		switch {
+		case d.f.dns == dnsBlocked:
+			found.Fix = "at DigitalOcean, copy the wildcard's DNS records to each of those names"
+		case strings.HasPrefix(c.Name, "*."):
 			found.Fix = "add the wildcard's domain at DigitalOcean, or list its subdomains in ingress.https.names"
-		} else if p.https.UsesDNSChallenge(c.Name) {
+		case p.https.UsesDNSChallenge(c.Name):
 			found.Fix = "add its domain at DigitalOcean, or remove it from ingress.https.dns_challenge"
 		}
 	}

@@ -107,7 +107,8 @@ type hold struct {
 
 // nameFacts are about one name.
 type nameFacts struct {
-	byDNS bool // the challenge type that located and elsewhere are about
+	byDNS bool       // the challenge type that located and elsewhere are about
+	dns   dnsVerdict // of the last check
 
 	attempts
 

@@ -63,6 +63,8 @@ type Call struct {
 	// Port and Own are for StepLocate; see Question.
 	Port string
 	Own  []netip.Addr
+	// isRoutine marks a StepLocate that no order waits for.
+	isRoutine bool
 }
 
 // Steps for the account.

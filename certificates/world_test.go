@@ -34,6 +34,7 @@ type world struct {
 	names []string
 	away  map[string]bool // names that lead elsewhere
 	nodes map[string]bool // whether each loads certificates
+	zone  string          // the operator's DNS records, as NAME/TYPE
 
 	orders  map[string]*simOrder // by address
 	invalid map[string][]time.Time
@@ -262,7 +263,8 @@ func (w *world) Texts(_ context.Context, domain, name string) (all []cloud.DNSRe
 }
 
 func (w *world) CreateRecord(_ context.Context, _ string, r cloud.DNSRecord) (cloud.DNSRecord, error) {
-	if c := w.record("*.example.org"); c.Record == nil || c.Record.Data != r.Data {
+	order := w.orders[strings.TrimPrefix(r.Data, "proof of ")]
+	if c := w.record(order.name); c.Record == nil || c.Record.Data != r.Data {
 		w.T.Fatalf("a DNS record is created that is not on record: %+v", r)
 	}
 	w.nextID++

@@ -1,6 +1,7 @@
 package digitalocean
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,11 +26,22 @@ func (c *Client) Texts(ctx context.Context, domain, name string) ([]cloud.DNSRec
 }
 
 func (c *Client) recordsOf(ctx context.Context, domain, name string, types ...string) ([]cloud.DNSRecord, error) {
+	isWanted := func(r cloud.DNSRecord) bool { return slices.Contains(types, r.Type) && strings.EqualFold(r.Name, name) }
+	return c.listRecords(ctx, domain, url.Values{"name": {fullName(domain, name)}}, isWanted)
+}
+
+// AllRecords returns the records of a domain, of every name and type, or an error, never a part.
+func (c *Client) AllRecords(ctx context.Context, domain string) ([]cloud.DNSRecord, error) {
+	return c.listRecords(ctx, domain, nil, func(cloud.DNSRecord) bool { return true })
+}
+
+func (c *Client) listRecords(ctx context.Context, domain string, q url.Values, keep func(cloud.DNSRecord) bool) ([]cloud.DNSRecord, error) {
 	if err := checkDomain("listing records", domain); err != nil {
 		return nil, err
 	}
-	read := entries[dnsRecord](c, "v2/domains/"+domain+"/records", "domain_records", url.Values{"name": {fullName(domain, name)}})
-	answer, err := listAll(ctx, "records of "+fullName(domain, name), true, read, func(r *entry[dnsRecord]) int64 { return r.value.ID })
+	subject := cmp.Or(q.Get("name"), domain)
+	read := entries[dnsRecord](c, "v2/domains/"+domain+"/records", "domain_records", q)
+	answer, err := listAll(ctx, "records of "+subject, true, read, func(r *entry[dnsRecord]) int64 { return r.value.ID })
 	if err != nil {
 		return nil, err
 	}
@@ -37,9 +49,9 @@ func (c *Client) recordsOf(ctx context.Context, domain, name string, types ...st
 	for _, r := range answer {
 		record, err := r.value.toCloud(r.err)
 		if err != nil {
-			return nil, fmt.Errorf("listing records of %s: %w", fullName(domain, name), err)
+			return nil, fmt.Errorf("listing records of %s: %w", subject, err)
 		}
-		if slices.Contains(types, record.Type) && strings.EqualFold(record.Name, name) {
+		if keep(record) {
 			all = append(all, record)
 		}
 	}

@@ -140,3 +140,14 @@ func TestSizes(t *testing.T) {
 		t.Errorf("%v, %v", got, err)
 	}
 }
+
+func TestAllRecords(t *testing.T) {
+	a, c := newAPI(t, status(200, `{"domain_records":[{"id":1,"type":"CNAME","name":"*","data":"@","ttl":60}],"meta":{"total":1}}`))
+	got, err := c.AllRecords(t.Context(), "example.com")
+	if want := []cloud.DNSRecord{{ID: 1, Type: "CNAME", Name: "*", Data: "@", TTL: 60}}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %+v, %v, want %+v", got, err, want)
+	}
+	if want := "GET /below/v2/domains/example.com/records?page=1&per_page=200"; a.sent()[0] != want {
+		t.Errorf("got %q, want %q", a.sent()[0], want)
+	}
+}
