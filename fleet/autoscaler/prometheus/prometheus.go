@@ -97,8 +97,8 @@ func decode(text []byte) (float64, error) {
 	if err == nil && (math.IsNaN(value) || math.IsInf(value, 0)) {
 		err = fmt.Errorf("the result is %s", number)
 	}
-	if err == nil && value < 0 { // exporters report errors as -1
-		err = fmt.Errorf("the result is %s, but a load cannot be negative: check the exporter, or use clamp_min(QUERY, 0)", number)
+	if err == nil && value == -1 { // any other negative number is more likely a difference, which means no load
+		err = fmt.Errorf("the result is %s, which exporters use for errors: check the exporter, or use clamp_min(QUERY, 0)", number)
 	}
 	return value, err
 }

@@ -75,3 +75,10 @@ func TestCredentials(t *testing.T) {
 		}
 	}
 }
+
+func TestNegativeDifferenceIsAResult(t *testing.T) {
+	got, err := decode([]byte(`{"status":"success","data":{"resultType":"scalar","result":[1,"-40"]}}`))
+	if err != nil || got != -40 {
+		t.Errorf("got %v and error %v, want -40 and none", got, err)
+	}
+}
