@@ -119,3 +119,33 @@ func TestRepeatedBackendChangeOnTwoNodesIsJudgedByRequests(t *testing.T) {
 		s.expect(4, apply, "unchanged", "stays in effect")
 	})
 }
+
+// A pipeline applies its file, and then deploys the image that ends the outage.
+func TestUnchangedFileDoesNotBlockHotfix(t *testing.T) {
+	for name, option := range map[string]string{"first backend": "", "backend that has worked": "timeout: 9s, "} {
+		t.Run(name, func(t *testing.T) {
+			run(t, shop("min: 1"), func(s site) {
+				defer s.StartClients("shop").Stop()
+				time.Sleep(15 * time.Second)
+				apply := "apply -f " + s.file("pools:\n"+strings.Replace(shop("min: 1"), "backend: {", "backend: {"+option, 1))
+				s.expect(0, apply)
+
+				s.script("shop", "v1", failsAll)
+				time.Sleep(20 * time.Second)
+				s.expect(0, apply+" --timeout 10s", "unchanged", "most of the recent requests to pool shop failed")
+				s.expect(0, "deploy shop shop:v2")
+			})
+		})
+	}
+}
+
+func TestBackendChangeIsJudgedWhenRepeatedAtOnce(t *testing.T) {
+	run(t, shop("min: 1"), func(s site) {
+		defer s.StartClients("shop").Stop()
+		time.Sleep(15 * time.Second)
+		s.sendBackend(&pb.Backend{MaxConnections: 100})
+		time.Sleep(2 * time.Second)
+		s.script("shop", "v1", failsAll)
+		s.wantResult(s.sendBackend(&pb.Backend{MaxConnections: 100}), failed)
+	})
+}

@@ -68,6 +68,8 @@ func (s *Service) withRequestWatch(pool string, inner operation) operation {
 			return watching, next, api.OperationStopped(api.PoolName(pool), why, fix)
 		case result == verdict.Unknown && now.Sub(start) < maxRequestWatchTime:
 			return watching, now.Add(trafficPeriod), nil
+		case result == verdict.Good:
+			s.Views.AcceptBackend(pool, start)
 		}
 		return m, next, nil
 	}

@@ -25,8 +25,9 @@ type Builder struct {
 	// Outcomes returns a copy of what became of this node's latest requests to a pool. It is nil if that is unknown.
 	Outcomes func(pool string) verdict.Window
 
-	etags  poolETags
-	hashes templateHashes
+	etags    poolETags
+	hashes   templateHashes
+	unproven unprovenBackends
 }
 
 // poolETags caches etags and redacted templates, so that each status and list does not hash the user data again.

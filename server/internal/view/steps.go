@@ -13,7 +13,7 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// PoolSteps returns what a request for a pool waits for. after is the state with the change.
+// PoolSteps returns what a request for a pool waits for. after is the state with the change. A dry run must not call it.
 func (b *Builder) PoolSteps(after *inventory.State, asked change.Request, res *pb.PoolChange) []change.Step {
 	name := api.ID(res.GetPool().GetName())
 	p := after.Pools.Get(name)
@@ -21,7 +21,7 @@ func (b *Builder) PoolSteps(after *inventory.State, asked change.Request, res *p
 		return []change.Step{{Kind: change.Apply, Pool: name}}
 	}
 	steps := change.ForPool(asked, res, b.FullPool(after, p, false))
-	if b.needsRequestWatch(after, res) {
+	if b.recordBackendChange(after, res) {
 		for i := range steps {
 			steps[i].WatchesRequests = steps[i].Kind == change.Apply
 		}
@@ -39,10 +39,7 @@ func (b *Builder) PoolSteps(after *inventory.State, asked change.Request, res *p
 			steps = append(steps, change.Step{Kind: change.Verdict, Pool: name, Subject: p.Name})
 		}
 	}
-	if b.mayRepeatFailedBackend(after, p, asked) {
-		steps = append(steps, change.Step{Kind: change.Apply, Pool: name, WatchesRequests: true})
-	}
-	return steps
+	return append(steps, b.repeatedBackendSteps(after, p, asked)...)
 }
 
 // ReleaseOutcome returns RolloutOutcome for a pool's latest rollout.
@@ -65,31 +62,48 @@ func RolloutOutcome(r *pb.Rollout) string {
 	return api.OutcomeComplete
 }
 
-// needsRequestWatch reports whether a call changes the backend of a working site, while there is no second node for a trial.
-func (b *Builder) needsRequestWatch(after *inventory.State, res *pb.PoolChange) bool {
-	pool := api.ID(res.GetPool().GetName())
-	switch {
-	case after.Nodes.Len() > 1, !change.ChangesStagedField(res):
-		return false
-	case res.GetGeneration() > 0: // the rollout guard watches it
-		return false
-	case b.isFailing(after, pool): // the change is not the cause
+// recordBackendChange remembers a backend change that nothing else judges, and reports whether its operation must watch the requests.
+func (b *Builder) recordBackendChange(after *inventory.State, res *pb.PoolChange) (isWatched bool) {
+	if !change.ChangesStagedField(res) && !res.GetCreated() {
 		return false
 	}
-	return b.HasRequests != nil && b.HasRequests(pool)
+
+	pool := api.ID(res.GetPool().GetName())
+	hasTrial := after.Nodes.Len() > 1 && after.StagedBackends.Get(pool).IsPending()
+	hasRelease := res.GetCreated() || res.GetGeneration() > 0
+	failedBefore := b.isFailing(after, pool)
+	if hasTrial || hasRelease || failedBefore {
+		b.AcceptBackend(pool, time.Now())
+		return false
+	}
+
+	hasRequests := b.HasRequests != nil && b.HasRequests(pool)
+	isWatched = hasRequests && after.Nodes.Len() <= 1
+	b.unproven.put(pool, isWatched)
+	return isWatched
 }
 
-// mayRepeatFailedBackend reports whether a call that changes nothing asks for a backend with which most requests fail.
-func (b *Builder) mayRepeatFailedBackend(st *inventory.State, p *inventory.Pool, asked change.Request) bool {
+// repeatedBackendSteps returns the steps by which a call that changes nothing judges an unproven backend again. Any other outage is only
+// a warning, because the pipeline's next command may deploy the fix.
+func (b *Builder) repeatedBackendSteps(st *inventory.State, p *inventory.Pool, asked change.Request) []change.Step {
 	switch r := release.CurrentRollout(st, p); {
 	case asked.IsDeploy, asked.IsOutsideTrial, asked.IsRestore:
-		return false
+		return nil
 	case r.SkipsGuard: // the operator has accepted that this release fails requests
-		return false
+		return nil
 	case release.IsInProgress(r), serving.IsInMaintenance(p):
-		return false
+		return nil
 	}
-	return b.isFailing(st, p.Name)
+
+	isFailing := b.isFailing(st, p.Name)
+	if backend, isUnproven := b.unproven.get(p.Name); isUnproven && (backend.isWatched || isFailing) {
+		return []change.Step{{Kind: change.Apply, Pool: p.Name, WatchesRequests: true}}
+	}
+	if !isFailing {
+		return nil
+	}
+	text := "most of the recent requests to pool " + p.Name + " failed: see `doproxy logs --pool " + p.Name + "`"
+	return []change.Step{{Kind: change.Warning, Pool: p.Name, Subject: text}}
 }
 
 func (b *Builder) isFailing(st *inventory.State, pool string) bool {
