@@ -77,3 +77,37 @@ func TestFailedDeployKeepsUnfinishedRemovalOfAccess(t *testing.T) {
 		})
 	}
 }
+
+func TestOperatorRollsBackReleaseAndKeepsAddedTag(t *testing.T) {
+	pools := shop("min: 1") + jobs("min: 1")
+	tagged := strings.ReplaceAll(pools, "tags: [", "tags: [audited, ")
+	for name, fail := range map[string]func(site){
+		"completed": func(s site) {
+			s.expect(0, "apply -f "+s.file("pools:\n"+strings.Replace(tagged, "shop:v1", "shop:v2", 1)))
+			s.script("shop", "v2", failsAll)
+		},
+		"paused": func(s site) {
+			s.script("shop", "v2", failsAll)
+			s.expect(0, "apply --no-wait -f "+s.file("pools:\n"+tagged))
+			s.expect(4, "deploy shop shop:v2", "doproxy rollback shop")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, pools, func(s site) {
+				token := filepath.Join(s.t.TempDir(), "token")
+				s.expect(0, "token create --name ci --role operator --pool shop --pool jobs --output-file "+token)
+				fail(s)
+
+				s.wantWithout(s.expect(0, "rollback shop --no-wait --token-file "+token), "tags:")
+				s.expect(0, "rollout pause shop")
+				s.try("rollback shop --to 1 --no-wait --token-file " + token) // it is joined or rejected, and removes no tag
+				s.expect(0, "rollout resume shop")
+
+				s.wantGoodResponses()
+				s.expect(0, "pool show -o yaml shop", "audited", "shop:v1")
+				s.expect(0, "pool show -o yaml jobs", "audited")
+				s.expect(8, "rollback shop --to 1 --token-file "+token, "template.tags")
+			})
+		})
+	}
+}

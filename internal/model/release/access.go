@@ -42,6 +42,31 @@ func haveSameItems(a, b []string) bool {
 	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }
 
+// WithAdditions returns an earlier template with the current tags and SSH keys, where those lists have only grown.
+func WithAdditions(earlier inventory.Template, current *inventory.Template) inventory.Template {
+	if isSubset(earlier.Tags, current.Tags) {
+		earlier.Tags = current.Tags
+	}
+	hadOwnKeys := len(earlier.SSHKeys) > 0 // a pool's first key removes the default ones
+	if hadOwnKeys && isSubset(earlier.SSHKeys, current.SSHKeys) {
+		earlier.SSHKeys = current.SSHKeys
+	}
+	return earlier
+}
+
+func isSubset(part, whole []string) bool {
+	return !slices.ContainsFunc(part, func(item string) bool { return !slices.Contains(whole, item) })
+}
+
+// HasKeptAdditions reports whether a generation is a rollback with other tags or SSH keys than the one that it restored.
+func HasKeptAdditions(st *inventory.State, g *inventory.Generation) bool {
+	restored := st.Generation(g.Pool, g.Restored)
+	if restored == nil {
+		return false
+	}
+	return !haveSameItems(restored.Template.Tags, g.Template.Tags) || !haveSameItems(restored.Template.SSHKeys, g.Template.SSHKeys)
+}
+
 // CarriesAccessChange reports whether the rollout of a pool, or of one that is linked to it, took over a change of access from the rollout
 // that it superseded. A rollback would undo that change, and whoever made it would not be told.
 func CarriesAccessChange(st *inventory.State, p *inventory.Pool) bool {

@@ -36,6 +36,8 @@ type Intent struct {
 	Cause  *inventory.Cause
 	// SkipsGuard turns off the rollout guard and the canary for this release.
 	SkipsGuard bool
+	// KeepsAdditions makes an Undo keep the tags and SSH keys that were added since Target.
+	KeepsAdditions bool
 }
 
 // Begin returns all writes of an intent. They always have the pool, and have generations only if a rollout begins. A rollout in progress
@@ -69,6 +71,9 @@ func resolve(st *inventory.State, in Intent) (*inventory.Pool, origin) {
 	switch in.Kind {
 	case Undo:
 		next.RestoreTemplate(in.Target)
+		if in.KeepsAdditions {
+			next.Template = WithAdditions(next.Template, &in.Pool.Template)
+		}
 		return next, origin{inventory.TriggerUndo, in.Target.Number}
 	case Revert:
 		next.RestoreTemplate(in.Target)

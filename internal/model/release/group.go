@@ -81,6 +81,9 @@ func takeRelease(st *inventory.State, next, source *inventory.Pool) origin {
 	case Same(current.Template.Container, shared):
 	case isRollback(begun) && earlier != nil:
 		next.RestoreTemplate(earlier)
+		if HasKeptAdditions(st, begun) {
+			next.Template = WithAdditions(next.Template, &current.Template)
+		}
 		next.Awaits = inventory.AwaitedRelease{}
 		result = origin{begun.Trigger, earlier.Number}
 	default:

@@ -278,11 +278,10 @@ func (s *Service) UndoRollout(ctx context.Context, req *pb.UndoRolloutRequest) (
 		if release.LeavesSource(c.pool, restored) {
 			return nil, releaser.ErrLinked(c.pool)
 		}
-		if err := checkAccess(ctx, c, restored); err != nil {
+		intent, next, err := permittedUndo(ctx, c, restored)
+		if err != nil {
 			return nil, err
 		}
-		next := *c.pool
-		next.RestoreTemplate(restored)
 		if err := rejected[restored.Number]; err != nil {
 			return nil, err
 		}
@@ -292,7 +291,7 @@ func (s *Service) UndoRollout(ctx context.Context, req *pb.UndoRolloutRequest) (
 				m.Changes = append(m.Changes, other)
 			}
 		}
-		if m.Rollout, m.Forecast, err = s.beginRollout(ctx, c, release.Intent{Kind: release.Undo, Pool: c.pool, Target: restored}); err != nil {
+		if m.Rollout, m.Forecast, err = s.beginRollout(ctx, c, intent); err != nil {
 			return nil, err
 		}
 		c.event = &inventory.Event{Type: condition.RolloutUndone, Pool: next.Name, Message: fmt.Sprintf(

@@ -11,19 +11,39 @@ import (
 	"github.com/doproxy/doproxy/server/auth"
 )
 
+// permittedUndo returns the rollback to a generation that the caller may make, and the pool after it. An operator's rollback keeps the
+// tags and keys that an admin has added, if that leaves anything to roll back.
+func permittedUndo(ctx context.Context, c *rolloutChange, target *inventory.Generation) (release.Intent, inventory.Pool, error) {
+	in := release.Intent{Kind: release.Undo, Pool: c.pool, Target: target}
+	next := *c.pool
+	next.RestoreTemplate(target)
+	denial := checkAccess(ctx, c, in, &target.Template)
+	if denial == nil {
+		return in, next, nil
+	}
+
+	in.KeepsAdditions = true
+	next.Template = release.WithAdditions(next.Template, &c.pool.Template)
+	if next.Template.IsEquivalent(&c.pool.Template) {
+		return in, next, denial
+	}
+	return in, next, checkAccess(ctx, c, in, &next.Template)
+}
+
 // checkAccess rejects a rollback by which an operator would change who has access, in the pool or in one that is linked to it.
-func checkAccess(ctx context.Context, c *rolloutChange, target *inventory.Generation) error {
+func checkAccess(ctx context.Context, c *rolloutChange, in release.Intent, template *inventory.Template) error {
+	target := in.Target
 	if g := abandonsTo(c.st, c.pool); g != nil && g.Number == target.Number {
 		return nil
 	}
 
 	identity := auth.FromContext(ctx)
 	advice := adviseImageOnly(c.pool, target)
-	if field := adminField(c.st, c.pool, &target.Template); field != "" {
+	if field := adminField(c.st, c.pool, template); field != "" {
 		return identity.CheckAccessRollback(c.pool.Name, field, advice)
 	}
 
-	after := release.Begin(c.st, release.Intent{Kind: release.Undo, Pool: c.pool, Target: target}, c.now).ApplyTo(c.st)
+	after := release.Begin(c.st, in, c.now).ApplyTo(c.st)
 	for _, linked := range release.Linked(after, c.pool.Name) {
 		next := cmp.Or(release.Follow(after, linked, c.now).Pool, linked)
 		if field := adminField(c.st, linked, &next.Template); field != "" {
@@ -47,6 +67,9 @@ func adminField(st *inventory.State, p *inventory.Pool, next *inventory.Template
 func abandonsTo(st *inventory.State, p *inventory.Pool) *inventory.Generation {
 	r := release.CurrentRollout(st, p)
 	if !release.IsInProgress(r) || release.CarriesAccessChange(st, p) {
+		return nil
+	}
+	if g := st.Generation(p.Name, r.Generation); g != nil && release.HasKeptAdditions(st, g) {
 		return nil
 	}
 	return release.LastGood(st, r)
