@@ -1,6 +1,8 @@
 package container_test
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -51,20 +53,37 @@ func TestOtherExitsAreCrashes(t *testing.T) {
 	}
 }
 
+// detached runs a worker as the second child of the init process, which is what an orphan becomes. The first child is the command.
+const detached = `exec ./podman-init -c 'sh command & first=$!; sh worker & wait $first'`
+
+// bootWorker runs a script that starts `sh worker`. That worker is busy until the file finished exists, and records its events in seen.
+func bootWorker(t *testing.T, script, command string) *droplet {
+	t.Helper()
+	d := newDroplet(t, unit.Config{IsWorker: true, Command: shell(script)})
+	d.write("worker", `trap 'echo signal >>seen; echo finishing' TERM; echo up
+		until [ -e finished ]; do sleep 0.05; done; echo last line; echo done >>seen`)
+	d.write("command", command)
+	d.write("podman-init", d.read("bin/sh"))
+	d.check(os.Chmod(filepath.Join(d.root, "podman-init"), 0o700))
+	d.boot()
+	d.awaitLine(unit.AppLog, "up")
+	return d
+}
+
 func TestStopSignalReachesAWorkerBelowAShell(t *testing.T) {
 	t.Parallel()
-	const worker = `trap 'echo signal >>seen; echo finishing' TERM; echo up; until [ -e finished ]; do sleep 0.05; done; echo done >>seen`
 	for name, script := range map[string]string{
 		"a loop":                 "while true; do sh worker; done",
 		"two shells":             "bash -c 'sh worker; sh worker'; exit",
 		"a shell that passes it": `trap 'kill $!' TERM; sh worker & wait; wait`,
+		"first in a pipeline":    "sh worker 2>&1 | cat | cat",
+		"last in a pipeline":     "sleep 1000 | sh worker",
+		"process substitution":   "exec bash -c 'exec > >(cat); sh worker; exit'",
+		"detached":               detached,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			d := newDroplet(t, unit.Config{IsWorker: true, Command: shell(script)})
-			d.write("worker", worker)
-			d.boot()
-			d.awaitLine(unit.AppLog, "up")
+			d := bootWorker(t, script, "sleep 1000")
 
 			d.do(unit.StopApp)
 			d.awaitLine(unit.AppLog, "finishing")
@@ -75,4 +94,29 @@ func TestStopSignalReachesAWorkerBelowAShell(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The command may need a daemon, such as a database proxy, for its last job.
+func TestDaemonIsStoppedAfterTheCommand(t *testing.T) {
+	t.Parallel()
+	d := bootWorker(t, detached, `trap 'sleep 1; echo command >>seen; exit' TERM; echo ready; while true; do sleep 0.05; done`)
+	d.awaitLine(unit.AppLog, "ready")
+
+	d.do(unit.StopApp)
+	d.awaitLine(unit.AppLog, "finishing")
+	if got, want := d.read("seen"), "command\nsignal\n"; got != want {
+		t.Errorf("the processes recorded %q, want %q", got, want)
+	}
+}
+
+func TestKillEndsTheWaitForADaemon(t *testing.T) {
+	t.Parallel()
+	// Without a PID namespace the daemon survives, so it must not hold the container's output open.
+	d := bootWorker(t, "echo up; "+detached+" >output 2>&1", "sleep 1000")
+	d.await(func(unit.Status) bool { return d.read("output") != "" })
+
+	d.do(unit.StopApp)
+	d.await(func(unit.Status) bool { return d.read("seen") != "" })
+	d.do(unit.KillApp)
+	d.awaitState(unit.Stopped)
 }

@@ -109,7 +109,8 @@ func zipapp() []byte {
 		add(file.Name(), minifyPython(string(source)))
 	}
 	script, _ := deploy.Files.ReadFile("install-packages")
-	add("install-packages", withoutCommentLines(string(script)))
+	once, _, _ := strings.Cut(string(script), "\ndeadline=") // the unit passes --once, which exits before that line
+	add("install-packages", withoutCommentLines(once+"\n"))
 
 	_ = w.Close()
 	return archive.Bytes()

@@ -129,6 +129,7 @@ class Host:
     def attach(self, name: str, log: Log, due_signal: Callable[[], int]) -> int:
         """Runs a created container, and returns its exit code. It sends each signal that due_signal returns, once."""
         exited = threading.Event()
+        killed = threading.Event()
 
         def watch() -> None:
             sent: set[int] = set()
@@ -138,9 +139,10 @@ class Host:
                     if (number := due_signal()) and number not in sent:
                         pid = int((self.memory / name).read_text())
                         if number == signal.SIGKILL:
+                            killed.set()
                             os.kill(pid, number)
                         else:
-                            spawn(stop, pid, number)
+                            spawn(stop, pid, number, killed)
                         sent.add(number)
 
         spawn(watch)

@@ -22,10 +22,30 @@ def ptrace(request: int, pid: int, data: int) -> None:
         raise OSError
 
 
-def has_children(pid: int) -> bool:
-    """Reports whether a process has a child that is not a zombie. The orphans of a container are children of its first process."""
-    children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
-    return any(b") Z " not in Path(f"/proc/{child}/stat").read_bytes() for child in children)
+def await_exit(pid: int) -> None:
+    """Returns when a traced process is about to exit. The orphans of a container are children of its first process."""
+    while True:
+        _, status = os.waitpid(pid, 0)
+        event = status >> 16
+        if event == PTRACE_EVENT_EXIT:
+            break
+        ptrace(PTRACE_CONT, pid, 0 if event else os.WSTOPSIG(status))  # a stop without an event is a signal to pass on
+
+
+def stat(pid: int | str) -> list[str]:
+    """Returns the fields of /proc/PID/stat from the third on. See proc_pid_stat(5)."""
+    return Path(f"/proc/{pid}/stat").read_text(errors="replace").split(")")[-1].split()
+
+
+def children(pid: int) -> list[int]:
+    """Returns those that have not exited, oldest first."""
+    result = []
+    for name in filter(str.isdigit, os.listdir("/proc")):
+        with contextlib.suppress(OSError, ValueError):
+            state, parent, *rest = stat(name)
+            if int(parent) == pid and state != "Z":
+                result.append((int(rest[17]), int(name)))  # the start time
+    return [pid for _, pid in sorted(result)]
 
 
 class Leftovers:
@@ -47,14 +67,9 @@ class Leftovers:
 
     def trace(self, pid: int) -> None:
         ptrace(PTRACE_SEIZE, pid, PTRACE_O_TRACEEXIT)
-        while True:
-            _, status = os.waitpid(pid, 0)
-            event = status >> 16
-            if event == PTRACE_EVENT_EXIT:
-                break
-            ptrace(PTRACE_CONT, pid, 0 if event else os.WSTOPSIG(status))  # a stop without an event is a signal to pass on
+        await_exit(pid)
 
-        if has_children(pid):
+        if children(pid):
             time.sleep(GRACE)
-            self.found = has_children(pid)
+            self.found = bool(children(pid))
         ptrace(PTRACE_DETACH, pid, 0)

@@ -2,28 +2,13 @@
 import contextlib
 import os
 import signal
-import time
+import threading
 from pathlib import Path
 
+from leftovers import PTRACE_DETACH, PTRACE_SEIZE, PTRACE_O_TRACEEXIT, await_exit, children, ptrace, stat
 from system import spawn
 
 SHELLS = "sh", "dash", "bash", "busybox"
-
-
-def stat(pid: int | str) -> list[str]:
-    """Returns the fields of /proc/PID/stat from the third on. See proc_pid_stat(5)."""
-    return Path(f"/proc/{pid}/stat").read_text(errors="replace").split(")")[-1].split()
-
-
-def children(pid: int) -> list[int]:
-    """Returns those that have not exited, oldest first."""
-    result = []
-    for name in filter(str.isdigit, os.listdir("/proc")):
-        with contextlib.suppress(OSError, ValueError):
-            state, parent, *rest = stat(name)
-            if int(parent) == pid and state != "Z":
-                result.append((int(rest[17]), int(name)))  # the start time
-    return [pid for _, pid in sorted(result)]
 
 
 def is_default(pid: int, number: int) -> bool:
@@ -31,21 +16,40 @@ def is_default(pid: int, number: int) -> bool:
     return number < 32 and not any(int(mask) >> (number - 1) & 1 for mask in stat(pid)[30:32])
 
 
-def stop(pid: int, number: int) -> None:
-    """Signals a process. A shell without a trap gets the signal after its children have exited."""
-    name = ""
+def link(pid: int, name: str) -> str:
+    """Returns the last element of a link's target in /proc/PID, or "" if it is unknown."""
     with contextlib.suppress(OSError):
-        name = Path(f"/proc/{pid}/exe").readlink().name
+        return Path(f"/proc/{pid}/{name}").readlink().name
+    return ""
+
+
+def stop_children(pid: int, number: int, killed: threading.Event) -> None:
+    """Stops a process's children, and waits for them. A pipe's reader, such as tee, comes after its writer, which would die without it."""
+    sent = set()
+    while not killed.wait(0.2) and (started := children(pid)):  # a fork may be in progress at first
+        outputs = [link(child, name) for child in started for name in ("fd/1", "fd/2")]
+        for child in set(started) - sent:
+            name = link(child, "fd/0")
+            if not (name.startswith("pipe:") and name in outputs):
+                spawn(stop, child, number, killed)
+                sent.add(child)
+
+
+def stop(pid: int, number: int, killed: threading.Event) -> None:
+    """Signals a process. The init process, and a shell without a trap, stay until their children have exited or `killed` is set."""
+    name = link(pid, "exe")
     with contextlib.suppress(OSError):
         if name == "podman-init" and (started := children(pid)):
-            stop(started[0], number)  # the others are orphans
+            try:
+                ptrace(PTRACE_SEIZE, pid, PTRACE_O_TRACEEXIT)  # after SIGSTOP it would not reap the daemons that a script waits for
+            finally:
+                spawn(stop, started[0], number, killed)  # the others are orphans, which the command may still need
+            await_exit(pid)
+            stop_children(pid, signal.SIGTERM, killed)  # a shell's background processes ignore SIGINT and SIGQUIT
+            ptrace(PTRACE_DETACH, pid, 0)
         elif name in SHELLS and is_default(pid, number):
             os.kill(pid, signal.SIGSTOP)  # or it would start its next command
-            time.sleep(0.2)  # a fork may be in progress
-            for child in children(pid):
-                spawn(stop, child, number)
-            while children(pid):
-                time.sleep(0.2)
+            stop_children(pid, number, killed)
             os.kill(pid, number)
             os.kill(pid, signal.SIGCONT)
         else:
