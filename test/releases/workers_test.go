@@ -223,6 +223,9 @@ func TestRollbackToAWorkerThatCrashesAfterItsStartFails(t *testing.T) {
 				})
 				defer crash.Stop()
 				s.expect(4, "rollback "+pool, "the release failed", lostDatabase)
+				if pool == "jobs" {
+					s.expect(0, "status", "`doproxy rollback jobs --to 2`")
+				}
 
 				s.expect(0, "rollback "+pool+" --to 2")
 				s.wantList("workers", s.running("jobs"), "v2")
@@ -260,4 +263,38 @@ func TestWebContainerHasItsDrainDeadlineToExit(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRolledBackWebContainerHasItsDrainDeadlineToExit(t *testing.T) {
+	const file = "min: 1, policy: {drain_deadline: 4m}"
+	slow := dosim.ContainerBehaviour{StopTime: dosim.Duration(3 * time.Minute)}
+	run(t, shop(file), func(s site) {
+		s.expect(0, "deploy shop shop:v2")
+		s.script("shop", "v2", dosim.Behaviour{Container: slow})
+		s.expect(0, "rollback shop --no-wait")
+		s.awaitVersions("v1")
+
+		time.Sleep(2 * time.Minute)
+		if got := s.State().Droplets.Get("shop-1"); got == nil || got.Stopped != "" {
+			t.Errorf("got %+v, want shop-1 with a container that is still stopping", got)
+		}
+		time.Sleep(2 * time.Minute)
+		if got := s.State().Droplets.Get("shop-1"); got != nil {
+			t.Errorf("got %+v, want shop-1 to be deleted", got)
+		}
+		s.wantConditions()
+	})
+}
+
+func TestHungContainerOfAFailedReleaseDoesNotGetItsDrainDeadline(t *testing.T) {
+	run(t, shop("min: 1, policy: {drain_deadline: 1h}"), func(s site) {
+		s.script("shop", "v2", dosim.Behaviour{ErrorRate: 1, Container: dosim.ContainerBehaviour{StopTime: dosim.Duration(time.Hour)}})
+		s.expect(0, "deploy shop shop:v2 --no-wait")
+
+		time.Sleep(8 * time.Minute)
+		s.wantList("containers", s.running("shop"), "v1")
+		if got := s.State().Droplets.Get("shop-1"); got != nil {
+			t.Errorf("got %+v, want shop-1 to be deleted", got)
+		}
+	})
 }

@@ -23,9 +23,7 @@ func Conditions(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, no
 
 	switch state := StateWith(st, p, r); {
 	case state == Failed && !p.CurrentRelease().State.NeedsOperator():
-		return found("rollout failed", condition.RolloutFailed, subject+" failed: "+r.Paused.Message, fmt.Sprintf(
-			"apply a fixed template, roll back with `doproxy rollback %s`, or retry with `doproxy rollout resume %s`",
-			ownerOfFailure(st, p), p.Name))
+		return found("rollout failed", condition.RolloutFailed, subject+" failed: "+r.Paused.Message, failureFix(st, p, r))
 	case state == SharedOutage, state == PriorOutage:
 		return found("rollout outage", condition.RolloutOutage, subject+" waits: "+r.Outage.Message, checkShared)
 	case AreReplacementsStopped(r) && replacesRoutinely(p):
@@ -81,6 +79,15 @@ func MayBeSiteDown(st *inventory.State, r *inventory.Rollout, now time.Time) boo
 	}
 	report := verdict.ReportOf(st, r.Pool)
 	return report.Requests == 0 || report.Ratio() >= verdict.Gross.Ratio
+}
+
+// failureFix returns the ways out of a failed rollout.
+func failureFix(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) string {
+	retry := "or retry with `doproxy rollout resume " + p.Name + "`"
+	if IsRollback(st, r) && p.Template.Source() == "" {
+		return ReturnAdvice(st, r) + ", " + retry
+	}
+	return fmt.Sprintf("apply a fixed template, roll back with `doproxy rollback %s`, %s", ownerOfFailure(st, p), retry)
 }
 
 // SiteDownMessage describes a rollout that EndedInOutage.

@@ -23,12 +23,23 @@ const (
 // a pool that sets a drain deadline gets that long. A faulty droplet may hang, and does not.
 func StopGrace(st *inventory.State, d *inventory.Droplet) time.Duration {
 	p := st.Pools.Get(d.Pool)
-	drained := *d
-	drained.Phase = inventory.Draining // IsFaulty reads why a droplet leaves only in this phase
-	if p == nil || !hasServed(d) || st.IsFaulty(&drained) {
+	if p == nil || !hasServed(d) || mayHang(st, d) {
 		return MinStopGrace
 	}
 	return min(max(MinStopGrace, time.Duration(p.Policy.DrainDeadline)), maxStopGrace)
+}
+
+// mayHang reports whether a droplet is faulty. A rollback counts only if the release failed: an operator may have any other reason.
+func mayHang(st *inventory.State, d *inventory.Droplet) bool {
+	drained := *d
+	drained.Phase = inventory.Draining // IsFaulty reads why a droplet leaves only in this phase
+
+	g := st.Generation(d.Pool, d.Generation)
+	hasFailed := g != nil && g.Failure != ""
+	if !hasFailed && !hasFailedRequests(g) {
+		drained.TemplateHash = "" // IsFaulty then ignores rollbacks
+	}
+	return st.IsFaulty(&drained)
 }
 
 // IsStopping reports whether a droplet that has served waits for its container to exit, for at most StopGrace.
