@@ -317,14 +317,13 @@ func (p *addressPlanner) chooseNode(q *plan, not ...string) (to, why string) {
 // addNode is what a person can do when chooseNode finds none.
 const addNode = "add a node, or return a drained one to service with `doproxy node undrain NAME`"
 
-// refusalLasts is how long a refusal keeps an address from a node. One that passes
-// counts for little while the address is at a node that serves nobody.
+// refusalLasts is how long a refusal keeps an address from a node. It is brief while the address must leave its holder.
 func (p *addressPlanner) refusalLasts(q *plan, r refusal) time.Duration {
 	switch {
-	case !r.passing:
-		return p.Settings.RefusedFor
 	case q.node() != "" && p.nodes.holderStatus(q.node()).MustLeave():
 		return busyRetry
+	case !r.passing:
+		return p.Settings.RefusedFor
 	}
 	return min(p.Settings.RefusedFor, time.Minute)
 }

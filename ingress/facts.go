@@ -83,6 +83,16 @@ func (ip *address) see(s sighting) {
 	ip.seen = s
 }
 
+// endMove forgets the failures of a move that has ended at a holder, so that they do not decide the next move.
+// The target stays known, because the address may still arrive there.
+func (ip *address) endMove(holder string) {
+	ip.tried.count = 0
+	if _, wasRefused := ip.refused[holder]; wasRefused {
+		ip.refused = own(ip.refused)
+		delete(ip.refused, holder)
+	}
+}
+
 // sighting is what the cloud said of an address.
 type sighting struct {
 	sent    time.Time // the call; zero: it was never seen
@@ -106,7 +116,7 @@ const (
 type attempt struct {
 	node    string
 	droplet int64
-	count   int       // calls for this droplet in a row
+	count   int       // calls for this droplet in a row; 0 once the move is over
 	began   time.Time // when the first of them began
 	ended   time.Time
 	outcome outcome
@@ -118,7 +128,7 @@ type attempt struct {
 // asked of what was seen after the attempt; empty is that there is hope.
 func (t attempt) reasonToGiveUp(seen sighting) string {
 	switch {
-	case t.droplet == 0, seen.missing, seen.droplet == t.droplet:
+	case t.count == 0, seen.missing, seen.droplet == t.droplet:
 		return ""
 	case (t.outcome == refused || t.outcome == occupied) && !seen.locked:
 		// Only now is it sure that the call was not refused for being needless, or
@@ -144,7 +154,7 @@ type refusal struct {
 func (f *Facts) StartAssign(a Assign, now time.Time) {
 	ip := f.addresses[a.Address]
 	ip.calling = true
-	if ip.tried.droplet != a.Droplet {
+	if ip.tried.count == 0 || ip.tried.droplet != a.Droplet {
 		ip.tried = attempt{droplet: a.Droplet, began: now, ended: ip.tried.ended}
 	}
 	ip.tried.node = a.Node

@@ -59,7 +59,7 @@ func (p *addressPlanner) isMoveObsolete(q *plan) bool {
 // hasMoveFailed reports whether the last assign failed, and a later read showed no action in progress.
 func (q *plan) hasMoveFailed() bool {
 	isAtRest := q.isFresh() && q.ip.seen.sure && !q.ip.seen.locked && !q.ip.calling
-	if !isAtRest || q.ip.tried.droplet != q.assignment().Droplet {
+	if !isAtRest || q.ip.tried.count == 0 || q.ip.tried.droplet != q.assignment().Droplet {
 		return false
 	}
 	return q.ip.tried.outcome != accepted || q.refusal() != ""
@@ -115,7 +115,10 @@ func (p *addressPlanner) moveFromLostNode(q *plan, st nodeStatus) {
 func (p *addressPlanner) lastResort(q *plan, not string) string {
 	for _, name := range p.nodes.order {
 		st := p.nodes.holderStatusFor(q, name)
-		if _, isRefused := q.ip.refused[name]; name == not || isRefused || !st.IsLastResort() {
+		if name == not || !st.IsLastResort() {
+			continue
+		}
+		if r, isRefused := q.ip.refused[name]; isRefused && !p.waitUntil(r.at.Add(p.refusalLasts(q, r))) {
 			continue
 		}
 		isOtherDroplet := st.node.Droplet != 0 && !p.nodes.sameDroplet(name, not)

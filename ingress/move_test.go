@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -75,5 +76,46 @@ func TestPlanDuringStoreMigration(t *testing.T) {
 		{"the holder serves from the previous store", func(s *scene) { migrate(s, "lb-1") }, ""},
 		{"it does not", func(s *scene) { migrate(s, "lb-3") }, "203.0.113.7 at lb-2 moves 1"},
 		{"it is drained", func(s *scene) { migrate(s, "lb-1"); s.drain("lb-1") }, "203.0.113.7 at lb-2"},
+	})
+}
+
+func TestPlanAfterEarlierRejection(t *testing.T) {
+	// reject lets DigitalOcean reject a move to lb-1, after which lb-3 keeps the address. No third node is free.
+	reject := func(s *scene, at time.Time) {
+		s.a = s.assign(ip7, "lb-3")
+		call := Assign{ip7, "lb-1", 11}
+		s.Facts.StartAssign(call, at)
+		s.Facts.EndAssign(call, answer(at, at, control.None{}, &cloud.RefusedError{Status: 422, Message: "no"}))
+		s.Facts.EndGet(ip7, answer(at, at, cloud.ReservedIP{Address: ip7, Droplet: 13}, nil))
+		s.list(map[netip.Addr]int64{ip7: 13})
+		s.drain("lb-2")
+	}
+	request := func(s *scene, to string) {
+		s.a.Want = to
+		s.Facts.Observe(s.State, noon)
+		*s.a = *Plan(s.Input).Groups[0].Writes[0].Assignment
+	}
+	arrive := func(s *scene) {
+		s.list(map[netip.Addr]int64{ip7: 11})
+		s.Facts.EndGet(ip7, answer(noon, noon, cloud.ReservedIP{Address: ip7, Droplet: 11}, nil))
+	}
+	check(t, []test{
+		{"the holder is healthy", func(s *scene) { reject(s, ago(time.Minute)) }, ""},
+		{"the holder dies", func(s *scene) {
+			reject(s, ago(time.Minute))
+			s.vanishes("lb-3", ago(30*time.Second))
+		}, "203.0.113.7 at lb-1 moves 1"},
+		{"the rejection is recent", func(s *scene) {
+			reject(s, ago(2*time.Second))
+			s.vanishes("lb-3", ago(30*time.Second))
+		}, "note ip 203.0.113.7 stays"},
+		{"the request is repeated", func(s *scene) { reject(s, ago(time.Minute)); request(s, "lb-1") }, "assign 203.0.113.7 to 11"},
+		{"it arrives after all", func(s *scene) { reject(s, ago(time.Minute)); arrive(s) }, "203.0.113.7 at lb-1"},
+		{"the rejected node has held it since", func(s *scene) {
+			reject(s, ago(time.Minute))
+			arrive(s)
+			s.a = s.assign(ip7, "lb-1")
+			request(s, "lb-3")
+		}, "assign 203.0.113.7 to 13"},
 	})
 }

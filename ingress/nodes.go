@@ -16,7 +16,7 @@ func (f *Facts) Observe(s *inventory.State, now time.Time) {
 		return
 	}
 	f.nodes.Observe(s, now)
-	f.observeRequests(s, now)
+	f.observeMoves(s, now)
 	if v := s.Verify; v != nil && v.ID != f.verify {
 		f.verify, f.verifySeen = v.ID, now
 		if v.Repair {
@@ -25,10 +25,13 @@ func (f *Facts) Observe(s *inventory.State, now time.Time) {
 	}
 }
 
-// observeRequests records since when each manual failover is pending.
-func (f *Facts) observeRequests(s *inventory.State, now time.Time) {
+// observeMoves records which moves are over, and since when each manual failover is pending.
+func (f *Facts) observeMoves(s *inventory.State, now time.Time) {
 	for at, a := range s.Assignments.All() {
 		ip := f.addresses[at]
+		if !a.Verified.IsZero() && !ip.calling {
+			ip.endMove(a.Node)
+		}
 		if a.Want != "" {
 			ip.requested = timing.Sooner(ip.requested, now)
 		} else {

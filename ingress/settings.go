@@ -42,7 +42,7 @@ type Settings struct {
 	// after the first, doubled with each more. Defaults 200 ms, 30 s.
 	RetryMin, RetryMax time.Duration
 	// RefusedFor is how long an address is not given to a node that the cloud
-	// refused it. Default 5 min.
+	// refused it, unless it must leave its holder. Default 5 min.
 	RefusedFor time.Duration
 	// Settle is how long after a DNS change's deadline the cloud's records must
 	// not show it before it is taken for not done. It must exceed the lag of the
