@@ -32,6 +32,8 @@ type Options struct {
 	Journal Journal
 	Local   Local
 	Logger  *slog.Logger
+	// CredentialState returns the inventory that tokens and certificates are checked against. The default is Mirror.State.
+	CredentialState func() *inventory.State
 
 	// Target predicts the node that a failover would choose, or returns a user-facing error. to may be inventory.AnyNode. It must not
 	// block.
@@ -126,6 +128,9 @@ func (o *Options) Validate() error {
 }
 
 func (o *Options) setDefaults() {
+	if o.CredentialState == nil {
+		o.CredentialState = o.Mirror.State
+	}
 	if o.Conditions == nil {
 		o.Conditions = func() []inventory.Condition { return nil }
 	}

@@ -81,7 +81,7 @@ func New(o Options) (*Server, error) {
 	s := &Server{endStreams: sync.OnceFunc(func() { close(stopping) })}
 	s.guard = &access.Guard{
 		Mirror: o.Mirror, Quotas: o.Quotas, Trail: o.Trail, Logger: o.Logger, Stopping: stopping,
-		Authenticator: &auth.Authenticator{Roles: o.Roles, Worker: o.Worker, State: o.Mirror.State, Now: time.Now},
+		Authenticator: &auth.Authenticator{Roles: o.Roles, Worker: o.Worker, State: o.CredentialState, Now: time.Now},
 	}
 	s.transport = &transport.Server{
 		Register: s.Register, Unary: s.guard.Unary, Stream: s.guard.Stream, EndStreams: s.endStreams,

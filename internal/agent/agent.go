@@ -15,6 +15,7 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/doproxy/doproxy/certificates"
@@ -212,6 +213,8 @@ type agent struct {
 	statistics pb.StatisticsServiceServer
 
 	switchover switchover
+	// successor mirrors the store that the inventory has moved to. It is nil without a migration.
+	successor atomic.Pointer[mirror.Mirror]
 
 	uplink *uplink.Monitor
 	// nextHandover belongs to the current term.
@@ -288,6 +291,7 @@ func (a *agent) parts() ([]part, error) {
 		{"writes", a.store.Run},
 		{"store", a.beginStore},
 		{"switchover", a.watchSwitchover},
+		{"successor", a.watchSuccessor},
 		{"haproxy", after(n.balancer.Ready(), n.haproxy.Run)},
 		{"balancer", n.balancer.Run},
 		{"requests", after(n.balancer.Ready(), n.requests.Run)},
@@ -405,7 +409,7 @@ func (a *agent) newServer(local server.Local, trail *audit.Trail) (*server.Serve
 		StoreName: a.cfg.Store, Conditions: a.conditions, Webhooks: a, Trail: trail, Quotas: a.metrics.quotas,
 		Roles: a.cfg.API.Roles, Worker: a.cfg.HAProxy.Global.User, Statistics: a.statistics, Registry: a.o.Registry,
 		PageURL: a.pageURL(), Certificate: a.o.Certificate, OnAuthorities: a.reporter.SetAuthorities, Sealer: a.o.Membership,
-		Secrets: a.secrets, Units: a.o.Units,
+		Secrets: a.secrets, Units: a.o.Units, CredentialState: a.credentialState,
 		VerifyConditions: condition.With(condition.FailsVerify),
 	}
 	if len(a.cfg.Token) > 0 {

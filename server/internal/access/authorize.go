@@ -59,7 +59,7 @@ func (s *authorizedStream) RecvMsg(m any) error {
 	trail.FromContext(s.ctx).AddRequest(m)
 	identity := auth.FromContext(s.ctx)
 	if identity.MayEnd() {
-		if err := identity.Check(s.guard.Mirror.State(), time.Now()); err != nil {
+		if err := identity.Check(s.guard.Authenticator.State(), time.Now()); err != nil {
 			return err
 		}
 	}
@@ -80,7 +80,7 @@ func (g *Guard) whileAuthenticated(ctx context.Context) (_ context.Context, end 
 		tick := time.NewTicker(checkIdentityEvery)
 		defer tick.Stop()
 		for {
-			if err := identity.Check(g.Mirror.State(), time.Now()); err != nil {
+			if err := identity.Check(g.Authenticator.State(), time.Now()); err != nil {
 				cancel(err)
 				return
 			}

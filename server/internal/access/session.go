@@ -118,7 +118,7 @@ func (g *Guard) RegisterService(desc *grpc.ServiceDesc, service any) {
 func (g *Guard) authenticateSession(ctx context.Context) (identity auth.Identity, isSession bool, err error) {
 	identity, isSession = ctx.Value(sessionKey{}).(auth.Identity)
 	if isSession {
-		err = identity.Check(g.Mirror.State(), time.Now())
+		err = identity.Check(g.Authenticator.State(), time.Now())
 	}
 	return identity, isSession, err
 }
