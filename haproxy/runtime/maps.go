@@ -22,8 +22,47 @@ func (c *Client) Map(ctx context.Context, prefix string) (id string, entries map
 	if id == "" {
 		return "", nil, nil
 	}
-	entries = map[string]string{}
-	err = c.scan(ctx, func(answer []byte) error {
+	entries, err = c.mapEntries(ctx, id)
+	return id, entries, err
+}
+
+// maxMapID limits the search for an unlisted map. HAProxy numbers maps and ACLs together, in the order of their first use.
+const maxMapID = 1024
+
+// UnlistedMap is like Map, for the map that HAProxy leaves out of its list. A map's line names every rule that uses it, and is dropped if
+// it exceeds tune.bufsize. Such a map has no visible name, so the id is empty unless there is exactly one.
+func (c *Client) UnlistedMap(ctx context.Context) (id string, entries map[string]string, err error) {
+	list, err := c.Ask(ctx, "show map")
+	if err != nil {
+		return "", nil, err
+	}
+	var commands []string
+	for number := range maxMapID {
+		if !strings.Contains(list[0], fmt.Sprintf("\n%d (", number)) {
+			commands = append(commands, fmt.Sprintf("show map #%d", number))
+		}
+	}
+	answers, err := c.Ask(ctx, commands...)
+	if err != nil {
+		return "", nil, err
+	}
+
+	var ids []string
+	for i, answer := range answers {
+		if !strings.HasPrefix(answer, "Unknown map identifier") {
+			ids = append(ids, strings.TrimPrefix(commands[i], "show map "))
+		}
+	}
+	if len(ids) != 1 {
+		return "", nil, nil
+	}
+	entries, err = c.mapEntries(ctx, ids[0])
+	return ids[0], entries, err
+}
+
+func (c *Client) mapEntries(ctx context.Context, id string) (map[string]string, error) {
+	entries := map[string]string{}
+	err := c.scan(ctx, func(answer []byte) error {
 		for line := range strings.Lines(string(answer)) {
 			words := strings.Fields(line)
 			if len(words) != 3 {
@@ -33,7 +72,7 @@ func (c *Client) Map(ctx context.Context, prefix string) (id string, entries map
 		}
 		return nil
 	}, "show map "+id)
-	return id, entries, err
+	return entries, err
 }
 
 // AddEntry adds an entry to a map that has none with this key.

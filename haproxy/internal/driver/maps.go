@@ -1,10 +1,12 @@
 package driver
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"maps"
+	"os"
 
 	"github.com/doproxy/doproxy/haproxy/internal/config"
 	"github.com/doproxy/doproxy/haproxy/runtime"
@@ -64,7 +66,7 @@ func (m *runtimeMaps) audit(ctx context.Context, worker int, hasHTTPS bool) (dri
 
 // read updates state from HAProxy and returns the entries that were expected. For a new worker, those are the ones that it has.
 func (m *runtimeMaps) read(ctx context.Context, state *runtimeMap, prefix string, worker int) (expected map[string]string, err error) {
-	id, entries, err := m.client.Map(ctx, prefix)
+	id, entries, err := m.find(ctx, prefix)
 	if err != nil {
 		return nil, err
 	}
@@ -73,6 +75,24 @@ func (m *runtimeMaps) read(ctx context.Context, state *runtimeMap, prefix string
 	}
 	*state = runtimeMap{id, entries, worker}
 	return expected, nil
+}
+
+// find returns a map of the running configuration. Every pool has rules that use the settings, so HAProxy may not list that map.
+func (m *runtimeMaps) find(ctx context.Context, prefix string) (id string, entries map[string]string, err error) {
+	id, entries, err = m.client.Map(ctx, prefix)
+	if err != nil || id != "" {
+		return id, entries, err
+	}
+	if prefix != config.SettingsMapPrefix(m.file.path) || m.isUnused(prefix) {
+		return "", nil, nil
+	}
+	return m.client.UnlistedMap(ctx)
+}
+
+// isUnused reports whether the configuration file is known not to name a map, as with some custom templates.
+func (m *runtimeMaps) isUnused(prefix string) bool {
+	content, err := os.ReadFile(m.file.path)
+	return err == nil && !bytes.Contains(content, []byte(prefix))
 }
 
 // converge gives HAProxy the entries of a configuration. Unless HAProxy's file isKnown to match it, only the secret is added.
