@@ -94,14 +94,15 @@ func TestHungRequestsAreNotLoad(t *testing.T) {
 	}
 }
 
-func TestShiftWaitsForOpenRequests(t *testing.T) {
-	const pools = `
+const ownerOfShop = `
 - {name: blue, min: 1, template: {container: {image: 'shop:v1', port: 8080}},
    backend: {hosts: [blue.test], health_path: /health, split: [{pool: shop, weight: 0}]}}
 `
+
+func TestShiftWaitsForOpenRequests(t *testing.T) {
 	for path, exit := range map[string]int{"/orders": 1, "/slow?ms=25000": 0} {
 		t.Run(path, func(t *testing.T) {
-			run(t, pools+shop("min: 1, rollout: {canary: {duration: 15s}}"), func(s site) {
+			run(t, ownerOfShop+shop("min: 1, rollout: {canary: {duration: 15s}}"), func(s site) {
 				s.script("shop", "v1", dosim.Behaviour{HangsAt: "/orders"})
 				defer s.startPatientClients(time.Second, path)()
 
@@ -118,6 +119,34 @@ func TestGuardWaitsForOneOpenRequest(t *testing.T) {
 		s.awaitVersions("v1", "v2")
 		time.Sleep(12 * time.Second) // two requests fit in the rest of min_healthy_time, and one of them reaches v2
 		defer s.startPatientClients(11*time.Second, "/orders")()
+
+		s.expect(5, "rollout status shop --follow")
+	})
+}
+
+func TestShiftDeadlineWithOpenRequests(t *testing.T) {
+	for path, exit := range map[string]int{"/orders": 1, "/slow?ms=25000": 0} {
+		t.Run(path, func(t *testing.T) {
+			run(t, ownerOfShop+shop("min: 1, rollout: {canary: {duration: 15s, deadline: 1m}}"), func(s site) {
+				s.script("shop", "v1", dosim.Behaviour{HangsAt: "/orders"})
+				stop := make(chan func(), 1)
+				// Fewer than half of the requests have timed out by the deadline.
+				time.AfterFunc(10*time.Second, func() { stop <- s.startPatientClients(7*time.Second, path) })
+				defer func() { (<-stop)() }()
+
+				s.expect(exit, "traffic blue shop=100")
+			})
+		})
+	}
+}
+
+func TestGuardWaitsForFirstClient(t *testing.T) {
+	run(t, shop("min: 4, rollout: {max_surge: 100%}"), func(s site) {
+		s.script("shop", "v2", dosim.Behaviour{HangsAt: "/orders"})
+		s.expect(0, "deploy shop shop:v2 --no-wait")
+		s.awaitVersions("v1", "v1", "v1", "v1", "v2", "v2", "v2", "v2")
+		time.Sleep(5 * time.Second)
+		defer s.startPatientClients(13*time.Second, "/orders")() // the old droplets have the first turns
 
 		s.expect(5, "rollout status shop --follow")
 	})

@@ -25,7 +25,7 @@ func judge(v control.View, p *inventory.Pool, c *verdict.Comparison) (passed boo
 	}
 	if s.Weights[s.Candidate] == 100 {
 		r := alone.Judge(c.Subject, v.Now)
-		isSuspect := r.Counts.Ratio() > verdict.Gross.Ratio // the step waits for more requests
+		isSuspect := max(r.Counts.Ratio(), finished(v.State, p, c).Ratio()) > verdict.Gross.Ratio // the step waits for more requests
 		if r.Verdict == verdict.Bad || verdict.Gross.Judge(c.Subject, v.Now).Verdict == verdict.Bad ||
 			isSuspect && age >= time.Duration(s.Policy.Deadline) {
 			return false, describeCounts(v.State, p, r.Counts)
@@ -53,13 +53,27 @@ func awaitsResponses(v control.View, s *inventory.Shift, c *verdict.Comparison) 
 	if target == nil || v.Now.Sub(c.Since) >= min(release.TimeToFindHangs(target), time.Duration(s.Policy.Deadline)) {
 		return false
 	}
+	return verdict.Counts{Requests: c.Canary.Requests, Failures: openRequests(v.State, s.Candidate)}.Ratio() >= alone.Ratio
+}
 
-	var waiting int64
-	for of := range v.State.Samples.Values() {
-		sample := of.Pools[s.Candidate]
+// finished returns the step's requests without those that are still open.
+func finished(st *inventory.State, p *inventory.Pool, c *verdict.Comparison) verdict.Counts {
+	counts := verdict.Count(c.Canary)
+	for of := range st.Samples.Values() {
+		if of.Pools[p.Name].Split != nil { // split routes are counted from the access log, which has no open requests
+			return counts
+		}
+	}
+	counts.Requests = max(counts.Failures, counts.Requests-openRequests(st, p.Shift.Candidate))
+	return counts
+}
+
+func openRequests(st *inventory.State, pool string) (waiting int64) {
+	for of := range st.Samples.Values() {
+		sample := of.Pools[pool]
 		waiting += verdict.Waiting(analysis.Total(sample), sample) + int64(sample.Queued)
 	}
-	return verdict.Counts{Requests: c.Canary.Requests, Failures: waiting}.Ratio() >= alone.Ratio
+	return waiting
 }
 
 func describeCounts(st *inventory.State, p *inventory.Pool, c verdict.Counts) string {

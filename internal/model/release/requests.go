@@ -48,6 +48,7 @@ func (m *machine) judgeRequests() Decision {
 		hasBaseline:  m.isAnyOldUp() && !m.isRollingBack(), // a rollback is watched, and never stopped
 		patience:     patience(m.Pool),
 		maxPatience:  maxPatience(m.Pool),
+		firstClient:  timeToFirstClient(m.Pool),
 	})
 	isInformed := m.hasPassed(m.informedAt()) && !w.awaitsResponse()
 	isUndecided := !isInformed || decision.Verdict == Pending
@@ -92,6 +93,7 @@ type situation struct {
 	hasBaseline  bool // old droplets could take the traffic back
 	patience     time.Duration
 	maxPatience  time.Duration
+	firstClient  time.Duration // see timeToFirstClient
 }
 
 // judge decides by clients' requests, and by probes while too few of those succeed.

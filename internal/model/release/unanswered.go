@@ -28,6 +28,18 @@ func maxPatience(p *inventory.Pool) time.Duration {
 	return time.Duration(p.RolloutWithDefaults().HealthyDeadline) / 2
 }
 
+// timeToFirstClient returns how long the verdict waits for a client to reach the new droplets. Slow start can keep all of them away.
+func timeToFirstClient(p *inventory.Pool) time.Duration {
+	policy := p.RolloutWithDefaults()
+	return min(time.Duration(policy.WeightRamp+2*policy.MinHealthyTime), patience(p))
+}
+
+// isPassedOver reports whether the pool has clients, and all of them have gone to the old droplets.
+func (w *Watch) isPassedOver() bool {
+	hasHadClient := w.clients.Canary.Requests > 0 || w.finished.Requests > 0
+	return !hasHadClient && w.clients.Stable.Requests > 1
+}
+
 // worstCase returns the counts of a sample if all of its unanswered requests fail.
 func worstCase(s inventory.GenerationSample) verdict.Counts {
 	unanswered := max(0, s.Unfinished) // it is negative if requests from before the watch have ended
@@ -57,6 +69,9 @@ func (w *Watch) mayHang() bool {
 func (w *Watch) awaitsClients(now time.Time, s situation) bool {
 	if !s.hasBaseline || s.isRollback || w.areOldBroken(now) {
 		return false
+	}
+	if w.isPassedOver() && now.Sub(w.since) < s.firstClient {
+		return true
 	}
 	if w.hasServedNobody() && w.finished.Failures > 0 { // a quiet site takes longer to have enough timeouts
 		return now.Sub(w.since) < s.maxPatience

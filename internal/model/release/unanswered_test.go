@@ -12,7 +12,7 @@ func TestUnansweredRequests(t *testing.T) {
 	type sample = inventory.GenerationSample
 	answered := sample{Requests: 20}
 	hanging := sample{Requests: 20, Unfinished: 20}
-	deploy := situation{hasBaseline: true, patience: maxSuspicion}
+	deploy := situation{hasBaseline: true, patience: maxSuspicion, firstClient: maxSuspicion}
 	for name, test := range map[string]struct {
 		old, latest sample
 		situation   situation
@@ -23,6 +23,9 @@ func TestUnansweredRequests(t *testing.T) {
 		"one client hung up":    {answered, sample{Requests: 1, Unfinished: 1}, deploy, Proven},
 		"always abandoned":      {hanging, hanging, deploy, Proven},
 		"the old droplets fail": {sample{Requests: 20, ServerErrors: 20}, hanging, deploy, Proven},
+		"no client yet":         {answered, sample{}, deploy, Pending},
+		"no client in time":     {answered, sample{}, situation{hasBaseline: true, firstClient: time.Second}, Proven},
+		"one visitor":           {sample{Requests: 1}, sample{}, deploy, Proven},
 		"no samples":            {sample{}, sample{}, deploy, Proven},
 		"the wait is over":      {answered, hanging, situation{hasBaseline: true, patience: time.Second}, Unknown},
 		"no old droplet":        {answered, hanging, situation{patience: maxSuspicion}, Unknown},
