@@ -152,14 +152,9 @@ func (t *tracker) announceForm(v control.View, i *inventory.Incident, active map
 	return g
 }
 
-// failedFailovers name a node, but mean that the cluster cannot send its clients to the right one.
-var failedFailovers = []inventory.EventType{
-	condition.IngressStays, condition.IngressFailing, condition.IngressDiffers, condition.DNSKept, condition.DNSFailing,
-}
-
 func isSilenced(v control.View, c inventory.Condition) bool {
 	// Whoever silences one of several nodes expects the others to take its traffic.
-	if v.State.Members.Len() > 1 && slices.Contains(failedFailovers, c.Type) {
+	if v.State.Members.Len() > 1 && condition.Of(c.Type).Has(condition.FailedFailover) {
 		return false
 	}
 	p, m, now := v.State.Pools.Get(c.Pool), v.State.Members.Get(c.Node), v.Now.Add(v.WallAhead)

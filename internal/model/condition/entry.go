@@ -116,4 +116,6 @@ const (
 	IntermediateStep
 	// RemovalStep marks an event of a droplet's removal.
 	RemovalStep
+	// FailedFailover marks a sign that clients cannot be sent to the right node. A silence of one of several nodes does not mute it.
+	FailedFailover
 )

@@ -50,6 +50,7 @@ var ingressTypes = []Entry{
 		Fix:        "Run doproxy resume.",
 		Parameters: []string{inventory.ParameterAddress},
 		Family:     Suspension,
+		Traits:     FailedFailover,
 		Guide:      Guide{Actions: []Action{Resume}, ReplacesFix: true},
 	},
 	{
@@ -57,6 +58,7 @@ var ingressTypes = []Entry{
 		Meaning:    "A reserved IP call failed and is retried.",
 		Fix:        "Correct the cause in the message.",
 		Parameters: []string{inventory.ParameterAddress},
+		Traits:     FailedFailover,
 		Guide:      Guide{Links: []Link{ToAddresses}},
 	},
 	{
@@ -91,6 +93,7 @@ var ingressTypes = []Entry{
 		Meaning:    "A reserved IP needs a node but cannot move.",
 		Fix:        "Repair or add a node.",
 		Parameters: []string{inventory.ParameterAddress},
+		Traits:     FailedFailover,
 		Guide:      Guide{Links: []Link{ToAddresses}},
 	},
 	{
@@ -104,6 +107,7 @@ var ingressTypes = []Entry{
 		Type: DNSFailing, Kind: Condition, Severity: Warning,
 		Meaning: "A DNS change failed and is retried.",
 		Fix:     "Correct the cause in the message.",
+		Traits:  FailedFailover,
 		Guide:   Guide{Links: []Link{ToAddresses}},
 	},
 	{
@@ -124,6 +128,7 @@ var ingressTypes = []Entry{
 		Type: DNSKept, Kind: Condition, Severity: Warning,
 		Meaning: "A DNS record is not removed because it is the last of its type that points to a node, or changes are paused.",
 		Fix:     "Repair or add a node, or run doproxy resume.",
+		Traits:  FailedFailover,
 		Guide:   Guide{Links: []Link{ToAddresses}},
 	},
 	{
