@@ -211,3 +211,31 @@ func (p *scenePool) checkCookie(name string, isSet bool) {
 	p.equal("a new client gets "+name, sets(""), isSet)
 	p.equal("a returning client gets "+name, sets("Cookie: "+name+"=0\r\n"), false)
 }
+
+// HAProxy does not list a map that several hundred rules use.
+func TestSettingsChangeWithManyPools(t *testing.T) {
+	t.Parallel()
+	r := newSplitRig(t, "blue", "green")
+	for i := range 400 {
+		idle := r.cfg.Backends[1]
+		idle.Name = fmt.Sprint("idle", i)
+		idle.Servers = nil
+		r.cfg.Backends = append(r.cfg.Backends, idle)
+	}
+	r.start()
+
+	for _, step := range []struct {
+		weight int
+		want   string
+	}{{0, "blue"}, {100, "green"}, {0, "blue"}} {
+		r.cfg.Backends[0].Options.Split = []inventory.SplitTarget{{Pool: "green", Weight: step.weight}}
+		r.apply()
+		r.expectResponders("Cookie: a=b", step.want)
+	}
+	r.cfg.Backends[0].Maintenance.IsOn = true
+	r.apply()
+	r.expectResponders("Cookie: a=b", "503 Service Unavailable")
+	if got := r.sync.Status().Reloads; got != 0 {
+		t.Errorf("got %d reloads, want 0", got)
+	}
+}
