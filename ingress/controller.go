@@ -74,11 +74,10 @@ func (c *controller) plan(v control.View) control.Plan {
 	}
 	c.facts.Prune(v.State)
 	c.facts.Observe(v.State, v.Now)
-	in := Input{Now: v.Now, Settings: c.Settings, UID: c.UID, State: v.State, Facts: c.facts, Budget: v.Budget, shares: v.Shares}
 	if c.Migrating != nil {
-		in.migrating = c.Migrating.ServingNodes(v.State)
+		c.facts.migrating = c.Migrating.ServingNodes(v.State)
 	}
-	d := c.decide(in)
+	d := c.decide(Input{Now: v.Now, Settings: c.Settings, UID: c.UID, State: v.State, Facts: c.facts, Budget: v.Budget, shares: v.Shares})
 	plan := control.Plan{Calls: c.calls(d), Next: d.Next}
 	for _, g := range d.Groups {
 		group := control.Group{Events: g.Events}

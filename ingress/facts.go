@@ -27,6 +27,8 @@ type Facts struct {
 	Hold time.Time
 
 	nodes *eligibility.Tracker
+	// migrating is the result of Options.Migrating.
+	migrating []string
 
 	addresses    map[netip.Addr]address
 	listing      bool

@@ -21,8 +21,6 @@ type Input struct {
 	Budget *cloud.Allowances
 
 	shares *control.Shares
-	// migrating is the result of Options.Migrating.
-	migrating []string
 }
 
 // Decision is what to do next: commit each group's writes, then make its create;

@@ -70,7 +70,7 @@ func TestPlanCancelsObsoleteMove(t *testing.T) {
 func TestPlanDuringStoreMigration(t *testing.T) {
 	migrate := func(s *scene, serving ...string) {
 		s.vanishes("lb-1", ago(time.Minute))
-		s.migrating = serving
+		s.Facts.migrating = serving
 	}
 	check(t, []test{
 		{"the holder serves from the previous store", func(s *scene) { migrate(s, "lb-1") }, ""},

@@ -29,7 +29,7 @@ func Plan(in Input) Decision {
 	}
 	p.holdUnreadable()
 	p.nodes = newNodeView(in.State, in.Facts.nodes.Standings(p.now))
-	p.nodes.excuseMigrating(in.migrating, p.now)
+	p.nodes.excuseMigrating(in.Facts.migrating, p.now)
 	for _, standing := range p.nodes.standings {
 		p.planAgainAt(standing.Next)
 	}
