@@ -97,7 +97,7 @@ const otherTeamFix = "check that the DigitalOcean token belongs to the team in w
 
 func notInAccount(cluster, directory string) error {
 	return refused("this account has nothing of the cluster "+cluster+" that this machine knows; nothing was changed",
-		otherTeamFix, "if the cluster is already deleted, remove "+directory+" and run `doproxy context remove "+cluster+"`")
+		otherTeamFix, "if the cluster is already deleted, remove "+directory+" and run `doproxy context delete "+cluster+"`")
 }
 
 // hasNamesake reports whether the account's load balancers of this name belong to another cluster than the recorded one.
@@ -122,16 +122,16 @@ func (s *observed) hasMachineOf(known *record) bool {
 }
 
 // mayHaveDroplets reports whether droplets were created, and no undo has deleted them.
-func (k *record) mayHaveDroplets() bool {
-	if k.IsEmptied {
+func (r *record) mayHaveDroplets() bool {
+	if r.IsEmptied {
 		return false
 	}
-	for _, m := range k.Machines {
+	for _, m := range r.Machines {
 		if m.Droplet != 0 {
 			return true
 		}
 	}
-	return k.UID != ""
+	return r.UID != ""
 }
 
 // hasTraceOf reports whether the account has anything of the recorded cluster. A name alone counts only until the cluster has a uid,
