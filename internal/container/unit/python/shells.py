@@ -1,4 +1,4 @@
-"""Gets a stop signal past a shell that would die of it. That would end the container, and kill the application in the middle of its work."""
+"""Gets a stop signal past a shell that would die of it. That would end the container, and kill the application during its work."""
 import contextlib
 import os
 import signal
@@ -25,7 +25,7 @@ def link(pid: int, name: str) -> str:
 
 def stop_children(pid: int, number: int, killed: threading.Event) -> None:
     """Stops a process's children, and waits for them. A pipe's reader, such as tee, comes after its writer, which would die without it."""
-    sent = set()
+    sent: set[int] = set()
     while not killed.wait(0.2) and (started := children(pid)):  # a fork may be in progress at first
         outputs = [link(child, name) for child in started for name in ("fd/1", "fd/2")]
         for child in set(started) - sent:
