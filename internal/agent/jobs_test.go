@@ -180,8 +180,16 @@ func TestJobsDelayDeletion(t *testing.T) {
 			runJobs(t, 1, everyMinute, tt.pool, func(c jobRig) {
 				c.setJobTime(7 * time.Minute)
 				run := c.nextRun()
-				c.expect(0, tt.command)
+
+				// The command may wait for the job, and the condition ends soon after the job.
+				done := make(chan struct{})
+				go func() {
+					defer close(done)
+					c.expect(0, tt.command)
+				}()
 				c.awaitJobCondition("job.missed")
+				<-done
+
 				c.awaitResult(run, inventory.JobSucceeded)
 				c.until("its droplet is deleted", func() bool { return len(c.State().PoolDroplets("shop")) == c.pool().Desired })
 			})
