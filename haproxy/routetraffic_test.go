@@ -199,18 +199,34 @@ func TestRoutesChangeWithoutReload(t *testing.T) {
 	r.apply()
 	r.leadsTo(want)
 	r.command("clear map " + id)
-	if err := os.Remove(maps()[0]); err != nil {
-		t.Fatal(err)
-	}
 	if _, err := r.sync.Audit(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	r.leadsTo(want)
-	if s := r.sync.Status(); s.Reloads != 0 || s.Repairs != 4 { // three routes and the file
-		t.Errorf("%+v", s)
+	const routes = 3
+	if got := r.sync.Status().Repairs; got != routes {
+		t.Errorf("got %d repairs, want %d", got, routes)
 	}
-	if len(maps()) != 1 {
-		t.Error("the map is not on disk again")
+
+	// The agent's first write may still be due. It also restores the file, and then no audit finds it missing.
+	file := maps()[0]
+	r.eventually("an audit that finds the file missing", func() error {
+		if err := os.Remove(file); err != nil {
+			return err
+		}
+		if _, err := r.sync.Audit(t.Context()); err != nil {
+			return err
+		}
+		if got := r.sync.Status().Repairs; got != routes+1 {
+			return fmt.Errorf("got %d repairs, want %d", got, routes+1)
+		}
+		return nil
+	})
+	if got := maps(); len(got) != 1 {
+		t.Errorf("got the maps %q on disk, want only %s", got, file)
+	}
+	if got := r.sync.Status().Reloads; got != 0 {
+		t.Errorf("got %d reloads, want none", got)
 	}
 }
 
