@@ -151,6 +151,8 @@ type Crash struct {
 	Recovered time.Time `json:"recovered,omitzero"`
 	// IsClean means that it is fatal because of a worker's frequent exits with code 0.
 	IsClean bool `json:"clean,omitempty"`
+	// IsUnconnected means that it is a worker that has not connected to any server, although the old ones have.
+	IsUnconnected bool `json:"unconnected,omitempty"`
 }
 
 // Baseline is how a pool worked before a rollout. The zero value is a pool without known problems.

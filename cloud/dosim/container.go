@@ -27,6 +27,8 @@ type ContainerBehaviour struct {
 	LogEvery Duration `json:"log_every,omitempty"`
 	// ExitAfter makes the application exit with 0 each time that it has run for so long. It restarts a second later.
 	ExitAfter Duration `json:"exit_after,omitempty"`
+	// ConnectAfter is how long a worker runs before it has connected to its queue.
+	ConnectAfter Duration `json:"connect_after,omitempty"`
 	// StopTime is how long the application takes to exit after its stop signal.
 	StopTime Duration `json:"stop_time,omitempty"`
 	// StopSignal is the image's STOPSIGNAL, such as SIGWINCH. The default is SIGTERM.
@@ -166,12 +168,22 @@ func (s *Sim) advanceContainer(d *droplet, now time.Time) {
 		c.Status.Restarts = 1 + int(now.Sub(c.Started)/cmp.Or(time.Duration(b.CrashEvery), time.Second))
 	}
 	c.advanceExits(b, now)
+	c.advanceConnection(b, now)
 	if every := time.Duration(b.LogEvery); every > 0 && c.isRunning() {
 		due := int(now.Sub(c.Started) / every)
 		for c.ticks = max(c.ticks, due-unit.MaxLines); c.ticks < due; {
 			c.ticks++
 			c.log(unit.AppLog).add(c.Started.Add(time.Duration(c.ticks)*every), fmt.Sprintf("line %d", c.ticks))
 		}
+	}
+}
+
+func (c *container) advanceConnection(b ContainerBehaviour, now time.Time) {
+	delay := time.Duration(b.ConnectAfter)
+	isReported := c.Config.IsWorker && !b.FirstUnit
+	c.Status.IsConnected = isReported && c.isRunning() && now.Sub(c.Started) >= delay
+	if c.Status.IsConnected {
+		c.Status.ConnectSeconds = max(1, int(delay.Seconds()))
 	}
 }
 

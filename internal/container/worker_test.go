@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/doproxy/doproxy/internal/container/unit"
@@ -119,4 +120,30 @@ func TestKillEndsTheWaitForADaemon(t *testing.T) {
 	d.await(func(unit.Status) bool { return d.read("seen") != "" })
 	d.do(unit.KillApp)
 	d.awaitState(unit.Stopped)
+}
+
+func TestWorkerReportsItsConnection(t *testing.T) {
+	t.Parallel()
+	const (
+		established = "   0: 020000C0:A1B2 0500740A:18EB 01 00000000:00000000 00:00000000 00000000 0 0 71\n"
+		unanswered  = "   1: 020000C0:A1B3 0500740A:18EB 02 00000001:00000000 01:00000064 00000000 0 0 72\n"
+		toItself    = "   2: 0100007F:A1B4 0100007F:1F90 01 00000000:00000000 00:00000000 00000000 0 0 73\n"
+	)
+	d := newDroplet(t, unit.Config{IsWorker: true, Command: shell("echo started; await never")})
+	d.boot()
+	d.awaitLine(unit.AppLog, "started")
+	if got := d.awaitState(unit.Running); got.IsConnected || got.ConnectSeconds != 0 {
+		t.Errorf("got %+v, want a worker that has not connected", got)
+	}
+
+	sockets := filepath.Join(strings.TrimSpace(d.read("run/app")), "net")
+	d.check(os.MkdirAll(filepath.Join(d.root, sockets), 0o700))
+	d.write(sockets+"/tcp6", unanswered+toItself)
+	d.write(sockets+"/tcp", established)
+	d.await(func(s unit.Status) bool { return s.IsConnected && s.ConnectSeconds > 0 })
+
+	d.remove(sockets + "/tcp")
+	if got := d.await(func(s unit.Status) bool { return !s.IsConnected }); got.ConnectSeconds == 0 {
+		t.Errorf("got %+v, want the time of the first connection", got)
+	}
 }

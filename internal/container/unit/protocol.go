@@ -9,8 +9,8 @@ const Port = 7439
 
 // Version is that of the protocol which new droplets speak. A droplet keeps its unit for life, so a version may only add to the protocol,
 // and clients must support all earlier ones. The first units report no version. Version 2 adds KillApp, version 3 JobPath,
-// version 4 CrashLog and the host scripts, and version 5 clean exits and ReleaseStatus.LeftProcesses.
-const Version = 5
+// version 4 CrashLog and the host scripts, version 5 clean exits and ReleaseStatus.LeftProcesses, and version 6 connections.
+const Version = 6
 
 // A worker's exit with code 0 is clean if it ran for SteadyRun, or did so in one of its two runs before. It restarts after a second, and
 // stays Running and healthy meanwhile. Status.CleanExits counts those of the last CleanExitWindow.
@@ -91,6 +91,10 @@ type Status struct {
 	ExitCode int `json:"exit_code"`
 	// CleanExits counts a worker's recent clean exits. See SteadyRun.
 	CleanExits int `json:"clean_exits,omitempty"`
+	// IsConnected means that a worker has held a TCP connection to another host for the last second. ConnectSeconds is how long after its
+	// start it first did, or 0.
+	IsConnected    bool `json:"connected,omitempty"`
+	ConnectSeconds int  `json:"connect_seconds,omitempty"`
 	// OOMKills counts the processes that the kernel killed for lack of memory in the last hour.
 	OOMKills int `json:"oom_kills,omitempty"`
 	// Busy is set while a command runs beside the application. None starts after StopApp, other than the shutdown script.
@@ -107,6 +111,11 @@ func (s Status) CanKill() bool { return s.Version >= 2 }
 
 // HasCleanExits reports whether the unit tells clean exits from crashes.
 func (s Status) HasCleanExits() bool { return s.Version >= 5 }
+
+// IsUnconnected reports whether a worker is known to run, and never to have connected.
+func (s Status) IsUnconnected() bool {
+	return s.Version >= 6 && s.State == Running && s.ConnectSeconds == 0
+}
 
 // HasCrashLog reports whether the unit has a CrashLog with the application's last exit.
 func (s Status) HasCrashLog() bool { return s.Version >= 4 && s.Restarts > 0 }

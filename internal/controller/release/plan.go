@@ -149,16 +149,19 @@ func (in input) containers() release.Containers {
 		all[d.Name] = release.Container{
 			HasFailed: s.State == unit.Failed, IsCrashed: s.State == unit.Crashed, Crashes: s.Restarts, ExitCode: s.ExitCode,
 			FirstCrash: o.firstExit, CleanExits: s.CleanExits, IsSteady: isFresh && s.State == unit.Running && !mayHaveExited,
+			IsUnconnected: in.pool.Worker && isFresh && s.IsUnconnected(),
+			IsConnected:   isFresh && s.IsConnected, ConnectedAfter: time.Duration(s.ConnectSeconds) * time.Second,
 		}
 	}
 	return all
 }
 
-// comparedWorkers returns the names of the old workers that must be polled, because a new one has exited cleanly.
+// comparedWorkers returns the names of the old workers that must be polled, because a new one has exited cleanly or has not connected.
 func (in input) comparedWorkers() map[string]bool {
 	names := map[string]bool{}
 	for _, d := range in.droplets() {
-		if in.reports[d.Name].CleanExits == 0 || !in.isJudged(d) {
+		isSuspect := in.reports[d.Name].CleanExits > 0 || in.reports[d.Name].IsUnconnected
+		if !isSuspect || !release.IsJudged(in.state, in.pool, d) {
 			continue
 		}
 		for _, old := range release.ComparableWorkers(in.state, in.pool, d) {
@@ -168,11 +171,14 @@ func (in input) comparedWorkers() map[string]bool {
 	return names
 }
 
-// recordExits returns the writes for the exits of a droplet that is judged.
+// recordExits returns the writes for the exits and the connection of a droplet that is judged.
 func (in input) recordExits(d *inventory.Droplet) release.Writes {
 	o := in.seen[d.Name]
 	if release.AreCleanExitsFatal(in.state, in.pool, d, in.reports) {
 		return release.RecordCleanExits(in.state, in.pool, d, o.log)
+	}
+	if w := release.RecordConnection(in.state, in.pool, d, in.reports, in.elapsed(d.Served), o.log); !w.IsEmpty() {
+		return w
 	}
 	return release.RecordExits(in.state, in.pool, d, o.exits, o.log, in.now)
 }

@@ -154,7 +154,8 @@ func recordCrash(st *inventory.State, r *inventory.Rollout, d *inventory.Droplet
 	if hasHistory := g != nil && IsInProgress(r); !hasHistory || len(log) == 0 {
 		return w
 	}
-	isFirstLog := len(g.FailureLog) == 0 && crash != (inventory.Crash{})
+	hasCrashed := crash != inventory.Crash{IsUnconnected: crash.IsUnconnected} // waiting for a connection is no crash
+	isFirstLog := len(g.FailureLog) == 0 && hasCrashed
 	becameFatal := crash.IsFatal && !stored.IsFatal
 	if isFirstLog || becameFatal {
 		w.Generation = new(*g)

@@ -85,13 +85,13 @@ func (d Droplet) isUp() bool {
 }
 
 // HealthySince returns when a droplet's min_healthy_time began: when it first served, or last recovered from a failed health check or an
-// exit. isHealthy is false until its recovery is recorded. r may be nil.
+// exit. isHealthy is false until its recovery is recorded, or a worker's awaited connection. r may be nil.
 func HealthySince(r *inventory.Rollout, d *inventory.Droplet) (since time.Time, isHealthy bool) {
 	if r == nil {
 		return d.Served, true
 	}
 	crash := r.Crashes[d.Name]
-	return timing.Later(d.Served, crash.Recovered), crash.Since.IsZero()
+	return timing.Later(d.Served, crash.Recovered), crash.Since.IsZero() && !crash.IsUnconnected
 }
 
 // healthyFor returns when a droplet that stays healthy has been so for a duration.

@@ -31,6 +31,11 @@ type Container struct {
 	CleanExits int
 	// IsSteady means that the application is known to run now, and to have had no recent clean exit.
 	IsSteady bool
+	// IsUnconnected means that a worker is known to run now, and never to have connected. IsConnected means that it is known to hold a
+	// connection now. ConnectedAfter is how long after its start it first did, or 0.
+	IsUnconnected  bool
+	IsConnected    bool
+	ConnectedAfter time.Duration
 }
 
 // Containers has the reports of a pool's droplets, by name.

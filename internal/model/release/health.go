@@ -47,8 +47,14 @@ func (m *machine) healthFailure() Decision {
 	if boot := m.bootFailure(); boot.Verdict == Bad {
 		return boot
 	}
+	if m.IsFrozen {
+		return Decision{}
+	}
+	if connection := m.connectionFailure(); connection.Verdict == Bad {
+		return connection
+	}
 	crashed, check := m.crashed()
-	if m.IsFrozen || len(crashed) < m.crashLimit() {
+	if len(crashed) < m.crashLimit() {
 		return Decision{}
 	}
 

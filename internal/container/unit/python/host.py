@@ -3,6 +3,7 @@ import base64
 import contextlib
 import json
 import os
+import re
 import signal
 import socket
 import subprocess
@@ -13,8 +14,8 @@ import zipfile
 from pathlib import Path
 from typing import Callable, Sequence
 
+import memory
 from logs import Log
-from memory import counters
 from options import process_options
 from shells import stop
 from system import JSON, Failure, execute, spawn, write_synced
@@ -61,7 +62,7 @@ class Host:
 
     def add_swap(self) -> None:
         """Keeps apt from running out of memory on the smallest droplets."""
-        kib = counters("meminfo")
+        kib = memory.counters("meminfo")
         if kib["MemTotal"] < 700 << 10 and not kib["SwapTotal"]:
             swap = self.disk / "swap"
             swap.touch(0o600)
@@ -125,6 +126,15 @@ class Host:
                  f"--pidfile={self.memory / name}", "--log-driver=none", "--no-healthcheck",
                  "--pids-limit=-1", "--sysctl=net.ipv4.ip_unprivileged_port_start=0",  # Docker's defaults, which images expect
                  *process_options(name, command, self.config, self.image), *options, *extra, "--", self.config["image"], *command)
+
+    def connections(self) -> set[tuple[str, str]]:
+        """Returns the local ends of the application's established TCP connections (state 01) to other addresses than their own."""
+        text = ""
+        for name in "tcp", "tcp6":
+            with contextlib.suppress(OSError, ValueError):
+                pid = int((self.memory / "app").read_text())
+                text += (memory.PROC / f"{pid}/net/{name}").read_text()
+        return set(re.findall(r": (\w+):(\w+) (?!\1)\S+ 01 ", text))
 
     def attach(self, name: str, log: Log, due_signal: Callable[[], int]) -> int:
         """Runs a created container, and returns its exit code. It sends each signal that due_signal returns, once."""

@@ -15,7 +15,7 @@ from memory import OOMKills
 from options import stop_signal
 from system import JSON, Failure, spawn, write_synced
 
-VERSION = 5  # of the protocol
+VERSION = 6  # of the protocol
 HEALTHY_AFTER = 5  # seconds
 FIRST_DELAY, MAX_DELAY = 1, 15
 STEADY_RUN, CLEAN_EXIT_WINDOW = 3, 180  # seconds; see SteadyRun in protocol.go
@@ -42,6 +42,8 @@ class Unit:
         self.started, self.is_exiting = 0.0, False
         self.clean_exits: list[float] = []  # their times
         self.short_runs_left = 0
+        self.connected = False
+        self.connect_seconds = 0
         self.shutdowns = 0  # runs of the shutdown script that are due or in progress
         self.stop_signal: int = signal.SIGTERM
         self.desired = self.load("desired", "waiting" if config.get("wait") else "running")
@@ -59,7 +61,7 @@ class Unit:
             is_busy = oneoff.is_running(self.host)
             return {"state": self.state, "message": self.message, "restarts": self.restarts, "exit_code": self.exit_code,
                     "release_id": self.config.get("release_id", ""), "release": self.release, "version": VERSION,
-                    "clean_exits": len(self.recent_clean_exits()),
+                    "clean_exits": len(self.recent_clean_exits()), "connected": self.connected, "connect_seconds": self.connect_seconds,
                     "oom_kills": self.oom_kills.poll(), "busy": is_busy or self.shutdowns > 0,
                     "shutting_down": not is_busy and self.shutdowns > 0}
 
@@ -69,6 +71,15 @@ class Unit:
     def is_healthy(self) -> bool:
         with self.lock:
             return self.state == "stopping" or self.state == "running" and time.monotonic() - self.started >= HEALTHY_AFTER
+
+    def watch_connections(self) -> None:
+        """Notices a worker's connections that last. One with a wrong password is closed before the second sample."""
+        while self.config.get("worker"):
+            first = self.host.connections()
+            time.sleep(1)
+            self.connected = self.state == "running" and bool(first & self.host.connections())
+            if self.connected and not self.connect_seconds:
+                self.connect_seconds = int(time.monotonic() - self.started)
 
     def retry(self, what: str, patience: int, step: Callable[[], T]) -> T:
         """Repeats a step until it succeeds. The state is failed after `patience` attempts."""
@@ -149,6 +160,7 @@ class Unit:
         self.retry("run the setup script", 1, lambda: scripts.set_up(self.host))
         self.state = "pulling"
         self.retry("pull " + self.config["name"], 6, self.host.pull)
+        spawn(self.watch_connections)
         crashes = 0
         while True:
             with self.lock:

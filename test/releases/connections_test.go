@@ -1,0 +1,71 @@
+package releases_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/doproxy/doproxy/cloud/dosim"
+)
+
+const (
+	lostBroker    = "Cannot connect to the broker. Trying again in 2 seconds"
+	neverConnects = 1000 * time.Hour
+)
+
+func connectsAfter(delay time.Duration) dosim.Behaviour {
+	return dosim.Behaviour{Container: dosim.ContainerBehaviour{ConnectAfter: dosim.Duration(delay), Log: lostBroker}}
+}
+
+func TestWorkerThatCannotReachItsQueueReplacesNone(t *testing.T) {
+	run(t, shop("min: 1")+jobs("min: 2"), func(s site) {
+		s.script("jobs", "v2", connectsAfter(neverConnects))
+		s.expect(4, "deploy shop shop:v2", "has not connected", "rollout.guard", lostBroker) // shop has completed, so jobs fails alone
+		time.Sleep(2 * time.Minute)
+		s.wantList("workers", s.running("jobs"), "v1", "v1")
+
+		s.script("jobs", "v3", connectsAfter(neverConnects))
+		s.expect(0, "deploy shop shop:v3 --skip-guard")
+		s.wantList("workers", s.running("jobs"), "v3", "v3")
+	})
+}
+
+//test:tier full (slow)
+func TestResumedWorkerMustStillConnect(t *testing.T) {
+	run(t, worker("v1", "command: [work]"), func(s site) {
+		s.script("jobs", "v2", connectsAfter(neverConnects))
+		s.expect(4, "deploy jobs shop:v2", "has not connected")
+		s.expect(4, "rollout resume jobs", "has not connected")
+		time.Sleep(time.Minute)
+		s.wantList("workers", s.running("jobs"), "v1")
+
+		unguarded := strings.Replace(worker("v2", "command: [work]"), "min: 1", "min: 1, rollout: {guard: none}", 1)
+		s.expect(0, "apply --no-wait -f "+s.file("pools:\n"+unguarded))
+		s.expect(0, "rollout resume jobs")
+		s.wantList("workers", s.running("jobs"), "v2")
+	})
+}
+
+//test:tier full (slow)
+func TestConnectionsNeedAComparison(t *testing.T) {
+	for name, test := range map[string]struct {
+		old, next dosim.Behaviour
+		command   string
+	}{
+		"a slow start":           {next: connectsAfter(90 * time.Second), command: "[work]"},
+		"a new command":          {next: connectsAfter(neverConnects), command: "[schedule]"},
+		"a queue that is down":   {connectsAfter(neverConnects), connectsAfter(neverConnects), "[work]"},
+		"a connection on demand": {connectsAfter(40 * time.Second), connectsAfter(neverConnects), "[work]"},
+		"an old unit":            {dosim.Behaviour{Container: dosim.ContainerBehaviour{FirstUnit: true}}, connectsAfter(neverConnects), "[work]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, worker("v1", "command: [work]"), func(s site) {
+				s.script("jobs", "v1", test.old)
+				s.script("jobs", "v2", test.next)
+				output := s.expect(0, "apply -f "+s.file("pools:\n"+worker("v2", "command: "+test.command)))
+				s.wantNone(output, "crash", lostBroker)
+				s.wantList("workers", s.running("jobs"), "v2")
+			})
+		})
+	}
+}
