@@ -1,11 +1,14 @@
 package launch
 
 import (
+	"fmt"
+	"net/http"
 	"reflect"
 	"strings"
 	"testing"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
 // TestClusterDelete checks that only a confirmed command that names the cluster deletes it.
@@ -83,6 +86,67 @@ func TestNamesakeInAnotherAccount(t *testing.T) {
 			}
 			if got := other.account(); !reflect.DeepEqual(got, want) {
 				t.Errorf("got %v in the other account, want %v", got, want)
+			}
+		})
+	}
+}
+
+func TestClusterDeleteKeepsNewlyProtectedDroplet(t *testing.T) {
+	interrupt := func(w *world) { w.editRecord(func(r *record) { r.IsUndone = true }) }
+	for name, prepare := range map[string]func(*world){
+		"after the plan":              func(w *world) { w.shell.unprotectedLists.Store(1) },
+		"after an interrupted delete": interrupt,
+		"unreachable after another launch": func(w *world) {
+			interrupt(w)
+			w.must("--yes", w.file(""))
+			w.deleteNamed("doproxy-lb-1")
+		},
+		"unreachable after a rejected delete": func(w *world) {
+			w.fault(dosim.Fault{Kind: dosim.FaultError, Status: http.StatusForbidden, Method: http.MethodDelete, Count: 1})
+			w.doproxy(w.t.Context(), "cluster", "delete", defaultName, "--yes")
+			w.deleteNamed("doproxy-lb-1")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, dosim.Options{})
+			w.must("--region", "nyc3", "--nodes", "1", "--yes", w.file(""))
+			prepare(w)
+			w.create("imported-1", "doproxy:"+testUID)
+
+			if _, errs, _ := w.doproxy(t.Context(), "cluster", "delete", defaultName, "--yes"); strings.Contains(errs, "since the plan") {
+				w.must("--undo", "--yes")
+			}
+			if got, want := w.account()["droplets"], []string{"imported-1"}; !reflect.DeepEqual(got, want) {
+				t.Errorf("got the droplets %v, want %v", got, want)
+			}
+		})
+	}
+}
+
+func TestRejectedClusterDeleteEndsItsPause(t *testing.T) {
+	for name, c := range map[string]struct {
+		rejected   string
+		before     *pb.Pause
+		wantPaused bool
+	}{
+		"nothing deleted":       {"doproxy-lb-1", nil, false},
+		"paused by an operator": {"doproxy-lb-1", &pb.Pause{}, true},
+		"partly deleted":        {"doproxy-lb-2", nil, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, dosim.Options{})
+			w.must("--region", "nyc3", "--yes", w.file(""))
+			w.shell.pause.Store(c.before)
+			var path string
+			w.editRecord(func(r *record) { path = fmt.Sprint("/v2/droplets/", r.Machines[c.rejected].Droplet) })
+			w.fault(dosim.Fault{Kind: dosim.FaultError, Status: http.StatusForbidden, Method: http.MethodDelete, Path: path})
+
+			_, errs, _ := w.doproxy(t.Context(), "cluster", "delete", defaultName, "--yes")
+			if got := w.shell.pause.Load() != nil; got != c.wantPaused {
+				t.Errorf("got paused: %t, want %t", got, c.wantPaused)
+			}
+			if got := strings.Contains(errs, "`doproxy --context doproxy resume`"); got != c.wantPaused {
+				t.Errorf("got:\n%s\nwant advice to end the pause: %t", errs, c.wantPaused)
 			}
 		})
 	}

@@ -151,6 +151,21 @@ func (a *resources) listMachines(ctx context.Context) ([]cloud.Droplet, time.Tim
 	return a.list.droplets, a.list.began, nil
 }
 
+// untouchedError is the rejection of the first delete request, after which all droplets are known to remain.
+type untouchedError struct{ error }
+
+func (e untouchedError) Unwrap() error { return e.error }
+
+func isUntouched(err error) bool { return errors.As(err, new(untouchedError)) }
+
+// deleteError marks the error of a delete request if no other was sent before it.
+func deleteError(err error, sent int) error {
+	if sent == 1 {
+		return untouchedError{err}
+	}
+	return err
+}
+
 // deleteDroplets deletes droplets, and waits until the list of their tag no longer has them. A delete is repeated until DigitalOcean
 // accepts it or the list lacks the droplet: one that was just created may be not found yet, or still be busy.
 func (a *resources) deleteDroplets(ctx context.Context, place, tag string, all []cloud.Droplet) error {
@@ -158,6 +173,7 @@ func (a *resources) deleteDroplets(ctx context.Context, place, tag string, all [
 		return nil
 	}
 	accepted, left := map[int64]bool{}, slices.Clone(all)
+	sent := 0
 	for deadline := time.Now().Add(bootTime); ; {
 		unsettled := map[int64]bool{}
 		for _, d := range left {
@@ -165,6 +181,7 @@ func (a *resources) deleteDroplets(ctx context.Context, place, tag string, all [
 				continue
 			}
 			a.steps.Set(place, "deleting "+d.Name)
+			sent++
 			switch err := a.DeleteDroplet(ctx, d.ID); {
 			case err == nil:
 				accepted[d.ID], deadline = true, time.Now().Add(bootTime)
@@ -174,7 +191,7 @@ func (a *resources) deleteDroplets(ctx context.Context, place, tag string, all [
 				unsettled[d.ID] = true
 			case !errors.Is(err, cloud.ErrNotFound):
 				a.steps.Failed(place, explain(err))
-				return err
+				return deleteError(err, sent)
 			}
 		}
 		listed, err := a.Tagged(ctx, tag)

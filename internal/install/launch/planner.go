@@ -263,5 +263,6 @@ func (pl *planner) begin(p *plan, q *request) error {
 			return m.Droplet != 0 && !slices.Contains(slices.Concat(names(p.keep), names(p.lost), p.create), name)
 		})
 		r.URL, r.Allow = pl.shared.DigitalOcean.URL, pl.shared.DigitalOcean.Allow
+		r.IsUndone, r.IsEmptied = false, false // the cluster lives on, so an earlier undo says nothing about its droplets
 	})
 }

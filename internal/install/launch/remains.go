@@ -22,8 +22,13 @@ import (
 type remains struct {
 	uid      string // empty if it is not known
 	machines []cloud.Droplet
+	// wasChanging says that the leader was adding or removing a load balancer when it was paused.
+	wasChanging bool
 	// pooled are the droplets of the cluster's pools, without those that stay: they are protected, or older than the cluster.
 	pooled, staying []cloud.Droplet
+	// protected has the IDs of the protected droplets, and isChecked says that the cluster has listed them all.
+	protected []int64
+	isChecked bool
 	// isUnclear says that the cluster cannot be asked which of its droplets are protected: then all stay.
 	isUnclear    bool
 	addresses    []netip.Addr
@@ -223,19 +228,36 @@ func (u *undoer) findPooled(ctx context.Context, r *remains, known *record, memb
 	if err != nil || len(all) == 0 {
 		return err
 	}
-	if !known.IsUndone {
-		protected, isKnown := protectedDroplets(ctx, member)
-		if !isKnown && !deletesPools {
-			r.isUnclear, r.staying = true, all
-			return nil
-		}
-		known.Kept = append(known.Kept, protected...)
+	r.protected, r.isChecked = protectedDroplets(ctx, member)
+	isKnown := r.isChecked || known.IsUndone // an undo records the protected droplets before it deletes the load balancers
+	if !isKnown && !deletesPools {
+		r.isUnclear, r.staying = true, all
+		return nil
 	}
+	known.Kept = append(known.Kept, r.protected...)
 	for _, d := range all {
 		if slices.Contains(known.Kept, d.ID) || d.Created.Before(known.Began) {
 			r.staying = append(r.staying, d)
 		} else {
 			r.pooled = append(r.pooled, d)
+		}
+	}
+	return nil
+}
+
+// recheckProtection rejects a plan that may have become outdated while the prompt was open.
+func (r *remains) recheckProtection(ctx context.Context, member *provision.Remote) error {
+	const fix = "run the same command again"
+	if !r.isChecked {
+		return nil
+	}
+	protected, isKnown := protectedDroplets(ctx, member)
+	if !isKnown {
+		return cmp.Or[error](ctx.Err(), refused("the cluster has stopped responding since the plan was made; nothing was changed", fix))
+	}
+	for _, id := range protected {
+		if !slices.Contains(r.protected, id) {
+			return refused(fmt.Sprintf("droplet %d has been protected since the plan was made; nothing was changed", id), fix)
 		}
 	}
 	return nil

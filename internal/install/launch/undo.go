@@ -2,6 +2,7 @@ package launch
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,49 +41,100 @@ func (u *undoer) undo(ctx context.Context, q *request) error {
 			return err
 		}
 	}
-	if u.folder.isKnown() {
-		if err := u.folder.change(func(k *record) {
-			k.UID, k.Tags = r.uid, r.tags
-			if !r.isUnclear {
-				k.IsUndone, k.Kept = true, append(k.Kept, ids(r.staying)...)
-			}
-		}); err != nil {
-			return failure(err)
-		}
+	if err := r.recheckProtection(ctx, member); err != nil {
+		return failure(err)
 	}
-	u.steps = u.console.Steps("Removing " + q.name)
-	err = u.removeAll(ctx, r, member)
-	u.steps.Close()
-	if err != nil {
-		f := failure(err)
-		f.Op = op + " --undo"
-		f.Fix = append(f.Fix, "run the same command again to resume")
-		return f
+	if err := u.carryOut(ctx, r, member); err != nil {
+		return err
 	}
 	return u.endUndo(r, true)
 }
 
-// removeAll removes first the load balancers, so that none of them makes droplets anew.
-func (u *undoer) removeAll(ctx context.Context, r *remains, member *provision.Remote) error {
-	wasChanging := false
-	if member != nil {
-		u.steps.Set("cluster", "pausing")
-		if _, err := call(ctx, member, (*client.Client).Pause, &pb.PauseRequest{Reason: "doproxy cluster delete"}, client.Changing); err != nil {
-			u.steps.Failed("cluster", "not paused: "+explain(err))
-		} else {
-			u.steps.Done("cluster", "paused")
-		}
-		wasChanging = isChanging(statusOf(ctx, member))
+// carryOut pauses the cluster and removes it. If DigitalOcean rejects the first delete, the cluster continues as before.
+func (u *undoer) carryOut(ctx context.Context, r *remains, member *provision.Remote) error {
+	before := u.folder.read()
+	if err := u.recordPlan(r); err != nil {
+		return failure(err)
 	}
+	u.steps = u.console.Steps("Removing " + u.cluster)
+	defer u.steps.Close()
+
+	isOwnPause := u.pauseCluster(ctx, member)
+	mayBePaused := member != nil
+	err := u.deleteMachines(ctx, r, member)
+	if err == nil {
+		mayBePaused = false
+		err = u.removeRest(ctx, r)
+	} else if isUntouched(err) && member != nil {
+		err = errors.Join(err, u.folder.change(func(k *record) { k.IsUndone, k.Kept = before.IsUndone, before.Kept }))
+		if isOwnPause {
+			mayBePaused = !u.resumeCluster(ctx, member)
+		}
+	}
+	if err == nil {
+		return nil
+	}
+
+	f := failure(err)
+	f.Op = op + " --undo"
+	f.Fix = append(f.Fix, "run the same command again to resume")
+	if mayBePaused {
+		f.Fix = append(f.Fix, "or, to keep the cluster, end its pause so that it heals again: `doproxy --context "+u.cluster+" resume`")
+	}
+	return f
+}
+
+// recordPlan saves what a later run cannot ask the deleted load balancers for.
+func (u *undoer) recordPlan(r *remains) error {
+	if !u.folder.isKnown() {
+		return nil
+	}
+	return u.folder.change(func(k *record) {
+		k.UID, k.Tags = r.uid, r.tags
+		if !r.isUnclear {
+			k.IsUndone, k.Kept = true, append(k.Kept, ids(r.staying)...)
+		}
+	})
+}
+
+// pauseCluster keeps the leader from creating droplets. It reports whether this call is known to have begun the pause.
+func (u *undoer) pauseCluster(ctx context.Context, member *provision.Remote) (isOwn bool) {
+	if member == nil {
+		return false
+	}
+	u.steps.Set("cluster", "pausing")
+	before := statusOf(ctx, member)
+	if _, err := call(ctx, member, (*client.Client).Pause, &pb.PauseRequest{Reason: "doproxy cluster delete"}, client.Changing); err != nil {
+		u.steps.Failed("cluster", "not paused: "+explain(err))
+		return false
+	}
+	u.steps.Done("cluster", "paused")
+	return before != nil && before.GetPause() == nil
+}
+
+func (u *undoer) resumeCluster(ctx context.Context, member *provision.Remote) (isResumed bool) {
+	if _, err := call(ctx, member, (*client.Client).Resume, &pb.ResumeRequest{}, client.Changing); err != nil {
+		u.steps.Failed("cluster", "not resumed: "+explain(err))
+		return false
+	}
+	u.steps.Done("cluster", "resumed, because nothing was deleted")
+	return true
+}
+
+// deleteMachines deletes the planned load balancers. They go first, so that none of them creates droplets again.
+func (u *undoer) deleteMachines(ctx context.Context, r *remains, member *provision.Remote) error {
+	r.wasChanging = member != nil && isChanging(statusOf(ctx, member))
 	if r.isUnclear { // so that a later run finds the droplets that stay
 		if err := u.repeat(ctx, func() error { return u.account.CreateTag(ctx, uidMarker(u.cluster, r.uid)) }); err != nil {
 			return err
 		}
 	}
-	if err := u.account.deleteDroplets(ctx, "load balancers", tagOf(u.cluster), r.machines); err != nil {
-		return err
-	}
-	if err := u.deleteLateMachines(ctx, r, wasChanging); err != nil {
+	return u.account.deleteDroplets(ctx, "load balancers", tagOf(u.cluster), r.machines)
+}
+
+// removeRest removes what is left after the planned load balancers.
+func (u *undoer) removeRest(ctx context.Context, r *remains) error {
+	if err := u.deleteLateMachines(ctx, r); err != nil {
 		return err
 	}
 	if err := u.finishDroplets(ctx, r); err != nil {
@@ -116,9 +168,9 @@ func (u *undoer) finishDroplets(ctx context.Context, r *remains) error {
 }
 
 // deleteLateMachines deletes the load balancers that the leader has created since the undo was planned, and finds their tags.
-func (u *undoer) deleteLateMachines(ctx context.Context, r *remains, wasChanging bool) error {
+func (u *undoer) deleteLateMachines(ctx context.Context, r *remains) error {
 	const place = "load balancers"
-	if wasChanging {
+	if r.wasChanging {
 		u.steps.Set(place, "waiting for a replacement that may not be listed yet")
 		if err := sleep(ctx, u.settle); err != nil {
 			return err

@@ -369,6 +369,10 @@ type shell struct {
 	apiConns  connListener
 	authority *authority.Authority
 
+	pause atomic.Pointer[doproxyv1.Pause]
+	// unprotectedLists is how many more lists of droplets show none as protected.
+	unprotectedLists atomic.Int32
+
 	mu       sync.Mutex
 	machines map[int]*fakeMachine
 	tokens   int
@@ -609,7 +613,7 @@ type fakeCluster struct {
 func (f *fakeCluster) GetStatus(context.Context, *doproxyv1.GetStatusRequest) (*doproxyv1.GetStatusResponse, error) {
 	f.s.mu.Lock()
 	defer f.s.mu.Unlock()
-	status := &doproxyv1.GetStatusResponse{Uid: testUID, Settings: f.s.settings}
+	status := &doproxyv1.GetStatusResponse{Uid: testUID, Settings: f.s.settings, Pause: f.s.pause.Load()}
 	if f.s.founded > 1 && f.s.wasLost && !f.s.isRebuilt {
 		status.Uid = "01NEWUID"
 	}
@@ -660,10 +664,12 @@ func (f *fakeCluster) Resume(context.Context, *doproxyv1.ResumeRequest) (*doprox
 	for _, p := range f.s.pools {
 		p.CreateBackoff, p.Serving = nil, p.GetDesired()
 	}
+	f.s.pause.Store(nil)
 	return &doproxyv1.ResumeResponse{}, nil
 }
 
-func (*fakeCluster) Pause(context.Context, *doproxyv1.PauseRequest) (*doproxyv1.PauseResponse, error) {
+func (f *fakeCluster) Pause(context.Context, *doproxyv1.PauseRequest) (*doproxyv1.PauseResponse, error) {
+	f.s.pause.CompareAndSwap(nil, &doproxyv1.Pause{})
 	return &doproxyv1.PauseResponse{}, nil
 }
 
@@ -729,10 +735,11 @@ type fakeDroplets struct {
 func (f *fakeDroplets) ListDroplets(ctx context.Context, _ *doproxyv1.ListDropletsRequest) (*doproxyv1.ListDropletsResponse, error) {
 	all, err := f.s.w.sim.Droplets(ctx)
 	answer := &doproxyv1.ListDropletsResponse{}
+	protects := f.s.unprotectedLists.Add(-1) < 0
 	for _, d := range all {
 		if slices.Contains(d.Tags, "doproxy:"+testUID) {
 			answer.Droplets = append(answer.Droplets, &doproxyv1.Droplet{
-				Name: "pools/web/droplets/" + d.Name, Hostname: d.Name, Id: int64(d.ID), Protected: strings.Contains(d.Name, "imported"),
+				Name: "pools/web/droplets/" + d.Name, Hostname: d.Name, Id: int64(d.ID), Protected: protects && strings.Contains(d.Name, "imported"),
 			})
 		}
 	}
