@@ -56,6 +56,7 @@ func TestReleaseCommandFromCompose(t *testing.T) {
 	for command, want := range map[string]bool{
 		"console doctrine:fixtures:load -n":   false,
 		"rails db:create db:schema:load":      false,
+		"prisma migrate dev":                  false,
 		"rails db:structure:load":             false,
 		"rails db:migrate VERSION=0":          false,
 		"manage.py migrate shop zero":         false,
@@ -117,6 +118,41 @@ func TestSiteThatLabelsProtectStaysClosed(t *testing.T) {
 			if source.IsPrivate != want {
 				t.Errorf("%s: got closed: %t and the warnings %q, want closed: %t", text, source.IsPrivate, warnings, want)
 			}
+		}
+	}
+}
+
+func TestPrivateSiteOfAnotherPlatformStaysClosed(t *testing.T) {
+	const kamal, appSpec = "config/deploy.yml", ".do/app.yaml"
+	starts := map[string]string{kamal: "service: a\nservers: [a]\n", appSpec: "name: a\n"}
+	for _, c := range []struct {
+		name, text string
+		want       bool
+	}{
+		{appSpec, "services: [{name: a, internal_ports: [90]}]", true},
+		{appSpec, "services: [{name: a, internal_ports: [90], http_port: 80}]", false},
+		{appSpec, "services: [{name: a, internal_ports: [90]}, {name: b}]", false},
+		{appSpec, "services: [{name: a, internal_ports: [90]}]\nworkers: [{name: b}]", false},
+		{kamal, "traefik: {args: {entryPoints.web.http.middlewares: auth@docker}}", true},
+		{kamal, "traefik: {args: {entryPoints.web.address: ':80'}}", false},
+		{kamal, "traefik: {labels: {traefik.http.routers.dashboard.middlewares: auth}}", false},
+		{kamal, "traefik: {host_port: '127.0.0.1:80'}", true},
+		{kamal, "traefik: {host_port: 8080}", false},
+		{kamal, "traefik: {publish: false}", true},
+		{kamal, "proxy: {run: {publish: false}}", true},
+		{kamal, "proxy: {run: {bind_ips: [127.0.0.1]}}", true},
+		{kamal, "proxy: {run: {bind_ips: ['::1', 0.0.0.0]}}", false},
+	} {
+		folder := folderOf(map[string]string{c.name: starts[c.name] + c.text})
+		source, _ := manifest.Find(folder)
+		app := scaffold.App{Name: "web", Image: "shop", Source: source}
+		app.Detect(folder)
+		file, err := app.File()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Contains(string(file), "access: [{allow:"); got != c.want {
+			t.Errorf("%s: got an access rule: %t, want %t", c.text, got, c.want)
 		}
 	}
 }

@@ -22,9 +22,12 @@ func (r *reader) readAppPlatform(text string) error {
 		return err
 	}
 	services := slices.DeleteFunc(slices.Clone(root.at("services").list()), isInternalService)
+	if len(services) == 0 && root.at("workers").isEmpty() {
+		services = root.at("services").list()
+	}
 	main := cmp.Or(slices.Concat(services, root.at("workers").list())...)
 	if main == nil {
-		return errors.New("has no public service and no worker")
+		return errors.New("has no service and no worker")
 	}
 	root.ignoreKeys("name")
 
@@ -54,7 +57,11 @@ func isInternalService(service *node) bool {
 
 func (r *reader) readAppService(root, service *node) {
 	r.Port = service.at("http_port").takePort()
-	if service.at("http_port") == nil {
+	if isInternalService(service) {
+		ports := service.at("internal_ports")
+		r.Port = cmp.Or(ports.list()...).takePort()
+		r.closePool(ports)
+	} else if service.at("http_port") == nil {
 		r.Port = 8080
 	}
 	check := service.at("health_check")

@@ -219,7 +219,7 @@ func isPublished(service *node, port uint16) bool {
 }
 
 func isOnAllAddresses(entry *node) bool {
-	return slices.Contains([]string{"", "0.0.0.0", "::"}, hostAddress(entry))
+	return isAnyAddress(hostAddress(entry))
 }
 
 // hostAddress returns the address to which an entry of ports is bound, or "" if it names none.

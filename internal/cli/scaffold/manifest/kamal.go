@@ -90,6 +90,7 @@ func (r *reader) readKamal(text string) error {
 	r.IsWorker = primary.at("proxy").take() == "false"
 	if !r.IsWorker {
 		r.readKamalProxy(root, primary)
+		r.keepKamalProxyProtected(root)
 		r.keepProtected(root.at("labels"))
 		r.keepProtected(primary.at("labels"))
 	}

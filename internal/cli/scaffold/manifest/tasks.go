@@ -12,7 +12,7 @@ var (
 	destructiveWord = regexp.MustCompile(`(?i)(\b|_)(down|downgrade|rollback|revert|undo|redo|reset|drop|(re)?fresh|purge|clear|flush)(\b|_)`)
 	// reloadTask matches the frameworks' tasks that replace a database's tables or rows.
 	reloadTask = regexp.MustCompile(`(?i)(fixtures|schema|structure):load|db:setup|loaddata|data-loss|flyway.* clean\b|` +
-		`VERSION=0\b|migrate \w+ zero\b|` +
+		`VERSION=0\b|migrate \w+ zero\b|prisma migrate dev\b|` +
 		`(\b|_)(wipe|truncate|replant|recreate|dropall|dropdb)(\b|_)`)
 )
 
