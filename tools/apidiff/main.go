@@ -30,7 +30,8 @@ func main() {
 
 // load returns the packages of a module that are neither internal nor only tests.
 func load(dir string) *apidiff.Module {
-	const mode = packages.NeedName | packages.NeedFiles | packages.NeedModule | packages.NeedTypes | packages.NeedImports | packages.NeedDeps
+	// With NeedDeps, the types would come from the source of all dependencies, and not from the build cache.
+	const mode = packages.NeedName | packages.NeedFiles | packages.NeedModule | packages.NeedTypes | packages.NeedImports
 	all, err := packages.Load(&packages.Config{Dir: dir, Mode: mode}, "./...")
 	if err != nil {
 		log.Fatal(err)
