@@ -19,6 +19,8 @@ export CGO_ENABLED := 0
 
 # With more memory, the compiler takes a fifth less time. It is not exported, because the demo and the benchmarks would obey it.
 COMPILE = GOGC=400 $(GO)
+# Large programs that hardly run are not worth optimizing.
+UNOPTIMIZED := -gcflags='all=-N -l -dwarf=false'
 
 CORES := $(shell nproc)
 # Tests of processes and stores wait most of the time, so that each core has two.
@@ -229,9 +231,9 @@ lint-scripts: bin/actionlint ## actionlint on the GitHub workflows, and shellche
 MACOS_GO = GOOS=darwin GOARCH=arm64 $(COMPILE)
 .PHONY: vet-macos
 vet-macos: ## cross-compile and vet doproxy for macOS
-	$(MACOS_GO) build -ldflags '-s -w' -o bin/macos/ ./cmd/doproxy
+	$(MACOS_GO) build $(UNOPTIMIZED) -ldflags '-s -w' -o bin/macos/ ./cmd/doproxy
 	echo "{\"Replace\": {$$(find . -name '*_test.go' -printf '"%p": ""\n' | paste -sd ,)}}" >bin/macos/overlay.json
-	$(MACOS_GO) vet -overlay bin/macos/overlay.json $$($(MACOS_GO) list -deps ./cmd/doproxy | grep '^github.com/doproxy/')
+	$(MACOS_GO) vet $(UNOPTIMIZED) -overlay bin/macos/overlay.json $$($(MACOS_GO) list -deps ./cmd/doproxy | grep '^github.com/doproxy/')
 
 # It does not rebuild bin/package, which other tests may be reading. TestAction needs a cluster, and is in test/e2e.
 .PHONY: test-install
@@ -372,13 +374,19 @@ bin/alertmanager:
 	LC_ALL=C sed -i 's|/usr/share/prometheus/|usr//share/prometheus/|g' $@.d/root/usr/bin/$(DEB)
 	rm -r $@.d/root/usr/share/doc && mv $@.d/root $@ && rm -r $@.d
 
+# Buf publishes its own builds on npm. Compiling it would take minutes.
+bin/buf: tools/buf/package-lock.json
+	@tools/install-missing node:nodejs npm
+	@rm -rf $@.d && mkdir -p bin && cp -r tools/buf $@.d
+	npm ci --prefix $@.d --ignore-scripts
+	install $@.d/node_modules/@bufbuild/buf-*/bin/buf $@ && rm -r $@.d
+
 .PHONY: clean
 clean: ## remove what was built
 	rm -rf bin examples/node-client/node_modules
 
 # Each tool has a module of its own, so that go.mod holds only what doproxy needs.
 bin/actionlint: PACKAGE = github.com/rhysd/actionlint/cmd/actionlint
-bin/buf: PACKAGE = github.com/bufbuild/buf/cmd/buf
 bin/etcd: PACKAGE = go.etcd.io/etcd/server/v3
 bin/etcdctl bin/etcdutl: PACKAGE = go.etcd.io/etcd/$(@F)/v3
 bin/golangci-lint: PACKAGE = github.com/golangci/golangci-lint/v2/cmd/golangci-lint
@@ -390,6 +398,8 @@ bin/protoc-gen-go: PACKAGE = google.golang.org/protobuf/cmd/protoc-gen-go
 bin/protoc-gen-go-grpc: PACKAGE = google.golang.org/grpc/cmd/protoc-gen-go-grpc
 bin/protoc-gen-openapiv2: PACKAGE = github.com/grpc-ecosystem/grpc-gateway/v2/protoc-gen-openapiv2
 bin/versitygw: PACKAGE = github.com/versity/versitygw/cmd/versitygw
+# They still share the compiled standard library with everything else.
+bin/grpcurl bin/versitygw: TOOL_FLAGS = $(UNOPTIMIZED) -gcflags=std=-dwarf=false
 
 .PHONY: released
 released: $(RELEASED:%=bin/released/%/doproxy) ## bin/released: the programs of each released version, from which tests upgrade
@@ -421,4 +431,4 @@ bin/apicheck: tools/apidiff/main.go tools/apidiff/go.sum
 bin/sbom: tools/sbom/main.go tools/sbom/go.sum
 	cd tools/sbom && $(COMPILE) build -trimpath -ldflags '-s -w' -o ../../$@ .
 bin/%: tools/%/go.sum
-	cd tools/$* && $(COMPILE) build -trimpath -ldflags '-s -w' -o ../../$@ $(PACKAGE)
+	cd tools/$* && $(COMPILE) build $(TOOL_FLAGS) -trimpath -ldflags '-s -w' -o ../../$@ $(PACKAGE)
