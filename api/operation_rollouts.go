@@ -83,7 +83,8 @@ func RolloutStopped(m *pb.WatchRolloutResponse) error {
 		if pause.GetReason() == "failed" {
 			fixes = []string{"apply a fixed template, or retry this one with `doproxy rollout resume " + pool + "`"}
 		}
-		if r.GetPhase() == "canary" && pause.GetReason() != "manual-start" {
+		isUndecided := pause.GetReason() != "manual-start" && pause.GetReason() != "failed"
+		if r.GetPhase() == "canary" && isUndecided {
 			fixes = append(fixes, "or replace all droplets with `doproxy rollout promote "+pool+"`")
 		}
 		why := fmt.Sprintf("the rollout of generation %d is waiting: %s", r.GetGeneration(), RolloutPauseText(pause))
