@@ -7,6 +7,7 @@ import (
 
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/model/accesslog"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/routing"
 	"github.com/doproxy/doproxy/internal/model/treatment"
 	"github.com/doproxy/doproxy/internal/model/verdict"
@@ -27,6 +28,7 @@ func (c *Collector) countHung(entries []accesslog.Entry, last, now *haproxy.Traf
 		},
 		Peers:     func(pool string) []string { return splitPeers(state, pool) },
 		MayBeSlow: func(e *accesslog.Entry) bool { return hasOwnTimeout(site(), e) },
+		Baselines: baselines(state),
 	})
 
 	for i := range hung {
@@ -51,4 +53,22 @@ func splitPeers(state *inventory.State, pool string) (peers []string) {
 	}
 	slices.Sort(peers)
 	return slices.DeleteFunc(peers, func(name string) bool { return name == pool })
+}
+
+// baselines returns, for each pool in a rollout or a shift, the pools that served its requests before.
+func baselines(state *inventory.State) map[string][]string {
+	all := map[string][]string{}
+	for p := range state.Pools.Values() {
+		if release.IsInProgress(state.Rollouts.Get(p.Name)) {
+			all[p.Name] = append(all[p.Name], p.Name)
+		}
+		if !p.Shift.IsActive() {
+			continue
+		}
+		previous := slices.DeleteFunc(p.SplitPools(), func(name string) bool { return p.Shift.Previous[name] == 0 })
+		for _, name := range p.SplitPools() {
+			all[name] = append(all[name], previous...)
+		}
+	}
+	return all
 }

@@ -37,6 +37,8 @@ type Period struct {
 	Peers func(pool string) []string
 	// MayBeSlow reports whether the operator has allowed a request more time than the pool's others.
 	MayBeSlow func(*accesslog.Entry) bool
+	// Baselines has an entry for each pool in a rollout or a shift: the pools that served its requests before.
+	Baselines map[string][]string
 }
 
 // lateness is how the wait of an abandoned request compares with earlier responses.
@@ -56,7 +58,7 @@ type stranger struct {
 
 // FindHung returns the abandoned requests that are failures, and remembers what later periods need. Such a request was sent in full, and
 // had no response headers after minAbandonedWait and after longer than nine in ten of the earlier responses took, both of its pool and of
-// its endpoint. Its server has had more such requests in the period than successful ones.
+// its endpoint. Its server has had more such requests in the period than successful ones, or findHungEndpoints returns it.
 //
 // A request that may be a long poll counts only while others of its pool hang. A pool whose requests were always abandoned stays Unknown.
 func (h *ResponseHistory) FindHung(entries []accesslog.Entry, p Period) (hung []accesslog.Entry) {
@@ -82,16 +84,21 @@ func (h *ResponseHistory) FindHung(entries []accesslog.Entry, p Period) (hung []
 		}
 	}
 
+	isEndpointHung := h.findHungEndpoints(entries, p)
+	var ofEndpoints []accesslog.Entry
 	for _, e := range suspects {
 		fewSucceed := p.Successes(e.Pool, e.Server) < h.of(e.Pool).toleratedRatio(e.Time)*counts[server{e.Pool, e.Server}]
-		if isCertain[e.Pool] && fewSucceed {
+		switch {
+		case isCertain[e.Pool] && fewSucceed:
 			hung = append(hung, *e)
+		case isEndpointHung[e]:
+			ofEndpoints = append(ofEndpoints, *e)
 		}
 	}
 	for i := range hung {
 		h.of(hung[i].Pool).hungAt = hung[i].Time
 	}
-	return hung
+	return append(hung, ofEndpoints...)
 }
 
 func (h *ResponseHistory) latenessOf(e *accesslog.Entry, p Period) lateness {

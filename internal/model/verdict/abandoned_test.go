@@ -109,3 +109,45 @@ func TestResponseHistoryIsBounded(t *testing.T) {
 		t.Errorf("got %d response times of /, want %d", got, endpointResponses)
 	}
 }
+
+func TestOneEndpointHangsInARelease(t *testing.T) {
+	quick := responded(20, "/orders", 0)
+	left := abandoned("/orders", 5*time.Second)
+	onOther := abandoned("/orders", 5*time.Second, func(e *accesslog.Entry) { e.Server = "b" })
+	onTarget := abandoned("/orders", 5*time.Second, func(e *accesslog.Entry) { e.Pool = "green" })
+	web := []string{"web"}
+	for name, test := range map[string]struct {
+		earlier, now []accesslog.Entry
+		baseline     []string
+		want         int
+	}{
+		"a rollout":              {quick, left, web, 2},
+		"a canary":               {quick, slices.Concat(quick, onOther), web, 2},
+		"a shift":                {quick, onTarget, web, 2},
+		"no release":             {quick, left, nil, 0},
+		"it mostly responds":     {quick, slices.Concat(quick, left), web, 0},
+		"an unnamed long poll":   {slices.Concat(quick, left), onTarget, web, 0},
+		"a named long poll":      {responded(20, "/poll", 0), abandoned("/poll", time.Minute), web, 0},
+		"an outage long ago":     {slices.Concat(left, quick, quick, quick), left, web, 2},
+		"new with this release":  {responded(20, "/", 0), slices.Concat(quick, onOther), web, 0},
+		"an agent without a log": {nil, slices.Concat(quick, onOther), web, 0},
+	} {
+		var h ResponseHistory
+		find := func(entries []accesslog.Entry, baseline []string) int {
+			h.Learn(entries, func(string) bool { return true })
+			return len(h.FindHung(entries, Period{
+				Successes: func(string, string) int64 { return 100 },
+				Peers:     func(string) []string { return web },
+				MayBeSlow: func(*accesslog.Entry) bool { return false },
+				Baselines: map[string][]string{"web": baseline, "green": baseline},
+			}))
+		}
+
+		find(test.earlier, nil)
+		for period := range 3 {
+			if got := find(test.now, test.baseline); got != test.want {
+				t.Errorf("%s, period %d: got %d failures, want %d", name, period, got, test.want)
+			}
+		}
+	}
+}

@@ -36,6 +36,8 @@ type poolHistory struct {
 type responseTimes struct {
 	latest []time.Duration
 	last   int64 // of ResponseHistory.responses
+	// wereLate says of an endpoint's latest requests outside rollouts and shifts whether their clients gave up.
+	wereLate []bool
 }
 
 // Learn adds the successful responses among some log entries, and forgets the pools that no longer exist.
