@@ -72,12 +72,17 @@ func TestBackendChangeOnOneNodeIsJudgedByRequests(t *testing.T) {
 		repeated := s.sendBackend(&pb.Backend{MaxConnections: 300})
 		s.wantResult(repeated, failed)
 
-		duringOutage := s.sendBackend(&pb.Backend{MaxConnections: 400})
-		s.wantResult(duringOutage, complete)
+		noBetter := s.sendBackend(&pb.Backend{MaxConnections: 400})
+		s.wantResult(noBetter, failed)
 
 		s.script("shop", "v1", works)
 		afterRecovery := s.sendBackend(&pb.Backend{MaxConnections: 400})
 		s.wantResult(afterRecovery, complete)
+
+		s.script("shop", "v1", failsAll)
+		time.Sleep(20 * time.Second)
+		duringOutage := s.sendBackend(&pb.Backend{MaxConnections: 500})
+		s.wantResult(duringOutage, complete)
 	})
 }
 
@@ -147,5 +152,23 @@ func TestBackendChangeIsJudgedWhenRepeatedAtOnce(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		s.script("shop", "v1", failsAll)
 		s.wantResult(s.sendBackend(&pb.Backend{MaxConnections: 100}), failed)
+	})
+}
+
+func TestBackendChangeIsNotJudgedByFailuresOfThePreviousOne(t *testing.T) {
+	run(t, shop("min: 1"), func(s site) {
+		clients := s.StartClients("shop")
+		time.Sleep(15 * time.Second)
+		harmful := s.sendBackend(&pb.Backend{MaxConnections: 100})
+		s.script("shop", "v1", failsAll)
+		s.wantResult(harmful, failed)
+		clients.Stop()
+		for range 12 { // rare failures stay in the nodes' reports for longer
+			time.Sleep(7 * time.Second)
+			_ = s.Request(s.Nodes[0], "shop")
+		}
+
+		s.script("shop", "v1", works)
+		s.wantResult(s.sendBackend(&pb.Backend{MaxConnections: 200}), complete)
 	})
 }

@@ -72,14 +72,17 @@ func (b *Builder) recordBackendChange(after *inventory.State, res *pb.PoolChange
 	hasTrial := after.Nodes.Len() > 1 && after.StagedBackends.Get(pool).IsPending()
 	hasRelease := res.GetCreated() || res.GetGeneration() > 0
 	failedBefore := b.isFailing(after, pool)
-	if hasTrial || hasRelease || failedBefore {
+	previous, isUnproven := b.unproven.get(pool)
+	mayHaveCausedIt := isUnproven && previous.isWatched
+	isUnrelatedOutage := failedBefore && !mayHaveCausedIt
+	if hasTrial || hasRelease || isUnrelatedOutage {
 		b.AcceptBackend(pool, time.Now())
 		return false
 	}
 
 	hasRequests := b.HasRequests != nil && b.HasRequests(pool)
 	isWatched = hasRequests && after.Nodes.Len() <= 1
-	b.unproven.put(pool, isWatched)
+	b.unproven.put(pool, unprovenBackend{since: time.Now(), isWatched: isWatched, isRepair: mayHaveCausedIt})
 	return isWatched
 }
 
@@ -118,7 +121,9 @@ const minBackendFailures = 3
 // since start to tell, and otherwise Good, even without requests.
 func (b *Builder) JudgeRequests(st *inventory.State, pool string, start, now time.Time) (verdict.Verdict, float64) {
 	report := verdict.ReportOf(st, pool)
-	if report.IsBad(verdict.Gross) {
+	backend, _ := b.unproven.get(pool)
+	mayBeOfPrevious := backend.isRepair && !start.IsZero()
+	if report.IsBad(verdict.Gross) && !mayBeOfPrevious {
 		return verdict.Bad, report.Ratio()
 	}
 	if b.Outcomes == nil {

@@ -13,6 +13,9 @@ const unprovenLife = time.Hour
 type unprovenBackend struct {
 	since     time.Time
 	isWatched bool // its operation watches the requests
+	isRepair  bool // it replaces an unproven backend whose requests may have failed
+	// isAccepted ends the blame. The entry stays, so that every watcher of its operation gets the same result.
+	isAccepted bool
 }
 
 // unprovenBackends has the changes that this node has taken, by pool. Without an entry, a repeated call only warns of an outage.
@@ -21,28 +24,29 @@ type unprovenBackends struct {
 	pools map[string]unprovenBackend
 }
 
-func (u *unprovenBackends) put(pool string, isWatched bool) {
+func (u *unprovenBackends) put(pool string, backend unprovenBackend) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.pools == nil {
 		u.pools = map[string]unprovenBackend{}
 	}
 	maps.DeleteFunc(u.pools, func(_ string, b unprovenBackend) bool { return time.Since(b.since) >= unprovenLife })
-	u.pools[pool] = unprovenBackend{since: time.Now(), isWatched: isWatched}
+	u.pools[pool] = backend
 }
 
 func (u *unprovenBackends) get(pool string) (unprovenBackend, bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	b, ok := u.pools[pool]
-	return b, ok && time.Since(b.since) < unprovenLife
+	return b, ok && !b.isAccepted && time.Since(b.since) < unprovenLife
 }
 
 // AcceptBackend records that later outages are not blamed on the changes of a pool's backend up to a time.
 func (b *Builder) AcceptBackend(pool string, until time.Time) {
 	b.unproven.mu.Lock()
 	defer b.unproven.mu.Unlock()
-	if !b.unproven.pools[pool].since.After(until) {
-		delete(b.unproven.pools, pool)
+	if backend, ok := b.unproven.pools[pool]; ok && !backend.since.After(until) {
+		backend.isAccepted = true
+		b.unproven.pools[pool] = backend
 	}
 }
