@@ -2,6 +2,7 @@ package releases_test
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -12,12 +13,16 @@ import (
 
 // startPatientClients requests the paths in turn, without waiting for earlier responses. A request fails after HAProxy's default timeout.
 func (s site) startPatientClients(interval time.Duration, paths ...string) (stop func()) {
+	return s.startClientsWithTimeout(30*time.Second, interval, paths...)
+}
+
+func (s site) startClientsWithTimeout(timeout, interval time.Duration, paths ...string) (stop func()) {
 	ctx, cancel := context.WithCancel(s.Context())
 	var clients sync.WaitGroup
 	clients.Go(func() {
 		for i := 0; ctx.Err() == nil; i++ {
 			clients.Go(func() {
-				request, end := context.WithTimeout(ctx, 30*time.Second)
+				request, end := context.WithTimeout(ctx, timeout)
 				defer end()
 				_, _ = s.Nodes[0].HAProxy.Get(request, "shop", paths[i%len(paths)])
 			})
@@ -149,5 +154,47 @@ func TestGuardWaitsForFirstClient(t *testing.T) {
 		defer s.startPatientClients(13*time.Second, "/orders")() // the old droplets have the first turns
 
 		s.expect(5, "rollout status shop --follow")
+	})
+}
+
+func withTimeout(timeout, pool string) string {
+	return strings.Replace(pool, "backend: {", "backend: {timeout: "+timeout+", ", 1)
+}
+
+func TestShiftDeadlineBeforeTimeout(t *testing.T) {
+	for path, exit := range map[string]int{"/orders": 1, "/slow?ms=25000": 0} {
+		t.Run(path, func(t *testing.T) {
+			target := withTimeout("90s", shop("min: 1, rollout: {canary: {duration: 15s, deadline: 1m}}"))
+			run(t, ownerOfShop+target, func(s site) {
+				s.script("shop", "v1", dosim.Behaviour{HangsAt: "/orders"})
+				defer s.startClientsWithTimeout(90*time.Second, 2*time.Second, path)()
+
+				s.expect(exit, "traffic blue shop=100")
+			})
+		})
+	}
+}
+
+func TestGuardDeadlineBeforeTimeout(t *testing.T) {
+	for path, exit := range map[string]int{"/orders": 4, "/slow?ms=10000": 0} {
+		t.Run(path, func(t *testing.T) {
+			run(t, withTimeout("10m", shop("min: 1, rollout: {healthy_deadline: 2m}")), func(s site) {
+				s.script("shop", "v2", dosim.Behaviour{HangsAt: "/orders"})
+				defer s.startClientsWithTimeout(10*time.Minute, time.Second, "/", "/", "/", path, path)()
+
+				s.expect(exit, "deploy shop shop:v2 --require-verified")
+			})
+		})
+	}
+}
+
+func TestOldDropletsStayUntilALongTimeout(t *testing.T) {
+	run(t, withTimeout("3m", shop("min: 1, rollout: {healthy_deadline: 2m}")), func(s site) {
+		s.script("shop", "v2", dosim.Behaviour{HangsAt: "/orders"})
+		defer s.startClientsWithTimeout(3*time.Minute, time.Second, "/", "/orders", "/orders", "/orders", "/orders")()
+
+		s.expect(0, "deploy shop shop:v2 --no-wait")
+		time.Sleep(5 * time.Minute)
+		s.wantList("serving", s.serving(), "v1")
 	})
 }

@@ -50,7 +50,7 @@ func judge(v control.View, p *inventory.Pool, c *verdict.Comparison) (passed boo
 // awaitsResponses reports whether enough requests are open to fail the step. One that hangs counts as a success until its timeout.
 func awaitsResponses(v control.View, s *inventory.Shift, c *verdict.Comparison) bool {
 	target := v.State.Pools.Get(s.Candidate)
-	if target == nil || v.Now.Sub(c.Since) >= min(release.TimeToFindHangs(target), time.Duration(s.Policy.Deadline)) {
+	if target == nil || v.Now.Sub(c.Since) >= release.TimeToFindHangs(target) {
 		return false
 	}
 	return verdict.Counts{Requests: c.Canary.Requests, Failures: openRequests(v.State, s.Candidate)}.Ratio() >= alone.Ratio

@@ -49,6 +49,8 @@ func (m *machine) judgeRequests() Decision {
 		patience:     patience(m.Pool),
 		maxPatience:  maxPatience(m.Pool),
 		firstClient:  timeToFirstClient(m.Pool),
+
+		timeToFindHangs: TimeToFindHangs(m.Pool),
 	})
 	isInformed := m.hasPassed(m.informedAt()) && !w.awaitsResponse()
 	isUndecided := !isInformed || decision.Verdict == Pending
@@ -94,6 +96,8 @@ type situation struct {
 	patience     time.Duration
 	maxPatience  time.Duration
 	firstClient  time.Duration // see timeToFirstClient
+
+	timeToFindHangs time.Duration
 }
 
 // judge decides by clients' requests, and by probes while too few of those succeed.
@@ -201,6 +205,8 @@ func (w *Watch) result(now time.Time, s situation) *inventory.GuardResult {
 		return &inventory.GuardResult{Verdict: inventory.VerdictFailed, Message: clients.Counts.String()}
 	case w.isStalling():
 		return unverified("probes failed (" + w.probeFailure.Error() + ")")
+	case w.hasStoppedWaiting(now, s):
+		return unverified("many of its requests have had no response yet")
 	case clients.Verdict == verdict.Good:
 		return passed(clients.Counts.String())
 	case probes.Verdict == verdict.Good && w.leavesClientsWaiting():

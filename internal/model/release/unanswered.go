@@ -14,6 +14,9 @@ import (
 // timeToCountTimeouts is how long a quiet site gets after its first timeout to have enough of them for a verdict.
 const timeToCountTimeouts = time.Minute
 
+// timeToCountAbandoned is how long a node takes to find in its log that a client gave up, and to report that as a failure.
+const timeToCountAbandoned = 15 * time.Second
+
 // TimeToFindHangs returns how long a pool's hanging requests can take to become enough failures for a verdict.
 func TimeToFindHangs(p *inventory.Pool) time.Duration {
 	return max(maxSuspicion, time.Duration(p.Backend.Timeout)+timeToCountTimeouts)
@@ -73,10 +76,30 @@ func (w *Watch) awaitsClients(now time.Time, s situation) bool {
 	if w.isPassedOver() && now.Sub(w.since) < s.firstClient {
 		return true
 	}
+	if w.hangsAlone() && now.Sub(w.since) < s.timeToFindHangs { // even if the rollout stalls
+		return true
+	}
 	if w.hasServedNobody() && w.finished.Failures > 0 { // a quiet site takes longer to have enough timeouts
 		return now.Sub(w.since) < s.maxPatience
 	}
 	return now.Sub(w.since) < s.patience && (w.mayHang() || w.hasServedNobody())
+}
+
+// hangsAlone reports whether most requests to the new droplets are open, and few to the old ones. Long polls would be open on both.
+func (w *Watch) hangsAlone() bool {
+	if w.waiting < broken.MinFailures || float64(w.oldWaiting) >= working.Ratio*float64(w.waiting) {
+		return false
+	}
+	return w.finished.Add(verdict.Counts{Requests: w.waiting, Failures: w.waiting}).Ratio() >= broken.Ratio
+}
+
+// hasStoppedWaiting reports whether the wait for open requests has ended before they could time out.
+func (w *Watch) hasStoppedWaiting(now time.Time, s situation) bool {
+	age := now.Sub(w.since)
+	if s.isRollback || age < s.patience || age >= s.timeToFindHangs {
+		return false
+	}
+	return w.waiting > 0 && w.mayHang()
 }
 
 // leavesClientsWaiting reports whether the new droplets may hang, and no client has had a good response from them.
@@ -86,15 +109,21 @@ func (w *Watch) leavesClientsWaiting() bool {
 	return w.hasServedNobody() || !hasSuccess && w.mayHang()
 }
 
-func (w *Watch) observeTotals(samples map[string]inventory.PoolSample) {
+func (w *Watch) observeTotals(samples map[string]inventory.PoolSample, now time.Time) {
 	w.finished = verdict.Counts{}
 	w.waiting = 0
+	w.oldWaiting = 0
 	for _, sample := range samples {
 		totals := sample.Generations[newKey]
 		w.finished = w.finished.Add(verdict.Count(totals))
-		w.waiting += verdict.Waiting(totals, sample)
+		waiting := verdict.Waiting(totals, sample)
+		w.waiting += waiting
+		w.oldWaiting += min(verdict.Waiting(sample.Generations[oldKey], sample), int64(sample.InFlight)-waiting)
 	}
-	w.hasWaited = w.hasWaited || w.waiting > 0
+	if w.waiting > 0 {
+		w.lastWait = now
+	}
+	w.mayBeCounted = now.Sub(w.lastWait) < timeToCountAbandoned
 }
 
 // hasServedNobody reports whether every client of the new droplets still waits or has failed, while those of the old ones do better.
@@ -105,10 +134,10 @@ func (w *Watch) hasServedNobody() bool {
 		return false
 	case verdict.Count(w.clients.Stable).Ratio() >= working.Ratio:
 		return false
-	case w.waiting > 0, w.finished.Failures >= working.MinFailures:
+	case w.waiting > 0, w.mayBeCounted, w.finished.Failures >= working.MinFailures:
 		return true
 	}
-	return w.hasWaited && w.finished.Failures > 0
+	return !w.lastWait.IsZero() && w.finished.Failures > 0
 }
 
 // SuspectRequests returns how many of the requests in flight in a node's sample may hang in a release that is not proven yet.

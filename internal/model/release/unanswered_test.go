@@ -53,3 +53,47 @@ func TestPatienceFollowsTheTimeout(t *testing.T) {
 		}
 	}
 }
+
+// A node counts an abandoned request as a failure some seconds after its client has left, or never.
+func TestGuardWaitsUntilAbandonedRequestIsCounted(t *testing.T) {
+	type sample = inventory.GenerationSample
+	open := sample{Requests: 1, Unfinished: 1}
+	deploy := situation{hasBaseline: true, patience: maxSuspicion, maxPatience: time.Hour}
+	for name, test := range map[string]struct {
+		after  time.Duration
+		totals sample
+		want   Verdict
+	}{
+		"just left":  {2 * time.Second, open, Pending},
+		"still left": {12 * time.Second, open, Pending},
+		"a failure":  {30 * time.Second, sample{Requests: 1, ResponseErrors: 1}, Pending},
+		"no failure": {30 * time.Second, open, Proven},
+		"a response": {2 * time.Second, sample{Requests: 1}, Proven},
+	} {
+		w := newWatch(time.Unix(1_800_000_000, 0))
+		now := w.since.Add(test.after)
+		w.observeTotals(map[string]inventory.PoolSample{"lb-1": {InFlight: 1, Generations: map[int64]sample{newKey: open}}}, w.since)
+		w.observeTotals(map[string]inventory.PoolSample{"lb-1": {Generations: map[int64]sample{newKey: test.totals}}}, now)
+		w.probes.latest = w.probes.latest.Add(now, verdict.Counts{Requests: probesPerRound})
+
+		if got := w.judge(now, deploy).Verdict; got != test.want {
+			t.Errorf("%s: got verdict %d, want %d", name, got, test.want)
+		}
+	}
+}
+
+func TestLongPollsDoNotStallARollout(t *testing.T) {
+	for name, test := range map[string]struct {
+		inFlight int
+		want     bool
+	}{"open on both releases": {40, false}, "open on the new one": {21, true}, "all clients have left": {0, false}} {
+		w := newWatch(time.Unix(1_800_000_000, 0))
+		now := w.since.Add(10 * time.Minute)
+		totals := map[int64]inventory.GenerationSample{oldKey: {Requests: 900, Unfinished: 20}, newKey: {Requests: 22, Unfinished: 20}}
+		w.observeTotals(map[string]inventory.PoolSample{"lb-1": {InFlight: test.inFlight, Generations: totals}}, now)
+
+		if got := w.awaitsClients(now, situation{hasBaseline: true, patience: time.Minute, timeToFindHangs: time.Hour}); got != test.want {
+			t.Errorf("%s: got a wait: %t, want %t", name, got, test.want)
+		}
+	}
+}

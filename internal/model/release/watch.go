@@ -57,9 +57,11 @@ type Watch struct {
 	since   time.Time // when this watch first saw one of them serve, or zero
 	clients verdict.Comparison
 	// finished and waiting are the new droplets' requests in the nodes' totals, which include the time under earlier leaders.
-	finished  verdict.Counts
-	waiting   int64
-	hasWaited bool // waiting has been above 0
+	finished     verdict.Counts
+	waiting      int64
+	lastWait     time.Time // when waiting was last above 0, or zero
+	mayBeCounted bool      // a client has just left, and its node may yet count that as a failure
+	oldWaiting   int64     // like waiting, of the old droplets
 
 	// before are the probes of the old droplets before a new one served.
 	before       verdict.Counts
@@ -99,7 +101,7 @@ func (w *Watch) Observe(st *inventory.State, p *inventory.Pool, now time.Time) *
 		samples[node] = splitSample(st, r, of.Pools[p.Name])
 	}
 	w.clients = w.clients.Observe(now, samples)
-	w.observeTotals(samples)
+	w.observeTotals(samples, now)
 	return w
 }
 
