@@ -111,3 +111,72 @@ func TestOperatorRollsBackReleaseAndKeepsAddedTag(t *testing.T) {
 		})
 	}
 }
+
+func TestSecretAfterFailedDeployKeepsRemovalOfAccess(t *testing.T) {
+	pools := shop("min: 1") + jobs("min: 1")
+	run(t, strings.ReplaceAll(pools, "tags: [", "tags: [database, "), func(s site) {
+		s.script("shop", "v2", failsAll)
+		s.expect(0, "apply --no-wait -f "+s.file("pools:\n"+pools))
+		s.expect(4, "deploy shop shop:v2")
+
+		s.expect(0, "secret set shop -f "+s.file("DB=rotated"))
+		s.wantGoodResponses()
+		s.wantWithout(s.expect(0, "pool show -o yaml shop", "shop:v1"), "database")
+		s.wantWithout(s.expect(0, "pool show -o yaml jobs"), "database")
+	})
+}
+
+func TestRollbackOfSourceKeepsAccessOfLinkedPool(t *testing.T) {
+	pools := shop("min: 1") + jobs("min: 0")
+	tagged := strings.Replace(pools, "is-jobs", "is-jobs, database", 1)
+	for name, tc := range map[string]struct {
+		rollBack func(site)
+		wantTag  bool
+	}{
+		"automatic": {rollBack: func(s site) {
+			s.script("shop", "v2", failsAll)
+			s.expect(0, "deploy shop shop:v2 --no-wait")
+			time.Sleep(time.Second)
+			s.expect(0, "apply --no-wait -f "+s.file("pools:\n"+jobs("min: 0")))
+			s.expect(5, "rollout status shop --follow --generation 2")
+		}},
+		"by request": {rollBack: func(s site) {
+			s.expect(0, "deploy shop shop:v2")
+			s.expect(0, "apply -f "+s.file("pools:\n"+jobs("min: 0")))
+			s.expect(0, "rollback shop")
+		}},
+		"part of the failed release": {wantTag: true, rollBack: func(s site) {
+			s.script("shop", "v2", failsAll)
+			s.expect(5, "apply -f "+s.file("pools:\n"+strings.Replace(pools, "shop:v1", "shop:v2", 1)))
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, tagged, func(s site) {
+				tc.rollBack(s)
+				time.Sleep(5 * time.Second)
+				if got := strings.Contains(s.expect(0, "pool show -o yaml jobs"), "database"); got != tc.wantTag {
+					s.t.Errorf("jobs has the tag: got %t, want %t", got, tc.wantTag)
+				}
+			})
+		})
+	}
+}
+
+func TestRollbackToOlderReleaseKeepsUnfinishedChangeOfAccess(t *testing.T) {
+	run(t, shop("min: 1"), func(s site) {
+		token := filepath.Join(s.t.TempDir(), "token")
+		s.expect(0, "token create --name ci --role operator --output-file "+token)
+		s.expect(0, "deploy shop shop:v2")
+		setTags := func(tags string) {
+			s.expect(0, "apply --no-wait -f "+s.file("pools:\n"+strings.NewReplacer("is-shop", tags, "shop:v1", "shop:v2").Replace(shop("min: 1"))))
+		}
+
+		setTags("other")
+		s.expect(8, "rollback shop --to 1 --token-file "+token, "template.tags")
+		s.expect(0, "rollback shop")
+
+		setTags("is-shop, audited")
+		s.expect(0, "rollback shop --to 1 --token-file "+token)
+		s.expect(0, "pool show -o yaml shop", "audited", "shop:v1")
+	})
+}

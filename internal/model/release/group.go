@@ -80,7 +80,7 @@ func takeRelease(st *inventory.State, next, source *inventory.Pool) origin {
 	switch earlier := lastWithRelease(st, current, source); {
 	case Same(current.Template.Container, shared):
 	case isRollback(begun) && earlier != nil:
-		next.RestoreTemplate(earlier)
+		followRollback(st, next, earlier)
 		if HasKeptAdditions(st, begun) {
 			next.Template = WithAdditions(next.Template, &current.Template)
 		}
@@ -89,7 +89,7 @@ func takeRelease(st *inventory.State, next, source *inventory.Pool) origin {
 	default:
 		next.Awaits = inventory.AwaitedRelease{Pool: source.Name, Digest: shared.Digest}
 		if stable := Fallback(st, current); isAbandonedFor(current, stable, source) {
-			next.RestoreTemplate(stable) // the serving image may lack the commands that came with the awaited one
+			AbandonRelease(st, next, stable) // the serving image may lack the commands that came with the awaited one
 		}
 	}
 

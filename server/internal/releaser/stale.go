@@ -127,7 +127,7 @@ func withoutFailedImage(st *inventory.State, p *inventory.Pool, askedImage strin
 		return nil
 	}
 	serving := *p
-	serving.RestoreTemplate(g)
+	release.AbandonRelease(st, &serving, g)
 	serving.Template.Container = new(*serving.Template.Container)
 	serving.Template.Container.Secrets = failed.Secrets
 	return &serving

@@ -39,7 +39,7 @@ func checkAccess(ctx context.Context, c *rolloutChange, in release.Intent, templ
 
 	identity := auth.FromContext(ctx)
 	advice := adviseImageOnly(c.pool, target)
-	if field := adminField(c.st, c.pool, template); field != "" {
+	if field := release.ChangedAccess(&c.pool.Template, template); field != "" {
 		return identity.CheckAccessRollback(c.pool.Name, field, advice)
 	}
 
@@ -53,8 +53,8 @@ func checkAccess(ctx context.Context, c *rolloutChange, in release.Intent, templ
 	return nil
 }
 
-// adminField returns a field that only an admin may roll back to its value in a template, or "". A template is also allowed if it gives
-// the same access as the one that the pool's unfinished rollout replaces.
+// adminField returns a linked pool's field that only an admin may roll back to its value in a template, or "". A template is also
+// allowed if it gives the same access as the one that the pool's unfinished rollout replaces.
 func adminField(st *inventory.State, p *inventory.Pool, next *inventory.Template) string {
 	if g := abandonsTo(st, p); g != nil && release.ChangedAccess(&g.Template, next) == "" {
 		return ""
@@ -84,7 +84,7 @@ func adviseImageOnly(p *inventory.Pool, target *inventory.Generation) string {
 
 	c := target.Template.Container
 	if c.PinnedImage() == p.Template.Container.PinnedImage() {
-		return askAdmin
+		return askAdmin + ", or name an earlier release with --to"
 	}
 	image := c.Image
 	if c.Digest != "" && !strings.Contains(image, "@") {
