@@ -35,6 +35,7 @@ func (c *controller) call(q Call) control.Call {
 		func(t time.Time) {
 			now, n = t, c.facts.names[q.Name]
 			n.begin(q.Step)
+			q.failures = n.n
 		},
 		func(ctx context.Context) (answer, error) { return c.ask(ctx, q, state, keys, now) },
 		func(a control.Answer[answer]) {
@@ -178,9 +179,9 @@ func (c *controller) ask(ctx context.Context, q Call, s *inventory.State, keys *
 		a.record, err = c.proof(ctx, account, record)
 	case StepPublish:
 		a.record = *record.Record
-		a.record.ID, err = c.publish(ctx, a.record)
+		a.record.ID, err = c.publishWithAliases(ctx, q)
 	case StepClean:
-		err = c.clean(ctx, *record.Record, now.Sub(c.facts.Term))
+		err = c.cleanWithAliases(ctx, q, now.Sub(c.facts.Term))
 	case StepFinish:
 		if record.Record != nil {
 			c.awaitText(ctx, *record.Record)

@@ -62,7 +62,7 @@ func (c *controller) checkDNS(ctx context.Context, q Call, question Question, re
 }
 
 // avoidChallengeRecord decides about a name that its challenge record would hide. A renewal is never blocked, because an expired
-// certificate does more harm.
+// certificate does more harm: it gets aliases instead.
 func (c *controller) avoidChallengeRecord(ctx context.Context, q Question, record *inventory.SiteCertificate, hidden error) location {
 	isRenewal := record.HasHadCertificate()
 	if isRenewal && record.Failures > 0 {
@@ -79,10 +79,20 @@ func (c *controller) avoidChallengeRecord(ctx context.Context, q Question, recor
 
 // checkWildcardRecord returns an error if a host within a zone resolves only through a wildcard record.
 func checkWildcardRecord(host, zone string, records []cloud.DNSRecord) error {
+	parent := wildcardParent(host, zone, records)
+	if parent == "" {
+		return nil
+	}
+	return fmt.Errorf("during the DNS-01 challenge, the DNS records of *.%s would stop applying to these names: %s",
+		parent, strings.Join(namesBetween(host, parent), ", "))
+}
+
+// wildcardParent returns the domain through whose wildcard record a host resolves, or "" if there is none.
+func wildcardParent(host, zone string, records []cloud.DNSRecord) string {
 	exists, resolves := map[string]bool{zone: true}, map[string]bool{}
 	for _, r := range records {
 		name := strings.ToLower(r.Name) + "." + zone
-		if r.Type == "TXT" && strings.HasPrefix(name, "_acme-challenge.") {
+		if isChallenge(r) || isAlias(r) {
 			continue // it is temporary
 		}
 		for _, ancestor := range zonesOf(name) {
@@ -96,13 +106,17 @@ func checkWildcardRecord(host, zone string, records []cloud.DNSRecord) error {
 	ancestors := zonesOf(host)
 	closest := slices.IndexFunc(ancestors, func(name string) bool { return exists[name] })
 	if closest <= 0 || !resolves["*."+ancestors[closest]] {
-		return nil
+		return ""
 	}
+	return ancestors[closest]
+}
 
-	var hidden []string
-	for _, name := range ancestors[:closest] {
-		hidden = append(hidden, name, "*."+name)
+// namesBetween returns a host and its ancestors below parent, each with its wildcard.
+func namesBetween(host, parent string) (names []string) {
+	for _, name := range zonesOf(host) {
+		if strings.HasSuffix(name, "."+parent) {
+			names = append(names, name, "*."+name)
+		}
 	}
-	return fmt.Errorf("during the DNS-01 challenge, the DNS records of *.%s would stop applying to these names: %s",
-		ancestors[closest], strings.Join(hidden, ", "))
+	return names
 }

@@ -2,6 +2,8 @@ package certificates
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,6 +21,9 @@ func (w *world) AllRecords(context.Context, string) (all []cloud.DNSRecord, err 
 	for record := range strings.FieldsSeq(w.zone) {
 		name, kind, _ := strings.Cut(record, "/")
 		all = append(all, cloud.DNSRecord{Name: name, Type: kind})
+	}
+	for _, id := range slices.Sorted(maps.Keys(w.texts)) {
+		all = append(all, w.texts[id])
 	}
 	return all, nil
 }

@@ -41,6 +41,7 @@ func (p *planner) planOrder(d *draft, isWanted bool) {
 		p.takeAnswer(d, a)
 	case p.now.Sub(order.Began) > orderLife:
 		p.fail(d, &RefusedError{Message: "the order took longer than a day: " + d.f.err})
+	case p.isAliasContended(step, &d.next): // the end of the other call has this planned again
 	case !d.f.busy && p.isReady && p.isRegistered(order.Directory) && p.waitUntil(d.f.until) && !(step == StepPublish && p.IsThrottled):
 		p.out.Calls = append(p.out.Calls, Call{Step: step, Name: d.next.Name, Directory: order.Directory, About: d.was})
 	}
@@ -151,6 +152,9 @@ func refusal(name, directory, words string) string {
 func (p *planner) cleanRecord(d *draft) {
 	if d.f.answerTo(StepClean, d.next.Issued) != nil {
 		d.next.Record, d.changed = nil, true
+		return
+	}
+	if p.isAliasContended(StepClean, &d.next) {
 		return
 	}
 	if !d.f.busy && p.State.Pause == nil && !p.IsThrottled && p.waitUntil(d.f.until) {

@@ -65,6 +65,8 @@ type Call struct {
 	Own  []netip.Addr
 	// isRoutine marks a StepLocate that no order waits for.
 	isRoutine bool
+	// failures counts the failed calls for the name directly before this one.
+	failures int
 }
 
 // Steps for the account.

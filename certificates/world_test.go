@@ -197,9 +197,9 @@ func (w *world) Finish(_ context.Context, a Account, order, name string, key cry
 	if o.status == "pending" {
 		o.status = "valid"
 		isProved := !w.away[name]
-		if strings.HasPrefix(name, "*") {
-			isProved = isProved && slices.ContainsFunc(slices.Collect(maps.Values(w.texts)), func(r cloud.DNSRecord) bool {
-				return r.Data == "proof of "+order && r.Name == "_acme-challenge"
+		if isWildcard := strings.HasPrefix(name, "*"); isWildcard || a.ByDNS {
+			isProved = (isProved || !isWildcard) && slices.ContainsFunc(slices.Collect(maps.Values(w.texts)), func(r cloud.DNSRecord) bool {
+				return r.Data == "proof of "+order && r.Name+".example.org" == "_acme-challenge."+strings.TrimPrefix(name, "*.")
 			})
 		}
 		if !isProved {
@@ -263,9 +263,11 @@ func (w *world) Texts(_ context.Context, domain, name string) (all []cloud.DNSRe
 }
 
 func (w *world) CreateRecord(_ context.Context, _ string, r cloud.DNSRecord) (cloud.DNSRecord, error) {
-	order := w.orders[strings.TrimPrefix(r.Data, "proof of ")]
-	if c := w.record(order.name); c.Record == nil || c.Record.Data != r.Data {
-		w.T.Fatalf("a DNS record is created that is not on record: %+v", r)
+	if r.Type == "TXT" {
+		order := w.orders[strings.TrimPrefix(r.Data, "proof of ")]
+		if c := w.record(order.name); c.Record == nil || c.Record.Data != r.Data {
+			w.T.Fatalf("a DNS record is created that is not on record: %+v", r)
+		}
 	}
 	w.nextID++
 	r.ID = w.nextID
