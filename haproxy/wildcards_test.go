@@ -199,3 +199,35 @@ func TestDefaultHidesNoCertificate(t *testing.T) {
 		})
 	}
 }
+
+// TestExactFileBeatsWildcardFile: within a directory too, a name gets its own certificate. The first file remains the default.
+func TestExactFileBeatsWildcardFile(t *testing.T) {
+	t.Parallel()
+	r := newSecuredRig(t)
+	wildcard := r.issueShared("common.test", "*.example.com", "example.com")
+	exact, managed := r.issueRSA("a.example.com", time.Now().Add(time.Hour)), r.issue("other.test")
+	r.put("certs/1.pem", wildcard.Content)
+	r.startWithFile("certs")
+	r.certify(managed)
+	r.awaitCertificate(exact.Name, wildcard)
+
+	file := r.put("certs/2.pem", exact.Content)
+	r.awaitCertificate(exact.Name, exact)
+	r.awaitCertificate(managed.Name, managed)
+	for _, sni := range []string{"b.example.com", "example.com", "unknown.test", ""} {
+		r.awaitCertificate(sni, wildcard)
+	}
+
+	r.apply()
+	r.stop()
+	r.restartHAProxy()
+	r.awaitCertificate(exact.Name, exact)
+
+	r.start()
+	r.apply()
+	r.certify(managed)
+	if err := os.Remove(file); err != nil {
+		t.Fatal(err)
+	}
+	r.awaitCertificate(exact.Name, wildcard)
+}

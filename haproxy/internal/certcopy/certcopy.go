@@ -49,6 +49,8 @@ type Result struct {
 	// Files describe the copies, in the order in which HAProxy loads them. There are none if all are superseded.
 	Files     []inventory.CertificateFile `json:"files,omitempty"`
 	IsChanged bool                        `json:"is_changed,omitempty"`
+	// IsFiltered means that HAProxy must load the copies through their crt-list. See BindPath.
+	IsFiltered bool `json:"is_filtered,omitempty"`
 	// Problems say why originals were not copied.
 	Problems []string `json:"problems,omitempty"`
 }
@@ -77,18 +79,14 @@ func (s Store) Update(r Request) (result Result) {
 			covered = append(covered, e.Names...)
 		}
 	}
-	for _, e := range entries {
+	for i, e := range entries {
 		// HAProxy selects by name and ignores dates, so an expired certificate hides a valid one for as long as it is loaded.
 		if !IsValid(e.Starts, e.Ends, r.Now) && overlap(e.Names, covered) {
-			e.next, result.Dir = nil, dir
+			entries[i].next, result.Dir = nil, dir
 		}
-		if !maps.Equal(e.next, e.kept) {
-			if err := s.write(filepath.Join(dir, e.name), e.next); err != nil {
-				problems, e.next = append(problems, fmt.Errorf("copy %s: %w", e.Path, err)), e.kept
-			} else {
-				result.IsChanged = true
-			}
-		}
+	}
+	problems = append(problems, s.writeAll(dir, entries, r.Now, &result)...)
+	for _, e := range entries {
 		if e.next != nil {
 			result.Dir, result.Files = dir, append(result.Files, e.next.describe(e.Path))
 		}
@@ -97,6 +95,37 @@ func (s Store) Update(r Request) (result Result) {
 		result.Problems = append(result.Problems, err.Error())
 	}
 	return result
+}
+
+// writeAll changes the copies in an order in which their list never names a missing file. An entry that fails keeps its copy.
+func (s Store) writeAll(dir string, entries []entry, now time.Time, result *Result) (problems []error) {
+	write := func(e *entry) {
+		if maps.Equal(e.next, e.kept) {
+			return
+		}
+		if err := s.write(filepath.Join(dir, e.name), e.next); err != nil {
+			problems = append(problems, fmt.Errorf("copy %s: %w", e.Path, err))
+			e.next = e.kept
+			return
+		}
+		result.IsChanged = true
+	}
+
+	var removed []*entry
+	for i := range entries {
+		if e := &entries[i]; e.next == nil {
+			removed = append(removed, e)
+		} else {
+			write(e)
+		}
+	}
+	if err := s.updateList(dir, entries, now, result); err != nil {
+		return append(problems, fmt.Errorf("list the copies in %s: %w", dir, err))
+	}
+	for _, e := range removed {
+		write(e)
+	}
+	return problems
 }
 
 // choose decides between each original and its copy.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/haproxy/internal/certcopy"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -74,10 +75,13 @@ func (c *Config) httpsMap() SideFile {
 // clientBinds returns where HAProxy takes clients. For a template a list of certificates is a part of Certificate, so that those that were
 // written before there was one do with it.
 func (c *Config) clientBinds() []Bind {
-	if c.HTTPS == nil {
-		return c.Binds
-	}
 	binds := slices.Clone(c.Binds)
+	for i := range binds {
+		binds[i].Certificate = certcopy.BindArguments(binds[i].Certificate)
+	}
+	if c.HTTPS == nil {
+		return binds
+	}
 	for i := range binds {
 		if binds[i].Certificate != "" {
 			binds[i].Certificate += " crt-list " + CertificateList(c.File)

@@ -64,12 +64,12 @@ func CheckRendering(ctx context.Context, binary string, cfg config.Config, conte
 		content = bytes.ReplaceAll(content, []byte(config.HTTPSDir(cfg.File)+"/"), []byte(config.HTTPSDir(copied)+"/"))
 	}
 	for _, b := range cfg.Binds {
-		if certcopy.IsDir(b.Certificate) { // only the node's HAProxy can read the copies
+		if certcopy.IsDir(certcopy.DirOf(b.Certificate)) { // only the node's HAProxy can read the copies
 			copied := filepath.Join(dir, "haproxy.cfg")
 			if err := tls.PrepareDir(copied); err != nil {
 				return err
 			}
-			content = bytes.ReplaceAll(content, []byte(b.Certificate), []byte(config.DefaultCertificateFile(copied)))
+			content = bytes.ReplaceAll(content, []byte(certcopy.BindArguments(b.Certificate)), []byte(config.DefaultCertificateFile(copied)))
 		}
 	}
 	for _, f := range config.SideFiles(&cfg) {

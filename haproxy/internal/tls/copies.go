@@ -15,6 +15,7 @@ import (
 	"github.com/doproxy/doproxy/haproxy/internal/certcopy"
 	"github.com/doproxy/doproxy/haproxy/internal/config"
 	"github.com/doproxy/doproxy/haproxy/internal/process"
+	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -97,7 +98,7 @@ func (c *Copies) Update(ctx context.Context, current []config.Bind) (binds []con
 		isChanged = isChanged || result.IsChanged
 		isSuperseded := slices.Contains(current, config.Bind{Address: b.Address, Certificate: config.DefaultCertificateFile(c.host.ConfigFile)})
 		if len(result.Files) > 0 {
-			served.Binds[i].Certificate = result.Dir
+			served.Binds[i].Certificate = result.BindPath()
 		} else if c.hasHTTPS && (result.Dir != "" || isSuperseded) {
 			served.Binds[i].Certificate = config.DefaultCertificateFile(c.host.ConfigFile)
 			result.Dir = config.HTTPSDir(c.host.ConfigFile)
@@ -145,8 +146,9 @@ func (c *Copies) listedNames() (names []string) {
 
 // RemoveUnused deletes the copies that the previous configuration named and the loaded one does not.
 func (c *Copies) RemoveUnused(ctx context.Context, previous, loaded []string, desired []config.Bind) {
-	for _, dir := range previous {
-		isWanted := slices.ContainsFunc(desired, func(b config.Bind) bool { return b.Certificate == dir })
+	loaded = lists.Map(loaded, certcopy.DirOf)
+	for _, dir := range lists.Map(previous, certcopy.DirOf) {
+		isWanted := slices.ContainsFunc(desired, func(b config.Bind) bool { return certcopy.DirOf(b.Certificate) == dir })
 		if !certcopy.IsDir(dir) || isWanted || slices.Contains(loaded, dir) {
 			continue
 		}
