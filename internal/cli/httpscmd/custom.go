@@ -17,6 +17,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/progress"
 	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/internal/keyring/certchain"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -40,10 +41,9 @@ automatically. For certificates from Let's Encrypt, see doproxy help tls.`,
 			return clierr.New(clierr.ExitUsage, fmt.Errorf("there is no file %q: https add takes the PEM file of your own certificate", args[0]),
 				"for an automatic certificate, add the name to a pool's backend.hosts and enable ingress.https: see `doproxy help tls`")
 		}
-		chain, err := readPEM(args[0])
-		var key string
-		if err == nil && *keyFile != "" {
-			key, err = readPEM(*keyFile)
+		chain, key, err := readPair(args[0], *keyFile)
+		if err == nil && !dryRun {
+			err = confirmKeyType(s, chain)
 		}
 		if err != nil {
 			return err
@@ -69,6 +69,27 @@ automatically. For certificates from Let's Encrypt, see doproxy help tls.`,
 			res.GetExpireTime().AsTime().Format(time.DateOnly))
 	})
 	return cmd
+}
+
+// readPair reads a chain and, if keyFile is not empty, its key.
+func readPair(file, keyFile string) (chain, key string, err error) {
+	chain, err = readPEM(file)
+	if err == nil && keyFile != "" {
+		key, err = readPEM(keyFile)
+	}
+	return chain, key, err
+}
+
+// confirmKeyType asks in a terminal before a certificate is served that many browsers reject. A script gets only the server's warning,
+// because released versions accept such a certificate.
+func confirmKeyType(s *session.Session, chain string) error {
+	if s.Format == "json" || !s.Options.Interactive(s.In) {
+		return nil
+	}
+	if members := certchain.Parse(chain); len(members) == 0 || !certchain.IsP521(members[0]) {
+		return nil
+	}
+	return s.Confirm("Chrome and Edge cannot connect to a site with this P-521 key. Serve it anyway?", "use a P-256, P-384 or RSA key")
 }
 
 func httpsRemoveCommand(c *session.CLI) *cobra.Command {

@@ -3,6 +3,8 @@ package certchain
 
 import (
 	"bytes"
+	"crypto/ecdsa"
+	"crypto/elliptic"
 	"crypto/x509"
 	"encoding/pem"
 	"slices"
@@ -67,4 +69,10 @@ func AllowsServerAuth(leaf *x509.Certificate) bool {
 		return true
 	}
 	return slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageServerAuth) || slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageAny)
+}
+
+// IsP521 reports whether a certificate has a P-521 key, which Chrome rejects.
+func IsP521(leaf *x509.Certificate) bool {
+	key, isEC := leaf.PublicKey.(*ecdsa.PublicKey)
+	return isEC && key.Curve == elliptic.P521()
 }

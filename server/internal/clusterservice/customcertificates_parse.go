@@ -2,7 +2,6 @@ package clusterservice
 
 import (
 	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
@@ -59,7 +58,7 @@ func parseCustomCertificate(chain, key string, now time.Time) (*customCertificat
 	if c.warnings, err = checkChain(members, now); err != nil {
 		return nil, err
 	}
-	if isP521(pair.Leaf) { // other clients accept it
+	if certchain.IsP521(pair.Leaf) { // other clients accept it
 		c.warnings = append(c.warnings, "it has a P-521 key, which Chrome rejects: request a certificate with a P-256, P-384 or RSA key")
 	}
 	c.key = string(pki.EncodeKey(pair.PrivateKey))
@@ -94,9 +93,4 @@ func leafProblem(leaf *x509.Certificate, now time.Time) string {
 		return ""
 	}
 	return "has a weak or unsupported key: use RSA with at least 2048 bits, or ECDSA with at least 256"
-}
-
-func isP521(leaf *x509.Certificate) bool {
-	key, isEC := leaf.PublicKey.(*ecdsa.PublicKey)
-	return isEC && key.Curve == elliptic.P521()
 }
