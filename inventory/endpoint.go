@@ -138,7 +138,8 @@ func IsServedAlike(a, b Pools) bool {
 	for name := range a.Changed(b) {
 		p, q := a.Get(name), b.Get(name)
 		if p == nil || q == nil || !reflect.DeepEqual(&p.PoolSpec, &q.PoolSpec) || !reflect.DeepEqual(p.FormerEndpoints, q.FormerEndpoints) ||
-			!slices.Equal(p.PendingRoutes, q.PendingRoutes) || !reflect.DeepEqual(p.Shift, q.Shift) {
+			!slices.Equal(p.PendingRoutes, q.PendingRoutes) || !reflect.DeepEqual(p.Shift, q.Shift) ||
+			!reflect.DeepEqual(p.MovingOptions, q.MovingOptions) {
 			return false
 		}
 	}

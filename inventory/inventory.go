@@ -114,6 +114,8 @@ type Pool struct {
 	// PendingRoutes are requests of the backend that other pools keep until this one serves. A server sets them in the transaction that
 	// changes hosts or paths, and the leader removes them.
 	PendingRoutes []PendingRoute `json:"pending_routes,omitempty"`
+	// MovingOptions are the options that move here with PendingRoutes, by the pool that applies them until then.
+	MovingOptions map[string]Backend `json:"moving_options,omitempty"`
 	// Shift is nil while the weights of Backend.Split are in effect. A server begins it, and the leader advances it.
 	Shift *Shift `json:"shift,omitempty"`
 

@@ -25,7 +25,7 @@ func advancePendingRoutes(p *draft.Proposal) {
 		}
 	}
 	if keepers = lists.Set(keepers); len(keepers) == 0 {
-		p.EditPool().PendingRoutes = nil
+		endMove(p.EditPool())
 		return
 	}
 	from := text.Plural(len(keepers), "pool ", "pools ") + text.FirstNames(keepers)
@@ -34,8 +34,13 @@ func advancePendingRoutes(p *draft.Proposal) {
 			"requests for %s stay with %s until pool %s serves: %s", text.FirstNames(requests), from, pool.Name, why)).Fix = fix
 		return
 	}
-	p.EditPool().PendingRoutes = nil
+	endMove(p.EditPool())
 	p.AddEvent(condition.RouteMoved, fmt.Sprintf("requests for %s move from %s to pool %s", text.FirstNames(requests), from, pool.Name))
+}
+
+func endMove(pool *inventory.Pool) {
+	pool.PendingRoutes = nil
+	pool.MovingOptions = nil
 }
 
 // reasonToKeepRoutes returns why a pool cannot take its pending routes yet; empty if it can. Half of the droplets that are starting must

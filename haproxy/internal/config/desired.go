@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/routing"
+	"github.com/doproxy/doproxy/internal/model/treatment"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -27,7 +28,7 @@ func Wanted(base Config, pools inventory.Pools, droplets inventory.Droplets) Con
 
 // desiredConfig is Wanted for a whole state, whose rollouts also say which releases were rolled back.
 func desiredConfig(base Config, state *inventory.State) Config {
-	pools, droplets := state.Pools, state.Droplets
+	pools, droplets := treatment.WithMovingOptions(state.Pools), state.Droplets
 	base.Backends, base.Counted, base.ComparesSessions = make([]Backend, 0, pools.Len()), nil, false
 	servers := make(map[string][]Server, pools.Len())
 	for d := range droplets.Values() {

@@ -21,6 +21,9 @@ type Site struct {
 
 // NewSite reads a state's Pools, Settings, SiteCertificates and ACMEAccount.
 func NewSite(st *inventory.State) *Site {
+	st = &inventory.State{
+		Pools: WithMovingOptions(st.Pools), Settings: st.Settings, SiteCertificates: st.SiteCertificates, ACMEAccount: st.ACMEAccount,
+	}
 	s := &Site{Router: routing.NewRouter(routing.PoolsOf(st.Pools)), st: st}
 	if st.Settings != nil {
 		s.ingress = st.Settings.Ingress

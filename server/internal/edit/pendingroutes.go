@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/routing"
 	"github.com/doproxy/doproxy/internal/model/treatment"
 	"github.com/doproxy/doproxy/inventory"
@@ -17,6 +18,8 @@ const maxPendingRoutes = 2000
 type routePlan struct {
 	st    *inventory.State
 	pools inventory.Pools // after the change
+	// served are the pools before the change, with the options of earlier moves.
+	served inventory.Pools
 	// before has the routes that are in effect, and after those that the pools declare after the change.
 	before, after []routing.Pool
 	pending       map[string][]inventory.PendingRoute // by the pool that takes the requests
@@ -26,7 +29,7 @@ type routePlan struct {
 // planRoutes decides which requests stay with their pool until the pool that takes them serves. None do while an older agent runs: its
 // HAProxy would move them regardless, and as the leader it would never complete the move.
 func (e *Editor) planRoutes(st *inventory.State, next []*inventory.Pool) routePlan {
-	plan := routePlan{st: st, pools: st.Pools, before: routing.PoolsOf(st.Pools)}
+	plan := routePlan{st: st, pools: st.Pools, served: treatment.WithMovingOptions(st.Pools), before: routing.PoolsOf(st.Pools)}
 	losesRewrite := map[string]bool{}
 	for _, p := range next {
 		losesRewrite[p.Name] = dropsRewrittenRoute(st.Pools.Get(p.Name), p)
@@ -159,7 +162,38 @@ func (p routePlan) serves(pool string) bool {
 func (p routePlan) record(pool string) *inventory.Pool {
 	next := *p.pools.Get(pool)
 	next.PendingRoutes = p.pending[pool]
+	next.MovingOptions = p.movingOptions(&next)
 	return &next
+}
+
+// movingOptions returns the options that move to a pool with its pending routes, by the pool that keeps them. It is nil if there are none.
+func (p routePlan) movingOptions(taker *inventory.Pool) map[string]inventory.Backend {
+	all := map[string]inventory.Backend{}
+	for _, from := range lists.Set(lists.Map(taker.PendingRoutes, func(r inventory.PendingRoute) string { return r.From })) {
+		if from == taker.Name {
+			continue
+		}
+		before := p.served.Get(from).Backend
+		before.Rules = slices.DeleteFunc(slices.Clone(before.Rules), func(r inventory.Rule) bool { return !mayApplyTo(&r, taker) })
+		moving := treatment.MovingOptions(&before, &p.pools.Get(from).Backend, &taker.Backend)
+		if !reflect.ValueOf(moving).IsZero() {
+			all[from] = moving
+		}
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	return all
+}
+
+// mayApplyTo reports whether a rule could select requests of a pool's pending routes.
+func mayApplyTo(rule *inventory.Rule, taker *inventory.Pool) bool {
+	selected := routing.Match{Host: inventory.CanonicalHost(rule.Host)}
+	return slices.ContainsFunc(taker.PendingRoutes, func(r inventory.PendingRoute) bool {
+		pending := routing.Match{Host: r.Host}
+		sharesHost := pending.CoversHost(selected.Host) || selected.CoversHost(pending.Host)
+		return sharesHost && mayShareRequests(r.Path, rule.Path)
+	})
 }
 
 // putPendingRoutes adds the pending routes to the transaction that writes next. That may include a pool which the request does not name,
@@ -167,10 +201,11 @@ func (p routePlan) record(pool string) *inventory.Pool {
 func (e *Editor) putPendingRoutes(st *inventory.State, next []*inventory.Pool, tx *inventory.Txn) {
 	plan := e.planRoutes(st, next)
 	for _, name := range slices.Sorted(plan.pools.Keys()) {
-		if slices.Equal(plan.pools.Get(name).PendingRoutes, plan.pending[name]) {
+		old, record := plan.pools.Get(name), plan.record(name)
+		if slices.Equal(old.PendingRoutes, record.PendingRoutes) && reflect.DeepEqual(old.MovingOptions, record.MovingOptions) {
 			continue
 		}
-		guard, op := inventory.Put(e.Store.Keys, plan.record(name))
+		guard, op := inventory.Put(e.Store.Keys, record)
 		if i := slices.IndexFunc(tx.Ops, func(o inventory.Op) bool { return o.Key == op.Key }); i >= 0 {
 			tx.Ops[i] = op
 		} else {
