@@ -70,7 +70,7 @@ func newDroplet(t *testing.T, c unit.Config) *droplet {
 	for name := range strings.FieldsSeq("podman apt-get cloud-init dpkg nft sysctl sync fallocate mkswap swapon") {
 		d.check(os.Symlink(tool, filepath.Join(d.root, "bin", name)))
 	}
-	for name := range strings.FieldsSeq("bash sh cat env seq sleep timeout") {
+	for name := range strings.FieldsSeq("bash sh cat env mkfifo seq sleep timeout") {
 		path, err := exec.LookPath(name)
 		d.check(err)
 		d.check(os.Symlink(path, filepath.Join(d.root, "bin", name)))
@@ -109,6 +109,7 @@ func (d *droplet) boot() {
 	// The python3 in PATH may be a wrapper that needs other programs.
 	python, err := exec.CommandContext(d.t.Context(), "python3", "-Sc", "import sys; print(sys.executable, end='')").Output()
 	d.check(err)
+	_ = os.Symlink(string(python), filepath.Join(d.root, "bin", "python3")) // it exists after the first boot
 	cmd := exec.CommandContext(d.t.Context(), string(python), "-ISB", "-X", "utf8", "-c", driver, d.root+"/config.json", d.port, "podman")
 	cmd.Env = []string{
 		"ROOT=" + d.root, "PATH=" + d.root + "/bin", "METADATA_URL=" + d.metadata,

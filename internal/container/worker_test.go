@@ -1,6 +1,7 @@
 package container_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -80,6 +81,9 @@ func TestStopSignalReachesAWorkerBelowAShell(t *testing.T) {
 		"first in a pipeline":    "sh worker 2>&1 | cat | cat",
 		"last in a pipeline":     "sleep 1000 | sh worker",
 		"process substitution":   "exec bash -c 'exec > >(cat); sh worker; exit'",
+		"a named pipe":           "mkfifo pipe; cat <pipe & sh worker >pipe; exit",
+		"a circle of pipes":      "mkfifo pipe; cat <pipe | cat >pipe & sh worker; exit",
+		"before a busy sibling":  "sh worker & (trap '' TERM; until [ -e finished ]; do sleep 0.05; done); exit",
 		"detached":               detached,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -107,6 +111,34 @@ func TestDaemonIsStoppedAfterTheCommand(t *testing.T) {
 	d.awaitLine(unit.AppLog, "finishing")
 	if got, want := d.read("seen"), "command\nsignal\n"; got != want {
 		t.Errorf("the processes recorded %q, want %q", got, want)
+	}
+}
+
+func TestServerIsStoppedAfterTheProcessesThatFollowIt(t *testing.T) {
+	t.Parallel()
+	const server = `import os, signal, socket, sys, time
+listener = socket.create_server(%s)
+signal.signal(signal.SIGTERM, lambda *_: sys.exit(print("server", file=open("seen", "a"), flush=True)))
+os.write(1, b"up\n")
+time.sleep(1000)`
+	const command = `trap 'sleep 1; echo command >>seen; exit' TERM; echo ready; while true; do sleep 0.05; done`
+
+	for name, c := range map[string]struct{ address, rest string }{
+		"TCP":           {`("127.0.0.1", 0)`, "& sh command; exit"},
+		"a Unix socket": {`"socket", family=socket.AF_UNIX`, "& sh command & wait"},
+		"pipelines":     {`("127.0.0.1", 0)`, "| cat & sh command | cat"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := bootWorker(t, fmt.Sprintf("python3 -c '"+server+"' %s", c.address, c.rest), command)
+			d.awaitLine(unit.AppLog, "ready")
+
+			d.do(unit.StopApp)
+			d.awaitState(unit.Stopped)
+			if got, want := d.read("seen"), "command\nserver\n"; got != want {
+				t.Errorf("the processes recorded %q, want %q", got, want)
+			}
+		})
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"embed"
 	"encoding/base64"
 	"encoding/json"
+	"hash/crc32"
 	"io"
 	"strconv"
 	"strings"
@@ -99,7 +100,11 @@ func zipapp() []byte {
 	var archive bytes.Buffer
 	w := zip.NewWriter(&archive)
 	add := func(name, content string) { // neither embedded files nor a buffer can fail
-		member, _ := w.CreateHeader(&zip.FileHeader{Name: name, Method: zip.Store})
+		size := uint64(len(content))
+		// CreateHeader would add a data descriptor to each member.
+		member, _ := w.CreateRaw(&zip.FileHeader{
+			Name: name, CRC32: crc32.ChecksumIEEE([]byte(content)), CompressedSize64: size, UncompressedSize64: size,
+		})
 		_, _ = io.WriteString(member, content)
 	}
 
@@ -110,7 +115,7 @@ func zipapp() []byte {
 	}
 	script, _ := deploy.Files.ReadFile("install-packages")
 	once, _, _ := strings.Cut(string(script), "\ndeadline=") // the unit passes --once, which exits before that line
-	add("install-packages", withoutCommentLines(once+"\n"))
+	add("install-packages", strings.NewReplacer("\t", "", "\n\n", "\n").Replace(withoutCommentLines(once+"\n")))
 
 	_ = w.Close()
 	return archive.Bytes()
