@@ -23,7 +23,7 @@ func (r *Reporter) reportCapacity(s haproxy.Status) {
 		c := inventory.Condition{
 			Key: string(EventOverloaded), Type: EventOverloaded, Node: node, Since: timing.StampNow(),
 			Message: fmt.Sprintf("HAProxy on %s is at its connection limit: new connections wait or time out", node),
-			Fix:     "use larger load balancers, or raise haproxy.maxconn if the node has free memory",
+			Fix:     "use larger load balancers, or raise haproxy.maxconn (or a frontend's own maxconn) if the node has free memory",
 		}
 		r.SetConditions(sourceCapacity, c)
 		r.o.Journal.Record(inventory.Event{Type: c.Type, Node: node, Message: c.Message, Fix: c.Fix})

@@ -32,6 +32,7 @@ type Row struct {
 	CheckTime     time.Duration // that the last check took, in whole milliseconds
 	IsRedirected  bool          // the last check passed with a 3xx status
 	IsRefused     bool          // the last check reached the machine, and found the port closed
+	IsFull        bool          // a frontend is at its own maxconn
 	// Sessions are now: the connections of a frontend, and the requests of a backend, those that wait for a server
 	// included. In TCP mode, and after an upgrade, a connection is one request.
 	Sessions int
@@ -126,6 +127,7 @@ const (
 	columnName
 	columnQueue
 	columnSessions
+	columnSessionLimit
 	columnStatus
 	columnWeight
 	columnType
@@ -150,7 +152,7 @@ const (
 )
 
 var columnsByName = map[string]column{
-	"pxname": columnProxy, "svname": columnName, "qcur": columnQueue, "scur": columnSessions,
+	"pxname": columnProxy, "svname": columnName, "qcur": columnQueue, "scur": columnSessions, "slim": columnSessionLimit,
 	"status": columnStatus, "uweight": columnWeight, "type": columnType, "check_status": columnCheck, "check_duration": columnCheckTime,
 	"check_code": columnCheckCode, "act": columnActive, "bck": columnBackup, "mode": columnMode,
 	"stot": columnRequests, "hrsp_5xx": columnServerErrors, "econ": columnConnectErrors, "eresp": columnResponseErrors,
@@ -158,7 +160,7 @@ var columnsByName = map[string]column{
 	"hrsp_4xx": columnClientErrors, "req_tot": columnResponses, "srv_abrt": columnAborts,
 }
 
-var optionalColumns = []column{columnCheckText, columnClientErrors, columnResponses, columnAborts}
+var optionalColumns = []column{columnSessionLimit, columnCheckText, columnClientErrors, columnResponses, columnAborts}
 
 // Read gives each row of an answer to f, which must not keep it.
 func (r *StatsReader) Read(answer []byte, f func(*Row)) error {
@@ -224,6 +226,9 @@ func (r *StatsReader) readRow(row *Row) {
 	}
 	row.IsRedirected = row.Check == "L7OK" && check.code/100 == 3
 	row.IsRefused = check.isRefused
+	if row.Kind == FrontendRow && len(r.fields[columnSessionLimit]) > 0 {
+		row.IsFull = row.Sessions >= figure(columnSessionLimit)
+	}
 	if row.Check == "L7STS" { // a wrong status, which says more than that it is wrong
 		row.Check = r.word(strconv.AppendInt([]byte("L7STS/"), int64(check.code), 10))
 	}

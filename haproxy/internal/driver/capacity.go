@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy/internal/config"
+	"github.com/doproxy/doproxy/haproxy/runtime"
 )
 
 // capacity is the state of the newest worker's connection limit.
@@ -33,7 +35,10 @@ func (w *reconciler) observeCapacity(a *roundResult) {
 			w.capacity.nextLimit = limit
 		}
 	}
-	if a.info.MaxConn > 0 && a.info.Connections >= a.info.MaxConn {
+
+	isWorkerFull := a.info.MaxConn > 0 && a.info.Connections >= a.info.MaxConn
+	blocksClients := func(row runtime.Row) bool { return row.IsFull && w.loaded.layout.ServesClients(row.Proxy) }
+	if isWorkerFull || slices.ContainsFunc(a.workers[a.worker].Proxies, blocksClients) {
 		w.capacity.fullAt = w.o.Now()
 	}
 }

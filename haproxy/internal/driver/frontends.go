@@ -2,6 +2,7 @@ package driver
 
 import (
 	"context"
+	"fmt"
 	"strings"
 
 	"github.com/doproxy/doproxy/haproxy/internal/config"
@@ -16,6 +17,7 @@ const (
 
 // reopenFrontends repairs the pools' frontends that were closed at run time. Such a node looks healthy, and refuses its clients.
 func (w *reconciler) reopenFrontends(ctx context.Context) ([]config.Drift, error) {
+	w.frontendErr = nil
 	if w.loaded.layout == nil || w.loaded.state == foreignConfig {
 		return nil, nil
 	}
@@ -37,6 +39,7 @@ func (w *reconciler) reopenFrontends(ctx context.Context) ([]config.Drift, error
 		}
 		if answer := strings.TrimSpace(answers[0]); answer != "" {
 			w.o.Logger.Error("cannot enable a frontend", "frontend", row.Proxy, "answer", answer)
+			w.frontendErr = fmt.Errorf("frontend %s is disabled and cannot be enabled: %s", row.Proxy, answer)
 		}
 	}
 	return drift, nil

@@ -49,6 +49,8 @@ type reconciler struct {
 	replaced oldWorkers
 	streams  streamDrains
 	capacity capacity
+	// frontendErr is why the last audit could not reopen a frontend, such as a port that another process has taken.
+	frontendErr error
 
 	reloads   []reloadRequest // wait for the next reload
 	audits    []auditRequest  // wait for the next audit
@@ -303,6 +305,8 @@ func (w *reconciler) publish() {
 	w.sync.updateStatus(func(s *Status) {
 		state := Starting
 		switch {
+		case w.frontendErr != nil:
+			state = Failed
 		case w.link.isUp():
 			state = Running
 		case errors.Is(w.link.err, process.ErrUnresponsive) && s.State == Starting && w.link.worker == 0: // an agent that begins during a reload
@@ -314,7 +318,7 @@ func (w *reconciler) publish() {
 		}
 		text := ""
 		s.DiskFix = ""
-		failure := cmp.Or(w.invalid, linkErr, w.loading.err, w.byReload.unmet(), w.file.err)
+		failure := cmp.Or(w.invalid, linkErr, w.frontendErr, w.loading.err, w.byReload.unmet(), w.file.err)
 		if err := w.copies.Explain(failure); err != nil {
 			text, s.DiskFix = err.Error(), inventory.DiskFix(err)
 		}

@@ -16,7 +16,7 @@ const (
 	// Running means that HAProxy runs and responds. Whether it has taken everything that was
 	// applied is another matter: Status.Error says what it has not.
 	Running State = "running"
-	// Failed means that HAProxy does not run, or does not respond; Status.Error says why.
+	// Failed means that HAProxy does not run, does not respond, or cannot reopen a frontend; Status.Error says why.
 	Failed State = "failed"
 )
 
