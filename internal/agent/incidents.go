@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"net"
 	"path/filepath"
 	"slices"
@@ -73,6 +74,10 @@ func (a *agent) storeProblem() *inventory.Condition {
 		c.Type = inventory.EventStoreUnreachable
 		c.Message = "this node cannot use the store" + effect + ": " + st.Err.Error()
 		c.Fix = storeaccess.Fix(st.Err)
+	case errors.Is(st.Err, inventory.ErrMoved):
+		c.Type = inventory.EventStoreUnreachable
+		c.Message = "a store migration is unfinished" + effect + ": " + st.Err.Error()
+		c.Fix = "finish it on every load balancer: see `doproxy help docs/storage.md#migrate-between-stores`"
 	case st.Err != nil || !st.Listed:
 		c.Type, c.Message = inventory.EventStoreUnreachable, "the store has lost its quorum or is unreachable"+effect
 	case len(readOnly) > 0:

@@ -1,6 +1,7 @@
 package incident
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -66,7 +67,7 @@ func (r reach) addresses() []netip.Addr {
 // explain adds to a store's problem what was checked of the nodes and of the site.
 func (r reach) explain(c inventory.Condition) inventory.Condition {
 	// A store that responds with an error has its own fix, and recovering it would do harm.
-	mayBeDown := storeaccess.Fix(r.state.Err) == ""
+	mayBeDown := storeaccess.Fix(r.state.Err) == "" && !errors.Is(r.state.Err, inventory.ErrMoved)
 	if mayBeDown && len(r.silent) > 0 {
 		c.Fix = "start " + prose.List(r.silent, mostNodes) + "; if they are lost, see `doproxy help docs/disaster-recovery.md`"
 	}

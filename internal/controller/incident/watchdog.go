@@ -24,6 +24,8 @@ const (
 	storeKey = "outage/store"
 	// takeoverDelay is how long a notice's sender must be unreachable before another node replaces it.
 	takeoverDelay = 15 * time.Second
+	// migrationDelay is how long a migration may leave the cluster without a leader. The operator has to restart an agent first.
+	migrationDelay = time.Minute
 	// retryInterval is the pause after a failed delivery, and between checks while no webhook gets incidents.
 	retryInterval = 10 * time.Second
 	// probeInterval is the pause between queries while the store works, and between connections to public addresses.
@@ -110,8 +112,8 @@ func NewWatchdog(o WatchdogOptions) *Watchdog {
 func (w *Watchdog) respond(_ context.Context, request peerRequest) (peerStatus, error) {
 	st := w.o.State()
 	m := st.Members.Get(w.o.Node)
-	// A node that is being removed or migrated loses the store by design.
-	isInService := m != nil && m.Drained.IsZero() && m.Leaving.IsZero() && !errors.Is(st.Err, inventory.ErrMoved)
+	// A node that is being removed loses the store by design.
+	isInService := m != nil && m.Drained.IsZero() && m.Leaving.IsZero()
 	status := peerStatus{HasStore: w.o.StoreProblem() == nil, MayOpen: isInService && hasSubscribers(st)}
 	if request.WantsReport {
 		status.Report = w.o.Report()
@@ -252,7 +254,7 @@ func (w *Watchdog) advance(problem *inventory.Condition, isOutage bool, nodes []
 		w.senderSeenAt = now
 	}
 
-	delay := criticalDelay
+	delay := outageDelay(w.o.State())
 	self := slices.IndexFunc(nodes, func(r peer.Result[peerStatus]) bool { return r.Node == w.o.Node })
 	for _, r := range nodes[:self] { // nodes take turns, so that one in a crash loop does not silence the others
 		if r.Value.MayOpen {
@@ -276,6 +278,14 @@ func (w *Watchdog) advance(problem *inventory.Condition, isOutage bool, nodes []
 		n.Sender, n.Term = w.o.Node, n.Term+1
 	}
 	return n
+}
+
+// outageDelay returns how long an outage lasts before the first node reports it.
+func outageDelay(st *inventory.State) time.Duration {
+	if errors.Is(st.Err, inventory.ErrMoved) {
+		return migrationDelay
+	}
+	return criticalDelay
 }
 
 // newOutage returns the incident of a store's problem. All nodes give it the same key in a pager.
