@@ -16,14 +16,16 @@ type Options struct {
 	Reserved cloud.ReservedIPs
 	DNS      cloud.DNS
 	Settings Settings
-	// Migrating may be nil.
-	Migrating Migrating
+	// Unreported may be nil.
+	Unreported Unreported
 }
 
-// Migrating knows the nodes that have yet to switch stores after a migration.
-type Migrating interface {
-	// ServingNodes returns those that keep their traffic although the state lacks their reports. It must not block.
+// Unreported knows the nodes whose reports are missing because of the store. Its methods must not block.
+type Unreported interface {
+	// ServingNodes returns those that keep their traffic although the state lacks their reports.
 	ServingNodes(st *inventory.State) []string
+	// WithReports returns the state with the reports that nodes send to another store, so that those nodes can take traffic.
+	WithReports(st *inventory.State) *inventory.State
 }
 
 // Validate names what is missing or cannot be.
@@ -72,11 +74,12 @@ func (c *controller) plan(v control.View) control.Plan {
 	if c.facts == nil {
 		c.facts = NewFacts(v.Began)
 	}
+	if c.Unreported != nil {
+		c.facts.excused = c.Unreported.ServingNodes(v.State)
+		v.State = c.Unreported.WithReports(v.State)
+	}
 	c.facts.Prune(v.State)
 	c.facts.Observe(v.State, v.Now)
-	if c.Migrating != nil {
-		c.facts.migrating = c.Migrating.ServingNodes(v.State)
-	}
 	d := c.decide(Input{Now: v.Now, Settings: c.Settings, UID: c.UID, State: v.State, Facts: c.facts, Budget: v.Budget, shares: v.Shares})
 	plan := control.Plan{Calls: c.calls(d), Next: d.Next}
 	for _, g := range d.Groups {

@@ -27,8 +27,8 @@ type Facts struct {
 	Hold time.Time
 
 	nodes *eligibility.Tracker
-	// migrating is the result of Options.Migrating.
-	migrating []string
+	// excused is the result of Unreported.ServingNodes.
+	excused []string
 
 	addresses    map[netip.Addr]address
 	listing      bool

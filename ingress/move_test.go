@@ -70,7 +70,7 @@ func TestPlanCancelsObsoleteMove(t *testing.T) {
 func TestPlanDuringStoreMigration(t *testing.T) {
 	migrate := func(s *scene, serving ...string) {
 		s.vanishes("lb-1", ago(time.Minute))
-		s.Facts.migrating = serving
+		s.Facts.excused = serving
 	}
 	check(t, []test{
 		{"the holder serves from the previous store", func(s *scene) { migrate(s, "lb-1") }, ""},
@@ -118,4 +118,36 @@ func TestPlanAfterEarlierRejection(t *testing.T) {
 			request(s, "lb-3")
 		}, "assign 203.0.113.7 to 13"},
 	})
+}
+
+// unswitchedNode reports to the previous store.
+type unswitchedNode struct{ report *inventory.Node }
+
+func (n unswitchedNode) ServingNodes(*inventory.State) []string { return []string{n.report.Name} }
+
+func (n unswitchedNode) WithReports(st *inventory.State) *inventory.State {
+	st.Nodes.Set(n.report.Name, n.report)
+	return st
+}
+
+func TestFailoverToNodeInPreviousStore(t *testing.T) {
+	s := newScene()
+	unswitched := unswitchedNode{s.State.Nodes.Get("lb-3")}
+	s.vanishes("lb-2", ago(time.Minute))
+	s.vanishes("lb-3", ago(time.Minute))
+	s.ails("lb-1", "failed", ago(time.Minute))
+
+	var decision Decision
+	c := &controller{Options: Options{UID: s.UID, Unreported: unswitched}, facts: s.Facts, decide: func(in Input) Decision {
+		decision = Plan(in)
+		return Decision{}
+	}}
+	c.plan(control.View{Now: noon, State: s.State})
+
+	if got, want := story(decision), "203.0.113.7 at lb-3 moves 1"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if got, want := decision.Next, noon.Add(2*sightingWait); got.IsZero() || got.After(want) {
+		t.Errorf("got the next plan at %v, want it by %v", got, want)
+	}
 }

@@ -56,12 +56,11 @@ func newNodeView(s *inventory.State, standings eligibility.Standings) *nodeView 
 	return &nodeView{s, slices.Sorted(s.Nodes.Keys()), standings, map[string][]inventory.Duplicate{}}
 }
 
-// excuseMigrating lets nodes keep their traffic if they only look stopped because they still report to the previous store.
-func (v *nodeView) excuseMigrating(names []string, now time.Time) {
+// excuseUnreported lets nodes keep their traffic if they only look stopped because their reports cannot reach this store.
+func (v *nodeView) excuseUnreported(names []string) {
 	for _, name := range names {
 		if s := v.standings[name]; s.State == eligibility.Failed && s.Cause == eligibility.Stopped {
 			s.State = eligibility.Suspect
-			s.Next = now.Add(2 * sightingWait) // any sooner, and locateBeforeMove would keep listing the addresses
 			v.standings[name] = s
 		}
 	}

@@ -29,7 +29,10 @@ func Plan(in Input) Decision {
 	}
 	p.holdUnreadable()
 	p.nodes = newNodeView(in.State, in.Facts.nodes.Standings(p.now))
-	p.nodes.excuseMigrating(in.Facts.migrating, p.now)
+	p.nodes.excuseUnreported(in.Facts.excused)
+	if len(in.Facts.excused) > 0 { // no change of the state shows when an excuse ends
+		p.planAgainAt(p.now.Add(2 * sightingWait)) // any sooner, and locateBeforeMove would keep listing the addresses
+	}
 	for _, standing := range p.nodes.standings {
 		p.planAgainAt(standing.Next)
 	}

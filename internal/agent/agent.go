@@ -213,6 +213,7 @@ type agent struct {
 	statistics pb.StatisticsServiceServer
 
 	switchover switchover
+	readOnly   readOnlyOutage
 	// successor mirrors the store that the inventory has moved to. It is nil without a migration.
 	successor atomic.Pointer[mirror.Mirror]
 
@@ -291,6 +292,7 @@ func (a *agent) parts() ([]part, error) {
 		{"writes", a.store.Run},
 		{"store", a.beginStore},
 		{"switchover", a.watchSwitchover},
+		{"read-only store", a.watchReadOnly},
 		{"successor", a.watchSuccessor},
 		{"haproxy", after(n.balancer.Ready(), n.haproxy.Run)},
 		{"balancer", n.balancer.Run},

@@ -142,7 +142,7 @@ func (a *agent) lead(ctx context.Context, term election.Term) error {
 	if err != nil {
 		return err
 	}
-	entry, err := ingress.New(ingress.Options{Keys: a.keys, UID: state.Meta.UID, Reserved: cloud, DNS: cloud, Migrating: &a.switchover})
+	entry, err := ingress.New(ingress.Options{Keys: a.keys, UID: state.Meta.UID, Reserved: cloud, DNS: cloud, Unreported: a.unreported()})
 	if err != nil {
 		return err
 	}

@@ -16,12 +16,16 @@ const (
 	maxSwitchover = 10 * time.Minute
 	// switchoverGrace covers the restart of an agent, and an election in the previous store.
 	switchoverGrace = 10 * time.Second
+	// maxReportAge is how long a report that was read from the previous store is current.
+	maxReportAge = 3 * time.Second
 )
 
 // switchover tracks the nodes that still report to the previous store after a migration. In the new store, they look dead.
 type switchover struct {
 	mu       sync.Mutex
 	lastSeen map[string]time.Time
+	// reports are those of the nodes whose HAProxy ran at the last read.
+	reports []*inventory.Node
 }
 
 // ServingNodes returns the nodes that serve from the previous store. It returns none once they have missed a change.
@@ -42,6 +46,35 @@ func (s *switchover) ServingNodes(st *inventory.State) (names []string) {
 	return names
 }
 
+// WithReports returns a state with the current reports of the nodes that serve from the previous store. st is unchanged.
+func (s *switchover) WithReports(st *inventory.State) *inventory.State {
+	if len(s.ServingNodes(st)) == 0 {
+		return st
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	nodes := maps.Collect(st.Nodes.All())
+	for _, n := range s.reports {
+		isMissing := nodes[n.Name] == nil && st.Members.Get(n.Name) != nil
+		isCurrent := n.Error == "" && time.Since(s.lastSeen[n.Name]) < maxReportAge
+		if isMissing && isCurrent {
+			nodes[n.Name] = withRevision(*n, st.Meta.Mod)
+		}
+	}
+	next := *st
+	next.Nodes = inventory.MapOf(nodes)
+	return &next
+}
+
+// withRevision replaces a report's revisions, because those of two stores cannot be compared.
+func withRevision(n inventory.Node, applied inventory.Revision) *inventory.Node {
+	n.Applied = applied
+	n.ServersApplied = applied
+	n.OthersApplied = applied
+	return &n
+}
+
 // lastServedChange returns the revision of the newest settings, pool or server.
 func lastServedChange(st *inventory.State) inventory.Revision {
 	last := st.Settings.Mod
@@ -57,10 +90,11 @@ func lastServedChange(st *inventory.State) inventory.Revision {
 	return last
 }
 
-func (s *switchover) set(lastSeen map[string]time.Time) {
+func (s *switchover) set(lastSeen map[string]time.Time, reports ...*inventory.Node) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lastSeen = maps.Clone(lastSeen)
+	s.reports = reports
 }
 
 // watchSwitchover follows the reports in the other store, if the inventory has recently left it.
@@ -86,10 +120,11 @@ func (a *agent) followPreviousStore(ctx context.Context, previous inventory.Stor
 	a.switchover.set(lastSeen)
 
 	for !a.isSwitchoverOver(ctx, previous) {
-		for _, name := range runningNodes(ctx, previous, a.keys) {
-			lastSeen[name] = time.Now()
+		reports := runningNodes(ctx, previous, a.keys)
+		for _, n := range reports {
+			lastSeen[n.Name] = time.Now()
 		}
-		a.switchover.set(lastSeen)
+		a.switchover.set(lastSeen, reports...)
 		if timing.Sleep(ctx, time.Second) != nil {
 			return
 		}
@@ -110,15 +145,15 @@ func (a *agent) isSwitchoverOver(ctx context.Context, previous inventory.Store) 
 }
 
 // runningNodes returns the nodes that report a running HAProxy to a store, or none if it does not respond.
-func runningNodes(ctx context.Context, store inventory.Store, keys inventory.Keys) (names []string) {
+func runningNodes(ctx context.Context, store inventory.Store, keys inventory.Keys) (nodes []*inventory.Node) {
 	reports, err := store.List(ctx, keys.Node(""))
 	if err != nil {
 		return nil
 	}
 	for _, kv := range reports.KVs {
 		if n, err := inventory.Decode[inventory.Node](keys, kv); err == nil && n.HAProxy == string(haproxy.Running) {
-			names = append(names, n.Name)
+			nodes = append(nodes, n)
 		}
 	}
-	return names
+	return nodes
 }

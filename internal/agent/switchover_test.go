@@ -28,13 +28,21 @@ func TestSwitchoverFollowsPreviousStore(t *testing.T) {
 
 		st := inventory.NewState()
 		st.Meta = &inventory.Meta{Mod: 5}
+		st.Members.Set("lb-1", &inventory.Member{})
+		st.Members.Set("lb-2", &inventory.Member{})
 		expect := func(when string, want ...string) {
 			time.Sleep(switchoverGrace + time.Second)
 			if got := a.switchover.ServingNodes(st); !slices.Equal(got, want) {
 				t.Errorf("%s: got %v, want %v", when, got, want)
 			}
+			if got := slices.Sorted(a.switchover.WithReports(st).Nodes.Keys()); !slices.Equal(got, want) {
+				t.Errorf("%s: got the reports of %v, want %v", when, got, want)
+			}
 		}
 		expect("after the migration", "lb-1")
+		if got := a.switchover.WithReports(st).Nodes.Get("lb-1").Applied; got != st.Meta.Mod {
+			t.Errorf("got the applied revision %d, want %d", got, st.Meta.Mod)
+		}
 		st.Pools.Set("web", &inventory.Pool{Mod: 6})
 		expect("a pool has changed")
 		st.Pools.Set("web", &inventory.Pool{Mod: 4})
