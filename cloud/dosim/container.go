@@ -184,6 +184,7 @@ func (c *container) advanceConnection(b ContainerBehaviour, now time.Time) {
 	c.Status.IsConnected = isReported && c.isRunning() && now.Sub(c.Started) >= delay
 	if c.Status.IsConnected {
 		c.Status.ConnectSeconds = max(1, int(delay.Seconds()))
+		c.Status.IsUsuallyConnected = true
 	}
 }
 

@@ -95,6 +95,8 @@ type Status struct {
 	// start it first did, or 0.
 	IsConnected    bool `json:"connected,omitempty"`
 	ConnectSeconds int  `json:"connect_seconds,omitempty"`
+	// IsUsuallyConnected means that it has held one for most of the time that it has run since then. A stop does not change it.
+	IsUsuallyConnected bool `json:"usually_connected,omitempty"`
 	// OOMKills counts the processes that the kernel killed for lack of memory in the last hour.
 	OOMKills int `json:"oom_kills,omitempty"`
 	// Busy is set while a command runs beside the application. None starts after StopApp, other than the shutdown script.

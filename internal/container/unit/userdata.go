@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"hash/crc32"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -109,7 +110,7 @@ func zipapp() []byte {
 	}
 
 	files, _ := modules.ReadDir("python")
-	for _, file := range files {
+	for _, file := range slices.Backward(files) { // this order compresses better
 		source, _ := modules.ReadFile("python/" + file.Name())
 		add(file.Name(), minifyPython(string(source)))
 	}

@@ -151,6 +151,7 @@ func (in input) containers() release.Containers {
 			FirstCrash: o.firstExit, CleanExits: s.CleanExits, IsSteady: isFresh && s.State == unit.Running && !mayHaveExited,
 			IsUnconnected: in.pool.Worker && isFresh && s.IsUnconnected(),
 			IsConnected:   isFresh && s.IsConnected, ConnectedAfter: time.Duration(s.ConnectSeconds) * time.Second,
+			IsUsuallyConnected: s.IsUsuallyConnected,
 		}
 	}
 	return all
@@ -164,7 +165,7 @@ func (in input) comparedWorkers() map[string]bool {
 		if !isSuspect || !release.IsJudged(in.state, in.pool, d) {
 			continue
 		}
-		for _, old := range release.ComparableWorkers(in.state, in.pool, d) {
+		for _, old := range release.PreviousWorkers(in.state, in.pool, d) {
 			names[old.Name] = true
 		}
 	}

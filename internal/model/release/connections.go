@@ -30,14 +30,16 @@ func RecordConnection(
 		return Writes{}
 	}
 
+	old := PreviousWorkers(st, p, d)
+	mayBeCutOff := func(other *inventory.Droplet) bool { return isServingWorker(other) && !reports[other.Name].IsConnected }
 	isOverdue := watched >= connectionDeadline
 	switch {
 	case r.SkipsGuard, p.Rollout.WithDefaults().Guard == inventory.ActionNone, hasReleaseConnected(st, d, reports):
 		crash.IsUnconnected = false
-	case reports[d.Name].IsUnconnected && areAllConnected(ComparableWorkers(st, p, d), reports):
+	case reports[d.Name].IsUnconnected && needConnections(old, reports):
 		crash.IsUnconnected = true
-		crash.IsFatal = isOverdue
-	case isOverdue: // until then, missing evidence changes nothing
+		crash.IsFatal = isOverdue && !slices.ContainsFunc(old, mayBeCutOff) // a queue that is down shows nothing about the release
+	case isOverdue && !needConnections(old, reports): // otherwise, missing evidence changes nothing
 		crash.IsUnconnected = false
 	}
 	return recordCrash(st, r, d, crash, log)
@@ -50,10 +52,10 @@ func hasReleaseConnected(st *inventory.State, d *inventory.Droplet, reports Cont
 	})
 }
 
-// areAllConnected reports whether there are workers, and all of them connected at their start and are connected now.
-func areAllConnected(workers []*inventory.Droplet, reports Containers) bool {
+// needConnections reports whether there are workers, and all of them connected at their start and usually stay connected.
+func needConnections(workers []*inventory.Droplet, reports Containers) bool {
 	for _, d := range workers {
-		if c := reports[d.Name]; !c.IsConnected || c.ConnectedAfter > promptConnection {
+		if c := reports[d.Name]; !c.IsUsuallyConnected || c.ConnectedAfter > promptConnection {
 			return false
 		}
 	}
@@ -65,7 +67,8 @@ func areAllConnected(workers []*inventory.Droplet, reports Containers) bool {
 func (m *machine) connectionFailure() Decision {
 	for name, crash := range lists.ByKey(m.Rollout.Crashes) {
 		if crash.IsFatal && crash.IsUnconnected {
-			const format = "%s has not connected to a queue or any server, unlike the old workers; if that is intended, set rollout.guard to none"
+			const format = "%s has not connected to any server for a full second, unlike the old workers; " +
+				"if that is intended, set rollout.guard to none"
 			return Decision{Verdict: Bad, Reason: Crashed, Message: fmt.Sprintf(format, name)}
 		}
 	}

@@ -36,6 +36,8 @@ type Container struct {
 	IsUnconnected  bool
 	IsConnected    bool
 	ConnectedAfter time.Duration
+	// IsUsuallyConnected means that it has held a connection for most of the time that it ran, even if it holds none now.
+	IsUsuallyConnected bool
 }
 
 // Containers has the reports of a pool's droplets, by name.
@@ -91,7 +93,7 @@ func AreCleanExitsFatal(st *inventory.State, p *inventory.Pool, d *inventory.Dro
 	if reports[d.Name].CleanExits < FrequentExits || CurrentRollout(st, p).SkipsGuard {
 		return false
 	}
-	old := ComparableWorkers(st, p, d)
+	old := comparableWorkers(st, p, d, isServingWorker)
 	mayExit := func(other *inventory.Droplet) bool { return !reports[other.Name].IsSteady }
 	return len(old) > 0 && !slices.ContainsFunc(old, mayExit)
 }
@@ -115,9 +117,23 @@ func GroupExitWarnings(st *inventory.State, p *inventory.Pool) (found []inventor
 	return found
 }
 
-// ComparableWorkers returns the serving droplets of an earlier release that have a new worker's command. A rollback has none: its
+// PreviousWorkers returns the old workers that a new one is compared with: those that serve, or else those that its rollout has stopped
+// and kept, as it does first if only one copy may run.
+func PreviousWorkers(st *inventory.State, p *inventory.Pool, d *inventory.Droplet) []*inventory.Droplet {
+	if serving := comparableWorkers(st, p, d, isServingWorker); len(serving) > 0 {
+		return serving
+	}
+	generation := CurrentRollout(st, p).Generation
+	return comparableWorkers(st, p, d, func(other *inventory.Droplet) bool { return other.IsKept() && other.KeptBy == generation })
+}
+
+func isServingWorker(d *inventory.Droplet) bool { return d.Phase == inventory.Serving }
+
+// comparableWorkers returns the matching droplets of an earlier release that have a new worker's command. A rollback has none: its
 // template has served before, and may be working off the backlog that the other one left.
-func ComparableWorkers(st *inventory.State, p *inventory.Pool, d *inventory.Droplet) (old []*inventory.Droplet) {
+func comparableWorkers(
+	st *inventory.State, p *inventory.Pool, d *inventory.Droplet, matches func(*inventory.Droplet) bool,
+) (old []*inventory.Droplet) {
 	r := CurrentRollout(st, p)
 	if !IsInProgress(r) || IsRollback(st, r) {
 		return nil
@@ -125,7 +141,7 @@ func ComparableWorkers(st *inventory.State, p *inventory.Pool, d *inventory.Drop
 	for _, other := range st.PoolDroplets(p.Name) {
 		hasKnownCommand := !other.Adopted
 		isOtherRelease := !IsNew(st, r, other) && other.TemplateHash != d.TemplateHash
-		if other.Phase != inventory.Serving || !isOtherRelease {
+		if !matches(other) || !isOtherRelease {
 			continue
 		}
 		if hasKnownCommand && haveSameCommand(st.ContainerOf(p, d), st.ContainerOf(p, other)) {

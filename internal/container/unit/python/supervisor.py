@@ -44,6 +44,7 @@ class Unit:
         self.short_runs_left = 0
         self.connected = False
         self.connect_seconds = 0
+        self.connected_lead = 0  # samples with a connection, minus those without
         self.shutdowns = 0  # runs of the shutdown script that are due or in progress
         self.stop_signal: int = signal.SIGTERM
         self.desired = self.load("desired", "waiting" if config.get("wait") else "running")
@@ -62,6 +63,7 @@ class Unit:
             return {"state": self.state, "message": self.message, "restarts": self.restarts, "exit_code": self.exit_code,
                     "release_id": self.config.get("release_id", ""), "release": self.release, "version": VERSION,
                     "clean_exits": len(self.recent_clean_exits()), "connected": self.connected, "connect_seconds": self.connect_seconds,
+                    "usually_connected": self.connected_lead > 0,
                     "oom_kills": self.oom_kills.poll(), "busy": is_busy or self.shutdowns > 0,
                     "shutting_down": not is_busy and self.shutdowns > 0}
 
@@ -80,6 +82,8 @@ class Unit:
             self.connected = self.state == "running" and bool(first & self.host.connections())
             if self.connected and not self.connect_seconds:
                 self.connect_seconds = int(time.monotonic() - self.started)
+            if self.state == "running" and self.connect_seconds:
+                self.connected_lead += 1 if self.connected else -1
 
     def retry(self, what: str, patience: int, step: Callable[[], T]) -> T:
         """Repeats a step until it succeeds. The state is failed after `patience` attempts."""
