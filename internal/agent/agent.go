@@ -216,6 +216,7 @@ type agent struct {
 	readOnly   readOnlyOutage
 	// successor mirrors the store that the inventory has moved to. It is nil without a migration.
 	successor atomic.Pointer[mirror.Mirror]
+	revoked   *revocationList
 
 	uplink *uplink.Monitor
 	// nextHandover belongs to the current term.
@@ -247,6 +248,7 @@ func newAgent(o Options) (*agent, error) {
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("%w: move the file away to start from the store alone", err)
 	}
+	a.revoked = loadRevocations(a.cfg.StateDir, a.logger)
 	a.token = &cloudToken{mirror: a.mirror, token: savedToken(a.cfg)}
 	a.secrets = secrets.NewKeeper(a.keys, a.o.Membership, a.token.current)
 	a.bootstrap = &bootstrap{

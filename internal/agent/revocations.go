@@ -6,10 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/condition"
@@ -61,13 +64,6 @@ func revokedBetween(before, after *inventory.State, now time.Time) (ids []string
 
 // keepRevocations saves the revocations that this node sees, and repeats those that an older copy of the store undoes.
 func (a *agent) keepRevocations(ctx context.Context) error {
-	path := filepath.Join(a.cfg.StateDir, "revoked")
-	data, err := os.ReadFile(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		a.logger.Warn("cannot read the list of revoked credentials", "error", err)
-	}
-	revoked := strings.Fields(string(data))
-
 	wake, cancel := a.mirror.Subscribe()
 	defer cancel()
 	before := inventory.NewState()
@@ -85,10 +81,10 @@ func (a *agent) keepRevocations(ctx context.Context) error {
 			continue
 		}
 
-		revoked = a.saveRevocations(path, revoked, revokedBetween(before, st, a.o.Now()))
+		a.revoked.add(revokedBetween(before, st, a.o.Now()))
 		before = st
 		retry = nil
-		if a.revokeAgain(ctx, st, revoked) != nil {
+		if a.revokeAgain(ctx, st, a.revoked.all()) != nil {
 			retry = time.After(time.Second)
 		}
 	}
@@ -98,18 +94,58 @@ func hasSameCredentials(a, b *inventory.State) bool {
 	return a.Tokens == b.Tokens && a.Certificates == b.Certificates
 }
 
-// saveRevocations returns the extended list, even if it cannot be saved.
-func (a *agent) saveRevocations(path string, known, added []string) []string {
-	added = slices.DeleteFunc(added, func(id string) bool { return slices.Contains(known, id) })
-	if len(added) == 0 {
-		return known
+// revocationList has the IDs of the credentials that this node saw revoked, in any store.
+type revocationList struct {
+	path   string
+	logger *slog.Logger
+
+	writing sync.Mutex // readers do not wait for the disk
+	ids     atomic.Pointer[[]string]
+}
+
+func loadRevocations(stateDir string, logger *slog.Logger) *revocationList {
+	l := &revocationList{path: filepath.Join(stateDir, "revoked"), logger: logger}
+	data, err := os.ReadFile(l.path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		logger.Warn("cannot read the list of revoked credentials", "error", err)
 	}
-	all := slices.Concat(known, added)
+	l.ids.Store(new(strings.Fields(string(data))))
+	return l
+}
+
+func (l *revocationList) all() []string { return *l.ids.Load() }
+
+// add extends the list, even if it cannot be saved.
+func (l *revocationList) add(ids []string) {
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	known := l.all()
+	ids = slices.DeleteFunc(ids, func(id string) bool { return slices.Contains(known, id) })
+	if len(ids) == 0 {
+		return
+	}
+
+	all := slices.Concat(known, ids)
 	all = all[max(0, len(all)-maxRevocations):]
-	if err := inventory.WritePrivate(path, []byte(strings.Join(all, "\n")+"\n")); err != nil {
-		a.logger.Warn("cannot save the list of revoked credentials", "error", err)
+	l.ids.Store(&all)
+	if err := inventory.WritePrivate(l.path, []byte(strings.Join(all, "\n")+"\n")); err != nil {
+		l.logger.Warn("cannot save the list of revoked credentials", "error", err)
 	}
-	return all
+}
+
+// filter returns a copy of an inventory without the listed credentials.
+func (l *revocationList) filter(st *inventory.State, now time.Time) *inventory.State {
+	filtered := *st
+	credentials := credentialsOf(st, now)
+	for _, id := range l.all() {
+		switch record := credentials[id].record.(type) {
+		case *inventory.Token:
+			filtered.Tokens.Delete(record.Name)
+		case *inventory.Certificate:
+			filtered.Certificates.Delete(record.Serial)
+		}
+	}
+	return &filtered
 }
 
 // revokeAgain deletes the revoked credentials that are back in the store.

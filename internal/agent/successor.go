@@ -33,11 +33,37 @@ func (a *agent) followSuccessor(ctx context.Context, store inventory.Store) {
 
 	successor := mirror.New(store, a.keys, slog.New(slog.DiscardHandler))
 	running.Go(func() { _ = successor.Run(ctx) }) // it returns only ctx's error
+	running.Go(func() { a.saveSuccessorRevocations(ctx, successor) })
 	a.successor.Store(successor)
 
 	if a.waitForState(ctx, func(st *inventory.State) bool { return st.Err == nil }) {
 		a.successor.Store(nil)
 	}
+}
+
+// saveSuccessorRevocations lists the credentials that are revoked in the other store, because this node's saved inventory still has them.
+func (a *agent) saveSuccessorRevocations(ctx context.Context, successor *mirror.Mirror) {
+	wake, cancel := successor.Subscribe()
+	defer cancel()
+	before := successor.State()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-wake:
+		}
+		st := successor.State()
+		// An abort deletes the records of an incomplete copy, which revokes nothing.
+		if isCompleteCopy(before, a.mirror.State()) && !hasSameCredentials(before, st) {
+			a.revoked.add(revokedBetween(before, st, a.o.Now()))
+		}
+		before = st
+	}
+}
+
+// isCompleteCopy reports whether a migration has written the meta record of own's cluster, which it does last.
+func isCompleteCopy(moved, own *inventory.State) bool {
+	return moved.Meta != nil && own.Meta != nil && moved.Meta.UID == own.Meta.UID
 }
 
 // waitForState waits until this node's inventory matches. It returns false if ctx ends first.
@@ -59,13 +85,16 @@ func (a *agent) waitForState(ctx context.Context, matches func(*inventory.State)
 // credentialState returns this node's inventory, without the credentials that were revoked after it moved to another store.
 func (a *agent) credentialState() *inventory.State {
 	own := a.mirror.State()
+	if !own.Listed || own.Err != nil { // otherwise revokeAgain deletes them
+		own = a.revoked.filter(own, a.o.Now())
+	}
+
 	successor := a.successor.Load()
-	if successor == nil || own.Meta == nil {
+	if successor == nil {
 		return own
 	}
 	moved := successor.State()
-	isComplete := moved.Meta != nil && moved.Meta.UID == own.Meta.UID // a migration writes the meta record last
-	if !isComplete {
+	if !isCompleteCopy(moved, own) {
 		return own
 	}
 

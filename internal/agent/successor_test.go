@@ -33,8 +33,14 @@ func TestRevocationsReachNodesInPreviousStore(t *testing.T) {
 		}
 		commit(previous, records...)
 
-		a := &agent{keys: keys, mirror: mirror.New(previous, keys, slog.New(slog.DiscardHandler))}
-		go func() { _ = a.mirror.Run(t.Context()) }()
+		dir := t.TempDir()
+		start := func() *agent {
+			logger := slog.New(slog.DiscardHandler)
+			return &agent{o: Options{Now: time.Now}, keys: keys, mirror: mirror.New(previous, keys, logger), revoked: loadRevocations(dir, logger)}
+		}
+		a := start()
+		own := a.mirror
+		go func() { _ = own.Run(t.Context()) }()
 		expect := func(when string, want ...string) {
 			time.Sleep(20 * time.Second)
 			st := a.credentialState()
@@ -49,6 +55,10 @@ func TestRevocationsReachNodesInPreviousStore(t *testing.T) {
 		time.Sleep(time.Second)
 		go a.followSuccessor(t.Context(), next)
 		expect("the copy is incomplete", "kept", "leaked", "ab")
+		commit(next, token("kept", "a"))
+		time.Sleep(20 * time.Second)
+		commit(next, inventory.Op{Key: token("kept", "a").Key, Delete: true})
+		expect("the incomplete copy is deleted", "kept", "leaked", "ab")
 		commit(next, records...)
 		expect("it is complete", "kept", "leaked", "ab")
 
@@ -58,6 +68,15 @@ func TestRevocationsReachNodesInPreviousStore(t *testing.T) {
 		previous.Partition()
 		next.Partition()
 		expect("both stores are down", "kept")
+
+		running := a
+		saved := *a.mirror.State()
+		saved.Listed = false
+		saved.Err = nil
+		a = start()
+		a.mirror.Preset(&saved)
+		expect("the agent restarts meanwhile", "kept")
+		a = running
 
 		previous.Heal()
 		commit(previous, inventory.Overwrite(keys, &meta, 0), token("later", "f"))
