@@ -3,6 +3,7 @@ package inventory
 import (
 	"cmp"
 	"encoding/json"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -32,6 +33,12 @@ func (t *Template) Equals(other *Template) bool {
 	a, b := *t, *other
 	if a.UserData != b.UserData {
 		return false
+	}
+	if a.Container != nil && b.Container != nil && a.Container.Image != b.Container.Image { // as in most releases
+		return false
+	}
+	if reflect.DeepEqual(t, other) {
+		return true
 	}
 	a.UserData, b.UserData = "", ""
 	return a.Hash() == b.Hash()
