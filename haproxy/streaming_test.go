@@ -55,7 +55,10 @@ func (a *streamer) serve(w http.ResponseWriter, req *http.Request) {
 		time.Sleep(time.Second)
 		fmt.Fprint(w, "news")
 	case "/download":
-		_, _ = w.Write(make([]byte, largeBody))
+		chunk := make([]byte, 64<<10) // allocating the whole body could take a part of the client's pause
+		for range largeBody / len(chunk) {
+			_, _ = w.Write(chunk)
+		}
 	case "/upload":
 		n, _ := io.Copy(io.Discard, req.Body)
 		fmt.Fprint(w, n)
@@ -260,7 +263,8 @@ func TestTimeoutsOfRules(t *testing.T) {
 		return p
 	}
 	p := start(
-		inventory.Rule{Timeout: inventory.Duration(short / 2)}, inventory.Rule{Path: "/elsewhere", ClientTimeout: long, WebSocketTimeout: long},
+		inventory.Rule{Path: "/poll", Timeout: inventory.Duration(short / 2)},
+		inventory.Rule{Path: "/elsewhere", ClientTimeout: long, WebSocketTimeout: long},
 		inventory.Rule{Path: "/poll", Match: &inventory.RequestMatch{Query: map[string]string{"long": ""}}, Timeout: long},
 	)
 	p.equal("a long poll", p.dial().ask("GET /poll", "").result(), "504")
