@@ -72,6 +72,9 @@ func (s *scene) run() {
 	pools, droplets := map[string]*inventory.Pool{}, map[string]*inventory.Droplet{}
 	for _, p := range s.pools {
 		pools[p.pool.Name], p.Port = p.pool, pairPort(s.t)
+		if p.TLS != nil { // the interval also limits a check's handshake
+			p.CheckInterval = max(p.CheckInterval, inventory.Duration(400*time.Millisecond))
+		}
 		for i := range 2 {
 			id := len(droplets) + 1
 			d := &inventory.Droplet{
