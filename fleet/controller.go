@@ -89,6 +89,9 @@ func (c *controller) plan(v control.View) control.Plan {
 	c.facts.Observe(v.State, v.Now)
 	c.facts.Prune(v.State)
 	c.evidence.Observe(v.State, v.Now)
+	if c.Probe != nil {
+		c.evidence.UpdateChecks(v.State)
+	}
 	c.state = v.State
 	in := Input{Now: v.Now, Ahead: v.WallAhead, Settings: c.Settings, UID: c.UID, State: v.State, Facts: c.facts, Budget: v.Budget}
 	in.shares, in.evidence = v.Shares, c.evidence
@@ -98,6 +101,7 @@ func (c *controller) plan(v control.View) control.Plan {
 	d := c.decide(in)
 	c.facts.RecordListTrust(d.listTrust)
 	plan := control.Plan{Calls: append(c.calls(v.State, d), c.guardCalls(v.State, v.Now)...), Next: d.Next, Report: c.report(d)}
+	c.planChecks(&plan, v.Now)
 	if d.counted {
 		c.tags.extend(&plan, c.view(v.Now))
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/fleet/internal/rollout"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
@@ -53,4 +54,26 @@ func (c *controller) sendProbes(ctx context.Context, s *inventory.State, round r
 	}
 	baseline.Wait()
 	return round
+}
+
+// planChecks adds the probes of moved routes and changed backends to a plan, or the time at which they are due.
+func (c *controller) planChecks(plan *control.Plan, now time.Time) {
+	for check := range c.evidence.Checks() {
+		switch due, isNeeded := check.NextRun(); {
+		case !isNeeded:
+		case !now.Before(due):
+			plan.Calls = append(plan.Calls, c.checkCall(check))
+		case plan.Next.IsZero() || due.Before(plan.Next):
+			plan.Next = due
+		}
+	}
+}
+
+func (c *controller) checkCall(check *rollout.Check) control.Call {
+	planned := *check
+	call := control.NewCall("probe a change", check.Start,
+		func(ctx context.Context) (rollout.Finding, error) { return planned.Run(ctx, c.Probe), nil },
+		func(a control.Answer[rollout.Finding]) { check.End(a.Value, a.Ended) })
+	call.Timeout = rollout.MaxCheckTime
+	return call
 }

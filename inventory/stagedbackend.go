@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"maps"
 	"reflect"
 	"time"
 
@@ -36,6 +37,14 @@ type StagedBackend struct {
 // IsPending says whether some nodes do not have the change yet. It is false for nil.
 func (s *StagedBackend) IsPending() bool { return s != nil && s.Reverted.IsZero() }
 
+// IsProbed reports whether a pending change alters the request or the timeout of a probe, which can then judge it. It is false for nil.
+func (s *StagedBackend) IsProbed(p *Pool) bool {
+	if !s.IsPending() || p.Backend.TCPPort != 0 {
+		return false
+	}
+	return s.Former.Timeout != p.Backend.Timeout || !maps.Equal(s.Former.RequestHeaders, p.Backend.RequestHeaders)
+}
+
 var immediateOptions = schema.WithTrait[Backend]("immediate")
 
 // withRequestsOf returns the backend with the immediate options of another one, such as its hosts and paths.
@@ -56,7 +65,7 @@ func (s *StagedBackend) FormerBackend(p *Pool) Backend { return s.Former.withReq
 
 // StageBackend returns the record that is to be written beside next, which takes the place of the pool of its name in the
 // state. It is nil if all nodes get next at once: its backend differs in nothing but hosts and paths from what they have, or
-// there is no other node to try it on. The transaction must then delete the record that the state has, if any.
+// neither another node nor a probe can judge it. The transaction must then delete the record that the state has, if any.
 //
 // A further change joins one that is under way: the first node stays, and the others go on with what they have.
 func StageBackend(st *State, next *Pool, now time.Time) *StagedBackend {
@@ -77,6 +86,12 @@ func StageBackend(st *State, next *Pool, now time.Time) *StagedBackend {
 	awaitsFirewall := st.AwaitsFirewall(next)
 	if awaitsFirewall {
 		staged.Node = "" // all nodes keep the former backend until its new ports are open
+	}
+	// A single node gets the change immediately. A new endpoint is never rolled back there, because members may have changed with it.
+	isProbedAlone := st.Nodes.Len() == 1 && staged.IsProbed(next) && isSameEndpoint(staged.Former, next.Backend)
+	if isProbedAlone && !awaitsFirewall {
+		staged.Node = st.SortedNodes()[0].Name
+		return &staged
 	}
 	if !canStage(st) && !awaitsFirewall || isSameBackend(staged.Former, next.Backend) {
 		return nil

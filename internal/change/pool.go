@@ -177,7 +177,8 @@ func isSettled(p *pb.Pool) bool {
 	if p.GetMembers() != nil || hasCondition(p, inventory.EventFirewallPending) {
 		return false
 	}
-	return hasDesiredDroplets(p) && isBackendApplied(p)
+	awaitsRoutes := hasCondition(p, condition.RoutePending, condition.RouteBlocked)
+	return hasDesiredDroplets(p) && isBackendApplied(p) && !awaitsRoutes
 }
 
 // hasDesiredDroplets reports whether a pool has exactly its desired droplets, all healthy and up to date.

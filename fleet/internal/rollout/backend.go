@@ -125,6 +125,9 @@ func stagedFault(p *draft.Pool, evidence *Evidence, staged *inventory.StagedBack
 	if first.HAProxy == observe.HAProxyFailed {
 		return fmt.Sprintf("HAProxy on %s has failed: %s", first.Name, first.Error)
 	}
+	if _, failure := evidence.checkResult(backendChange, p.Name()); failure != nil {
+		return fmt.Sprintf("a request that works with the previous backend fails with it (%s)", failure)
+	}
 	known := evidence.backends[p.Name()]
 	if !known.downSince.IsZero() {
 		deadline := known.downSince.Add(checkTime(staged.Former)) // until then the others may find them down too
@@ -149,7 +152,8 @@ func checkTime(b inventory.Backend) time.Duration {
 	return time.Duration(b.Fall)*time.Duration(b.CheckInterval) + checkMargin
 }
 
-// confirmBackend confirms a change once the first node has run it long enough, or immediately if no droplet serves.
+// confirmBackend confirms a change once it has passed its probe, and the first node has run it long enough for a comparison with
+// the others. Without a serving droplet or another node, there is nothing to compare.
 func confirmBackend(p *draft.Proposal, evidence *Evidence, staged *inventory.StagedBackend) {
 	if staged.Applied.IsZero() {
 		if p.View.State.Nodes.Get(staged.Node).AppliedFor(p.Name()) >= staged.Mod {
@@ -159,10 +163,11 @@ func confirmBackend(p *draft.Proposal, evidence *Evidence, staged *inventory.Sta
 		}
 		return
 	}
-	isServing := hasServing(p.View, p.Name())
+	isCompared := hasServing(p.View, p.Name()) && p.View.State.Nodes.Len() > 1
+	awaitsProbe, _ := evidence.checkResult(backendChange, p.Name())
 	due := p.View.Deadline(staged.Applied, max(stagedTime, checkTime(p.Stored().Backend)))
 	switch {
-	case isServing && p.View.Now.Before(due):
+	case awaitsProbe, isCompared && p.View.Now.Before(due):
 		p.Notes.WakeAt(p.View.Now.Add(release.AnalysisInterval))
 	case evidence.backends[p.Name()].downSince.IsZero():
 		endStaged(p, staged, staged.Node+" tested it successfully")

@@ -59,7 +59,7 @@ func Advance(pool *draft.Pool, evidence *Evidence) (Progress, *draft.Proposal) {
 	p := pool.Propose()
 	progress := checkProgress(p)
 	advanceStagedBackend(p, evidence)
-	advancePendingRoutes(p)
+	advancePendingRoutes(p, evidence)
 	return progress, p
 }
 

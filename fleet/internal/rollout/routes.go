@@ -13,7 +13,7 @@ import (
 )
 
 // advancePendingRoutes moves pending routes to a pool once it can serve them.
-func advancePendingRoutes(p *draft.Proposal) {
+func advancePendingRoutes(p *draft.Proposal, evidence *Evidence) {
 	pool := p.Record()
 	if len(pool.PendingRoutes) == 0 {
 		return
@@ -29,9 +29,9 @@ func advancePendingRoutes(p *draft.Proposal) {
 		return
 	}
 	from := text.Plural(len(keepers), "pool ", "pools ") + text.FirstNames(keepers)
-	if why, fix := reasonToKeepRoutes(p.Pool, keepers); why != "" {
-		p.Notes.AddCondition("routes "+pool.Name, condition.RoutePending, pool.Name, "", fmt.Sprintf(
-			"requests for %s stay with %s until pool %s serves: %s", text.FirstNames(requests), from, pool.Name, why)).Fix = fix
+	if held := holdOfRoutes(p.Pool, evidence, keepers); held != nil {
+		p.Notes.AddCondition(held.key+pool.Name, held.condition, pool.Name, "", fmt.Sprintf(
+			"requests for %s stay with %s until pool %s serves: %s", text.FirstNames(requests), from, pool.Name, held.why)).Fix = held.fix
 		return
 	}
 	endMove(p.EditPool())
@@ -41,6 +41,34 @@ func advancePendingRoutes(p *draft.Proposal) {
 func endMove(pool *inventory.Pool) {
 	pool.PendingRoutes = nil
 	pool.MovingOptions = nil
+}
+
+// routeHold is the condition of routes that stay with their old pools.
+type routeHold struct {
+	key       string
+	condition inventory.EventType
+	why, fix  string
+}
+
+// holdOfRoutes returns nil if a pool may take its pending routes.
+func holdOfRoutes(p *draft.Pool, evidence *Evidence, keepers []string) *routeHold {
+	if why, fix := reasonToKeepRoutes(p, keepers); why != "" {
+		return &routeHold{"routes ", condition.RoutePending, why, fix}
+	}
+	canKeep := slices.ContainsFunc(keepers, func(pool string) bool { return hasServing(p.View, pool) })
+	if !canKeep || p.Record().AcceptsRequestsEmpty() {
+		return nil
+	}
+
+	switch isPending, failure := evidence.checkResult(routeMove, p.Name()); {
+	case failure != nil:
+		why := fmt.Sprintf("it passes its health check, but fails a request that worked on the old pool (%s)", failure)
+		fix := fmt.Sprintf("fix the application of pool %s, and the requests move automatically; keep the old pool until then", p.Name())
+		return &routeHold{"blocked routes ", condition.RouteBlocked, why, fix}
+	case isPending:
+		return &routeHold{"routes ", condition.RoutePending, "it has not passed a probe yet", ""}
+	}
+	return nil
 }
 
 // reasonToKeepRoutes returns why a pool cannot take its pending routes yet; empty if it can. Half of the droplets that are starting must

@@ -9,6 +9,7 @@ const (
 	HAProxyRefused    inventory.EventType = "haproxy.refused"
 	HAProxyUntimed    inventory.EventType = "haproxy.untimed"
 	BackendReverted   inventory.EventType = "backend.reverted"
+	RouteBlocked      inventory.EventType = "route.blocked"
 	RoutePending      inventory.EventType = "route.pending"
 	TrafficHeld       inventory.EventType = "traffic.held"
 	TrafficReverted   inventory.EventType = "traffic.reverted"
@@ -79,6 +80,12 @@ var haproxyTypes = []Entry{
 		Type: BackendReverted, Kind: Condition, Severity: Warning,
 		Meaning: "A backend change failed on the first node and was rolled back.",
 		Fix:     "Correct the backend and apply it again.",
+		Guide:   Guide{Links: []Link{ToRouting}},
+	},
+	{
+		Type: RouteBlocked, Kind: Condition, Severity: Warning,
+		Meaning: "Hosts or paths stay with their previous pool, because the new one fails their requests.",
+		Fix:     "Fix the new pool's application.",
 		Guide:   Guide{Links: []Link{ToRouting}},
 	},
 	{

@@ -50,7 +50,7 @@ func (s *Service) poolOperation(pool, kind string) operation {
 			case staged != nil && !staged.Reverted.IsZero():
 				return m, next, api.BackendReverted(api.PoolName(pool), staged.Reason)
 			case staged != nil && progress.Done:
-				m.Title, m.Message = "Changing the backend of "+pool, stagedText(staged)
+				m.Title, m.Message = "Changing the backend of "+pool, stagedText(st, staged)
 				m.State, m.Stages = pb.Operation_STATE_RUNNING, nil
 				return m, next, nil
 			}
@@ -82,7 +82,7 @@ func (s *Service) poolOperation(pool, kind string) operation {
 		return m, explainDrain(m, st, p, now, next), err
 	}
 	if kind == api.OperationApply {
-		return withFirewall(pool, op)
+		return withFirewall(pool, withRouteMove(pool, op))
 	}
 	return op
 }
@@ -178,7 +178,10 @@ func (s *Service) sizeBlocked(st *inventory.State, p *inventory.Pool) error {
 }
 
 // stagedText says what a changed backend waits for.
-func stagedText(staged *inventory.StagedBackend) string {
+func stagedText(st *inventory.State, staged *inventory.StagedBackend) string {
+	if st.Nodes.Len() == 1 {
+		return "testing the backend change"
+	}
 	if staged.Node == "" {
 		return "the backend change is staged on one load balancer first"
 	}

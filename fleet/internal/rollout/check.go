@@ -1,0 +1,106 @@
+package rollout
+
+import (
+	"context"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/model/verdict"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+const (
+	// checkAttempts is how many probes in a row must fail, and checkPause is the time between them.
+	checkAttempts = 5
+	checkPause    = time.Second
+	// recheckInterval is how often a change that has failed is probed again.
+	recheckInterval = 10 * time.Second
+	// MaxCheckTime bounds one run of a check.
+	MaxCheckTime = 2 * checkAttempts * verdict.MaxProbeTime
+)
+
+// Prober sends a droplet the request that a client would under a state, and returns its failure, if any.
+type Prober func(context.Context, *inventory.State, *inventory.Droplet) (isKnown bool, failure error)
+
+// Check finds out by probes whether a change of the configuration breaks a request that works without it. It stands in for clients,
+// which must not be the first to try a moved route, and which rarely reach the node that tests a backend.
+type Check struct {
+	with, without side
+
+	runs      int // that have ended
+	isRunning bool
+	next      time.Time
+	failure   error // nil unless the change is to blame
+}
+
+// side is a configuration, and the droplets that get the request under it.
+type side struct {
+	state    *inventory.State
+	droplets []*inventory.Droplet
+}
+
+// Finding is the result of one run. It is Unknown if nothing can be probed, or if the request also fails without the change.
+type Finding struct {
+	verdict verdict.Verdict
+	failure error
+}
+
+// NextRun returns when to run the check, and false while it is running or once it has passed.
+func (c *Check) NextRun() (time.Time, bool) {
+	hasPassed := c.runs > 0 && c.failure == nil
+	return c.next, !hasPassed && !c.isRunning
+}
+
+// Start records that a run has begun.
+func (c *Check) Start(time.Time) { c.isRunning = true }
+
+// End records the result of a run. Only a success clears a failure, so that an outage of both sides lets no bad change through.
+func (c *Check) End(f Finding, now time.Time) {
+	c.isRunning = false
+	c.runs++
+	c.next = now.Add(recheckInterval)
+	if f.verdict != verdict.Unknown {
+		c.failure = f.failure
+	}
+}
+
+// Run sends probes until one succeeds with the change. They go one at a time: in a queue, they could exceed a timeout that suits clients.
+// Call it on a copy, because plans continue meanwhile.
+func (c *Check) Run(ctx context.Context, send Prober) Finding {
+	var failure error
+	failuresWithout := 0
+	for attempt := range checkAttempts {
+		found := c.with.probe(ctx, send, c.runs+attempt)
+		if found.verdict != verdict.Bad || c.failure != nil {
+			return found
+		}
+		failure = found.failure
+
+		if c.without.probe(ctx, send, attempt).verdict != verdict.Good {
+			failuresWithout++
+		}
+		if failuresWithout > checkAttempts/2 {
+			return Finding{}
+		}
+
+		select {
+		case <-time.After(checkPause):
+		case <-ctx.Done():
+			return Finding{}
+		}
+	}
+	return Finding{verdict.Bad, failure}
+}
+
+// probe sends one request. The droplets take turns.
+func (s side) probe(ctx context.Context, send Prober, turn int) Finding {
+	if len(s.droplets) == 0 {
+		return Finding{}
+	}
+	switch isKnown, failure := send(ctx, s.state, s.droplets[turn%len(s.droplets)]); {
+	case !isKnown:
+		return Finding{}
+	case failure != nil:
+		return Finding{verdict.Bad, failure}
+	}
+	return Finding{verdict: verdict.Good}
+}
