@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"encoding/base64"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/crypto/bcrypt"
 
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -69,7 +71,7 @@ func (c *cluster) etcdPassword(restart func()) {
 	}
 	for user, role := range map[string]string{"root": "root", "doproxy": "doproxy"} {
 		if err == nil {
-			_, err = client.UserAdd(ctx, user, "secret")
+			err = addEtcdUser(ctx, client, user, "secret")
 		}
 		if err == nil {
 			_, err = client.UserGrantRole(ctx, user, role)
@@ -91,6 +93,20 @@ func (c *cluster) etcdPassword(restart func()) {
 		})
 	}
 	restart()
+}
+
+// addEtcdUser uses the cheapest hash. On a busy machine, etcd's default takes so long to check that agents rightly ask again.
+func addEtcdUser(ctx context.Context, client *clientv3.Client, name, password string) error {
+	hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.MinCost)
+	if err != nil {
+		return err
+	}
+	if _, err := client.UserAdd(ctx, name, password); err != nil { // it takes no hash
+		return err
+	}
+	change := &etcdserverpb.AuthUserChangePasswordRequest{Name: name, HashedPassword: base64.StdEncoding.EncodeToString(hash)}
+	_, err = etcdserverpb.NewAuthClient(client.ActiveConnection()).UserChangePassword(ctx, change)
+	return err
 }
 
 var authenticateCalls = regexp.MustCompile(`(?m)^grpc_server_started_total\{.*grpc_method="Authenticate".*\} (\S+)$`)
