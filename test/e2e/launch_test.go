@@ -281,6 +281,8 @@ func (l *laptop) awaitHTTPS(address, roots string) {
 // TestLaunch follows the README's first steps with a token of exactly the documented scopes, although the first tries are killed and apt
 // is locked. The site gets HTTPS, and keeps it at its address through the loss of the address's holder, and then of two load balancers. A
 // second cluster comes and goes beside it. In the end everything is removed.
+//
+//test:schedule alone (its machines would starve the clusters of other tests)
 func TestLaunch(t *testing.T) {
 	t.Parallel()
 	l := newLaptop(t)

@@ -198,6 +198,8 @@ func (p *packaged) upgraded(machines ...*machinetest.Machine) {
 }
 
 // TestPackageOnMachines: the package is installed on Debian 12 and 13, upgraded on all machines at once under load, removed and purged.
+//
+//test:schedule alone (its machines would starve the clusters of other tests)
 func TestPackageOnMachines(t *testing.T) {
 	t.Parallel()
 	hub := machinetest.Start(t)

@@ -160,6 +160,8 @@ func (n *newMachines) firstPool() string {
 
 // TestSetup: three Debian machines become load balancers by one command each and serve at a reserved IP, also when one loses power. Another
 // is given back to what it served before.
+//
+//test:schedule alone (its machines would starve the clusters of other tests)
 func TestSetup(t *testing.T) {
 	t.Parallel()
 	n := startMachines(t)
