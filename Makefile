@@ -28,7 +28,12 @@ SIDE_BY_SIDE := $(shell echo $$((2 * $(CORES))))
 
 CAN_BOOT = $(shell tools/can-boot-machines 2>/dev/null && echo yes)
 TEST_FOLDERS = DOPROXY_BIN=$(CURDIR)/bin $(addprefix TMPDIR=,$(shell tools/memory-dir))
-TEST_ENV = RAPID_CHECKS=50 DOPROXY_PROGRAMS_REQUIRED=yes $(TEST_FOLDERS)
+# Tests run a fixed sample of each large matrix, unless this is all.
+MATRICES ?= sample
+PROPERTY_CASES_sample := 20
+PROPERTY_CASES_all := 50
+PROPERTY_CASES := $(or $(PROPERTY_CASES_$(MATRICES)),$(error MATRICES is "$(MATRICES)": use sample or all))
+TEST_ENV = DOPROXY_TEST_MATRICES=$(MATRICES) RAPID_CHECKS=$(PROPERTY_CASES) DOPROXY_PROGRAMS_REQUIRED=yes $(TEST_FOLDERS)
 TEST = $(TEST_ENV) $(COMPILE) test -vet=off -timeout 40m -parallel $(SIDE_BY_SIDE)
 
 .PHONY: help
@@ -57,6 +62,10 @@ test: test-core-programs ## the core tier: the packages' tests and a few whole c
 .PHONY: test-all
 test-all: test ## both tiers
 	@$(MAKE) --no-print-directory test-full
+
+.PHONY: test-matrices
+test-matrices: ## both tiers with every runbook, old release, sequence and seed, in place of a sample
+	@$(MAKE) --no-print-directory test-all MATRICES=all
 
 # On a host that can boot machines, no test that needs them may skip.
 .PHONY: test-full

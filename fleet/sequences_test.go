@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/testutil/need"
 )
 
 // These tests run Plan and the release state machine through every sequence of actions up to a depth. They check the rules of
@@ -116,16 +117,18 @@ func (q sequence) continuations() (all []sequence) {
 	return all
 }
 
-func exploreWorlds(t *testing.T, depth int) {
-	for _, name := range slices.Sorted(maps.Keys(startingWorlds)) {
+func worldNames() []string { return slices.Sorted(maps.Keys(startingWorlds)) }
+
+func exploreWorlds(t *testing.T, worlds []string, depth int) {
+	for _, name := range worlds {
 		t.Run(name, func(t *testing.T) { explore(t, sequence{name}, depth) })
 	}
 }
 
-func TestShortSequences(t *testing.T) { exploreWorlds(t, 1) }
+func TestShortSequences(t *testing.T) { exploreWorlds(t, worldNames(), 1) }
 
 //test:tier full (slow)
-func TestLongSequences(t *testing.T) { exploreWorlds(t, *sequenceDepth) }
+func TestLongSequences(t *testing.T) { exploreWorlds(t, need.Sample(worldNames(), 3), *sequenceDepth) }
 
 func TestNamedSequences(t *testing.T) {
 	for _, named := range namedSequences {
@@ -147,7 +150,7 @@ func TestPinnedSequences(t *testing.T) {
 
 //test:tier full (slow)
 func TestContinuedSequences(t *testing.T) {
-	for _, named := range namedSequences {
+	for _, named := range need.Sample(namedSequences, 3) {
 		t.Run(named.name, func(t *testing.T) { explore(t, strings.Fields(named.steps), *sequenceDepth-1) })
 	}
 }
@@ -169,7 +172,7 @@ func TestReplaySequence(t *testing.T) {
 		t.Fatal("-sequence is empty")
 	}
 	if _, isKnown := startingWorlds[q[0]]; !isKnown {
-		t.Fatalf("got the world %q, want one of %v", q[0], slices.Sorted(maps.Keys(startingWorlds)))
+		t.Fatalf("got the world %q, want one of %v", q[0], worldNames())
 	}
 	for _, name := range q[1:] {
 		if siteActions[name] == nil {

@@ -14,7 +14,7 @@ import (
 //test:schedule idle
 func TestOlderCluster(t *testing.T) {
 	t.Parallel()
-	for _, version := range released.Versions() {
+	for _, version := range released.Sample() {
 		t.Run(version.Name(), func(t *testing.T) {
 			t.Parallel()
 			followOnOlderCluster(t, startWith(t, program(t, version.Program("doproxy")), "--desired", "2"))

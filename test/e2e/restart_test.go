@@ -21,7 +21,7 @@ import (
 // its restarts go on when the terminal closes that asked for them.
 func TestNodeRestart(t *testing.T) {
 	t.Parallel()
-	for _, version := range released.Versions() {
+	for _, version := range released.Sample() {
 		t.Run(version.Name(), func(t *testing.T) {
 			t.Parallel()
 			restartFrom(t, program(t, version.Program("doproxy")))

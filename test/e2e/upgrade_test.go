@@ -22,7 +22,7 @@ import (
 // The command lines of both versions scale it throughout. Tokens, backups and audit trails stay valid.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	for _, version := range released.Versions() {
+	for _, version := range released.Sample() {
 		t.Run(version.Name(), func(t *testing.T) {
 			t.Parallel()
 			upgradeAndRollBack(t, program(t, version.Program("doproxy")))

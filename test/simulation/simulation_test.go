@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/doproxy/doproxy/internal/testutil/need"
 	"github.com/doproxy/doproxy/test/simulation"
 )
 
@@ -108,7 +109,11 @@ func TestSample(t *testing.T) {
 	run := func(seed uint64, features ...string) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { history{seed: seed, features: features}.run(t, defaultEvents) })
 	}
+	var seeds []uint64
 	for seed := uint64(coreSeeds + 1); seed <= 20; seed++ {
+		seeds = append(seeds, seed)
+	}
+	for _, seed := range need.Sample(seeds, 4) {
 		run(seed, simulation.DrawFeatures(seed)...)
 	}
 	run(21, "errors")

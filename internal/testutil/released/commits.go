@@ -4,6 +4,8 @@ import (
 	_ "embed" // of the list
 	"path/filepath"
 	"strings"
+
+	"github.com/doproxy/doproxy/internal/testutil/need"
 )
 
 // commits lists the released commits, the oldest first. The Makefile reads it too.
@@ -20,6 +22,14 @@ func Versions() (all []Version) {
 		all = append(all, Version(commit))
 	}
 	return all
+}
+
+// Sample returns the versions on which to run whole clusters: all of them, or while sampling the oldest and the newest.
+func Sample() []Version {
+	if need.IsSampling() {
+		return []Version{Oldest(), Newest()}
+	}
+	return Versions()
 }
 
 // Oldest returns the first released version.
