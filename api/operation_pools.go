@@ -25,7 +25,7 @@ func PoolHasMembers(pool string) error {
 // BackendReverted returns why a pool does not have the backend that was asked for.
 func BackendReverted(pool, reason string) error {
 	const kept = "; any changes to routing, redirects, rules, access, splits and maintenance stay in effect"
-	err := OperationStopped(pool, "the backend change was rolled back before it reached the other load balancers: "+reason+kept,
+	err := OperationStopped(pool, "the backend change was rolled back because its trial failed: "+reason+kept,
 		"correct the backend and apply it again", "`doproxy apply --at-once` skips staging and updates all load balancers together")
 	return WithOutcome(err, OutcomeRolledBack)
 }

@@ -37,10 +37,13 @@ type StagedBackend struct {
 // IsPending says whether some nodes do not have the change yet. It is false for nil.
 func (s *StagedBackend) IsPending() bool { return s != nil && s.Reverted.IsZero() }
 
-// IsProbed reports whether a pending change alters the request or the timeout of a probe, which can then judge it. It is false for nil.
+// IsProbed reports whether a pending change alters a probe's port, headers or timeout, so that one can judge it. It is false for nil.
 func (s *StagedBackend) IsProbed(p *Pool) bool {
 	if !s.IsPending() || p.Backend.TCPPort != 0 {
 		return false
+	}
+	if s.Former.Port != p.Backend.Port {
+		return true
 	}
 	return s.Former.Timeout != p.Backend.Timeout || !maps.Equal(s.Former.RequestHeaders, p.Backend.RequestHeaders)
 }
@@ -87,8 +90,9 @@ func StageBackend(st *State, next *Pool, now time.Time) *StagedBackend {
 	if awaitsFirewall {
 		staged.Node = "" // all nodes keep the former backend until its new ports are open
 	}
-	// A single node gets the change immediately. A new endpoint is never rolled back there, because members may have changed with it.
-	isProbedAlone := st.Nodes.Len() == 1 && staged.IsProbed(next) && isSameEndpoint(staged.Former, next.Backend)
+	// A single node gets the change immediately. A new endpoint begins no trial there, because members may have changed with it.
+	mayRollBack := known.IsPending() || isSameEndpoint(staged.Former, next.Backend)
+	isProbedAlone := st.Nodes.Len() == 1 && staged.IsProbed(next) && mayRollBack
 	if isProbedAlone && !awaitsFirewall {
 		staged.Node = st.SortedNodes()[0].Name
 		return &staged

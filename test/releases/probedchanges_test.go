@@ -57,6 +57,7 @@ func TestBlockedRouteMovesAfterARepair(t *testing.T) {
 		"another release":          func(s site) { s.expect(0, "deploy next shop:v3") },
 		"the application recovers": func(s site) { s.script("next", "v2", works) },
 		"the old pool is emptied":  func(s site) { s.expect(0, "scale shop=0") },
+		"the operator insists":     func(s site) { s.expect(0, s.moveToNext()+" --at-once") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			run(t, shop("desired: 1"), func(s site) {
@@ -116,4 +117,24 @@ func TestBackendChangeWithoutClientsIsProbed(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestChangeOnOneNodeJoinsItsTrial(t *testing.T) {
+	run(t, shop("min: 1"), func(s site) {
+		s.script("shop", "v1", dosim.Behaviour{Slow: dosim.Duration(500 * time.Millisecond)})
+		s.expect(0, s.applyBackend("timeout: 200ms")+" --no-wait")
+		s.expect(4, s.applyBackend("timeout: 200ms, health_status: '200'"), "rolled back")
+	})
+}
+
+func TestRouteToFailingMembersIsBlocked(t *testing.T) {
+	run(t, shop("min: 1"), func(s site) {
+		s.CreateServer("app-0", "app")
+		s.check(s.Cloud.SetBehaviour(s.Context(), dosim.Selector{Tag: "app"}, failsAll))
+		move := "apply -f " + s.file("pools:\n- {name: next, members: {tag: app}, "+
+			"backend: {hosts: [a.test, shop.test], paths: [/orders], port: 8080, health_path: /health}}\n")
+
+		s.expect(4, move, "GET http://shop.test/orders") // the old pool may reject a.test
+		s.wantOrdersAt("shop")
+	})
 }

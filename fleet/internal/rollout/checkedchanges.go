@@ -39,9 +39,11 @@ func (e *Evidence) UpdateChecks(s *inventory.State) {
 
 	for p := range s.Pools.Values() {
 		if len(p.PendingRoutes) > 0 {
-			without := withoutMove(s, p)
+			taker := withMovingHosts(p)
+			with := withPool(s, taker)
+			without := withoutMove(s, taker)
 			for generation, droplets := range servingByGeneration(s, p.Name) { // a fix must not vouch for the release that it replaces
-				keep(checkKey{routeMove, p.Name, generation}, side{s, droplets}, without)
+				keep(checkKey{routeMove, p.Name, generation}, side{with, droplets}, without)
 			}
 		}
 		if staged := s.StagedBackends.Get(p.Name); staged.IsProbed(p) && !staged.Applied.IsZero() {
@@ -70,6 +72,30 @@ func (e *Evidence) checkResult(kind changeKind, pool string) (isPending bool, fa
 	return isPending, failure
 }
 
+// withMovingHosts returns a pool with only the hosts that are moving, if it lists any. The old pool may reject the others.
+func withMovingHosts(p *inventory.Pool) *inventory.Pool {
+	isMoving := map[string]bool{}
+	for _, r := range p.PendingRoutes {
+		if r.From != p.Name {
+			isMoving[r.Host] = true
+		}
+	}
+	hosts := slices.DeleteFunc(slices.Clone(p.Backend.Hosts), func(host string) bool { return !isMoving[inventory.CanonicalHost(host)] })
+	if len(hosts) == 0 {
+		return p
+	}
+
+	narrowed := *p
+	narrowed.Backend.Hosts = hosts
+	return &narrowed
+}
+
+func withPool(s *inventory.State, p *inventory.Pool) *inventory.State {
+	changed := *s
+	changed.Pools.Set(p.Name, p)
+	return &changed
+}
+
 // withoutMove returns a pool that keeps routes of taker. It gets the claims of taker, so that both are probed with the same URL.
 func withoutMove(s *inventory.State, taker *inventory.Pool) side {
 	i := slices.IndexFunc(taker.PendingRoutes, func(r inventory.PendingRoute) bool {
@@ -90,20 +116,17 @@ func withoutMove(s *inventory.State, taker *inventory.Pool) side {
 		b.Routes = append(b.Routes, inventory.Route{Host: r.Host, Path: r.Path, Exact: r.Exact, Match: r.Match})
 	}
 
-	without := *s
+	without := withPool(s, &keeper)
 	without.Pools.Delete(taker.Name)
-	without.Pools.Set(keeper.Name, &keeper)
-	return side{&without, healthyServers(s, keeper.Name)}
+	return side{without, healthyServers(s, keeper.Name)}
 }
 
-// withoutBackendChange returns a pool with its previous backend. It keeps the new endpoint, which HAProxy's health checks judge.
+// withoutBackendChange returns a pool with its previous backend. It keeps the new TLS and protocol, which HAProxy's health checks judge.
 func withoutBackendChange(s *inventory.State, p *inventory.Pool, staged *inventory.StagedBackend) side {
 	previous := *p
 	previous.Backend = staged.FormerBackend(p).WithEndpoint(p.Backend.Endpoint())
-
-	without := *s
-	without.Pools.Set(p.Name, &previous)
-	return side{&without, healthyServers(s, p.Name)}
+	previous.Backend.Port = staged.Former.Port
+	return side{withPool(s, &previous), healthyServers(s, p.Name)}
 }
 
 func servingByGeneration(s *inventory.State, pool string) map[int64][]*inventory.Droplet {

@@ -63,7 +63,8 @@ func holdOfRoutes(p *draft.Pool, evidence *Evidence, keepers []string) *routeHol
 	switch isPending, failure := evidence.checkResult(routeMove, p.Name()); {
 	case failure != nil:
 		why := fmt.Sprintf("it passes its health check, but fails a request that worked on the old pool (%s)", failure)
-		fix := fmt.Sprintf("fix the application of pool %s, and the requests move automatically; keep the old pool until then", p.Name())
+		fix := fmt.Sprintf("fix the application of pool %s, and the requests move automatically; "+
+			"if clients do not need that URL, repeat `doproxy apply` with --at-once", p.Name())
 		return &routeHold{"blocked routes ", condition.RouteBlocked, why, fix}
 	case isPending:
 		return &routeHold{"routes ", condition.RoutePending, "it has not passed a probe yet", ""}

@@ -102,6 +102,16 @@ func Reported(st *inventory.State) (out []inventory.Condition) {
 	return out
 }
 
+// FindReported returns the leader's condition of a type for a pool, or nil.
+func FindReported(st *inventory.State, pool string, t inventory.EventType) *inventory.Condition {
+	for _, c := range ReportedFor(st, pool) {
+		if c.Type == t {
+			return &c
+		}
+	}
+	return nil
+}
+
 // ReportedFor returns the leader's conditions for a pool.
 func ReportedFor(st *inventory.State, pool string) []inventory.Condition {
 	return slices.DeleteFunc(Reported(st), func(c inventory.Condition) bool { return c.Pool != pool })

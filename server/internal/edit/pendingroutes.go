@@ -5,10 +5,12 @@ import (
 	"slices"
 	"strings"
 
+	catalog "github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/routing"
 	"github.com/doproxy/doproxy/internal/model/treatment"
 	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/server/internal/condition"
 )
 
 // maxPendingRoutes bounds what pending routes add to a pool's record. More than that move immediately, with a warning.
@@ -60,6 +62,14 @@ func (e *Editor) planRoutes(st *inventory.State, next []*inventory.Pool) routePl
 		}
 	}
 	return plan
+}
+
+// unblockRoutes moves the routes that only a failed probe keeps from a pool. Those that wait for its droplets stay.
+func unblockRoutes(st *inventory.State, next *inventory.Pool) {
+	if condition.FindReported(st, next.Name, catalog.RouteBlocked) != nil {
+		next.PendingRoutes = nil
+		next.MovingOptions = nil
+	}
 }
 
 // affectsPendingRoutes reports whether next changes the backend of a pool that keeps a pending route, or waits for one.

@@ -173,6 +173,9 @@ func (e *Editor) PlanPool(ctx context.Context, st *inventory.State, asked *PoolR
 	if err != nil {
 		return nil, err
 	}
+	if w.AtOnce {
+		unblockRoutes(st, next)
+	}
 	if have := api.PoolETag(st.Meta, p); w.ETag != "" && w.ETag != have {
 		if !w.OrSame || api.PoolETag(st.Meta, next) != have {
 			return nil, apierror.PoolChanged(p.Name, w.ETag, have)

@@ -34,7 +34,7 @@ func countMembers(m *pb.Progress, st *inventory.State, p *inventory.Pool, report
 		}
 	}
 	m.Total += int32(max(0, max(1, len(p.Members.Addresses))-len(entries)))
-	m.Done = m.Serving == m.Total && len(m.Droplets) == 0 && len(p.PendingRoutes) == 0
+	m.Done = m.Serving == m.Total && len(m.Droplets) == 0
 }
 
 // sizeOperation describes the progress of a pool's droplets or members.

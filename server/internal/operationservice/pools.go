@@ -97,6 +97,8 @@ func poolProgress(st *inventory.State, p *inventory.Pool, kind string) *pb.Progr
 	m.Pool.StartFailure = view.StartFailure(st, p)
 	if p.Members != nil {
 		countMembers(m, st, p, reports)
+		awaitsRoutes := len(p.PendingRoutes) > 0 && kind != api.OperationApply // an apply has withRouteMove
+		m.Done = m.Done && !awaitsRoutes
 		return m
 	}
 	isLeaving := p.Desired == 0 && len(st.PoolKept(p.Name)) > 0

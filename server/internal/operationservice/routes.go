@@ -23,28 +23,32 @@ func withRouteMove(pool string, inner operation) operation {
 			return m, next, err
 		}
 		p := st.Pools.Get(pool)
-		if len(p.PendingRoutes) == 0 || p.Desired == 0 { // the call has warned of a pool at zero
+		isAtZero := p.Desired == 0 && p.Members == nil // the call has warned of that
+		if len(p.PendingRoutes) == 0 || isAtZero {
 			return m, next, nil
 		}
 
-		moving := inProgress(api.PoolName(pool), "Moving routes to "+pool)
-		moving.Message = "checking that the pool serves their requests"
 		start = cmp.Or(start, now)
-		if end := start.Add(blockedRouteGrace); now.Before(end) {
-			return moving, end, nil
-		}
-
-		for _, c := range condition.ReportedFor(st, pool) {
-			if c.Type == catalog.RouteBlocked {
-				return moving, next, api.OperationStopped(api.PoolName(pool), c.Message, c.Fix)
-			}
-			if c.Type == catalog.RoutePending {
-				moving.Message = c.Message
-			}
-		}
-		if end := start.Add(time.Duration(p.Rollout.WithDefaults().HealthyDeadline)); now.Before(end) {
-			return moving, end, nil
-		}
-		return moving, next, api.OperationStalled("the routes have not moved: "+moving.Message, "see `doproxy status`")
+		return awaitRoutes(st, p, start, now)
 	}
+}
+
+// awaitRoutes describes the wait for the pending routes of a pool that has served since start.
+func awaitRoutes(st *inventory.State, p *inventory.Pool, start, now time.Time) (*pb.Operation, time.Time, error) {
+	moving := inProgress(api.PoolName(p.Name), "Moving routes to "+p.Name)
+	moving.Message = "checking that the pool serves their requests"
+	if end := start.Add(blockedRouteGrace); now.Before(end) {
+		return moving, end, nil
+	}
+
+	if c := condition.FindReported(st, p.Name, catalog.RouteBlocked); c != nil {
+		return moving, time.Time{}, api.OperationStopped(api.PoolName(p.Name), c.Message, c.Fix)
+	}
+	if c := condition.FindReported(st, p.Name, catalog.RoutePending); c != nil {
+		moving.Message = c.Message
+	}
+	if end := start.Add(time.Duration(p.Rollout.WithDefaults().HealthyDeadline)); now.Before(end) {
+		return moving, end, nil
+	}
+	return moving, time.Time{}, api.OperationStalled("the routes have not moved: "+moving.Message, "see `doproxy status`")
 }
