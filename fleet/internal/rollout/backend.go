@@ -125,11 +125,12 @@ func stagedFault(p *draft.Pool, evidence *Evidence, staged *inventory.StagedBack
 	if first.HAProxy == observe.HAProxyFailed {
 		return fmt.Sprintf("HAProxy on %s has failed: %s", first.Name, first.Error)
 	}
-	if _, failure := evidence.checkResult(backendChange, p.Name()); failure != nil {
+	known := evidence.backends[p.Name()]
+	areAllUp := known.downSince.IsZero() // otherwise the health checks give the better reason
+	if _, failure := evidence.checkResult(backendChange, p.Name()); failure != nil && areAllUp {
 		return fmt.Sprintf("a request that works with the previous backend fails with it (%s)", failure)
 	}
-	known := evidence.backends[p.Name()]
-	if !known.downSince.IsZero() {
+	if !areAllUp {
 		deadline := known.downSince.Add(checkTime(staged.Former)) // until then the others may find them down too
 		p.Notes.WakeAt(deadline)
 		if down := countDownOnFirst(p.View.State, staged); down > 0 && !p.View.Now.Before(deadline) {

@@ -102,7 +102,7 @@ func TestOperations(t *testing.T) {
 			"pools.web.size waiting: requested 1/2, active 1/2, healthy 1/2, serving 1/2 on 1 node: creates in pool web are stopped: no such size"},
 		"a changed backend on trial": {with(stateOfPool(inventory.Pool{Desired: 1}, serving), func(st *inventory.State) {
 			st.StagedBackends = inventory.MapOf(map[string]*inventory.StagedBackend{"web": {Pool: "web", Node: "lb-1"}})
-		}), "pools.web.apply running: lb-1 is testing the backend change; the other load balancers follow if it stays healthy"},
+		}), "pools.web.apply running: testing the backend change"},
 		"a rebalance": {stateOfPool(inventory.Pool{Desired: 1, Rebalance: &inventory.Rebalance{Since: moment}}, serving, draining),
 			"pools.web.rebalance running: requested 1/1, active 1/1, healthy 1/1, serving 1/1 on 1 node, leaving 1"},
 		"a rollout that waits": {with(stateOfPool(inventory.Pool{Desired: 1}, serving), func(st *inventory.State) {
