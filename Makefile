@@ -312,9 +312,12 @@ record-release: ## add this version to the golden files of released versions, on
 
 # Packages are found by a go statement or a call of Go, in tests too; those that wait longest come first. Left out are test/e2e and
 # test/faults, which run the built programs. -short skips clusters in simulated time, and test/simulation has no others.
-RACED = $$({ printf './%s\n' server inventory/etcd certificates; \
+RACED = $$({ printf './%s\n' inventory/etcd certificates; \
   grep -rlE '^\s*go [a-zA-Z_.]+\(|\.Go\(' --include='*.go' --exclude-dir=e2e --exclude-dir=faults --exclude-dir=simulation . | xargs -n1 dirname | sort -u; \
-  } | grep -vxE './(haproxy|inventory/raft)')
+  } | grep -vxF $(addprefix -e ,./haproxy ./inventory/raft $(RACED_SLOWLY)))
+# These and haproxy each take minutes under the race detector. Their sample is about a third of their tests, chosen by name.
+RACED_SLOWLY := ./server ./internal/cli ./internal/install/launch ./fleet ./internal/controller/balancers ./internal/app ./fleet/autoscaler
+RACE_SAMPLE := $(if $(filter sample,$(MATRICES)),-run '^Test[A-G]')
 # Properties are those of one goroutine, and so drawn once: -short has rapid draw a fifth.
 RACE_ENV = CGO_ENABLED=1 RAPID_CHECKS=5 $(TEST_FOLDERS) DOSIM_MACHINES_REQUIRED=$(if $(CAN_BOOT),,no)
 RACE = $(RACE_ENV) $(COMPILE) test -race -vet=off -short -timeout 20m
@@ -324,16 +327,17 @@ RACE = $(RACE_ENV) $(COMPILE) test -race -vet=off -short -timeout 20m
 # a data race then. They run one by one and before the others, or else members would have too little time to answer one another.
 .PHONY: race
 race: race-compiled haproxy bin/etcd bin/runtests ## the packages that start goroutines, under the race detector
-	$(RACE) -parallel $$(nproc) ./haproxy & haproxy=$$!; \
+	$(RACE) $(RACE_SAMPLE) -parallel $$(nproc) ./haproxy & haproxy=$$!; \
 	$(RACE_ENV) bin/runtests -race ./inventory/raft; raft=$$?; \
 	$(RACE) -p $(SIDE_BY_SIDE) -parallel $(SIDE_BY_SIDE) $(RACED); others=$$?; \
-	wait $$haproxy && exit $$((raft | others))
+	$(RACE) $(RACE_SAMPLE) -p $(SIDE_BY_SIDE) -parallel $(SIDE_BY_SIDE) $(RACED_SLOWLY); slow=$$?; \
+	wait $$haproxy && exit $$((raft | others | slow))
 
 # What `make race` needs is compiled, and nothing run. .ci/run does so while other tests wait.
 .PHONY: race-compiled
 race-compiled:
 	@tools/install-missing gcc /usr/include/stdlib.h:libc6-dev
-	CGO_ENABLED=1 $(COMPILE) list -race -test -deps -export $(RACED) ./haproxy ./inventory/raft >/dev/null
+	CGO_ENABLED=1 $(COMPILE) list -race -test -deps -export $(RACED) $(RACED_SLOWLY) ./haproxy ./inventory/raft >/dev/null
 
 # HAProxy is the one part that comes from the distribution, with curl, which a node's set-up uses.
 .PHONY: haproxy
@@ -419,14 +423,17 @@ RELEASE_CACHE := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/doproxy/released/$(shell
 bin/released/%/doproxy: $(RELEASE_CACHE)/%/doproxy
 	@mkdir -p bin/released && rm -rf $(@D) && ln -s $(<D) $(@D)
 
+# Their own packages are not optimized. tools/apidiff has the same flags, and so reuses them.
+RELEASE_FLAGS := -gcflags='./...=-N -l -dwarf=false'
+
 # doproxy arrives last, so that an interrupted build is repeated.
 $(RELEASE_CACHE)/%/doproxy:
 	@git cat-file -e '$*^{commit}' || { echo "commit $* is missing, and the upgrade tests need it: git fetch --unshallow"; exit 1; }
 	@echo "Building release $(shell cut -c-8 <<<$*) into $(RELEASE_CACHE)"
 	@mkdir -p $(@D) && source=$$(mktemp -d $(@D)/source.XXXXXX) && trap 'rm -rf "$$source"' EXIT && \
 	git archive $* | tar -xC "$$source" && cd "$$source" && \
-	$(COMPILE) test -c -vet=off -buildvcs=false -ldflags '-s -w' -o built/raft.test ./inventory/raft && \
-	$(COMPILE) build -buildvcs=false -ldflags '-s -w -X main.version=$(shell cut -c-8 <<<$*)' -o built/ ./cmd/dosim ./cmd/doproxy && \
+	$(COMPILE) test $(RELEASE_FLAGS) -c -vet=off -buildvcs=false -ldflags '-s -w' -o built/raft.test ./inventory/raft && \
+	$(COMPILE) build $(RELEASE_FLAGS) -buildvcs=false -ldflags '-s -w -X main.version=$(shell cut -c-8 <<<$*)' -o built/ ./cmd/dosim ./cmd/doproxy && \
 	mv built/raft.test built/dosim built/doproxy $(@D)
 
 bin/protoc-gen-%: tools/protoc/go.sum

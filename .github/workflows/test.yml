@@ -27,3 +27,5 @@ jobs:
           key: released-${{ hashFiles('internal/testutil/released/commits.txt') }}
           restore-keys: released-
       - run: .ci/run
+        env:
+          MATRICES: ${{ github.event_name == 'pull_request' && 'sample' || 'all' }}

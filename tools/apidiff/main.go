@@ -16,12 +16,15 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
+// releaseFlags are the Makefile's RELEASE_FLAGS, with which the build cache may already have the old packages.
+const releaseFlags = "-gcflags=./...=-N -l -dwarf=false"
+
 func main() {
 	log.SetFlags(0)
 	if len(os.Args) != 3 {
 		log.Fatal("usage: apicheck OLD_FOLDER NEW_FOLDER")
 	}
-	for _, change := range apidiff.ModuleChanges(load(os.Args[1]), load(os.Args[2])).Changes {
+	for _, change := range apidiff.ModuleChanges(load(os.Args[1], releaseFlags), load(os.Args[2])).Changes {
 		if !change.Compatible {
 			fmt.Println("-", change.Message)
 		}
@@ -29,10 +32,10 @@ func main() {
 }
 
 // load returns the packages of a module that are neither internal nor only tests.
-func load(dir string) *apidiff.Module {
+func load(dir string, buildFlags ...string) *apidiff.Module {
 	// With NeedDeps, the types would come from the source of all dependencies, and not from the build cache.
 	const mode = packages.NeedName | packages.NeedFiles | packages.NeedModule | packages.NeedTypes | packages.NeedImports
-	all, err := packages.Load(&packages.Config{Dir: dir, Mode: mode}, "./...")
+	all, err := packages.Load(&packages.Config{Dir: dir, Mode: mode, BuildFlags: buildFlags}, "./...")
 	if err != nil {
 		log.Fatal(err)
 	}

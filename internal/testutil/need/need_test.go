@@ -58,3 +58,12 @@ func TestCoreTierRejectsWhatItLacks(t *testing.T) {
 		}
 	}
 }
+
+func TestSample(t *testing.T) {
+	for matrices, want := range map[string]string{"sample": "[1 4]", "all": "[1 2 3 4 5]", "": "[1 2 3 4 5]"} {
+		t.Setenv("DOPROXY_TEST_MATRICES", matrices)
+		if got := fmt.Sprint(need.Sample([]int{1, 2, 3, 4, 5}, 3)); got != want {
+			t.Errorf("with the matrices %q: got %s, want %s", matrices, got, want)
+		}
+	}
+}
