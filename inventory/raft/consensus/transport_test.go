@@ -75,6 +75,8 @@ func startPair(t *testing.T) (leader, follower *Transport) {
 		return transport
 	}
 	leader, follower = start(servers.Servers[0]), start(servers.Servers[1])
+	// The servers stop only after the test's last requests have ended. The library would leave those unanswered: see Wait.
+	t.Cleanup(func() { time.Sleep(time.Minute) })
 	if time.Sleep(time.Minute); follower.raft.Load().State() == raft.Leader {
 		return follower, leader
 	}
