@@ -259,10 +259,26 @@ func TestAgentAsksForRoutes(t *testing.T) {
 		t.Fatalf("%+v", examples)
 	}
 	for _, e := range examples {
+		r.sync.DiscountRequest(e.Backend)
 		if got := ask(e.Host, e.Path, r.sync.RouteSecret()); got != e.Backend {
 			t.Errorf("%+v is taken by %s", e, got)
 		}
 	}
+	r.eventually("a sample that has the checks", func() error {
+		traffic := r.nextSample().Traffic
+		if traffic == nil || traffic.Pools[examples[len(examples)-1].Backend].Requests == 0 {
+			return fmt.Errorf("got %+v", traffic)
+		}
+		if got := traffic.Pools[examples[0].Backend]; !got.EndsRouteChecks {
+			t.Errorf("got the counts %+v, want EndsRouteChecks", got)
+		}
+		for pool, app := range traffic.Apps {
+			if app.Requests > 0 {
+				t.Errorf("the droplets of %s got %d requests, want none: they would count for or against a release", pool, app.Requests)
+			}
+		}
+		return nil
+	})
 	for _, other := range []string{"", "x", "a.example.com/", "/", "a.example.com", r.sync.RouteSecret()[1:]} {
 		if got := ask("a.example.com", "/", other); got != "" {
 			t.Errorf("with %q everybody hears of %s", other, got)

@@ -45,6 +45,9 @@ func (o *outcomes) addPools(p *Period, last, now *haproxy.Traffic, before, state
 		responses := max(0, app.Responses-app.ServerErrors-app.CutOff)
 		failed := app.ServerErrors + app.CutOff + proxyFailures
 		checks := w.openChecks + all.RouteChecks
+		if now.Pools[name].EndsRouteChecks {
+			checks = 0
+		}
 		successes, failures := max(0, responses-checks), max(0, failed-checks)
 		// A check is counted before it is sent, so it may end in a later period, where it would pass for a client.
 		w.openChecks = min(max(0, checks-responses-failed), max(all.RouteChecks, int64(now.Pools[name].InFlight)))

@@ -22,6 +22,7 @@ func TestOutcomes(t *testing.T) {
 		"no server":    {pool: counts{Requests: 9, ServerErrors: 9}, requests: 9, failures: 9},
 		"maintenance":  {pool: counts{Requests: 9, ServerErrors: 9}, maintenance: true},
 		"route checks": {pool: counts{Requests: 9, RouteChecks: 9}, app: counts{Responses: 9}},
+		"local checks": {pool: counts{Requests: 9, RouteChecks: 7, EndsRouteChecks: true}, app: counts{Responses: 2}, requests: 2},
 		"TCP":          {pool: counts{Failures: 2}, app: counts{Responses: 7}, requests: 9, failures: 2},
 	} {
 		st, pool := inventory.NewState(), &inventory.Pool{}

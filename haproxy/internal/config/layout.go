@@ -46,6 +46,16 @@ type backendLayout struct {
 	addByReload string
 	// numbered says that the file gives each of doproxy's servers its ServerID.
 	numbered bool
+	// endsRouteChecks says that HAProxy responds to the agent's route checks itself. A custom template may forward them.
+	endsRouteChecks bool
+}
+
+// EndsRouteChecks reports whether a backend keeps the agent's route checks from its servers. It is false for nil.
+func (l *Layout) EndsRouteChecks(backend string) bool {
+	if l == nil || l.backends[backend] == nil {
+		return false
+	}
+	return l.backends[backend].endsRouteChecks
 }
 
 // frontendLayout is a frontend section, or the part of a listen section that is one.
@@ -168,6 +178,8 @@ func backendOf(s *section, settings proxySettings) *backendLayout {
 			b.servers = append(b.servers, serverLine{line[1], line[3:]})
 		case line[0] == "server-template" && len(line) > 3:
 			b.servers = append(b.servers, serverLine{line[1] + "*", line[4:]})
+		case line[0] == "http-request" && strings.HasPrefix(strings.Join(line[1:], " "), "return status 204 if { var(txn.asked) "):
+			b.endsRouteChecks = true
 		}
 	}
 	for _, s := range b.servers {

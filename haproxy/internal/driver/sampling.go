@@ -339,6 +339,7 @@ func (w *reconciler) count(a *roundResult) {
 		for name, n := range w.sync.ownRequests() {
 			pool := s.last.Traffic.Pools[name]
 			pool.RouteChecks = n
+			pool.EndsRouteChecks = w.loaded.layout.EndsRouteChecks(name)
 			s.last.Traffic.Pools[name] = pool
 		}
 		s.last.Figured, s.last.Figures = s.last.At, s.counters.Servers(s.last.At, w.o.FiguresWindow)

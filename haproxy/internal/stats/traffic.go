@@ -23,6 +23,8 @@ type TrafficCounts struct {
 	Responses, CutOff, FailedTries int64
 	// RouteChecks are the agent's own among a pool's Requests.
 	RouteChecks int64
+	// EndsRouteChecks means that HAProxy responds to those itself, so that they are in no server's counters.
+	EndsRouteChecks bool
 	// InFlight and Queued are the current values of a pool. Sample.Servers has those of a server.
 	InFlight, Queued int
 }

@@ -79,10 +79,10 @@ func (w *Watch) awaitsClients(now time.Time, s situation) bool {
 	if w.hangsAlone() && now.Sub(w.since) < s.timeToFindHangs { // even if the rollout stalls
 		return true
 	}
-	if w.hasServedNobody() && w.finished.Failures > 0 { // a quiet site takes longer to have enough timeouts
+	if w.lacksSuccesses() && w.finished.Failures > 0 { // a quiet site takes longer to have enough timeouts
 		return now.Sub(w.since) < s.maxPatience
 	}
-	return now.Sub(w.since) < s.patience && (w.mayHang() || w.hasServedNobody())
+	return now.Sub(w.since) < s.patience && (w.mayHang() || w.lacksSuccesses())
 }
 
 // hangsAlone reports whether most requests to the new droplets are open, and few to the old ones. Long polls would be open on both.
@@ -106,18 +106,21 @@ func (w *Watch) hasStoppedWaiting(now time.Time, s situation) bool {
 func (w *Watch) leavesClientsWaiting() bool {
 	finished := verdict.Count(w.clients.Canary)
 	hasSuccess := finished.Requests > finished.Failures
-	return w.hasServedNobody() || !hasSuccess && w.mayHang()
+	hasServedNobody := w.lacksSuccesses() && w.finished.Requests <= w.finished.Failures
+	return hasServedNobody || !hasSuccess && w.mayHang()
 }
 
 func (w *Watch) observeTotals(samples map[string]inventory.PoolSample, now time.Time) {
 	w.finished = verdict.Counts{}
 	w.waiting = 0
+	w.unfinished = 0
 	w.oldWaiting = 0
 	for _, sample := range samples {
 		totals := sample.Generations[newKey]
 		w.finished = w.finished.Add(verdict.Count(totals))
 		waiting := verdict.Waiting(totals, sample)
 		w.waiting += waiting
+		w.unfinished += totals.Unfinished
 		w.oldWaiting += min(verdict.Waiting(sample.Generations[oldKey], sample), int64(sample.InFlight)-waiting)
 	}
 	if w.waiting > 0 {
@@ -126,11 +129,12 @@ func (w *Watch) observeTotals(samples map[string]inventory.PoolSample, now time.
 	w.mayBeCounted = now.Sub(w.lastWait) < timeToCountAbandoned
 }
 
-// hasServedNobody reports whether every client of the new droplets still waits or has failed, while those of the old ones do better.
-// One failure that came immediately is not enough.
-func (w *Watch) hasServedNobody() bool {
+// lacksSuccesses reports whether the clients of the new droplets still wait or have failed, while those of the old ones do better.
+// One failure that came immediately is not enough. Nor does one success outweigh them, because it may be a monitor's.
+func (w *Watch) lacksSuccesses() bool {
+	successes := w.finished.Requests - w.finished.Failures
 	switch {
-	case w.finished.Requests > w.finished.Failures:
+	case successes > 1, successes == 1 && w.unfinished+w.finished.Failures <= 0:
 		return false
 	case verdict.Count(w.clients.Stable).Ratio() >= working.Ratio:
 		return false

@@ -69,6 +69,9 @@ func TestGuardWaitsUntilAbandonedRequestIsCounted(t *testing.T) {
 		"a failure":  {30 * time.Second, sample{Requests: 1, ResponseErrors: 1}, Pending},
 		"no failure": {30 * time.Second, open, Proven},
 		"a response": {2 * time.Second, sample{Requests: 1}, Proven},
+
+		"beside one success":   {2 * time.Second, sample{Requests: 2, Unfinished: 1}, Pending},
+		"beside two successes": {2 * time.Second, sample{Requests: 3, Unfinished: 1}, Proven},
 	} {
 		w := newWatch(time.Unix(1_800_000_000, 0))
 		now := w.since.Add(test.after)

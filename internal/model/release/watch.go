@@ -59,6 +59,7 @@ type Watch struct {
 	// finished and waiting are the new droplets' requests in the nodes' totals, which include the time under earlier leaders.
 	finished     verdict.Counts
 	waiting      int64
+	unfinished   int64     // like waiting, with those whose clients have left
 	lastWait     time.Time // when waiting was last above 0, or zero
 	mayBeCounted bool      // a client has just left, and its node may yet count that as a failure
 	oldWaiting   int64     // like waiting, of the old droplets
