@@ -32,6 +32,8 @@ type Options struct {
 	Floor func() map[string]int64
 	// Probe sends a droplet a request like a client's, and returns its failure, if any. If it is nil, quiet releases are unverified.
 	Probe func(context.Context, *inventory.State, *inventory.Droplet) (isKnown bool, failure error)
+	// ProbeChange is like Probe, and also reports client errors. If it is nil, moved routes and changed backends are not probed.
+	ProbeChange func(context.Context, *inventory.State, *inventory.Droplet) (isKnown bool, failure error)
 	// ReadLog returns the last lines of a container droplet's log, to explain a rejected release. It may be nil.
 	ReadLog func(context.Context, *inventory.State, *inventory.Droplet) []string
 }
@@ -89,7 +91,7 @@ func (c *controller) plan(v control.View) control.Plan {
 	c.facts.Observe(v.State, v.Now)
 	c.facts.Prune(v.State)
 	c.evidence.Observe(v.State, v.Now)
-	if c.Probe != nil {
+	if c.ProbeChange != nil {
 		c.evidence.UpdateChecks(v.State)
 	}
 	c.state = v.State

@@ -72,7 +72,7 @@ func (c *controller) planChecks(plan *control.Plan, now time.Time) {
 func (c *controller) checkCall(check *rollout.Check) control.Call {
 	planned := *check
 	call := control.NewCall("probe a change", check.Start,
-		func(ctx context.Context) (rollout.Finding, error) { return planned.Run(ctx, c.Probe), nil },
+		func(ctx context.Context) (rollout.Finding, error) { return planned.Run(ctx, c.ProbeChange), nil },
 		func(a control.Answer[rollout.Finding]) { check.End(a.Value, a.Ended) })
 	call.Timeout = rollout.MaxCheckTime
 	return call

@@ -90,8 +90,9 @@ func StageBackend(st *State, next *Pool, now time.Time) *StagedBackend {
 	if awaitsFirewall {
 		staged.Node = "" // all nodes keep the former backend until its new ports are open
 	}
-	// A single node gets the change immediately. A new endpoint begins no trial there, because members may have changed with it.
-	mayRollBack := known.IsPending() || isSameEndpoint(staged.Former, next.Backend)
+	// A single node gets the change immediately. An endpoint that comes with other members begins no trial, because they would stay.
+	hasSameMembers := reflect.DeepEqual(st.Pools.Get(next.Name).Members, next.Members)
+	mayRollBack := known.IsPending() || hasSameMembers || isSameEndpoint(staged.Former, next.Backend)
 	isProbedAlone := st.Nodes.Len() == 1 && staged.IsProbed(next) && mayRollBack
 	if isProbedAlone && !awaitsFirewall {
 		staged.Node = st.SortedNodes()[0].Name

@@ -34,6 +34,8 @@ type Prober struct {
 	Base haproxy.Config // only Region, Binds and Timeouts are used
 	// Dial may be nil, in which case the network is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// ReportsClientErrors makes a 4xx response a failure too, for a caller that compares it with another response.
+	ReportsClientErrors bool
 }
 
 // Probe sends one GET request, and returns its failure, if any: 5xx, a redirect loop, a failed connection, a cut-off response, or silence
@@ -112,13 +114,21 @@ func (p Prober) send(request *http.Request, address netip.AddrPort, b *haproxy.B
 	if response.StatusCode >= http.StatusInternalServerError {
 		return fmt.Errorf("status %d", response.StatusCode)
 	}
+	if response.StatusCode >= http.StatusBadRequest && p.ReportsClientErrors {
+		return verdict.ClientError(response.StatusCode)
+	}
 	if isRedirectLoop(request, response) {
 		return fmt.Errorf("status %d, a redirect to the same URL: does the application trust X-Forwarded-Proto?", response.StatusCode)
 	}
 	if strings.HasPrefix(response.Header.Get("Content-Type"), "text/event-stream") { // it may be idle
 		return nil
 	}
-	body, buffer := io.LimitReader(response.Body, maxProbeBody), make([]byte, 32<<10)
+	return readProbeBody(ctx, io.LimitReader(response.Body, maxProbeBody), silence, timeout)
+}
+
+// readProbeBody returns an error if a response is cut off or stalls. silence ends ctx, and each read postpones it by timeout.
+func readProbeBody(ctx context.Context, body io.Reader, silence *time.Timer, timeout time.Duration) error {
+	buffer := make([]byte, 32<<10)
 	for began := time.Now(); time.Since(began) < maxProbeStream; {
 		silence.Reset(timeout)
 		switch _, err := body.Read(buffer); {

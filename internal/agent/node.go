@@ -106,6 +106,12 @@ func (a *agent) prober() node.Prober {
 	return node.Prober{Node: a.cfg.Node, Base: base, Dial: a.o.Units.Dial}
 }
 
+func (a *agent) changeProber() node.Prober {
+	p := a.prober()
+	p.ReportsClientErrors = true
+	return p
+}
+
 // identity returns what the configuration says about the node itself.
 func identity(cfg *config.Config, version string) node.Identity {
 	self := node.Identity{

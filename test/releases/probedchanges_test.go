@@ -138,3 +138,20 @@ func TestRouteToFailingMembersIsBlocked(t *testing.T) {
 		s.wantOrdersAt("shop")
 	})
 }
+
+func TestBackendChangeInMaintenanceIsProbed(t *testing.T) {
+	run(t, shop("min: 1"), func(s site) {
+		s.script("shop", "v1", dosim.Behaviour{Slow: dosim.Duration(500 * time.Millisecond)})
+		s.expect(4, s.applyBackend("timeout: 200ms, maintenance: {enabled: true}"), "rolled back")
+
+		s.script("shop", "v1", failsAll) // its database is being moved
+		s.expect(0, s.applyBackend("timeout: 9s, maintenance: {enabled: true}"))
+	})
+}
+
+func TestEndpointChangeOnOneNodeIsProbed(t *testing.T) {
+	run(t, shop("min: 1"), func(s site) {
+		s.script("shop", "v1", dosim.Behaviour{Slow: dosim.Duration(500 * time.Millisecond)})
+		s.expect(4, s.applyBackend("timeout: 200ms, health_status: '200'"), "rolled back")
+	})
+}

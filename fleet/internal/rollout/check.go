@@ -2,6 +2,8 @@ package rollout
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/verdict"
@@ -18,13 +20,14 @@ const (
 	MaxCheckTime = 2 * checkAttempts * verdict.MaxProbeTime
 )
 
-// Prober sends a droplet the request that a client would under a state, and returns its failure, if any.
+// Prober sends a droplet the request that a client would under a state, and returns its failure or verdict.ClientError, if any.
 type Prober func(context.Context, *inventory.State, *inventory.Droplet) (isKnown bool, failure error)
 
 // Check finds out by probes whether a change of the configuration breaks a request that works without it. It stands in for clients,
 // which must not be the first to try a moved route, and which rarely reach the node that tests a backend.
 type Check struct {
 	with, without side
+	breaking      []verdict.ClientError
 
 	runs      int // that have ended
 	isRunning bool
@@ -69,13 +72,13 @@ func (c *Check) Run(ctx context.Context, send Prober) Finding {
 	var failure error
 	failuresWithout := 0
 	for attempt := range checkAttempts {
-		found := c.with.probe(ctx, send, c.runs+attempt)
+		found := c.probeChange(ctx, send, c.runs+attempt)
 		if found.verdict != verdict.Bad || c.failure != nil {
 			return found
 		}
 		failure = found.failure
 
-		if c.without.probe(ctx, send, attempt).verdict != verdict.Good {
+		if before := c.without.probe(ctx, send, attempt); before.verdict != verdict.Good && before.clientError() == 0 {
 			failuresWithout++
 		}
 		if failuresWithout > checkAttempts/2 {
@@ -89,6 +92,24 @@ func (c *Check) Run(ctx context.Context, send Prober) Finding {
 		}
 	}
 	return Finding{verdict.Bad, failure}
+}
+
+// probeChange sends a request with the change. A client error is a success, unless it is a breaking one and new.
+func (c *Check) probeChange(ctx context.Context, send Prober, turn int) Finding {
+	found := c.with.probe(ctx, send, turn)
+	if found.clientError() == 0 {
+		return found
+	}
+	if !slices.Contains(c.breaking, found.clientError()) || c.without.probe(ctx, send, turn).clientError() != 0 {
+		return Finding{verdict: verdict.Good}
+	}
+	return found
+}
+
+// clientError returns the status of a 4xx response, or 0.
+func (f Finding) clientError() verdict.ClientError {
+	status, _ := errors.AsType[verdict.ClientError](f.failure)
+	return status
 }
 
 // probe sends one request. The droplets take turns.

@@ -1,10 +1,15 @@
 package rollout
 
 import (
+	"cmp"
 	"iter"
 	"maps"
+	"net/http"
 	"slices"
+	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/serving"
+	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -16,10 +21,18 @@ const (
 	backendChange
 )
 
+// breakingStatuses are the client errors that count against a change if the request succeeds without it, as for a wrong Host header.
+// Another application need not have the old one's pages, and a 401 or 403 may be the purpose of the change.
+var breakingStatuses = map[changeKind][]verdict.ClientError{
+	routeMove:     {http.StatusBadRequest, http.StatusMisdirectedRequest},
+	backendChange: {http.StatusBadRequest, http.StatusMisdirectedRequest, http.StatusNotFound},
+}
+
 // checkKey identifies a check. version is the generation that would get a moved route, or the revision of a staged backend.
 type checkKey struct {
 	kind    changeKind
 	pool    string
+	probed  string // the pool, or a target of its split
 	version int64
 }
 
@@ -30,7 +43,7 @@ func (e *Evidence) UpdateChecks(s *inventory.State) {
 	keep := func(key checkKey, with, without side) {
 		c := known[key]
 		if c == nil {
-			c = &Check{}
+			c = &Check{breaking: breakingStatuses[key.kind]}
 		}
 		c.with = with
 		c.without = without
@@ -39,16 +52,16 @@ func (e *Evidence) UpdateChecks(s *inventory.State) {
 
 	for p := range s.Pools.Values() {
 		if len(p.PendingRoutes) > 0 {
-			taker := withMovingHosts(p)
+			taker := withMovingRoutes(p)
 			with := withPool(s, taker)
 			without := withoutMove(s, taker)
-			for generation, droplets := range servingByGeneration(s, p.Name) { // a fix must not vouch for the release that it replaces
-				keep(checkKey{routeMove, p.Name, generation}, side{with, droplets}, without)
+			for key, droplets := range checksOfMove(s, p) {
+				keep(key, side{with, droplets}, without)
 			}
 		}
 		if staged := s.StagedBackends.Get(p.Name); staged.IsProbed(p) && !staged.Applied.IsZero() {
-			without := withoutBackendChange(s, p, staged)
-			keep(checkKey{backendChange, p.Name, int64(staged.Mod)}, side{s, without.droplets}, without)
+			with, without := sidesOfBackendChange(s, p, staged)
+			keep(checkKey{backendChange, p.Name, p.Name, int64(staged.Mod)}, with, without)
 		}
 	}
 }
@@ -58,36 +71,46 @@ func (e *Evidence) Checks() iter.Seq[*Check] { return maps.Values(e.checks) }
 
 // checkResult returns whether a change still waits for a check, and the failure of the newest check that has one.
 func (e *Evidence) checkResult(kind changeKind, pool string) (isPending bool, failure error) {
-	var newest int64
+	var newest checkKey
 	for key, c := range e.checks {
 		if key.kind != kind || key.pool != pool {
 			continue
 		}
 		isPending = isPending || c.runs == 0
-		if c.failure != nil && key.version >= newest {
-			newest = key.version
+		if c.failure != nil && cmp.Or(cmp.Compare(key.probed, newest.probed), cmp.Compare(key.version, newest.version)) > 0 {
+			newest = key
 			failure = c.failure
 		}
 	}
 	return isPending, failure
 }
 
-// withMovingHosts returns a pool with only the hosts that are moving, if it lists any. The old pool may reject the others.
-func withMovingHosts(p *inventory.Pool) *inventory.Pool {
-	isMoving := map[string]bool{}
+// withMovingRoutes returns a pool with only the hosts and paths that are moving. The old pool may reject the others.
+func withMovingRoutes(p *inventory.Pool) *inventory.Pool {
+	hosts, paths := map[string]bool{}, map[string]bool{}
 	for _, r := range p.PendingRoutes {
 		if r.From != p.Name {
-			isMoving[r.Host] = true
+			hosts[r.Host] = true
+			paths[r.Path] = true
 		}
 	}
-	hosts := slices.DeleteFunc(slices.Clone(p.Backend.Hosts), func(host string) bool { return !isMoving[inventory.CanonicalHost(host)] })
-	if len(hosts) == 0 {
-		return p
-	}
+	isHostMoving := func(host string) bool { return host == "" || hosts[inventory.CanonicalHost(host)] }
+	isPathMoving := func(path string) bool { return paths[strings.TrimSuffix(inventory.CanonicalPath(path), "/")] }
 
 	narrowed := *p
-	narrowed.Backend.Hosts = hosts
+	b := &narrowed.Backend
+	b.Hosts = prefer(b.Hosts, isHostMoving)
+	b.Paths = prefer(b.Paths, isPathMoving)
+	b.Routes = prefer(b.Routes, func(r inventory.Route) bool { return isHostMoving(r.Host) && isPathMoving(r.Path) })
 	return &narrowed
+}
+
+// prefer returns the preferred items, or all if none is.
+func prefer[T any](all []T, isPreferred func(T) bool) []T {
+	if !slices.ContainsFunc(all, isPreferred) {
+		return all
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(item T) bool { return !isPreferred(item) })
 }
 
 func withPool(s *inventory.State, p *inventory.Pool) *inventory.State {
@@ -99,13 +122,14 @@ func withPool(s *inventory.State, p *inventory.Pool) *inventory.State {
 // withoutMove returns a pool that keeps routes of taker. It gets the claims of taker, so that both are probed with the same URL.
 func withoutMove(s *inventory.State, taker *inventory.Pool) side {
 	i := slices.IndexFunc(taker.PendingRoutes, func(r inventory.PendingRoute) bool {
-		return r.From != taker.Name && s.Pools.Get(r.From) != nil && len(healthyServers(s, r.From)) > 0
+		return r.From != taker.Name && s.Pools.Get(r.From) != nil && len(serving.ServersOfRoutes(s, s.Pools.Get(r.From))) > 0
 	})
 	if i < 0 {
 		return side{}
 	}
 
 	keeper := *s.Pools.Get(taker.PendingRoutes[i].From)
+	servers := preferHealthy(s, serving.ServersOfRoutes(s, &keeper))
 	b := &keeper.Backend
 	b.TargetOnly = false
 	b.Hosts = taker.Backend.Hosts
@@ -118,35 +142,37 @@ func withoutMove(s *inventory.State, taker *inventory.Pool) side {
 
 	without := withPool(s, &keeper)
 	without.Pools.Delete(taker.Name)
-	return side{without, healthyServers(s, keeper.Name)}
+	return side{without, servers}
 }
 
-// withoutBackendChange returns a pool with its previous backend. It keeps the new TLS and protocol, which HAProxy's health checks judge.
-func withoutBackendChange(s *inventory.State, p *inventory.Pool, staged *inventory.StagedBackend) side {
-	previous := *p
-	previous.Backend = staged.FormerBackend(p).WithEndpoint(p.Backend.Endpoint())
+// sidesOfBackendChange returns a pool with its new and its previous backend, as they would be after any maintenance. Both have the new TLS
+// and protocol, which HAProxy's health checks judge.
+func sidesOfBackendChange(s *inventory.State, p *inventory.Pool, staged *inventory.StagedBackend) (with, without side) {
+	changed := *p
+	changed.Backend.Maintenance = nil
+	previous := changed
+	previous.Backend = staged.FormerBackend(&changed).WithEndpoint(p.Backend.Endpoint())
 	previous.Backend.Port = staged.Former.Port
-	return side{withPool(s, &previous), healthyServers(s, p.Name)}
+
+	servers := slices.DeleteFunc(slices.Clone(s.PoolServers(p.Name)), func(d *inventory.Droplet) bool { return d.Phase != inventory.Serving })
+	servers = preferHealthy(s, servers)
+	return side{withPool(s, &changed), servers}, side{withPool(s, &previous), servers}
 }
 
-func servingByGeneration(s *inventory.State, pool string) map[int64][]*inventory.Droplet {
-	all := map[int64][]*inventory.Droplet{}
-	for _, d := range s.PoolServers(pool) {
-		if d.Phase == inventory.Serving {
-			all[d.Generation] = append(all[d.Generation], d)
-		}
+// checksOfMove groups the droplets that would get a pool's routes by pool and generation. A fix must not vouch for the release that it
+// replaces, nor one side of a split for the other.
+func checksOfMove(s *inventory.State, p *inventory.Pool) map[checkKey][]*inventory.Droplet {
+	all := map[checkKey][]*inventory.Droplet{}
+	for _, d := range serving.ServersOfRoutes(s, p) {
+		key := checkKey{routeMove, p.Name, d.Pool, d.Generation}
+		all[key] = append(all[key], d)
 	}
 	return all
 }
 
-// healthyServers returns the serving droplets that pass the health check of the leader, which sends the probes.
-func healthyServers(s *inventory.State, pool string) (healthy []*inventory.Droplet) {
+// preferHealthy returns the droplets that pass the health check of the leader, which sends the probes. If none does, as with a wrong port,
+// it returns all.
+func preferHealthy(s *inventory.State, droplets []*inventory.Droplet) []*inventory.Droplet {
 	leader := s.Nodes.Get(s.Leader.Name)
-	for _, d := range s.PoolServers(pool) {
-		isDown := leader != nil && leader.Health(d).Health == inventory.Down
-		if d.Phase == inventory.Serving && !isDown {
-			healthy = append(healthy, d)
-		}
-	}
-	return healthy
+	return prefer(droplets, func(d *inventory.Droplet) bool { return leader == nil || leader.Health(d).Health != inventory.Down })
 }

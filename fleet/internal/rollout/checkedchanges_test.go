@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -34,4 +35,35 @@ func TestChangedPortIsComparedWithThePreviousOne(t *testing.T) {
 			t.Errorf("got the failure %v, want %v", got, want)
 		}
 	})
+}
+
+func TestOnlyNewAndBreakingClientErrorsFailAChange(t *testing.T) {
+	type status = verdict.ClientError
+	serverError := errors.New("status 500")
+	for name, tc := range map[string]struct {
+		kind          changeKind
+		without, with error
+		want          verdict.Verdict
+	}{
+		"a wrong Host header":      {backendChange, nil, status(400), verdict.Bad},
+		"another virtual host":     {backendChange, nil, status(404), verdict.Bad},
+		"no home page":             {backendChange, status(404), status(404), verdict.Good},
+		"a login is required now":  {backendChange, nil, status(401), verdict.Good},
+		"an error in place of 404": {backendChange, status(404), serverError, verdict.Bad},
+		"a repair":                 {backendChange, serverError, status(404), verdict.Unknown},
+		"a host is not allowed":    {routeMove, nil, status(400), verdict.Bad},
+		"another application":      {routeMove, nil, status(404), verdict.Good},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			with, without := &inventory.State{}, &inventory.State{}
+			droplets := []*inventory.Droplet{{}}
+			c := Check{with: side{with, droplets}, without: side{without, droplets}, breaking: breakingStatuses[tc.kind]}
+			got := c.Run(t.Context(), func(_ context.Context, s *inventory.State, _ *inventory.Droplet) (bool, error) {
+				return true, map[*inventory.State]error{with: tc.with, without: tc.without}[s]
+			})
+			if got.verdict != tc.want {
+				t.Errorf("%s: got the verdict %v, want %v", name, got.verdict, tc.want)
+			}
+		})
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/text"
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
+	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -52,57 +53,63 @@ type routeHold struct {
 
 // holdOfRoutes returns nil if a pool may take its pending routes.
 func holdOfRoutes(p *draft.Pool, evidence *Evidence, keepers []string) *routeHold {
-	if why, fix := reasonToKeepRoutes(p, keepers); why != "" {
-		return &routeHold{"routes ", condition.RoutePending, why, fix}
-	}
-	canKeep := slices.ContainsFunc(keepers, func(pool string) bool { return hasServing(p.View, pool) })
-	if !canKeep || p.Record().AcceptsRequestsEmpty() {
+	s := p.View.State
+	canKeep := slices.ContainsFunc(keepers, func(pool string) bool { return len(serving.ServersOfRoutes(s, s.Pools.Get(pool))) > 0 })
+	servers := serving.ServersOfRoutes(s, p.Record())
+	if p.Record().AcceptsRequestsEmpty() || !canKeep && len(servers) > 0 {
 		return nil
 	}
 
-	switch isPending, failure := evidence.checkResult(routeMove, p.Name()); {
-	case failure != nil:
+	isPending, failure := evidence.checkResult(routeMove, p.Name())
+	isUp := func(pool string) bool { return serving.IsHealthy(s, pool) }
+	if failure != nil && slices.ContainsFunc(serving.Receivers(p.Record()), isUp) {
 		why := fmt.Sprintf("it passes its health check, but fails a request that worked on the old pool (%s)", failure)
 		fix := fmt.Sprintf("fix the application of pool %s, and the requests move automatically; "+
-			"if clients do not need that URL, repeat `doproxy apply` with --at-once", p.Name())
+			"if clients do not need that URL, repeat `doproxy apply` with --at-once", text.FirstNames(serving.Receivers(p.Record())))
 		return &routeHold{"blocked routes ", condition.RouteBlocked, why, fix}
-	case isPending:
+	}
+	if why, fix := reasonToKeepRoutes(p, servers); why != "" {
+		return &routeHold{"routes ", condition.RoutePending, why, fix}
+	}
+	if isPending || failure != nil {
 		return &routeHold{"routes ", condition.RoutePending, "it has not passed a probe yet", ""}
 	}
 	return nil
 }
 
-// reasonToKeepRoutes returns why a pool cannot take its pending routes yet; empty if it can. Half of the droplets that are starting must
-// serve, so that the first one does not get the whole load, and every node must find one up.
-func reasonToKeepRoutes(p *draft.Pool, keepers []string) (why, fix string) {
-	var serving []*inventory.Droplet
-	starting := 0
-	isServing := func(pool string) bool { return hasServing(p.View, pool) }
-	for _, d := range p.View.State.PoolServers(p.Name()) {
+// isMostlyStarting reports whether fewer of a pool's droplets serve than are starting, so that the first would get too much load.
+func isMostlyStarting(s *inventory.State, pool string) bool {
+	var ready, starting int
+	for _, d := range s.PoolServers(pool) {
 		switch {
 		case d.Phase == inventory.Serving:
-			serving = append(serving, d)
+			ready++
 		case !d.Phase.Leaving() && d.ReasonType == "":
 			starting++
 		}
 	}
+	return ready < starting
+}
+
+// reasonToKeepRoutes returns why the servers of a pool's routes cannot take the pending ones yet; empty if they can. Every node must find
+// one of them up.
+func reasonToKeepRoutes(p *draft.Pool, servers []*inventory.Droplet) (why, fix string) {
+	receivers := serving.Receivers(p.Record())
 	switch {
-	case p.Record().AcceptsRequestsEmpty(), len(serving) > 0 && !slices.ContainsFunc(keepers, isServing):
-		return "", ""
-	case p.Record().Desired == 0 && p.Record().Members == nil:
-		return "it is scaled to 0", fmt.Sprintf("add droplets with `doproxy scale %s=N`", p.Name())
-	case len(serving) == 0 || len(serving) < starting:
+	case serving.AreRoutesAtZero(p.View.State.Pools, p.Record()):
+		return "it is scaled to 0", fmt.Sprintf("add droplets with `doproxy scale %s=N`", receivers[0])
+	case len(servers) == 0, slices.ContainsFunc(receivers, func(pool string) bool { return isMostlyStarting(p.View.State, pool) }):
 		return "its droplets are not ready", ""
 	}
 	for _, n := range p.View.State.SortedNodes() {
 		isUp := func(d *inventory.Droplet) bool { return n.Health(d).Health == inventory.Up }
 		// A node that rejects its configuration keeps its routes in any case, and one that reaches no droplet serves neither pool.
 		isWorking := n.HAProxy == observe.HAProxyRunning && n.ErrorFor(p.Name()) == "" && !slices.Contains(p.View.Nodes.CutOff, n)
-		if isWorking && !slices.ContainsFunc(serving, isUp) {
+		if isWorking && !slices.ContainsFunc(servers, isUp) {
 			return n.Name + " reports none of its droplets as healthy", ""
 		}
 	}
-	if !slices.ContainsFunc(serving, func(d *inventory.Droplet) bool { return p.View.Nodes.CountHealth(d, inventory.Up) > 0 }) {
+	if !slices.ContainsFunc(servers, func(d *inventory.Droplet) bool { return p.View.Nodes.CountHealth(d, inventory.Up) > 0 }) {
 		return "no node reports any of its droplets as healthy", ""
 	}
 	return "", ""

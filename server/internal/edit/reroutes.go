@@ -7,6 +7,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/routing"
+	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -20,7 +21,7 @@ const noPool = "~"
 // WarnOfReroutes adds to the changed pools a warning for each pool from which they take requests, or to which they leave some. It says who
 // serves the requests meanwhile, or that they fail.
 func (e *Editor) WarnOfReroutes(changed []*pb.Pool, st *inventory.State, next ...*inventory.Pool) {
-	plan := e.planRoutes(st, next)
+	plan := e.planRoutes(st, next, true) // the wait for a probe needs no warning
 	warnOfSplits(changed, st, plan.pools)
 	for _, r := range slices.Concat(routing.Reroutes(plan.before, append(plan.after, routing.Pool{Name: noPool})), plan.movedPorts()) {
 		said := prose.List(r.Requests, maxRoutesShown)
@@ -35,7 +36,8 @@ func (e *Editor) WarnOfReroutes(changed []*pb.Pool, st *inventory.State, next ..
 			w.ToPool, w.Message = "", "leaves requests to no pool: "+said
 		}
 		if failure := plan.failure(r); failure != "" {
-			w.Message, w.Disruptive = w.Message+"; "+failure, plan.serves(r.From)
+			w.Message += "; " + failure
+			w.Disruptive = len(serving.ServersOfRoutes(st, st.Pools.Get(r.From))) > 0
 		} else if plan.isKept(r) {
 			w.Message += "; " + plan.describeKept(r)
 		}
@@ -63,7 +65,7 @@ func (p routePlan) isKept(r routing.Reroute) bool {
 
 func (p routePlan) describeKept(r routing.Reroute) string {
 	text := fmt.Sprintf("pool %s keeps them until pool %s serves", r.From, r.To)
-	if isScaledToZero(p.pools.Get(r.To)) {
+	if serving.AreRoutesAtZero(p.pools, p.pools.Get(r.To)) {
 		text += fmt.Sprintf(", which is scaled to 0: add droplets with `doproxy scale %s=N`", r.To)
 	}
 	return text
@@ -80,7 +82,7 @@ func (p routePlan) failure(r routing.Reroute) string {
 	}
 	until := fmt.Sprintf("%s until pool %s serves", fail, r.To)
 	switch isKept := p.isKept(r); {
-	case isKept && isScaledToZero(from):
+	case isKept && serving.AreRoutesAtZero(p.pools, from):
 		return fmt.Sprintf("%s, because the desired size of pool %s is 0: scale it to 0 after the move", until, r.From)
 	case isKept:
 		return ""
@@ -88,7 +90,7 @@ func (p routePlan) failure(r routing.Reroute) string {
 		return fmt.Sprintf("they will get the maintenance page of pool %s", r.To)
 	case to.Desired == 0 && to.StartsOnDemand():
 		return until + ", which starts on demand: set its desired to 1 to avoid that"
-	case isScaledToZero(to):
+	case serving.AreRoutesAtZero(p.pools, to):
 		return fmt.Sprintf("%s, because pool %s is scaled to 0", fail, r.To)
 	case p.serves(r.To):
 		return ""

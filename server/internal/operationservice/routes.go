@@ -6,6 +6,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	catalog "github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
@@ -23,7 +24,7 @@ func withRouteMove(pool string, inner operation) operation {
 			return m, next, err
 		}
 		p := st.Pools.Get(pool)
-		isAtZero := p.Desired == 0 && p.Members == nil // the call has warned of that
+		isAtZero := serving.AreRoutesAtZero(st.Pools, p) // the call has warned of that
 		if len(p.PendingRoutes) == 0 || isAtZero {
 			return m, next, nil
 		}
