@@ -232,7 +232,8 @@ func TestReplacedFile(t *testing.T) {
 	n, forger := newNode(t), newNode(t)
 	n.record(10)
 	known := n.head()
-	forger.record(20)
+	forger.record(1) // otherwise, both files could begin with the same entries in the same millisecond
+	forger.record(19)
 	n.write(forger.read())
 	if r := n.verify(nil); r.Problem != nil {
 		t.Errorf("the forgery is bad: %v", r.Problem)
