@@ -12,11 +12,13 @@ var (
 	// signature matches a function's first line, and annotation each type in it, including one that has nested brackets.
 	signature  = regexp.MustCompile(`(?m)^ *def [^"'\n]*(?:""[^"'\n]*)*:$`)
 	annotation = regexp.MustCompile(`(?::|->)(?:[\w.|]|\[(?:[^\[\]]|\[[^\[\]]*\])*\])+`)
+	// typedAssignment matches the start of a statement such as "names:list[str]=[]".
+	typedAssignment = regexp.MustCompile(`(?m)^( *[\w.]+)` + annotation.String() + `=`)
 
 	commentLine = regexp.MustCompile(`(?m)^[ \t]*# [^$\n]*\n`)
 )
 
-// minifyPython returns a module without its comments, its docstrings, the types in its signatures and its optional spaces. Line numbers
+// minifyPython returns a module without its comments, its docstrings, its type annotations and its optional spaces. Line numbers
 // stay the same, so tracebacks match the source. It knows only the syntax that the unit uses, which TestMinifiedUnitIsItsSource checks.
 func minifyPython(source string) string {
 	var out strings.Builder
@@ -37,7 +39,8 @@ func minifyPython(source string) string {
 		previous = token
 	}
 
-	return signature.ReplaceAllStringFunc(out.String(), func(line string) string { return annotation.ReplaceAllString(line, "") })
+	code := typedAssignment.ReplaceAllString(out.String(), "$1=")
+	return signature.ReplaceAllStringFunc(code, func(line string) string { return annotation.ReplaceAllString(line, "") })
 }
 
 func isWordByte(b byte) bool {

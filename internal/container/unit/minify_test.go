@@ -13,8 +13,16 @@ import (
 const compareModules = `
 import ast, difflib, pathlib, sys, zipfile
 
+class Untyped(ast.NodeTransformer):
+    def visit_ClassDef(self, node):  # a dataclass needs the types of its fields
+        node.body = [item if isinstance(item, ast.AnnAssign) else self.visit(item) for item in node.body]
+        return node
+
+    def visit_AnnAssign(self, node):
+        return ast.Assign([node.target], node.value, lineno=node.lineno)
+
 def describe(text):
-    tree = ast.parse(text)
+    tree = Untyped().visit(ast.parse(text))
     for node in ast.walk(tree):
         if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
             node.value.value = ""

@@ -91,8 +91,8 @@ type Status struct {
 	ExitCode int `json:"exit_code"`
 	// CleanExits counts a worker's recent clean exits. See SteadyRun.
 	CleanExits int `json:"clean_exits,omitempty"`
-	// IsConnected means that a worker has held a TCP connection to another host for the last second. ConnectSeconds is how long after its
-	// start it first did, or 0.
+	// IsConnected means that a worker has held a TCP connection, on which another host has responded, for the last second.
+	// ConnectSeconds is how long after its start it first did, or 0.
 	IsConnected    bool `json:"connected,omitempty"`
 	ConnectSeconds int  `json:"connect_seconds,omitempty"`
 	// IsUsuallyConnected means that it has held one for most of the time that it has run since then. A stop does not change it.

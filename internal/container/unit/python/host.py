@@ -128,13 +128,14 @@ class Host:
                  *process_options(name, command, self.config, self.image), *options, *extra, "--", self.config["image"], *command)
 
     def connections(self) -> set[tuple[str, str]]:
-        """Returns the local ends of the application's established TCP connections (state 01) to other addresses than their own."""
+        """Returns the local ends of the application's established TCP connections (state 01) on which another address has responded."""
         text = ""
         for name in "tcp", "tcp6":
             with contextlib.suppress(OSError, ValueError):
                 pid = int((self.memory / "app").read_text())
                 text += (memory.PROC / f"{pid}/net/{name}").read_text()
-        return set(re.findall(r": (\w+):(\w+) (?!\1)\S+ 01 ", text))
+        # The tenth field after the state is the delayed ACK timeout, which is 0 until the peer has sent data.
+        return set(re.findall(r": (\w+):(\w+) (?!\1)\S+ 01 (?:\S+ +){9}[1-9]", text))
 
     def attach(self, name: str, log: Log, due_signal: Callable[[], int]) -> int:
         """Runs a created container, and returns its exit code. It sends each signal that due_signal returns, once."""
