@@ -79,10 +79,31 @@ func (w *Watch) awaitsClients(now time.Time, s situation) bool {
 	if w.hangsAlone() && now.Sub(w.since) < s.timeToFindHangs { // even if the rollout stalls
 		return true
 	}
-	if w.lacksSuccesses() && w.finished.Failures > 0 { // a quiet site takes longer to have enough timeouts
+	if w.needsMoreClients(now) {
 		return now.Sub(w.since) < s.maxPatience
 	}
 	return now.Sub(w.since) < s.patience && (w.mayHang() || w.lacksSuccesses())
+}
+
+// needsMoreClients reports whether the few clients of the new droplets were not served, and further ones could decide. An abandoned request
+// is not always counted as a failure, for example across a reload, so it is a reason to wait only while clients keep coming.
+func (w *Watch) needsMoreClients(now time.Time) bool {
+	if w.lacksSuccesses() && w.finished.Failures > 0 {
+		return true
+	}
+	old := w.clients.Baseline.Since(now.Add(-timeToCountTimeouts))
+	doOldServe := old.Requests > 0 && old.Ratio() < working.Ratio
+	return doOldServe && w.unfinished > 0 && !w.hasServedClients()
+}
+
+// hasServedClients reports whether the new droplets have had enough successes. One does not outweigh any other result, because it may
+// be a monitor's.
+func (w *Watch) hasServedClients() bool {
+	successes := w.finished.Requests - w.finished.Failures
+	if w.unfinished+w.finished.Failures > 0 {
+		return successes > 1
+	}
+	return successes > 0
 }
 
 // hangsAlone reports whether most requests to the new droplets are open, and few to the old ones. Long polls would be open on both.
@@ -130,11 +151,10 @@ func (w *Watch) observeTotals(samples map[string]inventory.PoolSample, now time.
 }
 
 // lacksSuccesses reports whether the clients of the new droplets still wait or have failed, while those of the old ones do better.
-// One failure that came immediately is not enough. Nor does one success outweigh them, because it may be a monitor's.
+// One failure that came immediately is not enough.
 func (w *Watch) lacksSuccesses() bool {
-	successes := w.finished.Requests - w.finished.Failures
 	switch {
-	case successes > 1, successes == 1 && w.unfinished+w.finished.Failures <= 0:
+	case w.hasServedClients():
 		return false
 	case verdict.Count(w.clients.Stable).Ratio() >= working.Ratio:
 		return false

@@ -100,3 +100,28 @@ func TestLongPollsDoNotStallARollout(t *testing.T) {
 		}
 	}
 }
+
+// A request that is abandoned on a process from before a reload may never be counted as a failure.
+func TestUnansweredReleaseWaitsWhileClientsKeepComing(t *testing.T) {
+	type sample = inventory.GenerationSample
+	abandoned := sample{Requests: 2, Unfinished: 2}
+	for name, test := range map[string]struct {
+		age, sinceClient time.Duration
+		totals           sample
+		want             bool
+	}{
+		"clients keep coming":    {2 * time.Minute, time.Second, abandoned, true},
+		"the site has gone idle": {2 * time.Minute, 100 * time.Second, abandoned, false},
+		"others were served":     {2 * time.Minute, time.Second, sample{Requests: 4, Unfinished: 2}, false},
+		"the wait is over":       {6 * time.Minute, time.Second, abandoned, false},
+	} {
+		w := newWatch(time.Unix(1_800_000_000, 0))
+		now := w.since.Add(test.age)
+		w.clients.Baseline = w.clients.Baseline.Add(now.Add(-test.sinceClient), verdict.Counts{Requests: 1})
+		w.observeTotals(map[string]inventory.PoolSample{"lb-1": {Generations: map[int64]sample{newKey: test.totals}}}, now)
+
+		if got := w.awaitsClients(now, situation{hasBaseline: true, patience: maxSuspicion, maxPatience: 5 * time.Minute}); got != test.want {
+			t.Errorf("%s: got a wait: %t, want %t", name, got, test.want)
+		}
+	}
+}
