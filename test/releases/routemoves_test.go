@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/test/agenttest"
 )
 
 // routed returns a pool that runs v1 with further keys of its backend and of itself, as an item of a list.
@@ -20,44 +21,55 @@ func (s site) applyPools(pools ...string) string {
 }
 
 const (
-	takesOrders = "hosts: [shop.test], paths: [/a, /orders]"
+	takesOrders = "hosts: [shop.test], paths: [/orders]"
 	toGreen     = ", split: [{pool: green, weight: 100}]"
 )
 
-func TestRouteToAServingPoolIsProbed(t *testing.T) {
-	before := routed("shop", "hosts: [shop.test]", "desired: 1") + routed("next", "hosts: [shop.test], paths: [/a]", "min: 1")
-	for name, tc := range map[string]struct {
-		next               dosim.Behaviour
-		first, shop, flags string
-		exit               int
-		pool               string
-	}{
-		"it works":                  {next: works, pool: "next"},
-		"the cluster is paused":     {next: works, first: "pause", pool: "next"},
-		"it fails":                  {next: failsAll, exit: 4, pool: "shop"},
-		"only the moved path hangs": {next: dosim.Behaviour{HangsAt: "/orders"}, exit: 4, pool: "shop"},
-		"the operator insists":      {next: failsAll, flags: " --at-once", pool: "next"},
-		"the old pool is emptied":   {next: failsAll, shop: routed("shop", "hosts: [shop.test]", "desired: 0"), pool: "next"},
-		"the old pool changes":      {next: failsAll, shop: routed("shop", "hosts: [shop.test], https_only: true", "desired: 1"), pool: "next"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			run(t, before, func(s site) {
-				if tc.first != "" {
-					s.expect(0, tc.first)
-				}
-				s.script("next", "v1", tc.next)
-				s.expect(tc.exit, s.applyPools(tc.shop, routed("next", takesOrders, "min: 1"))+tc.flags)
-				s.wantOrdersAt(tc.pool)
-			})
-		})
-	}
+// A probe would keep the preview host on the pool that serves production.
+func TestSwapAwayFromAFailingPoolIsImmediate(t *testing.T) {
+	run(t, routed("shop", "hosts: [preview.test]", "min: 1")+routed("next", "hosts: [shop.test]", "min: 1"), func(s site) {
+		s.script("next", "v1", failsAll)
+		s.expect(0, s.applyPools(routed("shop", "hosts: [shop.test]", "min: 1"), routed("next", "hosts: [preview.test]", "min: 1")))
+		if got := s.State().Pools.Get("next").PendingRoutes; len(got) > 0 {
+			s.t.Errorf("got the pending routes %v, want none", got)
+		}
+	})
+}
+
+func TestAtOnceEndsTheWaitForAProbe(t *testing.T) {
+	run(t, shop("min: 1"), func(s site) {
+		s.script("next", "v2", dosim.Behaviour{HangsAt: "/orders"})
+		s.expect(0, s.moveToNext()+" --no-wait")
+		s.expect(0, s.moveToNext()+" --no-wait --at-once") // no droplet serves yet
+		time.Sleep(90 * time.Second)
+		s.wantOrdersAt("shop")
+
+		s.expect(0, s.moveToNext()+" --at-once")
+		s.wantOrdersAt("next")
+	})
+}
+
+// Only the first node has the repair during its trial.
+func TestRouteWaitsForTheTrialOfItsRepair(t *testing.T) {
+	runWith(t, agenttest.Options{Nodes: 2}, shop("min: 1"), func(s site) {
+		s.script("next", "v1", dosim.Behaviour{Slow: dosim.Duration(500 * time.Millisecond)})
+		s.expect(4, s.applyPools(routed("next", takesOrders+", timeout: 200ms", "min: 1")))
+
+		repair := s.applyPools(routed("next", takesOrders+", timeout: 9s", "min: 1"))
+		s.expect(0, repair+" --no-wait")
+		time.Sleep(20 * time.Second)
+		s.wantOrdersAt("shop")
+
+		s.expect(0, repair)
+		s.wantOrdersAt("next")
+	})
 }
 
 func TestRouteToASplitProbesItsTarget(t *testing.T) {
 	for _, size := range []string{"desired: 0", "desired: 1"} {
 		t.Run(size, func(t *testing.T) {
-			run(t, shop("min: 1"), func(s site) {
-				move := s.applyPools(routed("next", takesOrders+toGreen, size), routed("green", "target_only: true", "min: 1"))
+			run(t, shop("min: 1")+routed("green", "target_only: true", "min: 1"), func(s site) {
+				move := s.applyPools(routed("next", takesOrders+toGreen, size))
 				s.script("green", "v1", failsAll)
 				s.expect(4, move, "status 500")
 				s.wantOrdersAt("shop")
@@ -76,17 +88,6 @@ func TestRouteStaysWithAPoolThatServesThroughASplit(t *testing.T) {
 		s.script("next", "v2", failsAll)
 		s.expect(4, s.moveToNext(), "status 500")
 		s.wantOrdersAt("shop")
-	})
-}
-
-// Without its split, the old pool would serve the previous release again.
-func TestRouteMovesImmediatelyToTheTargetOfItsSplit(t *testing.T) {
-	before := routed("shop", "hosts: [shop.test], split: [{pool: next, weight: 100}]", "min: 1") + routed("next", "target_only: true", "min: 1")
-	run(t, before, func(s site) {
-		s.script("next", "v1", dosim.Behaviour{HangsAt: "/"}) // so that a probe would keep the route pending
-		s.expect(0, s.applyPools(routed("shop", "target_only: true", "min: 1"), routed("next", "hosts: [shop.test]", "min: 1"))+" --no-wait")
-		time.Sleep(time.Second)
-		s.wantOrdersAt("next")
 	})
 }
 

@@ -3,6 +3,7 @@ package rollout
 import (
 	"context"
 	"errors"
+	"net/http"
 	"slices"
 	"time"
 
@@ -14,11 +15,16 @@ const (
 	// checkAttempts is how many probes in a row must fail, and checkPause is the time between them.
 	checkAttempts = 5
 	checkPause    = time.Second
+	// maxBaselineWait is how long a check continues if no request has worked without the change, as for a long poll.
+	maxBaselineWait = 10 * time.Second
 	// recheckInterval is how often a change that has failed is probed again.
 	recheckInterval = 10 * time.Second
 	// MaxCheckTime bounds one run of a check.
 	MaxCheckTime = 2 * checkAttempts * verdict.MaxProbeTime
 )
+
+// breakingStatuses are the client errors that a wrong header causes. A 401 or 403 may be the purpose of a change.
+var breakingStatuses = []verdict.ClientError{http.StatusBadRequest, http.StatusNotFound, http.StatusMisdirectedRequest}
 
 // Prober sends a droplet the request that a client would under a state, and returns its failure or verdict.ClientError, if any.
 type Prober func(context.Context, *inventory.State, *inventory.Droplet) (isKnown bool, failure error)
@@ -27,7 +33,8 @@ type Prober func(context.Context, *inventory.State, *inventory.Droplet) (isKnown
 // which must not be the first to try a moved route, and which rarely reach the node that tests a backend.
 type Check struct {
 	with, without side
-	breaking      []verdict.ClientError
+	// isSameApplication means that both sides reach one application. Another one need not have the same pages.
+	isSameApplication bool
 
 	runs      int // that have ended
 	isRunning bool
@@ -71,6 +78,7 @@ func (c *Check) End(f Finding, now time.Time) {
 func (c *Check) Run(ctx context.Context, send Prober) Finding {
 	var failure error
 	failuresWithout := 0
+	began := time.Now()
 	for attempt := range checkAttempts {
 		found := c.probeChange(ctx, send, c.runs+attempt)
 		if found.verdict != verdict.Bad || c.failure != nil {
@@ -81,7 +89,8 @@ func (c *Check) Run(ctx context.Context, send Prober) Finding {
 		if before := c.without.probe(ctx, send, attempt); before.verdict != verdict.Good && before.clientError() == 0 {
 			failuresWithout++
 		}
-		if failuresWithout > checkAttempts/2 {
+		hangsWithout := failuresWithout > attempt && time.Since(began) > maxBaselineWait
+		if hangsWithout || failuresWithout > checkAttempts/2 {
 			return Finding{}
 		}
 
@@ -100,7 +109,8 @@ func (c *Check) probeChange(ctx context.Context, send Prober, turn int) Finding 
 	if found.clientError() == 0 {
 		return found
 	}
-	if !slices.Contains(c.breaking, found.clientError()) || c.without.probe(ctx, send, turn).clientError() != 0 {
+	isBreaking := c.isSameApplication && slices.Contains(breakingStatuses, found.clientError())
+	if !isBreaking || c.without.probe(ctx, send, turn).clientError() != 0 {
 		return Finding{verdict: verdict.Good}
 	}
 	return found

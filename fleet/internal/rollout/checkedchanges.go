@@ -4,12 +4,9 @@ import (
 	"cmp"
 	"iter"
 	"maps"
-	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/doproxy/doproxy/internal/model/serving"
-	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -20,13 +17,6 @@ const (
 	routeMove changeKind = iota
 	backendChange
 )
-
-// breakingStatuses are the client errors that count against a change if the request succeeds without it, as for a wrong Host header.
-// Another application need not have the old one's pages, and a 401 or 403 may be the purpose of the change.
-var breakingStatuses = map[changeKind][]verdict.ClientError{
-	routeMove:     {http.StatusBadRequest, http.StatusMisdirectedRequest},
-	backendChange: {http.StatusBadRequest, http.StatusMisdirectedRequest, http.StatusNotFound},
-}
 
 // checkKey identifies a check. version is the generation that would get a moved route, or the revision of a staged backend.
 type checkKey struct {
@@ -40,19 +30,20 @@ type checkKey struct {
 func (e *Evidence) UpdateChecks(s *inventory.State) {
 	known := e.checks
 	e.checks = map[checkKey]*Check{}
-	keep := func(key checkKey, with, without side) {
+	keep := func(key checkKey, with, without side) *Check {
 		c := known[key]
 		if c == nil {
-			c = &Check{breaking: breakingStatuses[key.kind]}
+			c = &Check{}
 		}
 		c.with = with
 		c.without = without
 		e.checks[key] = c
+		return c
 	}
 
 	for p := range s.Pools.Values() {
 		if len(p.PendingRoutes) > 0 {
-			taker := withMovingRoutes(p)
+			taker := withMovingHosts(p)
 			with := withPool(s, taker)
 			without := withoutMove(s, taker)
 			for key, droplets := range checksOfMove(s, p) {
@@ -61,7 +52,8 @@ func (e *Evidence) UpdateChecks(s *inventory.State) {
 		}
 		if staged := s.StagedBackends.Get(p.Name); staged.IsProbed(p) && !staged.Applied.IsZero() {
 			with, without := sidesOfBackendChange(s, p, staged)
-			keep(checkKey{backendChange, p.Name, p.Name, int64(staged.Mod)}, with, without)
+			c := keep(checkKey{backendChange, p.Name, p.Name, int64(staged.Mod)}, with, without)
+			c.isSameApplication = staged.Former.Port == p.Backend.Port
 		}
 	}
 }
@@ -85,23 +77,17 @@ func (e *Evidence) checkResult(kind changeKind, pool string) (isPending bool, fa
 	return isPending, failure
 }
 
-// withMovingRoutes returns a pool with only the hosts and paths that are moving. The old pool may reject the others.
-func withMovingRoutes(p *inventory.Pool) *inventory.Pool {
-	hosts, paths := map[string]bool{}, map[string]bool{}
+// withMovingHosts returns a pool with only the hosts that are moving, if it lists any. The old pool may reject the others.
+func withMovingHosts(p *inventory.Pool) *inventory.Pool {
+	isMoving := map[string]bool{}
 	for _, r := range p.PendingRoutes {
 		if r.From != p.Name {
-			hosts[r.Host] = true
-			paths[r.Path] = true
+			isMoving[r.Host] = true
 		}
 	}
-	isHostMoving := func(host string) bool { return host == "" || hosts[inventory.CanonicalHost(host)] }
-	isPathMoving := func(path string) bool { return paths[strings.TrimSuffix(inventory.CanonicalPath(path), "/")] }
 
 	narrowed := *p
-	b := &narrowed.Backend
-	b.Hosts = prefer(b.Hosts, isHostMoving)
-	b.Paths = prefer(b.Paths, isPathMoving)
-	b.Routes = prefer(b.Routes, func(r inventory.Route) bool { return isHostMoving(r.Host) && isPathMoving(r.Path) })
+	narrowed.Backend.Hosts = prefer(p.Backend.Hosts, func(host string) bool { return isMoving[inventory.CanonicalHost(host)] })
 	return &narrowed
 }
 

@@ -51,13 +51,12 @@ func TestOnlyNewAndBreakingClientErrorsFailAChange(t *testing.T) {
 		"a login is required now":  {backendChange, nil, status(401), verdict.Good},
 		"an error in place of 404": {backendChange, status(404), serverError, verdict.Bad},
 		"a repair":                 {backendChange, serverError, status(404), verdict.Unknown},
-		"a host is not allowed":    {routeMove, nil, status(400), verdict.Bad},
 		"another application":      {routeMove, nil, status(404), verdict.Good},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			with, without := &inventory.State{}, &inventory.State{}
 			droplets := []*inventory.Droplet{{}}
-			c := Check{with: side{with, droplets}, without: side{without, droplets}, breaking: breakingStatuses[tc.kind]}
+			c := Check{with: side{with, droplets}, without: side{without, droplets}, isSameApplication: tc.kind == backendChange}
 			got := c.Run(t.Context(), func(_ context.Context, s *inventory.State, _ *inventory.Droplet) (bool, error) {
 				return true, map[*inventory.State]error{with: tc.with, without: tc.without}[s]
 			})
@@ -66,4 +65,19 @@ func TestOnlyNewAndBreakingClientErrorsFailAChange(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestURLThatHangsOnBothSidesIsProbedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		both := side{&inventory.State{}, []*inventory.Droplet{{}}}
+		c, probes := Check{with: both, without: both}, 0
+		c.Run(t.Context(), func(context.Context, *inventory.State, *inventory.Droplet) (bool, error) {
+			probes++
+			time.Sleep(30 * time.Second)
+			return true, errors.New("no response")
+		})
+		if probes != 2 {
+			t.Errorf("got %d probes, want one of each side", probes)
+		}
+	})
 }

@@ -74,31 +74,19 @@ func holdOfRoutes(p *draft.Pool, evidence *Evidence, keepers []string) *routeHol
 	if isPending || failure != nil {
 		return &routeHold{"routes ", condition.RoutePending, "it has not passed a probe yet", ""}
 	}
-	return nil
-}
-
-// isMostlyStarting reports whether fewer of a pool's droplets serve than are starting, so that the first would get too much load.
-func isMostlyStarting(s *inventory.State, pool string) bool {
-	var ready, starting int
-	for _, d := range s.PoolServers(pool) {
-		switch {
-		case d.Phase == inventory.Serving:
-			ready++
-		case !d.Phase.Leaving() && d.ReasonType == "":
-			starting++
-		}
+	if s.StagedBackends.Get(p.Name()).IsProbed(p.Record()) { // the probe has passed with settings that only one node has
+		return &routeHold{"routes ", condition.RoutePending, "its backend change is still being tested", ""}
 	}
-	return ready < starting
+	return nil
 }
 
 // reasonToKeepRoutes returns why the servers of a pool's routes cannot take the pending ones yet; empty if they can. Every node must find
 // one of them up.
 func reasonToKeepRoutes(p *draft.Pool, servers []*inventory.Droplet) (why, fix string) {
-	receivers := serving.Receivers(p.Record())
 	switch {
 	case serving.AreRoutesAtZero(p.View.State.Pools, p.Record()):
-		return "it is scaled to 0", fmt.Sprintf("add droplets with `doproxy scale %s=N`", receivers[0])
-	case len(servers) == 0, slices.ContainsFunc(receivers, func(pool string) bool { return isMostlyStarting(p.View.State, pool) }):
+		return "it is scaled to 0", fmt.Sprintf("add droplets with `doproxy scale %s=N`", serving.Receivers(p.Record())[0])
+	case serving.AreRoutesStarting(p.View.State, p.Record()):
 		return "its droplets are not ready", ""
 	}
 	for _, n := range p.View.State.SortedNodes() {

@@ -35,3 +35,23 @@ func AreRoutesAtZero(pools inventory.Pools, p *inventory.Pool) bool {
 		return receiver != nil && (receiver.Desired > 0 || receiver.Members != nil)
 	})
 }
+
+// AreRoutesStarting reports whether a pool's Receivers need more droplets to serve before they get its routes.
+func AreRoutesStarting(st *inventory.State, p *inventory.Pool) bool {
+	isStarting := func(pool string) bool { return isMostlyStarting(st, pool) }
+	return len(ServersOfRoutes(st, p)) == 0 || slices.ContainsFunc(Receivers(p), isStarting)
+}
+
+// isMostlyStarting reports whether fewer of a pool's droplets serve than are starting, so that the first would get too much load.
+func isMostlyStarting(st *inventory.State, pool string) bool {
+	var ready, starting int
+	for _, d := range st.PoolServers(pool) {
+		switch {
+		case d.Phase == inventory.Serving:
+			ready++
+		case !d.Phase.Leaving() && d.ReasonType == "":
+			starting++
+		}
+	}
+	return ready < starting
+}

@@ -221,8 +221,7 @@ func (s *Service) decideApply(ctx context.Context, st *inventory.State, a applyR
 		return d, err
 	}
 	if !dryRun {
-		atOnce := slices.ContainsFunc(a.pools, func(w *edit.PoolRequest) bool { return w.AtOnce })
-		if err := s.Editor.SerializeClaims(ctx, st, plan.pools, atOnce, &d.Txn); err != nil {
+		if err := s.Editor.SerializeClaims(ctx, st, plan.pools, &d.Txn); err != nil {
 			return d, err
 		}
 	}

@@ -58,6 +58,3 @@ func (w *PoolRequest) interimBackend(st *inventory.State, p *inventory.Pool) inv
 	}
 	return b
 }
-
-// isScaledToZero reports whether a pool is meant to have no server.
-func isScaledToZero(p *inventory.Pool) bool { return p.Desired == 0 && p.Members == nil }

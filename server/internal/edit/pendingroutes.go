@@ -1,7 +1,6 @@
 package edit
 
 import (
-	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -31,11 +30,12 @@ type routePlan struct {
 }
 
 // planRoutes decides which requests stay with their pool until the pool that takes them serves. None do while an older agent runs: its
-// HAProxy would move them regardless, and as the leader it would never complete the move. With atOnce, a pool that already
-// serves takes its requests without a probe.
-func (e *Editor) planRoutes(st *inventory.State, next []*inventory.Pool, atOnce bool) routePlan {
+// HAProxy would move them regardless, and as the leader it would never complete the move.
+func (e *Editor) planRoutes(st *inventory.State, next []*inventory.Pool) routePlan {
 	plan := routePlan{st: st, pools: st.Pools, served: treatment.WithMovingOptions(st.Pools), before: routing.PoolsOf(st.Pools)}
+	losesRewrite := map[string]bool{}
 	for _, p := range next {
+		losesRewrite[p.Name] = dropsRewrittenRoute(st.Pools.Get(p.Name), p)
 		plan.pools.Set(p.Name, p)
 	}
 	declared := plan.pools
@@ -43,13 +43,17 @@ func (e *Editor) planRoutes(st *inventory.State, next []*inventory.Pool, atOnce 
 		declared.Set(name, plan.record(name)) // none is pending yet
 	}
 	plan.after = routing.PoolsOf(declared)
-	isKept := map[[2]string]bool{} // many requests move between the same two pools
 	plan.pending = routing.PendingRoutes(plan.before, plan.after, func(from, to string) bool {
-		move := [2]string{from, to}
-		if _, isKnown := isKept[move]; !isKnown {
-			isKept[move] = plan.canKeep(from, to) && (plan.isStarting(to) || !atOnce && plan.awaitsProbe(from, to))
+		taker := plan.pools.Get(to)
+		if losesProtection(st.Pools.Get(from), plan.pools.Get(from), taker) {
+			return false
 		}
-		return isKept[move]
+		if losesRewrite[from] {
+			return false // its application would get paths that the rewrite kept from it, and that its access rules do not expect
+		}
+		// A pool that already serves gets no probe: swaps must be atomic, and a script may retire the old pool in its next command.
+		isStarting := len(taker.PendingRoutes) > 0 || !plan.hasServingDroplet(to)
+		return isStarting && !taker.AcceptsRequestsEmpty() && plan.serves(from) && plan.pools.Get(from).Backend.TCPPort == 0
 	})
 	// A real pool's record would do as well, but encoding its user data takes long.
 	probe := &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: noPool}, PendingRoutes: []inventory.PendingRoute{{}}}
@@ -62,59 +66,11 @@ func (e *Editor) planRoutes(st *inventory.State, next []*inventory.Pool, atOnce 
 	return plan
 }
 
-// canKeep reports whether one pool can safely continue to serve the requests that move to another.
-func (p routePlan) canKeep(from, to string) bool {
-	before, after, taker := p.st.Pools.Get(from), p.pools.Get(from), p.pools.Get(to)
-	switch {
-	case losesProtection(before, after, taker):
-		return false
-	case dropsRewrittenRoute(before, after): // its application would get paths that its access rules do not expect
-		return false
-	case taker.AcceptsRequestsEmpty(), after.Backend.TCPPort != 0:
-		return false
-	}
-	return p.serves(from)
-}
-
-func (p routePlan) isStarting(pool string) bool {
-	return len(p.pools.Get(pool).PendingRoutes) > 0 || !p.serves(pool)
-}
-
-// awaitsProbe reports whether requests wait for a probe of a pool that already serves. They do only if the wait changes nothing for clients.
-func (p routePlan) awaitsProbe(from, to string) bool {
-	before, after := p.st.Pools.Get(from), p.pools.Get(from)
-	switch {
-	case p.st.Leader.Name == "": // nobody would send the probe
-		return false
-	case hasSameClaims(p.st, p.pools.Get(to)): // the change only takes the requests away from the old pool
-		return false
-	case !servesAlike(before, after), serving.IsInMaintenance(after):
-		return false
-	}
-	return !slices.ContainsFunc(serving.Receivers(after), func(pool string) bool {
-		return serving.CheckPool(p.st, from, pool) != nil || isScaledToZero(p.pools.Get(pool))
-	})
-}
-
-// servesAlike reports whether a change leaves a pool's servers and backend as they are, apart from the requests that it claims.
-func servesAlike(before, after *inventory.Pool) bool {
-	if before.Backend.HasRouteSplit() || !reflect.DeepEqual(before.Members, after.Members) {
-		return false
-	}
-	unclaimed := func(b inventory.Backend) inventory.Backend {
-		b.Hosts = nil
-		b.RedirectHosts = nil
-		b.Paths = nil
-		b.Routes = nil
-		b.TargetOnly = false
-		return b.WithDefaults()
-	}
-	return maps.Equal(before.SplitWeights(), after.SplitWeights()) && reflect.DeepEqual(unclaimed(before.Backend), unclaimed(after.Backend))
-}
-
-// unblockRoutes moves the routes that only a failed probe keeps from a pool. Those that wait for its droplets stay.
+// unblockRoutes moves the routes that only a probe keeps from a pool. Those that wait for its droplets stay.
 func unblockRoutes(st *inventory.State, next *inventory.Pool) {
-	if condition.FindReported(st, next.Name, catalog.RouteBlocked) != nil {
+	isUp := func(pool string) bool { return serving.IsHealthy(st, pool) }
+	isReady := !serving.AreRoutesStarting(st, next) && slices.ContainsFunc(serving.Receivers(next), isUp)
+	if isReady || condition.FindReported(st, next.Name, catalog.RouteBlocked) != nil {
 		next.PendingRoutes = nil
 		next.MovingOptions = nil
 	}
@@ -213,7 +169,11 @@ func dropsAccessRule(before, after *inventory.Pool) bool {
 
 // serves reports whether a droplet that serves now would get the requests for a pool's routes after the change.
 func (p routePlan) serves(pool string) bool {
-	return len(serving.ServersOfRoutes(p.st, p.pools.Get(pool))) > 0
+	return slices.ContainsFunc(serving.Receivers(p.pools.Get(pool)), p.hasServingDroplet)
+}
+
+func (p routePlan) hasServingDroplet(pool string) bool {
+	return slices.ContainsFunc(p.st.PoolServers(pool), func(d *inventory.Droplet) bool { return d.Phase == inventory.Serving })
 }
 
 // record returns a pool after the change, with its pending routes.
@@ -256,8 +216,8 @@ func mayApplyTo(rule *inventory.Rule, taker *inventory.Pool) bool {
 
 // putPendingRoutes adds the pending routes to the transaction that writes next. That may include a pool which the request does not name,
 // such as a catch-all pool to which another one leaves a host.
-func (e *Editor) putPendingRoutes(st *inventory.State, next []*inventory.Pool, atOnce bool, tx *inventory.Txn) {
-	plan := e.planRoutes(st, next, atOnce)
+func (e *Editor) putPendingRoutes(st *inventory.State, next []*inventory.Pool, tx *inventory.Txn) {
+	plan := e.planRoutes(st, next)
 	for _, name := range slices.Sorted(plan.pools.Keys()) {
 		old, record := plan.pools.Get(name), plan.record(name)
 		if slices.Equal(old.PendingRoutes, record.PendingRoutes) && reflect.DeepEqual(old.MovingOptions, record.MovingOptions) {

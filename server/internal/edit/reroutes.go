@@ -21,7 +21,7 @@ const noPool = "~"
 // WarnOfReroutes adds to the changed pools a warning for each pool from which they take requests, or to which they leave some. It says who
 // serves the requests meanwhile, or that they fail.
 func (e *Editor) WarnOfReroutes(changed []*pb.Pool, st *inventory.State, next ...*inventory.Pool) {
-	plan := e.planRoutes(st, next, true) // the wait for a probe needs no warning
+	plan := e.planRoutes(st, next)
 	warnOfSplits(changed, st, plan.pools)
 	for _, r := range slices.Concat(routing.Reroutes(plan.before, append(plan.after, routing.Pool{Name: noPool})), plan.movedPorts()) {
 		said := prose.List(r.Requests, maxRoutesShown)

@@ -72,7 +72,7 @@ func (s *Service) UpdatePool(ctx context.Context, req *pb.UpdatePoolRequest) (*p
 		asked := change.Request{HasChanges: change.IsChanged(changed), HasDesired: wanted.HasDesired()}
 		asked.IsOutsideTrial = !asksForStagedField(req, body)
 		d.Operation = txn.Awaiting(s.Views.PoolSteps(stored, asked, changed)...)
-		return d, s.Editor.SerializeClaims(ctx, st, []*inventory.Pool{next}, wanted.AtOnce, &d.Txn)
+		return d, s.Editor.SerializeClaims(ctx, st, []*inventory.Pool{next}, &d.Txn)
 	})
 	if err == nil && !m.DryRun && edit.ChangesRunningRollout(changed) {
 		s.Editor.RestartDeadlines(ctx, name)
