@@ -10,7 +10,7 @@ import (
 	"github.com/doproxy/doproxy/inventory/inventorytest"
 )
 
-// A follower that hangs with its connections open gets one call, and not every third: those could be all renewals of one lease.
+// A follower that hangs with its connections open fails no renewal. A lease has time for only three.
 func TestAMemberThatHangsIsAvoided(t *testing.T) {
 	t.Parallel()
 	cluster := inventorytest.StartEtcd(t, 3)
@@ -28,8 +28,8 @@ func TestAMemberThatHangsIsAvoided(t *testing.T) {
 			failed = append(failed, err)
 		}
 	}
-	if len(failed) > 1 {
-		t.Errorf("%d of 12 renewals failed, want at most one: %v", len(failed), failed)
+	if len(failed) > 0 {
+		t.Errorf("%d of 12 renewals failed, want none: %v", len(failed), failed)
 	}
 }
 

@@ -30,6 +30,9 @@ type Store struct {
 	budget  hedgeBudget
 	cluster atomic.Uint64 // etcd's cluster id as of the last List
 
+	// renewalBudget is separate, so that slow lists cannot use it up.
+	renewalBudget hedgeBudget
+
 	connections *connections // nil if the client is the caller's
 }
 
@@ -138,10 +141,12 @@ func (s *Store) Grant(ctx context.Context, ttl time.Duration) (inventory.LeaseID
 	return id, err
 }
 
-// Renew implements inventory.Leaser.
+// Renew implements inventory.Leaser. A renewal without a response is repeated on another member. A lease has time for only three,
+// and an etcd leader that hangs can cost two: one that a follower forwards, and one that it gets itself.
 func (s *Store) Renew(ctx context.Context, id inventory.LeaseID) error {
 	return s.call(ctx, "renewing a lease", func(ctx context.Context, c *clientv3.Client) error {
-		return keepAlive(ctx, c, id)
+		_, err := hedge(ctx, &s.renewalBudget, func(ctx context.Context) (struct{}, error) { return struct{}{}, keepAlive(ctx, c, id) })
+		return err
 	})
 }
 
