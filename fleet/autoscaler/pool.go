@@ -90,7 +90,8 @@ func (p *pool) decide(v control.View, record *inventory.Pool, isHeld bool) bool 
 	p.boots.observe(droplets)
 	composition, isKnown := fleet.Composition(v.Now, v.State, record)
 	// At zero, its linked pools would start a release that it has not tested, and it would get its pending routes without a probe.
-	staysAwake := release.HoldsLinkedPool(v.State, record) || len(record.PendingRoutes) > 0 && record.Desired > 0
+	awaitsRoutes := len(record.PendingRoutes) > 0 && record.Desired > 0
+	staysAwake := release.HoldsLinkedPool(v.State, record) || awaitsRoutes
 	in := autoscale.Input{
 		Now: p.measured, Led: v.Began, Pool: record, Composition: composition, Loads: p.measurement.loads(record.Autoscaling),
 		ResponseTime: p.measurement.responseTime, Boot: p.boots.expected(), Blocked: p.blocked(v, record, isHeld),

@@ -54,7 +54,8 @@ func TestOnlyNewAndBreakingClientErrorsFailAChange(t *testing.T) {
 		"another application":      {routeMove, nil, status(404), verdict.Good},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			with, without := &inventory.State{}, &inventory.State{}
+			with := &inventory.State{}
+			without := &inventory.State{}
 			droplets := []*inventory.Droplet{{}}
 			c := Check{with: side{with, droplets}, without: side{without, droplets}, isSameApplication: tc.kind == backendChange}
 			got := c.Run(t.Context(), func(_ context.Context, s *inventory.State, _ *inventory.Droplet) (bool, error) {
@@ -70,7 +71,8 @@ func TestOnlyNewAndBreakingClientErrorsFailAChange(t *testing.T) {
 func TestURLThatHangsOnBothSidesIsProbedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		both := side{&inventory.State{}, []*inventory.Droplet{{}}}
-		c, probes := Check{with: both, without: both}, 0
+		c := Check{with: both, without: both}
+		probes := 0
 		c.Run(t.Context(), func(context.Context, *inventory.State, *inventory.Droplet) (bool, error) {
 			probes++
 			time.Sleep(30 * time.Second)

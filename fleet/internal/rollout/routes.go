@@ -56,7 +56,8 @@ func holdOfRoutes(p *draft.Pool, evidence *Evidence, keepers []string) *routeHol
 	s := p.View.State
 	canKeep := slices.ContainsFunc(keepers, func(pool string) bool { return len(serving.ServersOfRoutes(s, s.Pools.Get(pool))) > 0 })
 	servers := serving.ServersOfRoutes(s, p.Record())
-	if p.Record().AcceptsRequestsEmpty() || !canKeep && len(servers) > 0 {
+	servesAlone := !canKeep && len(servers) > 0
+	if p.Record().AcceptsRequestsEmpty() || servesAlone {
 		return nil
 	}
 

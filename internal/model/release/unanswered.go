@@ -128,7 +128,7 @@ func (w *Watch) leavesClientsWaiting() bool {
 	finished := verdict.Count(w.clients.Canary)
 	hasSuccess := finished.Requests > finished.Failures
 	hasServedNobody := w.lacksSuccesses() && w.finished.Requests <= w.finished.Failures
-	return hasServedNobody || !hasSuccess && w.mayHang()
+	return hasServedNobody || (!hasSuccess && w.mayHang())
 }
 
 func (w *Watch) observeTotals(samples map[string]inventory.PoolSample, now time.Time) {
