@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc/codes"
 
@@ -118,6 +117,9 @@ func TestEveryExitCodeHasAnOutcome(t *testing.T) {
 	}
 }
 
+// concurrentOutcomeRuns bounds the load, so that a busy machine makes the test longer, and not each of its requests.
+const concurrentOutcomeRuns = 10
+
 // TestClientsAgreeOnOutcomes makes each change with grpcurl, curl and the CLI. The first two watch its operation on another node.
 func TestClientsAgreeOnOutcomes(t *testing.T) {
 	t.Parallel()
@@ -138,11 +140,16 @@ func TestClientsAgreeOnOutcomes(t *testing.T) {
 
 	checkAll := func(isSelected func(exit int) bool) {
 		var all sync.WaitGroup // t.Parallel would run only as many as there are cores
+		turns := make(chan struct{}, concurrentOutcomeRuns)
 		for _, r := range runs {
-			if isSelected(r.exit) {
-				all.Go(func() { t.Run(r.pool, r.check) })
-				time.Sleep(100 * time.Millisecond) // so many programs at once would starve the other tests
+			if !isSelected(r.exit) {
+				continue
 			}
+			turns <- struct{}{}
+			all.Go(func() {
+				defer func() { <-turns }()
+				t.Run(r.pool, r.check)
+			})
 		}
 		all.Wait()
 	}
