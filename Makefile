@@ -107,7 +107,7 @@ test-dependencies: test-core-dependencies
 	@tools/install-missing chromium jq pgrep:procps systemd-analyze:systemd openssl ssh:openssh-client ip:iproute2 \
 	  mmdebstrap nft:nftables systemd-nspawn:systemd-container '/usr/share/keyrings/debian-archive-trixie-*:debian-archive-keyring'
 
-bin/runtests: $(wildcard internal/testutil/runtests/*.go internal/testutil/need/*.go)
+bin/runtests: $(wildcard internal/testutil/runtests/* internal/testutil/need/*.go)
 	$(COMPILE) build -o $@ ./internal/testutil/runtests
 
 # The same code under another version, to which tests upgrade.

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"context"
+	_ "embed"
 	"encoding/json"
 	"io"
 	"iter"
@@ -12,10 +13,17 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/doproxy/doproxy/internal/testutil/need"
 )
+
+// backgroundNiceness gives a background job a tenth of the weight of another.
+const backgroundNiceness = "10"
+
+//go:embed yield.sh
+var yieldScript string
 
 // job is one call of `go test`.
 type job struct {
@@ -125,7 +133,7 @@ func (j job) command(ctx context.Context, o options) *exec.Cmd {
 
 	env := append(os.Environ(), need.TierVariable+"="+string(o.tier), "GOGC=400")
 	if j.schedule == background {
-		args = append([]string{"nice"}, args...)
+		args = append([]string{"sh", "-c", yieldScript, "yield.sh", backgroundNiceness}, args...)
 		// A second thread would cost simulated time a sixth more. Rare garbage collections are faster, but need a bound.
 		env = append(env, "GOMAXPROCS=1", "GOGC=1000", "GOMEMLIMIT=2GiB")
 	}
@@ -134,6 +142,11 @@ func (j job) command(ctx context.Context, o options) *exec.Cmd {
 	cmd.Dir = o.dir
 	cmd.Env = env
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // so that it removes its temporary files
+	if j.schedule == background {
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+		// The terminal's signals do not reach the tests in that session.
+		cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) }
+	}
 	cmd.WaitDelay = 5 * time.Second
 	return cmd
 }

@@ -39,7 +39,7 @@ func main() {
 	o := options{tier: tier(*tierName), race: *race, patterns: flag.Args(), cores: runtime.NumCPU()}
 
 	// An interrupted run still shows the output of its running tests, and its counts.
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	err := run(ctx, o, os.Stdout)
 	stop()
 

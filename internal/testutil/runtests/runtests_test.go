@@ -126,6 +126,27 @@ func TestSample(t *testing.T) { record(t) }
 	}
 }
 
+func TestBackgroundTestsYieldToOtherSessions(t *testing.T) {
+	t.Parallel()
+	before, err := os.ReadFile("/proc/self/autogroup")
+	if err != nil {
+		t.Skipf("this kernel does not divide CPU time among sessions: %v", err)
+	}
+	m := newModule(t, map[string]string{"p": `
+//test:schedule background
+func TestComputes(t *testing.T) {
+	group, _ := os.ReadFile("/proc/self/autogroup")
+	os.WriteFile("../ran", group, 0o600)
+}
+`})
+	m.mustRun(core)
+
+	wantText(t, m.ran()[0], " nice "+backgroundNiceness)
+	if after, _ := os.ReadFile("/proc/self/autogroup"); string(after) != string(before) {
+		t.Errorf("the runner's own session: got %q, want %q", after, before)
+	}
+}
+
 func TestQuietTestsWaitForTheOthers(t *testing.T) {
 	t.Parallel()
 	m := newModule(t, map[string]string{"p": `
