@@ -398,7 +398,7 @@ type fakeMachine struct {
 }
 
 func newShell(w *world) *shell {
-	s := &shell{w: w, machines: map[int]*fakeMachine{}, api: grpc.NewServer(), apiConns: make(connListener)}
+	s := &shell{w: w, machines: map[int]*fakeMachine{}, api: grpc.NewServer(), apiConns: newConnListener()}
 	var err error
 	if s.authority, err = authority.New("test", time.Now()); err != nil {
 		w.t.Fatal(err)
@@ -486,7 +486,7 @@ func (s *shell) open(m *fakeMachine, c ssh.NewChannel) {
 		if err != nil {
 			return
 		}
-		s.apiConns <- &channelConn{Channel: channel}
+		s.apiConns.offer(&channelConn{Channel: channel})
 		ssh.DiscardRequests(requests)
 		return
 	}
@@ -584,16 +584,33 @@ func (s *shell) setup(m *fakeMachine, args []string, secret string) (string, err
 }
 
 // connListener gives a server connections that are there already.
-type connListener chan net.Conn
+type connListener struct {
+	conns  chan net.Conn
+	closed chan struct{}
+}
+
+func newConnListener() connListener {
+	return connListener{conns: make(chan net.Conn), closed: make(chan struct{})}
+}
+
+// offer passes a connection to the server, or closes it if the server has stopped. A canceled dial can arrive after its command has ended.
+func (l connListener) offer(conn net.Conn) {
+	select {
+	case l.conns <- conn:
+	case <-l.closed:
+		_ = conn.Close()
+	}
+}
 
 func (l connListener) Accept() (net.Conn, error) {
-	conn, ok := <-l
-	if !ok {
+	select {
+	case conn := <-l.conns:
+		return conn, nil
+	case <-l.closed:
 		return nil, net.ErrClosed
 	}
-	return conn, nil
 }
-func (l connListener) Close() error   { close(l); return nil }
+func (l connListener) Close() error   { close(l.closed); return nil }
 func (l connListener) Addr() net.Addr { return &net.UnixAddr{Name: "api", Net: "unix"} }
 
 // channelConn is an SSH channel as a connection.
