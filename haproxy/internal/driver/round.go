@@ -2,6 +2,8 @@ package driver
 
 import (
 	"context"
+	"errors"
+	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy/internal/process"
@@ -40,6 +42,8 @@ type roundResult struct {
 	err      error                  // the newest worker did not answer
 	workers  map[int]*stats.Reading // by pid; nil: it did not answer
 	replaced []int                  // the workers of former reloads that are left; nil: nobody knows
+	// isLogRead is true for each worker, by pid, whose response log was read to its end or does not exist.
+	isLogRead map[int]bool
 }
 
 func (q *round) run(ctx context.Context) roundResult {
@@ -64,15 +68,32 @@ func (q *round) run(ctx context.Context) roundResult {
 		q.sessionCleanup.slow, q.sessionCleanup.nextSlow = q.sessionCleanup.slow.after(newest)
 		q.sessionCleanup.run(ctx, q.client, newest.Servers, a.replaced)
 	}
-	for pid, worker := range a.workers {
-		if worker != nil && q.responses != nil {
-			if log, err := readLog(ctx, q.process.AskWorker, pid); err == nil {
-				q.responses.Read(pid, log)
-			}
-		}
-	}
+	q.readResponseLogs(ctx, &a)
 	q.closeStreams(ctx)
 	return a
+}
+
+// readResponseLogs collects the response times of the workers that responded in this round.
+func (q *round) readResponseLogs(ctx context.Context, a *roundResult) {
+	if q.responses == nil {
+		return
+	}
+	a.isLogRead = map[int]bool{}
+	for pid, worker := range a.workers {
+		if worker == nil {
+			continue
+		}
+		log, err := readLog(ctx, q.process.AskWorker, pid)
+		if err != nil {
+			a.isLogRead[pid] = errors.Is(err, errNoRing)
+			continue
+		}
+
+		// A master that reloads closes the connection without an error, even within a line. A whole response ends with an empty line.
+		wholeLines := log[:strings.LastIndexByte(log, '\n')+1]
+		q.responses.Read(pid, wholeLines)
+		a.isLogRead[pid] = log == "\n" || strings.HasSuffix(log, "\n\n")
+	}
 }
 
 // replacedTimeout bounds the questions to replaced workers of one round.

@@ -361,10 +361,22 @@ func (w *reconciler) count(a *roundResult) {
 		s.counters.AddGenerations(s.last.Pools, w.desired, times)
 	}
 	for pid := range s.held {
-		if r, isLeft := a.workers[pid]; len(pools) == 0 || a.replaced != nil && !isLeft || r != nil && r.IsIdle() {
+		if len(pools) == 0 || s.isDoneWith(pid, a) {
 			s.release(pid)
 		}
 	}
+}
+
+// isDoneWith reports whether an old worker has nothing left to read after a round.
+func (s *sampling) isDoneWith(pid int, a *roundResult) bool {
+	reading, isListed := a.workers[pid]
+	if !isListed {
+		return a.replaced != nil // it has exited, if the master listed its workers
+	}
+	if reading == nil || !reading.IsIdle() {
+		return false
+	}
+	return s.responses == nil || a.isLogRead[pid]
 }
 
 func (s *sampling) countHung(requests []stats.HungRequest) {
