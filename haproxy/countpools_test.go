@@ -80,13 +80,7 @@ func TestCountsSurviveReloads(t *testing.T) {
 	if s := r.sync.Sample().Pools["web"]; s.Requests != want {
 		t.Fatalf("%d requests were counted, and later %d", want, s.Requests)
 	}
-	r.eventually("the replaced workers end", func() error {
-		p, err := master.Processes(t.Context())
-		if err == nil && len(p.OldWorkers) > 0 {
-			err = fmt.Errorf("%v are left", p.OldWorkers)
-		}
-		return err
-	})
+	r.awaitNoOldWorkers()
 }
 
 // TestCountsBeginAnewWithTheAgent: a new agent cannot know what workers that have ended had counted.
