@@ -593,7 +593,7 @@ func newConnListener() connListener {
 	return connListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 }
 
-// offer passes a connection to the server, or closes it if the server has stopped. A canceled dial can arrive after its command has ended.
+// offer passes a connection to the server, or closes it if the server has stopped. A canceled dial can arrive after its command exits.
 func (l connListener) offer(conn net.Conn) {
 	select {
 	case l.conns <- conn:
