@@ -94,6 +94,9 @@ func TestHelpFitsTerminal(t *testing.T) {
 		if strings.Contains(help, "[])") {
 			t.Errorf("%s: got an empty list as a default, want none:\n%s", cmd.CommandPath(), help)
 		}
+		if strings.Contains(help, "[=true|false]") {
+			t.Errorf("%s: got values after a boolean flag, want only its name:\n%s", cmd.CommandPath(), help)
+		}
 		if strings.Contains(help, "--no-progress  ") {
 			t.Errorf("%s: got the global flags, want only its own:\n%s", cmd.CommandPath(), help)
 		}

@@ -111,7 +111,7 @@ func flagTable(flags *pflag.FlagSet) string {
 		return ""
 	}
 	table := "\n| Flag | Meaning |\n| --- | --- |\n"
-	for line := range strings.Lines(flags.FlagUsages()) {
+	for line := range strings.Lines(strings.ReplaceAll(flags.FlagUsages(), "[=true|false]", "")) {
 		name, usage, _ := strings.Cut(strings.TrimSpace(strings.ReplaceAll(line, "|", `\|`)), "  ")
 		table += "| `" + name + "` | " + escapeMarkup(strings.TrimSpace(usage)) + " |\n"
 	}

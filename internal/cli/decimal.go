@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"math/big"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -26,7 +27,10 @@ func (d decimal) Set(text string) error {
 		}
 		items[i] = n.String()
 	}
-	return d.Value.Set(strings.Join(items, ","))
+	if d.Value.Set(strings.Join(items, ",")) != nil {
+		return strconv.ErrRange // pflag would say that it is no integer.
+	}
+	return nil
 }
 
 // parseStrictly makes the flags of a command tree parse integers as decimal and reject empty strings.

@@ -99,8 +99,20 @@ func (p *helpPage) addFlags(cmd *cobra.Command, all bool) {
 var emptyDefault = regexp.MustCompile(`\s+\(default\s+\[\]\)`)
 
 func (p *helpPage) flagsText(flags *pflag.FlagSet) string {
-	return emptyDefault.ReplaceAllString(flags.FlagUsagesWrapped(p.width), "")
+	shown := pflag.NewFlagSet("", pflag.ContinueOnError)
+	shown.SortFlags = flags.SortFlags
+	flags.VisitAll(func(f *pflag.Flag) {
+		clone := *f
+		if f.Value.Type() == "bool" {
+			clone.Value = plainBool{f.Value}
+		}
+		shown.AddFlag(&clone)
+	})
+	return emptyDefault.ReplaceAllString(shown.FlagUsagesWrapped(p.width), "")
 }
+
+// plainBool hides a value's IsBoolFlag method, for which pflag would print "[=true|false]" after the flag's name.
+type plainBool struct{ pflag.Value }
 
 // proseLines matches a run of lines that are not indented.
 var proseLines = regexp.MustCompile(`(?m)^\S.*(?:\n\S.*)*`)
