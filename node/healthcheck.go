@@ -158,7 +158,7 @@ func transportOver(ctx context.Context, conn net.Conn, secure *haproxy.TLS, spea
 func clientConfig(secure *haproxy.TLS, offersHTTP2 bool) *tls.Config {
 	c := &tls.Config{ServerName: secure.ServerName, MinVersion: tls.VersionTLS12}
 	if secure.CA == "" {
-		c.InsecureSkipVerify = secure.CAFile == "" // otherwise it names the system's CAs
+		c.InsecureSkipVerify = secure.CAFile == "" //nolint:gosec // As in HAProxy's check. A CAFile here names the system's CAs.
 	} else {
 		c.RootCAs = x509.NewCertPool()
 		c.RootCAs.AppendCertsFromPEM([]byte(secure.CA))

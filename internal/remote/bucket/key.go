@@ -28,7 +28,7 @@ type RecoveryKey struct{ identity *age.X25519Identity }
 
 // CreateKey writes a new key to a file, which must not exist.
 func CreateKey(path string) (RecoveryKey, error) {
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateX25519Identity() //nolint:staticcheck // Released versions accept no other type of key.
 	if err != nil {
 		return RecoveryKey{}, err
 	}
@@ -76,7 +76,7 @@ func signedMessage(name string, content []byte) []byte {
 
 // Seal signs and encrypts the content of an object.
 func Seal(settings *inventory.Backups, name string, content []byte) ([]byte, error) {
-	recipient, err := age.ParseX25519Recipient(settings.Recipient)
+	recipient, err := age.ParseX25519Recipient(settings.Recipient) //nolint:staticcheck // See CreateKey.
 	switch {
 	case err != nil || settings.Signer() == nil:
 		return nil, errors.New("backups.recipient or backups.signing_key is not a valid key")
