@@ -62,6 +62,9 @@ func (c *Cloud) serve(ctx context.Context, address string, handler http.Handler)
 // Machine returns the machine of a droplet, or nil if it has none.
 func (c *Cloud) Machine(droplet int) *Machine { return c.droplets.machine(droplet) }
 
+// BootErrors delivers the reasons for which droplets' machines fail to boot. While one is unread, further ones are only logged.
+func (c *Cloud) BootErrors() <-chan error { return c.droplets.bootErrors }
+
 // Close ends the simulator. The machines of its droplets go on until the hub ends.
 func (c *Cloud) Close() error {
 	err := c.Sim.Close()

@@ -2,7 +2,6 @@ package machine
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -19,11 +18,12 @@ const shutdownPatience = 60 * time.Second
 
 // droplets has the machines of a hub follow the droplets of a simulator's account: it is a dosim.Machines.
 type droplets struct {
-	hub    *Hub
-	ctx    context.Context
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
-	ruled  chan struct{} // the account has changed since the packet filter was last looked at
+	hub        *Hub
+	ctx        context.Context
+	cancel     context.CancelFunc
+	wg         sync.WaitGroup
+	ruled      chan struct{} // the account has changed since the packet filter was last looked at
+	bootErrors chan error
 
 	mu     sync.Mutex
 	wanted dosim.Wanted
@@ -43,7 +43,9 @@ type droplet struct {
 
 func newDroplets(h *Hub) *droplets {
 	ctx, cancel := context.WithCancel(context.Background())
-	all := &droplets{hub: h, ctx: ctx, cancel: cancel, all: map[int]*droplet{}, ruled: make(chan struct{}, 1)}
+	all := &droplets{
+		hub: h, ctx: ctx, cancel: cancel, all: map[int]*droplet{}, ruled: make(chan struct{}, 1), bootErrors: make(chan error, 1),
+	}
 	all.wg.Go(all.rule)
 	return all
 }
@@ -114,11 +116,14 @@ func (all *droplets) follow(d *droplet) {
 		wanted, reached, gone := d.wanted, d.reached, d.gone
 		all.mu.Unlock()
 		err := all.change(d, reached, wanted, gone)
-		if errors.Is(err, context.Canceled) {
+		if all.ctx.Err() != nil {
 			return
 		}
 		if err != nil {
 			all.hub.log.Error("cannot update the machine", "droplet", wanted.ID, "name", wanted.Name, "error", err)
+			if !gone && !wanted.Off {
+				all.reportBootError(fmt.Errorf("droplet %s cannot boot: %w", wanted.Name, err))
+			}
 			continue // with the next change
 		}
 		if gone {
@@ -127,6 +132,13 @@ func (all *droplets) follow(d *droplet) {
 		all.mu.Lock()
 		d.reached = &wanted
 		all.mu.Unlock()
+	}
+}
+
+func (all *droplets) reportBootError(err error) {
+	select {
+	case all.bootErrors <- err:
+	default:
 	}
 }
 

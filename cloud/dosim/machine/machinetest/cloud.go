@@ -1,8 +1,10 @@
 package machinetest
 
 import (
+	"context"
 	"net/http"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -23,7 +25,8 @@ type Cloud struct {
 	// HTTP sends requests from the hub, also to droplets.
 	HTTP *http.Client
 
-	t *testing.T
+	t   *testing.T
+	hub *Hub
 }
 
 // StartCloud starts a simulated DigitalOcean in the hub.
@@ -33,6 +36,8 @@ func (h *Hub) StartCloud(o dosim.Options) *Cloud {
 	if err != nil {
 		h.t.Fatal(err)
 	}
+	h.watchBoots(c)
+
 	transport := &http.Transport{DialContext: h.Dial, DisableKeepAlives: true} // a firewall lets open connections be
 	h.t.Cleanup(func() {
 		transport.CloseIdleConnections()
@@ -45,7 +50,21 @@ func (h *Hub) StartCloud(o dosim.Options) *Cloud {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	return &Cloud{Cloud: c, API: api, Admin: dosim.Admin{URL: machine.CloudURL, Client: client}, HTTP: client, t: h.t}
+	return &Cloud{Cloud: c, API: api, Admin: dosim.Admin{URL: machine.CloudURL, Client: client}, HTTP: client, t: h.t, hub: h}
+}
+
+// watchBoots fails the test with the error of the first droplet that cannot boot, and ends what waits for droplets.
+func (h *Hub) watchBoots(c *machine.Cloud) {
+	var watching sync.WaitGroup
+	h.t.Cleanup(watching.Wait)
+	watching.Go(func() {
+		select {
+		case err := <-c.BootErrors():
+			h.t.Error(err)
+			h.usable.end()
+		case <-h.t.Context().Done():
+		}
+	})
 }
 
 // bearer sends requests with the simulator's token.
@@ -84,8 +103,14 @@ func (c *Cloud) Create(r *godo.DropletCreateRequest) (*godo.Droplet, *Machine) {
 // Await is Create for a droplet that exists.
 func (c *Cloud) Await(droplet int) (*godo.Droplet, *Machine) {
 	c.t.Helper()
+	ctx, cancel := context.WithTimeout(c.hub.usable.ctx, bootTimeout)
+	defer cancel()
+
 	isNew := func(d dosim.DropletView) bool { return d.ID == droplet && d.Status == "new" }
 	for slices.ContainsFunc(c.Droplets(), isNew) { // not through the API, whose rate limit the programs under test share
+		if ctx.Err() != nil {
+			c.t.Fatalf("droplet %d has not booted: %v", droplet, ctx.Err())
+		}
 		time.Sleep(50 * time.Millisecond)
 	}
 	d, _, err := c.API.Droplets.Get(c.t.Context(), droplet)
@@ -97,7 +122,7 @@ func (c *Cloud) Await(droplet int) (*godo.Droplet, *Machine) {
 		c.t.Fatalf("droplet %s is no machine: its image is %s", d.Name, d.Image.Slug)
 	}
 	c.t.Cleanup(m.logFailure)
-	if err := m.WaitReady(c.t.Context()); err != nil {
+	if err := m.WaitReady(ctx); err != nil {
 		c.t.Fatal(err)
 	}
 	return d, m

@@ -19,10 +19,21 @@ import (
 // they are skipped anywhere.
 const Required = "DOSIM_MACHINES_REQUIRED"
 
+// bootTimeout limits a boot with its user data, on a busy host.
+const bootTimeout = 10 * time.Minute
+
 // Hub is a network for one test.
 type Hub struct {
 	*machine.Hub
 	t *testing.T
+	// usable ends when a droplet fails to boot.
+	usable *lifetime
+}
+
+// lifetime is a context with the function that ends it.
+type lifetime struct {
+	ctx context.Context
+	end context.CancelFunc
 }
 
 // Machine is a machine of one test.
@@ -66,7 +77,17 @@ func Start(t *testing.T) *Hub {
 			t.Error(err)
 		}
 	})
-	return &Hub{hub, t}
+
+	ctx, end := context.WithCancel(context.Background())
+	t.Cleanup(end)
+	return &Hub{Hub: hub, t: t, usable: &lifetime{ctx, end}}
+}
+
+// Command returns a command that runs in the hub. It ends with ctx, or when a droplet fails to boot, for which it may be waiting.
+func (h *Hub) Command(ctx context.Context, name string, args ...string) *exec.Cmd {
+	ctx, cancel := context.WithCancel(ctx)
+	context.AfterFunc(h.usable.ctx, cancel)
+	return h.Hub.Command(ctx, name, args...)
 }
 
 // Run runs a command in the hub and returns what it printed. The test fails if the command does.
@@ -79,14 +100,17 @@ func (h *Hub) Run(name string, args ...string) string {
 // fails, their logs are printed.
 func (h *Hub) Boot(specs ...machine.Spec) []*Machine {
 	h.t.Helper()
+	ctx, cancel := context.WithTimeout(h.t.Context(), bootTimeout)
+	defer cancel()
+
 	all := make([]*Machine, len(specs))
 	errs := make([]error, len(specs))
 	var wg sync.WaitGroup
 	for i, s := range specs {
 		wg.Go(func() {
-			m, err := h.Hub.Boot(h.t.Context(), s)
+			m, err := h.Hub.Boot(ctx, s)
 			if err == nil {
-				err = m.WaitReady(h.t.Context())
+				err = m.WaitReady(ctx)
 			}
 			all[i], errs[i] = &Machine{m, h.t}, err
 		})
