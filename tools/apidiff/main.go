@@ -7,24 +7,25 @@ package main
 
 import (
 	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
 	"go/types"
 	"log"
 	"os"
+	"slices"
 	"strings"
 
 	"golang.org/x/exp/apidiff"
 	"golang.org/x/tools/go/packages"
 )
 
-// releaseFlags are the Makefile's RELEASE_FLAGS, with which the build cache may already have the old packages.
-const releaseFlags = "-gcflags=./...=-N -l -dwarf=false"
-
 func main() {
 	log.SetFlags(0)
 	if len(os.Args) != 3 {
 		log.Fatal("usage: apicheck OLD_FOLDER NEW_FOLDER")
 	}
-	for _, change := range apidiff.ModuleChanges(load(os.Args[1], releaseFlags), load(os.Args[2])).Changes {
+	for _, change := range apidiff.ModuleChanges(load(os.Args[1]), load(os.Args[2])).Changes {
 		if !change.Compatible {
 			fmt.Println("-", change.Message)
 		}
@@ -32,16 +33,8 @@ func main() {
 }
 
 // load returns the packages of a module that are neither internal nor only tests.
-func load(dir string, buildFlags ...string) *apidiff.Module {
-	// With NeedDeps, the types would come from the source of all dependencies, and not from the build cache.
-	const mode = packages.NeedName | packages.NeedFiles | packages.NeedModule | packages.NeedTypes | packages.NeedImports
-	all, err := packages.Load(&packages.Config{Dir: dir, Mode: mode, BuildFlags: buildFlags}, "./...")
-	if err != nil {
-		log.Fatal(err)
-	}
-	if packages.PrintErrors(all) > 0 || len(all) == 0 {
-		log.Fatalf("cannot load the module in %s", dir)
-	}
+func load(dir string) *apidiff.Module {
+	all := readDeclarations(dir)
 	module := &apidiff.Module{Path: all[0].Module.Path}
 	for _, p := range all {
 		if !isInternal(p.Types) && len(p.GoFiles) > 0 {
@@ -55,6 +48,41 @@ func load(dir string, buildFlags ...string) *apidiff.Module {
 		}
 	}
 	return module
+}
+
+// readDeclarations returns the types of a module's packages. It reads them from the source in seconds, whereas compiling a release and
+// its dependencies would take minutes.
+func readDeclarations(dir string) []*packages.Package {
+	const mode = packages.NeedName | packages.NeedFiles | packages.NeedModule | packages.NeedTypes | packages.NeedImports |
+		packages.NeedDeps | packages.NeedSyntax
+	all, err := packages.Load(&packages.Config{Dir: dir, Mode: mode, ParseFile: parseWithoutBodies}, "./...")
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	// Soft errors, such as a missing body or an unused import, leave the types intact.
+	for p := range packages.Postorder(all) {
+		if !slices.ContainsFunc(p.TypeErrors, func(e types.Error) bool { return !e.Soft }) {
+			p.Errors = slices.DeleteFunc(p.Errors, func(e packages.Error) bool { return e.Kind == packages.TypeError })
+		}
+	}
+	if packages.PrintErrors(all) > 0 || len(all) == 0 {
+		log.Fatalf("cannot load the module in %s", dir)
+	}
+	return all
+}
+
+func parseWithoutBodies(positions *token.FileSet, name string, source []byte) (*ast.File, error) {
+	file, err := parser.ParseFile(positions, name, source, parser.SkipObjectResolution)
+	if err != nil {
+		return nil, err
+	}
+	for _, declaration := range file.Decls {
+		if function, ok := declaration.(*ast.FuncDecl); ok {
+			function.Body = nil
+		}
+	}
+	return file, nil
 }
 
 // forgetPath identifies an internal package's types by package and type name. Importers can use values of these types, but cannot
