@@ -2,7 +2,7 @@
 version: "2"
 
 run:
-  timeout: 70m # .ci/run gives it only the CPU time that the tests leave
+  timeout: 30m
   allow-parallel-runners: true
 
 linters:

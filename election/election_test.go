@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/doproxy/doproxy/election"
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/etcd"
 	"github.com/doproxy/doproxy/inventory/inventorytest"
@@ -84,13 +85,16 @@ func (s *stage) enter(ctx context.Context, id string, term election.Term) {
 	defer s.mu.Unlock()
 	for other, l := range s.leading {
 		if other == id {
+			rerun.Forbid(s.t, rerun.ViolatedInvariant)
 			s.t.Errorf("%s leads twice", id)
 		}
 		if l.ctx.Err() == nil && ctx.Err() == nil {
+			rerun.Forbid(s.t, rerun.ViolatedInvariant)
 			s.t.Errorf("%s leads while the term of %s lives", id, other)
 		}
 	}
 	if n := len(s.terms); n > 0 && term.Created <= s.terms[n-1] && ctx.Err() == nil {
+		rerun.Forbid(s.t, rerun.ViolatedInvariant)
 		s.t.Errorf("term %d after term %d", term.Created, s.terms[n-1])
 	}
 	s.terms = append(s.terms, term.Created)
@@ -397,6 +401,7 @@ func TestNoTwoTermsLive(t *testing.T) {
 						var created, n int
 						fmt.Sscan(string(c.Value), &created, &n)
 						if created < newest {
+							rerun.Forbid(t, rerun.ViolatedInvariant)
 							t.Errorf("a write of term %d after one of term %d", created, newest)
 						}
 						newest = created

@@ -218,6 +218,7 @@ func pool(name string, most int) inventory.Pool {
 	return inventory.Pool{PoolSpec: inventory.PoolSpec{Name: name, HostnamePrefix: name, Max: most}}
 }
 
+//test:race
 func TestLoopScalesOutAndIn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, pool("web", 200))
@@ -257,6 +258,7 @@ func TestLoopScalesOutAndIn(t *testing.T) {
 	})
 }
 
+//test:race
 func TestLoopHungCreateHoldsNobodyUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, pool("web", 20), pool("api", 20))
@@ -289,6 +291,7 @@ func TestLoopHungCreateHoldsNobodyUp(t *testing.T) {
 	})
 }
 
+//test:race
 func TestLoopTakesUpWhatGotLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, pool("web", 30))
@@ -368,6 +371,7 @@ func TestLoopRetriesWhenItSays(t *testing.T) {
 	}
 }
 
+//test:race
 func TestLoopHandsOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, pool("web", 30))
@@ -390,6 +394,7 @@ func TestLoopHandsOver(t *testing.T) {
 	})
 }
 
+//test:race
 func TestLoopDeposedCreatesNothingTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, pool("web", 30))

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/doproxy/doproxy/internal/model/release"
-	"github.com/doproxy/doproxy/internal/testutil/need"
 )
 
 // These tests run Plan and the release state machine through every sequence of actions up to a depth. They check the rules of
@@ -128,7 +127,7 @@ func exploreWorlds(t *testing.T, worlds []string, depth int) {
 func TestShortSequences(t *testing.T) { exploreWorlds(t, worldNames(), 1) }
 
 //test:tier full (slow)
-func TestLongSequences(t *testing.T) { exploreWorlds(t, need.Sample(worldNames(), 3), *sequenceDepth) }
+func TestLongSequences(t *testing.T) { exploreWorlds(t, worldNames(), *sequenceDepth) }
 
 func TestNamedSequences(t *testing.T) {
 	for _, named := range namedSequences {
@@ -150,7 +149,7 @@ func TestPinnedSequences(t *testing.T) {
 
 //test:tier full (slow)
 func TestContinuedSequences(t *testing.T) {
-	for _, named := range need.Sample(namedSequences, 3) {
+	for _, named := range namedSequences {
 		t.Run(named.name, func(t *testing.T) { explore(t, strings.Fields(named.steps), *sequenceDepth-1) })
 	}
 }

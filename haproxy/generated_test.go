@@ -30,7 +30,9 @@ import (
 )
 
 // TestGeneratedSites: whatever apply accepts loads, and requests get what package treatment predicts: before a reload, on connections
-// that the old worker keeps, and after it. `make test-sites` tries thousands of sites.
+// that the old worker keeps, and after it. `make test-release` tries thousands of sites.
+//
+//test:tier full (slow)
 func TestGeneratedSites(t *testing.T) {
 	t.Parallel()
 	r := newSiteRig(t)

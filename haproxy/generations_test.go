@@ -38,6 +38,8 @@ func total(s inventory.PoolSample) (sum inventory.GenerationSample) {
 
 // TestGenerationsSurviveReloads: whoever reloads HAProxy, each request counts once, for the generation that answered it, and
 // so does the time that it took.
+//
+//test:race
 func TestGenerationsSurviveReloads(t *testing.T) {
 	t.Parallel()
 	r, stable, canary := newCanaryRig(t)
@@ -145,6 +147,8 @@ func TestResponsesWithLogFormats(t *testing.T) {
 }
 
 // TestCanaryEnds: figures of generations come and go without a reload.
+//
+//test:race
 func TestCanaryEnds(t *testing.T) {
 	t.Parallel()
 	r, _, _ := newCanaryRig(t)
@@ -178,6 +182,8 @@ func (r *rig) awaitRequests(n int64) (sample inventory.PoolSample) {
 }
 
 // TestReaderHangs: requests do not wait for somebody who reads the log and hangs, and the log goes on when that one has gone.
+//
+//test:race
 func TestReaderHangs(t *testing.T) {
 	t.Parallel()
 	r, _, _ := newCanaryRig(t)

@@ -221,6 +221,8 @@ func (c countedTrips) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // TestRenewalUnderLoad: certificates are renewed while clients come, by new connections and kept ones. No request fails, and nothing reloads.
+//
+//test:race
 func TestRenewalUnderLoad(t *testing.T) {
 	t.Parallel()
 	r := newSecuredRig(t)

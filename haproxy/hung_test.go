@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 )
 
 // TestOverloadedAppKeepsItsRequests: an application that misses its health checks while it works off a backlog is not hung.
@@ -64,6 +65,7 @@ func TestOverloadedAppKeepsItsRequests(t *testing.T) {
 	r.apply()
 	r.awaitCheck("www-1", "L7TOUT")
 	if clients.Wait(); failed.Load() > 0 {
+		rerun.Forbid(t, rerun.FailedRequest)
 		t.Errorf("%d of %d requests failed", failed.Load(), backlog)
 	}
 }

@@ -138,6 +138,7 @@ func TestMemoryCapsOldWorkers(t *testing.T) {
 	}
 }
 
+//test:race
 func TestMemoryCoalescesReloads(t *testing.T) {
 	t.Parallel()
 	r := newRigWithMemory(t, 4096)

@@ -56,6 +56,8 @@ func isFree(h haproxy.ServerHealth, s haproxy.Sample) bool {
 
 // A server that is to go has the sessions of all workers, those that a reload
 // replaced included, however many reloads came.
+//
+//test:race
 func TestSessionsOfReplacedWorkersCount(t *testing.T) {
 	t.Parallel()
 	for _, reloads := range []int{1, 2} {
@@ -179,6 +181,8 @@ func TestTunnelOfReplacedWorkerCounts(t *testing.T) {
 }
 
 // A worker that does not answer what it serves may serve anything.
+//
+//test:race
 func TestSilentReplacedWorkerCounts(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

@@ -25,6 +25,7 @@ import (
 	"github.com/doproxy/doproxy/haproxy/runtime"
 	"github.com/doproxy/doproxy/internal/testutil/freeport"
 	"github.com/doproxy/doproxy/internal/testutil/need"
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 )
 
 // needHAProxy returns the program and skips without it.
@@ -473,6 +474,9 @@ func (r *rig) loadWith(workers int, newClient func(fresh bool) *http.Client, url
 	return func() (int64, []error) {
 		cancel()
 		wg.Wait()
+		if len(failed) > 0 {
+			rerun.Forbid(r.t, rerun.FailedRequest)
+		}
 		return sent.Load(), failed
 	}
 }

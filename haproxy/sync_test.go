@@ -17,6 +17,7 @@ import (
 	"github.com/doproxy/doproxy/haproxy/runtime"
 )
 
+//test:race
 func TestServersComeAndGoUnderLoadWithoutAReload(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -82,6 +83,7 @@ func TestServersComeAndGoUnderLoadWithoutAReload(t *testing.T) {
 	r.fileShows("www-1=100")
 }
 
+//test:race
 func TestReloadWhenMoreThanServersChanges(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -216,6 +218,8 @@ func TestBadTemplateIsRolledBack(t *testing.T) {
 }
 
 // What haproxy -c does not see is found by the reload itself.
+//
+//test:race
 func TestFailedReloadIsRolledBack(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -254,6 +258,7 @@ func TestFailedReloadIsRolledBack(t *testing.T) {
 	r.fileShows("www-1=0 www-2=100")
 }
 
+//test:race
 func TestKilledHAProxyIsBroughtBack(t *testing.T) {
 	t.Parallel()
 	for _, victim := range []string{"worker", "master"} {
@@ -283,6 +288,7 @@ func TestKilledHAProxyIsBroughtBack(t *testing.T) {
 	}
 }
 
+//test:race
 func TestDriftIsRepaired(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -339,6 +345,7 @@ func TestDriftIsRepaired(t *testing.T) {
 	r.shows(want)
 }
 
+//test:race
 func TestReloadByAnotherIsNoticed(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -357,6 +364,7 @@ func TestReloadByAnotherIsNoticed(t *testing.T) {
 	r.shows("www-1=5")
 }
 
+//test:race
 func TestAgentRestartAdopts(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -475,6 +483,8 @@ func TestServingServerIsHeldUntilItsFirstCheck(t *testing.T) {
 
 // A server taken away while it answers finishes its answer, does not hold up
 // other changes, and is cut at the deadline.
+//
+//test:race
 func TestRemovedServerMayFinish(t *testing.T) {
 	t.Parallel()
 	for name, deadline := range map[string]time.Duration{"finishes": 20 * time.Second, "is cut": 300 * time.Millisecond} {
@@ -522,6 +532,8 @@ func TestRemovedServerMayFinish(t *testing.T) {
 
 // What is due is decided by the clock in the options: a removed server whose deadline is
 // hours away is cut when that clock says so.
+//
+//test:race
 func TestDeadlinesFollowTheClock(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -649,6 +661,7 @@ func TestChangedPortFailsNoRequest(t *testing.T) {
 	}
 }
 
+//test:race
 func TestCallsAfterTheEndReturn(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -693,6 +706,8 @@ func TestUnwritableFileIsReported(t *testing.T) {
 }
 
 // A drain does not wait for the samples that are taken at intervals.
+//
+//test:race
 func TestDrainIsSampledAtOnce(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

@@ -358,6 +358,8 @@ func TestPagesOfARoleForPools(t *testing.T) {
 
 // TestRevokedTokenEndsStreams: whoever follows something with a token learns at once that it was revoked, and its next call
 // is refused.
+//
+//test:race
 func TestRevokedTokenEndsStreams(t *testing.T) {
 	_, r := newRemote(t)
 	ctx, bystander := r.as(t, "ci", pb.Role_ROLE_VIEWER), r.as(t, "cd", pb.Role_ROLE_VIEWER)

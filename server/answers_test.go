@@ -18,6 +18,8 @@ import (
 
 // TestAnswersFit: whatever there is in the inventory, a client with gRPC's own limit
 // of 4 MiB gets every answer, and by pages all there is.
+//
+//test:tier full (slow)
 func TestAnswersFit(t *testing.T) {
 	if testing.Short() {
 		t.Skip("9,000 records take too long under the race detector")

@@ -223,6 +223,8 @@ func TestApplyHalfWay(t *testing.T) {
 }
 
 // Two pools that are changed or made at once cannot both get the same requests.
+//
+//test:race
 func TestPathRace(t *testing.T) {
 	for round := range 20 {
 		c := newCluster(t, 2)

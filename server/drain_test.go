@@ -192,6 +192,7 @@ func TestDrainWithoutIngress(t *testing.T) {
 	wantProblem(t, err, codes.Aborted, api.ReasonOverridden)
 }
 
+//test:race
 func TestDrainRefuses(t *testing.T) {
 	ctx := t.Context()
 	c := newCluster(t, 2)

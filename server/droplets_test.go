@@ -294,6 +294,7 @@ func TestImport(t *testing.T) {
 	wantProblem(t, err, codes.OutOfRange, api.ReasonOutOfBounds)
 }
 
+//test:race
 func TestWatchDroplets(t *testing.T) {
 	c := newCluster(t, 1)
 	c.apply(webPool())

@@ -41,6 +41,8 @@ func ids(events []*pb.Event) (out []string) {
 
 // A watcher that is too slow learns how many events it does not get, and gets
 // exactly these by the cursor.
+//
+//test:race
 func TestSlowWatchCatchesUp(t *testing.T) {
 	c := newCluster(t, 1)
 	n := c.nodes[0]

@@ -26,6 +26,8 @@ func watchToEnd(ctx context.Context, n *node, name string) (last *pb.Operation, 
 }
 
 // TestWatchOperation: who knows a name can follow the work at any node, also after its end.
+//
+//test:race
 func TestWatchOperation(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()

@@ -153,6 +153,8 @@ func TestRequestIDOfAnotherPool(t *testing.T) {
 
 // However many retries of however many requests run at once at whichever node,
 // with commits that fail before or after they were done, each counts once.
+//
+//test:race
 func TestRequestIDCountsOnce(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		c := newCluster(rt, 2)
@@ -379,6 +381,8 @@ func TestDeletePoolKeepsOrdinals(t *testing.T) {
 }
 
 // Two pools that are made at once cannot get the same prefix.
+//
+//test:race
 func TestPrefixRace(t *testing.T) {
 	for range 20 {
 		c := newCluster(t, 2)

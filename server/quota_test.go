@@ -14,6 +14,8 @@ import (
 )
 
 // TestQuotas: a caller that asks too much is refused, and no other one is.
+//
+//test:race
 func TestQuotas(t *testing.T) {
 	_, r := newRemote(t, func(o *server.Options) {
 		o.Quotas = quota.New(quota.Limits{Requests: 1, Burst: 8, Calls: 3, Watchers: 1})

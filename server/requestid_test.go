@@ -185,6 +185,7 @@ func TestRetryFinishesAPartialApply(t *testing.T) {
 	}
 }
 
+//test:race
 func TestConcurrentRetriesOfApply(t *testing.T) {
 	var both sync.WaitGroup
 	for _, n := range newCluster(t, 2).nodes {

@@ -53,6 +53,8 @@ func TestRestartAgent(t *testing.T) {
 }
 
 // Two people who restart agents at the same time never have two nodes away.
+//
+//test:race
 func TestOneRestartAtATime(t *testing.T) {
 	c := newCluster(t, 3)
 	c.members()

@@ -313,6 +313,8 @@ func TestRolloutRequests(t *testing.T) {
 }
 
 // Whoever follows a rollout hears of its end, of a pause, and of another that takes its place.
+//
+//test:race
 func TestWatchRollout(t *testing.T) {
 	c := newCluster(t, 1)
 	c.apply(webPool())

@@ -168,6 +168,8 @@ func eventuallyRefused(t *testing.T, s *secured, c client) {
 
 // TestRetireWaitsForNodes: former authorities are trusted for as long as a node shows a certificate of theirs. Interrupted there, the
 // request changes nothing, and another goes on.
+//
+//test:race
 func TestRetireWaitsForNodes(t *testing.T) {
 	c, s := reporting(t, server.Options{})
 	alice := s.newClient(t, "alice")

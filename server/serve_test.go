@@ -53,6 +53,7 @@ func TestReflection(t *testing.T) {
 	}
 }
 
+//test:race
 func TestHealthFollowsTheStore(t *testing.T) {
 	c := newCluster(t, 1)
 	n := c.nodes[0]
@@ -75,6 +76,7 @@ func TestHealthFollowsTheStore(t *testing.T) {
 	until(healthpb.HealthCheckResponse_SERVING)
 }
 
+//test:race
 func TestShutdownEndsStreams(t *testing.T) {
 	c := newCluster(t, 2)
 	c.apply(webPool())
@@ -133,6 +135,7 @@ func TestEvents(t *testing.T) {
 	}
 }
 
+//test:race
 func TestReload(t *testing.T) {
 	c := newCluster(t, 3)
 	n := c.nodes[0]
@@ -198,6 +201,7 @@ func TestCheckListen(t *testing.T) {
 	}
 }
 
+//test:race
 func TestUnixSocket(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s.sock")
 	addr := "unix:" + path
@@ -231,6 +235,8 @@ func TestUnixSocket(t *testing.T) {
 }
 
 // Mutual TLS; a certificate that is renewed on disk is the one of the next handshake.
+//
+//test:race
 func TestTLS(t *testing.T) {
 	dir := t.TempDir()
 	ca, caKey := issue(t, dir, "ca", 1, nil, nil)

@@ -201,6 +201,8 @@ func TestAcknowledgeTrail(t *testing.T) {
 }
 
 // A call that follows its work for long is in the trail when it is accepted.
+//
+//test:race
 func TestTrailOfStreams(t *testing.T) {
 	c := newCluster(t, 1)
 	c.apply(webPool())

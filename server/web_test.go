@@ -95,6 +95,8 @@ func TestHTTP(t *testing.T) {
 }
 
 // TestHTTPStreams: what happens is sent as it happens, and the end says why it is one.
+//
+//test:race
 func TestHTTPStreams(t *testing.T) {
 	c, r := newRemote(t)
 	admin := r.web(t, "admin", pb.Role_ROLE_ADMIN)

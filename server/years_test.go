@@ -41,6 +41,8 @@ func (c *cluster) usage() usage {
 
 // TestTwoYears: people scale a pool every day, make one for each branch of their code, and a token for each job; every month they roll out,
 // issue certificates and replace a node. After two years there is no more on record, or in memory, than after one.
+//
+//test:tier full (slow)
 func TestTwoYears(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it makes thousands of changes")

@@ -12,6 +12,8 @@ import (
 
 // The result of a query counts like the requests. While it cannot be read, its last value stays and no droplet is
 // removed.
+//
+//test:race
 func TestQueryCounts(t *testing.T) {
 	policy := on
 	policy.Metrics = []inventory.ScalingMetric{{Type: inventory.MetricPrometheus, Target: 10, URL: "http://prometheus:9090", Query: "sum(jobs)"}}

@@ -166,6 +166,7 @@ func (c *cluster) condition(kind inventory.EventType) string {
 
 var on = inventory.Autoscaling{Mode: inventory.AutoscalingOn}
 
+//test:race
 func TestPoolFollowsItsLoad(t *testing.T) {
 	run(t, on, func(c *cluster) {
 		c.setLoad(420)
@@ -299,6 +300,8 @@ func TestCapacityIsLearnt(t *testing.T) {
 }
 
 // TestNewLeader goes on with the windows of the one before, and removes nothing at first.
+//
+//test:race
 func TestNewLeader(t *testing.T) {
 	run(t, on, func(c *cluster) {
 		c.setLoad(1260)

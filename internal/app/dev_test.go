@@ -11,6 +11,8 @@ import (
 )
 
 // `doproxy dev` has the simulator within it: nothing else needs to be built for a first try.
+//
+//test:race
 func TestSimulatorWithin(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

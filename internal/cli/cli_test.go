@@ -250,6 +250,8 @@ func TestScale(t *testing.T) {
 
 // create, delete, scale, apply and restore all follow their work to its end,
 // unless --no-wait is given.
+//
+//test:race
 func TestScaleAndApplyWait(t *testing.T) {
 	b := newBench(t)
 	file := filepath.Join(t.TempDir(), "pools.yml")
@@ -407,6 +409,7 @@ func TestStatus(t *testing.T) {
 	golden(t, "status.json", b.run("status", "-o", "json").out)
 }
 
+//test:race
 func TestWatchShowsEachEventOnce(t *testing.T) {
 	b := newBench(t)
 	ctx, cancel := context.WithCancel(t.Context())

@@ -111,6 +111,8 @@ func TestContextsThatAreRefused(t *testing.T) {
 }
 
 // Neither of two commands at the same time undoes what the other one did.
+//
+//test:race
 func TestContextsAddedAtOnce(t *testing.T) {
 	b := newBench(t)
 	b.env = map[string]string{"DOPROXY_CLI_CONFIG": filepath.Join(filepath.Dir(b.sock), "c.yml")}

@@ -102,6 +102,8 @@ func TestOutputKeepsItsFirstError(t *testing.T) {
 }
 
 // A command ends with its context, also while nobody reads its output.
+//
+//test:race
 func TestEndWithBlockedOutput(t *testing.T) {
 	for _, args := range [][]string{{"watch"}, {"status", "--watch"}, {"print"}} {
 		b := newBench(t)

@@ -61,6 +61,8 @@ func TestNothingWasChangedIsSaidOnlyWhenItIsSo(t *testing.T) {
 }
 
 // A create goes on when the node dies that took it, and is followed on.
+//
+//test:race
 func TestCreateSurvivesTheDeathOfItsNode(t *testing.T) {
 	b := newBench(t)
 	var died atomic.Bool
@@ -216,6 +218,7 @@ func TestTheNextServerIsAsked(t *testing.T) {
 	}
 }
 
+//test:race
 func TestInterrupt(t *testing.T) {
 	b := newBench(t)
 	b.fake.pause = time.Hour
@@ -237,6 +240,7 @@ func TestInterrupt(t *testing.T) {
 	}
 }
 
+//test:race
 func TestInterruptBeforeTheFirstAnswer(t *testing.T) {
 	b := newBench(t)
 	came := make(chan struct{}, 1)

@@ -79,6 +79,8 @@ func TestUnclearPoolChangesNothing(t *testing.T) {
 }
 
 // TestFollowAuditEvents checks that the filters of `events` apply to the stream, and to the stored events that --new skips.
+//
+//test:race
 func TestFollowAuditEvents(t *testing.T) {
 	b := newBench(t)
 	ctx, cancel := context.WithCancel(t.Context())

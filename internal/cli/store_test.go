@@ -262,6 +262,8 @@ func TestStoreMigrate(t *testing.T) {
 }
 
 // It is not begun again by itself, and says how to go on.
+//
+//test:race
 func TestStoreMigrateIsInterrupted(t *testing.T) {
 	b := newBench(t)
 	fix := "  fix: `doproxy store migrate --from etcd --to raft` resumes the migration\n  fix: `doproxy store migrate --from etcd --to raft --abort` cancels it\n"

@@ -12,6 +12,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -218,6 +219,7 @@ func (w *workload) check() {
 	}
 	switch m := model.ToModel(); porcupine.CheckOperationsTimeout(m, w.history, 60*time.Second) {
 	case porcupine.Illegal:
+		rerun.Forbid(w.cluster.T, rerun.ViolatedInvariant)
 		w.cluster.Errorf("a history of %d operations is not linearizable", len(w.history))
 	case porcupine.Unknown:
 		w.cluster.Errorf("a history of %d operations was not decided in time", len(w.history))
@@ -240,6 +242,7 @@ func (c *cluster) follow(ctx context.Context, node func() *Node) *follower {
 			if err == nil {
 				f.mu.Lock()
 				if l.Revision < f.at {
+					rerun.Forbid(c.T, rerun.ViolatedInvariant)
 					c.Errorf("a list is of revision %d after %d", l.Revision, f.at)
 				}
 				f.at, f.state = l.Revision, map[string]inventory.KV{}
@@ -260,10 +263,12 @@ func (f *follower) take(c *cluster) func(inventory.Batch) error {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if b.Revision < f.at {
+			rerun.Forbid(c.T, rerun.ViolatedInvariant)
 			c.Errorf("a batch is of revision %d after %d", b.Revision, f.at)
 		}
 		for _, change := range b.Changes {
 			if change.Mod <= f.at || change.Mod > b.Revision {
+				rerun.Forbid(c.T, rerun.ViolatedInvariant)
 				c.Errorf("a change of revision %d came after %d in a batch up to %d", change.Mod, f.at, b.Revision)
 			}
 			f.state[change.Key] = change.KV
@@ -357,6 +362,8 @@ func TestHistories(t *testing.T) {
 
 // TestTermsDoNotOverlap: whatever happens, at most one node may act at a time,
 // and a fence of an earlier term never holds in a later one.
+//
+//test:race
 func TestTermsDoNotOverlap(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -409,6 +416,7 @@ func TestTermsDoNotOverlap(t *testing.T) {
 						continue // its own term goes on, or nobody knows
 					}
 					if _, err := n.Commit(ctx, inventory.Txn{Guards: []inventory.Guard{{Key: key, Created: created}}, Ops: []inventory.Op{{Key: "/harm", Value: []byte("x")}}}); err == nil {
+						rerun.Forbid(t, rerun.ViolatedInvariant)
 						t.Errorf("a fence of revision %d held after one of %d", created, now.Created)
 					}
 				}
@@ -433,6 +441,7 @@ func TestTermsDoNotOverlap(t *testing.T) {
 	}
 	for i := 1; i < len(periods); i++ {
 		if a, b := periods[i-1], periods[i]; a.end.After(b.begin) {
+			rerun.Forbid(t, rerun.ViolatedInvariant)
 			t.Errorf("node %d acted for %s after node %d began", a.node+1, a.end.Sub(b.begin), b.node+1)
 		}
 	}

@@ -44,6 +44,8 @@ func TestVoteless(t *testing.T) {
 
 // TestLateAnswer: what was answered before a question, and comes in after it, is
 // no proof of leadership then.
+//
+//test:race
 func TestLateAnswer(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -83,6 +85,8 @@ func TestTermBetween(t *testing.T) {
 
 // TestReadWhenClosed: a question that is open when the member ends, or that comes
 // after, has the store's error, not that of a context which the asker never had.
+//
+//test:race
 func TestReadWhenClosed(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)

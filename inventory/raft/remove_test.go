@@ -38,6 +38,8 @@ func TestRemoveAfterDeath(t *testing.T) {
 
 // TestTwoRemoves: of two removals at a time, each of which alone keeps the quorum,
 // one is refused if both do not.
+//
+//test:race
 func TestTwoRemoves(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 4)

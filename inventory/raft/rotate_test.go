@@ -18,6 +18,8 @@ import (
 
 // TestRotateKeys: all members change their keys while each of them writes. No write fails, what
 // was sealed before opens, and the former keys let nobody in.
+//
+//test:race
 func TestRotateKeys(t *testing.T) { // not beside others, which leave its nodes no time
 	c := newCluster(t, 3, secured)
 	sealed := c.seal(0, "secret")

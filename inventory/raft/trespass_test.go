@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/raft/membership"
 	"github.com/doproxy/doproxy/inventory/raft/pki"
@@ -171,6 +172,7 @@ func TestSessionOfAnotherStore(t *testing.T) {
 				t.Fatal(err)
 			}
 			if kv, err := inventory.Get(t.Context(), n, key); err != nil || string(kv.Value) != "v" {
+				rerun.Forbid(t, rerun.ViolatedInvariant)
 				t.Fatalf("a write that was acknowledged is not there: %q, %v", kv.Value, err)
 			}
 		}
@@ -267,6 +269,7 @@ func TestAccessAttempts(t *testing.T) {
 		return a.IsJoin && a.Err == nil && a.Node == c.opts[3].Name && a.Address != ""
 	})
 	if err := c.nodes[4].Join(t.Context(), token, false, nil); err == nil {
+		rerun.Forbid(t, rerun.ViolatedInvariant)
 		t.Error("a token was good twice")
 	}
 	next(func(a AccessAttempt) bool {

@@ -45,6 +45,7 @@ import (
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/container/registry/registrysim"
 	"github.com/doproxy/doproxy/internal/install/upgrade/upgradecmd"
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 	"github.com/doproxy/doproxy/internal/testutil/terminaltest"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/inventorytest"
@@ -137,6 +138,8 @@ func Run(t *testing.T, o Options, test func(c *Cluster)) {
 		// has passed, as net/http does with connections in memory: https://github.com/golang/go/issues/78156
 		t.Skip("the race detector and simulated time do not go together here")
 	}
+	rerun.Forbid(t, rerun.SimulatedTime)
+
 	// The command line listens for signals. What the first listener starts must not
 	// belong to the test's simulated time.
 	signals := make(chan os.Signal, 1)

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 )
 
 // nobody is the user of that name.
@@ -233,6 +235,7 @@ func TestRemovedMember(t *testing.T) {
 	eventually(t, "the token is refused", func() error {
 		r := local("cluster", "join", made.Token)
 		if r.code == 0 {
+			rerun.Forbid(t, rerun.ViolatedInvariant)
 			t.Fatal("a token let a node in twice")
 		}
 		if !strings.Contains(r.stderr, "unknown token") {

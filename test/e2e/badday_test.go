@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 )
 
 // leader is the index of the node that leads, as asked of node i.
@@ -118,6 +120,7 @@ func TestLeaderKilledDuringCreate(t *testing.T) {
 	c.killed(victim)
 	r := <-create
 	if got := len(created.FindAllString(r.stdout, -1)); r.code != 0 || got != 20 {
+		rerun.Forbid(t, rerun.ViolatedInvariant)
 		t.Errorf("create -n 20: exit code %d, %d successes\n%s%s", r.code, got, r.stdout, r.stderr)
 	}
 	if now := c.leader((victim + 1) % 3); now == victim {
@@ -127,6 +130,7 @@ func TestLeaderKilledDuringCreate(t *testing.T) {
 	c.follows(23)
 	l.end()
 	if names := c.droplets(); len(slices.Compact(names)) != 23 {
+		rerun.Forbid(t, rerun.ViolatedInvariant)
 		t.Errorf("names are used twice: %v", names)
 	}
 }

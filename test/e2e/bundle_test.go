@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"path/filepath"
-	"strings"
 
 	"github.com/doproxy/doproxy/internal/install/bundle"
 )
@@ -11,11 +10,8 @@ import (
 // is bundled.
 func (l *laptop) installWithBundle() {
 	l.t.Helper()
-	forNodes, prefix := program(l.t, "doproxy"), filepath.Join(l.home, ".local")
-	version := strings.Fields(hostRun(l.t, forNodes, "version", "--client"))[1]
-	sum := strings.Fields(hostRun(l.t, "sha256sum", forNodes))[0]
+	prefix := filepath.Join(l.home, ".local")
 	l.binary = prefix + "/bin/doproxy"
-	hostRun(l.t, "install", "-D", forNodes, filepath.Join(prefix, bundle.File))
-	hostRun(l.t, "go", "build", "-trimpath", "-o", l.binary, "-ldflags",
-		"-s -w -X main.version="+version+" -X github.com/doproxy/doproxy/internal/install/bundle.sum="+sum, "../../cmd/doproxy")
+	hostRun(l.t, "install", "-D", program(l.t, "doproxy-bundling"), l.binary)
+	hostRun(l.t, "install", "-D", program(l.t, "doproxy"), filepath.Join(prefix, bundle.File))
 }

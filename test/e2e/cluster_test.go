@@ -16,6 +16,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -26,6 +27,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/doproxy/doproxy/cloud/dosim/machine/machinetest"
 	"github.com/doproxy/doproxy/internal/testutil/need"
 )
 
@@ -84,6 +86,13 @@ func program(t testing.TB, name string) string {
 	return need.Built(t, name)
 }
 
+// startHub makes a network for whole machines, unless the program that they would run is missing.
+func startHub(t *testing.T) *machinetest.Hub {
+	t.Helper()
+	program(t, "doproxy")
+	return machinetest.Start(t)
+}
+
 // start brings up a cluster with no boot delays and ends it with the test.
 func start(t testing.TB, args ...string) *cluster {
 	t.Helper()
@@ -111,6 +120,7 @@ func startWith(t testing.TB, doproxy string, args ...string) *cluster {
 		if out, err := exec.Command(program(t, "doproxy"), "dev", "--stop", "--state-dir", dir).CombinedOutput(); err != nil && c.PID != 0 {
 			t.Errorf("dev --stop: %v\n%s", err, out)
 		}
+		c.reportCrashes()
 		if err := os.RemoveAll(dir); err != nil {
 			t.Error(err)
 		}
@@ -134,10 +144,27 @@ func (c *cluster) reread() {
 	}
 }
 
+func (c *cluster) logFiles() []string {
+	logs, _ := filepath.Glob(filepath.Join(c.dir, "*", "log"))
+	return append(logs, filepath.Join(c.dir, "log"))
+}
+
+// crashReport matches the beginning of what Go prints for a data race or a panic.
+var crashReport = regexp.MustCompile(`(?m)^(WARNING: DATA RACE|panic: |fatal error: )(.*\n){1,100}`)
+
+// reportCrashes fails the test if a process had a data race or a panic, even if the cluster recovered.
+func (c *cluster) reportCrashes() {
+	for _, file := range c.logFiles() {
+		data, _ := os.ReadFile(file)
+		if report := crashReport.Find(data); report != nil {
+			c.t.Errorf("%s:\n%s", file, report)
+		}
+	}
+}
+
 // dump shows the ends of the logs of a test that failed.
 func (c *cluster) dump() {
-	logs, _ := filepath.Glob(filepath.Join(c.dir, "*", "log"))
-	for _, file := range append(logs, filepath.Join(c.dir, "log")) {
+	for _, file := range c.logFiles() {
 		data, _ := os.ReadFile(file)
 		const most = 6000
 		if len(data) > most {

@@ -15,6 +15,7 @@ import (
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/cloud/dosim/machine"
 	"github.com/doproxy/doproxy/internal/container/unit"
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 )
 
 const (
@@ -69,6 +70,7 @@ func TestContainers(t *testing.T) {
 	ci.must("deploy", "web", s.push("v2"))
 	s.mustServe("v2|" + appPassword + "|" + appText)
 	if got := s.reported("v2 "); !slices.Equal(got, []string{"v2 migrate", "v2 serve", "v2 serve"}) {
+		rerun.Forbid(t, rerun.ViolatedInvariant)
 		t.Errorf("the migration must run once, before the application: %q", got)
 	}
 	s.checkListeners()
@@ -93,6 +95,7 @@ func TestContainers(t *testing.T) {
 	s.checkScaleInWaits()
 	s.awaitReports("v1 work", "v1 work stopped", "v1 work", "v1 work stopped")
 	if got := s.reported("user data"); len(got) > 0 {
+		rerun.Forbid(t, rerun.ViolatedInvariant)
 		t.Errorf("containers reached the metadata service: %q", got)
 	}
 }

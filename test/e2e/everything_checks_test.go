@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud/dosim/machine"
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -76,6 +77,7 @@ func (e *everything) checkIntact(before snapshot, column string) {
 		e.t.Errorf("the backup was\n%s\nand is\n%s", before.backup, after.backup)
 	}
 	if !slices.Equal(after.droplets, before.droplets) {
+		rerun.Forbid(e.t, rerun.ViolatedInvariant)
 		e.t.Errorf("the droplets were %v, and are %v", before.droplets, after.droplets)
 	}
 	e.checkRecords(before.keys, after.keys, column)
@@ -224,6 +226,7 @@ func (e *everything) checkRecords(before, after []string, column string) {
 		switch fate := fates[kindOf(key)][column]; {
 		case fate == "kept" && !slices.Contains(after, key),
 			fate == "recreated" && !slices.ContainsFunc(after, func(other string) bool { return kindOf(other) == kindOf(key) }):
+			rerun.Forbid(e.t, rerun.ViolatedInvariant)
 			e.t.Errorf("%s is gone; the docs say that it is %s after %s", key, fate, column)
 		}
 	}

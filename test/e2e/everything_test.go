@@ -21,7 +21,6 @@ import (
 
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/cloud/dosim/machine"
-	"github.com/doproxy/doproxy/cloud/dosim/machine/machinetest"
 )
 
 // everythingFile has a cluster use every feature that stores state. The reserved IP and the SSH key come from launch.
@@ -92,7 +91,7 @@ func startEverything(t *testing.T) *everything {
 	if testing.Short() {
 		t.Skip("boots whole machines")
 	}
-	hub := machinetest.Start(t)
+	hub := startHub(t)
 	scopes := strings.Fields(documented(t, "docs/configuration.md", launchScopes))
 	cloud := hub.StartCloud(dosim.Options{ // without a rate limit, because clients look up DNS records through the API
 		BootDelay: time.Second, ListLag: time.Second, GetLag: time.Second,

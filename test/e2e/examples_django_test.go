@@ -10,6 +10,9 @@ import (
 )
 
 // TestExampleDjango follows the example's README under load. No request may fail, and every order must be shipped exactly once.
+//
+//test:tier release
+//test:part examples
 func TestExampleDjango(t *testing.T) {
 	e := djangoExample{newExample(t, "django")}
 	e.startDatabases()

@@ -11,6 +11,9 @@ import (
 )
 
 // TestExampleGitea pushes over HTTPS and clones over SSH, and the reverse. The commits are large enough for git to send them in chunks.
+//
+//test:tier release
+//test:part examples
 func TestExampleGitea(t *testing.T) {
 	e := newExample(t, "gitea")
 	host, key := machine.HubAddress.String(), e.home+"/id"

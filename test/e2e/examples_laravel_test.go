@@ -11,6 +11,9 @@ import (
 
 // TestExampleLaravel takes the example through a deploy, a broken release and a rollback. Every request, job and scheduled run must happen
 // exactly once. The queue worker is busy most of the time, and exits every 90 seconds instead of every hour.
+//
+//test:tier release
+//test:part examples
 func TestExampleLaravel(t *testing.T) {
 	e := laravelExample{newExample(t, "laravel")}
 	e.startDatabases()

@@ -20,6 +20,9 @@ import (
 
 // TestExampleRails takes the example through a deploy with new assets, a crash on boot, a rollback and a scale-in. No request of a browser
 // may fail, orders must be shipped throughout, and each must be in the log service twice: when it is placed, and when it is shipped.
+//
+//test:tier release
+//test:part examples
 func TestExampleRails(t *testing.T) {
 	e := railsExample{newExample(t, "rails")}
 	e.startDatabases()

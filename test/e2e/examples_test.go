@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"maps"
@@ -22,8 +21,6 @@ import (
 	"github.com/doproxy/doproxy/cloud/dosim/machine"
 )
 
-var runExamples = flag.Bool("examples", false, "run the applications in examples/, which `make test-examples` builds")
-
 // example runs a folder of examples/ on whole machines.
 type example struct {
 	*containerSite
@@ -32,9 +29,7 @@ type example struct {
 
 func newExample(t *testing.T, name string) *example {
 	t.Helper()
-	if !*runExamples {
-		t.Skip("run `make test-examples`")
-	}
+	program(t, "examples/servers")
 	e := &example{newContainerSite(t), name}
 	e.client.Timeout = time.Minute
 	e.write("registry.token", registryPassword)
@@ -181,6 +176,9 @@ func (e *example) wantIn(got, want string) {
 }
 
 // TestExampleNextJS launches, deploys and rolls back under load. The server binds to $HOSTNAME, and closes idle connections after 5 s.
+//
+//test:tier release
+//test:part examples
 func TestExampleNextJS(t *testing.T) {
 	e := newExample(t, "nextjs")
 	e.pushVersion("v1", nil)

@@ -13,6 +13,9 @@ import (
 
 // TestLogsExample runs examples/logs as a droplet's setup script, beside the vendor's script and with a background process. Its token has
 // every character that means something to the shell, to rsyslog or to RFC 5424.
+//
+//test:tier release
+//test:part machines
 func TestLogsExample(t *testing.T) {
 	t.Parallel()
 	const (

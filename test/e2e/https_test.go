@@ -23,6 +23,7 @@ import (
 	"github.com/doproxy/doproxy/certificates"
 	"github.com/doproxy/doproxy/certificates/certificatestest"
 	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -197,6 +198,7 @@ func TestHTTPSByItself(t *testing.T) {
 	})
 	t.Logf("%d requests by HTTPS, %d failed", sent.Load(), failed.Load())
 	if failed.Load() > 0 {
+		rerun.Forbid(t, rerun.FailedRequest)
 		t.Errorf("%d of %d requests failed", failed.Load(), sent.Load())
 	}
 }

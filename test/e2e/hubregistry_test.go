@@ -64,9 +64,7 @@ http: {addr: %[2]q, tls: {certificate: %[1]s/server.pem, key: %[1]s/server.key}}
 		DialContext: hub.Dial, DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
 	}}
 
-	build := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-ldflags=-s", "-o", dir+"/app", "./testdata/containerapp")
-	build.Env, build.Stderr = append(os.Environ(), "CGO_ENABLED=0"), t.Output()
-	r.check(build.Run())
+	hostRun(t, "cp", program(t, "containerapp"), dir+"/app")
 	layer, err := exec.CommandContext(t.Context(), "tar", "-cC", dir, "--mode=755", "app").Output()
 	r.check(err)
 	eventually(t, "the registry responds", func() error {

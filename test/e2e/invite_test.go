@@ -13,12 +13,15 @@ import (
 	"testing"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 )
 
 // TestAccessOnMachines invites a colleague, recovers access with the token alone, and revokes the colleague. Its app droplets are Debian
 // machines, because the simulator's other images have no SSH.
 //
 //test:schedule alone (one lost request fails it)
+//test:tier release
+//test:part machines
 func TestAccessOnMachines(t *testing.T) {
 	t.Parallel()
 	s := &launchedSite{laptop: newLaptop(t)}
@@ -144,6 +147,7 @@ func (l *laptop) scaleOnPage() {
 	login, code, _ := strings.Cut(link, "?")
 	home := browse("-o", "/dev/null", "-w", "%{url_effective}", "-d", code, login)
 	if out := browse("-d", code, login); !strings.Contains(out, "Login failed") {
+		rerun.Forbid(l.t, rerun.ViolatedInvariant)
 		l.t.Error("the link works twice")
 	}
 	change := home + "change/scale?name=pools/web&size=3"

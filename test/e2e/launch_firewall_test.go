@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/digitalocean/godo"
+
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 )
 
 // machinePool is a TCP pool of one whole machine, so that firewalls filter its packets. It listens on ports 80 and 81.
@@ -59,6 +61,7 @@ func (l *laptop) checkFirewalls(address string) {
 		rounds := 0
 		for ; !isDone.Load(); rounds++ {
 			if out, err := l.hub.Command(ctx, "curl", request...).CombinedOutput(); err != nil {
+				rerun.Forbid(l.t, rerun.FailedRequest)
 				l.t.Errorf("a request failed while the port changed: %v: %s", err, out)
 			}
 			time.Sleep(200 * time.Millisecond)

@@ -25,6 +25,7 @@ import (
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/cloud/dosim/machine"
 	"github.com/doproxy/doproxy/cloud/dosim/machine/machinetest"
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 )
 
 // simulatorAddress is all that a file needs to work with the simulator instead of DigitalOcean.
@@ -55,19 +56,13 @@ func newLaptop(t *testing.T) *laptop {
 	return newLaptopWith(t, func(*dosim.Options) {})
 }
 
-// newLimitedLaptop is newLaptop with another limit of API requests per minute.
-func newLimitedLaptop(t *testing.T, perMinute int) *laptop {
-	t.Helper()
-	return newLaptopWith(t, func(o *dosim.Options) { o.RateLimitMinute = perMinute })
-}
-
 // newLaptopWith is newLaptop with changed options for the simulator.
 func newLaptopWith(t *testing.T, change func(*dosim.Options)) *laptop {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("boots whole machines")
 	}
-	hub := machinetest.Start(t)
+	hub := startHub(t)
 	o := dosim.Options{
 		DropletPort: 80, BootDelay: time.Second, ListLag: time.Second, GetLag: 2 * time.Second, FirewallDelay: 4 * time.Second,
 		RateLimitMinute: 250, RateLimitHour: 5000, WithdrawnImages: []string{"debian-12-x64"},
@@ -189,6 +184,7 @@ func (l *laptop) checkServing() {
 	l.t.Helper()
 	have := l.account()
 	if want := []string{"doproxy-lb-1", "doproxy-lb-2", "doproxy-lb-3", "web-0", "web-1"}; !slices.Equal(have["droplets"], want) {
+		rerun.Forbid(l.t, rerun.ViolatedInvariant)
 		l.t.Errorf("droplets %v, want %v", have["droplets"], want)
 	}
 	if len(have["addresses"]) != 1 || len(have["firewalls"]) != 2 || len(have["keys"]) != 1 {
@@ -348,6 +344,7 @@ func TestLaunch(t *testing.T) {
 	l.awaitHTTPS(address, ca.roots)
 	l.must("launch", "--undo", "--yes")
 	if after := l.account(); !reflect.DeepEqual(after, before) {
+		rerun.Forbid(t, rerun.ViolatedInvariant)
 		t.Errorf("after an undo the account has %v, before a launch it had %v", after, before)
 	}
 }

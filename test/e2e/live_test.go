@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"bufio"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -17,13 +16,12 @@ import (
 	"github.com/doproxy/doproxy/cloud/dosim/machine"
 )
 
-var rehearseLive = flag.Bool("live-rehearsal", false, "run `make test-live` against the simulator")
-
 // TestLiveRehearsal runs `make test-live` on whole machines, in an account that has other resources. Its token has only the documented scopes.
+//
+//test:tier release
+//test:part live-rehearsal
 func TestLiveRehearsal(t *testing.T) {
-	if !*rehearseLive {
-		t.Skip("run `make test-live-rehearsal`")
-	}
+	program(t, "live.test")
 	for _, c := range []struct{ name, nextTag, interruptAt, outcome, row string }{
 		{"complete", "v2", "", "passed", "| done | Replace that load balancer"},
 		{"failure", "crashing", "", "failed", "| FAILED | Deploy another image"},
@@ -83,7 +81,7 @@ func (s *containerSite) addNeighbors() {
 // runLive returns the report. If interruptAt is set, it presses Ctrl-C at that text, and again during the undo.
 func (s *containerSite) runLive(nextTag, interruptAt string) (string, error) {
 	dir, check := s.t.TempDir(), s.registry.check
-	cmd := s.hub.Command(s.t.Context(), "setsid", "make", "-C", "../..", "--old-file=live-programs", "test-live", "API="+machine.CloudURL,
+	cmd := s.hub.Command(s.t.Context(), "setsid", "make", "-C", "../..", "--old-file=bin/live.test", "test-live", "API="+machine.CloudURL,
 		fmt.Sprintf("FLAGS=-dir %s -settle 5s -image %s -next-image %s -username %s -password-file %s",
 			dir, s.push("v1"), s.push(nextTag), registryUser, s.write("password", registryPassword)))
 	cmd.Env = append(append(os.Environ(), s.env...), "DIGITALOCEAN_ACCESS_TOKEN="+launchToken)

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 )
 
 // load sends a steady stream of requests through some nodes. They are POSTs,
@@ -135,7 +137,11 @@ func post(client *http.Client, url string) error {
 }
 
 func (l *load) fail(n node, err error) {
-	l.failed.Add(1)
+	// A load outlives a test that ended early, and then fails because its cluster is stopped.
+	if l.failed.Add(1) == 1 && l.t.Context().Err() == nil {
+		rerun.Forbid(l.t, rerun.FailedRequest)
+	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.first) < 5 {

@@ -3,7 +3,6 @@ package e2e
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -19,10 +18,9 @@ import (
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/cloud/dosim/machine"
 	"github.com/doproxy/doproxy/cloud/dosim/machine/machinetest"
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 	"github.com/doproxy/doproxy/internal/testutil/s3test"
 )
-
-var runNoCloud = flag.Bool("no-cloud", false, "follow docs/without-digitalocean.md, with what `make test-no-cloud` builds")
 
 const (
 	virtualIP  = "10.0.0.100"
@@ -42,10 +40,12 @@ type premises struct {
 }
 
 // TestWithoutDigitalOcean goes from the install script to HTTPS behind keepalived, and then through maintenance and failures.
+//
+//test:schedule alone (one lost request fails it)
+//test:tier release
+//test:part machines
 func TestWithoutDigitalOcean(t *testing.T) {
-	if !*runNoCloud {
-		t.Skip("run `make test-no-cloud`")
-	}
+	program(t, "keepalived-debs")
 	p := newPremises(t)
 	p.setUp()
 	p.useFeatures()
@@ -63,7 +63,7 @@ func TestWithoutDigitalOcean(t *testing.T) {
 }
 
 func newPremises(t *testing.T) *premises {
-	p := &premises{t: t, hub: machinetest.Start(t)}
+	p := &premises{t: t, hub: startHub(t)}
 	var specs []machine.Spec
 	for i := range 3 {
 		specs = append(specs, machine.Spec{Name: fmt.Sprint("lb-", i+1), Suite: machine.Debian13})
@@ -178,6 +178,7 @@ func (p *premises) drainHolder() {
 		p.t.Error("the drain ended before the virtual IP moved")
 	}
 	if failures := stop("a drain"); len(failures) > 1 { // the client has one connection, which may be open at the move
+		rerun.Forbid(p.t, rerun.FailedRequest)
 		p.t.Errorf("requests failed: %v", failures)
 	}
 	p.undisturbed("maintenance of the drained node", func() {
@@ -323,6 +324,7 @@ func (p *premises) undisturbed(what string, action func()) {
 	holder, stop := p.holder(), p.load()
 	action()
 	if failures := stop(what); len(failures) > 0 || p.holder() != holder {
+		rerun.Forbid(p.t, rerun.FailedRequest)
 		p.t.Errorf("%s: the virtual IP went from %s to %s, and these requests failed: %v", what, holder.Name, p.holder().Name, failures)
 	}
 }

@@ -12,6 +12,7 @@ import (
 // the oldest do not know operations.
 //
 //test:schedule idle
+//test:part old-releases
 func TestOlderCluster(t *testing.T) {
 	t.Parallel()
 	for _, version := range released.Sample() {

@@ -13,6 +13,9 @@ import (
 // TestOlderLeader: one node of a cluster of the oldest released version is upgraded, and another one leads. What the new node promises is
 // kept: the pause of one pool, and the protection of a droplet. What the older nodes do not know is refused, by the new node and by
 // the command line, and the status names it if such a node comes later.
+//
+//test:tier release
+//test:part old-releases
 func TestOlderLeader(t *testing.T) {
 	t.Parallel()
 	oldest, current := program(t, released.Oldest().Program("doproxy")), program(t, "doproxy")

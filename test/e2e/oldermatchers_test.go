@@ -10,6 +10,9 @@ import (
 
 // TestOlderAgentSkipsMatchers: fb10ad2e knows routes and redirects, but not exact and match. It must not serve such entries as prefixes,
 // nor lose them when it writes their pools.
+//
+//test:tier release
+//test:part old-releases
 func TestOlderAgentSkipsMatchers(t *testing.T) {
 	t.Parallel()
 	older, current := program(t, released.Versions()[2].Program("doproxy")), program(t, "doproxy")

@@ -22,6 +22,7 @@ import (
 	"github.com/doproxy/doproxy/cloud/dosim/machine"
 	"github.com/doproxy/doproxy/cloud/dosim/machine/machinetest"
 	"github.com/doproxy/doproxy/internal/testutil/need"
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 )
 
 // debianPackage returns the package that `make package` has built for this machine.
@@ -200,9 +201,11 @@ func (p *packaged) upgraded(machines ...*machinetest.Machine) {
 // TestPackageOnMachines: the package is installed on Debian 12 and 13, upgraded on all machines at once under load, removed and purged.
 //
 //test:schedule alone (its machines would starve the clusters of other tests)
+//test:tier release
+//test:part machines
 func TestPackageOnMachines(t *testing.T) {
 	t.Parallel()
-	hub := machinetest.Start(t)
+	hub := startHub(t)
 	p := &packaged{T: t, cloud: hub.StartCloud(dosim.Options{DropletPort: 80})}
 	deb := debianPackage(t)
 	next := nextVersion(t, deb)
@@ -216,6 +219,7 @@ func TestPackageOnMachines(t *testing.T) {
 	wg.Wait()
 	p.upgraded(p.machines...)
 	if answered, failures := stop(); answered < 100 || len(failures) > 0 {
+		rerun.Forbid(t, rerun.FailedRequest)
 		t.Errorf("during the upgrade %d requests were answered, and %d failed: %s", answered, len(failures), strings.Join(failures, "\n"))
 	}
 	p.checkTurns()
@@ -384,6 +388,7 @@ func (p *packaged) purge(m *machinetest.Machine) {
 func (p *packaged) checkLoad(m *machinetest.Machine, stop func() (int64, []string)) {
 	p.Helper()
 	if answered, failures := stop(); answered < 20 || len(failures) > 0 {
+		rerun.Forbid(p.T, rerun.FailedRequest)
 		p.Errorf("%s answered %d requests, and not these %d: %s", m.Name, answered, len(failures), strings.Join(failures, "\n"))
 	}
 }

@@ -19,6 +19,8 @@ import (
 // TestNodeRestart: another version is installed in place of the one that runs, and one command brings all agents to it, while
 // clients are served by the same HAProxies as before. First that is this version in place of each released one, then a later one:
 // its restarts go on when the terminal closes that asked for them.
+//
+//test:part old-releases
 func TestNodeRestart(t *testing.T) {
 	t.Parallel()
 	for _, version := range released.Sample() {

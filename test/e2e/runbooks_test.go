@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/doproxy/doproxy/internal/testutil/need"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -30,34 +29,15 @@ type runbook struct {
 // side.
 var runbooks = map[string][]runbook{"nodes": nodeRunbooks, "disasters": disasterRunbooks, "stores": storeRunbooks}
 
-// sampledRunbooks share one cluster. TestLaunch also recovers a store, and TestMigrateStore migrates one.
-var sampledRunbooks = []string{"backup and restore", "drain, reboot, new units", "rebuild", "all are lost"}
-
-func sampleRunbooks(t *testing.T) (sample []runbook) {
-	t.Helper()
-	all := slices.Concat(nodeRunbooks, disasterRunbooks, storeRunbooks)
-	for _, name := range sampledRunbooks {
-		i := slices.IndexFunc(all, func(r runbook) bool { return r.name == name })
-		if i < 0 {
-			t.Fatalf("no runbook is named %q", name)
-		}
-		sample = append(sample, all[i])
-	}
-	return sample
-}
-
 var onlyRunbooks = flag.String("runbooks", "", "a regular expression for the names of the runbooks to run")
 
 // TestRunbooks follows the docs on a cluster that uses everything, under load.
 //
 //test:schedule alone (one lost request fails it)
+//test:tier release
+//test:part runbooks
 func TestRunbooks(t *testing.T) {
-	lists := runbooks // their nine machines need every core
-	if need.IsSampling() {
-		t.Parallel()
-		lists = map[string][]runbook{"sample": sampleRunbooks(t)}
-	}
-	for name, list := range lists {
+	for name, list := range runbooks {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			e := startEverything(t)

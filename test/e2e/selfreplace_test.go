@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"errors"
-	"flag"
 	"reflect"
 	"slices"
 	"strings"
@@ -15,9 +14,8 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 )
-
-var longReplacement = flag.Bool("replacement.long", false, "TestSelfReplacement also rolls out a size and a count, and stops a node")
 
 // rerouteTime is how long the simulator may take to change the machines' routes after it has moved an address.
 const rerouteTime = 3 * time.Second
@@ -33,13 +31,11 @@ type launchedSite struct {
 // between. During the last replacement the leader is killed at each step. It also checks that a context outlives the nodes.
 //
 //test:schedule alone (one lost request fails it)
+//test:tier release
+//test:part machines
 func TestSelfReplacement(t *testing.T) {
 	t.Parallel()
-	perMinute := 5000 // with a new leader every few seconds, DigitalOcean's limit adds a minute of waiting
-	if *longReplacement {
-		perMinute = 250
-	}
-	s := &launchedSite{laptop: newLimitedLaptop(t, perMinute)}
+	s := &launchedSite{laptop: newLaptop(t)}
 	before, file := s.account(), simulatorAddress+documented(t, "docs/pools.md", userDataBlock)
 	s.must("launch", "--yes", s.write("web.yml", file))
 	s.address = s.account()["addresses"][0]
@@ -75,11 +71,10 @@ func TestSelfReplacement(t *testing.T) {
 	s.must("apply", "-f", s.write("same.yml", "load_balancers: {count: 3}\n"))
 	offline.checkContext()
 	s.replaceUnpatched()
-	if *longReplacement {
-		s.changeAndStop()
-	}
+	s.changeAndStop()
 	s.must("launch", "--undo", "--yes")
 	if after := s.account(); !reflect.DeepEqual(after, before) {
+		rerun.Forbid(t, rerun.ViolatedInvariant)
 		t.Errorf("after an undo the account has %v, before a launch it had %v", after, before)
 	}
 }
@@ -201,6 +196,7 @@ func (s *launchedSite) awaitFull(count int, kills bool, isOld func(dosim.Droplet
 	for progressed := began; time.Since(progressed) < 5*time.Minute; time.Sleep(time.Second) {
 		droplets := s.balancers()
 		if len(droplets) > count+1 {
+			rerun.Forbid(s.t, rerun.ViolatedInvariant)
 			s.t.Fatalf("there are %d load balancers", len(droplets))
 		}
 		status, at := s.statusAt(droplets)
@@ -266,6 +262,7 @@ func (s *launchedSite) underLoad(name string, change func()) {
 		isExcused := len(s.cloud.Assigns()) > len(moves) || losesHolder && len(moves) == firstMove ||
 			len(moves) > firstMove && sentAt.Sub(moves[len(moves)-1].At) < rerouteTime
 		if isInvalid || isRejected || !isExcused {
+			rerun.Forbid(s.t, rerun.FailedRequest)
 			s.t.Errorf("%s, after %v: %v", name, time.Since(began), err)
 		}
 	}

@@ -39,7 +39,7 @@ type newMachines struct {
 
 func startMachines(t *testing.T) *newMachines {
 	t.Helper()
-	n := &newMachines{t: t, cloud: machinetest.Start(t).StartCloud(dosim.Options{DropletPort: 80}), ids: map[int]*machinetest.Machine{}}
+	n := &newMachines{t: t, cloud: startHub(t).StartCloud(dosim.Options{DropletPort: 80}), ids: map[int]*machinetest.Machine{}}
 	reserved, _, err := n.cloud.API.ReservedIPs.Create(t.Context(), &godo.ReservedIPCreateRequest{Region: "nyc3"})
 	if err != nil {
 		t.Fatal(err)
@@ -162,6 +162,8 @@ func (n *newMachines) firstPool() string {
 // is given back to what it served before.
 //
 //test:schedule alone (its machines would starve the clusters of other tests)
+//test:tier release
+//test:part machines
 func TestSetup(t *testing.T) {
 	t.Parallel()
 	n := startMachines(t)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -110,6 +111,7 @@ func TestMigrateStore(t *testing.T) {
 		out := c.ok(1, "store", "migrate", "--from", way[0], "--to", way[1], "--yes")
 		t.Log(out)
 		if r := c.run(0, "scale", "web=9", "--no-wait"); r.code == 0 {
+			rerun.Forbid(t, rerun.ViolatedInvariant)
 			t.Errorf("a request was taken by the store that was left: %s", r.stdout)
 		}
 		// The one that leads the integrated store comes last: until then it hands on,

@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 )
 
 var (
@@ -140,7 +141,16 @@ func (c *cluster) print(t testing.TB) []string {
 // the cloud has no more than these.
 func (c *cluster) follows(n int) {
 	c.t.Helper()
+	hasSurplus := false
+	defer func() {
+		if hasSurplus { // A droplet was lost, or created twice.
+			rerun.Forbid(c.t, rerun.ViolatedInvariant)
+		}
+	}()
+
 	eventually(c.t, fmt.Sprintf("the tier is of %d", n), func() error {
+		have := len(c.droplets())
+		hasSurplus = have > n
 		for _, node := range c.Nodes {
 			seen, err := answersUntil(node, func(seen map[string]int, asked int) bool { return len(seen) >= n || asked >= 10*n })
 			if err != nil {
@@ -150,8 +160,8 @@ func (c *cluster) follows(n int) {
 				return fmt.Errorf("%s spreads over %v, want %d", node.Name, seen, n)
 			}
 		}
-		if have := c.droplets(); len(have) != n {
-			return fmt.Errorf("DigitalOcean has %d droplets, want %d", len(have), n)
+		if have != n {
+			return fmt.Errorf("DigitalOcean has %d droplets, want %d", have, n)
 		}
 		return nil
 	})

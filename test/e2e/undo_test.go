@@ -35,6 +35,9 @@ func (c *cluster) deployAndKeep() {
 
 // TestUpgradeAndKeptDroplets: an upgrade replaces none of fb10ad2e's droplets, and keeps and restores them. As the leader again, that
 // version deletes kept droplets.
+//
+//test:tier release
+//test:part old-releases
 func TestUpgradeAndKeptDroplets(t *testing.T) {
 	t.Parallel()
 	versions := released.Versions()

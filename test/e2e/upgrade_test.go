@@ -20,6 +20,8 @@ import (
 
 // TestUpgrade: under load and during a rollout, a cluster of each released version is upgraded node by node, and rolled back node by node.
 // The command lines of both versions scale it throughout. Tokens, backups and audit trails stay valid.
+//
+//test:part old-releases
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	for _, version := range released.Sample() {

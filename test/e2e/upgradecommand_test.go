@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"debug/elf"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -22,9 +21,8 @@ import (
 	"github.com/doproxy/doproxy/cloud/dosim/machine/machinetest"
 	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/testutil/released"
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 )
-
-var allUpgrades = flag.Bool("all-upgrades", false, "also run the slow tests of `doproxy upgrade` on machines")
 
 // upgrading is a cluster of machines, and the laptop that upgrades it.
 type upgrading struct {
@@ -68,6 +66,7 @@ func (u *upgrading) underLoad() func() {
 		answered, failures := stop()
 		u.t.Logf("%d requests succeeded, %d failed", answered, len(failures))
 		if answered == 0 || len(failures) > 0 {
+			rerun.Forbid(u.t, rerun.FailedRequest)
 			u.t.Errorf("requests failed: %q", failures[:min(len(failures), 10)])
 		}
 	}
@@ -179,6 +178,8 @@ func (u *upgrading) checkRejectedDowngrades() {
 // installed although the command and the leader are killed.
 //
 //test:schedule alone (one lost request fails it)
+//test:tier release
+//test:part upgrades
 func TestUpgradeCommand(t *testing.T) {
 	t.Parallel()
 	previous, current := program(t, released.Newest().Program("doproxy")), program(t, "doproxy")
@@ -222,10 +223,10 @@ func TestUpgradeCommand(t *testing.T) {
 	}
 }
 
+//test:schedule alone (one lost request fails it)
+//test:tier release
+//test:part upgrades
 func TestUpgradeCommandFaults(t *testing.T) {
-	if !*allUpgrades {
-		t.Skip("needs -all-upgrades")
-	}
 	previous := withoutInstaller(t)
 	u := launchForUpgrade(t, "--program", previous)
 	defer u.underLoad()()
@@ -252,10 +253,11 @@ func TestUpgradeCommandFaults(t *testing.T) {
 }
 
 // TestUpgradeCommandWithReplacement checks that a replacement gets the current binary and token, and can be upgraded.
+//
+//test:schedule alone (one lost request fails it)
+//test:tier release
+//test:part upgrades
 func TestUpgradeCommandWithReplacement(t *testing.T) {
-	if !*allUpgrades {
-		t.Skip("needs -all-upgrades")
-	}
 	u := launchForUpgrade(t)
 	defer u.underLoad()()
 	u.upgrade(0, "now runs", nil, u.variant("next"))
@@ -282,11 +284,12 @@ func TestUpgradeCommandWithReplacement(t *testing.T) {
 }
 
 // TestUpgradeCommandWithPackage upgrades a cluster made by setup, which has no remote API.
+//
+//test:schedule alone (one lost request fails it)
+//test:tier release
+//test:part upgrades
 func TestUpgradeCommandWithPackage(t *testing.T) {
-	if !*allUpgrades {
-		t.Skip("needs -all-upgrades")
-	}
-	hub, deb := machinetest.Start(t), debianPackage(t)
+	hub, deb := startHub(t), debianPackage(t)
 	l := &laptop{t: t, hub: hub, home: t.TempDir(), cloud: hub.StartCloud(dosim.Options{DropletPort: 80})}
 	u := &upgrading{laptop: l, cluster: &packaged{T: t, cloud: l.cloud}}
 	u.cluster.setUp(deb)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -42,6 +43,7 @@ func TestScaleInAfterReloads(t *testing.T) {
 		t.Helper()
 		fmt.Fprintln(conn, text)
 		if got, err := lines.ReadString('\n'); err != nil || got != text+"\n" {
+			rerun.Forbid(t, rerun.FailedRequest)
 			t.Fatalf("the tunnel gave %q, %v", got, err)
 		}
 	}
@@ -72,12 +74,14 @@ func TestScaleInAfterReloads(t *testing.T) {
 		return nil
 	})
 	if err := <-slow; err != nil {
+		rerun.Forbid(t, rerun.FailedRequest)
 		t.Fatalf("the slow request: %v", err)
 	}
 	ask()
 	echo("after")
 	select {
 	case r := <-deleted:
+		rerun.Forbid(t, rerun.ViolatedInvariant)
 		t.Fatalf("the droplet is gone, and a connection is open: %s%s", r.stdout, r.stderr)
 	default:
 	}

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/testutil/need"
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 )
 
 var (
@@ -46,10 +47,11 @@ var (
 // sample has the rows that the full tier runs. None of them waits for a warning, which takes a minute to page.
 var sample = []string{"public-network/both/raft", "private-network/bystander/raft", "public-network/leader/etcd", "tight-firewall/all/raft"}
 
-// TestFaults runs a sample of the matrix, or the rows that -rows selects.
+// TestFaults runs the matrix or its sample, or the rows that -rows selects.
 //
 //test:tier full (root)
 //test:schedule quiet (leases of two seconds)
+//test:part faults
 func TestFaults(t *testing.T) {
 	program(t)
 	need.Installed(t, "haproxy")
@@ -87,35 +89,20 @@ func raisePriority(t *testing.T) {
 	}
 }
 
-// stall is a pause of this machine that can start an election or fail a request, whatever the fault is.
-const stall = 500 * time.Millisecond
-
-// runRow runs a row as a subtest. If it fails and the machine has stalled meanwhile, the result says nothing, and it is repeated once.
+// runRow runs a row as a subtest. A pause of this machine can start an election or fail a request, so a failure names the longest.
 func runRow(t *testing.T, r row, d depth, results *results) {
-	for _, isLastAttempt := range []bool{false, true} {
-		isInconclusive := false
-		t.Run(r.name(), func(t *testing.T) {
-			var measured timings
-			defer func() { results.add(r, t.Failed(), measured) }()
+	t.Run(r.name(), func(t *testing.T) {
+		var measured timings
+		defer func() { results.add(r, t.Failed(), measured) }()
 
-			s := startScene(t, r)
-			longestPause := s.watchPauses()
-			measured, err := s.play(d)
-			if err == nil {
-				return
-			}
-
-			isInconclusive = longestPause() >= stall && !isLastAttempt
-			if isInconclusive {
-				t.Logf("repeating the row, because this machine stalled for %s:\n%v", seconds(longestPause()), err)
-				return
-			}
+		s := startScene(t, r)
+		longestPause := s.watchPauses()
+		measured, err := s.play(d)
+		if err != nil {
+			rerun.Forbid(t, rerun.ViolatedInvariant)
 			t.Errorf("%v\nthe longest pause of this machine was %s", err, seconds(longestPause()))
-		})
-		if !isInconclusive {
-			return
 		}
-	}
+	})
 }
 
 // watchPauses returns a function that reports the longest time for which this process has not run since.
@@ -132,7 +119,7 @@ func (c *cluster) watchPauses() (longest func() time.Duration) {
 
 func selectRows(t *testing.T) ([]row, depth) {
 	pattern, d := *rowsFlag, fullDepth
-	if pattern == "" {
+	if pattern == "" && need.IsSampling() {
 		pattern = "^(" + strings.Join(sample, "|") + ")$"
 		d = sampleDepth
 	}

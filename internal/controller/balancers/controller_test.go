@@ -153,6 +153,8 @@ func TestStalledRestartDoesNotPreventRepair(t *testing.T) {
 }
 
 // TestRecoveryDuringReplacement loses the bootstrap key. A machine that has joined stays, and another is replaced without a backoff.
+//
+//test:race
 func TestRecoveryDuringReplacement(t *testing.T) {
 	for phase, want := range map[inventory.MachinePhase]string{inventory.MachineBooting: "1 3 5", inventory.MachineJoining: "1 3 4"} {
 		run(t, func(w *world) {
@@ -227,6 +229,7 @@ func TestLateCreateIsDeleted(t *testing.T) {
 	})
 }
 
+//test:race
 func TestDrainWaitsAndYieldsToALoss(t *testing.T) {
 	run(t, func(w *world) {
 		time.Sleep(time.Hour)

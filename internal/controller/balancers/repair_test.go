@@ -53,6 +53,8 @@ func TestStuckAdditionYieldsToARepair(t *testing.T) {
 }
 
 // Only the first attempt yields to the second repair, so that slow machines are still completed.
+//
+//test:race
 func TestSlowAdditionsCompleteTwoRepairs(t *testing.T) {
 	run(t, func(w *world) {
 		w.scale(5)

@@ -129,6 +129,8 @@ func TestNewResourcesAreNotFound(t *testing.T) {
 }
 
 // TestDropletLimit: the plan checks the limit if the token may read it. Otherwise the first rejection ends the launch.
+//
+//test:race
 func TestDropletLimit(t *testing.T) {
 	const limited, fix = "limited-token", "request a higher limit"
 	w := newWorld(t, dosim.Options{DropletLimit: 4, LimitedTokens: map[string][]string{

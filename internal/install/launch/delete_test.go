@@ -12,6 +12,8 @@ import (
 )
 
 // TestClusterDelete checks that only a confirmed command that names the cluster deletes it.
+//
+//test:race
 func TestClusterDelete(t *testing.T) {
 	w := newWorld(t, dosim.Options{})
 	w.must("--region", "nyc3", "--nodes", "1", "--yes", w.file(""))

@@ -122,6 +122,8 @@ func TestLaunchReusesAddress(t *testing.T) {
 }
 
 // TestLostQuorum recovers the store on the survivor with the latest log, and replaces the lost load balancers.
+//
+//test:race
 func TestLostQuorum(t *testing.T) {
 	w, address := launched(t, "--nodes", "5")
 	w.deleteNamed("doproxy-lb-1", "doproxy-lb-2", "doproxy-lb-4")

@@ -61,6 +61,8 @@ func checkMade(t *testing.T, w *world) {
 }
 
 // TestLaunch makes a cluster, shows that another run changes nothing, replaces a load balancer, adds two, and removes all.
+//
+//test:race
 func TestLaunch(t *testing.T) {
 	w := newWorld(t, dosim.Options{})
 	before := w.account()
@@ -100,6 +102,8 @@ func TestLaunch(t *testing.T) {
 }
 
 // TestOwnKey logs in with a key that the user has at DigitalOcean and in an ssh-agent. It stays there.
+//
+//test:race
 func TestOwnKey(t *testing.T) {
 	w := newWorld(t, dosim.Options{})
 	_, key, err := ed25519.GenerateKey(rand.Reader)
@@ -196,6 +200,8 @@ func TestInterrupted(t *testing.T) {
 }
 
 // TestLostAnswers loses the answer to each change at DigitalOcean, once. The run goes on by itself.
+//
+//test:race
 func TestLostAnswers(t *testing.T) {
 	w := newWorld(t, dosim.Options{ListLag: 20 * time.Millisecond})
 	before, lost := w.account(), map[string]int{}

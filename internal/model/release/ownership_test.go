@@ -38,6 +38,8 @@ type listedPackage struct {
 }
 
 // TestOnlyThisPackageChangesRollouts type-checks every package of the program that imports the records.
+//
+//test:schedule compiling
 func TestOnlyThisPackageChangesRollouts(t *testing.T) {
 	all, fset := listPackages(t), token.NewFileSet()
 	exports := importer.ForCompiler(fset, "gc", func(path string) (io.ReadCloser, error) { return os.Open(all[path].Export) })

@@ -40,7 +40,7 @@ func Built(tb testing.TB, name string) string {
 	switch first, _, _ := strings.Cut(name, "/"); first {
 	case "doproxy", "dosim":
 		target = "build"
-	case "package", "released":
+	case "package", "released", "examples":
 		target = first
 	}
 	Missing(tb, "bin/"+name, target)

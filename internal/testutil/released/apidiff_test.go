@@ -35,6 +35,8 @@ var module = map[string]string{
 }
 
 // TestGoAPICheck runs the check of `make breaking` on changes of each kind.
+//
+//test:schedule compiling
 func TestGoAPICheck(t *testing.T) {
 	apidiff := need.Built(t, "apicheck")
 	script, err := filepath.Abs("../../../tools/apidiff/check.sh")

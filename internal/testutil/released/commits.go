@@ -24,10 +24,10 @@ func Versions() (all []Version) {
 	return all
 }
 
-// Sample returns the versions on which to run whole clusters: all of them, or while sampling the oldest and the newest.
+// Sample returns the versions on which to run whole clusters: all of them, or while sampling only the newest.
 func Sample() []Version {
 	if need.IsSampling() {
-		return []Version{Oldest(), Newest()}
+		return []Version{Newest()}
 	}
 	return Versions()
 }

@@ -16,11 +16,12 @@ import (
 //
 //	//test:tier full (whole machines)
 //	//test:schedule alone
+//	//test:part runbooks
 //	//test:race
 const directivePrefix = "//test:"
 
 // directiveLike matches directives, and those that a space after the slashes would turn into ordinary comments.
-var directiveLike = regexp.MustCompile(`^(//test:|// test:(tier|schedule|race)\b)`)
+var directiveLike = regexp.MustCompile(`^(//test:|// test:(tier|part|schedule|race)\b)`)
 
 // tier says which make target runs a test.
 type tier string
@@ -28,19 +29,25 @@ type tier string
 const (
 	// core is the default. Its tests are quick, and need no whole machines, browser, old release or root.
 	core tier = "core"
-	// full has all other tests.
+	// full has the other tests that every change must pass.
 	full tier = "full"
+	// release has the tests that run only in their part of `make test-release`.
+	release tier = "release"
 )
 
-var tiers = []tier{core, full}
+var tiers = []tier{core, full, release}
 
 // timeout limits the time of one package, so that a hung test ends with its stack traces. It is generous, because background tests
 // get little CPU time on a busy machine.
 func (t tier) timeout() time.Duration {
-	if t == core {
+	switch t {
+	case core:
 		return 20 * time.Minute
+	case full:
+		return 40 * time.Minute
+	default:
+		return time.Hour
 	}
-	return 70 * time.Minute
 }
 
 // schedule says what may run beside a test.
@@ -49,6 +56,8 @@ type schedule string
 const (
 	// normal is the default: the test tolerates a busy machine.
 	normal schedule = "normal"
+	// compiling tests run the compiler, so they end before the first test in real time starts.
+	compiling schedule = "compiling"
 	// idle tests mostly wait, so they run beside the normal ones without taking their turns.
 	idle schedule = "idle"
 	// quiet tests have leases or health checks of a second or two, so they start when the normal and idle ones have ended.
@@ -59,13 +68,15 @@ const (
 	background schedule = "background"
 )
 
-var schedules = []schedule{normal, idle, quiet, alone, background}
+var schedules = []schedule{normal, compiling, idle, quiet, alone, background}
 
 // traits are what directives declare.
 type traits struct {
 	tier     tier
 	schedule schedule
-	// isRaced selects a test for the race detector in a package that cannot run under it as a whole.
+	// part names the part of `make test-release` that runs the test. A test of another tier runs there again, with its whole matrix.
+	part string
+	// isRaced selects a test for the race detector in a package that does not run under it as a whole.
 	isRaced bool
 }
 
@@ -77,6 +88,10 @@ func (t *traits) applyComment(files *token.FileSet, doc *ast.CommentGroup) error
 		if err := t.apply(line.Text); err != nil {
 			return fmt.Errorf("%s: %w", files.Position(line.Pos()), err)
 		}
+	}
+	if t.tier == release && t.part == "" {
+		return fmt.Errorf("%s: nothing runs a test of the release tier without a part: add %spart NAME",
+			files.Position(doc.Pos()), directivePrefix)
 	}
 	return nil
 }
@@ -94,6 +109,12 @@ func (t *traits) apply(line string) error {
 		return setOneOf(&t.tier, name, tier(value), tiers)
 	case "schedule":
 		return setOneOf(&t.schedule, name, schedule(value), schedules)
+	case "part":
+		if value == "" {
+			return errors.New(directivePrefix + "part needs the name of a part in test/release.mk")
+		}
+		t.part = value
+		return nil
 	case "race":
 		if value != "" {
 			return errors.New(directivePrefix + "race takes no value: put a reason in parentheses")
@@ -101,7 +122,7 @@ func (t *traits) apply(line string) error {
 		t.isRaced = true
 		return nil
 	default:
-		return fmt.Errorf("%s%s is unknown: use tier, schedule or race", directivePrefix, name)
+		return fmt.Errorf("%s%s is unknown: use tier, part, schedule or race", directivePrefix, name)
 	}
 }
 

@@ -1,76 +1,109 @@
 package main
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
+	"os/exec"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
+
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 )
 
-// event is a line of `go test -json`. Its Test is empty for a package, and has a slash for a subtest.
+// event is a line of test2json's output. Its Test is empty for a package, and has a slash for a subtest.
 type event struct {
 	testID
 
-	Action  action
-	Output  string
-	Elapsed float64 // in seconds
+	Action action
+	Output string
+	// Key and Value are those of an attribute.
+	Key, Value string
+	Time       time.Time
 }
 
 // action is the kind of an event.
 type action string
 
 const (
-	actionRun         action = "run"
-	actionPause       action = "pause"
-	actionContinue    action = "cont"
-	actionOutput      action = "output"
-	actionBuildOutput action = "build-output"
-	actionPass        action = "pass"
-	actionFail        action = "fail"
-	actionSkip        action = "skip"
+	actionRun       action = "run"
+	actionPause     action = "pause"
+	actionContinue  action = "cont"
+	actionOutput    action = "output"
+	actionAttribute action = "attr"
+	actionPass      action = "pass"
+	actionFail      action = "fail"
+	actionSkip      action = "skip"
 )
 
 // slowTest is the duration from which a test that passes gets a line of its own.
 const slowTest = 20 * time.Second
 
 // framing matches the lines that `go test -v` puts around a test's own output. Its last group is the test's name.
-var framing = regexp.MustCompile(`^\s*(?:=== (?:RUN|PAUSE|CONT|NAME) +|--- (?:PASS|FAIL|SKIP): )(\S+)`)
+var framing = regexp.MustCompile(`^\s*(?:=== (?:RUN|PAUSE|CONT|NAME|ATTR) +|--- (?:PASS|FAIL|SKIP): )(\S+)`)
+
+// finalOutput matches what a data race, a panic or a counterexample to a property prints, also in the log of another process.
+var finalOutput = regexp.MustCompile(`DATA RACE|race detected|\bpanic(ked)?\b|fatal error:|\[rapid\] (failed|flaky)`)
+
+// requestError matches a test's message about a single request, which passes through no client that would call rerun.Forbid: an error
+// of net/http, or a status with which HAProxy reports a failure.
+var requestError = regexp.MustCompile(`(?m)^ +\w+\.go:\d+:.*(\b(Get|Head|Post|Put) "https?://|[ "{(\[]50[234]\b)`)
 
 // tracker turns the events of one job into results. It keeps each test's output until the test ends, and shows it only for a failure.
 type tracker struct {
 	report *report
-	// output has the lines of the packages, tests and subtests that have not ended.
+	pkg    testID
+	began  time.Time
+	// output has the lines of the package, and of the tests and subtests that have not ended.
 	output map[testID][]string
-	// running has the tests and subtests that have begun, and neither ended nor paused to wait for their turn.
-	running map[testID]bool
+	// running has the tests and subtests that have begun, and neither ended nor paused to wait for their turn, with the time since
+	// which they run. Go's own durations leave out parallel subtests.
+	running map[testID]time.Time
+	// runs has what is known of the top-level tests that have not ended.
+	runs map[testID]*result
+	// ended counts the top-level tests by their status.
+	ended map[status]int
 }
 
-func (r *report) newTracker() *tracker {
-	return &tracker{report: r, output: map[testID][]string{}, running: map[testID]bool{}}
+func (r *report) newTracker(pkg string) *tracker {
+	return &tracker{
+		report: r, pkg: testID{Package: pkg}, began: time.Now(),
+		output: map[testID][]string{}, running: map[testID]time.Time{}, runs: map[testID]*result{}, ended: map[status]int{},
+	}
 }
 
 func (t *tracker) handle(e event) {
+	e.Package = t.pkg.Package
+
 	switch e.Action {
-	case actionBuildOutput:
-		t.report.printf("%s", e.Output)
 	case actionRun, actionContinue:
-		t.running[e.testID] = true
+		t.running[e.testID] = e.Time
 		t.report.markRunning(e.testID)
 	case actionPause:
 		delete(t.running, e.testID)
 		t.report.markPaused(e.testID)
+	case actionAttribute:
+		if e.Key == rerun.Attribute {
+			t.runOf(e.testID).NoRerun = e.Value
+		}
 	case actionOutput:
 		if !e.isFraming() {
 			t.output[e.testID] = append(t.output[e.testID], e.Output)
 		}
 	case actionPass, actionFail, actionSkip:
-		if e.Test == "" {
-			t.endPackage(e)
-		} else {
+		if e.Test != "" { // The package's result is its exit status.
 			t.endTest(e)
 		}
 	}
+}
+
+// runOf returns the current run of a test, or of a subtest's top-level test.
+func (t *tracker) runOf(id testID) *result {
+	if t.runs[id.root()] == nil {
+		t.runs[id.root()] = &result{testID: id.root(), Status: statusPassed}
+	}
+	return t.runs[id.root()]
 }
 
 // takeOutput returns what a test or package has printed, and forgets it.
@@ -81,59 +114,109 @@ func (t *tracker) takeOutput(id testID) string {
 }
 
 func (t *tracker) endTest(e event) {
-	output := t.takeOutput(e.testID)
+	took := e.Time.Sub(cmp.Or(t.running[e.testID], e.Time)).Round(10 * time.Millisecond)
 	delete(t.running, e.testID)
-	t.report.setResult(e.testID, e.Action)
 
 	switch e.Action {
 	case actionFail:
-		t.report.printf("--- FAIL: %s (%s)\n%s", e.testID, e.duration(), output)
+		t.failTest(e.testID, took.String())
 	case actionSkip:
+		output := t.takeOutput(e.testID)
 		lastLine := output[strings.LastIndex(output, "\n")+1:]
 		t.report.addSkip(e.testID, strings.TrimSpace(lastLine))
 	default:
-		t.keepDirectOutput(e.Package, output)
-		if e.duration() >= slowTest && !e.isSubtest() {
-			t.report.printProgress(fmt.Sprintf("ok    %s (%s)", e.testID, e.duration()))
-		}
+		t.keepDirectOutput(t.takeOutput(e.testID))
 	}
+	if e.isSubtest() {
+		return
+	}
+
+	run := t.runOf(e.testID)
+	run.Seconds = float64(took.Milliseconds()) / 1000
+	if e.Action == actionSkip {
+		run.Status = statusSkipped
+	}
+	t.endRun(run)
+
+	if run.Status == statusPassed && took >= slowTest {
+		t.report.printProgress(fmt.Sprintf("ok    %s (%s)", e.testID, took.Round(time.Second)))
+	}
+}
+
+func (t *tracker) failTest(id testID, remark string) {
+	output := t.takeOutput(id)
+	text := fmt.Sprintf("--- FAIL: %s (%s)\n%s\n", id, remark, output)
+	t.report.printf("%s", text)
+
+	run := t.runOf(id)
+	run.Status = statusFailed
+	run.Output += text
+	run.failed = append(run.failed, id)
+	if requestError.MatchString(output) {
+		run.NoRerun = string(rerun.FailedRequest)
+	}
+	if sign := finalOutput.FindString(output); sign != "" {
+		run.NoRerun = fmt.Sprintf("the output has %q", sign)
+	}
+}
+
+func (t *tracker) endRun(run *result) {
+	delete(t.runs, run.testID)
+	t.ended[run.Status]++
+	t.report.addRun(*run)
 }
 
 // keepDirectOutput moves what a passed test wrote without t.Log, which indents, to its package. The go command attributes such lines to
 // whichever parallel test spoke last, so they may explain the failure of another.
-func (t *tracker) keepDirectOutput(pkg, output string) {
-	id := testID{Package: pkg}
+func (t *tracker) keepDirectOutput(output string) {
 	for line := range strings.Lines(output) {
 		if !strings.HasPrefix(line, "    ") {
-			t.output[id] = append(t.output[id], strings.TrimSuffix(line, "\n")+"\n")
+			t.output[t.pkg] = append(t.output[t.pkg], strings.TrimSuffix(line, "\n")+"\n")
 		}
 	}
 }
 
-func (t *tracker) endPackage(e event) {
-	t.endInterruptedTests(e.Package)
-	output := t.takeOutput(e.testID)
+// endJob takes the error with which the test binary ended.
+func (t *tracker) endJob(err error) {
+	t.endInterruptedTests()
 
-	switch {
-	case e.Action == actionFail:
-		t.report.printf("%s", output)
-		t.report.failPackage(e.Package, "it failed outside its tests")
-	case !t.report.hasResults(e.Package): // TestMain exited early, and may have said why.
-		t.report.printf("%s", output)
-	case strings.Contains(output, "\t(cached)"):
-		t.report.printProgress(fmt.Sprintf("ok    %s (cached)", e.testID))
-	default:
-		t.report.printProgress(fmt.Sprintf("ok    %s (%s)", e.testID, e.duration()))
+	texts := []string{t.takeOutput(t.pkg)}
+	for id := range t.output { // written after a test had ended
+		texts = append(texts, t.takeOutput(id))
+	}
+	output := strings.Join(texts, "\n")
+
+	if err == nil && len(t.ended) > 0 {
+		t.report.printProgress(fmt.Sprintf("ok    %s (%s)", t.pkg, time.Since(t.began).Round(100*time.Millisecond)))
+		return
+	}
+	t.report.printf("%s", output) // If TestMain exited early, it may have said why.
+
+	if err != nil && !t.isExplainedByTests(err, output) {
+		t.report.failPackage(t.pkg.Package, "it failed outside its tests: "+err.Error())
 	}
 }
 
+// isExplainedByTests reports whether the binary ended as it does when tests have failed, and nothing else is wrong.
+func (t *tracker) isExplainedByTests(err error, output string) bool {
+	if t.ended[statusFailed] == 0 || finalOutput.MatchString(output) {
+		return false
+	}
+	exit, hasExited := errors.AsType[*exec.ExitError](err)
+	return hasExited && exit.ExitCode() == 1
+}
+
 // endInterruptedTests fails the tests that were running when a panic, a timeout or a signal ended their package.
-func (t *tracker) endInterruptedTests(packages ...string) {
-	for id := range t.running {
-		if slices.Contains(packages, id.Package) {
-			delete(t.running, id)
-			t.report.setResult(id, actionFail)
-			t.report.printf("--- FAIL: %s (interrupted)\n%s", id, t.takeOutput(id))
+func (t *tracker) endInterruptedTests() {
+	for id, began := range t.running {
+		run := t.runOf(id)
+		run.NoRerun = "the process ended"
+		run.Seconds = max(run.Seconds, since(began).Seconds())
+		t.failTest(id, "interrupted")
+	}
+	for _, run := range t.runs {
+		if run.Status == statusFailed {
+			t.endRun(run)
 		}
 	}
 }
@@ -142,10 +225,6 @@ func (t *tracker) endInterruptedTests(packages ...string) {
 func (e event) isFraming() bool {
 	match := framing.FindStringSubmatch(e.Output)
 	return match != nil && match[1] == e.Test
-}
-
-func (e event) duration() time.Duration {
-	return time.Duration(e.Elapsed * float64(time.Second)).Round(100 * time.Millisecond)
 }
 
 func (id testID) isSubtest() bool { return strings.Contains(id.Test, "/") }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -9,22 +8,24 @@ import (
 	"go/doc"
 	"go/parser"
 	"go/token"
-	"os"
-	"os/exec"
+	"go/types"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 // testID names a test, an example or a fuzz target. The go command's events have the same two members.
 type testID struct {
-	Package string
-	Test    string
+	Package string `json:"package"`
+	Test    string `json:"test"`
 }
 
 type test struct {
 	testID
 	traits
+
+	dir string // of its package
 }
 
 // listedPackage is a package as `go list` describes it.
@@ -37,16 +38,13 @@ type listedPackage struct {
 
 // findTests returns everything that `go test` would run in the packages.
 func findTests(ctx context.Context, dir string, patterns []string) ([]test, error) {
-	list := exec.CommandContext(ctx, "go", append([]string{"list", "-json=ImportPath,Dir,TestGoFiles,XTestGoFiles"}, patterns...)...)
-	list.Dir = dir
-	list.Stderr = os.Stderr
-	out, err := list.Output()
+	out, err := runGo(ctx, dir, append([]string{"list", "-find", "-json=ImportPath,Dir,TestGoFiles,XTestGoFiles"}, patterns...)...)
 	if err != nil {
 		return nil, fmt.Errorf("list the packages: %w", err)
 	}
 
 	var all []test
-	for packages := json.NewDecoder(bytes.NewReader(out)); packages.More(); {
+	for packages := json.NewDecoder(strings.NewReader(out)); packages.More(); {
 		var p listedPackage
 		if err := packages.Decode(&p); err != nil {
 			return nil, fmt.Errorf("read the list of packages: %w", err)
@@ -85,7 +83,7 @@ func (p listedPackage) readTests() ([]test, error) {
 
 	var tests []test
 	for _, f := range functions {
-		t := test{testID{p.ImportPath, f.Name.Name}, defaults}
+		t := test{testID{p.ImportPath, f.Name.Name}, defaults, p.Dir}
 		if err := t.applyComment(positions, f.Doc); err != nil {
 			return nil, err
 		}
@@ -129,12 +127,18 @@ func testFunctions(file *ast.File) (functions []*ast.FuncDecl) {
 		if !isFunction || f.Recv != nil {
 			continue
 		}
-		isTest := testName.MatchString(f.Name.Name) && f.Name.Name != "TestMain"
+		isTest := testName.MatchString(f.Name.Name) && !takesTestingM(f)
 		if isTest || hasOutput[f.Name.Name] {
 			functions = append(functions, f)
 		}
 	}
 	return functions
+}
+
+// takesTestingM tells the usual TestMain from an ordinary test of that name.
+func takesTestingM(f *ast.FuncDecl) bool {
+	parameters := f.Type.Params.List
+	return len(parameters) == 1 && strings.HasSuffix(types.ExprString(parameters[0].Type), "M")
 }
 
 // rejectStrayDirectives fails on a directive that would have no effect.

@@ -5,8 +5,8 @@ import (
 	"context"
 	_ "embed"
 	"encoding/json"
+	"errors"
 	"io"
-	"iter"
 	"os"
 	"os/exec"
 	"slices"
@@ -25,69 +25,48 @@ const backgroundNiceness = "10"
 //go:embed yield.sh
 var yieldScript string
 
-// job is one call of `go test`.
+// job is one process of a package's test binary.
 type job struct {
 	schedule schedule
-	packages []string
-	// tests select a part of a single package. A job without them runs its packages whole.
-	tests []string
+	pkg      string
+	dir      string
+	tests    []string
 }
 
-// planJobs returns the jobs that run each selected test once. Whole packages of one schedule share a job, because each call of the go
-// command loads all dependencies again.
-func planJobs(all, selected []test) (jobs []job) {
-	allNames := namesByPackage(all)
-	for _, s := range schedules {
-		scheduled := filter(selected, func(t test) bool { return t.schedule == s })
-		jobs = append(jobs, planSchedule(s, allNames, scheduled)...)
+// planJobs returns a job for each package and schedule. The largest come first, so that no stage ends with one long job.
+func planJobs(tests []test) (jobs []job) {
+	for _, t := range tests {
+		i := slices.IndexFunc(jobs, func(j job) bool { return j.pkg == t.Package && j.schedule == t.schedule })
+		if i < 0 {
+			i = len(jobs)
+			jobs = append(jobs, job{schedule: t.schedule, pkg: t.Package, dir: t.dir})
+		}
+		jobs[i].tests = append(jobs[i].tests, t.Test)
 	}
+	slices.SortStableFunc(jobs, func(a, b job) int { return len(b.tests) - len(a.tests) })
 	return jobs
 }
 
-func planSchedule(s schedule, allNames map[string][]string, scheduled []test) (jobs []job) {
-	names := namesByPackage(scheduled)
-	shared := job{schedule: s}
+// runner runs compiled tests.
+type runner struct {
+	options
 
-	for _, pkg := range packagesOf(scheduled) {
-		isWhole := len(names[pkg]) == len(allNames[pkg])
-		if isWhole && s != alone {
-			shared.packages = append(shared.packages, pkg)
-		} else {
-			jobs = append(jobs, job{schedule: s, packages: []string{pkg}, tests: names[pkg]})
-		}
-	}
-
-	if len(shared.packages) == 0 {
-		return jobs
-	}
-	return append([]job{shared}, jobs...)
-}
-
-func namesByPackage(tests []test) map[string][]string {
-	names := map[string][]string{}
-	for _, t := range tests {
-		names[t.Package] = append(names[t.Package], t.Test)
-	}
-	return names
-}
-
-// packagesOf returns the packages of tests that are in the order of findTests.
-func packagesOf(tests []test) (packages []string) {
-	for _, t := range tests {
-		packages = append(packages, t.Package)
-	}
-	return slices.Compact(packages)
+	converter string            // the path of Go's test2json
+	binaries  map[string]string // by package
 }
 
 // runStages runs all jobs, even after one has failed. The comments on the schedules give the reasons for this order.
-func runStages(ctx context.Context, o options, jobs []job, r *report) {
+func (rn *runner) runStages(ctx context.Context, jobs []job, r *report) {
+	stopReminding := r.remindEvery(reminderInterval)
+	defer stopReminding()
+
 	runSchedule := func(s schedule, concurrently int) {
 		var running sync.WaitGroup
 		turns := make(chan struct{}, concurrently)
 		for _, j := range filter(jobs, func(j job) bool { return j.schedule == s }) {
 			turns <- struct{}{}
 			running.Go(func() {
-				j.run(ctx, o, r)
+				rn.runJob(ctx, j, r)
 				<-turns
 			})
 		}
@@ -95,43 +74,43 @@ func runStages(ctx context.Context, o options, jobs []job, r *report) {
 	}
 
 	var computing, waiting sync.WaitGroup
-	computing.Go(func() { runSchedule(background, o.cores) })
+	computing.Go(func() { runSchedule(background, rn.cores) })
+	runSchedule(compiling, rn.cores)
 
-	waiting.Go(func() { runSchedule(idle, o.cores) })
-	runSchedule(normal, o.cores+1)
+	waiting.Go(func() { runSchedule(idle, rn.cores) })
+	runSchedule(normal, rn.cores+1)
 	waiting.Wait()
 
-	runSchedule(quiet, 2*o.cores)
+	runSchedule(quiet, rn.parallelism())
 	runSchedule(alone, 1)
 	computing.Wait()
 }
 
-func (j job) command(ctx context.Context, o options) *exec.Cmd {
-	parallel := 2 * o.cores // Tests of processes and stores wait most of the time.
-	if j.schedule == idle {
-		parallel = o.cores
-	}
-	packages := o.cores
-	if j.schedule == quiet {
-		packages = 2 * o.cores
-	}
-
-	// golangci-lint vets.
-	args := []string{"go", "test", "-json", "-vet=off", "-p=" + strconv.Itoa(packages)}
-	if !strings.Contains(os.Getenv("GOFLAGS"), "-timeout") {
-		args = append(args, "-timeout="+o.tier.timeout().String())
-	}
+// parallelism returns how many tests may overlap. Those of processes and stores wait most of the time, except under the race detector.
+func (o options) parallelism() int {
 	if o.race {
-		args = append(args, "-race", "-short")
-		parallel = 1
+		return o.cores
 	}
-	args = append(args, "-parallel="+strconv.Itoa(parallel))
-	if j.tests != nil {
-		args = append(args, "-run=^("+strings.Join(j.tests, "|")+")$")
-	}
-	args = append(args, j.packages...)
+	return 2 * o.cores
+}
 
-	env := append(os.Environ(), need.TierVariable+"="+string(o.tier), "GOGC=400")
+func (rn *runner) command(ctx context.Context, j job) *exec.Cmd {
+	parallel := rn.parallelism()
+	if j.schedule == idle {
+		parallel = rn.cores
+	}
+	args := append([]string{
+		rn.binaries[j.pkg], "-test.v=test2json", "-test.paniconexit0",
+		"-test.timeout=" + rn.tier().timeout().String(),
+		"-test.parallel=" + strconv.Itoa(parallel),
+		"-test.short=" + strconv.FormatBool(rn.race),
+		"-test.run=^(" + strings.Join(j.tests, "|") + ")$",
+	}, rn.testFlags...)
+
+	env := []string{need.TierVariable + "=" + string(rn.tier()), "GOGC=400", need.MatricesVariable + "=sample"}
+	if rn.isRelease {
+		env = append(env, need.MatricesVariable+"=all")
+	}
 	if j.schedule == background {
 		args = append([]string{"sh", "-c", yieldScript, "yield.sh", backgroundNiceness}, args...)
 		// A second thread would cost simulated time a sixth more. Rare garbage collections are faster, but need a bound.
@@ -139,62 +118,65 @@ func (j job) command(ctx context.Context, o options) *exec.Cmd {
 	}
 
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	cmd.Dir = o.dir
-	cmd.Env = env
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // so that it removes its temporary files
+	cmd.Dir = j.dir
+	cmd.Env = append(cmd.Environ(), env...)
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	if j.schedule == background {
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 		// The terminal's signals do not reach the tests in that session.
 		cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) }
 	}
-	cmd.WaitDelay = 5 * time.Second
+	cmd.WaitDelay = 15 * time.Second
 	return cmd
 }
 
-// run passes the job's events to the report. A failure of the go command itself counts against the first package.
-func (j job) run(ctx context.Context, o options, r *report) {
-	cmd := j.command(ctx, o)
-	output, input := io.Pipe()
-	cmd.Stdout = input
-	cmd.Stderr = input
+// runJob passes the job's events to the report.
+func (rn *runner) runJob(ctx context.Context, j job, r *report) {
+	if ctx.Err() != nil {
+		return
+	}
+	t := r.newTracker(j.pkg)
+	t.endJob(rn.convertOutput(rn.command(ctx, j), t.handle))
+}
+
+// convertOutput runs a test binary, and turns its output into events.
+func (rn *runner) convertOutput(tests *exec.Cmd, handle func(event)) error {
+	text, textInput := io.Pipe()
+	tests.Stdout = textInput
+	tests.Stderr = textInput
+
+	converter := exec.Command(rn.converter, "-t")
+	converter.Stdin = text
+	converter.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // It outlasts Ctrl-C, and ends with its input.
+	events, err := converter.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	if err := converter.Start(); err != nil {
+		return err
+	}
 
 	ended := make(chan error, 1)
 	go func() {
-		err := cmd.Run()
-		_ = input.Close()
-		ended <- err
+		ended <- tests.Run()
+		_ = textInput.Close()
 	}()
 
-	hasReportedFailure := false
-	tracker := r.newTracker()
-	for e := range readEvents(output) {
-		tracker.handle(e)
-		hasReportedFailure = hasReportedFailure || e.Action == actionFail
-	}
-	tracker.endInterruptedTests(j.packages...)
-
-	if err := <-ended; err != nil && !hasReportedFailure {
-		r.failPackage(j.packages[0], "go test: "+err.Error())
-	}
-}
-
-// readEvents yields the lines of `go test -json`. A line that is not JSON, such as an error of the go command, becomes build output.
-func readEvents(output io.Reader) iter.Seq[event] {
-	return func(yield func(event) bool) {
-		lines := bufio.NewReader(output)
-		for {
-			line, err := lines.ReadBytes('\n')
-			if err != nil {
-				return
-			}
-
-			var e event
-			if json.Unmarshal(line, &e) != nil {
-				e = event{Action: actionBuildOutput, Output: string(line)}
-			}
-			if !yield(e) {
-				return
-			}
+	for lines := bufio.NewReader(events); ; {
+		line, err := lines.ReadBytes('\n')
+		if err != nil {
+			break
 		}
+		var e event
+		if json.Unmarshal(line, &e) != nil {
+			e = event{Action: actionOutput, Output: string(line)}
+		}
+		handle(e)
 	}
+	_ = text.Close() // If the converter was killed, the tests must not wait for it.
+
+	if err := converter.Wait(); err != nil {
+		return errors.Join(err, <-ended)
+	}
+	return <-ended
 }

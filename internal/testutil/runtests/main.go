@@ -1,9 +1,9 @@
-// Command runtests runs one tier of the tests for the Makefile, shows their progress and counts the results:
+// Command runtests runs a suite of tests for the Makefile, shows their progress and records the results:
 //
-//	runtests [-tier core|full] [-race] [PACKAGE...]
+//	runtests [FLAG...] [PACKAGE...]
 //
-// Each test declares its tier and its schedule in directives, which directives.go defines. The go command does the running, and takes
-// further flags from $GOFLAGS.
+// Each test declares its suites and its schedule in directives, which directives.go defines. All tests are compiled and linked before
+// the first one starts.
 package main
 
 import (
@@ -15,32 +15,30 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
-	"slices"
+	"strings"
 	"syscall"
 )
 
 // options are the command's flags and arguments.
 type options struct {
-	tier     tier
-	race     bool
-	patterns []string
-	dir      string // of the module; empty for the current folder
-	cores    int
+	selection
+
+	isRelease   bool
+	race        bool
+	deflakeRuns int
+	testFlags   []string
+	resultsFile string
+	dir         string // of the module; empty for the current folder
+	cores       int
 }
 
 // errFailed ends a run whose report already names the failures.
 var errFailed = errors.New("tests failed")
 
 func main() {
-	tierName := flag.String("tier", string(core), "the tier to run: core or full")
-	race := flag.Bool("race", false, "instead of a tier, run the tests with //test:race, one by one under the race detector")
-	flag.Parse()
-
-	o := options{tier: tier(*tierName), race: *race, patterns: flag.Args(), cores: runtime.NumCPU()}
-
 	// An interrupted run still shows the output of its running tests, and its counts.
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
-	err := run(ctx, o, os.Stdout)
+	err := run(ctx, parseFlags(), os.Stdout)
 	stop()
 
 	if err == nil {
@@ -52,53 +50,68 @@ func main() {
 	os.Exit(1)
 }
 
-func run(ctx context.Context, o options, out io.Writer) error {
-	if !slices.Contains(tiers, o.tier) {
-		return fmt.Errorf("-tier is %q: use one of %q", o.tier, tiers)
-	}
-	if len(o.patterns) == 0 {
-		o.patterns = []string{"./..."}
-	}
+func parseFlags() options {
+	o := options{cores: runtime.NumCPU()}
+	flag.StringVar(&o.suite, "suite", string(core), "the tests to run: core, full, race, all, or a part of the release tests")
+	flag.StringVar(&o.names, "run", "", "run only the top-level tests that match this regular expression")
+	flag.BoolVar(&o.isRelease, "release", false, "run whole matrices in place of samples")
+	flag.BoolVar(&o.race, "race", false, "use the race detector")
+	flag.Func("deflake", "run each test this many times while all cores are busy", o.setDeflakeRuns)
+	flag.StringVar(&o.resultsFile, "results", "bin/results/test.jsonl", "the file for each test's result and time")
+	testFlags := flag.String("flags", "", "further flags for the test binaries, separated by spaces")
+	flag.Parse()
 
-	all, err := findTests(ctx, o.dir, o.patterns)
+	o.testFlags = strings.Fields(*testFlags)
+	o.patterns = flag.Args()
+	return o
+}
+
+// tier returns the tier whose rules apply to the tests of this run.
+func (o options) tier() tier {
+	switch {
+	case o.isRelease:
+		return release
+	case o.suite == string(core):
+		return core
+	default:
+		return full
+	}
+}
+
+func run(ctx context.Context, o options, out io.Writer) error {
+	tests, err := o.selectTests(ctx, o.dir)
 	if err != nil {
 		return err
 	}
-	selected := filter(all, o.selects)
-	if o.race && len(selected) == 0 {
-		return fmt.Errorf("no test in %q has %srace", o.patterns, directivePrefix)
+
+	folder, err := os.MkdirTemp("", "runtests")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(folder)
+
+	fmt.Fprintf(out, "Compiling %s\n", countTests(len(tests)))
+	rn, err := compile(ctx, o, packagesOf(tests), folder)
+	if err != nil {
+		return err
 	}
 
-	r := newReport(out, selected)
-	stopReminding := r.remindEvery(reminderInterval)
-	runStages(ctx, o, planJobs(all, selected), r)
-	stopReminding()
+	r := newReport(out, tests)
+	if o.deflakeRuns > 0 {
+		rn.deflake(ctx, r)
+	} else {
+		rn.runStages(ctx, planJobs(tests), r)
+		r.failSkipsOfPart(o.suite)
+		rn.rerunFailures(ctx, r)
+	}
 
-	if !r.summarize(o.describeLeft(len(all) - len(selected))) {
+	writeErr := r.writeResults(o.resultsFile)
+	hasPassed := r.summarize(o.resultsFile)
+	if writeErr != nil {
+		return fmt.Errorf("write the results: %w", writeErr)
+	}
+	if !hasPassed {
 		return errFailed
 	}
-	return nil
-}
-
-func (o options) selects(t test) bool {
-	if o.race {
-		return t.isRaced
-	}
-	return t.tier == o.tier
-}
-
-// describeLeft says where the tests run that were not selected.
-func (o options) describeLeft(n int) string {
-	switch {
-	case o.race:
-		return fmt.Sprintf("Without %srace: %s.", directivePrefix, countTests(n))
-	case o.tier == core:
-		return fmt.Sprintf("Left to the full tier (make test-all): %s.", countTests(n))
-	default:
-		return fmt.Sprintf("In the core tier (make test): %s.", countTests(n))
-	}
-}
-
-func filter[T any](all []T, keep func(T) bool) []T {
-	return slices.DeleteFunc(slices.Clone(all), func(x T) bool { return !keep(x) })
+	return ctx.Err()
 }

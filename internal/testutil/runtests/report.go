@@ -21,19 +21,22 @@ type report struct {
 	out        io.Writer
 	hasPrinted bool // since the last reminder was due
 	planned    []test
-	results    map[testID]action
+	results    map[testID]*result
+	ended      int // tests with a result
 	running    map[testID]time.Time
-	skips      []string
-	// packageFailures has the reasons for which packages failed as a whole.
+	skips      map[testID]string // the reasons, of subtests too
+	// packageFailures has a message for each package that failed in a way that its failed tests do not explain.
 	packageFailures map[string]string
 }
 
 func newReport(out io.Writer, planned []test) *report {
 	r := &report{
 		began: time.Now(), out: out, planned: planned,
-		results: map[testID]action{}, running: map[testID]time.Time{}, packageFailures: map[string]string{},
+		results: map[testID]*result{}, running: map[testID]time.Time{}, skips: map[testID]string{}, packageFailures: map[string]string{},
 	}
-	r.printf("Running %s", countTests(len(planned)))
+	for _, t := range planned {
+		r.results[t.testID] = &result{testID: t.testID, Status: statusNotRun}
+	}
 	return r
 }
 
@@ -56,7 +59,7 @@ func (r *report) printf(format string, args ...any) {
 // printProgress prints a line after the time since the start and the number of tests that have ended.
 func (r *report) printProgress(line string) {
 	r.mu.Lock()
-	ended := len(r.results)
+	ended := r.ended
 	r.mu.Unlock()
 
 	r.printf("%6s %4d/%d  %s", since(r.began), ended, len(r.planned), line)
@@ -80,45 +83,36 @@ func (r *report) markPaused(id testID) {
 	delete(r.running, id)
 }
 
-func (r *report) setResult(id testID, result action) {
+// addRun records one run of a top-level test.
+func (r *report) addRun(run result) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	delete(r.running, id)
+	delete(r.running, run.testID)
 
-	// With -count, a test has several results, and a failure outweighs the others.
-	hasFailedBefore := r.results[id] == actionFail
-	if result == actionFail {
-		r.results[id.root()] = actionFail
-	} else if !hasFailedBefore && !id.isSubtest() {
-		r.results[id] = result
+	total := r.results[run.testID]
+	if total == nil {
+		r.packageFailures[run.Package] = run.String() + ": it ran, although it was not selected"
+		return
 	}
-}
-
-func (r *report) hasResults(pkg string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-
-	for id := range r.results {
-		if id.Package == pkg {
-			return true
-		}
+	if total.Runs == 0 {
+		r.ended++
 	}
-	return false
+	total.add(run)
 }
 
 func (r *report) addSkip(id testID, reason string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	r.skips = append(r.skips, id.String()+": "+reason)
+	r.skips[id] = reason
 }
 
 func (r *report) failPackage(pkg, reason string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	r.packageFailures[pkg] = reason
+	r.packageFailures[pkg] = testID{Package: pkg}.String() + ": " + reason
 }
 
 // remindEvery names the running tests after each interval without output, until the returned function is called.
@@ -160,46 +154,7 @@ func (r *report) remind() {
 		names = append(names, fmt.Sprintf("%s (%s)", id, since(running[id])))
 	}
 	if len(names) == 0 {
-		names = []string{"the go command"}
+		names = []string{"a package to start or end"}
 	}
 	r.printProgress("waiting for " + strings.Join(names, ", "))
-}
-
-// summarize prints what was skipped, what failed and the counts, and reports whether the run passed. All jobs must have ended.
-func (r *report) summarize(left string) bool {
-	counts := map[action]int{}
-	var failures []string
-	unexplained := maps.Clone(r.packageFailures) // by a failure of the package's tests
-
-	for id, result := range r.results {
-		counts[result]++
-		if result == actionFail {
-			failures = append(failures, id.String())
-			delete(unexplained, id.Package)
-		}
-	}
-
-	withoutResult := filter(r.planned, func(t test) bool { return r.results[t.testID] == "" })
-	for pkg, names := range namesByPackage(withoutResult) {
-		counts[actionFail] += len(names)
-		failures = append(failures, fmt.Sprintf("%s: %s did not run", testID{Package: pkg}, countTests(len(names))))
-		delete(unexplained, pkg)
-	}
-
-	for pkg, reason := range unexplained {
-		counts[actionFail]++
-		failures = append(failures, fmt.Sprintf("%s: %s", testID{Package: pkg}, reason))
-	}
-
-	r.printList("Skipped", r.skips)
-	r.printList("Failed", failures)
-	r.printf("\nFinished in %s. %s", since(r.began), left)
-	r.printf("%d passed, %d failed, %d skipped", counts[actionPass], counts[actionFail], counts[actionSkip])
-	return counts[actionFail] == 0
-}
-
-func (r *report) printList(title string, lines []string) {
-	if len(lines) > 0 {
-		r.printf("\n%s:\n  %s", title, strings.Join(slices.Sorted(slices.Values(lines)), "\n  "))
-	}
 }

@@ -1,7 +1,9 @@
+//test:schedule compiling
 package main
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -52,8 +54,16 @@ func (m module) write(name, text string) {
 }
 
 func (m module) run(tier tier) (string, error) {
+	return m.runWith(options{selection: selection{suite: string(tier)}})
+}
+
+func (m module) runWith(o options) (string, error) {
+	o.dir = m.dir
+	o.cores = 2
+	o.resultsFile = filepath.Join(m.dir, "results")
+
 	var out strings.Builder
-	err := run(m.t.Context(), options{tier: tier, dir: m.dir, cores: 2}, &out)
+	err := run(m.t.Context(), o, &out)
 	return out.String(), err
 }
 
@@ -116,9 +126,8 @@ func TestSample(t *testing.T) { record(t) }
 	})
 	m.write("slow/zzz_test.go", "//test:tier full\n//test:schedule background\npackage p\n")
 
-	wantText(t, m.mustRun(core), "m/mixed TestSkips: source_test.go:", "no IPv6",
-		"Left to the full tier (make test-all): 2 tests.\n3 passed, 0 failed, 1 skipped\n")
-	wantText(t, m.mustRun(full), "In the core tier (make test): 4 tests.\n2 passed, 0 failed, 0 skipped\n")
+	wantText(t, m.mustRun(core), "m/mixed TestSkips: source_test.go:", "no IPv6", "\n3 passed, 0 failed, 1 skipped\n")
+	wantText(t, m.mustRun(full), "\n2 passed, 0 failed, 0 skipped\n")
 
 	want := []string{"TestSame core", "TestSame full", "TestSameAndSlow full", "TestSample core"}
 	if diff := cmp.Diff(want, slices.Sorted(slices.Values(m.ran()))); diff != "" {
@@ -157,10 +166,13 @@ func TestAlone(t *testing.T) { record(t) }
 func TestQuiet(t *testing.T) { record(t) }
 
 func TestNormal(t *testing.T) { record(t) }
+
+//test:schedule compiling
+func TestCompiles(t *testing.T) { record(t) }
 `})
 	m.mustRun(core)
 
-	if diff := cmp.Diff([]string{"TestNormal core", "TestQuiet core", "TestAlone core"}, m.ran()); diff != "" {
+	if diff := cmp.Diff([]string{"TestCompiles core", "TestNormal core", "TestQuiet core", "TestAlone core"}, m.ran()); diff != "" {
 		t.Errorf("the order of the tests (-want +got):\n%s", diff)
 	}
 }
@@ -173,11 +185,11 @@ func TestEveryFailureFailsTheRun(t *testing.T) {
 	}{
 		"a subtest fails": {
 			`func TestA(t *testing.T) { t.Run("b", func(t *testing.T) { t.Error("got 1, want 2") }) }`,
-			[]string{"--- FAIL: m/p TestA/b", "got 1, want 2", "Failed:\n  m/p TestA\n", "0 passed, 1 failed"},
+			[]string{"--- FAIL: m/p TestA/b", "got 1, want 2", "Failed:\n  m/p TestA: 2 of 2 runs failed\n", "0 passed, 1 failed"},
 		},
 		"the process exits in a test": {
 			`func TestA(t *testing.T) { fmt.Println("last words"); os.Exit(3) }; func TestB(t *testing.T) {}`,
-			[]string{"last words", "Failed:\n  m/p TestA\n  m/p: 1 test did not run\n", "0 passed, 2 failed"},
+			[]string{"last words", "Failed:\n  m/p TestA\n  m/p: 1 test did not run\n", "exit status 3", "0 passed, 3 failed"},
 		},
 		"TestMain fails after the tests": {
 			`func TestMain(m *testing.M) { m.Run(); fmt.Println("a goroutine leaked"); os.Exit(1) }; func TestA(t *testing.T) {}`,
@@ -187,17 +199,13 @@ func TestEveryFailureFailsTheRun(t *testing.T) {
 			`func TestMain(m *testing.M) { fmt.Println("no database") }; func TestA(t *testing.T) {}`,
 			[]string{"no database", "m/p: 1 test did not run", "0 passed, 1 failed"},
 		},
-		"the package does not compile": {
-			`func TestA(t *testing.T) { missing() }`,
-			[]string{"undefined: missing", "m/p: 1 test did not run", "0 passed, 1 failed"},
-		},
-		"a test that was not planned fails": {
+		"an ordinary test named TestMain fails": {
 			`func TestMain(t *testing.T) { t.Fail() }; func TestA(t *testing.T) {}`,
-			[]string{"Failed:\n  m/p TestMain\n", "1 passed, 1 failed"},
+			[]string{"Failed:\n  m/p TestMain", "1 passed, 1 failed"},
 		},
 		"the cause is attributed to a parallel test": {
 			`var spoke, printed = make(chan bool), make(chan bool)
-			func TestA(t *testing.T) { t.Parallel(); <-spoke; fmt.Println("the cause"); close(printed); t.Fail() }
+			func TestA(t *testing.T) { t.Parallel(); <-spoke; fmt.Println("the cause"); close(printed); t.Attr("no-rerun", "it needs TestB"); t.Fail() }
 			func TestB(t *testing.T) { t.Parallel(); t.Log("hello"); close(spoke); <-printed }`,
 			[]string{"the cause", "1 passed, 1 failed"},
 		},
@@ -220,7 +228,9 @@ func TestEveryFailureFailsTheRun(t *testing.T) {
 func TestBadDirectivesAreRejected(t *testing.T) {
 	t.Parallel()
 	for directive, want := range map[string]string{
-		"//test:tier all":             `source_test.go:15:1: //test:tier is "all": use one of ["core" "full"]`,
+		"//test:tier all":             `source_test.go:15:1: //test:tier is "all": use one of ["core" "full" "release"]`,
+		"//test:tier release":         "add //test:part NAME",
+		"//test:part":                 "needs the name of a part",
 		"//test:schedule":             `//test:schedule is ""`,
 		"//test:teir full":            "//test:teir is unknown",
 		"// test:tier full":           "remove the space after the slashes",
@@ -240,12 +250,13 @@ func TestBadDirectivesAreRejected(t *testing.T) {
 func TestSilenceIsExplained(t *testing.T) {
 	var out strings.Builder
 	r := newReport(&out, nil)
-	events := r.newTracker()
+	events := r.newTracker("p")
 	events.handle(event{testID: testID{"p", "TestWaitsForItsTurn"}, Action: actionRun})
 	events.handle(event{testID: testID{"p", "TestWaitsForItsTurn"}, Action: actionPause})
 	events.handle(event{testID: testID{"p", "TestRuns"}, Action: actionRun})
 
-	r.remind() // The run has just printed its first line.
+	r.printf("a line")
+	r.remind()
 	r.remind()
 
 	wantText(t, out.String(), "waiting for p TestRuns (")
@@ -259,13 +270,27 @@ func TestEarlierPassHidesNoFailure(t *testing.T) {
 	var out strings.Builder
 	parent := testID{"p", "TestA"}
 	r := newReport(&out, []test{{testID: parent}})
-	events := r.newTracker()
+	events := r.newTracker("p")
 	events.handle(event{testID: parent, Action: actionPass})
 	events.handle(event{testID: testID{"p", "TestA/b"}, Action: actionFail})
-	events.handle(event{testID: testID{Package: "p"}, Action: actionFail})
+	events.endJob(nil)
 
 	if r.summarize("") {
 		t.Error("got a run that passed, want one that failed")
 	}
 	wantText(t, out.String(), "0 passed, 1 failed")
+}
+
+func TestNothingRunsUntilEverythingCompiles(t *testing.T) {
+	t.Parallel()
+	m := newModule(t, map[string]string{
+		"a/same": `func TestA(t *testing.T) { record(t) }`,
+		"b/same": `func TestB(t *testing.T) { missing() }`,
+	})
+	_, err := m.run(core)
+
+	wantText(t, fmt.Sprint(err), "undefined: missing")
+	if _, err := os.Stat(filepath.Join(m.dir, "a/ran")); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the record of TestA: got %v, want %v", err, os.ErrNotExist)
+	}
 }
