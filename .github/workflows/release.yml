@@ -7,8 +7,10 @@ permissions:
 jobs:
   test:
     uses: ./.github/workflows/test.yml
+  vulnerabilities:
+    uses: ./.github/workflows/vulnerabilities.yml
   publish:
-    needs: test
+    needs: [test, vulnerabilities]
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     permissions:
@@ -16,14 +18,14 @@ jobs:
       contents: write
       id-token: write
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.26"
-          check-latest: true
+          check-latest: true # the newest patch, and not the one that the runner has
           cache: false
       - name: Build
         run: |
@@ -37,7 +39,7 @@ jobs:
       - name: Check the installed version
         run: |
           test "$(doproxy version --client)" = "client: $GITHUB_REF_NAME"
-      - uses: actions/attest-build-provenance@v3
+      - uses: actions/attest-build-provenance@v4
         with:
           subject-path: bin/package/*
       - name: Publish
