@@ -26,13 +26,13 @@ type regression struct {
 type edit struct{ file, right, wrong string }
 
 var regressions = []regression{
-	{"create_is_repeated_too_early", 4, "none", []edit{
+	{"create_is_repeated_too_early", 5, "none", []edit{
 		{"fleet/internal/observe/listtrust.go", "sent.After(v.CreateVisibleAt(asked))", "!sent.IsZero()"},
 	}},
 	{"list_without_tags_is_believed", 5, "none", []edit{
 		{"fleet/internal/observe/state.go", "!v.isListedWithoutPool(d)", "true"},
 	}},
-	{"empty_list_is_believed", 4, "none", []edit{
+	{"empty_list_is_believed", 115, "none", []edit{
 		{"fleet/internal/observe/listtrust.go", "v.ListTrust != ListComplete", "false"},
 	}},
 	{"silent_node_is_not_awaited", 7, "none", []edit{
@@ -54,7 +54,7 @@ var regressions = []regression{
 		{"fleet/internal/observe/nodes.go", "return v.Down\n", "return v.Down + v.unchecked\n"},
 	}},
 	{"drain_ends_by_another_clock", 142, "none", []edit{
-		{"fleet/internal/observe/clock.go", "Later(v.RecordedTime(since), v.Term).Add(within)", "v.Deadline(since, within)"},
+		{"fleet/internal/observe/clock.go", "timing.Later(v.RecordedTime(since), v.Term).Add(within)", "v.Deadline(since, within)"},
 	}},
 	{"leader_writes_without_fence", 13, "none", []edit{
 		{"election/term.go", "append(guards, t.Fence())", "guards"},
@@ -65,7 +65,7 @@ var regressions = []regression{
 	{"cut_off_node_keeps_address", 102, "none", []edit{
 		{"internal/model/eligibility/compare.go", "len(g) == 0", "true"},
 	}},
-	{"offline_node_keeps_address", 1, "networks", []edit{
+	{"offline_node_keeps_address", 20, "networks", []edit{
 		{"internal/model/eligibility/uplink.go", "address == fails && api == fails", "false"},
 	}},
 	{"leader_without_api_stays", 1, "networks", []edit{
@@ -97,7 +97,7 @@ var regressions = []regression{
 	{"last_member_is_removed", 3003403, "members", []edit{
 		{"fleet/internal/members/plan.go", "case mayRemove ||", "case mayRemove || true ||"},
 	}},
-	{"shift_continues_to_dead_pool", 3003523, "splits", []edit{
+	{"shift_continues_to_dead_pool", 74, "splits", []edit{
 		{"internal/controller/shift/judge.go", "s.Candidate); o != nil", "s.Candidate); false"},
 		{"internal/controller/shift/controller.go", "next.Weights); o != nil", "next.Weights); false"},
 	}},
@@ -110,6 +110,11 @@ var regressions = []regression{
 	}},
 }
 
+// directTests names the test in package fleet for each regression that 300 seeds miss.
+var directTests = map[string]string{
+	"last_serving_droplet_leaves": "TestLastHeldServerStays",
+}
+
 // TestRegressions: each fault that is put back is found. Without -regressions it checks only that they can be put back.
 func TestRegressions(t *testing.T) {
 	for _, r := range regressions {
@@ -118,26 +123,48 @@ func TestRegressions(t *testing.T) {
 			if *search == 0 {
 				return
 			}
-			program := filepath.Join(t.TempDir(), "simulation.test")
-			build := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", program)
-			if out, err := build.CombinedOutput(); err != nil {
-				t.Fatalf("%v: %s", err, out)
+			if test, ok := directTests[r.name]; ok {
+				findByTest(t, test, overlay)
+				return
 			}
-			selected := "-features=" + r.features
-			found := runHistories(t, program, r.seed, 1, selected)
-			if found == nil {
-				t.Logf("seed %d no longer finds it", r.seed)
-				found = findFailure(t, program, *first, *search, selected)
-			}
-			if found == nil {
-				t.Fatalf("none of %d seeds finds it: the simulation lacks a kind of event or a check", *search)
-			}
-			if without := runHistories(t, os.Args[0], found.seed, 1, selected); without != nil {
-				t.Fatalf("also without the bug, %s", without.message)
-			}
-			t.Logf("SEED=%d FLAGS=%s: %s", found.seed, selected, found.message)
+			r.findBySeed(t, overlay)
 		})
 	}
+}
+
+// findByTest checks that a test fails with the bug, and passes without it.
+func findByTest(t *testing.T, test, overlay string) {
+	for file, want := range map[string]string{overlay: "--- FAIL: " + test, "": "--- PASS: " + test} {
+		run := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-overlay="+file, "-v", "-run=^"+test+"$", "../../fleet")
+		if out, _ := run.CombinedOutput(); !strings.Contains(string(out), want) {
+			t.Fatalf("%s: got\n%s\nwant %q", run, out, want)
+		}
+	}
+	t.Logf("%s of package fleet finds it", test)
+}
+
+// findBySeed checks that a history fails with the bug, and passes without it.
+func (r regression) findBySeed(t *testing.T, overlay string) {
+	program := filepath.Join(t.TempDir(), "simulation.test")
+	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", overlay, "-o", program)
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+
+	selected := "-features=" + r.features
+	found := runHistories(t, program, r.seed, 1, selected)
+	if found == nil {
+		t.Logf("seed %d no longer finds it", r.seed)
+		found = findFailure(t, program, *first, *search, selected)
+	}
+	if found == nil {
+		t.Fatalf("none of %d seeds finds it: add a kind of event or a check, or name its test in directTests", *search)
+	}
+
+	if without := runHistories(t, os.Args[0], found.seed, 1, selected); without != nil {
+		t.Fatalf("also without the bug, %s", without.message)
+	}
+	t.Logf("SEED=%d FLAGS=%s: %s", found.seed, selected, found.message)
 }
 
 // overlay returns a file for the flag -overlay of the go command, which has the bug.
