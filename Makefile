@@ -69,7 +69,7 @@ $(error choose the tests to repeat, as in: make deflake PACKAGES=./haproxy RUN=T
 endif
 
 CORE_TOOLS := etcd etcd-debian nginx promtool alertmanager pebble pebble-challtestsrv apicheck protoc-gen-go protoc-gen-go-grpc protoc-gen-openapiv2
-FULL_TOOLS := etcdctl etcdutl docker-registry versitygw grpcurl containerapp doproxy-later doproxy-race
+FULL_TOOLS := etcdctl etcdutl docker-registry versitygw grpcurl containerapp doproxy-later doproxy-bundling doproxy-race
 
 .PHONY: test-core-programs
 test-core-programs: test-core-dependencies build bin/runtests $(CORE_TOOLS:%=bin/%)
@@ -281,8 +281,8 @@ record-release: ## add this version to the golden files of released versions, on
 # $(call PACKAGES_WITH,REGEX) returns the packages whose code matches.
 PACKAGES_WITH = $(sort $(dir $(shell grep -rlE '$1' --include='*.go' --exclude-dir=bin --exclude-dir=testdata .)))
 
-# These packages start goroutines, in their code or their tests. Those in test/ run built programs, or clusters in simulated time.
-CONCURRENT = $(filter-out ./test/%,$(call PACKAGES_WITH,^\s*go [a-zA-Z_.]+\b[^ ]|\.Go\b))
+# These packages start goroutines, in their code or their tests. The others in test/ run built programs, or clusters in simulated time.
+CONCURRENT = ./test/live $(filter-out ./test/%,$(call PACKAGES_WITH,^\s*go [a-zA-Z_.]+\b[^ ]|\.Go\b))
 # Properties are those of one goroutine, and so drawn once: under -short, which -race implies, rapid draws a fifth.
 RACE = CGO_ENABLED=1 $(RUNTESTS) -race
 race release-race: PROPERTY_CASES = 5

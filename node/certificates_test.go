@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -166,6 +167,7 @@ func (c *certified) reports(last int64, names ...string) {
 
 func runCertified(t *testing.T, test func(*certified)) {
 	t.Helper()
+	rerun.Forbid(t, rerun.SimulatedTime)
 	synctest.Test(t, func(t *testing.T) {
 		written := new(writtenRecords)
 		c := &certified{

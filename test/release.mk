@@ -17,11 +17,11 @@ $(DECLARED_PARTS:%=release-%): release-%:
 	@$(RUNTESTS) -release -suite $* $(PACKAGES)
 
 $(MACHINE_PARTS:%=release-%): can-boot-machines test-programs
+release-examples: examples
 release-old-releases: test-core-programs released bin/doproxy-later
 release-machines: bin/keepalived-debs
-release-upgrades: released bin/doproxy-bundling
+release-upgrades: released
 release-live-rehearsal: bin/live.test
-release-examples: examples
 
 release-matrices: PROPERTY_CASES = 50
 release-matrices: PACKAGES = $(call PACKAGES_WITH,rapid\.(Make)?Check|need\.Sample)
@@ -69,4 +69,5 @@ bin/examples/%/manifest.json: tools/examples/build.sh $(shell git ls-files examp
 	tools/examples/build.sh $* bin/examples
 
 bin/examples/servers/bin/gitea:
+	@command -v micromamba >/dev/null || { echo "The examples need micromamba for their databases. Install it first." >&2; exit 1; }
 	micromamba create -y -p $(CURDIR)/bin/examples/servers -c conda-forge gitea postgresql redis-server

@@ -16,6 +16,7 @@ import (
 
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/election"
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/inventorytest"
 	"github.com/doproxy/doproxy/inventory/mirror"
@@ -44,6 +45,8 @@ type Cluster struct {
 // NewCluster returns a cluster with its meta record; defer Stop. What controllers log is
 // shown with DOPROXY_TEST_LOG set.
 func NewCluster(t *testing.T) *Cluster {
+	rerun.Forbid(t, rerun.SimulatedTime)
+
 	c := &Cluster{t: t, Store: inventorytest.NewMemory()}
 	out := io.Discard
 	if os.Getenv("DOPROXY_TEST_LOG") != "" {

@@ -23,6 +23,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -113,6 +114,7 @@ type bench struct {
 // so a slow machine cannot reach the limit early.
 func inSimulatedTime(t *testing.T, test func(t *testing.T, b *bench)) {
 	defer catchBrokenPipe()() // the runtime's signal goroutines must start outside the bubble
+	rerun.Forbid(t, rerun.SimulatedTime)
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		b.stop()

@@ -11,6 +11,8 @@ import (
 )
 
 // A follower that hangs with its connections open fails no renewal. A lease has time for only three.
+//
+//test:race
 func TestAMemberThatHangsIsAvoided(t *testing.T) {
 	t.Parallel()
 	cluster := inventorytest.StartEtcd(t, 3)

@@ -155,6 +155,7 @@ func TestStoreWithPasswords(t *testing.T) {
 // watches, and so is one that etcd forgot.
 //
 //test:schedule alone (its lease and its tokens last two seconds)
+//test:race
 func TestTokenEnds(t *testing.T) {
 	dir := t.TempDir()
 	key, err := rsa.GenerateKey(rand.Reader, 2048)

@@ -37,6 +37,7 @@ func (c compacter) Compact(ctx context.Context, rev inventory.Revision) error {
 	return err
 }
 
+//test:race
 func TestStore(t *testing.T) {
 	t.Parallel()
 	conforms(t, inventorytest.StartEtcd(t, 1))

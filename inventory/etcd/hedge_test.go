@@ -10,6 +10,8 @@ import (
 
 // A store that is slow gets few calls more than are needed; one of whose members
 // hangs, as many as that takes.
+//
+//test:race
 func TestHedge(t *testing.T) {
 	t.Parallel()
 	const calls = 200

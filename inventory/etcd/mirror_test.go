@@ -71,6 +71,7 @@ func has(n int) func(*inventory.State) bool {
 
 func outOfTouch(s *inventory.State) bool { return s.Err != nil }
 
+//test:race
 func TestMirrorSurvivesARestart(t *testing.T) {
 	t.Parallel()
 	cluster := inventorytest.StartEtcd(t, 1)
@@ -95,6 +96,7 @@ func TestMirrorSurvivesARestart(t *testing.T) {
 	await(t, m, "two droplets", has(2))
 }
 
+//test:race
 func TestMirrorSurvivesCompaction(t *testing.T) {
 	t.Parallel()
 	cluster := inventorytest.StartEtcd(t, 1)
@@ -204,6 +206,8 @@ func TestAMemberIsLost(t *testing.T) {
 
 // Without a quorum every call fails in time, with words, and the mirror says
 // that it is out of touch though its member still answers.
+//
+//test:race
 func TestNoQuorum(t *testing.T) {
 	t.Parallel()
 	cluster := inventorytest.StartEtcd(t, 3)

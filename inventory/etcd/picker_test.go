@@ -21,6 +21,8 @@ func (r *roundRobin) Pick(balancer.PickInfo) (balancer.PickResult, error) {
 }
 
 // gRPC reports the end of a renewal's stream in the background, so working members often have calls that are still open.
+//
+//test:race
 func TestBusyMembersArePreferredToOneThatTimedOut(t *testing.T) {
 	p := newPicker(new(roundRobin))
 	pick := func() balancer.PickResult {

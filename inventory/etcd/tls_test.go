@@ -125,6 +125,8 @@ func isNil(err error) bool  { return err == nil }
 func hasFix(err error) bool { return storeaccess.Fix(err) != "" }
 
 // TestRenewedCertificate: a store that etcd rejects for its expired certificate recovers when the files are replaced.
+//
+//test:race
 func TestRenewedCertificate(t *testing.T) {
 	t.Parallel()
 	ca := issue(t, nil, "ca", time.Hour)
@@ -138,6 +140,8 @@ func TestRenewedCertificate(t *testing.T) {
 }
 
 // TestNewCA: a store follows a member that moves to a CA which was added to the file.
+//
+//test:race
 func TestNewCA(t *testing.T) {
 	t.Parallel()
 	oldCA, newCA := issue(t, nil, "old", time.Hour), issue(t, nil, "new", time.Hour)
@@ -278,6 +282,8 @@ func TestUserErrors(t *testing.T) {
 }
 
 // TestUnreachableEndpoints: a member that is gone is listed although calls succeed, until it returns.
+//
+//test:race
 func TestUnreachableEndpoints(t *testing.T) {
 	t.Parallel()
 	cluster := inventorytest.StartEtcd(t, 3)

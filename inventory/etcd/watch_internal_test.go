@@ -11,6 +11,8 @@ import (
 )
 
 // TestProgressBehindEvents: the watch asked for progress at revision 28, and has since delivered the events of 30.
+//
+//test:race
 func TestProgressBehindEvents(t *testing.T) {
 	for name, c := range map[string]struct {
 		progress int64

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -188,6 +189,7 @@ func testCounters(s *suite) {
 	}
 	wg.Wait()
 	if got := string(s.get("n").Value); got != strconv.Itoa(workers*each) {
+		rerun.Forbid(s.T, rerun.ViolatedInvariant)
 		s.Errorf("counted to %s, want %d", got, workers*each)
 	}
 }

@@ -121,6 +121,8 @@ func TestEveryExitCodeHasAnOutcome(t *testing.T) {
 const concurrentOutcomeRuns = 10
 
 // TestClientsAgreeOnOutcomes makes each change with grpcurl, curl and the CLI. The first two watch its operation on another node.
+//
+//test:schedule idle (it waits for deadlines)
 func TestClientsAgreeOnOutcomes(t *testing.T) {
 	t.Parallel()
 	need.Installed(t, "curl")

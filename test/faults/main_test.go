@@ -92,6 +92,8 @@ func raisePriority(t *testing.T) {
 // runRow runs a row as a subtest. A pause of this machine can start an election or fail a request, so a failure names the longest.
 func runRow(t *testing.T, r row, d depth, results *results) {
 	t.Run(r.name(), func(t *testing.T) {
+		rerun.Forbid(t, rerun.ViolatedInvariant) // A row checks nothing else.
+
 		var measured timings
 		defer func() { results.add(r, t.Failed(), measured) }()
 
@@ -99,7 +101,6 @@ func runRow(t *testing.T, r row, d depth, results *results) {
 		longestPause := s.watchPauses()
 		measured, err := s.play(d)
 		if err != nil {
-			rerun.Forbid(t, rerun.ViolatedInvariant)
 			t.Errorf("%v\nthe longest pause of this machine was %s", err, seconds(longestPause()))
 		}
 	})

@@ -47,8 +47,9 @@ var framing = regexp.MustCompile(`^\s*(?:=== (?:RUN|PAUSE|CONT|NAME|ATTR) +|--- 
 var finalOutput = regexp.MustCompile(`DATA RACE|race detected|\bpanic(ked)?\b|fatal error:|\[rapid\] (failed|flaky)`)
 
 // requestError matches a test's message about a single request, which passes through no client that would call rerun.Forbid: an error
-// of net/http, or a status with which HAProxy reports a failure.
-var requestError = regexp.MustCompile(`(?m)^ +\w+\.go:\d+:.*(\b(Get|Head|Post|Put) "https?://|[ "{(\[]50[234]\b)`)
+// of net/http, a cut response or the status of a server error.
+var requestError = regexp.MustCompile(`(?m)^ +\w+\.go:\d+:.*` +
+	`(\b(Get|Head|Post|Put) "https?://|[ "{(\[]50[0234]\b|unexpected EOF|reset by peer)`)
 
 // tracker turns the events of one job into results. It keeps each test's output until the test ends, and shows it only for a failure.
 type tracker struct {

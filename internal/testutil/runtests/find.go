@@ -26,6 +26,8 @@ type test struct {
 	traits
 
 	dir string // of its package
+	// isSimulated means that the test's file uses simulated time.
+	isSimulated bool
 }
 
 // listedPackage is a package as `go list` describes it.
@@ -63,6 +65,7 @@ func (p listedPackage) readTests() ([]test, error) {
 
 	var files []*ast.File
 	var functions []*ast.FuncDecl
+	usesSynctest := map[*token.File]bool{}
 	for _, name := range slices.Concat(p.TestGoFiles, p.XTestGoFiles) {
 		file, err := parser.ParseFile(positions, filepath.Join(p.Dir, name), nil, parser.ParseComments)
 		if err != nil {
@@ -73,6 +76,7 @@ func (p listedPackage) readTests() ([]test, error) {
 			return nil, err
 		}
 		files = append(files, file)
+		usesSynctest[positions.File(file.Pos())] = slices.ContainsFunc(file.Imports, isSynctest)
 		functions = append(functions, inFile...)
 	}
 
@@ -83,7 +87,7 @@ func (p listedPackage) readTests() ([]test, error) {
 
 	var tests []test
 	for _, f := range functions {
-		t := test{testID{p.ImportPath, f.Name.Name}, defaults, p.Dir}
+		t := test{testID{p.ImportPath, f.Name.Name}, defaults, p.Dir, usesSynctest[positions.File(f.Pos())]}
 		if err := t.applyComment(positions, f.Doc); err != nil {
 			return nil, err
 		}
@@ -95,6 +99,8 @@ func (p listedPackage) readTests() ([]test, error) {
 	}
 	return tests, nil
 }
+
+func isSynctest(i *ast.ImportSpec) bool { return i.Path.Value == `"testing/synctest"` }
 
 // readDefaults returns the traits of a package's tests that have no directives of their own.
 func readDefaults(positions *token.FileSet, files []*ast.File) (traits, error) {

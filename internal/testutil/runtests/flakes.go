@@ -41,9 +41,8 @@ func (r *report) checkRerunnable(failed []test) error {
 		if reason := r.results[t.testID].NoRerun; reason != "" {
 			return fmt.Errorf("in %s, %s", t.testID, reason)
 		}
-		// These check invariants in simulated time.
-		if t.schedule == background {
-			return fmt.Errorf("%s only computes, so load cannot explain its failure", t.testID)
+		if t.schedule == background || t.isSimulated {
+			return fmt.Errorf("%s only computes or uses simulated time, so load cannot explain its failure", t.testID)
 		}
 	}
 	if len(r.packageFailures) > 0 || len(r.testsWith(statusNotRun)) > 0 {

@@ -77,6 +77,7 @@ func TestFailuresThatAreNoFlakes(t *testing.T) {
 		"four tests":         {flakyTests(4), "4 tests failed, and the limit is 3"},
 		"a failed request":   {failingOnce("TestA", forbidding), "No test is rerun: in m/p TestA, a client's request failed"},
 		"a status of 503":    {failingOnce("TestA", `t.Error("got 503, want 200")`), "a client's request failed"},
+		"a cut response":     {failingOnce("TestA", `t.Error("read the body: unexpected EOF")`), "a client's request failed"},
 		"a panic":            {failingOnce("TestA", `panic("nil")`), "No test is rerun"},
 		"an exit":            {failingOnce("TestA", `os.Exit(1)`), "the process ended"},
 		"a race in an agent": {failingOnce("TestA", `t.Error("its log:\nWARNING: DATA RACE")`), `the output has "DATA RACE"`},
@@ -112,4 +113,23 @@ func TestDeflakeCountsEveryFailure(t *testing.T) {
 	}
 	wantText(t, out, "m/p Test1: 1 of 5 runs failed")
 	m.wantResults("Test1 failed 1/5")
+}
+
+func TestFailureInSimulatedTimeIsFinal(t *testing.T) {
+	t.Parallel()
+	m := newModule(t, map[string]string{"p": attemptSource})
+	m.write("p/bubble_test.go", `package p; import ("testing"; "testing/synctest"); `+
+		failingOnce("TestA", `synctest.Test(t, (*testing.T).Fail)`))
+
+	out, _ := m.run(core)
+	wantText(t, out, "load cannot explain")
+	m.wantResults("TestA failed 1/1")
+}
+
+func TestDeflakeRejectsSkips(t *testing.T) {
+	t.Parallel()
+	m := newModule(t, map[string]string{"p": `func TestA(t *testing.T) { t.Skip("no root") }`})
+
+	_, _ = m.runWith(options{selection: selection{suite: allSuite}, deflakeRuns: 2})
+	m.wantResults("TestA failed 0/2")
 }

@@ -97,7 +97,7 @@ func (o options) parallelism() int {
 func (rn *runner) command(ctx context.Context, j job) *exec.Cmd {
 	parallel := rn.parallelism()
 	if j.schedule == idle {
-		parallel = rn.cores
+		parallel = rn.cores + 1
 	}
 	args := append([]string{
 		rn.binaries[j.pkg], "-test.v=test2json", "-test.paniconexit0",

@@ -79,6 +79,8 @@ func (o options) tier() tier {
 }
 
 func run(ctx context.Context, o options, out io.Writer) error {
+	_ = os.Truncate(o.resultsFile, 0) // Earlier results must not outlast a run that fails to start.
+
 	tests, err := o.selectTests(ctx, o.dir)
 	if err != nil {
 		return err
@@ -99,9 +101,10 @@ func run(ctx context.Context, o options, out io.Writer) error {
 	r := newReport(out, tests)
 	if o.deflakeRuns > 0 {
 		rn.deflake(ctx, r)
+		r.failSkips(func(test) bool { return true })
 	} else {
 		rn.runStages(ctx, planJobs(tests), r)
-		r.failSkipsOfPart(o.suite)
+		r.failSkips(func(t test) bool { return t.part == o.suite }) // Nothing else would run it.
 		rn.rerunFailures(ctx, r)
 	}
 

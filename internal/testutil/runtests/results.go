@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -64,13 +65,13 @@ func (r *report) testsWith(s status) []test {
 	return filter(r.planned, func(t test) bool { return r.results[t.testID].Status == s })
 }
 
-// failSkipsOfPart fails the tests of a part of the release tests that skipped, or whose subtests did. Nothing else would run them.
-func (r *report) failSkipsOfPart(part string) {
+// failSkips fails the required tests that skipped, or whose subtests did.
+func (r *report) failSkips(isRequired func(test) bool) {
 	for id, reason := range r.skips {
-		if slices.ContainsFunc(r.planned, func(t test) bool { return t.testID == id.root() && t.part == part }) {
+		if slices.ContainsFunc(r.planned, func(t test) bool { return t.testID == id.root() && isRequired(t) }) {
 			total := r.results[id.root()]
 			total.Status = statusFailed
-			total.NoRerun = "something that a release needs was skipped: " + reason
+			total.NoRerun = "something that must run was skipped: " + reason
 		}
 	}
 }
@@ -108,10 +109,14 @@ func (r *report) summarize(resultsFile string) bool {
 	return failed == 0
 }
 
+// sourcePosition matches what the testing package puts before a message.
+var sourcePosition = regexp.MustCompile(`^\w+\.go:\d+: `)
+
 // describeSkips returns a line for each reason.
 func (r *report) describeSkips() (lines []string) {
 	byReason := map[string][]string{}
-	for id, reason := range r.skips {
+	for id, message := range r.skips {
+		reason := sourcePosition.ReplaceAllString(message, "")
 		byReason[reason] = append(byReason[reason], id.String())
 	}
 
@@ -129,7 +134,7 @@ func (r *report) describeFailures() []string {
 	lines := slices.Collect(maps.Values(r.packageFailures))
 	for _, t := range r.testsWith(statusFailed) {
 		line := t.String()
-		if total := r.results[t.testID]; total.Runs > 1 {
+		if total := r.results[t.testID]; total.Runs > 1 && total.Failures > 0 {
 			line += fmt.Sprintf(": %d of %d runs failed", total.Failures, total.Runs)
 		}
 		lines = append(lines, line)

@@ -126,7 +126,7 @@ func TestSample(t *testing.T) { record(t) }
 	})
 	m.write("slow/zzz_test.go", "//test:tier full\n//test:schedule background\npackage p\n")
 
-	wantText(t, m.mustRun(core), "m/mixed TestSkips: source_test.go:", "no IPv6", "\n3 passed, 0 failed, 1 skipped\n")
+	wantText(t, m.mustRun(core), "m/mixed TestSkips: no IPv6", "\n3 passed, 0 failed, 1 skipped\n")
 	wantText(t, m.mustRun(full), "\n2 passed, 0 failed, 0 skipped\n")
 
 	want := []string{"TestSame core", "TestSame full", "TestSameAndSlow full", "TestSample core"}

@@ -164,4 +164,10 @@ func (m *Machine) logFailure() {
 	}
 	out, err := m.Command(ctx, "journalctl", "--no-pager", "--lines=200", "--output=short-monotonic").CombinedOutput()
 	m.t.Logf("%s: its journal (%v):\n%s", m.Name, err, out)
+
+	// A crash may be older than those lines, and makes the failure no flake.
+	const findCrash = `journalctl --output=cat | grep -E -m 1 -A 40 '^(panic|fatal error): '`
+	if crash, err := m.Command(ctx, "sh", "-c", findCrash).Output(); err == nil {
+		m.t.Logf("%s: a program crashed:\n%s", m.Name, crash)
+	}
 }
