@@ -58,7 +58,7 @@ export default defineConfig({
           searchOptions: {
             fuzzy: 0.15,
             boostDocument: (id: string, term: string): number => {
-              const isInternal = /\/(designs|haproxy)\/|CHANGELOG|CONTRIBUTING|architecture|benchmarks|simulator|acceptance-test/.test(id)
+              const isInternal = /\/(designs|haproxy)\/|CHANGELOG|CONTRIBUTING|architecture|benchmarks|simulator|acceptance-test|testing/.test(id)
               // These long tables contain almost any word, and would otherwise outrank the guide that a query is about.
               const isCatalog = /\/(commands|events|configuration)\.html|#template-fields/.test(id)
               const isWholeName = term.startsWith('=')
