@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os/exec"
@@ -20,7 +19,7 @@ type event struct {
 	Output string
 	// Key and Value are those of an attribute.
 	Key, Value string
-	Time       time.Time
+	Elapsed    float64 // in seconds
 }
 
 // action is the kind of an event.
@@ -59,7 +58,7 @@ type tracker struct {
 	// output has the lines of the package, and of the tests and subtests that have not ended.
 	output map[testID][]string
 	// running has the tests and subtests that have begun, and neither ended nor paused to wait for their turn, with the time since
-	// which they run. Go's own durations leave out parallel subtests.
+	// which they run.
 	running map[testID]time.Time
 	// runs has what is known of the top-level tests that have not ended.
 	runs map[testID]*result
@@ -79,7 +78,7 @@ func (t *tracker) handle(e event) {
 
 	switch e.Action {
 	case actionRun, actionContinue:
-		t.running[e.testID] = e.Time
+		t.running[e.testID] = time.Now()
 		t.report.markRunning(e.testID)
 	case actionPause:
 		delete(t.running, e.testID)
@@ -115,12 +114,13 @@ func (t *tracker) takeOutput(id testID) string {
 }
 
 func (t *tracker) endTest(e event) {
-	took := e.Time.Sub(cmp.Or(t.running[e.testID], e.Time)).Round(10 * time.Millisecond)
+	run := t.runOf(e.testID)
+	run.Seconds = max(run.Seconds, e.Elapsed) // Go's time for a test leaves out its parallel subtests.
 	delete(t.running, e.testID)
 
 	switch e.Action {
 	case actionFail:
-		t.failTest(e.testID, took.String())
+		t.failTest(e.testID, fmt.Sprintf("%.1fs", e.Elapsed))
 	case actionSkip:
 		output := t.takeOutput(e.testID)
 		lastLine := output[strings.LastIndex(output, "\n")+1:]
@@ -132,15 +132,14 @@ func (t *tracker) endTest(e event) {
 		return
 	}
 
-	run := t.runOf(e.testID)
-	run.Seconds = float64(took.Milliseconds()) / 1000
 	if e.Action == actionSkip {
 		run.Status = statusSkipped
 	}
 	t.endRun(run)
 
+	took := time.Duration(run.Seconds) * time.Second
 	if run.Status == statusPassed && took >= slowTest {
-		t.report.printProgress(fmt.Sprintf("ok    %s (%s)", e.testID, took.Round(time.Second)))
+		t.report.printProgress(fmt.Sprintf("ok    %s (%s)", e.testID, took))
 	}
 }
 

@@ -29,7 +29,7 @@ type result struct {
 	testID
 
 	Status   status  `json:"status"`
-	Seconds  float64 `json:"seconds"` // of the first run
+	Seconds  float64 `json:"seconds"` // of the first run, or of its longest subtest
 	Runs     int     `json:"runs"`
 	Failures int     `json:"failures"`
 	Output   string  `json:"output,omitempty"`   // of the first failure

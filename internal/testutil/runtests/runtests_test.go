@@ -294,3 +294,15 @@ func TestNothingRunsUntilEverythingCompiles(t *testing.T) {
 		t.Errorf("the record of TestA: got %v, want %v", err, os.ErrNotExist)
 	}
 }
+
+func TestTimeOfParallelSubtestCounts(t *testing.T) {
+	parent := testID{"p", "TestA"}
+	r := newReport(&strings.Builder{}, []test{{testID: parent}})
+	events := r.newTracker("p")
+	events.handle(event{testID: testID{"p", "TestA/b"}, Action: actionPass, Elapsed: 7})
+	events.handle(event{testID: parent, Action: actionPass})
+
+	if got := r.results[parent].Seconds; got != 7 {
+		t.Errorf("got %v seconds, want 7", got)
+	}
+}
