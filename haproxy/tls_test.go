@@ -86,7 +86,7 @@ func TestTLSToServers(t *testing.T) {
 	r := newRig(t)
 	ours, theirs := newAuthority(t), newAuthority(t)
 	web := &r.cfg.Backends[0]
-	web.CheckInter = 500 * time.Millisecond
+	web.CheckInter = 2 * time.Second // it also limits a check's TLS handshake
 	ours.use(r, web)
 	r.start()
 	r.apply() // without servers, so that the first one comes at run time

@@ -89,7 +89,7 @@ func TestUnreachableRegion(t *testing.T) {
 	far, near := w.servingIn("fra1", "far"), w.servingIn("nyc3", "near")
 	slow := make(chan error, 1)
 	go func() {
-		_, _, err := w.ask("GET", far.Address, "/slow?ms=50", nil)
+		_, _, err := w.ask("GET", far.Address, "/slow?ms=500", nil)
 		slow <- err
 	}()
 	w.await("a request to arrive", func() bool { return w.view(far.ID).Requests == 1 })
@@ -109,7 +109,7 @@ func TestUnreachableRegion(t *testing.T) {
 	}
 	select {
 	case err := <-slow:
-		t.Error("an answer left the region:", err)
+		t.Fatal("an answer left the region:", err)
 	default:
 	}
 	d, _, err := w.api.Droplets.Get(t.Context(), far.ID)
