@@ -66,12 +66,12 @@ func (r *postRig) exchange(method, path, body string, header http.Header) (statu
 func TestDroppedPostGets502(t *testing.T) {
 	t.Parallel()
 	r := newPostRig(t)
-	for _, method := range []string{http.MethodPost, http.MethodPatch} {
+	for method, body := range map[string]string{http.MethodPost: strings.Repeat("x", 1<<20), http.MethodPatch: "order"} {
 		if r.isolatesPosts { // older versions pass only with a connection's first request
 			r.exchange(http.MethodGet, "/", "", nil)
 			r.exchange(method, "/", "order", nil)
 		}
-		if got, _ := r.exchange(method, "/crash", "order", nil); got != http.StatusBadGateway {
+		if got, _ := r.exchange(method, "/crash", body, nil); got != http.StatusBadGateway {
 			t.Errorf("%s: got status %d, want 502", method, got)
 		}
 		r.client.CloseIdleConnections()
@@ -90,7 +90,7 @@ func TestWhichRequestsShareConnections(t *testing.T) {
 		{"PUT", http.MethodPut, "order", nil, false},
 		{"POST", http.MethodPost, "order", nil, r.isolatesPosts},
 		{"empty POST", http.MethodPost, "", nil, r.isolatesPosts},
-		{"upload", http.MethodPost, strings.Repeat("x", 100_000), nil, false},
+		{"upload", http.MethodPost, strings.Repeat("x", 100_000), nil, r.isolatesPosts},
 		{"upgrade", http.MethodPost, "", http.Header{"Connection": {"upgrade"}, "Upgrade": {"tcp"}}, false},
 		{"NTLM", http.MethodPost, "", http.Header{"Authorization": {"NTLM abc"}}, false},
 		{"POST after NTLM", http.MethodPost, "order", nil, false},
@@ -102,17 +102,12 @@ func TestWhichRequestsShareConnections(t *testing.T) {
 	}
 }
 
-// TestNewConnectionsForPostsAreBounded: a slow machine only raises the bound.
-func TestNewConnectionsForPostsAreBounded(t *testing.T) {
+func TestEveryPostOfABurstIsIsolated(t *testing.T) {
 	t.Parallel()
 	r := newPostRig(t)
-	began, got := time.Now(), 0
-	for range 500 {
-		if _, isIsolated := r.exchange(http.MethodPost, "/", "order", nil); isIsolated {
-			got++
+	for i := range 500 {
+		if _, got := r.exchange(http.MethodPost, "/", "order", nil); got != r.isolatesPosts {
+			t.Fatalf("request %d: got isolated %v, want %v", i, got, r.isolatesPosts)
 		}
-	}
-	if most := 150 + int(time.Since(began)/(10*time.Millisecond)); got > most {
-		t.Errorf("got %d new connections, want at most %d", got, most)
 	}
 }
