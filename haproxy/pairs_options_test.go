@@ -268,7 +268,7 @@ var pairOptions = []pairOption{
 	}},
 	{"ingress.strip_proxy_headers", func(p *scenePool) { p.ingress.StripProxyHeaders = true }, (*scenePool).checkSpoofing},
 	{"ingress.proxy_protocol", func(p *scenePool) { p.ingress.ProxyProtocol = onlyAddress(pairBalancer) }, func(p *scenePool) {
-		p.equal("the client", p.ok(pairRequest{}).seen.Get("X-Forwarded-For"), pairFriend)
+		p.equal("the client", p.ok(pairRequest{isDirect: true}).seen.Get("X-Forwarded-For"), pairFriend)
 	}},
 	{"ingress.max_header_kib", func(p *scenePool) { p.ingress.MaxHeaderKiB = 48 }, func(p *scenePool) {
 		long := strings.Repeat("x", 40<<10)
