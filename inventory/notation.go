@@ -86,8 +86,10 @@ func (b *Backend) ClientHosts() []string {
 
 // each returns what a function makes of texts, without repetitions.
 func each(texts []string, form func(string) string) (all []string) {
+	seen := map[string]bool{} // the list's length may not have been checked yet
 	for _, text := range texts {
-		if text = form(text); !slices.Contains(all, text) {
+		if text = form(text); !seen[text] {
+			seen[text] = true
 			all = append(all, text)
 		}
 	}
