@@ -155,9 +155,10 @@ func (r *resolver) contents(key, name string) (data []byte, ok bool) {
 		}
 	}
 	if err != nil {
-		r.addf(key, "cannot read %s: %v%s", show(r.path(name)), err, readFix(r.path(name), err))
+		r.addf(key, "cannot read %s: %v%s", show(r.path(name)), err, readFix(r.path(name), err)+storedSecretFix(key))
 		return nil, false
 	}
+	r.warnOfExposure(key, name)
 	return data, true
 }
 

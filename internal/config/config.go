@@ -104,6 +104,8 @@ type world struct {
 	hostname func() (string, error)
 	stat     func(string) (fs.FileInfo, error)
 	read     func(string) ([]byte, error)
+	// exposures returns warnings about a file with secrets. It is nil on a node.
+	exposures func(path string) []string
 	accounts
 }
 

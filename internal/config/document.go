@@ -39,7 +39,7 @@ type Document struct {
 // Files that it names are looked for from the folder of file. The error joins
 // an *Error for each thing that is wrong.
 func ParseDocument(file string, data []byte) (*Document, error) {
-	return parseDocument(file, data, machine(nil))
+	return parseDocument(file, data, workstation())
 }
 
 func parseDocument(file string, data []byte, w world) (*Document, error) {
@@ -59,10 +59,14 @@ func parseWithSources(file string, data []byte, w world, sources map[string]pool
 	if err != nil {
 		return nil, &Error{File: file, Message: "cannot be resolved to an absolute path: " + err.Error()}
 	}
+	bodies := documents(p, data)
+	if err := p.err(); err != nil {
+		return nil, err
+	}
 	out := &Document{Backup: backupOf(data)}
 	names := make(map[string]int) // line of each pool's
 	said := make(map[string]int)  // line of each of settingsKeys
-	for _, body := range documents(p, data) {
+	for _, body := range bodies {
 		// Each document has its own keys, all of them go into one list of errors.
 		p.lines, p.begin = map[string]int{"": body.Line}, len(p.errors)
 		p.meant = nil

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"maps"
 	"regexp"
 	"strings"
@@ -165,7 +166,11 @@ func (r *resolver) readTexts(texts []namedText) {
 func (r *resolver) envFile(key, name string, parse func([]byte) (map[string]string, []string, error)) map[string]string {
 	data, ok := r.contents(key, name)
 	variables, warnings, err := parse(data)
-	if ok && err != nil {
+	switch {
+	case !ok:
+	case errors.Is(err, envfile.ErrEmpty):
+		r.addf(key, "%s: %v%s", show(r.path(name)), err, storedSecretFix(key))
+	case err != nil:
 		r.addf(key, "%s: %v", show(r.path(name)), err)
 	}
 	for _, warning := range warnings {

@@ -45,7 +45,7 @@ func (o *Objects) Locate(field string) string {
 // ParseProto is ParseDocument in the form that the API takes.
 func ParseProto(file string, data []byte) (*Objects, error) {
 	sources := map[string]poolSource{}
-	d, err := parseWithSources(file, data, machine(nil), sources)
+	d, err := parseWithSources(file, data, workstation(), sources)
 	if err != nil {
 		return nil, err
 	}

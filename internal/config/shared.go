@@ -1,6 +1,7 @@
 package config
 
 import (
+	"io"
 	"net/netip"
 	"os"
 	"slices"
@@ -32,7 +33,7 @@ func LoadShared(path string) (*Shared, error) {
 	if path == "" {
 		return &Shared{}, nil
 	}
-	data, err := os.ReadFile(path)
+	data, err := readBounded(path)
 	if err != nil {
 		return nil, &Error{File: path, Message: "cannot be read: " + err.Error()}
 	}
@@ -69,6 +70,16 @@ func LoadShared(path string) (*Shared, error) {
 	s.rest = f.Shared()
 	s.rest.NoCloud = false // launched nodes get a token
 	return s, nil
+}
+
+// readBounded reads a file or a pipe, but only enough to see that it exceeds MaxFile.
+func readBounded(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, MaxFile+1))
 }
 
 // ownFiles are the keys that name files which a node cannot do without.

@@ -25,11 +25,11 @@ func documents(p *problems, data []byte) (docs []*yaml.Node) {
 			p.addAt(0, "", "is not valid YAML: check quotes, brackets and indentation")
 		}
 	}()
-	p.data = data
 	if len(data) > MaxFile {
-		p.addAt(0, "", fmt.Sprintf("is %d bytes long: the limit is %d", len(data), MaxFile))
+		p.addAt(0, "", fmt.Sprintf("is too large: the limit is %d MiB", MaxFile>>20))
 		return nil
 	}
+	p.data = data
 	if line, why := notText(data); why != "" {
 		p.addAt(line, "", why)
 		return nil

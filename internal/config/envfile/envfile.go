@@ -24,6 +24,9 @@ var (
 	ordinary = regexp.MustCompile(`^(?:\d{4,5}|[A-Za-z][a-z]{3,9}|[A-Z]{4,10})$`)
 )
 
+// ErrEmpty is the error of a file without variables.
+var ErrEmpty = errors.New("it has no variables: add NAME=value lines")
+
 // Parse returns the variables of a file of NAME=value lines. Quoted values may span lines, and double quotes allow escapes such as \n.
 // A comment starts with # after white space. One warning names the values that a shell would expand, unless they are in single quotes.
 func Parse(data []byte) (values map[string]string, warnings []string, err error) {
@@ -64,7 +67,7 @@ func Parse(data []byte) (values map[string]string, warnings []string, err error)
 		rest = tail[len(m[0]):]
 	}
 	if len(values) == 0 {
-		return nil, nil, errors.New("it has no variables: add NAME=value lines")
+		return nil, nil, ErrEmpty
 	}
 	return values, expandable.warnings(), nil
 }
