@@ -48,10 +48,10 @@ func secretSetCommand(c *session.CLI) *cobra.Command {
 		Long: `Set secrets and wait for the rollout. Other secrets are kept, and unchanged values start no
 rollout. A pool may have 200 secrets of 32 KiB in total.
 
-In a terminal, each NAME is prompted for. Otherwise standard input, without its final line
-break, is the value of one NAME. Values are never arguments, which shells record.`,
+In a terminal, each NAME is prompted for. Otherwise standard input is the value of one NAME,
+and loses its line break if it is a single line. Values are never arguments, which shells record.`,
 		Example: "  doproxy secret set web DATABASE_URL API_KEY\n  doproxy secret set web SIGNING_KEY < key.pem\n" +
-			"  doproxy secret set web -f production.env",
+			"  doproxy secret set web -f secrets.env",
 	}
 	cmd.Flags().VarP((*command.OneFile)(&opts.secretsFile), "file", "f", "`FILE` of NAME=value lines, or - for standard input")
 	command.DryRunFlag(cmd, &opts.dryRun, "show which secrets would change")
@@ -134,7 +134,7 @@ func readSecretValues(s *session.Session, names []string) (values map[string]str
 			err = clierr.Usagef("standard input is the value of one NAME: to set several, pass NAME=value lines with -f -")
 		default:
 			value, err = readSecretInput(s, "-")
-			value = strings.TrimSuffix(strings.TrimSuffix(value, "\n"), "\r")
+			value = trimSingleLine(value)
 		}
 		switch {
 		case err != nil:
@@ -147,6 +147,15 @@ func readSecretValues(s *session.Session, names []string) (values map[string]str
 		values[name] = value
 	}
 	return values, nil
+}
+
+// trimSingleLine removes the line break that echo adds. A value of several lines keeps it, because an SSH key is invalid without it.
+func trimSingleLine(value string) string {
+	line, rest, _ := strings.Cut(value, "\n")
+	if rest != "" {
+		return value
+	}
+	return strings.TrimSuffix(line, "\r")
 }
 
 // readSecretsFile parses an env file. An empty name means no file.
