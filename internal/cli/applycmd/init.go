@@ -37,9 +37,10 @@ func initCommand(c *session.CLI) *cobra.Command {
 default. In a terminal, init asks for the image and the domain, unless flags
 give them. It never overwrites a file, and needs no cluster.
 
-Run it in your application's folder. It reads the port from the Dockerfile, and
-adds the usual settings of Rails, Django, Laravel and Next.js. It also writes
-` + scaffold.SchemaFile + `, with which editors complete keys.
+Run it in your application's folder. It reads the Dockerfile's port and health
+check, and adds the usual settings of Rails, Django, Laravel, Next.js and
+socket.io. It writes ` + scaffold.SchemaFile + `, with which editors complete keys,
+and adds the files for secrets to .gitignore and .dockerignore.
 
 It converts the first of these that it finds: fly.toml, App Platform's
 .do/app.yaml, Kamal's config/deploy.yml, Heroku's Procfile, or a Docker Compose
@@ -138,7 +139,7 @@ func (o *initOptions) readSource() (warnings []string, err error) {
 	case "none":
 		return nil, nil
 	case "":
-		o.app.Source, warnings = manifest.Find(os.DirFS("."))
+		o.app.Source, warnings = manifest.Find(scaffold.Folder("."))
 		return warnings, nil
 	}
 
@@ -149,7 +150,7 @@ func (o *initOptions) readSource() (warnings []string, err error) {
 	if !filepath.IsLocal(name) {
 		return nil, clierr.Usagef("--from %q is outside this folder: run init in the application's folder", o.from)
 	}
-	if o.app.Source, err = manifest.Read(os.DirFS("."), name); err != nil {
+	if o.app.Source, err = manifest.Read(scaffold.Folder("."), name); err != nil {
 		return nil, clierr.Usagef("--from %v", err)
 	}
 	return nil, nil
@@ -171,7 +172,7 @@ func initFile(s *session.Session, o *initOptions) error {
 		return clierr.New(clierr.ExitUsage, errors.New("no image is given; nothing was written"),
 			"name your container image with --image, or try `doproxy init --image nginx`")
 	}
-	warnings = append(warnings, app.Detect(os.DirFS("."))...)
+	warnings = append(warnings, app.Detect(scaffold.Folder("."))...)
 	for _, warning := range append(warnings, app.Check(o.file)...) {
 		s.Warnf("%s", warning)
 	}
@@ -192,7 +193,8 @@ func initFile(s *session.Session, o *initOptions) error {
 		s.Warnf("editors cannot complete keys: %v", err)
 	}
 
-	return s.Show(newInitResult(app, o.file, schemaFile), initText(app, o.file))
+	ignored := ignoreSecretFiles(s, app, o.file)
+	return s.Show(newInitResult(app, o.file, schemaFile, ignored), initText(app, o.file, ignored))
 }
 
 // askForApp prompts for the image and the domain, unless they are set.

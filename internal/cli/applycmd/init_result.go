@@ -8,6 +8,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/scaffold"
 	"github.com/doproxy/doproxy/internal/cli/scaffold/manifest"
+	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/prose"
 )
 
@@ -20,14 +21,16 @@ type initResult struct {
 	Read         []string       `json:"read,omitempty"`
 	Secrets      []string       `json:"secrets,omitempty"`
 	NotConverted manifest.Notes `json:"not_converted,omitempty"`
+	// Ignored has the names that were added to each ignore file.
+	Ignored map[string][]string `json:"ignored,omitempty"`
 }
 
-func newInitResult(app *scaffold.App, file, schema string) initResult {
-	return initResult{file, schema, app.Framework.Name, app.Port, app.Source.Files, app.Source.Secrets, app.Source.Notes}
+func newInitResult(app *scaffold.App, file, schema string, ignored map[string][]string) initResult {
+	return initResult{file, schema, app.Framework.Name, app.Port, app.Source.Files, app.Source.Secrets, app.Source.Notes, ignored}
 }
 
 // initText says what was written, and what to do next.
-func initText(app *scaffold.App, file string) string {
+func initText(app *scaffold.App, file string, ignored map[string][]string) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { b.WriteString(output.Sanitize(fmt.Sprintf(format, args...)) + "\n") }
 
@@ -38,6 +41,9 @@ func initText(app *scaffold.App, file string) string {
 	line("Wrote %s: pool %s runs %s%s.", file, app.Name, app.Image, region)
 	for _, fact := range initFacts(app) {
 		line("  %s.", fact)
+	}
+	for ignoreFile, names := range lists.ByKey(ignored) {
+		line("Added %s to %s.", strings.Join(names, " and "), ignoreFile)
 	}
 	if len(app.Source.Notes) > 0 {
 		b.WriteString("\nNot converted:\n")
@@ -78,6 +84,9 @@ func initFacts(app *scaffold.App) (facts []string) {
 	}
 	if app.PortSource != "" {
 		facts = append(facts, fmt.Sprintf("The port is %d, %s", app.Port, app.PortSource))
+	}
+	if app.UsesSocketIO {
+		facts = append(facts, "It has sticky sessions for socket.io, which also needs an adapter to broadcast across droplets")
 	}
 	if !source.Release.IsEmpty() {
 		facts = append(facts, "Each release first runs `"+source.Release.Line()+"`")

@@ -36,6 +36,8 @@ type App struct {
 	Workers, ExampleWorkers []Pool
 	// LocalData is the warning about data on the container's disk, or empty.
 	LocalData string
+	// UsesSocketIO means that the main pool needs sticky sessions.
+	UsesSocketIO bool
 
 	warnings []string
 }
@@ -59,8 +61,9 @@ func (a *App) Detect(folder fs.FS) (warnings []string) {
 		a.Source.ServeRequests()
 	}
 	if !a.Source.IsWorker {
-		a.HealthPath = cmp.Or(a.Source.HealthPath, a.Framework.HealthPath)
+		a.UsesSocketIO = dependsOn(code, "socket.io") || dependsOn(code, "@nestjs/platform-socket.io")
 		a.choosePort(image)
+		a.chooseHealthPath(image)
 		a.chooseHosts()
 	}
 	a.planPools(image)
@@ -84,9 +87,12 @@ var (
 	exampleDomain = regexp.MustCompile(`(^|\.)example\.(com|net|org)$`)
 )
 
+// lastProgram returns the part of a command line that keeps running.
+func lastProgram(line string) string { return line[strings.LastIndexAny(line, "&;\n")+1:] }
+
 // portOfCommand returns the port in the options of a command's last program, or zero. Earlier ones may wait for a database.
 func portOfCommand(line string) uint16 {
-	m := portOption.FindStringSubmatch(line[strings.LastIndexAny(line, "&;\n")+1:])
+	m := portOption.FindStringSubmatch(lastProgram(line))
 	if m == nil {
 		return 0
 	}
@@ -112,6 +118,8 @@ func (a *App) choosePort(image *image) {
 		a.warnf("%s exposes the ports %v: using %d; change port in the file if another one serves HTTP", image.file, exposed, exposed[0])
 	}
 	offer(cmp.Or(exposed...), "from the "+image.file)
+	checked, _ := image.healthURL(0)
+	offer(checked, "from the "+image.file)
 	offer(a.Framework.Port, "the default of "+a.Framework.Name)
 	offer(a.Source.DefaultPort, "which the application gets in PORT")
 

@@ -20,6 +20,7 @@ type stage struct {
 	// entrypoint and command are those that the Dockerfile sets. Its base image may have others.
 	entrypoint, command []string
 	hasOwnCommand       bool
+	healthcheck         string // the operands of HEALTHCHECK, or empty for none
 }
 
 // instruction is one instruction of a Dockerfile.
@@ -99,6 +100,8 @@ func finalStage(dockerfile, target string) *stage {
 			current.setEnv(operands)
 		case "EXPOSE":
 			current.expose(operands)
+		case "HEALTHCHECK":
+			current.setHealthcheck(in.text)
 		case "VOLUME":
 			for _, volume := range in.list(operands...) {
 				current.volumes = append(current.volumes, current.expand(volume))
@@ -123,7 +126,7 @@ func newStage(base *stage) *stage {
 	}
 	return &stage{
 		args: maps.Clone(base.args), env: maps.Clone(base.env), exposed: slices.Clone(base.exposed),
-		volumes: slices.Clone(base.volumes), entrypoint: base.entrypoint, command: base.command,
+		volumes: slices.Clone(base.volumes), entrypoint: base.entrypoint, command: base.command, healthcheck: base.healthcheck,
 	}
 }
 
@@ -150,6 +153,13 @@ func (s *stage) setEnv(operands []string) {
 		values[name] = s.expand(value)
 	}
 	maps.Copy(s.env, values)
+}
+
+func (s *stage) setHealthcheck(text string) {
+	s.healthcheck = text
+	if strings.EqualFold(text, "NONE") {
+		s.healthcheck = ""
+	}
 }
 
 // expose applies EXPOSE. It leaves out UDP ports and ranges, which a pool cannot use.

@@ -23,6 +23,9 @@ const SchemaFile = "doproxy.schema.json"
 // SecretsFile is where a pool file expects the values of its secrets.
 const SecretsFile = "secrets.env"
 
+// PasswordFile is where a pool file expects the password of a private registry.
+const PasswordFile = "registry.token"
+
 //go:embed pools.yml.tmpl
 var poolFile string
 
@@ -43,6 +46,7 @@ func (a *App) File() ([]byte, error) {
 		"disable": func(pool string) string { return strings.ReplaceAll(pool, "\n  ", "\n  # ") },
 		"schema":  func() string { return SchemaFile },
 		"secrets": func() string { return SecretsFile },
+		"token":   func() string { return PasswordFile },
 		"size":    func() string { return inventory.DefaultContainerSize },
 	}).Parse(poolFile)
 	if err != nil {

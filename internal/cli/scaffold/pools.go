@@ -86,7 +86,7 @@ func (a *App) noteAssumptions(image *image, release manifest.Command, workers []
 
 // planPool fits a pool's commands to the one entrypoint that they share. It removes an entrypoint that cannot run them all.
 func (a *App) planPool(image *image, p manifest.Process, release manifest.Command, jobs []manifest.Job) Pool {
-	pool := Pool{Region: a.Region, Min: max(p.Count, 1), StopSignal: p.StopSignal, Entrypoint: p.Command.Entrypoint}
+	pool := Pool{Region: a.Region, Min: max(p.Count, 1), StopSignal: a.chooseStopSignal(image, p), Entrypoint: p.Command.Entrypoint}
 	entrypoint := image.entrypoint
 	if pool.Entrypoint != nil {
 		entrypoint = pool.Entrypoint

@@ -26,6 +26,9 @@ func (r *reader) readAppPlatform(text string) error {
 		services = root.at("services").list()
 	}
 	main := cmp.Or(slices.Concat(services, root.at("workers").list())...)
+	if i := slices.IndexFunc(services, func(service *node) bool { return servesRootPath(root, service) }); i >= 0 {
+		main = services[i]
+	}
 	if main == nil {
 		return errors.New("has no service and no worker")
 	}
@@ -51,6 +54,15 @@ func (r *reader) readAppPlatform(text string) error {
 	return nil
 }
 
+// servesRootPath reports whether a service gets the path /, by an ingress rule or by its own, older routes.
+func servesRootPath(root, service *node) bool {
+	isRule := func(rule *node) bool {
+		return rule.at("match", "path", "prefix").peek() == "/" && rule.at("component", "name").peek() == service.at("name").peek()
+	}
+	isRoute := func(route *node) bool { return route.at("path").peek() == "/" }
+	return slices.ContainsFunc(root.at("ingress", "rules").list(), isRule) || slices.ContainsFunc(service.at("routes").list(), isRoute)
+}
+
 func isInternalService(service *node) bool {
 	return service.at("http_port") == nil && !service.at("internal_ports").isEmpty()
 }
@@ -64,6 +76,7 @@ func (r *reader) readAppService(root, service *node) {
 	} else if service.at("http_port") == nil {
 		r.Port = 8080
 	}
+	r.UsesHTTP2 = service.at("protocol").take() == "HTTP2"
 	check := service.at("health_check")
 	if port := check.at("port"); port == nil || ParsePort(port.peek()) == r.Port {
 		r.HealthPath = cmp.Or(check.at("http_path"), check.at("path")).takeValid("url_path")
@@ -79,7 +92,11 @@ func (r *reader) readAppService(root, service *node) {
 func (r *reader) addComponent(section string, component, main *node) {
 	own := r.takeEnvs(component)
 	if section == "services" || componentSource(component) != componentSource(main) {
-		r.reject(component, fixService)
+		fix := fixService
+		if section == "services" && !isInternalService(component) {
+			fix = fixWeb
+		}
+		r.reject(component, fix)
 		r.noteReferences(component.at("name").peek())
 		return
 	}
@@ -118,7 +135,8 @@ func takeComponent(component *node) Process {
 	if hasOwnImage && !c.IsEmpty() {
 		c.Entrypoint = []string{} // run_command overrides it
 	}
-	return Process{Name: component.at("name").take(), Command: c, Count: component.at("instance_count").takeCount()}
+	count := cmp.Or(component.at("autoscaling", "min_instance_count"), component.at("instance_count"))
+	return Process{Name: component.at("name").take(), Command: c, Count: count.takeCount()}
 }
 
 func componentBuild(component *node) Build {

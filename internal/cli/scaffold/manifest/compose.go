@@ -7,8 +7,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/doproxy/doproxy/inventory"
 )
 
 var (
@@ -16,7 +14,6 @@ var (
 	// supportImage matches proxies and development tools.
 	supportImage = regexp.MustCompile(`nginx|traefik|caddy|haproxy|` +
 		`adminer|pgadmin|myadmin|mail(hog|pit|catcher|dev)|minio|memcached|rabbitmq`)
-	localURL = regexp.MustCompile(`(?:localhost|127\.0\.0\.1|0\.0\.0\.0)(?::(\d+))?(/[^\s"'|;)]*)`)
 )
 
 // readCompose reads a Compose file. See https://compose-spec.io.
@@ -176,13 +173,9 @@ func (r *reader) readComposeHealth(check *node) {
 		return
 	}
 	for _, word := range check.at("test").list() {
-		m := localURL.FindStringSubmatch(word.value)
-		if m == nil || word.isComputed {
-			continue
-		}
-		if inventory.Checks["url_path"](m[2]) == "" && !hasSecret(word.value) {
-			r.Port = ParsePort(cmp.Or(m[1], "80"))
-			r.HealthPath = m[2]
+		if port, healthPath := ParseHealthCommand(word.value); healthPath != "" && !word.isComputed {
+			r.Port = port
+			r.HealthPath = healthPath
 			check.ignoreKeys("test")
 		}
 	}

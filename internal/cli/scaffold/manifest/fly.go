@@ -34,6 +34,11 @@ func (r *reader) readFly(text string) error {
 		r.promoteWorker()
 	} else {
 		r.readFlyService(root, web)
+		r.readFlyListeners(web)
+	}
+	if hasWorker := r.IsWorker || len(r.Workers) > 0; hasWorker && root.at("kill_signal") == nil {
+		r.Notes.Add("Fly.io's default is SIGINT, and doproxy's is usually SIGTERM: set stop_signal if a worker handles only SIGINT",
+			"kill_signal")
 	}
 	r.noteUnused(root, fixOther)
 	r.Notes.Add("Fly.io keeps them outside this file: see `fly secrets list` and `fly certs list`", "secrets", "domains")
@@ -114,5 +119,23 @@ func (r *reader) readFlyService(root, web *node) {
 			check.ignoreKeys("type", "port", "processes")
 			return
 		}
+	}
+}
+
+// readFlyListeners takes the protocol, and warns of a service that may be private. On Fly.io that depends on the application's
+// addresses, which the file does not show. Only force_https rules it out, because Flycast has no HTTPS.
+func (r *reader) readFlyListeners(web *node) {
+	isPublic := false
+	for _, listener := range append([]*node{web}, web.at("ports").list()...) {
+		if listener.at("force_https").peek() == "true" {
+			isPublic = true
+		}
+		if listener.at("http_options", "h2_backend").take() == "true" {
+			r.UsesHTTP2 = true
+		}
+	}
+	if !isPublic {
+		r.warn(web, "may be private on Fly.io, but the pool is open to the internet: "+
+			"if `fly ips list` shows no public address, set backend.access in the pool file")
 	}
 }

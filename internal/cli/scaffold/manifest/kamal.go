@@ -156,6 +156,7 @@ func (r *reader) readKamalProxy(root, role *node) {
 		r.Port = 80
 	}
 
+	r.TimeoutSeconds = setting("response_timeout").takeCount()
 	r.HealthPath = "/up"
 	if check := cmp.Or(setting("healthcheck", "path"), root.at("healthcheck", "path")); check != nil {
 		r.HealthPath = check.takeValid("url_path")

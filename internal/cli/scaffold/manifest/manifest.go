@@ -28,6 +28,9 @@ type Manifest struct {
 	DefaultPort uint16
 	HealthPath  string
 	Domains     []string
+	UsesHTTP2   bool
+	// TimeoutSeconds is how long a response may take, or zero.
+	TimeoutSeconds int
 
 	Env     map[string]string
 	Secrets []string // names only
@@ -85,6 +88,11 @@ var usualFiles = []usualFile{
 // variants match the files that may replace or extend a usual one.
 var variants = []string{"fly.*.toml", "config/deploy.*.yml", "compose?*.y*ml", "docker-compose?*.y*ml"}
 
+// unsupportedFiles are the other formats of the supported platforms.
+var unsupportedFiles = []string{"heroku.yml", "fly.yaml", "fly.yml", "fly.json"}
+
+const fixUnsupported = "not read: init does not support this format, so copy its settings to the pool file"
+
 var readers = map[config.ForeignFormat]func(*reader, string) error{
 	config.AppPlatform: (*reader).readAppPlatform,
 	config.Compose:     (*reader).readCompose,
@@ -112,8 +120,10 @@ func Find(folder fs.FS) (m Manifest, warnings []string) {
 		names, _ := fs.Glob(folder, pattern) // the patterns are valid
 		m.Notes.Add(fix, names...)
 	}
-	if _, err := fs.Stat(folder, "heroku.yml"); err == nil {
-		m.Notes.Add("not read: copy any commands in it to the pool file", "heroku.yml")
+	for _, name := range unsupportedFiles {
+		if _, err := fs.Stat(folder, name); err == nil {
+			m.Notes.Add(fixUnsupported, name)
+		}
 	}
 	return m, warnings
 }
@@ -123,6 +133,9 @@ func Read(folder fs.FS, name string) (Manifest, error) {
 	data, err := fs.ReadFile(folder, name)
 	if err != nil {
 		return Manifest{}, fmt.Errorf("%s cannot be read: %w", name, err)
+	}
+	if slices.Contains(unsupportedFiles, path.Base(name)) {
+		return Manifest{}, fmt.Errorf("%s is %s", name, fixUnsupported)
 	}
 	read := readers[formatOf(name, data)]
 	if read == nil {
@@ -139,7 +152,7 @@ func Read(folder fs.FS, name string) (Manifest, error) {
 }
 
 func textOf(data []byte) string {
-	return strings.NewReplacer("\ufeff", "", "\r\n", "\n").Replace(string(data))
+	return strings.NewReplacer("\ufeff", "", "\r\n", "\n", "\r", "\n").Replace(string(data))
 }
 
 func formatOf(name string, data []byte) config.ForeignFormat {

@@ -79,7 +79,11 @@ var fixesByKeys = []struct{ keys, fix string }{
 	{"statics static_sites asset_path", "serve static files from the application or a CDN"},
 	{"vm size instance_size_slug resources mem_limit memory cpus swap_size_mb", "choose template.size"},
 	{"region primary_region", "the pool runs in the load balancers' region, unless you set template.region"},
-	{"routes ingress path_prefix path_prefixes", "the pool gets all paths, unless you set backend.paths; see `doproxy help docs/routing.md`"},
+	{"routes ingress path_prefix path_prefixes", "the pool gets all paths, unless you set backend.routes; add strip_prefix there to " +
+		"remove the prefix, as App Platform and Kamal do by default; see `doproxy help docs/routing.md`"},
+	{"pre_start x-pre_deploy", "not run: set release_command if it migrates the database, or else add it to command"},
+	{"x-ports", "set port and backend.hosts"},
+	{"response_timeout", "set backend.timeout"},
 	{"labels", "if they configure a proxy, set backend.hosts and its access rules; see `doproxy help docs/access-rules.md`"},
 	{"autoscaling concurrency auto_stop_machines auto_start_machines", "see `doproxy help docs/autoscaling.md`"},
 	{"kill_timeout stop_grace_period stop_timeout drain_timeout termination", "set policy.drain_deadline"},
@@ -97,7 +101,10 @@ func fixForKey(key string) string {
 	return ""
 }
 
-func hasOwnFix(n *node) bool { return fixForKey(n.key) != "" }
+// hasOwnFix reports whether a key, or one below it, has a fix.
+func hasOwnFix(n *node) bool {
+	return fixForKey(n.key) != "" || slices.ContainsFunc(n.children, hasOwnFix)
+}
 
 // noteUnused notes every setting below n that no reader took. fix is for those whose keys have none.
 func (r *reader) noteUnused(n *node, fix string) {

@@ -16,9 +16,11 @@ var processLine = regexp.MustCompile(`^([\w-]+)\s*:\s*(\S.*)$`)
 func (r *reader) readProcfile(text string) error {
 	r.Build.Context = path.Dir(r.Files[0])
 	app := r.readAppJSON()
+	hasProcess := false
 	for i, line := range strings.Split(text, "\n") {
 		line = strings.TrimSpace(line)
 		if m := processLine.FindStringSubmatch(line); m != nil {
+			hasProcess = true
 			r.addProcessType(m[1], parseWhole(m[2]), app.at("formation", m[1], "quantity"))
 		} else if line != "" && !strings.HasPrefix(line, "#") {
 			r.Notes.Add("not of the form NAME: COMMAND", fmt.Sprintf("line %d", i+1))
@@ -34,7 +36,7 @@ func (r *reader) readProcfile(text string) error {
 		if r.obstacle(r.Main.Command) == "" {
 			r.DefaultPort = 8080 // any will do, because a web process listens on PORT
 		}
-	case len(r.Workers) == 0 && r.Release.IsEmpty():
+	case !hasProcess:
 		return errors.New("has no processes")
 	case len(r.Workers) > 0 && !hasDefaultWeb:
 		r.promoteWorker()

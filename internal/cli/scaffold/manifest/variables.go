@@ -80,6 +80,7 @@ const fixAddress = "names a host of the old deployment: change it"
 var (
 	hostVariable = regexp.MustCompile(`(?i)host|server|addr`)
 	platformHost = regexp.MustCompile(`\.(fly\.dev|flycast|internal|herokuapp\.com|ondigitalocean\.app)\b`)
+	localHost    = regexp.MustCompile(`(//|@)(localhost|127\.0\.0\.1)($|[:/])`)
 )
 
 // sortVariables divides the main process's variables into Env, Secrets and notes.
@@ -93,6 +94,9 @@ func (r *reader) sortVariables() {
 			r.Notes.Add("the file has no final value: set it in env or secrets_file if you need it", name)
 		default:
 			r.Env[name] = v.value
+		}
+		if localHost.MatchString(v.value) {
+			r.Notes.Add("names localhost, which is the container itself: set its production value", name)
 		}
 		if platformHost.MatchString(v.value) {
 			r.Notes.Add(fixAddress, name)

@@ -1,0 +1,26 @@
+package manifest
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+
+	"github.com/doproxy/doproxy/inventory"
+)
+
+var localURL = regexp.MustCompile(`(?:localhost|127\.0\.0\.1|0\.0\.0\.0)(?::(\d+))?(/[^\s"'|;)>\\` + "`]*)")
+
+// ParseHealthCommand returns the port and the path of the local URL that a command requests, or zeros if a pool cannot use it.
+func ParseHealthCommand(line string) (port uint16, path string) {
+	m := localURL.FindStringSubmatch(line)
+	if m == nil || hasSecret(line) {
+		return 0, ""
+	}
+	if strings.Contains(m[2], "$") || inventory.Checks["url_path"](m[2]) != "" {
+		return 0, ""
+	}
+	return ParsePort(cmp.Or(m[1], "80")), m[2]
+}
+
+// AddHealthCheck notes a health check that was not converted.
+func (all *Notes) AddHealthCheck(setting string) { all.Add(fixHealth, setting) }

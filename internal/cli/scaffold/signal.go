@@ -1,0 +1,26 @@
+package scaffold
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/doproxy/doproxy/internal/cli/scaffold/manifest"
+)
+
+// scriptRunner matches the package managers that run a script with `sh -c`. Debian's sh does not pass SIGINT on, and keeps waiting.
+var scriptRunner = regexp.MustCompile(`(?:^|[\s/])(npm|npx|pnpm|yarn)(?:\s|$)`)
+
+// chooseStopSignal returns a process's signal, or SIGTERM if that one would not reach the application.
+func (a *App) chooseStopSignal(image *image, p manifest.Process) string {
+	line := strings.Join(p.Command.After(image.entrypointOf(p.Command)), " ")
+	if p.Command.IsEmpty() {
+		line = image.defaultCommand().Line()
+	}
+	runner := scriptRunner.FindStringSubmatch(lastProgram(line))
+	if runner == nil || strings.TrimPrefix(p.StopSignal, "SIG") != "INT" {
+		return p.StopSignal
+	}
+	a.warnf("%s may not pass SIGINT to the application, so its pool has stop_signal SIGTERM: "+
+		"handle that signal, or run node directly and set SIGINT", runner[1])
+	return "SIGTERM"
+}
