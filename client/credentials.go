@@ -62,7 +62,7 @@ func (c *Connection) bearer() (bearer, error) {
 			return "", invalid("%s is empty", name)
 		}
 	}
-	const howTo = "create one on a node, as root: `doproxy token create`"
+	const howTo = "ask an admin to create one: `doproxy token create`"
 	var f *Error
 	switch {
 	case text == "", strings.HasPrefix(text, secret.APIToken) && tokenPattern.MatchString(text):

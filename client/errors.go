@@ -128,7 +128,7 @@ func (c *Client) explain(err error, srv *server, doubt error) error {
 }
 
 // makeToken is how to get a token.
-const makeToken = "create a token on a node, as root: `doproxy token create --name NAME --role ROLE --output-file FILE`"
+const makeToken = "ask an admin to create a token: `doproxy token create --name NAME --role ROLE --output-file FILE`"
 
 // explainDenied says, where a server did not accept who calls, as whom it was called
 // and what to do about it.

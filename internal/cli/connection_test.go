@@ -266,7 +266,7 @@ func TestRefusedCallers(t *testing.T) {
 		{"DOPROXY_TOKEN=doproxy_ci_SECRET", "", status.Error(codes.Unauthenticated, "no credentials"), []string{"move it to DOPROXY_API_TOKEN"}},
 		{"DOPROXY_CONTEXT=prod", "", status.Error(codes.Unauthenticated, "no credentials"), []string{"the credentials of context prod are only sent to its own servers"}},
 		{"DOPROXY_API_TOKEN=doproxy_ci_SECRET", "", status.Error(codes.Unauthenticated, "the token ci expired"), []string{"print: the token ci expired", "the token comes from DOPROXY_API_TOKEN"}},
-		{"", "--token-file " + file, status.Error(codes.PermissionDenied, "it takes the role admin, and token:ci has the role viewer"), []string{"token:ci has the role viewer", "the token comes from " + file + " (--token-file)"}},
+		{"", "--token-file " + file, status.Error(codes.PermissionDenied, "it takes the role admin, and token:ci has the role viewer"), []string{"token:ci has the role viewer", "ask an admin", "the token comes from " + file + " (--token-file)"}},
 	} {
 		b.env = map[string]string{"DOPROXY_SERVER": g.address, "DOPROXY_CLI_CONFIG": b.write("c.yml", "contexts: {prod: {servers: ['lb1:7475'], tls: true, token_file: token}}")}
 		if name, value, ok := strings.Cut(c.env, "="); ok {

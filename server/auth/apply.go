@@ -56,7 +56,7 @@ func (i *Identity) checkApply(req *pb.ApplyRequest) error {
 		return errNotGranted(i, "cluster settings", "move them to a separate file for an admin")
 	}
 	if !slices.ContainsFunc(i.Pools, func(pool string) bool { return api.PoolName(pool) == req.GetPool().GetName() }) {
-		return errOtherPool(i, "Apply")
+		return withClaim(errOtherPool(i, "Apply"), "Apply")
 	}
 	return nil
 }

@@ -16,8 +16,7 @@ func unauthenticated(reason, message string) error {
 }
 
 // howToGetToken is the fix of most refusals.
-const howToGetToken = "create a token as root on a node (doproxy token create), and send it with each request as `authorization: Bearer " +
-	"TOKEN`"
+const howToGetToken = "ask an admin for a token (doproxy token create), and send it with each request as `authorization: Bearer TOKEN`"
 
 func errNoCredentials() error {
 	return unauthenticated(api.ReasonUnauthenticated, "authentication required: present a client certificate, or "+howToGetToken)
@@ -57,10 +56,8 @@ func errNoRole(i *Identity) error {
 		i.Name+" has no role on this node: assign one in api.roles of the node's doproxy.yml, or "+howToGetToken)
 }
 
-func errRoleTooSmall(i *Identity, method string, need inventory.Role) error {
-	e := denied(i, api.ReasonRoleMissing, fmt.Sprintf("%s requires the role %s, but %s has the role %s", method, need, i.Name, i.Role))
-	e.Claim = api.NothingChanged
-	return e
+func errRoleTooSmall(i *Identity, method string, need inventory.Role) *api.Error {
+	return denied(i, api.ReasonRoleMissing, fmt.Sprintf("%s requires the role %s, but %s has the role %s", method, need, i.Name, i.Role))
 }
 
 // CheckSecrets returns an error unless the caller may see secrets.
@@ -76,11 +73,17 @@ func errNotLocal(i *Identity, method string) error {
 	return denied(i, api.ReasonNotLocal, method+" is only available over the node's Unix socket: run the command on the node, as root")
 }
 
-func errOtherPool(i *Identity, method string) error {
-	e := denied(i, api.ReasonPoolNotGranted,
+func errOtherPool(i *Identity, method string) *api.Error {
+	return denied(i, api.ReasonPoolNotGranted,
 		fmt.Sprintf("%s may only access %s; this %s request is outside that scope", i.Name, poolList(i.Pools),
 			method))
-	e.Claim = api.NothingChanged
+}
+
+// withClaim adds to the denial of a method that nothing was changed, unless the method only reads.
+func withClaim(e *api.Error, method string) error {
+	if Changes(method) {
+		e.Claim = api.NothingChanged
+	}
 	return e
 }
 

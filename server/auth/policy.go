@@ -90,11 +90,11 @@ func (i *Identity) CheckMethod(method string) error {
 	case i.Role == inventory.RoleNone:
 		return errNoRole(i)
 	case need == inventory.RoleNone || !i.Role.Includes(need):
-		return errRoleTooSmall(i, short, need)
+		return withClaim(errRoleTooSmall(i, short, need), method)
 	case access.GetLocal() && !i.isLocal:
 		return errNotLocal(i, short)
 	case len(i.Pools) > 0 && access.GetPool() == "" && !access.GetFiltered():
-		return errOtherPool(i, short)
+		return withClaim(errOtherPool(i, short), method)
 	}
 	return nil
 }
@@ -131,7 +131,7 @@ func (i *Identity) CheckRequest(method string, request any) error {
 		return isPool && i.Covers(parts[1]) || !isPool && access.GetResolved()
 	}
 	if len(names) == 0 && !access.GetResolved() || slices.ContainsFunc(names, func(name string) bool { return !isCovered(name) }) {
-		return errOtherPool(i, method[strings.LastIndexByte(method, '/')+1:])
+		return withClaim(errOtherPool(i, method[strings.LastIndexByte(method, '/')+1:]), method)
 	}
 	return nil
 }

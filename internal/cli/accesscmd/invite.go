@@ -29,11 +29,12 @@ const (
 func accessCommand(c *session.CLI) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "access", GroupID: command.GroupAccess, Short: "Invite a colleague or workstation, revoke access, or recover it",
-		Long:    "Without a subcommand, list who has a client certificate.",
+		Long:    "Without a subcommand, list who has access.",
 		Example: "  doproxy access invite alice --role admin --ssh\n  doproxy access revoke alice",
 	}
 	command.Add(c, cmd, []command.Spec{{
-		Use: "list", Short: "List who has a client certificate", Example: "  doproxy access list", Run: runCertsList, Default: true,
+		Use: "list", Short: "List who has a client certificate, a token or an invitation",
+		Example: "  doproxy access list", Run: runAccessList, Default: true,
 	}})
 	cmd.AddCommand(inviteCommand(c), joinCommand(c), revokeCommand(c), recoverCommand(c))
 	return cmd

@@ -23,7 +23,7 @@ import (
 func revokeCommand(c *session.CLI) *cobra.Command {
 	withSSH, configFile := false, ""
 	cmd := &cobra.Command{
-		Use: "revoke NAME", Short: "Revoke an invitation, and the certificates and SSH key that came from it",
+		Use: "revoke NAME", Short: "Revoke a name's certificates, token, invitation and SSH key",
 		Long: `Revoke API access immediately. If NAME was invited with --ssh, also remove the key from the
 DigitalOcean account and from every machine. Open SSH sessions continue. If a machine is
 unreachable, the command fails: run it again.
@@ -31,7 +31,7 @@ unreachable, the command fails: run it again.
 Tokens, invitations and certificates that NAME created stay valid. Each gets a warning with
 the command that revokes it.`,
 		Example:           "  doproxy access revoke alice",
-		ValidArgsFunction: command.Complete(c, 1, subjectCandidates),
+		ValidArgsFunction: command.Complete(c, 1, accessCandidates),
 	}
 	cmd.Flags().BoolVar(&withSSH, "ssh", false, "remove the SSH key even if NAME no longer has a certificate")
 	cmd.Flags().StringVar(&configFile, "config", "", cloudaccount.ConfigUsage)
@@ -41,20 +41,20 @@ the command that revokes it.`,
 
 func revokeAccess(s *session.Session, name string, withSSH bool, configFile string) error {
 	if inventory.ValidName(name) != nil {
-		return clierr.Usagef("access revoke: %q is not a name: see `doproxy client-cert list`", name)
+		return clierr.Usagef("access revoke: %q is not a name: see `doproxy access list`", name)
 	}
-	revoked, wasInvited, err := revokeAPIAccess(s, name)
+	revoked, hadToken, err := revokeAPIAccess(s, name)
 	if err != nil {
 		return err
 	}
-	warnOfRemaining(s, name)
+	warnOfRemaining(s, name, "issued-certificate:"+name, "certificate:"+name, "token:"+name)
 	pending := filepath.Join(s.ClusterDir(cmp.Or(s.Via.Context, client.Local)), "revoking-"+name)
 	_, err = os.Stat(pending)
 	isResumed := err == nil
 	withSSH = withSSH || isResumed || slices.ContainsFunc(revoked, func(c *doproxyv1.Certificate) bool { return c.GetSshPublicKey() != "" })
-	if !withSSH && !wasInvited && len(revoked) == 0 {
-		return clierr.New(clierr.ExitNotFound, errors.New("no certificate or invitation has that name"),
-			"see `doproxy client-cert list`, or add --ssh to remove a remaining SSH key")
+	if !withSSH && !hadToken && len(revoked) == 0 {
+		return clierr.New(clierr.ExitNotFound, errors.New("no certificate, token or invitation has that name"),
+			"see `doproxy access list`, or add --ssh to remove a remaining SSH key")
 	}
 	if withSSH {
 		s.Noticef("%s has no API access now; removing the SSH key", name)
@@ -71,25 +71,25 @@ func revokeAccess(s *session.Session, name string, withSSH bool, configFile stri
 			return err
 		}
 	}
-	return s.Showf(map[string]any{"revoked": output.ProtoList(revoked), "ssh": withSSH}, "Revoked the API%s access of %s.\n",
-		output.If(withSSH, " and SSH", ""), name)
+	return s.Showf(map[string]any{"revoked": output.ProtoList(revoked), "token": hadToken, "ssh": withSSH},
+		"Revoked the API%s access of %s.\n", output.If(withSSH, " and SSH", ""), name)
 }
 
-// revokeAPIAccess revokes an invitation and then the certificates, so that a concurrent join is covered.
-func revokeAPIAccess(s *session.Session, name string) (revoked []*doproxyv1.Certificate, wasInvited bool, err error) {
+// revokeAPIAccess revokes a token or an invitation, and then the certificates, so that a concurrent join is covered.
+func revokeAPIAccess(s *session.Session, name string) (revoked []*doproxyv1.Certificate, hadToken bool, err error) {
 	me, err := s.GetIdentity(s.Ctx, &doproxyv1.GetIdentityRequest{})
 	if err != nil {
 		return nil, false, err
 	}
-	if me.GetName() == "issued-certificate:"+name {
+	if me.GetName() == "issued-certificate:"+name || me.GetName() == "token:"+name {
 		return nil, false, clierr.New(clierr.ExitRefused, errors.New("this would lock you out"), "have another admin run the command")
 	}
 	tokens, err := listTokens(s)
 	if err != nil {
 		return nil, false, err
 	}
-	wasInvited = slices.ContainsFunc(tokens, func(t *doproxyv1.Token) bool { return t.GetInvitation() && tokenID(t.GetName()) == name })
-	if wasInvited {
+	hadToken = slices.ContainsFunc(tokens, func(t *doproxyv1.Token) bool { return tokenID(t.GetName()) == name })
+	if hadToken {
 		_, err := revokeToken(s, &doproxyv1.RevokeTokenRequest{Name: "tokens/" + name})
 		if err != nil && client.ReasonOf(err) != api.ReasonTokenNotFound {
 			return nil, false, err
@@ -98,5 +98,5 @@ func revokeAPIAccess(s *session.Session, name string) (revoked []*doproxyv1.Cert
 	if revoked, err = revokeCertificates(s, name); client.ReasonOf(err) == api.ReasonCertificateNotFound {
 		err = nil
 	}
-	return revoked, wasInvited, err
+	return revoked, hadToken, err
 }

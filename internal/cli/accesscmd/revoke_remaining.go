@@ -13,18 +13,17 @@ type credential struct {
 	revocation        string // the command that revokes it
 }
 
-// warnOfRemaining names the credentials that a revoked person may still hold: a token with their name, and whatever they created,
-// directly or through another credential. These are not revoked, because programs and other people may depend on them.
-func warnOfRemaining(s *session.Session, name string) {
+// warnOfRemaining names the credentials that a revoked person may still hold: whatever the identities in held created, directly or
+// through another credential. These are not revoked, because programs and other people may depend on them.
+func warnOfRemaining(s *session.Session, name string, held ...string) {
 	all, err := listCredentials(s)
 	if err != nil {
 		s.Warnf("cannot list the credentials that %s created: %v", name, err)
 		return
 	}
-	held := []string{"issued-certificate:" + name, "certificate:" + name, "token:" + name}
 	for i := 0; i < len(held); i++ {
 		all = slices.DeleteFunc(all, func(c credential) bool {
-			if c.creator != held[i] && c.identity != "token:"+name {
+			if c.creator != held[i] {
 				return false
 			}
 			held = append(held, c.identity)

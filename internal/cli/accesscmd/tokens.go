@@ -176,6 +176,7 @@ func runTokenRevoke(s *session.Session, args []string) error {
 	if err != nil {
 		return err
 	}
+	warnOfRemaining(s, name, "token:"+name)
 	return s.Showf(res, "Revoked token %s: calls with it are now rejected.\n", name)
 }
 

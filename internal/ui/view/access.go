@@ -51,6 +51,22 @@ func ClientCertificateColumns(now time.Time) []Column[*pb.Certificate] {
 		id("Serial", (*pb.Certificate).GetName).spare())
 }
 
+// AccessTable lists certificates with their serial numbers, and then tokens and invitations with their kind in that column.
+func AccessTable(now time.Time, certificates []*pb.Certificate, tokens []*pb.Token) Table {
+	const head = "Credential"
+	serial := id(head, (*pb.Certificate).GetName)
+	kind := text(head, func(t *pb.Token) string {
+		if t.GetInvitation() {
+			return "invitation"
+		}
+		return "token"
+	})
+
+	table := NewTable(certificates, (*pb.Certificate).GetName, append(grantColumns(now, "Name", (*pb.Certificate).GetSubject), serial))
+	table.Rows = append(table.Rows, NewTable(tokens, (*pb.Token).GetName, append(TokenColumns(now), kind)).Rows...)
+	return table
+}
+
 // JoinTokenColumns are those of tokens with which nodes may join.
 func JoinTokenColumns(now time.Time) []Column[*pb.JoinToken] {
 	return []Column[*pb.JoinToken]{
