@@ -298,3 +298,18 @@ func TestHungContainerOfAFailedReleaseDoesNotGetItsDrainDeadline(t *testing.T) {
 		}
 	})
 }
+
+func TestScaleInSaysThatItKilledAWorker(t *testing.T) {
+	run(t, shop("min: 1")+jobs("desired: 3, policy: {drain_deadline: 20s}"), func(s site) {
+		s.wantNone(s.expect(0, "scale jobs=2"), "killed")
+
+		s.script("jobs", "v1", dosim.Behaviour{Container: dosim.ContainerBehaviour{IgnoredSignal: "SIGTERM"}})
+		name := s.State().PoolDroplets("jobs")[0].Name
+		s.expect(0, "droplet delete "+name, name+" did not exit within 20s")
+		s.expect(0, "scale jobs=0", "did not exit within 20s", "was killed", "stop_signal")
+		s.wantNone(s.expect(0, "scale jobs=1"), "killed")
+
+		s.expect(0, "deploy shop shop:v2", "was killed")
+		s.wantNone(s.expect(0, "scale jobs=0"), "killed")
+	})
+}

@@ -61,6 +61,7 @@ func FollowWith(s *session.Session, watch Source, name string, older Source, fix
 	if err != nil {
 		return last, withLastReason(s, WaitError(s, err, fix...), last)
 	}
+	warnOfKilledWorkers(s, last.GetProgress())
 	return last, nil
 }
 

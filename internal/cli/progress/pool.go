@@ -108,3 +108,12 @@ func warnOfSideEffects(s *session.Session, m *doproxyv1.WatchRolloutResponse) {
 		}
 	}
 }
+
+// warnOfKilledWorkers reports the workers that a completed scale-in has killed. m may be nil.
+func warnOfKilledWorkers(s *session.Session, m *doproxyv1.Progress) {
+	for _, c := range m.GetConditions() {
+		if c.GetType() == string(condition.RolloutContainersKilled) {
+			s.Warnf("%s", api.ConditionText(output.Sanitized(c)))
+		}
+	}
+}

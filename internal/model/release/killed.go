@@ -68,15 +68,30 @@ func (m *machine) recordKilledWorkers() {
 		return
 	}
 	for _, d := range m.Droplets {
-		mayHaveWorked := hasServed(d.Droplet) && d.PrivateIPv4.IsValid()
-		isCutOff := d.Phase == inventory.Deleting && d.Stopped == ""
-		if !mayHaveWorked || !isCutOff {
+		if !isCutOff(d.Droplet) {
 			continue
 		}
 		if next := WithKilled(m.Rollout, d.Droplet); next != nil {
 			m.editRollout().Killed = next.Killed
 		}
 	}
+}
+
+// isCutOff reports whether the drain of a worker has ended without its exit.
+func isCutOff(d *inventory.Droplet) bool {
+	mayHaveWorked := hasServed(d) && d.PrivateIPv4.IsValid()
+	return mayHaveWorked && d.Phase == inventory.Deleting && d.Stopped == ""
+}
+
+// KilledByScaleIn names the surplus or removed droplets of a worker pool that are being deleted although their worker has not exited.
+func KilledByScaleIn(st *inventory.State, p *inventory.Pool) (names []string) {
+	for _, d := range st.PoolDroplets(p.Name) {
+		isScaledIn := d.ReasonType == inventory.ReasonSurplus || d.ReasonType == inventory.ReasonRemoved
+		if isScaledIn && isCutOff(d) {
+			names = append(names, d.Name)
+		}
+	}
+	return names
 }
 
 // KillWarning returns the condition of a pool whose rollout has killed containers, if there is one. Its end is zero until the rollout's.
@@ -89,8 +104,12 @@ func KillWarning(st *inventory.State, p *inventory.Pool, now time.Time) (found [
 	if len(r.Killed) == 0 || hasEnded {
 		return nil, time.Time{}
 	}
+	return []inventory.Condition{KillCondition(p, r.Killed)}, end
+}
 
-	names := prose.List(r.Killed, listedNames)
+// KillCondition returns the warning that the containers on some droplets of a pool were killed.
+func KillCondition(p *inventory.Pool, droplets []string) inventory.Condition {
+	names := prose.List(droplets, listedNames)
 	message := fmt.Sprintf("pool %s: the container on %s did not exit after its stop signal, and was killed", p.Name, names)
 	fix := "set template.container.stop_signal to a signal that the application handles, or set policy.drain_deadline to give it longer"
 	if p.Worker {
@@ -98,9 +117,9 @@ func KillWarning(st *inventory.State, p *inventory.Pool, now time.Time) (found [
 			p.Name, names, p.Policy.WithDefaults().DrainDeadline)
 		fix = "set template.container.stop_signal to a signal that the worker handles, or raise policy.drain_deadline for longer jobs"
 	}
-	return []inventory.Condition{{
+	return inventory.Condition{
 		Key: "killed " + p.Name, Type: condition.RolloutContainersKilled, Pool: p.Name, Message: message, Fix: fix,
-	}}, end
+	}
 }
 
 // GroupKillWarnings returns the KillWarning of a pool whose rollout has ended, and of the linked pools that followed it.

@@ -37,12 +37,12 @@ func (s *Service) dropletsOperation(result json.RawMessage) operation {
 		return nil
 	}
 	f := progress.NewDeleteFollower(gone)
-	return func(st *inventory.State, _ time.Time) (m *pb.Operation, next time.Time, err error) {
+	return withKilledWorkers(func(st *inventory.State, _ time.Time) (m *pb.Operation, next time.Time, err error) {
 		if f.Last = f.Progress(st); !f.Last.Done {
 			err = f.CheckRejected(st)
 		}
 		return api.DeleteOperation(f.Last), next, err
-	}
+	}, gone.Pools()...)
 }
 
 // dropletsStep is dropletsOperation, but fails if the pool has kept surplus droplets instead of creating the requested ones.

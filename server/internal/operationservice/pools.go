@@ -82,9 +82,9 @@ func (s *Service) poolOperation(pool, kind string) operation {
 		return m, explainDrain(m, st, p, now, next), err
 	}
 	if kind == api.OperationApply {
-		return withFirewall(pool, withRouteMove(pool, op))
+		return withFirewall(pool, withRouteMove(pool, withKilledWorkers(op, pool)))
 	}
-	return op
+	return withKilledWorkers(op, pool)
 }
 
 // poolProgress returns a pool's progress toward its desired size, and the droplets that it waits for.
