@@ -67,7 +67,7 @@ func applyExample(t *testing.T, example string) {
 	for name, text := range map[string]string{
 		"example.yml": example, "user-data.yml": "#cloud-config\n", "app-ca.pem": inventorytest.CA, "inventory": "4202645\n",
 		"maintenance.html": "<h1>Back at ten</h1>", "error.html": "<h1>Sorry</h1>",
-		"production.env": "LOG_TOKEN=example-token\n", "setup.sh": "true\n", "shutdown.sh": "true\n",
+		"secrets.env": "LOG_TOKEN=example-token\n", "setup.sh": "true\n", "shutdown.sh": "true\n",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)

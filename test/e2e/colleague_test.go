@@ -167,7 +167,7 @@ func TestRemoveColleague(t *testing.T) {
 	}
 
 	you.follow("secret rotate-key")
-	you.follow("secret set web -f production.env", "production.env", c.file("production.env", "A=new"))
+	you.follow("secret set web -f secrets.env", "secrets.env", c.file("secrets.env", "A=new"))
 	keyID := regexp.MustCompile(inventory.EncryptedPrefix + `(\w+)`).FindStringSubmatch(carol.must("backup --secrets").stdout)
 	if keyID == nil || strings.Contains(oldBackup, keyID[1]) {
 		t.Fatalf("alice's backup has the key of the new secret: %v", keyID)
