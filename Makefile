@@ -123,7 +123,7 @@ bin/doproxy-race: race-dependencies
 
 .PHONY: test-faults
 test-faults: ROWS = .
-test-faults: can-boot-machines build bin/etcd ## the fault matrix with its measured times, or only ROWS='power-loss/.*/raft' (needs root)
+test-faults: can-boot-machines build bin/etcd bin/etcdctl ## the fault matrix with its measured times, or only ROWS='power-loss/.*/raft' (needs root)
 	$(TEST) -count=1 -v -run '^TestFaults$$' ./test/faults -rows '$(ROWS)' $(FLAGS)
 
 .PHONY: can-boot-machines

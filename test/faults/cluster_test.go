@@ -86,9 +86,15 @@ func startCluster(t *testing.T, r row) *cluster {
 	c.pager = startPager(t, c.network)
 	t.Cleanup(c.background.Wait)
 
+	for _, m := range c.network.machines() {
+		c.network.connect(m)
+	}
 	store := "store: raft"
 	if r.store == etcd {
 		store = c.startEtcd()
+	}
+	if r.store == localEtcd {
+		store = c.startEtcdMembers()
 	}
 	for _, m := range c.network.machines() {
 		c.addNode(m, store, r.fault.maxconn)
@@ -139,7 +145,6 @@ func (c *cluster) addNode(m dosim.Machine, store string, maxconn int) {
 	).Replace(nodeConfig)
 	c.writeFile(filepath.Join(n.dir, "doproxy.yml"), config+poolConfig(web, "")+poolConfig(blog, ""))
 
-	c.network.connect(m)
 	c.startAgent(n)
 
 	var err error

@@ -122,6 +122,9 @@ func cutPower(s *scene) func() {
 	s.signal(s.target, "KILL", "*")
 	return func() {
 		s.network.drop()
+		if s.row.store == localEtcd {
+			s.startEtcdMember(s.target.Machine)
+		}
 		s.startAgent(s.target)
 	}
 }

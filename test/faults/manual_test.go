@@ -58,7 +58,7 @@ func formatRows(rows []row) string {
 }
 
 func formatNode(r row) string {
-	return string(r.on) + map[store]string{raft: ", with Raft", etcd: ", with etcd"}[r.store]
+	return string(r.on) + map[store]string{raft: ", with Raft", etcd: ", with etcd", localEtcd: ", with etcd on the nodes"}[r.store]
 }
 
 func formatRecord(r row) string {

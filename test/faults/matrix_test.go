@@ -13,6 +13,8 @@ var matrix = []row{
 	{fault: privateNetwork, on: holder, address: moves, record: removed, leadership: stays, must: silent, may: alone},
 	{fault: privateNetwork, on: both, address: moves, record: removed, leadership: moves, must: silent, may: alone},
 	{fault: privateNetwork, on: bystander, address: stays, record: removed, leadership: stays, must: silent, may: alone},
+	{fault: privateNetwork, on: holder, store: localEtcd, address: moves, record: removed, leadership: stays, must: silent, may: alone},
+	{fault: privateNetwork, on: both, store: localEtcd, address: moves, record: removed, leadership: moves, must: silent, may: alone},
 
 	// Only the leader calls the API, so another node need not notice that it has lost it.
 	{fault: onlyAPI, on: leader, address: stays, record: kept, leadership: moves, clients: unaffected, must: noAPI},
@@ -43,6 +45,8 @@ var matrix = []row{
 	{fault: powerLoss, on: holder, address: moves, record: removed, leadership: stays, must: silent},
 	{fault: powerLoss, on: both, address: moves, record: removed, leadership: moves, must: silent},
 	{fault: powerLoss, on: bystander, address: stays, record: removed, leadership: stays, must: silent},
+	{fault: powerLoss, on: holder, store: localEtcd, address: moves, record: removed, leadership: stays, must: silent},
+	{fault: powerLoss, on: both, store: localEtcd, address: moves, record: removed, leadership: moves, must: silent},
 
 	{fault: busyPool, on: holder, address: moves, record: removed, leadership: stays, must: cutOff, may: pages{"pool.errors"}},
 
@@ -126,6 +130,8 @@ type store string
 const (
 	raft store = "raft"
 	etcd store = "etcd"
+	// localEtcd has a member on each node, as after `launch --store etcd`. The leader's member leads etcd.
+	localEtcd store = "local-etcd"
 )
 
 func (r row) name() string { return r.fault.name + "/" + string(r.on) + "/" + string(r.store) }

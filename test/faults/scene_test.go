@@ -33,6 +33,9 @@ type scene struct {
 func startScene(t *testing.T, r row) *scene {
 	s := &scene{cluster: startCluster(t, r), row: r}
 	s.assignRoles()
+	if r.store == localEtcd {
+		s.moveEtcdLeader(s.leader)
+	}
 
 	if s.cloud.holder() != s.holder.Name {
 		s.await("the reserved IP is on "+s.holder.Name, func() error {
