@@ -45,6 +45,8 @@ token_file: /etc/doproxy/token
 #  ca_file: ""
 #  cert_file: ""
 #  key_file: ""
+#  # Set by doproxy launch --store etcd.
+#  launched_as: ""
 
 #api:
 #  # Unix socket for the local CLI.

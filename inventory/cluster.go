@@ -247,6 +247,8 @@ type Member struct {
 	// NeverLead and NoCloud are the node's settings never_lead and no_cloud.
 	NeverLead bool `json:"never_lead,omitempty"`
 	NoCloud   bool `json:"no_cloud,omitempty"`
+	// LaunchedAs is the node's setting etcd.launched_as.
+	LaunchedAs string `json:"launched_as,omitempty"`
 
 	Silence *Silence `json:"silence,omitempty"`
 

@@ -3,6 +3,7 @@ package agent
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/model/launchedetcd"
 	"github.com/doproxy/doproxy/inventory/raft"
 	"github.com/doproxy/doproxy/inventory/secret"
 )
@@ -47,6 +49,10 @@ again instead: it does all of this.`,
 			cfg, err := config.Load(file, os.LookupEnv)
 			if err != nil {
 				return &cli.Failure{Err: err, Exit: cli.ExitUsage}
+			}
+			if name := cfg.LaunchedEtcd(); name != "" {
+				return &cli.Failure{Op: "cluster recover", Err: errors.New("this cluster's store is etcd"), Exit: cli.ExitRefused,
+					Fix: []string{"power off or delete the lost load balancers, and run " + launchedetcd.Command(name)}}
 			}
 			if cfg.Raft == nil {
 				return fmt.Errorf("%s has no raft block: this node does not use the integrated store", cfg.File)

@@ -52,6 +52,12 @@ func (o *Objects) FormatBackup(cluster, uid string, now time.Time, body []byte) 
 	return data, err
 }
 
+// HasLaunchedEtcd reports whether a backup's node settings say that `doproxy launch` installed etcd.
+func HasLaunchedEtcd(nodeSettings string) bool {
+	f, err := Decode(nodeSettingsKey, []byte(nodeSettings))
+	return err == nil && f.Etcd.LaunchedAs != ""
+}
+
 // SharedOfBackup returns a backup's node settings for new load balancers. It omits the keys that name files, with a warning.
 func SharedOfBackup(nodeSettings string) (*Shared, error) {
 	f, err := Decode(nodeSettingsKey, []byte(nodeSettings))
@@ -66,7 +72,7 @@ func SharedOfBackup(nodeSettings string) (*Shared, error) {
 		}
 	}
 	f.HAProxy.Certificate, f.HAProxy.Template, f.MetricsCredentialsFile, f.API.TLS = "", "", "", nil
-	f.Store, f.Etcd = "", Etcd{} // new load balancers use the integrated store
+	f.Store, f.Etcd = "", Etcd{} // launch chooses the store of new load balancers
 	s.rest = f.Shared()
 	return s, nil
 }

@@ -57,7 +57,7 @@ var bad = []problem{
 	{"tokne: abc\n", ":1: tokne: unknown key: did you mean token?"},
 	{"Cluster: a\n", ":1: Cluster: unknown key: did you mean cluster?"},
 	{"haproxy:\n  bnid: '*:80'\n", ":2: haproxy.bnid: unknown key: did you mean bind?"},
-	{"etcd: {color: red}\n", ":1: etcd.color: unknown key: use one of endpoints, username, password_file, ca_file, cert_file, key_file"},
+	{"etcd: {color: red}\n", ":1: etcd.color: unknown key: use one of endpoints, username, password_file, ca_file, cert_file, key_file, launched_as"},
 	{pool("maximum: 3"), ":4: pools[0].maximum: unknown key: did you mean max?"},
 	{"12: a\n", ":1: 12: unknown key: use one of pools, limits, ingress, notifications, defaults, load_balancers, firewalls, backups, or a node setting such as cluster or haproxy"},
 	{"node: a\ncluster: b\nnode: c\n", ":3: node: is a duplicate of line 1: remove one"},

@@ -28,7 +28,7 @@ type File struct {
 	// NeverLead means that this node never becomes leader and needs no token. Keep at least two nodes that can lead.
 	NeverLead    bool         `json:"never_lead,omitzero"`
 	DigitalOcean DigitalOcean `json:"digitalocean,omitzero"`
-	// Store is the inventory store: integrated (raft) or your own etcd. It defaults to etcd if the `etcd` key is set.
+	// Store is the inventory store: integrated (raft) or etcd. It defaults to etcd if the `etcd` key is set.
 	// Configure both for `doproxy store migrate`.
 	Store string `json:"store,omitzero" oneof:"raft etcd"`
 	Etcd  Etcd   `json:"etcd,omitzero"`
@@ -103,6 +103,8 @@ type Etcd struct {
 	CertFile string `json:"cert_file,omitzero" path:"yes"`
 	// KeyFile is the certificate's private key.
 	KeyFile string `json:"key_file,omitzero" path:"yes"`
+	// LaunchedAs is the name of the cluster if `doproxy launch` installed this etcd. Do not set it yourself.
+	LaunchedAs string `json:"launched_as,omitzero"`
 
 	// Password is that in PasswordFile.
 	Password Secret `json:"-"`

@@ -16,6 +16,8 @@ import (
 type Shared struct {
 	// DigitalOcean says how the API is reached, from here too.
 	DigitalOcean DigitalOcean
+	// Store is the store that the file names, or empty.
+	Store string
 	// Pools are those to begin with.
 	Pools []Pool
 	// Settings are those to begin with; zero is what the file leaves out.
@@ -50,13 +52,14 @@ func LoadShared(path string) (*Shared, error) {
 			p.addf(own.key, "the file %s does not exist on new load balancers: omit the key, and set it on each node afterwards", show(own.value))
 		}
 	}
-	if f.Store == StoreEtcd || f.Store == "" && p.has("etcd") {
-		p.addf("etcd", "is not supported for new load balancers, which use the integrated store: omit store and etcd")
+	if f.Store != StoreRaft && p.has("etcd") {
+		p.addf("etcd", "launch installs its own etcd: omit this key, and add --store etcd. "+
+			"For an existing etcd, see `doproxy help docs/etcd.md#use-your-own-etcd`")
 	}
 	if err := p.err(); err != nil {
 		return nil, err
 	}
-	s := &Shared{DigitalOcean: f.DigitalOcean}
+	s := &Shared{DigitalOcean: f.DigitalOcean, Store: f.Store}
 	if slices.ContainsFunc(clusterKeys, p.has) {
 		d, err := ParseDocument(path, data)
 		if err != nil {
@@ -68,6 +71,9 @@ func LoadShared(path string) (*Shared, error) {
 		}
 	}
 	s.rest = f.Shared()
+	if f.Store == StoreEtcd { // see UseEtcd
+		s.rest.Store = ""
+	}
 	s.rest.NoCloud = false // launched nodes get a token
 	return s, nil
 }
@@ -93,6 +99,13 @@ func (f *File) ownFiles() []struct{ key, value string } {
 		{"metrics_credentials_file", f.MetricsCredentialsFile},
 		{"api.tls.cert_file", api.CertFile}, {"api.tls.key_file", api.KeyFile}, {"api.tls.client_ca_file", api.ClientCAFile},
 	}
+}
+
+// UseEtcd makes etcd the only store in the result of YAML.
+func (s *Shared) UseEtcd(e Etcd) {
+	s.rest.Store = StoreEtcd
+	s.rest.Etcd = e
+	s.rest.Raft = Raft{}
 }
 
 // HasSettings says whether the file has limits or an ingress.

@@ -75,7 +75,7 @@ pools:
 
 	for text, want := range map[string]string{
 		"haproxy: {certificate: site.pem}":              `haproxy.certificate: the file "site.pem" does not exist on new load balancers`,
-		"etcd: {endpoints: [\"http://10.0.0.1:2379\"]}": "which use the integrated store",
+		"etcd: {endpoints: [\"http://10.0.0.1:2379\"]}": "add --store etcd. For an existing etcd, see `doproxy help docs/etcd.md#use-your-own-etcd`",
 		"pols: []":              "pols",
 		"pools: [{name: Web!}]": "pools[0].name",
 	} {

@@ -30,6 +30,14 @@ func (r *resolver) store() (kind string, etcd *Etcd, raft *Raft) {
 	return kind, etcd, raft
 }
 
+// LaunchedEtcd returns etcd.launched_as, which is empty unless `doproxy launch` installed etcd on this node.
+func (c *Config) LaunchedEtcd() string {
+	if c.Etcd == nil {
+		return ""
+	}
+	return c.Etcd.LaunchedAs
+}
+
 // raftPort is where members reach each other if nothing else is said.
 const raftPort = "7477"
 

@@ -33,7 +33,7 @@ var restores = []kind{
 			w.mu.Unlock()
 			w.endAfter(d, "the store has what it had "+d.String()+" ago", func() {
 				w.awaitListedBalancers()
-				backup.BumpRevision(w.State().Revision + 1_000_000) // docs/disaster-recovery.md#restore-an-etcd-snapshot
+				backup.BumpRevision(w.State().Revision + 1_000_000) // docs/etcd.md#restore-a-snapshot
 				w.allowReplacement()
 				before := w.LeaderOnRecord()
 				w.Store.Restore(backup)

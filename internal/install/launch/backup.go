@@ -24,6 +24,7 @@ type backup struct {
 	data       []byte
 	settings   inventory.Settings
 	hasSecrets bool
+	hasEtcd    bool // launch installed the etcd of its cluster
 }
 
 // readBackup returns the location and content of --backup.
@@ -63,7 +64,7 @@ func (pl *planner) loadBackup(ctx context.Context, q *request) error {
 	}
 	pl.backup = &backup{
 		Backup: *doc.Backup, path: path, data: data,
-		settings: api.SettingsFromProto(doc.Settings), hasSecrets: doc.RecoveryData != "",
+		settings: api.SettingsFromProto(doc.Settings), hasSecrets: doc.RecoveryData != "", hasEtcd: config.HasLaunchedEtcd(doc.NodeSettings),
 	}
 	return nil
 }

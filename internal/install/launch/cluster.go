@@ -79,6 +79,9 @@ const foundFlags = " $(/usr/bin/doproxy setup --help | grep -q -e --no-wait && e
 
 // join has another machine join the cluster of a member.
 func (l *launcher) join(ctx context.Context, r, member *provision.Remote) error {
+	if l.hasEtcd {
+		return l.joinOnEtcd(ctx, r, member)
+	}
 	made, err := call(ctx, member, (*client.Client).CreateJoinToken, &pb.CreateJoinTokenRequest{}, client.Changing)
 	if err != nil {
 		return fmt.Errorf("cannot get a join token from %s: %w", member.Name, err)
@@ -97,7 +100,7 @@ func (l *launcher) join(ctx context.Context, r, member *provision.Remote) error 
 	return l.folder.changeMachine(r.Name, func(m *machineRecord) { m.MustRejoin = false })
 }
 
-// setUp runs `doproxy setup` on the machine that begins the cluster, with a secret that nobody but it reads.
+// setUp runs `doproxy setup` on a machine that needs no join token, with a secret that nobody but it reads.
 func (l *launcher) setUp(ctx context.Context, r *provision.Remote, secret, args string) error {
 	if err := r.Setup(ctx, foundFlags+args, secret, l.progressOf(r.Name)); err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -28,6 +29,7 @@ const (
 type request struct {
 	file, backup, recoveryKey      string
 	name, region, size, image, vpc string
+	store                          string
 	nodes                          int
 	adminFrom, sshKeys             []string
 	tokenFile, program, project    string
@@ -54,7 +56,10 @@ The DigitalOcean token comes from DIGITALOCEAN_ACCESS_TOKEN, --token-file or a p
 The command is idempotent: after an interrupt or error, run it again to resume. The cluster
 replaces a lost load balancer automatically. Run the command again to recover the store if
 most of them are lost, or to change --nodes, --size or --image. If all are lost, add --backup.
-To delete the cluster, run doproxy cluster delete NAME.`,
+To delete the cluster, run doproxy cluster delete NAME.
+
+With --store etcd, each load balancer also runs an etcd member. Such a cluster fails over
+automatically, but replaces a lost load balancer only when you run this command again.`,
 		Example: "  doproxy launch --region nyc3\n  doproxy launch --region fra1 --name shop --nodes 5 shop.yml\n" +
 			"  doproxy launch --region nyc3 --dry-run",
 		Args: cobra.MaximumNArgs(1),
@@ -71,6 +76,7 @@ To delete the cluster, run doproxy cluster delete NAME.`,
 	f.StringVar(&q.size, "size", "", "`SIZE` of the load balancers (default "+defaultSize+")")
 	f.StringVar(&q.image, "image", "", "Debian or Ubuntu `IMAGE` for the load balancers (default "+defaultImage+
 		", or the newest Debian if DigitalOcean has withdrawn that)")
+	f.StringVar(&q.store, "store", "", "`STORE` of a new cluster: raft (built in) or etcd (default: that of FILE, or raft)")
 	f.StringVar(&q.vpc, "vpc", "", "`VPC` ID (default: the VPC of FILE's pools, then the region's default)")
 	f.StringVar(&q.project, "project", "", "name or ID of the DigitalOcean `PROJECT` for the cluster's droplets and reserved IP")
 	f.IntVar(&q.nodes, "nodes", 0, "number of load balancers: 3 or 5 for high availability, 1 for a trial (default: the current number, or "+
@@ -172,6 +178,9 @@ func (q *request) check() error {
 	if !namePattern.MatchString(q.name) || q.name == "local" {
 		return misused(fmt.Sprintf("--name %q: use up to 30 characters (a-z, 0-9, inner hyphens), starting with a letter; local is reserved",
 			q.name))
+	}
+	if !slices.Contains([]string{"", config.StoreRaft, config.StoreEtcd}, q.store) {
+		return misused(fmt.Sprintf("--store %q: must be raft or etcd", q.store))
 	}
 	if q.nodes < 0 || q.nodes > maxNodes {
 		return misused(fmt.Sprintf("--nodes %d: must be 1 to %d", q.nodes, maxNodes))

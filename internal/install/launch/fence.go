@@ -40,7 +40,7 @@ func (a *resources) checkDeleted(ctx context.Context, missing []int64) error {
 		return nil
 	}
 	tag := tagOf(a.cluster)
-	return refused(fmt.Sprintf("no leader of the store was found, and the tag %s is missing from %s; nothing was created",
+	return refused(fmt.Sprintf("the tag %s is missing from %s, which the store needs; nothing was created",
 		tag, strings.Join(untagged, ", ")), "restore it: `doctl compute droplet tag "+strings.Join(untagged, " ")+" --tag-name "+tag+"`")
 }
 

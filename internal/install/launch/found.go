@@ -23,6 +23,9 @@ func (l *launcher) found(ctx context.Context, r *provision.Remote) error {
 	if !l.rebuilds && !strings.Contains(out, "older") { // a rebuilt cluster gets its setting from the backup
 		shared.Settings.Firewalls = l.firewallSettings()
 	}
+	if l.hasEtcd {
+		shared.UseEtcd(l.etcd.settings())
+	}
 	text, err := shared.YAML(l.template.SSHKeys, addresses...)
 	if out, _ := r.Run(ctx, "/usr/bin/doproxy apply --help | grep -q -e --yes || echo older", nil, nil); strings.Contains(out, "older") {
 		older := *l.shared // an older --program rejects pinned_ips and defaults
@@ -32,9 +35,14 @@ func (l *launcher) found(ctx context.Context, r *provision.Remote) error {
 	if err != nil {
 		return err
 	}
+	return l.setUpWith(ctx, r, l.token, " --api", text)
+}
+
+// setUpWith is setUp with the text of a doproxy.yml.
+func (l *launcher) setUpWith(ctx context.Context, r *provision.Remote, token, args string, text []byte) error {
 	file := "/run/doproxy-launch-" + rand.Text() // of this run alone: what another one left behind may still be at work
 	if _, err := r.Run(ctx, "umask 077 && cat >"+file, bytes.NewReader(text), nil); err != nil {
 		return fmt.Errorf("copying the configuration: %w", err)
 	}
-	return l.setUp(ctx, r, l.token, " --api "+file+"; code=$?; rm -f "+file+"; exit $code")
+	return l.setUp(ctx, r, token, args+" "+file+"; code=$?; rm -f "+file+"; exit $code")
 }

@@ -27,6 +27,7 @@ type launcher struct {
 	*spec
 	installed sync.Map // the names of the machines that this run has installed, with the warnings about their updates
 	wait      waiter
+	etcd      *etcdCluster // nil on Raft
 }
 
 // launch carries out a plan, and shows the outcome.
@@ -78,6 +79,9 @@ func (l *launcher) carryOut(ctx context.Context, p *plan) (*outcome, error) {
 	if i := slices.IndexFunc(remotes.errs, isDropletLimit); i >= 0 {
 		return nil, remotes.errs[i] // it has cancelled the others
 	}
+	if err := l.prepareEtcd(ctx, remotes); err != nil {
+		return nil, err
+	}
 	member, err := l.form(ctx, remotes)
 	if err != nil {
 		return nil, errors.Join(append(remotes.errs, err)...)
@@ -88,7 +92,13 @@ func (l *launcher) carryOut(ctx context.Context, p *plan) (*outcome, error) {
 	if err := l.restoreBackup(ctx, member); err != nil {
 		return nil, err
 	}
+	if err := l.forgetLostNodes(ctx, member); err != nil {
+		return nil, err
+	}
 	if err := l.joinAll(ctx, remotes, member); err != nil {
+		return nil, err
+	}
+	if err := l.updateEndpoints(ctx); err != nil {
 		return nil, err
 	}
 	if err := l.handOver(ctx, member); err != nil {

@@ -38,6 +38,10 @@ func (pl *planner) readSettings(ctx context.Context, q *request, account *observ
 	} else if known.IsManaged {
 		stored = known.LoadBalancers
 	}
+	if pl.hasEtcd {
+		pl.followEtcdSettings(q, stored, tagged)
+		return
+	}
 	if !stored.IsEnabled() {
 		return
 	}
@@ -69,6 +73,9 @@ func (l *launcher) writeSettings(ctx context.Context, member *provision.Remote, 
 // handOver makes a new or rebuilt cluster a managed one. It comes after the joins, so that launch and the leader never both create nodes.
 func (l *launcher) handOver(ctx context.Context, member *provision.Remote) error {
 	known, t := l.folder.read(), &l.template
+	if l.hasEtcd { // the leader never takes over, and the setting only has the defaults of later runs
+		return l.writeSettings(ctx, member, &inventory.LoadBalancers{Count: known.Nodes, Size: t.Size, Image: t.Image, Disabled: true})
+	}
 	if known.LoadBalancers == nil || known.IsManaged && !l.rebuilds {
 		return nil
 	}

@@ -27,6 +27,9 @@ func (a *resources) writeMarkers(ctx context.Context) error {
 	if known.ReservedIP.IsValid() {
 		markers = append(markers, addressMarker(a.cluster, known.ReservedIP.String()))
 	}
+	if known.UID != "" && known.HasEtcd {
+		markers = append(markers, etcdMarker(a.cluster, known.UID))
+	}
 	if known.UID != "" {
 		markers = append(markers, uidMarker(a.cluster, known.UID))
 	}

@@ -17,7 +17,7 @@ import (
 const (
 	defaultNodes = 3
 	maxNodes     = 20
-	maxVoters    = 5 // of the integrated store
+	maxVoters    = 5 // of the store
 	apiPort      = 7475
 	sshPort      = 22
 )
@@ -50,6 +50,7 @@ type spec struct {
 	token   string  // DigitalOcean's
 	program *provision.Program
 
+	hasEtcd  bool // launch installs an etcd member on each load balancer
 	isNew    bool // the cluster did not exist when this run began
 	rebuilds bool // see plan
 	adopts   bool // a rebuild has droplets to adopt, and so keeps the uid
@@ -100,6 +101,9 @@ type plan struct {
 
 // makePlan compares what is wanted with what is there.
 func makePlan(w *spec, r *record, s *observed) (*plan, error) {
+	if err := w.checkEtcd(); err != nil {
+		return nil, err
+	}
 	p := &plan{isPriced: true}
 	p.sortDroplets(w.name, r, s.tagged)
 	nodes := w.nodes

@@ -189,6 +189,9 @@ func (pl *planner) planLaunch(ctx context.Context, q *request) (*plan, error) {
 	if err := checkIdentity(q.name, pl.folder.path, &known, s); err != nil {
 		return nil, err
 	}
+	if err := pl.chooseStore(q, s); err != nil {
+		return nil, err
+	}
 	if known.Region == "" {
 		if err := pl.placeBesideMembers(ctx); err != nil {
 			return nil, err
@@ -255,6 +258,7 @@ func (pl *planner) begin(p *plan, q *request) error {
 		} else if pl.stored != nil {
 			r.LoadBalancers, r.IsManaged = pl.stored, true
 		}
+		r.HasEtcd = pl.hasEtcd
 		r.ReservedIP = cmp.Or(r.ReservedIP, p.address)
 		if pl.backup != nil {
 			r.LoadBalancers = cmp.Or(pl.backup.settings.LoadBalancers, r.LoadBalancers)

@@ -62,6 +62,9 @@ func (w *waiter) awaitNode(ctx context.Context, name string) error {
 
 // awaitVotes waits until the store survives the loss of as many load balancers as it can: a new member votes only after a while.
 func (w *waiter) awaitVotes(ctx context.Context) error {
+	if w.folder.read().HasEtcd { // its members vote from the start
+		return nil
+	}
 	const place = "store"
 	want := (min(w.folder.read().Nodes, maxVoters) - 1) / 2
 	for deadline := time.Now().Add(answerTime); ; {

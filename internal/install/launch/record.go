@@ -36,6 +36,8 @@ type record struct {
 	// LoadBalancers is the setting that the cluster is to get or, with IsManaged, had at the last run. It is nil for older clusters.
 	LoadBalancers *inventory.LoadBalancers `json:"load_balancers,omitempty"`
 	IsManaged     bool                     `json:"managed,omitempty"`
+	// HasEtcd says that launch installs etcd on the load balancers.
+	HasEtcd bool `json:"etcd,omitempty"`
 
 	// Founder is the machine that begins the store, from before it does so. UID is the cluster's, once it is there.
 	Founder string `json:"founder,omitempty"`

@@ -27,10 +27,12 @@ const (
 // recovery finds out whether the store has lost its quorum, and restores it.
 type recovery struct {
 	clients
-	isManaged, hasBackup bool
+	isManaged, hasBackup, hasEtcd bool
 }
 
-func newRecovery(c clients, w *spec) *recovery { return &recovery{c, w.stored != nil, w.backup != nil} }
+func newRecovery(c clients, w *spec) *recovery {
+	return &recovery{c, w.stored != nil, w.backup != nil, w.hasEtcd}
+}
 
 // survey is what the existing load balancers say about the store.
 type survey struct {
@@ -70,7 +72,7 @@ func (rec *recovery) surveyStore(ctx context.Context, machines []cloud.Droplet) 
 		switch s := statusOf(ctx, r); {
 		case s != nil && s.Uid == uid:
 			found.members = append(found.members, d.Name)
-			found.hasLeader = !m.MustRejoin && hasLeader(ctx, r)
+			found.hasLeader = !m.MustRejoin && rec.hasQuorum(ctx, r)
 			for _, node := range s.Nodes {
 				name, id := strings.TrimPrefix(node.Name, "nodes/"), node.GetDropletId()
 				found.nodes = append(found.nodes, name)
@@ -131,7 +133,7 @@ func (rec *recovery) checkStore(ctx context.Context, p *plan, mayDefer bool) err
 	for deadline := time.Now().Add(rec.settle / 4); !s.hasLeader && s.mayElect() && time.Now().Before(deadline) && rec.pause(ctx) == nil; {
 		s = rec.surveyStore(ctx, p.keep)
 	}
-	if !s.hasLeader {
+	if !s.hasLeader || rec.hasEtcd { // launch removes the etcd member of every missing machine
 		if err := rec.account.checkDeleted(ctx, slices.Concat(missing, s.unlisted)); err != nil {
 			return err
 		}
@@ -157,6 +159,7 @@ func (rec *recovery) checkStore(ctx context.Context, p *plan, mayDefer bool) err
 	case len(s.members) == 0:
 		p.rebuilds, p.lost = true, slices.Concat(s.off, s.unfinished)
 		return nil
+	case rec.hasEtcd && len(p.keep)-len(s.off) == 1: // etcd may also have lost a member whose agent was never set up
 	case s.mayElect():
 		return refused("the store has no leader, although most load balancers respond; nothing was created", noLeaderFix)
 	}
@@ -191,7 +194,11 @@ func (rec *recovery) restoreStore(ctx context.Context, p *plan) error {
 	}
 	const place = "recovery"
 	rec.steps.Set(place, "finding the latest copy of the store")
-	name, err := rec.recoverStore(ctx, p.recoverFrom, p.lost)
+	recoverFrom := rec.recoverStore
+	if rec.hasEtcd {
+		recoverFrom = rec.recoverEtcd
+	}
+	name, err := recoverFrom(ctx, p.recoverFrom, p.lost)
 	if err != nil {
 		rec.steps.Failed(place, explain(err))
 		return fmt.Errorf("recovering the store: %w", err)

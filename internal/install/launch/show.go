@@ -34,6 +34,7 @@ func (pl *planner) showPlan(p *plan) {
 	if n := len(p.create); n > 0 {
 		rows = append(rows, []string{counted(n, "droplet"), fmt.Sprintf("%s (%s, %s)", strings.Join(p.create, ", "), t.Size, t.Image)})
 	}
+	rows = append(rows, pl.etcdRows(p)...)
 	if p.settings != "" {
 		rows = append(rows, []string{"settings", p.settings})
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/doproxy/doproxy/internal/agent"
 	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/model/launchedetcd"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -64,6 +65,9 @@ func (l *leaving) run(ctx context.Context) (err error) {
 		if err := step(ctx, others); err != nil {
 			return err
 		}
+	}
+	if l.cfg != nil && l.cfg.LaunchedEtcd() != "" {
+		l.console.Warnf("this machine still runs an etcd member: %s", launchedetcd.ReplaceFix(l.cfg.LaunchedEtcd()))
 	}
 	if l.console.IsJSON() {
 		return l.console.JSON(map[string]any{"left": true})

@@ -82,3 +82,14 @@ func packFile(archive *tar.Writer, path string) error {
 	}
 	return err
 }
+
+// ReadFile returns the content of a file on the machine, which is empty if the file does not exist. Unlike an error of Run, its error
+// never quotes the output, which may be a secret.
+func (r *Remote) ReadFile(ctx context.Context, path string) ([]byte, error) {
+	quoted := "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+	out, err := r.Run(ctx, "[ ! -e "+quoted+" ] || cat "+quoted, nil, nil)
+	if failure, ok := errors.AsType[*RemoteError](err); ok {
+		err = fmt.Errorf("%s: reading %s: %w", r.Name, path, failure.cause)
+	}
+	return []byte(out), err
+}

@@ -114,11 +114,16 @@ func (r *Remote) Setup(ctx context.Context, args, secret string, progress func(s
 
 // Join makes the machine a member of the cluster that can hold the reserved IPs.
 func (r *Remote) Join(ctx context.Context, token string, reserved []netip.Addr, progress func(string)) error {
-	args := []string{" --join"}
+	return r.Setup(ctx, " --join"+ReservedFlags(reserved), token, progress)
+}
+
+// ReservedFlags returns the arguments of Setup with which a machine can hold the reserved IPs.
+func ReservedFlags(reserved []netip.Addr) string {
+	var args []string
 	for _, address := range reserved {
 		if address.Is6() {
-			args = append(args, "--reserved-ipv6", address.WithZone("").String())
+			args = append(args, " --reserved-ipv6 "+address.WithZone("").String())
 		}
 	}
-	return r.Setup(ctx, strings.Join(args, " "), token, progress)
+	return strings.Join(args, "")
 }

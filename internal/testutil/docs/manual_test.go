@@ -51,6 +51,9 @@ func TestReleasedLinks(t *testing.T) {
 			t.Errorf("%s does not link to the rest of the manual", page)
 		}
 	}
+	if !hasHeading(readPage(t, "docs/storage.md"), "etcd-authentication") {
+		t.Error("docs/storage.md lacks the anchor etcd-authentication")
+	}
 	page := readPage(t, "docs/operations.md")
 	for anchor := range strings.FieldsSeq(`a-certificate-ends a-limit-is-reached a-node-dies a-reserved-ip a-rollout-hangs
 		all-load-balancers-are-lost digitalocean haproxy-dies haproxy-refuses-its-configuration pause-everything pools-and-droplets

@@ -6,6 +6,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/launchedetcd"
 	"github.com/doproxy/doproxy/internal/model/running"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
@@ -41,10 +42,17 @@ func unresponsiveNodes(st *inventory.State) (out []inventory.Condition) {
 		if st.Nodes.Get(name) == nil && !isRetiring(st, name) {
 			out = append(out, inventory.Condition{Key: string(condition.NodeSilent) + " " + name, Type: condition.NodeSilent, Node: name,
 				Since: st.Members.Get(name).Silent, Message: "this load balancer is unresponsive; its HAProxy may still be serving",
-				Fix: "check its agent with `systemctl status doproxy`; if the node is permanently lost: `doproxy node delete " + name + "`"})
+				Fix: "check its agent with `systemctl status doproxy`; if the node is permanently lost: " + lostNodeFix(st.Members.Get(name))})
 		}
 	}
 	return out
+}
+
+func lostNodeFix(m *inventory.Member) string {
+	if m.LaunchedAs != "" {
+		return launchedetcd.ReplaceFix(m.LaunchedAs)
+	}
+	return "`doproxy node delete " + m.Name + "`"
 }
 
 // isRetiring reports whether the leader is removing a node that was still responsive when its drain began.

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/launchedetcd"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/apierror"
 )
@@ -39,6 +40,10 @@ type MigrateResult struct {
 
 // MigrateStore implements pb.StoreServiceServer.
 func (s *Service) MigrateStore(req *pb.MigrateStoreRequest, stream grpc.ServerStreamingServer[pb.MigrateStoreResponse]) error {
+	if launchedetcd.Name(s.Store.Mirror.State()) != "" {
+		return storeRefused(s.Store.Node, "a cluster that was launched on etcd keeps that store: "+
+			"see `doproxy help docs/disaster-recovery.md#move-to-another-cluster`")
+	}
 	if s.Migrator == nil && s.StoreAdmin != nil {
 		return storeRefused(s.Store.Node, fmt.Sprintf("node %s has only the integrated store configured: set etcd.endpoints in its doproxy.yml "+
 			"and restart its agent, or use a node that has both stores", s.Store.Node))

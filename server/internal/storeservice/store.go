@@ -12,6 +12,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	catalog "github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/launchedetcd"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/apierror"
@@ -68,6 +69,10 @@ func storeRefused(node, message string) error {
 
 // requireAdmin returns the StoreAdmin, or an error if the node has no Raft store.
 func (s *Service) requireAdmin() (StoreAdmin, error) {
+	if name := launchedetcd.Name(s.Store.Mirror.State()); name != "" {
+		return nil, storeRefused(s.Store.Node, "this command is for the integrated store, and the cluster runs on etcd: "+
+			launchedetcd.Command(name)+" adds and replaces its members; see `doproxy help docs/etcd.md#limits`")
+	}
 	if s.StoreAdmin == nil {
 		return nil, errNoRaft
 	}

@@ -1,0 +1,81 @@
+package launch
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// etcdMarker returns the marker which says that launch installed the etcd of the cluster with a uid.
+func etcdMarker(cluster, uid string) string { return tagOf(cluster) + ":etcd:" + uid }
+
+// chooseStore decides whether the load balancers run etcd. Only a cluster that has no machine yet has a choice.
+func (pl *planner) chooseStore(q *request, s *observed) error {
+	known := pl.folder.read()
+	if pl.isNew && len(s.tagged) == 0 {
+		requested := cmp.Or(q.store, pl.shared.Store)
+		pl.hasEtcd = requested == config.StoreEtcd || requested == "" && known.HasEtcd
+		return nil
+	}
+
+	_, isMarked := s.tags[etcdMarker(pl.cluster, known.UID)]
+	isInBackup := pl.backup != nil && pl.backup.hasEtcd
+	pl.hasEtcd = known.HasEtcd || isMarked || isInBackup
+	if requested := cmp.Or(q.store, pl.shared.Store, pl.store()); requested != pl.store() {
+		return refused(fmt.Sprintf("the cluster %s was launched with the store %s, and launch cannot change that to %s; nothing was changed",
+			pl.cluster, pl.store(), requested), "omit --store, and the file's store",
+			"or launch a second cluster: see `doproxy help docs/disaster-recovery.md#move-to-another-cluster`")
+	}
+	return nil
+}
+
+func (w *spec) store() string {
+	if w.hasEtcd {
+		return config.StoreEtcd
+	}
+	return config.StoreRaft
+}
+
+// followEtcdSettings makes the cluster's load_balancers, which may be nil, the defaults of the flags.
+func (pl *planner) followEtcdSettings(q *request, stored *inventory.LoadBalancers, tagged []cloud.Droplet) {
+	stored = cmp.Or(stored, &inventory.LoadBalancers{})
+	known := pl.folder.read()
+	var existing plan // it exceeds the count after an interrupted run, or the restore of an older backup
+	existing.sortDroplets(pl.cluster, &known, tagged)
+
+	pl.nodes = cmp.Or(q.nodes, max(cmp.Or(stored.Count, known.Nodes), len(existing.keep)))
+	pl.template.Size = cmp.Or(q.size, stored.Size, pl.template.Size)
+	pl.template.Image = cmp.Or(q.image, stored.Image, pl.template.Image)
+}
+
+// checkEtcd rejects load balancers that cannot run etcd. A custom image is checked once it has booted.
+func (w *spec) checkEtcd() error {
+	image := w.template.Image
+	switch {
+	case !w.hasEtcd:
+		return nil
+	case w.nodes > maxVoters:
+		return misused(fmt.Sprintf("--nodes %d: must be 1 to %d with etcd, because each load balancer is a voter", w.nodes, maxVoters))
+	case strings.HasPrefix(image, "ubuntu-"), strings.HasPrefix(image, "debian-12-"):
+		return refused("--image "+image+": etcd needs Debian 13", "use --image "+defaultImage)
+	}
+	return nil
+}
+
+// etcdRows describe etcd in the plan.
+func (w *spec) etcdRows(p *plan) [][]string {
+	if !w.hasEtcd || len(p.create) == 0 {
+		return nil
+	}
+	if !w.isNew && !p.rebuilds {
+		return [][]string{{"etcd", "remove lost members, add one on each new load balancer, and restart the other agents in turn"}}
+	}
+	return [][]string{
+		{"etcd", "a member on each load balancer, on its private address, with mutual TLS"},
+		{"replacement", "manual (load_balancers.disabled): run launch again to replace a lost load balancer"},
+	}
+}

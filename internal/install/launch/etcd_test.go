@@ -1,0 +1,84 @@
+package launch
+
+import (
+	"net/http"
+	"net/netip"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/remote/etcdhost"
+	"github.com/doproxy/doproxy/internal/remote/provision"
+)
+
+func TestEtcdPlan(t *testing.T) {
+	w := newWorld(t, dosim.Options{})
+	const manual = "manual (load_balancers.disabled)"
+
+	out, _ := w.must("--region", "nyc3", "--dry-run", w.file(""))
+	checkCount(t, out, manual, 0)
+	out, _ = w.must("--region", "nyc3", "--dry-run", "--store", "etcd", w.file(""))
+	checkCount(t, out, manual, 1)
+	out, _ = w.must("--region", "nyc3", "--dry-run", w.file("store: etcd"))
+	checkCount(t, out, manual, 1)
+}
+
+func TestEtcdRejectsBeforeThePurchase(t *testing.T) {
+	w := newWorld(t, dosim.Options{})
+	args := func(file string, flags ...string) []string {
+		return append(flags, "--region", "nyc3", "--yes", w.file(file))
+	}
+
+	w.refuses(cli.ExitUsage, args("", "--store", "consul"), "must be raft or etcd")
+	w.refuses(cli.ExitUsage, args("", "--store", "etcd", "--nodes", "7"), "must be 1 to 5")
+	w.refuses(cli.ExitRefused, args("", "--store", "etcd", "--image", "ubuntu-24-04-x64"), "needs Debian 13")
+	w.refuses(cli.ExitUsage, args(`etcd: {endpoints: ["http://127.0.0.1:2379"]}`), "--store etcd", "docs/etcd.md#use-your-own-etcd")
+}
+
+func TestStoreOfExistingClusterStays(t *testing.T) {
+	w := newWorld(t, dosim.Options{})
+	w.must("--region", "nyc3", "--yes", w.file(""))
+	w.refuses(cli.ExitRefused, []string{"--yes", "--store", "etcd"}, "was launched with the store raft")
+
+	// The marker is all that another workstation has.
+	w.call(http.MethodPost, "tags", map[string]string{"name": etcdMarker(defaultName, testUID)})
+	w.refuses(cli.ExitRefused, []string{"--yes", "--store", "raft"}, "was launched with the store etcd")
+}
+
+func etcdHost(n byte) etcdhost.Host {
+	return etcdhost.Host{Remote: &provision.Remote{Name: provision.MachineName("shop", int(n))}, Private: netip.AddrFrom4([4]byte{10, 0, 0, n})}
+}
+
+func TestCompareEtcdMembers(t *testing.T) {
+	hosts := []etcdhost.Host{etcdHost(1), etcdHost(2)}
+	elsewhere := []string{etcdHost(9).PeerURL()}
+	type outcome struct{ Removed, Added int }
+
+	for name, c := range map[string]struct {
+		second   etcdhost.Member
+		withData int
+		want     outcome
+	}{
+		"complete":                        {hosts[1].Member(), 2, outcome{}},
+		"successor with the same name":    {etcdhost.Member{Name: hosts[1].Name, PeerURLs: elsewhere}, 1, outcome{1, 1}},
+		"successor with the same address": {hosts[1].Member(), 1, outcome{1, 1}},
+		"abandoned before its start":      {etcdhost.Member{PeerURLs: elsewhere}, 1, outcome{1, 1}},
+		"still starting":                  {etcdhost.Member{PeerURLs: hosts[1].Member().PeerURLs}, 2, outcome{}},
+		"foreign member, unlisted host":   {etcdhost.Member{Name: "witness", PeerURLs: elsewhere}, 2, outcome{0, 1}},
+	} {
+		lost, joining := compareEtcdMembers("shop", []etcdhost.Member{hosts[0].Member(), c.second}, hosts, hosts[:c.withData])
+		if diff := cmp.Diff(c.want, outcome{len(lost), len(joining)}); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}
+
+func TestEtcdVersions(t *testing.T) {
+	for versions, want := range map[[2]string]bool{{"3.5", "3.5"}: true, {"3.5", "3.6"}: false, {"3.4", "3.4"}: false} {
+		if err := checkEtcdVersions([]etcdhost.Host{etcdHost(1), etcdHost(2)}, versions[:]); (err == nil) != want {
+			t.Errorf("%v: got %v, want acceptance: %t", versions, err, want)
+		}
+	}
+}

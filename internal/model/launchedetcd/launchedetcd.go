@@ -1,0 +1,20 @@
+// Package launchedetcd has the advice for a cluster whose etcd `doproxy launch` installed. Only launch can change its load balancers.
+package launchedetcd
+
+import "github.com/doproxy/doproxy/inventory"
+
+// Name returns the name that the cluster was launched with, or "" if launch did not install etcd for it.
+func Name(st *inventory.State) string {
+	for m := range st.Members.Values() {
+		if m.LaunchedAs != "" {
+			return m.LaunchedAs
+		}
+	}
+	return ""
+}
+
+// Command returns the quoted command that repairs the cluster with a name.
+func Command(name string) string { return "`doproxy launch --name " + name + "`" }
+
+// ReplaceFix says how to replace a load balancer of the cluster with a name.
+func ReplaceFix(name string) string { return "delete its droplet, and run " + Command(name) }
