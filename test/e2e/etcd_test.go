@@ -59,7 +59,7 @@ func (c *cluster) etcdFull() {
 	}
 }
 
-// etcdPassword has etcd ask for a user, with the role that docs/storage.md gives it,
+// etcdPassword has etcd ask for a user, with the role that docs/etcd.md gives it,
 // and the nodes know one. restart restarts their agents.
 func (c *cluster) etcdPassword(restart func()) {
 	c.t.Helper()

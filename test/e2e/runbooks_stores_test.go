@@ -63,7 +63,7 @@ var storeRunbooks = func() []runbook {
 			e.operator("etcdctl defrag")
 			e.operator("etcdctl alarm disarm")
 		}},
-		{name: "etcd: old snapshot", sections: []string{"Restore an etcd snapshot"}, column: "recover", run: func(e *everything) {
+		{name: "etcd: old snapshot", sections: []string{"Restore a snapshot"}, column: "recover", run: func(e *everything) {
 			e.hub.Run(program(e.t, "etcdctl"), "--endpoints", hubEtcd, "snapshot", "save", filepath.Join(e.home, "old.db"))
 			e.startRenewal()() // the snapshot has older certificates
 			stopEtcd()

@@ -79,7 +79,7 @@ var heading = regexp.MustCompile(`(?m)^#{2,4} (.*)\n`)
 
 // procedurePages are the pages about operating a cluster.
 var procedurePages = []string{
-	"access.md", "disaster-recovery.md", "high-availability.md", "installation.md", "monitoring.md", "storage.md", "troubleshooting.md", "upgrading.md",
+	"access.md", "disaster-recovery.md", "etcd.md", "high-availability.md", "installation.md", "monitoring.md", "storage.md", "troubleshooting.md", "upgrading.md",
 }
 
 // manualSections returns the text below each heading of the pages with procedures.
@@ -116,6 +116,12 @@ var notRunbooks = map[string]string{
 	"Restore an automatic backup":   "it needs a bucket; see the tests of automatic backups",
 	"Move to another cluster":       "it needs a second cluster; see TestTakeOver in test/restore",
 	"Rehearse a restore":            "it needs a second cluster; see TestRestoreDrill",
+	"Launch a cluster":              "it starts without a cluster; see TestLaunchOnEtcd",
+	"Use your own etcd":             "it starts without a cluster; see TestOwnEtcd",
+	"Replace a load balancer":       "it needs a launched etcd; see TestLaunchOnEtcd",
+	"Restore the quorum":            "it needs a launched etcd; see TestLaunchedEtcdRecovery",
+	"Health":                        "it is no procedure",
+	"Limits":                        "it is no procedure",
 	"What survives":                 "it is no procedure",
 }
 

@@ -5,6 +5,7 @@ set -eu
 export LC_ALL=C DEBIAN_FRONTEND=noninteractive
 
 chroot "$1" apt-get install -y --download-only haproxy nginx unattended-upgrades bash-completion man-db rsyslog >/dev/null
+chroot "$1" apt-get install -y --download-only --no-install-recommends etcd-server etcd-client >/dev/null
 mkdir -p "$1/srv/apt"
 mv "$1"/var/cache/apt/archives/*.deb "$1/srv/apt/"
 cat >"$1/usr/local/sbin/index-packages" <<'END'
