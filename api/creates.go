@@ -28,7 +28,7 @@ func CreatesBlocked(p *pb.Pool) error {
 		p.GetDesired(), pool)
 	if fix := backoff.GetFix(); fix != "" {
 		if p.GetActiveRollout().GetUndoGeneration() > 0 && field != inventory.TokenField {
-			fix += fmt.Sprintf(", or roll back to the previous template with `doproxy rollback %s`", pool)
+			fix += ", or roll back to the previous template with " + rollbackCommand(pool, p.GetActiveRollout())
 		}
 		wants = fix + ": " + wants
 	}

@@ -75,7 +75,7 @@ func RolloutStopped(m *pb.WatchRolloutResponse) error {
 	pool := ID(strings.TrimSuffix(name, "/rollout"))
 	var undo []string
 	if r.GetUndoGeneration() > 0 {
-		undo = []string{"or roll back with `doproxy rollback " + pool + "`"}
+		undo = []string{"or roll back with " + rollbackCommand(pool, r)}
 	}
 	switch pause := r.GetPause(); {
 	case pause != nil:
@@ -106,4 +106,9 @@ func RolloutStopped(m *pb.WatchRolloutResponse) error {
 		return OperationStalled(why, append([]string{"see `doproxy help docs/troubleshooting.md#a-rollout-is-stuck`"}, undo...)...)
 	}
 	return nil
+}
+
+// rollbackCommand returns the command that undoes a rollout, with what that would bring back.
+func rollbackCommand(pool string, r *pb.Rollout) string {
+	return strings.TrimSpace("`doproxy rollback " + pool + "` " + r.GetUndoCaveat())
 }

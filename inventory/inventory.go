@@ -123,8 +123,12 @@ type Pool struct {
 	Releases []Release `json:"releases,omitempty"`
 	// Awaits holds the template back until another pool has released the same image. The leader clears it.
 	Awaits AwaitedRelease `json:"awaits,omitzero"`
-	// ReplacedSecrets has the encrypted values of the pool's file that a deploy has changed or removed. Applying them again has no effect.
+	// Withdrawn has the credentials that were replaced or removed, the oldest first.
+	Withdrawn []Withdrawal `json:"withdrawn,omitempty"`
+	// ReplacedSecrets has the encrypted values that earlier versions record instead. The pool's next change moves them to Withdrawn.
 	ReplacedSecrets map[string]string `json:"replaced_secrets,omitempty"`
+	// RevertedSecrets names the secrets whose change an automatic rollback has undone, until they are set or deleted. Sorted.
+	RevertedSecrets []string `json:"reverted_secrets,omitempty"`
 
 	// The rest is the leader's.
 

@@ -86,7 +86,7 @@ func TestStaleBackupLacksDeployAndSecret(t *testing.T) {
 		backup := writeFile(t, c.Doproxy("backup", "--secrets"))
 		const deploy = "deploy shop registry.test/shop:v2 --secrets-file "
 		c.expect(0, "", "A=hunter2", deploy+"-")
-		c.expect(0, "the backup reverts A", "", "restore --dry-run -f "+backup)
+		c.expect(0, "the backup brings back an earlier version of secret A", "", "restore --dry-run -f "+backup)
 		time.Sleep(20 * time.Minute)
 		droplets := c.Droplets("shop")
 		c.rebuild(c.loseEverything())

@@ -34,7 +34,8 @@ func TestOnlyAdminRollsBackAccessToDroplets(t *testing.T) {
 				removal := "apply -f " + s.file("pools:\n"+without)
 
 				s.expect(0, removal+" --no-wait")
-				s.expect(0, "rollback shop --token-file "+token) // the rollout is unfinished
+				// The rollout is unfinished, which excuses a tag, but not a key.
+				s.expect(map[string]int{"template.tags": 0, "template.ssh_keys": 8}[field], "rollback shop --token-file "+token)
 
 				s.expect(0, removal)
 				s.expect(8, "rollback shop --token-file "+token, field, "have an admin roll back")

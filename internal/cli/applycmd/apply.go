@@ -109,6 +109,7 @@ type applyOptions struct {
 	target        string // source and destination, for another cluster's backup
 	file          string
 	recoveryKey   string // of a backup in a bucket
+	recoveryData  string // of the backup that is restored
 	dryRun        bool
 	// ask previews the change and prompts unless yes is set. The change is then conditional on the previewed etags.
 	ask, yes bool
@@ -163,6 +164,7 @@ func applyFile(s *session.Session, opts *applyOptions) error {
 		}
 		doc.Certificates, doc.RecoveryData = nil, ""
 	}
+	opts.recoveryData = doc.RecoveryData
 	done, err := preview(s, reqs, opts)
 	if err != nil {
 		return withLine(s, doc, err)
@@ -248,6 +250,9 @@ func applyPreviewed(s *session.Session, reqs []*doproxyv1.ApplyRequest, etags ma
 		}
 	}
 	done, err := applyAll(s, reqs, false)
+	if err == nil {
+		err = restoreWithdrawals(s, opts.recoveryData)
+	}
 	isUnmarked := func(req *doproxyv1.ApplyRequest) bool { return req.GetPool() != nil && !req.GetFromBackup() }
 	if s.Op == "restore" && slices.ContainsFunc(reqs, isUnmarked) { // the server has planned the waits of an apply
 		done.operation = ""

@@ -44,6 +44,18 @@ func restoreSecrets(s *session.Session, doc *session.Document, validate bool) (h
 	return hasChanges, nil
 }
 
+// restoreWithdrawals sends a backup's recovery data again once its pools exist, because they keep the hashes of withdrawn credentials.
+func restoreWithdrawals(s *session.Session, recoveryData string) error {
+	if !strings.Contains(recoveryData, `"withdrawn":`) {
+		return nil
+	}
+	_, err := sendRecoveryData(s, &session.Document{RecoveryData: recoveryData}, false)
+	if status.Code(err) == codes.Unimplemented { // restoreSecrets has warned
+		return nil
+	}
+	return err
+}
+
 // awaitCustomCertificates waits until the nodes serve a backup's custom certificates, and fails if HAProxy rejects one.
 func awaitCustomCertificates(s *session.Session, doc *session.Document) error {
 	isInBackup := map[string]bool{}

@@ -20,11 +20,17 @@ func DryRunLines(answer proto.Message) []string {
 	case *doproxyv1.DrainNodeResponse:
 		text = DrainForecast(output.Style{}, output.NodeID(m.GetNode().GetName()), output.Sanitized(m))
 	case *doproxyv1.UndoRolloutResponse:
-		text = ChangesText(output.Style{}, m.GetChanges()) + view.RolloutForecastText(m.GetForecast())
+		text = output.WarningLines(RollbackWarnings(m)) + ChangesText(output.Style{}, m.GetChanges()) +
+			view.RolloutForecastText(m.GetForecast())
 	case *doproxyv1.ConfirmScaleInResponse:
 		for _, c := range m.GetConditions() {
 			text += c.GetMessage() + ": " + strings.Join(view.IDs(c.GetHeldDroplets()), ", ") + "\n"
 		}
 	}
 	return strings.FieldsFunc(text, func(r rune) bool { return r == '\n' })
+}
+
+// RollbackWarnings returns what a rollback brings back, in the form of PoolWarnings.
+func RollbackWarnings(m *doproxyv1.UndoRolloutResponse) []string {
+	return PoolWarnings(&doproxyv1.Pool{Name: output.PoolName(view.RolloutPool(m.GetRollout())), Warnings: m.GetWarnings()})
 }

@@ -9,11 +9,12 @@ import (
 	"maps"
 
 	"github.com/doproxy/doproxy/internal/model/lists"
+	"github.com/doproxy/doproxy/internal/model/withdrawn"
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// RegistryPassword is the name under which a registry's password is encrypted. No environment variable can have it.
-const RegistryPassword = "registry.password"
+// RegistryPassword is the name under which a registry's password is encrypted.
+const RegistryPassword = withdrawn.RegistryPassword
 
 // ErrMisplaced means that a value was altered, or encrypted for another pool or name.
 var ErrMisplaced = errors.New("it was encrypted for another pool or name")

@@ -9,6 +9,7 @@ const (
 	AuditCut                       inventory.EventType = "audit.cut"
 	AuditFailing                   inventory.EventType = "audit.failing"
 	SecretsLost                    inventory.EventType = "secrets.lost"
+	SecretsReverted                inventory.EventType = "secrets.reverted"
 	TokenExcessScopes              inventory.EventType = "token.excess_scopes"
 	TokenMissingScopes             inventory.EventType = "token.missing_scopes"
 	TokenRejected                  inventory.EventType = "token.rejected"
@@ -50,6 +51,13 @@ var accessTypes = []Entry{
 		Meaning: "A pool's secrets cannot be decrypted, so it cannot create droplets. Running droplets keep serving.",
 		Fix: "Set the secrets again, restore a backup made with --secrets, or start the agents once with the previous DigitalOcean " +
 			"token and resume the pool.",
+	},
+	{
+		Type: SecretsReverted, Kind: Condition, Severity: Warning,
+		Meaning:  "An automatic rollback has brought back a secret that was changed or deleted.",
+		Fix:      "Set the secret again, even to its current value, or delete it.",
+		Paging:   Paging{NeedsAction: true, AddsImpact: true},
+		Progress: Unrelated,
 	},
 	{
 		Type: TokenExcessScopes, Kind: Condition, Severity: Info,

@@ -11,5 +11,5 @@ func RollbackCommand(st *inventory.State, p *inventory.Pool) string {
 	if target := release.LastGood(st, release.CurrentRollout(st, p)); target != nil && release.LeavesSource(p, target) {
 		pool = p.Template.Source()
 	}
-	return "`doproxy rollback " + pool + "`"
+	return "`doproxy rollback " + pool + "`" + release.UndoCaveat(st, release.CurrentRollout(st, p))
 }

@@ -67,17 +67,20 @@ func HasKeptAdditions(st *inventory.State, g *inventory.Generation) bool {
 	return !haveSameItems(restored.Template.Tags, g.Template.Tags) || !haveSameItems(restored.Template.SSHKeys, g.Template.SSHKeys)
 }
 
-// CarriesAccessChange reports whether the rollout of a pool, or of one that is linked to it, took over a change of access from the rollout
-// that it superseded. A rollback would undo that change, and whoever made it would not be told.
+// CarriesAccessChange reports whether the rollout of a pool, or of one that is linked to it, has a change of access that only an admin may
+// undo: an admin's removal of a key or script, or any change that it took over from the rollout that it superseded.
 func CarriesAccessChange(st *inventory.State, p *inventory.Pool) bool {
-	carries := func(member *inventory.Pool) bool { return inheritsAccessChange(st, member) }
+	carries := func(member *inventory.Pool) bool { return hasLastingAccessChange(st, member) }
 	return carries(p) || slices.ContainsFunc(Linked(st, p.Name), carries)
 }
 
-func inheritsAccessChange(st *inventory.State, p *inventory.Pool) bool {
+func hasLastingAccessChange(st *inventory.State, p *inventory.Pool) bool {
 	stable := stableOf(st, p)
 	if stable == nil || ChangedAccess(&stable.Template, &p.Template) == "" {
 		return false
+	}
+	if returnsRemovedAccess(st, p, &stable.Template) {
+		return true
 	}
 	previous := st.Generation(p.Name, CurrentRollout(st, p).Generation-1)
 	return previous != nil && ChangedAccess(&stable.Template, &previous.Template) != ""

@@ -32,6 +32,7 @@ type accessChange struct {
 	isSeparate   bool // the image, variables and secrets stayed the same
 	isSuperseded bool // another generation has begun since
 	isComplete   bool // a rollout with the value has completed, or had no droplet to replace
+	isRemoval    bool // an admin has removed a key or script
 }
 
 func lastAccessChange(st *inventory.State, p *inventory.Pool, field accessField) accessChange {
@@ -54,23 +55,33 @@ func lastAccessChange(st *inventory.State, p *inventory.Pool, field accessField)
 
 // restoreKeeping gives a pool the template of a generation, except for the changes of access that stay.
 func restoreKeeping(st *inventory.State, p *inventory.Pool, g *inventory.Generation, stays func(accessChange) bool) {
-	current := p.Template
+	current := *p
 	p.RestoreTemplate(g)
 	for _, field := range accessFields {
-		if field.differs(&p.Template, &current) && stays(lastAccessChange(st, p, field)) {
-			field(&p.Template, &current)
+		if !field.differs(&p.Template, &current.Template) {
+			continue
+		}
+		withEarlierField := current.Template
+		field(&withEarlierField, &p.Template)
+		change := lastAccessChange(st, p, field)
+		change.isRemoval = returnsRemovedAccess(st, &current, &withEarlierField)
+		if stays(change) {
+			field(&p.Template, &current.Template)
 		}
 	}
 }
 
 // AbandonRelease gives a container pool the template that still serves. A change of access stays, unless it came with the abandoned
-// release, whose failure it may have caused.
+// release, whose failure it may have caused. A removal always stays.
 func AbandonRelease(st *inventory.State, p *inventory.Pool, serving *inventory.Generation) {
-	restoreKeeping(st, p, serving, func(c accessChange) bool { return c.isSeparate || c.isSuperseded })
+	restoreKeeping(st, p, serving, func(c accessChange) bool { return c.isSeparate || c.isSuperseded || c.isRemoval })
 }
 
 // followRollback gives a linked pool an earlier template. A change of access that has succeeded on its own is no part of the source's
-// release, and stays.
-func followRollback(st *inventory.State, p *inventory.Pool, earlier *inventory.Generation) {
-	restoreKeeping(st, p, earlier, func(c accessChange) bool { return c.isSeparate && c.isComplete })
+// release, and stays. So does a removal if the rollback is automatic. The API checks who requests any other.
+func followRollback(st *inventory.State, p *inventory.Pool, earlier *inventory.Generation, isAutomatic bool) {
+	restoreKeeping(st, p, earlier, func(c accessChange) bool {
+		hasSucceededAlone := c.isSeparate && c.isComplete
+		return hasSucceededAlone || isAutomatic && c.isRemoval
+	})
 }

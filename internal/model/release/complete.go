@@ -141,5 +141,5 @@ func UndoAdvice(st *inventory.State, r *inventory.Rollout) string {
 	if IsRollback(st, r) {
 		return "this is already a rollback: `doproxy rollback " + r.Pool + " --to N` selects another generation"
 	}
-	return "`doproxy rollback " + r.Pool + "` rolls back"
+	return "`doproxy rollback " + r.Pool + "` rolls back" + UndoCaveat(st, r)
 }

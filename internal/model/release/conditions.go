@@ -87,7 +87,7 @@ func failureFix(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) st
 	if IsRollback(st, r) && p.Template.Source() == "" {
 		return ReturnAdvice(st, r) + ", " + retry
 	}
-	return fmt.Sprintf("apply a fixed template, roll back with `doproxy rollback %s`, %s", ownerOfFailure(st, p), retry)
+	return fmt.Sprintf("apply a fixed template, roll back with `doproxy rollback %s`%s, %s", ownerOfFailure(st, p), UndoCaveat(st, r), retry)
 }
 
 // SiteDownMessage describes a rollout that EndedInOutage.
@@ -106,12 +106,15 @@ func ReturnAdvice(st *inventory.State, r *inventory.Rollout) string {
 			return "the release that was rolled back failed too, so check the services that both use, or deploy a fix"
 		}
 	}
+	p := st.Pools.Get(r.Pool)
+	caveat := RollbackCaveat(st, p, previous)
 	if !hasFailedRequests(previous) {
-		return "return to the previous release with `" + command + "`"
+		return "return to the previous release with `" + command + "`" + caveat
 	}
 
 	if g := lastAlternativeToSuggest(st, r); g != nil {
-		return fmt.Sprintf("return to the last release that worked with `doproxy rollback %s --to %d`", r.Pool, g.Number)
+		return fmt.Sprintf("return to the last release that worked with `doproxy rollback %s --to %d`%s", r.Pool, g.Number,
+			RollbackCaveat(st, p, g))
 	}
-	return fmt.Sprintf("deploy a fix, or return with `%s` to the previous release, in which %s", command, previous.Guard.Message)
+	return fmt.Sprintf("deploy a fix, or return with `%s`%s to the previous release, in which %s", command, caveat, previous.Guard.Message)
 }

@@ -12,6 +12,7 @@
 //
 //	state.go      the states, derived from the stored records; current.go has those of a pool that never changed
 //	begin.go      Begin: every way to start a rollout; start.go and previous.go choose its records
+//	returning.go  the credentials that a rollback brings back; access.go and accesshistory.go say which access stays
 //	command.go    an operator's pause, resume and promote
 //	advance.go    the leader's transitions; complete.go and fail.go have their ends, and deadlines.go their times
 //

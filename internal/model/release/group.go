@@ -80,7 +80,7 @@ func takeRelease(st *inventory.State, next, source *inventory.Pool) origin {
 	switch earlier := lastWithRelease(st, current, source); {
 	case Same(current.Template.Container, shared):
 	case isRollback(begun) && earlier != nil:
-		followRollback(st, next, earlier)
+		followRollback(st, next, earlier, begun.Trigger == inventory.TriggerRevert)
 		if HasKeptAdditions(st, begun) {
 			next.Template = WithAdditions(next.Template, &current.Template)
 		}

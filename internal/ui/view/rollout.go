@@ -207,7 +207,10 @@ func templateChange(m *pb.GenerationTemplate) string {
 	}
 	var parts []string
 	for _, c := range m.GetChanges() {
-		name := strings.ReplaceAll(c.GetField(), "_", " ")
+		name := c.GetField()
+		if !variableField.MatchString(name) {
+			name = strings.ReplaceAll(name, "_", " ")
+		}
 		switch {
 		case t.GetContainer() != nil && changesImage(c):
 			continue // GenerationText begins with them
@@ -224,6 +227,9 @@ func templateChange(m *pb.GenerationTemplate) string {
 	}
 	return ShortHashes(strings.Join(parts, ", "))
 }
+
+// variableField matches the fields that end in a name which the user chose.
+var variableField = regexp.MustCompile(`^container\.(env|secrets)\.`)
 
 // hashedField matches the fields whose values are only hashes.
 var hashedField = regexp.MustCompile(`(user_data|host_scripts\.(setup|shutdown))$`)

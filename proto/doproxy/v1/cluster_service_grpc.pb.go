@@ -82,7 +82,8 @@ type ClusterServiceClient interface {
 	RotateAcmeAccount(ctx context.Context, in *RotateAcmeAccountRequest, opts ...grpc.CallOption) (*RotateAcmeAccountResponse, error)
 	// Restores the API tokens, client certificates and droplet protection that Export returned. It
 	// works only once, in a cluster that was rebuilt with the same uid after losing all nodes.
-	// Otherwise it changes nothing, so that a backup cannot undo a revocation.
+	// Otherwise it grants nothing, so that a backup cannot undo a revocation. Existing pools always get
+	// the hashes of their withdrawn credentials, so call it again after creating the pools.
 	RestoreRecoveryData(ctx context.Context, in *RestoreRecoveryDataRequest, opts ...grpc.CallOption) (*RestoreRecoveryDataResponse, error)
 	// Creates a new key for container secrets and registry passwords, and encrypts each pool's values
 	// with it. That starts a rollout, which does not repeat the release command. Earlier generations
@@ -379,7 +380,8 @@ type ClusterServiceServer interface {
 	RotateAcmeAccount(context.Context, *RotateAcmeAccountRequest) (*RotateAcmeAccountResponse, error)
 	// Restores the API tokens, client certificates and droplet protection that Export returned. It
 	// works only once, in a cluster that was rebuilt with the same uid after losing all nodes.
-	// Otherwise it changes nothing, so that a backup cannot undo a revocation.
+	// Otherwise it grants nothing, so that a backup cannot undo a revocation. Existing pools always get
+	// the hashes of their withdrawn credentials, so call it again after creating the pools.
 	RestoreRecoveryData(context.Context, *RestoreRecoveryDataRequest) (*RestoreRecoveryDataResponse, error)
 	// Creates a new key for container secrets and registry passwords, and encrypts each pool's values
 	// with it. That starts a rollout, which does not repeat the release command. Earlier generations

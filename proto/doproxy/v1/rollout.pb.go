@@ -354,6 +354,9 @@ type Rollout struct {
 	// The generation that UndoRollout rolls back to by default. 0 if such a request would be
 	// rejected.
 	UndoGeneration int64 `protobuf:"varint,19,opt,name=undo_generation,json=undoGeneration,proto3" json:"undo_generation,omitempty"`
+	// A remark in parentheses that names the secrets and access which a rollback to undo_generation
+	// would bring back, to follow a recommendation of it. Empty if there are none.
+	UndoCaveat string `protobuf:"bytes,43,opt,name=undo_caveat,json=undoCaveat,proto3" json:"undo_caveat,omitempty"`
 	// The first 20 droplets that are outdated and protected.
 	ProtectedDroplets []string `protobuf:"bytes,20,rep,name=protected_droplets,json=protectedDroplets,proto3" json:"protected_droplets,omitempty"`
 	// The generation used for new droplets, other than the few that test the rollout. It is the
@@ -543,6 +546,13 @@ func (x *Rollout) GetUndoGeneration() int64 {
 		return x.UndoGeneration
 	}
 	return 0
+}
+
+func (x *Rollout) GetUndoCaveat() string {
+	if x != nil {
+		return x.UndoCaveat
+	}
+	return ""
 }
 
 func (x *Rollout) GetProtectedDroplets() []string {
@@ -1260,7 +1270,8 @@ const file_doproxy_v1_rollout_proto_rawDesc = "" +
 	"\bdroplets\x18\x01 \x01(\tB\x03\xe0A\x01R\bdroplets\x12:\n" +
 	"\bduration\x18\x02 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\bduration\x12&\n" +
 	"\fmin_requests\x18\x03 \x01(\x05B\x03\xe0A\x01R\vminRequests\x12:\n" +
-	"\bdeadline\x18\x04 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\bdeadline\"\xf3\t\n" +
+	"\bdeadline\x18\x04 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\bdeadline\"\x99\n" +
+	"\n" +
 	"\aRollout\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12#\n" +
 	"\n" +
@@ -1287,7 +1298,9 @@ const file_doproxy_v1_rollout_proto_rawDesc = "" +
 	"\boutdated\x18\x10 \x01(\x05B\x03\xe0A\x03R\boutdated\x12!\n" +
 	"\tprotected\x18\x11 \x01(\x05B\x03\xe0A\x03R\tprotected\x12\x1d\n" +
 	"\aleaving\x18\x12 \x01(\x05B\x03\xe0A\x03R\aleaving\x12,\n" +
-	"\x0fundo_generation\x18\x13 \x01(\x03B\x03\xe0A\x03R\x0eundoGeneration\x12F\n" +
+	"\x0fundo_generation\x18\x13 \x01(\x03B\x03\xe0A\x03R\x0eundoGeneration\x12$\n" +
+	"\vundo_caveat\x18+ \x01(\tB\x03\xe0A\x03R\n" +
+	"undoCaveat\x12F\n" +
 	"\x12protected_droplets\x18\x14 \x03(\tB\x17\xe0A\x03\xfaA\x11\n" +
 	"\x0fdoproxy/DropletR\x11protectedDroplets\x12,\n" +
 	"\x0fnext_generation\x18\x15 \x01(\x03B\x03\xe0A\x03R\x0enextGeneration\x127\n" +

@@ -675,7 +675,9 @@ type UndoRolloutResponse struct {
 	// The predicted effect. Set only with validate_only.
 	Forecast *RolloutForecast `protobuf:"bytes,4,opt,name=forecast,proto3" json:"forecast,omitempty"`
 	// The operation to watch with WatchOperation. Empty for a dry run.
-	Operation     string `protobuf:"bytes,5,opt,name=operation,proto3" json:"operation,omitempty"`
+	Operation string `protobuf:"bytes,5,opt,name=operation,proto3" json:"operation,omitempty"`
+	// The replaced secrets and removed access that the rollback brings back.
+	Warnings      []*PoolWarning `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -743,6 +745,13 @@ func (x *UndoRolloutResponse) GetOperation() string {
 		return x.Operation
 	}
 	return ""
+}
+
+func (x *UndoRolloutResponse) GetWarnings() []*PoolWarning {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 type RestartRolloutRequest struct {
@@ -951,13 +960,14 @@ const file_doproxy_v1_rollout_service_proto_rawDesc = "" +
 	"generation\x12\"\n" +
 	"\n" +
 	"request_id\x18\x04 \x01(\tB\x03\xe0A\x01R\trequestId\x12(\n" +
-	"\rvalidate_only\x18\x05 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\xff\x01\n" +
+	"\rvalidate_only\x18\x05 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\xb4\x02\n" +
 	"\x13UndoRolloutResponse\x12-\n" +
 	"\arollout\x18\x01 \x01(\v2\x13.doproxy.v1.RolloutR\arollout\x12/\n" +
 	"\x13restored_generation\x18\x02 \x01(\x03R\x12restoredGeneration\x121\n" +
 	"\achanges\x18\x03 \x03(\v2\x17.doproxy.v1.FieldChangeR\achanges\x127\n" +
 	"\bforecast\x18\x04 \x01(\v2\x1b.doproxy.v1.RolloutForecastR\bforecast\x12\x1c\n" +
-	"\toperation\x18\x05 \x01(\tR\toperation\"\xb7\x01\n" +
+	"\toperation\x18\x05 \x01(\tR\toperation\x123\n" +
+	"\bwarnings\x18\x06 \x03(\v2\x17.doproxy.v1.PoolWarningR\bwarnings\"\xb7\x01\n" +
 	"\x15RestartRolloutRequest\x12+\n" +
 	"\x04name\x18\x01 \x01(\tB\x17\xe0A\x02\xfaA\x11\n" +
 	"\x0fdoproxy/RolloutR\x04name\x12#\n" +
@@ -1017,6 +1027,7 @@ var file_doproxy_v1_rollout_service_proto_goTypes = []any{
 	(*Template)(nil),                // 17: doproxy.v1.Template
 	(*FieldChange)(nil),             // 18: doproxy.v1.FieldChange
 	(*RolloutForecast)(nil),         // 19: doproxy.v1.RolloutForecast
+	(*PoolWarning)(nil),             // 20: doproxy.v1.PoolWarning
 }
 var file_doproxy_v1_rollout_service_proto_depIdxs = []int32{
 	13, // 0: doproxy.v1.WatchRolloutResponse.rollout:type_name -> doproxy.v1.Rollout
@@ -1029,29 +1040,30 @@ var file_doproxy_v1_rollout_service_proto_depIdxs = []int32{
 	13, // 7: doproxy.v1.UndoRolloutResponse.rollout:type_name -> doproxy.v1.Rollout
 	18, // 8: doproxy.v1.UndoRolloutResponse.changes:type_name -> doproxy.v1.FieldChange
 	19, // 9: doproxy.v1.UndoRolloutResponse.forecast:type_name -> doproxy.v1.RolloutForecast
-	13, // 10: doproxy.v1.RestartRolloutResponse.rollout:type_name -> doproxy.v1.Rollout
-	19, // 11: doproxy.v1.RestartRolloutResponse.forecast:type_name -> doproxy.v1.RolloutForecast
-	0,  // 12: doproxy.v1.RolloutService.GetRollout:input_type -> doproxy.v1.GetRolloutRequest
-	1,  // 13: doproxy.v1.RolloutService.WatchRollout:input_type -> doproxy.v1.WatchRolloutRequest
-	3,  // 14: doproxy.v1.RolloutService.ListGenerations:input_type -> doproxy.v1.ListGenerationsRequest
-	6,  // 15: doproxy.v1.RolloutService.PauseRollout:input_type -> doproxy.v1.PauseRolloutRequest
-	7,  // 16: doproxy.v1.RolloutService.ResumeRollout:input_type -> doproxy.v1.ResumeRolloutRequest
-	8,  // 17: doproxy.v1.RolloutService.PromoteRollout:input_type -> doproxy.v1.PromoteRolloutRequest
-	9,  // 18: doproxy.v1.RolloutService.UndoRollout:input_type -> doproxy.v1.UndoRolloutRequest
-	11, // 19: doproxy.v1.RolloutService.RestartRollout:input_type -> doproxy.v1.RestartRolloutRequest
-	13, // 20: doproxy.v1.RolloutService.GetRollout:output_type -> doproxy.v1.Rollout
-	2,  // 21: doproxy.v1.RolloutService.WatchRollout:output_type -> doproxy.v1.WatchRolloutResponse
-	4,  // 22: doproxy.v1.RolloutService.ListGenerations:output_type -> doproxy.v1.ListGenerationsResponse
-	13, // 23: doproxy.v1.RolloutService.PauseRollout:output_type -> doproxy.v1.Rollout
-	13, // 24: doproxy.v1.RolloutService.ResumeRollout:output_type -> doproxy.v1.Rollout
-	13, // 25: doproxy.v1.RolloutService.PromoteRollout:output_type -> doproxy.v1.Rollout
-	10, // 26: doproxy.v1.RolloutService.UndoRollout:output_type -> doproxy.v1.UndoRolloutResponse
-	12, // 27: doproxy.v1.RolloutService.RestartRollout:output_type -> doproxy.v1.RestartRolloutResponse
-	20, // [20:28] is the sub-list for method output_type
-	12, // [12:20] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	20, // 10: doproxy.v1.UndoRolloutResponse.warnings:type_name -> doproxy.v1.PoolWarning
+	13, // 11: doproxy.v1.RestartRolloutResponse.rollout:type_name -> doproxy.v1.Rollout
+	19, // 12: doproxy.v1.RestartRolloutResponse.forecast:type_name -> doproxy.v1.RolloutForecast
+	0,  // 13: doproxy.v1.RolloutService.GetRollout:input_type -> doproxy.v1.GetRolloutRequest
+	1,  // 14: doproxy.v1.RolloutService.WatchRollout:input_type -> doproxy.v1.WatchRolloutRequest
+	3,  // 15: doproxy.v1.RolloutService.ListGenerations:input_type -> doproxy.v1.ListGenerationsRequest
+	6,  // 16: doproxy.v1.RolloutService.PauseRollout:input_type -> doproxy.v1.PauseRolloutRequest
+	7,  // 17: doproxy.v1.RolloutService.ResumeRollout:input_type -> doproxy.v1.ResumeRolloutRequest
+	8,  // 18: doproxy.v1.RolloutService.PromoteRollout:input_type -> doproxy.v1.PromoteRolloutRequest
+	9,  // 19: doproxy.v1.RolloutService.UndoRollout:input_type -> doproxy.v1.UndoRolloutRequest
+	11, // 20: doproxy.v1.RolloutService.RestartRollout:input_type -> doproxy.v1.RestartRolloutRequest
+	13, // 21: doproxy.v1.RolloutService.GetRollout:output_type -> doproxy.v1.Rollout
+	2,  // 22: doproxy.v1.RolloutService.WatchRollout:output_type -> doproxy.v1.WatchRolloutResponse
+	4,  // 23: doproxy.v1.RolloutService.ListGenerations:output_type -> doproxy.v1.ListGenerationsResponse
+	13, // 24: doproxy.v1.RolloutService.PauseRollout:output_type -> doproxy.v1.Rollout
+	13, // 25: doproxy.v1.RolloutService.ResumeRollout:output_type -> doproxy.v1.Rollout
+	13, // 26: doproxy.v1.RolloutService.PromoteRollout:output_type -> doproxy.v1.Rollout
+	10, // 27: doproxy.v1.RolloutService.UndoRollout:output_type -> doproxy.v1.UndoRolloutResponse
+	12, // 28: doproxy.v1.RolloutService.RestartRollout:output_type -> doproxy.v1.RestartRolloutResponse
+	21, // [21:29] is the sub-list for method output_type
+	13, // [13:21] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_rollout_service_proto_init() }

@@ -41,11 +41,14 @@ type recoveryData struct {
 	DNS []*inventory.DNSRecords `json:"dns,omitempty"`
 	// SecretKeys decrypt the secrets of the backup's pools.
 	SecretKeys secrets.Backup `json:"secret_keys,omitempty"`
+	// Withdrawn has the hashes of replaced credentials, by pool.
+	Withdrawn map[string]poolWithdrawals `json:"withdrawn,omitempty"`
 }
 
 func exportRecoveryData(st *inventory.State, keys secrets.Backup) *pb.ExportResponse {
 	data := recoveryData{UID: st.Meta.UID, HashKey: st.Meta.HashKey, Rebuilt: st.Meta.Rebuilt, Protected: map[string]int64{}}
 	data.SecretKeys = keys
+	data.Withdrawn = exportWithdrawals(st)
 	data.ModernCiphers = &st.Meta.ModernCiphers
 	data.AbortsOnClose = st.Meta.AbortsOnClose
 	for _, name := range slices.Sorted(st.Tokens.Keys()) {
@@ -103,7 +106,10 @@ func (s *Service) RestoreRecoveryData(ctx context.Context, req *pb.RestoreRecove
 		hasMore = hasMore && !m.DryRun
 	}
 	first.SecretKeysRestored, err = s.restoreSecretKeys(ctx, data.SecretKeys, req.GetValidateOnly())
-	return first, err
+	if err != nil || req.GetValidateOnly() {
+		return first, err
+	}
+	return first, s.restoreWithdrawals(ctx, data.Withdrawn)
 }
 
 // parseRecoveryData returns the data if all of its records are valid.

@@ -47,7 +47,11 @@ func addRecentDeploy(st *inventory.State, p *inventory.Pool, c *inventory.Condit
 	case g.Restored > 0:
 		c.Message += fmt.Sprintf("; the pool was rolled back to generation %d at %s", g.Restored, prose.Time(g.Created))
 	default:
-		c.Message += "; " + describeGeneration(g) + " was deployed at " + prose.Time(g.Created)
+		what := describeGeneration(g) + " was deployed"
+		if changed := describeSecretChange(st, g); changed != "" {
+			what = fmt.Sprintf("generation %d changed only %s", g.Number, changed)
+		}
+		c.Message += "; " + what + " at " + prose.Time(g.Created)
 		if c.Fix != "" && g.Trigger == inventory.TriggerTemplate {
 			c.Fix += "; roll back with " + problem.RollbackCommand(st, p)
 		}

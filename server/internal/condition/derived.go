@@ -41,6 +41,7 @@ func OfHealth(st *inventory.State, now time.Time) (all []inventory.Condition) {
 		all = append(all, ofSilence(p.Silence, p.Name, "", now)...)
 		all = append(all, redirectedCheck(st, p)...)
 		all = append(all, ofRollout(st, p.Name, now)...)
+		all = append(all, revertedSecrets(p)...)
 		all = append(all, ofShift(st, p, now)...)
 	}
 	for _, n := range st.SortedNodes() {
@@ -74,7 +75,7 @@ func ofRollout(st *inventory.State, pool string, now time.Time) (all []inventory
 	current := st.Generations.Get(inventory.GenerationName(pool, r.Generation))
 	if failed := revertedGeneration(st, pool); failed != nil && now.Sub(current.Created) < rollbackNotice {
 		all = append(all, ofPool(condition.RolloutReverted, pool, current.Created,
-			fmt.Sprintf("%s was rolled back: %s", describeGeneration(failed), failed.Failure),
+			fmt.Sprintf("%s was rolled back: %s%s", describeGeneration(failed), failed.Failure, release.ReturnedText(st, failed, current)),
 			"see `doproxy rollout status "+pool+"`, and deploy a fixed release"))
 	}
 	return all

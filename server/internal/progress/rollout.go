@@ -13,9 +13,9 @@ import (
 	"github.com/doproxy/doproxy/internal/keyring/secrets"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/withdrawn"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
-	"github.com/doproxy/doproxy/server/internal/releaser"
 	"github.com/doproxy/doproxy/server/internal/txn"
 	"github.com/doproxy/doproxy/server/internal/view"
 )
@@ -66,7 +66,7 @@ func revertedSecretsText(by, former *inventory.Generation) string {
 	if former == nil || by.Restored == 0 {
 		return ""
 	}
-	names := releaser.ChangedSecrets(former.Template.Container, by.Template.Container)
+	names := withdrawn.ChangedSecrets(former.Template.Container, by.Template.Container)
 	if len(names) == 0 {
 		return ""
 	}

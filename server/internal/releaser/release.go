@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/internal/keyring/secrets"
@@ -60,6 +61,35 @@ func (w *Request) IsRestore() bool { return w.Kind == release.Restore }
 func (r *Releaser) Resolve(ctx context.Context, st *inventory.State, p *inventory.Pool, w *Request, tx *inventory.Txn) (
 	res Result, err error,
 ) {
+	if p == nil {
+		return r.resolveSpec(ctx, st, nil, w, tx)
+	}
+	if p, err = r.withHashedRecords(ctx, st, p); err != nil {
+		return res, err
+	}
+	var screened Result
+	if err := r.screenFile(ctx, st, p, w, &screened); err != nil {
+		return res, err
+	}
+	if res, err = r.resolveSpec(ctx, st, p, w, tx); err != nil {
+		return res, err
+	}
+	res.Warnings = slices.Concat(screened.Warnings, res.Warnings)
+
+	if w.IsRestore() { // the values that it replaces are the newer ones
+		res.withdrawn = p.Withdrawn
+		res.reverted = p.RevertedSecrets
+		res.warnOfRestore(st, p, w)
+		return res, nil
+	}
+	err = r.recordSecrets(ctx, st, p, w, &res)
+	return res, err
+}
+
+// resolveSpec is Resolve without the rules for withdrawn credentials.
+func (r *Releaser) resolveSpec(ctx context.Context, st *inventory.State, p *inventory.Pool, w *Request, tx *inventory.Txn) (
+	res Result, err error,
+) {
 	if w.Deploy == nil && w.Spec.Template.Source() != "" {
 		return r.resolveLink(ctx, st, p, w)
 	}
@@ -71,9 +101,6 @@ func (r *Releaser) Resolve(ctx context.Context, st *inventory.State, p *inventor
 		p.Template.Container = new(inventory.Container)
 	}
 	res.after = w.After
-	if err := r.dropReplacedSecrets(ctx, st, p, w, &res); err != nil {
-		return res, err
-	}
 	asked := *w
 	if err := r.complete(ctx, st, p, w, tx); err != nil {
 		return res, err
@@ -87,9 +114,6 @@ func (r *Releaser) Resolve(ctx context.Context, st *inventory.State, p *inventor
 	res.warnOfUnfinishedSecrets(st, p, w.Spec.Template.Container)
 	res.warnOfUnverified(st, p, w)
 	r.warnOfContainer(ctx, st, w, &res)
-	if w.Deploy != nil {
-		res.addReplacedSecrets(p.Template.Container, w.Spec.Template.Container)
-	}
 	return res, err
 }
 
@@ -109,8 +133,9 @@ func (r *Releaser) complete(ctx context.Context, st *inventory.State, p *invento
 type Result struct {
 	Warnings []*pb.PoolWarning
 
-	after    string
-	replaced map[string]string
+	after     string
+	withdrawn []inventory.Withdrawal
+	reverted  []string
 }
 
 func (res *Result) warnf(field, format string, args ...any) {
@@ -152,9 +177,9 @@ func (res *Result) warnOfUnverified(st *inventory.State, p *inventory.Pool, w *R
 
 // AddTo records the result in a pool that has the resolved specification.
 func (res *Result) AddTo(next *inventory.Pool) {
-	if next.ReplacedSecrets = nil; len(res.replaced) > 0 {
-		next.ReplacedSecrets = res.replaced
-	}
+	next.Withdrawn = res.withdrawn
+	next.RevertedSecrets = res.reverted
+	next.ReplacedSecrets = nil
 	if res.after != "" {
 		next.Awaits = inventory.AwaitedRelease{Pool: res.after, Digest: next.Template.Container.Digest}
 	}
@@ -166,6 +191,9 @@ func (r *Releaser) Begin(ctx context.Context, st *inventory.State, in release.In
 	in.Cause = trail.CauseOf(ctx)
 	current, w := st.Pools.Get(in.Pool.Name), release.Begin(st, in, now)
 	if err := r.checkLinks(ctx, st, current, w.Pool); err != nil {
+		return release.Writes{}, err
+	}
+	if err := guardAccess(ctx, st, current, w.Pool); err != nil {
 		return release.Writes{}, err
 	}
 

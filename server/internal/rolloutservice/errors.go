@@ -35,13 +35,13 @@ func rolloutNotPaused(r *inventory.Rollout) error {
 }
 
 // rolloutPending rejects a restart that would roll out a template that is paused or in canary analysis.
-func rolloutPending(r *inventory.Rollout, current release.State, canUndo bool) error {
+func rolloutPending(st *inventory.State, r *inventory.Rollout, current release.State, canUndo bool) error {
 	state, fix := "is paused", fmt.Sprintf("resume it with `doproxy rollout resume %s`", r.Pool)
 	if !current.NeedsOperator() {
 		state, fix = "is in canary analysis", fmt.Sprintf("wait for the result, promote it with `doproxy rollout promote %s`", r.Pool)
 	}
 	if canUndo {
-		fix += fmt.Sprintf(", or roll back with `doproxy rollback %s`", r.Pool)
+		fix += fmt.Sprintf(", or roll back with `doproxy rollback %s`%s", r.Pool, release.UndoCaveat(st, r))
 	}
 	return apierror.RolloutPrecondition(api.ReasonRolloutPending, r.Pool,
 		fmt.Sprintf("the rollout of generation %d in pool %s %s, which a restart would "+

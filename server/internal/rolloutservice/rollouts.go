@@ -294,6 +294,7 @@ func (s *Service) UndoRollout(ctx context.Context, req *pb.UndoRolloutRequest) (
 		if m.Rollout, m.Forecast, err = s.beginRollout(ctx, c, intent); err != nil {
 			return nil, err
 		}
+		m.Warnings = undoWarnings(c, intent)
 		c.event = &inventory.Event{Type: condition.RolloutUndone, Pool: next.Name, Message: fmt.Sprintf(
 			"generation %d rolls back to the template of generation %d, by request", m.Rollout.Generation, restored.Number)}
 		if !req.GetValidateOnly() {
@@ -307,7 +308,7 @@ func (s *Service) UndoRollout(ctx context.Context, req *pb.UndoRolloutRequest) (
 func (s *Service) RestartRollout(ctx context.Context, req *pb.RestartRolloutRequest) (*pb.RestartRolloutResponse, error) {
 	return changeRollout(ctx, s, req, "restart", func(c *rolloutChange) (_ *pb.RestartRolloutResponse, err error) {
 		if r := c.rollout; release.AwaitsCanary(r) || c.state().NeedsOperator() {
-			return nil, rolloutPending(r, c.state(), view.UndoGeneration(c.st, c.pool, r) > 0)
+			return nil, rolloutPending(c.st, r, c.state(), view.UndoGeneration(c.st, c.pool, r) > 0)
 		}
 		m := new(pb.RestartRolloutResponse)
 		if m.Rollout, m.Forecast, err = s.beginRollout(ctx, c, release.Intent{Kind: release.Restart, Pool: c.pool}); err != nil {
@@ -334,6 +335,7 @@ func (s *Service) beginRollout(ctx context.Context, c *rolloutChange, in release
 	m := s.Views.Rollout(w.ApplyTo(c.st), w.Pool, w.Rollout, c.now)
 	m.NextGeneration = w.Rollout.Generation
 	m.UndoGeneration = 0
+	m.UndoCaveat = ""
 	if in.Kind == release.Restart && release.IsInProgress(w.Rollout) {
 		m.UndoGeneration = w.Rollout.Stable
 	}

@@ -3,12 +3,13 @@ package rolloutservice
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"strings"
 
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/withdrawn"
 	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
+	"github.com/doproxy/doproxy/server/internal/releaser"
 )
 
 // permittedUndo returns the rollback to a generation that the caller may make, and the pool after it. An operator's rollback keeps the
@@ -33,20 +34,22 @@ func permittedUndo(ctx context.Context, c *rolloutChange, target *inventory.Gene
 // checkAccess rejects a rollback by which an operator would change who has access, in the pool or in one that is linked to it.
 func checkAccess(ctx context.Context, c *rolloutChange, in release.Intent, template *inventory.Template) error {
 	target := in.Target
-	if g := abandonsTo(c.st, c.pool); g != nil && g.Number == target.Number {
-		return nil
-	}
+	stable := abandonsTo(c.st, c.pool)
+	isAbandoning := stable != nil && stable.Number == target.Number
 
 	identity := auth.FromContext(ctx)
 	advice := adviseImageOnly(c.pool, target)
-	if field := release.ChangedAccess(&c.pool.Template, template); field != "" {
+	if field := release.ChangedAccess(&c.pool.Template, template); field != "" && !isAbandoning {
 		return identity.CheckAccessRollback(c.pool.Name, field, advice)
 	}
 
 	after := release.Begin(c.st, in, c.now).ApplyTo(c.st)
 	for _, linked := range release.Linked(after, c.pool.Name) {
 		next := cmp.Or(release.Follow(after, linked, c.now).Pool, linked)
-		if field := adminField(c.st, linked, &next.Template); field != "" {
+		if removed := release.Returning(c.st, linked, &next.Template).Where(withdrawn.Credential.NeedsAdmin); len(removed) > 0 {
+			return identity.CheckAccessRollback(linked.Name, removed[0].Field(), advice)
+		}
+		if field := adminField(c.st, linked, &next.Template); field != "" && !isAbandoning {
 			return identity.CheckAccessRollback(linked.Name, field, advice)
 		}
 	}
@@ -75,20 +78,31 @@ func abandonsTo(st *inventory.State, p *inventory.Pool) *inventory.Generation {
 	return release.LastGood(st, r)
 }
 
-// adviseImageOnly says what to do instead of a rejected rollback. It names the image by its digest, because the tag may have moved.
+// adviseImageOnly says what to do instead of a rejected rollback.
 func adviseImageOnly(p *inventory.Pool, target *inventory.Generation) string {
 	const askAdmin = "have an admin roll back"
 	if !release.CanShare(&p.Template) || !release.CanShare(&target.Template) {
 		return askAdmin
 	}
 
-	c := target.Template.Container
-	if c.PinnedImage() == p.Template.Container.PinnedImage() {
-		return askAdmin + ", or name an earlier release with --to"
+	if advice := withdrawn.ImageOnlyAdvice(p, &target.Template); advice != "" {
+		return advice + ", or " + askAdmin
 	}
-	image := c.Image
-	if c.Digest != "" && !strings.Contains(image, "@") {
-		image += "@" + c.Digest
+	return askAdmin + ", or name an earlier release with --to"
+}
+
+// undoWarnings names what a rollback brings back, in its pool and in those that are linked to it.
+func undoWarnings(c *rolloutChange, in release.Intent) []*pb.PoolWarning {
+	w := release.Begin(c.st, in, c.now)
+	found := release.Returning(c.st, c.pool, &w.Pool.Template)
+	all := releaser.ReturnWarnings("the rollback", found, withdrawn.ImageOnlyAdvice(c.pool, &w.Pool.Template))
+
+	after := w.ApplyTo(c.st)
+	isOwn := func(x withdrawn.Credential) bool { return !x.IsEncrypted() }
+	for _, linked := range release.Linked(after, c.pool.Name) {
+		next := cmp.Or(release.Follow(after, linked, c.now).Pool, linked)
+		own := release.Returning(c.st, linked, &next.Template).Where(isOwn)
+		all = append(all, releaser.ReturnWarnings("the rollback of linked pool "+linked.Name, own, "")...)
 	}
-	return fmt.Sprintf("run `doproxy deploy %s %s` to restore only the image, or %s", p.Name, image, askAdmin)
+	return all
 }

@@ -72,7 +72,7 @@ func ReleaseError(st *inventory.State, p *inventory.Pool) error {
 	}
 	fixes := []string{api.ReleaseFix(p.Name, string(run.State))}
 	if release.Fallback(st, p) != nil && UndoGeneration(st, p, release.CurrentRollout(st, p)) > 0 {
-		fixes = append(fixes, "or roll back with `doproxy rollback "+p.Name+"`")
+		fixes = append(fixes, "or roll back with `doproxy rollback "+p.Name+"`"+release.UndoCaveat(st, release.CurrentRollout(st, p)))
 	}
 	return WithLog(api.WithOutcome(api.OperationStopped(api.PoolName(p.Name), run.Message, fixes...), api.OutcomeMigrationFailed), run.Log)
 }

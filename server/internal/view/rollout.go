@@ -3,6 +3,7 @@ package view
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -57,6 +58,7 @@ func (b *Builder) Rollout(st *inventory.State, p *inventory.Pool, r *inventory.R
 	m.State = string(release.StateWith(st, p, r))
 	hashes := b.hashes.of(p)
 	m.Desired, m.UndoGeneration = int32(p.Desired), UndoGeneration(st, p, r)
+	m.UndoCaveat = strings.TrimSpace(release.RollbackCaveat(st, p, st.Generation(p.Name, m.UndoGeneration)))
 	for _, d := range st.PoolDroplets(p.Name) {
 		switch {
 		case d.Phase.Leaving():

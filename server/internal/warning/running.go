@@ -1,15 +1,10 @@
 package warning
 
 import (
-	"fmt"
-	"maps"
-	"slices"
-
 	"github.com/doproxy/doproxy/internal/container"
 	"github.com/doproxy/doproxy/internal/model/running"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
-	"github.com/doproxy/doproxy/server/internal/phrase"
 )
 
 // ForRunning warns when a change leaves a pool with another release than its adopted droplets run.
@@ -25,9 +20,7 @@ func ForRecovery(st *inventory.State, before, next *inventory.Pool, isFromBackup
 	switch {
 	case before == nil:
 		return nil
-	case isFromBackup:
-		return append(ForRunning(st, next), revertedSecrets(before, next)...)
-	case before.AwaitsSpec() || before.Template.IsEquivalent(&next.Template):
+	case isFromBackup, before.AwaitsSpec() || before.Template.IsEquivalent(&next.Template):
 		return ForRunning(st, next)
 	}
 	// The change replaces the adopted droplets.
@@ -39,20 +32,6 @@ func ForRecovery(st *inventory.State, before, next *inventory.Pool, isFromBackup
 		return ForRunning(st, next)
 	}
 	return nil
-}
-
-// revertedSecrets names the secrets that a restore changes or removes.
-func revertedSecrets(before, next *inventory.Pool) []*pb.PoolWarning {
-	old, c := before.Template.Container, next.Template.Container
-	if old == nil || c == nil {
-		return nil
-	}
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(old.Secrets)), func(name string) bool { return old.Secrets[name] == c.Secrets[name] })
-	if len(names) == 0 {
-		return nil
-	}
-	return []*pb.PoolWarning{{Field: "template.container.secrets", Disruptive: true, Message: fmt.Sprintf(
-		"the backup reverts %s. To return to the current values afterwards, run `doproxy rollback %s`", phrase.List(names), next.Name)}}
 }
 
 // ForLostUnitToken warns when a pool's adopted containers cannot be queried, because the cluster was rebuilt without its key.

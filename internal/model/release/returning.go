@@ -1,0 +1,58 @@
+package release
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/doproxy/doproxy/internal/model/withdrawn"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// Returning returns the credentials that a rollback of p to a template brings back.
+func Returning(st *inventory.State, p *inventory.Pool, earlier *inventory.Template) withdrawn.List {
+	spec := p.PoolSpec
+	spec.Template = earlier.WithCredentialsOf(&p.Template)
+	return withdrawn.Returning(st, p, &spec, nil)
+}
+
+// returnsRemovedAccess reports whether only an admin may give p a template, because of a key or script in it.
+func returnsRemovedAccess(st *inventory.State, p *inventory.Pool, earlier *inventory.Template) bool {
+	return slices.ContainsFunc(Returning(st, p, earlier), withdrawn.Credential.NeedsAdmin)
+}
+
+// RollbackCaveat says what a rollback to a generation brings back, to follow the command in a fix. It is empty if nothing returns, or if
+// p or target is nil.
+func RollbackCaveat(st *inventory.State, p *inventory.Pool, target *inventory.Generation) string {
+	if p == nil || target == nil {
+		return ""
+	}
+	found := Returning(st, p, &target.Template)
+	if len(found) == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (which brings back %s)", found)
+}
+
+// UndoCaveat is RollbackCaveat for a rollback that names no generation.
+func UndoCaveat(st *inventory.State, r *inventory.Rollout) string {
+	return RollbackCaveat(st, st.Pools.Get(r.Pool), LastGood(st, r))
+}
+
+// ReturnedText says what the rollback of a generation has brought back, as the end of a message. It is empty if nothing returned.
+func ReturnedText(st *inventory.State, undone, by *inventory.Generation) string {
+	found := Returning(st, &inventory.Pool{PoolSpec: inventory.PoolSpec{Template: undone.Template}}, &by.Template)
+	if len(found) == 0 {
+		return ""
+	}
+	return "; the rollback brought back " + found.String()
+}
+
+// ChangesOnlySecrets reports whether two templates have containers, and differ in nothing but their secrets.
+func ChangesOnlySecrets(before *inventory.Template, after inventory.Template) bool {
+	if before.Container == nil || after.Container == nil {
+		return false
+	}
+	after.Container = new(*after.Container)
+	after.Container.Secrets = before.Container.Secrets
+	return after.IsEquivalent(before)
+}
