@@ -47,10 +47,12 @@ func (m *WriteMonitor) Commit(ctx context.Context, txn Txn) (Revision, error) {
 	return rev, err
 }
 
-// Grant implements Leaser.
+// Grant implements Leaser. Only its failure counts, because etcd grants leases even to a user who may not write.
 func (m *WriteMonitor) Grant(ctx context.Context, ttl time.Duration) (LeaseID, error) {
 	id, err := m.Leaser.Grant(ctx, ttl)
-	m.note(ctx, err)
+	if err != nil {
+		m.note(ctx, err)
+	}
 	return id, err
 }
 
