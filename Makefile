@@ -44,8 +44,8 @@ build: ## bin/doproxy and bin/dosim
 	$(COMPILE) build -trimpath -ldflags '$(LDFLAGS)' -o bin/ ./cmd/doproxy ./cmd/dosim
 
 .PHONY: demo
-demo: haproxy build ## a whole cluster on this machine against a simulated DigitalOcean
-	bin/doproxy dev
+demo: haproxy build $(if $(filter etcd,$(STORE)),bin/etcd) ## a whole cluster on this machine against a simulated DigitalOcean; STORE=etcd runs it on etcd
+	bin/doproxy dev$(if $(STORE), --store $(STORE))
 
 .PHONY: test-short
 test-short: ## the quick tests, for use while editing
